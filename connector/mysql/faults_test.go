@@ -373,7 +373,10 @@ func TestMixedColumns(t *testing.T) {
 			A, E, B, C string
 		}
 		d.do(t, "INSERT INTO "+table+" (id, a, e, b, c) VALUES (1, 'Größe', 'ä', 'ä日本', 'да')")
-		got := watch(t, mysql.Changes[row](d.url, table), 1, 3, func() { d.again(t).do(t, "SET NAMES utf8mb4", "UPDATE "+table+" SET a = REPEAT('Größe', 50)") })
+		got := watch(t, mysql.Changes[row](d.url, table), 1, 3, func() {
+			long := "ALTER TABLE " + table + " COMMENT = '" + strings.Repeat("x", 500) + "'" // MariaDB compresses it too.
+			d.again(t).do(t, "SET NAMES utf8mb4", long, "UPDATE "+table+" SET a = REPEAT('Größe', 50)")
+		})
 		if got[0].Row != got[1].Row || got[2].Row != (row{1, strings.Repeat("Größe", 50), "ä", "ä日本", "да"}) {
 			t.Errorf("%+v", got)
 		}

@@ -133,9 +133,13 @@ func (d *decoder) parse(b []byte) (replication.Event, error) {
 		err = errors.New(bad.Err) // its own text has the whole event
 	}
 	if err != nil {
-		return nil, fmt.Errorf("an event of type %v cannot be decoded: %w", replication.EventType(b[4]), err)
+		return nil, undecodable(replication.EventType(b[4]), err)
 	}
 	return e.Event, nil
+}
+
+func undecodable(kind replication.EventType, err error) error {
+	return fmt.Errorf("an event of type %v cannot be decoded: %w", kind, err)
 }
 
 func (d *decoder) handle(b []byte, to dbrow.To) error {
@@ -161,9 +165,19 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 			return err
 		}
 		return d.query(&e)
+	case replication.MARIADB_QUERY_COMPRESSED_EVENT: // The library would allocate whatever size the event claims.
+		var e replication.QueryEvent
+		err := e.Decode(bytes.Clone(body))
+		if err == nil {
+			e.Query, err = decompress(e.Query)
+		}
+		if err != nil {
+			return undecodable(kind, err)
+		}
+		return d.query(&e)
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		d.forget()
-	case replication.ROTATE_EVENT, replication.QUERY_EVENT, replication.MARIADB_QUERY_COMPRESSED_EVENT, replication.XID_EVENT,
+	case replication.ROTATE_EVENT, replication.QUERY_EVENT, replication.XID_EVENT,
 		replication.GTID_EVENT, replication.ANONYMOUS_GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT:
 	case replication.STOP_EVENT, replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2, replication.IGNORABLE_EVENT, replication.ROWS_QUERY_EVENT,
 		replication.TRANSACTION_CONTEXT_EVENT, replication.VIEW_CHANGE_EVENT, replication.MARIADB_ANNOTATE_ROWS_EVENT,
@@ -361,8 +375,8 @@ func (d *decoder) decodeRows(r *relation, kind replication.EventType, b []byte, 
 		return d.partialRows(r, "binlog_row_value_options", "''")
 	case replication.MARIADB_WRITE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_UPDATE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_DELETE_ROWS_COMPRESSED_EVENT_V1:
 		var err error
-		if b, err = gomysql.DecompressMariadbData(b); err != nil {
-			return err
+		if b, err = decompress(b); err != nil {
+			return undecodable(kind, err)
 		}
 	}
 	if d.database != nil {

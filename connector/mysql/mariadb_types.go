@@ -97,7 +97,7 @@ func withoutCompression(event []byte) []byte {
 
 var errCompressed = errors.New("the compressed value cannot be decoded")
 
-// decompress returns the content of a value of a COMPRESSED column. Its first byte is 0 if the rest is not compressed.
+// decompress returns the content of a compressed event or column value. Its first byte is 0 if the rest is not compressed.
 // Otherwise that byte has the method in its upper half, a bit for the absence of zlib's wrapper, and the size of the
 // original length, which follows.
 func decompress(b []byte) ([]byte, error) {

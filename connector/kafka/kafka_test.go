@@ -418,8 +418,8 @@ func TestTopicDeletedByOption(t *testing.T) {
 	}
 }
 
-// reading makes a reader of all that a source finds.
-func reading(t *testing.T, src operator.Source[string]) operator.Reader[string] {
+// readerAndSplits returns a reader without splits, and all splits that a source finds.
+func readerAndSplits(t *testing.T, src operator.Source[string]) (operator.Reader[string], []operator.Split) {
 	t.Helper()
 	e, err := src.Enumerator()
 	must(t, err)
@@ -428,7 +428,14 @@ func reading(t *testing.T, src operator.Source[string]) operator.Reader[string] 
 	must(t, err)
 	r, err := src.Reader(&operator.ReaderContext{Context: t.Context(), Log: slog.Default(), Metrics: &obs.Operator{}, Wake: func() {}})
 	must(t, err)
-	for _, s := range d.Splits {
+	return r, d.Splits
+}
+
+// reading makes a reader of all that a source finds.
+func reading(t *testing.T, src operator.Source[string]) operator.Reader[string] {
+	t.Helper()
+	r, splits := readerAndSplits(t, src)
+	for _, s := range splits {
 		must(t, r.Add(s))
 	}
 	return r
@@ -651,16 +658,9 @@ func TestFetchSizeOfAddedPartition(t *testing.T) {
 		size.Store(max(size.Load(), req.(*kmsg.FetchRequest).MaxBytes))
 		return nil, nil, false
 	})
-	src := source(c.ListenAddrs(), []string{"a"}, kafka.Buffer(buffer))
-	e, err := src.Enumerator()
-	must(t, err)
-	defer e.Close()
-	d, err := e.Discover(t.Context())
-	must(t, err)
-	r, err := src.Reader(&operator.ReaderContext{Context: t.Context(), Log: slog.Default(), Metrics: &obs.Operator{}, Wake: func() {}})
-	must(t, err)
+	r, splits := readerAndSplits(t, source(c.ListenAddrs(), []string{"a"}, kafka.Buffer(buffer)))
 	defer r.Close()
-	for i, split := range d.Splits {
+	for i, split := range splits {
 		must(t, r.Add(split))
 		until(t, "a fetch of full size", func() bool { return largest[i].Load() >= buffer/4/int32(i+1) })
 	}

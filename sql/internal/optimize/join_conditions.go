@@ -1,10 +1,6 @@
 package optimize
 
-import (
-	"slices"
-
-	"github.com/weirflow/weir/sql/internal/logical"
-)
+import "github.com/weirflow/weir/sql/internal/logical"
 
 // joinRewrite may move some conditions of a join into the join, and returns the others.
 type joinRewrite func(j *logical.Join, conditions []logical.Expr) (rest []logical.Expr)
@@ -45,7 +41,7 @@ func rewriteFilter(n *logical.Filter, rewrite joinRewrite) logical.Node {
 	input, predicate := n.Input, n.Predicate
 	project, projected := input.(*logical.Project)
 	if projected {
-		if slices.ContainsFunc(project.Items, func(i logical.Item) bool { _, ok := i.Expr.(*logical.Column); return !ok }) {
+		if !selectsColumns(project) {
 			return n
 		}
 		input, predicate = project.Input, logical.Substitute(predicate, project.Items)

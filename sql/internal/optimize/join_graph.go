@@ -46,10 +46,14 @@ func (p *joinPlanner) isInnerJoinTree(n logical.Node) bool {
 	case *logical.Filter:
 		return p.isInnerJoinTree(n.Input)
 	case *logical.Project:
-		computed := func(i logical.Item) bool { _, ok := i.Expr.(*logical.Column); return !ok }
-		return !slices.ContainsFunc(n.Items, computed) && p.isInnerJoinTree(n.Input)
+		return selectsColumns(n) && p.isInnerJoinTree(n.Input)
 	}
 	return false
+}
+
+// selectsColumns reports whether a projection computes nothing.
+func selectsColumns(n *logical.Project) bool {
+	return !slices.ContainsFunc(n.Items, func(i logical.Item) bool { _, ok := i.Expr.(*logical.Column); return !ok })
 }
 
 // joinGraphOf flattens the joins of n and returns the columns of n. If a key is computed from several inputs, these

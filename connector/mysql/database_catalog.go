@@ -80,7 +80,10 @@ func (s databaseSource) readDatabase(ctx context.Context, c *session, t *replica
 		"WHERE SCHEMA_NAME NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')")
 	for i := 0; i < len(rows) && err == nil; i++ {
 		if t.SelectsSchema(rows[i][0]) {
-			err = s.readSchema(ctx, c, t, rows[i][0], now)
+			err = errCatalogChanged
+			for try := 0; try < catalogTries && errors.Is(err, errCatalogChanged); try++ {
+				err = s.readSchema(ctx, c, t, rows[i][0], now)
+			}
 		}
 	}
 	if err == nil {
@@ -88,6 +91,10 @@ func (s databaseSource) readDatabase(ctx context.Context, c *session, t *replica
 	}
 	return now, err
 }
+
+var errCatalogChanged = errors.New("the tables were altered each time that their definitions were read")
+
+const catalogTries = 20
 
 // readSchema adds the tables of one database. MariaDB would open the tables of all for a query of several.
 func (s databaseSource) readSchema(ctx context.Context, c *session, t *replica.Tracker, database string, now *databaseCatalog) error {
@@ -123,16 +130,39 @@ func (s databaseSource) readSchema(ctx context.Context, c *session, t *replica.T
 	if err := errors.Join(logged.logs(ctx, c), readColumns(ctx, c, in, tables), readKeys(ctx, c, in, tables)); err != nil {
 		return err
 	}
-	for _, f := range tables {
+	for name, f := range tables {
 		switch err := s.track(ctx, c, f, transient); {
 		case hasCode(err, 1146): // The binlog has the statement that dropped it.
-			continue
+			delete(tables, name)
 		case hasCode(err, 1142, 1143):
 			f.problem = fmt.Errorf("the user may not read it: grant SELECT on %v", nameOf(f.name))
 		case err != nil:
 			return err
 		}
+	}
+	if err := checkUnaltered(ctx, c, in, tables); err != nil {
+		return err
+	}
+	for _, f := range tables {
 		now.tables[f.name] = f
+	}
+	return nil
+}
+
+// checkUnaltered returns errCatalogChanged if the columns have changed since they were read. Otherwise a column could get its type
+// from one version of its table, and the verdict that this type is a widening from another.
+func checkUnaltered(ctx context.Context, c *session, in string, tables map[string]*foundTable) error {
+	again := map[string]*foundTable{}
+	for name := range tables {
+		again[name] = &foundTable{}
+	}
+	if err := readColumns(ctx, c, in, again); err != nil {
+		return err
+	}
+	for name, f := range tables {
+		if !slices.EqualFunc(f.columns, again[name].columns, func(a, b foundColumn) bool { return a.Name == b.Name && a.Native == b.Native }) {
+			return errCatalogChanged
+		}
 	}
 	return nil
 }

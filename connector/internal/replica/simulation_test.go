@@ -333,3 +333,43 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	t.Fatal("the snapshots have not ended")
 }
+
+// TestCheckpointWaitsForUnreadyTable has a transaction that inserts into a table without a key and then deletes from it. The
+// insertion has been emitted, so no checkpoint may follow until the table has been loaded again.
+func TestCheckpointWaitsForUnreadyTable(t *testing.T) {
+	n := Name{"public", "t"}
+	keyless := simulatedTable{definition: &Definition{Name: n, Columns: []Column{{ID: 1, Name: "v", Type: table.Text.Of()}}}}
+	event := func(commit, ddl bool, apply func(*Tracker) error) simulatedEvent {
+		return simulatedEvent{apply: apply, commit: commit, ddl: ddl, after: map[Name]simulatedTable{n: keyless}}
+	}
+	d := &simulatedDatabase{Rand: rand.New(rand.NewPCG(1, 0)), quiet: true}
+	d.events = append(d.events, event(true, true, func(t *Tracker) error { _, err := t.Define(keyless.definition); return err }))
+	j := testJob(t, Options{})
+	j.Source.Open = func(_ context.Context, _ []byte, tracker *Tracker, _ *operator.ReaderContext) (Log, error) {
+		d.tracker = tracker
+		return d, nil
+	}
+	s, err := (&reading{job: j, task: &operator.ReaderContext{}}).open(t.Context(), connector.Split[position]{})
+	must(t, err)
+	atBoundary := func() bool {
+		if c := d.tracker.Table(n); c != nil {
+			c.retry = time.Time{}
+		}
+		var page connector.Page[Record, position]
+		must(t, s.Next(t.Context(), &page))
+		return !page.InTransaction
+	}
+	for !atBoundary() || d.at == 0 || d.tracker.progress().SnapshotTables > 0 {
+	}
+	d.events = append(d.events,
+		event(false, false, func(t *Tracker) error { t.Table(n).Insert(row("1")); return nil }),
+		event(true, false, func(t *Tracker) error { return t.Table(n).Delete(row("1")) }))
+	for range 20 { // No snapshot is possible before the last of these.
+		d.events = append(d.events, event(true, true, func(*Tracker) error { return nil }))
+	}
+	for !atBoundary() || d.at == 1 {
+	}
+	if d.at < len(d.events) || d.tracker.progress().SnapshotTables > 0 {
+		t.Errorf("a checkpoint is possible after %d of %d events, before the reload", d.at, len(d.events))
+	}
+}

@@ -26,6 +26,8 @@ const (
 	maxMarks   = 3
 	// maxUrgent is the number of reloads for which a checkpoint is held back.
 	maxUrgent = 4
+	// urgentWait is how long a checkpoint is held back for a table that cannot be queried yet, as after a restart.
+	urgentWait = 5 * time.Second
 	// A table that cannot be queried is tried again after retryWait, and reported after each unreadyReport.
 	retryWait, unreadyReport = 250 * time.Millisecond, 30 * time.Second
 )
@@ -130,7 +132,7 @@ func (s *stream) advance(ctx context.Context) error {
 
 // schedule begins a chunk of a table, which may be nil, or the wait for the end of the log that precedes it.
 func (s *stream) schedule(ctx context.Context, c *Captured) error {
-	if s.tracker.urgent > 0 && (c == nil || !c.urgent || s.urgent >= maxUrgent) {
+	if s.tracker.urgent > 0 && s.urgent >= maxUrgent {
 		s.tracker.relax()
 		return nil
 	}
@@ -138,8 +140,7 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 	case c == nil:
 		return nil
 	case c.urgent:
-		s.urgent++
-	case s.marked:
+	case s.marked || s.tracker.urgent > 0:
 		return nil
 	case time.Since(s.markedAt) > recentMark && s.marks < maxMarks:
 		s.marked, s.markedAt = true, time.Now()
@@ -154,6 +155,9 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 	} else if err != nil {
 		return err
 	}
+	if c.urgent {
+		s.urgent++
+	}
 	if chunk.Whole() {
 		limit = 0
 	}
@@ -165,7 +169,9 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 func (s *stream) postpone(c *Captured, why Unready) {
 	now := time.Now()
 	c.retry = now.Add(retryWait)
-	c.setUrgent(false)
+	if !c.unready.IsZero() && now.Sub(c.unready) > urgentWait {
+		c.setUrgent(false)
+	}
 	if c.unready.IsZero() {
 		c.unready = now
 	} else if now.Sub(c.unready) > unreadyReport {

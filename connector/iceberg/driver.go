@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -84,7 +85,9 @@ func nameOf(d *connector.Definition) (string, catalogs, error) {
 // describe finds the columns and the size of what is read.
 func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 	t, c, err := r.load(ctx)
-	if err != nil {
+	if errors.Is(err, ErrNoTable) {
+		return fmt.Errorf("%w; check the name or the path, or create the table", err)
+	} else if err != nil {
 		return err
 	}
 	defer c.Close() // It was only read.

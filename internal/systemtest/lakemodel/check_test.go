@@ -56,7 +56,8 @@ func (r *run) checkMetadata(now *description) {
 }
 
 // remedy matches the remedies that resetWriter and resetFollower apply: a new start, with a corrected script or table.
-var remedy = regexp.MustCompile(`--fresh|CREATE TABLE|ALTER TABLE|'partition-by'|is not a known column`)
+// A process that starts while its table is being replaced may find none.
+var remedy = regexp.MustCompile(`--fresh|CREATE TABLE|ALTER TABLE|'partition-by'|is not a known column|or create the table`)
 
 // checkStop checks the end of a job's process that the test has not caused.
 func (r *run) checkStop(j *job) {

@@ -2,7 +2,6 @@ package lsm
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -97,76 +96,6 @@ func (p *part) entry(r ref) (key, value []byte) {
 	return key, value
 }
 
-// sort brings the entries into the order of the database: by key group in linear time,
-// then within each, which fits the processor's caches.
-func (p *part) sort(groups int) {
-	ends := make([]int, groups+1)
-	for _, r := range p.refs {
-		ends[int(r.group)-int(p.first)+1]++
-	}
-	for i := 1; i < len(ends); i++ {
-		ends[i] += ends[i-1]
-	}
-	sorted := make([]ref, len(p.refs))
-	for _, r := range p.refs {
-		i := int(r.group) - int(p.first)
-		sorted[ends[i]] = r
-		ends[i]++
-	}
-	p.came, p.refs = p.refs, sorted
-	start := 0
-	for _, end := range ends[:groups] {
-		p.order(sorted[start:end], 0)
-		start = end
-	}
-}
-
-// order sorts entries of one key group whose keys do not differ in their first bytes, up to
-// from, where their heads begin. Entries are looked at only where heads are the same, and
-// then one after the other, for the next eight bytes: keys that begin with a text are often
-// the same for longer than a head.
-func (p *part) order(refs []ref, from int) {
-	slices.SortFunc(refs, func(a, b ref) int {
-		if a.id != b.id {
-			return cmp.Compare(a.id, b.id)
-		}
-		return cmp.Compare(a.head, b.head)
-	})
-	for len(refs) > 0 {
-		n := 1
-		for n < len(refs) && refs[n].head == refs[0].head && refs[n].id == refs[0].id {
-			n++
-		}
-		if same := refs[:n]; n >= fewSame && p.behead(same, from+8) {
-			p.order(same, from+8)
-		} else if n > 1 {
-			slices.SortFunc(same, p.compare)
-		}
-		refs = refs[n:]
-	}
-}
-
-// fewSame is the number of entries from which on it is worth to look at their next bytes
-// before they are sorted.
-const fewSame = 8
-
-// behead lets heads begin at from, and reports whether any key is as long.
-func (p *part) behead(refs []ref, from int) bool {
-	longer := false
-	for i := range refs {
-		if i%touched == 0 {
-			p.touch(refs[i:])
-		}
-		key, _ := p.entry(refs[i])
-		if len(key) > from {
-			refs[i].head, longer = headOf(key[from:]), true
-		} else {
-			refs[i].head = 0
-		}
-	}
-	return longer
-}
-
 // touched is how many entries are touched ahead.
 const touched = 32
 
@@ -178,13 +107,6 @@ func (p *part) touch(refs []ref) {
 		x ^= p.slabs[r.at/slabSize][r.at%slabSize]
 	}
 	p.sink = x
-}
-
-// compare is for entries with one head. Of those with one key the later is behind.
-func (p *part) compare(a, b ref) int {
-	ka, _ := p.entry(a)
-	kb, _ := p.entry(b)
-	return cmp.Or(bytes.Compare(ka, kb), cmp.Compare(a.at, b.at))
 }
 
 // same reports that two entries have one key.

@@ -3,6 +3,8 @@ package lsm
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -49,6 +51,27 @@ func TestPartSorts(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestPartSortsManyEntries reaches the wide radix passes, which the short slices of TestPartSorts do not.
+func TestPartSortsManyEntries(t *testing.T) {
+	random, p := rand.New(rand.NewPCG(1, 2)), &part{}
+	var want [][]byte
+	for i := range 30_000 {
+		id := []uint16{0, 1, 300, 65_000}[random.IntN(4)]
+		key := binary.BigEndian.AppendUint64([]byte("a long common prefix")[:10*random.IntN(3)], random.Uint64()>>random.IntN(64))
+		value := binary.BigEndian.AppendUint32(nil, uint32(i))
+		p.add(0, id, key, value)
+		want = append(want, slices.Concat(appendPrefix(nil, 0, id), key, value))
+	}
+	slices.SortStableFunc(want, func(a, b []byte) int { return bytes.Compare(a[:len(a)-4], b[:len(b)-4]) })
+	p.sort(1)
+	for i, r := range p.refs {
+		key, value := p.entry(r)
+		if got := slices.Concat(appendPrefix(nil, 0, r.id), key, value); !bytes.Equal(got, want[i]) {
+			t.Fatalf("entry %d is %x, want %x", i, got, want[i])
+		}
+	}
 }
 
 // TestPartTakesWhatItNeeds: a task with few changes does not take the memory of one with many.

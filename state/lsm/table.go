@@ -12,6 +12,10 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
+// ingestedFormat has row blocks. Pebble writes them in two thirds of the time of the columnar blocks that compactions
+// write (BenchmarkWrite), and most ingested tables are soon compacted.
+const ingestedFormat = sstable.TableFormatPebblev4
+
 // tables writes entries that come in order into tables, and ingests them together.
 type tables struct {
 	s     *Store
@@ -50,7 +54,7 @@ func (t *tables) begin() error {
 	}
 	t.paths = append(t.paths, name)
 	t.size = 0
-	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), t.s.dbOpts.MakeWriterOptions(0, t.s.db.TableFormat()))
+	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), t.s.dbOpts.MakeWriterOptions(0, ingestedFormat))
 	return nil
 }
 

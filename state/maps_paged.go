@@ -36,6 +36,7 @@ type mapPages struct {
 	bury    entryRefs // those of the cut before
 	lending int       // calls under way that give entries from the disk to the user
 	hand    walk
+	preload preloadScan
 	left    departed // which entries may be on disk and not here
 	thinned departed // which maps may have such entries
 	behind  float64

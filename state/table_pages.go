@@ -60,6 +60,7 @@ type pages struct {
 	spare  *segment // empty, to move what remains of another one to
 
 	departed departed // which entries may be on disk and not here
+	preload  preloadScan
 
 	behind  float64 // bytes that an entry points to, on average
 	sampled float64 // entries behind has been learned from, up to a bound

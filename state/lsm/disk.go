@@ -1,6 +1,7 @@
 package lsm
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,21 @@ type disk struct {
 	key []byte
 	end []byte
 	got io.Closer // of what the last Get has lent
+	// absent is the key that the last unsuccessful Get looked for, until a cut settles. A Put of a new key often follows a Get.
+	absent []byte
+	// credit is the number of entries that the state may preload, or negative if it must look up more of them first.
+	credit int
 }
+
+const (
+	// preloadPerLookup is the number of entries that a scan reads in the time of one lookup. Preloading therefore at most
+	// doubles the time that a restored job spends on lookups, and a job that reads little never scans.
+	preloadPerLookup = 24
+	// preloadFrom is the number of lookups before the first scan.
+	preloadFrom = 1000
+	// preloadMost bounds one Step.
+	preloadMost = 16 << 10
+)
 
 // Get loads the value of an entry.
 func (d *disk) Get(g flow.KeyGroup, key []byte) ([]byte, bool) {
@@ -27,12 +42,17 @@ func (d *disk) Get(g flow.KeyGroup, key []byte) ([]byte, bool) {
 		return nil, false
 	}
 	d.key = append(appendPrefix(d.key[:0], g, d.id), key...)
+	if bytes.Equal(d.key, d.absent) {
+		return nil, false
+	}
 	d.s.lookedUp(1)
+	d.credit += preloadPerLookup
 	v, c, err := d.s.db.Get(d.key)
 	if err != nil {
 		if !errors.Is(err, pebble.ErrNotFound) {
 			d.s.fail(d.s.wrap("loading an entry", err))
 		}
+		d.absent = append(d.absent[:0], d.key...)
 		return nil, false
 	}
 	d.got = c
@@ -50,6 +70,9 @@ func (d *disk) release() {
 func (d *disk) Scan(g flow.KeyGroup, prefix, from []byte, f func(key, value []byte) bool) {
 	if d.s.db == nil || d.s.failed() {
 		return
+	}
+	if len(prefix) > 0 { // It is the lookup of a map.
+		d.credit += preloadPerLookup
 	}
 	d.s.lookedUp(scanLookups)
 	d.key = append(appendPrefix(d.key[:0], g, d.id), prefix...)

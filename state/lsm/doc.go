@@ -71,6 +71,8 @@
 // operation, and 5 GB move in about a second. State that is smaller than 32 MB or a 64th of the store's memory is copied
 // instead, and so is a snapshot whose list has a field that is not known.
 //
+// A restored state is read on demand. If it is looked up often, it is also preloaded with a scan until memory is full.
+//
 // Tables are not read from end to end when they are restored: length and small files are checked at once, the sums of a
 // table's blocks when they are read.
 package lsm

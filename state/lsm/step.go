@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/state"
 )
 
@@ -45,11 +46,25 @@ func (s *Store) Step() (more bool) {
 	}
 	s.settle()
 	swept := s.sweeps.Step()
+	s.preload()
 	changed := s.changed()
 	if s.filling != nil {
 		more = !s.drain(s.pace.next(changed, time.Now()))
 	}
 	return s.balance(changed) || more || swept
+}
+
+// preload reads restored entries into memory, in proportion to the lookups that their states have made.
+func (s *Store) preload() {
+	for _, h := range s.states {
+		if h.preloader == nil || h.disk.credit < drainLeast {
+			continue
+		}
+		n := min(h.disk.credit, preloadMost)
+		if h.disk.credit = 0; !h.preloader.Preload(n) {
+			h.preloader = nil
+		}
+	}
 }
 
 // changed is the number of entries that have changed since the last cut.
@@ -126,6 +141,26 @@ func (s *Store) relieve() error {
 	return s.Err()
 }
 
+// Unchanged reports whether a snapshot in [state.FormLSM] would have the same contents as the last one. Expiring entries
+// count as a change, because each snapshot records the time up to which they have expired.
+func (s *Store) Unchanged() bool {
+	z := s.snap
+	if z == nil || z.form != state.FormLSM || s.flushed || s.filling != nil || s.failed() ||
+		z.meta.NextID != s.nextID || len(z.meta.States) != len(s.states) {
+		return false
+	}
+	for i, h := range s.states {
+		if h.paged == nil {
+			continue
+		}
+		_, expires := h.paged.(state.Sweeper)
+		if h.mountedAt >= z.number || h.paged.Changed() > 0 || expires && z.meta.States[i].Entries > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // Freeze makes a cut for a snapshot.
 func (s *Store) Freeze(form state.Form) (state.Snapshot, error) {
 	if err := s.Err(); err != nil {
@@ -143,11 +178,12 @@ func (s *Store) Freeze(form state.Form) (state.Snapshot, error) {
 		}
 		<-z.over
 	}
+	unchanged := invariants.Enabled && s.Unchanged()
 	z := s.newSnapshot(form)
 	if err := s.cut(z); err != nil {
 		return nil, s.fail(err)
 	}
-	s.snap = z
+	s.snap, s.flushed, z.job.unchanged = z, false, unchanged
 	return z, nil
 }
 
@@ -175,6 +211,7 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
+	s.flushed = true
 	s.begin(j, func(p state.Paged, put state.Put) { p.Flush(put) })
 	s.work <- j
 	return nil
@@ -238,6 +275,9 @@ func (s *Store) newPart() *part {
 // seal hands a part over to be written.
 func (s *Store) seal() {
 	if p := s.part; p != nil {
+		if s.filling.unchanged {
+			panic("state/lsm: a store that reported no change has written entries")
+		}
 		s.entrySize += (float64(p.size)/float64(len(p.refs)) - s.entrySize) / 4
 		s.filling.parts <- p
 		s.part = nil
@@ -313,6 +353,11 @@ func (s *Store) settleFirst() {
 	}
 	for _, p := range j.paged {
 		p.Settled()
+	}
+	for _, h := range s.states {
+		if h.disk != nil {
+			h.disk.absent = h.disk.absent[:0]
+		}
 	}
 }
 

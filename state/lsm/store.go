@@ -51,6 +51,7 @@ type Store struct {
 	entrySize float64 // bytes of an entry in a part, on average
 	snap      *snapshot
 	snapshots uint64
+	flushed   bool // since snap
 	views     views
 	counted   int64 // of env.tables
 
@@ -79,6 +80,10 @@ type held struct {
 	counts []int64     // count by key group; nil if that is not known
 	weight weight
 	from   []int // by key group: number of the snapshot that it was copied from, and one
+	// preloader is nil unless restored entries remain to be read.
+	preloader state.Preloader
+	// mountedAt is the number of snapshots that were taken before the state was registered.
+	mountedAt uint64
 }
 
 func (h *held) entries() int64 {
@@ -246,8 +251,11 @@ func (s *Store) hold(stored state.Stored) (*held, error) {
 }
 
 func (s *Store) mount(h *held, p state.Paged) {
-	h.disk = &disk{s: s, id: h.id}
-	h.paged, h.from = p, nil
+	h.disk = &disk{s: s, id: h.id, credit: -preloadFrom * preloadPerLookup}
+	if h.count > 0 {
+		h.preloader, _ = p.(state.Preloader)
+	}
+	h.paged, h.from, h.mountedAt = p, nil, s.snapshots
 	p.Mount(state.Mount{Disk: h.disk, MaxParallelism: s.opts.MaxParallelism, KeyGroups: s.opts.KeyGroups, Entries: h.count, Counts: h.counts})
 }
 

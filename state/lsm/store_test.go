@@ -74,6 +74,46 @@ func opener(tb testing.TB, memory int64, fs vfs.FS) statetest.Open {
 	}
 }
 
+func TestUnchanged(t *testing.T) {
+	s := opener(t, 64<<20, nil)(t, 128, flow.KeyGroupRange{End: 128}).(*Store)
+	sums, err := state.NewCells[uint64, struct{}, int64](s, state.Descriptor{Operator: "op", Name: "sum"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash, err := keyhash.For[uint64]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	snapshot := func(form state.Form) {
+		z, err := s.Freeze(form)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.catchUp(0)
+		z.Close()
+	}
+	for _, c := range []struct {
+		name   string
+		do     func()
+		change bool
+	}{
+		{"an insert", func() { sums.Put(hash(1), 1, struct{}{}, 1) }, true},
+		{"a read", func() { sums.Find(hash(1), 1, struct{}{}) }, false},
+		{"an eviction", func() { s.evict(1 << 20) }, false},
+		{"a flushed update", func() { sums.Put(hash(1), 1, struct{}{}, 2); err = s.flush(); s.catchUp(0) }, true},
+		{"a delete", func() { sums.Delete(hash(1), 1, struct{}{}) }, true},
+		{"a savepoint", func() { snapshot(state.FormPortable) }, true},
+		{"a new state", func() {
+			_, err = state.NewCells[uint64, struct{}, int64](s, state.Descriptor{Operator: "op", Name: "n"})
+		}, true},
+	} {
+		snapshot(state.FormLSM)
+		if c.do(); err != nil || s.Unchanged() == c.change {
+			t.Errorf("after %s, Unchanged is %t; error: %v", c.name, s.Unchanged(), err)
+		}
+	}
+}
+
 // TestStore runs the suite with room for all, and with next to none, so that
 // everything is evicted all the time.
 func TestStore(t *testing.T) {

@@ -30,6 +30,8 @@ type job struct {
 	snap  *snapshot // nil if the cut is only to make room
 	done  chan struct{}
 	err   error // once done
+	// unchanged is set only with invariants, if the cut must be empty.
+	unchanged bool
 }
 
 // run is the store's goroutine: it writes cuts, one after the other.

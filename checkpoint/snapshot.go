@@ -135,6 +135,9 @@ type Manifest struct {
 	Kind uint8 `msgpack:"kind" json:"kind"`
 	// Clock is where the job's clock stands from the epoch on, 0 where time passes.
 	Clock int64 `msgpack:"clock,omitempty" json:"clock,omitempty"`
+	// Reserved is the number of checkpoints after this one that may have completed without a manifest, because the job
+	// was idle. A restored job does not use their numbers again.
+	Reserved uint64 `msgpack:"reserved,omitempty" json:"reserved,omitempty"`
 	// Created is in microseconds since 1970.
 	Created        int64  `msgpack:"created" json:"created_us"`
 	Engine         string `msgpack:"engine" json:"engine"` // version

@@ -27,6 +27,8 @@ type committers struct {
 	unpublished bool
 	// republish says that the next start will commit the newest epoch once more. It belongs to run.
 	republish bool
+	// idle belongs to run.
+	idle idleDetector
 }
 
 // pendingCommit is an epoch to be committed.
@@ -100,7 +102,9 @@ func (c *committers) outcome(b flow.Barrier, m *checkpoint.Manifest, err error) 
 		acts, refused = c.a.epochs.CommitFailed(b.Epoch, s.opt.Now(), err)
 	} else {
 		acts, refused = c.a.epochs.Committed(b.Epoch, s.opt.Now())
-		s.keep(b, m)
+		if m != nil {
+			s.keep(b, m)
+		}
 	}
 	c.pending--
 	s.warn(refused)
@@ -109,8 +113,17 @@ func (c *committers) outcome(b flow.Barrier, m *checkpoint.Manifest, err error) 
 }
 
 // commit balances the books of an epoch, writes its manifest, which is the commit,
-// and has the sinks publish what they prepared.
+// and has the sinks publish what they prepared. It returns a nil manifest if it wrote none.
 func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
+	now := c.s.opt.Now()
+	step := c.idle.next(e, now)
+	switch step {
+	case skipManifest:
+		return nil, nil
+	case checkClaim:
+		return nil, c.checkClaim()
+	case writeManifest, writeReservation:
+	}
 	if err := c.audit(e); err != nil {
 		return nil, err
 	}
@@ -120,10 +133,14 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 		if m, err = c.manifest(e); err != nil {
 			return nil, err
 		}
+		if step == writeReservation {
+			m.Reserved = reservedCheckpoints
+		}
 		c.unpublished = true
 		if err := c.persist(e.Barrier, m); err != nil {
 			return nil, err
 		}
+		c.idle.stored(m, now)
 	}
 	if err := c.publish(e.Operators); err != nil {
 		return nil, err
@@ -150,6 +167,19 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 		}
 	}
 	return m, nil
+}
+
+// checkClaim ends an idle attempt that another one has replaced. An unreachable storage is no reason to restart a job
+// that has nothing to store.
+func (c *committers) checkClaim() error {
+	err := c.s.opt.Storage.CheckClaim(c.ctx)
+	if errors.Is(err, store.ErrFenced) {
+		return storageFailure("reading the commit log", err)
+	}
+	if err != nil && c.ctx.Err() == nil {
+		c.s.opt.Log.Warn("the commit log cannot be read", "err", err)
+	}
+	return nil
 }
 
 // audit compares the books of all tasks.

@@ -121,6 +121,16 @@ func (v *vault) Commit(_ context.Context, m *checkpoint.Manifest) error {
 	return err
 }
 
+func (v *vault) CheckClaim(context.Context) error {
+	v.Lock()
+	at, mine := v.at, v.mine
+	v.Unlock()
+	if at != mine {
+		return fmt.Errorf("%w: %d has", store.ErrFenced, at)
+	}
+	return v.note("check")
+}
+
 func (v *vault) Savepoint(ctx context.Context, dest string, m *checkpoint.Manifest) error {
 	if v.copying != nil {
 		select {

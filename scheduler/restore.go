@@ -19,6 +19,8 @@ type Storage interface {
 	// Commit makes m the newest manifest. After an error the attempt has to end, since
 	// nobody knows whether m counts; store.ErrFenced says that another has begun.
 	Commit(ctx context.Context, m *checkpoint.Manifest) error
+	// CheckClaim returns store.ErrFenced if another attempt has begun. It writes nothing.
+	CheckClaim(ctx context.Context) error
 	// Savepoint copies a committed manifest, with all that it names, to a place of the
 	// user's.
 	Savepoint(ctx context.Context, dest string, m *checkpoint.Manifest) error
@@ -97,6 +99,9 @@ func (c *committers) restore() (*restored, error) {
 	}
 	r := &restored{manifest: claimed.Manifest, sources: map[flow.OperatorID]*restoredSource{}}
 	r.first = claimed.Newest + 1
+	if m := r.manifest; m != nil {
+		r.first = max(r.first, flow.Epoch(m.Epoch+m.Reserved)+1)
+	}
 	target := target(s.opt.Plan)
 	var res *checkpoint.Restore
 	if r.manifest == nil && s.opt.From != nil {

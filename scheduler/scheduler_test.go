@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // crew is a worker whose tasks do what they are told at once, but for what the
 // test has taken over with hold.
 type crew struct {
+	idle atomic.Bool // The sink prepares no output.
 	*Scheduler
 	sync.Mutex
 	tasks  []api.Task
@@ -137,7 +139,7 @@ func (c *crew) InjectBarrier(m *api.InjectBarrier) {
 			a.Snapshot = checkpoint.AppendTaskSnapshot(nil, &checkpoint.TaskSnapshot{Chain: t.Chain, Subtask: t.Subtask,
 				Parallelism: len(c.tasks) / 2, End: flow.DefaultMaxParallelism})
 		}
-		if t.Chain == "sink" {
+		if t.Chain == "sink" && !c.idle.Load() {
 			a.Prepared = []api.Prepared{{Operator: "sink", Epoch: m.Epoch, Data: []byte{byte(m.Epoch)}}}
 		}
 		c.Ack(a)

@@ -365,6 +365,20 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	return nil
 }
 
+// CheckClaim returns an error that wraps ErrFenced if a newer attempt has begun. It only reads, and is for an attempt that
+// has nothing to commit.
+func (j *Job) CheckClaim(ctx context.Context) error {
+	j.commits.Lock()
+	defer j.commits.Unlock()
+	j.mu.Lock()
+	c := j.mu.claim
+	j.mu.Unlock()
+	if c == nil {
+		return fmt.Errorf("%w: job %s", ErrUnclaimed, j.id)
+	}
+	return j.behind(ctx, c)
+}
+
 func (j *Job) setClaimOnly(c *claim) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -98,6 +98,9 @@ func (t *Task) Begin(ctx context.Context, e flow.Epoch) *Upload {
 	return u
 }
 
+// Reuse records that a checkpoint references the files of the task's last snapshot, so that their local copies are retained.
+func (t *Task) Reuse(e flow.Epoch, files []checkpoint.File) { t.j.opts.Local.Snapshot(e, files) }
+
 // add makes room for a file and its key.
 func (u *Upload) add(name string) (at int, key string, err error) {
 	if err := context.Cause(u.ctx); err != nil {

@@ -334,6 +334,8 @@ func (k jobStorage) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	return k.j.Commit(ctx, &own)
 }
 
+func (k jobStorage) CheckClaim(ctx context.Context) error { return k.j.CheckClaim(ctx) }
+
 func (k jobStorage) Savepoint(ctx context.Context, dest string, m *checkpoint.Manifest) (err error) {
 	if local, ok := localDir(dest); ok {
 		if dest, err = filepath.Abs(local); err != nil {

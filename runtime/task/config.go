@@ -78,6 +78,8 @@ type Config struct {
 type Snapshots interface {
 	// Begin starts the files of one epoch. What is under way ends with ctx.
 	Begin(ctx context.Context, e flow.Epoch) SnapshotFiles
+	// Reuse records that a checkpoint has the files of the task's last snapshot.
+	Reuse(e flow.Epoch, files []checkpoint.File)
 }
 
 // SnapshotFiles takes the files of one epoch of one task. Its methods are called by

@@ -23,7 +23,7 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 	var s *snapshot
 	if t.cfg.Snapshots != nil {
 		var err error
-		if s, err = t.freeze(b, began); err != nil {
+		if s, err = t.freeze(b, began, f == nil); err != nil {
 			return err
 		}
 	}
@@ -31,7 +31,7 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 	t.sampleState()
 	t.warnLate()
 	if err := t.broadcast(flow.BarrierControl(b)); err != nil {
-		if s != nil {
+		if s != nil && s.frozen != nil {
 			s.drop(err)
 		}
 		return err
@@ -46,8 +46,19 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 	s.prepared, s.overtaken = prepared, f
 	s.result.Books = t.books()
 	s.result.Pause = time.Since(began).Microseconds()
-	t.snapshots.add(s)
-	return t.stateErr()
+	if s.frozen != nil {
+		t.snapshots.add(s)
+		return t.stateErr()
+	}
+	if err := t.stateErr(); err != nil {
+		return err
+	}
+	if keyed := s.result.Keyed; keyed != nil {
+		t.cfg.Snapshots.Reuse(b.Epoch, keyed.Files)
+	}
+	s.result.Took = s.result.Pause
+	t.cfg.Listener.Ack(b.Epoch, prepared, &s.result)
+	return nil
 }
 
 // prepare tells all operators of the barrier, and keeps what sinks prepare.
@@ -75,8 +86,9 @@ func (t *Task) prepare(b flow.Barrier) error {
 }
 
 // freeze takes what the task holds between two records: all but the keyed state is
-// small and is copied, the keyed state is marked and written later.
-func (t *Task) freeze(b flow.Barrier, began time.Time) (*snapshot, error) {
+// small and is copied, the keyed state is marked and written later. If the keyed state is unchanged, the
+// snapshot references the files of the last one, and has nothing frozen.
+func (t *Task) freeze(b flow.Barrier, began time.Time, aligned bool) (*snapshot, error) {
 	groups := t.nodes[0].ctx.KeyGroups
 	s := &snapshot{barrier: b, began: began, result: checkpoint.TaskSnapshot{
 		Chain: string(t.cfg.ID.Chain), Subtask: t.cfg.ID.Subtask, Parallelism: t.cfg.Chain.Parallelism,
@@ -94,6 +106,9 @@ func (t *Task) freeze(b flow.Barrier, began time.Time) (*snapshot, error) {
 	form := state.FormLSM
 	if b.Kind == flow.BarrierSavepoint {
 		form = state.FormPortable
+	} else if keyed, ok := t.snapshots.reusable(); ok && aligned && t.unchanged() && !t.views.wanted() {
+		s.result.Keyed = keyed
+		return s, nil
 	}
 	z, err := t.store.Freeze(form)
 	if err != nil {
@@ -102,6 +117,12 @@ func (t *Task) freeze(b flow.Barrier, began time.Time) (*snapshot, error) {
 	s.frozen = z
 	t.storePending.Store(true)
 	return s, nil
+}
+
+// unchanged reports whether the state backend knows that nothing has changed since its last snapshot.
+func (t *Task) unchanged() bool {
+	s, ok := t.store.(interface{ Unchanged() bool })
+	return ok && s.Unchanged()
 }
 
 // snapshotOperator asks an operator for what it keeps beside keyed state: a source for its splits,

@@ -21,18 +21,21 @@ import (
 // slowStore is a store whose snapshots are written when the test says so.
 type slowStore struct {
 	state.Store
-	r      *rig
-	none   bool   // it has no states
-	freeze error  // of Freeze
-	broken error  // of Err
-	steps  int    // that are to be done
-	notify func() // what the task gave
-	writes chan func() error
-	zs     []*slowSnapshot
+	r         *rig
+	none      bool  // it has no states
+	freeze    error // of Freeze
+	broken    error // of Err
+	unchanged bool
+	steps     int    // that are to be done
+	notify    func() // what the task gave
+	writes    chan func() error
+	zs        []*slowSnapshot
 }
 
 func (s *slowStore) Err() error      { s.r.Lock(); defer s.r.Unlock(); return s.broken }
 func (s *slowStore) Notify(f func()) { s.notify = f }
+
+func (s *slowStore) Unchanged() bool { s.r.Lock(); defer s.r.Unlock(); return s.unchanged }
 
 func (s *slowStore) Step() bool {
 	s.r.Lock()
@@ -93,6 +96,10 @@ type shelved struct {
 }
 
 func (s shelf) Begin(_ context.Context, e flow.Epoch) SnapshotFiles { return &shelved{r: s.r, e: e} }
+
+func (s shelf) Reuse(e flow.Epoch, files []checkpoint.File) {
+	s.r.add("%d reuses %s", e, files[0].Blob)
+}
 
 func (s *shelved) Create(name string) (io.WriteCloser, error) { return &shelvedFile{s, name}, nil }
 func (s *shelved) Link(name, _ string) error                  { return s.add(name) }
@@ -163,6 +170,43 @@ func (s *saving) over(t *testing.T) {
 		t.Error(err)
 	}
 	s.take()
+}
+
+// An unchanged store reuses its last snapshot, but not one that failed, is pending or is a savepoint.
+func TestUnchangedStateReusesItsFiles(t *testing.T) {
+	inBubble(t, "one", func(t *testing.T) {
+		s := newSaving(t, "a", nil, 1)
+		setUnchanged := func(to bool) { s.Lock(); defer s.Unlock(); s.store.unchanged = to }
+		checkpointWith := func(c flow.Control, want string) {
+			t.Helper()
+			s.control(0, 0, c)
+			synctest.Wait()
+			if got := s.take(); !strings.Contains(got, want) || strings.Contains(got, "freeze") == strings.Contains(got, "reuses") {
+				t.Fatalf("checkpoint %d: got %s, want %s", c.Barrier.Epoch, got, want)
+			}
+		}
+		write := func(err error) { s.written(err); synctest.Wait(); s.take() }
+		setUnchanged(true)
+		checkpointWith(barrier(1), "freeze")
+		write(errors.New("the disk is full"))
+		checkpointWith(barrier(2), "freeze")
+		checkpointWith(barrier(3), "freeze")
+		write(nil)
+		write(nil)
+		checkpointWith(barrier(4), "4 reuses 3/f")
+		checkpointWith(barrier(5), "5 reuses 3/f")
+		if z := s.acked[len(s.acked)-1]; z.Bytes != 0 || z.Keyed.Files[0].Blob != "3/f" || len(z.Books) == 0 {
+			t.Errorf("acknowledged %+v", z)
+		}
+		checkpointWith(flow.BarrierControl(flow.Barrier{Epoch: 6, Kind: flow.BarrierSavepoint}), "freeze portable")
+		write(nil)
+		checkpointWith(barrier(7), "freeze lsm")
+		write(nil)
+		setUnchanged(false)
+		checkpointWith(barrier(8), "freeze lsm")
+		write(nil)
+		s.over(t)
+	})
 }
 
 func TestSnapshotIsWrittenBesideTheTask(t *testing.T) {

@@ -21,8 +21,8 @@ type snapshot struct {
 	began     time.Time
 	prepared  []checkpoint.Committable
 	result    checkpoint.TaskSnapshot
-	frozen    state.Snapshot
-	overtaken *inFlight // nil where the epoch was aligned
+	frozen    state.Snapshot // nil if the keyed state is that of the last snapshot
+	overtaken *inFlight      // nil where the epoch was aligned
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -48,6 +48,9 @@ type snapshotWriter struct {
 	mu      struct {
 		sync.Mutex
 		queue []*snapshot // the first is being written
+		// stored indicates that the last snapshot was written completely, and is not a savepoint. keyed is its keyed state.
+		stored bool
+		keyed  *checkpoint.Keyed
 	}
 }
 
@@ -60,6 +63,13 @@ func (v *snapshotWriter) add(s *snapshot) {
 	if len(v.mu.queue) == 1 {
 		v.running.Go(v.run)
 	}
+}
+
+// reusable returns the keyed state of the last snapshot, if its files are still in storage and no write is pending.
+func (v *snapshotWriter) reusable() (*checkpoint.Keyed, bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.mu.keyed, v.mu.stored && len(v.mu.queue) == 0
 }
 
 // drop gives up an epoch that has not been acknowledged. A write that has come to its
@@ -123,6 +133,9 @@ func (v *snapshotWriter) save(s *snapshot) {
 	s.closed.Do(s.frozen.Close)
 	gaveUp := s.ctx.Err() != nil
 	s.cancel(nil)
+	v.mu.Lock()
+	v.mu.keyed, v.mu.stored = s.result.Keyed, err == nil && s.barrier.Kind != flow.BarrierSavepoint
+	v.mu.Unlock()
 	switch {
 	case err == nil:
 		s.result.Took = time.Since(s.began).Microseconds()

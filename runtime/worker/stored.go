@@ -33,6 +33,8 @@ func (s storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles 
 	return s.t().Begin(ctx, e)
 }
 
+func (s storedTask) Reuse(e flow.Epoch, files []checkpoint.File) { s.t().Reuse(e, files) }
+
 // Staged makes the operator.Staging of each attempt of a job whose checkpoints are
 // kept by j. It is for committers as well as for tasks.
 func Staged(j *store.Job) func(flow.Attempt) operator.Staging {

@@ -20,11 +20,12 @@ type Options struct {
 	Value       int     // bytes of state of a key, for cluster-rescale
 	Parallelism int     // default 2
 	Rate        float64 // events per second, for latency; of event time, for nexmark
-	Query       string  // of nexmark or files: its name or all
+	Query       string  // of nexmark, files or sql-state: its name or all
 	Input       string  // a directory of text, for wordcount; of events, for nexmark; of rows, for files
 	Write       string  // a directory for events or rows, which nexmark and files write in place of running queries
 	As          string  // their format there: jsonl, avro, csv or parquet; default jsonl
 	SQL         bool    // for nexmark: run the texts that Flink runs, in place of the pipelines in Go
+	TimeBounds  bool    // with SQL: use the texts whose joins declare time bounds, where there are any
 	NoFloor     bool    // leave out the program written by hand
 	Agents      int     // simulated ones, for scale
 	Tasks       int     // of all of them
@@ -40,13 +41,14 @@ type Options struct {
 
 	Mode run.Mode // default streaming; sort runs in batch mode
 
-	// Settle is how long a cluster is looked at while nothing happens. Default 10 s.
+	// Settle is how long a cluster or an idle job is observed. The default depends on the case.
 	Settle time.Duration
 
 	// Redis is the path of redis-server, for lookups. Default: that on PATH, or none.
 	Redis string
 
-	weir string // path of weir, for its agents; empty: this program
+	warmUp time.Duration // of idle; 0: the default
+	weir   string        // path of weir, for its agents; empty: this program
 }
 
 // Case is one benchmark.
@@ -104,7 +106,7 @@ type Result struct {
 
 // Cases lists the cases by name.
 func Cases() []Case {
-	cs := []Case{passthrough, keyed, window, files, joining, wordcount, latency, startup, restart, sorting, clusterKeyed, shuffling, scale, clusterRecovery, clusterRescale, clusterStartup, nexmarking, lookups}
+	cs := []Case{passthrough, keyed, window, files, joining, wordcount, latency, startup, restart, sorting, clusterKeyed, shuffling, scale, clusterRecovery, clusterRescale, clusterStartup, nexmarking, lookups, idling, sqlState}
 	slices.SortFunc(cs, func(a, b Case) int { return strings.Compare(a.Name, b.Name) })
 	return cs
 }

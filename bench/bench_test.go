@@ -31,7 +31,7 @@ func TestCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range Cases() {
-		if c.Name == restart.Name || c.Name == scale.Name || c.Name == lookups.Name || strings.HasPrefix(c.Name, "cluster-") {
+		if c.Name == restart.Name || c.Name == scale.Name || c.Name == lookups.Name || c.Name == idling.Name || strings.HasPrefix(c.Name, "cluster-") {
 			continue // it is durable, or has a test of its own
 		}
 		o := Options{Events: 200_000, Keys: 1000, Rate: 200_000}
@@ -51,6 +51,14 @@ func TestCases(t *testing.T) {
 				t.Errorf("%s: nothing was measured: %+v", c.Name, r)
 			}
 		}
+	}
+}
+
+// TestIdle ends before the job counts as idle, so it must see the manifests.
+func TestIdle(t *testing.T) {
+	_, files, err := measureIdle(t.Context(), Options{Parallelism: 2, Checkpoint: 100 * time.Millisecond, Settle: 2 * time.Second, warmUp: 3 * time.Second}, 3)
+	if err != nil || files == 0 {
+		t.Errorf("%d files, %v", files, err)
 	}
 }
 

@@ -121,7 +121,11 @@ func buildNexmark(p *sdk.Pipeline, o Options, n int64, dir string) (sums, error)
 		if o.Input != "" || o.Write != "" {
 			return nil, errors.New("the SQL benchmark generates its events while it runs: omit --input and --write")
 		}
-		rows, _, err := nexmark.SQL(p, nexmark.Source(p, nexmark.Config{Rate: o.Rate, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism)), o.Query)
+		if o.TimeBounds && o.Rate != 0 {
+			return nil, errors.New("the time bounds hold for the default rate: omit --rate")
+		}
+		events := nexmark.Source(p, nexmark.Config{Rate: o.Rate, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism))
+		rows, _, err := nexmark.SQL(p, events, o.Query, o.TimeBounds)
 		if err == nil {
 			sdk.Write(rows, blackhole.New[table.Chunk]())
 		}

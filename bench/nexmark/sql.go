@@ -2,6 +2,7 @@ package nexmark
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 
 	"github.com/weirflow/weir/bench/peers/flink"
@@ -17,11 +18,21 @@ type sideRow struct {
 	Text string
 }
 
-// SQL adds a query by the text that Flink runs. The views that it reads there are streams here.
-func SQL(p *sdk.Pipeline, events *sdk.Stream[Event], name string) (*sdk.Stream[table.Chunk], []table.Column, error) {
+var auctionJoin = regexp.MustCompile(`ON (a\.id = b\.auction|b\.auction = a\.id)`)
+
+// timeBound holds for all bids at the default rate.
+const timeBound = "b.happened BETWEEN a.happened - INTERVAL '1' SECOND AND a.happened + INTERVAL '1' SECOND"
+
+// SQL adds a query by the text that Flink runs. The views that it reads there are streams here. With timeBounds, the joins
+// of bids and auctions also declare what the Go pipelines rely on: a bid is near its auction in time.
+func SQL(p *sdk.Pipeline, events *sdk.Stream[Event], name string, timeBounds bool) (*sdk.Stream[table.Chunk], []table.Column, error) {
 	text, err := flink.Texts.ReadFile("sql/" + name + ".sql")
 	if err != nil {
 		return nil, nil, fmt.Errorf("the text of %s: %w", name, err)
+	}
+	query := string(text)
+	if timeBounds {
+		query = auctionJoin.ReplaceAllString(query, "$0 AND "+timeBound)
 	}
 	tables := []sql.Option{
 		sql.TimedTable("person", of(events, PersonEvent, func(e *Event) *Person { return e.Person }), "happened"),
@@ -32,7 +43,7 @@ func SQL(p *sdk.Pipeline, events *sdk.Stream[Event], name string) (*sdk.Stream[t
 		side := datagen.New(func(i int64) sideRow { return sideRow{i, strconv.FormatInt(i, 10)} }, datagen.Count(10_000))
 		tables = append(tables, sql.Table("side", sdk.Read(p, side)))
 	}
-	rows, columns := sql.Chunks(p, "CREATE VIEW clocked AS SELECT *, PROCTIME() AS now FROM bid;\n"+string(text), tables...)
+	rows, columns := sql.Chunks(p, "CREATE VIEW clocked AS SELECT *, PROCTIME() AS now FROM bid;\n"+query, tables...)
 	return rows, columns, nil
 }
 

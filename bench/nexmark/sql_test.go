@@ -265,13 +265,32 @@ func TestSQL(t *testing.T) {
 		if hand.around == "" {
 			t.Run(q.Name+"/measured", func(t *testing.T) {
 				compare(t, added(t, 2, nil, func(p *sdk.Pipeline) (*sdk.Stream[table.Chunk], []table.Column) {
-					rows, columns, err := nexmark.SQL(p, nexmark.Source(p, config, datagen.Count(n), datagen.Splits(2)), q.Name)
+					rows, columns, err := nexmark.SQL(p, nexmark.Source(p, config, datagen.Count(n), datagen.Splits(2)), q.Name, false)
 					if err != nil {
 						t.Fatal(err)
 					}
 					return rows, columns
 				}), want)
 			})
+		}
+	}
+}
+
+// TestTimeBounds checks that the declared bounds exclude no bid.
+func TestTimeBounds(t *testing.T) {
+	for _, name := range []string{"q4", "q9", "q20"} {
+		results := func(bounds bool) map[string]int {
+			return added(t, 2, nil, func(p *sdk.Pipeline) (*sdk.Stream[table.Chunk], []table.Column) {
+				rows, columns, err := nexmark.SQL(p, nexmark.Source(p, nexmark.Config{Live: true}, datagen.Count(30_000), datagen.Splits(2)), name, bounds)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return rows, columns
+			})
+		}
+		want := results(false)
+		if compare(t, results(true), want); len(want) == 0 {
+			t.Errorf("%s has no results", name)
 		}
 	}
 }

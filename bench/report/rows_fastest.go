@@ -37,12 +37,6 @@ func besideFastest() []page.Section {
 				stream("window-10s", "sums in windows of 10 s", "window", "50000000", "100000", false),
 				stream("join-1M", "20 M events joined with a stream of a million rows", "join", "20000000", "1000000", true),
 			}},
-		{Name: "epochs", Title: "The cost of checkpoints", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory}, Text: checkpointsText, Rows: []page.Row{{
-			Name: "epochs", What: "running sums of 100,000 keys", Sides: []page.Side{
-				weir("keyed", "--no-floor", "--events", "50000000", "--checkpoint", "1s"),
-				{Name: "no checkpoints", Command: weir("keyed", "--no-floor", "--events", "50000000").Command},
-			},
-		}}},
 	}
 }
 
@@ -56,8 +50,6 @@ const streamsText = "These are the cases `keyed`, `window` and `join` of `weir b
 with two workers each. **All engines keep their state in memory only, without checkpoints.** They generate the same events and must return
 the same results. In the join, all engines store every record of both inputs; Weir stores the key with each value, timely once. Differential dataflow does less work in the sums: it emits
 one update per key for each 65,536 events of a worker, where the others emit one per event. It has no windows.`
-
-const checkpointsText = `The same job runs with its state on disk and an exactly-once checkpoint every second, and with its state in memory and no checkpoints.`
 
 // table is a query of `weir bench files`.
 func table(name, what, query, input, rows string, more ...string) page.Row {

@@ -111,7 +111,7 @@ periodic checkpoints, whose cost is also reported.`,
 	f.IntVar(&o.Value, "value", 0, "bytes of state per key, for cluster-recovery and cluster-rescale")
 	f.IntVar(&o.Parallelism, "parallelism", 2, "number of subtasks of each operator")
 	f.Float64Var(&o.Rate, "rate", 0, "records per second, for latency; events per second of event time, for nexmark (default 10000)")
-	f.StringVar(&o.Query, "query", "all", "for nexmark: q0 to q22; for files: group, window, sort, copy-numbers or copy-records; or all")
+	f.StringVar(&o.Query, "query", "all", "for nexmark: q0 to q22; for files: group, window, sort, copy-numbers or copy-records; for sql-state: join or topn; or all")
 	f.StringVar(&o.Input, "input", "", "directory of text files, for wordcount (default: 100 MB are generated); of events, for nexmark; of rows, for files")
 	f.StringVar(&o.Write, "write", "", "for nexmark and files: write the events or rows to this directory, and run no query")
 	f.StringVar(&o.As, "as", "jsonl", "format for --write: jsonl, avro, csv or parquet; --input detects it from the file names")
@@ -130,6 +130,7 @@ periodic checkpoints, whose cost is also reported.`,
 	f.StringVar(&o.Redis, "redis", "", "`PATH` of redis-server, for lookups (default: the one on PATH, or none)")
 	f.StringVar(&o.Profile, "executor-profiles", "", "directory for executor profiles, for cluster benchmarks")
 	f.BoolVar(&o.SQL, "sql", false, "for nexmark: run the SQL queries instead of the Go pipelines")
+	f.BoolVar(&o.TimeBounds, "time-bounds", false, "with --sql: run q4, q9 and q20 as interval joins")
 	f.BoolVar(&o.NoFloor, "no-floor", false, "skip the hand-written baseline")
 	f.StringVarP(&format, "format", "o", "text", "text or json")
 	return cmd
@@ -199,7 +200,10 @@ func printFigures(w io.Writer, r bench.Result) error {
 	fmt.Fprintf(w, "%s\t%d events\t%.1f s\n", r.Case, r.Events, r.WallS)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, f := range r.Figures {
-		fmt.Fprintf(t, "  %s\t%.4g %s\tgoal %.4g", f.What, f.Value, f.Unit, f.Goal)
+		fmt.Fprintf(t, "  %s\t%.4g %s", f.What, f.Value, f.Unit)
+		if f.Goal > 0 {
+			fmt.Fprintf(t, "\tgoal %.4g", f.Goal)
+		}
 		if f.PeerValue > 0 {
 			fmt.Fprintf(t, "\t%s: %.4g", f.Peer, f.PeerValue)
 		}

@@ -44,7 +44,7 @@ func Render(sections []Section, m Machine, runs []Run, old string) (markdown str
 			kept, _, _ = strings.Cut(kept, "\n## ")
 			if at := results.FindStringIndex(kept); at != nil {
 				b.WriteString(kept[at[0]:])
-			} else {
+			} else if len(s.Rows) > 0 {
 				b.WriteString("\nNot measured yet.\n")
 			}
 			continue

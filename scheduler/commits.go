@@ -121,7 +121,9 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 	case skipManifest:
 		return nil, nil
 	case checkClaim:
-		return nil, c.checkClaim()
+		if stored, err := c.checkClaim(); stored || err != nil {
+			return nil, err
+		}
 	case writeManifest, writeReservation:
 	}
 	if err := c.audit(e); err != nil {
@@ -169,17 +171,17 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 	return m, nil
 }
 
-// checkClaim ends an idle attempt that another one has replaced. An unreachable storage is no reason to restart a job
-// that has nothing to store.
-func (c *committers) checkClaim() error {
+// checkClaim ends an idle attempt that another one has replaced, and reports whether the last manifest may still be stored.
+// An unreachable storage is no reason to restart a job that has nothing to store.
+func (c *committers) checkClaim() (stored bool, _ error) {
 	err := c.s.opt.Storage.CheckClaim(c.ctx)
 	if errors.Is(err, store.ErrFenced) {
-		return storageFailure("reading the commit log", err)
+		return false, storageFailure("reading the commit log", err)
 	}
 	if err != nil && c.ctx.Err() == nil {
-		c.s.opt.Log.Warn("the commit log cannot be read", "err", err)
+		c.s.opt.Log.Warn("checking the commit log", "err", err)
 	}
-	return nil
+	return !errors.Is(err, store.ErrNotFound), nil
 }
 
 // audit compares the books of all tasks.

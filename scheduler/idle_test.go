@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -31,7 +32,9 @@ func TestIdleJob(t *testing.T) {
 	bubble(t, "it writes only when there is output", func(t *testing.T) {
 		v := newVault()
 		c, done := idle(t, v)
+		v.Lock()
 		v.fail["check"] = errors.New("no route to host")
+		v.Unlock()
 		told := during(c, time.Minute)
 		if strings.Contains(told, "manifest") || strings.Contains(told, "collect") || strings.Count(told, "committed") != 60 || strings.Count(told, "check") != 6 {
 			t.Error(told)
@@ -60,6 +63,18 @@ func TestIdleJob(t *testing.T) {
 		if m := v.newest(); m.Epoch != 26 || m.Reserved != 0 {
 			t.Errorf("%+v", m)
 		}
+	})
+	bubble(t, "a deleted manifest is written again", func(t *testing.T) {
+		v := newVault()
+		c, done := idle(t, v)
+		v.Lock()
+		v.fail["check"] = store.ErrNotFound
+		v.Unlock()
+		if told := during(c, claimCheckInterval); !strings.Contains(told, "manifest") {
+			t.Error(told)
+		}
+		c.Cancel()
+		<-done
 	})
 	bubble(t, "it is fenced", func(t *testing.T) {
 		v := newVault()

@@ -19,7 +19,7 @@ type Storage interface {
 	// Commit makes m the newest manifest. After an error the attempt has to end, since
 	// nobody knows whether m counts; store.ErrFenced says that another has begun.
 	Commit(ctx context.Context, m *checkpoint.Manifest) error
-	// CheckClaim returns store.ErrFenced if another attempt has begun. It writes nothing.
+	// CheckClaim returns store.ErrFenced if another attempt has begun, and store.ErrNotFound if the last manifest is gone.
 	CheckClaim(ctx context.Context) error
 	// Savepoint copies a committed manifest, with all that it names, to a place of the
 	// user's.

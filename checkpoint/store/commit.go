@@ -365,8 +365,8 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	return nil
 }
 
-// CheckClaim returns an error that wraps ErrFenced if a newer attempt has begun. It only reads, and is for an attempt that
-// has nothing to commit.
+// CheckClaim is for an attempt that has nothing to commit, and only reads. Its error wraps ErrFenced if a newer attempt has
+// begun, and ErrNotFound if the attempt's last entry has been deleted.
 func (j *Job) CheckClaim(ctx context.Context) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
@@ -376,7 +376,16 @@ func (j *Job) CheckClaim(ctx context.Context) error {
 	if c == nil {
 		return fmt.Errorf("%w: job %s", ErrUnclaimed, j.id)
 	}
-	return j.behind(ctx, c)
+	numbers, err := j.numbers(ctx)
+	switch own := c.next - 1; {
+	case err != nil:
+		return err
+	case len(numbers) == 0 || slices.Max(numbers) < own:
+		return fmt.Errorf("%w: %s", ErrNotFound, j.entryKey(own))
+	case slices.Max(numbers) > own:
+		return j.behind(ctx, c)
+	}
+	return nil
 }
 
 func (j *Job) setClaimOnly(c *claim) {

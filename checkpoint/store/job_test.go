@@ -547,3 +547,22 @@ func TestUploadEnds(t *testing.T) {
 		t.Error(left, err)
 	}
 }
+
+func TestCheckClaim(t *testing.T) {
+	b := open(t, store.JobOptions{})
+	b.must(b.commit(1, 10))
+	b.must(b.j.CheckClaim(t.Context()))
+	other := store.OpenJob(b.dir, "job", store.JobOptions{})
+	_, _, err := other.Claim(t.Context(), 0)
+	b.must(err)
+	if err := b.j.CheckClaim(t.Context()); !errors.Is(err, store.ErrFenced) {
+		t.Errorf("after another claim: %v", err)
+	}
+	for info, err := range b.dir.List(t.Context(), "jobs/job/log/") {
+		b.must(err)
+		b.must(b.dir.Delete(t.Context(), info.Key))
+	}
+	if err := other.CheckClaim(t.Context()); !errors.Is(err, store.ErrNotFound) {
+		t.Errorf("without a log: %v", err)
+	}
+}

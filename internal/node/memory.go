@@ -3,6 +3,7 @@ package node
 import (
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
 
 	"github.com/weirflow/weir/internal/base/mempool"
 )
@@ -35,4 +36,14 @@ func LimitMemory(process int64) (restore func()) {
 			debug.SetGCPercent(percent)
 		}
 	}
+}
+
+// CollectSooner undoes the change of GOGC by [LimitMemory] until restore is called. Without that change it does nothing.
+func CollectSooner() (restore func()) {
+	current := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	if metrics.Read(current); current[0].Value.Uint64() != collectAt || os.Getenv("GOGC") != "" {
+		return func() {}
+	}
+	debug.SetGCPercent(100)
+	return func() { debug.SetGCPercent(collectAt) }
 }

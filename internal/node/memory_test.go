@@ -36,3 +36,17 @@ func TestLimitMemory(t *testing.T) {
 		t.Errorf("garbage is collected at %d %%, though the user has said 50", got)
 	}
 }
+
+func TestCollectSooner(t *testing.T) {
+	t.Setenv("GOGC", "")
+	defer debug.SetGCPercent(debug.SetGCPercent(150))
+	for before, want := range map[int]int{collectAt: 100, 150: 150} {
+		debug.SetGCPercent(before)
+		restore := CollectSooner()
+		during := debug.SetGCPercent(want)
+		restore()
+		if after := debug.SetGCPercent(before); during != want || after != before {
+			t.Errorf("GOGC was %d, then %d and then %d", before, during, after)
+		}
+	}
+}

@@ -23,6 +23,7 @@ func (n *Session) prepareReplication(r *parse.Replicate, o host.Options) (*Job, 
 	if o.State.Location == "" && !n.Distributed {
 		return nil, parse.Errorf(r.Place, "", "REPLICATE needs checkpoints, from which it resumes").Instead("run it with --state")
 	}
+	o.SmallHeap = true
 	return &Job{Plan: plan, Options: o}, nil
 }
 

@@ -45,6 +45,8 @@ type Options struct {
 	Registry *obs.Registry
 	Log      *slog.Logger
 	State    State
+	// SmallHeap makes the process collect garbage sooner while the job runs. It suits a job that mostly waits for servers.
+	SmallHeap bool
 }
 
 // State configures the checkpoints and the state backend of a job.

@@ -29,6 +29,9 @@ func (r Runner) Run(ctx context.Context, p *graph.Plan, o host.Options) error {
 	if err != nil {
 		return err
 	}
+	if o.SmallHeap {
+		defer node.CollectSooner()()
+	}
 	if r.Stopping == nil || o.State.Location == "" {
 		return job.Run(ctx)
 	}

@@ -45,6 +45,7 @@ func (f *walStream) startReplication(ctx context.Context, lsn uint64, binary boo
 	if err != nil {
 		return err
 	}
+	f.wal.streaming.Store(true)
 	f.committed.lsn.CompareAndSwap(0, lsn)
 	beat, end := context.WithCancel(context.WithoutCancel(ctx))
 	f.end = end

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,7 +17,8 @@ import (
 type feed struct {
 	*pgconn.PgConn
 	in  *bufio.Reader
-	row []byte // the buffer of receive for the rows of a query
+	wal *walConn // nil unless it is a replication connection
+	row []byte   // the buffer of receive for the rows of a query
 }
 
 // atOnce is how much is taken from the network at once.
@@ -30,6 +32,15 @@ func (s *source) dial(ctx context.Context, replication string) (*feed, error) {
 	config.RuntimeParams["client_encoding"] = "UTF8"
 	if replication != "" {
 		config.RuntimeParams["replication"] = replication
+		dial := config.DialFunc
+		config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+			socket, err := dial(ctx, network, address)
+			if err != nil || f.PgConn != nil { // pgx also dials to cancel a request.
+				return socket, err
+			}
+			f.wal = &walConn{Conn: socket}
+			return f.wal, nil
+		}
 	}
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
 		f.in = bufio.NewReaderSize(r, atOnce)

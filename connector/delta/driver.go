@@ -2,7 +2,6 @@ package delta
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -50,10 +49,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 		})
 	}
 	alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
-	if err = r.describe(ctx, t); errors.Is(err, ErrNoTable) && r.catalog == nil { // A catalog's error has its own remedy.
-		err = fmt.Errorf("%w; check the path, or create the table", err)
-	}
-	return lake.Evolving{Defined: t, Change: alter}, err
+	return lake.Evolving{Defined: t, Change: alter}, r.describe(ctx, t)
 }
 
 func (r *reading) feedOptions(d *connector.Definition) (err error) {

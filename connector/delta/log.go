@@ -231,7 +231,7 @@ func (l *log) loadOnce(ctx context.Context, v version, until time.Time) (*state,
 func (l *log) versionOf(ctx context.Context, all *listing, v version, until time.Time) (version, error) {
 	switch {
 	case all.latest() == newest:
-		return 0, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
+		return 0, fmt.Errorf("delta: %w at %s; check the path, or create the table", ErrNoTable, l.at)
 	case !until.IsZero():
 		return l.versionAt(ctx, all, until)
 	case v == newest:

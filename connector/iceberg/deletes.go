@@ -166,7 +166,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 	}
 	t, c, err := r.load(ctx)
 	if err != nil {
-		return err
+		return failed(err)
 	}
 	defer c.Close() // It was only read.
 	s := t.snapshot(id)

@@ -3,7 +3,6 @@ package iceberg
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -85,10 +84,8 @@ func nameOf(d *connector.Definition) (string, catalogs, error) {
 // describe finds the columns and the size of what is read.
 func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 	t, c, err := r.load(ctx)
-	if errors.Is(err, ErrNoTable) {
-		return fmt.Errorf("%w; check the name or the path, or create the table", err)
-	} else if err != nil {
-		return err
+	if err != nil {
+		return explainNoTable(err)
 	}
 	defer c.Close() // It was only read.
 	if t, err = r.onBranch(t); err != nil {

@@ -152,7 +152,15 @@ func failed(err error) error {
 		store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission, s3.ErrNoCredentials} {
 		stays = stays || errors.Is(err, is)
 	}
-	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !stays, Cause: err}
+	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !stays, Cause: explainNoTable(err)}
+}
+
+// explainNoTable adds a remedy to an error that wraps [ErrNoTable].
+func explainNoTable(err error) error {
+	if errors.Is(err, ErrNoTable) {
+		return fmt.Errorf("%w; check the name or the path, or create the table", err)
+	}
+	return err
 }
 
 // user is a failure that only the user can mend.

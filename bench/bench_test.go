@@ -54,6 +54,13 @@ func TestCases(t *testing.T) {
 	}
 }
 
+// TestSQLStateTopN runs the query that TestCases omits. The case checks its own result.
+func TestSQLStateTopN(t *testing.T) {
+	if r, err := sqlState.Run(t.Context(), Options{Query: "topn", Events: 20_000}); err != nil || r.Check == 0 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
 // TestIdle ends before the job counts as idle, so it must see the manifests.
 func TestIdle(t *testing.T) {
 	_, files, err := measureIdle(t.Context(), Options{Parallelism: 2, Checkpoint: 100 * time.Millisecond, Settle: 2 * time.Second, warmUp: 3 * time.Second}, 3)

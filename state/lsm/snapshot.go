@@ -21,13 +21,12 @@ const portableFile = "state"
 
 // snapshot is what a store held at a cut.
 type snapshot struct {
-	s      *Store
-	number uint64 // in the store, from 1
-	form   state.Form
-	meta   meta
-	job    *job
-	dir    string        // of links, in FormLSM
-	over   chan struct{} // closed when it is written or closed, and no longer written
+	s    *Store
+	form state.Form
+	meta meta
+	job  *job
+	dir  string        // of links, in FormLSM
+	over chan struct{} // closed when it is written or closed, and no longer written
 
 	view *pebble.Snapshot // in FormPortable
 	mu   struct {
@@ -42,7 +41,7 @@ type snapshot struct {
 
 func (s *Store) newSnapshot(form state.Form) *snapshot {
 	s.snapshots++
-	z := &snapshot{s: s, number: s.snapshots, form: form, over: make(chan struct{}), dir: s.fs.PathJoin(s.dirOut, fmt.Sprintf("%06d", s.snapshots))}
+	z := &snapshot{s: s, form: form, over: make(chan struct{}), dir: s.fs.PathJoin(s.dirOut, fmt.Sprintf("%06d", s.snapshots))}
 	z.meta = meta{MaxParallelism: s.opts.MaxParallelism, KeyGroups: s.opts.KeyGroups, NextID: s.nextID}
 	for _, h := range s.states {
 		if _, expires := h.paged.(state.Sweeper); expires {

@@ -145,8 +145,7 @@ func (s *Store) relieve() error {
 // count as a change, because each snapshot records the time up to which they have expired.
 func (s *Store) Unchanged() bool {
 	z := s.snap
-	if z == nil || z.form != state.FormLSM || s.flushed || s.filling != nil || s.failed() ||
-		z.meta.NextID != s.nextID || len(z.meta.States) != len(s.states) {
+	if z == nil || z.form != state.FormLSM || s.diverged || s.filling != nil || s.failed() {
 		return false
 	}
 	for i, h := range s.states {
@@ -154,7 +153,7 @@ func (s *Store) Unchanged() bool {
 			continue
 		}
 		_, expires := h.paged.(state.Sweeper)
-		if h.mountedAt >= z.number || h.paged.Changed() > 0 || expires && z.meta.States[i].Entries > 0 {
+		if h.paged.Changed() > 0 || expires && z.meta.States[i].Entries > 0 {
 			return false
 		}
 	}
@@ -183,7 +182,7 @@ func (s *Store) Freeze(form state.Form) (state.Snapshot, error) {
 	if err := s.cut(z); err != nil {
 		return nil, s.fail(err)
 	}
-	s.snap, s.flushed, z.job.unchanged = z, false, unchanged
+	s.snap, s.diverged, z.job.unchanged = z, false, unchanged
 	return z, nil
 }
 
@@ -211,7 +210,7 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
-	s.flushed = true
+	s.diverged = true
 	s.begin(j, func(p state.Paged, put state.Put) { p.Flush(put) })
 	s.work <- j
 	return nil

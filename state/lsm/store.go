@@ -51,7 +51,7 @@ type Store struct {
 	entrySize float64 // bytes of an entry in a part, on average
 	snap      *snapshot
 	snapshots uint64
-	flushed   bool // since snap
+	diverged  bool // Since snap, entries were flushed, or a state was registered or dropped.
 	views     views
 	counted   int64 // of env.tables
 
@@ -82,8 +82,6 @@ type held struct {
 	from   []int // by key group: number of the snapshot that it was copied from, and one
 	// preloader is nil unless restored entries remain to be read.
 	preloader state.Preloader
-	// mountedAt is the number of snapshots that were taken before the state was registered.
-	mountedAt uint64
 }
 
 func (h *held) entries() int64 {
@@ -255,7 +253,7 @@ func (s *Store) mount(h *held, p state.Paged) {
 	if h.count > 0 {
 		h.preloader, _ = p.(state.Preloader)
 	}
-	h.paged, h.from, h.mountedAt = p, nil, s.snapshots
+	h.paged, h.from, s.diverged = p, nil, true
 	p.Mount(state.Mount{Disk: h.disk, MaxParallelism: s.opts.MaxParallelism, KeyGroups: s.opts.KeyGroups, Entries: h.count, Counts: h.counts})
 }
 
@@ -326,7 +324,7 @@ func (s *Store) Drop(d state.Descriptor) error {
 		return nil
 	}
 	gone := disk{s: s, id: s.states[i].id}
-	s.states = slices.Delete(s.states, i, i+1)
+	s.states, s.diverged = slices.Delete(s.states, i, i+1), true
 	if err := gone.clear(); err != nil {
 		return s.fail(s.wrap("dropping a state", err))
 	}

@@ -47,16 +47,26 @@ func (d *disk) Get(g flow.KeyGroup, key []byte) ([]byte, bool) {
 	}
 	d.s.lookedUp(1)
 	d.credit += preloadPerLookup
-	v, c, err := d.s.db.Get(d.key)
+	value, result := d.s.points.get(d.key)
+	if result == unknown {
+		value, result = d.getFromPebble()
+	}
+	if result != found {
+		d.absent = append(d.absent[:0], d.key...)
+	}
+	return value, result == found
+}
+
+func (d *disk) getFromPebble() ([]byte, lookupResult) {
+	value, closer, err := d.s.db.Get(d.key)
 	if err != nil {
 		if !errors.Is(err, pebble.ErrNotFound) {
 			d.s.fail(d.s.wrap("loading an entry", err))
 		}
-		d.absent = append(d.absent[:0], d.key...)
-		return nil, false
+		return nil, absent
 	}
-	d.got = c
-	return v, true
+	d.got = closer
+	return value, found
 }
 
 func (d *disk) release() {

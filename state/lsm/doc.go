@@ -54,11 +54,14 @@
 // A part has 24 MB, and ingesting it costs a fifth of writing its entries one by one. Pebble's fatal errors end the store
 // with an error, not the process.
 //
-// Of the memory for state 74 % is for tables, a twelfth for blocks, and a tenth for changes on their way, which are in
-// memory twice. An entry in a table takes some 30 bytes and a look-up on disk 10 µs and more, so one key in a hundred too
-// many for the tables halves the speed. Each store of a process may take what the others leave, down to its equal part.
-// When much has changed between barriers a store writes changes as it comes to them, to make room; when twice as much has,
-// the task waits.
+// Of the memory for state, 74 % is for the hash tables and the SSTs' filters, and a twelfth for the block cache. A tenth, and
+// a quarter of what the tables leave unused, is for modified entries, of which a cut holds a second copy. Each store of a
+// process may take what the others leave, and at least an equal share. A store whose modified entries exceed their
+// budget flushes them without a barrier; at twice the budget, the task waits.
+//
+// An entry in a table takes about 30 bytes. A lookup on disk takes a hundred times as long as one in a table, so a miss
+// rate of 1 % halves the throughput. Lookups read the SSTs directly (see pointReader) as long as their filters fit in a
+// third of the memory and there are at most [EnvOptions.OpenFiles] of them. Beyond that they use Pebble's Get.
 //
 // An entry that leaves memory is remembered by a Bloom filter, so that new keys are not looked for on disk. Compaction runs
 // early only where entries are being read from disk. A small change all over a large state rewrites about eleven times what

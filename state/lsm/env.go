@@ -15,7 +15,7 @@ type EnvOptions struct {
 	// Pebble needs by itself, and what Go's garbage collector leaves lying is the
 	// process's affair. Default: 512 MB.
 	Memory int64
-	// OpenFiles is how many tables are kept open. Default: 1000.
+	// OpenFiles is the number of SSTs that Pebble keeps open. Point lookups keep at most as many again. Default: 1000.
 	OpenFiles int
 	// LinkFrom is how many bytes snapshots of other key groups must hold of a store's for
 	// their tables to be taken over as they are. Fewer are copied, which leaves no pieces of
@@ -51,7 +51,10 @@ type Env struct {
 	files  *pebble.FileCache
 	stores atomic.Int64 // that are open
 	tables atomic.Int64 // bytes of all tables
-	spare  chan *part   // one that has been written, whose memory the next takes over
+	dirty  atomic.Int64 // bytes of the entries that the stores have modified or are writing
+	// filters and pointFiles are the memory and the number of the SSTs that point readers have open. The memory is a part of tables.
+	filters, pointFiles atomic.Int64
+	spare               chan *part // one that has been written, whose memory the next takes over
 	// abandoned says that a store could not close its database, which uses the caches.
 	abandoned atomic.Bool
 }
@@ -84,9 +87,15 @@ func (e *Env) Close() error {
 // not in them costs a hundred times one that is.
 func (e *Env) tableBudget() int64 { return e.opts.Memory / 100 * 74 }
 
+// filterBudget is the part of tableBudget that point readers may use.
+func (e *Env) filterBudget() int64 { return max(e.opts.Memory/3, 1<<20) }
+
 // share is what is one store's of n.
 func (e *Env) share(n int64) int64 { return n / max(e.stores.Load(), 1) }
 
-// cutBudget is about how many bytes of changed entries one store gathers before it
-// writes them, without a barrier: as bytes they are in memory twice.
-func (e *Env) cutBudget() int64 { return e.share(e.opts.Memory / 10) }
+// dirtyBudget is the number of bytes of modified entries that the stores may accumulate before they flush. A cut holds
+// a second copy of these entries. An entry that is flushed and then modified again is written twice, so the budget also
+// takes a part of the memory that the tables do not use.
+func (e *Env) dirtyBudget() int64 {
+	return e.opts.Memory/10 + max(e.tableBudget()-e.tables.Load(), 0)/4
+}

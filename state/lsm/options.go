@@ -60,6 +60,13 @@ func (o *Options) Validate() error {
 // tableFile is the size at which a table that is written in order is ended.
 const tableFile = 32 << 20
 
+const (
+	// blockSize is small, because a lookup reads and decompresses a whole block.
+	blockSize = 4 << 10
+	// filterPolicy has 10 bits per key.
+	filterPolicy = bloom.FilterPolicy(10)
+)
+
 // pebbleOptions are those of a store's database.
 func (s *Store) pebbleOptions() *pebble.Options {
 	o := &pebble.Options{
@@ -85,14 +92,19 @@ func (s *Store) pebbleOptions() *pebble.Options {
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				s.fail(fmt.Errorf("%w: state/lsm: %s: %w", state.ErrCorrupt, i.Path, i.Details))
 			},
-			CompactionEnd: func(pebble.CompactionInfo) { signal(s.compacted) },
+			CompactionEnd: func(pebble.CompactionInfo) {
+				s.points.stale.Store(true)
+				signal(s.compacted)
+			},
 		},
 	}
 	o.Experimental.CompactionScheduler = newCompactions()
+	// An ingested table must be in the list of SSTs when Ingest returns; see pointReader.
+	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	o.TargetFileSizes[0] = 4 << 20
 	o.Levels[0] = pebble.LevelOptions{
-		BlockSize:    8 << 10,
-		FilterPolicy: bloom.FilterPolicy(10),
+		BlockSize:    blockSize,
+		FilterPolicy: filterPolicy,
 		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
 	}
 	o.EnsureDefaults()

@@ -45,6 +45,7 @@ func (s *Store) Step() (more bool) {
 		return false
 	}
 	s.settle()
+	s.points.releaseObsolete()
 	swept := s.sweeps.Step()
 	s.preload()
 	changed := s.changed()
@@ -79,7 +80,8 @@ func (s *Store) changed() (n int) {
 
 // balance begins a flush when there is much to write, and lets go of what does not fit.
 func (s *Store) balance(changed int) (more bool) {
-	unwritten, budget := int64(float64(changed)*s.entrySize), s.env.cutBudget()
+	over := s.over()
+	unwritten, budget := s.dirtyBytes(changed)
 	switch {
 	case unwritten > 2*budget && len(s.jobs) > 0:
 		s.catchUp(0)
@@ -87,7 +89,6 @@ func (s *Store) balance(changed int) (more bool) {
 	case unwritten > budget && len(s.jobs) == 0: // so that a barrier has never to wait for the disk
 		s.relieved(s.flush())
 	}
-	over := s.over()
 	if over <= 0 {
 		return false
 	}
@@ -102,6 +103,19 @@ func (s *Store) balance(changed int) (more bool) {
 		s.catchUp(0)
 	}
 	return false
+}
+
+// dirtyBytes returns the size of the store's modified entries, and its budget for them: what the other stores leave, and
+// at least an equal share.
+func (s *Store) dirtyBytes(changed int) (mine, budget int64) {
+	mine = int64(float64(changed) * s.entrySize)
+	unwritten := mine
+	for _, j := range s.jobs {
+		unwritten += j.bytes
+	}
+	others := s.env.dirty.Add(unwritten-s.dirty) - unwritten
+	s.dirty, budget = unwritten, s.env.dirtyBudget()
+	return mine, max(budget-others, s.env.share(budget))
 }
 
 func (s *Store) relieved(err error) {
@@ -131,7 +145,7 @@ func (s *Store) evict(n int64) (freed int64) {
 // relieve is a Step for work that is done in one go, such as rewriting a state: it
 // waits until there is room.
 func (s *Store) relieve() error {
-	if int64(float64(s.changed())*s.entrySize) > s.env.cutBudget() || s.over() > 0 && s.evict(s.over()) == 0 {
+	if unwritten, budget := s.dirtyBytes(s.changed()); unwritten > budget || s.over() > 0 && s.evict(s.over()) == 0 {
 		if err := s.flush(); err != nil {
 			return err
 		}
@@ -231,6 +245,7 @@ func (s *Store) newJob() (*job, error) {
 // begin has all states put what has changed into j.
 func (s *Store) begin(j *job, how func(state.Paged, state.Put)) {
 	s.pace = pace{leaving: s.changed(), last: time.Now()}
+	j.bytes += int64(float64(s.pace.leaving) * s.entrySize)
 	j.paged = j.paged[:0]
 	for _, h := range s.states {
 		if h.paged != nil {

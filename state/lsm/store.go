@@ -37,6 +37,7 @@ type Store struct {
 	compactions *compactions
 	lookups     atomic.Int64 // on disk since the last write
 	tableNumber atomic.Uint64
+	points      pointReader
 
 	states []*held
 	nextID uint16
@@ -54,6 +55,7 @@ type Store struct {
 	diverged  bool // Since snap, entries were flushed, or a state was registered or dropped.
 	views     views
 	counted   int64 // of env.tables
+	dirty     int64 // of env.dirty
 
 	work      chan *job
 	compacted chan struct{} // 1: a compaction has ended
@@ -126,7 +128,7 @@ func (e *Env) Open(o Options) (*Store, error) {
 			return nil, fmt.Errorf("state/lsm: preparing the directory %s: %w", o.Dir, err)
 		}
 	}
-	s.dbOpts = s.pebbleOptions()
+	s.points.s, s.dbOpts = s, s.pebbleOptions()
 	s.compactions = s.dbOpts.Experimental.CompactionScheduler.(*compactions)
 	e.stores.Add(1)
 	s.worker.Go(s.run)
@@ -296,6 +298,7 @@ func (s *Store) rewrite(h *held, p state.Paged) error {
 
 // clear deletes all entries.
 func (d *disk) clear() error {
+	defer d.s.points.stale.Store(true)
 	b := d.s.db.NewBatch()
 	for g := d.s.opts.KeyGroups.First; g < d.s.opts.KeyGroups.End; g++ {
 		from := appendPrefix(nil, g, d.id)
@@ -349,6 +352,7 @@ func (s *Store) Bytes() int64 {
 
 // count brings the environment's books up to date.
 func (s *Store) count() (mine, all int64) {
+	mine = s.points.bytes
 	for _, h := range s.states {
 		if h.paged != nil {
 			mine += h.paged.Bytes()
@@ -408,7 +412,9 @@ func (s *Store) Close() error {
 			h.disk.release()
 		}
 	}
+	s.points.close()
 	s.env.tables.Add(-s.counted)
+	s.env.dirty.Add(-s.dirty)
 	s.env.stores.Add(-1)
 	if s.abandoned.Load() {
 		s.env.abandoned.Store(true)

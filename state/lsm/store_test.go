@@ -156,3 +156,33 @@ func TestLargeValuesCount(t *testing.T) {
 		}
 	}
 }
+
+// TestFlushOnlyWithoutRoom modifies more than a tenth of the memory between two barriers. A store must flush only if
+// the memory is needed, and the stores without state must not reduce its budget.
+func TestFlushOnlyWithoutRoom(t *testing.T) {
+	hash, err := keyhash.For[uint64]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for keys, want := range map[uint64]bool{60_000: false, 400_000: true} {
+		open := opener(t, 16<<20, vfs.NewMem())
+		for range 7 {
+			open(t, 128, flow.KeyGroupRange{End: 128})
+		}
+		s := open(t, 128, flow.KeyGroupRange{End: 128}).(*Store)
+		sums, err := state.NewCells[uint64, struct{}, int64](s, state.Descriptor{Operator: "op", Name: "sum"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		flushed := false
+		for k := range keys {
+			if sums.Put(hash(k), k, struct{}{}, 1); k%1024 == 0 {
+				s.Step()
+				flushed = flushed || len(s.jobs) > 0
+			}
+		}
+		if flushed != want {
+			t.Errorf("%d keys: flushed is %t", keys, flushed)
+		}
+	}
+}

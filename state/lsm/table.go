@@ -75,6 +75,7 @@ func (t *tables) finish(ctx context.Context) error {
 	if len(t.paths) == 0 {
 		return nil
 	}
+	defer t.s.points.stale.Store(true)
 	if err := t.s.db.Ingest(ctx, t.paths); err != nil {
 		t.discard()
 		return err

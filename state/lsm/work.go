@@ -27,6 +27,7 @@ const scanLookups = 8
 type job struct {
 	parts chan *part // closed when the cut is drained
 	paged []state.Paged
+	bytes int64     // an estimate of its entries
 	snap  *snapshot // nil if the cut is only to make room
 	done  chan struct{}
 	err   error // once done

@@ -3,6 +3,7 @@ package ordered
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 	"unsafe"
 )
 
@@ -173,6 +174,17 @@ func (p page) slice(from, to int) page {
 	le.PutUint16(out, uint16(to-from))
 	out.shiftOffsets(out.slot(0), headerSize-p.start(from))
 	return out
+}
+
+// divide returns the entries before and from an index as two pages, and the separator between them. The right page of
+// an appending split is expected to grow as large as the left one, so it takes over the memory of p.
+func (p page) divide(at int, appending bool) (left, right page, separator string) {
+	left, right, separator = p.slice(0, at), p.slice(at, p.len()), p.separatorAt(at)
+	if appending {
+		separator = strings.Clone(separator)
+		right = append(p[:0], right...)
+	}
+	return left, right, separator
 }
 
 // separatorAt returns the separator between the entries i-1 and i. For a leaf it is the shortest one possible.

@@ -138,7 +138,7 @@ func (s *Set) split(number int64, p page, appending bool) {
 		if appending {
 			at = p.len() - 1
 		}
-		left, right, separator := p.slice(0, at), p.slice(at, p.len()), p.separatorAt(at)
+		left, right, separator := p.divide(at, appending && depth > 0)
 		rightNumber := s.root.lastNumber() + 1
 		s.store(rightNumber, right)
 		if depth == 0 {

@@ -22,7 +22,9 @@ type joinCore struct {
 	output  *base.ChangeBuilder
 	pending []pendingPair
 
-	residual  eval.Program    // nil if matching keys are sufficient
+	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
+	filter    eval.Predicate
+	residual  eval.Program    // nil if matching keys are sufficient, or if there is a filter
 	candidate *rowenc.Builder // the pair for which residual is evaluated
 	hashes    []flow.Hash
 }
@@ -30,7 +32,11 @@ type joinCore struct {
 func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
 	c := joinCore{kind: j.Kind, types: [2][]table.Type{logical.ColumnTypes(j.Left.Columns()), logical.ColumnTypes(j.Right.Columns())},
 		output: base.NewChangeBuilder(logical.ColumnTypes(j.Columns()))}
-	if c.CurrentWatermark = flow.MinTime; residual != nil {
+	switch c.CurrentWatermark = flow.MinTime; {
+	case residual == nil:
+	case j.Kind == logical.Inner:
+		c.filter = eval.Must(eval.CompilePredicate(residual))
+	default:
 		c.residual, c.candidate = eval.Must(eval.Compile(residual, false)), rowenc.NewBuilder(slices.Concat(c.types[0], c.types[1]))
 	}
 	return c
@@ -83,7 +89,17 @@ func (c *joinCore) flush() error {
 		c.output.EndRow(p.retraction)
 	}
 	c.pending = slices.Delete(c.pending, 0, len(c.pending))
-	return c.Send(c.output.Take())
+	chunk := c.output.Take()
+	if c.filter != nil && chunk.Rows > 0 {
+		rows, err := c.filter(&chunk, eval.Selection(&chunk))
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		if len(rows) < chunk.Rows {
+			chunk.Chosen = slices.Clone(rows)
+		}
+	}
+	return c.Send(chunk)
 }
 
 // preserved reports whether the rows of a side are in the result if they have no match.
@@ -100,7 +116,7 @@ func leftRight(side int, row, other string) (left, right string) {
 	return other, row
 }
 
-// matches reports whether a row and one of the other side satisfy the residual condition.
+// matches reports whether a row and one of the other side satisfy the residual condition, or are left to the filter.
 func (c *joinCore) matches(side int, row, other string) (bool, error) {
 	if c.residual == nil {
 		return true, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
@@ -137,7 +138,8 @@ func (j *KeyedJob[O]) Output() (changes []Change) {
 		for i := range columns {
 			columns[i] = &c.Columns[i]
 		}
-		for i := range c.Rows {
+		for _, row := range eval.Selection(&c) {
+			i := int(row)
 			change := Change{string(rowenc.AppendRow(nil, j.Types, columns, i)), 1}
 			if c.Back(i) {
 				change.Count = -1

@@ -12,7 +12,8 @@ import (
 )
 
 // graceJoin joins two partitioned inputs of encoded rows, one partition at a time. It builds a hash table on the encoded
-// keys of the right partition, and partitions both inputs again if that table does not fit in memory.
+// keys of the right partition, and partitions both inputs again if that table does not fit in memory. A
+// partition that cannot be divided, because its rows have the same key, is joined in blocks.
 type graceJoin struct {
 	*hashProbe
 	task *operator.Context
@@ -30,7 +31,7 @@ const (
 
 func newGraceJoin(ctx *operator.Context, p *hashProbe) *graceJoin {
 	g := &graceJoin{hashProbe: p, task: ctx, stored: p.types,
-		memory: mempool.Reserve(ctx.Task.Context(), "the hash join", "reduce the number of rows that have the same join key")}
+		memory: mempool.Reserve(ctx.Task.Context(), "the hash join", "")}
 	if g.keysOnly() {
 		g.stored[1] = nil
 	}
@@ -59,7 +60,7 @@ func (g *graceJoin) joinSome(sides [2]*recordstore.Partitions, from int) (to int
 		bytes, records = bytes+partBytes, records+partRecords
 	}
 	defer g.memory.Free()
-	size := bytes + records*int64(indexBytesPerRow+16*(len(g.stored[1])+1))
+	size := bytes + records*g.bytesPerRow()
 	if !g.memory.TryResize(size) || records > maxHashTableRows {
 		if sides[1].Depth()+1 < recordstore.MaxPartitionDepth && bytes > recordstore.MinPartitionBytes {
 			return to, g.repartition(sides, from)
@@ -69,21 +70,83 @@ func (g *graceJoin) joinSome(sides [2]*recordstore.Partitions, from int) (to int
 		case size <= maxUnreservedPartition:
 			g.memory.Set(size)
 		default:
-			if err := g.memory.Resize(size); err != nil {
-				return to, err
-			}
+			return to, g.joinInBlocks(sides, from, to)
 		}
 	}
 	if err := g.build(sides[1], from, to); err != nil {
 		return to, err
 	}
-	left := rowenc.NewBuilder(g.stored[0])
+	return to, g.probeAll(sides[0], from, to)
+}
+
+// bytesPerRow is the memory that a row needs in a hash table, in addition to its encoded bytes.
+func (g *graceJoin) bytesPerRow() int64 { return int64(indexBytesPerRow + 16*(len(g.stored[1])+1)) }
+
+// probeAll joins some partitions of the left input with the hash table, and releases the table.
+func (g *graceJoin) probeAll(left *recordstore.Partitions, from, to int) error {
+	rows := rowenc.NewBuilder(g.stored[0])
 	for i := from; i < to; i++ {
-		if err := sides[0].Read(g.ctx, i, func(records []rowenc.Encoded) error { return g.probeRecords(left, records) }); err != nil {
-			return to, err
+		if err := left.Read(g.ctx, i, func(records []rowenc.Encoded) error { return g.probeRecords(rows, records) }); err != nil {
+			return err
 		}
 	}
-	return to, g.end()
+	return g.end()
+}
+
+// joinInBlocks is a block nested loop join. It builds a hash table of as many right rows as fit in memory, probes it with
+// all left rows, and repeats that until the right rows have ended.
+func (g *graceJoin) joinInBlocks(sides [2]*recordstore.Partitions, from, to int) error {
+	g.blocks = &blockMatches{}
+	defer func() { g.blocks = nil }()
+	h, rows, size := g.newTable(), rowenc.NewBuilder(g.stored[1]), int64(0)
+	joinBlock := func(last bool) error {
+		g.blocks.next, g.blocks.last = 0, last
+		g.finishTable(h)
+		h, size = g.newTable(), 0
+		return g.probeAll(sides[0], from, to)
+	}
+	for i := from; i < to; i++ {
+		err := sides[1].Read(g.ctx, i, func(records []rowenc.Encoded) error {
+			g.addRecords(h, rows, records)
+			for j := range records {
+				size += int64(len(records[j].Key)+len(records[j].Row)) + g.bytesPerRow()
+			}
+			switch {
+			case h.rows > maxHashTableRows/2:
+			case g.memory.TryResize(size):
+				return nil
+			case size < maxUnreservedPartition:
+				g.memory.Set(size)
+				return nil
+			}
+			return joinBlock(false)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return joinBlock(true)
+}
+
+// blockMatches records which left rows have had a match in any block of a block nested loop join.
+type blockMatches struct {
+	bits []uint64 // by the position of the row in the left input
+	next int      // the position of the next chunk
+	last bool     // No block follows the current one.
+}
+
+// merge adds the matches of the next chunk in the current block, and adds those of earlier blocks to matched.
+func (b *blockMatches) merge(matched []bool) {
+	if words := (b.next + len(matched) + 63) / 64; words > len(b.bits) {
+		b.bits = append(b.bits, make([]uint64, words-len(b.bits))...)
+	}
+	for i := range matched {
+		word, bit := &b.bits[b.next/64], uint64(1)<<(b.next%64)
+		if matched[i] = matched[i] || *word&bit != 0; matched[i] {
+			*word |= bit
+		}
+		b.next++
+	}
 }
 
 func (g *graceJoin) repartition(sides [2]*recordstore.Partitions, index int) error {
@@ -100,26 +163,39 @@ func (g *graceJoin) repartition(sides [2]*recordstore.Partitions, index int) err
 	return g.joinAll(smaller)
 }
 
-// build loads some partitions into a hash table whose last column is the encoded key.
+// newTable returns an empty hash table whose last column is the encoded key.
+func (g *graceJoin) newTable() *hashTable {
+	return &hashTable{types: append(slices.Clone(g.stored[1]), table.Text.Of())}
+}
+
+func (g *graceJoin) addRecords(h *hashTable, rows *rowenc.Builder, records []rowenc.Encoded) {
+	c, key := decodeRecords(rows, records, &g.joinedBefore[1], h.rows)
+	c.Columns = append(slices.Clip(c.Columns), key)
+	h.add(&c)
+}
+
+// finishTable indexes a table, and starts to probe it.
+func (g *graceJoin) finishTable(h *hashTable) {
+	h.index([]int{len(g.stored[1])})
+	g.begin(h)
+}
+
+// build loads some partitions into a hash table.
 func (g *graceJoin) build(right *recordstore.Partitions, from, to int) error {
-	h := &hashTable{types: append(slices.Clone(g.stored[1]), table.Text.Of())}
-	rows, seen := rowenc.NewBuilder(g.stored[1]), map[string]struct{}{}
+	h, rows, seen := g.newTable(), rowenc.NewBuilder(g.stored[1]), map[string]struct{}{}
 	for i := from; i < to; i++ {
 		err := right.Read(g.ctx, i, func(records []rowenc.Encoded) error {
 			if g.keysOnly() && right.Depth()+1 == recordstore.MaxPartitionDepth { // The partition is large because of duplicates.
 				records = distinctKeys(records, seen)
 			}
-			c, key := decodeRecords(rows, records, &g.joinedBefore[1], h.rows)
-			c.Columns = append(slices.Clip(c.Columns), key)
-			h.add(&c)
+			g.addRecords(h, rows, records)
 			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	h.index([]int{len(g.stored[1])})
-	g.begin(h)
+	g.finishTable(h)
 	return nil
 }
 

@@ -32,6 +32,8 @@ type hashProbe struct {
 	// joinedBefore flags rows of the current chunk and of the table; a pair of two such rows has already been emitted.
 	// Either slice may be too short. See hashJoin.migrate.
 	joinedBefore [2][]bool
+	// blocks is nil unless the table has only a part of the right rows with its keys.
+	blocks *blockMatches
 	// lefts and rights are the candidate pairs that have not been emitted yet.
 	lefts, rights []int32
 }
@@ -149,6 +151,11 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 	}
 	if err := p.emitPairs(c, t.unique); err != nil || p.kind == logical.Inner || p.kind == logical.Right {
 		return err
+	}
+	if p.blocks != nil {
+		if p.blocks.merge(matched); !p.blocks.last {
+			return nil
+		}
 	}
 	alone := table.Chunk{Rows: c.Rows, Columns: c.Columns, Chosen: make([]int32, 0, c.Len())}
 	for _, row := range eval.Selection(c) {

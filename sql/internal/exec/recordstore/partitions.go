@@ -24,6 +24,8 @@ const (
 	// PartitionBuffer is the number of bytes that partitions may hold without a reservation.
 	PartitionBuffer = 1 << 20
 	recordsPerBatch = eval.RowsPerChunk
+	// blockBytes is the size at which a block is full. A spilled block is read whole, without a reservation.
+	blockBytes = 512 << 10
 )
 
 // Partitions divide records by the hash of their key, in memory and in a spill file, so that an operator can process
@@ -39,6 +41,7 @@ type Partitions struct {
 
 type partition struct {
 	spilled []spillfile.Block
+	full    [][]byte // blocks in memory
 	tail    []byte
 	// bytes and records count what was added.
 	bytes, records int64
@@ -77,6 +80,9 @@ func (p *Partitions) Add(h flow.Hash, r *rowenc.Encoded) {
 	to.tail = appendRecord(to.tail, r)
 	to.bytes, to.records = to.bytes+int64(len(to.tail)-length), to.records+1
 	p.buffered += int64(cap(to.tail) - capacity)
+	if len(to.tail) >= blockBytes {
+		to.full, to.tail = append(to.full, to.tail), nil
+	}
 }
 
 // AddAll adds a batch and spills unless memory, which may be nil, grants what is buffered.
@@ -99,14 +105,17 @@ func (p *Partitions) Trim(memory *mempool.Reservation) error {
 	memory.Free()
 	for i := range p.parts {
 		part := &p.parts[i]
-		if len(part.tail) == 0 {
-			continue
+		for _, data := range append(part.full, part.tail) {
+			if len(data) == 0 {
+				continue
+			}
+			block, err := p.file.Append(data)
+			if err != nil {
+				return err
+			}
+			part.spilled = append(part.spilled, block)
 		}
-		block, err := p.file.Append(part.tail)
-		if err != nil {
-			return err
-		}
-		part.spilled, part.tail = append(part.spilled, block), nil
+		part.full, part.tail = nil, nil
 	}
 	p.buffered = 0
 	return nil
@@ -117,13 +126,15 @@ func (p *Partitions) Trim(memory *mempool.Reservation) error {
 func (p *Partitions) Read(ctx context.Context, index int, to func([]rowenc.Encoded) error) error {
 	var records []rowenc.Encoded
 	part := &p.parts[index]
-	for i := range len(part.spilled) + 1 {
+	for i := range len(part.spilled) + len(part.full) + 1 {
 		block := part.tail
 		if i < len(part.spilled) {
 			var err error
 			if block, err = p.file.Read(part.spilled[i], nil); err != nil {
 				return err
 			}
+		} else if at := i - len(part.spilled); at < len(part.full) {
+			block = part.full[at]
 		}
 		for rest := rowenc.Lent(block); rest != ""; {
 			for records = records[:0]; rest != "" && len(records) < recordsPerBatch; {
@@ -144,7 +155,9 @@ func (p *Partitions) Read(ctx context.Context, index int, to func([]rowenc.Encod
 
 // Drop releases the memory of a partition that has been processed.
 func (p *Partitions) Drop(index int) {
-	p.buffered -= int64(cap(p.parts[index].tail))
+	for _, block := range append(p.parts[index].full, p.parts[index].tail) {
+		p.buffered -= int64(cap(block))
+	}
 	p.parts[index] = partition{}
 }
 

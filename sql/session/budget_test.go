@@ -39,12 +39,10 @@ func askWithin(t *testing.T, s *Session, pool *mempool.Pool, text string) (got [
 const hugeSeries = " FROM generate_series(1, 1000000000) g (n)"
 
 func TestQueryThatCannotSpillFails(t *testing.T) {
-	const oneKey = "(SELECT n / 1000000 AS k, n FROM generate_series(1, 200000) g (n))"
 	for query, want := range map[string][]string{
-		"SELECT max(a.n + b.n) FROM " + oneKey + " a JOIN " + oneKey + " b ON a.k = b.k": {"the hash join", "the same join key"},
-		"CREATE TABLE t AS SELECT n" + hugeSeries:                                        {"the memory table t needs", "connector = 'file'"},
-		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                                   {"window function lag", "add columns to PARTITION BY"},
-		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)":     {"window function array_agg"},
+		"CREATE TABLE t AS SELECT n" + hugeSeries:                                    {"the memory table t needs", "connector = 'file'"},
+		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                               {"window function lag", "add columns to PARTITION BY"},
+		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)": {"window function array_agg"},
 	} {
 		s := Session{Options: Options{Memory: 8 << 20}}
 		_, err := s.ask(t, query)
@@ -57,6 +55,41 @@ func TestQueryThatCannotSpillFails(t *testing.T) {
 				t.Errorf("%s: %q lacks %q", query, err, text)
 			}
 		}
+	}
+}
+
+// TestSkewedJoin has a key with half of the rows of the hash table's side, which is several times the memory.
+func TestSkewedJoin(t *testing.T) {
+	const tables = `WITH a AS (SELECT CASE WHEN n <= 4 THEN 0 ELSE n END AS k, n * 50000::bigint AS n FROM generate_series(1, 400000) g (n)),
+		b AS (SELECT CASE WHEN n % 2 = 0 THEN 0 ELSE n END AS k, n, max(repeat('x', 100) || n) AS s FROM generate_series(1, 200000) g (n) GROUP BY n) `
+	const pairs = "SELECT count(*), count(a.n), sum(a.n), sum(b.n), sum(length(b.s)) FROM a "
+	// With the residual condition, the rows of the hot key match only in the first block, in later ones, or in none.
+	const residual = " a.k = b.k AND (b.n + length(least(b.s, 'y' || a.n)) - 100) / 1000 IN (a.n / 1000 - 50, a.n / 1000 - 60) AND a.n + 0 * b.n <> 150000"
+	for _, query := range []string{
+		pairs + "JOIN b ON a.k = b.k",
+		pairs + "LEFT JOIN b ON" + residual,
+		pairs + "FULL JOIN b ON" + residual,
+		"SELECT count(*), sum(n) FROM a WHERE EXISTS (SELECT 1 FROM b WHERE" + residual + ")",
+		"SELECT count(*), sum(n) FROM a WHERE NOT EXISTS (SELECT 1 FROM b WHERE" + residual + ")",
+	} {
+		want, most, err := askWithin(t, &Session{}, mempool.New(1<<30), tables+query)
+		if err != nil || most < 20<<20 {
+			t.Fatalf("%s has reserved %d bytes: %v", query, most, err)
+		}
+		got, peak, err := askWithin(t, &Session{}, mempool.New(4<<20), tables+query)
+		if err != nil || !slices.Equal(got, want) || peak > 10<<20 {
+			t.Errorf("%s returns %v in %d bytes, want %v: %v", query, got, peak, want, err)
+		}
+	}
+}
+
+// TestDistinctWithFewDuplicates has so few duplicates at a time that the values bypass their local deduplication.
+func TestDistinctWithFewDuplicates(t *testing.T) {
+	const query = `SELECT n % 2, count(DISTINCT n % 100000), count(DISTINCT n % 100000) FILTER (WHERE n % 4 < 2), count(DISTINCT 'v' || nullif(n % 100000, 7))
+		FROM generate_series(1, 300000) g (n) GROUP BY 1 ORDER BY 1`
+	got, err := (&Session{}).ask(t, query)
+	if want := []string{"0|50000|25000|50000", "1|50000|25000|49999"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v and %v, want %v", got, err, want)
 	}
 }
 

@@ -171,6 +171,50 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 	return nil
 }
 
+// AddToOne is AddAll for rows that all belong to one group, whose accumulator can stay in registers. It reports false,
+// and adds nothing, if the aggregate has no such loop.
+func (a *AggregateFunction) AddToOne(p *Partial, v *table.Vector, rows []int32) bool {
+	if a.Arg == nil {
+		p.Rows += int64(len(rows))
+		return true
+	}
+	sum := a.Name == "sum" || a.Name == "avg"
+	if a.Own != nil || a.Name != "count" && a.Store != table.InIntegers && (!sum || a.Store != table.InFloats) {
+		return false
+	}
+	a.someRows = Sized(a.someRows, len(rows))
+	switch rows = NonNull(v, rows, a.someRows); {
+	case a.Name == "count" || len(rows) == 0:
+	case a.Store == table.InFloats:
+		total := p.Float
+		for _, i := range rows {
+			total += v.Floats[i]
+		}
+		p.Float = total
+	case sum:
+		low, high, values := p.Number.Low, p.Number.High, v.Integers
+		for _, i := range rows {
+			var carry uint64
+			low, carry = bits.Add64(low, uint64(values[i]), 0)
+			high += values[i]>>63 + int64(carry)
+		}
+		p.Number.Low, p.Number.High = low, high
+	default:
+		least, greatest := v.Integers[rows[0]], v.Integers[rows[0]]
+		if p.Rows > 0 {
+			least, greatest = int64(p.Number.Low), int64(p.Number.Low)
+		}
+		for _, i := range rows {
+			least, greatest = min(least, v.Integers[i]), max(greatest, v.Integers[i])
+		}
+		if p.Number.Low = uint64(greatest); a.want < 0 {
+			p.Number.Low = uint64(least)
+		}
+	}
+	p.Rows += int64(len(rows))
+	return true
+}
+
 // withoutNulls returns the rows that have a value, and their partials. The result is valid until the next call.
 func (a *AggregateFunction) withoutNulls(at []*Partial, v *table.Vector, rows []int32) ([]*Partial, []int32) {
 	if v.Nulls == nil {

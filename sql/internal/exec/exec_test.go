@@ -104,8 +104,12 @@ func TestPartials(t *testing.T) {
 		if err := g.Merge(&left, &right); err != nil {
 			t.Fatal(err)
 		}
+		var one eval.Partial
+		if cut := r.IntN(n + 1); !g.AddToOne(&one, &v, rows[:cut]) || !g.AddToOne(&one, &v, rows[cut:]) {
+			one = together
+		}
 		var texts []string
-		for _, p := range []*eval.Partial{&together, &single, &left} {
+		for _, p := range []*eval.Partial{&together, &single, &left, &one} {
 			var to table.Vector
 			if err := g.Finish(p, &to, to.Grow(a.DataType.Kind.Store())); err != nil {
 				t.Fatal(err)
@@ -122,8 +126,8 @@ func TestPartials(t *testing.T) {
 				texts = append(texts, to.Text(a.DataType, 0))
 			}
 		}
-		if texts[0] != texts[1] || texts[0] != texts[2] {
-			t.Fatalf("%s of %s %v is %s all at once, %s one by one, %s in parts", name, kind, v, texts[0], texts[1], texts[2])
+		if texts[0] != texts[1] || texts[0] != texts[2] || texts[0] != texts[3] {
+			t.Fatalf("%s of %s %v is %s all at once, %s one by one, %s in parts, %s as one group", name, kind, v, texts[0], texts[1], texts[2], texts[3])
 		}
 	}
 }

@@ -31,6 +31,9 @@ func Fits(n int64, k table.Kind) bool { return n <= MaxOf(k) && n >= -MaxOf(k)-1
 
 // LoopOf returns a vectorised implementation of the most common operators, and nil for any other call.
 func LoopOf(e *Call) Loop {
+	if e.Name == "cast" {
+		return castLoop(e.Args[0].Type().Kind, e.DataType.Kind)
+	}
 	if len(e.Args) != 2 || e.Args[0].Type().Kind == table.Array || e.Args[0].Type().Kind.Store() != e.Args[1].Type().Kind.Store() {
 		return nil
 	}

@@ -70,6 +70,27 @@ func castKernel(from, to table.Type) Kernel {
 	}
 }
 
+// castLoop returns a vectorised cast of integers to a wider integer or to double precision, and nil for other casts.
+func castLoop(from, to table.Kind) Loop {
+	switch {
+	case from < table.Int16 || from > table.Int64:
+	case to >= from && to <= table.Int64:
+		return func(a []*table.Vector, out *table.Vector, n int) bool {
+			copy(out.Integers[:n], a[0].Integers)
+			return true
+		}
+	case to == table.Float64:
+		return func(a []*table.Vector, out *table.Vector, n int) bool {
+			floats := out.Floats[:n]
+			for i, x := range a[0].Integers[:n] {
+				floats[i] = float64(x)
+			}
+			return true
+		}
+	}
+	return nil
+}
+
 // castElements casts an array whose elements cannot be converted by way of their text, because they must be rounded.
 func castElements(from, to table.Type) Kernel {
 	cast, one := castKernel(from, to), []*table.Vector{new(jsonrow.Scalar())}

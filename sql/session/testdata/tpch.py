@@ -10,7 +10,9 @@ import sys
 import duckdb
 
 folder, scale = sys.argv[1], sys.argv[2]
-db = duckdb.connect(config={"allow_unsigned_extensions": "true"})
+# Large scales do not fit in memory.
+database = os.path.join(folder, "generator.duckdb") if float(scale) > 1 else ":memory:"
+db = duckdb.connect(database, config={"allow_unsigned_extensions": "true", "memory_limit": "6GB"})
 db.load_extension(glob.glob(os.path.join(sys.prefix, "lib/python3*/site-packages/duckdb_extension_tpch/extensions/*/tpch.duckdb_extension"))[0])
 db.execute(f"CALL dbgen(sf = {scale})")
 
@@ -51,3 +53,6 @@ with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "ssb.sql")) a
 out = {name: {"query": q, "rows": [[text(v) for v in row] for row in db.execute(q).fetchall()]} for name, q in queries.items()}
 with open(f"{folder}/queries.json", "w") as f:
     json.dump(out, f)
+db.close()
+if database != ":memory:":
+    os.remove(database)

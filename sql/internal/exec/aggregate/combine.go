@@ -117,6 +117,9 @@ func (c *combiner) add(chunk *table.Chunk) error {
 				c.retainedBytes += len(v.Texts[row])
 			}
 		}
+		if len(c.groups) == 1 && a.AddToOne(&c.groups[0].Parts[j], v, rows) {
+			continue
+		}
 		c.at = eval.Sized(c.at, len(ids))
 		for i, id := range ids {
 			c.at[i] = &c.groups[id].Parts[j]

@@ -39,6 +39,9 @@ type distinctValues struct {
 	argType table.Type
 	index   *hashkey.Index
 	bits    []uint64 // for each entry of the index
+	indexed int      // the number of rows since the index was emptied
+	bypass  int      // the number of rows whose values are still to be passed on without deduplication
+	encoded []byte   // Bytes that have been written are never modified.
 
 	// For the current chunk.
 	rowBits   []uint64
@@ -76,7 +79,14 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	if err != nil {
 		return 0, err
 	}
-	d.ids = d.index.Find([]*table.Vector{&d.groups, v}, eval.NonNull(v, d.rows, d.rows), d.ids)
+	if d.rows = eval.NonNull(v, d.rows, d.rows); d.bypass > 0 {
+		for _, row := range d.rows {
+			d.appendValue(&c.groups[d.groups.Integers[row]], d.rowBits[row], v, int(row))
+		}
+		d.bypass -= len(d.rows)
+		return len(d.rows), nil
+	}
+	d.ids, d.indexed = d.index.Find([]*table.Vector{&d.groups, v}, d.rows, d.ids), d.indexed+len(d.rows)
 	more := len(d.index.Keys()) - len(d.bits)
 	d.bits = append(d.bits, make([]uint64, more)...)
 	for i, id := range d.ids {
@@ -85,23 +95,36 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	return more, nil
 }
 
-// moveTo moves the values into the partials of their groups.
+// appendValue adds row i of a vector to the partial of a group.
+func (d *distinctValues) appendValue(g *partialGroup, bits uint64, v *table.Vector, i int) {
+	need := 64 // for the bits, and a value of a fixed size
+	if d.argType.Kind.Store() == table.InTexts {
+		need += len(v.Texts[i])
+	}
+	if cap(d.encoded)-len(d.encoded) < need {
+		d.encoded = make([]byte, 0, max(need, 4<<10))
+	}
+	from := len(d.encoded)
+	d.encoded = rowenc.AppendValue(binary.AppendUvarint(d.encoded, bits), d.argType, v, i)
+	p := &g.Parts[d.members[0]]
+	p.Values = append(p.Values, rowenc.Lent(d.encoded[from:]))
+}
+
+// moveTo moves the values into the partials of their groups. If a large index has found few duplicates, the following
+// rows bypass it.
 func (d *distinctValues) moveTo(groups []partialGroup) {
 	if len(d.bits) == 0 {
 		return
 	}
-	var b []byte // Bytes that have been written are never modified.
+	values := d.index.Values()
 	for id, bits := range d.bits {
-		if need := 2*binary.MaxVarintLen64 + len(d.index.Keys()[id]); cap(b)-len(b) < need {
-			b = make([]byte, 0, max(need, 4<<10))
-		}
-		from := len(b)
-		b = rowenc.AppendValue(binary.AppendUvarint(b, bits), d.argType, d.index.Values()[1], id)
-		p := &groups[d.index.Values()[0].Integers[id]].Parts[d.members[0]]
-		p.Values = append(p.Values, rowenc.Lent(b[from:]))
+		d.appendValue(&groups[values[0].Integers[id]], bits, values[1], id)
+	}
+	if len(d.bits) >= maxGroups/4 && len(d.bits) > d.indexed/3*2 {
+		d.bypass = bypassRows
 	}
 	d.index.Reset()
-	d.bits = d.bits[:0]
+	d.bits, d.indexed = d.bits[:0], 0
 }
 
 // distinctDecoder adds shared DISTINCT values to the aggregates of a group.

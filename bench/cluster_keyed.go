@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/bench/floor"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/localcluster"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 )
@@ -21,7 +22,7 @@ var clusterKeyed = Case{
 }
 
 func buildClusterKeyed(p *sdk.Pipeline, o *programOptions) error {
-	stream := events(p, o.Events, o.Keys, 2)
+	stream := events(p, o.Events, o.Keys, o.Splits)
 	byKey := sdk.KeyBy(stream, func(e floor.Event) uint64 { return e.Key })
 	sdk.Write(sdk.Aggregate(byKey, sdk.Sum(func(e floor.Event) int64 { return e.Value })), &tellSink{o: o})
 	return nil
@@ -71,7 +72,7 @@ func (w *tellWriter) Close() error {
 }
 
 func runClusterKeyed(ctx context.Context, o Options) (r Result, err error) {
-	po := programOptions{Events: o.Events, Keys: o.Keys, Profile: o.Profile}
+	po := programOptions{Events: o.Events, Keys: o.Keys, Splits: 2, Profile: o.Profile}
 	if po.Events == 0 {
 		po.Events = 50_000_000
 	}
@@ -82,25 +83,13 @@ func runClusterKeyed(ctx context.Context, o Options) (r Result, err error) {
 		o.Checkpoint = time.Second
 	}
 	err = onCluster(ctx, rigged{workers: 2, slots: 1, weir: o.weir}, func(ctx context.Context, c *cluster) error {
-		po.Out = filepath.Join(c.Dir(), "told")
-		if err := os.MkdirAll(po.Out, 0o700); err != nil {
-			return fmt.Errorf("a place for what is measured: %w", err)
-		}
-		spec := api.JobSpec{Name: "keyed", Parallelism: 2, SlotsPerExecutor: 1, State: filepath.Join(c.Dir(), "state"),
-			Args: append(po.args("cluster-keyed"), "--epoch", o.Checkpoint.String())}
+		flags := []string{"--checkpoint-interval", o.Checkpoint.String()}
 		if o.Backend != "" {
-			spec.Args = append(spec.Args, "--backend", o.Backend)
+			flags = append(flags, "--backend", o.Backend)
 		}
-		j, err := c.runJob(ctx, spec)
+		j, t, err := c.runKeyed(ctx, po, api.JobSpec{SlotsPerExecutor: 1, Args: flags})
 		if err != nil {
 			return err
-		}
-		t, err := readTold(po.Out)
-		if err != nil {
-			return err
-		}
-		if t.Results != po.Events {
-			return mismatch("number of results", t.Results, po.Events)
 		}
 		wall := time.Duration(t.Last-t.First) * time.Microsecond
 		r = Result{Events: t.Results, WallS: wall.Seconds(), EventsPerS: float64(t.Results) / wall.Seconds(), CPUS: t.CPUS, PeakRSSMB: t.PeakRSSM,
@@ -115,4 +104,27 @@ func runClusterKeyed(ctx context.Context, o Options) (r Result, err error) {
 		return nil
 	})
 	return r, err
+}
+
+// runKeyed runs the job with one subtask for each split, and checks the number of its results.
+func (c *cluster) runKeyed(ctx context.Context, po programOptions, spec api.JobSpec) (j api.JobInfo, t told, err error) {
+	po.Out = filepath.Join(c.Dir(), "told")
+	if err := os.MkdirAll(po.Out, 0o700); err != nil {
+		return j, t, fmt.Errorf("creating the directory for measurements: %w", err)
+	}
+	spec.Name, spec.Parallelism, spec.State = "keyed", po.Splits, filepath.Join(c.Dir(), "state")
+	spec.Args = append(po.args("cluster-keyed"), spec.Args...)
+	if j, err = c.runJob(ctx, spec); err != nil {
+		return j, t, err
+	}
+	if t, err = readTold(po.Out); err == nil && t.Results != po.Events {
+		err = mismatch("number of results", t.Results, po.Events)
+	}
+	return j, t, err
+}
+
+// SubmitKeyed runs the job of cluster-keyed on a given cluster, and returns its largest sum.
+func SubmitKeyed(ctx context.Context, c *localcluster.Cluster, events, keys int64, parallelism int) (largest int64, err error) {
+	_, t, err := (&cluster{c}).runKeyed(ctx, programOptions{Events: events, Keys: keys, Splits: parallelism}, api.JobSpec{})
+	return t.Largest, err
 }

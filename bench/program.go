@@ -29,6 +29,7 @@ var programs = map[string]func(*sdk.Pipeline, *programOptions) error{
 // programOptions are the arguments of such a job.
 type programOptions struct {
 	Events, Keys int64
+	Splits       int     // of the source of cluster-keyed
 	Value        int     // bytes of state of a key, beside its sum
 	Rate         float64 // records per second, 0: as many as there can be
 	Out          string  // directory for what the executors have to tell
@@ -38,7 +39,7 @@ type programOptions struct {
 // args are the options as arguments of a job.
 func (o *programOptions) args(program string) []string {
 	return []string{"--program", program, "--events", fmt.Sprint(o.Events), "--keys", fmt.Sprint(o.Keys), "--rate", fmt.Sprint(o.Rate), "--value", fmt.Sprint(o.Value),
-		"--out", o.Out, "--profile", o.Profile}
+		"--splits", fmt.Sprint(o.Splits), "--out", o.Out, "--profile", o.Profile}
 }
 
 // Program is the main function of weir where an agent has started it as an executor: of a job that
@@ -49,6 +50,7 @@ func Program() {
 	flag.Int64Var(&o.Events, "events", 0, "`N` records, 0 is without end")
 	flag.Int64Var(&o.Keys, "keys", 100_000, "`N` keys")
 	flag.IntVar(&o.Value, "value", 0, "`BYTES` of state of a key, beside its sum")
+	flag.IntVar(&o.Splits, "splits", 2, "`N` splits of the source")
 	flag.Float64Var(&o.Rate, "rate", 0, "`N` records per second, 0 is as many as there can be")
 	flag.StringVar(&o.Out, "out", "", "`DIR` for what was measured")
 	flag.StringVar(&o.Profile, "profile", "", "`DIR` for profiles of where the time went")

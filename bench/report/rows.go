@@ -86,6 +86,12 @@ killed, because it needs ZooKeeper or Kubernetes for high availability. Flink re
 				row("cluster-rescale", "the job is rescaled", weir("cluster-rescale"), flink("cluster-rescale", "0")),
 				row("cluster-startup", "", weir("cluster-startup"), flink("cluster-startup", "0")),
 			}},
+		{Name: "scaling", Title: "The cost of distribution", Figures: true, Text: scalingText, Rows: []page.Row{
+			scaling("keyed", "running sums of 100,000 keys over 100 million events, with a checkpoint every second"),
+			scaling("tpch", "TPC-H at scale factor 1, a job for each query")}},
+		{Name: "lookups", Title: "State lookups against Redis", Figures: true, Text: lookupsText, Rows: []page.Row{
+			{Name: "lookups-redis", Sides: []page.Side{
+				{Name: "Weir", Command: append([]string{"scripts/redis/server", "exec", ".cache/redis"}, weir("lookups").Command...)}, {Name: "Redis", Together: true}}}}},
 		{Name: "beam", Title: "Beam pipelines against Prism", Metrics: []page.Metric{rate, perCPU, memory},
 			Text: "Pipelines of Beam's Go SDK run on `weir beam --dev` and on Prism, Beam's own runner. CPU time and memory are those of the runner, and\nexclude the SDK workers, which are the same for both. The workers pre-aggregate values, so in `combine` the worker is the bottleneck\nunder both runners.",
 			Rows: []page.Row{
@@ -97,6 +103,18 @@ killed, because it needs ZooKeeper or Kubernetes for high availability. Flink re
 				beam("state", "a value for each of 10,000 keys", z.scaled(100_000)),
 			}},
 	})
+}
+
+const scalingText = `[The same jobs](../bench/scaling) run at parallelism 4 on one, two and four agents. The agents and one server each have a network namespace, and use
+TLS. They share the cores of one machine, so the table shows CPU time, which is that of the server, the agents and their executors.
+A process that is not counted carries the packets between the namespaces. The results are checked.`
+
+const lookupsText = `A client on the same machine [reads the state](../bench/lookups.go) of a cluster job that sums 100,000 keys at half of its highest rate. It sends 5,000
+requests a second for one key, and then 500 for 100 keys. Redis gets the same requests while the job keeps running, but does not receive the job's updates.`
+
+func scaling(workload, what string) page.Row {
+	return page.Row{Name: "scaling-" + workload, What: what, Sides: []page.Side{
+		{Name: "Weir", Command: []string{".cache/bin/bench-scaling", workload}}, {Name: "one agent", Together: true}}}
 }
 
 func row(name, what string, ours, theirs page.Side) page.Row {

@@ -11,12 +11,14 @@ import (
 // ofSQL are the sections about SQL.
 func ofSQL(z sizes) []page.Section {
 	events, millions := fmt.Sprint(z.events), fmt.Sprint(float64(z.events)/1e6)
-	suite := func(name, what string) page.Row {
+	suite := func(name, what string, scaleAndMemory ...string) page.Row {
 		on := func(title, engine string) page.Side {
-			return page.Side{Name: title, Command: []string{"bench/peers/sql/run", engine, name}}
+			return page.Side{Name: title, Command: append([]string{"bench/peers/sql/run", engine, name}, scaleAndMemory...)}
 		}
 		return page.Row{Name: name, What: what, Sides: []page.Side{on("Weir", "weir"), on("DuckDB", "duckdb")}}
 	}
+	large := suite("tpch", "at scale factor 10, in 1 GB", "10", "1GB")
+	large.Name = "tpch-10"
 	var streams []page.Row
 	for _, q := range []string{"q0", "q5", "q7", "q9", "q17", "q20"} {
 		streams = append(streams, row(q+"-sql", "", weir("nexmark", "--sql", "--query", q, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q, events)))
@@ -34,12 +36,16 @@ of the measured work. Memory is that of all processes of an engine. The results 
 q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
 rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably; the worst row is the safer guide.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
-			Headline: page.Headline{Workload: "SQL over files: TPC-H, SSB, TPC-DS and everyday queries", Peers: "DuckDB", Speed: "CPU time"},
+			Headline: page.Headline{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench and everyday queries", Peers: "DuckDB", Speed: "CPU time"},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of a suite in turn, over Parquet, with two threads. TPC-H, the Star Schema\n" +
 				"Benchmark and TPC-DS have scale factor 1. The [everyday queries](../bench/peers/sql/everyday.sql) are window functions, full and range\n" +
 				"joins, `DISTINCT` aggregates, set operations and percentiles over 2 million rows.\n\n" +
+				"The clickbench row is not comparable with published results. It has the queries of [ClickBench](https://github.com/ClickHouse/ClickBench)\n" +
+				"over [2 million synthetic rows](../bench/peers/sql/hits.sql) with 25 columns. On both engines `STRLEN` is replaced by `LENGTH`, and a query with a\n" +
+				"`LIMIT` also orders by its output columns, so that ties are broken alike.\n\n" +
 				"The queries are local `SELECT` statements; an `INSERT INTO` job uses the same plan. Each result is compared with DuckDB's by\n" +
 				"its number of rows, its strings and the sums of its numeric columns.",
-			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries"), suite("tpcds", "99 queries"), suite("everyday", "24 queries")}},
+			Rows: []page.Row{suite("tpch", "22 queries"), large, suite("ssb", "13 queries"), suite("tpcds", "99 queries"),
+				suite("clickbench", "43 queries"), suite("everyday", "24 queries")}},
 	}
 }

@@ -1,8 +1,12 @@
-"""Writes the tables of a suite as Parquet, and its queries with DuckDB's results: generate.py everyday|tpcds FOLDER SCALE"""
+"""Writes the tables of a suite as Parquet, and its queries with DuckDB's results: generate.py clickbench|everyday|tpcds FOLDER SCALE"""
 
+import hashlib
 import json
+import os
 import pathlib
+import re
 import sys
+import urllib.request
 
 import duckdb
 
@@ -28,13 +32,34 @@ def everyday() -> dict[str, str]:
     return {"everyday-" + name.removeprefix("-- "): query for name, query in (block.split("\n", 1) for block in blocks)}
 
 
+def clickbench_queries() -> list[str]:
+    """Returns ClickBench's queries, which are not part of Weir. CLICKBENCH_QUERIES may name a copy of the file."""
+    url = "https://raw.githubusercontent.com/ClickHouse/ClickBench/faa7e582cf7f2be943d11e5340fdc8a274671f2f/duckdb/queries.sql"
+    copy = os.environ.get("CLICKBENCH_QUERIES")
+    data = pathlib.Path(copy).read_bytes() if copy else urllib.request.urlopen(url, timeout=60).read()
+    if hashlib.sha256(data).hexdigest() != "274ffe1c4f83baad2fc177bbb6773bbdab0db779faeb2970de8cc531292a5dc6":
+        sys.exit(f"{copy or 'the download'} is not the file {url}")
+    return data.decode().splitlines()
+
+
+def clickbench() -> dict[str, str]:
+    db.execute(pathlib.Path(__file__).with_name("hits.sql").read_text().replace("$rows", str(int(2_000_000 * scale))))
+    queries = {}
+    for n, query in enumerate(clickbench_queries()):
+        query = query.replace("STRLEN(", "LENGTH(")
+        # All output columns break ties, so that the rows within a LIMIT can be compared.
+        columns = ", ".join(str(i + 1) for i in range(len(db.sql(query).columns)))
+        queries[f"clickbench-{n:02}"] = re.sub(" LIMIT ", (", " if "ORDER BY" in query else " ORDER BY ") + columns + " LIMIT ", query)
+    return queries
+
+
 def tpcds() -> dict[str, str]:
     db.load_extension(str(next(pathlib.Path(sys.prefix).glob("lib/python3*/site-packages/duckdb_extension_tpcds/extensions/*/*.duckdb_extension"))))
     db.execute(f"CALL dsdgen(sf = {scale})")
     return {f"tpcds-{n:02}": query for n, query in db.execute("SELECT query_nr, query FROM tpcds_queries()").fetchall()}
 
 
-queries = {"everyday": everyday, "tpcds": tpcds}[suite]()
+queries = {"clickbench": clickbench, "everyday": everyday, "tpcds": tpcds}[suite]()
 for (table,) in db.execute("SELECT table_name FROM duckdb_tables()").fetchall():
     db.execute(f"COPY {table} TO '{folder}/{table}.parquet' (ROW_GROUP_SIZE 122880)")
 results = {name: {"query": query, "rows": db.execute(query).fetchall()} for name, query in queries.items()}

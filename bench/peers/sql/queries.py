@@ -5,12 +5,14 @@ Start-up is excluded on both sides. Weir starts a process for each query, so the
 
 import collections
 import csv
+import itertools
 import json
 import pathlib
 import re
 import resource
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Sequence
 
@@ -37,6 +39,15 @@ if engine == "duckdb":
 
     def rows(query: str) -> Rows:
         return db.execute(query).fetchall()
+elif engine == "cluster":
+    who, jobs = resource.RUSAGE_CHILDREN, itertools.count()
+
+    def rows(query: str) -> Rows:
+        with tempfile.TemporaryDirectory() as out:
+            copy = f"{views(query)}COPY ({query.strip().rstrip(';')}) TO '{out}/'"
+            command = [weir, "sql", "--submit", "--wait", "--job", f"query-{next(jobs)}", "--parallelism", "4", "-e", copy]
+            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+            return [row for f in pathlib.Path(out).glob("*.csv") for row in list(csv.reader(f.read_text().splitlines(keepends=True)))[1:]]
 else:
     who = resource.RUSAGE_CHILDREN
 
@@ -77,7 +88,7 @@ def check(query: str, got: Rows, want: Rows) -> None:
         assert abs(a - b) <= 1e-6 * max(abs(b), 1), f"the sum of column {column + 1} of {query} is {a} instead of {b}"
 
 
-start, wait = min(cost("SELECT 1")[1:] for _ in range(3))
+start, wait = (0.0, 0.0) if engine == "cluster" else min(cost("SELECT 1")[1:] for _ in range(3))
 total = {"results": 0, "cpu_s": 0.0, "wall_s": 0.0}
 for one, q in queries.items():
     result, cpu, wall = cost(q["query"])

@@ -41,8 +41,8 @@ type Net struct {
 	late sync.WaitGroup // packets that wait
 }
 
-// Moved counts packets.
-type Moved struct{ Sent, Late, Lost int64 }
+// Moved counts packets, and the bytes of all that were sent.
+type Moved struct{ Sent, Late, Lost, Bytes int64 }
 
 type host struct {
 	name string
@@ -232,6 +232,7 @@ func (t *Net) send(p packet, b []byte) {
 		t.late.Add(1)
 	}
 	t.mu.moved.Sent++
+	t.mu.moved.Bytes += int64(len(b))
 	t.mu.Unlock()
 	to := t.hosts[p.to].tun
 	switch {

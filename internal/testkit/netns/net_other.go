@@ -7,8 +7,8 @@ import "fmt"
 // Net is hosts and the switch between them; there are none on this system.
 type Net struct{}
 
-// Moved counts packets.
-type Moved struct{ Sent, Late, Lost int64 }
+// Moved counts packets, and the bytes of all that were sent.
+type Moved struct{ Sent, Late, Lost, Bytes int64 }
 
 // Open says that there are none.
 func Open(string, int, uint64) (*Net, error) {

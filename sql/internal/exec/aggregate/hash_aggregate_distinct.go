@@ -130,10 +130,17 @@ func (a *hashAggregate) countOnce(h flow.Hash, key string, id, j int, bits uint6
 	if candidate == "" || bits == 0 {
 		return nil
 	}
-	d.decode(a.aggregates[j], candidate)
+	decoded := false
 	for bit, j := range d.sets[j] {
-		if bits&(1<<bit) == 0 {
+		switch {
+		case bits&(1<<bit) == 0:
 			continue
+		case isCount(a.aggregates[j]):
+			*a.groups.count(id, j)++
+			continue
+		case !decoded:
+			d.decode(a.aggregates[j], candidate)
+			decoded = true
 		}
 		err := a.aggregates[j].Add(a.groups.load(id, j), &d.value, 0)
 		if a.groups.store(id, j); err != nil {

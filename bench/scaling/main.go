@@ -68,7 +68,7 @@ func run(args []string) error {
 // measure returns the CPU seconds of a server and some agents during a workload, and the bytes of all packets between
 // their hosts.
 func measure(ctx context.Context, agents int, work workload) (cpu float64, bytes int64, err error) {
-	weir, err := filepath.Abs("bin/weir")
+	root, err := os.Getwd()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -82,8 +82,14 @@ func measure(ctx context.Context, agents int, work workload) (cpu float64, bytes
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, hosts.Close()) }()
-	c, err := localcluster.Start(ctx, localcluster.Options{Binary: weir, Dir: dir, Workers: agents, Slots: parallelism / agents, Secure: true,
-		Host: func(node int) string { return hosts.Addr(node + 1) }, Wrap: func(node int) []string { return hosts.Wrap(node + 1) }})
+	c, err := localcluster.Start(ctx, localcluster.Options{
+		Binary: filepath.Join(root, "bin/weir"), Dir: dir, Workers: agents, Slots: parallelism / agents, Secure: true,
+		Host: func(node int) string { return hosts.Addr(node + 1) },
+		Wrap: func(node int) []string { return hosts.Wrap(node + 1) },
+		Configure: func(_ int, c map[string]any) {
+			c["sql"] = map[string]any{"locations": []string{filepath.Join(root, ".cache/bench")}}
+		},
+	})
 	if err != nil {
 		return 0, 0, err
 	}

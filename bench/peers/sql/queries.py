@@ -43,7 +43,7 @@ elif engine == "cluster":
     who, jobs = resource.RUSAGE_CHILDREN, itertools.count()
 
     def rows(query: str) -> Rows:
-        with tempfile.TemporaryDirectory() as out:
+        with tempfile.TemporaryDirectory(dir=tables) as out:
             copy = f"{views(query)}COPY ({query.strip().rstrip(';')}) TO '{out}/'"
             command = [weir, "sql", "--submit", "--wait", "--job", f"query-{next(jobs)}", "--parallelism", "4", "-e", copy]
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)

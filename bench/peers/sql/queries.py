@@ -46,7 +46,8 @@ elif engine == "cluster":
         with tempfile.TemporaryDirectory(dir=tables) as out:
             copy = f"{views(query)}COPY ({query.strip().rstrip(';')}) TO '{out}/'"
             command = [weir, "sql", "--submit", "--wait", "--job", f"query-{next(jobs)}", "--parallelism", "4", "-e", copy]
-            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+            job = subprocess.run(command, check=False, capture_output=True, text=True)
+            assert job.returncode == 0, job.stderr
             return [row for f in pathlib.Path(out).glob("*.csv") for row in list(csv.reader(f.read_text().splitlines(keepends=True)))[1:]]
 else:
     who = resource.RUSAGE_CHILDREN

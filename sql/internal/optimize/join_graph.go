@@ -309,6 +309,7 @@ func (g *joinGraph) joinChildren(in *joinInput, order []*joinInput) *partialJoin
 			filters = append(filters, c.side.runtimeFilter(j.remap(c.parentKey)))
 		}
 	}
+	filters = append(filters, g.siblingFilters(in, order, j)...)
 	var wanted []int
 	for _, c := range needed {
 		if at, ok := j.at[c]; ok {
@@ -323,6 +324,20 @@ func (g *joinGraph) joinChildren(in *joinInput, order []*joinInput) *partialJoin
 		}
 	}
 	return j
+}
+
+// siblingFilters returns runtime filters on an input from the build sides that have been planned already, and join the
+// same columns of its parent.
+func (g *joinGraph) siblingFilters(in *joinInput, order []*joinInput, j *partialJoin) (filters []logical.Expr) {
+	for _, s := range order {
+		if s.parent != in.parent || s.side.build == nil {
+			continue
+		}
+		if key := equatedColumns(s.parentKey, in.parentKey, in.key); key != nil && matchRate(in.size, j.remap(key), g.of(s.side.plan)) < 0.5 {
+			filters = append(filters, s.side.runtimeFilter(j.remap(key)))
+		}
+	}
+	return filters
 }
 
 // partialJoin is the join of some inputs of a graph.

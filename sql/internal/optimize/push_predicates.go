@@ -124,9 +124,45 @@ func pushJoin(n *logical.Join, predicates []logical.Expr) logical.Node {
 			above = append(above, p)
 		}
 	}
+	if n.Kind == logical.Inner {
+		left, right = append(left, transferred(right, n.RightKeys, n.LeftKeys)...), append(right, transferred(left, n.LeftKeys, n.RightKeys)...)
+	}
 	j := *n
 	j.Left, j.Right = push(n.Left, left), push(n.Right, right)
 	return logical.WithFilter(&j, above)
+}
+
+// transferred returns the runtime filters on the keys of one side of a join, in terms of the keys of the other side.
+func transferred(predicates, from, to []logical.Expr) (filters []logical.Expr) {
+	for _, p := range predicates {
+		if c, ok := p.(*logical.Call); ok && c.Name == logical.RuntimeFilter {
+			if args := equatedColumns(c.Args, from, to); args != nil {
+				filter := *c
+				filter.Args = args
+				filters = append(filters, &filter)
+			}
+		}
+	}
+	return filters
+}
+
+// equatedColumns returns for each of some columns the column that a join equates it with, or nil unless all have one.
+func equatedColumns(columns, from, to []logical.Expr) (equated []logical.Expr) {
+	for _, e := range columns {
+		column, ok := e.(*logical.Column)
+		i := slices.IndexFunc(from, func(key logical.Expr) bool {
+			k, isColumn := key.(*logical.Column)
+			return ok && isColumn && k.Index == column.Index
+		})
+		if i < 0 {
+			return nil
+		}
+		if other, ok := to[i].(*logical.Column); !ok || other.DataType.Kind != column.DataType.Kind {
+			return nil
+		}
+		equated = append(equated, to[i])
+	}
+	return equated
 }
 
 // pushRank turns upper bounds on the rank into its limit. No predicate passes, since it would change the ranks.

@@ -111,10 +111,11 @@ func (t *pointTable) get(key []byte) ([]byte, lookupResult) {
 	if kv == nil || !bytes.Equal(kv.K.UserKey, key) {
 		return nil, absent
 	}
-	switch kind := kv.Kind(); {
-	case kind == pebble.InternalKeyKindDelete:
+	kind := kv.Kind()
+	if kind == pebble.InternalKeyKindDelete {
 		return nil, deleted
-	case kind == pebble.InternalKeyKindSet || kind == pebble.InternalKeyKindSetWithDelete:
+	}
+	if kind == pebble.InternalKeyKindSet || kind == pebble.InternalKeyKindSetWithDelete {
 		if value, _, err := kv.Value(nil); err == nil {
 			return value, found
 		}

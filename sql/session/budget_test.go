@@ -83,6 +83,17 @@ func TestSkewedJoin(t *testing.T) {
 	}
 }
 
+// TestExistsWithHotKey has rows that the first candidate decides, rows that need a later one, and rows without a match.
+func TestExistsWithHotKey(t *testing.T) {
+	const query = `WITH t AS (SELECT n, CASE WHEN n % 2 = 0 THEN 0 ELSE n END AS k FROM generate_series(1, 10000) g (n))
+		SELECT count(*) FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE a.k = b.k AND `
+	for condition, want := range map[string]string{"a.n < b.n": "5001", "a.n <> b.n": "5000", "a.n < b.n AND (a.n + b.n) % 100 = 0": "5026"} {
+		if got, err := (&Session{}).ask(t, query+condition+")"); err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("%s: got %v and %v, want %s", condition, got, err, want)
+		}
+	}
+}
+
 // TestDistinctWithFewDuplicates has so few duplicates at a time that the values bypass their local deduplication.
 func TestDistinctWithFewDuplicates(t *testing.T) {
 	const query = `SELECT n % 2, count(DISTINCT n % 100000), count(DISTINCT n % 100000) FILTER (WHERE n % 4 < 2), count(DISTINCT 'v' || nullif(n % 100000, 7))

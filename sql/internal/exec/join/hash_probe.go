@@ -123,6 +123,12 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 	matched, existence := p.matched[0], p.existence()
 	clear(matched)
 	indexed := p.ranges.prepare(c, rows)
+	firstTested := existence && p.residual != nil && !t.unique && !indexed
+	if firstTested {
+		if err := p.testFirstCandidates(c, rows, matches); err != nil {
+			return err
+		}
+	}
 	for n, row := range rows {
 		if p.untilIndex < 0 {
 			p.indexRanges()
@@ -138,7 +144,11 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 			matched[row] = true
 			continue
 		}
-		for at := matches[n]; at != 0 && (!existence || !matched[row]); at = t.match(key, row, t.after(at)) {
+		at := matches[n]
+		if firstTested && !matched[row] {
+			at = t.match(key, row, t.after(at))
+		}
+		for ; at != 0 && (!existence || !matched[row]); at = t.match(key, row, t.after(at)) {
 			if len(p.lefts) == eval.RowsPerChunk {
 				if err := p.emitPairs(c, false); err != nil {
 					return err
@@ -169,10 +179,34 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 	return p.emit(alone)
 }
 
+// testFirstCandidates evaluates the residual predicate for one candidate of each row. That often decides a semi or anti
+// join, which would otherwise collect a whole chunk of pairs for a row with many candidates.
+func (p *hashProbe) testFirstCandidates(c *table.Chunk, rows, matches []int32) error {
+	for n, row := range rows {
+		p.lefts, p.rights = append(p.lefts, row), append(p.rights, matches[n]-1)
+	}
+	return p.emitPairs(c, false)
+}
+
 // probeRanges collects the candidate pairs of some rows from the range index.
 func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err error) {
+	if p.existence() { // as in testFirstCandidates
+		if err := p.emitPairs(c, false); err != nil {
+			return err
+		}
+		for n, row := range rows {
+			p.ranges.each(int(row), matches[n]-1, func(match int32) bool {
+				p.lefts, p.rights = append(p.lefts, row), append(p.rights, match)
+				return false
+			})
+		}
+		err = p.emitPairs(c, false)
+	}
 	for n := 0; n < len(rows) && err == nil; n++ {
 		row := rows[n]
+		if p.existence() && p.matched[0][row] {
+			continue
+		}
 		p.ranges.each(int(row), matches[n]-1, func(match int32) bool {
 			if p.lefts, p.rights = append(p.lefts, row), append(p.rights, match); len(p.lefts) == eval.RowsPerChunk {
 				err = p.emitPairs(c, false)

@@ -30,7 +30,7 @@ func (src *source) tellUnread() {
 		return
 	}
 	text := fmt.Sprintf("%d of %d splits have been unassigned for %s: each subtask reads one split at a time, and none has finished its split; "+
-		"a source with unbounded splits must set operator.AssignSpread in its SourceInfo", n, found, unreadAfter)
+		"large files need no action, but a custom source whose splits never end must set operator.AssignSpread in its SourceInfo", n, found, unreadAfter)
 	src.s.opt.Log.Warn(text, "source", src.op.Name)
 	src.s.opt.Listener.Told(src.op.ID, text)
 }

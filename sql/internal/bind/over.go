@@ -225,6 +225,9 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 			if w.by[0].Type().Kind == table.Date && x.Type().Kind == table.Interval && w.bounds[0] == nil {
 				w.by[0], _ = castTo(w.by[0], table.Timestamp.Of()) // This cannot fail.
 			}
+			if key := w.by[0].Type(); isInteger(key) && isInteger(x.Type()) && key.Kind < x.Type().Kind && w.bounds[0] == nil {
+				w.by[0], _ = castTo(w.by[0], table.Int64.Of()) // Nor can this.
+			}
 			op := "+"
 			if (b.Kind == "preceding") != w.keys[0].Descending {
 				op = "-"

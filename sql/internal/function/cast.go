@@ -2,6 +2,7 @@ package function
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 
 	"github.com/weirflow/weir/internal/jsonrow"
@@ -135,7 +136,7 @@ func toInteger(from table.Type, to table.Kind) Kernel {
 			n, ok = a[0].Numbers[i].Integer()
 		}
 		if out.Integers[i] = n; !ok || !Fits(n, to) {
-			return OutOfRange(to)
+			return fmt.Errorf("%w for %s: cast %s to a wider type, or use TRY_CAST", errRange, to, a[0].Text(from, i))
 		}
 		return nil
 	}

@@ -423,3 +423,13 @@ select '12:34:56.1234566'::interval, '12:34:56.1234565'::interval, '12:34:56.123
 select 'foobar' similar to '%#"o_b#"%' escape '#', encode('a\000\\\377'::bytea, 'hex'), encode('\x De Ad '::bytea, 'hex')
 ----
 true|61005cff|dead
+
+select n, count(*) over (order by n range between 100 preceding and 5 following) from (values (1::smallint), (6::smallint), (32767::smallint)) v (n) order by n
+----
+1|2
+6|2
+32767|1
+
+select 3000000000::int
+----
+line 1, column 18: a result is out of range for integer: cast 3000000000 to a wider type, or use TRY_CAST

@@ -135,7 +135,7 @@ func Figures(s Section, runs []Run) string {
 		line(b, []string{title(r), "", "", ""})
 		for _, f := range distinct(sides...) {
 			m := figure(f.What)
-			line(b, []string{f.What + ", " + f.Unit, written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), ratioOf(sides, m).String()})
+			line(b, []string{strings.TrimSuffix(f.What+", "+f.Unit, ", "), written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), ratioOf(sides, m).String()})
 		}
 	}
 	return b.String()

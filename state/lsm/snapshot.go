@@ -26,7 +26,7 @@ type snapshot struct {
 	meta meta
 	job  *job
 	dir  string        // of links, in FormLSM
-	over chan struct{} // closed when it is written or closed, and no longer written
+	over chan struct{} // closed when Write has returned, or at Close if no Write is running
 
 	view *pebble.Snapshot // in FormPortable
 	mu   struct {

@@ -23,7 +23,7 @@ type joinCore struct {
 	pending []pendingPair
 
 	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
-	filter    eval.Predicate
+	filter    eval.ChunkFunc
 	residual  eval.Program    // nil if matching keys are sufficient, or if there is a filter
 	candidate *rowenc.Builder // the pair for which residual is evaluated
 	hashes    []flow.Hash
@@ -35,7 +35,7 @@ func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
 	switch c.CurrentWatermark = flow.MinTime; {
 	case residual == nil:
 	case j.Kind == logical.Inner:
-		c.filter = eval.Must(eval.CompilePredicate(residual))
+		c.filter = eval.Filter(eval.Must(eval.CompilePredicate(residual)))
 	default:
 		c.residual, c.candidate = eval.Must(eval.Compile(residual, false)), rowenc.NewBuilder(slices.Concat(c.types[0], c.types[1]))
 	}
@@ -90,16 +90,14 @@ func (c *joinCore) flush() error {
 	}
 	c.pending = slices.Delete(c.pending, 0, len(c.pending))
 	chunk := c.output.Take()
-	if c.filter != nil && chunk.Rows > 0 {
-		rows, err := c.filter(&chunk, eval.Selection(&chunk))
-		if err != nil || len(rows) == 0 {
-			return err
-		}
-		if len(rows) < chunk.Rows {
-			chunk.Chosen = slices.Clone(rows)
-		}
+	if c.filter == nil || chunk.Rows == 0 {
+		return c.Send(chunk)
 	}
-	return c.Send(chunk)
+	passed, err := c.filter(&chunk)
+	if err != nil || passed.Len() == 0 {
+		return err
+	}
+	return c.Send(passed)
 }
 
 // preserved reports whether the rows of a side are in the result if they have no match.

@@ -328,7 +328,7 @@ bench: build ## run the benchmarks and their hand-written baselines, and print o
 # those of a query of Nexmark, and the other rows have more or less in proportion.
 RUNS    ?= 5
 QUERIES ?= all
-EVENTS  ?= 5000000
+EVENTS  ?= 10000000
 
 .PHONY: bench-report
 bench-report: .cache/bin/bench-report ## benchmark Weir and the other engines, and update docs/benchmarks.md; QUERIES, EVENTS, RUNS

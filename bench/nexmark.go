@@ -125,6 +125,9 @@ func buildNexmark(p *sdk.Pipeline, o Options, n int64, dir string) (sums, error)
 			return nil, errors.New("the time bounds hold for the default rate: omit --rate")
 		}
 		events := nexmark.Source(p, nexmark.Config{Rate: o.Rate, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism))
+		if o.Query == "q10" {
+			return nil, nexmark.Q10SQL(p, events, dir)
+		}
 		rows, _, err := nexmark.SQL(p, events, o.Query, o.TimeBounds)
 		if err == nil {
 			sdk.Write(rows, blackhole.New[table.Chunk]())

@@ -294,3 +294,35 @@ func TestTimeBounds(t *testing.T) {
 		}
 	}
 }
+
+// TestQ10SQL checks that the SQL and the Go program write the same lines to the same folders.
+func TestQ10SQL(t *testing.T) {
+	lines := func(add func(p *sdk.Pipeline, events *sdk.Stream[nexmark.Event], dir string) error) map[string]int {
+		p, dir := sdk.New("q10"), t.TempDir()
+		if err := add(p, nexmark.Source(p, nexmark.Config{Rate: 10, Live: true}, datagen.Count(2000)), dir); err != nil {
+			t.Fatal(err)
+		}
+		if err := run.Run(t.Context(), p, run.Options{Parallelism: 2}); err != nil {
+			t.Fatal(err)
+		}
+		paths, _ := filepath.Glob(filepath.Join(dir, "dt=*", "hm=*", "*"))
+		var all []string
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for line := range strings.Lines(string(text)) {
+				all = append(all, strings.TrimPrefix(filepath.Dir(path), dir)+" "+line)
+			}
+		}
+		return count(all)
+	}
+	want := lines(func(_ *sdk.Pipeline, events *sdk.Stream[nexmark.Event], dir string) error {
+		nexmark.Q10(events, dir)
+		return nil
+	})
+	if compare(t, lines(nexmark.Q10SQL), want); len(want) == 0 {
+		t.Error("no line was written")
+	}
+}

@@ -80,16 +80,22 @@ func measureAll(ctx context.Context, all []page.Section, runs int, within time.D
 	}
 	var ours bench.Result // of the row, whose first side is Weir
 	for i := range runs {
+		round := map[string]page.Run{} // by command: rows with the same command share one run
 		for of, side := range sides(all) {
-			if i == 0 {
-				fmt.Fprintln(os.Stderr, strings.Join(side.Command, " "))
+			command := strings.Join(side.Command, " ")
+			run, shared := round[command]
+			if !shared {
+				if i == 0 {
+					fmt.Fprintln(os.Stderr, command)
+				}
+				run = measure(ctx, side, within)
+				round[command] = run
 			}
-			run := measure(ctx, side, within)
 			if ctx.Err() != nil {
 				fmt.Fprintln(os.Stderr, "interrupted; the page has what was measured")
 				return nil
 			}
-			run.Section, run.Row = of.Section, of.Row
+			run.Section, run.Row, run.Side = of.Section, of.Row, side.Name
 			if side.Name == "Weir" {
 				ours = run.Result
 			} else if run.Error == "" {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,6 +37,25 @@ func TestMeasure(t *testing.T) {
 		if c.err == "" && (r.Versions["Flink"] != "2" || r.Settings["memory"] != "4g") {
 			t.Errorf("%s: versions %v, settings %v", c.script, r.Versions, r.Settings)
 		}
+	}
+}
+
+func TestRowsShareARunWithinARound(t *testing.T) {
+	dir := t.TempDir()
+	counter := []string{"sh", "-c", `echo >>"$0"; echo "{\"events\":$(wc -l <"$0")}"`, filepath.Join(dir, "count")}
+	all := []page.Section{{Name: "s", Rows: []page.Row{
+		{Name: "a", Sides: []page.Side{{Name: "Weir", Command: counter}}}, {Name: "b", Sides: []page.Side{{Name: "Go", Command: counter}}}}}}
+	results := filepath.Join(dir, "results")
+	if err := measureAll(t.Context(), all, 2, time.Minute, results); err != nil {
+		t.Fatal(err)
+	}
+	_, runs, err := read(results)
+	var got []string
+	for _, r := range runs {
+		got = append(got, fmt.Sprint(r.Row, " ", r.Side, " ", r.Result.Events))
+	}
+	if want := []string{"a Weir 1", "b Go 1", "a Weir 2", "b Go 2"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q and the error %v, expected %q", got, err, want)
 	}
 }
 

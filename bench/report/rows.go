@@ -18,7 +18,7 @@ type sizes struct {
 }
 
 // defaultEvents is what the sizes of the other rows belong to.
-const defaultEvents = 5_000_000
+const defaultEvents = 10_000_000
 
 // scaled is the number of events of a row that has n by default, in thousands.
 func (z sizes) scaled(n int64) string {
@@ -53,10 +53,10 @@ func sections(z sizes) []page.Section {
 			weir("nexmark", "--query", q.Name, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q.Name, events)))
 	}
 	keyed, few, sorted := z.scaled(50_000_000), z.scaled(10_000_000), z.scaled(10_000_000)
-	return slices.Concat(ofSQL(z), besideFastest(), ofState(z), besideClients(), ofReplication(), ofStreamStorage(), []page.Section{
+	return slices.Concat(ofSQL(z), ofState(z), besideFastest(), besideClients(), ofReplication(), ofStreamStorage(), []page.Section{
 		{Name: "nexmark", Title: "Nexmark: Go programs against Flink SQL", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
 			Text: `**This table compares [hand-written Go programs](../bench/nexmark) with Flink SQL, so it does not compare equal work.** For SQL against SQL, see
-[the first table](#streams-sql-against-flink-sql), whose events and settings also apply here. A program can use facts that the SQL does not declare: an
+[the first table](#streams-sql-against-flink-sql), whose events, settings and runs of Flink also apply here. A program can use facts that the SQL does not declare: an
 auction's id is unique, and a bid after the auction's end does not count. So q3, q4, q9 and q20 store less state than Flink's joins,
 and q4 and q9 emit each winner once, where Flink emits an update for every leading bid. Weir runs in one process.
 

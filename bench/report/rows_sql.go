@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 
+	"github.com/weirflow/weir/bench/nexmark"
 	"github.com/weirflow/weir/bench/report/page"
 )
 
@@ -20,21 +21,22 @@ func ofSQL(z sizes) []page.Section {
 	large := suite("tpch", "at scale factor 10, in 1 GB", "10", "1GB")
 	large.Name = "tpch-10"
 	var streams []page.Row
-	for _, q := range []string{"q0", "q5", "q7", "q9", "q17", "q20"} {
-		streams = append(streams, row(q+"-sql", "", weir("nexmark", "--sql", "--query", q, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q, events)))
+	for _, q := range nexmark.Queries() {
+		streams = append(streams, row(q.Name+"-sql", q.What,
+			weir("nexmark", "--sql", "--query", q.Name, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q.Name, events)))
 	}
 	return []page.Section{
-		{Name: "sql-streams", Title: "Streams: SQL against Flink SQL", Metrics: []page.Metric{{Name: rate.Name, Of: rate.Of}, memory}, Rows: streams,
-			Headline: page.Headline{Workload: "SQL over streams, state on disk", Peers: "Flink SQL with RocksDB", Speed: "throughput"},
+		{Name: "sql-streams", Title: "Streams: SQL against Flink SQL", Metrics: []page.Metric{{Name: perCPU.Name, Of: perCPU.Of}, {Name: rate.Name, Of: rate.Of}, memory}, Rows: streams,
+			Headline: page.Headline{Workload: "SQL over streams, state on disk, exactly once", Peers: "Flink SQL with RocksDB", Speed: "events per CPU second"},
 			Text: `Both engines run [the same SQL](../bench/peers/flink/sql) over the same ` + millions + ` million events of [Nexmark](https://github.com/nexmark/nexmark), an auction
-benchmark. The rows are six of its 22 queries: the simplest one, q0, and five with large state. Both engines run at parallelism 2, keep
+benchmark. The rows are all of its queries except q6, which the benchmark does not define for Flink. Both engines run at parallelism 2, keep
 state on disk and take an exactly-once checkpoint every 10 s. Weir may use 512 MB of memory, Flink's TaskManager 4 GB; Flink's peak
 memory follows from that setting, and is not the least that it could run in. Flink uses RocksDB, the settings that Nexmark recommends,
 and object reuse, which makes it faster. Its JVMs are warmed up on the query for 20 CPU seconds first. Generating the events is part
-of the measured work. Memory is that of all processes of an engine. The results are discarded, not compared.
+of the measured work. Memory is that of all processes of an engine. q10 writes CSV files. The other results are discarded, not compared.
 
 q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
-rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably; the worst row is the safer guide.`},
+rows measure a rule of the optimizer as much as the engine. In the stateless queries, most of Weir's time goes to generating the events.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
 			Headline: page.Headline{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench and everyday queries", Peers: "DuckDB", Speed: "CPU time"},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of a suite in turn, over Parquet, with two threads. TPC-H, the Star Schema\n" +

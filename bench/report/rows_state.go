@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/weirflow/weir/bench/report/page"
@@ -25,11 +26,12 @@ func ofState(z sizes) []page.Section {
 	}
 	var queries []page.Row
 	for _, q := range []string{"q4", "q5", "q9", "q18", "q20"} {
-		queries = append(queries, pair(q+"-go", "", "Go", []string{"nexmark", "--query", q, "--events", z.scaled(defaultEvents), "--checkpoint", "10s", "--memory", "512MB"},
+		queries = append(queries, pair(q+"-go", "", "Go", []string{"nexmark", "--query", q, "--events", fmt.Sprint(z.events), "--checkpoint", "10s", "--memory", "512MB"},
 			[]string{"--sql", "--time-bounds"}, nil))
 	}
 	return []page.Section{
-		{Name: "epochs", Title: "The cost of checkpoints", Metrics: metrics, Text: checkpointsText, Rows: []page.Row{
+		{Name: "epochs", Title: "The cost of checkpoints", Metrics: metrics, Text: checkpointsText, Headline: page.Headline{
+			Workload: "Go programs, state on disk, a checkpoint every second", Peers: "Weir with state in memory only", Speed: "CPU time"}, Rows: []page.Row{
 			sums("epochs-100k", "running sums of 100,000 keys", "50000000", "100000"),
 			sums("epochs-1M", "of a million keys, in 512 MB", "30000000", "1000000", "--memory", "512MB"),
 			sums("epochs-10M", "of ten million keys, in 2 GB", "30000000", "10000000", "--memory", "2GB"),

@@ -54,6 +54,7 @@ type Env struct {
 	dirty  atomic.Int64 // bytes of the entries that the stores have modified or are writing
 	// filters and pointFiles are the memory and the number of the SSTs that point readers have open. The memory is a part of tables.
 	filters, pointFiles atomic.Int64
+	heap                *heapWatch
 	spare               chan *part // one that has been written, whose memory the next takes over
 	// abandoned says that a store could not close its database, which uses the caches.
 	abandoned atomic.Bool
@@ -67,7 +68,7 @@ func NewEnv(o EnvOptions) (*Env, error) {
 	}
 	blocks := pebble.NewCache(max(o.Memory/12, 64<<10))
 	return &Env{opts: o, blocks: blocks, files: pebble.NewFileCache(runtime.GOMAXPROCS(0), o.OpenFiles),
-		spare: make(chan *part, 1)}, nil
+		spare: make(chan *part, 1), heap: watchHeap(o.Memory / 100 * tablePercent / 2)}, nil
 }
 
 // Close frees the caches. All stores have been closed.
@@ -75,6 +76,7 @@ func (e *Env) Close() error {
 	if n := e.stores.Load(); n != 0 {
 		return fmt.Errorf("state/lsm: the environment is closed while %d stores are open", n)
 	}
+	e.heap.stopped.Store(true)
 	if e.abandoned.Load() {
 		return nil
 	}
@@ -83,12 +85,15 @@ func (e *Env) Close() error {
 	return nil
 }
 
-// tableBudget is what the tables of all stores may take: nearly all, since an entry that is
-// not in them costs a hundred times one that is.
-func (e *Env) tableBudget() int64 { return e.opts.Memory / 100 * 74 }
+// tablePercent is the tables' share of the memory. It is large, because an entry on disk costs a hundred times as much
+// as one in memory.
+const tablePercent = 74
+
+// tableBudget is the number of bytes that the tables of all stores may use. Memory [pressure] reduces it by up to half.
+func (e *Env) tableBudget() int64 { return e.opts.Memory/100*tablePercent - e.heap.withheld.Load() }
 
 // filterBudget is the part of tableBudget that point readers may use.
-func (e *Env) filterBudget() int64 { return max(e.opts.Memory/3, 1<<20) }
+func (e *Env) filterBudget() int64 { return max(e.tableBudget()/100*45, 1<<20) }
 
 // share is what is one store's of n.
 func (e *Env) share(n int64) int64 { return n / max(e.stores.Load(), 1) }

@@ -23,7 +23,7 @@ type partialGroup struct {
 // A combiner is flushed when it has maxGroups groups, or retains maxRetainedBytes bytes of argument values.
 const (
 	maxGroups        = 1 << 15
-	maxRetainedBytes = 16 << 20
+	maxRetainedBytes = 4 << 20
 )
 
 // combiner pre-aggregates rows before the exchange.

@@ -145,11 +145,14 @@ func (a *attempt) undeployed() {
 	}
 }
 
+// tasksCancelled is the reason for aborting the checkpoints of an attempt that ends. Its cause is reported separately.
+const tasksCancelled = "tasks are cancelled"
+
 // cancelTasks ends tasks, wherever they are.
 func (a *attempt) cancelTasks(tasks []api.Task) {
 	s := a.s
 	if a.epochs != nil {
-		s.do(a.epochs.Stop(s.opt.Now(), "tasks are cancelled"))
+		s.do(a.epochs.Stop(s.opt.Now(), tasksCancelled))
 	}
 	switch {
 	case a.deployed:
@@ -271,7 +274,11 @@ func (s *Scheduler) do(acts []checkpoint.Action) {
 		case checkpoint.Abort:
 			delete(a.cuts, act.Barrier.Epoch)
 			s.worker.AbortEpoch(&api.AbortEpoch{Attempt: a.id(), Epoch: uint64(act.Barrier.Epoch)})
-			s.opt.Log.Warn("checkpoint aborted", "attempt", s.cur.number, "epoch", act.Barrier.Epoch, "reason", act.Reason)
+			log := s.opt.Log.Warn
+			if act.Reason == tasksCancelled {
+				log = s.opt.Log.Debug
+			}
+			log("checkpoint aborted", "attempt", s.cur.number, "epoch", act.Barrier.Epoch, "reason", act.Reason)
 			s.opt.Listener.Aborted(act.Barrier, act.Reason)
 			s.savepointAborted(act)
 			s.failOnTimeout(act)

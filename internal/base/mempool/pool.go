@@ -166,7 +166,7 @@ func (r *Reservation) Resize(size int64) error {
 		own := a.used[unspillable] + growth
 		fits := own <= a.limitLocked() && (p.used[unspillable]+growth <= p.limit || own <= a.shareLocked())
 		if !fits || p.used.total()+size-r.size > p.limit+p.limit/2 {
-			return &ExhaustedError{Operator: r.operator, Remedy: r.remedy, Requested: size, Query: own - size,
+			return &ExhaustedError{Operator: r.operator, Remedy: r.remedy, Requested: size, Query: a.used.total() - r.size,
 				Others: p.used.total() - a.used.total(), Limit: a.limitLocked()}
 		}
 	}
@@ -227,7 +227,7 @@ var ErrExhausted = errors.New("out of memory")
 // ExhaustedError reports that an operator which cannot spill needs more memory than its query may use.
 type ExhaustedError struct {
 	Operator, Remedy string
-	// Requested is the size that was refused. Query is the unspillable memory of the query's other reservations, Others
+	// Requested is the size that was refused. Query is the memory of the query's other reservations, Others
 	// the memory of other queries, and Limit the most that the query may use. All are in bytes.
 	Requested, Query, Others, Limit int64
 }

@@ -83,6 +83,26 @@ func TestSkewedJoin(t *testing.T) {
 	}
 }
 
+// TestJoinsThatMustNotCompareAllPairs has billions of pairs with equal keys, and tables that exceed the memory.
+func TestJoinsThatMustNotCompareAllPairs(t *testing.T) {
+	const tables = `WITH t AS (SELECT n, CASE WHEN n % 2 = 0 THEN 0 ELSE n END AS k FROM generate_series(1, 200000) g (n)) `
+	for query, want := range map[string]string{
+		"SELECT count(*), count(a.n), count(b.n) FROM t a FULL JOIN t b ON a.n > b.n AND a.n <= b.n + 2": "399999|399998|399998",
+		"SELECT count(*), count(a.n), count(b.n) FROM t a FULL JOIN t b ON a.k = b.k AND a.n % 2 = 1":    "300000|200000|200000",
+		"SELECT count(*), count(a.n), count(b.n) FROM t a FULL JOIN t b ON a.k = b.k AND b.n % 2 = 1":    "300000|200000|200000",
+		"SELECT count(*), count(b.n) FROM t a LEFT JOIN t b ON a.k = b.k AND a.n % 2 = 1":                "200000|100000",
+		"SELECT count(*) FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE a.k = b.k AND b.n > a.n)":    "100001",
+		// The condition fails for a row of a that has no pair.
+		"SELECT count(*), count(b.n) FROM t a LEFT JOIN t b ON a.n = b.n + 1 AND 2 / (a.n - 1) > 0": "200000|2",
+	} {
+		for _, limit := range []int64{4 << 20, 1 << 30} {
+			if got, _, err := askWithin(t, &Session{}, mempool.New(limit), tables+query); err != nil || !slices.Equal(got, []string{want}) {
+				t.Errorf("%s in %d bytes: got %v and %v, want %s", query, limit, got, err, want)
+			}
+		}
+	}
+}
+
 // TestExistsWithHotKey has rows that the first candidate decides, rows that need a later one, and rows without a match.
 func TestExistsWithHotKey(t *testing.T) {
 	const query = `WITH t AS (SELECT n, CASE WHEN n % 2 = 0 THEN 0 ELSE n END AS k FROM generate_series(1, 10000) g (n))

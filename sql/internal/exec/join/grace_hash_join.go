@@ -62,7 +62,7 @@ func (g *graceJoin) joinSome(sides [2]*recordstore.Partitions, from int) (to int
 	defer g.memory.Free()
 	size := bytes + records*g.bytesPerRow()
 	if !g.memory.TryResize(size) || records > maxHashTableRows {
-		if sides[1].Depth()+1 < recordstore.MaxPartitionDepth && bytes > recordstore.MinPartitionBytes {
+		if sides[1].Depth()+1 < recordstore.MaxPartitionDepth && bytes > recordstore.MinPartitionBytes && !g.indivisible(sides[1], bytes) {
 			return to, g.repartition(sides, from)
 		}
 		switch { // The partition cannot be divided further, because it is small or its rows have the same key.
@@ -79,8 +79,25 @@ func (g *graceJoin) joinSome(sides [2]*recordstore.Partitions, from int) (to int
 	return to, g.probeAll(sides[0], from, to)
 }
 
+// indivisible reports whether partitioning again is of little use, because the last attempt has left nearly all bytes
+// in one partition. A table of distinct keys is small in that case, and is built at the last level.
+func (g *graceJoin) indivisible(right *recordstore.Partitions, bytes int64) bool {
+	var total int64
+	for i := range recordstore.PartitionCount {
+		partBytes, _ := right.Size(i)
+		total += partBytes
+	}
+	return !g.keysOnly() && right.Depth() > 0 && bytes > total/8*7
+}
+
 // bytesPerRow is the memory that a row needs in a hash table, in addition to its encoded bytes.
-func (g *graceJoin) bytesPerRow() int64 { return int64(indexBytesPerRow + 16*(len(g.stored[1])+1)) }
+func (g *graceJoin) bytesPerRow() int64 {
+	size := int64(indexBytesPerRow + 16*(len(g.stored[1])+1))
+	if g.ranges != nil {
+		size += rangeBytesPerRow
+	}
+	return size
+}
 
 // probeAll joins some partitions of the left input with the hash table, and releases the table.
 func (g *graceJoin) probeAll(left *recordstore.Partitions, from, to int) error {
@@ -170,6 +187,7 @@ func (g *graceJoin) newTable() *hashTable {
 
 func (g *graceJoin) addRecords(h *hashTable, rows *rowenc.Builder, records []rowenc.Encoded) {
 	c, key := decodeRecords(rows, records, &g.joinedBefore[1], h.rows)
+	g.filters[1].hideRejected(&c, &key)
 	c.Columns = append(slices.Clip(c.Columns), key)
 	h.add(&c)
 }
@@ -178,6 +196,7 @@ func (g *graceJoin) addRecords(h *hashTable, rows *rowenc.Builder, records []row
 func (g *graceJoin) finishTable(h *hashTable) {
 	h.index([]int{len(g.stored[1])})
 	g.begin(h)
+	g.rangesReserved = true
 }
 
 // build loads some partitions into a hash table.

@@ -20,9 +20,11 @@ type hashProbe struct {
 	used            []int
 	residual        eval.Predicate // nil if there is none
 	residualColumns []int
+	filters         [2]sideFilter
 	ranges          *rangeIndex // nil if the residual predicate has no inequality
 	untilIndex      int64       // the number of candidate pairs after which ranges is built
 	rangeMemory     *mempool.Reservation
+	rangesReserved  bool // The reservation of the table includes its range index.
 	ctx             context.Context
 	emit            func(table.Chunk) error
 
@@ -45,6 +47,9 @@ func newHashProbe(n *logical.Join, used []int) (p *hashProbe, err error) {
 		p.residualColumns = logical.ColumnsUsed(n.Residual)
 		if p.residual, err = eval.CompilePredicate(n.Residual); err == nil {
 			p.ranges, err = newRangeIndex(n)
+		}
+		if err == nil {
+			p.filters, err = newSideFilters(n)
 		}
 	}
 	return p, err
@@ -84,9 +89,10 @@ func (p *hashProbe) indexRanges() {
 	if p.rangeMemory == nil {
 		p.rangeMemory = mempool.Reserve(p.ctx, "the index of a range join", "")
 	}
-	if p.rangeMemory.TryResize(rangeBytesPerRow * int64(h.rows)) { // Otherwise the join is slower, but still correct.
-		p.ranges.build(h)
+	if !p.rangesReserved { // A refusal would make the join quadratic, so other operators must spill instead.
+		p.rangeMemory.Set(rangeBytesPerRow * int64(h.rows))
 	}
+	p.ranges.build(h)
 }
 
 // release forgets the table.
@@ -118,7 +124,7 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 		}
 		return p.emit(out)
 	}
-	rows, matches := t.find(key, eval.Selection(c), true)
+	rows, matches := t.find(key, p.filters[0].candidates(c), true)
 	p.matched[0] = eval.Sized(p.matched[0], c.Rows)
 	matched, existence := p.matched[0], p.existence()
 	clear(matched)

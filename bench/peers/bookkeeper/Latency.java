@@ -1,3 +1,5 @@
+import java.io.File;
+import java.net.InetSocketAddress;
 import java.util.Arrays;
 import java.util.Locale;
 import org.apache.bookkeeper.client.BookKeeper;
@@ -5,6 +7,8 @@ import org.apache.bookkeeper.client.LedgerHandle;
 import org.apache.bookkeeper.conf.ClientConfiguration;
 import org.apache.bookkeeper.conf.ServerConfiguration;
 import org.apache.bookkeeper.util.LocalBookKeeper;
+import org.apache.zookeeper.server.ServerCnxnFactory;
+import org.apache.zookeeper.server.ZooKeeperServer;
 
 /** Appends entries of 1 kB, one at a time, to two of three bookies in this process. The arguments are a directory and a free port. */
 public class Latency {
@@ -25,7 +29,10 @@ public class Latency {
     server.setJournalDirName(dir + "/journal").setLedgerDirNames(new String[] {dir + "/ledgers"});
     // By default, a bookie waits up to 2 ms for more entries.
     server.setJournalSyncData(true).setJournalFlushWhenQueueEmpty(true);
-    LocalBookKeeper.getLocalBookies("127.0.0.1", port, 3, true, server).start();
+    // LocalBookKeeper's own ZooKeeper would listen on all interfaces.
+    File metadata = new File(dir, "zookeeper");
+    ServerCnxnFactory.createFactory(new InetSocketAddress("127.0.0.1", port), 100).startup(new ZooKeeperServer(metadata, metadata, 2000));
+    LocalBookKeeper.getLocalBookies("127.0.0.1", port, 3, false, server).start();
     BookKeeper client = new BookKeeper(new ClientConfiguration().setMetadataServiceUri("zk://127.0.0.1:" + port + "/ledgers"));
     LedgerHandle ledger = client.createLedger(3, 3, 2, BookKeeper.DigestType.CRC32C, new byte[0]);
     byte[] entry = new byte[1000];

@@ -25,7 +25,7 @@ func (src *source) watchUnread() {
 func (src *source) tellUnread() {
 	n := len(src.assigner.Queued())
 	found, finished := src.assigner.Progress()
-	if n == 0 || finished > 0 {
+	if n == 0 || finished > 0 || src.found[src.assigner.Queued()[0]].Size > 0 { // A split with a size ends.
 		src.unread = nil // splits that are found later are looked at again
 		return
 	}

@@ -37,6 +37,9 @@ type SourceInfo struct {
 	// Snapshot is true if an unbounded source begins with all current rows of its table, and the job's first checkpoint
 	// covers them. A keyed sink may then delete the rows that an earlier run wrote and that the snapshot lacks.
 	Snapshot bool
+	// Sequential is true if the order of the records across splits matters, as in a changelog that is stored in files. One
+	// subtask then receives all splits, in the order of their discovery. It requires [AssignOnDemand].
+	Sequential bool
 }
 
 // Assign determines how splits are assigned to subtasks.
@@ -200,8 +203,8 @@ type SourceImpl struct {
 	AlignDrift time.Duration
 	// HoldBackfill is that of the [WatermarkStrategy]. No subtask becomes idle until the backfill is complete.
 	HoldBackfill bool
-	// Transactional and Snapshot are those of the [SourceInfo].
-	Transactional, Snapshot bool
+	// Transactional, Snapshot and Sequential are those of the [SourceInfo].
+	Transactional, Snapshot, Sequential bool
 }
 
 // EpochReader is implemented by readers that report the job's progress to the external system once it is durable, such

@@ -69,6 +69,8 @@ func (a *attempt) addSource(c *graph.Chain) error {
 	policy := split.OnDemand
 	if impl.Source.Assign == operator.AssignSpread {
 		policy = split.Spread
+	} else if impl.Source.Sequential {
+		policy = split.Sequential
 	}
 	a.sources[op.ID] = &source{a: a, s: a.s, op: op, chain: c, assigner: split.New(policy, c.Parallelism), holdBackfill: impl.Source.HoldBackfill,
 		found: map[split.ID]foundSplit{}, waiting: map[int]bool{}, idle: map[int]bool{}, rousing: map[int]bool{}, unreported: map[string]struct{}{}, finished: newReadSplits()}

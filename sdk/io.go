@@ -155,7 +155,7 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 		impl: &operator.Impl{
 			New: func() operator.Operator { return operator.NewSource(cfg) },
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, Transactional: info.Transactional, Snapshot: info.Snapshot,
-				AlignGroup: w.s.AlignGroup, AlignDrift: w.s.AlignDrift, HoldBackfill: w.s.HoldBackfill},
+				Sequential: info.Sequential, AlignGroup: w.s.AlignGroup, AlignDrift: w.s.AlignDrift, HoldBackfill: w.s.HoldBackfill},
 		},
 	})
 }

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -28,6 +29,9 @@ func Driver() connector.Driver {
 			if every > 0 {
 				opts = append(opts, of(every))
 			}
+		}
+		if format := d.Option("value.format", "format"); strings.HasPrefix(format, "debezium-") || strings.HasPrefix(format, "canal-") {
+			opts = append(opts, SourceOption(func(s *settings) { s.sequential = true })) // A deletion must not overtake its insertion.
 		}
 		return connector.Convert(Text(path, opts...), func(*operator.ReaderContext) func(*operator.Records[string], *operator.Records[connector.Message]) error {
 			return func(read *operator.Records[string], into *operator.Records[connector.Message]) error {

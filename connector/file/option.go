@@ -14,6 +14,7 @@ import (
 // settings are a source's options. Zero values are replaced by ensureDefaults.
 type settings struct {
 	watch         time.Duration // 0: list once
+	sequential    bool          // see operator.SourceInfo
 	follow        time.Duration // 0: files are complete
 	recursive     bool          // default: only the folder itself
 	splitSize     int64         // bytes, default 32 MB

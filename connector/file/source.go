@@ -63,6 +63,8 @@ func (s *source[T]) Info() operator.SourceInfo {
 	if s.set.follow > 0 {
 		info.Attrs = append(attrs, graph.Attr{Key: "follow", Value: s.set.follow.String()})
 		info.Unbounded, info.Assign = true, operator.AssignSpread // files are read side by side
+	} else {
+		info.Sequential = s.set.sequential
 	}
 	return info
 }

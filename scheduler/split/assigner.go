@@ -23,15 +23,19 @@ const (
 	// would get everything, and so that a subtask that was lost finds its place
 	// free when it comes back.
 	Spread
+	// Sequential is OnDemand for the first subtask alone, which therefore reads all splits in order.
+	Sequential
 )
 
-// String is "on-demand" or "spread".
+// String is "on-demand", "spread" or "sequential".
 func (p Policy) String() string {
 	switch p {
 	case OnDemand:
 		return "on-demand"
 	case Spread:
 		return "spread"
+	case Sequential:
+		return "sequential"
 	}
 	return fmt.Sprintf("policy(%d)", uint8(p))
 }
@@ -93,7 +97,7 @@ const nobody = -1
 
 // New makes an assigner for a source of the given parallelism, 1 at least.
 func New(policy Policy, parallelism int) *Assigner {
-	if parallelism < 1 || policy > Spread {
+	if parallelism < 1 || policy > Sequential {
 		panic(fmt.Sprintf("split: assigner %s for %d subtasks", policy, parallelism))
 	}
 	return &Assigner{policy: policy, subtasks: make([]reader, parallelism), splits: make(map[ID]*split)}
@@ -145,7 +149,7 @@ func (a *Assigner) Register(subtask int) []Action {
 // Request says that the subtask wants one more split. It may own others. A second
 // request before the first is answered is ignored; with Spread all are.
 func (a *Assigner) Request(subtask int) []Action {
-	if a.policy != OnDemand || !a.Live(subtask) || slices.Contains(a.waiting, subtask) {
+	if a.policy == Spread || a.policy == Sequential && subtask > 0 || !a.Live(subtask) || slices.Contains(a.waiting, subtask) {
 		return nil
 	}
 	a.waiting = append(a.waiting, subtask)
@@ -245,7 +249,7 @@ func (a *Assigner) assign() []Action {
 
 // next is the subtask that gets the next split, if one can have it now.
 func (a *Assigner) next() (int, bool) {
-	if a.policy == OnDemand {
+	if a.policy != Spread {
 		if len(a.waiting) == 0 {
 			return 0, false
 		}

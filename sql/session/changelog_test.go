@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -84,4 +86,39 @@ func TestChangedKeyFormatIsRejected(t *testing.T) {
 	j.start(text, 1)
 	j.await("a|1")
 	j.rejects(strings.Replace(text, "'results'", "'results', 'key.format' = 'raw'", 1), "no longer written")
+}
+
+// TestChangelogFilesAreReadInOrder has each file delete the rows that the previous one has inserted. The large files take
+// longer to read than their successors.
+func TestChangelogFilesAreReadInOrder(t *testing.T) {
+	j := newLiveJob(t)
+	dir, files, rows := filepath.Join(j.dir, "log"), 0, 0
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	addFiles := func(n int) {
+		for range n {
+			var lines []string
+			for id := range rows {
+				lines = append(lines, fmt.Sprintf(`{"op":"d","before":{"id":%d,"file":%d}}`, id, files-1))
+			}
+			rows = 1 + 3000*(1-files%2)
+			for id := range rows {
+				lines = append(lines, fmt.Sprintf(`{"op":"c","after":{"id":%d,"file":%d}}`, id, files))
+			}
+			j.add("next", lines...)
+			if err := os.Rename(filepath.Join(j.dir, "next"), filepath.Join(dir, fmt.Sprintf("%03d.json", files))); err != nil {
+				t.Fatal(err)
+			}
+			files++
+		}
+	}
+	query := "CREATE TABLE c (id int PRIMARY KEY, file int) WITH (connector = 'file', path = '" + dir +
+		"', format = 'debezium-json', 'source.monitor-interval' = '5 ms');" + updating("n bigint, file int") + "SELECT count(*), max(file) FROM c"
+	for _, parallelism := range []int{4, 3} {
+		j.stop()
+		addFiles(10)
+		j.start(query, parallelism)
+		j.await(fmt.Sprintf("1|%d", files-1))
+	}
 }

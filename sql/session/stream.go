@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -180,12 +182,21 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 				"has only the key; add PRIMARY KEY (column) NOT ENFORCED", d.Name))
 		}
 	}
+	if driver.Name == "file" && format.IsChangelog(formatName(t)) && d.Option("follow") != "" && !isFile(d.Option("path")) {
+		n.WarnOnce(fmt.Sprintf("table %s follows its files concurrently, so its rows are wrong unless all changes of a key are in one file; "+
+			"to read complete files in order, replace follow with 'source.monitor-interval'", d.Name))
+	}
 	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
 		return nil, atOption(t, err)
 	}
 	lookups, err := newLookupHandling(t.Options, opened, bad, reopener(d, driver.Open))
 	return &connectorTable{provider, properties, bad, lookups}, atOption(t, err)
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // scanned returns the definition of the rows that a table's connector reads.

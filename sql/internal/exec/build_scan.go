@@ -108,7 +108,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 					Rows: func(c *table.Chunk) int { return c.Rows }}))
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),
-				Transactional: info.Transactional, Snapshot: info.Snapshot},
+				Transactional: info.Transactional, Snapshot: info.Snapshot, Sequential: info.Sequential},
 		}}, opgraph.ChunkEdge)
 }
 

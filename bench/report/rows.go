@@ -60,7 +60,7 @@ func sections(z sizes) []page.Section {
 auction's id is unique, and a bid after the auction's end does not count. So q3, q4, q9 and q20 store less state than Flink's joins,
 and q4 and q9 emit each winner once, where Flink emits an update for every leading bid. Weir runs in one process.
 
-q19 stores ten rows of strings for each auction, and spends a third of its time encoding and writing them.`},
+q19 stores ten rows of strings for each auction, and spends a third of its time writing and compacting them.`},
 		{Name: "cases", Title: "Pipelines: Go programs against Flink DataStream", Metrics: []page.Metric{rate, perBusyCPU, memory},
 			Text: "These are cases of `weir bench`, at parallelism 2. Flink runs the same pipelines in its DataStream API, except `wordcount`, where a Go\n" +
 				"program is compared with Flink SQL. State is in memory only, except in `keyed-durable`. In `group-batch`, both engines bring the\n" +

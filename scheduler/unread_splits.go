@@ -23,14 +23,14 @@ func (src *source) watchUnread() {
 
 // tellUnread says that splits wait, unless one was read to its end meanwhile.
 func (src *source) tellUnread() {
-	n := len(src.assigner.Queued())
+	queued := src.assigner.Queued()
 	found, finished := src.assigner.Progress()
-	if n == 0 || finished > 0 || src.found[src.assigner.Queued()[0]].Size > 0 { // A split with a size ends.
+	if len(queued) == 0 || finished > 0 || src.found[queued[0]].Size > 0 { // A split with a size ends.
 		src.unread = nil // splits that are found later are looked at again
 		return
 	}
 	text := fmt.Sprintf("%d of %d splits have been unassigned for %s: each subtask reads one split at a time, and none has finished its split; "+
-		"large files need no action, but a custom source whose splits never end must set operator.AssignSpread in its SourceInfo", n, found, unreadAfter)
+		"large files need no action, but a custom source whose splits never end must set operator.AssignSpread in its SourceInfo", len(queued), found, unreadAfter)
 	src.s.opt.Log.Warn(text, "source", src.op.Name)
 	src.s.opt.Listener.Told(src.op.ID, text)
 }

@@ -36,7 +36,7 @@ and object reuse, which makes it faster. Its JVMs are warmed up on the query for
 of the measured work. Memory is that of all processes of an engine. q10 writes CSV files. The other results are discarded, not compared.
 
 q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
-rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably. In q0 to q3, about two thirds of Weir's
+rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably. In q0, about two thirds of Weir's
 time go to generating the events.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
 			Headline: page.Headline{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench and everyday queries", Peers: "DuckDB", Speed: "CPU time"},

@@ -158,6 +158,16 @@ func (c *Coordinator) Settle(clock, now flow.Time) ([]Action, error) {
 	return c.Trigger(flow.BarrierCheckpoint, now)
 }
 
+// Flush returns a barrier of the kind [flow.BarrierFlush], which takes the next number and is not acknowledged. It reports
+// false unless the attempt is running.
+func (c *Coordinator) Flush() (flow.Barrier, bool) {
+	if !c.started || c.closed || c.complete || c.final() {
+		return flow.Barrier{}, false
+	}
+	c.next++
+	return flow.Barrier{Epoch: c.next - 1, Kind: flow.BarrierFlush, Clock: c.clock}, true
+}
+
 // Hold has no epoch begin, or lets them again: while a source reads what must be kept as a whole. What was
 // asked for begins then. Only the final one does not wait: the job was stopped, and nothing is read any more.
 func (c *Coordinator) Hold(held bool, now flow.Time) []Action {

@@ -27,9 +27,12 @@ const (
 	BarrierSavepoint
 	// BarrierFinal is a job's last checkpoint. The tasks finish when it is committed.
 	BarrierFinal
+	// BarrierFlush makes the operators emit the results of all records before it. It takes no snapshot and commits
+	// nothing. Only the jobs of materialized views have such barriers, which never leave their process.
+	BarrierFlush
 )
 
-// String returns "checkpoint", "savepoint" or "final".
+// String returns "checkpoint", "savepoint", "final" or "flush".
 func (k BarrierKind) String() string {
 	switch k {
 	case BarrierCheckpoint:
@@ -38,6 +41,8 @@ func (k BarrierKind) String() string {
 		return "savepoint"
 	case BarrierFinal:
 		return "final"
+	case BarrierFlush:
+		return "flush"
 	}
 	return fmt.Sprintf("barrier(%d)", uint8(k))
 }

@@ -114,6 +114,18 @@ func (s *sink) Barrier(b flow.Barrier) ([]byte, error) {
 	return data, s.told(err)
 }
 
+// WatermarkWriter is implemented by writers that need the event time. Watermark is called when it advances.
+type WatermarkWriter interface {
+	Watermark(t flow.Time)
+}
+
+func (s *sink) Watermark(t flow.Time) (flow.Time, error) {
+	if w, ok := s.writer.(WatermarkWriter); ok {
+		w.Watermark(t)
+	}
+	return t, nil
+}
+
 func (s *sink) ProcessingTime(now flow.Time) error { return s.told(s.writer.Tick(now)) }
 
 func (s *sink) Close() error {

@@ -49,6 +49,8 @@ type attempt struct {
 	hold    *time.Timer
 
 	settling settling
+	// flushWanted and checkpointWanted are the requests that wait for the attempt to be ready.
+	flushWanted, checkpointWanted bool
 }
 
 // commitGrace is how long the end of a failed attempt waits for a commit under
@@ -184,6 +186,7 @@ func (a *attempt) begun() {
 	}
 	if !a.closed {
 		s.resumeSavepoints()
+		s.injectWanted()
 	}
 }
 

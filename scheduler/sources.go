@@ -93,6 +93,7 @@ func (s *Scheduler) sourceState(id flow.TaskID, st api.State) {
 		s.alignTo(apiTask(id), flow.MaxTime)
 		s.cur.settling.drained[id] = true
 		s.settle()
+		s.injectWanted()
 	}
 }
 

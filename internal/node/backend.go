@@ -20,6 +20,10 @@ func (d *durable) openBackend() error {
 	if d.opt.State.Backend == Memory {
 		return nil
 	}
+	if env := d.opt.State.Shared; env != nil {
+		d.backend = onDisk{env: env, shared: true}
+		return nil
+	}
 	memory := d.opt.State.Memory
 	if d.opt.sorting > 0 {
 		memory /= 4
@@ -28,13 +32,16 @@ func (d *durable) openBackend() error {
 	if err != nil {
 		return fmt.Errorf("creating the directory for on-disk state: %w", err)
 	}
-	d.backend = onDisk{env}
+	d.backend = onDisk{env: env}
 	return nil
 }
 
 // onDisk is trees in the directory of working files, which share one budget of
 // memory.
-type onDisk struct{ env *lsm.Env }
+type onDisk struct {
+	env    *lsm.Env
+	shared bool // with other jobs
+}
 
 func (b onDisk) open(dir string, maxParallelism int, groups flow.KeyGroupRange, tell func(state.Descriptor, string)) (state.Store, error) {
 	s, err := b.env.Open(lsm.Options{Dir: dir, MaxParallelism: maxParallelism, KeyGroups: groups, Tell: tell})
@@ -44,7 +51,12 @@ func (b onDisk) open(dir string, maxParallelism int, groups flow.KeyGroupRange, 
 	return s, nil
 }
 
-func (b onDisk) close() error { return b.env.Close() }
+func (b onDisk) close() error {
+	if b.shared {
+		return nil
+	}
+	return b.env.Close()
+}
 
 // telling logs what a task says of its states. Of all tasks of an operator only the first that has
 // something to say of a state is heard.

@@ -22,6 +22,7 @@ import (
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/lsm"
 	"github.com/weirflow/weir/state/memory"
 )
 
@@ -67,6 +68,8 @@ type State struct {
 	// Memory is how many bytes the backend may use for all tasks. Default 1 GiB. Memory
 	// as a backend knows no bound.
 	Memory int64
+	// Shared, if set, is the memory that the LSM backend shares with other jobs, instead of Memory. The caller closes it.
+	Shared *lsm.Env
 }
 
 func (s *State) durable() bool { return s.Location != "" }

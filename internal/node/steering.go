@@ -93,6 +93,27 @@ func (e *Steering) Suspend(savepoint string) {
 	e.tell(func(s steered) { s.Suspend(savepoint) })
 }
 
+// Flush is [scheduler.Scheduler.Flush]. It does nothing before a streaming job has started.
+func (e *Steering) Flush() {
+	if s := e.streaming(); s != nil {
+		s.Flush()
+	}
+}
+
+// Checkpoint is [scheduler.Scheduler.Checkpoint]. It does nothing before a streaming job has started.
+func (e *Steering) Checkpoint() {
+	if s := e.streaming(); s != nil {
+		s.Checkpoint()
+	}
+}
+
+func (e *Steering) streaming() *scheduler.Scheduler {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, _ := e.mu.scheduler.(*scheduler.Scheduler)
+	return s
+}
+
 // Cancel ends the job as it is.
 func (e *Steering) Cancel() { e.tell(steered.Cancel) }
 

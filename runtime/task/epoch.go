@@ -20,6 +20,12 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 	if err := t.prepare(b); err != nil {
 		return err
 	}
+	if b.Kind == flow.BarrierFlush {
+		if err := t.stateErr(); err != nil { // The output may be incomplete, and a sink would publish it.
+			return err
+		}
+		return t.broadcast(flow.BarrierControl(b))
+	}
 	var s *snapshot
 	if t.cfg.Snapshots != nil {
 		var err error

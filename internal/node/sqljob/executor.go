@@ -119,15 +119,12 @@ func (e *executor) coordinate(ctx context.Context, x *execution.Execution, event
 	return x.Run(ctx, events, job.Plan, o)
 }
 
-// never is a checkpoint interval that no job reaches.
-const never = 100 * 365 * 24 * time.Hour
-
 // nodeOptions returns the engine's options for a job. A bounded job without a checkpoint location commits its output only
 // at its end, unless the user has set an interval. After a failure it can then start again without duplicating a row.
 func nodeOptions(job *session.Job) node.Options {
 	o := local.NodeOptions(job.Options)
 	if o.State.Location == "" && o.Interval == 0 && node.Bounded(job.Plan.Graph) {
-		o.Interval, o.Restart = never, node.DefaultRestart(0, node.Clock())
+		o.Interval, o.Restart = local.Never, node.DefaultRestart(0, node.Clock())
 	}
 	return o
 }

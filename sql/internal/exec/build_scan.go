@@ -39,6 +39,9 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if src.Info().Unbounded && !b.Op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
 	}
+	if w, ok := src.(WatermarkSource); ok && t != nil {
+		t.supplied = w.WatermarkGenerator
+	}
 	var bad BadRecords
 	if configured, ok := n.Table.(BadRecordTable); ok {
 		bad = *configured.BadRecords()

@@ -3,6 +3,7 @@ package exec
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
@@ -31,6 +32,21 @@ func Records[T any](to operator.Sink[T], open func() Recorder[T]) Target {
 			}
 		})
 		return addSink(b, reflect.TypeFor[T]().String(), b.Add(recorder, nil), to, sinkInstance(to))
+	}
+}
+
+// Gathered returns a target that writes all chunks to a single subtask of a sink. parallel reports whether the job's
+// parallelism exceeds 1.
+func Gathered(to operator.Sink[table.Chunk], parallel bool) Target {
+	return func(b *build, rows []graph.Edge) error {
+		union, _ := opgraph.Chained(b.Builder, "gather", "Gather", slices.Clone(rows), newUnion) // It cannot fail.
+		union.Parallelism = 1
+		for i := range union.Inputs[0].Edges {
+			if edge := &union.Inputs[0].Edges[i]; b.Producer(*edge).Parallelism != 1 && parallel {
+				edge.Exchange.Kind = graph.Rebalance
+			}
+		}
+		return addSink(b, opgraph.ChunkType, b.Add(union, opgraph.ChunkEdge), to, sinkInstance(to))
 	}
 }
 

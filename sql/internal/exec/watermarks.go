@@ -15,6 +15,13 @@ type sourceEventTime struct {
 	at    logical.Expr // over the source's columns
 	delay time.Duration
 	idle  time.Duration
+	// supplied, if set, creates the generator of a source that knows its watermarks.
+	supplied func() operator.WatermarkGenerator
+}
+
+// WatermarkSource is a source that replays the watermarks which were recorded with its rows.
+type WatermarkSource interface {
+	WatermarkGenerator() operator.WatermarkGenerator
 }
 
 // strategy returns the watermark strategy of one subtask. A bounded source whose splits are read one after another has
@@ -40,6 +47,8 @@ func (t *sourceEventTime) strategy(info *operator.SourceInfo) (w operator.Waterm
 	w.Generator, w.Idle, w.HoldBackfill = operator.BoundedOutOfOrder(t.delay), t.idle, t.holdsBackfill()
 	if logical.IsClock(t.at) {
 		w.Generator = func() operator.WatermarkGenerator { return clockWatermarks(t.delay) }
+	} else if t.supplied != nil {
+		w.Generator = t.supplied
 	}
 	return w
 }

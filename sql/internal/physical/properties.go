@@ -122,6 +122,8 @@ func (o *Operator) addUniqueKey(key []int) {
 // deriveKeys sets the unique keys and the distribution of an operator from those of its inputs.
 func (o *Operator) deriveKeys() {
 	switch n := o.Node.(type) {
+	case *logical.Scan:
+		o.scanKey(n)
 	case *logical.Values:
 		if len(n.Rows) <= 1 {
 			o.addUniqueKey(nil)
@@ -170,6 +172,27 @@ func (o *Operator) deriveKeys() {
 		o.Distribution = hashedBy(n.LeftKeys)
 	case *logical.Sort:
 		o.Distribution.Kind = Singleton
+	}
+}
+
+// KeyedTable is a table that enforces a unique key.
+type KeyedTable interface {
+	// UniqueKey returns the indexes of the key's columns in the schema. ok is false if there is no key.
+	UniqueKey() (columns []int, ok bool)
+}
+
+func (o *Operator) scanKey(n *logical.Scan) {
+	t, ok := n.Table.(KeyedTable)
+	if !ok {
+		return
+	}
+	columns, ok := t.UniqueKey()
+	key := make([]int, len(columns))
+	for i, c := range columns {
+		key[i] = slices.Index(n.Projection, c)
+	}
+	if ok && !slices.Contains(key, -1) {
+		o.addUniqueKey(key)
 	}
 }
 

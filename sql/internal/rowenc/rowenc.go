@@ -145,13 +145,13 @@ func IntegerIn(row string, types []table.Type, column int) (int64, bool) {
 			value, _ := binary.Varint([]byte(row[:min(len(row), binary.MaxVarintLen64)]))
 			return value, true
 		case !null:
-			row = skipValue(row, types[i].Kind.Store())
+			row = SkipValue(row, types[i].Kind.Store())
 		}
 	}
 }
 
-// skipValue skips a value that AppendValue has written.
-func skipValue(row string, s table.Store) string {
+// SkipValue skips a value that AppendValue has written.
+func SkipValue(row string, s table.Store) string {
 	switch s {
 	case table.InIntegers:
 		Uvarint(&row)
@@ -223,7 +223,7 @@ func (b *Builder) ReadSome(packed string, wanted []bool) {
 		} else if null := packed[0] == 0; null {
 			packed = packed[1:]
 		} else {
-			packed = skipValue(packed[1:], b.Types[j].Kind.Store())
+			packed = SkipValue(packed[1:], b.Types[j].Kind.Store())
 		}
 	}
 }

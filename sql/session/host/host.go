@@ -29,6 +29,24 @@ type Runner interface {
 	StateMemory(process int64) int64
 }
 
+// Host is a Runner that also keeps the jobs of a database: those of its sources, materialized views and sinks.
+type Host interface {
+	Runner
+	// NewJob returns a job that takes checkpoints only on request or at o.Interval, and is not restarted. The keyed
+	// state of all jobs of a host shares one memory budget.
+	NewJob(p *graph.Plan, o Options) (Job, error)
+}
+
+// Job is a job that its owner drives. Flush and Checkpoint may be called from any goroutine once a task has started.
+type Job interface {
+	// Run runs the job until it ends or ctx is cancelled.
+	Run(ctx context.Context) error
+	// Flush sends a [flow.BarrierFlush] through the job, once its bounded sources have been read.
+	Flush()
+	// Checkpoint requests a checkpoint.
+	Checkpoint()
+}
+
 // Options configure one job. The zero value of each field selects the engine's default.
 type Options struct {
 	// Job is the name under which checkpoints are stored. A job without checkpoints needs a unique name: see [NewRun].
@@ -62,6 +80,8 @@ type State struct {
 	// AllowDropped allows a restore that drops state.
 	AllowDropped bool
 	Backend      Backend
+	// Work is the directory for the working files of the job. Default: one beside the checkpoints.
+	Work string
 	// Memory is the number of bytes that the backend may use.
 	Memory int64
 }

@@ -1,0 +1,38 @@
+package local
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/scheduler/job"
+	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/state/lsm"
+)
+
+// Never is a checkpoint interval that no job reaches.
+const Never = 100 * 365 * 24 * time.Hour
+
+// Host is a [host.Host] for the current process.
+type Host struct {
+	Runner
+	state *lsm.Env
+}
+
+// NewHost returns a host whose jobs share some bytes of memory for their keyed state.
+func NewHost(stateMemory int64) (*Host, error) {
+	env, err := lsm.NewEnv(lsm.EnvOptions{Memory: stateMemory})
+	return &Host{state: env}, err
+}
+
+// NewJob implements [host.Host].
+func (h *Host) NewJob(p *graph.Plan, o host.Options) (host.Job, error) {
+	options := NodeOptions(o)
+	options.Interval, options.Restart, options.State.Shared = cmp.Or(o.Interval, Never), job.NoRestart{}, h.state
+	options.State.Retain = 1
+	return node.NewEmbedded(p, options)
+}
+
+// Close releases the shared memory. All jobs must have ended.
+func (h *Host) Close() error { return h.state.Close() }

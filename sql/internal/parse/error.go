@@ -34,6 +34,8 @@ type Error struct {
 	Word   string // the offending token as written; empty at the end of the text
 	Reason string
 	Advice string // the remedy
+	// SQLState is PostgreSQL's code for the error, or "" if the phase that fails decides it.
+	SQLState string
 }
 
 // Errorf returns an error whose reason continues a sentence that begins with word, if word is not empty.
@@ -44,6 +46,12 @@ func Errorf(at Place, word, format string, args ...any) *Error {
 // Instead adds a remedy to the error.
 func (e *Error) Instead(format string, args ...any) *Error {
 	e.Advice = fmt.Sprintf(format, args...)
+	return e
+}
+
+// WithState sets the SQLSTATE of the error.
+func (e *Error) WithState(code string) *Error {
+	e.SQLState = code
 	return e
 }
 

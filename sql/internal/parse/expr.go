@@ -250,6 +250,8 @@ func (p *parser) prefix() Expr {
 		return p.column()
 	case sign:
 		return p.unary()
+	case parameter:
+		return p.parameter()
 	}
 	switch t.value {
 	case "not":

@@ -101,6 +101,11 @@ func (p *parser) copyTo(at Place) *Copy {
 	} else {
 		c.Query = p.queryOrTable()
 	}
+	return p.copyTarget(c)
+}
+
+// copyTarget parses the TO clause of COPY.
+func (p *parser) copyTarget(c *Copy) *Copy {
 	if p.tok.is("from") {
 		p.failAt(p.tok, "write INSERT INTO name SELECT * FROM 'path'", "is not supported in COPY")
 	}
@@ -133,7 +138,7 @@ func (p *parser) namedTable() *Table {
 	if p.startsFiles() {
 		return p.files()
 	}
-	return &Table{Place: p.position(), Name: p.tableName("the name of a table, or a file path in single quotes")}
+	return p.reference("the name of a table, or a file path in single quotes")
 }
 
 // queryOrTable parses a query, or a table as the query of all its rows.

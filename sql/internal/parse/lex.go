@@ -9,12 +9,13 @@ import (
 type kind uint8
 
 const (
-	end    kind = iota
-	word        // a name or a keyword, in lower case
-	quoted      // a name in quotes
-	text        // a string; the token's value has no quotes
-	number      // without a sign
-	sign        // an operator or punctuation
+	end       kind = iota
+	word           // a name or a keyword, in lower case
+	quoted         // a name in quotes
+	text           // a string; the token's value has no quotes
+	number         // without a sign
+	sign           // an operator or punctuation
+	parameter      // $1; the token's value is the number
 )
 
 type token struct {
@@ -22,6 +23,7 @@ type token struct {
 	kind    kind
 	value   string
 	raw     string        // as written
+	offset  int           // in bytes
 	hints   []hintComment // the STATE_TTL hints before it
 	options *hintComment  // the OPTIONS hint before it
 }
@@ -109,7 +111,7 @@ func (l *lexer) next() (token, *Error) {
 		return token{}, err
 	}
 	start := l.at
-	t := token{Place: l.position(start), hints: l.hints, options: l.options}
+	t := token{Place: l.position(start), offset: start, hints: l.hints, options: l.options}
 	l.hints, l.options = nil, nil
 	if start == len(l.text) {
 		return t, nil
@@ -137,6 +139,11 @@ func (l *lexer) next() (token, *Error) {
 		}
 		t.value = l.text[start+len(mark) : start+len(mark)+i]
 		l.at += i + 2*len(mark)
+	case c == '$' && start+1 < len(l.text) && digit(l.text[start+1]):
+		for l.at++; l.at < len(l.text) && digit(l.text[l.at]); {
+			l.at++
+		}
+		t.kind, t.value = parameter, l.text[start+1:l.at]
 	case letter(c):
 		for l.at < len(l.text) && (letter(l.text[l.at]) || digit(l.text[l.at]) || l.text[l.at] == '$') {
 			l.at++

@@ -42,15 +42,19 @@ func TableNames(text string) []string {
 		return nil
 	}
 	_, _ = p.statements() // Parse reports the error.
-	slices.Sort(p.tables)
-	return slices.Compact(p.tables)
+	var names []string
+	for _, t := range p.tables {
+		names = append(names, strings.Join(t.Name, "."))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// tableName parses the name of a table that a query reads.
-func (p *parser) tableName(what string) []string {
-	name := p.path(what)
-	p.tables = append(p.tables, strings.Join(name, "."))
-	return name
+// reference parses the name of a table that a query reads.
+func (p *parser) reference(what string) *Table {
+	t := &Table{Place: p.position(), Name: p.path(what)}
+	p.tables = append(p.tables, t)
+	return t
 }
 
 func (p *parser) statements() ([]Statement, error) {
@@ -122,14 +126,20 @@ type parser struct {
 	terms  int // operators so far
 	failed *Error
 	origin *Place   // if set, the position of all tokens
-	tables []string // names that are used as tables
+	tables []*Table // the references to named tables
 	paths  []string // the files that are used as tables
+	// database is nil unless the text is for a database, which has more statements.
+	database *databaseParser
 }
 
 func newParser(text string) (*parser, error) {
-	if len(text) > MaxSize {
-		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), MaxSize).
-			Instead("put the data into files")
+	return newParserUpTo(text, MaxSize, "put the data into files")
+}
+
+func newParserUpTo(text string, limit int, remedy string) (*parser, error) {
+	if len(text) > limit {
+		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), limit).
+			Instead("%s", remedy).WithState("54000")
 	}
 	if !utf8.ValidString(text) {
 		at := strings.IndexRune(text, utf8.RuneError)
@@ -180,7 +190,9 @@ func (p *parser) fail(err *Error) {
 // failAt fails at a token.
 func (p *parser) failAt(t token, advice, format string, args ...any) {
 	err := Errorf(t.Place, t.raw, format, args...)
-	err.Advice = advice
+	if err.Advice = advice; strings.HasPrefix(format, "is not supported") {
+		err.SQLState = "0A000"
+	}
 	p.fail(err)
 }
 

@@ -8,6 +8,11 @@ import (
 // query reads WITH … SELECT … ORDER BY … LIMIT ….
 func (p *parser) query() *Query {
 	defer p.enter()()
+	return p.queryAfterWith(p.withClause())
+}
+
+// withClause returns a query that has only its WITH clause, which may be absent.
+func (p *parser) withClause() *Query {
 	q := &Query{Place: p.tok.Place}
 	if p.take("with") {
 		q.Recursive = p.ahead.isName() && p.take("recursive")
@@ -24,6 +29,10 @@ func (p *parser) query() *Query {
 			return w
 		})
 	}
+	return q
+}
+
+func (p *parser) queryAfterWith(q *Query) *Query {
 	q.Body = p.setOperation(0)
 	if p.takeAll("order", "by") {
 		q.OrderBy = p.orderBy()
@@ -35,13 +44,13 @@ func (p *parser) query() *Query {
 			if p.take("all") {
 				continue
 			}
-			q.Limit = p.expr()
+			q.Limit = p.rowCount()
 			if p.tok.is(",") {
 				p.failAt(p.tok, "write LIMIT rows OFFSET rows", "is not expected here")
 			}
 		case p.tok.is("offset") && q.Offset == nil:
 			p.advance()
-			q.Offset = p.expr()
+			q.Offset = p.rowCount()
 			_ = p.take("rows") || p.take("row")
 		case p.tok.is("fetch") && q.Limit == nil:
 			p.advance()
@@ -50,7 +59,7 @@ func (p *parser) query() *Query {
 			}
 			q.Limit = &Number{p.tok.Place, "1"}
 			if !p.tok.is("row") && !p.tok.is("rows") {
-				q.Limit = p.expr()
+				q.Limit = p.rowCount()
 			}
 			if !p.take("rows") {
 				p.expect("row")
@@ -125,7 +134,7 @@ func (p *parser) body() Body {
 		})}
 	case p.tok.is("table") && p.ahead.isName():
 		p.advance()
-		t := &Table{Place: p.position(), Name: p.tableName("a table")}
+		t := p.reference("a table")
 		return &Select{Place: at, Items: []Item{{Expr: &Star{Place: at}}}, From: []From{t}}
 	case p.startsPivot():
 		return p.pivotQuery()
@@ -153,7 +162,13 @@ func (p *parser) selectClause() *Select {
 	if p.tok.is("from") {
 		p.unexpected("* or the columns")
 	}
-	s.Items = list(p, func() Item {
+	s.Items = p.selectList()
+	p.clauses(s)
+	return s
+}
+
+func (p *parser) selectList() []Item {
+	return list(p, func() Item {
 		i := Item{}
 		if at := p.tok.Place; p.take("*") {
 			i.Expr = &Star{Place: at}
@@ -165,7 +180,7 @@ func (p *parser) selectClause() *Select {
 		}
 		if p.take("as") {
 			i.Name = p.label("a name for the column")
-		} else if p.tok.isName() && !p.qualifyFollows() {
+		} else if p.tok.isName() && !p.qualifyFollows() && !p.endsCommandQuery() {
 			if p.tok.kind == word && isNearMiss(p.tok.value, "from") && (p.ahead.isName() || p.ahead.kind == text) {
 				p.unexpected("FROM")
 			}
@@ -176,8 +191,6 @@ func (p *parser) selectClause() *Select {
 		}
 		return i
 	})
-	p.clauses(s)
-	return s
 }
 
 // oneOrMoreNames parses the name of a column, or several in parentheses.
@@ -343,7 +356,7 @@ func (p *parser) primaryRelation() From {
 		f.Alias = p.alias()
 		return f
 	}
-	t := &Table{Place: at, Name: p.tableName("the name of a table, or a file path in single quotes")}
+	t := p.reference("the name of a table, or a file path in single quotes")
 	if t.Options = p.optionsHint(); p.takeAll("for", "system_time") {
 		p.expect("as")
 		p.expect("of")
@@ -400,7 +413,7 @@ func (p *parser) qualifyFollows() bool {
 func (p *parser) alias() (a Alias) {
 	if p.take("as") {
 		a.Name = p.name("a name for the table")
-	} else if p.tok.isName() && !p.qualifyFollows() && !p.pivotFollows() && !p.matchFollows() {
+	} else if p.tok.isName() && !p.qualifyFollows() && !p.pivotFollows() && !p.matchFollows() && !p.endsCommandQuery() {
 		// A name cannot follow an alias, so the alias is probably a misspelt keyword.
 		for _, w := range []string{"where", "group", "order", "limit", "join", "having", "union"} {
 			if p.tok.kind == word && isNearMiss(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {
@@ -438,7 +451,7 @@ func (p *parser) function() *Function {
 			case p.startsFiles():
 				a.Table = p.files()
 			default:
-				a.Table = &Table{Place: at, Name: p.tableName("the name of a table")}
+				a.Table = p.reference("the name of a table")
 			}
 			if p.takeAll("partition", "by") {
 				by = p.oneOrMoreNames()

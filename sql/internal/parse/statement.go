@@ -106,7 +106,8 @@ func (p *parser) create() Statement {
 		return v
 	}
 	if p.tok.is("materialized") {
-		p.failAt(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
+		p.failAt(p.tok, "connect to a database, or use CREATE VIEW and INSERT INTO a table to store its rows",
+			"is not supported without a database")
 	}
 	if !replace && !temporary && p.take("catalog") {
 		c := &CreateCatalog{Place: at, IfNotExists: p.ifNotExists(), Name: p.name("a name for the catalog")}
@@ -119,6 +120,11 @@ func (p *parser) create() Statement {
 	}
 	p.advance()
 	t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: p.ifNotExists(), Name: p.path("a name for the table")}
+	return p.tableDefinition(t)
+}
+
+// tableDefinition parses what follows the name in CREATE TABLE.
+func (p *parser) tableDefinition(t *CreateTable) *CreateTable {
 	if p.take("(") {
 		list(p, func() bool { p.tableElement(t); return true })
 		p.expect(")")
@@ -259,6 +265,7 @@ func (p *parser) tableElement(t *CreateTable) {
 		case p.tok.is("comment") && p.ahead.kind == text:
 			p.advance()
 			p.advance()
+		case p.database != nil && p.columnConstraint(&c):
 		case p.tok.is("default") || p.tok.is("references") || p.tok.is("unique") || p.tok.is("check"):
 			p.failAt(p.tok, "remove it", "is not supported")
 		default:

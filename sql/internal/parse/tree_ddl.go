@@ -32,6 +32,9 @@ type ColumnDefinition struct {
 	As      Expr
 	From    string // the key of METADATA FROM, which defaults to the column's name
 	Virtual bool
+	// Default and Identity exist only in the tables of a database.
+	Default  Expr
+	Identity bool
 }
 
 // Physical reports whether the column is stored in the table's rows.

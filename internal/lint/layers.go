@@ -46,7 +46,7 @@ var sqlLayers = [][]string{
 	{"sql/internal/logical", "sql/internal/ordered"},
 	{"sql/internal/eval"},
 	{"sql/internal/bind", "sql/internal/stateview"},
-	{"sql/internal/optimize", "sql/internal/catalog"},
+	{"sql/internal/optimize", "sql/internal/catalog", "sql/internal/metadata"},
 	{"sql/internal/physical"},
 	{"sql/internal/legacy"},
 	{"sql/internal/exec/base", "sql/internal/exec/hashkey"},
@@ -55,11 +55,16 @@ var sqlLayers = [][]string{
 	{"sql/internal/exec/timeorder"},
 	{"sql/internal/exec/window", "sql/internal/exec/match"},
 	{"sql/internal/compile", "sql/internal/evolve", "sql/internal/exec"},
+	{"sql/internal/zset", "sql/internal/storage", "sql/internal/pgcatalog"},
+	{"sql/internal/dataflow"},
 	{"sql/session"},
+	{"sql/database"},
+	{"sql/pgwire"},
 }
 
 // inTests is what the tests of a folder may import in addition.
 var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}, // a runner and a printer
+	"sql/database": {"internal/node"}, "sql/pgwire": {"internal/node"},
 	"internal/streamexport": {"internal/node"}, "internal/testkit/metamorphic": {"sdk/sql"}}
 
 // forTests are the members that any test file may import: they exist for that.

@@ -14,7 +14,13 @@ import (
 // Discover implements [bind.DiscoveringCatalog]. A table of an external catalog, or a stream with a schema, is defined until the
 // end of the statement, so that each statement sees its latest schema.
 func (n *Session) Discover(ctx context.Context, at parse.Place, parts []string) error {
-	parts = catalog.Unscanned(parts)
+	if n.Database != nil && slices.Equal(parts, catalog.Unscanned(parts)) {
+		return n.resolve(ctx, at, parts)
+	}
+	return n.discover(ctx, at, catalog.Unscanned(parts))
+}
+
+func (n *Session) discover(ctx context.Context, at parse.Place, parts []string) error {
 	name := n.declaredName(parts)
 	if n.catalog.View(name) != nil || n.catalog.MemoryTable(name) != nil || n.Given[name] != nil {
 		return nil

@@ -122,6 +122,8 @@ func (n *Session) identify(p *physical.Plan) {
 	for _, o := range p.Operators {
 		if scan, ok := o.Node.(*logical.Scan); ok {
 			o.Identity, o.Servers = n.sourceIdentity(scan.From)
+		} else if o.Sink != nil && strings.HasPrefix(o.Sink.Table, relationSink) && n.Database != nil {
+			o.Identity = o.Sink.Table
 		} else if o.Sink != nil && n.catalog.Table(o.Sink.Table) != nil {
 			t := n.catalog.Table(o.Sink.Table)
 			o.Identity, o.Servers = n.tableIdentity(t)

@@ -24,6 +24,8 @@ type Options struct {
 	// Given and Functions are the tables and functions that a program supplies, by name.
 	Given     map[string]logical.Table
 	Functions map[string]*logical.Function
+	// Database, if set, supplies the relations and the secrets of a persistent catalog.
+	Database Database
 	// Say, if set, receives notices and warnings.
 	Say func(text string)
 	// SayJobLog also passes the warnings and restarts of running jobs to Say, such as waits and retries. Say is then

@@ -20,6 +20,11 @@ type hintedCatalog struct {
 
 // WithOptions implements [bind.HintedCatalog].
 func (n *Session) WithOptions(from *parse.Table) (_ bind.Catalog, err error) {
+	if n.Database != nil { // A hint can name other files and servers.
+		if err := n.Database.CheckPath(from.Place, catalog.Name(from.Name)); err != nil {
+			return nil, err
+		}
+	}
 	t := cmp.Or(n.catalog.Table(n.declaredName(from.Name)), n.catalog.ScannedTable(from.Name))
 	if t == nil {
 		return nil, parse.Errorf(from.Place, catalog.Name(from.Name), "has an OPTIONS hint, but is not a table with a connector").Instead("remove the hint")

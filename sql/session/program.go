@@ -16,7 +16,12 @@ import (
 )
 
 // Function returns the user-defined function with a name, or nil.
-func (n *Session) Function(name string) *logical.Function { return n.Functions[name] }
+func (n *Session) Function(name string) *logical.Function {
+	if n.Database != nil {
+		return n.Database.Function(name)
+	}
+	return n.Functions[name]
+}
 
 // Embed compiles a text that a program runs as a part of its own job: definitions, followed by one query. If the
 // program's records have a schema with columns, the rows are converted to it, and its key is the key of the result.

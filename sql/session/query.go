@@ -154,7 +154,7 @@ func (n *Session) View(name []string) *parse.CreateView { return n.catalog.View(
 // to the only one that differs from it in case.
 func (n *Session) declaredName(parts []string) string {
 	name := catalog.Name(parts)
-	if n.catalog.View(name) != nil || n.catalog.MemoryTable(name) != nil || n.Given[name] != nil {
+	if n.Database != nil || n.catalog.View(name) != nil || n.catalog.MemoryTable(name) != nil || n.Given[name] != nil {
 		return name
 	}
 	if similar := slices.DeleteFunc(n.catalog.Names(), func(s string) bool { return !strings.EqualFold(s, name) }); len(similar) == 1 {

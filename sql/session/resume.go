@@ -41,6 +41,9 @@ type version struct {
 func (n *Session) digest(statements ...string) string {
 	h := sha256.New()
 	for _, definition := range slices.DeleteFunc(n.catalog.Definitions(), n.isDiscovered) {
+		if _, isView := definition.(*parse.CreateView); isView && n.Database != nil {
+			continue // It cannot change while a job depends on it.
+		}
 		fmt.Fprintf(h, "%s;\n", parse.Print(definition))
 	}
 	for i, s := range statements {

@@ -18,6 +18,13 @@ var variable = regexp.MustCompile(`\$\{([A-Za-z_][A-Za-z0-9_]*)\}`)
 func (n *Session) option(o parse.Option) (value string, err error) {
 	value = variable.ReplaceAllStringFunc(o.Value, func(named string) string {
 		name := named[2 : len(named)-1]
+		if n.Database != nil {
+			value, failed := n.Database.Secret(name)
+			if n.substituted.add(value); failed != nil {
+				err = parse.Errorf(o.Place, o.Key, "cannot be read: %v", failed)
+			}
+			return value
+		}
 		value, set := os.LookupEnv(name)
 		n.substituted.add(value)
 		if !set {

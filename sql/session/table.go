@@ -44,6 +44,11 @@ const stdinPath = "/dev/stdin"
 var tableFormats = []struct{ name, connector, metadata string }{{"Delta Lake", "delta", "_delta_log"}, {"Hudi", "hudi", ".hoodie"}}
 
 func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []table.Column) (files fileTable, err error) {
+	if n.Database != nil && !t.Declared {
+		if err := n.Database.CheckPath(t.Place, t.Path); err != nil {
+			return files, err
+		}
+	}
 	for _, format := range tableFormats {
 		if _, err := os.Stat(filepath.Join(t.Path, format.metadata)); err == nil && confine.Check(t.Path) == nil {
 			return files, fmt.Errorf("%s is a %s table: read it with CREATE TABLE name WITH (connector = '%s', path = '…')",

@@ -15,6 +15,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
+// InDatabase implements [bind.DatabaseCatalog].
+func (n *Session) InDatabase() bool { return n.Database != nil }
+
 // Function returns the user-defined function with a name, or nil.
 func (n *Session) Function(name string) *logical.Function {
 	if n.Database != nil {

@@ -41,7 +41,7 @@ func (c *aggregateColumn) String() string   { return c.dataType.String() }
 func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	if s.grouped == nil {
 		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate function, which is not allowed in %s", s.clause).
-			Instead("compute it in a subquery in FROM, or move the condition to HAVING")
+			Instead("compute it in a subquery in FROM, or move the condition to HAVING").WithState(parse.GroupingError)
 	}
 	a, filter, err := s.newAggregate(e, s.grouped.inner)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	// PostgreSQL would evaluate such an aggregate in the outer query.
 	if a.Arg != nil && containsExpr[*correlated](a.Arg) && !containsExpr[*logical.Column](a.Arg) {
 		return nil, parse.Errorf(e.Place, e.Name, "refers only to columns of the outer query").
-			Instead("move the aggregate to the outer query, or refer to a column of this one")
+			Instead("move the aggregate to the outer query, or refer to a column of this one").WithState(parse.FeatureNotSupported)
 	}
 	a.Filter = filter
 	for i, other := range s.grouped.aggregates {
@@ -92,7 +92,7 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 		return nil, nil, err
 	}
 	if f := s.udf(e.Name); f != nil {
-		return a, filter, bindUDAF(f, a, e, args)
+		return a, filter, s.bindUDAF(f, a, e, args)
 	}
 	for i := range args {
 		if a.Name != "string_agg" || i == 0 {
@@ -106,10 +106,10 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 		return a, filter, typeCollecting(a, in, e, args)
 	}
 	if len(args) != 1 {
-		return nil, nil, parse.Errorf(e.Place, e.Name, "takes one argument").Instead("write %s(column)", e.Name)
+		return nil, nil, parse.Errorf(e.Place, e.Name, "takes one argument").Instead("write %s(column)", e.Name).WithState(parse.UndefinedFunction)
 	}
 	if len(e.Within) > 0 {
-		return nil, nil, parse.Errorf(e.Place, e.Name, "does not take WITHIN GROUP").Instead("remove it")
+		return nil, nil, parse.Errorf(e.Place, e.Name, "does not take WITHIN GROUP").Instead("remove it").WithState(parse.WrongObjectType)
 	}
 	a.Arg = args[0] // an ORDER BY cannot affect the result
 	if row, ok := a.Arg.(*logical.Call); ok && row.Name == "object" && row.DataType.IsRow() && a.Name == "count" {
@@ -127,7 +127,8 @@ func standardAggregate(e *parse.Call) (*parse.Call, error) {
 		return e, nil
 	}
 	if len(e.Args) != 1 || e.Distinct || e.Within != nil {
-		return nil, parse.Errorf(e.Place, e.Name, "takes one argument, without DISTINCT or WITHIN GROUP").Instead("write %s(expression)", e.Name)
+		return nil, parse.Errorf(e.Place, e.Name, "takes one argument, without DISTINCT or WITHIN GROUP").Instead("write %s(expression)", e.Name).
+			WithState(parse.UndefinedFunction)
 	}
 	if e.Name == "median" {
 		return &parse.Call{Place: e.Place, Name: "percentile_cont", Args: []parse.Expr{&parse.Number{Place: e.Place, Text: "0.5"}},
@@ -164,9 +165,11 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode"
 	switch f := function.Named(a.Name); {
 	case len(args) < f.MinArgs || len(args) > f.MaxArgs:
-		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("it takes at most %d", f.MaxArgs)
+		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("it takes at most %d", f.MaxArgs).
+			WithState(parse.UndefinedFunction)
 	case within && (len(e.Within) != 1 || by != nil || a.Distinct):
-		return parse.Errorf(e.Place, e.Name, "needs a WITHIN GROUP clause").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name)
+		return parse.Errorf(e.Place, e.Name, "needs a WITHIN GROUP clause").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name).
+			WithState(parse.WrongObjectType)
 	case within:
 		by = e.Within
 	case len(e.Within) > 0:
@@ -192,7 +195,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		}
 		c, ok := x.(*logical.Const)
 		if a.DirectArg = c; !ok || c.Null() {
-			return parse.Errorf(logical.PlaceOf(x), "", "this argument of %s must be a constant", e.Name)
+			return parse.Errorf(logical.PlaceOf(x), "", "this argument of %s must be a constant", e.Name).WithState(parse.FeatureNotSupported)
 		}
 		return nil
 	}
@@ -210,7 +213,8 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		a.DataType, values = table.ListOf(args[0].Type()), []logical.Expr{asElement(args[0])}
 	case "corr", "covar_samp", "covar_pop":
 		if !isNumber(args[0].Type()) || !isNumber(args[1].Type()) {
-			return parse.Errorf(e.Place, e.Name, "needs numbers, not the types %s", describeTypes(args)).Instead("cast them to double precision")
+			return parse.Errorf(e.Place, e.Name, "needs numbers, not the types %s", describeTypes(args)).Instead("cast them to double precision").
+				WithState(parse.UndefinedFunction)
 		}
 		a.DataType, a.OrderBy = table.Float64.Of(), nil
 		x, y, err := convertBoth(args[0], args[1], a.DataType)
@@ -231,12 +235,14 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 			return err
 		}
 		if f := a.DirectArg.Value.Floats[0]; !(f >= 0 && f <= 1) {
-			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is not a valid percentile", f).Instead("write a number from 0 to 1")
+			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is not a valid percentile", f).Instead("write a number from 0 to 1").
+				WithState(parse.NumericValueOutOfRange)
 		}
 		if a.DataType = keys[0].Type(); a.Name == "percentile_cont" {
 			x, err := convert(keys[0], table.Float64.Of())
 			if err != nil || !isNumber(a.DataType) {
-				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc")
+				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc").
+					WithState(parse.UndefinedFunction)
 			}
 			keys[0], a.DataType = x, table.Float64.Of()
 		}
@@ -252,7 +258,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		for _, k := range keys {
 			if !slices.ContainsFunc(args, func(x logical.Expr) bool { return x.String() == k.String() }) {
 				return parse.Errorf(e.Place, e.Name, "has DISTINCT, so its ORDER BY expressions must be among its arguments").
-					Instead("sort by the argument")
+					Instead("sort by the argument").WithState(parse.InvalidColumnReference)
 			}
 		}
 	}
@@ -269,7 +275,8 @@ func typeAggregate(a *logical.AggregateCall) error {
 	switch a.Name {
 	case "count":
 		if a.Distinct && lacksEquality(t) {
-			return parse.Errorf(a.Place, "distinct", "cannot be applied to JSON, which has no equality").Instead("cast it to text")
+			return parse.Errorf(a.Place, "distinct", "cannot be applied to JSON, which has no equality").Instead("cast it to text").
+				WithState(parse.UndefinedFunction)
 		}
 		a.DataType = table.Int64.Of()
 		return nil
@@ -318,7 +325,8 @@ func typeAggregate(a *logical.AggregateCall) error {
 	if a.DataType.Kind == 0 {
 		advice := map[table.Kind]string{table.Interval: "aggregate extract(epoch FROM …) instead",
 			table.Text: "convert it with a cast, such as try_cast(… AS numeric)"}[t.Kind]
-		return parse.Errorf(a.Place, a.Name, "does not accept the type %s", t).Instead("%s", cmp.Or(advice, "add a cast"))
+		return parse.Errorf(a.Place, a.Name, "does not accept the type %s", t).Instead("%s", cmp.Or(advice, "add a cast")).
+			WithState(parse.UndefinedFunction)
 	}
 	return nil
 }

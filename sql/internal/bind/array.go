@@ -21,7 +21,7 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	f := function.Named(e.Name)
 	form, optional, result := function.Words(f.Signatures)
 	if least := len(form) - optional; len(args) < least || len(args) > len(form) {
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, but takes %d", len(args), least)
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, but takes %d", len(args), least).WithState(parse.UndefinedFunction)
 	}
 	if e.Name == "cardinality" && args[0].Type().IsMap() {
 		args[0], _ = mapCall(&parse.Call{Place: e.Place, Name: "map_keys"}, slices.Clone(args)) // It has one map.
@@ -34,7 +34,8 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		case form[i] == "array" && t.Kind == table.Array:
 			t = *t.Element
 		case form[i] == "array" && t.Kind != 0:
-			return nil, parse.Errorf(logical.PlaceOf(a), "", "this argument of %s must be an array, not %s", e.Name, t)
+			return nil, parse.Errorf(logical.PlaceOf(a), "", "this argument of %s must be an array, not %s", e.Name, t).
+				WithState(parse.UndefinedFunction)
 		case form[i] != "element" && form[i] != "array":
 			continue
 		case form[i] == "array":
@@ -43,14 +44,14 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		var ok bool
 		if element, ok = commonType(element, t); !ok {
 			return nil, parse.Errorf(logical.PlaceOf(a), "", "the elements for %s must have a common type, and this one is %s", e.Name, t).
-				Instead("add a cast")
+				Instead("add a cast").WithState(parse.DatatypeMismatch)
 		}
 	}
 	if element.Kind == 0 {
 		element = table.Text.Of()
 	}
 	if element.Kind == table.Array {
-		return nil, parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported")
+		return nil, parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported").WithState(parse.FeatureNotSupported)
 	}
 	element = withoutModifiers(element)
 	types := map[string]table.Type{"array": table.ArrayOf(element), "element": element}
@@ -61,7 +62,8 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		return function.TypeNamed(word)
 	}
 	if result == "sum" && element.Kind == table.Interval {
-		return nil, parse.Errorf(e.Place, e.Name, "does not accept intervals").Instead("apply sum to the rows of unnest")
+		return nil, parse.Errorf(e.Place, e.Name, "does not accept intervals").Instead("apply sum to the rows of unnest").
+			WithState(parse.UndefinedFunction)
 	} else if result == "sum" {
 		sum := logical.AggregateCall{Place: e.Place, Name: "sum", Arg: &logical.Column{DataType: element}}
 		if err := typeAggregate(&sum); err != nil {
@@ -126,8 +128,9 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 	}
 	if x.Type().Kind != table.Array {
 		return nil, parse.Errorf(e.Place, "[", "follows a value of type %s, which has no elements", typeName(x)).
-			Instead("subscripts apply only to arrays, maps and JSON values")
+			Instead("subscripts apply only to arrays, maps and JSON values").WithState(parse.DatatypeMismatch)
 	}
+	zeroBased := logical.SystemTypeOf(x.Type()).ZeroBased()
 	place := func(i parse.Expr, none int64) (logical.Expr, error) {
 		if i == nil {
 			return logical.Bigint(e.Place, none), nil
@@ -137,9 +140,13 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 			return nil, err
 		}
 		if !isInteger(x.Type()) {
-			return nil, parse.Errorf(i.At(), parse.Print(i), "is not a valid array subscript").Instead("use an integer, counting from 1")
+			return nil, parse.Errorf(i.At(), parse.Print(i), "is not a valid array subscript").Instead("use an integer, counting from 1").
+				WithState(parse.DatatypeMismatch)
 		}
-		return convert(x, table.Int64.Of())
+		if x, err = convert(x, table.Int64.Of()); err == nil && zeroBased {
+			return arithmetic(e.Place, "+", x, logical.Bigint(e.Place, 1))
+		}
+		return x, err
 	}
 	if !e.Slice {
 		i, err := place(e.I, 0)
@@ -150,7 +157,7 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 		return nil, err
 	}
 	to, err := place(e.To, maxRows)
-	return &logical.Call{Place: e.Place, Name: "slice", Args: []logical.Expr{x, from, to}, DataType: x.Type()}, err
+	return &logical.Call{Place: e.Place, Name: "slice", Args: []logical.Expr{x, from, to}, DataType: withoutModifiers(x.Type())}, err
 }
 
 // anyOf binds x = ANY (array).
@@ -170,7 +177,7 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	}
 	if a.Type().Kind != table.Array {
 		return nil, parse.Errorf(e.Place, e.Op, "needs an array or a subquery, not the type %s", typeName(a)).
-			Instead("write = ANY (ARRAY[…])")
+			Instead("write = ANY (ARRAY[…])").WithState(parse.WrongObjectType)
 	}
 	t, ok := commonType(x.Type(), *a.Type().Element)
 	if !ok || t.Kind == table.JSON && (!hasCanonicalForm(t) || e.Op != "=" && e.Op != "<>") {

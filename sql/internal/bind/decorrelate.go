@@ -76,7 +76,7 @@ func (p *binder) decorrelate(
 	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
 	if err := l.all(inner); err != nil {
 		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").
-			Instead("rewrite the subquery as a join")
+			Instead("rewrite the subquery as a join").WithState(parse.FeatureNotSupported)
 	}
 	return &l.decorrelated, nil
 }
@@ -281,7 +281,7 @@ func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
 		out = &e
 	case *logical.MatchRecognize:
 		return nil, parse.Errorf(n.Place, "match_recognize", "has an input that refers to the outer query").
-			Instead("partition by the correlated column, and move the condition after MATCH_RECOGNIZE")
+			Instead("partition by the correlated column, and move the condition after MATCH_RECOGNIZE").WithState(parse.FeatureNotSupported)
 	default:
 		return nil, errNotDecorrelated
 	}

@@ -17,7 +17,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	}
 	switch e := e.(type) {
 	case *parse.Name:
-		return s.find(e)
+		return s.name(e)
 	case *parse.Number:
 		return number(e, "")
 	case *parse.String:
@@ -65,7 +65,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Star:
 		return nil, parse.Errorf(e.Place, parse.Print(e), "is not expected here").Instead("list the columns")
 	}
-	return nil, parse.Errorf(e.At(), parse.Print(e), "is not supported")
+	return nil, parse.Errorf(e.At(), parse.Print(e), "is not supported").WithState(parse.FeatureNotSupported)
 }
 
 func (s *scope) bindAll(all []parse.Expr) ([]logical.Expr, error) {
@@ -91,7 +91,7 @@ func (s *scope) condition(e parse.Expr, where string) (logical.Expr, error) {
 func asBoolean(x logical.Expr, where string) (logical.Expr, error) {
 	if k := x.Type().Kind; k != table.Bool && k != 0 {
 		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs a boolean, not the type %s", where, x.Type()).
-			Instead("write a comparison")
+			Instead("write a comparison").WithState(parse.DatatypeMismatch)
 	}
 	return castTo(x, table.Bool.Of())
 }
@@ -114,7 +114,8 @@ func number(e *parse.Number, sign string) (logical.Expr, error) {
 	}
 	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InNumbers, 1), DataType: table.Decimal.Of()}
 	if err := c.Value.SetText(c.DataType, 0, text); err != nil {
-		return nil, parse.Errorf(e.Place, text, "is not a supported number: %v", err).Instead("write it as '%s'::double precision", text)
+		return nil, parse.Errorf(e.Place, text, "is not a supported number: %v", err).Instead("write it as '%s'::double precision", text).
+			WithState(parse.NumericValueOutOfRange)
 	}
 	return c, nil
 }
@@ -124,7 +125,7 @@ func interval(e *parse.Interval) (logical.Expr, error) {
 	span, ok := table.ParseSpan(e.Text, e.Unit)
 	if !ok {
 		return nil, parse.Errorf(e.Place, parse.Print(e), "is not a valid interval").
-			Instead("write, for example, INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
+			Instead("write, for example, INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'").WithState(parse.InvalidDatetimeFormat)
 	}
 	c.Value.Intervals[0] = span
 	return c, nil
@@ -140,7 +141,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	}
 	if e.Op == "~" {
 		if !isInteger(x.Type()) {
-			return nil, parse.Errorf(e.Place, e.Op, "needs an integer, not the type %s", typeLabel(x.Type()))
+			return nil, parse.Errorf(e.Place, e.Op, "needs an integer, not the type %s", typeLabel(x.Type())).WithState(parse.UndefinedFunction)
 		}
 		return &logical.Call{Place: e.Place, Name: "inverse", Args: []logical.Expr{x}, DataType: x.Type()}, nil
 	}
@@ -153,7 +154,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	t := x.Type()
 	switch {
 	case !isNumber(t) && (t.Kind != table.Interval || e.Op == "+"):
-		return nil, parse.Errorf(e.Place, e.Op, "needs a number or an interval, not the type %s", typeLabel(t))
+		return nil, parse.Errorf(e.Place, e.Op, "needs a number or an interval, not the type %s", typeLabel(t)).WithState(parse.UndefinedFunction)
 	case e.Op == "+":
 		return x, nil
 	}
@@ -165,6 +166,8 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 func typeLabel(t table.Type) string {
 	if t.Kind == 0 {
 		return "text"
+	} else if logical.SystemTypeOf(t) != 0 {
+		return logical.TypeName(t)
 	}
 	return t.Declaration()
 }
@@ -193,7 +196,7 @@ func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
 // rowComparison binds a comparison of two row values, field by field.
 func (s *scope) rowComparison(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err error) {
 	if len(l.Parts) != len(r.Parts) {
-		return nil, parse.Errorf(e.Place, e.Op, "compares rows of %d and %d values", len(l.Parts), len(r.Parts))
+		return nil, parse.Errorf(e.Place, e.Op, "compares rows of %d and %d values", len(l.Parts), len(r.Parts)).WithState(parse.SyntaxError)
 	}
 	for i := range l.Parts {
 		pair, err := s.bindAll([]parse.Expr{l.Parts[i], r.Parts[i]})
@@ -231,7 +234,8 @@ func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (lo
 
 func (s *scope) is(e *parse.Is) (logical.Expr, error) {
 	if _, ok := e.X.(*parse.Row); ok {
-		return nil, parse.Errorf(e.Place, "is", "is not supported for a list of values").Instead("test each value")
+		return nil, parse.Errorf(e.Place, "is", "is not supported for a list of values").Instead("test each value").
+			WithState(parse.FeatureNotSupported)
 	}
 	x, err := s.bind(e.X)
 	if err != nil {
@@ -350,12 +354,12 @@ func (s *scope) like(e *parse.Like) (logical.Expr, error) {
 	for i := range args {
 		if k := args[i].Type().Kind; k != 0 && k != table.Text {
 			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE needs text, not the type %s", args[i].Type()).
-				Instead("cast it to text")
+				Instead("cast it to text").WithState(parse.UndefinedFunction)
 		}
 		args[i] = typedAsText(args[i])
 	}
 	if len(args) > 2 && !logical.IsConst(args[2]) {
-		return nil, parse.Errorf(logical.PlaceOf(args[2]), "", "the ESCAPE character must be a constant")
+		return nil, parse.Errorf(logical.PlaceOf(args[2]), "", "the ESCAPE character must be a constant").WithState(parse.FeatureNotSupported)
 	}
 	name := "like"
 	switch {
@@ -417,7 +421,7 @@ func castToCommonType(what string, all []*logical.Expr) (t table.Type, err error
 		next, ok := commonType(t, (*e).Type())
 		if !ok {
 			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s has the type %s here, but %s earlier", what, typeLabel((*e).Type()),
-				typeLabel(t)).Instead("cast one of them")
+				typeLabel(t)).Instead("cast one of them").WithState(parse.DatatypeMismatch)
 		}
 		t = next
 	}
@@ -445,6 +449,9 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if x, err := s.postgresCast(e, x); x != nil || err != nil {
+		return x, err
+	}
 	t, err := TypeOf(e.Type)
 	if err != nil {
 		return nil, err
@@ -470,7 +477,7 @@ func explicitCast(e *parse.Cast, x logical.Expr, t table.Type) (logical.Expr, er
 	case from.Equal(t):
 		return reshape(e.Place, x, t)
 	case !castable(from.Kind, t.Kind) && (from.Kind != table.JSON || t.Kind != table.Array):
-		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be cast from the type %s", from)
+		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be cast from the type %s", from).WithState(parse.CannotCoerce)
 	case e.Try: // The name of the type distinguishes expressions that differ in nothing else.
 		return &logical.Call{Place: e.Place, Name: "try cast", Args: []logical.Expr{x, textConstant(e.Place, t.String())}, DataType: t}, nil
 	case from.Kind == table.JSON && t.Kind == table.Array:

@@ -16,7 +16,7 @@ func withinSize(e logical.Expr, err error) (logical.Expr, error) {
 	if budget := maxExprNodes; !fitsBudget(e, &budget) {
 		return nil, parse.Errorf(logical.PlaceOf(e), "",
 			"the expression has more than %d parts, counting an operand once for each comparison", maxExprNodes).
-			Instead("compute the inner expression as a column of a subquery")
+			Instead("compute the inner expression as a column of a subquery").WithState(parse.StatementTooComplex)
 	}
 	return e, nil
 }

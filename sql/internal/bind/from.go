@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -40,7 +41,13 @@ func (p *binder) from(q *parse.Select, by []parse.Order) (logical.Node, *scope, 
 func (p *binder) tableReference(f parse.From) (logical.Node, *scope, error) {
 	switch f := f.(type) {
 	case *parse.Table:
-		return p.table(f)
+		n, s, err := p.table(f)
+		if err == nil && f.Alias.Name == "" {
+			for i := range s.names {
+				s.names[i].path = f.Name
+			}
+		}
+		return n, s, err
 	case *parse.Derived:
 		n, err := p.unsorted(f.Query)
 		if err != nil {
@@ -105,14 +112,17 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		}
 	}
 	if errors.Is(err, ErrNoTable) {
-		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").
-			Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
+		advice := "to read files, put their path in single quotes: 'folder/*.parquet'"
+		if p.inDatabase() {
+			advice = "check its schema and search_path, or create it"
+		}
+		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").Instead("%s", advice).WithState(parse.UndefinedTable)
 	}
 	if option, ok := errors.AsType[*parse.Error](err); ok && (t.Name == nil || ofConnector) {
 		return nil, nil, option
 	}
 	if err != nil {
-		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error()}
+		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error(), SQLState: function.SQLState(err)}
 	}
 	n := &logical.Scan{Place: t.Place, Name: name, Table: got, From: t}
 	s := got.Schema()
@@ -181,7 +191,7 @@ func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope
 		n = p.normalizeUpserts(n, s, v)
 	}
 	if inner, ok := errors.AsType[*parse.Error](err); ok {
-		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "cannot be read: in its definition, %v", inner)
+		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "cannot be read: in its definition, %v", inner).WithState(inner.SQLState)
 	}
 	return n, s, err
 }
@@ -208,7 +218,8 @@ func (p *binder) viewOrCTE(t *parse.Table, q *parse.Query, in *cte, a parse.Alia
 func aliased(at parse.Place, n logical.Node, a parse.Alias) (logical.Node, *scope, error) {
 	columns := slices.Clone(n.Columns())
 	if len(a.Columns) > len(columns) {
-		return nil, nil, parse.Errorf(at, a.Name, "lists %d column names, but the table has %d columns", len(a.Columns), len(columns))
+		return nil, nil, parse.Errorf(at, a.Name, "lists %d column names, but the table has %d columns", len(a.Columns), len(columns)).
+			WithState(parse.InvalidColumnReference)
 	}
 	for i, c := range a.Columns {
 		columns[i].Name = c
@@ -236,7 +247,7 @@ func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, er
 func Cast(at parse.Place, e logical.Expr, t table.Type) (logical.Expr, error) {
 	switch {
 	case !castable(e.Type().Kind, t.Kind):
-		return nil, parse.Errorf(at, "", "a value of type %s cannot be cast to %s", e.Type(), t)
+		return nil, parse.Errorf(at, "", "a value of type %s cannot be cast to %s", e.Type(), t).WithState(parse.CannotCoerce)
 	case e.Type().Equal(t):
 		return e, nil
 	}

@@ -12,6 +12,10 @@ import (
 )
 
 func (s *scope) call(e *parse.Call) (logical.Expr, error) {
+	if name := s.standardName(e.Name); name != e.Name {
+		renamed := *e
+		renamed.Name, e = name, &renamed
+	}
 	switch {
 	case e.IgnoreNulls && (e.Over == nil || !slices.Contains([]string{"lag", "lead", "first_value", "last_value", "nth_value"}, e.Name)):
 		return nil, parse.Errorf(e.Place, e.Name, "does not take IGNORE NULLS").
@@ -21,7 +25,8 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case s.isAggregate(e.Name):
 		return s.aggregate(e)
 	case e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil || e.Within != nil:
-		return nil, parse.Errorf(e.Place, e.Name, "is not an aggregate function, so it does not take *, DISTINCT, ORDER BY or FILTER")
+		return nil, parse.Errorf(e.Place, e.Name, "is not an aggregate function, so it does not take *, DISTINCT, ORDER BY or FILTER").
+			WithState(parse.WrongObjectType)
 	}
 	if x := s.groupWindowBound(e); x != nil {
 		return x, nil
@@ -31,7 +36,14 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		return nil, err
 	}
 	if udf := s.udf(e.Name); udf != nil {
-		return callUDF(udf, e, args)
+		x, err := s.callUDF(udf, e, args)
+		if err == nil && udf.ReturnsSet {
+			return s.setReturning(e, "unnest", []logical.Expr{x})
+		}
+		return x, err
+	}
+	if e.Name == expandArray {
+		return s.expandedArray(e, args)
 	}
 	f := function.Named(e.Name)
 	if f == nil {
@@ -43,21 +55,22 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case f.Typing == function.Clock:
 		if len(args) > 0 {
-			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("remove them")
+			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("remove them").WithState(parse.UndefinedFunction)
 		}
 		return s.currentTime(e, f.Overloads()[0].Result.Kind)
 	case f.Typing == function.Variadic:
 		return variadic(e, args)
 	case f.Typing == function.OfArray:
-		return arrayCall(e, args)
+		return systemArrayCall(e, args)
 	case f.Class == function.Table:
-		return s.setReturning(e, args)
+		return s.setReturning(e, e.Name, args)
 	case f.Class == function.Window:
 		return nil, parse.Errorf(e.Place, e.Name, "is a window function and needs an OVER clause").
-			Instead("write %s(…) OVER (ORDER BY column)", e.Name)
+			Instead("write %s(…) OVER (ORDER BY column)", e.Name).WithState(parse.WrongObjectType)
 	case e.Name == "grouping":
 		if s.grouped == nil || len(args) == 0 {
-			return nil, parse.Errorf(e.Place, e.Name, "is allowed only in the SELECT list, HAVING and ORDER BY of a query with GROUP BY")
+			return nil, parse.Errorf(e.Place, e.Name, "is allowed only in the SELECT list, HAVING and ORDER BY of a query with GROUP BY").
+				WithState(parse.GroupingError)
 		}
 		s.grouped.marked = true
 		return &logical.Call{Place: e.Place, Name: e.Name, Args: args, DataType: table.Int32.Of()}, nil
@@ -94,7 +107,8 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 	}
 	switch {
 	case forms != nil && f.Signatures == "":
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %s", strings.Join(forms, " or "))
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %s", strings.Join(forms, " or ")).
+			WithState(parse.UndefinedFunction)
 	case f.Name == "strftime", f.Name == "strptime":
 		return strftimeCall(e, args)
 	case f.Name == "map":
@@ -129,7 +143,7 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		known = append(known, e.Name+s.String())
 	}
 	if least == noMatchingOverload {
-		err := parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args))
+		err := parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).WithState(parse.UndefinedFunction)
 		if known == nil {
 			return nil, err
 		}
@@ -182,7 +196,7 @@ func castsNeeded(s function.Signature, args []logical.Expr) int {
 }
 
 func unknownFunction(e *parse.Call) error {
-	err := parse.Errorf(e.Place, e.Name, "is not a known function")
+	err := parse.Errorf(e.Place, e.Name, "is not a known function").WithState(parse.UndefinedFunction)
 	if near := parse.Nearest(e.Name, function.Names()); near != "" {
 		return err.Instead("did you mean %s?", near)
 	}
@@ -193,7 +207,8 @@ func unknownFunction(e *parse.Call) error {
 func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) == 0 && !strings.HasPrefix(e.Name, "jsonb") || e.Name == "nullif" && len(args) != 2 ||
 		e.Name == "jsonb_build_object" && len(args)%2 == 1 {
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("check the number of arguments")
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("check the number of arguments").
+			WithState(parse.UndefinedFunction)
 	}
 	c := &logical.Call{Place: e.Place, Name: e.Name, Args: args}
 	switch e.Name {
@@ -230,9 +245,10 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	case e.Name == "nullif" && hasCanonicalForm(c.DataType):
 		return nestedNullIf(e.Place, args[0], args[1], c.DataType), nil
 	case slices.ContainsFunc(args, func(x logical.Expr) bool { return hasShape(x.Type()) }):
-		err = parse.Errorf(e.Place, e.Name, "cannot compare rows or maps").Instead("compare their fields or elements")
+		err = parse.Errorf(e.Place, e.Name, "cannot compare rows or maps").Instead("compare their fields or elements").
+			WithState(parse.UndefinedFunction)
 	case c.DataType.Kind == table.JSON:
-		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text")
+		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text").WithState(parse.UndefinedFunction)
 	}
 	return c, err
 }

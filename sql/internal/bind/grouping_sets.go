@@ -77,7 +77,7 @@ func (g *groups) overGroups(e logical.Expr) (logical.Expr, error) {
 			}
 			name := logical.DisplayName(c.Name)
 			err = parse.Errorf(c.Place, name, "must appear in GROUP BY or be used in an aggregate function").
-				Instead("add it to GROUP BY, or write min(%s)", name)
+				Instead("add it to GROUP BY, or write min(%s)", name).WithState(parse.GroupingError)
 		}
 		return e, false
 	})
@@ -107,7 +107,7 @@ func (g *groups) grouping(c *logical.Call, key func(logical.Expr) int) (logical.
 		i := key(a)
 		if i < 0 {
 			return c, parse.Errorf(logical.PlaceOf(a), a.String(), "is not a grouping expression").
-				Instead("the arguments of grouping(…) must appear in GROUP BY")
+				Instead("the arguments of grouping(…) must appear in GROUP BY").WithState(parse.GroupingError)
 		}
 		keys = append(keys, i)
 	}
@@ -175,7 +175,7 @@ func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Ite
 		}
 		if len(sets)*len(own) > maxSets {
 			return nil, nil, parse.Errorf(g.Place, g.Kind, "expands to more than %d grouping sets", maxSets).
-				Instead("list the sets that you need in GROUPING SETS")
+				Instead("list the sets that you need in GROUPING SETS").WithState(parse.StatementTooComplex)
 		}
 		var product [][]int
 		for _, a := range sets {
@@ -215,17 +215,18 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	}
 	if containsExpr[*aggregateColumn](x) {
 		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is an aggregate, which is not allowed in GROUP BY").
-			Instead("group by a column")
+			Instead("group by a column").WithState(parse.GroupingError)
 	}
 	if err := checkEvaluatedBefore(e.At(), parse.Print(e), x); err != nil {
 		return logical.Item{}, err
 	}
 	if result && containsExpr[*subqueryColumn](x) {
 		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is a subquery in the SELECT list, which GROUP BY cannot refer to").
-			Instead("select it in a subquery in FROM")
+			Instead("select it in a subquery in FROM").WithState(parse.FeatureNotSupported)
 	}
 	if x = typedAsText(x); lacksEquality(x.Type()) {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, which cannot be a grouping key").Instead("cast it to text")
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, which cannot be a grouping key").Instead("cast it to text").
+			WithState(parse.UndefinedFunction)
 	}
 	return logical.Item{Expr: x, Name: name}, nil
 }

@@ -49,7 +49,7 @@ func (p *binder) joinBound(f *parse.Join, left, right logical.Node, ls, rs *scop
 		if parse.HasQuery(part) {
 			if j.Kind != logical.Inner {
 				return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of an outer join is not supported").
-					Instead("join with the subquery first")
+					Instead("join with the subquery first").WithState(parse.FeatureNotSupported)
 			}
 			asking = append(asking, part)
 			continue
@@ -180,7 +180,8 @@ func lateral(f parse.From) bool {
 // joinLateral joins a table with one that is evaluated for each of its rows.
 func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logical.Node, *scope, error) {
 	if f.Using != nil || f.Natural {
-		return nil, nil, parse.Errorf(f.Place, "join", "with LATERAL does not support USING or NATURAL").Instead("write ON")
+		return nil, nil, parse.Errorf(f.Place, "join", "with LATERAL does not support USING or NATURAL").Instead("write ON").
+			WithState(parse.FeatureNotSupported)
 	}
 	around, level := p.parent, p.level
 	p.open(ls)
@@ -400,7 +401,8 @@ func (p *binder) tables(
 func checkUniqueAlias(f parse.From, s, t *scope) error {
 	for _, r := range t.names {
 		if r.table != "" && slices.ContainsFunc(s.names, func(l scopedColumn) bool { return l.table == r.table }) {
-			return parse.Errorf(f.At(), r.table, "is used as a table name more than once").Instead("add an alias: %s AS other", r.table)
+			return parse.Errorf(f.At(), r.table, "is used as a table name more than once").Instead("add an alias: %s AS other", r.table).
+				WithState(parse.DuplicateAlias)
 		}
 	}
 	return nil

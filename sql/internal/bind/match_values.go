@@ -24,7 +24,8 @@ func (m *matchBinder) value(e parse.Expr) (none logical.Expr, err error) {
 	case c.Name == "match_rowtime":
 		err = m.rowTime(c, &v)
 	case slices.Contains([]string{"next", "classifier", "match_number", "current_watermark"}, c.Name):
-		err = parse.Errorf(c.Place, c.Name, "is not supported in MATCH_RECOGNIZE").Instead("use FIRST, LAST, PREV or an aggregate")
+		err = parse.Errorf(c.Place, c.Name, "is not supported in MATCH_RECOGNIZE").Instead("use FIRST, LAST, PREV or an aggregate").
+			WithState(parse.FeatureNotSupported)
 	case m.input.isAggregate(c.Name):
 		err = m.aggregate(*c, &v)
 	default:
@@ -105,7 +106,7 @@ func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 	}
 	if v.Aggregate, a.Filter = a, filter; a.Distinct || c.IgnoreNulls {
 		return parse.Errorf(c.Place, c.Name, "does not support DISTINCT or IGNORE NULLS in MATCH_RECOGNIZE").
-			Instead("collect the values with array_agg, and process the array")
+			Instead("collect the values with array_agg, and process the array").WithState(parse.FeatureNotSupported)
 	}
 	return nil
 }

@@ -63,10 +63,12 @@ func member(at parse.Place, x, key logical.Expr, identifier bool) (_ logical.Exp
 	t := x.Type()
 	switch name, isConst := typedAsText(key).(*logical.Const); {
 	case t.Kind != table.JSON:
-		return nil, parse.Errorf(at, "", "a value of type %s has no fields", typeName(x)).Instead("select the field of a row, a map or a JSON value")
+		return nil, parse.Errorf(at, "", "a value of type %s has no fields", typeName(x)).Instead("select the field of a row, a map or a JSON value").
+			WithState(parse.DatatypeMismatch)
 	case t.IsMap():
 		if common, ok := commonType(key.Type(), *t.Shape.Key); !ok || common.Kind.Store() != t.Shape.Key.Kind.Store() {
-			return nil, parse.Errorf(at, "", "the keys of this map have the type %s, not %s", t.Shape.Key, typeName(key)).Instead("cast the key")
+			return nil, parse.Errorf(at, "", "the keys of this map have the type %s, not %s", t.Shape.Key, typeName(key)).Instead("cast the key").
+				WithState(parse.DatatypeMismatch)
 		}
 		if key, err = castTo(key, *t.Shape.Key); err != nil {
 			return nil, err
@@ -79,7 +81,8 @@ func member(at parse.Place, x, key logical.Expr, identifier bool) (_ logical.Exp
 			i, written = fields.Find(name.Value.Texts[0]), strconv.Quote(name.Value.Texts[0])
 		}
 		if i < 0 {
-			return nil, parse.Errorf(at, "", "the row has no field %s", written).Instead("its fields are %s", strings.Join(fields.Names(), ", "))
+			return nil, parse.Errorf(at, "", "the row has no field %s", written).Instead("its fields are %s", strings.Join(fields.Names(), ", ")).
+				WithState(parse.UndefinedColumn)
 		}
 		f := fields.Columns[i]
 		args := []logical.Expr{x, textConstant(at, f.Name), textConstant(at, pathOf(x))}
@@ -158,7 +161,8 @@ func (s *scope) row(e *parse.Row) (logical.Expr, error) {
 // mapOf binds MAP[key, value, …].
 func mapOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) == 0 || len(args)%2 == 1 {
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write MAP[key, value, …]")
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write MAP[key, value, …]").
+			WithState(parse.UndefinedFunction)
 	}
 	var parts [2][]*logical.Expr
 	for i := range args {
@@ -232,10 +236,10 @@ func rowFieldNames(at parse.Place, from, to table.Type, stored bool) (*function.
 			Instead("declare the fields with their stored names")
 	case len(given.Columns) != len(wanted.Columns) && isAnonymous(from):
 		return nil, parse.Errorf(at, "", "a row of %d values cannot be cast to %s", len(given.Columns), to.Declaration()).
-			Instead("give a value for each field")
+			Instead("give a value for each field").WithState(parse.CannotCoerce)
 	case len(given.Columns) != len(wanted.Columns):
 		return nil, parse.Errorf(at, "", "%s cannot be cast to %s, because they have no field name in common and differ in the number of fields",
-			from.Declaration(), to.Declaration()).Instead("write ROW(…) with a value for each field")
+			from.Declaration(), to.Declaration()).Instead("write ROW(…) with a value for each field").WithState(parse.CannotCoerce)
 	case !isAnonymous(from):
 		r.From = given.Names()
 	}
@@ -293,7 +297,7 @@ func unnested(f *parse.Function, n *logical.ProjectSet, of table.Type) (logical.
 		return &logical.Project{Input: n, Items: items}, err
 	case !nested:
 		return n, nil
-	case first.Type().IsRow() && len(f.Args) == 1 && (len(f.Columns) != len(items) || len(first.Type().Shape.Fields) == 1):
+	case first.Type().IsRow() && len(n.Functions[0].Args) == 1 && (len(f.Columns) != len(items) || len(first.Type().Shape.Fields) == 1):
 		var fields []logical.Item
 		for _, field := range first.Type().Shape.Fields {
 			x, _ := member(f.Place, first, textConstant(f.Place, field.Name), true) // The field exists.
@@ -307,7 +311,8 @@ func unnested(f *parse.Function, n *logical.ProjectSet, of table.Type) (logical.
 // mapCall binds map_keys and map_values.
 func mapCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) != 1 || !args[0].Type().IsMap() {
-		return nil, parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).Instead("pass one map")
+		return nil, parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).Instead("pass one map").
+			WithState(parse.UndefinedFunction)
 	}
 	part := args[0].Type().Shape.Value
 	if e.Name == "map_keys" {

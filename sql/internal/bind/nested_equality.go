@@ -82,9 +82,10 @@ func lacksOrder(t table.Type) bool { return t.Kind == table.JSON || hasShape(t) 
 // noOrder returns the error for a sort key of such a type.
 func noOrder(at parse.Place, key string, t table.Type) error {
 	if hasShape(t) {
-		return parse.Errorf(at, key, "is of the nested type %s, which cannot be sorted", t.Declaration()).Instead("sort by its fields or elements")
+		return parse.Errorf(at, key, "is of the nested type %s, which cannot be sorted", t.Declaration()).Instead("sort by its fields or elements").
+			WithState(parse.UndefinedFunction)
 	}
-	return parse.Errorf(at, key, "is JSON, which cannot be sorted").Instead("cast it to text")
+	return parse.Errorf(at, key, "is JSON, which cannot be sorted").Instead("cast it to text").WithState(parse.UndefinedFunction)
 }
 
 // cannotEquate reports whether any operand is nested, although their common type t has no canonical form.
@@ -95,7 +96,7 @@ func cannotEquate(t table.Type, operands ...logical.Expr) bool {
 // noEquality returns the error for an operation that compares values for which [cannotEquate] is true.
 func noEquality(at parse.Place, word string, operands ...logical.Expr) error {
 	return parse.Errorf(at, word, "cannot compare values of the types (%s)", describeTypes(operands)).
-		Instead("cast them to one type without jsonb and interval, or to text")
+		Instead("cast them to one type without jsonb and interval, or to text").WithState(parse.UndefinedFunction)
 }
 
 // nestedNullIf binds nullif(x, y) for arguments of the nested type t.

@@ -154,7 +154,8 @@ func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
 }
 
 func operandMismatch(at parse.Place, op string, x, y logical.Expr, advice string) error {
-	return parse.Errorf(at, op, "is not defined for the types %s and %s", typeLabel(x.Type()), typeLabel(y.Type())).Instead("%s", advice)
+	return parse.Errorf(at, op, "is not defined for the types %s and %s", typeLabel(x.Type()), typeLabel(y.Type())).Instead("%s", advice).
+		WithState(parse.UndefinedFunction)
 }
 
 // arithmetic binds +, -, *, /, % and ^ on numbers and times.

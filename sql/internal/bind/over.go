@@ -44,7 +44,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	e = &call
 	if s.windows == nil {
 		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").
-			Instead("select it in a subquery in FROM, and filter the result")
+			Instead("select it in a subquery in FROM, and filter the result").WithState(parse.WindowingError)
 	}
 	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name},
 		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name, IgnoreNulls: e.IgnoreNulls}}
@@ -54,7 +54,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	if s.isAggregate(e.Name) && !function.Is(e.Name, function.Window) {
 		if e.OrderBy != nil {
 			return nil, parse.Errorf(e.Place, e.Name, "does not support ORDER BY as a window function").
-				Instead("compute it in a query with GROUP BY, and join with the result")
+				Instead("compute it in a query with GROUP BY, and join with the result").WithState(parse.FeatureNotSupported)
 		}
 		plain := *e
 		plain.Over = nil
@@ -98,7 +98,7 @@ func (s *scope) mergeNamedWindow(o *parse.Window) (*parse.Window, error) {
 		out := *base
 		if len(o.PartitionBy) > 0 || len(o.OrderBy) > 0 && len(base.OrderBy) > 0 {
 			return nil, parse.Errorf(o.Place, o.Name, "already has PARTITION BY or ORDER BY, which cannot be overridden").
-				Instead("remove the clause here")
+				Instead("remove the clause here").WithState(parse.WindowingError)
 		}
 		if len(o.OrderBy) > 0 {
 			out.OrderBy = o.OrderBy
@@ -109,7 +109,7 @@ func (s *scope) mergeNamedWindow(o *parse.Window) (*parse.Window, error) {
 		return &out, nil
 	}
 	return nil, parse.Errorf(o.Place, o.Name, "is not a known window").
-		Instead("define it after the FROM clause: WINDOW %s AS (PARTITION BY …)", o.Name)
+		Instead("define it after the FROM clause: WINDOW %s AS (PARTITION BY …)", o.Name).WithState(parse.UndefinedObject)
 }
 
 // window binds PARTITION BY and ORDER BY.
@@ -135,7 +135,8 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 	}
 	for _, x := range append(slices.Clone(r.partition), r.by...) {
 		if x.Type().Kind == table.JSON {
-			return parse.Errorf(logical.PlaceOf(x), "", "JSON values cannot be sorted or partitioned").Instead("cast it to text")
+			return parse.Errorf(logical.PlaceOf(x), "", "JSON values cannot be sorted or partitioned").Instead("cast it to text").
+				WithState(parse.UndefinedFunction)
 		}
 	}
 	return checkEvaluatedBefore(e.Place, e.Name, append(slices.Clone(r.partition), r.by...)...)
@@ -146,7 +147,7 @@ func checkEvaluatedBefore(at parse.Place, word string, all ...logical.Expr) erro
 	for _, x := range all {
 		if x != nil && (containsExpr[*rankColumn](x) || containsExpr[*windowColumn](x) || containsExpr[*seriesColumn](x)) {
 			return parse.Errorf(at, word, "depends on a window function or a set-returning function, which is evaluated later").
-				Instead("select that function in a subquery in FROM")
+				Instead("select that function in a subquery in FROM").WithState(parse.WindowingError)
 		}
 	}
 	return nil
@@ -158,9 +159,9 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 	case !function.Is(e.Name, function.Window):
 		return parse.Errorf(e.Place, e.Name, "is not a window function").
 			Instead("use row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, " +
-				"ntile, percent_rank, cume_dist or an aggregate")
+				"ntile, percent_rank, cume_dist or an aggregate").WithState(parse.WrongObjectType)
 	case len(e.Args) < f.MinArgs || len(e.Args) > f.MaxArgs || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
-		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", f.MinArgs, f.MaxArgs)
+		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", f.MinArgs, f.MaxArgs).WithState(parse.UndefinedFunction)
 	}
 	if w.args, err = s.bindAll(e.Args); err != nil {
 		return err
@@ -209,7 +210,7 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		*edge = logical.FrameBound{Unbounded: strings.HasPrefix(b.Kind, "unbounded"), Column: -1}
 		if edge.Unbounded && (b.Kind == "unbounded following") != (i == 1) {
 			return parse.Errorf(o.Place, b.Kind, "is not allowed at this end of a frame").
-				Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
+				Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING").WithState(parse.WindowingError)
 		}
 		if b.By == nil {
 			continue

@@ -60,12 +60,17 @@ func Query(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error)
 	if err != nil {
 		return nil, err
 	}
-	return p.inheritTimeOrder(q.Place, n), nil
+	return p.printable(p.inheritTimeOrder(q.Place, n))
 }
 
 // Unsorted is like [Query], for a caller that ignores the order of the rows.
 func Unsorted(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error) {
-	return newBinder(ctx, c).unsorted(q)
+	p := newBinder(ctx, c)
+	n, err := p.unsorted(q)
+	if err != nil {
+		return nil, err
+	}
+	return p.printable(n)
 }
 
 func newBinder(ctx context.Context, c Catalog) *binder {
@@ -178,7 +183,7 @@ const maxRows = 1 << 58
 
 func tooLarge(at parse.Place) error {
 	return parse.Errorf(at, "", "the query has more than %d parts, counting a CTE once for each reference", maxNodes).
-		Instead("write an intermediate result to files first")
+		Instead("write an intermediate result to files first").WithState(parse.StatementTooComplex)
 }
 
 // order lists the columns by which a query is sorted. Those that are not selected are added after the others.
@@ -237,7 +242,7 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 		c, ok := x.(*logical.Column)
 		if !ok {
 			return nil, o, parse.Errorf(key.At(), parse.Print(key.Expr), "is not a column of the result").
-				Instead("use the name or the number of a column")
+				Instead("use the name or the number of a column").WithState(parse.UndefinedColumn)
 		}
 		o.keys = append(o.keys, c.Index)
 	}
@@ -256,7 +261,8 @@ func ordinal(e parse.Expr, columns int) (int, bool, error) {
 	}
 	c := x.(*logical.Const)
 	if !isInteger(c.DataType) || c.Value.Integers[0] < 1 || c.Value.Integers[0] > int64(columns) {
-		return 0, true, parse.Errorf(n.Place, n.Text, "is not a position in the SELECT list").Instead("the list has %d columns", columns)
+		return 0, true, parse.Errorf(n.Place, n.Text, "is not a position in the SELECT list").Instead("the list has %d columns", columns).
+			WithState(parse.InvalidColumnReference)
 	}
 	return int(c.Value.Integers[0]) - 1, true, nil
 }
@@ -266,7 +272,7 @@ func distinct(at parse.Place, n logical.Node) (logical.Node, error) {
 	keys := logical.Identity(n.Columns())
 	for _, k := range keys {
 		if lacksEquality(k.Type()) {
-			return nil, parse.Errorf(at, k.Name, "is JSON, which has no equality").Instead("cast it to text")
+			return nil, parse.Errorf(at, k.Name, "is JSON, which has no equality").Instead("cast it to text").WithState(parse.UndefinedFunction)
 		}
 	}
 	return &logical.Aggregate{Place: at, Input: n, Keys: canonicalItems(keys)}, nil

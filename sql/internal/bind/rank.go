@@ -64,9 +64,9 @@ func (s *scope) rank(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case s.ranks == nil:
 		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").
-			Instead("select it in a subquery in FROM, and filter the result")
+			Instead("select it in a subquery in FROM, and filter the result").WithState(parse.WindowingError)
 	case len(e.Args) > 0 || e.Star || e.Filter != nil:
-		return nil, parse.Errorf(e.Place, e.Name, "takes no arguments")
+		return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").WithState(parse.UndefinedFunction)
 	case e.Over.Frame != "":
 		return nil, parse.Errorf(e.Over.Place, e.Over.Frame, "does not apply to %s", e.Name).Instead("remove it")
 	}

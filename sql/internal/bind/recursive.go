@@ -35,6 +35,36 @@ type Recursion struct {
 type workingTable struct {
 	logical.Table
 	references int
+	// keys are the values of the outer query by which the CTE is correlated. The table then has the rows for all possible values,
+	// which are in its last columns.
+	keys []logical.Expr
+}
+
+// rowsOf returns the rows of a scan of the table that belong to the current row of the outer query.
+func (w *workingTable) rowsOf(scan *logical.Scan) logical.Node {
+	if w.keys == nil {
+		return scan
+	}
+	all := logical.Identity(scan.Columns())
+	width := len(all) - len(w.keys)
+	var equal []logical.Expr
+	for i, k := range w.keys {
+		equal = append(equal, logical.BoolCall(scan.Place, "=", all[width+i].Expr, k))
+	}
+	return &logical.Project{Input: logical.WithFilter(scan, equal), Items: all[:width]}
+}
+
+// liftEqualities decorrelates a part of a recursive CTE that refers to the query at a level only by equalities in one filter. It
+// appends the other sides of the equalities as columns, and returns the references. It returns any other plan as it is.
+func liftEqualities(n logical.Node, level int) (_ logical.Node, keys []logical.Expr) {
+	l := &decorrelator{level: level}
+	if len(correlatedRefs(n, level)) == 0 || !l.onlyEqualities(n) || l.all(n) != nil || l.empty != nil {
+		return n, nil
+	}
+	for _, k := range l.keys {
+		keys = append(keys, &correlated{k, level})
+	}
+	return l.Node, keys
 }
 
 // unreadable is a table that cannot be read.
@@ -61,7 +91,7 @@ func (p *binder) readCTE(t *parse.Table, w *cte) (logical.Node, *scope, error) {
 	for i := range w.rows.Schema().Columns {
 		n.Projection = append(n.Projection, i)
 	}
-	return aliased(t.Place, n, parse.Alias{Name: cmp.Or(t.Alias.Name, w.Name), Columns: t.Columns})
+	return aliased(t.Place, w.rows.rowsOf(n), parse.Alias{Name: cmp.Or(t.Alias.Name, w.Name), Columns: t.Columns})
 }
 
 // recurse computes a CTE of WITH RECURSIVE. The result is nil if the CTE does not refer to itself.
@@ -82,6 +112,10 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 	for _, c := range names.names {
 		r.Schema.Columns = append(r.Schema.Columns, table.Column{Name: c.Name, Type: c.Type, Optional: true})
 	}
+	anchor, working.keys = liftEqualities(anchor, w.level-1)
+	for _, c := range anchor.Columns()[len(names.names):][:len(working.keys)] {
+		r.Schema.Columns = append(r.Schema.Columns, table.Column{Type: c.Type, Name: "$outer", Optional: true})
+	}
 	r.Schema.Columns = table.UniqueNames(r.Schema.Columns)
 	inner := &cte{with: map[string]*cte{}, parent: w.parent, level: w.level}
 	maps.Copy(inner.with, w.with)
@@ -90,6 +124,9 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 		defer func(selects int) { p.selects = selects }(p.selects)
 		working.Table, working.references = previous, 0
 		n, _, err := part(union.Right, inner)
+		if err == nil && working.keys != nil {
+			n, _ = liftEqualities(n, w.level-1)
+		}
 		return n, err
 	}
 	first, err := step(unreadable(r.Schema))
@@ -100,23 +137,27 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 		return nil, err
 	}
 	r.widen(first.Columns())
-	r.Step = func(previous logical.Table) (logical.Node, error) { return r.fit(step(previous)) }
-	if r.Anchor, err = r.fit(anchor, nil); err != nil {
+	r.Step = func(previous logical.Table) (logical.Node, error) {
+		return p.withOutputFunctions(r.fit(step(previous)))
+	}
+	if r.Anchor, err = p.withOutputFunctions(r.fit(anchor, nil)); err != nil {
 		return nil, err
 	}
 	rows, err := p.catalog.(Evaluator).Recurse(p.ctx, r)
-	return &workingTable{Table: rows}, err
+	return &workingTable{Table: rows, keys: working.keys}, err
 }
 
 func (p *binder) checkRecursion(w *cte, working *workingTable, parts logical.Node) error {
 	switch _, evaluates := p.catalog.(Evaluator); {
 	case working.references > 1:
-		return parse.Errorf(w.Place, w.Name, "refers to itself more than once").Instead("join one reference with the original table")
+		return parse.Errorf(w.Place, w.Name, "refers to itself more than once").Instead("join one reference with the original table").
+			WithState(parse.InvalidRecursion)
 	case w.Query.OrderBy != nil || w.Query.Limit != nil || w.Query.Offset != nil:
-		return parse.Errorf(w.Place, w.Name, "is recursive, and cannot have ORDER BY, LIMIT or OFFSET").Instead("end the recursion with WHERE")
+		return parse.Errorf(w.Place, w.Name, "is recursive, and cannot have ORDER BY, LIMIT or OFFSET").Instead("end the recursion with WHERE").
+			WithState(parse.FeatureNotSupported)
 	case !evaluates || logical.HasUnboundedInput(parts) || isCorrelated(parts, w.level-1):
-		return parse.Errorf(w.Place, w.Name, "is recursive, and can read neither a stream nor the columns of an outer query").
-			Instead("compute it over bounded tables, and join with the result")
+		return parse.Errorf(w.Place, w.Name, "is recursive, and can read neither a stream nor, except in equalities before UNION, the columns of an outer query").
+			Instead("compute it over bounded tables, and join with the result").WithState(parse.FeatureNotSupported)
 	}
 	return nil
 }
@@ -138,12 +179,12 @@ func (r *Recursion) fit(n logical.Node, err error) (logical.Node, error) {
 	items := logical.Identity(n.Columns())
 	if len(items) != len(r.Schema.Columns) {
 		return nil, parse.Errorf(r.Place, r.Name, "combines queries with %d and %d columns", len(r.Schema.Columns), len(items)).
-			Instead("select the same number of columns in both")
+			Instead("select the same number of columns in both").WithState(parse.SyntaxError)
 	}
 	for i, c := range r.Schema.Columns {
 		if !castsImplicitly(c.Type, items[i].Type()) {
 			return nil, parse.Errorf(r.Place, r.Name, "has the type %s in the column %s before UNION, but %s after it", c.Type, c.Name,
-				items[i].Type()).Instead("cast one of them")
+				items[i].Type()).Instead("cast one of them").WithState(parse.DatatypeMismatch)
 		}
 		if items[i].Expr, err = castTo(items[i].Expr, c.Type); err != nil {
 			return nil, err

@@ -45,6 +45,8 @@ type scopedColumn struct {
 	virtual bool // * omits it, but it can be named
 	// source is a further qualifier, which applies if no table has that name: see [windowScope].
 	source string
+	// path is the name of the table as FROM has it, unless the table has an alias.
+	path []string
 	// shadowed indicates that the name refers to another column of the same table.
 	shadowed bool
 	table.Column
@@ -72,11 +74,35 @@ func (s *scope) find(n *parse.Name) (logical.Expr, error) {
 	if c, err := s.searchOutwards(n, (*scope).findLoosely); c != nil || err != nil {
 		return c, err
 	}
+	if short := s.withoutSchema(n); short != nil {
+		return s.find(short)
+	}
 	if len(n.Parts) > 2 {
 		return nil, parse.Errorf(n.Place, strings.Join(n.Parts, "."), "has too many qualifiers").
-			Instead("write table.column, with an alias if two tables have the same name")
+			Instead("write table.column, with an alias if two tables have the same name").WithState(parse.UndefinedTable)
 	}
 	return s.column(n)
+}
+
+// withoutSchema returns table.column for schema.table.column or database.schema.table.column, if that table is in scope.
+func (s *scope) withoutSchema(n *parse.Name) *parse.Name {
+	if len(n.Parts) != 3 && len(n.Parts) != 4 {
+		return nil
+	}
+	parts := n.Parts[len(n.Parts)-3:]
+	for of := s; of != nil; of = of.parent {
+		for _, c := range of.names {
+			if c.table != parts[1] {
+				continue
+			}
+			// The stored query of a view has an id in place of the schema.
+			if schema := len(c.path) - 2; schema == -1 || schema >= 0 && (c.path[schema] == parts[0] || strings.HasPrefix(c.path[schema], "@")) {
+				return &parse.Name{Place: n.Place, Parts: parts[1:]}
+			}
+			return nil
+		}
+	}
+	return nil
 }
 
 // searchOutwards returns a column of the nearest scope in which search finds it, or nil.
@@ -171,7 +197,7 @@ func (s *scope) findInTable(n *parse.Name, from, name string) (*logical.Column, 
 			}
 			if found >= 0 {
 				return nil, parse.Errorf(n.Place, word, "is ambiguous: it is a column of %s and of %s", orSelf(s.names[found].table),
-					orSelf(c.table)).Instead("qualify it with the table's name")
+					orSelf(c.table)).Instead("qualify it with the table's name").WithState(parse.AmbiguousColumn)
 			}
 			found = i
 		}
@@ -203,9 +229,9 @@ func (s *scope) unknownColumn(n *parse.Name, from, name string) error {
 			names = append(names, name)
 		}
 	}
-	err := parse.Errorf(n.Place, word, "is not a known column")
+	err := parse.Errorf(n.Place, word, "is not a known column").WithState(parse.UndefinedColumn)
 	if from != "" && !tables {
-		return parse.Errorf(n.Place, word, "is qualified with a table that is not in the FROM clause")
+		return parse.Errorf(n.Place, word, "is qualified with a table that is not in the FROM clause").WithState(parse.UndefinedTable)
 	}
 	if name == "filename" {
 		return err.Instead("in a join or a subquery, files have it only with the option filename = true")
@@ -241,13 +267,15 @@ func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 	for _, name := range n.Exclude {
 		i := aliasIndex(all, &parse.Name{Parts: []string{name}})
 		if i < 0 {
-			return nil, parse.Errorf(n.Place, name, "is in EXCLUDE, but is not one of the columns").Instead("correct it, or remove it")
+			return nil, parse.Errorf(n.Place, name, "is in EXCLUDE, but is not one of the columns").Instead("correct it, or remove it").
+				WithState(parse.UndefinedColumn)
 		}
 		name = all[i].Name
 		all = slices.DeleteFunc(all, func(i logical.Item) bool { return i.Name == name })
 	}
 	if len(all) == 0 {
-		return nil, parse.Errorf(n.Place, parse.Print(n), "matches no column").Instead("name a table in the FROM clause")
+		return nil, parse.Errorf(n.Place, parse.Print(n), "matches no column").Instead("name a table in the FROM clause").
+			WithState(parse.UndefinedTable)
 	}
 	return all, nil
 }

@@ -84,7 +84,7 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 		n = sel.distinctOn(n, o, by, first)
 	case q.Distinct && o.added > 0:
 		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "must appear in the SELECT list of a SELECT DISTINCT").
-			Instead("select it, or sort by a selected column")
+			Instead("select it, or sort by a selected column").WithState(parse.InvalidColumnReference)
 	case q.Distinct:
 		n, err = distinct(q.Place, n)
 	}
@@ -108,7 +108,7 @@ func (sel *selection) bind(s, outer *scope) error {
 		}
 		name := i.Name
 		if name == "" {
-			name = nameOf(i.Expr)
+			name = outer.p.outputName(i.Expr)
 		}
 		sel.items = append(sel.items, logical.Item{Expr: typedAsText(x), Name: name})
 	}
@@ -339,7 +339,8 @@ func (s *scope) arrayOfQuery(at parse.Place, q *parse.Query) (logical.Expr, erro
 func (s *scope) arrayOfColumn(at parse.Place, n logical.Node) (logical.Expr, error) {
 	columns := logical.Identity(n.Columns())
 	if len(columns) != 2 {
-		return nil, parse.Errorf(at, "array", "has a subquery with %d columns", len(columns)-1).Instead("select one column")
+		return nil, parse.Errorf(at, "array", "has a subquery with %d columns", len(columns)-1).Instead("select one column").
+			WithState(parse.SyntaxError)
 	}
 	columns[0].Expr = asElement(columns[0].Expr)
 	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}},

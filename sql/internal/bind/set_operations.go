@@ -19,7 +19,7 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 		}
 		if len(n.Rows) > 0 && len(out) != len(n.Rows[0]) {
 			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "this row has %d values, but the first row has %d", len(out),
-				len(n.Rows[0]))
+				len(n.Rows[0])).WithState(parse.SyntaxError)
 		}
 		for _, e := range out {
 			theirs = theirs || containsExpr[*correlated](e)
@@ -57,6 +57,9 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 }
 
 func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
+	if c.Kind == "union" && (p.inDatabase() || chainLength(c) > maxNestedUnions) {
+		return p.flatUnion(c)
+	}
 	var inputs []logical.Node
 	for _, b := range []parse.Body{c.Left, c.Right} {
 		n, hidden, err := p.body(b, nil)
@@ -70,14 +73,14 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 	typeLiterals(inputs[1], right, left)
 	if len(left) != len(right) {
 		return nil, parse.Errorf(c.Place, c.Kind, "combines queries with %d and %d columns", len(left), len(right)).
-			Instead("select the same number of columns in both")
+			Instead("select the same number of columns in both").WithState(parse.SyntaxError)
 	}
 	sides := [2]*logical.Project{{Input: inputs[0]}, {Input: inputs[1]}}
 	for i := range left {
 		t, ok := commonType(left[i].Type, right[i].Type)
 		if !ok {
 			return nil, parse.Errorf(c.Place, c.Kind, "has the type %s in column %d on the left, but %s on the right", left[i].Type, i+1,
-				right[i].Type).Instead("cast one of them")
+				right[i].Type).Instead("cast one of them").WithState(parse.DatatypeMismatch)
 		}
 		for side, from := range []table.Column{left[i], right[i]} {
 			x, err := castTo(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)

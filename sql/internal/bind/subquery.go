@@ -45,7 +45,8 @@ func (s *scope) checkSubqueryAllowed(at parse.Place, word string) error {
 		if s.clause != "" {
 			where = "in " + s.clause
 		}
-		return parse.Errorf(at, word, "begins a subquery, which is not supported %s", where).Instead("compute it in a subquery in FROM")
+		return parse.Errorf(at, word, "begins a subquery, which is not supported %s", where).Instead("compute it in a subquery in FROM").
+			WithState(parse.FeatureNotSupported)
 	}
 	return nil
 }
@@ -120,7 +121,8 @@ func (s *scope) scalarSubquery(e *parse.Subquery) (logical.Expr, error) {
 	}
 	columns := n.Columns()
 	if len(columns) != 1 {
-		return nil, parse.Errorf(e.Place, "(", "begins a scalar subquery that has %d columns", len(columns)).Instead("select one column")
+		return nil, parse.Errorf(e.Place, "(", "begins a scalar subquery that has %d columns", len(columns)).Instead("select one column").
+			WithState(parse.SyntaxError)
 	}
 	if logical.AtMostOneRow(n) {
 		return s.addSubquery(e.Place, n)[0], nil
@@ -200,7 +202,7 @@ func (s *scope) comparisonOperand(at parse.Place, left parse.Expr, q *parse.Quer
 	columns := logical.Identity(n.Columns())
 	if len(columns) != len(xs) {
 		return nil, nil, parse.Errorf(at, "", "%d values are compared with a subquery of %d columns", len(xs), len(columns)).
-			Instead("select as many columns as there are values")
+			Instead("select as many columns as there are values").WithState(parse.SyntaxError)
 	}
 	for i := range xs {
 		if equality {
@@ -281,7 +283,8 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	}
 	at, y := e.Place, logical.Identity(n.Columns())[0].Expr
 	if len(xs) != 1 {
-		return nil, parse.Errorf(at, e.Op, "is not supported for several columns").Instead("write conditions with AND and OR")
+		return nil, parse.Errorf(at, e.Op, "is not supported for several columns").Instead("write conditions with AND and OR").
+			WithState(parse.FeatureNotSupported)
 	}
 	least, greatest := &logical.AggregateCall{Place: at, Name: "min", Arg: y}, &logical.AggregateCall{Place: at, Name: "max", Arg: y}
 	for _, a := range []*logical.AggregateCall{least, greatest} {

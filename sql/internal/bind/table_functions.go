@@ -21,7 +21,7 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		for i := range args {
 			if len(args) > len(kinds) || !castsImplicitly(kinds[i].Of(), args[i].Type()) {
 				return parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
-					Instead("write %s(%s)", name, kindNames(kinds))
+					Instead("write %s(%s)", name, kindNames(kinds)).WithState(parse.UndefinedFunction)
 			}
 			var err error
 			if args[i], err = convert(args[i], kinds[i].Of()); err != nil {
@@ -32,7 +32,7 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 	}
 	few := func(least int) error {
 		if len(args) < least {
-			return parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes at least %d", least)
+			return parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes at least %d", least).WithState(parse.UndefinedFunction)
 		}
 		return nil
 	}
@@ -40,7 +40,8 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 	case "generate_series", "range":
 		if err := few(2); err != nil || len(args) > 3 {
 			if err == nil {
-				err = parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes a start, an end and a step")
+				err = parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes a start, an end and a step").
+					WithState(parse.UndefinedFunction)
 			}
 			return nil, err
 		}
@@ -66,7 +67,7 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		}
 		if !ok || step == t.Kind && !isNumber(t) {
 			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
-				Instead("it takes two numbers, or two timestamps and an interval")
+				Instead("it takes two numbers, or two timestamps and an interval").WithState(parse.UndefinedFunction)
 		}
 		column(name, t)
 		return out, wants([]table.Kind{t.Kind, t.Kind, step}[:len(args)]...)
@@ -79,7 +80,7 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		}
 		for i, a := range args {
 			if a.Type().Kind != table.Array {
-				return nil, parse.Errorf(at, name, "needs arrays, not the type %s", typeName(args[i]))
+				return nil, parse.Errorf(at, name, "needs arrays, not the type %s", typeName(args[i])).WithState(parse.UndefinedFunction)
 			}
 			column(name, *a.Type().Element)
 		}
@@ -87,7 +88,7 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 	case "generate_subscripts":
 		if len(args) < 2 || args[0].Type().Kind != table.Array {
 			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
-				Instead("write generate_subscripts(array, 1)")
+				Instead("write generate_subscripts(array, 1)").WithState(parse.UndefinedFunction)
 		}
 		column(name, table.Int32.Of())
 		args = args[1:]
@@ -157,6 +158,7 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 		return p.windows(positionalWindowArgs(f))
 	}
 	s := p.open(&scope{clause: "a table function"})
+	called := s.standardName(f.Name)
 	var args []parse.Expr
 	for _, a := range f.Args {
 		if a.Expr == nil || a.Name != "" {
@@ -173,25 +175,47 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if !function.Is(f.Name, function.Table) { // a scalar function gives one row
-		x, err := s.call(&parse.Call{Place: f.Place, Name: f.Name, Args: args})
+	switch udf := s.udf(called); {
+	case udf != nil && udf.ReturnsSet:
+		x, err := s.callUDF(udf, &parse.Call{Place: f.Place, Name: called}, values)
 		if err != nil {
 			return nil, nil, err
 		}
-		return aliased(f.Place, &logical.Project{Input: e.Input, Items: []logical.Item{{Expr: typedAsText(x), Name: f.Name}}}, name)
+		called, values = "unnest", []logical.Expr{x}
+	case udf == nil && called == expandArray && len(values) == 1 && !f.Numbered:
+		called, e.Ordinality = "unnest", true
+		if name.Columns == nil {
+			name.Columns = []string{"x", "n"}
+		}
+	case !function.Is(called, function.Table): // a scalar function gives one row
+		x, err := s.call(&parse.Call{Place: f.Place, Name: called, Args: args})
+		if err != nil {
+			return nil, nil, err
+		}
+		n, named, err := aliased(f.Place, &logical.Project{Input: e.Input, Items: []logical.Item{{Expr: typedAsText(x), Name: f.Name}}}, name)
+		if err == nil && name.Columns == nil && p.inDatabase() {
+			named.names[0].Name = name.Name
+		}
+		return n, named, err
 	}
-	of, err := s.tableFunction(f.Place, f.Name, values)
+	of, err := s.tableFunction(f.Place, called, values)
 	if err != nil {
 		return nil, nil, err
 	}
 	e.Functions = []*logical.TableFunction{of}
 	var n logical.Node = e
-	if f.Name == "unnest" {
-		if n, err = unnested(f, e, values[0].Type()); err != nil {
-			return nil, nil, err
-		}
+	switch {
+	case called == "unnest":
+		n, err = unnested(f, e, values[0].Type())
+	case called == "generate_subscripts" && logical.SystemTypeOf(values[0].Type()).ZeroBased():
+		items := logical.Identity(e.Columns())
+		items[0].Expr, err = subscriptOf(values[0], items[0].Expr)
+		n = &logical.Project{Input: e, Items: items}
 	}
-	if len(of.Columns) == 1 && !of.Columns[0].Type.IsRow() && f.Alias.Name != "" && f.Alias.Columns == nil {
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(of.Columns) == 1 && !of.Columns[0].Type.IsRow() && f.Alias.Name != "" && name.Columns == nil {
 		name.Columns = []string{f.Alias.Name} // PostgreSQL names the only column after the alias
 	}
 	return aliased(f.Place, n, name)
@@ -208,12 +232,12 @@ func (c *seriesColumn) Type() table.Type { return c.dataType }
 func (c *seriesColumn) String() string   { return fmt.Sprintf("series %d", c.index) }
 
 // setReturning binds a set-returning function in the SELECT list.
-func (s *scope) setReturning(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+func (s *scope) setReturning(e *parse.Call, name string, args []logical.Expr) (logical.Expr, error) {
 	if s.series == nil {
 		return nil, parse.Errorf(e.Place, e.Name, "is a set-returning function, which is allowed only in the SELECT list and FROM").
-			Instead("call it in the FROM clause")
+			Instead("call it in the FROM clause").WithState(parse.FeatureNotSupported)
 	}
-	of, err := s.tableFunction(e.Place, e.Name, args)
+	of, err := s.tableFunction(e.Place, name, args)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +248,11 @@ func (s *scope) setReturning(e *parse.Call, args []logical.Expr) (logical.Expr, 
 		return nil, err
 	}
 	*s.series = append(*s.series, of)
-	return &seriesColumn{e.Place, len(*s.series) - 1, of.Columns[0].Type}, nil
+	x := &seriesColumn{e.Place, len(*s.series) - 1, of.Columns[0].Type}
+	if name == "generate_subscripts" {
+		return subscriptOf(args[0], x)
+	}
+	return x, nil
 }
 
 // addProjectSet adds the node that computes the set-returning functions of the SELECT list above n, and replaces their

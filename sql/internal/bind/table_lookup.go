@@ -55,7 +55,8 @@ func (p *binder) isLookupTable(t *parse.Table, right logical.Node) bool {
 func (p *binder) joinLookup(f *parse.Join, left, right logical.Node, ls, rs *scope) (logical.Node, *scope, error) {
 	kind := joinKinds[f.Kind]
 	if kind != logical.Inner && kind != logical.Left || slices.ContainsFunc(splitAnd(f.On), parse.HasQuery) {
-		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported in a lookup join").Instead("write JOIN or LEFT JOIN, without a subquery in ON")
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported in a lookup join").Instead("write JOIN or LEFT JOIN, without a subquery in ON").
+			WithState(parse.FeatureNotSupported)
 	}
 	root, s, err := p.joinBound(f, left, right, ls, rs, true)
 	if err != nil {

@@ -96,7 +96,8 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	case v == nil && !logical.HasUnboundedInput(right) && (now || !readsUpserts(right)):
 		return p.joinBound(f, left, right, ls, rs, false)
 	case kind != logical.Inner && kind != logical.Left:
-		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN").
+			WithState(parse.FeatureNotSupported)
 	case now:
 		if c, warns := p.catalog.(WarningCatalog); warns && logical.HasUnboundedInput(right) {
 			c.WarnOnce(fmt.Sprintf("the join with %s does not wait until that table's backlog has been read, so the first rows may miss "+
@@ -147,7 +148,7 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
 			return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of a temporal join is not supported").
-				Instead("move it to WHERE")
+				Instead("move it to WHERE").WithState(parse.FeatureNotSupported)
 		}
 		on, err := s.condition(part, "ON")
 		if err != nil {

@@ -25,7 +25,7 @@ func checkRepeatable(values *logical.Project) error {
 		return nil
 	}
 	return parse.Errorf(call.Place, call.Name, "is non-deterministic, and a subquery depends on its value by more than an equality").
-		Instead("write the subquery as a join")
+		Instead("write the subquery as a join").WithState(parse.FeatureNotSupported)
 }
 
 // volatileOrigin returns a volatile call that selects the rows of n or computes one of the given columns, or nil.

@@ -15,7 +15,8 @@ const maxWindows = 10_000
 func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 	kind := slices.Index(logical.WindowNames[:], f.Name)
 	if kind < 0 && f.Name != "session" {
-		return nil, nil, parse.Errorf(f.Place, f.Name, "is not a supported table function").Instead("use TUMBLE, HOP, CUMULATE or SESSION")
+		return nil, nil, parse.Errorf(f.Place, f.Name, "is not a supported table function").Instead("use TUMBLE, HOP, CUMULATE or SESSION").
+			WithState(parse.UndefinedFunction)
 	}
 	names := []string{"data", "timecol", "size"}
 	switch {
@@ -34,7 +35,8 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 			name = names[i]
 		}
 		if !slices.Contains(names, name) {
-			return nil, nil, parse.Errorf(f.Place, f.Name, "does not support its argument %d", i+1).Instead("its arguments are %s", names)
+			return nil, nil, parse.Errorf(f.Place, f.Name, "does not support its argument %d", i+1).Instead("its arguments are %s", names).
+				WithState(parse.FeatureNotSupported)
 		}
 		args[name] = a
 	}

@@ -65,7 +65,7 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 	to := &logical.Const{Place: c.Place, Value: table.NewVector(t.Kind.Store(), 1), DataType: t}
 	switch {
 	case t.Kind.Store() == 0:
-		return nil, parse.Errorf(c.Place, "", "a constant of type %s is not supported", t)
+		return nil, parse.Errorf(c.Place, "", "a constant of type %s is not supported", t).WithState(parse.FeatureNotSupported)
 	case c.Null():
 		to.Value.SetNull(0, 1)
 		return to, nil
@@ -77,7 +77,7 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 			text = c.Value.Text(from, 0)
 		}
 		if err := to.Value.SetText(t, 0, text); err != nil {
-			return nil, parse.Errorf(c.Place, "", "%v", err)
+			return nil, parse.Errorf(c.Place, "", "%v", err).WithState(function.InputState(t, err))
 		}
 		to.Local = t.Kind == table.Instant && !function.HasZone(text)
 		return to, nil
@@ -129,7 +129,9 @@ var typeNames = map[string]table.Kind{
 	"string": table.Text, "varchar": table.Text, "character varying": table.Text, "bytea": table.Bytes, "bytes": table.Bytes,
 	"uuid": table.UUID, "date": table.Date, "time": table.TimeOfDay, "timestamp": table.Timestamp, "timestamptz": table.Instant,
 	"timestamp with time zone": table.Instant, "timestamp_ltz": table.Instant, "interval": table.Interval, "json": table.JSON,
-	"jsonb": table.JSON,
+	"jsonb": table.JSON, "oid": table.Int64, "name": table.Text, "bpchar": table.Text, `"char"`: table.Text,
+	// The domains of information_schema.
+	"sql_identifier": table.Text, "character_data": table.Text, "yes_or_no": table.Text, "cardinal_number": table.Int32,
 }
 
 // TypeOf returns the type that a type name denotes.
@@ -141,12 +143,13 @@ func TypeOf(t *parse.Type) (table.Type, error) {
 	}
 	switch {
 	case k == 0 && (t.Name == "char" || t.Name == "character"):
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it pads strings with spaces").Instead("use text")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it pads strings with spaces").Instead("use text").
+			WithState(parse.FeatureNotSupported)
 	case k == 0 && t.Name == "tinyint":
-		return table.Type{}, parse.Errorf(t.Place, word, "is not a PostgreSQL type").Instead("use smallint")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not a PostgreSQL type").Instead("use smallint").WithState(parse.UndefinedObject)
 	case k == 0:
 		return table.Type{}, parse.Errorf(t.Place, word, "is not a known type").
-			Instead("use a type such as bigint, numeric(12,2), text or timestamp")
+			Instead("use a type such as bigint, numeric(12,2), text or timestamp").WithState(parse.UndefinedObject)
 	case k == table.Decimal && len(t.Args) > 0:
 		d := table.Type{Kind: k, Digits: t.Args[0]}
 		if len(t.Args) > 1 {
@@ -154,15 +157,15 @@ func TypeOf(t *parse.Type) (table.Type, error) {
 		}
 		if len(t.Args) > 2 || d.Digits < 1 || d.Digits > table.MaxDigits || d.Scale > d.Digits {
 			return d, parse.Errorf(t.Place, word, "has an invalid precision or scale").
-				Instead("the precision must be from 1 to %d, and the scale must not exceed it", table.MaxDigits)
+				Instead("the precision must be from 1 to %d, and the scale must not exceed it", table.MaxDigits).WithState(parse.InvalidParameterValue)
 		}
 		return d, nil
 	case k == table.Text && len(t.Args) > 0:
 		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it would truncate longer strings").
-			Instead("use text, with left(…, %d) to truncate", t.Args[0])
+			Instead("use text, with left(…, %d) to truncate", t.Args[0]).WithState(parse.FeatureNotSupported)
 	case len(t.Args) > 0 && !(isTime(k.Of()) && t.Args[0] >= 6):
 		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times always have microsecond precision").
-			Instead("remove the precision")
+			Instead("remove the precision").WithState(parse.FeatureNotSupported)
 	}
 	return k.Of(), nil
 }

@@ -35,34 +35,51 @@ func (s *scope) isAggregate(name string) bool {
 	return function.Is(name, function.Aggregate)
 }
 
-// convertArguments casts the arguments of a call to the parameter types of f.
-func convertArguments(f *logical.Function, e *parse.Call, args []logical.Expr) (err error) {
-	var s function.Signature
-	for _, c := range f.Args {
-		s.Args = append(s.Args, c.Type)
+// convertArguments chooses the overload of f for a call, and casts the arguments to its parameter types.
+func (s *scope) convertArguments(f *logical.Function, e *parse.Call, args []logical.Expr) (best *logical.Function, err error) {
+	least := noMatchingOverload
+	var known []string
+	for _, overload := range append([]*logical.Function{f}, f.Overloads...) {
+		var declared, accepted function.Signature
+		for i, c := range overload.Args {
+			declared.Args = append(declared.Args, c.Type)
+			if logical.SystemTypeOf(c.Type).IsAlias() && i < len(args) && isString(args[i].Type()) {
+				c.Type = table.Text.Of() // the name of the object
+			}
+			accepted.Args = append(accepted.Args, c.Type)
+		}
+		if n := castsNeeded(accepted, args); n < least {
+			best, least = overload, n
+		}
+		known = append(known, e.Name+declared.String())
 	}
-	if castsNeeded(s, args) == noMatchingOverload {
-		return parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).
-			Instead("its signature is %s%s, so add a cast", e.Name, s)
+	if best == nil {
+		return nil, parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).
+			Instead("its signature is %s, so add a cast", strings.Join(known, " or ")).WithState(parse.UndefinedFunction)
 	}
 	for i := 0; i < len(args) && err == nil; i++ {
-		args[i], err = convert(args[i], s.Args[i])
+		if alias := logical.SystemTypeOf(best.Args[i].Type); alias.IsAlias() {
+			args[i], err = s.objectID(e.Place, args[i], alias)
+		} else {
+			args[i], err = convert(args[i], best.Args[i].Type)
+		}
 	}
-	return err
+	return best, err
 }
 
-func callUDF(f *logical.Function, e *parse.Call, args []logical.Expr) (logical.Expr, error) {
-	if err := convertArguments(f, e, args); err != nil {
+func (s *scope) callUDF(f *logical.Function, e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	f, err := s.convertArguments(f, e, args)
+	if err != nil {
 		return nil, err
 	}
 	return &logical.Call{Place: e.Place, Name: f.PlanName(), Args: args, DataType: f.Result.Type, UDF: f}, nil
 }
 
-func bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse.Call, args []logical.Expr) error {
+func (s *scope) bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse.Call, args []logical.Expr) error {
 	if e.OrderBy != nil || e.Within != nil {
 		return parse.Errorf(e.Place, e.Name, "receives its rows in no particular order").Instead("remove ORDER BY")
 	}
-	if err := convertArguments(f, e, args); err != nil {
+	if _, err := s.convertArguments(f, e, args); err != nil {
 		return err
 	}
 	a.Name, a.DataType, a.UDF = f.PlanName(), f.Result.Type, f

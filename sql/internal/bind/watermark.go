@@ -40,7 +40,7 @@ func (p *binder) addWatermark(n logical.Node, v *parse.CreateView) (logical.Node
 	by, delay, ok := logical.ColumnOffset(e)
 	if !ok || by != column.Index || delay > 0 {
 		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").
-			Instead("write %s - INTERVAL '5' SECOND", w.Column)
+			Instead("write %s - INTERVAL '5' SECOND", w.Column).WithState(parse.FeatureNotSupported)
 	}
 	node.Delay = -delay
 	if scan, _ := node.Source(); scan == nil {

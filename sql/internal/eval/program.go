@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -106,10 +107,17 @@ func Locate(e *logical.Call, err error) error {
 	if e.At() == (parse.Place{}) {
 		return err
 	}
-	if _, ok := errors.AsType[*parse.Error](err); ok {
+	switch known, ok := errors.AsType[*parse.Error](err); {
+	case ok && known.Place == (parse.Place{}):
+		located := *known
+		located.Place = e.At()
+		return &located
+	case ok:
 		return err
+	case strings.HasPrefix(e.Name, "cast") && e.Args[0].Type().Kind.Store() == table.InTexts:
+		return parse.Errorf(e.At(), "", "%v", err).WithState(function.InputState(e.DataType, err))
 	}
-	return parse.Errorf(e.At(), "", "%v", err)
+	return parse.Errorf(e.At(), "", "%v", err).WithState(function.SQLState(err))
 }
 
 // mergeNulls marks the rows that are NULL in any of the vectors.

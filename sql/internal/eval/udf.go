@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -66,6 +67,12 @@ func NewUDF[In, Out any](name string, compute func(In) (Out, error)) (*logical.F
 	return f, nil
 }
 
+// NewRowFunction returns a scalar SQL function whose implementation computes row i of n from vectors, including rows with NULL
+// arguments. All tasks share compute.
+func NewRowFunction(name string, args []table.Column, result table.Column, compute func(args []*table.Vector, to *table.Vector, i, n int) error) *logical.Function {
+	return &logical.Function{Name: name, Args: args, Result: result, Impl: func() userFunc { return compute }}
+}
+
 func userCall(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
@@ -82,6 +89,9 @@ func userCall(e *logical.Call, retained bool) (Program, error) {
 		}
 		to := out.of(c.Rows)
 		if err := EachRow(rows, c.Rows, func(i int) error { return row(vectors, to, i, c.Rows) }); err != nil {
+			if _, ok := errors.AsType[*parse.Error](err); ok {
+				return nil, Locate(e, err)
+			}
 			return nil, fmt.Errorf("%s: %s: %w", e.At(), f.Name, err)
 		}
 		return to, nil

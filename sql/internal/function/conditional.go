@@ -57,7 +57,7 @@ func scalarSubqueryValue(e *Call) (Kernel, error) {
 // ErrMultipleRows returns the error of a scalar subquery that has more than one row.
 func ErrMultipleRows(at parse.Place) error {
 	return parse.Errorf(at, "(", "begins a scalar subquery that returned more than one row").
-		Instead("select an aggregate such as max(column), or add LIMIT 1")
+		Instead("select an aggregate such as max(column), or add LIMIT 1").WithState(parse.CardinalityViolation)
 }
 func nullif(e *Call) (Kernel, error) {
 	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()

@@ -53,6 +53,8 @@ var dialectFunctions = []Function{
 	}},
 	ofDouble("log2", math.Log2),
 
+	macro("gen_random_uuid", ": uuid()::uuid"),
+	macro("quote_nullable", "x: coalesce(quote_literal(x::text), 'NULL')"),
 	macro("ifnull", "a b: coalesce(a, b)"),
 	macro("nvl", "a b: coalesce(a, b)"),
 	macro("if", "c a b: CASE WHEN c THEN a ELSE b END"),

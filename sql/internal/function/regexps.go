@@ -49,7 +49,7 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 	translated, greedy := translatePattern(text)
 	re, err := regexp.Compile("(?" + modes + ")" + translated)
 	if err != nil {
-		return nil, fmt.Errorf("%.40q is not a valid regular expression: %w", text, err)
+		return nil, fmt.Errorf("%.40q %w: %w", text, errRegexp, err)
 	}
 	if greedy {
 		re.Longest()
@@ -105,7 +105,7 @@ func regexpKernel(e *Call) (Kernel, error) {
 	var p Patterns
 	if c := e.Args[1]; c.Value != nil && !c.Null() { // report an invalid pattern before the query runs
 		if _, err := p.Compile(c.Value.Texts[0], ""); err != nil {
-			return nil, parse.Errorf(c.At(), "", "%v", err)
+			return nil, parse.Errorf(c.At(), "", "%v", err).WithState(SQLState(err))
 		}
 	}
 	switch e.Name {

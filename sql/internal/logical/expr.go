@@ -95,7 +95,7 @@ func (c *Const) String() string {
 	if c.DataType.Kind == table.Bool || c.DataType.Kind == table.Int32 || c.DataType.Kind == table.Decimal && strings.Contains(s, ".") {
 		return s
 	}
-	return c.DataType.String() + " '" + strings.ReplaceAll(s, "'", "''") + "'"
+	return TypeName(c.DataType) + " '" + strings.ReplaceAll(s, "'", "''") + "'"
 }
 
 func (c *Call) String() string {
@@ -107,7 +107,7 @@ func (c *Call) String() string {
 	case c.Build != 0:
 		return fmt.Sprintf("%s(stage %d: %s)", c.Name, c.Build, strings.Join(args, ", "))
 	case c.Name == "cast":
-		return args[0] + "::" + c.DataType.String()
+		return args[0] + "::" + TypeName(c.DataType)
 	case c.UDF == nil && function.IsNestedOperator(c.Name):
 		return c.Described().FormatNested(args)
 	case len(args) == 2 && infix(c.Name):

@@ -10,6 +10,10 @@ type Function struct {
 	Args      []table.Column
 	Result    table.Column
 	Aggregate bool
+	// Overloads are further signatures. Of those that need the fewest casts, the first is chosen.
+	Overloads []*Function
+	// ReturnsSet indicates that the result is an array, whose elements are the rows that the function returns.
+	ReturnsSet bool
 	// Impl is the implementation, which package eval calls.
 	Impl any
 }

@@ -60,7 +60,7 @@ func replaceWatermarks(n logical.Node, columns map[string]logical.Expr) logical.
 func checkWatermarkCall(n logical.Node, c *logical.Call) error {
 	const remedy = "call it with the WATERMARK FOR column, in a subquery that reads an append-only table"
 	if len(n.Children()) > 1 {
-		return parse.Errorf(c.Place, c.Name, "is not supported in a join condition").Instead(remedy)
+		return parse.Errorf(c.Place, c.Name, "is not supported in a join condition").Instead(remedy).WithState(parse.FeatureNotSupported)
 	}
 	in := *n.Children()[0]
 	a, err := logical.Analyze(in)
@@ -72,7 +72,8 @@ func checkWatermarkCall(n logical.Node, c *logical.Call) error {
 		_, ok = a.Of(in).WatermarkLag(column.Index)
 	}
 	if !ok || a.Of(in).Retracting {
-		return parse.Errorf(c.Place, c.Name, "requires an event-time column of an append-only input").Instead(remedy)
+		return parse.Errorf(c.Place, c.Name, "requires an event-time column of an append-only input").Instead(remedy).
+			WithState(parse.FeatureNotSupported)
 	}
 	return nil
 }

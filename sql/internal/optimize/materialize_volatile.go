@@ -28,7 +28,7 @@ func materializeVolatile(root logical.Node, _ *Options) (logical.Node, error) {
 			if isVolatileCall(e) && err == nil {
 				err = parse.Errorf(logical.PlaceOf(e), e.(*logical.Call).Name,
 					"is non-deterministic, and the join has an input with retractions").
-					Instead("select it as a column in a subquery, and join on that column")
+					Instead("select it as a column in a subquery, and join on that column").WithState(parse.FeatureNotSupported)
 			}
 		})
 		return n

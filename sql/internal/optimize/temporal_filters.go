@@ -16,7 +16,7 @@ func temporalFilters(f *logical.Filter) (logical.Node, error) {
 	if !s.add(f.Predicate, nil) {
 		return nil, parse.Errorf(s.rejected, "", "a streaming query cannot maintain this condition on the current time").
 			Instead("compare a timestamp or date of the row with now() plus or minus a constant, as in at > now() - INTERVAL '1' HOUR, " +
-				"with at most one such branch in an OR; or write proctime() to test each row only once")
+				"with at most one such branch in an OR; or write proctime() to test each row only once").WithState(parse.FeatureNotSupported)
 	}
 	n := logical.WithFilter(f.Input, s.ordinary)
 	// Delaying filters go first: their input then stays append-only, and a row is stored by one filter at a time.

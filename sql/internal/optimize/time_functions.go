@@ -74,12 +74,14 @@ func checkPerRow(n logical.Node) error {
 	switch n := n.(type) {
 	case *logical.Join, *logical.TemporalJoin:
 		return parse.Errorf(firstNow(n), "", "the current time cannot be maintained in this join condition of a streaming query").
-			Instead("filter the input in a subquery, as in JOIN (SELECT * FROM t WHERE at > now() - INTERVAL '1' HOUR)")
+			Instead("filter the input in a subquery, as in JOIN (SELECT * FROM t WHERE at > now() - INTERVAL '1' HOUR)").
+			WithState(parse.FeatureNotSupported)
 	case *logical.Aggregate:
 		for _, a := range n.Aggregates {
 			if a.Filter != nil && usesNow(a.Filter) {
 				return parse.Errorf(a.Place, a.Name, "has the current time in its FILTER clause, which a streaming query cannot maintain").
-					Instead("compute the aggregate in a subquery with WHERE at > now() - INTERVAL '1' HOUR, " + once)
+					Instead("compute the aggregate in a subquery with WHERE at > now() - INTERVAL '1' HOUR, " + once).
+					WithState(parse.FeatureNotSupported)
 			}
 		}
 	}
@@ -90,7 +92,7 @@ func checkPerRow(n logical.Node) error {
 	})
 	if !readsTable {
 		return parse.Errorf(firstNow(n), "", "the current time would never advance in a part of a streaming query that reads no table").
-			Instead("compare with now() directly, as in WHERE at > now() - INTERVAL '1' HOUR, " + once)
+			Instead("compare with now() directly, as in WHERE at > now() - INTERVAL '1' HOUR, " + once).WithState(parse.FeatureNotSupported)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (p *parser) exprAbove(least int) Expr {
 			return x
 		}
 		if p.terms++; p.terms > maxTerms {
-			p.failAt(p.tok, "put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
+			p.tooComplex("put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
 		}
 		x = next
 	}
@@ -59,24 +59,12 @@ func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 		if b <= least {
 			return nil
 		}
+		if like := p.likeOperator(x); like != nil {
+			like.Pattern = p.exprAbove(b)
+			return like
+		}
 		p.advance()
-		op := t.value
-		if op == "!=" {
-			op = "<>"
-		}
-		if p.oneOf("any", "some", "all") && b == bindsComparison && p.ahead.is("(") {
-			q := &Quantified{Place: t.Place, X: x, Op: op, All: p.tok.value == "all"}
-			p.advance()
-			if q.Of = p.unary(); q.Of == nil {
-				p.unexpected("a subquery or an array")
-			}
-			return q
-		}
-		r := p.exprAbove(b)
-		if n := binary[p.tok.value]; b == bindsComparison && n == b && p.tok.kind == sign {
-			p.failAt(p.tok, "combine two comparisons with AND", "follows another comparison")
-		}
-		return &Binary{t.Place, op, x, r}
+		return p.rightOperand(x, t, b)
 	}
 	switch t.value {
 	case "==", "@", "!":
@@ -112,7 +100,12 @@ func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 		p.expect("zone")
 		return &Call{Place: t.Place, Name: "timezone", Args: []Expr{p.exprAbove(bindsZone), x}}
 	case "collate":
-		p.failAt(t, "remove it: strings are sorted by their bytes", "is not supported")
+		p.collation()
+		return x
+	case "operator":
+		if least < bindsOther && p.ahead.is("(") {
+			return p.operatorConstruct(x)
+		}
 	case "::":
 		if least >= bindsCast {
 			return nil
@@ -129,6 +122,27 @@ func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 		return &Index{Place: t.Place, X: x, Field: true, I: &String{p.position(), p.label("the name of a field")}}
 	}
 	return nil
+}
+
+// rightOperand parses what follows the binary operator t, which has the precedence b.
+func (p *parser) rightOperand(x Expr, t token, b int) Expr {
+	op := t.value
+	if op == "!=" {
+		op = "<>"
+	}
+	if p.oneOf("any", "some", "all") && binary[op] == bindsComparison && p.ahead.is("(") {
+		q := &Quantified{Place: t.Place, X: x, Op: op, All: p.tok.value == "all"}
+		p.advance()
+		if q.Of = p.unary(); q.Of == nil {
+			p.unexpected("a subquery or an array")
+		}
+		return q
+	}
+	r := p.exprAbove(b)
+	if n := binary[p.tok.value]; b == bindsComparison && n == b && p.tok.kind == sign {
+		p.failAt(p.tok, "combine two comparisons with AND", "follows another comparison")
+	}
+	return &Binary{t.Place, op, x, r}
 }
 
 // subscript parses x[i], x[from:to] and MAP[key, value, …].
@@ -236,6 +250,10 @@ func (p *parser) quantifiedLike(like Like) (all Expr) {
 }
 
 func (p *parser) prefix() Expr {
+	if p.qualifiedCallFollows() {
+		p.functionSchema()
+		return p.call()
+	}
 	t := p.tok
 	switch t.kind {
 	case end:
@@ -247,6 +265,9 @@ func (p *parser) prefix() Expr {
 		p.advance()
 		return &String{t.Place, t.value}
 	case quoted:
+		if p.ahead.is("(") {
+			return p.call()
+		}
 		return p.column()
 	case sign:
 		return p.unary()
@@ -336,6 +357,7 @@ func (p *parser) literal() bool {
 	names := []string{
 		"date", "time", "timestamp", "timestamptz", "timestamp_ltz", "uuid", "json", "jsonb", "bytea", "numeric", "decimal", "bool",
 		"boolean", "smallint", "int", "integer", "bigint", "int2", "int4", "int8", "real", "float4", "float8", "text", "varchar",
+		"oid", "regclass", "regtype",
 	}
 	if !slices.Contains(names, p.tok.value) {
 		return false

@@ -1,7 +1,10 @@
 package parse
 
 import (
+	"regexp"
+	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -216,8 +219,12 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 				b.WriteByte("\b\f\n\r\t"[j])
 				continue
 			}
-			if l.text[i] == 'u' || l.text[i] == 'x' || digit(l.text[i]) {
-				return "", Errorf(at, l.text[i-1:i+1], "is an escape that is not supported").Instead("write the character itself")
+			if value, length := numericEscape(l.text[i-1:]); length > 0 && value != "\x00" {
+				b.WriteString(value)
+				i += length - 2
+				continue
+			} else if length > 0 || l.text[i]|0x20 == 'u' {
+				return "", Errorf(at, l.text[i-1:i+1], "begins an invalid escape").Instead(`write \uXXXX with a code point other than 0`)
 			}
 			c = l.text[i]
 		}
@@ -228,6 +235,35 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 		what = "a name"
 	}
 	return "", Errorf(at, string(quote), "begins %s that is not closed", what).Instead("close it with %c", quote)
+}
+
+var escapePattern = regexp.MustCompile(`^\\(?:[0-7]{1,3}|x[[:xdigit:]]{1,2}|U[[:xdigit:]]{8}|` +
+	`u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|u[[:xdigit:]]{4})`)
+
+// numericEscape decodes the byte or the code point that is escaped at the start of s. length is 0 if there is no valid one.
+func numericEscape(s string) (value string, length int) {
+	escape := escapePattern.FindString(s)
+	number := func(digits string, base int) rune {
+		n, _ := strconv.ParseUint(digits, base, 32) // The pattern has checked the digits.
+		return rune(n)
+	}
+	switch {
+	case escape == "":
+		return "", 0
+	case digit(escape[1]):
+		return string([]byte{byte(number(escape[1:], 8))}), len(escape)
+	case escape[1] == 'x':
+		return string([]byte{byte(number(escape[2:], 16))}), len(escape)
+	}
+	first, second, pair := strings.Cut(escape[2:], `\u`)
+	r := number(first, 16)
+	if pair {
+		r = utf16.DecodeRune(r, number(second, 16))
+	}
+	if !utf8.ValidRune(r) {
+		return "", 0
+	}
+	return string(r), len(escape)
 }
 
 // number reads an unsigned number, whose digits may be separated by underscores.

@@ -13,6 +13,8 @@ const (
 	MaxDepth = 200
 	// maxTerms is the greatest number of operators in SQL text.
 	maxTerms = 20_000
+	// maxBranches is the greatest number of queries in a chain of set operations.
+	maxBranches = 4000
 )
 
 // Parse parses statements that are separated by semicolons.
@@ -139,7 +141,7 @@ func newParser(text string) (*parser, error) {
 func newParserUpTo(text string, limit int, remedy string) (*parser, error) {
 	if len(text) > limit {
 		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), limit).
-			Instead("%s", remedy).WithState("54000")
+			Instead("%s", remedy).WithState(ProgramLimitExceeded)
 	}
 	if !utf8.ValidString(text) {
 		at := strings.IndexRune(text, utf8.RuneError)
@@ -191,9 +193,14 @@ func (p *parser) fail(err *Error) {
 func (p *parser) failAt(t token, advice, format string, args ...any) {
 	err := Errorf(t.Place, t.raw, format, args...)
 	if err.Advice = advice; strings.HasPrefix(format, "is not supported") {
-		err.SQLState = "0A000"
+		err.SQLState = FeatureNotSupported
 	}
 	p.fail(err)
+}
+
+// tooComplex fails at the current token, because the text exceeds a limit.
+func (p *parser) tooComplex(advice, format string, limit int) {
+	p.fail(Errorf(p.tok.Place, p.tok.raw, format, limit).Instead("%s", advice).WithState(StatementTooComplex))
 }
 
 // unexpected fails at the current token, and says what was expected.
@@ -263,7 +270,7 @@ func (p *parser) expect(v string) {
 func (p *parser) enter() func() {
 	p.depth++
 	if p.depth > MaxDepth {
-		p.failAt(p.tok, "move the inner parts into CTEs (WITH)", "is nested more than %d levels deep", MaxDepth)
+		p.tooComplex("move the inner parts into CTEs (WITH)", "is nested more than %d levels deep", MaxDepth)
 	}
 	return func() { p.depth-- }
 }

@@ -94,7 +94,7 @@ func (p *parser) orderBy() []Order {
 // setOperation parses queries joined by UNION, EXCEPT and INTERSECT, which has the higher precedence.
 func (p *parser) setOperation(least int) Body {
 	left := p.body()
-	for terms := 0; ; terms++ {
+	for branches, runs := 1, 0; ; branches++ {
 		binds := 1
 		switch {
 		case p.tok.is("intersect"):
@@ -105,13 +105,18 @@ func (p *parser) setOperation(least int) Body {
 		if binds <= least {
 			return left
 		}
-		if terms > MaxDepth {
-			p.failAt(p.tok, "read the files as one table, with a pattern in the path", "combines more than %d queries", MaxDepth)
+		if branches == maxBranches {
+			p.tooComplex("use VALUES for constants, or a pattern in the path for files", "combines more than %d queries", maxBranches)
+		} else if runs > MaxDepth {
+			p.tooComplex("use fewer, or the same kind of UNION throughout", "is nested more than %d set operations deep", MaxDepth)
 		}
 		c := &Combined{Place: p.tok.Place, Kind: p.tok.value, Left: left}
 		p.advance()
 		if c.All = p.take("all"); !c.All {
 			p.take("distinct")
+		}
+		if !c.Continues() {
+			runs++
 		}
 		c.Right = p.setOperation(binds)
 		left = c
@@ -159,10 +164,11 @@ func (p *parser) selectClause() *Select {
 		s.On = list(p, p.expr)
 		p.expect(")")
 	}
-	if p.tok.is("from") {
+	if !p.tok.is("from") {
+		s.Items = p.selectList()
+	} else if s.Distinct || p.database == nil && p.depth <= 2 { // Outside a database, a result without columns is a mistake.
 		p.unexpected("* or the columns")
 	}
-	s.Items = p.selectList()
 	p.clauses(s)
 	return s
 }
@@ -292,7 +298,7 @@ func (p *parser) from() From {
 			}
 		}
 		if joins > MaxDepth {
-			p.failAt(p.tok, "join fewer tables", "joins more than %d tables", MaxDepth)
+			p.tooComplex("join fewer tables", "joins more than %d tables", MaxDepth)
 		}
 		p.expect("join")
 		j.Right = p.relation()
@@ -328,6 +334,11 @@ func (p *parser) relation() From {
 func (p *parser) primaryRelation() From {
 	at := p.tok.Place
 	lateral := p.take("lateral")
+	if p.qualifiedCallFollows() {
+		p.functionSchema()
+	} else if p.ahead.isName() {
+		p.take("only") // No table has descendants.
+	}
 	switch {
 	case p.tok.is("(") && !lateral && !p.queryFollows():
 		p.advance()

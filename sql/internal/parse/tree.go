@@ -76,6 +76,12 @@ type Combined struct {
 	Left, Right Body
 }
 
+// Continues reports whether c and its left operand are the same kind of UNION.
+func (c *Combined) Continues() bool {
+	left, ok := c.Left.(*Combined)
+	return ok && c.Kind == "union" && left.Kind == c.Kind && left.All == c.All
+}
+
 // Values is VALUES (…), (…).
 type Values struct {
 	Place

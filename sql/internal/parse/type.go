@@ -5,8 +5,14 @@ import "strconv"
 // typ parses a type name, which the binder resolves.
 func (p *parser) typ() *Type {
 	defer p.enter()()
-	t := &Type{Place: p.tok.Place, Name: p.tok.value}
-	switch {
+	t := &Type{Place: p.tok.Place}
+	qualified := p.takeSystemSchema()
+	switch t.Name = p.tok.value; {
+	case t.Name == "char" && (qualified || p.tok.kind == quoted):
+		t.Name = `"char"` // Without quotes it is character(1).
+		p.advance()
+	case p.tok.kind == quoted && quote(t.Name) == t.Name:
+		p.advance()
 	case p.tok.kind == word && (!reserved[t.Name] || t.Name == "interval" || t.Name == "array" || t.Name == "row"):
 		p.advance()
 	default:

@@ -101,7 +101,7 @@ func (b *builder) root(n logical.Node) (*Operator, error) {
 	if in := o.Inputs[0].From; in.Retracting() {
 		what, _ := in.RetractionCause()
 		return nil, parse.Errorf(s.Place, "limit", "returns the first rows that arrive, but these may be retracted by %s", what).
-			Instead("add an ORDER BY clause")
+			Instead("add an ORDER BY clause").WithState(parse.FeatureNotSupported)
 	}
 	if len(s.Keys) == 0 {
 		o.Kind = Limit

@@ -12,21 +12,25 @@ import (
 
 // notStored lists the fields that the format deliberately omits.
 var notStored = map[string]string{
-	"logical.Scan.Table":     "is resolved by name",
-	"logical.Scan.Was":       "is used only by the reader of gob plans",
-	"logical.Function.Impl":  "is resolved by name",
-	"logical.Const.Local":    "is consumed by the optimizer",
-	"logical.Sort.Inherited": "is consumed by the optimizer",
-	"logical.Union.Inputs":   "is derived from the inputs of the operator",
+	"logical.Scan.Table":          "is resolved by name",
+	"logical.Scan.Was":            "is used only by the reader of gob plans",
+	"logical.Function.Impl":       "is resolved by name",
+	"logical.Function.Overloads":  "is consumed by the binder",
+	"logical.Function.ReturnsSet": "is consumed by the binder",
+	"logical.Const.Local":         "is consumed by the optimizer",
+	"logical.Sort.Inherited":      "is consumed by the optimizer",
+	"logical.Union.Inputs":        "is derived from the inputs of the operator",
 
-	"table.Type.Shape":               "is consumed by the binder, and sinks take it from their tables",
-	"parse.Table.AsOf":               "is consumed by the binder",
-	"parse.Table.Alias":              "is consumed by the binder",
-	"parse.Type.Place":               "is only for the binder's errors",
-	"parse.ColumnDefinition.Place":   "is only for the binder's errors",
-	"parse.ColumnDefinition.As":      "is not set for a column of a file",
-	"parse.ColumnDefinition.From":    "is not set for a column of a file",
-	"parse.ColumnDefinition.Virtual": "is not set for a column of a file",
+	"table.Type.Shape":                "is consumed by the binder, and sinks take it from their tables",
+	"parse.Table.AsOf":                "is consumed by the binder",
+	"parse.Table.Alias":               "is consumed by the binder",
+	"parse.Type.Place":                "is only for the binder's errors",
+	"parse.ColumnDefinition.Place":    "is only for the binder's errors",
+	"parse.ColumnDefinition.Default":  "is set only for a table of a database",
+	"parse.ColumnDefinition.Identity": "is set only for a table of a database",
+	"parse.ColumnDefinition.As":       "is not set for a column of a file",
+	"parse.ColumnDefinition.From":     "is not set for a column of a file",
+	"parse.ColumnDefinition.Virtual":  "is not set for a column of a file",
 }
 
 // TestEveryFieldIsStored fails when a type that plans contain gains a field that the format does not store. A field is

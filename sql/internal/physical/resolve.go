@@ -116,14 +116,16 @@ func resolveFunction(f *logical.Function, r Resolver) error {
 		now = r.Function(f.Name)
 	}
 	same := func(a, b table.Column) bool { return a.Type.Equal(b.Type) && a.Optional == b.Optional }
-	switch {
-	case now == nil:
+	if now == nil {
 		return fmt.Errorf("function %s is no longer registered", f.Name)
-	case now.Aggregate != f.Aggregate || !same(now.Result, f.Result) || !slices.EqualFunc(now.Args, f.Args, same):
-		return fmt.Errorf("function %s has changed its signature", f.Name)
 	}
-	if f != now {
-		f.Impl = now.Impl
+	for _, o := range append([]*logical.Function{now}, now.Overloads...) {
+		if o.Aggregate == f.Aggregate && same(o.Result, f.Result) && slices.EqualFunc(o.Args, f.Args, same) {
+			if f != o {
+				f.Impl = o.Impl
+			}
+			return nil
+		}
 	}
-	return nil
+	return fmt.Errorf("function %s has changed its signature", f.Name)
 }

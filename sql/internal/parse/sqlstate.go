@@ -1,0 +1,33 @@
+package parse
+
+// The values of [Error.SQLState], with their names in the appendix "PostgreSQL Error Codes".
+const (
+	FeatureNotSupported       = "0A000"
+	CardinalityViolation      = "21000"
+	NumericValueOutOfRange    = "22003"
+	InvalidDatetimeFormat     = "22007"
+	DatetimeFieldOverflow     = "22008"
+	DivisionByZero            = "22012"
+	InvalidRegularExpression  = "2201B"
+	InvalidParameterValue     = "22023"
+	InvalidTextRepresentation = "22P02"
+	InvalidSchemaName         = "3F000"
+	SyntaxError               = "42601"
+	InvalidName               = "42602"
+	AmbiguousColumn           = "42702"
+	UndefinedColumn           = "42703"
+	UndefinedObject           = "42704"
+	DuplicateAlias            = "42712"
+	GroupingError             = "42803"
+	DatatypeMismatch          = "42804"
+	WrongObjectType           = "42809"
+	CannotCoerce              = "42846"
+	UndefinedFunction         = "42883"
+	UndefinedTable            = "42P01"
+	InvalidColumnReference    = "42P10"
+	InvalidRecursion          = "42P19"
+	WindowingError            = "42P20"
+	ProgramLimitExceeded      = "54000"
+	StatementTooComplex       = "54001"
+	QueryCanceled             = "57014"
+)

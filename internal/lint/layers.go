@@ -64,7 +64,7 @@ var sqlLayers = [][]string{
 
 // inTests is what the tests of a folder may import in addition.
 var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}, // a runner and a printer
-	"sql/database": {"internal/node"}, "sql/pgwire": {"internal/node"},
+	"sql/database": {"internal/node"}, "sql/internal/pgcatalog": {"internal/node"}, "sql/pgwire": {"internal/node"},
 	"internal/streamexport": {"internal/node"}, "internal/testkit/metamorphic": {"sdk/sql"}}
 
 // forTests are the members that any test file may import: they exist for that.

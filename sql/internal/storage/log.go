@@ -1,0 +1,257 @@
+package storage
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/weirflow/weir/checkpoint/store"
+)
+
+// entryKind is the kind of a log entry.
+type entryKind byte
+
+const (
+	claimEntry  entryKind = 1 + iota
+	partEntry             // operations that count only if a commit follows
+	commitEntry           // the last operations of a batch
+)
+
+// entry is an entry of the log.
+type entry struct {
+	kind   entryKind
+	writer [16]byte
+	// parts is the number of entries directly before a commit that belong to it.
+	parts uint32
+	// operations is a Pebble batch.
+	operations []byte
+}
+
+const (
+	entryMagic  = "WDL1"
+	entryHeader = len(entryMagic) + 1 + 16 + 4
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (e *entry) encode() []byte {
+	b := append(make([]byte, 0, entryHeader+len(e.operations)+4), entryMagic...)
+	b = append(append(b, byte(e.kind)), e.writer[:]...)
+	b = append(binary.BigEndian.AppendUint32(b, e.parts), e.operations...)
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func decodeEntry(b []byte) (e entry, _ error) {
+	end := len(b) - 4
+	switch {
+	case end < entryHeader || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]):
+		return e, errors.New("its checksum is wrong; restore the storage from a backup")
+	case string(b[:len(entryMagic)]) != entryMagic:
+		return e, errors.New("a later release has written it; upgrade this server")
+	}
+	return entry{kind: entryKind(b[4]), writer: [16]byte(b[5:]), parts: binary.BigEndian.Uint32(b[21:]), operations: b[entryHeader:end]}, nil
+}
+
+func (s *Store) key(directory string, sequence uint64) string {
+	return fmt.Sprintf("%s%s/%020d", s.o.Prefix, directory, sequence)
+}
+
+// sequences lists the numbers of the keys in a directory, in ascending order.
+func (s *Store) sequences(ctx context.Context, directory string) (all []uint64, _ error) {
+	prefix := s.o.Prefix + directory + "/"
+	for info, err := range s.o.Storage.List(ctx, prefix) {
+		if err != nil {
+			return nil, err
+		}
+		if n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, prefix), 10, 64); err == nil {
+			all = append(all, n)
+		}
+	}
+	return all, nil
+}
+
+func (s *Store) get(ctx context.Context, key string) ([]byte, error) {
+	r, err := s.o.Storage.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(r)
+	return data, errors.Join(err, r.Close())
+}
+
+func (s *Store) read(ctx context.Context, sequence uint64) (e entry, _ error) {
+	data, err := s.get(ctx, s.key("log", sequence))
+	if err == nil {
+		e, err = decodeEntry(data)
+	}
+	if err != nil {
+		return e, fmt.Errorf("entry %d of the log: %w", sequence, err)
+	}
+	return e, nil
+}
+
+// replayAndClaim applies the entries after the base snapshot, and appends a claim.
+func (s *Store) replayAndClaim(ctx context.Context) error {
+	listed, err := s.sequences(ctx, "log")
+	if err != nil {
+		return err
+	}
+	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
+	for s.next = s.base.Sequence + 1; s.claim == 0; s.next++ {
+		if len(listed) == 0 || s.next > listed[len(listed)-1] {
+			if err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), claim); err != nil && !errors.Is(err, store.ErrExists) {
+				return fmt.Errorf("claiming the log: %w", err)
+			}
+		}
+		e, err := s.read(ctx, s.next)
+		switch {
+		case err != nil:
+			return err
+		case e.kind == commitEntry:
+			if err := s.apply(ctx, s.next, &e); err != nil {
+				return err
+			}
+		case e.kind == claimEntry:
+			if s.base.Claims = append(s.base.Claims, s.next); e.writer == s.writer {
+				s.claim = s.next
+			}
+		}
+		s.logLength += uint64(len(e.operations))
+	}
+	s.applied.Store(s.claim)
+	s.dueFrom = s.base.Sequence
+	return nil
+}
+
+// apply writes a committed batch to Pebble.
+func (s *Store) apply(ctx context.Context, sequence uint64, commit *entry) error {
+	for at := sequence - uint64(commit.parts); at <= sequence; at++ {
+		e := *commit
+		if at < sequence {
+			var err error
+			if e, err = s.read(ctx, at); err != nil {
+				return err
+			}
+		}
+		b := s.db.NewBatch()
+		err := b.SetRepr(e.operations)
+		if err == nil {
+			err = s.db.Apply(b, pebble.NoSync)
+		}
+		if err != nil {
+			return fmt.Errorf("applying entry %d of the log: %w", at, err)
+		}
+	}
+	return nil
+}
+
+// append stores the next entry. It retries until that has succeeded, or the store is fenced, or ctx ends.
+func (s *Store) append(ctx context.Context, e *entry) error {
+	e.writer = s.writer
+	data := e.encode()
+	for wait, stalled := 10*time.Millisecond, false; ; wait, stalled = min(2*wait, time.Second), true {
+		err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), data)
+		if errors.Is(err, store.ErrExists) { // An earlier attempt may have stored it.
+			var found entry
+			if found, err = s.read(ctx, s.next); err == nil && found.writer != s.writer {
+				return ErrFenced
+			}
+		}
+		if err == nil {
+			if s.next, s.logLength = s.next+1, s.logLength+uint64(len(data)); stalled {
+				s.o.Stalled(nil)
+			}
+			return nil
+		}
+		if ctx.Err() == nil {
+			s.o.Stalled(err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(wait):
+		}
+	}
+}
+
+// CheckClaim returns [ErrFenced] if another process has opened the store. It may be called from any goroutine.
+func (s *Store) CheckClaim(ctx context.Context) error {
+	for at := s.applied.Load() + 1; ; at++ {
+		switch e, err := s.read(ctx, at); {
+		case errors.Is(err, store.ErrNotFound):
+			return nil
+		case err != nil:
+			return err
+		case e.writer != s.writer:
+			return ErrFenced
+		}
+	}
+}
+
+// Batch is a set of changes of any size that is committed atomically. After an error its methods do nothing, and the store must
+// be closed.
+type Batch struct {
+	ctx   context.Context
+	s     *Store
+	part  *pebble.Batch
+	parts uint32
+	err   error
+}
+
+// Begin returns an empty batch.
+func (s *Store) Begin(ctx context.Context) *Batch {
+	return &Batch{ctx: ctx, s: s, part: &pebble.Batch{}}
+}
+
+// Set stores a value. It copies its arguments.
+func (b *Batch) Set(key, value []byte) { b.added(b.part.Set(key, value, nil)) }
+
+// Delete removes a key.
+func (b *Batch) Delete(key []byte) { b.added(b.part.Delete(key, nil)) }
+
+// DeleteRange removes the keys in [from, to).
+func (b *Batch) DeleteRange(from, to []byte) { b.added(b.part.DeleteRange(from, to, nil)) }
+
+func (b *Batch) added(err error) {
+	if b.err == nil {
+		b.err = err
+	}
+	if b.part.Len() < b.s.o.PartBytes {
+		return
+	}
+	if b.err == nil {
+		b.err = b.s.append(b.ctx, &entry{kind: partEntry, operations: b.part.Repr()})
+	}
+	b.part.Reset()
+	b.parts++
+}
+
+// Commit makes the batch durable, and visible to later snapshots.
+func (b *Batch) Commit() error {
+	s, e := b.s, &entry{kind: commitEntry, parts: b.parts, operations: b.part.Repr()}
+	if b.err != nil {
+		return b.err
+	}
+	if err := s.append(b.ctx, e); err != nil {
+		return err
+	}
+	if err := s.apply(b.ctx, s.next-1, e); err != nil {
+		return err
+	}
+	if s.applied.Store(s.next - 1); s.next-s.dueFrom > s.o.BaseEntries || s.logLength > baseBytes {
+		s.dueFrom, s.logLength = s.next, 0
+		select {
+		case s.due <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}

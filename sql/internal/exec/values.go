@@ -63,17 +63,24 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	}
 	into.Split, into.Done, into.Progress = onlySplit, true, 1
 	r.split = nil
-	types := logical.ColumnTypes(r.node.Schema)
+	rows, err := EvaluateValues(r.node)
+	into.Values = append(into.Values, rows)
+	return operator.More, err
+}
+
+// EvaluateValues returns the rows of a VALUES list.
+func EvaluateValues(n *logical.Values) (table.Chunk, error) {
+	types := logical.ColumnTypes(n.Schema)
 	b, one := rowenc.NewBuilder(types), table.Chunk{Rows: 1}
-	for _, row := range r.node.Rows {
+	for _, row := range n.Rows {
 		for i, e := range row {
 			p, err := eval.Compile(e, false)
 			if err != nil {
-				return operator.More, err
+				return table.Chunk{}, err
 			}
 			v, err := p(&one, nil)
 			if err != nil {
-				return operator.More, err
+				return table.Chunk{}, err
 			}
 			store := types[i].Kind.Store()
 			at := b.Columns[i].Grow(store)
@@ -85,8 +92,7 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 		}
 		b.Rows++
 	}
-	into.Values = append(into.Values, b.Take())
-	return operator.More, nil
+	return b.Take(), nil
 }
 
 func (r *valuesReader) Where() string { return "the rows of the query" }

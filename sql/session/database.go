@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/catalog"
@@ -13,6 +14,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/evolve"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
@@ -129,7 +131,9 @@ type Materialization struct {
 	// Name identifies the result within its job.
 	Name  string
 	Query *parse.Query
-	Sink  operator.Sink[table.Chunk]
+	// Columns, unless nil, are those to which the rows are converted by name.
+	Columns []table.Column
+	Sink    operator.Sink[table.Chunk]
 }
 
 // relationSink is the prefix of the identity of a materialization's sink.
@@ -144,7 +148,8 @@ func (n *Session) CompileMaterializations(ctx context.Context, all []Materializa
 func (n *Session) materializationSQL(ctx context.Context, all []Materialization) jobSQL {
 	statements, texts := make([]compile.Statement, len(all)), make([]string, len(all))
 	for i, m := range all {
-		statements[i] = compile.Statement{Query: m.Query, Unordered: true, Retracts: true, Sink: physical.Sink{Table: relationSink + m.Name}}
+		statements[i] = compile.Statement{Query: m.Query, Unordered: true, Retracts: true, Columns: m.Columns,
+			Sink: physical.Sink{Table: relationSink + m.Name}}
 		texts[i] = m.Name + " " + parse.Print(m.Query)
 	}
 	return jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) {
@@ -212,6 +217,34 @@ func continuation(ctx context.Context, q jobSQL, last *graph.Graph) (v *version,
 func (n *Session) PrepareInsert(ctx context.Context, s *parse.Insert, o host.Options) (_ *Job, err error) {
 	defer n.substituted.maskIn(&err)
 	return n.prepare(ctx, []*parse.Insert{s}, o)
+}
+
+// Insert runs an INSERT into a table with a connector, and returns the number of rows that it has written.
+func (n *Session) Insert(ctx context.Context, s *parse.Insert) (rows int64, err error) {
+	defer n.substituted.maskIn(&err)
+	job, err := n.prepare(ctx, []*parse.Insert{s}, host.Options{Job: host.NewRun("insert"), Registry: &obs.Registry{}})
+	if err == nil {
+		err = n.runJob(ctx, job)
+	}
+	if err != nil {
+		return 0, err
+	}
+	for _, o := range job.Options.Registry.Operators() {
+		if o.Kind == graph.KindSink {
+			rows += o.RecordsIn.Load()
+		}
+	}
+	return rows, nil
+}
+
+// Evaluable returns the items of a bound projection with the session's time and time zone, so that they can be compiled.
+func (n *Session) Evaluable(p *logical.Project) ([]logical.Item, error) {
+	alone := &logical.Project{Input: &logical.Values{Schema: p.Input.Columns()}, Items: p.Items}
+	resolved, err := optimize.Apply(alone, optimize.Options{RequiredOnly: true, Now: n.Now, TimeZone: n.timeZone})
+	if err != nil {
+		return nil, err
+	}
+	return resolved.(*logical.Project).Items, nil
 }
 
 // Mask returns an error whose message contains none of the secrets that the session has used.

@@ -66,9 +66,7 @@ func (c *Catalog) Conflict(o *Object) *Object {
 }
 
 // Objects returns all objects in the order of their ids.
-func (c *Catalog) Objects() []*Object {
-	return slices.SortedFunc(maps.Values(c.objects), func(a, b *Object) int { return cmp.Compare(a.ID, b.ID) })
-}
+func (c *Catalog) Objects() []*Object { return slices.SortedFunc(maps.Values(c.objects), byID) }
 
 // Put adds an object, or replaces the one with its id.
 func (c *Catalog) Put(o *Object) {
@@ -94,6 +92,38 @@ func (c *Catalog) Delete(id ID) {
 	}
 }
 
+// Stored returns the version with a storage id and its object, or nil.
+func (c *Catalog) Stored(storage ID) (*Object, *Version) {
+	for _, o := range c.objects {
+		if v := o.VersionIn(storage); v != nil {
+			return o, v
+		}
+	}
+	return nil, nil
+}
+
+// RemoveUnused ends the ingestion of the external tables that no job reads, and deletes the implicit ones that nothing names.
+func (c *Catalog) RemoveUnused() {
+	read, named := map[ID]bool{}, map[ID]bool{}
+	for _, o := range c.objects {
+		for _, v := range o.Versions() {
+			for _, id := range v.Inputs {
+				read[id] = true
+			}
+			for _, id := range v.Depends {
+				named[id] = true
+			}
+		}
+	}
+	for _, o := range c.Objects() {
+		if o.Implicit && !named[o.ID] {
+			c.Delete(o.ID)
+		} else if o.Kind == External && o.Storage != 0 && !read[o.ID] {
+			c.Update(o.ID, func(o *Object) { o.Version = Version{Columns: o.Columns, Definition: o.Definition, Depends: o.Depends} })
+		}
+	}
+}
+
 // Dependents returns the objects that need an object: those whose definitions name it, or that are in it.
 func (c *Catalog) Dependents(id ID) []*Object {
 	return slices.DeleteFunc(c.Objects(), func(o *Object) bool {
@@ -114,19 +144,42 @@ func (c *Catalog) AllDependents(id ID) []*Object {
 	return all
 }
 
-// Failed returns the object whose failure keeps a version of o from being current: o itself, one upstream, or nil.
-func (c *Catalog) Failed(o *Object) *Object { return c.failed(o, map[ID]bool{}) }
+// Upstream returns the stored relations from which the current version of an object is computed, directly or not.
+func (c *Catalog) Upstream(o *Object) (all []*Object) {
+	for next := 0; ; next++ {
+		for _, id := range o.Inputs {
+			if !slices.Contains(all, c.objects[id]) {
+				all = append(all, c.objects[id])
+			}
+		}
+		if next == len(all) {
+			return all
+		}
+		o = all[next]
+	}
+}
 
-func (c *Catalog) failed(o *Object, seen map[ID]bool) *Object {
+// Indexes returns the indexes of a relation, in the order of their ids.
+func (c *Catalog) Indexes(relation ID) (all []*Object) {
+	for _, o := range c.objects {
+		if o.Kind == Index && o.Inputs[0] == relation {
+			all = append(all, o)
+		}
+	}
+	slices.SortFunc(all, byID)
+	return all
+}
+
+func byID(a, b *Object) int { return cmp.Compare(a.ID, b.ID) }
+
+// Failed returns the object whose failure keeps a version of o from being current: o itself, one upstream, or nil.
+func (c *Catalog) Failed(o *Object) *Object {
 	if o.Failure != nil {
 		return o
 	}
-	for _, id := range o.Inputs {
-		if !seen[id] {
-			seen[id] = true
-			if failed := c.failed(c.objects[id], seen); failed != nil {
-				return failed
-			}
+	for _, input := range c.Upstream(o) {
+		if input.Failure != nil {
+			return input
 		}
 	}
 	return nil

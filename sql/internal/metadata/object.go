@@ -51,6 +51,8 @@ type Object struct {
 	Schema  ID     `json:"schema,omitempty"`
 	Name    string `json:"name"`
 	Comment string `json:"comment,omitempty"`
+	// Created is a checkpoint from before the object existed.
+	Created uint64 `json:"created,omitempty"`
 	// Implicit marks the external table of a stream or of a table in an external catalog, which no statement has created. It
 	// exists while another object depends on it.
 	Implicit bool `json:"implicit,omitempty"`
@@ -186,6 +188,17 @@ func (o *Object) Versions() []*Version {
 		return []*Version{&o.Version, o.Next}
 	}
 	return []*Version{&o.Version}
+}
+
+// VersionIn returns the version with a storage id, or nil.
+func (o *Object) VersionIn(storage ID) *Version {
+	switch {
+	case o.Storage == storage:
+		return &o.Version
+	case o.Next != nil && o.Next.Storage == storage:
+		return o.Next
+	}
+	return nil
 }
 
 // Option returns the value of a connector's option, or "".

@@ -1,0 +1,108 @@
+package database
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/metadata"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
+)
+
+// keyOption lists the primary key of a sink's target, where that is not the key of what the sink reads.
+const keyOption = "primary-key"
+
+func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
+	o, err := r.newObject(s.Place, metadata.Sink, s.Name, false, s.IfNotExists)
+	if o == nil {
+		return err
+	}
+	d, plan, err := r.defineQuery(ctx, s.Query, true)
+	switch {
+	case err != nil:
+		return err
+	case len(d.version.Inputs) == 0:
+		return errorAt(s.Query.Place, "0A000", "a sink must read a table, a source or a materialized view").Instead("use INSERT INTO a table with a connector")
+	case slices.ContainsFunc(plan.Operators, func(o *physical.Operator) bool { return o.Kind == physical.TemporalFilter }):
+		return errorAt(s.Query.Place, "0A000", "the query of a sink cannot have a temporal filter").Instead("move it into a materialized view")
+	}
+	r.warnAboutInputs(&d.version, d.added)
+	target := &metadata.Object{Name: o.Name}
+	if s.Into != nil {
+		target, err = r.find(s.Place, s.Into, metadata.External)
+	} else {
+		err = r.defineTarget(ctx, target, s, d, plan)
+	}
+	if err != nil {
+		return err
+	}
+	o.Version, o.Options = d.version, target.Options
+	o.Storage, o.Definition, o.Depends = r.d.newID(), target.Definition, slices.Concat(o.Depends, secretsIn(r.catalog, o.Options))
+	if _, err := commitInterval(o); err != nil {
+		return errorAt(s.Place, "22023", "%v", err)
+	}
+	catalog := r.catalog.Clone()
+	if err := d.prerequisites()(catalog); err != nil {
+		return err
+	}
+	if err := r.d.checkJob(ctx, r.snapshot, catalog, o); err != nil { // A target that only appends can still follow views that only append.
+		if o.AppendOnly = true; r.d.checkJob(ctx, r.snapshot, catalog, o) != nil {
+			return jobError(inPhase(err, bindError))
+		}
+	}
+	return r.build(o.Storage, both(d.prerequisites(), create(o)))
+}
+
+// defineTarget defines the table that a sink with options writes. It has the columns of the query, and its key if there are updates.
+func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s *parse.CreateSink, d *definition, plan *physical.Plan) error {
+	t := &parse.CreateTable{Place: s.Place, Name: []string{target.Name}}
+	for _, c := range d.version.Columns {
+		typ, err := parse.TypeNamed(c.Type.Declaration(), s.Place)
+		if t.Columns = append(t.Columns, parse.ColumnDefinition{Place: s.Place, Name: c.Name, Type: typ}); err != nil {
+			return err
+		}
+	}
+	var own []metadata.Option
+	upserts := false
+	for _, option := range s.Options {
+		switch option.Key {
+		case keyOption, "primary_key":
+			for name := range strings.SplitSeq(option.Value, ",") {
+				t.Key = append(t.Key, strings.TrimSpace(name))
+			}
+		case intervalOption:
+			own = append(own, metadata.Option{Key: option.Key, Value: option.Value})
+		default:
+			upserts = upserts || option.Key == "connector" && strings.HasPrefix(option.Value, "upsert-")
+			t.Options = append(t.Options, option)
+		}
+	}
+	if t.Key == nil {
+		t.Key = d.keyOfUpdates(plan, upserts)
+	}
+	err := r.defineExternal(ctx, target, t)
+	target.Options = append(target.Options, own...)
+	return err
+}
+
+// keyOfUpdates returns the names of a unique key of the query's result. Unless always is set, it returns nil if no row is ever retracted.
+func (d *definition) keyOfUpdates(plan *physical.Plan, always bool) (names []string) {
+	sink, columns := plan.Sinks()[0], d.version.Columns
+	retracts, key := sink.Retracting(), []int(nil)
+	if len(sink.UniqueKeys) > 0 {
+		key = sink.UniqueKeys[0]
+	}
+	// A job is not told the key of a view, which may change.
+	if input := d.used[d.version.Inputs[0]]; len(plan.Operators) == 2 && input.Kind == metadata.MaterializedView && input.Extends(columns) {
+		if retracts = !input.AppendOnly; input.Unique && len(input.Columns) == len(columns) {
+			key = input.Key
+		}
+	}
+	for _, i := range key {
+		if retracts || always {
+			names = append(names, columns[i].Name)
+		}
+	}
+	return names
+}

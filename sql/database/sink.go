@@ -1,0 +1,148 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/internal/dataflow"
+	"github.com/weirflow/weir/sql/internal/metadata"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/zset"
+	"github.com/weirflow/weir/sql/session"
+	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/table"
+)
+
+// intervalOption is the option of a sink that sets the least time between two commits to its target.
+const intervalOption = "commit-interval"
+
+func commitInterval(o *metadata.Object) (time.Duration, error) {
+	interval, err := connector.Define("", table.Schema{}, map[string]string{intervalOption: o.Option(intervalOption)}).Duration(intervalOption)
+	return cmp.Or(interval, time.Second), err
+}
+
+// prepareSink compiles the job of a sink.
+func (r *resolver) prepareSink(ctx context.Context, o *metadata.Object, options host.Options) (*session.Session, *session.Job, error) {
+	r.appendOnly = o.AppendOnly
+	n, q, err := r.storedQuery(&o.Version)
+	if err != nil {
+		return nil, nil, err
+	}
+	target := *o
+	target.Options = slices.DeleteFunc(slices.Clone(o.Options), func(option metadata.Option) bool { return option.Key == intervalOption })
+	t, err := r.d.definitionOf(&target)
+	if err != nil {
+		return nil, nil, err
+	}
+	t.Name = []string{"@0/1", t.Name[len(t.Name)-1]} // No relation has this name.
+	if _, err := n.Define(ctx, t); err != nil {
+		return nil, nil, err
+	}
+	job, err := n.PrepareInsert(ctx, &parse.Insert{Place: q.Place, Table: t.Name, Query: q}, options)
+	return n, job, err
+}
+
+// deliver runs the job of a sink once. The sink follows the change logs at its own pace, outside the loop.
+func (w *worker) deliver() error {
+	s, err := w.awaitInputs()
+	if err == nil {
+		err = w.runSink(s)
+	}
+	if _, v := w.d.catalog().Stored(w.version.Storage); w.ctx.Err() != nil || v == nil || v.Ready && !errors.Is(err, errNoCheckpoint) {
+		return err
+	}
+	failed := jobError(err)
+	return w.d.editVersion(w.ctx, w.version.Storage, func(v *metadata.Version) {
+		v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+	})
+}
+
+// runSink releases its snapshot.
+func (w *worker) runSink(s *snapshot) (err error) {
+	defer recoverAs(&err)
+	defer func() { s.release() }()
+	// The wait for changes ends with the job.
+	ctx, ended := context.WithCancel(w.ctx)
+	defer ended()
+	checkpointed := make(chan struct{}, 1)
+	job, options := &dataflow.Job{Ended: ended, Checkpointed: func() { signal(checkpointed) }}, w.jobOptions(false)
+	n, prepared, err := w.d.jobResolver(s, job).prepareSink(w.ctx, w.object, options)
+	if err != nil {
+		return err
+	}
+	defer func() { err = n.Mask(cmp.Or(job.Err(), err)); job.Close() }()
+	if err := job.Start(w.ctx, w.d.server.o.Host, prepared.Plan, options); err != nil {
+		return err
+	}
+	push := func(id metadata.ID, block string, watermark flow.Time) error {
+		w.rowsIn.Add(zset.Count(block))
+		return job.Push(uint32(id), block, watermark)
+	}
+	interval, _ := commitInterval(w.object) // CREATE SINK has checked it.
+	for {
+		start := time.Now()
+		_, v := s.catalog.Stored(w.version.Storage)
+		switch position, ok := job.Durable(); {
+		case v == nil:
+			return errors.New("the sink was dropped")
+		case ok:
+			w.held.Store(position)
+			err = s.replay(ctx, v.Inputs, position, push, nil)
+		case v.Ready:
+			return errNoCheckpoint // Starting again would repeat rows.
+		default:
+			err = w.pushRows(s, push, job.Drain)
+		}
+		if err == nil {
+			err = commitSink(ctx, job, s.epoch, checkpointed)
+		}
+		if err == nil && !v.Ready {
+			err = w.d.editVersion(ctx, v.Storage, func(v *metadata.Version) { v.Ready = true })
+		}
+		if err != nil {
+			return err
+		}
+		position := s.epoch
+		w.held.Store(position)
+		w.consumed.Store(start.UnixMicro())
+		w.busy.Add(int64(time.Since(start)))
+		w.setFailing(nil)
+		s.release()
+		if s, err = nil, sleep(ctx, interval-time.Since(start)); err != nil {
+			return err
+		}
+		if s, err = w.d.await(ctx, func(s *snapshot) (bool, error) {
+			changed := s.changedSince(v.Inputs, position)
+			if !changed {
+				w.consumed.Store(0)
+			} else {
+				w.consumed.CompareAndSwap(0, s.committed.UnixMicro())
+			}
+			return changed, nil
+		}); err != nil {
+			return err
+		}
+	}
+}
+
+// commitSink returns when the sink's target has all changes up to a position.
+func commitSink(ctx context.Context, job *dataflow.Job, position uint64, checkpointed <-chan struct{}) error {
+	for {
+		if durable, ok := job.Durable(); ok && durable == position {
+			return nil
+		}
+		if err := job.Checkpoint(position); err != nil {
+			return err
+		}
+		select {
+		case <-checkpointed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

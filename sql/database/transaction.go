@@ -1,0 +1,287 @@
+package database
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/sql/internal/metadata"
+	"github.com/weirflow/weir/sql/internal/zset"
+)
+
+// The isolation levels.
+const (
+	readCommitted  = "read committed"
+	repeatableRead = "repeatable read"
+	serializable   = "serializable"
+)
+
+// transaction is the state of a connection between two commits.
+type transaction struct {
+	d     *database
+	start time.Time
+	// explicit indicates a transaction block, and failed that a statement has failed.
+	explicit, failed, readOnly bool
+	isolation                  string
+	// used indicates that a statement has read the database.
+	used bool
+	// pinned is the snapshot of all statements, unless each takes its own.
+	pinned *snapshot
+	transactionState
+	savepoints []savepoint
+	// initial are the connection's settings after a rollback, and kept those after a commit.
+	initial, kept *settings
+	locked        []metadata.ID
+	// unchanged has the relations that must still be at the given epoch when the transaction commits.
+	unchanged map[metadata.ID]uint64
+	owned     []*zset.Changes
+	memory    *mempool.Reservation
+
+	// catalog is base after the first applied edits.
+	base, catalog *metadata.Catalog
+	applied       int
+}
+
+// transactionState is what a savepoint restores.
+type transactionState struct {
+	edits  []edit
+	writes map[metadata.ID]*pending
+	// builds are the storage ids whose backfill the commit waits for.
+	builds []metadata.ID
+	// notices are sent when the transaction has committed.
+	notices []string
+}
+
+type savepoint struct {
+	name string
+	transactionState
+	settings, kept *settings
+}
+
+// clone returns a state that later changes of s do not affect.
+func (s *transactionState) clone() transactionState {
+	c := transactionState{slices.Clip(s.edits), map[metadata.ID]*pending{}, slices.Clip(s.builds), slices.Clip(s.notices)}
+	for id, p := range s.writes {
+		c.writes[id] = &pending{rows: p.freeze(), bytes: p.bytes, shared: true, large: slices.Clip(p.large), columns: p.columns}
+	}
+	return c
+}
+
+// snapshot returns the snapshot of the next statement, which the caller must release, and the catalog with the transaction's edits.
+func (t *transaction) snapshot() (s *snapshot, _ *metadata.Catalog, err error) {
+	if t.used = true; t.pinned != nil {
+		s = t.pinned.retain()
+	} else if s = t.d.acquire(); t.explicit && t.readOnly || t.isolation != readCommitted {
+		t.pinned = s.retain()
+	}
+	if t.base != s.catalog {
+		t.base, t.catalog, t.applied = s.catalog, s.catalog, 0
+	}
+	if t.catalog, err = edited(t.catalog, t.edits[t.applied:]...); err != nil {
+		t.base = nil
+		s.release()
+		return nil, nil, err
+	}
+	t.applied = len(t.edits)
+	return s, t.catalog, nil
+}
+
+// edit adds a change of the catalog, if it applies to the catalog of the current statement.
+func (t *transaction) edit(f edit) error {
+	c, err := edited(t.catalog, f)
+	if err == nil {
+		t.edits, t.catalog, t.applied = append(t.edits, f), c, t.applied+1
+	}
+	return err
+}
+
+// read returns the changes that a query of a relation must see, or nil.
+func (t *transaction) read(s *snapshot, o *metadata.Object) (*pending, error) {
+	if t.isolation == serializable {
+		t.expectUnchanged(s, o.ID)
+	}
+	p := t.writes[o.ID]
+	for p != nil && len(p.large) > 0 {
+		if err := t.index(s, o, p, p.large[0]); err != nil {
+			return nil, err
+		}
+		p.large = p.large[1:]
+	}
+	return p, nil
+}
+
+func (t *transaction) expectUnchanged(s *snapshot, relation metadata.ID) {
+	if t.unchanged == nil {
+		t.unchanged = map[metadata.ID]uint64{}
+	}
+	t.unchanged[relation] = s.epoch
+}
+
+// write adds the changes of a statement, and takes them over.
+func (t *transaction) write(s *snapshot, o *metadata.Object, c *zset.Changes) error {
+	if c.Empty() {
+		return nil
+	}
+	if t.writes == nil {
+		t.writes = map[metadata.ID]*pending{}
+	}
+	p := t.writes[o.ID]
+	if p == nil {
+		p = &pending{}
+		t.writes[o.ID] = p
+	}
+	if p.columns = len(o.Columns); c.Entries <= smallChanges && len(p.large) == 0 {
+		defer c.Close()
+		return t.index(s, o, p, c)
+	}
+	if t.owned, p.large = append(t.owned, c), append(p.large, c); c.Duplicate != nil {
+		return describeViolation(&zset.Violation{Entry: *c.Duplicate}, o, &o.Version)
+	}
+	return t.reserve(0)
+}
+
+func (t *transaction) index(s *snapshot, o *metadata.Object, p *pending, c *zset.Changes) error {
+	if err := t.reserve(2*c.Bytes + c.Entries*entryOverhead); err != nil {
+		return err
+	}
+	return describeViolation(p.add(s, o, c), o, &o.Version)
+}
+
+// reserve accounts for the changes in memory, and for some more bytes.
+func (t *transaction) reserve(more int64) error {
+	for _, p := range t.writes {
+		more += p.bytes
+	}
+	for _, c := range t.owned {
+		more += c.Resident()
+	}
+	if t.memory == nil && more < 1<<16 {
+		return nil
+	} else if t.memory == nil {
+		t.memory = mempool.Process().Open(0).Reserve("the transaction", "commit more often, or do not read a table after a large change of it")
+	}
+	return t.memory.Resize(more)
+}
+
+var errConcurrentUpdate = Errorf("40001", "could not serialize access due to concurrent update").WithHint("run the transaction again")
+
+// lock waits until the transaction may retract the rows of a table.
+func (t *transaction) lock(ctx context.Context, table metadata.ID) error {
+	if slices.Contains(t.locked, table) {
+		return nil
+	}
+	if err := t.d.locks.acquire(ctx, t, table); err != nil {
+		return err
+	}
+	t.locked = append(t.locked, table)
+	latest := t.d.acquire()
+	defer latest.release()
+	if t.pinned != nil && latest.stats[table].Changed > t.pinned.epoch {
+		return errConcurrentUpdate
+	}
+	return nil
+}
+
+// close releases what the transaction holds.
+func (t *transaction) close() {
+	t.d.locks.release(t.locked)
+	t.pinned.release()
+	t.memory.Free()
+	for _, c := range t.owned {
+		c.Close()
+	}
+}
+
+// commit makes the transaction durable, and closes it.
+func (t *transaction) commit(ctx context.Context) error {
+	if len(t.edits) == 0 && len(t.writes) == 0 {
+		t.close()
+		return nil
+	}
+	sealed := map[metadata.ID]*zset.Changes{}
+	for id, p := range t.writes {
+		if o := t.catalog.Get(id); o != nil { // Otherwise the transaction has dropped it.
+			c, err := p.seal(ctx, layoutOf(o, &o.Version), t.d.dir)
+			if err != nil {
+				t.close()
+				return err
+			}
+			if !c.Empty() {
+				sealed[id], t.owned = c, append(t.owned, c)
+			}
+		}
+	}
+	// The locks are held until the outcome is known, even if the client is not told.
+	return t.d.submit(ctx, &request{alone: len(t.edits) > 0 || t.unchanged != nil, finish: t.close,
+		apply: func(e *epoch) error { return t.apply(e, sealed) }}, true)
+}
+
+// apply adds the transaction to an epoch.
+func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes) error {
+	for id, epoch := range t.unchanged {
+		if e.base.stats[id].Changed > epoch {
+			return errConcurrentUpdate
+		}
+	}
+	catalog, err := edited(e.catalog, t.edits...)
+	if err != nil {
+		return err
+	}
+	updates, claims := map[metadata.ID]*zset.Update{}, map[metadata.ID]map[string]bool{}
+	for id, changes := range sealed {
+		o := catalog.Get(id)
+		switch {
+		case o == nil:
+			return Errorf("42P01", "a table that the transaction has changed was dropped")
+		case len(o.Columns) != t.writes[id].columns && slices.ContainsFunc(o.Columns[t.writes[id].columns:], hasValue):
+			return errConcurrentUpdate
+		}
+		l := layoutOf(o, &o.Version)
+		if claims[id], err = e.claim(id, l, changes); err != nil {
+			return err
+		}
+		if updates[id], err = e.base.check(o.Storage, l, changes); err != nil {
+			return describeViolation(err, o, &o.Version)
+		}
+	}
+	e.catalog = catalog
+	for id, u := range updates {
+		if earlier := e.claimed[id]; earlier != nil {
+			maps.Copy(earlier, claims[id])
+		} else {
+			e.claimed[id] = claims[id]
+		}
+		e.store(catalog.Get(id).Storage, u)
+		e.publish(id, u.Changes, flow.MinTime)
+		if slices.ContainsFunc(catalog.Get(id).Columns, func(c metadata.Column) bool { return c.Identity }) {
+			e.updateStats(id, func(s *stats) { s.Sequence = e.d.nextValues(id, 0) - 1 })
+		}
+	}
+	return nil
+}
+
+// hasValue reports whether a column that is added to a table may not be NULL in the rows that are being inserted.
+func hasValue(c metadata.Column) bool { return c.NotNull || c.Default != "" || c.Identity }
+
+// claim returns the keys of a table that a transaction changes, or nil if they are many. The transactions of one epoch must have none in
+// common, because each is checked against the previous epoch.
+func (e *epoch) claim(table metadata.ID, l *zset.Layout, changes *zset.Changes) (map[string]bool, error) {
+	earlier, shared := e.claimed[table]
+	large := changes.Entries > smallChanges
+	if shared && (earlier == nil || large) {
+		return nil, errNextEpoch
+	} else if large {
+		return nil, nil
+	}
+	keys := map[string]bool{}
+	return keys, changes.Each(func(entry zset.Entry) error {
+		key := string(l.AppendStoredKey(nil, entry))
+		if keys[key] = true; earlier[key] {
+			return errNextEpoch
+		}
+		return nil
+	})
+}

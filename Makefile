@@ -19,6 +19,7 @@ OPENSEARCH_DIR   := $(CURDIR)/.cache/opensearch
 STORES_DIR       := $(CURDIR)/.cache/stores
 LAKE_DIR         := $(CURDIR)/.cache/lake
 HIVE_DIR         := $(CURDIR)/.cache/hive
+CLIENTS_DIR      := $(CURDIR)/.cache/clients
 BEAM_DIR         := $(CURDIR)/.cache/beam
 BENCH_CASES      ?= wordcount keyed passthrough window latency
 
@@ -274,6 +275,7 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
 	$(call stage,start a Hive Metastore,scripts/hive/metastore start $(HIVE_DIR))
 	$(call stage,fetch Kafka clients,scripts/kafka/clients/install $(KAFKA_DIR)/clients)
+	$(call stage,fetch PostgreSQL clients,scripts/clients/install $(CLIENTS_DIR))
 	$(call stage,fetch Spark,scripts/spark/sql install $(LAKE_DIR)/spark)
 	$(call stage,build the page and fetch what its tests need,scripts/ui/tools)
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
@@ -283,7 +285,7 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_POSTGRES_RESTART="$(CURDIR)/scripts/postgres/server restart $(POSTGRES_DIR)" \
 	WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" WEIR_MYSQL_RESTART="$(CURDIR)/scripts/mysql/server restart $(MYSQL_DIR)" \
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
-	WEIR_OPENSEARCH=http://127.0.0.1:19650 WEIR_METASTORE=thrift://127.0.0.1:19683 WEIR_HIVE_JARS=$(HIVE_DIR)/lib WEIR_SPARK=$(LAKE_DIR)/spark \
+	WEIR_POSTGRES_CLIENTS=$(CLIENTS_DIR) WEIR_OPENSEARCH=http://127.0.0.1:19650 WEIR_METASTORE=thrift://127.0.0.1:19683 WEIR_HIVE_JARS=$(HIVE_DIR)/lib WEIR_SPARK=$(LAKE_DIR)/spark \
 	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
 		BESIDE=./internal/systemtest/streams UNTIL=./connector/kafka scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
 

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/dataflow"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/pgcatalog"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/table"
 )
@@ -33,6 +34,8 @@ type resolver struct {
 	detached bool
 	// definition, if set, records what a query that will be stored refers to.
 	definition *definition
+	// system is set by the first call of [resolver.systemSnapshot].
+	system *pgcatalog.Snapshot
 }
 
 func (d *database) jobResolver(s *snapshot, job *dataflow.Job) *resolver {

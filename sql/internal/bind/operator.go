@@ -150,6 +150,9 @@ func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
 	if t.Digits == 0 && e.Type().Kind == t.Kind && t.Kind != table.Array && t.Kind != table.JSON {
 		return e, nil
 	}
+	if e.Type().Equal(table.ArrayOf(logical.OID.Type())) && t.Equal(table.ArrayOf(table.Int64.Of())) {
+		return e, nil // A parameter keeps the type oid[].
+	}
 	return castTo(e, t)
 }
 

@@ -17,12 +17,18 @@ func isString(t table.Type) bool { return t.Kind == 0 || t.Kind == table.Text }
 // postgresCast binds a cast to a system type or to a string type with a length. It returns nil for other casts.
 func (s *scope) postgresCast(e *parse.Cast, x logical.Expr) (none logical.Expr, _ error) {
 	name, args := e.Type.Name, e.Type.Args
+	inDatabase := s.p != nil && s.p.inDatabase()
 	padded := name == "char" || name == "character" || name == "bpchar"
 	switch system := logical.SystemTypeNamed(name); {
 	case e.Stored:
 	case system.IsAlias() && s.udf(name+"in") != nil && !e.Try:
 		return s.objectID(e.Place, x, system)
-	case system.ZeroBased() && s.p != nil && s.p.inDatabase() && !e.Try:
+	case system == logical.OID && inDatabase:
+		return explicitCast(e, x, system.Type())
+	case name == "array" && len(e.Type.Fields) == 1 && e.Type.Fields[0].Type.Name == "oid" && inDatabase &&
+		!logical.SystemTypeOf(x.Type()).ZeroBased():
+		return explicitCast(e, x, table.ArrayOf(logical.OID.Type()))
+	case system.ZeroBased() && inDatabase && !e.Try:
 		if isString(x.Type()) {
 			x = template(e.Place, `array_remove(string_to_array(x, ' '), '')`, typedAsText(x))
 		}
@@ -66,15 +72,17 @@ func template(at parse.Place, text string, args ...logical.Expr) logical.Expr {
 
 // objectID converts an OID, or the name of an object, to an OID alias type. It resolves a constant name at once.
 func (s *scope) objectID(at parse.Place, x logical.Expr, alias logical.SystemType) (logical.Expr, error) {
-	if isInteger(x.Type()) {
+	input := s.udf(alias.String() + "in")
+	if err := checkAvailable(at, alias.String(), input); err != nil {
+		return nil, err
+	} else if isInteger(x.Type()) {
 		return castTo(x, alias.Type())
 	} else if !isString(x.Type()) {
 		return nil, parse.Errorf(at, alias.String(), "cannot be cast from the type %s", x.Type()).Instead("give an OID or a name").
 			WithState(parse.CannotCoerce)
 	}
-	input := s.udf(alias.String() + "in")
 	call := &logical.Call{Place: logical.PlaceOf(x), Name: input.PlanName(), Args: []logical.Expr{typedAsText(x)}, DataType: alias.Type(), UDF: input}
-	if !logical.IsConst(x) {
+	if !logical.IsConst(x) || isNull(x) { // A NULL may stand for a parameter, whose type must be text.
 		return call, nil
 	}
 	program, err := eval.Compile(call, true)
@@ -136,6 +144,8 @@ func (p *binder) printable(n logical.Node) (logical.Node, error) {
 func (p *binder) withOutputFunctions(n logical.Node, err error) (logical.Node, error) {
 	if err != nil || !p.inDatabase() {
 		return n, err
+	} else if err := checkSessionChanges(n); err != nil {
+		return nil, err
 	}
 	s := p.open(&scope{})
 	var rewrite func(logical.Expr) logical.Expr

@@ -67,7 +67,43 @@ func (s *scope) convertArguments(f *logical.Function, e *parse.Call, args []logi
 	return best, err
 }
 
+func checkAvailable(at parse.Place, word string, f *logical.Function) error {
+	if f.Unavailable == "" {
+		return nil
+	}
+	return parse.Errorf(at, word, "%s", f.Unavailable).Instead("use it in a query or a plain view").WithState(parse.FeatureNotSupported)
+}
+
+// checkSessionChanges rejects a function that changes the session, unless the plan only computes the rows of a VALUES list.
+func checkSessionChanges(plan logical.Node) (err error) {
+	var call *logical.Call
+	simple := true
+	logical.Walk(plan, func(n logical.Node) {
+		switch n.(type) {
+		case *logical.Project, *logical.Filter, *logical.Values:
+		default:
+			simple = false
+		}
+		logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
+			logical.Visit(e, func(e logical.Expr) {
+				if c, ok := e.(*logical.Call); ok && c.UDF != nil && c.UDF.ChangesSession {
+					call = c
+				}
+			})
+			return e
+		})
+	})
+	if call != nil && !simple {
+		err = parse.Errorf(call.Place, call.UDF.Name, "is supported only in a SELECT without FROM, subqueries and sorting").
+			Instead("call it in a statement of its own").WithState(parse.FeatureNotSupported)
+	}
+	return err
+}
+
 func (s *scope) callUDF(f *logical.Function, e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	if err := checkAvailable(e.Place, e.Name, f); err != nil {
+		return nil, err
+	}
 	f, err := s.convertArguments(f, e, args)
 	if err != nil {
 		return nil, err

@@ -4,12 +4,14 @@ import "github.com/weirflow/weir/table"
 
 // SystemType is a type of PostgreSQL's system catalogs that has the values of another type, but its own text form or
 // subscripts. Only the binder distinguishes it from that base type, by a type modifier, so operators and stored formats need no
-// kind for it. The result of a query never has one.
+// kind for it. See [OutputType] for the result of a query.
 type SystemType int
 
 // The system types. The OID alias types are bigints that print as the name of an object.
 const (
-	Regclass SystemType = 1 + iota
+	// OID prints as a bigint. A query returns it as one too, except in an array: some clients need the type oid[].
+	OID SystemType = 1 + iota
+	Regclass
 	Regtype
 	Regnamespace
 	Regproc
@@ -21,12 +23,12 @@ const (
 	VectorArray
 )
 
-var systemTypeNames = [...]string{Regclass: "regclass", Regtype: "regtype", Regnamespace: "regnamespace", Regproc: "regproc",
+var systemTypeNames = [...]string{OID: "oid", Regclass: "regclass", Regtype: "regtype", Regnamespace: "regnamespace", Regproc: "regproc",
 	Regrole: "regrole", Int2Vector: "int2vector", OIDVector: "oidvector", VectorArray: "anyarray"}
 
 // SystemTypeNamed returns the system type with a name, or 0.
 func SystemTypeNamed(name string) SystemType {
-	for s := Regclass; s < VectorArray; s++ {
+	for s := OID; s < VectorArray; s++ {
 		if s.String() == name {
 			return s
 		}
@@ -36,7 +38,7 @@ func SystemTypeNamed(name string) SystemType {
 
 // SystemTypeOf returns the system type that t is, or 0.
 func SystemTypeOf(t table.Type) SystemType {
-	if t.Kind != table.Int64 && t.Kind != table.Array {
+	if t.Kind != table.Int64 && t.Kind != table.Int32 && t.Kind != table.Array {
 		return 0
 	}
 	return SystemType(t.Digits)
@@ -86,6 +88,10 @@ func OutputType(t table.Type) table.Type {
 	switch system := SystemTypeOf(t); {
 	case AliasOfElements(t) != 0:
 		return table.ArrayOf(table.Text.Of())
+	case system == OID:
+		return table.Int64.Of()
+	case system == 0 && t.Element != nil && SystemTypeOf(*t.Element) == OID: // The binary form of an oid is that of an integer.
+		return table.ArrayOf(table.Type{Kind: table.Int32, Digits: int(OID)})
 	case system == VectorArray:
 		return table.ArrayOf(*t.Element)
 	case system != 0:

@@ -14,6 +14,10 @@ type Function struct {
 	Overloads []*Function
 	// ReturnsSet indicates that the result is an array, whose elements are the rows that the function returns.
 	ReturnsSet bool
+	// ChangesSession indicates that the function must run on the goroutine of its connection, and so not in a job.
+	ChangesSession bool
+	// Unavailable, if set, is the reason why this query cannot call the function.
+	Unavailable string
 	// Impl is the implementation, which package eval calls.
 	Impl any
 }

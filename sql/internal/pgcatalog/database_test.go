@@ -56,12 +56,13 @@ func shop() pgcatalog.Environment {
 		Catalog: c, Databases: []*metadata.Object{{ID: 1, Kind: metadata.Database, Name: "weir"}}, Database: "weir", User: "ada", ProcessID: 7,
 		SearchPath: []string{"ada", "public"},
 		Settings: func() map[string]string {
-			return map[string]string{"server_version": "15.0", "server_version_num": "150000", "search_path": `"$user", public`, "TimeZone": "UTC"}
+			return map[string]string{"server_version": "15.0", "max_index_keys": "32", "search_path": `"$user", public`, "TimeZone": "UTC"}
 		},
 		Set:  func(_, value string, _ bool) (string, error) { return value, nil },
 		Size: func(*metadata.Object) (int64, int64) { return 3, 20 << 10 },
 		Streams: func() ([]pgcatalog.Unstored, error) {
-			return []pgcatalog.Unstored{{Name: "clicks", Columns: []table.Column{{Name: "url", Type: table.Text.Of()}}}, {Name: "orders"}}, nil
+			return []pgcatalog.Unstored{{Name: "orders"},
+				{Name: "clicks", Columns: func() []table.Column { return []table.Column{{Name: "url", Type: table.Text.Of()}} }}}, nil
 		},
 	}
 }

@@ -16,6 +16,8 @@ type function struct {
 	calledOnNull bool
 	// immutable indicates that compute does not use its snapshot.
 	immutable bool
+	// changesSession is that of [logical.Function].
+	changesSession bool
 	// compute returns a value for [put].
 	compute func(*Snapshot, arguments) (any, error)
 }
@@ -53,14 +55,18 @@ func (s *Snapshot) Function(name string) *logical.Function {
 	return nil
 }
 
-// ImmutableFunction returns a system function that needs no snapshot, and so may be part of a job, or nil. exists reports whether
-// any system function has the name.
-func ImmutableFunction(name string) (_ *logical.Function, exists bool) {
-	f, exists := lookupFunction(name)
-	if !f.immutable {
-		return nil, exists
+// HasFunction reports whether a system function exists.
+func HasFunction(name string) bool {
+	_, ok := lookupFunction(name)
+	return ok
+}
+
+// JobFunction returns a system function, which must exist, for a job that outlives its statement. It is unavailable unless it is immutable.
+func JobFunction(name string) *logical.Function {
+	if f, _ := lookupFunction(name); f.immutable {
+		return f.bind(nil, name)
 	}
-	return f.bind(nil, name), true
+	return &logical.Function{Name: name, Unavailable: "depends on the session or the catalog, so a materialized view or a sink cannot use it"}
 }
 
 func (f function) bind(s *Snapshot, name string) *logical.Function {
@@ -87,7 +93,7 @@ func (f function) bind(s *Snapshot, name string) *logical.Function {
 				}
 				return err
 			})
-			overload.ReturnsSet = set
+			overload.ReturnsSet, overload.ChangesSession = set, f.changesSession
 			all = append(all, overload)
 		}
 	}

@@ -54,10 +54,11 @@ var objectFunctions = map[string]function{
 
 	"pg_table_is_visible": ofRelation("oid → bool", func(m *model, r *relation, _ arguments) any { return m.visible(r) }),
 	// All objects of these kinds are in pg_catalog.
-	"pg_type_is_visible":      constant("oid → bool", true),
-	"pg_function_is_visible":  constant("oid → bool", true),
-	"pg_collation_is_visible": constant("oid → bool", true),
-	"pg_opclass_is_visible":   constant("oid → bool", true),
+	"pg_type_is_visible":           constant("oid → bool", true),
+	"pg_function_is_visible":       constant("oid → bool", true),
+	"pg_collation_is_visible":      constant("oid → bool", true),
+	"pg_statistics_obj_is_visible": constant("oid → bool", true),
+	"pg_opclass_is_visible":        constant("oid → bool", true),
 
 	"pg_relation_size":       ofRelation("regclass ?text → int8", func(m *model, r *relation, _ arguments) any { return m.bytes(r) }),
 	"pg_table_size":          ofRelation("regclass → int8", func(m *model, r *relation, _ arguments) any { return m.bytes(r) }),
@@ -84,6 +85,7 @@ var objectFunctions = map[string]function{
 	"pg_get_statisticsobjdef_columns":    constant("oid → text", nil),
 	"pg_get_triggerdef":                  constant("oid ?bool → text", nil),
 	"pg_get_functiondef":                 constant("oid → text", nil),
+	"pg_get_function_sqlbody":            constant("oid → text", nil),
 	"pg_get_function_result":             constant("oid → text", nil),
 	"pg_get_function_arguments":          constant("oid → text", nil),
 	"pg_get_function_identity_arguments": constant("oid → text", nil),

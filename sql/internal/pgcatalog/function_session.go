@@ -2,11 +2,11 @@ package pgcatalog
 
 import (
 	"context"
-	"maps"
 	"math"
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -26,23 +26,32 @@ var sessionFunctions = map[string]function{
 	}),
 	"current_schemas": ofSession("bool → text[]", func(s *Snapshot, a arguments) any { return s.currentSchemas(a.flag(0)) }),
 	"current_setting": {signatures: "text ?bool → text", compute: currentSetting},
-	"set_config": {signatures: "text text bool → text", compute: func(s *Snapshot, a arguments) (any, error) {
+	"set_config": {signatures: "text text bool → text", changesSession: true, compute: func(s *Snapshot, a arguments) (any, error) {
 		return s.Set(a.text(0), a.text(1), a.flag(2))
 	}},
 	"version": ofSession("→ text", func(s *Snapshot, _ arguments) any {
-		number, _, _ := strings.Cut(s.settings()["server_version"], " ")
+		number, _, _ := strings.Cut(s.Settings()["server_version"], " ")
 		return "PostgreSQL " + number + " (Weir)"
 	}),
-	"pg_backend_pid":          ofSession("→ int4", func(s *Snapshot, _ arguments) any { return s.ProcessID }),
-	"pg_client_encoding":      constant("→ text", "UTF8"),
-	"getdatabaseencoding":     constant("→ text", "UTF8"),
-	"pg_encoding_to_char":     immutable("int8 → text", func(a arguments) any { return choose(a.integer(0) == utf8, "UTF8", "") }),
-	"pg_is_in_recovery":       constant("→ bool", false),
-	"pg_my_temp_schema":       constant("→ oid", 0),
-	"pg_is_other_temp_schema": constant("oid → bool", false),
-	"pg_advisory_unlock_all":  constant("→ text", ""), // A connection cannot take advisory locks. Pools call it to reset one.
-	"pg_sleep":                {signatures: "float8 → text", compute: sleep},
-	"pg_get_keywords":         constant("→ setof row:word:text,catcode:text,barelabel:bool,catdesc:text", keywords()),
+	"pg_backend_pid":      ofSession("→ int4", func(s *Snapshot, _ arguments) any { return s.ProcessID }),
+	"pg_client_encoding":  constant("→ text", "UTF8"),
+	"getdatabaseencoding": constant("→ text", "UTF8"),
+	"pg_encoding_to_char": immutable("int8 → text", func(a arguments) any { return choose(a.integer(0) == utf8, "UTF8", "") }),
+	"pg_char_to_encoding": immutable("text → int4", func(a arguments) any { return choose(strings.EqualFold(a.text(0), "UTF8"), utf8, -1) }),
+	"pg_is_in_recovery":   constant("→ bool", false),
+	"pg_my_temp_schema": ofSession("→ oid", func(s *Snapshot, _ arguments) any {
+		if o := s.Catalog.Named(metadata.Schema, s.TemporarySchema); o != nil {
+			return o.ID
+		}
+		return 0
+	}),
+	"pg_is_other_temp_schema": ofSession("oid → bool", func(s *Snapshot, a arguments) any {
+		o := s.Catalog.Get(metadata.ID(a.integer(0)))
+		return o != nil && o.Kind == metadata.Schema && s.isOtherTemporary(o.Name)
+	}),
+	"pg_advisory_unlock_all": constant("→ text", ""), // A connection cannot take advisory locks. Pools call it to reset one.
+	"pg_sleep":               {signatures: "float8 → text", compute: sleep},
+	"pg_get_keywords":        constant("→ setof row:word:text,catcode:text,barelabel:bool,catdesc:text", keywords()),
 	"pg_get_userbyid": ofSession("oid → text", func(s *Snapshot, a arguments) any {
 		if name, ok := s.roles()[a.integer(0)]; ok {
 			return name
@@ -94,18 +103,8 @@ func privilege(signatures string, fromEnd int) function {
 	})
 }
 
-// presets are parameters that clients read, and that have fixed values.
-var presets = map[string]string{"max_index_keys": "32", "max_identifier_length": "63", "max_function_args": "100", "block_size": "8192",
-	"default_table_access_method": "heap", "default_tablespace": ""}
-
-func (s *Snapshot) settings() map[string]string {
-	all := maps.Clone(presets)
-	maps.Copy(all, s.Settings())
-	return all
-}
-
 func currentSetting(s *Snapshot, a arguments) (none any, _ error) {
-	for name, value := range s.settings() {
+	for name, value := range s.Settings() {
 		if strings.EqualFold(name, a.text(0)) {
 			return value, nil
 		}

@@ -39,7 +39,7 @@ var informationRows = map[string]rowSource{
 	}),
 	"table_privileges": perRelation("rv", grants),
 	"tables": perRelation("rv", func(m *model, r *relation, add func(row)) {
-		add(m.ofTable(r, row{"table_type": choose(r.kind == "r", "BASE TABLE", "VIEW"),
+		add(m.ofTable(r, row{"table_type": choose(r.kind == "v", "VIEW", choose(isTemporary(r.schema.name), "LOCAL TEMPORARY", "BASE TABLE")),
 			"is_insertable_into": yesOrNo(r.isWritable()), "is_typed": "NO"}))
 	}),
 	"view_table_usage": perRelation("v", func(m *model, r *relation, add func(row)) {
@@ -83,9 +83,9 @@ func grants(m *model, r *relation, add func(row)) {
 var binaryPrecision = map[table.Kind]int{table.Int16: 16, table.Int32: 32, table.Int64: 64, table.Float32: 24, table.Float64: 53}
 
 func columns(m *model, r *relation, add func(row)) {
-	for i, c := range r.columns {
+	for i, c := range r.allColumns() {
 		t, array := Lookup(OIDOf(c.Type.Type))
-		values := m.ofTable(r, row{"column_name": c.Name, "ordinal_position": i + 1, "column_default": nonZero(c.Default),
+		values := m.ofTable(r, row{"column_name": c.Name, "ordinal_position": i + 1, "column_default": nonZero(defaultOf(c)),
 			"is_nullable": yesOrNo(!c.NotNull), "data_type": choose(array, "ARRAY", t.SQLName), "udt_catalog": m.Database, "udt_schema": CatalogSchema,
 			"udt_name": choose(array, "_", "") + t.Name, "is_self_referencing": "NO", "is_identity": yesOrNo(c.Identity),
 			"identity_generation": nonZero(choose(c.Identity, "BY DEFAULT", "")), "identity_cycle": "NO", "is_generated": "NEVER",

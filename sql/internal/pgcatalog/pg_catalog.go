@@ -3,8 +3,10 @@ package pgcatalog
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/metadata"
+	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -72,7 +74,7 @@ var catalogRows = map[string]rowSource{
 			"rolcanlogin": true, "rolreplication": false, "rolconnlimit": -1, "rolpassword": "********", "rolbypassrls": false}
 	}),
 	"pg_settings": func(m *model, add func(row)) {
-		settings := m.settings()
+		settings := m.Settings()
 		for _, name := range slices.Sorted(maps.Keys(settings)) {
 			add(row{"name": name, "setting": settings[name], "vartype": "string", "pending_restart": false})
 		}
@@ -125,7 +127,7 @@ func class(m *model, r *relation, add func(row)) {
 	rows, _ := m.size(r)
 	add(row{"oid": r.oid, "relname": r.name, "relnamespace": r.schema.oid, "relowner": ownerOID, "relam": r.method,
 		"relpages":  -1, // With a number of pages, DuckDB would scan by ctid.
-		"reltuples": float64(float32(rows)), "relhasindex": r.indexes != nil, "relpersistence": "p", "relkind": r.kind, "relnatts": len(r.columns),
+		"reltuples": float64(float32(rows)), "relhasindex": r.indexes != nil, "relpersistence": choose(isTemporary(r.schema.name), "t", "p"), "relkind": r.kind, "relnatts": len(r.columns),
 		"relhasrules": r.isView() && r.object != nil, "relispopulated": r.kind != "m" || r.object.Ready,
 		"relreplident": choose(r.kind == "r" || r.kind == "m", "d", "n")})
 }
@@ -141,7 +143,7 @@ func collationOf(t table.Type) int {
 }
 
 func attributes(_ *model, r *relation, add func(row)) {
-	for i, c := range r.columns {
+	for i, c := range r.allColumns() {
 		oid := OIDOf(c.Type.Type)
 		t, array := Lookup(oid)
 		length := Length(c.Type.Type)
@@ -152,13 +154,21 @@ func attributes(_ *model, r *relation, add func(row)) {
 	}
 }
 
+// defaultOf returns the default of a column, or "". Like PostgreSQL, it gives a string literal the type of the column.
+func defaultOf(c metadata.Column) string {
+	if s := c.Default; len(s) >= 2 && s == parse.QuoteString(strings.ReplaceAll(s[1:len(s)-1], "''", "'")) {
+		return s + "::" + formatType(int64(OIDOf(c.Type.Type)), -1)
+	}
+	return c.Default
+}
+
 // attributeDefaults has the text of each expression in adbin, which pg_get_expr returns as it is.
 func attributeDefaults(m *model, add func(row)) {
 	oid := firstDefaultOID
 	for _, r := range m.relations {
 		for i, c := range r.columns {
 			if c.Default != "" {
-				add(row{"oid": oid, "adrelid": r.oid, "adnum": i + 1, "adbin": c.Default})
+				add(row{"oid": oid, "adrelid": r.oid, "adnum": i + 1, "adbin": defaultOf(c)})
 				oid++
 			}
 		}

@@ -107,8 +107,8 @@ func TestEnvironments(t *testing.T) {
 func TestSleepEndsWithItsStatement(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	e := shop()
-	e.Set = func(string, string, bool) (string, error) { cancel(); return "3600", nil }
-	if _, err := run(ctx, e, "select pg_sleep(set_config('a', 'b', true)::float8)"); !strings.Contains(fmt.Sprint(err), "canceled") {
+	e.Settings = func() map[string]string { cancel(); return map[string]string{"seconds": "3600"} }
+	if _, err := run(ctx, e, "select pg_sleep(current_setting('seconds')::float8)"); !strings.Contains(fmt.Sprint(err), "canceled") {
 		t.Errorf("got %v, want a cancellation", err)
 	}
 }

@@ -105,6 +105,9 @@ func (s *Snapshot) Relation(schema, name string) (*exec.Stored, error) {
 		return nil, err
 	}
 	build(m, func(r row) {
+		if schema, ok := r["table_schema"].(string); ok && s.isOtherTemporary(schema) { // information_schema omits them.
+			return
+		}
 		if len(out.Chunks) == 0 || out.Chunks[len(out.Chunks)-1].Rows == eval.RowsPerChunk {
 			out.Chunks = append(out.Chunks, table.Chunk{Columns: make([]table.Vector, len(d.columns))})
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/weirflow/weir/sql/internal/metadata"
@@ -20,7 +21,7 @@ const (
 	WeirSchema        = "weir_catalog"
 )
 
-// Environment is what a statement sees of its database and its connection. Any goroutine may call its functions.
+// Environment is what a statement sees of its database and its connection. A job may call its functions, except where noted.
 type Environment struct {
 	Catalog *metadata.Catalog
 	// Databases are all databases of the server. Database is the name of the current one.
@@ -29,11 +30,13 @@ type Environment struct {
 	User      string
 	ReadOnly  bool
 	ProcessID int
+	// TemporarySchema is the name that the schema of the connection's temporary objects has, if it exists.
+	TemporarySchema string
 	// SearchPath has the names of the schemas in search_path, including those that do not exist.
 	SearchPath []string
 	// Settings returns the run-time parameters by name.
 	Settings func() map[string]string
-	// Set changes a run-time parameter, and returns its new value.
+	// Set changes a run-time parameter, and returns its new value. No job calls it.
 	Set func(name, value string, local bool) (string, error)
 	// Size returns the size of an object that stores rows.
 	Size func(*metadata.Object) (rows, bytes int64)
@@ -45,8 +48,9 @@ type Environment struct {
 
 // Unstored is a relation that is not in the catalog.
 type Unstored struct {
-	Name    string
-	Columns []table.Column
+	Name string
+	// Columns may be slow. It is called only by [Snapshot.Relation], and only for the relations that list columns.
+	Columns func() []table.Column
 }
 
 // Snapshot has the system relations and functions of one statement. Any goroutine may use it.
@@ -101,6 +105,8 @@ type relation struct {
 	kind    string
 	method  int64
 	columns []metadata.Column
+	// discover, if set, returns the columns instead.
+	discover func() []table.Column
 	// object is nil for a relation that is not in the catalog.
 	object  *metadata.Object
 	indexes []*relation
@@ -113,6 +119,24 @@ type relation struct {
 
 // constraint returns the OID of the constraint that a primary key's index belongs to.
 func (r *relation) constraint() int64 { return r.on.oid + constraintOffset }
+
+func (r *relation) allColumns() []metadata.Column {
+	if r.discover == nil {
+		return r.columns
+	}
+	found := r.discover()
+	columns := metadata.ColumnsOf(found)
+	for i, c := range found {
+		columns[i].NotNull = !c.Optional
+	}
+	return columns
+}
+
+func isTemporary(schema string) bool { return strings.HasPrefix(schema, "pg_temp_") }
+
+func (s *Snapshot) isOtherTemporary(schema string) bool {
+	return isTemporary(schema) && schema != s.TemporarySchema
+}
 
 func (r *relation) isView() bool { return r.kind == "v" || r.kind == "m" }
 
@@ -130,7 +154,7 @@ type model struct {
 	relations []*relation
 	byOID     map[int64]*relation
 	byName    map[[2]string]*relation
-	// path has the existing schemas of the search path, and the implicit pg_catalog.
+	// path has the existing schemas of the search path, and the implicit ones.
 	path []string
 }
 
@@ -140,7 +164,7 @@ func (s *Snapshot) newModel() (*model, error) {
 		m.add(&relation{oid: d.oid, schema: m.schemaNamed(d.schema), name: d.name, kind: d.kind, columns: d.visible})
 	}
 	for i, u := range s.Monitoring {
-		m.add(&relation{oid: firstMonitoringOID + int64(i), schema: m.schemaNamed(WeirSchema), name: u.Name, kind: "v", columns: metadata.ColumnsOf(u.Columns)})
+		m.add(&relation{oid: firstMonitoringOID + int64(i), schema: m.schemaNamed(WeirSchema), name: u.Name, kind: "v", discover: sync.OnceValue(u.Columns)})
 	}
 	objects := s.Catalog.Objects()
 	for _, o := range objects {
@@ -171,6 +195,9 @@ func (s *Snapshot) namespaces() []*namespace {
 // currentSchemas returns the schemas of the search path that exist.
 func (s *Snapshot) currentSchemas(implicit bool) []string {
 	all := []string{}
+	if implicit && s.Catalog.Named(metadata.Schema, s.TemporarySchema) != nil {
+		all = append(all, s.TemporarySchema)
+	}
 	if implicit && !slices.Contains(s.SearchPath, CatalogSchema) {
 		all = append(all, CatalogSchema)
 	}
@@ -248,7 +275,7 @@ func (m *model) addStreams() error {
 	}
 	streams, err := m.Streams()
 	if err != nil {
-		return fmt.Errorf("listing the streams: %w", err)
+		return err
 	}
 	for _, u := range slices.SortedFunc(slices.Values(streams), func(a, b Unstored) int { return cmp.Compare(a.Name, b.Name) }) {
 		oid := firstStreamOID + int64(crc32.ChecksumIEEE([]byte(u.Name))>>3)
@@ -256,7 +283,7 @@ func (m *model) addStreams() error {
 			oid++
 		}
 		if m.byName[[2]string{public.name, u.Name}] == nil {
-			m.add(&relation{oid: oid, schema: public, name: u.Name, kind: "r", method: streamOID, columns: metadata.ColumnsOf(u.Columns)})
+			m.add(&relation{oid: oid, schema: public, name: u.Name, kind: "r", method: streamOID, discover: sync.OnceValue(u.Columns)})
 		}
 	}
 	return nil
@@ -267,6 +294,8 @@ func (m *model) find(name []string) *relation {
 	switch {
 	case len(name) == 3 && name[0] == m.Database:
 		return m.find(name[1:])
+	case len(name) == 2 && name[0] == "pg_temp":
+		return m.byName[[2]string{m.TemporarySchema, name[1]}]
 	case len(name) == 2:
 		return m.byName[[2]string(name)]
 	case len(name) == 1:

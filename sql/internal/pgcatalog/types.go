@@ -1,6 +1,9 @@
 package pgcatalog
 
-import "github.com/weirflow/weir/table"
+import (
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
 
 // The OIDs of PostgreSQL's built-in types. Clients have them compiled in.
 const (
@@ -96,6 +99,10 @@ func OIDOf(t table.Type) uint32 {
 	array := t.Kind == table.Array && t.Element != nil
 	if array {
 		t = *t.Element
+	}
+	if logical.SystemTypeOf(t) == logical.OID && (array || t.Kind == table.Int32) { // See [logical.OutputType].
+		p, _ := Lookup(OIDOID)
+		return choose(array, p.ArrayOID, p.OID)
 	}
 	for i := range Types {
 		switch p := &Types[i]; {

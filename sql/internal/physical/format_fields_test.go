@@ -12,14 +12,16 @@ import (
 
 // notStored lists the fields that the format deliberately omits.
 var notStored = map[string]string{
-	"logical.Scan.Table":          "is resolved by name",
-	"logical.Scan.Was":            "is used only by the reader of gob plans",
-	"logical.Function.Impl":       "is resolved by name",
-	"logical.Function.Overloads":  "is consumed by the binder",
-	"logical.Function.ReturnsSet": "is consumed by the binder",
-	"logical.Const.Local":         "is consumed by the optimizer",
-	"logical.Sort.Inherited":      "is consumed by the optimizer",
-	"logical.Union.Inputs":        "is derived from the inputs of the operator",
+	"logical.Scan.Table":              "is resolved by name",
+	"logical.Scan.Was":                "is used only by the reader of gob plans",
+	"logical.Function.Impl":           "is resolved by name",
+	"logical.Function.Overloads":      "is consumed by the binder",
+	"logical.Function.ReturnsSet":     "is consumed by the binder",
+	"logical.Function.ChangesSession": "is consumed by the binder",
+	"logical.Function.Unavailable":    "is consumed by the binder",
+	"logical.Const.Local":             "is consumed by the optimizer",
+	"logical.Sort.Inherited":          "is consumed by the optimizer",
+	"logical.Union.Inputs":            "is derived from the inputs of the operator",
 
 	"table.Type.Shape":                "is consumed by the binder, and sinks take it from their tables",
 	"parse.Table.AsOf":                "is consumed by the binder",

@@ -115,7 +115,7 @@ func resolveFunction(f *logical.Function, r Resolver) error {
 	if r.Function != nil {
 		now = r.Function(f.Name)
 	}
-	same := func(a, b table.Column) bool { return a.Type.Equal(b.Type) && a.Optional == b.Optional }
+	same := func(a, b table.Column) bool { return a.Type.String() == b.Type.String() && a.Optional == b.Optional }
 	if now == nil {
 		return fmt.Errorf("function %s is no longer registered", f.Name)
 	}

@@ -34,6 +34,7 @@ func (c *conn) copyIn(result *database.Result) (rows int64, err error) {
 		c.send(&pgproto3.CopyInResponse{OverallFormat: overall, ColumnFormatCodes: codes})
 		failure = c.flush()
 		r = newCopyReader(&copyData{conn: c}, o, result.Columns, c.db.Zone())
+		r.warn = c.notice
 	}
 	// Load must be called even if the options are invalid.
 	err = result.Load(c.ctx, func() (chunk *table.Chunk, _ error) {
@@ -104,6 +105,7 @@ type copyReader struct {
 	in      *bufio.Reader
 	columns []table.Column
 	zone    *time.Location
+	warn    func(*database.Error) // may be nil
 
 	data   []byte
 	fields []field
@@ -208,7 +210,11 @@ func (r *copyReader) valueError(err error, line int, column *table.Column, value
 			e.Hint = "to read a quoted empty string as NULL, add the option FORCE_NULL"
 		case value == "" || strings.EqualFold(value, "null") || value == "NA" || value == "N/A" || value == `\N`:
 			e.Hint = fmt.Sprintf("to read this value as NULL, add the option NULL '%s'", value)
-		case e.Code == "22P02" && kind >= table.Int16 && kind <= table.Decimal:
+		case !r.csv && kind != table.JSON && strings.HasPrefix(value, `"`):
+			e.Hint = "the value has quotes; add the option FORMAT csv"
+		case e.Code == "22P02" && kind >= table.Int16 && kind <= table.Int64:
+			e.Hint = "write integers with only digits and a sign"
+		case e.Code == "22P02" && kind >= table.Float32 && kind <= table.Decimal:
 			e.Hint = "write numbers with a decimal point, and without group separators or units"
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/sql/database"
+	"github.com/weirflow/weir/table"
 )
 
 // lineScanner is the state with which a [copyReader] reads the formats text and csv.
@@ -45,22 +46,31 @@ func (r *copyReader) startText() error {
 	}
 	if !r.header {
 		return nil
-	} else if err := r.scanRow(); err != nil || r.done || !r.matchHeader {
+	} else if err := r.scanRow(); err != nil || r.done {
 		return err
 	}
 	return r.checkHeader()
 }
 
+// checkHeader compares the header with the columns. Without HEADER MATCH, it only warns of a name that belongs to
+// another column, because such a file may load without an error into the wrong columns.
 func (r *copyReader) checkHeader() error {
-	if n := r.split(); n != len(r.columns) {
+	if n := r.split(); n != len(r.columns) && r.matchHeader {
 		return r.explainWidth(badCopyData("wrong number of fields in header line: expected %d", len(r.columns)))
 	}
-	start := 0
+	start, schema := 0, table.Schema{Columns: r.columns}
 	for i, f := range r.fields {
-		if name := string(r.data[start:f.end]); name != r.columns[i].Name {
-			return badCopyData("column name mismatch in header line field %d: got %.100q, expected %q", i+1, name, r.columns[i].Name)
+		name, want := string(r.data[start:f.end]), r.columns[i].Name
+		switch start = f.end; {
+		case name == want:
+		case r.matchHeader:
+			return badCopyData("column name mismatch in header line field %d: got %.100q, expected %q", i+1, name, want)
+		case schema.Find(name) >= 0 && schema.Find(name) != i && r.warn != nil:
+			warning := database.Errorf("01000", "field %d is named %q in the header, but is loaded into column %q", i+1, name, want)
+			warning.Severity = "WARNING"
+			r.warn(warning.WithHint("list the columns in the file's order after the table's name"))
+			return nil
 		}
-		start = f.end
 	}
 	return nil
 }

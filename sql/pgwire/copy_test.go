@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // load copies data into the empty table c, and returns its rows in the text format, or the error.
@@ -125,6 +126,15 @@ func TestCopyNamesTheCause(t *testing.T) {
 		if got := load(t, c, "CSV", data); !strings.Contains(got, want) {
 			t.Errorf("%q: got %q, want %q", data, got, want)
 		}
+	}
+}
+
+func TestCopyWarnsOfColumnOrder(t *testing.T) {
+	c := connectRaw(t, startServer(t, Options{}).url)
+	c.expect("CREATE TABLE | ready I", query("CREATE TABLE c (a text, b text)"))
+	for header, warning := range map[string]string{"b,a": "WARNING 01000 | ", "A,other": ""} {
+		c.expect("CopyInResponse | "+warning+"COPY 1 | ready I",
+			query("COPY c FROM STDIN CSV HEADER"), &pgproto3.CopyData{Data: []byte(header + "\n1,2\n")}, &pgproto3.CopyDone{})
 	}
 }
 

@@ -169,7 +169,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materializa
 	if err != nil {
 		return nil, err
 	}
-	var env exec.Env
+	env := exec.Env{DeferErrors: true}
 	for _, m := range all {
 		env.Targets = append(env.Targets, exec.Gathered(m.Sink, n.Parallelism != 1))
 	}

@@ -29,6 +29,8 @@ type Env struct {
 	// Added, if set, is called for each graph operator with the operator of the plan that it implements. One operator
 	// of the plan may have several, of which the last one emits its rows and counts them in its metrics.
 	Added func(*physical.Operator, *graph.Operator)
+	// DeferErrors makes an expression fail the job only for a row that is not retracted before the next barrier.
+	DeferErrors bool
 }
 
 // Build adds the operators of a plan to a graph, which may have other operators already. The plan's tables must be
@@ -39,7 +41,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	}
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
 	b.upsertSinks, b.reusedKeys = map[*physical.Operator]*upsertSink{}, map[*physical.Operator][]string{}
-	b.Identified, b.Added = env.Identified, env.Added
+	b.Identified, b.Added, b.deferErrors = env.Identified, env.Added, env.DeferErrors
 	b.shared, b.sharedScans = p.SharedSources(), map[*physical.Operator]*sharedScan{}
 	err := b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()
@@ -67,10 +69,17 @@ type build struct {
 	sharedScans map[*physical.Operator]*sharedScan
 	// gates make the sources await their stages. A shared source may await one that is built after it.
 	gates []func() error
+	// deferErrors is [Env.DeferErrors].
+	deferErrors bool
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.
 func (b *build) operator() ([]graph.Edge, error) {
+	if b.deferErrors {
+		if err := b.screenInputs(); err != nil {
+			return nil, err
+		}
+	}
 	switch n := b.Op.Node.(type) {
 	case *logical.Scan:
 		return b.scan(n)
@@ -80,7 +89,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "filter")
 		}
-		return opgraph.Stateless(b.Builder, "filter", func() (*chunkMap, error) { return newFilter(n) })
+		return b.mapChunks("filter", func() (*chunkMap, error) { return newFilter(n) })
 	case *logical.TemporalFilter:
 		return b.temporalFilter(n)
 	case *logical.MaterializeExprs:
@@ -91,7 +100,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "select")
 		}
-		return opgraph.Stateless(b.Builder, "select", func() (*chunkMap, error) { return newProject(n) })
+		return b.mapChunks("select", func() (*chunkMap, error) { return newProject(n) })
 	case *logical.Union:
 		return b.union()
 	case *logical.Expand:
@@ -110,7 +119,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Aggregate:
 		return aggregate.Build(b.Builder, n)
 	case *logical.Join:
-		return join.Build(b.Builder, b.stages, n)
+		return b.join(n)
 	case *logical.HashBuild:
 		return nil, join.BuildStage(b.Builder, b.stages, n)
 	case *logical.TemporalJoin:

@@ -37,6 +37,7 @@ type Builder struct {
 	g         *graph.Graph
 	plan      *physical.Plan
 	outputs   map[*physical.Operator][]graph.Edge
+	replaced  map[*physical.Input][]graph.Edge
 	byID      map[flow.OperatorID]*graph.Operator
 	consumers map[*physical.Operator][]*physical.Operator
 	cdc       map[*physical.Operator]bool // see MarkCDC
@@ -46,7 +47,7 @@ type Builder struct {
 func NewBuilder(g *graph.Graph, p *physical.Plan) *Builder {
 	b := &Builder{Checkpoints: p.Checkpoints, Unbounded: p.Unbounded(), g: g, plan: p, outputs: map[*physical.Operator][]graph.Edge{},
 		byID: map[flow.OperatorID]*graph.Operator{}, consumers: map[*physical.Operator][]*physical.Operator{},
-		cdc: map[*physical.Operator]bool{}}
+		cdc: map[*physical.Operator]bool{}, replaced: map[*physical.Input][]graph.Edge{}}
 	for _, o := range p.Operators {
 		for _, in := range o.Inputs {
 			b.consumers[in.From] = append(b.consumers[in.From], o)
@@ -80,7 +81,15 @@ func (b *Builder) Producer(e graph.Edge) *graph.Operator { return b.byID[e.From]
 func (b *Builder) Consumers(o *physical.Operator) []*physical.Operator { return b.consumers[o] }
 
 // Input returns the edges of an input of b.Op. The caller may modify them.
-func (b *Builder) Input(i int) []graph.Edge { return slices.Clone(b.outputs[b.Op.Inputs[i].From]) }
+func (b *Builder) Input(i int) []graph.Edge {
+	if edges := b.replaced[&b.Op.Inputs[i]]; edges != nil {
+		return slices.Clone(edges)
+	}
+	return slices.Clone(b.outputs[b.Op.Inputs[i].From])
+}
+
+// ReplaceInput makes b.Op read one of its inputs from other edges.
+func (b *Builder) ReplaceInput(i int, edges []graph.Edge) { b.replaced[&b.Op.Inputs[i]] = edges }
 
 // maxDescription is the maximum length of an operator's name and arguments in the job graph, in bytes.
 const maxDescription = 500

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -184,7 +184,8 @@ func (f *follower) readSnapshot() error {
 	if err != nil {
 		return err
 	}
-	looksUp := slices.ContainsFunc(f.version.Inputs, func(id metadata.ID) bool { return layoutOf(s.catalog.Get(id), &s.catalog.Get(id).Version).Append })
+	// A flush with a part of the inputs could fail a query that all of them satisfy, so it is only for a lookup join.
+	looksUp := strings.Contains(f.version.Query, " for system_time as of ")
 	return f.pushRows(s, f.push, func() error {
 		if looksUp {
 			return f.absorb()

@@ -93,7 +93,13 @@ func (r *resolver) compileRow(ctx context.Context, q *parse.Query, clause string
 	}
 	body, scans, plain := q.Body.(*parse.Select), 0, true
 	logical.Walk(project.Input, func(n logical.Node) {
-		switch n.(type) {
+		switch n := n.(type) {
+		case *logical.Project: // A join may have one that changes nothing.
+			plain = plain && len(n.Items) == len(n.Input.Columns())
+			for i, item := range n.Items {
+				column, ok := item.Expr.(*logical.Column)
+				plain = plain && ok && column.Index == i
+			}
 		case *logical.Scan:
 			scans++
 		case *logical.Join, *logical.Values:

@@ -1,0 +1,110 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/checkpoint/store"
+)
+
+func options(t *testing.T, st store.Storage) Options {
+	return Options{Storage: st, Prefix: "db/", Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), BaseEntries: 1 << 30, PartBytes: 100}
+}
+
+func open(t *testing.T, st store.Storage) *Store {
+	t.Helper()
+	s, err := Open(t.Context(), options(t, st))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s
+}
+
+// fill sets 20 keys to a value, which takes several entries.
+func fill(t *testing.T, s *Store, value string) *Batch {
+	b := s.Begin(t.Context())
+	for i := range 20 {
+		b.Set(fmt.Append(nil, "key ", i), []byte(value))
+	}
+	return b
+}
+
+func want(t *testing.T, s *Store, value string) {
+	t.Helper()
+	for i := range 20 {
+		got, closer, err := s.db.Get(fmt.Append(nil, "key ", i))
+		if err != nil || string(got) != value {
+			t.Fatalf("key %d is %q, %v, want %q", i, got, err, value)
+		}
+		_ = closer.Close()
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestBatchesAreAtomic(t *testing.T) {
+	st := store.NewMem(vfs.Default)
+	s := open(t, st)
+	must(t, fill(t, s, "first").Commit())
+	fill(t, s, "abandoned")
+	want(t, s, "first")
+	must(t, s.Begin(t.Context()).Commit())
+	s = open(t, st)
+	want(t, s, "first")
+	must(t, s.takeBase(t.Context()))
+	must(t, fill(t, s, "second").Commit())
+	want(t, open(t, st), "second")
+}
+
+// The entry that fences a writer must survive the truncation of the log.
+func TestOldWriterStaysFenced(t *testing.T) {
+	st := store.NewMem(vfs.Default)
+	old := open(t, st)
+	must(t, fill(t, old, "old").Commit())
+	for range 2 {
+		s := open(t, st)
+		must(t, fill(t, s, "new").Commit())
+		must(t, s.takeBase(t.Context()))
+	}
+	if err := fill(t, old, "lost").Commit(); !errors.Is(err, ErrFenced) || !errors.Is(old.takeBase(t.Context()), ErrFenced) {
+		t.Fatalf("the old writer has got %v", err)
+	}
+	s := open(t, st)
+	want(t, s, "new")
+	if entries, _ := s.sequences(t.Context(), "log"); len(entries) != 4 {
+		t.Errorf("the log has the entries %v, want only the claims", entries)
+	}
+}
+
+func TestDamagedLogIsReported(t *testing.T) {
+	for part, damage := range map[string]func(store.Storage, string) error{
+		"checksum": func(st store.Storage, key string) error {
+			return st.Put(t.Context(), key, bytes.NewReader(make([]byte, 50)), 50)
+		},
+		"not found": func(st store.Storage, key string) error { return st.Delete(t.Context(), key) },
+	} {
+		st := store.NewMem(vfs.Default)
+		s := open(t, st)
+		must(t, fill(t, s, "value").Commit())
+		must(t, damage(st, s.key("log", 2)))
+		if _, err := Open(t.Context(), options(t, st)); err == nil || !strings.Contains(err.Error(), "entry 2") || !strings.Contains(err.Error(), part) {
+			t.Errorf("got %v, want %q", err, part)
+		}
+	}
+}

@@ -300,8 +300,8 @@ BEAM_RUNS     ?= go.loopback go.process $(if $(BEAM_SUITES),go.external) \
 DIR ?= $(SQL_SUITES)
 
 .PHONY: sql-suites
-sql-suites: ## run the sqllogictest files in DIR, and list the kinds of differences
-	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./sql/session | grep -vE '^ *(=== |--- PASS)'
+sql-suites: ## run the sqllogictest files in DIR (with WIRE=1, in a database over the PostgreSQL protocol), and list the kinds of differences
+	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./sql/$(if $(WIRE),pgwire,session) | grep -vE '^ *(=== |--- PASS)'
 
 # The floors are the numbers of statements that pass today. Raise them when more do.
 SQL_SUITES ?= .cache/sql
@@ -312,6 +312,7 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
 	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1561)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
+	$(call stage,RisingWave streaming as materialized views,$(MAKE) sql-suites WIRE=1 DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=624)
 	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
 		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/orc ./sql/session)
 

@@ -68,8 +68,9 @@ func TestSettingFunctions(t *testing.T) {
 
 func TestParametersOfCatalogQueries(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
-	const text = "select array_agg(oid) from pg_type where oid = any($1::oid[]) and pg_table_size($2) = 0 and $3::regtype = oid"
-	if got := c.exec(text, "{20,23}", "pg_am", "bigint"); len(got) != 1 || got[0] != "{20}" {
+	const text = `with recursive t(oid) as (select oid from pg_type where oid = any($1::oid[]) union select typelem from pg_type join t using (oid))
+		select array_agg(oid) from t where pg_table_size($2) = 0 and $3::regtype = oid`
+	if got := c.exec(text, "{1016,23}", "pg_am", "bigint"); len(got) != 1 || got[0] != "{20}" {
 		t.Errorf("got %q", got)
 	}
 	statements, _ := c.Parse(text)

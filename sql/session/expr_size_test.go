@@ -30,3 +30,17 @@ func TestRepeatedOperands(t *testing.T) {
 		}
 	}
 }
+
+func TestLongUnion(t *testing.T) {
+	branches := make([]string, 1000)
+	for i := range branches {
+		branches[i] = fmt.Sprintf("SELECT %d, NULL", i/2)
+	}
+	branches[1] = "SELECT x, 1.5 FROM generate_series(1000, 1001) g (x)"
+	for operator, want := range map[string]string{" UNION ALL ": "1001 251501 3.0", " UNION ": "502 126751 3.0"} {
+		query := "SELECT concat_ws(' ', count(*), sum(a), sum(b)) FROM (" + strings.Join(branches, operator) + ") u (a, b)"
+		if got := explained(t, &Session{}, query); got != want {
+			t.Errorf("%s: got %s, want %s", operator, got, want)
+		}
+	}
+}

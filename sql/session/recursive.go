@@ -42,6 +42,7 @@ func (n *Session) Recurse(ctx context.Context, r *bind.Recursion) (logical.Table
 	all := &exec.Stored{Of: r.Schema}
 	switch {
 	case n.compiling == nil:
+		r.Skipped = true
 		return all, nil
 	case n.compiling.Checkpoints || n.Distributed:
 		return nil, parse.Errorf(r.Place, r.Name, "is recursive, which the plan of a job with checkpoints or on a cluster cannot be").

@@ -29,6 +29,8 @@ type Recursion struct {
 	Anchor   logical.Node
 	// Step returns the plan that computes further rows from those of the previous iteration.
 	Step func(previous logical.Table) (logical.Node, error)
+	// Skipped is set by an [Evaluator] that has computed no rows, because the plan will not run.
+	Skipped bool
 }
 
 // workingTable is the table through which the step of a recursive CTE refers to the CTE.
@@ -38,12 +40,19 @@ type workingTable struct {
 	// keys are the values of the outer query by which the CTE is correlated. The table then has the rows for all possible values,
 	// which are in its last columns.
 	keys []logical.Expr
+	// parts are the anchor and the step of a CTE that was skipped. The plan includes them, so that it has all expressions of the
+	// query, from which the types of parameters are inferred.
+	parts []logical.Node
 }
 
 // rowsOf returns the rows of a scan of the table that belong to the current row of the outer query.
 func (w *workingTable) rowsOf(scan *logical.Scan) logical.Node {
+	var rows logical.Node = scan
+	if w.parts != nil {
+		rows = &logical.Union{Inputs: append([]logical.Node{scan}, w.parts...)}
+	}
 	if w.keys == nil {
-		return scan
+		return rows
 	}
 	all := logical.Identity(scan.Columns())
 	width := len(all) - len(w.keys)
@@ -51,7 +60,7 @@ func (w *workingTable) rowsOf(scan *logical.Scan) logical.Node {
 	for i, k := range w.keys {
 		equal = append(equal, logical.BoolCall(scan.Place, "=", all[width+i].Expr, k))
 	}
-	return &logical.Project{Input: logical.WithFilter(scan, equal), Items: all[:width]}
+	return &logical.Project{Input: logical.WithFilter(rows, equal), Items: all[:width]}
 }
 
 // liftEqualities decorrelates a part of a recursive CTE that refers to the query at a level only by equalities in one filter. It
@@ -144,7 +153,12 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 		return nil, err
 	}
 	rows, err := p.catalog.(Evaluator).Recurse(p.ctx, r)
-	return &workingTable{Table: rows, keys: working.keys}, err
+	result := &workingTable{Table: rows, keys: working.keys}
+	if err == nil && r.Skipped {
+		first, err = r.Step(rows)
+		result.parts = []logical.Node{r.Anchor, first}
+	}
+	return result, err
 }
 
 func (p *binder) checkRecursion(w *cte, working *workingTable, parts logical.Node) error {

@@ -25,6 +25,10 @@ func commonType(a, b table.Type) (table.Type, bool) {
 		return a, true
 	case a.Kind == 0:
 		return b, true
+	case logical.SystemTypeOf(a).IsAlias() && isInteger(b) && logical.SystemTypeOf(b) == 0:
+		return a, true
+	case logical.SystemTypeOf(b).IsAlias() && isInteger(a) && logical.SystemTypeOf(a) == 0:
+		return b, true
 	case isNumber(a) && isNumber(b):
 		switch x, y := numeric[a.Kind], numeric[b.Kind]; {
 		case a.Kind == table.Decimal && b.Kind == table.Decimal:
@@ -145,6 +149,9 @@ func TypeOf(t *parse.Type) (table.Type, error) {
 	case k == 0 && (t.Name == "char" || t.Name == "character"):
 		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it pads strings with spaces").Instead("use text").
 			WithState(parse.FeatureNotSupported)
+	case k == 0 && logical.SystemTypeNamed(t.Name) != 0:
+		return table.Type{}, parse.Errorf(t.Place, word, "is supported only in the CAST of a single value, in a database").
+			Instead("use oid or text").WithState(parse.FeatureNotSupported)
 	case k == 0 && t.Name == "tinyint":
 		return table.Type{}, parse.Errorf(t.Place, word, "is not a PostgreSQL type").Instead("use smallint").WithState(parse.UndefinedObject)
 	case k == 0:

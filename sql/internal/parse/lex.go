@@ -223,7 +223,7 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 				b.WriteString(value)
 				i += length - 2
 				continue
-			} else if length > 0 || l.text[i]|0x20 == 'u' {
+			} else if length > 0 || l.text[i] == 'u' || strings.HasPrefix(l.text[i:], "U0") {
 				return "", Errorf(at, l.text[i-1:i+1], "begins an invalid escape").Instead(`write \uXXXX with a code point other than 0`)
 			}
 			c = l.text[i]

@@ -89,13 +89,20 @@ func Has(schema, name string) bool { return definitionOf(schema, name) != nil }
 // row has the values of a row by column. An omitted value is NULL or, if the column is NOT NULL, the zero value.
 type row map[string]any
 
-// Relation returns the rows of a system relation, for which [Has] must be true.
-func (s *Snapshot) Relation(schema, name string) (*exec.Stored, error) {
+// Relation returns the rows of a system relation, for which [Has] must be true. Only one goroutine may call it.
+func (s *Snapshot) Relation(schema, name string) (_ *exec.Stored, err error) {
 	d := definitionOf(schema, name)
+	if s.built[d] == nil {
+		s.built[d], err = s.build(d)
+	}
+	return s.built[d], err
+}
+
+func (s *Snapshot) build(d *definition) (*exec.Stored, error) {
 	out := &exec.Stored{Of: table.Schema{Columns: d.columns}}
-	build := catalogRows[name]
-	if schema == InformationSchema {
-		build = informationRows[name]
+	build := catalogRows[d.name]
+	if d.schema == InformationSchema {
+		build = informationRows[d.name]
 	}
 	if build == nil {
 		return out, nil
@@ -128,7 +135,7 @@ func (s *Snapshot) Relation(schema, name string) (*exec.Stored, error) {
 			v.Settle(chunk.Rows + 1)
 		}
 		if chunk.Rows++; used != len(r) {
-			panic(fmt.Sprintf("pgcatalog: %s lacks a column of %v", name, r))
+			panic(fmt.Sprintf("pgcatalog: %s lacks a column of %v", d.name, r))
 		}
 	})
 	return out, nil

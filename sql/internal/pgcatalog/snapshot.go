@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -53,16 +54,17 @@ type Unstored struct {
 	Columns func() []table.Column
 }
 
-// Snapshot has the system relations and functions of one statement. Any goroutine may use it.
+// Snapshot has the system relations and functions of one statement. Any goroutine may run its functions.
 type Snapshot struct {
 	Environment
 	ctx   context.Context
 	model func() (*model, error)
+	built map[*definition]*exec.Stored
 }
 
 // New returns the snapshot of a statement, which has the given context. It does no work until it is used.
 func New(ctx context.Context, e Environment) *Snapshot {
-	s := &Snapshot{Environment: e, ctx: ctx}
+	s := &Snapshot{Environment: e, ctx: ctx, built: map[*definition]*exec.Stored{}}
 	s.model = sync.OnceValues(s.newModel)
 	return s
 }

@@ -256,6 +256,12 @@ n|root
 3|1
 NULL|NULL
 
+select array['pg_am'::regclass, 1259], case when false then 0 else 'pg_am'::regclass end as c, array_agg(oid), 2601 in
+  ('pg_am'::regclass, 1) as found from pg_am where oid = 2
+----
+array|c|array_agg|found
+{pg_am,pg_class}|pg_am|{2}|t
+
 select * from nowhere
 ----
 ERROR 42P01

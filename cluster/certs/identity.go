@@ -224,6 +224,22 @@ func (t *trust) check(chain []*x509.Certificate, usage x509.ExtKeyUsage, now tim
 // Executor makes what an executor of the job needs, as PEM: the CA, and a pair which this
 // identity, an agent's or server's, has signed. It ends when the own certificate does, at the latest.
 func (id *Identity) Executor(job, name string, ttl time.Duration) (ca []byte, pair Pair, err error) {
+	return id.executor(job, name, ttl, nil)
+}
+
+// Listener is like [Identity.Executor], for a child process that accepts clients at this agent's address. Its
+// certificate has the agent's host names and addresses, which those clients compare.
+func (id *Identity) Listener(name string, ttl time.Duration) (Pair, error) {
+	own := id.now().own.Leaf
+	hosts := slices.Clone(own.DNSNames)
+	for _, ip := range own.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	_, pair, err := id.executor("@"+name, name, ttl, hosts) // No job has such a name.
+	return pair, err
+}
+
+func (id *Identity) executor(job, name string, ttl time.Duration, hosts []string) (ca []byte, pair Pair, err error) {
 	t := id.now()
 	key, ok := t.own.PrivateKey.(crypto.Signer)
 	if !ok || t.role != Agent && t.role != Server || t.signer == nil {
@@ -235,7 +251,7 @@ func (id *Identity) Executor(job, name string, ttl time.Duration) (ca []byte, pa
 	// The name is for people: what it may do follows from the job. The end of a long one has the executor's number.
 	name = name[max(0, len(name)-maxName):]
 	a := &Authority{t.signer, key}
-	if pair, err = a.Issue(Wanted{Role: Executor, Name: name, Job: job, TTL: ttl}, id.opts.Now()); err != nil {
+	if pair, err = a.Issue(Wanted{Role: Executor, Name: name, Job: job, Hosts: hosts, TTL: ttl}, id.opts.Now()); err != nil {
 		return nil, Pair{}, err
 	}
 	pair.Cert = append(pair.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: t.signer.Raw})...)

@@ -32,8 +32,17 @@ type Meta struct {
 	// Level is the highest level of registry commands that a server supports. Releases that support only level 1 omit it.
 	Level int `json:"level,omitempty"`
 	// Instance is another number each time the agent starts. Open sets it.
-	Instance uint32  `json:"instance,omitempty"`
-	Streams  Streams `json:"streams,omitzero"`
+	Instance uint32   `json:"instance,omitempty"`
+	Streams  Streams  `json:"streams,omitzero"`
+	Database Database `json:"database,omitzero"`
+}
+
+// Database is a server's part in running the SQL server.
+type Database struct {
+	// Relay is the address to which other agents forward clients.
+	Relay string `json:"relay,omitempty" msgpack:"w,omitempty"`
+	// Checksum identifies the storage and the key, on which the servers must agree.
+	Checksum uint32 `json:"checksum,omitempty" msgpack:"u,omitempty"`
 }
 
 // Streams is a member's part in stream storage that several agents share.
@@ -67,6 +76,7 @@ type wireMeta struct {
 	Instance uint32 `msgpack:"i,omitempty"`
 	Level    int    `msgpack:"c,omitempty"`
 	Streams  `msgpack:",inline"`
+	Database `msgpack:",inline"`
 }
 
 func (m *Meta) encode() ([]byte, error) {
@@ -75,7 +85,7 @@ func (m *Meta) encode() ([]byte, error) {
 		tags.Set(k, v)
 	}
 	n := &m.Node
-	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level, m.Streams}
+	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level, m.Streams, m.Database}
 	data, err := msgpack.Marshal(&w)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
@@ -118,7 +128,7 @@ func decodeMeta(id string, data []byte) (m Meta, err error) {
 	}
 	m = Meta{
 		Node: api.Node{ID: api.NodeID(id), Name: w.Name, Zone: w.Zone, Server: w.Server, Slots: w.Slots, RPC: w.RPC, HTTP: w.HTTP, Version: w.Version},
-		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level, Streams: w.Streams,
+		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level, Streams: w.Streams, Database: w.Database,
 	}
 	for k, v := range tags {
 		if m.Node.Tags == nil {

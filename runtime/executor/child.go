@@ -85,7 +85,7 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 	// A program that was written a moment ago may be busy: a process that is being forked
 	// elsewhere in this one holds the file until it has become another program.
 	for try := 0; ; try++ {
-		attr.Sys.Credential = m.o.User.credential()
+		attr.Sys.Credential = m.o.User.Credential()
 		m.spawner.Do(func() { l.p, err = m.o.testing.start(c.Path, c.Args, attr) })
 		if into && refusesCgroup(err) { // it is put there a moment later
 			into, attr.Sys = false, in.attributes(false)

@@ -92,7 +92,7 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 		maps.Copy(job.Env, a.Job.Env)
 	}
 	env, err := environment(job, dir, m.inherit, func(name string) (string, error) {
-		value, err := readSecret(m.o.Secrets, name, a.Job.By)
+		value, err := ReadSecret(m.o.Secrets, name, a.Job.By)
 		secrets = append(secrets, value)
 		return value, err
 	})

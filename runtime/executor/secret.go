@@ -22,9 +22,9 @@ const maxSecret = 64 << 10
 // list in the token file would open a secret to everyone once its last token is revoked.
 const tokensSuffix = ".tokens"
 
-// readSecret returns the value of a secret for a job that the named token submitted. A final line ending is not part
+// ReadSecret returns the value of a secret for a job that the named token submitted. A final line ending is not part
 // of the value. Errors never contain the value.
-func readSecret(dir, name, submitter string) (_ string, err error) {
+func ReadSecret(dir, name, submitter string) (_ string, err error) {
 	if err := checkName("secret", name); err != nil {
 		return "", err
 	}

@@ -101,10 +101,10 @@ touch ../beside || echo not beside`))
 
 func TestTokenListIsNoSecret(t *testing.T) {
 	dir := plant(t, t.TempDir(), map[string]string{"db": "planted-value", "db.tokens": "ada\n", "api.tokens": "planted-tokens"})
-	if value, err := readSecret(dir, "db.tokens", "bob"); err == nil {
+	if value, err := ReadSecret(dir, "db.tokens", "bob"); err == nil {
 		t.Errorf("the list was provided as a secret: %q", value)
 	}
-	if value, err := readSecret(dir, "api.tokens", "bob"); err != nil || value != "planted-tokens" {
+	if value, err := ReadSecret(dir, "api.tokens", "bob"); err != nil || value != "planted-tokens" {
 		t.Errorf("a secret that only has the suffix is %q, %v", value, err)
 	}
 }

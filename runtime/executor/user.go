@@ -88,7 +88,8 @@ func (u *User) permitted(info fs.FileInfo) bool {
 }
 
 // credential returns what a process is started with: nil for the agent's own user.
-func (u *User) credential() *syscall.Credential {
+// Credential returns what a process needs to start as the user. It is nil for a nil user.
+func (u *User) Credential() *syscall.Credential {
 	if u == nil {
 		return nil
 	}

@@ -354,6 +354,8 @@ type Caller struct {
 	Role string `json:"role"`
 	// Version is the server's version.
 	Version string `json:"version"`
+	// Database reports that the cluster has a SQL server.
+	Database bool `json:"database,omitempty"`
 }
 
 // LeaderInfo identifies the leader.

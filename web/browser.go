@@ -130,5 +130,5 @@ func (s *Server) logOut(c *call) (any, error) {
 }
 
 func (s *Server) caller(c *call) (any, error) {
-	return api.Caller{Name: c.who.Name, Role: string(c.who.Role), Version: s.backend.Health().Version}, nil
+	return api.Caller{Name: c.who.Name, Role: string(c.who.Role), Version: s.backend.Health().Version, Database: s.opts.Database != nil}, nil
 }

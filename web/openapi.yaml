@@ -1180,6 +1180,46 @@ paths:
           content: {application/octet-stream: {schema: {type: string, format: binary}}}
         default:
           $ref: "#/components/responses/Error"
+  /v1/database/catalog:
+    get:
+      operationId: getCatalog
+      summary: "List the databases of the SQL server, with the lineage, state, size and cost of their objects"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Catalog"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/database/query:
+    post:
+      operationId: queryDatabase
+      summary: "Run SQL in a database, and return the result; statements that change something require the role submit"
+      description: "Requires a token with the role data."
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/DatabaseQuery"}}}
+      responses:
+        "200":
+          description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/SQLView"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/database/session:
+    get:
+      operationId: openDatabaseSession
+      summary: "Turn this connection into one of the PostgreSQL protocol, with Upgrade: postgresql; the password is the token"
+      description: "Requires a token with the role data."
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default:
+          $ref: "#/components/responses/Error"
 components:
   securitySchemes:
     token:
@@ -1412,7 +1452,21 @@ components:
         version:
           description: "Version is the server's version."
           type: string
+        database:
+          description: "Database reports that the cluster has a SQL server."
+          type: boolean
       required: [role, version]
+    Catalog:
+      description: "Catalog describes the databases of the SQL server."
+      type: object
+      properties:
+        agent:
+          description: "Agent is the name of the agent that runs the SQL server."
+          type: string
+        databases:
+          type: array
+          items: {$ref: "#/components/schemas/Database"}
+      required: [agent, databases]
     CheckpointBook:
       description: "CheckpointBook holds the record counts of one operator, summed over its subtasks."
       type: object
@@ -1593,6 +1647,87 @@ components:
           type: array
           items: {$ref: "#/components/schemas/CheckpointChainStats"}
       required: [epoch, attempt, kind, status, triggered, duration, start_delay, acknowledged, tasks, added_bytes]
+    Database:
+      description: "Database describes a database and its objects."
+      type: object
+      properties:
+        name:
+          type: string
+        checkpoint:
+          description: "Checkpoint is the number of the latest checkpoint."
+          type: integer
+        committed:
+          description: "Committed is the time of that checkpoint, in Unix microseconds."
+          type: integer
+        error:
+          description: "Error is the reason why no checkpoint can be committed, if there is one."
+          type: string
+        objects:
+          type: array
+          items: {$ref: "#/components/schemas/DatabaseObject"}
+      required: [name, checkpoint, committed, objects]
+    DatabaseObject:
+      description: "DatabaseObject is a table, source, view, index or sink."
+      type: object
+      properties:
+        id:
+          type: string
+        schema:
+          type: string
+        name:
+          type: string
+        kind:
+          type: string
+        state:
+          description: "State is ready, backfilling, replacing, recovering, retrying or failed. It is empty if nothing is stored for the object."
+          type: string
+        error:
+          description: "Error is the cause of the state retrying or failed."
+          type: string
+        inputs:
+          description: "Inputs has the ids of the objects that this one depends on."
+          type: array
+          items: {type: string}
+        rows:
+          description: "Rows and Bytes measure the stored rows."
+          type: integer
+        bytes:
+          type: integer
+        state_bytes:
+          description: "StateBytes is the size of the keyed state of the object's job."
+          type: integer
+        changed:
+          description: "Changed is the time of the latest change to the rows, in Unix microseconds, or 0."
+          type: integer
+        lag_seconds:
+          description: "LagSeconds is how far the object is behind its inputs. It is absent if that is unknown, as after a failure."
+          type: number
+        busy_seconds:
+          description: "BusySeconds is the time that the object's job has worked since the SQL server started."
+          type: number
+        rows_in:
+          description: "RowsIn and RowsOut count the changes that the job has read and emitted in that time."
+          type: integer
+        rows_out:
+          type: integer
+        backfill_rows:
+          description: "BackfillRows is the number of rows that a backfill has read, of about BackfillTotal."
+          type: integer
+        backfill_total:
+          type: integer
+        definition:
+          description: "Definition is the object's SQL. It requires the role data."
+          type: string
+      required: [id, schema, name, kind, inputs, rows, bytes, state_bytes, changed, busy_seconds, rows_in, rows_out]
+    DatabaseQuery:
+      description: "DatabaseQuery is a script to run in a new session of a database. Each statement commits, unless it is between BEGIN and COMMIT. The result is that of the last statement that returns rows."
+      type: object
+      properties:
+        database:
+          type: string
+        text:
+          type: string
+      required: [database, text]
     Done:
       description: "Done is the response to a request that changed something."
       type: object

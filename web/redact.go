@@ -114,6 +114,20 @@ func publicSchedule(s api.ScheduleInfo) api.ScheduleInfo {
 	return s
 }
 
+// publicDatabase withholds errors, which may quote rows, and definitions, which may have literals and addresses.
+func publicDatabase(d api.Database) api.Database {
+	if d.Error != "" {
+		d.Error = withheld
+	}
+	d.Objects = mapped(d.Objects, func(o api.DatabaseObject) api.DatabaseObject {
+		if o.Definition = ""; o.Error != "" {
+			o.Error = withheld
+		}
+		return o
+	})
+	return d
+}
+
 // mapped applies f to a copy of items, which the backend may still use.
 func mapped[T any](items []T, f func(T) T) []T {
 	items = slices.Clone(items)
@@ -147,6 +161,9 @@ func (c *call) redact(response any) any {
 			}
 			return c
 		})
+		return r
+	case api.Catalog:
+		r.Databases = mapped(r.Databases, publicDatabase)
 		return r
 	case api.JobEvent:
 		return publicEvent(r)

@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -246,7 +247,7 @@ var routes = []route{
 }
 
 func init() {
-	routes = append(routes, storageRoutes...)
+	routes = slices.Concat(routes, storageRoutes, databaseRoutes)
 	for i := range routes {
 		if r := &routes[i]; r.method == http.MethodGet && !r.local {
 			r.query = with(r.query, []param{staleRead})

@@ -57,6 +57,8 @@ type Options struct {
 	// Streams returns the stream storage, or the reason why this server does not serve it. In that case a follower
 	// forwards the request. It is nil if the server has no stream storage.
 	Streams func() (Streams, error)
+	// Database is the SQL server. It is nil if this server has none.
+	Database Database
 	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since
 	// the server started. Default: always.
 	CaughtUp func() (now, ever bool)
@@ -122,6 +124,7 @@ type Server struct {
 	strange  *rateLimits   // failures, by address
 	running  semaphore
 	uploads  semaphore
+	sessions semaphore
 	lookups  lookupCounts
 
 	produces, fetches, backups, reads, commits, largeCommits semaphore
@@ -133,7 +136,7 @@ func New(b Backend, o Options) *Server {
 	o.EnsureDefaults()
 	s := &Server{backend: b, opts: o, mux: http.NewServeMux(), sites: http.NewCrossOriginProtection(),
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
-		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads),
+		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads), sessions: make(semaphore, maxSessions),
 		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups),
 		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers), largeCommits: make(semaphore, maxTransfers)}
 	for i := range routes {

@@ -27,9 +27,14 @@ func (s *Server) sql(c *call) (any, error) {
 		return nil, api.Errorf(api.CodeNotFound, "this process does not run SQL").WithHint("send the query to a server of a cluster")
 	}
 	c.auditStatement(r.Text)
+	return c.streamViews(func(show func(*api.SQLView) error) error { return s.opts.SQL.RunSQL(c.ctx, &r, show) })
+}
+
+// streamViews responds with a line for each view that run shows.
+func (c *call) streamViews(run func(show func(*api.SQLView) error) error) (any, error) {
 	out := newLines(c.w)
 	return out.finish(c, out.keepAlive(func() error {
-		return s.opts.SQL.RunSQL(c.ctx, &r, func(v *api.SQLView) error {
+		return run(func(v *api.SQLView) error {
 			if v.Mistake != nil { // without its message, which may quote a record
 				c.result = invalid("the statement failed")
 			}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,6 +115,19 @@ func (c *Client) dialState(ctx context.Context, job string) (*frames.Caller, err
 	if c.config.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.config.Token)
 	}
+	conn, err := c.dialHTTP1(ctx, &to)
+	if err != nil {
+		return nil, err
+	}
+	caller, answer, err := frames.Ask(conn, r, api.StateProtocol, dialWithin)
+	if answer != nil {
+		return nil, errorOf(answer, to.Host)
+	}
+	return caller, err
+}
+
+// dialHTTP1 returns a connection that can be upgraded to another protocol.
+func (c *Client) dialHTTP1(ctx context.Context, to *url.URL) (net.Conn, error) {
 	port := to.Port()
 	if port == "" {
 		port = to.Scheme // they are known by name
@@ -137,9 +151,5 @@ func (c *Client) dialState(ctx context.Context, job string) (*frames.Caller, err
 		}
 		conn = t
 	}
-	caller, answer, err := frames.Ask(conn, r, api.StateProtocol, dialWithin)
-	if answer != nil {
-		return nil, errorOf(answer, to.Host)
-	}
-	return caller, err
+	return conn, nil
 }

@@ -18,6 +18,8 @@ export type Frame = Schemas["FlameFrame"];
 export type Finding = Schemas["Finding"];
 export type Sample = Schemas["Sample"];
 export type Stream = Schemas["StreamInfo"];
+export type Database = Schemas["Database"];
+export type DatabaseObject = Schemas["DatabaseObject"];
 
 /** Refused is an error response, with a hint on how to resolve it. */
 export class Refused extends Error {

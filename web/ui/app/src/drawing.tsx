@@ -140,7 +140,7 @@ function Exchange({ line: l, from }: { line: Line; from?: Operator }) {
 }
 
 /** short elides the middle of a name, because names usually differ at the end. */
-function short(name: string, most: number): string {
+export function short(name: string, most: number): string {
   const half = (most - 1) >> 1;
   return name.length > most ? `${name.slice(0, most - 1 - half)}…${name.slice(-half)}` : name;
 }

@@ -15,6 +15,7 @@ import { SchedulePage, Schedules } from "./schedules";
 import { SQL } from "./sql";
 import { StreamPage, Streams } from "./streams";
 import { Submit } from "./submit";
+import { Views } from "./views";
 import "./style.css";
 import "./visible";
 
@@ -42,7 +43,8 @@ function App() {
           {tab("", "Jobs")}
           {tab("schedules", "Schedules")}
           {tab("streams", "Streams")}
-          {["submit", "admin"].includes(me.value?.role ?? "") && tab("sql", "SQL")}
+          {me.value?.database && tab("views", "Views")}
+          {["submit", "admin", ...(me.value?.database ? ["data"] : [])].includes(me.value?.role ?? "") && tab("sql", "SQL")}
           {tab("agents", "Agents")}
           {me.value?.role === "admin" && tab("audit", "Audit")}
         </nav>
@@ -56,7 +58,8 @@ function App() {
         {first === "jobs" && path[1] && <JobPage name={path[1]} key={path[1]} />}
         {first === "schedules" && (path[1] ? <SchedulePage name={path[1]} key={path[1]} /> : <Schedules />)}
         {first === "streams" && (path[1] ? <StreamPage name={path[1]} key={path[1]} /> : group ? <GroupPage name={group} /> : <Streams />)}
-        {first === "sql" && <SQL />}
+        {first === "views" && <Views />}
+        {first === "sql" && me.value && <SQL />}
         {first === "agents" && <Agents />}
         {first === "audit" && <Audit />}
         {first === "submit" && <Submit />}

@@ -1371,6 +1371,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/database/catalog": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the databases of the SQL server, with the lineage, state, size and cost of their objects
+         * @description Requires a token with the role read.
+         */
+        get: operations["getCatalog"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/database/query": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run SQL in a database, and return the result; statements that change something require the role submit
+         * @description Requires a token with the role data.
+         */
+        post: operations["queryDatabase"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/database/session": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Turn this connection into one of the PostgreSQL protocol, with Upgrade: postgresql; the password is the token
+         * @description Requires a token with the role data.
+         */
+        get: operations["openDatabaseSession"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -1507,6 +1567,14 @@ export interface components {
             role: string;
             /** @description Version is the server's version. */
             version: string;
+            /** @description Database reports that the cluster has a SQL server. */
+            database?: boolean;
+        };
+        /** @description Catalog describes the databases of the SQL server. */
+        Catalog: {
+            /** @description Agent is the name of the agent that runs the SQL server. */
+            agent: string;
+            databases: components["schemas"]["Database"][];
         };
         /** @description CheckpointBook holds the record counts of one operator, summed over its subtasks. */
         CheckpointBook: {
@@ -1615,6 +1683,54 @@ export interface components {
             reason?: string;
             /** @description Chains has the details by chain. In a large job they are omitted for older checkpoints. */
             chains?: components["schemas"]["CheckpointChainStats"][];
+        };
+        /** @description Database describes a database and its objects. */
+        Database: {
+            name: string;
+            /** @description Checkpoint is the number of the latest checkpoint. */
+            checkpoint: number;
+            /** @description Committed is the time of that checkpoint, in Unix microseconds. */
+            committed: number;
+            /** @description Error is the reason why no checkpoint can be committed, if there is one. */
+            error?: string;
+            objects: components["schemas"]["DatabaseObject"][];
+        };
+        /** @description DatabaseObject is a table, source, view, index or sink. */
+        DatabaseObject: {
+            id: string;
+            schema: string;
+            name: string;
+            kind: string;
+            /** @description State is ready, backfilling, replacing, recovering, retrying or failed. It is empty if nothing is stored for the object. */
+            state?: string;
+            /** @description Error is the cause of the state retrying or failed. */
+            error?: string;
+            /** @description Inputs has the ids of the objects that this one depends on. */
+            inputs: string[];
+            /** @description Rows and Bytes measure the stored rows. */
+            rows: number;
+            bytes: number;
+            /** @description StateBytes is the size of the keyed state of the object's job. */
+            state_bytes: number;
+            /** @description Changed is the time of the latest change to the rows, in Unix microseconds, or 0. */
+            changed: number;
+            /** @description LagSeconds is how far the object is behind its inputs. It is absent if that is unknown, as after a failure. */
+            lag_seconds?: number;
+            /** @description BusySeconds is the time that the object's job has worked since the SQL server started. */
+            busy_seconds: number;
+            /** @description RowsIn and RowsOut count the changes that the job has read and emitted in that time. */
+            rows_in: number;
+            rows_out: number;
+            /** @description BackfillRows is the number of rows that a backfill has read, of about BackfillTotal. */
+            backfill_rows?: number;
+            backfill_total?: number;
+            /** @description Definition is the object's SQL. It requires the role data. */
+            definition?: string;
+        };
+        /** @description DatabaseQuery is a script to run in a new session of a database. Each statement commits, unless it is between BEGIN and COMMIT. The result is that of the last statement that returns rows. */
+        DatabaseQuery: {
+            database: string;
+            text: string;
         };
         /** @description Done is the response to a request that changed something. */
         Done: {
@@ -4848,6 +4964,83 @@ export interface operations {
         };
     };
     backupStreams: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getCatalog: {
+        parameters: {
+            query?: {
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Catalog"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    queryDatabase: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DatabaseQuery"];
+            };
+        };
+        responses: {
+            /** @description One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": components["schemas"]["SQLView"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    openDatabaseSession: {
         parameters: {
             query?: never;
             header?: never;

@@ -1,6 +1,8 @@
-import { useEffect, useRef, useState } from "preact/hooks";
-import { ask, follow, type Job, job as jobPath, Refused, type Schemas } from "./api";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { ask, follow, get, type Job, job as jobPath, Refused, type Schemas } from "./api";
 import { count } from "./format";
+import { useLive } from "./hooks";
+import { Me, useMay } from "./me";
 import { Dialog, Notice } from "./parts";
 import { go, to } from "./place";
 
@@ -10,6 +12,9 @@ type Spec = Schemas["JobSpec"];
 const example = `CREATE TABLE clicks (page integer) WITH (connector = 'datagen', 'rows-per-second' = '1000');
 
 SELECT abs(page % 5) AS page, count(*) FROM clicks GROUP BY 1;
+`;
+
+const databaseExample = `SELECT name, kind, state FROM weir_catalog.objects ORDER BY name;
 `;
 
 /** useKept stores a string across reloads. It avoids the URL, which ends up in browser histories and logs. */
@@ -30,7 +35,10 @@ function offset(text: string, line: number, column: number): number {
 const written = (name: string) => (/^[a-z_][a-z0-9_]*$/i.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
 
 export function SQL() {
-  const [text, write] = useKept("sql", example);
+  const served = !!useContext(Me)?.database;
+  const [text, write] = useKept("sql", served ? databaseExample : example);
+  const [kept, connect] = useKept("sql-database", "weir");
+  const database = served ? kept : "";
   const [view, show] = useState<View>();
   const [tables, know] = useState<View["tables"]>([]);
   const [error, fail] = useState<Refused>();
@@ -51,7 +59,8 @@ export function SQL() {
     show(undefined);
     fail(undefined);
     try {
-      await follow<View>("POST", "/v1/sql", { body: { text }, signal: mine.signal }, (views) => {
+      const [path, body] = database ? ["/v1/database/query", { database, text }] : ["/v1/sql", { text }];
+      await follow<View>("POST", path, { body, signal: mine.signal }, (views) => {
         const v = views[views.length - 1]!;
         show(v);
         if (v.tables.length || (v.done && !v.mistake)) know(v.tables); // A typo does not clear the table list.
@@ -72,7 +81,7 @@ export function SQL() {
     <div class="sql">
       <aside aria-label="Tables">
         <h2>Tables</h2>
-        {!tables.length && <p class="reason">Run the query to list its tables here.</p>}
+        {!tables.length && <p class="reason">Run the query to list {database ? "the" : "its"} tables here.</p>}
         {tables.map((t) => (
           <details key={t.name} open>
             <summary>{t.name}</summary>
@@ -86,6 +95,7 @@ export function SQL() {
       </aside>
       <div>
         <h1>SQL</h1>
+        {served && <ChooseDatabase name={database} choose={(name) => (connect(name), setRunning(undefined), show(undefined), know([]))} />}
         <textarea
           ref={editor}
           aria-label="Query"
@@ -105,15 +115,36 @@ export function SQL() {
           <span class="reason">{view?.columns.length ? said(view, !!running) : running && "Running …"}</span>
         </p>
         {error && <Notice error={error} />}
-        {view?.notes?.map((n) => (
-          <p key={n} class="reason">
+        {view?.notes?.map((n, i) => (
+          <p key={i} class="reason">
             {n}
           </p>
         ))}
         {!!view?.columns.length && <Result of={view} />}
-        {!!view?.columns.length && <MakeJob text={text} inserts={!!view.inserts} tables={tables.filter((t) => t.writable).map((t) => t.name)} blame={blame} fail={fail} />}
+        {!!view?.columns.length && !database && <MakeJob text={text} inserts={!!view.inserts} tables={tables.filter((t) => t.writable).map((t) => t.name)} blame={blame} fail={fail} />}
       </div>
     </div>
+  );
+}
+
+/** ChooseDatabase selects where the script runs. The empty name stands for no database. */
+function ChooseDatabase({ name, choose }: { name: string; choose: (name: string) => void }) {
+  const catalog = useLive<Schemas["Catalog"]>((_, signal) => get("/v1/database/catalog", {}, signal), 10_000, []);
+  const names = new Set([...(catalog.value?.databases.map((d) => d.name) ?? ["weir"]), name].filter(Boolean));
+  const standalone = useMay("submit");
+  return (
+    <label class="database">
+      Database
+      <select value={name} onChange={(e) => choose(e.currentTarget.value)}>
+        {[...names].map((n) => (
+          <option key={n} value={n}>
+            {n}
+          </option>
+        ))}
+        {standalone && <option value="">none: preview a job</option>}
+      </select>
+      {name && standalone && <small>Statements that change the database are committed.</small>}
+    </label>
   );
 }
 

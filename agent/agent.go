@@ -58,6 +58,7 @@ type Agent struct {
 
 	artifacts *artifact.Store
 	executors *executor.Manager
+	user      *executor.User // that executors run as; nil: the agent's own
 	trials    trials
 	queries   queries
 	outputs   *outputs
@@ -73,6 +74,7 @@ type Agent struct {
 	audit     *auditLog    // nil where http is
 	tokens    *token.Set   // nil: no authentication
 	streams   *streams     // nil: no stream storage
+	database  *sqlServer   // nil: no listen.postgres
 	asked     asked
 	callers   callers
 	states    keyedStates
@@ -99,7 +101,7 @@ func Open(o Options) (_ *Agent, err error) {
 		}
 	}()
 	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openHTTP, a.openTokens, a.openOutputs, a.openExecutors,
-		a.openStreams, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
+		a.openStreams, a.openDatabase, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("agent: %w", err)
 		}
@@ -243,6 +245,7 @@ func (a *Agent) openExecutors() (err error) {
 	if err := a.isolate(&o); err != nil {
 		return err
 	}
+	a.user = o.User
 	o.Dir = a.dir("queries")
 	a.queries.open(o)
 	o.Dir = a.dir("trials")
@@ -359,6 +362,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	side.Go(func() { a.history.run(ctx) })
 	side.Go(func() { a.collectPrograms(ctx) })
 	side.Go(func() { a.leadStreams(ctx) })
+	side.Go(func() { a.leadDatabase(ctx) })
 	side.Go(func() { a.runSchedules(ctx) })
 	a.leader.lead(ctx, term)
 }
@@ -388,6 +392,9 @@ func (a *Agent) openGossip() (err error) {
 	}
 	if a.streams != nil {
 		o.Meta.Streams = a.streams.meta
+	}
+	if a.database != nil {
+		o.Meta.Database = a.database.meta
 	}
 	if c.Advertise != "" {
 		if _, port, err := net.SplitHostPort(c.Listen.Gossip); err == nil {

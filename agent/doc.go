@@ -22,7 +22,8 @@
 // Where what lies: the agent starts in agent.go and works in run.go. What users ask of a server is in
 // backend*.go, what a leader does in leader.go, status.go, lost_agent.go, autoscale*.go and
 // collect_programs.go, and an agent's side of it in link.go. What agents ask each other is in
-// members.go, forward.go, programs.go and gossip_keys.go.
+// members.go, forward.go, programs.go and gossip_keys.go. Stream storage is in streams*.go, and the
+// SQL server in database*.go.
 //
 // Leader and link have goroutines of their own; their methods may be called from any.
 package agent

@@ -70,6 +70,9 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	if a.streams != nil {
 		o.Streams = a.streams.forHTTP
 	}
+	if a.database != nil {
+		o.Database = a.database
+	}
 	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)
 }
@@ -90,6 +93,9 @@ func (a *Agent) logAddresses() {
 	}
 	if a.o.Config.Listen.Kafka != "" {
 		attrs = append(attrs, "kafka", a.streams.kafka.Advertise)
+	}
+	if a.database != nil {
+		attrs = append(attrs, "postgres", a.database.clients.Addr().String())
 	}
 	if a.id == nil {
 		attrs = append(attrs, slog.String("tls", "none: only this host can reach it"))

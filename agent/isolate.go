@@ -16,7 +16,8 @@ import (
 // credentials returns the absolute paths of the agent's keys, tokens and secrets, by configuration key.
 func (a *Agent) credentials() (map[string]string, error) {
 	c := &a.o.Config
-	all := map[string]string{"tls.key": c.TLS.Key, "gossip.key_file": c.Gossip.KeyFile, "token_file": c.TokenFile, "secrets_dir": c.SecretsDir}
+	all := map[string]string{"tls.key": c.TLS.Key, "gossip.key_file": c.Gossip.KeyFile, "token_file": c.TokenFile, "secrets_dir": c.SecretsDir,
+		"database.secret_key_file": c.Database.KeyFile}
 	for key, path := range all {
 		var err error
 		if path == "" {
@@ -30,6 +31,9 @@ func (a *Agent) credentials() (map[string]string, error) {
 
 func (a *Agent) sqlPolicy(credentials map[string]string) *confine.Policy {
 	policy := &confine.Policy{Allow: a.o.Config.SQLLocations(), Protect: []string{a.o.Config.DataDir}}
+	if dir, local := a.o.Config.Database.Directory(); local {
+		policy.Protect = append(policy.Protect, dir)
+	}
 	for _, path := range credentials {
 		policy.Protect = append(policy.Protect, path, path+".new") // the name under which a replacement is written
 	}

@@ -27,7 +27,7 @@ const lookEvery = time.Second
 // are told. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
-	served := make(chan error, 6)
+	served := make(chan error, 8)
 	a.side.Go(func() { served <- a.outputs.serve() })
 	a.side.Go(func() { served <- a.rpc.Serve(a.listener) })
 	answering, quiet := context.WithCancel(context.WithoutCancel(ctx))
@@ -40,6 +40,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	linked, unlink := context.WithCancel(context.WithoutCancel(ctx))
 	if a.streams != nil {
 		a.streams.serve(answering, linked, served)
+	}
+	if a.database != nil {
+		a.database.serve(answering, served)
 	}
 	a.side.Go(func() { a.link.run(linked) })
 	watching, stop := context.WithCancel(ctx)
@@ -118,6 +121,9 @@ func (a *Agent) watch(ctx context.Context) {
 				started = now
 				a.tell(ctx)
 			}
+		}
+		if a.database != nil {
+			a.database.dropStaleRelays()
 		}
 		select {
 		case <-tick.C:

@@ -39,7 +39,7 @@ import (
 // Config is an agent's configuration.
 type Config struct {
 	Name    string            `yaml:"name" about:"name of this agent; defaults to the host name"`
-	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, streams, uploaded programs, executor logs and shuffle partitions"`
+	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, streams, databases, uploaded programs, executor logs and shuffle partitions"`
 	Zone    string            `yaml:"zone" about:"availability zone of this host, used to place executors"`
 	Tags    map[string]string `yaml:"tags" about:"name-value labels that describe this agent"`
 
@@ -49,13 +49,14 @@ type Config struct {
 	Server    Server   `yaml:"server"`
 	Beam      Beam     `yaml:"beam"`
 	Streams   Streams  `yaml:"streams"`
+	Database  Database `yaml:"database"`
 
 	Slots  int  `yaml:"slots" about:"number of task slots, each of which runs one subtask of every operator chain of a job; defaults to the number of CPUs"`
 	Memory Size `yaml:"memory" about:"memory for all executors together, divided by slots among jobs that set no limit of their own; 0 means no limit"`
 
 	TLS        TLS    `yaml:"tls"`
 	Gossip     Gossip `yaml:"gossip"`
-	TokenFile  string `yaml:"token_file" about:"file of hashed tokens for the HTTP API and Kafka clients; see weir token"`
+	TokenFile  string `yaml:"token_file" about:"file of hashed tokens for the HTTP API, Kafka clients and PostgreSQL clients; see weir token"`
 	SecretsDir string `yaml:"secrets_dir" about:"directory with one file per secret that jobs can reference; a file NAME.tokens restricts the secret NAME to the tokens that it lists"`
 
 	Locations    []string `yaml:"locations" about:"directories and URLs below which jobs may store checkpoints and savepoints; if empty, any location is allowed"`
@@ -76,8 +77,9 @@ type Listen struct {
 	RPC       string `yaml:"rpc" about:"host:port for RPC between agents; servers also use the next port for Raft"`
 	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
 	// Beam is empty by default if the agent requires tokens, because Beam clients cannot send one.
-	Beam  string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
-	Kafka string `yaml:"kafka" about:"host:port at which a server serves streams to Kafka clients; empty disables stream storage"`
+	Beam     string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
+	Kafka    string `yaml:"kafka" about:"host:port at which a server serves streams to Kafka clients; empty disables stream storage"`
+	Postgres string `yaml:"postgres" about:"host:port at which this agent accepts PostgreSQL clients; empty disables the SQL server"`
 }
 
 // Beam configures Apache Beam jobs, including the defaults for options that their clients do not set.
@@ -158,6 +160,7 @@ func Default() Config {
 		Beam:    Beam{Parallelism: 1},
 		Streams: Streams{Storage: StorageLocal, RepairDelay: Duration(5 * time.Minute),
 			AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20},
+		Database:  Database{Memory: 1 << 30, MaxConnections: 1000},
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},
@@ -234,6 +237,7 @@ func (c *Config) Check() error {
 		}
 	}
 	c.checkStreams(wrong)
+	c.checkDatabase(wrong)
 	c.checkTrust(wrong)
 	slices.SortFunc(all, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(all...)

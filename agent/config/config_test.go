@@ -119,7 +119,7 @@ func TestCheck(t *testing.T) {
 	safe := func(c *Config) {
 		c.TLS = TLS{"ca", "c", "k"}
 		c.TokenFile, c.Gossip.KeyFile, c.Advertise = "t", "g", "10.0.0.1"
-		c.Listen = Listen{"0.0.0.0:1", "0.0.0.0:2", "0.0.0.0:3", "0.0.0.0", "", ""}
+		c.Listen = Listen{"0.0.0.0:1", "0.0.0.0:2", "0.0.0.0:3", "0.0.0.0", "", "", ""}
 	}
 	cases := []struct {
 		name string

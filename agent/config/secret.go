@@ -17,8 +17,21 @@ const (
 // GossipKeys reads the file of gossip.key_file: a key on each line, in base64; empty lines
 // and those that begin with # are left out. The first one is for sending.
 func GossipKeys(file string) ([][]byte, error) {
+	return readKeys("gossip.key_file", file, maxGossipKeys)
+}
+
+// DatabaseKey reads the file of database.secret_key_file, which has the same form and one key.
+func DatabaseKey(file string) ([]byte, error) {
+	all, err := readKeys("database.secret_key_file", file, 1)
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+func readKeys(key, file string, most int) ([][]byte, error) {
 	if err := certs.CheckPrivate(file); err != nil {
-		return nil, fmt.Errorf("config: gossip.key_file: %w", err)
+		return nil, fmt.Errorf("config: %s: %w", key, err)
 	}
 	data, err := readFile(file)
 	if err != nil {
@@ -33,15 +46,15 @@ func GossipKeys(file string) ([][]byte, error) {
 		}
 		k, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || len(k) != gossipKeySize {
-			return nil, fmt.Errorf("config: gossip.key_file: line %d of %s is not %d bytes in base64: weir gossip keys create generates a key", number, file, gossipKeySize)
+			return nil, fmt.Errorf("config: %s: line %d of %s is not %d bytes in base64: weir gossip keys create generates a key", key, number, file, gossipKeySize)
 		}
 		all = append(all, k)
 	}
 	switch {
 	case len(all) == 0:
-		return nil, fmt.Errorf("config: gossip.key_file: %s holds no key", file)
-	case len(all) > maxGossipKeys:
-		return nil, fmt.Errorf("config: gossip.key_file: %s holds more than %d keys", file, maxGossipKeys)
+		return nil, fmt.Errorf("config: %s: %s holds no key", key, file)
+	case len(all) > most:
+		return nil, fmt.Errorf("config: %s: %s holds more than %d keys", key, file, most)
 	}
 	return all, nil
 }

@@ -353,3 +353,42 @@ tests:
             exp_annotations:
               summary: Some stream data has fewer than three replicas
               description: weir stream status shows which agents are down or full.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_serving{instance="s1"}', values: '1 0x20'}
+    alert_rule_test:
+      - {alertname: WeirDatabaseUnavailable, eval_time: 2m, exp_alerts: []}
+      - alertname: WeirDatabaseUnavailable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The SQL server is unavailable
+              description: The leader's log gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_failing{database="weir"}', values: '0 1x20'}
+    alert_rule_test:
+      - {alertname: WeirDatabaseCommitsFailing, eval_time: 1m, exp_alerts: []}
+      - alertname: WeirDatabaseCommitsFailing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {database: weir, severity: critical}
+            exp_annotations:
+              summary: Database weir cannot commit
+              description: weir views gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_state{database="weir",schema="public",name="sales",state="failed"}', values: '_ 1x20'}
+    alert_rule_test:
+      - {alertname: WeirViewFailing, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirViewFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The object public.sales is not being updated
+              description: weir views gives the reason.

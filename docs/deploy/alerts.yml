@@ -220,3 +220,27 @@ groups:
         annotations:
           summary: Stream {{ $labels.stream }} cannot be exported to its Iceberg table
           description: Retention waits for the export. weir stream describe gives the reason.
+
+      - alert: WeirDatabaseUnavailable
+        expr: max(weir_database_serving) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The SQL server is unavailable
+          description: The leader's log gives the reason.
+
+      - alert: WeirDatabaseCommitsFailing
+        expr: max by (database) (weir_database_failing) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Database {{ $labels.database }} cannot commit
+          description: weir views gives the reason.
+
+      - alert: WeirViewFailing
+        expr: max by (database, schema, name) (weir_database_object_state{state=~"failed|retrying"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The object {{ $labels.schema }}.{{ $labels.name }} is not being updated
+          description: weir views gives the reason.

@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/internal/node/execution"
 	"github.com/weirflow/weir/internal/node/sqljob/local"
+	"github.com/weirflow/weir/internal/node/sqljob/remote"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/sql/session/host"
 )
@@ -66,12 +67,19 @@ func runView(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewe
 	case p.Result != nil:
 		err = s.Run(ctx, p.Result, v)
 	}
+	v.finish(err)
+}
+
+// finish records the outcome of the script.
+func (v *viewer) finish(err error) {
 	v.update(func(to *api.SQLView) {
 		if to.Done = true; err == nil {
 			return
 		}
 		to.Mistake = &api.SQLMistake{Message: api.Shorten(err.Error(), maxErrorBytes)}
 		if at, ok := errors.AsType[*session.Error](err); ok {
+			to.Mistake.Line, to.Mistake.Column = at.Line, at.Column
+		} else if at, ok := errors.AsType[*remote.Error](err); ok {
 			to.Mistake.Line, to.Mistake.Column = at.Line, at.Column
 		}
 	})

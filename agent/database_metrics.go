@@ -1,0 +1,93 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weirflow/weir/api"
+)
+
+var (
+	databaseServing    = agentDesc("database_serving", "1 while this server's SQL server answers queries; otherwise 0. Only that server reports the metrics of the databases and their objects.")
+	databaseRestarts   = agentDesc("database_restarts_total", "Times that this server's SQL server has exited or failed to start.")
+	databaseCheckpoint = agentDesc("database_checkpoint", "Number of the database's latest checkpoint.", "database")
+	databaseFailing    = agentDesc("database_failing", "1 while the database cannot commit checkpoints; otherwise 0.", "database")
+	objectLag          = objectDesc("lag_seconds", "Time by which the object is behind its inputs. It is absent during a backfill and after a failure.")
+	objectState        = agentDesc("database_object_state", "1, with the current state of the table, source, materialized view, index or sink as a label.", "database", "schema", "name", "kind", "state")
+)
+
+// objectMetric is a metric that each stored object has.
+type objectMetric struct {
+	desc  *prometheus.Desc
+	kind  prometheus.ValueType
+	value func(*api.DatabaseObject) float64
+}
+
+func objectDesc(name, help string) *prometheus.Desc {
+	return agentDesc("database_object_"+name, help, "database", "schema", "name", "kind")
+}
+
+var objectMetrics = []objectMetric{
+	{objectDesc("rows", "Stored rows of the object."), prometheus.GaugeValue, func(o *api.DatabaseObject) float64 { return float64(o.Rows) }},
+	{objectDesc("bytes", "Size of the object's stored rows."), prometheus.GaugeValue, func(o *api.DatabaseObject) float64 { return float64(o.Bytes) }},
+	{objectDesc("state_bytes", "Size of the keyed state of the object's job."), prometheus.GaugeValue, func(o *api.DatabaseObject) float64 { return float64(o.StateBytes) }},
+	{objectDesc("changed_timestamp_seconds", "Unix time of the latest change to the object's rows, or 0."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return float64(o.Changed) / 1e6 }},
+	{objectDesc("busy_seconds_total", "Time that the object's job has worked."), prometheus.CounterValue, func(o *api.DatabaseObject) float64 { return o.BusySeconds }},
+	{objectDesc("rows_in_total", "Changes that the object's job has read."), prometheus.CounterValue, func(o *api.DatabaseObject) float64 { return float64(o.RowsIn) }},
+	{objectDesc("rows_out_total", "Changes that the object's job has emitted."), prometheus.CounterValue, func(o *api.DatabaseObject) float64 { return float64(o.RowsOut) }},
+	{objectDesc("backfill_read_rows", "Rows that the object's backfill has read."), prometheus.GaugeValue, func(o *api.DatabaseObject) float64 { return float64(o.BackfillRows) }},
+	{objectDesc("backfill_expected_rows", "Rows that the object's backfill has to read in all."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return float64(o.BackfillTotal) }},
+}
+
+// databaseCollector reads the metrics of the SQL server from its catalog.
+type databaseCollector struct{ *sqlServer }
+
+// Describe lists the families.
+func (databaseCollector) Describe(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{databaseServing, databaseRestarts, databaseCheckpoint, databaseFailing, objectState, objectLag} {
+		to <- d
+	}
+	for _, m := range objectMetrics {
+		to <- m.desc
+	}
+}
+
+// Collect reads the metrics.
+func (c databaseCollector) Collect(to chan<- prometheus.Metric) {
+	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
+		if m, err := prometheus.NewConstMetric(d, kind, v, labels...); err == nil { // It fails for a name that is not UTF-8.
+			to <- m
+		}
+	}
+	truth := func(d *prometheus.Desc, yes bool, labels ...string) {
+		if yes {
+			send(d, prometheus.GaugeValue, 1, labels...)
+		} else {
+			send(d, prometheus.GaugeValue, 0, labels...)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
+	defer cancel()
+	catalog, err := c.Catalog(ctx)
+	truth(databaseServing, err == nil)
+	send(databaseRestarts, prometheus.CounterValue, float64(c.restarts.Load()))
+	for _, d := range catalog.Databases {
+		send(databaseCheckpoint, prometheus.GaugeValue, float64(d.Checkpoint), d.Name)
+		truth(databaseFailing, d.Error != "", d.Name)
+		for _, o := range d.Objects {
+			if o.State == "" {
+				continue
+			}
+			truth(objectState, true, d.Name, o.Schema, o.Name, o.Kind, o.State)
+			if o.LagSeconds != nil {
+				send(objectLag, prometheus.GaugeValue, *o.LagSeconds, d.Name, o.Schema, o.Name, o.Kind)
+			}
+			for _, m := range objectMetrics {
+				send(m.desc, m.kind, m.value(&o), d.Name, o.Schema, o.Name, o.Kind)
+			}
+		}
+	}
+}

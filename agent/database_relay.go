@@ -1,0 +1,184 @@
+package agent
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/web"
+)
+
+// A connection to a relay port begins with a line that has the client's address. The server answers with an empty
+// line and the PostgreSQL protocol follows, or with the reason why it cannot serve the client. Relays grant nothing:
+// the child authenticates each client.
+const (
+	relayWithin  = 2 * time.Second
+	maxRelayLine = 4 << 10
+	notLeader    = "the cluster has no leader with listen.postgres"
+)
+
+// relay is a connection to the SQL server of another agent.
+type relay struct {
+	net.Conn
+	owner *sqlServer
+	to    string // the agent's id
+}
+
+// Close may be called more than once.
+func (r *relay) Close() error {
+	r.owner.relays.Lock()
+	delete(r.owner.relays.all, r)
+	r.owner.relays.Unlock()
+	return r.Conn.Close()
+}
+
+// CloseWrite tells the server that the client has left.
+func (r *relay) CloseWrite() error {
+	if half, ok := r.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
+
+// Dial implements web.Database.
+func (s *sqlServer) Dial(ctx context.Context, from string) (conn net.Conn, err error) {
+	err = awaitSQLServer(ctx, func() (err error) {
+		conn, err = s.dialOnce(ctx, from)
+		return err
+	})
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "%v", err)
+	}
+	return conn, nil
+}
+
+func (s *sqlServer) dialOnce(ctx context.Context, from string) (net.Conn, error) {
+	conn, err := s.dialChild(from)
+	if err == nil {
+		return conn, nil
+	}
+	for _, m := range s.possibleLeaders() {
+		conn, dialErr := s.dialRelay(ctx, m, from)
+		if dialErr == nil {
+			return conn, nil
+		} else if dialErr.Error() != notLeader {
+			err = dialErr
+		}
+	}
+	return nil, err
+}
+
+func (s *sqlServer) dialChild(from string) (net.Conn, error) {
+	if child := s.child.Load(); child != nil {
+		return child.Dial(from)
+	} else if !s.agent.Leads() {
+		return nil, errors.New(notLeader)
+	}
+	return nil, errors.New(*cmp.Or(s.problem.Load(), new("it is starting")))
+}
+
+// possibleLeaders returns the other agents that may run the child. Only a server knows which of them leads.
+func (s *sqlServer) possibleLeaders() []gossip.Member {
+	a, leader := s.agent, ""
+	if a.raft != nil {
+		leader, _ = a.raft.Leader()
+	}
+	return slices.DeleteFunc(a.members(), func(m gossip.Member) bool {
+		if a.raft != nil && string(m.Node.ID) != leader || a.raft == nil && m.Status != gossip.Alive {
+			return true
+		}
+		return m.Database.Relay == "" || m.Node.ID == a.node.ID
+	})
+}
+
+func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string) (net.Conn, error) {
+	a := s.agent
+	ctx, cancel := context.WithTimeout(ctx, relayWithin)
+	defer cancel()
+	dial := a.o.Host.Dial
+	if dial == nil {
+		dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}
+	conn, err := dial(ctx, to.Database.Relay)
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
+	}
+	if a.id != nil {
+		conn = tls.Client(conn, a.clientTLS(certs.Server))
+	}
+	var reason []byte
+	if err = conn.SetDeadline(time.Now().Add(relayWithin)); err == nil {
+		_, err = fmt.Fprintln(conn, from)
+	}
+	if err == nil { // Nothing follows the line until the client speaks.
+		reason, err = bufio.NewReaderSize(conn, 2*maxRelayLine).ReadSlice('\n')
+	}
+	if err = cmp.Or(err, conn.SetDeadline(time.Time{})); err != nil {
+		err = fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
+	} else if len(reason) > 1 {
+		err = errors.New(strings.TrimSpace(string(reason)))
+	}
+	if err != nil {
+		_ = conn.Close() // The error above says more.
+		return nil, err
+	}
+	r := &relay{conn, s, string(to.Node.ID)}
+	s.relays.Lock()
+	defer s.relays.Unlock()
+	s.relays.all[r] = struct{}{}
+	return r, nil
+}
+
+// serveRelay connects another agent's client to the child.
+func (s *sqlServer) serveRelay(ctx context.Context, conn net.Conn) {
+	if conn.SetDeadline(time.Now().Add(relayWithin)) != nil {
+		return
+	}
+	peer := peek(conn)
+	from, err := peer.input.ReadSlice('\n')
+	if err != nil {
+		return
+	}
+	child, err := s.dialChild(strings.TrimSpace(string(from)))
+	if err != nil {
+		_, _ = fmt.Fprintln(conn, strings.ReplaceAll(api.Shorten(err.Error(), maxRelayLine), "\n", "; ")) // The peer tries again anyway.
+		return
+	}
+	defer child.Close()
+	if _, err := fmt.Fprintln(conn); err == nil && conn.SetDeadline(time.Time{}) == nil {
+		web.Relay(ctx, peer, peer, child)
+	}
+}
+
+// dropStaleRelays closes the connections to a former leader, which never ends them if it is frozen or cut off.
+func (s *sqlServer) dropStaleRelays() {
+	if r := s.agent.raft; r != nil {
+		if leader, _ := r.Leader(); leader == "" {
+			return // The leader may only be late.
+		}
+	}
+	current := s.possibleLeaders()
+	var stale []*relay
+	s.relays.Lock()
+	for r := range s.relays.all {
+		if !slices.ContainsFunc(current, func(m gossip.Member) bool { return string(m.Node.ID) == r.to }) {
+			stale = append(stale, r)
+		}
+	}
+	s.relays.Unlock()
+	for _, r := range stale {
+		_ = r.SetDeadline(time.Now()) // Its user closes it, which may block.
+	}
+}

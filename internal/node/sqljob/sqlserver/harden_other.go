@@ -1,0 +1,5 @@
+//go:build !linux
+
+package sqlserver
+
+func harden(bool) {}

@@ -1,0 +1,234 @@
+package sqlserver
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/internal/node/sqljob/local"
+	"github.com/weirflow/weir/sql/database"
+	"github.com/weirflow/weir/sql/pgwire"
+)
+
+// Drivers returns the connectors, given the default connection to streams.
+type Drivers func(streams func() (stream.Connection, error)) []connector.Driver
+
+// child is the process of the SQL server.
+type child struct {
+	config Config
+	log    *slog.Logger
+
+	agent struct {
+		sync.Mutex // held for a request and its response
+		channel
+	}
+	tls struct {
+		sync.Mutex
+		certificate *tls.Certificate
+		fetched     time.Time
+	}
+}
+
+// Main is the main function of the child, and returns its exit code.
+func Main(drivers Drivers) int {
+	c := &child{}
+	clients, clientsErr := adopt(clientsFD)
+	requests, requestsErr := adopt(requestsFD)
+	unix, ok := clients.(*net.UnixConn)
+	if c.agent.channel = newChannel(requests); !ok || errors.Join(clientsErr, requestsErr) != nil || c.agent.receive(&c.config) != nil {
+		fmt.Fprintf(os.Stderr, "weir: only an agent can start the SQL server: unset %s, and run weir agent --listen-postgres\n", Env)
+		return 2
+	}
+	o := &slog.HandlerOptions{Level: c.config.LogLevel}
+	var handler slog.Handler = slog.NewTextHandler(os.Stderr, o)
+	if c.config.LogJSON {
+		handler = slog.NewJSONHandler(os.Stderr, o)
+	}
+	c.log = slog.New(handler).With("process", "sql-server")
+	harden(c.config.Passwords)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	// Nothing is awaited after the agent has died, because its next child will use the same directory.
+	accepted, ended := make(chan net.Conn), make(chan error, 2)
+	go func() { ended <- c.receiveClients(unix, accepted) }()
+	go func() { ended <- c.run(ctx, drivers, accepted) }()
+	if <-ended != nil {
+		return 1
+	}
+	return 0
+}
+
+func (c *child) ask(q request) (r response, err error) {
+	c.agent.Lock()
+	defer c.agent.Unlock()
+	if err = c.agent.Encode(q); err == nil {
+		err = c.agent.receive(&r)
+	}
+	if err == nil && r.Error != "" {
+		err = errors.New(r.Error)
+	}
+	return r, err
+}
+
+// fail tells the agent why the process is about to exit. The agent logs that, and tells clients.
+func (c *child) fail(err error) error {
+	_, _ = c.ask(request{Kind: askFailed, Text: err.Error()}) // An agent that has died needs no reason.
+	return err
+}
+
+func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Conn) error {
+	confine.Set(c.config.Policy)
+	defer local.LimitMemory(c.config.Memory)()
+	host, err := local.NewHost(database.StateMemory(c.config.Memory))
+	if err != nil {
+		return c.fail(err)
+	}
+	o := database.Options{
+		Location: c.config.Storage, Work: c.config.Work, Host: host, Drivers: drivers(c.streamConnection), Memory: c.config.Memory,
+		SecretKey: c.config.SecretKey, Secret: c.secret, Log: c.log,
+	}
+	if c.config.Streams != nil {
+		o.Streams = c.streams
+	}
+	db, err := database.Open(ctx, o)
+	if err != nil {
+		return c.fail(err)
+	}
+	if err := c.serve(ctx, db, accepted); err != nil {
+		return c.fail(err) // Closing could hang on the storage that has failed.
+	}
+	if err := errors.Join(db.Close(), host.Close()); err != nil {
+		return c.fail(err)
+	}
+	return nil
+}
+
+// serve returns when ctx has ended and all connections are closed, or as soon as the database has failed.
+func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan net.Conn) error {
+	o := pgwire.Options{Server: db, Log: c.log, MaxConnections: c.config.MaxConnections, RequireTLS: c.config.TLS, Audit: c.audit}
+	if c.config.TLS {
+		o.TLS = &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, GetCertificate: c.certificate}
+	}
+	if c.config.Passwords {
+		o.Authenticate = c.authenticate
+	}
+	wire := pgwire.New(o)
+	if _, err := c.ask(request{Kind: askReady}); err != nil {
+		return err
+	}
+	var sessions sync.WaitGroup
+	for {
+		select {
+		case conn := <-accepted:
+			sessions.Go(func() { serveSession(ctx, wire, conn) })
+		case <-db.Done():
+			return db.Err()
+		case <-ctx.Done():
+			sessions.Wait()
+			return nil
+		}
+	}
+}
+
+// receiveClients receives sockets until the agent is gone.
+func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) error {
+	origin, control := make([]byte, originSize), make([]byte, syscall.CmsgSpace(4))
+	for {
+		n, controlSize, _, _, err := agent.ReadMsgUnix(origin, control)
+		if err == nil {
+			_, err = io.ReadFull(agent, origin[n:])
+		}
+		if err != nil {
+			return err
+		}
+		conn, err := receivedSocket(control[:controlSize])
+		if err != nil {
+			c.log.Warn("cannot accept a client", "err", err)
+			continue
+		}
+		if from := strings.TrimRight(string(origin), "\x00"); from != "" {
+			conn = relayed{conn, address(from)}
+		}
+		go func() { accepted <- conn }() // A server that is stopping takes no more, and the agent's death must still be noticed.
+	}
+}
+
+func receivedSocket(control []byte) (net.Conn, error) {
+	if messages, err := syscall.ParseSocketControlMessage(control); err == nil && len(messages) == 1 {
+		if fds, err := syscall.ParseUnixRights(&messages[0]); err == nil && len(fds) == 1 {
+			return adopt(fds[0])
+		}
+	}
+	return nil, errors.New("the process has too many open files; raise the agent's limit (ulimit -n)")
+}
+
+// relayed is a connection that an agent has decrypted.
+type relayed struct {
+	net.Conn
+	from address
+}
+
+// Encrypted tells pgwire that the client need not start TLS.
+func (relayed) Encrypted() bool { return true }
+
+func (r relayed) RemoteAddr() net.Addr { return r.from }
+
+type address string
+
+func (address) Network() string  { return "tcp" }
+func (a address) String() string { return string(a) }
+
+// certificateAge is how long the child uses a certificate before it asks for one that reflects the agent's files.
+const certificateAge = time.Minute
+
+func (c *child) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	c.tls.Lock()
+	defer c.tls.Unlock()
+	if c.tls.certificate == nil || time.Since(c.tls.fetched) > certificateAge {
+		r, err := c.ask(request{Kind: askCertificate})
+		if err != nil {
+			c.log.Error("cannot get a certificate for clients", "err", err)
+			return nil, err
+		}
+		pair, err := tls.X509KeyPair([]byte(r.Values[0]), []byte(r.Values[1]))
+		if err != nil {
+			return nil, err
+		}
+		c.tls.certificate, c.tls.fetched = &pair, time.Now()
+	}
+	return c.tls.certificate, nil
+}
+
+func (c *child) secret(name string) (string, bool) {
+	r, err := c.ask(request{Kind: askSecret, Text: name})
+	if err != nil {
+		c.log.Warn("a secret is unavailable", "err", err)
+		return "", false
+	}
+	return r.Values[0], true
+}
+
+func (c *child) streams(context.Context) ([]string, error) {
+	r, err := c.ask(request{Kind: askStreams})
+	return r.Values, err
+}
+
+func (c *child) streamConnection() (stream.Connection, error) {
+	if c.config.Streams == nil {
+		return stream.Connection{}, errors.New("this cluster stores no streams: set listen.kafka on its servers, or the option address")
+	}
+	return *c.config.Streams, nil
+}

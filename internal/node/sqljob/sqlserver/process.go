@@ -1,0 +1,199 @@
+package sqlserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/weirflow/weir/api"
+)
+
+// Command says how to start the child.
+type Command struct {
+	// Program is the path of weir.
+	Program string
+	// Dir is the child's working directory, and holds its temporary files.
+	Dir string
+	// User is nil for the agent's own user.
+	User *syscall.Credential
+}
+
+// Process is a running child. Its methods may be called from any goroutine.
+type Process struct {
+	cmd               *exec.Cmd
+	clients, requests *net.UnixConn
+}
+
+const (
+	// stopWithin is how long the child may take to close its databases.
+	stopWithin = 5 * time.Second
+	// passWithin is how long the child may leave its queue of sockets full.
+	passWithin = 10 * time.Second
+	maxFailure = 4 << 10
+)
+
+// inherited are the prefixes of the agent's environment variables that the child gets: the settings of Go and the
+// system, and the credentials for object storage.
+var inherited = []string{"PATH=", "HOME=", "TZ=", "LANG=", "GOMAXPROCS=", "GODEBUG=", "SSL_CERT_", "HTTP_PROXY=", "HTTPS_PROXY=", "NO_PROXY=",
+	"AWS_", "AZURE_", "GOOGLE_", "HADOOP_", "STORAGE_EMULATOR_HOST="}
+
+// Start starts the child. The caller must call [Process.Run].
+func Start(c Command) (*Process, error) {
+	clients, theirClients, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	defer theirClients.Close()
+	requests, theirRequests, err := socketPair()
+	if err != nil {
+		return nil, errors.Join(err, clients.Close())
+	}
+	defer theirRequests.Close()
+	cmd := exec.Command(c.Program, "sql-server") // The argument is for people who list processes.
+	cmd.Dir, cmd.Stderr, cmd.ExtraFiles = c.Dir, os.Stderr, []*os.File{theirClients, theirRequests}
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return !slices.ContainsFunc(inherited, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
+	}), Env+"=1", "TMPDIR="+c.Dir)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: c.User} // Ctrl-C is for the agent.
+	if err := cmd.Start(); err != nil {
+		return nil, errors.Join(err, clients.Close(), requests.Close())
+	}
+	return &Process{cmd, clients, requests}, nil
+}
+
+func socketPair() (ours *net.UnixConn, theirs *os.File, err error) {
+	syscall.ForkLock.RLock() // Not every system has SOCK_CLOEXEC.
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fds[0])
+		syscall.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, nil, os.NewSyscallError("socketpair", err)
+	}
+	theirs = os.NewFile(uintptr(fds[1]), "socket")
+	conn, err := adopt(fds[0])
+	if err != nil {
+		return nil, nil, errors.Join(err, theirs.Close())
+	}
+	return conn.(*net.UnixConn), theirs, nil
+}
+
+// adopt returns the connection of a socket, and closes the descriptor.
+func adopt(fd int) (net.Conn, error) {
+	f := os.NewFile(uintptr(fd), "socket")
+	defer f.Close()
+	return net.FileConn(f)
+}
+
+// PID returns the child's process id.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Run configures the child and answers its requests until it exits, and returns why it did. It calls ready when the
+// child accepts clients, and stops the child when ctx ends.
+func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func()) error {
+	defer p.clients.Close()
+	defer p.requests.Close()
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	exited := make(chan struct{})
+	defer close(exited)
+	stopping.Go(func() { p.stop(ctx, exited) })
+	failure := answer(newChannel(p.requests), config, a, ready)
+	_ = p.cmd.Process.Kill() // It has exited already, unless it broke the protocol.
+	if err := p.cmd.Wait(); failure == "" && err != nil {
+		return fmt.Errorf("its process has exited: %w", err)
+	} else if failure == "" {
+		return errors.New("its process has stopped")
+	}
+	return errors.New(api.Shorten(failure, maxFailure))
+}
+
+func (p *Process) stop(ctx context.Context, exited <-chan struct{}) {
+	select {
+	case <-exited:
+		return
+	case <-ctx.Done():
+	}
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // It may have exited meanwhile.
+	select {
+	case <-exited:
+	case <-time.After(stopWithin):
+		_ = p.cmd.Process.Kill()
+	}
+}
+
+// answer serves requests until the channel breaks, and returns the failure that the child has reported, if any.
+func answer(c channel, config Config, a Agent, ready func()) (failure string) {
+	for err := c.Encode(config); err == nil; {
+		var q request
+		var r response
+		if err = c.receive(&q); err != nil {
+			break
+		}
+		switch q.Kind {
+		case askReady:
+			ready()
+		case askFailed:
+			failure = q.Text
+		case askAuthenticate:
+			r.Client, err = a.Authenticate(q.Event.From, q.Text)
+		case askCertificate:
+			cert, key, certErr := a.Certificate()
+			r.Values, err = []string{string(cert), string(key)}, certErr
+		case askSecret:
+			r.Values = []string{""}
+			r.Values[0], err = a.Secret(q.Text)
+		case askStreams:
+			r.Values, err = a.Streams()
+		case askAudit:
+			a.Audit(q.Event)
+		}
+		if err != nil {
+			r = response{Error: err.Error()}
+		}
+		err = c.Encode(r)
+	}
+	return failure
+}
+
+// Pass gives the child a client's socket, from which nothing has been read. The caller closes its own copy.
+func (p *Process) Pass(socket syscall.Conn) error { return p.pass(socket, "") }
+
+// Dial returns a new connection to the child, for a client at an address whose traffic the caller has decrypted.
+func (p *Process) Dial(from string) (net.Conn, error) {
+	ours, theirs, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	defer theirs.Close()
+	if err := p.pass(theirs, cmp.Or(from, "unknown")); err != nil {
+		return nil, errors.Join(err, ours.Close())
+	}
+	return ours, nil
+}
+
+func (p *Process) pass(socket syscall.Conn, from string) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var origin [originSize]byte
+	copy(origin[:], from)
+	controlErr := raw.Control(func(fd uintptr) {
+		if err = p.clients.SetWriteDeadline(time.Now().Add(passWithin)); err == nil {
+			_, _, err = p.clients.WriteMsgUnix(origin[:], syscall.UnixRights(int(fd)), nil)
+		}
+	})
+	return errors.Join(controlErr, err)
+}

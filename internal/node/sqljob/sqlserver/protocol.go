@@ -1,0 +1,127 @@
+// Package sqlserver runs the SQL server as a child process of an agent, so that no query can take the agent down.
+// [Start] is the agent's side, and [Main] is the child's.
+//
+// The two processes share two Unix sockets. Over the first, the agent passes the sockets of clients, which then talk
+// to the child directly. Over the second, it sends the [Config] and answers the child's requests, as lines of JSON.
+//
+// Invariants:
+//
+//  1. The child opens none of the agent's files, so it can run as executor_user. It asks its [Agent] instead.
+//  2. The child exits when the first socket is closed, which the kernel does when the agent dies.
+package sqlserver
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"log/slog"
+
+	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/connector/stream"
+)
+
+// Env is set in the environment of a process that must call [Main].
+const Env = "WEIR_SQL_SERVER"
+
+// The child's file descriptors.
+const (
+	clientsFD = 3 + iota
+	requestsFD
+)
+
+// Config configures the child.
+type Config struct {
+	// Storage is the directory or URL of the durable data, and Work is a directory for working files.
+	Storage, Work  string
+	Memory         int64
+	MaxConnections int
+	SecretKey      []byte
+	Policy         *confine.Policy
+	// Streams is nil if the cluster stores no streams.
+	Streams *stream.Connection
+	// TLS requires clients to use TLS, and Passwords requires them to authenticate.
+	TLS, Passwords bool
+	LogLevel       slog.Level
+	LogJSON        bool
+}
+
+// Client identifies a connection.
+type Client struct {
+	// From is the client's address.
+	From string
+	// Name and Role are those of the token. They are empty until the client has authenticated.
+	Name, Role string
+	ReadOnly   bool
+}
+
+// Event is an entry for the audit log.
+type Event struct {
+	Client
+	Database, Text, Error string
+}
+
+// Agent answers the requests of the child, one at a time.
+type Agent interface {
+	// Authenticate identifies the owner of a password. Its error is shown to the client.
+	Authenticate(from, password string) (Client, error)
+	// Certificate returns the certificate chain and the key that the child presents to clients, as PEM.
+	Certificate() (cert, key []byte, err error)
+	Secret(name string) (string, error)
+	// Streams returns the names of the streams that have a schema.
+	Streams() ([]string, error)
+	Audit(Event)
+}
+
+type requestKind string
+
+const (
+	askReady        requestKind = "ready"
+	askFailed       requestKind = "failed"
+	askAuthenticate requestKind = "authenticate"
+	askCertificate  requestKind = "certificate"
+	askSecret       requestKind = "secret"
+	askStreams      requestKind = "streams"
+	askAudit        requestKind = "audit"
+)
+
+type request struct {
+	Kind requestKind
+	// Text is a password, the name of a secret or the cause of a failure.
+	Text  string `json:",omitempty"`
+	Event Event  `json:",omitzero"`
+}
+
+type response struct {
+	Error  string   `json:",omitempty"`
+	Client Client   `json:",omitzero"`
+	Values []string `json:",omitempty"`
+}
+
+// maxLine is the size of the largest message, in bytes.
+const maxLine = 16 << 20
+
+// channel exchanges lines of JSON.
+type channel struct {
+	*json.Encoder
+	lines *bufio.Scanner
+}
+
+func newChannel(socket io.ReadWriter) channel {
+	c := channel{json.NewEncoder(socket), bufio.NewScanner(socket)}
+	c.lines.Buffer(nil, maxLine)
+	return c
+}
+
+func (c channel) receive(message any) error {
+	if c.lines.Scan() {
+		return json.Unmarshal(c.lines.Bytes(), message)
+	}
+	if err := c.lines.Err(); err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+// originSize is the size of the message that accompanies a client's socket. For a connection that an agent relays, it
+// has the client's address, padded with zeros. For a client's own socket it has only zeros.
+const originSize = 128

@@ -34,6 +34,7 @@ The configuration comes from the file, from environment variables that begin wit
 weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		Example: `  weir agent --dev
   weir agent --dev --listen-kafka 127.0.0.1:9092 --data-dir weir-data
+  weir agent --dev --listen-postgres 127.0.0.1:5432 --data-dir weir-data
   weir agent --config agent.yaml
   weir agent --server-enabled --server-bootstrap-expect 3 --join 10.0.0.1:7471 --config agent.yaml`,
 	}
@@ -57,6 +58,9 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 				l.DataDir = dir
 				if l.Listen.Kafka != "" {
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: the streams will be deleted when the agent exits; set --data-dir to keep them")
+				}
+				if l.Listen.Postgres != "" && l.Database.Storage == "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning: the databases will be deleted when the agent exits; set --data-dir to keep them")
 				}
 			}
 		}

@@ -26,10 +26,14 @@ import (
 	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/internal/node/beam"
 	"github.com/weirflow/weir/internal/node/sqljob"
+	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 	"github.com/weirflow/weir/obs/display"
 )
 
 func main() {
+	if os.Getenv(sqlserver.Env) != "" {
+		os.Exit(sqlserver.Main(sqlDrivers))
+	}
 	if protocol := os.Getenv(api.ExecutorEnv); protocol != "" {
 		if len(os.Args) > 1 && isJobFile(os.Args[1]) {
 			os.Exit(beam.ExecutorMain(protocol, os.Args[1]))

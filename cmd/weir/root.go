@@ -24,6 +24,7 @@ var commands = []func() *cobra.Command{
 	newJobCmd,
 	newScheduleCmd,
 	newStreamCmd,
+	newViewsCmd,
 	newNodeCmd,
 	newMembersCmd,
 	newGossipCmd,

@@ -27,6 +27,7 @@ import (
 type sqlCommand struct {
 	options                session.Options
 	script, format, memory string
+	database               string
 	remote                 *sqlSubmission
 }
 
@@ -44,13 +45,17 @@ Statements are read from -e, a file, or standard input. On a terminal, weir sql 
 An INSERT INTO, or a statement set with several of them, is a job. It runs in this process or, with --submit, on a
 cluster; the flags mean the same as for weir run and weir submit, and take precedence over SET statements. With --state
 a job resumes from its latest checkpoint. If that checkpoint shows that the job has finished, nothing runs and the exit
-code is 1: use --fresh for a batch that must run every time.`,
+code is 1: use --fresh for a batch that must run every time.
+
+With --database the statements run in a database of the cluster's SQL server instead, whose tables and materialized
+views persist. Each statement commits, unless it is between BEGIN and COMMIT. Command tags go to the standard error.`,
 		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir sql -e "DESCRIBE 'orders.parquet'"
   weir sql report.sql -o csv > report.csv
   weir sql totals.sql --job totals --state ./state --checkpoint-interval 1m
   weir sql totals.sql --submit --job totals --state s3://bucket/weir --autoscale 1..8
-  weir sql report.sql --submit --job report --schedule '30 2 * * *'`,
+  weir sql report.sql --submit --job report --schedule '30 2 * * *'
+  weir sql --database weir -e "SELECT * FROM revenue"`,
 		Args: atMost(1),
 		RunE: s.run,
 	}
@@ -58,6 +63,7 @@ code is 1: use --fresh for a batch that must run every time.`,
 	fs.SortFlags = false
 	fs.StringVarP(&s.script, "execute", "e", "", "run `TEXT`")
 	fs.StringVarP(&s.format, "output", "o", "table", strings.Join(sqlprint.Formats, ", "))
+	fs.StringVarP(&s.database, "database", "d", "", "run the statements in the database `NAME` of the cluster's SQL server")
 	fs.IntVar(&s.options.Parallelism, "parallelism", 0, "number of parallel tasks; 0 uses the number of CPUs, or 1 with --submit")
 	fs.StringVar(&s.memory, "memory", "", "memory limit of the process, such as 512MiB; "+
 		"queries spill to disk when they exceed a share of it (default: half of the available memory)")
@@ -109,6 +115,9 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	if err := s.check(cmd.Flags()); err != nil {
 		return err
 	}
+	if cmd.Flags().Changed("database") {
+		return s.runInDatabase(cmd, args)
+	}
 	bar := &sqlprint.Bar{To: cmd.ErrOrStderr()}
 	if isTerminal(bar.To) {
 		s.options.Progress = bar.Set
@@ -131,7 +140,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	case !given && len(args) == 0 && !s.remote.submit && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
 		return newSQLPrompt(current, s.format, bar).run(cmd.Context())
 	case !given:
-		b, name, err := readSQL(cmd.InOrStdin(), args)
+		b, name, err := readSQL(cmd.InOrStdin(), args, session.MaxSize)
 		if err != nil {
 			return err
 		}
@@ -208,7 +217,7 @@ func (s *spooledInput) remove() {
 }
 
 // readSQL reads the named file, or else the standard input unless it is a terminal.
-func readSQL(in io.Reader, args []string) (text []byte, name string, err error) {
+func readSQL(in io.Reader, args []string, limit int64) (text []byte, name string, err error) {
 	if len(args) > 0 && args[0] != "-" {
 		text, err = os.ReadFile(args[0])
 		return text, args[0], err
@@ -216,7 +225,7 @@ func readSQL(in io.Reader, args []string) (text []byte, name string, err error) 
 	if isTerminal(in) {
 		return nil, "", misuse("no statements were given: use weir sql -e \"SELECT …\", or name a file")
 	}
-	text, err = io.ReadAll(io.LimitReader(in, session.MaxSize+1))
+	text, err = io.ReadAll(io.LimitReader(in, limit+1))
 	return text, "the standard input", err
 }
 

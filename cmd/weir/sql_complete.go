@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,11 +16,12 @@ import (
 
 // completer implements tab completion.
 type completer struct {
-	session *session.Session
-	say     func(string)
-	before  string              // the statement's earlier lines
-	known   map[string][]string // cached columns, by table
-	last    string              // the input at the last Tab; a second Tab lists the candidates
+	session  *session.Session
+	database *databaseSession // if set, it replaces the session
+	say      func(string)
+	before   string              // the statement's earlier lines
+	known    map[string][]string // cached columns, by table
+	last     string              // the input at the last Tab; a second Tab lists the candidates
 }
 
 // complete is called for each key, and handles only Tab.
@@ -89,10 +91,10 @@ func (c *completer) words(ctx context.Context, line, prefix string) []string {
 			}
 		}
 	}
+	add(c.tables(ctx), "")
 	for _, m := range tablesIn.FindAllStringSubmatch(c.before+" "+line, 20) {
 		add(c.columns(ctx, m[1]), "")
 	}
-	add(c.session.Names(), "")
 	keywords := session.Keywords()
 	if prefix != strings.ToLower(prefix) {
 		for i, k := range keywords {
@@ -107,9 +109,20 @@ func (c *completer) words(ctx context.Context, line, prefix string) []string {
 	return slices.Compact(all)
 }
 
+// tables returns the names of the tables and views.
+func (c *completer) tables(ctx context.Context) []string {
+	if c.database == nil {
+		return c.session.Names()
+	}
+	if c.known == nil {
+		c.known = c.database.columns(ctx)
+	}
+	return slices.Collect(maps.Keys(c.known))
+}
+
 // columns returns the columns of a table or a path.
 func (c *completer) columns(ctx context.Context, name string) []string {
-	if all, known := c.known[name]; known {
+	if all, known := c.known[name]; known || c.database != nil {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)

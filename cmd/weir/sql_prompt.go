@@ -15,16 +15,18 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/weirflow/weir/internal/node/sqljob/remote"
 	"github.com/weirflow/weir/internal/sqlprint"
 	"github.com/weirflow/weir/sql/session"
 )
 
 // sqlPrompt is the interactive shell: it reads statements from a terminal and runs them.
 type sqlPrompt struct {
-	session *session.Session
-	format  string
-	bar     *sqlprint.Bar
-	out     io.Writer // results and messages
+	session  *session.Session
+	database *databaseSession // if set, it replaces the session
+	format   string
+	bar      *sqlprint.Bar
+	out      io.Writer // results and messages
 	// keys is the terminal's input and its echo. raw switches the terminal to raw mode until undo is called.
 	keys io.ReadWriter
 	raw  func() (undo func(), err error)
@@ -69,6 +71,7 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 	keys := &interrupts{ReadWriter: p.keys}
 	t := term.NewTerminal(keys, "")
 	t.History = &p.history
+	p.names.database = p.database
 	p.names.session, p.names.say = p.session, func(s string) { fmt.Fprint(t, s) }
 	t.AutoCompleteCallback = func(line string, pos int, key rune) (string, int, bool) {
 		return p.names.complete(ctx, line, pos, key)
@@ -146,7 +149,9 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 	case `\?`, `\h`, "help":
 		fmt.Fprint(p.out, sqlHelp)
 	case `\d`, `\dt`:
-		if arg == "" {
+		if p.database != nil {
+			p.statements(ctx, describeQuery(arg))
+		} else if arg == "" {
 			p.statements(ctx, "SHOW TABLES")
 		} else {
 			p.statements(ctx, "DESCRIBE "+arg)
@@ -167,10 +172,7 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
-	all, err := session.Parse(text)
-	if err == nil {
-		err = p.session.RunScript(ctx, all, func() session.Output { return sqlOutput(p.out, p.format, p.bar) })
-	}
+	err := p.runScript(ctx, text)
 	p.names.known = nil
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -179,8 +181,22 @@ func (p *sqlPrompt) statements(ctx context.Context, text string) {
 		fmt.Fprintln(p.out, err)
 		if at, ok := errors.AsType[*session.Error](err); ok {
 			fmt.Fprint(p.out, errorMarker(text, at.Place))
+		} else if at, ok := errors.AsType[*remote.Error](err); ok {
+			fmt.Fprint(p.out, errorMarker(text, session.Position{Line: at.Line, Column: at.Column}))
 		}
 	}
+}
+
+func (p *sqlPrompt) runScript(ctx context.Context, text string) error {
+	output := func() session.Output { return sqlOutput(p.out, p.format, p.bar) }
+	if p.database != nil {
+		return p.database.run(ctx, text, output)
+	}
+	all, err := session.Parse(text)
+	if err != nil {
+		return err
+	}
+	return p.session.RunScript(ctx, all, output)
 }
 
 // errorMarker returns the line of a script that has an error, with a caret below the position.

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/obs/display"
+)
+
+func newViewsCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "views", Short: "List the views, tables, sources and sinks of the SQL server", Args: atMost(0),
+		Long: `Views lists the objects of all databases with their state, their size, and how far they are behind their inputs. With
+-o wide it adds what each has cost since the SQL server started. Use weir sql --database or a PostgreSQL client to query
+and change them.`,
+		Example: "  weir views\n  weir views -o json",
+	}
+	c := addClusterFlags(cmd).formats(cmd)
+	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
+		catalog, err := cl.Catalog(ctx)
+		if err != nil {
+			return err
+		}
+		return c.show(cmd.OutOrStdout(), catalog, func(t *tabwriter.Writer, wide bool) { printCatalog(t, catalog, wide) })
+	})
+	return cmd
+}
+
+func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
+	fmt.Fprint(t, "DATABASE\tNAME\tKIND\tSTATE\tROWS\tSIZE\tLAG\t")
+	if wide {
+		fmt.Fprint(t, "KEYED STATE\tBUSY\tIN\tOUT\t")
+	}
+	fmt.Fprintln(t, "INPUTS")
+	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)).Round(time.Millisecond) }
+	var problems []string
+	for _, d := range catalog.Databases {
+		if d.Error != "" {
+			problems = append(problems, d.Name+": "+d.Error)
+		}
+		names := map[string]string{}
+		for _, o := range d.Objects {
+			names[o.ID] = display.Line(strings.TrimPrefix(o.Schema+"."+o.Name, "public."))
+		}
+		for _, o := range d.Objects {
+			state := dash(o.State)
+			if o.BackfillTotal > 0 && o.State != "ready" {
+				state += fmt.Sprintf(" (%d %%)", min(100*o.BackfillRows/o.BackfillTotal, 100))
+			}
+			lag := "-"
+			if o.LagSeconds != nil {
+				lag = seconds(*o.LagSeconds).String()
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", display.Line(d.Name), names[o.ID], o.Kind, state, o.Rows, size(o.Bytes), lag)
+			if wide {
+				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t", size(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut)
+			}
+			var inputs []string
+			for _, id := range o.Inputs {
+				inputs = append(inputs, names[id])
+			}
+			fmt.Fprintln(t, dash(strings.Join(inputs, ", ")))
+			if o.Error != "" {
+				problems = append(problems, d.Name+": "+names[o.ID]+": "+o.Error)
+			}
+		}
+	}
+	for _, problem := range problems {
+		fmt.Fprintf(t, "\n%s\n", display.Line(problem))
+	}
+}

@@ -70,6 +70,11 @@ demo: ## run the clickstream example on its sample data
 	@scripts/compile -o bin/demo -gcflags='all=-l -dwarf=false' -ldflags=-w ./examples/clickstream
 	@bin/demo
 
+.PHONY: warehouse
+warehouse: build ## run a real-time warehouse until Ctrl-C; with CLUSTER=DIR, on the cluster of make cluster
+	@go build -o bin/warehouse ./examples/warehouse
+	@exec bin/warehouse --weir bin/weir --cluster '$(CLUSTER)'
+
 .PHONY: build
 build: ## build bin/weir
 	@go build -o bin/weir ./cmd/weir

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/web/token"
 )
 
 // startWithin is how long a host that is slow may take.
@@ -43,7 +44,7 @@ func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
-	o.Log, o.Streams = w, map[string]any{}
+	o.Log, o.Streams, o.Database = w, map[string]any{}, map[string]any{}
 	if o.Servers+o.Workers >= 3 {
 		o.Streams["storage"] = "replicated"
 	}
@@ -137,7 +138,15 @@ It also stores streams. Kafka clients connect to %[11]s, and submitted SQL jobs 
   %[5]s sql -e "CREATE TABLE clicks (page text) WITH (connector = 'stream', 'scan.bounded.mode' = 'latest-offset'); SELECT * FROM clicks"
   %[5]s stream status
 
+PostgreSQL clients connect to any agent, with a token as the password. Kill the leader while the warehouse runs:
+
+  make warehouse CLUSTER=%[6]s
+  %[5]s views
+  %[5]s sql --database weir -e "SELECT * FROM category_sales"
+  PGPASSWORD=$(cat %[12]s) psql 'postgres://weir@%[13]s/weir?sslmode=verify-full&sslrootcert=%[14]s'
+
 The cluster's files are in %[6]s until you press Ctrl-C.
-`, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name, leader.Kafka)
+`, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name, leader.Kafka,
+		c.TokenFile(token.Submit), victim.Postgres, c.Files("ca").CA)
 	return nil
 }

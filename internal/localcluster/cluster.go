@@ -38,6 +38,8 @@ type Options struct {
 	Secure bool
 	// Streams enables stream storage, with these configuration keys. Default: no stream storage.
 	Streams map[string]any
+	// Database enables the SQL server, with these configuration keys. Default: no SQL server.
+	Database map[string]any
 	// Host is the address that a node listens at, which is counted from 0, servers first. Its
 	// ports are then those of every agent, so each node needs an address of its own. Default:
 	// 127.0.0.1 for all, with ports that are free.

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -37,10 +38,14 @@ func (c *Cluster) write() error {
 	if err := os.MkdirAll(c.Secrets(), 0o700); err != nil {
 		return fmt.Errorf("localcluster: %w", err)
 	}
+	if c.o.Database != nil {
+		if err := writeKey(c.databaseKey()); err != nil {
+			return fmt.Errorf("localcluster: %w", err)
+		}
+	}
 	if c.o.Secure {
 		c.say("creating a CA, certificates, tokens and a gossip key")
-		if err := errors.Join(c.writeCertificates(), c.writeTokens(),
-			os.WriteFile(c.gossipKey(), []byte(base64.StdEncoding.EncodeToString(gossip.NewKey())+"\n"), 0o600)); err != nil {
+		if err := errors.Join(c.writeCertificates(), c.writeTokens(), writeKey(c.gossipKey())); err != nil {
 			return fmt.Errorf("localcluster: %w", err)
 		}
 	}
@@ -49,14 +54,19 @@ func (c *Cluster) write() error {
 			return err
 		}
 	}
-	return c.writeContexts()
+	return errors.Join(c.writeContexts(), c.writeClients())
 }
 
 // Secrets is the directory of what jobs may name: a file each, for its owner only.
 func (c *Cluster) Secrets() string { return filepath.Join(c.dir, "secrets") }
 
-func (c *Cluster) gossipKey() string  { return filepath.Join(c.dir, "gossip.key") }
-func (c *Cluster) tokensFile() string { return filepath.Join(c.dir, "tokens.json") }
+func (c *Cluster) gossipKey() string   { return filepath.Join(c.dir, "gossip.key") }
+func (c *Cluster) databaseKey() string { return filepath.Join(c.dir, "database.key") }
+func (c *Cluster) tokensFile() string  { return filepath.Join(c.dir, "tokens.json") }
+
+func writeKey(file string) error {
+	return os.WriteFile(file, []byte(base64.StdEncoding.EncodeToString(gossip.NewKey())+"\n"), 0o600)
+}
 
 // Ports of a node that is alone on its address: those of every agent.
 const ownPort = 7470
@@ -65,8 +75,8 @@ const ownPort = 7470
 // connections, so that none is taken while a node is down.
 const (
 	firstPort, lastPort = 10_000, 32_000
-	// perNode is the ports of a node: one that only this process holds, HTTP, gossip, RPC, raft, Beam, Kafka.
-	perNode = 7
+	// perNode is the ports of a node: one that only this process holds, HTTP, gossip, RPC, raft, Beam, Kafka, PostgreSQL.
+	perNode = 8
 	tries   = 1000
 )
 
@@ -86,6 +96,9 @@ func (n *Node) place() error {
 	n.HTTP, n.Gossip, n.RPC = "http://"+at(0), at(1), at(2)
 	if n.c.o.Secure {
 		n.HTTP = "https://" + at(0)
+	}
+	if n.c.o.Database != nil {
+		n.Postgres = at(6)
 	}
 	if n.Server {
 		if n.Raft = at(3); n.c.o.Streams != nil {
@@ -230,6 +243,11 @@ func (n *Node) writeConfig() error {
 	}
 	if o.Streams != nil {
 		m["streams"], m["listen"].(map[string]any)["kafka"] = o.Streams, n.Kafka
+	}
+	if o.Database != nil {
+		database := map[string]any{"storage": filepath.Join(n.c.dir, "database"), "secret_key_file": n.c.databaseKey()}
+		maps.Copy(database, o.Database)
+		m["database"], m["listen"].(map[string]any)["postgres"] = database, n.Postgres
 	}
 	if o.Configure != nil {
 		o.Configure(n.index, m)

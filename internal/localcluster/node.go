@@ -25,6 +25,8 @@ type Node struct {
 	HTTP, RPC, Raft, Beam, Gossip string
 	// Kafka is the host:port for Kafka clients, on a server with stream storage.
 	Kafka string
+	// Postgres is the host:port for PostgreSQL clients, if the cluster has a SQL server.
+	Postgres string
 
 	c     *Cluster
 	index int

@@ -51,16 +51,33 @@ func TestPage(t *testing.T) {
 	}()
 	cmd := exec.CommandContext(ctx, "node", "--test", "--test-concurrency=1", "test/")
 	cmd.Dir = app
+	database := withDatabase(ctx, t, weir, dir)
 	cmd.Env = append(os.Environ(), "ADMIN="+link(t, c.Client(token.Admin)), "DATA="+link(t, c.Client(token.Data)), "READER="+link(t, c.Client(token.Read)),
 		"ANALYST="+link(t, c.Client(token.Submit)), "VISITOR="+link(t, c.Client(token.Data)),
 		"OPERATOR="+link(t, c.Client(token.Submit)), "DATED="+build(t, dir, "cmd/weir/testdata/jobs/dated"),
 		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)), "STREAMS="+link(t, c.Client(token.Admin)),
+		"DATABASE="+link(t, database.Client(token.Submit)), "DATABASE_READER="+link(t, database.Client(token.Data)),
 		"CITY="+link(t, alone(t, city)), "HUNG="+link(t, hungJob(t)), "SHOP="+shop, "STATE="+filepath.Join(dir, "state"))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// withDatabase starts an agent with a SQL server, whose SQL page differs from that of the other cluster.
+func withDatabase(ctx context.Context, t *testing.T, weir, dir string) *localcluster.Cluster {
+	t.Helper()
+	c, err := localcluster.Start(ctx, localcluster.Options{Binary: weir, Dir: filepath.Join(dir, "database"), Secure: true, Database: map[string]any{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
 }
 
 func build(t *testing.T, dir, program string) string {

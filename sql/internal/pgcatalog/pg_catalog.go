@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -123,10 +124,14 @@ func databases(m *model, add func(row)) {
 	}
 }
 
+// unknownPages is the relpages of all relations. DuckDB scans by ctid if that number is positive, after it has added its estimate for the
+// rows that it has inserted.
+const unknownPages = math.MinInt32
+
 func class(m *model, r *relation, add func(row)) {
 	rows, _ := m.size(r)
 	add(row{"oid": r.oid, "relname": r.name, "relnamespace": r.schema.oid, "relowner": ownerOID, "relam": r.method,
-		"relpages":  -1, // With a number of pages, DuckDB would scan by ctid.
+		"relpages":  unknownPages,
 		"reltuples": float64(float32(rows)), "relhasindex": r.indexes != nil, "relpersistence": choose(isTemporary(r.schema.name), "t", "p"), "relkind": r.kind, "relnatts": len(r.columns),
 		"relhasrules": r.isView() && r.object != nil, "relispopulated": r.kind != "m" || r.object.Ready,
 		"relreplident": choose(r.kind == "r" || r.kind == "m", "d", "n")})

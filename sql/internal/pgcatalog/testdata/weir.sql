@@ -1,14 +1,14 @@
-select c.oid::regclass, relkind, amname, relpages, reltuples, pg_size_pretty(pg_total_relation_size(c.oid)) as size
+select c.oid::regclass, relkind, amname, relpages < -1e9 as no_pages, reltuples, pg_size_pretty(pg_total_relation_size(c.oid)) as size
   from pg_class c left join pg_am a on a.oid = relam where c.oid >= 16384 and relkind <> 'i' order by c.oid
 ----
-oid|relkind|amname|relpages|reltuples|size
-orders|r|heap|-1|3|40 kB
-shop.items|r|heap|-1|3|20 kB
-big|v|NULL|-1|-1|0 bytes
-totals|m|heap|-1|3|20 kB
-shop."Events"|r|source|-1|3|20 kB
-shop.orders|r|external|-1|-1|0 bytes
-clicks|r|stream|-1|-1|0 bytes
+oid|relkind|amname|no_pages|reltuples|size
+orders|r|heap|t|3|40 kB
+shop.items|r|heap|t|3|20 kB
+big|v|NULL|t|-1|0 bytes
+totals|m|heap|t|3|20 kB
+shop."Events"|r|source|t|3|20 kB
+shop.orders|r|external|t|-1|0 bytes
+clicks|r|stream|t|-1|0 bytes
 
 select column_name, data_type from information_schema.columns where table_name = 'clicks'
 ----

@@ -54,6 +54,7 @@ func openShop(t *testing.T) shop {
 	if clients == "" {
 		t.Skip("WEIR_POSTGRES_CLIENTS is not set; see scripts/clients/install")
 	}
+	t.Parallel()
 	var database string
 	if os.Getenv("WEIR_CLIENTS_ON_POSTGRES") != "" {
 		database = newPostgreSQLDatabase(t)
@@ -171,7 +172,7 @@ func TestDbt(t *testing.T) {
 	dbt := func(args ...string) string {
 		t.Helper()
 		return s.run(t, "", filepath.Join(s.clients, "venv/bin/dbt"),
-			append(args, "--no-use-colors", "--project-dir", project, "--profiles-dir", project)...)
+			append(args, "--project-dir", project, "--profiles-dir", project)...)
 	}
 	for i, args := range [][]string{{"build"}, {"build"}, {"build", "--full-refresh"}} {
 		execute(t, s.Conn, fmt.Sprintf("INSERT INTO orders VALUES (%d, 2, 1, NULL)", 10+i))

@@ -19,7 +19,7 @@ func (r *copyReader) startBinary() error {
 	if b, err := r.in.Peek(len(binarySignature)); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	} else if string(b) != binarySignature {
-		return badCopyData("COPY file signature not recognized").WithHint("the data is not in the binary format; use FORMAT csv or FORMAT text")
+		return badCopyData("COPY file signature not recognised").WithHint("the data is not in the binary format; use FORMAT csv or FORMAT text")
 	}
 	header, err := r.take(len(binaryHeader))
 	if err != nil {
@@ -27,7 +27,7 @@ func (r *copyReader) startBinary() error {
 	}
 	header = header[len(binarySignature):]
 	if be.Uint16(header) != 0 {
-		return badCopyData("unrecognized critical flags in COPY file header")
+		return badCopyData("unrecognised critical flags in COPY file header")
 	}
 	for extension := be.Uint32(header[4:]); extension > 0 && err == nil; extension -= min(extension, copyBufferSize) {
 		_, err = r.take(int(min(extension, copyBufferSize)))

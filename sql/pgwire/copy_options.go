@@ -52,7 +52,7 @@ func parseCopyOptions(given map[string]string, columns []table.Column, in bool) 
 	case "text":
 	default:
 		if ok {
-			return nil, badOption("COPY format %q not recognized", format).WithHint("use text, csv or binary")
+			return nil, badOption("COPY format %q not recognised", format).WithHint("use text, csv or binary")
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -128,7 +128,7 @@ func (o *copyOptions) set(name, value string, columns []table.Column, in bool) (
 			return database.Errorf("0A000", "binary COPY supports only the encoding UTF8")
 		}
 	default:
-		return database.Errorf("42601", "COPY option %q not recognized", name).
+		return database.Errorf("42601", "COPY option %q not recognised", name).
 			WithHint("the options are FORMAT, DELIMITER, NULL, HEADER, QUOTE, ESCAPE, FORCE_QUOTE, FORCE_NULL, FORCE_NOT_NULL, ENCODING and FREEZE")
 	}
 	return err

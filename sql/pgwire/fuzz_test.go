@@ -35,6 +35,8 @@ func (*scriptedConn) SetWriteDeadline(time.Time) error { return nil }
 // FuzzMessages checks that any input gets well-formed answers, and leaves nothing behind. The connection is read-only,
 // so that no statement can name a file or a host.
 func FuzzMessages(f *testing.F) {
+	hello := string(startup(p.ProtocolVersion30, "user", "u", "options", "-c statement_timeout=1s")) + "p\x00\x00\x00\x05\x00"
+	f.Add(false, []byte(hello))
 	for _, seed := range []messages{
 		{query("BEGIN; DECLARE c CURSOR FOR SELECT 1"), &p.Describe{ObjectType: 'P', Name: "c"}, &p.Execute{Portal: "c", MaxRows: 1},
 			&p.Close{ObjectType: 'P', Name: "c"}, &p.Sync{}},
@@ -43,14 +45,17 @@ func FuzzMessages(f *testing.F) {
 			&p.Execute{MaxRows: 1}, &p.Flush{}, &p.Execute{}, &p.Sync{}, &p.Terminate{}},
 		{query("COPY (SELECT 'a') TO STDOUT (FORMAT csv, HEADER)"), &p.CopyData{Data: []byte("x")}, &p.CopyFail{}},
 	} {
-		input := []byte(startup(p.ProtocolVersion30, "user", "u", "options", "-c statement_timeout=1s") + "p\x00\x00\x00\x05\x00")
+		var input []byte
 		for _, m := range seed {
 			input = must(m.Encode(input))(f)
 		}
-		f.Add(input)
+		f.Add(true, input)
 	}
 	db := openDatabase(f)
-	f.Fuzz(func(t *testing.T, input []byte) {
+	f.Fuzz(func(t *testing.T, started bool, input []byte) {
+		if started {
+			input = append([]byte(hello), input...)
+		}
 		s := New(Options{Server: db, Log: errorLog(t), Authenticate: func(context.Context, string, string) (bool, error) { return true, nil }})
 		c := &scriptedConn{in: bytes.NewReader(input)}
 		s.ServeConn(t.Context(), c)

@@ -13,7 +13,7 @@ import (
 const (
 	readBufferSize = 8 << 10
 	maxMessage     = 64 << 20
-	// maxSkipped is PostgreSQL's limit for a message. A greater length is taken as a loss of synchronization.
+	// maxSkipped is PostgreSQL's limit for a message. A greater length is taken as a loss of synchronisation.
 	maxSkipped = 1 << 30
 	// Messages above largeMessage share maxLargeMessages bytes among all connections.
 	largeMessage     = 128 << 10

@@ -3,7 +3,8 @@
 \dm
 \dv
 \di
-\dn
+CREATE SCHEMA staging;
+\dn staging
 \d customers
 \d orders
 \d revenue

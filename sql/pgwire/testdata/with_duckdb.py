@@ -28,4 +28,8 @@ db.execute("""CREATE TABLE sample AS SELECT i::integer AS id, true, -3::smallint
 db.execute("INSERT INTO shop.every FROM sample")
 expect("SELECT count(*) FROM (FROM shop.every INTERSECT FROM sample)", [(3000,)])
 expect("FROM postgres_query('shop', 'SELECT max(id) FROM every')", [(2999,)])
+db.execute("CALL postgres_execute('shop', 'DELETE FROM every WHERE id > 0')")
+db.execute("SET pg_use_ctid_scan = false")
+db.execute("CREATE TABLE shop.copied AS SELECT id, n FROM shop.every")
+expect("FROM shop.copied", [(0, Decimal("-12345.6789"))])
 print("ok")

@@ -157,8 +157,8 @@ func TestReadAhead(t *testing.T) {
 	c := connectRaw(t, s.url)
 	c.expect("CREATE TABLE | ready I", query("CREATE TABLE t (i int)"))
 	c.expect("BEGIN | DECLARE CURSOR | ready T", query("BEGIN; DECLARE c CURSOR FOR SUBSCRIBE t"))
-	c.expect("columns checkpoint:20 diff:20 i:23", query("FETCH 1 FROM c WITH (timeout = '300 ms')"))
-	c.expect(`FETCH 0 | ready T | columns a:23 | row ["1"] | SELECT 1 | ready T`, query("SELECT 1 AS a"+strings.Repeat(" ", 2*maxReadAhead)))
+	c.expect(`columns checkpoint:20 diff:20 i:23 | FETCH 0 | ready T | columns a:23 | row ["1"] | SELECT 1 | ready T`,
+		query("FETCH 1 FROM c WITH (timeout = '300 ms')"), query("SELECT 1"+strings.Repeat(" ", 2*maxReadAhead)+"AS a"))
 }
 
 func TestSlowReader(t *testing.T) {

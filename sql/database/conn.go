@@ -23,9 +23,10 @@ type Conn struct {
 	id                int64
 	initial, settings *settings
 	// txn is nil between transactions.
-	txn      *transaction
-	prepared map[string]*Statement
-	cursors  map[string]*cursor
+	txn           *transaction
+	prepared      map[string]*Statement
+	preparedBytes int
+	cursors       map[string]*cursor
 	// functions is the context of the functions in the latest statement, which outlives Execute.
 	functions context.Context
 	// hasTemporary indicates that the connection may have a temporary schema.

@@ -31,8 +31,8 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	target := &metadata.Object{Name: o.Name}
 	if s.Into != nil {
 		target, err = r.find(s.Place, s.Into, metadata.External)
-	} else {
-		err = r.defineTarget(ctx, target, s, d, plan)
+	} else if err = r.defineTarget(ctx, target, s, d, plan); err != nil && strings.Contains(err.Error(), "PRIMARY KEY (column)") {
+		return withKeyRemedy(err)
 	}
 	if err != nil {
 		return err
@@ -48,6 +48,9 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	}
 	if err := r.d.checkJob(ctx, r.snapshot, catalog, o); err != nil { // A target that only appends can still follow views that only append.
 		if o.AppendOnly = true; r.d.checkJob(ctx, r.snapshot, catalog, o) != nil {
+			if s.Into == nil {
+				return withKeyRemedy(err)
+			}
 			return jobError(inPhase(err, bindError))
 		}
 	}
@@ -79,7 +82,7 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 		}
 	}
 	if t.Key == nil {
-		t.Key = d.keyOfUpdates(plan, upserts)
+		t.Key = d.keyOfUpdates(s, plan, upserts)
 	}
 	err := r.defineExternal(ctx, target, t)
 	target.Options = append(target.Options, own...)
@@ -87,22 +90,31 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 }
 
 // keyOfUpdates returns the names of a unique key of the query's result. Unless always is set, it returns nil if no row is ever retracted.
-func (d *definition) keyOfUpdates(plan *physical.Plan, always bool) (names []string) {
-	sink, columns := plan.Sinks()[0], d.version.Columns
+// If the key is that of a materialized view, it becomes the key of the definition, which replacements of the view must preserve.
+func (d *definition) keyOfUpdates(s *parse.CreateSink, plan *physical.Plan, always bool) (names []string) {
+	sink, v := plan.Sinks()[0], &d.version
 	retracts, key := sink.Retracting(), []int(nil)
 	if len(sink.UniqueKeys) > 0 {
 		key = sink.UniqueKeys[0]
 	}
 	// A job is not told the key of a view, which may change.
-	if input := d.used[d.version.Inputs[0]]; len(plan.Operators) == 2 && input.Kind == metadata.MaterializedView && input.Extends(columns) {
-		if retracts = !input.AppendOnly; input.Unique && len(input.Columns) == len(columns) {
-			key = input.Key
+	if input := d.used[v.Inputs[0]]; s.From && slices.Equal(v.Depends, v.Inputs) && input.Kind == metadata.MaterializedView {
+		if retracts = !input.AppendOnly; input.Unique && (retracts || always) {
+			key, v.Key, v.Unique = input.Key, input.Key, true
 		}
 	}
 	for _, i := range key {
 		if retracts || always {
-			names = append(names, columns[i].Name)
+			names = append(names, v.Columns[i].Name)
 		}
 	}
 	return names
+}
+
+// withKeyRemedy rewrites the advice of an error about the target of a sink with options, which has no column definitions.
+func withKeyRemedy(err error) *Error {
+	e := jobError(inPhase(err, bindError))
+	const advice, remedy = "add PRIMARY KEY (column) NOT ENFORCED to the table", "set the option '" + keyOption + "' = 'column, …'"
+	e.Message, e.Hint = strings.Replace(e.Message, advice, remedy, 1), strings.Replace(e.Hint, advice, remedy, 1)
+	return e
 }

@@ -30,7 +30,7 @@ type definition struct {
 func (d *definition) refer(ctx context.Context, r *resolver, at parse.Place, name []string, o *metadata.Object) (_ *metadata.Object, err error) {
 	id, _ := metadata.Referenced(name)
 	for _, added := range d.added {
-		if o != nil && added.ID == o.ID || o == nil && (added.ID == id || added.Name == strings.Join(name, ".")) {
+		if o != nil && added.ID == o.ID || o == nil && (added.ID == id || added.Name == strings.Join(r.conn.withoutPublic(name), ".")) {
 			o = added
 		}
 	}
@@ -58,6 +58,7 @@ func (r *resolver) discover(ctx context.Context, at parse.Place, name []string) 
 	if err != nil {
 		return nil, err
 	}
+	name = r.conn.withoutPublic(name)
 	t, err := n.Discovered(ctx, at, name)
 	if t == nil || err != nil {
 		return nil, err

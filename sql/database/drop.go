@@ -96,9 +96,8 @@ func (r *resolver) reportDropped(before *metadata.Catalog, named []metadata.ID) 
 		} else if !slices.Contains(named, o.ID) && o.Kind != metadata.Index && !o.Implicit {
 			r.conn.notify("NOTICE", "00000", "drop cascades to %s", before.Describe(o))
 		}
-		if o.Option("connector") == "postgres-cdc" && o.Job != "" && len(membersOf(r.catalog, o.Job)) == 0 {
-			r.conn.txn.notices = append(r.conn.txn.notices, fmt.Sprintf("the replication slot %s keeps retaining WAL on the PostgreSQL server: "+
-				"run SELECT pg_drop_replication_slot(%s) and DROP PUBLICATION IF EXISTS %[1]s there", r.d.slotOf(o), parse.QuoteString(r.d.slotOf(o))))
+		if hasSlot(o) && len(membersOf(r.catalog, o.Job)) == 0 {
+			r.conn.txn.notices = append(r.conn.txn.notices, r.d.slotNotice(o))
 		}
 	}
 }

@@ -200,14 +200,14 @@ func (c *Conn) utility(ctx context.Context, s *parse.Utility) (_ *Result, err er
 	case "deallocate":
 		if _, ok := c.prepared[s.Argument]; s.Argument == "" {
 			result.Tag += " ALL"
-			clear(c.prepared)
+			c.deallocateAll()
 		} else if !ok {
 			return nil, Errorf("26000", "prepared statement %q does not exist", s.Argument)
 		}
 		c.Deallocate(s.Argument)
 	case "discard":
 		if result.Tag += " " + strings.ToUpper(s.Argument); s.Argument == "all" {
-			clear(c.prepared)
+			c.deallocateAll()
 			c.closeCursors(true)
 			c.settings, c.txn.kept = c.initial, c.initial
 		}

@@ -37,6 +37,14 @@ func (c *Conn) withoutDatabase(name []string) []string {
 	return name
 }
 
+// withoutPublic removes the schema public from a name. Streams are in that schema.
+func (c *Conn) withoutPublic(name []string) []string {
+	if short := c.withoutDatabase(name); len(short) == 2 && short[0] == "public" {
+		return short[1:]
+	}
+	return name
+}
+
 // lookup returns the object of a schema that a name refers to, or nil.
 func (c *Conn) lookup(catalog *metadata.Catalog, name []string) *metadata.Object {
 	in := func(schema, object string) *metadata.Object {

@@ -104,6 +104,10 @@ func checkReplacement(c *metadata.Catalog, o *metadata.Object, next *metadata.Ve
 		case dependent.Kind == metadata.Sink && dependent.AppendOnly && slices.Contains(dependent.Inputs, o.ID) && (retracts || !next.AppendOnly):
 			return Errorf("0A000", "the new definition of %s retracts rows, but %s only appends", c.Describe(o), c.Describe(dependent)).
 				WithHint("drop the sink first")
+		case dependent.Kind == metadata.Sink && dependent.Unique && slices.Contains(dependent.Inputs, o.ID) &&
+			(!next.Unique || slices.ContainsFunc(next.Key, func(column int) bool { return !slices.Contains(dependent.Key, column) })):
+			return Errorf("0A000", "the key by which %s writes is not unique in the new definition of %s", c.Describe(dependent), c.Describe(o)).
+				WithHint("drop the sink first, and create it again with the option '%s'", keyOption)
 		}
 	}
 	if slices.Contains(next.Depends, o.ID) {

@@ -93,6 +93,11 @@ func (r *resolver) Relation(ctx context.Context, at parse.Place, name []string) 
 		}
 	}
 	switch _, width := metadata.Referenced(name); {
+	case o == nil && r.conn != nil && len(r.conn.withoutPublic(name)) < len(name):
+		if o, err = r.discover(ctx, at, name); o != nil && err == nil {
+			found.External, err = r.d.definitionOf(o)
+		}
+		return found, err
 	case o == nil:
 		return found, nil
 	case !o.IsRelation():

@@ -2,7 +2,9 @@ package database
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,8 +94,16 @@ func checkZone(name string) (string, bool) {
 	if slices.Contains([]string{"utc", "gmt", "z", "0", "+00:00", "gmt+00:00", "gmt-00:00"}, strings.ToLower(name)) {
 		return "UTC", true
 	}
+	// A number counts hours east of Greenwich, but the offset in a POSIX name counts west.
+	if hours, err := strconv.ParseFloat(name, 64); err == nil && math.Abs(hours) <= 15 {
+		minutes, signs := int(math.Round(math.Abs(hours)*60)), map[bool]string{true: "-+", false: "+-"}[hours < 0]
+		offset := strings.TrimSuffix(fmt.Sprintf("%02d:%02d", minutes/60, minutes%60), ":00")
+		name = fmt.Sprintf("<%c%s>%c%[2]s", signs[0], offset, signs[1])
+	} else if err == nil {
+		return "", false
+	}
 	zone, err := function.FindZone(name)
-	if err != nil || name == "" || name[0] == '+' || name[0] == '-' {
+	if err != nil {
 		return "", false
 	}
 	return zone.String(), true

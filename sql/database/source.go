@@ -60,6 +60,7 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object) (err error)
 	}
 	fresh := slices.ContainsFunc(members, func(o *metadata.Object) bool { return !o.Ready || o.Resnapshot })
 	o := w.jobOptions(fresh)
+	o.State.AllowDropped = sharingKey(members[0]) != "" // Another source of the job may have been dropped.
 	job := &dataflow.Job{}
 	job.Checkpointed = func() { w.setFailing(nil); w.state.Store(job.StateBytes()) }
 	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded}
@@ -226,11 +227,6 @@ func jobFor(c *metadata.Catalog, o *metadata.Object) string {
 	return fmt.Sprint(o.Storage)
 }
 
-// slotOf returns the value of a CDC source's sharing option.
-func (d *database) slotOf(o *metadata.Object) string {
-	return cmp.Or(o.Option(sharingOptions[o.Option("connector")]), o.Option("slot.name"), fmt.Sprintf("weir_%s_%s", d.unique, cmp.Or(o.Job, "0")))
-}
-
 // definitionOf returns the CREATE TABLE of an object with a connector.
 func (d *database) definitionOf(o *metadata.Object) (*parse.CreateTable, error) {
 	parsed, err := parse.Parse(o.Definition)
@@ -242,7 +238,7 @@ func (d *database) definitionOf(o *metadata.Object) (*parse.CreateTable, error) 
 	for _, option := range o.Options {
 		t.Options = append(t.Options, parse.Option{Place: t.Place, Key: option.Key, Value: option.Value})
 	}
-	if option := sharingOptions[o.Option("connector")]; option != "" && o.Option(option)+o.Option("slot.name") == "" {
+	if option := sharingOptions[o.Option("connector")]; option != "" && chosenSlot(o) == "" {
 		t.Options = append(t.Options, parse.Option{Place: t.Place, Key: option, Value: d.slotOf(o)})
 	}
 	return t, nil

@@ -27,8 +27,18 @@ type Statement struct {
 	lookup *lookupPlan
 }
 
-// maxPrepared is the number of statements that a connection may have prepared.
-const maxPrepared = 100_000
+// The limits of the statements that a connection has prepared.
+const (
+	maxPrepared      = 100_000
+	maxPreparedBytes = 256 << 20
+)
+
+func (s *Statement) size() int {
+	if s == nil {
+		return 0
+	}
+	return len(s.text)
+}
 
 // Parse parses statements that are separated by semicolons.
 func (c *Conn) Parse(text string) (all []*Statement, err error) {
@@ -62,7 +72,10 @@ func (c *Conn) Prepare(name string, s *Statement) (err error) {
 		return Errorf("42P05", "prepared statement %q already exists", name)
 	} else if len(c.prepared) >= maxPrepared && name != "" {
 		return Errorf("54000", "the connection has %d prepared statements, which is the limit", maxPrepared).WithHint("deallocate some")
+	} else if c.preparedBytes+s.size() > maxPreparedBytes && name != "" {
+		return Errorf("54000", "the connection's prepared statements exceed the limit of %d MB", maxPreparedBytes>>20).WithHint("deallocate some")
 	}
+	c.preparedBytes += s.size() - c.prepared[name].size()
 	c.prepared[name] = s
 	return nil
 }
@@ -74,7 +87,15 @@ func (c *Conn) Prepared(name string) (s *Statement, ok bool) {
 }
 
 // Deallocate removes the statement with a name, if there is one.
-func (c *Conn) Deallocate(name string) { delete(c.prepared, name) }
+func (c *Conn) Deallocate(name string) {
+	c.preparedBytes -= c.prepared[name].size()
+	delete(c.prepared, name)
+}
+
+func (c *Conn) deallocateAll() {
+	clear(c.prepared)
+	c.preparedBytes = 0
+}
 
 // with returns the statement with values for its parameters. If args is nil, they are NULL. A parameter without a type is a literal.
 func (s *Statement) with(types []table.Type, args []Argument) (_ parse.Command, err error) {

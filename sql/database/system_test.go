@@ -94,3 +94,13 @@ func TestUnreadableStreamsAreListed(t *testing.T) {
 	failure = errors.New("no leader")
 	c.fails("table pg_tables", "58000", "no leader")
 }
+
+func TestTimeZonesWithOffsets(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	for value, want := range map[string]string{"'GMT-02:00'": "02:00:00+02", "'UTC+3'": "21:00:00-03", "'+02'": "02:00:00+02", "5.5": "05:30:00+05:30",
+		"-7": "17:00:00-07", "'+02:00'": "22:00:00-02", "'Etc/GMT-1'": "01:00:00+01"} {
+		c.exec("SET TIME ZONE " + value)
+		c.want("SELECT substr((timestamptz '2026-01-02 00:00:00+00')::text, 12)", want)
+	}
+	c.fails("SET TIME ZONE 99", "22023", "")
+}

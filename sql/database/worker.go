@@ -41,6 +41,7 @@ type workerSpec struct {
 	// revision differs if the worker must be restarted.
 	revision   string
 	resnapshot bool
+	catalog    *metadata.Catalog
 	object     *metadata.Object
 	version    *metadata.Version
 	// logs are the change logs that it may read.
@@ -64,7 +65,7 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 				continue
 			}
 			spec := all[workerName(v)]
-			spec.name, spec.object, spec.version = workerName(v), o, v
+			spec.name, spec.catalog, spec.object, spec.version = workerName(v), c, o, v
 			spec.logs, spec.resnapshot = append(slices.Clone(v.Inputs), v.Storage), spec.resnapshot || v.Resnapshot
 			if o.Kind == metadata.MaterializedView {
 				spec.logs = append(spec.logs, o.ID)
@@ -102,6 +103,7 @@ func (d *database) reconcile(c *metadata.Catalog) {
 			defer close(deleted)
 			<-w.done
 			d.deleteJob(w)
+			w.dropSlot()
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			if d.mu.deleting[name] == deleted {

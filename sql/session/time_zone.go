@@ -14,7 +14,7 @@ func setTimeZone(o *Options, name string) error {
 	if o.timeZone = ""; name == "" || strings.EqualFold(name, "UTC") {
 		return nil
 	}
-	if name[0] == '+' || name[0] == '-' { // PostgreSQL and Flink give the sign opposite meanings.
+	if function.IsOffset(name) && o.Database == nil { // PostgreSQL and Flink give the sign opposite meanings.
 		return errors.New("it must be the name of a zone, such as 'Europe/Berlin'")
 	}
 	zone, err := function.FindZone(name)

@@ -3,6 +3,7 @@ package function
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -73,6 +74,15 @@ func justifyKernel(hours, days bool) Kernel {
 	}
 }
 
+// posixZone matches an abbreviation with an offset, such as GMT-02:00 or <+02>-02.
+var posixZone = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]+>)([+-]\d\d?(?::\d\d)?)$`)
+
+// IsOffset reports whether the name of a time zone has an offset, whose sign is as in POSIX.
+func IsOffset(name string) bool {
+	_, err := time.LoadLocation(name)
+	return strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-") || err != nil && posixZone.MatchString(name)
+}
+
 // zones caches time zones for one task.
 type zones map[string]*time.Location
 
@@ -87,12 +97,16 @@ func (z zones) find(name string) (*time.Location, error) {
 			l, err = time.LoadLocation(other)
 		}
 	}
-	if name != "" && (name[0] == '+' || name[0] == '-') {
-		hours, minutes, _ := strings.Cut(name[1:], ":")
+	if posix := posixZone.FindStringSubmatch(name); err != nil && posix != nil || name != "" && (name[0] == '+' || name[0] == '-') {
+		signed := name
+		if posix != nil {
+			signed = posix[1]
+		}
+		hours, minutes, _ := strings.Cut(signed[1:], ":")
 		h, hErr := strconv.Atoi(hours)
 		m, _ := strconv.Atoi(minutes)
 		offset := (h*60 + m) * 60
-		if name[0] == '+' { // PostgreSQL follows POSIX, where west is positive
+		if signed[0] == '+' { // PostgreSQL follows POSIX, where west is positive
 			offset = -offset
 		}
 		l, err = time.FixedZone(name, offset), hErr

@@ -166,7 +166,7 @@ func (p *parser) createSink(s *CreateSink) Command {
 		s.Query = p.query()
 	} else {
 		p.expect("from")
-		s.Query = SelectAll(p.reference("the name of a table, source or view"))
+		s.Query, s.From = SelectAll(p.reference("the name of a table, source or view")), true
 	}
 	if s.Into == nil {
 		p.expect("with")

@@ -1,0 +1,152 @@
+//go:build integration
+
+package database
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/go-mysql-org/go-mysql/client"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/connector/mysql"
+	"github.com/weirflow/weir/connector/postgres"
+)
+
+// upstream is a database whose changes are captured.
+type upstream struct {
+	connector, url string
+	do             func(statement string)
+	// count returns the number in the result of a query. It is nil for MySQL.
+	count func(query string) int
+}
+
+func eachUpstream(t *testing.T, test func(*testing.T, upstream)) {
+	check := func(t *testing.T, err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Run("postgres", func(t *testing.T) {
+		u := upstream{connector: "postgres", url: os.Getenv("WEIR_POSTGRES")}
+		if u.url == "" {
+			t.Skip("WEIR_POSTGRES is not set; see scripts/postgres/server")
+		}
+		conn, err := pgx.Connect(t.Context(), u.url)
+		check(t, err)
+		t.Cleanup(func() { _ = conn.Close(context.Background()) })
+		u.do = func(statement string) { _, err := conn.Exec(context.Background(), statement); check(t, err) }
+		u.count = func(query string) (n int) { check(t, conn.QueryRow(t.Context(), query).Scan(&n)); return n }
+		test(t, u)
+	})
+	t.Run("mysql", func(t *testing.T) {
+		text, _, _ := strings.Cut(os.Getenv("WEIR_MYSQL"), " ")
+		address, err := url.Parse(strings.TrimSpace(strings.Split(text, "\n")[0]))
+		if text == "" || err != nil {
+			t.Skip("WEIR_MYSQL is not set; see scripts/mysql/server")
+		}
+		password, _ := address.User.Password()
+		conn, err := client.Connect(address.Host, address.User.Username(), password, address.Path[1:])
+		check(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		test(t, upstream{connector: "mysql", url: address.String(), do: func(statement string) { _, err := conn.Execute(statement); check(t, err) }})
+	})
+}
+
+// Each transaction upstream moves money between two tables, in more rows than one read returns.
+func TestSourceTransactionsAreWhole(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		const rows = 3000
+		prefix := fmt.Sprintf("views_%d_", rand.Uint32())
+		for _, name := range []string{"debits", "credits", "third", "totals"} {
+			u.do("CREATE TABLE " + prefix + name + " (id int PRIMARY KEY, amount bigint)")
+			t.Cleanup(func() { u.do("DROP TABLE " + prefix + name) })
+			if u.connector == "postgres" {
+				u.do("ALTER TABLE " + prefix + name + " REPLICA IDENTITY FULL")
+			}
+			if name != "totals" {
+				var values []string
+				for id := range rows {
+					values = append(values, fmt.Sprintf("(%d, 0)", id))
+				}
+				u.do("INSERT INTO " + prefix + name + " VALUES " + strings.Join(values, ", "))
+			}
+		}
+		s := newTestServer(t, func(o *Options) {
+			o.Drivers = append(o.Drivers, postgres.Driver(), postgres.ChangeDriver(), mysql.Driver(), mysql.ChangeDriver())
+		})
+		with := func(connector, name string) string {
+			return fmt.Sprintf(" WITH (connector = '%s', url = '${upstream}', table = '%s')", connector, prefix+name)
+		}
+		source := func(name string) string { return "CREATE SOURCE " + name + with(u.connector+"-cdc", name) }
+		c := s.connect()
+		c.exec("CREATE SECRET upstream AS '" + u.url + "';" + source("debits") + ";" + source("credits"))
+		c.exec(`CREATE MATERIALIZED VIEW debited AS SELECT sum(amount) AS amount FROM debits;
+			CREATE MATERIALIZED VIEW credited AS SELECT id % 2 AS id, sum(amount)::bigint AS amount FROM credits GROUP BY 1`)
+		c.exec("CREATE SINK totals FROM credited" + with(u.connector, "totals"))
+		transfers := 0
+		during := func(action func()) {
+			var writing sync.WaitGroup
+			writing.Go(func() {
+				for range 4 { // MySQL's snapshot locks the tables in the order of their names, and another order could deadlock.
+					for _, text := range []string{"BEGIN", "UPDATE %scredits SET amount = amount + 1", "UPDATE %sdebits SET amount = amount - 1", "COMMIT"} {
+						u.do(strings.Replace(text, "%s", prefix, 1))
+					}
+				}
+			})
+			action()
+			transfers += 4
+			for done := false; !done; {
+				at, err := c.d.await(t.Context(), func(*snapshot) (bool, error) { return true, nil })
+				if at.release(); err != nil {
+					t.Fatal(err)
+				}
+				got := strings.Split(c.exec("SELECT -d.amount, (SELECT sum(amount) FROM credited) FROM debited d")[0], "|")
+				if got[0] != got[1] {
+					t.Fatalf("a read has a part of a transaction: %q", got)
+				}
+				if done = got[0] == fmt.Sprint(transfers*rows); !done {
+					select {
+					case <-at.superseded:
+					case <-t.Context().Done():
+					}
+				}
+			}
+			writing.Wait()
+		}
+		during(func() {})
+		during(func() { c = s.restart() })
+		during(func() { c.exec(source("third")) })
+		during(func() { c.exec("CREATE SOURCE twice" + with(u.connector+"-cdc", "credits")) })
+		c.want("SELECT (SELECT sum(amount) FROM twice) - (SELECT sum(amount) FROM credits)", "0")
+		during(func() { c.exec("BEGIN; DROP SOURCE debits, credits, third CASCADE; ROLLBACK; DROP SOURCE third, twice") })
+		during(func() { c.exec("REFRESH SOURCE debits") })
+		c.want("SELECT name FROM weir_catalog.objects WHERE state NOT IN ('', 'ready')")
+		c.exec("CREATE TABLE written" + with(u.connector, "totals"))
+		c.eventually("SELECT w.id, w.amount = c.amount FROM written w JOIN credited c USING (id)", "0|true", "1|true")
+		slots := "SELECT count(*) FROM pg_replication_slots WHERE slot_name LIKE 'weir_" + c.d.unique + "%'"
+		if u.count != nil && u.count(slots) != 1 {
+			t.Errorf("the sources have %d slots", u.count(slots))
+		}
+		c.exec("DROP SOURCE debits, credits CASCADE")
+		c.d.mu.Lock()
+		deleting := c.d.mu.deleting
+		var waits []chan struct{}
+		for _, deleted := range deleting {
+			waits = append(waits, deleted)
+		}
+		c.d.mu.Unlock()
+		for _, deleted := range waits {
+			<-deleted
+		}
+		if u.count != nil && u.count(slots) != 0 {
+			t.Error("the slot is left")
+		}
+	})
+}

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/sql/internal/pgcatalog"
@@ -103,4 +104,32 @@ func TestTimeZonesWithOffsets(t *testing.T) {
 		c.want("SELECT substr((timestamptz '2026-01-02 00:00:00+00')::text, 12)", want)
 	}
 	c.fails("SET TIME ZONE 99", "22023", "")
+}
+
+func TestStreamsAreListedAsTables(t *testing.T) {
+	c := newTestServer(t, inMemory(t), withStreams(t), func(o *Options) {
+		o.Streams = func(context.Context) ([]string, error) { return []string{"Page.views"}, nil }
+	}).connect()
+	c.exec("create table producer (page text, n int) with (connector = 'stream', stream = 'Page.views', format = 'avro-confluent')")
+	c.exec("insert into producer values ('a', 1)")
+	const name = `public."Page.views"`
+	listed := func() {
+		t.Helper()
+		c.want("select string_agg(attname, ',' order by attnum) from pg_attribute where attrelid = '"+name+"'::regclass",
+			strings.Join(c.columnNames("select * from "+name), ","))
+		c.want("select table_name from information_schema.tables where table_schema = 'public' and table_type = 'BASE TABLE'", "Page.views", "producer")
+		c.want("select page from "+name, "a")
+	}
+	listed()
+	c.exec("create view pages as select page from " + name) // The stream now has an implicit table.
+	listed()
+	c.want("select view_name, table_name from information_schema.view_table_usage", "pages|Page.views")
+}
+
+func (c *testConn) columnNames(query string) (names []string) {
+	for _, row := range c.exec("describe " + query) {
+		name, _, _ := strings.Cut(row, "|")
+		names = append(names, name)
+	}
+	return names
 }

@@ -85,6 +85,29 @@ func TestDemoWhileTheLeaderIsKilled(t *testing.T) {
 	checkTotals(t, output.String(), err)
 }
 
+func (c *cluster) awaitExit(child int) {
+	c.t.Helper()
+	c.eventually(func() error {
+		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child)); err == nil && !bytes.Contains(stat, []byte(") Z ")) {
+			return errors.New("the SQL server outlives its agent")
+		}
+		return nil
+	})
+}
+
+func TestFrozenLeader(t *testing.T) {
+	c := start(t, localcluster.Options{Servers: 3})
+	leader := c.leader()
+	w := c.write(c.Servers()[(leader.Index()+1)%3])
+	w.awaitMore()
+	c.must(leader.Signal(syscall.SIGSTOP))
+	c.awaitExit(c.child(leader))
+	w.awaitMore()
+	c.must(leader.Signal(syscall.SIGCONT))
+	w.awaitMore()
+	w.check()
+}
+
 func TestKillsOfOneServer(t *testing.T) {
 	c := start(t, localcluster.Options{Configure: func(_ int, c map[string]any) { delete(c, "database") }})
 	n := c.leader()
@@ -94,12 +117,7 @@ func TestKillsOfOneServer(t *testing.T) {
 	w.awaitMore()
 	orphan := c.child(n)
 	c.must(n.Kill())
-	c.eventually(func() error {
-		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", orphan)); err == nil && !bytes.Contains(stat, []byte(") Z ")) {
-			return errors.New("the SQL server outlives its agent")
-		}
-		return nil
-	})
+	c.awaitExit(orphan)
 	c.must(n.Start(c.ctx))
 	w.awaitMore()
 	c.must(n.Stop(c.ctx))

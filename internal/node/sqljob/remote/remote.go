@@ -136,10 +136,13 @@ func (s *Session) Rows(ctx context.Context, query string) (rows [][]string, err 
 	return rows, nil
 }
 
-// Columns is a query for the columns of the users' relations: the relation's name as in a query, the column and its type.
-const Columns = `SELECT CASE WHEN table_schema = 'public' THEN '' ELSE quote_ident(table_schema) || '.' END || quote_ident(table_name), column_name, data_type
-FROM information_schema.columns WHERE table_schema NOT IN ('pg_catalog', 'information_schema', 'weir_catalog')
-ORDER BY table_schema, table_name, ordinal_position LIMIT 5000`
+// Columns is a query for the columns of the users' relations: the relation's name as in a query, the column and its
+// type. information_schema would omit materialized views.
+const Columns = `SELECT CASE WHEN n.nspname = 'public' THEN '' ELSE quote_ident(n.nspname) || '.' END || quote_ident(c.relname) AS relation,
+	a.attname AS "column", format_type(a.atttypid, a.atttypmod) AS "type"
+FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
+WHERE n.nspname NOT IN ('pg_catalog', 'information_schema', 'weir_catalog') AND c.relkind <> 'i' AND a.attnum > 0
+ORDER BY n.nspname, c.relname, a.attnum LIMIT 5000`
 
 // statementLength returns the length of the first statement of a script, including its semicolon.
 func statementLength(script string) int {

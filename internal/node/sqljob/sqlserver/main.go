@@ -147,23 +147,42 @@ func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan 
 func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) error {
 	origin, control := make([]byte, originSize), make([]byte, syscall.CmsgSpace(4))
 	for {
-		n, controlSize, _, _, err := agent.ReadMsgUnix(origin, control)
+		n, controlSize, err := c.awaitMessage(agent, origin, control)
 		if err == nil {
 			_, err = io.ReadFull(agent, origin[n:])
 		}
 		if err != nil {
 			return err
 		}
+		from := strings.TrimRight(string(origin), "\x00")
+		if controlSize == 0 && from == heartbeat {
+			continue
+		}
 		conn, err := receivedSocket(control[:controlSize])
 		if err != nil {
 			c.log.Warn("cannot accept a client", "err", err)
 			continue
 		}
-		if from := strings.TrimRight(string(origin), "\x00"); from != "" {
+		if from != "" {
 			conn = relayed{conn, address(from)}
 		}
 		go func() { accepted <- conn }() // A server that is stopping takes no more, and the agent's death must still be noticed.
 	}
+}
+
+// awaitMessage reads a message within the lease. It waits in two halves, so that a pause of the whole host, which ends
+// only one of them, does not count as the agent's silence.
+func (c *child) awaitMessage(agent *net.UnixConn, origin, control []byte) (n, controlSize int, err error) {
+	for range 2 {
+		if err = agent.SetReadDeadline(time.Now().Add(c.config.Lease / 2)); err == nil {
+			n, controlSize, _, _, err = agent.ReadMsgUnix(origin, control)
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, controlSize, err
+		}
+	}
+	c.log.Error("the SQL server exits because its agent does not respond")
+	return 0, 0, err
 }
 
 func receivedSocket(control []byte) (net.Conn, error) {

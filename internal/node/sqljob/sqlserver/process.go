@@ -31,14 +31,16 @@ type Command struct {
 type Process struct {
 	cmd               *exec.Cmd
 	clients, requests *net.UnixConn
+	sending           sync.Mutex // keeps one message from extending the deadline of another
 }
 
 const (
 	// stopWithin is how long the child may take to close its databases.
 	stopWithin = 5 * time.Second
 	// passWithin is how long the child may leave its queue of sockets full.
-	passWithin = 10 * time.Second
-	maxFailure = 4 << 10
+	passWithin         = 10 * time.Second
+	maxFailure         = 4 << 10
+	heartbeatsPerLease = 6
 )
 
 // inherited are the prefixes of the agent's environment variables that the child gets: the settings of Go and the
@@ -67,7 +69,7 @@ func Start(c Command) (*Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, clients.Close(), requests.Close())
 	}
-	return &Process{cmd, clients, requests}, nil
+	return &Process{cmd: cmd, clients: clients, requests: requests}, nil
 }
 
 func socketPair() (ours *net.UnixConn, theirs *os.File, err error) {
@@ -109,6 +111,7 @@ func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func())
 	exited := make(chan struct{})
 	defer close(exited)
 	stopping.Go(func() { p.stop(ctx, exited) })
+	stopping.Go(func() { p.sendHeartbeats(config.Lease/heartbeatsPerLease, exited) })
 	failure := answer(newChannel(p.requests), config, a, ready)
 	_ = p.cmd.Process.Kill() // It has exited already, unless it broke the protocol.
 	if err := p.cmd.Wait(); failure == "" && err != nil {
@@ -117,6 +120,19 @@ func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func())
 		return errors.New("its process has stopped")
 	}
 	return errors.New(api.Shorten(failure, maxFailure))
+}
+
+func (p *Process) sendHeartbeats(every time.Duration, exited <-chan struct{}) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-exited:
+			return
+		case <-tick.C:
+			_ = p.send(heartbeat, nil) // A child that has exited needs none.
+		}
+	}
 }
 
 func (p *Process) stop(ctx context.Context, exited <-chan struct{}) {
@@ -188,12 +204,21 @@ func (p *Process) pass(socket syscall.Conn, from string) error {
 	if err != nil {
 		return err
 	}
+	controlErr := raw.Control(func(fd uintptr) { err = p.send(from, syscall.UnixRights(int(fd))) })
+	return errors.Join(controlErr, err)
+}
+
+func (p *Process) send(from string, control []byte) error {
 	var origin [originSize]byte
 	copy(origin[:], from)
-	controlErr := raw.Control(func(fd uintptr) {
-		if err = p.clients.SetWriteDeadline(time.Now().Add(passWithin)); err == nil {
-			_, _, err = p.clients.WriteMsgUnix(origin[:], syscall.UnixRights(int(fd)), nil)
-		}
-	})
-	return errors.Join(controlErr, err)
+	p.sending.Lock()
+	defer p.sending.Unlock()
+	err := p.clients.SetWriteDeadline(time.Now().Add(passWithin))
+	if err == nil {
+		_, _, err = p.clients.WriteMsgUnix(origin[:], control, nil)
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) { // The child is hung, and only a new one can serve clients.
+		_ = p.cmd.Process.Kill()
+	}
+	return err
 }

@@ -8,6 +8,8 @@
 //
 //  1. The child opens none of the agent's files, so it can run as executor_user. It asks its [Agent] instead.
 //  2. The child exits when the first socket is closed, which the kernel does when the agent dies.
+//  3. It also exits when nothing arrives there for [Config.Lease]. A frozen agent has lost the leadership by then,
+//     and its child would answer its remaining clients with stale data.
 package sqlserver
 
 import (
@@ -15,6 +17,7 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/stream"
@@ -41,8 +44,10 @@ type Config struct {
 	Streams *stream.Connection
 	// TLS requires clients to use TLS, and Passwords requires them to authenticate.
 	TLS, Passwords bool
-	LogLevel       slog.Level
-	LogJSON        bool
+	// Lease is how long the child outlasts the agent's latest heartbeat.
+	Lease    time.Duration
+	LogLevel slog.Level
+	LogJSON  bool
 }
 
 // Client identifies a connection.
@@ -125,3 +130,6 @@ func (c channel) receive(message any) error {
 // originSize is the size of the message that accompanies a client's socket. For a connection that an agent relays, it
 // has the client's address, padded with zeros. For a client's own socket it has only zeros.
 const originSize = 128
+
+// heartbeat takes the place of the address in a message without a socket.
+const heartbeat = "heartbeat"

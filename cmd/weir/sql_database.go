@@ -104,18 +104,11 @@ func (d *databaseSession) run(ctx context.Context, script string, output func() 
 
 // describeQuery returns the query for \d.
 func describeQuery(name string) string {
-	const users = "table_schema NOT IN ('pg_catalog', 'information_schema', 'weir_catalog')"
 	if name == "" {
 		return `SELECT "schema", name, kind, state FROM weir_catalog.objects WHERE "schema" IS NOT NULL ORDER BY 1, 2`
 	}
-	if strings.Contains(name, `"`) {
-		name = strings.ReplaceAll(name, `"`, "")
-	} else {
-		name = strings.ToLower(name)
-	}
-	literal := "'" + strings.ReplaceAll(name, "'", "''") + "'"
-	return `SELECT table_schema AS "schema", column_name AS "column", data_type AS "type" FROM information_schema.columns WHERE table_name = ` + literal +
-		" AND " + users + " OR table_schema || '.' || table_name = " + literal + " ORDER BY table_schema, ordinal_position"
+	return `SELECT attname AS "column", format_type(atttypid, atttypmod) AS "type" FROM pg_catalog.pg_attribute WHERE attrelid = '` +
+		strings.ReplaceAll(name, "'", "''") + "'::regclass AND attnum > 0 ORDER BY attnum"
 }
 
 // columns returns the columns of each relation, for completion.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -54,11 +55,14 @@ func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
 			if o.BackfillTotal > 0 && o.State != "ready" {
 				state += fmt.Sprintf(" (%d %%)", min(100*o.BackfillRows/o.BackfillTotal, 100))
 			}
-			lag := "-"
+			rows, bytes, lag := "-", "-", "-"
+			if o.State != "" {
+				rows, bytes = strconv.FormatInt(o.Rows, 10), size(o.Bytes)
+			}
 			if o.LagSeconds != nil {
 				lag = seconds(*o.LagSeconds).String()
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", display.Line(d.Name), names[o.ID], o.Kind, state, o.Rows, size(o.Bytes), lag)
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t", display.Line(d.Name), names[o.ID], o.Kind, state, rows, bytes, lag)
 			if wide {
 				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t", size(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut)
 			}

@@ -34,7 +34,7 @@ test("the SQL page creates views, which the next script finds", async () => {
   await page.getByRole("cell", { name: "22", exact: true }).waitFor();
   await run(page, "SELECT * FROM sales ORDER BY revenue");
   await page.getByRole("row", { name: "<b>books</b> 15" }).waitFor();
-  await page.getByRole("complementary", { name: "Tables" }).getByText("products").waitFor();
+  await page.getByRole("complementary", { name: "Tables" }).getByText("sales").waitFor();
 });
 
 test("the views page shows the lineage, and why a view has failed", async () => {

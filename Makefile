@@ -111,6 +111,13 @@ properties: ## run the property tests with new seeds and CASES cases each, and r
 	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
 		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB|Edits)?$$' ./sql/session)
 
+SCHEDULES ?= 10000
+
+.PHONY: view-model
+view-model: ## run SCHEDULES simulated schedules of a database with faults, and a tenth as many rounds of random views
+	$(call stage,view model,WEIR_SCHEDULES=$(SCHEDULES) WEIR_RANDOM_VIEWS=$$(($(SCHEDULES) / 10)) \
+		$(gotest) -count=1 -timeout 2h -tags $(tags) -run '^Test(SimulatedSchedules|RandomViews)$$' ./sql/database)
+
 FUZZ_TIME ?= 60s
 
 .PHONY: fuzz
@@ -180,7 +187,7 @@ stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream s
 	@WEIR_STREAM_RUNS=$(STREAM_RUNS) go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestHistories$$' ./internal/systemtest/streams
 
 .PHONY: models
-models: cdc-model lake-model stream-model ## run the three model tests
+models: cdc-model lake-model stream-model view-model ## run the model tests
 
 SIM_SEEDS ?= 500
 

@@ -79,7 +79,7 @@ func isDiskFull(err error) bool {
 // isTemporary reports whether a restart of a job may repair an error.
 func isTemporary(err error) bool {
 	f, ok := errors.AsType[*flow.Failure](err)
-	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary) || errors.Is(err, store.ErrLocked)
+	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary)
 }
 
 // recoverAs turns a panic into an error, so that one statement or view does not end the server.

@@ -36,8 +36,7 @@ func recordStoredFiles(t *testing.T) {
 	s.stop()
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
-	for _, err := range []error{os.RemoveAll(s.options.Location + "/.locks"), w.AddFS(os.DirFS(s.options.Location)), w.Close(),
-		os.WriteFile(storedFiles, archive.Bytes(), 0o600)} {
+	for _, err := range []error{w.AddFS(os.DirFS(s.options.Location)), w.Close(), os.WriteFile(storedFiles, archive.Bytes(), 0o600)} {
 		if err != nil {
 			t.Fatal(err)
 		}

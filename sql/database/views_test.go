@@ -140,3 +140,17 @@ func TestVerifyFindsDifferences(t *testing.T) {
 	}
 	c.noticed("not deterministic")
 }
+
+// The first server stands for one that is frozen: it keeps its files open.
+func TestTakeoverFromRunningServer(t *testing.T) {
+	first := newTestServer(t)
+	old := first.connect()
+	old.exec("CREATE TABLE t (n int); CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM t; INSERT INTO t VALUES (1)")
+	c := newTestServer(t, func(o *Options) { o.Location = first.options.Location }).connect()
+	c.exec("INSERT INTO t VALUES (2)")
+	if _, err := old.try(t.Context(), "INSERT INTO t VALUES (4)"); err == nil {
+		t.Error("the fenced server has committed")
+	}
+	c.exec("INSERT INTO t VALUES (8)")
+	c.want("SELECT * FROM total", "11")
+}

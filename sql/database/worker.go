@@ -200,7 +200,7 @@ func (w *worker) jobOptions(fresh bool) host.Options {
 func (d *database) jobOptions(o *metadata.Object, v *metadata.Version, fresh bool) host.Options {
 	job := d.jobPrefix() + workerName(v)
 	return host.Options{Job: flow.JobID(job), Log: d.log.With("object", o.Name),
-		State: host.State{Location: d.server.o.Location, Fresh: fresh, Work: filepath.Join(d.dir, job)}}
+		State: host.State{Location: d.server.o.Location, Fresh: fresh, Unlocked: true, Work: filepath.Join(d.dir, job)}}
 }
 
 // checkJob compiles the job of a sink or a source as a catalog has it, and checks it against its checkpoint.

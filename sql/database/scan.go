@@ -73,7 +73,11 @@ func (s *scanner) next(limit int) (*table.Chunk, error) {
 		case s.block != "":
 			s.repeated, s.block = zset.Cut(s.block)
 		case s.it != nil && s.it.Valid():
-			if s.stored(s.it.Key(), s.it.Value()); s.reverse {
+			value, err := s.it.ValueAndErr()
+			if err != nil {
+				return nil, err
+			}
+			if s.stored(s.it.Key(), value); s.reverse {
 				s.it.Prev()
 			} else {
 				s.it.Next()
@@ -94,6 +98,14 @@ func (s *scanner) next(limit int) (*table.Chunk, error) {
 		}
 	}
 	return s.rows.Take(), nil
+}
+
+// nextKey returns a copy of the key with which the next chunk begins. It is nil within the copies of a row, and at the end of a range.
+func (s *scanner) nextKey() []byte {
+	if s.repeated.Weight > 0 || s.it == nil || !s.it.Valid() {
+		return nil
+	}
+	return slices.Clone(s.it.Key())
 }
 
 // stored makes a key and its value, which are valid during the call, the current row or block.

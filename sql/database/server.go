@@ -21,6 +21,7 @@ type Server struct {
 	o       Options
 	storage store.Storage
 	cache   *pebble.Cache
+	columns columnCache
 	// account is that of all jobs of views, sources and sinks. Each query has its own.
 	account *mempool.Account
 	ctx     context.Context
@@ -58,8 +59,8 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 		s.storage = o.testing.storage(s.storage)
 	}
 	s.cache, s.account = pebble.NewCache(o.Memory/5), mempool.Process().Open(0)
-	s.account.ExcludesState = true
-	s.account.Reserve("the views", "").Set(o.Memory/5 + StateMemory(o.Memory))
+	s.account.ExcludesState, s.columns.limit = true, o.Memory/cacheShare
+	s.account.Reserve("the views", "").Set(o.Memory/5 + s.columns.limit + StateMemory(o.Memory))
 	s.ctx, s.fail = context.WithCancelCause(mempool.With(context.Background(), s.account))
 	s.mu.databases = map[metadata.ID]*database{}
 	if s.first, err = s.database(ctx, firstDatabase, DefaultName); err == nil {

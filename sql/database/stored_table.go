@@ -6,13 +6,15 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/table"
 )
 
-// splitBytes is the least size of the part of a relation that one subtask of a query reads at a time.
-const splitBytes = 4 << 20
+const (
+	// splitBytes is the least size of the part of a relation that one subtask of a query reads at a time, unless it is cached.
+	splitBytes = 4 << 20
+	maxSplits  = 16
+)
 
 // storedTable is a table, a source or a materialized view as a query reads it.
 type storedTable struct {
@@ -70,16 +72,23 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	for _, name := range r.Columns {
 		s.columns = append(s.columns, t.object.Column(name))
 	}
-	if ranges := s.access.ranges; len(ranges) == 1 && ranges[0].to != nil {
-		rest := ranges[0]
-		for _, key := range t.d.store.Boundaries(rest.from, rest.to, splitBytes) {
-			s.splits, rest.from = append(s.splits, []keyRange{{rest.from, key}}), key
-		}
-		s.splits = append(s.splits, []keyRange{rest})
-	} else {
-		s.splits = [][]keyRange{ranges}
+	segments := t.d.server.columns.segments(t, &s.access, s.columns)
+	if ranges := s.access.ranges; segments == nil && len(ranges) == 1 && ranges[0].to != nil {
+		segments = t.divide(ranges[0], uncached)
+	} else if segments == nil {
+		s.splits, s.ranges = [][]*segment{nil}, ranges
+		return s
 	}
+	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+maxSplits-1)/maxSplits))
 	return s
+}
+
+// divide returns segments with the same content that together are a range.
+func (t *storedTable) divide(rest keyRange, content *[]piece) (segments []*segment) {
+	for _, key := range t.d.store.Boundaries(rest.from, rest.to, splitBytes) {
+		segments, rest.from = append(segments, newSegment(keyRange{rest.from, key}, content)), key
+	}
+	return append(segments, newSegment(rest, content))
 }
 
 // tableSource reads a stored table in a job without checkpoints. The id of a split is its index.
@@ -87,7 +96,9 @@ type tableSource struct {
 	table   *storedTable
 	access  access
 	columns []int
-	splits  [][]keyRange
+	splits  [][]*segment
+	// ranges, unless nil, are read by the only split, which has no segments.
+	ranges []keyRange
 }
 
 func (*tableSource) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "relation"} }
@@ -119,7 +130,7 @@ func (tableSplits) Close() error              { return nil }
 type tableReader struct {
 	source  *tableSource
 	splits  []operator.Split
-	scanner *scanner
+	scanner *segmentScanner
 }
 
 func (r *tableReader) Add(s operator.Split) error { r.splits = append(r.splits, s); return nil }
@@ -133,13 +144,14 @@ func (r *tableReader) Read(into *operator.Records[table.Chunk], _ int) (operator
 		if err != nil {
 			return operator.More, err
 		}
-		r.scanner = r.source.table.newScanner(&r.source.access, r.source.splits[i], r.source.columns, i == 0)
+		s := r.source
+		r.scanner = &segmentScanner{rows: s.table.newScanner(&s.access, s.ranges, s.columns, i == 0), segments: s.splits[i]}
 	}
-	c, err := r.scanner.next(eval.RowsPerChunk)
+	c, err := r.scanner.next()
 	if c != nil {
 		into.Values = append(into.Values, *c)
 	} else if err == nil {
-		r.scanner.close()
+		r.scanner.rows.close()
 		r.scanner, r.splits, into.Done, into.Progress = nil, r.splits[1:], true, 1
 	}
 	return operator.More, err
@@ -151,7 +163,7 @@ func (*tableReader) Pause(string, bool)                    {}
 
 func (r *tableReader) Close() error {
 	if r.scanner != nil {
-		r.scanner.close()
+		r.scanner.rows.close()
 	}
 	return nil
 }

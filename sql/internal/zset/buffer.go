@@ -25,7 +25,7 @@ type Buffer struct {
 	bytes    int64
 
 	entry, value []byte
-	keys         *Decoder
+	keys         *Keyer
 }
 
 // NewBuffer returns an empty buffer that spills to a directory.
@@ -76,30 +76,13 @@ func (b *Buffer) AddChanges(ctx context.Context, c *Changes) error {
 
 // AddBlock adds the rows of a block, whatever its keys are, with their weights multiplied by sign.
 func (b *Buffer) AddBlock(ctx context.Context, block string, sign int64) error {
-	l := b.layout
 	if b.keys == nil {
-		b.keys = NewDecoder(l.Types, l.Key)
+		b.keys = NewKeyer(b.layout)
 	}
-	for rest := block; rest != ""; {
-		var e Entry
-		e, rest = Cut(rest)
-		b.keys.Add(e.Row, false)
-	}
-	keys := b.keys.Take()
-	for row := range keys.Rows {
-		var e Entry
-		e, block = Cut(block)
-		b.entry = b.entry[:0]
-		for i, column := range l.Key {
-			b.entry = AppendKeyPart(b.entry, l.Types[column], &keys.Columns[i], row)
-		}
-		key := len(b.entry)
-		b.entry = append(b.entry, e.Row...)
-		if err := b.add(ctx, key, sign*e.Weight); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.keys.Each(block, func(e Entry) error {
+		e.Weight *= sign
+		return b.Add(ctx, e)
+	})
 }
 
 // add adds b.entry, which begins with a sort key of the given length.

@@ -85,6 +85,36 @@ func Count(block string) (n int64) {
 	return n
 }
 
+// Keyer computes the sort keys of encoded rows.
+type Keyer struct {
+	layout  *Layout
+	columns *Decoder
+	key     []byte
+}
+
+// NewKeyer returns a keyer for the rows of a layout.
+func NewKeyer(l *Layout) *Keyer { return &Keyer{layout: l, columns: NewDecoder(l.Types, l.Key)} }
+
+// Each calls f with the entries of a block, whatever its keys are. They have the layout's, which are valid during the call.
+func (k *Keyer) Each(block string, f func(Entry) error) (err error) {
+	var e Entry
+	for rest := block; rest != ""; {
+		e, rest = Cut(rest)
+		k.columns.Add(e.Row, false)
+	}
+	keys := k.columns.Take()
+	for row := 0; row < keys.Rows && err == nil; row++ {
+		k.key = k.key[:0]
+		for i, column := range k.layout.Key {
+			k.key = AppendKeyPart(k.key, k.layout.Types[column], &keys.Columns[i], row)
+		}
+		e, block = Cut(block)
+		e.Key = rowenc.Lent(k.key)
+		err = f(e)
+	}
+	return err
+}
+
 // Decoder builds chunks of some columns of encoded rows.
 type Decoder struct {
 	stores []table.Store

@@ -78,7 +78,8 @@ func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (
 		requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
 	d.mu.workers, d.mu.deleting, d.mu.sequences = map[string]*worker{}, map[string]chan struct{}{}, map[metadata.ID]int64{}
 	d.store, err = storage.Open(ctx, storage.Options{Storage: s.storage, Prefix: d.prefix(), Dir: filepath.Join(d.dir, "store"), Cache: s.cache,
-		Stalled: d.stalled, Log: d.log, BaseEntries: s.o.testing.baseEntries, PartBytes: s.o.testing.partBytes})
+		Splits: [][]byte{{rowKeys}, {rowKeys + 1}}, Stalled: d.stalled, Log: d.log,
+		BaseEntries: s.o.testing.baseEntries, PartBytes: s.o.testing.partBytes})
 	if err != nil {
 		return nil, err
 	}

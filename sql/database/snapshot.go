@@ -79,7 +79,10 @@ func (s *snapshot) each(prefix []byte, f func(key, value []byte) error) error {
 		return err
 	}
 	for it.First(); it.Valid() && err == nil; it.Next() {
-		err = f(it.Key(), it.Value())
+		var value []byte
+		if value, err = it.ValueAndErr(); err == nil {
+			err = f(it.Key(), value)
+		}
 	}
 	return errors.Join(err, it.Close())
 }
@@ -101,11 +104,27 @@ func (s *snapshot) reader() zset.Reader {
 
 // check compares changes with the rows of a storage id.
 func (s *snapshot) check(storage metadata.ID, l *zset.Layout, c *zset.Changes) (*zset.Update, error) {
+	var it *pebble.Iterator // The keys ascend, so one iterator is cheaper than a lookup for each.
 	var get zset.Reader
 	if s.stats[storage].Rows > 0 {
-		get = s.reader()
+		get = func(key []byte) (value []byte, found bool, err error) {
+			if it == nil {
+				if it, err = s.data.NewIter(&pebble.IterOptions{UpperBound: keyOf(rowKeys, storage+1)}); err != nil {
+					return nil, false, err
+				}
+			}
+			if !it.SeekPrefixGE(key) {
+				return nil, false, it.Error()
+			}
+			value, err = it.ValueAndErr()
+			return value, true, err
+		}
 	}
-	return l.Check(c, keyOf(rowKeys, storage), get)
+	u, err := l.Check(c, keyOf(rowKeys, storage), get)
+	if it != nil {
+		_ = it.Close() // get has reported its error.
+	}
+	return u, err
 }
 
 // changedSince reports whether any of some change logs has an epoch after a position.
@@ -179,9 +198,13 @@ func (c *logCursor) epoch() uint64 {
 	return epochOfKey(c.Key())
 }
 
-// take returns the current block, and advances.
+// take returns the current block, and advances. After an error, which Error and Close report, the block is empty and the cursor at its end.
 func (c *logCursor) take() logRecord {
-	r := decodeLogRecord(string(c.Value()))
+	value, err := c.ValueAndErr()
+	if err != nil {
+		return logRecord{watermark: flow.MinTime}
+	}
+	r := decodeLogRecord(string(value))
 	c.Next()
 	return r
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // base is the manifest of a base snapshot.
@@ -69,14 +68,8 @@ func (s *Store) takeBase(ctx context.Context) (err error) {
 	if next.Sequence == s.base.Sequence {
 		return nil
 	}
-	flushed, err := s.db.AsyncFlush()
-	if err != nil {
+	if err := s.flush(ctx); err != nil {
 		return err
-	}
-	select {
-	case <-flushed:
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 	dir := filepath.Join(s.o.Dir, "base")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
@@ -89,7 +82,7 @@ func (s *Store) takeBase(ctx context.Context) (err error) {
 	}
 	for _, f := range files {
 		key := s.base.Files[f.Name()]
-		if key == "" || !strings.HasSuffix(key, ".sst") { // Other files change under the same name.
+		if kind := filepath.Ext(key); kind != ".sst" && kind != ".blob" { // Other files change under the same name.
 			key = fmt.Sprintf("files/%020d-%s", next.Sequence, f.Name())
 			if err := s.o.Storage.PutFile(ctx, s.o.Prefix+key, filepath.Join(dir, f.Name())); err != nil {
 				return err
@@ -110,6 +103,21 @@ func (s *Store) takeBase(ctx context.Context) (err error) {
 		return err
 	}
 	return s.collect(ctx)
+}
+
+func (s *Store) flush(ctx context.Context) error {
+	s.flushingEarly.Store(s.db.Metrics().MemTable.Count == 1)
+	defer s.flushingEarly.Store(false)
+	flushed, err := s.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // collect deletes the bases, entries and files that are older than the latest base, and that it does not need.

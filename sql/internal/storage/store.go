@@ -23,8 +23,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -47,6 +49,8 @@ type Options struct {
 	// Stalled, if set, is called with the error of a write to the log, which is retried, and with nil when it has succeeded.
 	Stalled func(error)
 	Log     *slog.Logger
+	// Splits are ascending keys that separate unrelated data. No file of a large flush spans one.
+	Splits [][]byte
 	// BaseEntries is the number of log entries after which a base snapshot is due. Default: 1,000.
 	BaseEntries uint64
 	// PartBytes is the size at which a batch is divided into several entries. Default: 8 MiB.
@@ -63,6 +67,8 @@ type Store struct {
 	writer [16]byte
 	// applied is the sequence number of the last claim or commit that Pebble has.
 	applied atomic.Uint64
+	// flushingEarly is set while a base snapshot flushes memtables that may be nearly empty.
+	flushingEarly atomic.Bool
 
 	// These belong to the goroutine that commits.
 	next               uint64
@@ -141,12 +147,27 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	o := &pebble.Options{
 		Cache: s.o.Cache, DisableWAL: true, Logger: logger{s.o.Log}, MemTableSize: 16 << 20, MemTableStopWritesThreshold: 4,
 		// What is stored in base snapshots must not change with the library's version.
-		FormatMajorVersion:    pebble.FormatTableFormatV6,
+		FormatMajorVersion:    pebble.FormatValueSeparation,
 		L0StopWritesThreshold: 64, LBaseMaxBytes: 256 << 20, MaxManifestFileSize: 1 << 16,
 	}
 	o.TargetFileSizes[0] = 8 << 20
 	o.Levels[0] = pebble.LevelOptions{BlockSize: 8 << 10, FilterPolicy: bloom.FilterPolicy(10)}
+	// Large values, which are mostly the blocks of change logs, are written once. They are read in order, so a table may refer to many files.
+	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
+		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 4 << 10, MaxBlobReferenceDepth: 1000,
+			RewriteMinimumAge: 10 * time.Minute, TargetGarbageRatio: 0.3}
+	}
+	o.Experimental.SpanPolicyFunc = s.endOfFile
 	return o
+}
+
+// endOfFile returns the key before which a file must end. A file that spanned a split would overlap all data in between, and its
+// compaction would rewrite that. Small flushes are not split, because their files would never be merged.
+func (s *Store) endOfFile(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if i := slices.IndexFunc(s.o.Splits, func(key []byte) bool { return string(key) > string(start) }); i >= 0 && !s.flushingEarly.Load() {
+		end = s.o.Splits[i]
+	}
+	return pebble.SpanPolicy{}, end, nil
 }
 
 // Snapshot returns the state after the last commit. The caller must close it before the store.
@@ -166,7 +187,9 @@ func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
 		if key := t.Smallest.UserKey; size >= bytes && string(key) > string(from) && string(key) < string(to) {
 			keys, size = append(keys, key), 0
 		}
-		size += t.Size
+		if size += t.Size; len(t.GetBlobReferenceFiles()) > 0 { // Its values count towards the size at which a table ends.
+			size += bytes
+		}
 	}
 	return keys
 }

@@ -72,6 +72,26 @@ func TestBatchesAreAtomic(t *testing.T) {
 	want(t, open(t, st), "second")
 }
 
+func TestBaseHasSeparatedValues(t *testing.T) {
+	st, value := store.NewMem(vfs.Default), strings.Repeat("large", 2000)
+	s := open(t, st)
+	must(t, fill(t, s, value).Commit())
+	must(t, s.takeBase(t.Context()))
+	first := s.base.Files
+	must(t, s.Begin(t.Context()).Commit())
+	must(t, s.takeBase(t.Context()))
+	shared := 0
+	for name, key := range first {
+		if strings.HasSuffix(name, ".blob") && s.base.Files[name] == key {
+			shared++
+		}
+	}
+	if shared == 0 {
+		t.Errorf("the bases share no file of values: %v and %v", first, s.base.Files)
+	}
+	want(t, open(t, st), value)
+}
+
 // The entry that fences a writer must survive the truncation of the log.
 func TestOldWriterStaysFenced(t *testing.T) {
 	st := store.NewMem(vfs.Default)

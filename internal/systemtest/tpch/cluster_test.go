@@ -32,6 +32,7 @@ type query struct {
 // suite is the benchmark and the cluster that runs it.
 type suite struct {
 	cluster *localcluster.Cluster
+	dir     string // of the Parquet files
 	views   string
 	queries map[string]query
 	columns map[string]string // the column definitions of each result
@@ -40,13 +41,8 @@ type suite struct {
 // TestCluster runs TPC-H on three agents. WEIR_TPCH may name a folder that keeps the data, and WEIR_BINARY a weir to use.
 func TestCluster(t *testing.T) {
 	s := load(t)
-	binary := os.Getenv("WEIR_BINARY")
+	binary := weirBinary(t)
 	var err error
-	if binary == "" {
-		if binary, err = localcluster.Build(t.Context(), t.TempDir(), "cmd/weir"); err != nil {
-			t.Fatal(err)
-		}
-	}
 	if s.cluster, err = localcluster.Start(t.Context(), localcluster.Options{Binary: binary, Dir: t.TempDir(), Servers: 3, Slots: 2}); err != nil {
 		t.Fatal(err)
 	}
@@ -98,19 +94,37 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// load generates the tables and DuckDB's results.
+func weirBinary(t *testing.T) string {
+	if binary := os.Getenv("WEIR_BINARY"); binary != "" {
+		return binary
+	}
+	binary, err := localcluster.Build(t.Context(), t.TempDir(), "cmd/weir")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return binary
+}
+
+func python(t *testing.T, args ...string) *exec.Cmd {
+	program := os.Getenv("WEIR_LAKE")
+	if program == "" {
+		t.Fatal("WEIR_LAKE must name the Python that scripts/lake/python prints; make integration sets it")
+	}
+	return exec.CommandContext(t.Context(), program, args...)
+}
+
+var tables = []string{"customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"}
+
+// load generates the tables and DuckDB's results, at the scale factor WEIR_TPCH_SCALE (default 0.02).
 func load(t *testing.T) *suite {
 	dir := cmp.Or(os.Getenv("WEIR_TPCH"), t.TempDir())
 	if _, err := os.Stat(filepath.Join(dir, "queries.json")); err != nil {
-		python := os.Getenv("WEIR_LAKE")
-		if python == "" {
-			t.Fatal("WEIR_LAKE must name the Python that scripts/lake/python prints; make integration sets it")
-		}
-		if out, err := exec.CommandContext(t.Context(), python, "../../../sql/session/testdata/tpch.py", dir, "0.02").CombinedOutput(); err != nil {
+		scale := cmp.Or(os.Getenv("WEIR_TPCH_SCALE"), "0.02")
+		if out, err := python(t, "../../../sql/session/testdata/tpch.py", dir, scale).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	s := &suite{columns: map[string]string{}}
+	s := &suite{dir: dir, columns: map[string]string{}}
 	data, err := os.ReadFile(filepath.Join(dir, "queries.json"))
 	if err == nil {
 		err = json.Unmarshal(data, &s.queries)
@@ -119,7 +133,7 @@ func load(t *testing.T) *suite {
 	if err != nil || len(s.queries) != 22 {
 		t.Fatalf("there are %d queries: %v", len(s.queries), err)
 	}
-	for _, name := range []string{"customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"} {
+	for _, name := range tables {
 		s.views += fmt.Sprintf("CREATE VIEW %s AS SELECT * FROM '%s/%[1]s.parquet';\n", name, dir)
 	}
 	return s

@@ -141,7 +141,7 @@ func (w *worker) awaitInputs() (*snapshot, error) {
 func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 	var tables, streams []*metadata.Object
 	for _, id := range w.version.Inputs {
-		if input := s.catalog.Get(id); input.HasConnector() && input.AppendOnly {
+		if input := s.catalog.Get(id); input.HasConnector() && input.AppendOnly && !isLookedUp(w.version, id) {
 			streams = append(streams, input)
 		} else {
 			tables = append(tables, input)

@@ -170,8 +170,6 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 	o, err := r.newObject(s.Place, metadata.Table, s.Name, s.Temporary, s.IfNotExists)
 	if o == nil {
 		return result, err
-	} else if s.Watermark != nil {
-		return nil, errorAt(s.Watermark.Place, "0A000", "a table has no watermark, because its rows can be updated").Instead("use CREATE SOURCE over a stream")
 	} else if _, err := takeRetention(o, s.Options); err != nil {
 		return nil, err
 	}
@@ -198,7 +196,7 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 	if o.Storage, o.Ready, o.Unique = r.d.newID(), true, o.Key != nil; !o.Unique {
 		o.Key = []int{0}
 	}
-	if err := checkColumns(s.Place, o.Columns); err != nil {
+	if err := cmp.Or(checkColumns(s.Place, o.Columns), defineAppendOnly(o, s)); err != nil {
 		return nil, err
 	}
 	before := *r // The query must not see the new table.

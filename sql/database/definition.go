@@ -78,7 +78,10 @@ func namedQuery(v *parse.CreateView) *parse.Query {
 	if v.Columns == nil {
 		return v.Query
 	}
-	return parse.SelectAll(&parse.Derived{Place: v.Place, Query: v.Query, Alias: parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns}})
+	inner := *v.Query
+	q := parse.SelectAll(&parse.Derived{Place: v.Place, Query: &inner, Alias: parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns}})
+	q.EmitOnClose, inner.EmitOnClose = inner.EmitOnClose, false
+	return q
 }
 
 // defineQuery binds a query that will be stored. With forJob, it also returns the plan of a job that maintains its result.
@@ -130,6 +133,9 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 		if forJob && d.used[id].Kind != metadata.View && plan.Unbounded() {
 			v.Inputs = append(v.Inputs, id)
 		}
+	}
+	if len(v.Inputs) > 0 {
+		orderLookups(v, plan)
 	}
 	return d, plan, nil
 }

@@ -33,6 +33,8 @@ type follower struct {
 	position uint64
 	// checkpointAt is when the job's next checkpoint is due. It is zero if nothing has changed since the last one.
 	checkpointAt time.Time
+	// pushedLookup indicates that the last push was of an input that the job looks up.
+	pushedLookup bool
 
 	// dirty indicates that the follower needs a step even if its inputs do not change.
 	dirty atomic.Bool
@@ -114,6 +116,8 @@ func (f *follower) push(input metadata.ID, block string, watermark flow.Time) er
 	f.rowsIn.Add(zset.Count(block))
 	if f.job == nil {
 		return f.carry.AddBlock(f.ctx, block, 1)
+	} else if err := f.awaitLookups(input); err != nil {
+		return err
 	}
 	return f.job.Push(uint32(input), block, watermark)
 }

@@ -64,6 +64,8 @@ func (r *resolver) target(s *parse.Modify) (*metadata.Object, error) {
 	o, err := r.find(s.Target.Place, s.Target.Name)
 	if err == nil && o.Kind != metadata.Table {
 		return nil, errorAt(s.Target.Place, "42809", "cannot change %s", r.catalog.Describe(o)).Instead("change a table without a connector")
+	} else if err == nil {
+		err = checkAppends(o, s)
 	}
 	return o, err
 }

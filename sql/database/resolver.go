@@ -123,7 +123,7 @@ func (r *resolver) relation(at parse.Place, o *metadata.Object, width int) (foun
 		}
 		return found, err
 	case r.job != nil:
-		appendOnly := o.AppendOnly && (o.HasConnector() || r.appendOnly)
+		appendOnly := o.AppendOnly && (o.Kind != metadata.MaterializedView || r.appendOnly)
 		// The key of a view may change when it is replaced.
 		found.Table = r.job.Input(dataflow.Input{Relation: uint32(o.ID), Columns: table.Schema{Columns: columns, Time: o.EventTime},
 			Key: key, Unique: unique && o.Kind != metadata.MaterializedView, AppendOnly: appendOnly})

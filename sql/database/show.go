@@ -126,5 +126,6 @@ func (r *resolver) createStatement(o *metadata.Object) (string, error) {
 	if o.Unique {
 		parts = append(parts, "PRIMARY KEY ("+strings.Join(key, ", ")+")")
 	}
-	return head + " (" + strings.Join(parts, ", ") + ")" + shownOptions(o), nil
+	appendOnly := map[bool]string{true: " APPEND ONLY"}[o.AppendOnly]
+	return head + " (" + strings.Join(append(parts, shownWatermark(o)...), ", ") + ")" + appendOnly + shownOptions(o), nil
 }

@@ -147,25 +147,25 @@ func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Ver
 		return s.replay(ctx, []metadata.ID{o.ID}, s.stats[o.ID].Floor, f, nil)
 	}
 	var block []byte
-	emit := func() error {
+	emit := func(watermark flow.Time) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		full := string(block)
 		block = block[:0]
-		return f(o.ID, full, flow.MinTime)
+		return f(o.ID, full, watermark)
 	}
 	err := s.each(keyOf(rowKeys, v.Storage), func(key, value []byte) error {
 		row, count := l.Stored(key, value)
 		if block = (zset.Entry{Weight: count, Row: row}).Append(block); len(block) >= zset.BlockSize {
-			return emit()
+			return emit(flow.MinTime)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return emit()
+	return emit(s.watermarkOf(o))
 }
 
 // errExpired is returned for a position below the floor of a change log.

@@ -201,26 +201,27 @@ func (t *transaction) commit(ctx context.Context) error {
 		t.close()
 		return nil
 	}
-	sealed := map[metadata.ID]*zset.Changes{}
+	sealed, times := map[metadata.ID]*zset.Changes{}, map[metadata.ID]*timeRange{}
 	for id, p := range t.writes {
 		if o := t.catalog.Get(id); o != nil { // Otherwise the transaction has dropped it.
 			c, err := p.seal(ctx, layoutOf(o, &o.Version), t.d.dir)
+			if err == nil && !c.Empty() {
+				sealed[id], t.owned = c, append(t.owned, c)
+				times[id], err = timesOf(ctx, o, c)
+			}
 			if err != nil {
 				t.close()
 				return err
-			}
-			if !c.Empty() {
-				sealed[id], t.owned = c, append(t.owned, c)
 			}
 		}
 	}
 	// The locks are held until the outcome is known, even if the client is not told.
 	return t.d.submit(ctx, &request{alone: len(t.edits) > 0 || t.unchanged != nil, finish: t.close,
-		apply: func(e *epoch) error { return t.apply(e, sealed) }}, true)
+		apply: func(e *epoch) error { return t.apply(e, sealed, times) }}, true)
 }
 
 // apply adds the transaction to an epoch.
-func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes) error {
+func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, times map[metadata.ID]*timeRange) error {
 	for id, epoch := range t.unchanged {
 		if e.base.stats[id].Changed > epoch {
 			return errConcurrentUpdate
@@ -231,6 +232,7 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes) erro
 		return err
 	}
 	updates, claims := map[metadata.ID]*zset.Update{}, map[metadata.ID]map[string]bool{}
+	watermarks := map[metadata.ID]flow.Time{}
 	for id, changes := range sealed {
 		o := catalog.Get(id)
 		switch {
@@ -238,6 +240,9 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes) erro
 			return Errorf("42P01", "a table that the transaction has changed was dropped")
 		case len(o.Columns) != t.writes[id].columns && slices.ContainsFunc(o.Columns[t.writes[id].columns:], hasValue):
 			return errConcurrentUpdate
+		}
+		if watermarks[id], err = e.watermarkAfter(o, times[id]); err != nil {
+			return err
 		}
 		l := layoutOf(o, &o.Version)
 		if claims[id], err = e.claim(id, l, changes); err != nil {
@@ -255,7 +260,7 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes) erro
 			e.claimed[id] = claims[id]
 		}
 		e.store(catalog.Get(id).Storage, u)
-		e.publish(id, u.Changes, flow.MinTime)
+		e.publish(id, u.Changes, watermarks[id])
 		if slices.ContainsFunc(catalog.Get(id).Columns, func(c metadata.Column) bool { return c.Identity }) {
 			e.updateStats(id, func(s *stats) { s.Sequence = e.d.nextValues(id, 0) - 1 })
 		}

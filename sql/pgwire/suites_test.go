@@ -4,7 +4,9 @@ package pgwire
 
 import (
 	"context"
+	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +33,9 @@ func TestSuites(t *testing.T) {
 				rows, err := lastResult(t.Context(), c, r.Text)
 				if c.IsClosed() {
 					t.Fatalf("%s:%d: the connection is lost: %v", r.Path, r.Line, err)
+				}
+				if strings.Contains(r.Text, "${") { // A comparison of two such names could pass by accident.
+					err = errors.New("the statement uses a variable that RisingWave's internal tables would set")
 				}
 				tally.Add(r, rows, err)
 			}

@@ -7,5 +7,5 @@
 //   - Records that are meant for another engine (onlyif, skipif) are not run.
 //   - Settings, FLUSH, ANALYZE, VACUUM, CREATE INDEX and DROP INDEX are [Record.Auxiliary]. They never count.
 //   - A record that expects an error and gets one is counted apart, since an engine that rejected everything would pass it.
-//   - The directives let and system are not run, so a record that uses one of their variables fails.
+//   - The directives let and system are not run, and their variables are not substituted.
 package sqllogic

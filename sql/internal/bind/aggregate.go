@@ -162,7 +162,7 @@ func comparableRow(row *logical.Call) logical.Expr {
 // typeCollecting types an aggregate that needs several values of each row or an order, and packs them into one argument.
 func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []logical.Expr) error {
 	by := e.OrderBy
-	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode"
+	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "approx_percentile" || a.Name == "mode"
 	switch f := function.Named(a.Name); {
 	case len(args) < f.MinArgs || len(args) > f.MaxArgs:
 		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("it takes at most %d", f.MaxArgs).
@@ -189,24 +189,19 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	if observesOrder(e) && in.windows == nil { // The rows of a window are in its order.
 		keys, a.OrderBy = slices.Clone(in.order.by), slices.Clone(in.order.keys)
 	}
-	constant := func(x logical.Expr, t table.Type) (err error) {
-		if x, err = castTo(x, t); err != nil {
-			return err
-		}
-		c, ok := x.(*logical.Const)
-		if a.DirectArg = c; !ok || c.Null() {
-			return parse.Errorf(logical.PlaceOf(x), "", "this argument of %s must be a constant", e.Name).WithState(parse.FeatureNotSupported)
-		}
-		return nil
-	}
 	var values []logical.Expr
 	switch a.Name {
 	case "string_agg":
 		a.DataType = table.Text.Of()
 		values = []logical.Expr{asText(args[0])}
 		if len(args) > 1 {
-			if err := constant(args[1], a.DataType); err != nil {
+			separator, err := castTo(args[1], a.DataType)
+			if err != nil {
 				return err
+			} else if c, ok := separator.(*logical.Const); ok && !c.Null() {
+				a.DirectArg = c
+			} else {
+				values = append(values, separator)
 			}
 		}
 	case "array_agg":
@@ -230,15 +225,18 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 				values = append(values, &logical.Call{Place: e.Place, Name: "to_jsonb", Args: []logical.Expr{x}, DataType: a.DataType})
 			}
 		}
-	case "percentile_cont", "percentile_disc":
-		if err := constant(args[0], table.Float64.Of()); err != nil {
+	case "percentile_cont", "percentile_disc", "approx_percentile":
+		var err error
+		if a.DirectArg, err = fractionOf(e, args[0]); err != nil {
 			return err
 		}
-		if f := a.DirectArg.Value.Floats[0]; !(f >= 0 && f <= 1) {
-			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is not a valid percentile", f).Instead("write a number from 0 to 1").
-				WithState(parse.NumericValueOutOfRange)
+		if a.Name == "approx_percentile" {
+			relativeError, err := relativeErrorOf(e, args)
+			if values = []logical.Expr{relativeError}; err != nil {
+				return err
+			}
 		}
-		if a.DataType = keys[0].Type(); a.Name == "percentile_cont" {
+		if a.DataType = keys[0].Type(); a.Name != "percentile_disc" {
 			x, err := convert(keys[0], table.Float64.Of())
 			if err != nil || !isNumber(a.DataType) {
 				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc").

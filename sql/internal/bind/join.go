@@ -18,6 +18,10 @@ func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if t, ok := f.Right.(*parse.Table); f.Nearest && (lateral(f.Right) || ok && t.AsOf != nil) {
+		return nil, nil, parse.Errorf(f.Place, "asof", "cannot be combined with LATERAL, a table function or FOR SYSTEM_TIME AS OF").
+			Instead("join with a table or a subquery").WithState(parse.FeatureNotSupported)
+	}
 	if lateral(f.Right) {
 		return p.joinLateral(f, left, ls)
 	}
@@ -28,6 +32,9 @@ func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if f.Nearest {
+		return p.joinNearest(f, left, right, ls, rs)
+	}
 	return p.joinBound(f, left, right, ls, rs, false)
 }
 
@@ -37,6 +44,10 @@ func (p *binder) joinBound(f *parse.Join, left, right logical.Node, ls, rs *scop
 		return nil, nil, err
 	}
 	j := &logical.Join{Place: f.Place, Kind: joinKinds[f.Kind], Left: left, Right: right, Lookup: now}
+	if now && p.inDatabase() {
+		a, err := logical.Analyze(left)
+		j.RetractsLookups = err == nil && a.Of(left).Retracting
+	}
 	width := len(ls.names)
 	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
 	using, err := p.using(f, j, ls, rs)

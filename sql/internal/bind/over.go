@@ -19,6 +19,8 @@ type overCall struct {
 	filter logical.Expr
 	// bounds are the values at the start and the end of a RANGE frame.
 	bounds [2]logical.Expr
+	// recompute is that of [logical.Over].
+	recompute bool
 }
 
 // windowColumn is a placeholder for the result of an overCall.
@@ -48,6 +50,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	}
 	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name},
 		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name, IgnoreNulls: e.IgnoreNulls}}
+	w.recompute = s.p != nil && s.p.inDatabase()
 	if err := s.window(e, &w.windowSpec); err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 	for i, x := range r.partition {
 		r.partition[i] = equalityKey(x, x.Type())
 	}
-	for _, o := range e.Over.OrderBy {
+	for _, o := range fieldOrder(e.Over.OrderBy) {
 		x, err := s.bind(o.Expr)
 		if err != nil {
 			return err
@@ -140,6 +143,21 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 		}
 	}
 	return checkEvaluatedBefore(e.Place, e.Name, append(slices.Clone(r.partition), r.by...)...)
+}
+
+// fieldOrder replaces each row constructor in an ORDER BY with its fields. The row itself is never NULL.
+func fieldOrder(by []parse.Order) (fields []parse.Order) {
+	for _, o := range by {
+		row, ok := o.Expr.(*parse.Row)
+		if !ok || len(row.Parts) == 0 {
+			fields = append(fields, o)
+			continue
+		}
+		for _, part := range row.Parts {
+			fields = append(fields, parse.Order{Expr: part, Descending: o.Descending})
+		}
+	}
+	return fields
 }
 
 // checkEvaluatedBefore rejects window functions and set-returning functions in a clause that is evaluated before them.
@@ -279,7 +297,7 @@ func addOver(n logical.Node, all []overCall, items []logical.Item, above func(lo
 			end++
 		}
 		p := &logical.Project{Input: n, Items: logical.Identity(n.Columns())}
-		over := &logical.Over{Place: all[i].windowSpec.Place, Input: p}
+		over := &logical.Over{Place: all[i].windowSpec.Place, Input: p, Recompute: all[i].recompute}
 		add := func(e logical.Expr) (int, error) { return projectColumn(p, e, above) }
 		var err error
 		if over.Partition, over.Keys, err = all[i].order(add); err != nil {

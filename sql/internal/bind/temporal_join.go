@@ -99,7 +99,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN").
 			WithState(parse.FeatureNotSupported)
 	case now:
-		if c, warns := p.catalog.(WarningCatalog); warns && logical.HasUnboundedInput(right) {
+		if c, warns := p.catalog.(WarningCatalog); warns && logical.HasUnboundedInput(right) && !p.inDatabase() {
 			c.WarnOnce(fmt.Sprintf("the join with %s does not wait until that table's backlog has been read, so the first rows may miss "+
 				"their matches; for a deterministic result, join AS OF the event time", cmp.Or(t.Path, qualifiedName(t.Name))))
 		}

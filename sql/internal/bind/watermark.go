@@ -22,29 +22,37 @@ func (p *binder) addWatermark(n logical.Node, v *parse.CreateView) (logical.Node
 	if w == nil {
 		return n, nil
 	}
-	s := scopeOf("", n.Columns())
-	s.clause = "WATERMARK"
-	column, err := s.column(&parse.Name{Place: w.Place, Parts: []string{w.Column}})
+	column, delay, err := WatermarkOf(w, n.Columns())
 	if err != nil {
 		return nil, err
 	}
-	if column.DataType.Kind != table.Timestamp && column.DataType.Kind != table.Instant {
-		return nil, parse.Errorf(w.Place, w.Column, "has the type %s, but event time must be a timestamp", column.DataType).
-			Instead("cast it in a computed column: at AS …")
-	}
-	e, err := s.bind(w.As)
-	if err != nil {
-		return nil, err
-	}
-	node := &logical.Watermark{Place: w.Place, Input: n, Column: column.Index}
-	by, delay, ok := logical.ColumnOffset(e)
-	if !ok || by != column.Index || delay > 0 {
-		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").
-			Instead("write %s - INTERVAL '5' SECOND", w.Column).WithState(parse.FeatureNotSupported)
-	}
-	node.Delay = -delay
+	node := &logical.Watermark{Place: w.Place, Input: n, Column: column, Delay: delay}
 	if scan, _ := node.Source(); scan == nil {
 		return nil, parse.Errorf(w.Place, w.Column, "is computed from several tables, which have no common event time")
 	}
 	return node, nil
+}
+
+// WatermarkOf returns the column of a watermark definition, and its delay in microseconds.
+func WatermarkOf(w *parse.Watermark, columns []table.Column) (int, int64, error) {
+	s := scopeOf("", columns)
+	s.clause = "WATERMARK"
+	column, err := s.column(&parse.Name{Place: w.Place, Parts: []string{w.Column}})
+	if err != nil {
+		return 0, 0, err
+	}
+	if column.DataType.Kind != table.Timestamp && column.DataType.Kind != table.Instant {
+		return 0, 0, parse.Errorf(w.Place, w.Column, "has the type %s, but event time must be a timestamp", column.DataType).
+			Instead("cast it in a computed column: at AS …")
+	}
+	e, err := s.bind(w.As)
+	if err != nil {
+		return 0, 0, err
+	}
+	by, delay, ok := logical.ColumnOffset(e)
+	if !ok || by != column.Index || delay > 0 {
+		return 0, 0, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").
+			Instead("write %s - INTERVAL '5' SECOND", w.Column).WithState(parse.FeatureNotSupported)
+	}
+	return column.Index, -delay, nil
 }

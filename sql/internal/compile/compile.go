@@ -59,7 +59,8 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 	}
 	for i, s := range statements {
 		o.Rules.SinkKey, o.Rules.SinkRetracts = s.Sink.Key, s.Retracts
-		o.Rules.SinkAppends = s.AppendOnly || s.Sink.Table != "" && !s.Retracts
+		o.Rules.EmitOnClose = s.Sink.Table != "" && s.Query != nil && s.Query.EmitOnClose
+		o.Rules.SinkAppends = s.AppendOnly || o.Rules.EmitOnClose || s.Sink.Table != "" && !s.Retracts
 		n, err := s.bind(ctx, c)
 		if err != nil {
 			return nil, err

@@ -33,7 +33,7 @@ var OwnKernel = map[string]func(*logical.AggregateCall) *ownKernel{
 	"bit_or": bitwiseKernel, "bit_xor": bitwiseKernel, "string_agg": collect, "array_agg": collect, "jsonb_agg": collect,
 	"jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
 	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow,
-	"single": extremeRow, "corr": covariance, "covar_samp": covariance, "covar_pop": covariance,
+	"single": extremeRow, "corr": covariance, "covar_samp": covariance, "covar_pop": covariance, "approx_percentile": sketch,
 }
 
 // variance stores the mean in Float, and the sum of squared deviations in the bits of Number.Low.
@@ -208,7 +208,7 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 			return take(to, int64(other.Number.Low))
 		},
 		finish: func(from *Partial, to *table.Vector, i int) error {
-			if len(from.Values) == 0 {
+			if len(from.Values) == 0 || a.DirectArg != nil && a.DirectArg.Null() {
 				to.SetNull(i, i+1)
 				return nil
 			}
@@ -254,6 +254,8 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 		for j, row := range rows {
 			if j > 0 && a.DirectArg != nil {
 				b.WriteString(a.DirectArg.Value.Texts[0])
+			} else if j > 0 && len(a.ArgTypes) == 2+len(a.OrderBy) && !c.Columns[1].Null(int(row)) { // Each row has its own separator.
+				b.WriteString(c.Columns[1].Texts[row])
 			}
 			if b.WriteString(v.Texts[row]); b.Len() > function.MaxString {
 				return errors.New("the result would be longer than 256 MiB")

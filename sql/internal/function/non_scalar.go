@@ -26,6 +26,7 @@ var aggregateFunctions = []Function{
 	{Name: "jsonb_agg", Class: Aggregate, MinArgs: 1, MaxArgs: 1, Collects: true},
 	{Name: "jsonb_object_agg", Class: Aggregate, MinArgs: 2, MaxArgs: 2, Collects: true},
 	{Name: "percentile_cont", Class: Aggregate, MinArgs: 1, MaxArgs: 1, Collects: true},
+	{Name: "approx_percentile", Class: Aggregate, MinArgs: 1, MaxArgs: 2, Collects: true},
 	{Name: "percentile_disc", Class: Aggregate, MinArgs: 1, MaxArgs: 1, Collects: true},
 	{Name: "mode", Class: Aggregate, Collects: true},
 	{Name: "first_value", Class: Aggregate | Window, MinArgs: 1, MaxArgs: 1, Collects: true},

@@ -117,11 +117,11 @@ func (a *Analysis) rank(n *Rank, in Properties) Properties {
 	return out
 }
 
-// over requires a time order, or a partition key that advances with the watermark. Each change to a partition that does
+// over requires a time order, a partition key that advances with the watermark, or [Over.Recompute]. Each change to a partition that does
 // not close evaluates it again, so the cost would otherwise grow with the age of the job.
 func (a *Analysis) over(n *Over) (Properties, error) {
 	out := Properties{Retracting: len(n.WindowKeys) == 0, watermarks: watermarkColumns{}}
-	if len(a.WatermarkKeys(n)) == 0 {
+	if len(a.WatermarkKeys(n)) == 0 && !(n.Recompute && a.of[n.Input].Retracting) {
 		return a.timeOver(n)
 	}
 	for _, k := range a.outputKeys(n, n.WindowKeys) {

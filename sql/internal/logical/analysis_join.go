@@ -52,11 +52,11 @@ func (a *Analysis) join(n *Join, in []Properties) (Properties, error) {
 			set(side, column, watermarkColumn{s.Interval.outputLag(side), matchedOnly || in[side].watermarks[column].closes})
 		}
 	case s.Lookup:
-		if in[0].Retracting {
+		if in[0].Retracting && !n.RetractsLookups {
 			return out, parse.Errorf(n.Place, "join", "is a lookup join, whose left input must be append-only").
 				Instead("join without FOR SYSTEM_TIME AS OF")
 		}
-		out.Retracting = false
+		out.Retracting = in[0].Retracting
 		if len(in[1].watermarks) > 0 { // A table without a watermark holds back the watermark of the join.
 			out.watermarks = in[0].watermarks
 		}

@@ -28,6 +28,8 @@ func ChooseEmitModes(root Node) {
 		switch n := n.(type) {
 		case *Rank:
 			n.KeepFirst = len(n.WindowKeys) == 0 && !a.of[n.Input].Retracting && n.followsArrival()
+		case *Join: // An input that closes its windows retracts nothing after all.
+			n.RetractsLookups = n.RetractsLookups && a.of[n.Left].Retracting
 		case *Over:
 			a.chooseTimeOrder(n)
 		case *MatchRecognize:
@@ -66,7 +68,7 @@ func setWindowKeys(n Node, keys []WatermarkKey) {
 // are constant within a partition, except for an ascending processing time, or the input is sorted by them.
 func (n *Rank) followsArrival() bool {
 	if s, ok := n.Input.(*TimeSort); ok && slices.Equal(s.Keys, n.Keys) && slices.Equal(s.Partition, n.Partition) {
-		return n.Name == "row_number"
+		return true
 	}
 	return n.Name == "row_number" && !slices.ContainsFunc(n.Keys, func(k SortKey) bool {
 		return !slices.Contains(n.Partition, k.Column) && (k.Descending || !isProcessingTime(n.Input, k.Column))

@@ -25,6 +25,8 @@ type Join struct {
 	Residual Expr
 	// Lookup joins each left row once, with the right rows that exist when it arrives.
 	Lookup bool
+	// RetractsLookups lets the left input of a lookup join retract rows. The join then stores the matches of each.
+	RetractsLookups bool
 	// WindowKeys are the keys on which a join of two streams closes: see [ChooseEmitModes].
 	WindowKeys []WatermarkKey
 	TTL        [2]TTLHint

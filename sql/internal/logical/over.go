@@ -20,6 +20,8 @@ type Over struct {
 	TTL        TTLHint
 	// Order is set if the rows of a stream are evaluated one after another, in time order.
 	Order TimeOrder
+	// Recompute permits an input with retractions, for which each partition that changes is evaluated again.
+	Recompute bool
 }
 
 // WindowFunction is a call of a window function.

@@ -93,12 +93,16 @@ type Version struct {
 	// Key has the indexes of the columns by which the rows are ordered. Unique indicates that they identify a row.
 	Key    []int `json:"key,omitempty"`
 	Unique bool  `json:"unique,omitempty"`
-	// AppendOnly indicates that a source or a materialized view never retracts a row, or that a sink requires that.
+	// AppendOnly indicates that a table, a source or a materialized view never retracts a row, or that a sink requires that.
 	AppendOnly bool `json:"append_only,omitempty"`
 	// Bounded indicates that the input of a source ends.
 	Bounded bool `json:"bounded,omitempty"`
-	// EventTime names the column of an append-only source to which its watermark applies.
+	// EventTime names the column of an append-only source or table to which its watermark applies.
 	EventTime string `json:"event_time,omitempty"`
+	// WatermarkDelay is how far the watermark of a table is behind its latest row, in microseconds.
+	WatermarkDelay int64 `json:"watermark_delay,omitempty"`
+	// Lookups is the number of the first Inputs that the job looks up in processing time.
+	Lookups int `json:"lookups,omitempty"`
 	// Job names the job of a source, which the tables of one upstream database share.
 	Job string `json:"job,omitempty"`
 	// Resnapshot indicates that a source must read its whole table again.

@@ -4,7 +4,7 @@ import "github.com/weirflow/weir/sql/internal/logical"
 
 // keepFirstByEventTime makes a row_number that is ordered by event time append-only, if the query needs that: it sorts each
 // partition as the watermark advances, and numbers the rows as they arrive. That delays rows and drops late ones, so a
-// query that can emit updates keeps its Top-N.
+// query that can emit updates keeps its Top-N. EMIT ON WINDOW CLOSE does the same for rank and dense_rank.
 func keepFirstByEventTime(root logical.Node, o *Options) (logical.Node, error) {
 	if !logical.HasUnboundedInput(root) || isAccepted(root, o) {
 		return root, nil
@@ -12,7 +12,7 @@ func keepFirstByEventTime(root logical.Node, o *Options) (logical.Node, error) {
 	var rewrite func(logical.Node) logical.Node
 	rewrite = func(n logical.Node) logical.Node {
 		n = logical.MapInputs(n, rewrite)
-		if r, ok := n.(*logical.Rank); ok && r.Name == "row_number" {
+		if r, ok := n.(*logical.Rank); ok && (r.Name == "row_number" || o.EmitOnClose) {
 			setEmitModes(r, o)
 			a, err := logical.Analyze(r)
 			if err == nil && a.Of(r).Retracting && a.TimeOrderOf(r.Input, r.Keys) == logical.EventTime {

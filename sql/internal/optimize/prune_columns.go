@@ -194,6 +194,9 @@ func pruneJoin(n *logical.Join, wanted []int) (*logical.Join, map[int]int) {
 			right = append(right, c-width)
 		}
 	}
+	if n.RetractsLookups { // Rows that differ may have different matches.
+		left = logical.AllColumns(n.Left)
+	}
 	var l, r map[int]int
 	j.Left, l = prune(n.Left, logical.UnionOf(left, nil))
 	j.Right, r = prune(n.Right, logical.UnionOf(right, nil))

@@ -26,6 +26,8 @@ type Options struct {
 	SinkRetracts bool
 	// SinkAppends indicates that the query writes a table that does not.
 	SinkAppends bool
+	// EmitOnClose indicates EMIT ON WINDOW CLOSE. It requires SinkAppends.
+	EmitOnClose bool
 	// BroadcastBytes is the largest estimated size of a join input that is broadcast to all executors; a join with
 	// larger inputs partitions both. The default is [DefaultBroadcastBytes]. If it is negative, plans have no build
 	// stages.
@@ -69,6 +71,7 @@ var rules = []rule{
 	{"keep_first", keepFirstByEventTime, required},
 	{"current_watermark", resolveWatermarks, required},
 	{"time_sort", sortStream, required},
+	{"emit_on_close", emitOnClose, required},
 	{"temporal_filters", infallible(pushTemporalFilters), 0},
 	{"extremum_filter", infallible(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
 	{"top_n", infallible(sortToTopN), required | version1},

@@ -86,15 +86,16 @@ func TestRules(t *testing.T) {
 			var zone string
 			d.MaybeScanArgs(t, "zone", &zone)
 			before, result := logical.Explain(n), ""
-			_, err = Apply(n, Options{Now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), SinkKey: key, TimeZone: zone, SinkRetracts: true, Trace: func(rule string, n logical.Node) {
-				after := logical.Explain(n)
-				if rule == filepath.Base(path) && result == "" {
-					if result = after; after == before {
-						result = "unchanged\n"
+			_, err = Apply(n, Options{Now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), SinkKey: key, TimeZone: zone, SinkRetracts: true,
+				EmitOnClose: d.HasArg("close"), SinkAppends: d.HasArg("close"), Trace: func(rule string, n logical.Node) {
+					after := logical.Explain(n)
+					if rule == filepath.Base(path) && result == "" {
+						if result = after; after == before {
+							result = "unchanged\n"
+						}
 					}
-				}
-				before = after
-			}})
+					before = after
+				}})
 			if result == "" && err != nil {
 				return "error: " + err.Error()
 			} else if result == "" {

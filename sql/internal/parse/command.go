@@ -56,7 +56,8 @@ func ParseReferences(text string) (*Query, []*Table, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	q := p.query()
+	p.database = &databaseParser{}
+	q := p.maintainedQuery()
 	if p.tok.kind != end {
 		p.unexpected("nothing after the query")
 	}
@@ -92,8 +93,10 @@ func (p *parser) rowCount() Expr {
 	return p.expr()
 }
 
-// endsCommandQuery reports whether the current word begins a clause of the enclosing command, and so is not an alias.
-func (p *parser) endsCommandQuery() bool { return p.database != nil && p.tok.is("returning") }
+// endsCommandQuery reports whether the current word begins a clause that only a database has, and so is not an alias.
+func (p *parser) endsCommandQuery() bool {
+	return p.database != nil && (p.tok.is("returning") || p.emitFollows() || p.asofFollows())
+}
 
 // unsupportedCommands are the first words of PostgreSQL's other statements.
 var unsupportedCommands = []string{"call", "cluster", "do", "grant", "import", "listen", "load", "lock", "merge", "notify", "reassign",

@@ -1,5 +1,7 @@
 package parse
 
+import "slices"
+
 // objectKind parses the kind of an object.
 func (p *parser) objectKind() ObjectKind {
 	switch t := p.tok; {
@@ -91,7 +93,10 @@ func (p *parser) createCommand(at Place) Command {
 	switch kind {
 	case "table", "source":
 		t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: ifNotExists, Name: p.path("a name")}
-		if p.tableDefinition(t); kind == "source" {
+		if p.tableDefinition(t); t.AppendOnly && (kind == "source" || t.Like != nil || slices.ContainsFunc(t.Options, func(o Option) bool { return o.Key != "retention" })) {
+			p.fail(Errorf(at, "", "APPEND ONLY applies only to a table without a connector").Instead("remove it").WithState(FeatureNotSupported))
+		}
+		if kind == "source" {
 			return CreateSource{t}
 		}
 		p.withData()
@@ -105,10 +110,11 @@ func (p *parser) createCommand(at Place) Command {
 		if kind != "view" && p.take("with") {
 			v.Options = p.utilityOptions()
 		}
-		p.expect("as")
-		if v.Query = p.query(); kind == "view" {
+		if p.expect("as"); kind == "view" {
+			v.Query = p.query()
 			return v.CreateView
 		}
+		v.Query = p.maintainedQuery()
 		p.withData()
 		return v
 	case "sink":

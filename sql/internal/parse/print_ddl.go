@@ -36,7 +36,7 @@ func (t *CreateTable) print(p *printer) {
 	if parts > 0 {
 		p.write(")")
 	}
-	if len(t.Options) > 0 {
+	if p.write(iff(t.AppendOnly, " append only")); len(t.Options) > 0 {
 		p.write(" with ")
 		p.tableOptions(t.Options)
 	}

@@ -48,6 +48,7 @@ func (q *Query) print(p *printer) {
 	if q.Offset != nil {
 		p.write(" offset ", q.Offset)
 	}
+	p.write(iff(q.EmitOnClose, " emit on window close"))
 }
 
 func (p *printer) body(b Body) {
@@ -201,7 +202,7 @@ func (j *Join) print(p *printer) {
 	if j.Natural {
 		p.write(" natural")
 	}
-	p.write(" ", j.Kind, " join ")
+	p.write(iff(j.Nearest, " asof"), " ", j.Kind, " join ")
 	if _, ok := j.Right.(*Join); ok {
 		p.write("(", j.Right, ")")
 	} else {

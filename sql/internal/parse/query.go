@@ -281,6 +281,7 @@ func (p *parser) from() From {
 	left := p.relation()
 	for joins := 0; ; joins++ {
 		j := &Join{Place: p.position(), Kind: "inner", Left: left, Natural: p.take("natural")}
+		j.Nearest = p.asofFollows() && p.take("asof")
 		switch {
 		case p.tok.is("left") || p.tok.is("right") || p.tok.is("full"):
 			j.Kind = p.tok.value
@@ -476,7 +477,7 @@ func (p *parser) function() *Function {
 		return a
 	})
 	p.expect(")")
-	if by != nil {
+	if p.referToWindowTable(f); by != nil {
 		f.Args = append(f.Args, Arg{Name: "partition", Columns: by})
 	}
 	return f

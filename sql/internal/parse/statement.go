@@ -129,6 +129,7 @@ func (p *parser) tableDefinition(t *CreateTable) *CreateTable {
 		list(p, func() bool { p.tableElement(t); return true })
 		p.expect(")")
 	}
+	t.AppendOnly = p.database != nil && p.takeAll("append", "only")
 	if p.tok.is("comment") && p.ahead.kind == text {
 		p.advance()
 		p.advance()

@@ -17,6 +17,8 @@ type Query struct {
 	Limit     Expr // nil if absent
 	Offset    Expr
 	WithTies  bool
+	// EmitOnClose is EMIT ON WINDOW CLOSE, which only the outermost query of a materialized view may have.
+	EmitOnClose bool
 }
 
 // With is a common table expression (CTE).
@@ -155,6 +157,7 @@ type Join struct {
 	Place
 	Kind        string // "inner", "left", "right", "full", "cross"
 	Natural     bool
+	Nearest     bool // ASOF JOIN
 	Left, Right From
 	On          Expr
 	Using       []string

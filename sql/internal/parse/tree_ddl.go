@@ -12,6 +12,8 @@ type CreateTable struct {
 	Options     []Option
 	Query       *Query
 	Like        *TableLike
+	// AppendOnly exists only in a database.
+	AppendOnly bool
 }
 
 // TableLike is LIKE table (…).

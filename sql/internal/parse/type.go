@@ -27,6 +27,11 @@ func (p *parser) typ() *Type {
 		if p.take("varying") {
 			t.Name = "character varying"
 		}
+	case "struct":
+		if p.tok.is("<") {
+			t.Name = "row"
+			p.fields(t)
+		}
 	case "array", "map", "multiset", "row":
 		if p.tok.is("<") || t.Name == "row" && p.tok.is("(") {
 			p.fields(t)

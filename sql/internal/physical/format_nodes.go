@@ -144,6 +144,7 @@ func specFields(m *message, n logical.Node) {
 		m.over(0, 1)
 		field(m, "residual", &n.Residual, optionalExpr)
 		field(m, "lookup", &n.Lookup, boolean)
+		field(m, "retracts_lookups", &n.RetractsLookups, boolean)
 		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.LeftKeys)))
 		label(m, "at", &n.Place, position)
 	case *logical.HashBuild:
@@ -187,6 +188,7 @@ func specFields(m *message, n logical.Node) {
 		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.Partition)))
 		label(m, "at", &n.Place, position)
 		timeOrderField(m, &n.Order, n.Keys)
+		label(m, "recompute", &n.Recompute, boolean)
 	case *logical.TimeSort:
 		field(m, "partition", &n.Partition, columns)
 		field(m, "order_by", &n.Keys, sortKeys(column))

@@ -34,6 +34,11 @@ type streamJoin struct {
 	expiry  [2]*base.Expiry
 	mode    joinMode
 
+	retractsLookups bool
+	lookups         *ordered.Multisets // nil unless retractsLookups; see stream_lookups.go
+	found           []lookupMatch
+	entry           []byte
+
 	// The row that is being probed. The callback is created once, because a closure per row would be allocated.
 	probe struct {
 		side     int
@@ -56,7 +61,8 @@ const (
 )
 
 func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2]bool) *streamJoin {
-	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup}
+	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup,
+		retractsLookups: j.RetractsLookups}
 	for _, k := range j.LeftKeys {
 		s.keyTypes = append(s.keyTypes, k.Type())
 	}
@@ -80,6 +86,9 @@ func (s *streamJoin) states() (states []graph.State) {
 		if s.HasTTL() && emitsRowsAlone(s.kind, side) {
 			states = append(states, ordered.States(name+" orphans")...)
 		}
+	}
+	if s.retractsLookups {
+		states = append(states, ordered.States(lookupsState)...)
 	}
 	if strategy.BuildSide >= 0 {
 		return append(states, opgraph.ValueState("waiting", "[]string"))
@@ -109,6 +118,11 @@ func (s *streamJoin) Open(ctx *operator.Context) (err error) {
 			return err
 		}
 	}
+	if s.retractsLookups {
+		if s.lookups, err = ordered.Open(ctx.State, ctx.Operator, lookupsState); err != nil {
+			return err
+		}
+	}
 	if s.strategy.BuildSide >= 0 {
 		s.buffered, err = base.OpenLists(ctx, "waiting")
 	} else if len(s.strategy.WatermarkKeys) > 0 {
@@ -134,6 +148,8 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	switch {
 	case s.strategy.BuildSide == side:
 		return s.store(side, h, key, row, n)
+	case s.retractsLookups:
+		return s.lookUp(h, key, row, n)
 	case s.strategy.BuildSide >= 0 && !s.built:
 		s.buffered.Append(h, key, change)
 		return nil

@@ -23,6 +23,10 @@ func Build(b *opgraph.Builder, n *logical.Rank) ([]graph.Edge, error) {
 }
 
 func buildDeduplicate(b *opgraph.Builder, n *logical.Rank) ([]graph.Edge, error) {
+	if n.Name != "row_number" {
+		return opgraph.PartitionedOperator(b, "rank", func() (*rankSorted, error) { return newRankSorted(n), nil },
+			opgraph.ValueState("last rank", "topn.lastRank"))
+	}
 	return opgraph.PartitionedOperator(b, "deduplicate", func() (*deduplicate, error) { return newDeduplicate(n), nil },
 		opgraph.ValueState("counts", "int64"))
 }

@@ -36,6 +36,7 @@ var transactions = [][]string{
 	{
 		`UPDATE part SET p_brand = 'Brand#23', p_container = 'MED BOX', p_size = 1 + {10} WHERE p_partkey % 211 = {211}`,
 		`UPDATE part SET p_size = 15, p_type = 'PROMO PLATED BRASS', p_name = 'forest green' WHERE p_partkey % 199 = {199}`,
+		`UPDATE part SET p_type = 'ECONOMY ANODIZED STEEL' WHERE p_partkey % 61 = {61}`,
 		`DELETE FROM part WHERE p_partkey % 101 = {101}`,
 	},
 	{
@@ -50,6 +51,7 @@ var transactions = [][]string{
 	},
 	{
 		`UPDATE supplier SET s_nationkey = (s_nationkey + {25}) % 25, s_acctbal = s_acctbal + {101} WHERE s_suppkey % 23 = {23}`,
+		`UPDATE supplier SET s_nationkey = 2 + {2} WHERE s_suppkey % 47 = {47}`,
 		`UPDATE supplier SET s_comment = 'Customer Complaints' WHERE s_suppkey % 89 = {89}`,
 		`DELETE FROM supplier WHERE s_suppkey % 83 = {83}`,
 	},

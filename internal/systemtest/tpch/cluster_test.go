@@ -40,7 +40,7 @@ type suite struct {
 
 // TestCluster runs TPC-H on three agents. WEIR_TPCH may name a folder that keeps the data, and WEIR_BINARY a weir to use.
 func TestCluster(t *testing.T) {
-	s := load(t)
+	s := load(t, "0.02")
 	binary := weirBinary(t)
 	var err error
 	if s.cluster, err = localcluster.Start(t.Context(), localcluster.Options{Binary: binary, Dir: t.TempDir(), Servers: 3, Slots: 2}); err != nil {
@@ -115,11 +115,11 @@ func python(t *testing.T, args ...string) *exec.Cmd {
 
 var tables = []string{"customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"}
 
-// load generates the tables and DuckDB's results, at the scale factor WEIR_TPCH_SCALE (default 0.02).
-func load(t *testing.T) *suite {
+// load generates the tables and DuckDB's results, at a scale factor that WEIR_TPCH_SCALE overrides.
+func load(t *testing.T, scale string) *suite {
 	dir := cmp.Or(os.Getenv("WEIR_TPCH"), t.TempDir())
 	if _, err := os.Stat(filepath.Join(dir, "queries.json")); err != nil {
-		scale := cmp.Or(os.Getenv("WEIR_TPCH_SCALE"), "0.02")
+		scale = cmp.Or(os.Getenv("WEIR_TPCH_SCALE"), scale)
 		if out, err := python(t, "../../../sql/session/testdata/tpch.py", dir, scale).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -51,7 +51,7 @@ func setting(t *testing.T, name, standard string) int {
 // WEIR_TPCH_ROUNDS and WEIR_TPCH_SEED make it larger or different.
 func TestViews(t *testing.T) {
 	seed := setting(t, "WEIR_TPCH_SEED", "1")
-	w := &warehouse{suite: load(t), t: t, agent: startAgent(t), duckDB: startDuckDB(t), random: rand.New(rand.NewPCG(uint64(seed), 0)),
+	w := &warehouse{suite: load(t, "0.01"), t: t, agent: startAgent(t), duckDB: startDuckDB(t), random: rand.New(rand.NewPCG(uint64(seed), 0)),
 		results: map[string]map[string]bool{}}
 	w.conn, w.names = w.agent.connect(), slices.Sorted(maps.Keys(w.queries))
 	var creates [2]string

@@ -23,6 +23,7 @@ func TestCommandsAndMetrics(t *testing.T) {
 	}
 	for script, want := range map[string]string{
 		"SELECT 'é';\nSELECT n,\n  nothing FROM v": "line 3, column 3",
+		"/* all */ COPY t TO STDOUT":               "require a PostgreSQL client",
 		"BEGIN; DELETE FROM t":                     "has left a transaction open",
 	} {
 		if _, err := sql(script); err == nil || !strings.Contains(err.Error(), want) {

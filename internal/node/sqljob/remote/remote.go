@@ -5,9 +5,12 @@ package remote
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -95,11 +98,19 @@ func (s *Session) Closed() bool { return s.conn.IsClosed() }
 // InTransaction reports whether a transaction block is open.
 func (s *Session) InTransaction() bool { return s.conn.TxStatus() != 'I' }
 
+// clientCopy matches the statements whose data would bypass the output.
+var clientCopy = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?is)^(?:\s|--[^\n]*\n|/\*(?:[^*]|\*+[^*/])*\*+/)*copy\b.*\b(?:from\s+stdin|to\s+stdout)\b`)
+})
+
 // Run runs the statements of a script one by one, as psql does, until one fails. It calls output for each statement
 // that returns rows, and done with the command tag of each other statement.
 func (s *Session) Run(ctx context.Context, script string, output func() session.Output, done func(tag string)) error {
 	for start, end := 0, 0; start < len(script); start = end {
 		end = start + statementLength(script[start:])
+		if clientCopy().MatchString(script[start:end]) {
+			return errors.New("COPY FROM STDIN and COPY TO STDOUT require a PostgreSQL client such as psql; here, use INSERT or SELECT")
+		}
 		results := s.conn.Exec(ctx, script[start:end])
 		var err error
 		for err == nil && results.NextResult() {
@@ -175,6 +186,9 @@ func describe(e *pgconn.PgError) string {
 
 // located converts the server's error for the statement at an offset of a script.
 func located(err error, script string, offset int) error {
+	if e, ok := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); ok {
+		return fmt.Errorf("a row of the result has %d bytes, and the limit here is %d; select less, or use a PostgreSQL client", e.ActualBodyLen, e.MaxExpectedBodyLen)
+	}
 	from, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
 		return err

@@ -23,7 +23,7 @@ const (
 // only told. wait waits until it is.
 func (d *durable) tellRenamed(ctx context.Context, plan *graph.Plan, l *scheduler.Listener) (wait func()) {
 	var looking sync.WaitGroup
-	if d.job == nil || d.opt.State.Fresh || d.opt.State.From != "" {
+	if d.job == nil || d.opt.State.Fresh || d.opt.State.Embedded || d.opt.State.From != "" {
 		return looking.Wait
 	}
 	*l = l.And(scheduler.Listener{Restored: func(r scheduler.Restored) {

@@ -53,8 +53,8 @@ type State struct {
 	Version, Since uint64
 	// AllowDropped goes on without state of which the program has no operator.
 	AllowDropped bool
-	// Unlocked starts the job even if another process runs it, which is then fenced.
-	Unlocked bool
+	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
+	Embedded bool
 	// Retain is the number of checkpoints to retain. Default 3.
 	Retain int
 	// Backend is where the state of running tasks is. Default LSM where Location is
@@ -193,7 +193,7 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 	if as == executes {
 		return nil
 	}
-	if as == whole && !o.Unlocked {
+	if as == whole && !o.Embedded {
 		lock, err := d.job.Lock()
 		if err != nil {
 			return err

@@ -127,7 +127,18 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		c.want("SELECT (SELECT sum(amount) FROM twice) - (SELECT sum(amount) FROM credits)", "0")
 		during(func() { c.exec("BEGIN; DROP SOURCE debits, credits, third CASCADE; ROLLBACK; DROP SOURCE third, twice") })
 		during(func() { c.exec("REFRESH SOURCE debits") })
-		c.want("SELECT name FROM weir_catalog.objects WHERE state NOT IN ('', 'ready')")
+		// The job must never append a new snapshot to the rows that it has.
+		alter := map[string]string{"postgres": "ALTER COLUMN amount TYPE ", "mysql": "MODIFY amount "}[u.connector]
+		u.do("ALTER TABLE " + prefix + "credits " + alter + "int")
+		during(func() { c = s.restart() })
+		c.want("SELECT (SELECT count(*) FROM debits), count(*) FROM credits", fmt.Sprint(rows, "|", rows))
+		u.do("ALTER TABLE " + prefix + "credits " + alter + "numeric(10, 2)")
+		c = s.restart()
+		c.eventually("SELECT DISTINCT error LIKE '%has the type numeric%' FROM weir_catalog.objects WHERE kind = 'source'", "true")
+		u.do("ALTER TABLE " + prefix + "credits " + alter + "bigint")
+		during(func() { c = s.restart() })
+		during(func() { c.exec("CREATE SOURCE third" + with(u.connector+"-cdc", "third")) })
+		c.eventually("SELECT name FROM weir_catalog.objects WHERE state NOT IN ('', 'ready')")
 		c.exec("CREATE TABLE written" + with(u.connector, "totals"))
 		c.eventually("SELECT w.id, w.amount = c.amount FROM written w JOIN credited c USING (id)", "0|true", "1|true")
 		slots := "SELECT count(*) FROM pg_replication_slots WHERE slot_name LIKE 'weir_" + c.d.unique + "%'"
@@ -135,6 +146,9 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 			t.Errorf("the sources have %d slots", u.count(slots))
 		}
 		c.exec("DROP SOURCE debits, credits CASCADE")
+		u.do("UPDATE " + prefix + "third SET amount = 1")
+		c.eventually("SELECT count(*), sum(amount) FROM third", fmt.Sprint(rows, "|", rows))
+		c.exec("DROP SOURCE third")
 		c.d.mu.Lock()
 		deleting := c.d.mu.deleting
 		var waits []chan struct{}

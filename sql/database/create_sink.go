@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/dataflow"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // keyOption lists the primary key of a sink's target, where that is not the key of what the sink reads.
@@ -31,8 +33,8 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	target := &metadata.Object{Name: o.Name}
 	if s.Into != nil {
 		target, err = r.find(s.Place, s.Into, metadata.External)
-	} else if err = r.defineTarget(ctx, target, s, d, plan); err != nil && strings.Contains(err.Error(), "PRIMARY KEY (column)") {
-		return withKeyRemedy(err)
+	} else if err = r.defineTarget(ctx, target, s, d, plan); err != nil && (strings.Contains(err.Error(), "PRIMARY KEY (column)") || strings.Contains(err.Error(), "has type numeric")) {
+		return withSinkRemedy(err)
 	}
 	if err != nil {
 		return err
@@ -49,7 +51,7 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	if err := r.d.checkJob(ctx, r.snapshot, catalog, o); err != nil { // A target that only appends can still follow views that only append.
 		if o.AppendOnly = true; r.d.checkJob(ctx, r.snapshot, catalog, o) != nil {
 			if s.Into == nil {
-				return withKeyRemedy(err)
+				return withSinkRemedy(err)
 			}
 			return jobError(inPhase(err, bindError))
 		}
@@ -58,7 +60,7 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 }
 
 // defineTarget defines the table that a sink with options writes. It has the columns of the query, and its key if there are updates.
-func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s *parse.CreateSink, d *definition, plan *physical.Plan) error {
+func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s *parse.CreateSink, d *definition, plan *physical.Plan) (err error) {
 	t := &parse.CreateTable{Place: s.Place, Name: []string{target.Name}}
 	for _, c := range d.version.Columns {
 		typ, err := parse.TypeNamed(c.Type.Declaration(), s.Place)
@@ -82,39 +84,52 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 		}
 	}
 	if t.Key == nil {
-		t.Key = d.keyOfUpdates(s, plan, upserts)
+		if t.Key, err = r.keyOfUpdates(ctx, d, plan, upserts); err != nil {
+			return err
+		}
 	}
-	err := r.defineExternal(ctx, target, t)
+	err = r.defineExternal(ctx, target, t)
 	target.Options = append(target.Options, own...)
 	return err
 }
 
 // keyOfUpdates returns the names of a unique key of the query's result. Unless always is set, it returns nil if no row is ever retracted.
-// If the key is that of a materialized view, it becomes the key of the definition, which replacements of the view must preserve.
-func (d *definition) keyOfUpdates(s *parse.CreateSink, plan *physical.Plan, always bool) (names []string) {
+//
+// A job is not told the key of a view, which may change. If the query reads a single view, it is therefore planned again with that key,
+// which becomes the key of the definition, so that replacements of the view must preserve it.
+func (r *resolver) keyOfUpdates(ctx context.Context, d *definition, plan *physical.Plan, always bool) (names []string, _ error) {
 	sink, v := plan.Sinks()[0], &d.version
-	retracts, key := sink.Retracting(), []int(nil)
-	if len(sink.UniqueKeys) > 0 {
-		key = sink.UniqueKeys[0]
-	}
-	// A job is not told the key of a view, which may change.
-	if input := d.used[v.Inputs[0]]; s.From && slices.Equal(v.Depends, v.Inputs) && input.Kind == metadata.MaterializedView {
-		if retracts = !input.AppendOnly; input.Unique && (retracts || always) {
-			key, v.Key, v.Unique = input.Key, input.Key, true
+	if input := d.used[v.Inputs[0]]; len(v.Inputs) == 1 && input.Kind == metadata.MaterializedView {
+		n, q, err := (&resolver{d: r.d, snapshot: r.snapshot, catalog: r.catalog, job: &dataflow.Job{}, appendOnly: true, viewKeys: true}).storedQuery(v)
+		if err != nil {
+			return nil, err
+		}
+		if plan, err = n.CompileMaterializations(ctx, []session.Materialization{{Query: q}}); err != nil {
+			return nil, jobError(err)
+		}
+		keyed := plan.Sinks()[0]
+		if len(sink.UniqueKeys) == 0 && len(keyed.UniqueKeys) > 0 && (always || keyed.Retracting()) {
+			v.Key, v.Unique = input.Key, true
+		}
+		if len(sink.UniqueKeys) == 0 || !always && !keyed.Retracting() {
+			sink = keyed
 		}
 	}
-	for _, i := range key {
-		if retracts || always {
+	if len(sink.UniqueKeys) > 0 && (always || sink.Retracting()) {
+		for _, i := range sink.UniqueKeys[0] {
 			names = append(names, v.Columns[i].Name)
 		}
 	}
-	return names
+	return names, nil
 }
 
-// withKeyRemedy rewrites the advice of an error about the target of a sink with options, which has no column definitions.
-func withKeyRemedy(err error) *Error {
+// withSinkRemedy rewrites the advice of an error about the target of a sink with options, which has no column definitions.
+func withSinkRemedy(err error) *Error {
 	e := jobError(inPhase(err, bindError))
 	const advice, remedy = "add PRIMARY KEY (column) NOT ENFORCED to the table", "set the option '" + keyOption + "' = 'column, …'"
 	e.Message, e.Hint = strings.Replace(e.Message, advice, remedy, 1), strings.Replace(e.Hint, advice, remedy, 1)
+	if strings.Contains(e.Message, "has type numeric, which") {
+		e.Hint = "give it a precision in the sink's query, as in CREATE SINK name AS SELECT total::numeric(38, 2) AS total, …"
+	}
 	return e
 }

@@ -24,6 +24,8 @@ type definition struct {
 	used map[metadata.ID]*metadata.Object
 	// added are the implicit external tables that the catalog lacks, and the external tables with the storage that they need.
 	added map[metadata.ID]*metadata.Object
+	// nows are the positions at which the query reads the current time.
+	nows []parse.Place
 }
 
 // refer records a reference, and returns the object that it will have. o is the object that the catalog has, or nil.
@@ -107,6 +109,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	if err != nil {
 		return nil, nil, err
 	}
+	logical.Walk(bound, func(n logical.Node) { d.nows = append(d.nows, callsOf(n, "now")...) })
 	v.Columns = metadata.ColumnsOf(bound.Columns())
 	if err := checkColumns(q.Place, v.Columns); err != nil {
 		return nil, nil, err
@@ -182,10 +185,44 @@ func checkMaintainable(at parse.Place, p *physical.Plan) error {
 	return nil
 }
 
+// callsOf returns the positions of the calls of a function in the expressions of a node.
+func callsOf(n logical.Node, function string) (all []parse.Place) {
+	logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
+		logical.Visit(e, func(e logical.Expr) {
+			if call, ok := e.(*logical.Call); ok && call.Name == function {
+				all = append(all, call.Place)
+			}
+		})
+		return e
+	})
+	return all
+}
+
+// checkCurrentTime rejects a plan that evaluates now() only once for a row, which would then become out of date.
+func (d *definition) checkCurrentTime(p *physical.Plan) error {
+	frozen := d.nows
+	if p.Unbounded() {
+		frozen = nil
+		for _, o := range p.Operators {
+			if o.Node != nil {
+				frozen = append(frozen, slices.DeleteFunc(callsOf(o.Node, "proctime"), func(at parse.Place) bool { return !slices.Contains(d.nows, at) })...)
+			}
+		}
+	}
+	if len(frozen) == 0 {
+		return nil
+	}
+	return errorAt(frozen[0], "0A000", "a materialized view can use the current time only in a temporal filter, such as WHERE at > now() - INTERVAL '1 hour'").
+		Instead("move the expression into a plain view over it, or write proctime() for the time at which each row is processed")
+}
+
 // planView returns the definition of a materialized view, with the layout of its rows.
 func (r *resolver) planView(ctx context.Context, s *parse.CreateView) (*definition, *physical.Plan, error) {
 	d, plan, err := r.defineQuery(ctx, namedQuery(s), true)
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := d.checkCurrentTime(plan); err != nil {
 		return nil, nil, err
 	}
 	sink, v := plan.Sinks()[0], &d.version

@@ -49,6 +49,9 @@ func clientError(err error, text, phase string) *Error {
 	} else if e.Code == "57014" {
 		e.Message = "canceling statement due to user request"
 	}
+	if f, ok := errors.AsType[*flow.Failure](err); ok { // The ids of tasks and operators mean nothing to a client.
+		e.Message = strings.Replace(e.Message, metadata.WithoutReferences(f.Error()), metadata.WithoutReferences(f.Text()), 1)
+	}
 	e.Message = strings.Replace(e.Message, "increase --memory", "increase the memory of the SQL server", 1)
 	return e
 }
@@ -79,7 +82,8 @@ func isDiskFull(err error) bool {
 // isTemporary reports whether a restart of a job may repair an error.
 func isTemporary(err error) bool {
 	f, ok := errors.AsType[*flow.Failure](err)
-	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary)
+	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary) ||
+		errors.Is(err, store.ErrFenced) // A server that has been replaced may have started the job before it found out.
 }
 
 // recoverAs turns a panic into an error, so that one statement or view does not end the server.

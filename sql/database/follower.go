@@ -204,7 +204,7 @@ func (f *follower) persist(attempt func(again bool) error) error {
 	start := time.Now()
 	for wait, again := 50*time.Millisecond, false; ; wait, again = min(2*wait, time.Second), true {
 		err := attempt(again)
-		if err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
+		if f.d.checkFenced(err); err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
 			if again {
 				f.d.stalled(nil)
 			}

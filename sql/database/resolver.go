@@ -30,6 +30,8 @@ type resolver struct {
 	job *dataflow.Job
 	// appendOnly makes the job read the materialized views that never retract a row as append-only.
 	appendOnly bool
+	// viewKeys lets the job rely on the unique keys of views.
+	viewKeys bool
 	// detached indicates that the session has its own definitions of all tables.
 	detached bool
 	// definition, if set, records what a query that will be stored refers to.
@@ -126,7 +128,7 @@ func (r *resolver) relation(at parse.Place, o *metadata.Object, width int) (foun
 		appendOnly := o.AppendOnly && (o.Kind != metadata.MaterializedView || r.appendOnly)
 		// The key of a view may change when it is replaced.
 		found.Table = r.job.Input(dataflow.Input{Relation: uint32(o.ID), Columns: table.Schema{Columns: columns, Time: o.EventTime},
-			Key: key, Unique: unique && o.Kind != metadata.MaterializedView, AppendOnly: appendOnly})
+			Key: key, Unique: unique && (o.Kind != metadata.MaterializedView || r.viewKeys), AppendOnly: appendOnly})
 		return found, nil
 	case o.Kind == metadata.External && !o.Ready:
 		found.External, err = r.d.definitionOf(o)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/storage"
 	"github.com/weirflow/weir/sql/internal/zset"
@@ -22,12 +23,25 @@ const (
 // maintain runs until the database ends.
 func (d *database) maintain() {
 	for sleep(d.ctx, maintenanceInterval) == nil {
-		err := d.store.CheckClaim(d.ctx)
-		if errors.Is(err, storage.ErrFenced) {
-			d.server.fail(&Error{Severity: "FATAL", Code: "57P01", Message: err.Error(), Hint: "connect again"})
-		} else if err = errors.Join(err, d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
+		if err := errors.Join(d.checkClaim(), d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}
+	}
+}
+
+// checkClaim ends the server if another one has taken over.
+func (d *database) checkClaim() error {
+	err := d.store.CheckClaim(d.ctx)
+	if errors.Is(err, storage.ErrFenced) {
+		d.server.fail(&Error{Severity: "FATAL", Code: "57P01", Message: err.Error(), Hint: "connect again"})
+	}
+	return err
+}
+
+// checkFenced keeps a server that has been replaced from restarting a job, which would fence that of its successor.
+func (d *database) checkFenced(cause error) {
+	if errors.Is(cause, store.ErrFenced) {
+		_ = d.checkClaim() // If the storage cannot be read, the restart fails too.
 	}
 }
 

@@ -152,12 +152,13 @@ func (m *simulation) schedule() {
 	server := m.Server
 	m.storage.crash = func() { server.fail(errClosed) }
 	takeover := m.random.IntN(6) == 0
+	conns := []*testConn{m.connect(), m.connect(), m.connect(), m.connect(), m.connect()} // A fault may end the server at once.
 	if !takeover {
 		m.storage.arm(m.random.IntN(12), fault(m.random.IntN(int(faults))))
 	}
 	var clients sync.WaitGroup
-	for _, client := range []func(*testConn, *rand.Rand){m.transfer, m.transfer, m.read, m.read, m.define} {
-		c, random := m.connect(), rand.New(rand.NewPCG(m.random.Uint64(), 0))
+	for i, client := range []func(*testConn, *rand.Rand){m.transfer, m.transfer, m.read, m.read, m.define} {
+		c, random := conns[i], rand.New(rand.NewPCG(m.random.Uint64(), 0))
 		clients.Go(func() {
 			for range 1 + random.IntN(4) {
 				client(c, random)

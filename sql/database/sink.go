@@ -56,7 +56,7 @@ func (w *worker) deliver() error {
 	if _, v := w.d.catalog().Stored(w.version.Storage); w.ctx.Err() != nil || v == nil || v.Ready && !errors.Is(err, errNoCheckpoint) {
 		return err
 	}
-	failed := jobError(err)
+	failed := w.clientError(err)
 	return w.d.editVersion(w.ctx, w.version.Storage, func(v *metadata.Version) {
 		v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
 	})

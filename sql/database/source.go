@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/zset"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/table"
 )
 
 // positionInterval is how often a source without rows stores its position, so that a replication slot can advance.
@@ -32,12 +33,20 @@ func (w *worker) ingest() error {
 	s := w.d.acquire()
 	s.release()
 	members := membersOf(s.catalog, w.name)
-	err := w.runSources(s, members)
+	if len(members) == 0 {
+		return nil
+	}
+	err := w.runSources(s, members, slices.ContainsFunc(members, func(o *metadata.Object) bool { return !o.Ready || o.Resnapshot }))
+	// The job cannot continue from its position if one of its sources was dropped, or their columns have changed upstream.
+	if _, rejected := errors.AsType[*session.RejectedEditError](err); rejected && canRefresh(members[0]) {
+		w.d.log.Info("the sources of a connection have changed, and take a new snapshot", "object", w.object.Name)
+		err = w.runSources(s, members, true)
+	}
 	if err == nil || w.ctx.Err() != nil {
 		return err
 	}
 	// Somebody waits for a source that has never worked, and should not wait for retries.
-	failed := jobError(err)
+	failed := w.clientError(err)
 	return errors.Join(err, w.submit(true, func(e *epoch) error {
 		for _, o := range membersOf(e.catalog, w.name) {
 			if !o.Ready {
@@ -53,14 +62,9 @@ func (w *worker) ingest() error {
 	}))
 }
 
-func (w *worker) runSources(s *snapshot, members []*metadata.Object) (err error) {
+func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool) (err error) {
 	defer recoverAs(&err)
-	if len(members) == 0 {
-		return nil
-	}
-	fresh := slices.ContainsFunc(members, func(o *metadata.Object) bool { return !o.Ready || o.Resnapshot })
 	o := w.jobOptions(fresh)
-	o.State.AllowDropped = sharingKey(members[0]) != "" // Another source of the job may have been dropped.
 	job := &dataflow.Job{}
 	job.Checkpointed = func() { w.setFailing(nil); w.state.Store(job.StateBytes()) }
 	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded}
@@ -100,11 +104,44 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 		if err != nil {
 			return nil, nil, err
 		}
+		q := parse.SelectAll(&parse.Table{Name: name})
+		if bound, err := n.Bind(ctx, q); err != nil {
+			return nil, nil, err
+		} else if err := checkSourceColumns(m, bound.Columns()); err != nil {
+			return nil, nil, err
+		}
 		all = append(all, session.Materialization{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
-			Query: parse.SelectAll(&parse.Table{Name: name}), Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
+			Query: q, Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
 	return n, plan, err
+}
+
+// checkSourceColumns returns an error if the columns that a connector has discovered cannot be stored in those of a source without loss.
+// An integer that is out of range is an error of its own.
+func checkSourceColumns(o *metadata.Object, discovered []table.Column) error {
+	integers := []table.Kind{table.Int16, table.Int32, table.Int64}
+	for _, stored := range o.Columns {
+		i := slices.IndexFunc(discovered, func(c table.Column) bool { return c.Name == stored.Name })
+		var now string
+		switch {
+		case i < 0:
+			now = "no longer exists"
+		case discovered[i].Type.Declaration() == stored.Type.Declaration(), slices.Contains(integers, discovered[i].Type.Kind) &&
+			(slices.Contains(integers, stored.Type.Kind) || stored.Type.Kind == table.Decimal):
+			continue
+		default:
+			now = fmt.Sprintf("has the type %s now, instead of %s", discovered[i].Type.Declaration(), stored.Type.Declaration())
+		}
+		return Errorf("42804", "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
+			WithHint("undo that change, or drop %s and create it again", o.Name)
+	}
+	return nil
+}
+
+// canRefresh reports whether a source can read a new snapshot, and apply its difference.
+func canRefresh(o *metadata.Object) bool {
+	return o.Bounded || !o.AppendOnly && sharingOptions[o.Option("connector")] != ""
 }
 
 // prepareSources deletes the rows of an unfinished snapshot, and refuses to read an append-only source twice.

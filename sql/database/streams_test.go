@@ -23,7 +23,8 @@ func TestStreamsInAndOut(t *testing.T) {
 	// The stream has a schema now, and needs no definition.
 	c.want("SELECT page, n FROM weir.public.clicks", "a|1", "b|2")
 	c.exec("CREATE MATERIALIZED VIEW pages AS SELECT page, sum(n) AS n FROM clicks GROUP BY page")
-	c.exec("CREATE SINK latest FROM pages WITH (connector = 'upsert-stream', format = 'json', 'commit-interval' = '10 ms')")
+	c.exec(`CREATE SINK latest AS SELECT n::int AS n, page FROM pages WHERE n > 0
+		WITH (connector = 'upsert-stream', format = 'json', 'commit-interval' = '10 ms')`)
 	c.exec("CREATE SINK changes FROM pages WITH (connector = 'stream', format = 'debezium-json', 'commit-interval' = '10 ms')")
 	c.exec(`CREATE SOURCE by_key (page text PRIMARY KEY, n bigint) WITH (connector = 'upsert-stream', stream = 'latest', format = 'json');
 		CREATE SOURCE by_change (page text, n bigint) WITH (connector = 'stream', stream = 'changes', format = 'debezium-json')`)

@@ -154,3 +154,14 @@ func TestTakeoverFromRunningServer(t *testing.T) {
 	c.exec("INSERT INTO t VALUES (8)")
 	c.want("SELECT * FROM total", "11")
 }
+
+func TestCurrentTimeOnlyInFilters(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec("CREATE TABLE t (id int, at timestamptz); CREATE VIEW aged AS SELECT id, now() - at AS age FROM t")
+	for _, query := range []string{"SELECT now() - at FROM t", "SELECT current_date AS a, now() AS b, proctime() FROM t", "SELECT * FROM aged",
+		"SELECT CASE WHEN at > now() THEN 1 END AS due, count(*) FROM t WHERE at < now() GROUP BY 1", "SELECT max(now()) FROM t", "SELECT now()"} {
+		c.fails("CREATE MATERIALIZED VIEW v AS "+query, "0A000", "only in a temporal filter")
+	}
+	c.exec("CREATE MATERIALIZED VIEW v AS SELECT id, proctime() FROM t WHERE at > now() - INTERVAL '1 hour'")
+	c.exec("CREATE MATERIALIZED VIEW w AS SELECT id FROM aged")
+}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -152,18 +153,34 @@ func (w *worker) retry(attempt func() error) {
 	defer w.setFailing(nil)
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, maxBackoff) {
 		err := attempt()
-		if err == nil || w.ctx.Err() != nil {
+		if w.d.checkFenced(err); err == nil || w.ctx.Err() != nil {
 			return
 		}
 		if w.failing.Load() == nil { // It has worked in the meantime.
 			wait = 100 * time.Millisecond
 		}
-		w.setFailing(jobError(err))
+		w.setFailing(w.clientError(err))
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
 		if sleep(w.ctx, wait) != nil {
 			return
 		}
 	}
+}
+
+// freshStart matches the advice of a connector to start its job with empty state.
+var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scratch |with empty state |with )\(?--fresh\)?`)
+
+// clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
+func (w *worker) clientError(err error) *Error {
+	e, name := *jobError(err), w.catalog.QualifiedName(w.object)
+	remedy := fmt.Sprintf("drop %s and create it again", name)
+	if w.object.HasConnector() && canRefresh(w.object) {
+		remedy = "run REFRESH SOURCE " + name
+	}
+	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
+		e.Hint = "instead of a start with --fresh, " + remedy
+	}
+	return &e
 }
 
 func (w *worker) setFailing(err *Error) {
@@ -200,7 +217,7 @@ func (w *worker) jobOptions(fresh bool) host.Options {
 func (d *database) jobOptions(o *metadata.Object, v *metadata.Version, fresh bool) host.Options {
 	job := d.jobPrefix() + workerName(v)
 	return host.Options{Job: flow.JobID(job), Log: d.log.With("object", o.Name),
-		State: host.State{Location: d.server.o.Location, Fresh: fresh, Unlocked: true, Work: filepath.Join(d.dir, job)}}
+		State: host.State{Location: d.server.o.Location, Fresh: fresh, Embedded: true, Work: filepath.Join(d.dir, job)}}
 }
 
 // checkJob compiles the job of a sink or a source as a catalog has it, and checks it against its checkpoint.

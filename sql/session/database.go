@@ -165,7 +165,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materializa
 	if err != nil {
 		return nil, fmt.Errorf("reading the checkpoints of job %s: %w", o.Job, err)
 	}
-	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last, o.State.AllowDropped)
+	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materializa
 }
 
 // continuation returns the version with which a job follows the graph of its last checkpoint, which may be nil.
-func continuation(ctx context.Context, q jobSQL, last *graph.Graph, allowDropped bool) (v *version, edit *evolve.Result, err error) {
+func continuation(ctx context.Context, q jobSQL, last *graph.Graph) (v *version, edit *evolve.Result, err error) {
 	if last == nil {
 		v = &version{Query: evolve.Query{Digest: q.digest}}
 		v.plan, err = q.plan(compile.Options{})
@@ -210,7 +210,7 @@ func continuation(ctx context.Context, q jobSQL, last *graph.Graph, allowDropped
 	if err != nil {
 		return nil, nil, err
 	}
-	return v, edit, evolve.Check(edit.Effects, allowDropped)
+	return v, edit, evolve.Check(edit.Effects, false)
 }
 
 // PrepareInsert returns the job of an INSERT into a table with a connector.

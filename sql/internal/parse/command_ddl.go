@@ -172,7 +172,7 @@ func (p *parser) createSink(s *CreateSink) Command {
 		s.Query = p.query()
 	} else {
 		p.expect("from")
-		s.Query, s.From = SelectAll(p.reference("the name of a table, source or view")), true
+		s.Query = SelectAll(p.reference("the name of a table, source or view"))
 	}
 	if s.Into == nil {
 		p.expect("with")

@@ -143,8 +143,6 @@ type (
 		Query       *Query
 		Into        []string
 		Options     []Option
-		// From indicates that the statement names a relation, and Query selects all of it.
-		From bool
 	}
 	// DropObjects is DROP kind names.
 	DropObjects struct {

@@ -75,8 +75,8 @@ type State struct {
 	From string
 	// Fresh discards the job's checkpoints.
 	Fresh bool
-	// Unlocked starts the job even if another process runs it, which is then fenced.
-	Unlocked bool
+	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
+	Embedded bool
 	// Version is the job's version on a cluster. The checkpoints of versions before Since are discarded.
 	Version, Since uint64
 	// AllowDropped allows a restore that drops state.

@@ -40,7 +40,7 @@ func (g generator) query(relations []string, depth int) string {
 		return g.choose("count(*)", "sum(c)", "min(b)", "max(c)", "count(DISTINCT b)", "sum(b) FILTER (WHERE c > 1)", "round(avg(c))") + "::int"
 	}
 	order := "ORDER BY " + column() + g.choose("", " DESC") + ", a, b, c"
-	switch g.IntN(16) {
+	switch g.IntN(18) {
 	case 0:
 		return fmt.Sprintf("SELECT a, b + 1 AS b, coalesce(c, 0) AS c FROM %s x WHERE %s %s %s", from(), column(), g.choose("<", ">", "<>"), g.value())
 	case 1, 2:
@@ -66,7 +66,13 @@ func (g generator) query(relations []string, depth int) string {
 		return fmt.Sprintf("SELECT DISTINCT a, b / 2 AS b, (c * 0.5)::int AS c FROM %s x", from())
 	case 13:
 		return fmt.Sprintf("SELECT a, b, count(*)::int AS c FROM %s x GROUP BY ROLLUP (a, b)", from())
-	case 14: // These fail on rows that no committed state has.
+	case 14:
+		return fmt.Sprintf("SELECT a, b, (%s OVER (%s %s %s))::int AS c FROM %s x", g.choose("sum(c)", "lag(c)", "lead(b, 2)", "count(*)", "last_value(c)"),
+			g.choose("", "PARTITION BY a"), order, g.choose("", "ROWS BETWEEN 1 PRECEDING AND UNBOUNDED FOLLOWING"), from())
+	case 15:
+		return fmt.Sprintf("SELECT x.a, y.b, y.c FROM %s x ASOF %s JOIN %s y ON %sx.%s %s y.b", from(), g.choose("", "LEFT"), from(),
+			g.choose("", "x.a = y.a AND "), column(), g.choose("<", "<=", ">", ">="))
+	case 16: // These fail on rows that no committed state has.
 		return g.choose(
 			fmt.Sprintf("SELECT a, b, (SELECT 60 / count(*) FROM (SELECT 1 FROM %s y UNION ALL SELECT 1) z)::int AS c FROM %s x", from(), from()),
 			fmt.Sprintf("SELECT x.a, x.b, (60 / (1 + x.n - y.n))::int AS c FROM (SELECT a, max(b) AS b, count(*) AS n FROM %[1]s p GROUP BY a) x "+

@@ -51,6 +51,9 @@ type ConnOptions struct {
 	// Notice, if set, receives warnings and notices. It is called only during a method of the connection or of its results, on the
 	// caller's goroutine.
 	Notice func(*Error)
+	// Interrupt, if set, is called by pg_cancel_backend and pg_terminate_backend, on any goroutine. It must cancel the context of the
+	// running statement, if there is one, with the error as the cause. If the error is FATAL, it must also have the connection closed.
+	Interrupt func(*Error)
 }
 
 // Error is an error or a notice, with the fields of PostgreSQL's ErrorResponse. Every error of a [Conn] has this type.

@@ -125,7 +125,9 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		during(func() { c.exec(source("third")) })
 		during(func() { c.exec("CREATE SOURCE twice" + with(u.connector+"-cdc", "credits")) })
 		c.want("SELECT (SELECT sum(amount) FROM twice) - (SELECT sum(amount) FROM credits)", "0")
-		during(func() { c.exec("BEGIN; DROP SOURCE debits, credits, third CASCADE; ROLLBACK; DROP SOURCE third, twice") })
+		during(func() {
+			c.exec("BEGIN; DROP SOURCE debits, credits, third CASCADE; ROLLBACK; DROP SOURCE third, twice")
+		})
 		during(func() { c.exec("REFRESH SOURCE debits") })
 		// The job must never append a new snapshot to the rows that it has.
 		alter := map[string]string{"postgres": "ALTER COLUMN amount TYPE ", "mysql": "MODIFY amount "}[u.connector]

@@ -19,8 +19,12 @@ import (
 type Conn struct {
 	d       *database
 	options ConnOptions
-	// id is unique among the connections to the database since it was opened.
-	id                int64
+	// id is the process ID.
+	id        int32
+	connected time.Time
+	closed    chan struct{}
+	activity  activity
+
 	initial, settings *settings
 	// txn is nil between transactions.
 	txn           *transaction
@@ -55,7 +59,9 @@ func (s *Server) Connect(o ConnOptions) (*Conn, error) {
 		fatal.Severity = "FATAL"
 		return nil, &fatal
 	}
-	c.settings, c.id = c.initial, c.d.sessions.Add(1)
+	c.settings, c.connected, c.closed = c.initial, time.Now(), make(chan struct{})
+	c.becomeIdle()
+	s.sessions.add(c)
 	return c, nil
 }
 
@@ -72,6 +78,7 @@ func (c *Conn) Close() {
 	}
 	c.prepared = nil
 	c.d.connections.Add(-1)
+	c.d.server.sessions.remove(c)
 }
 
 // Status returns 'I' outside a transaction block, 'T' within one, and 'E' within one that has failed.
@@ -93,8 +100,11 @@ func (c *Conn) Zone() *time.Location { return c.settings.zone }
 
 // Abort makes the transaction fail, as an error of a statement does.
 func (c *Conn) Abort() {
-	if c.txn != nil {
-		c.txn.failed = true
+	if t := c.txn; t != nil {
+		if t.failed = true; len(t.savepoints) == 0 { // It can no longer commit.
+			c.d.locks.release(t.locked)
+			t.locked = nil
+		}
 	}
 }
 
@@ -183,7 +193,7 @@ func (r *clientRows) Close() {
 // begin makes sure that there is a transaction.
 func (c *Conn) begin() {
 	if c.txn == nil {
-		c.txn = &transaction{d: c.d, start: time.Now(), initial: c.settings, isolation: readCommitted}
+		c.txn = &transaction{d: c.d, processID: c.id, start: time.Now(), initial: c.settings, isolation: readCommitted}
 		if c.txn.kept = c.settings; len(c.settings.values) > 0 {
 			c.txn.isolation = c.settings.value("default_transaction_isolation")
 			c.txn.readOnly = c.settings.value("default_transaction_read_only") == "on"
@@ -193,6 +203,7 @@ func (c *Conn) begin() {
 
 // Sync ends an implicit transaction. It returns when that is durable and visible in the views, and its backfills are complete.
 func (c *Conn) Sync(ctx context.Context) (err error) {
+	defer c.becomeIdle()
 	defer c.finish(&err, "")
 	defer recoverAs(&err)
 	switch {

@@ -48,8 +48,8 @@ type database struct {
 	wake   chan struct{}
 	stall  atomic.Pointer[stall]
 	nextID atomic.Uint32
-	// connections counts the open connections, and sessions all that there have been.
-	connections, sessions atomic.Int64
+	// connections counts the open connections.
+	connections atomic.Int64
 	// committing is when the loop began its current epoch, in microseconds since 1970, or 0.
 	committing atomic.Int64
 	// retrying counts the sources whose jobs are failing.

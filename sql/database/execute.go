@@ -25,7 +25,7 @@ func endsFailure(command parse.Command) bool {
 func (c *Conn) Execute(ctx context.Context, s *Statement, args []Argument) (result *Result, err error) {
 	defer c.finish(&err, s.text)
 	defer recoverAs(&err)
-	if c.begin(); c.txn.failed && !endsFailure(s.command) {
+	if c.beginStatement(s.text); c.txn.failed && !endsFailure(s.command) {
 		return nil, errAborted
 	} else if c.d.ctx.Err() != nil {
 		return nil, context.Cause(c.d.ctx)

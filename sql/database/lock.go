@@ -68,6 +68,27 @@ func (t *lockTable) request(txn *transaction, table metadata.ID) (*lockWaiter, e
 	return waiter, nil
 }
 
+// blockers returns the process IDs of the holder of the lock for which a connection waits, and of those ahead of it in the queue.
+func (t *lockTable) blockers(processID int32) []int32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for txn, l := range t.waiting {
+		if txn.processID != processID {
+			continue
+		}
+		ids := []int32{l.holder.processID}
+		for _, waiter := range l.queue {
+			if waiter.txn == txn {
+				break
+			} else if waiter.txn != nil {
+				ids = append(ids, waiter.txn.processID)
+			}
+		}
+		return ids
+	}
+	return nil
+}
+
 func (t *lockTable) release(tables []metadata.ID) {
 	if len(tables) == 0 {
 		return

@@ -27,7 +27,8 @@ type Server struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	// first has the list of the other databases in its catalog.
-	first *database
+	first    *database
+	sessions sessionTable
 
 	mu struct {
 		sync.Mutex

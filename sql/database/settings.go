@@ -71,7 +71,7 @@ var parameters = func() map[string]parameter {
 		fixed("max_index_keys", "32", false), fixed("block_size", "8192", false), fixed("lc_collate", "C", false), fixed("lc_ctype", "C", false),
 		oneOf("default_transaction_isolation", readCommitted, repeatableRead, serializable), oneOf("default_transaction_read_only", "off", "on"),
 		oneOf("client_min_messages", "notice", "debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "warning", "error"),
-		duration("statement_timeout"), duration("lock_timeout"),
+		duration("statement_timeout"), duration("lock_timeout"), duration("idle_in_transaction_session_timeout"), duration("idle_session_timeout"),
 		{name: "application_name", reported: true}, {name: "search_path", initial: `"$user", public`},
 		{name: "TimeZone", initial: "UTC", reported: true, valid: "the name of a zone, such as 'Europe/Berlin'", check: checkZone},
 		{name: "parallelism", initial: "0", valid: "0 for the default, or a number up to 128", check: func(v string) (string, bool) {
@@ -80,7 +80,7 @@ var parameters = func() map[string]parameter {
 		}},
 		// Clients and dumps set these, which cannot affect a result here.
 		{name: "extra_float_digits", initial: "1"}, {name: "jit", initial: "off"}, {name: "synchronous_commit", initial: "on"},
-		{name: "idle_in_transaction_session_timeout", initial: "0"}, {name: "idle_session_timeout", initial: "0"}, {name: "row_security", initial: "on"},
+		{name: "row_security", initial: "on"},
 		{name: "check_function_bodies", initial: "on"}, {name: "xmloption", initial: "content"}, {name: "default_tablespace"},
 		{name: "default_table_access_method", initial: "heap"}, {name: "work_mem", initial: "4MB"}, {name: "lc_messages", initial: "C"},
 		{name: "lc_monetary", initial: "C"}, {name: "escape_string_warning", initial: "on"},
@@ -113,11 +113,12 @@ func checkZone(name string) (string, bool) {
 type settings struct {
 	values map[string]string
 	// The rest is derived.
-	reported                      map[string]string
-	zone                          *time.Location
-	searchPath                    []string
-	statementTimeout, lockTimeout time.Duration
-	parallelism                   int
+	reported                              map[string]string
+	zone                                  *time.Location
+	searchPath                            []string
+	statementTimeout, lockTimeout         time.Duration
+	idleTimeout, idleInTransactionTimeout time.Duration
+	parallelism                           int
 }
 
 func (s *settings) get(name string) (string, bool) {
@@ -168,6 +169,8 @@ func newSettings(values map[string]string) *settings {
 	}
 	s.statementTimeout, _ = parseDuration(s.value("statement_timeout"))
 	s.lockTimeout, _ = parseDuration(s.value("lock_timeout"))
+	s.idleTimeout, _ = parseDuration(s.value("idle_session_timeout"))
+	s.idleInTransactionTimeout, _ = parseDuration(s.value("idle_in_transaction_session_timeout"))
 	s.parallelism, _ = strconv.Atoi(s.value("parallelism"))
 	for name := range strings.SplitSeq(s.value("search_path"), ",") {
 		if name = strings.TrimSpace(name); strings.HasPrefix(name, `"`) {

@@ -60,13 +60,17 @@ var (
 	sensitiveValue = regexp.MustCompile(`(?i)([^:/@\s]+:)[^/@\s][^@\s]*(@)|((?:password|secret|token|sig)[a-z_]*\s*=\s*)(?:'[^']*'|[^\s&;]+)`)
 )
 
+func withoutPasswords(value string) string {
+	return sensitiveValue.ReplaceAllString(value, "$1$3***$2")
+}
+
 // shownOptions returns a WITH clause. It has no passwords, other than as references to secrets.
 func shownOptions(o *metadata.Object) string {
 	var all []string
 	for _, option := range o.Options {
 		value := option.Value
 		if !secretReference.MatchString(value) {
-			if value = sensitiveValue.ReplaceAllString(value, "$1$3***$2"); sensitiveOption.MatchString(option.Key) {
+			if value = withoutPasswords(value); sensitiveOption.MatchString(option.Key) {
 				value = "***"
 			}
 		}

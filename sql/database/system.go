@@ -75,7 +75,7 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 	settings := c.allSettings()
 	e := pgcatalog.Environment{
 		Catalog: catalog, Databases: c.d.server.databaseObjects(), Database: c.d.name, User: c.options.User, ReadOnly: c.options.ReadOnly,
-		ProcessID: int(c.id), TemporarySchema: c.temporarySchema(), SearchPath: slices.Clone(c.settings.searchPath),
+		Backends: backends{c}, ProcessID: int(c.id), TemporarySchema: c.temporarySchema(), SearchPath: slices.Clone(c.settings.searchPath),
 		Settings: func() map[string]string { return settings },
 		Set: func(name, value string, local bool) (string, error) {
 			err := c.set(name, value, local)

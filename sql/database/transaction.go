@@ -21,8 +21,9 @@ const (
 
 // transaction is the state of a connection between two commits.
 type transaction struct {
-	d     *database
-	start time.Time
+	d         *database
+	processID int32
+	start     time.Time
 	// explicit indicates a transaction block, and failed that a statement has failed.
 	explicit, failed, readOnly bool
 	isolation                  string

@@ -18,14 +18,15 @@ import (
 // flushSize is the size at which buffered rows are written.
 const flushSize = 64 << 10
 
-// conn is a client's connection. Other goroutines use only id, key, end and cancelStatement.
+// conn is a client's connection. Other goroutines use only id, key, end and interrupt.
 type conn struct {
 	server *Server
-	net    net.Conn
-	socket *socket
-	db     *database.Conn
-	id     uint32
-	key    []byte
+	// net is raw, or the TLS connection over it.
+	net, raw net.Conn
+	socket   *socket
+	db       *database.Conn
+	id       uint32
+	key      []byte
 	// database is the name of db's database.
 	database string
 
@@ -34,7 +35,7 @@ type conn struct {
 	// broken is set when a write has failed.
 	broken bool
 
-	// life ends when the client disconnects or the server shuts down.
+	// life ends when the client disconnects or is disconnected.
 	life context.Context
 	end  context.CancelCauseFunc
 	// ctx is the context of statements. It is replaced only after a cancellation.
@@ -44,6 +45,9 @@ type conn struct {
 		sync.Mutex
 		cancel context.CancelCauseFunc // of ctx
 	}
+
+	// idle is set while the connection waits for its client with a timeout.
+	idle *time.Timer
 
 	portals     map[string]*portal
 	portalBytes int
@@ -58,6 +62,10 @@ func (c *conn) serve() error {
 	c.portals = map[string]*portal{}
 	for {
 		kind, body, err := c.in.next()
+		if c.idle != nil {
+			c.idle.Stop()
+			c.idle = nil
+		}
 		if c.life.Err() != nil || kind == 'X' {
 			return errClosed
 		} else if endsConnection(err) {
@@ -149,7 +157,11 @@ func (c *conn) sync() error {
 
 func (c *conn) ready() error {
 	c.out = append(c.out, 'Z', 0, 0, 0, 5, c.db.Status())
-	return c.flush()
+	err := c.flush()
+	if timeout, cause := c.db.IdleTimeout(); timeout > 0 && err == nil {
+		c.idle = time.AfterFunc(timeout, func() { c.interrupt(cause) })
+	}
+	return err
 }
 
 // reportSettings sends the settings that have changed.
@@ -181,12 +193,18 @@ func (c *conn) beginMessage() {
 	c.running.Store(true)
 }
 
-// cancelStatement cancels the running statement. It does nothing to an idle connection.
-func (c *conn) cancelStatement() {
+// interrupt ends the connection if the cause is FATAL. Otherwise it cancels the running statement, if there is one.
+func (c *conn) interrupt(cause *database.Error) {
+	if cause.Severity == "FATAL" {
+		c.end(cause)
+		c.raw.SetReadDeadline(longAgo)
+		c.raw.SetWriteDeadline(time.Now().Add(closeTimeout))
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running.Load() {
-		c.mu.cancel(errCanceled)
+		c.mu.cancel(cause)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"runtime/debug"
 	"sync"
@@ -58,8 +57,7 @@ type Server struct {
 
 	mu struct {
 		sync.Mutex
-		conns  map[uint32]*conn // by process ID
-		lastID uint32
+		conns map[uint32]*conn // by process ID
 	}
 }
 
@@ -113,7 +111,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 // ServeConn serves one connection until the client leaves or ctx ends, and closes it. nc counts as encrypted if it is
 // a [*tls.Conn], or has a method Encrypted that returns true.
 func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
-	c := &conn{server: s, net: nc, in: reader{budget: &s.large}}
+	c := &conn{server: s, net: nc, raw: nc, in: reader{budget: &s.large}}
 	c.life, c.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer c.close()
 	defer func() {
@@ -124,11 +122,7 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 		}
 	}()
 	nc.SetDeadline(time.Now().Add(s.startupTimeout))
-	defer context.AfterFunc(ctx, func() {
-		c.end(errShutdown)
-		nc.SetReadDeadline(longAgo)
-		nc.SetWriteDeadline(time.Now().Add(closeTimeout))
-	})()
+	defer context.AfterFunc(ctx, func() { c.interrupt(errShutdown) })()
 
 	err := c.start()
 	if err == nil {
@@ -136,6 +130,8 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 	}
 	if ctx.Err() != nil {
 		err = errShutdown
+	} else if cause := context.Cause(c.life); cause != nil && !errors.Is(cause, errClosed) {
+		err = cause
 	}
 	if e := (*database.Error)(nil); errors.As(err, &e) {
 		s.options.Log.Debug("closing a PostgreSQL connection", "client", nc.RemoteAddr(), "sqlstate", e.Code, "error", e.Message)
@@ -143,7 +139,7 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 	}
 }
 
-// register gives the connection its process ID and cancellation key.
+// register counts the connection, and gives it its cancellation key.
 func (s *Server) register(c *conn, keySize int) error {
 	c.key = make([]byte, keySize)
 	rand.Read(c.key)
@@ -152,10 +148,7 @@ func (s *Server) register(c *conn, keySize int) error {
 	if len(s.mu.conns) >= s.options.MaxConnections {
 		return s.tooManyConnections()
 	}
-	for c.id == 0 || s.mu.conns[c.id] != nil {
-		s.mu.lastID = s.mu.lastID%math.MaxInt32 + 1
-		c.id = s.mu.lastID
-	}
+	c.id = uint32(c.db.ProcessID())
 	s.mu.conns[c.id] = c
 	return nil
 }
@@ -177,6 +170,6 @@ func (s *Server) cancel(id uint32, key []byte) {
 	c := s.mu.conns[id]
 	s.mu.Unlock()
 	if c != nil && subtle.ConstantTimeCompare(c.key, key) == 1 {
-		c.cancelStatement()
+		c.interrupt(errCanceled)
 	}
 }

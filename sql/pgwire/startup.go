@@ -66,12 +66,11 @@ func (c *conn) start() error {
 	if version == pgproto3.ProtocolVersion32 {
 		keySize = 32
 	}
-	if err := s.register(c, keySize); err != nil {
-		return err
-	}
 	c.send(&pgproto3.AuthenticationOk{})
-	c.database, options.Notice = options.Database, c.notice
+	c.database, options.Notice, options.Interrupt = options.Database, c.notice, c.interrupt
 	if c.db, err = s.options.Server.Connect(options); err != nil {
+		return err
+	} else if err := s.register(c, keySize); err != nil {
 		return err
 	}
 	c.net.SetDeadline(time.Time{})

@@ -84,6 +84,9 @@ func checkSessionChanges(plan logical.Node) (err error) {
 		default:
 			simple = false
 		}
+		if sort, ok := n.(*logical.Sort); ok && (sort.Limit >= 0 || sort.Offset > 0) && err == nil {
+			err = checkNoSignals(sort.Input)
+		}
 		logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
 			logical.Visit(e, func(e logical.Expr) {
 				if c, ok := e.(*logical.Call); ok && c.UDF != nil && c.UDF.ChangesSession {
@@ -97,6 +100,23 @@ func checkSessionChanges(plan logical.Node) (err error) {
 		err = parse.Errorf(call.Place, call.UDF.Name, "is supported only in a SELECT without FROM, subqueries and sorting").
 			Instead("call it in a statement of its own").WithState(parse.FeatureNotSupported)
 	}
+	return err
+}
+
+// checkNoSignals rejects the functions that cancel or terminate connections below a limit, where they would also run for the rows that
+// the limit discards.
+func checkNoSignals(limited logical.Node) (err error) {
+	logical.Walk(limited, func(n logical.Node) {
+		logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
+			logical.Visit(e, func(e logical.Expr) {
+				if c, ok := e.(*logical.Call); ok && c.UDF != nil && (c.UDF.Name == "pg_cancel_backend" || c.UDF.Name == "pg_terminate_backend") {
+					err = parse.Errorf(c.Place, c.UDF.Name, "is not supported with LIMIT or OFFSET").
+						Instead("move the limit into a subquery that selects the process IDs").WithState(parse.FeatureNotSupported)
+				}
+			})
+			return e
+		})
+	})
 	return err
 }
 

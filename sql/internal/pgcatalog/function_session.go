@@ -33,12 +33,15 @@ var sessionFunctions = map[string]function{
 		number, _, _ := strings.Cut(s.Settings()["server_version"], " ")
 		return "PostgreSQL " + number + " (Weir)"
 	}),
-	"pg_backend_pid":      ofSession("→ int4", func(s *Snapshot, _ arguments) any { return s.ProcessID }),
-	"pg_client_encoding":  constant("→ text", "UTF8"),
-	"getdatabaseencoding": constant("→ text", "UTF8"),
-	"pg_encoding_to_char": immutable("int8 → text", func(a arguments) any { return choose(a.integer(0) == utf8, "UTF8", "") }),
-	"pg_char_to_encoding": immutable("text → int4", func(a arguments) any { return choose(strings.EqualFold(a.text(0), "UTF8"), utf8, -1) }),
-	"pg_is_in_recovery":   constant("→ bool", false),
+	"pg_backend_pid":       ofSession("→ int4", func(s *Snapshot, _ arguments) any { return s.ProcessID }),
+	"pg_blocking_pids":     ofSession("int8 → int4[]", func(s *Snapshot, a arguments) any { return s.Backends.Blockers(a.processID()) }),
+	"pg_cancel_backend":    signal("pg_cancel_backend", "int8 → bool", false),
+	"pg_terminate_backend": signal("pg_terminate_backend", "int8 ?int8 → bool", true),
+	"pg_client_encoding":   constant("→ text", "UTF8"),
+	"getdatabaseencoding":  constant("→ text", "UTF8"),
+	"pg_encoding_to_char":  immutable("int8 → text", func(a arguments) any { return choose(a.integer(0) == utf8, "UTF8", "") }),
+	"pg_char_to_encoding":  immutable("text → int4", func(a arguments) any { return choose(strings.EqualFold(a.text(0), "UTF8"), utf8, -1) }),
+	"pg_is_in_recovery":    constant("→ bool", false),
 	"pg_my_temp_schema": ofSession("→ oid", func(s *Snapshot, _ arguments) any {
 		if o := s.Catalog.Named(metadata.Schema, s.TemporarySchema); o != nil {
 			return o.ID

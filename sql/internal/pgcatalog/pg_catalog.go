@@ -87,6 +87,7 @@ var catalogRows = map[string]rowSource{
 			}
 		}
 	},
+	"pg_stat_activity":    activity,
 	"pg_stat_all_tables":  perRelation("rm", statistics),
 	"pg_stat_user_tables": perRelation("rm", statistics),
 	"pg_tables": perRelation("r", func(_ *model, r *relation, add func(row)) {

@@ -31,6 +31,7 @@ type Environment struct {
 	User      string
 	ReadOnly  bool
 	ProcessID int
+	Backends  Backends
 	// TemporarySchema is the name that the schema of the connection's temporary objects has, if it exists.
 	TemporarySchema string
 	// SearchPath has the names of the schemas in search_path, including those that do not exist.

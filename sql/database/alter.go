@@ -116,6 +116,7 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		if err := r.checkOptions(ctx, s.Place, &changed); err != nil {
 			return err
 		}
+		r.warnIfMoved(o)
 	}
 	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
 		if o.Retention, o.Options = changed.Retention, changed.Options; o.Definition != "" {

@@ -89,7 +89,8 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		c.exec("CREATE SECRET upstream AS '" + u.url + "';" + source("debits") + ";" + source("credits"))
 		c.exec(`CREATE MATERIALIZED VIEW debited AS SELECT sum(amount) AS amount FROM debits;
 			CREATE MATERIALIZED VIEW credited AS SELECT id % 2 AS id, sum(amount)::bigint AS amount FROM credits GROUP BY 1`)
-		c.exec("CREATE SINK totals FROM credited" + with(u.connector, "totals"))
+		u.do("INSERT INTO " + prefix + "totals VALUES (7, 7)")
+		c.exec("CREATE SINK totals FROM credited" + strings.TrimSuffix(with(u.connector, "totals"), ")") + ", 'stale-rows' = 'delete')")
 		transfers := 0
 		during := func(action func()) {
 			var writing sync.WaitGroup
@@ -136,13 +137,21 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		c.want("SELECT (SELECT count(*) FROM debits), count(*) FROM credits", fmt.Sprint(rows, "|", rows))
 		u.do("ALTER TABLE " + prefix + "credits " + alter + "numeric(10, 2)")
 		c = s.restart()
-		c.eventually("SELECT DISTINCT error LIKE '%has the type numeric%' FROM weir_catalog.objects WHERE kind = 'source'", "true")
-		u.do("ALTER TABLE " + prefix + "credits " + alter + "bigint")
-		during(func() { c = s.restart() })
+		c.eventually("SELECT name, state, error LIKE '%has the type numeric%' FROM weir_catalog.objects WHERE kind = 'source'",
+			"credits|failed|true", "debits|ready|null")
+		during(func() {
+			c.exec("ALTER SOURCE credits RENAME TO former;" + source("credits"))
+			c.exec("CREATE OR REPLACE MATERIALIZED VIEW credited AS SELECT id % 2 AS id, sum(amount)::bigint AS amount FROM credits GROUP BY 1")
+			c.exec("DROP SOURCE former")
+		})
+		during(func() {
+			c.exec("CREATE OR REPLACE SECRET upstream AS '" + strings.Replace(u.url, "127.0.0.1", "localhost", 1) + "'")
+			c.noticed("sink totals continues from its position")
+		})
 		during(func() { c.exec("CREATE SOURCE third" + with(u.connector+"-cdc", "third")) })
 		c.eventually("SELECT name FROM weir_catalog.objects WHERE state NOT IN ('', 'ready')")
 		c.exec("CREATE TABLE written" + with(u.connector, "totals"))
-		c.eventually("SELECT w.id, w.amount = c.amount FROM written w JOIN credited c USING (id)", "0|true", "1|true")
+		c.eventually("SELECT w.id, w.amount = c.amount FROM written w LEFT JOIN credited c USING (id)", "0|true", "1|true")
 		slots := "SELECT count(*) FROM pg_replication_slots WHERE slot_name LIKE 'weir_" + c.d.unique + "%'"
 		if u.count != nil && u.count(slots) != 1 {
 			t.Errorf("the sources have %d slots", u.count(slots))

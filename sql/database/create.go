@@ -76,6 +76,9 @@ func (r *resolver) createNamed(ctx context.Context, s *parse.CreateNamed) (err e
 		if o.Sealed, err = r.d.seal(s.Value); err != nil {
 			return err
 		} else if existing := r.catalog.Conflict(o); existing != nil && s.Replace {
+			for _, dependent := range r.catalog.Dependents(existing.ID) {
+				r.warnIfMoved(dependent)
+			}
 			return r.edit(update(existing.ID, func(_ *metadata.Catalog, secret *metadata.Object) error { secret.Sealed = o.Sealed; return nil }))
 		}
 	}

@@ -15,6 +15,9 @@ import (
 // keyOption lists the primary key of a sink's target, where that is not the key of what the sink reads.
 const keyOption = "primary-key"
 
+// deletingConnectors have the option 'stale-rows'.
+var deletingConnectors = []string{"postgres", "mysql", "iceberg", "delta"}
+
 func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	o, err := r.newObject(s.Place, metadata.Sink, s.Name, false, s.IfNotExists)
 	if o == nil {
@@ -89,6 +92,10 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 		}
 	}
 	err = r.defineExternal(ctx, target, t)
+	if err == nil && t.Key != nil && target.Option("stale-rows") == "" && slices.Contains(deletingConnectors, target.Option("connector")) {
+		r.conn.notify("NOTICE", "00000", "rows that are already in the target remain, even if the query lacks their keys; "+
+			"the option 'stale-rows' = 'delete' removes them")
+	}
 	target.Options = append(target.Options, own...)
 	return err
 }

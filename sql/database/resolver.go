@@ -105,12 +105,12 @@ func (r *resolver) Relation(ctx context.Context, at parse.Place, name []string) 
 	case !o.IsRelation():
 		return found, errorAt(at, "42809", "%s cannot be read", r.catalog.Describe(o))
 	default:
-		return r.relation(at, o, min(cmp.Or(width, len(o.Columns)), len(o.Columns)))
+		return r.relation(ctx, at, o, min(cmp.Or(width, len(o.Columns)), len(o.Columns)))
 	}
 }
 
 // relation returns the first columns of an object.
-func (r *resolver) relation(at parse.Place, o *metadata.Object, width int) (found session.Relation, err error) {
+func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Object, width int) (found session.Relation, err error) {
 	columns := o.TableColumns()[:width]
 	var key []int
 	unique := o.Unique && !slices.ContainsFunc(o.Key, func(c int) bool { return c >= width })
@@ -119,6 +119,11 @@ func (r *resolver) relation(at parse.Place, o *metadata.Object, width int) (foun
 	}
 	switch {
 	case o.Kind == metadata.View, r.job == nil && o.Kind == metadata.MaterializedView && o.Failure == nil && r.isBehind(o):
+		if o.Kind == metadata.MaterializedView {
+			if err := r.checkRecomputation(ctx, at, o); err != nil {
+				return found, err
+			}
+		}
 		found.View, _, err = parse.ParseReferences(o.Query)
 		if err == nil && width < len(o.Columns) {
 			found.View = parse.SelectColumns(&parse.Derived{Query: found.View}, (&table.Schema{Columns: columns}).Names())
@@ -145,17 +150,6 @@ func (r *resolver) relation(at parse.Place, o *metadata.Object, width int) (foun
 		r.warnIfStale(o)
 	}
 	return found, err
-}
-
-// isBehind reports whether a view must be computed from its query: because it is not built yet, or because the transaction has changed
-// what it reads.
-func (r *resolver) isBehind(view *metadata.Object) bool {
-	if !view.Ready {
-		return true
-	} else if r.conn == nil || len(r.conn.txn.writes) == 0 {
-		return false
-	}
-	return slices.ContainsFunc(r.catalog.Upstream(view), func(o *metadata.Object) bool { return r.conn.txn.writes[o.ID] != nil })
 }
 
 // warnIfStale tells the client about the failing sources of a relation.

@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/dataflow"
+	"github.com/weirflow/weir/sql/internal/evolve"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/zset"
@@ -24,6 +25,14 @@ const intervalOption = "commit-interval"
 func commitInterval(o *metadata.Object) (time.Duration, error) {
 	interval, err := connector.Define("", table.Schema{}, map[string]string{intervalOption: o.Option(intervalOption)}).Duration(intervalOption)
 	return cmp.Or(interval, time.Second), err
+}
+
+// warnIfMoved tells the client what a change of the options of an object means, if that is a sink.
+func (r *resolver) warnIfMoved(o *metadata.Object) {
+	if o.Kind == metadata.Sink {
+		r.conn.notify("NOTICE", "00000", "%s continues from its position: if its address has changed, the new server must have the rows that it has written",
+			r.catalog.Describe(o))
+	}
 }
 
 // prepareSink compiles the job of a sink.
@@ -43,7 +52,14 @@ func (r *resolver) prepareSink(ctx context.Context, o *metadata.Object, options 
 	if _, err := n.Define(ctx, t); err != nil {
 		return nil, nil, err
 	}
-	job, err := n.PrepareInsert(ctx, &parse.Insert{Place: q.Place, Table: t.Name, Query: q}, options)
+	insert := &parse.Insert{Place: q.Place, Table: t.Name, Query: q}
+	job, err := n.PrepareInsert(ctx, insert, options)
+	// The statement that has changed the address has warned of this.
+	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok &&
+		!slices.ContainsFunc(rejected.Effects, func(e evolve.Effect) bool { return e.Severity != evolve.Harmless && !e.Moved }) {
+		options.State.AllowDropped = true
+		job, err = n.PrepareInsert(ctx, insert, options)
+	}
 	return n, job, err
 }
 

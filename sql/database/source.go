@@ -45,14 +45,23 @@ func (w *worker) ingest() error {
 	if err == nil || w.ctx.Err() != nil {
 		return err
 	}
-	// Somebody waits for a source that has never worked, and should not wait for retries.
-	failed := w.clientError(err)
+	failures := w.unreadable(s, members)
+	if len(failures) == 0 {
+		// Somebody waits for a source that has never worked, and should not wait for retries.
+		for _, o := range membersOf(w.d.catalog(), w.name) {
+			if failed := w.clientError(err); !o.Ready {
+				if failures[o.ID] = failed; len(members) > 1 {
+					failed.Message += fmt.Sprintf(" (%d sources share this connection; weir_catalog.objects shows whether another one is the cause)", len(members))
+				}
+			}
+		}
+	}
 	return errors.Join(err, w.submit(true, func(e *epoch) error {
 		for _, o := range membersOf(e.catalog, w.name) {
-			if !o.Ready {
+			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						o.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+						o.Failure, o.Resnapshot = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}, false
 					})
 					return nil
 				})
@@ -60,6 +69,30 @@ func (w *worker) ingest() error {
 		}
 		return nil
 	}))
+}
+
+// unreadable returns the errors of the sources whose own table or columns are the cause, so that the others of a job can continue without
+// them. If no source can be opened, the cause may be the connection, and it returns none.
+func (w *worker) unreadable(s *snapshot, members []*metadata.Object) map[metadata.ID]*Error {
+	failures, r := map[metadata.ID]*Error{}, &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
+	open := func(o *metadata.Object) error {
+		n, err := r.session(o.TimeZone, o.Parallelism, false)
+		if err == nil {
+			_, err = r.selectSource(w.ctx, n, o)
+		}
+		return n.Mask(err)
+	}
+	readable := slices.IndexFunc(members, func(o *metadata.Object) bool { return len(members) > 1 && open(o) == nil })
+	for i, o := range members {
+		if readable < 0 || i == readable {
+			continue
+		}
+		// The connection has worked before and after the failure.
+		if err := open(o); err != nil && open(members[readable]) == nil && open(o) != nil {
+			failures[o.ID] = jobError(inPhase(err, bindError))
+		}
+	}
+	return failures
 }
 
 func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool) (err error) {
@@ -100,14 +133,8 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 	}
 	var all []session.Materialization
 	for _, m := range members {
-		name, err := r.defineSource(ctx, n, m)
+		q, err := r.selectSource(ctx, n, m)
 		if err != nil {
-			return nil, nil, err
-		}
-		q := parse.SelectAll(&parse.Table{Name: name})
-		if bound, err := n.Bind(ctx, q); err != nil {
-			return nil, nil, err
-		} else if err := checkSourceColumns(m, bound.Columns()); err != nil {
 			return nil, nil, err
 		}
 		all = append(all, session.Materialization{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
@@ -115,6 +142,20 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
 	return n, plan, err
+}
+
+// selectSource adds a source to a session, and returns the query of its rows.
+func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object) (*parse.Query, error) {
+	name, err := r.defineSource(ctx, n, o)
+	if err != nil {
+		return nil, err
+	}
+	q := parse.SelectAll(&parse.Table{Name: name})
+	bound, err := n.Bind(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return q, checkSourceColumns(o, bound.Columns())
 }
 
 // checkSourceColumns returns an error if the columns that a connector has discovered cannot be stored in those of a source without loss.
@@ -134,7 +175,7 @@ func checkSourceColumns(o *metadata.Object, discovered []table.Column) error {
 			now = fmt.Sprintf("has the type %s now, instead of %s", discovered[i].Type.Declaration(), stored.Type.Declaration())
 		}
 		return Errorf("42804", "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
-			WithHint("undo that change, or drop %s and create it again", o.Name)
+			WithHint("undo that change; or create another source, and move the views to it with CREATE OR REPLACE MATERIALIZED VIEW")
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/sql/internal/dataflow"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -39,15 +38,12 @@ func (r *resolver) verify(ctx context.Context, s *parse.Verify) (*Result, error)
 	if err != nil {
 		return nil, err
 	}
-	n, q, err := r.d.jobResolver(r.snapshot, &dataflow.Job{}).storedQuery(&o.Version)
+	plan, err := committed.planOf(ctx, &o.Version)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := n.CompileMaterializations(ctx, []session.Materialization{{Query: q}})
+	n, q, err := committed.storedQuery(&o.Version)
 	if err != nil {
-		return nil, jobError(err)
-	}
-	if n, q, err = committed.storedQuery(&o.Version); err != nil {
 		return nil, err
 	}
 	n.Parallelism = r.conn.settings.parallelism
@@ -84,44 +80,27 @@ func (r *resolver) preview(ctx context.Context, s *parse.Preview) (*Result, erro
 // comparable tells the client in which ways a view may rightly differ from its batch query. It returns a test for the rows of that query
 // which the view can have by now, or nil for all.
 func (r *resolver) comparable(view *metadata.Object, plan *physical.Plan) func(c *table.Chunk, row int) bool {
-	caveat := func(format string, args ...any) {
-		r.conn.notify("NOTICE", "00000", "rows may differ, because "+format, args...)
+	has := func(kind physical.Kind) bool {
+		return slices.ContainsFunc(plan.Operators, func(o *physical.Operator) bool { return o.Kind == kind })
+	}
+	reasons := r.divergences(&view.Version, plan)
+	if has(physical.TemporalFilter) {
+		reasons = append(reasons, "the view depends on processing time")
+	}
+	if has(physical.TopN) {
+		reasons = append(reasons, "a ranking may choose any of the rows that tie")
+	}
+	for _, reason := range reasons {
+		r.conn.notify("NOTICE", "00000", "rows may differ, because %s", reason)
 	}
 	watermark := flow.MaxTime
 	for _, id := range view.Inputs {
-		input, stats := r.catalog.Get(id), r.snapshot.stats[id]
-		if input == nil {
-			continue
-		} else if input.HasConnector() && input.AppendOnly && stats.Floor > 0 {
-			caveat("%s has deleted rows that were older than its retention", r.catalog.Describe(input))
-		}
-		if input.EventTime != "" {
-			watermark = min(watermark, stats.Watermark)
-		}
-	}
-	closes := false
-	for _, o := range plan.Operators {
-		switch o.Kind { //nolint:exhaustive // The other operators give the batch result.
-		case physical.WindowAggregate, physical.WindowTopN, physical.WindowOver, physical.WindowJoin, physical.IntervalJoin, physical.SessionWindow,
-			physical.TimeSort, physical.TimeOver, physical.MatchRecognize, physical.TemporalJoin:
-			closes = closes || o.Kind == physical.WindowAggregate
-			caveat("the view drops late rows, and waits for the watermark")
-		case physical.TemporalFilter, physical.LookupJoin, physical.Deduplicate:
-			caveat("the view depends on processing time")
-		case physical.TopN:
-			caveat("a ranking may choose any of the rows that tie")
-		}
-		if o.Node != nil {
-			logical.RewriteExprs(o.Node, func(e logical.Expr) logical.Expr {
-				if logical.Volatile(e) {
-					caveat("the view has a function that is not deterministic")
-				}
-				return e
-			})
+		if input := r.catalog.Get(id); input != nil && input.EventTime != "" {
+			watermark = min(watermark, r.snapshot.stats[id].Watermark)
 		}
 	}
 	bounds := plan.Sinks()[0].Watermarks
-	if !closes || len(bounds) == 0 {
+	if !has(physical.WindowAggregate) || len(bounds) == 0 {
 		return nil
 	}
 	return func(c *table.Chunk, row int) bool { // It omits the windows that are still open.

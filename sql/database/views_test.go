@@ -1,6 +1,7 @@
 package database
 
 import (
+	"runtime/debug"
 	"testing"
 	"time"
 )
@@ -164,4 +165,24 @@ func TestCurrentTimeOnlyInFilters(t *testing.T) {
 	}
 	c.exec("CREATE MATERIALIZED VIEW v AS SELECT id, proctime() FROM t WHERE at > now() - INTERVAL '1 hour'")
 	c.exec("CREATE MATERIALIZED VIEW w AS SELECT id FROM aged")
+}
+
+func TestOwnWritesThroughViews(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec(`SET TIME ZONE 'America/New_York'; CREATE TABLE t (id int, at timestamptz);
+		CREATE MATERIALIZED VIEW days AS SELECT at::date AS day FROM t; CREATE MATERIALIZED VIEW ids AS SELECT id FROM t;
+		CREATE MATERIALIZED VIEW lots AS SELECT id, random() FROM t; CREATE MATERIALIZED VIEW above AS SELECT count(*) FROM lots`)
+	const write = "INSERT INTO t VALUES (1, '2026-01-01 02:00Z');"
+	c.want(write+"TABLE days", "2025-12-31")
+	c.exec("SET TIME ZONE 'UTC'")
+	c.want(write+"TABLE ids", "1", "1")
+	c.fails(write+"TABLE days", "0A000", "another time zone")
+	c.fails(write+"TABLE above", "0A000", "not deterministic")
+	c.want("TABLE days", "2025-12-31", "2025-12-31")
+}
+
+func TestHugeValues(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(256 << 20))
+	c := newTestServer(t, inMemory(t)).connect()
+	c.fails("SELECT length(string_agg(repeat('x', 1000000), '')) FROM generate_series(1, 100000)", "22000", "memory of the SQL server")
 }

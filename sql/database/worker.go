@@ -173,6 +173,10 @@ var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scrat
 // clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
 func (w *worker) clientError(err error) *Error {
 	e, name := *jobError(err), w.catalog.QualifiedName(w.object)
+	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
+		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
+			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
+	}
 	remedy := fmt.Sprintf("drop %s and create it again", name)
 	if w.object.HasConnector() && canRefresh(w.object) {
 		remedy = "run REFRESH SOURCE " + name

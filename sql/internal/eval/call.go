@@ -2,6 +2,7 @@ package eval
 
 import (
 	"fmt"
+	"runtime/debug"
 
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -44,7 +45,12 @@ func call(e *logical.Call, retained bool) (Program, error) {
 	out := output{store: e.DataType.Kind.Store(), retained: retained}
 	vectors := make([]*table.Vector, len(args))
 	var nulls []bool
+	var expanded int64
+	if f.Expands && out.store == table.InTexts {
+		kernel = withinMemory(kernel, &expanded)
+	}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		expanded = 0
 		hasNulls := false
 		for i, a := range args {
 			v, err := a(c, rows)
@@ -76,4 +82,18 @@ func call(e *logical.Call, retained bool) (Program, error) {
 		}
 		return to, nil
 	}, nil
+}
+
+// withinMemory returns a kernel that adds the lengths of its results to total, and fails when they exceed half of the memory limit.
+func withinMemory(kernel function.Kernel, total *int64) function.Kernel {
+	limit := debug.SetMemoryLimit(-1) / 2
+	return func(args []*table.Vector, to *table.Vector, i int) error {
+		if err := kernel(args, to, i); err != nil || to.Null(i) {
+			return err
+		}
+		if *total += int64(len(to.Texts[i])); *total > limit {
+			return fmt.Errorf("the values of one batch of rows need more than %d MB; use shorter values, or increase --memory", limit>>20)
+		}
+		return nil
+	}
 }

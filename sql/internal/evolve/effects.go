@@ -41,7 +41,7 @@ func (m *matcher) effects(vertices []*vertex, o Options) []Effect {
 }
 
 func (r *reporter) add(s Severity, format string, args ...any) {
-	if e := (Effect{s, fmt.Sprintf(format, args...)}); !slices.Contains(r.effects, e) {
+	if e := (Effect{Severity: s, Text: fmt.Sprintf(format, args...)}); !slices.Contains(r.effects, e) {
 		r.effects = append(r.effects, e)
 	}
 }
@@ -58,7 +58,10 @@ func (r *reporter) servers(v *vertex) {
 		strings.Join(v.stored.Servers, ","))
 	switch {
 	case isSink(v.op):
-		r.add(Lossy, "%s, and lacks the rows that the job has written unless the data has moved too (no state is dropped)", moved)
+		text := moved + ", and lacks the rows that the job has written unless the data has moved too (no state is dropped)"
+		if e := (Effect{Severity: Lossy, Text: text, Moved: true}); !slices.Contains(r.effects, e) {
+			r.effects = append(r.effects, e)
+		}
 	case r.Verifies(v.op):
 		r.add(Harmless, "%s; the job fails if its read positions do not belong to the data there", moved)
 	default:

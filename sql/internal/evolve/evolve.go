@@ -56,6 +56,8 @@ type Effect struct {
 	Severity Severity
 	// Text is a sentence whose subject is the affected operator or table.
 	Text string
+	// Moved indicates that a sink continues at another address.
+	Moved bool
 }
 
 // Severity classifies an [Effect].

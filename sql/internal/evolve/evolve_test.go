@@ -203,7 +203,7 @@ func outcome(before *physical.Plan, r *Result, generation int) string {
 }
 
 func TestRejectionListsEffectsAndChoices(t *testing.T) {
-	effects := []Effect{{Harmless, "a is recomputed"}, {Lossy, "b starts empty"}}
+	effects := []Effect{{Severity: Harmless, Text: "a is recomputed"}, {Severity: Lossy, Text: "b starts empty"}}
 	const want = `the edited SQL cannot continue from the job's state, and nothing was changed. With this edit:
   - a is recomputed
   - b starts empty
@@ -212,7 +212,7 @@ Undo the edit to keep the state, pass --allow-dropped-state to accept these effe
 	if err := Check(effects, false); err == nil || err.Error() != want {
 		t.Errorf("got %v", err)
 	}
-	if err := Check([]Effect{{Impossible, "c"}}, true); err == nil || strings.Contains(err.Error(), "--allow-dropped-state") {
+	if err := Check([]Effect{{Severity: Impossible, Text: "c"}}, true); err == nil || strings.Contains(err.Error(), "--allow-dropped-state") {
 		t.Errorf("got %v, want a rejection that does not offer the flag", err)
 	}
 }

@@ -130,8 +130,11 @@ func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan 
 		return err
 	}
 	var sessions sync.WaitGroup
+	exhausted := watchMemory(ctx, memoryCeiling(c.config.Memory))
 	for {
 		select {
+		case err := <-exhausted:
+			return err
 		case conn := <-accepted:
 			sessions.Go(func() { serveSession(ctx, wire, conn) })
 		case <-db.Done():

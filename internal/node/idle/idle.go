@@ -4,7 +4,7 @@
 // links types, reads tables, parses what it is told. The system keeps those pages of the file
 // in the process's resident memory until it needs them for something else, though an agent
 // that waits for jobs runs in a tenth of them. [Forget] says once, some seconds after the start,
-// that none of them is needed.
+// that none of them is needed. [Trim] returns the garbage of a burst of work.
 //
 // Invariants:
 //  1. Only pages go that the file still holds as they are: mappings of this program's own file that

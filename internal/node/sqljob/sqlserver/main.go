@@ -18,6 +18,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/internal/node/idle"
 	"github.com/weirflow/weir/internal/node/sqljob/local"
 	"github.com/weirflow/weir/sql/database"
 	"github.com/weirflow/weir/sql/pgwire"
@@ -92,6 +93,7 @@ func (c *child) fail(err error) error {
 func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Conn) error {
 	confine.Set(c.config.Policy)
 	defer local.LimitMemory(c.config.Memory)()
+	go idle.Trim(ctx)
 	host, err := local.NewHost(database.StateMemory(c.config.Memory))
 	if err != nil {
 		return c.fail(err)

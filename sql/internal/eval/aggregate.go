@@ -94,6 +94,7 @@ type AggregateFunction struct {
 	want    int // the sign with which a new minimum or maximum compares to the current one
 	Own     *ownKernel
 	best    [2]table.Vector // scratch space for the values of two partials
+	one     Partial         // scratch space for Change
 	// someAt and someRows are scratch space for withoutNulls.
 	someAt   []*Partial
 	someRows []int32
@@ -326,10 +327,10 @@ func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
 // Change adds a value to a count, or to a sum or average of exact numbers, or retracts it. v is nil for count(*). Sums of
 // floating-point numbers use [ExactSum] instead.
 func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract bool) error {
-	one := Partial{Rows: 1}
-	if v != nil {
+	one := &a.one
+	if *one = (Partial{Rows: 1}); v != nil {
 		one.Rows = 0
-		if err := a.Add(&one, v, i); err != nil {
+		if err := a.Add(one, v, i); err != nil {
 			return err
 		}
 	}
@@ -339,7 +340,7 @@ func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract b
 	} else if retract {
 		one.Rows, one.Number = -one.Rows, one.Number.Negative()
 	}
-	return a.Merge(p, &one)
+	return a.Merge(p, one)
 }
 
 // FloatValue returns a floating-point sum, including the non-finite values that [ExactSum] has counted in Number.

@@ -29,7 +29,8 @@ type Env struct {
 	// Added, if set, is called for each graph operator with the operator of the plan that it implements. One operator
 	// of the plan may have several, of which the last one emits its rows and counts them in its metrics.
 	Added func(*physical.Operator, *graph.Operator)
-	// DeferErrors makes an expression fail the job only for a row that is not retracted before the next barrier.
+	// DeferErrors makes an expression fail the job only for a row that is not retracted before the next barrier. It is for
+	// results that are read only at barriers, so aggregations may also merge their updates until then.
 	DeferErrors bool
 }
 
@@ -41,7 +42,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	}
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
 	b.upsertSinks, b.reusedKeys = map[*physical.Operator]*upsertSink{}, map[*physical.Operator][]string{}
-	b.Identified, b.Added, b.deferErrors = env.Identified, env.Added, env.DeferErrors
+	b.Identified, b.Added, b.deferErrors, b.ReadAtBarriers = env.Identified, env.Added, env.DeferErrors, env.DeferErrors
 	b.shared, b.sharedScans = p.SharedSources(), map[*physical.Operator]*sharedScan{}
 	err := b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()

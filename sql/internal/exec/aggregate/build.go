@@ -36,6 +36,7 @@ func BuildExtremumFilter(b *opgraph.Builder, n *logical.ExtremumFilter) ([]graph
 // buildStream builds a GroupAggregate or a WindowAggregate.
 func buildStream(b *opgraph.Builder, n *logical.Aggregate) ([]graph.Edge, error) {
 	spec := newStreamAggregateSpec(n, b.Op)
+	spec.holdsUpdates = b.ReadAtBarriers && len(spec.watermarkKeys) == 0
 	local, err := opgraph.Chained(b, "combine", localAggregate, b.Input(0),
 		func() (*streamPreaggregate, error) { return newStreamPreaggregate(spec) })
 	if err != nil {

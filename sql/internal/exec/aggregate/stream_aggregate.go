@@ -22,6 +22,8 @@ type runningGroup struct {
 	Packed string
 	// Own has the accumulators of aggregates with their own kernel, which may be too large to encode at each change.
 	Own []eval.Partial
+	// HeldAt is the index of the group in [heldUpdates], if the key there is its own. It is not stored.
+	HeldAt int `msgpack:"-"`
 }
 
 // streamAggregate merges the partial aggregates of an unbounded input into keyed state. With window keys it emits each
@@ -44,6 +46,7 @@ type streamAggregate struct {
 	extremes  *ordered.Multisets // see [extremesState]
 	distincts distinctDecoder
 	expiry    *base.Expiry
+	held      heldUpdates
 
 	// The current group, decoded.
 	group *runningGroup
@@ -144,13 +147,16 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		switch {
 		case err != nil:
 		case o.Timers == nil:
-			err = o.update(h, in.Key)
+			err = o.updateOrHold(h, in.Key)
 		default:
-			o.store(nil)
+			o.store("")
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if o.held.full() {
+		return o.release()
 	}
 	return o.Send(o.output.Take())
 }
@@ -185,8 +191,8 @@ func (o *streamAggregate) load(g *runningGroup) {
 }
 
 // store writes the current group to its state, with the result that is emitted for it.
-func (o *streamAggregate) store(emitted []byte) {
-	o.packed = rowenc.AppendText(rowenc.AppendText(o.packed[:0], o.displayKey), rowenc.Lent(emitted))
+func (o *streamAggregate) store(emitted string) {
+	o.packed = rowenc.AppendText(rowenc.AppendText(o.packed[:0], o.displayKey), emitted)
 	end := len(o.packed)
 	for j, own := range o.ownIndex {
 		if own < 0 {
@@ -262,7 +268,7 @@ func (o *streamAggregate) update(h flow.Hash, key string) error {
 		if err != nil {
 			return err
 		}
-		o.store(result)
+		o.store(rowenc.Lent(result))
 	} else {
 		o.delete(h, key)
 		o.emitted = ""
@@ -353,16 +359,24 @@ func (o *streamAggregate) Watermark(t flow.Time) (flow.Time, error) {
 	}
 }
 
-// ProcessingTime deletes expired state, and emits the initial row of a global aggregate.
+// ProcessingTime emits the updates that were held back, deletes expired state, and emits the initial row of a global aggregate.
 func (o *streamAggregate) ProcessingTime(now flow.Time) error {
+	if err := o.release(); err != nil {
+		return err
+	}
 	if err := o.Operator.ProcessingTime(now); err != nil || !o.spec.InitialRow {
 		return err
 	}
 	return o.emitGlobalRow()
 }
 
-// EndInput emits the row of a global aggregate that has had no input.
-func (o *streamAggregate) EndInput(flow.Port) error { return o.emitGlobalRow() }
+// EndInput emits the updates that were held back, and the row of a global aggregate that has had no input.
+func (o *streamAggregate) EndInput(flow.Port) error {
+	if err := o.release(); err != nil {
+		return err
+	}
+	return o.emitGlobalRow()
+}
 
 // emitGlobalRow emits the row of a global aggregate, unless its state records that the row has been emitted. Keyed
 // state makes that happen exactly once across restarts and rescaling.

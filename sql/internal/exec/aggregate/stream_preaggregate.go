@@ -24,6 +24,8 @@ type streamAggregateSpec struct {
 	watermarkKeys []logical.WatermarkKey
 	// retracting reports that the input has retractions.
 	retracting bool
+	// holdsUpdates allows the updates of a group to be merged until the next barrier.
+	holdsUpdates bool
 	// calls are the aggregates that a group stores: those of the output, followed by count(*) if the input retracts.
 	calls []*logical.AggregateCall
 	// partials are the aggregates that are exchanged: calls, followed by count(*) if a window needs it to count late

@@ -30,6 +30,8 @@ type Builder struct {
 	// Unbounded indicates that the job has an unbounded source. When such a job is stopped, it reads its bounded tables
 	// to their end, so that the rows of the streams are joined with all of theirs. Any other job stops where it is.
 	Unbounded bool
+	// ReadAtBarriers indicates that only the result at each barrier counts, and not the changes in between.
+	ReadAtBarriers bool
 	// Identified, if set, is called for each graph operator that takes the state id of an operator of the plan, and
 	// Added for each graph operator.
 	Identified, Added func(*physical.Operator, *graph.Operator)

@@ -363,6 +363,7 @@ bench-peers: .cache/bin/bench-report ## measure one row of docs/benchmarks.md an
 	@go build -o .cache/bin/bench-streams ./bench/streams
 	@go build -o .cache/bin/bench-replication ./bench/replication
 	@go build -o .cache/bin/bench-scaling ./bench/scaling
+	@go build -o .cache/bin/bench-views ./bench/views
 
 # What each record goes through: codecs, chains, exchanges and their frames, windows, joins, timers,
 # state and its cache. Of ./state/lsm only what is quick: its other benchmarks fill millions of keys.

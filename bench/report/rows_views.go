@@ -1,0 +1,56 @@
+//go:build unix
+
+package main
+
+import "github.com/weirflow/weir/bench/report/page"
+
+// ofViews has the sections about the SQL server.
+func ofViews(z sizes) []page.Section {
+	ours := func(args ...string) page.Side {
+		return page.Side{Name: "Weir", Command: append([]string{".cache/bin/bench-views"}, args...)}
+	}
+	beside := func(workload, what string, peer page.Side) page.Row {
+		peer.Name = "Peer"
+		return page.Row{Name: "views-" + workload, What: what, Sides: []page.Side{ours(workload), peer}}
+	}
+	together, alone := page.Side{Together: true}, page.Side{Missing: "no other system is measured"}
+	events := z.scaled(2_000_000)
+	query := func(name, what string) page.Row {
+		return row(name+"-view", what, ours(name, events), flink(name, events))
+	}
+	return []page.Section{{
+		Name: "views", Title: "Materialized views against PostgreSQL", Figures: true, Text: viewsText,
+		Rows: []page.Row{
+			beside("reads", "a view of 250,000 rows, against PostgreSQL", together),
+			beside("writes", "single-row INSERTs below three views, against PostgreSQL without views", together),
+			beside("freshness", "1,000 records a second from a stream", alone),
+			beside("idle", "100 views of a table with 10,000 rows", alone),
+			beside("backfill", "of a million rows, against Weir's batch query", together),
+		},
+	}, {
+		Name: "views-nexmark", Title: "Nexmark: materialized views against Flink SQL", Text: storedNexmarkText,
+		Metrics: []page.Metric{{Name: perCPU.Name, Of: perCPU.Of}, {Name: rate.Name, Of: rate.Of}, memory},
+		Rows: []page.Row{
+			query("q1", "bids in euros"), query("q3", "who sells what in three states"), query("q4", "average price by category"),
+			query("q5", "auctions with the most bids"), query("q17", "prices by auction and day"), query("q19", "ten highest bids for each auction"),
+		},
+	}}
+}
+
+const viewsText = `[The same client](../bench/views), pgx with prepared statements, uses one agent and one PostgreSQL, and checks the results. CPU time and memory are those
+of all processes of a server. The view groups a million orders by account. In PostgreSQL it has a unique index, is stored in the order of that
+index, and is **not maintained** when orders are inserted. PostgreSQL has 1 GB of shared buffers, and no parallel workers, which would raise its CPU time.
+
+The aggregate groups the whole view by region. Weir reads it from its column cache, and decodes again only the parts that have changed; the
+first such query, or one after changes throughout the view, costs several times as much. During updates, one connection reads once a
+millisecond, and another inserts 1,000 rows a second.
+
+Freshness lasts from the broker's acknowledgement of a record until a read of the third view in a chain has counted it; the client polls every 5 ms.
+The backfills meanwhile are those of the view above. Idle views are measured for 20 s, from 30 s after their last change; a dash for the bytes
+written is 0. A failed read while the view is added fails the run. The CPU time of a backfill includes the compactions that follow it; one unmeasured
+backfill comes first. The batch query runs for the first time, without the column cache, and sends its result to the client.`
+
+const storedNexmarkText = `Six queries run over the same 2 million events, with the SQL and Flink's settings of [the first table](#streams-sql-against-flink-sql). **Weir does more
+work here than Flink.** Flink generates the events in its job, and discards the results. Weir reads them as Avro from a stream, stores them
+durably in a source, and stores the view and its change log. The clock starts when the Kafka transaction with all events commits, and stops when a
+query sees the last of them. Weir has its default settings: 1 GiB for the SQL server, and parallelism 1. Each view is checked with ` + "`VERIFY`."

@@ -26,6 +26,13 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 		return nil
 	case s.Action == "add column" && o.Kind == metadata.Table:
 		return r.addColumn(ctx, s, o)
+	case s.Action == "add primary key" && o.Kind == metadata.Table:
+		if err := r.checkIndexOptions(s.Options); err != nil {
+			return err
+		}
+		return r.addPrimaryKey(ctx, s, o.ID)
+	case s.ColumnName != "" && o.Kind == metadata.Table:
+		return r.alterColumn(ctx, s, o)
 	case s.Action == "rename" && (o.Schema != 0 && !o.Implicit || o.Kind == metadata.Schema && o.ID != metadata.Public):
 		if err := checkSchemaName(s.To); err != nil && o.Kind == metadata.Schema {
 			return err
@@ -87,13 +94,40 @@ func (r *resolver) addColumn(ctx context.Context, s *parse.Alter, o *metadata.Ob
 	return err
 }
 
+func (r *resolver) alterColumn(ctx context.Context, s *parse.Alter, o *metadata.Object) error {
+	column := o.Column(s.ColumnName)
+	switch {
+	case column < 0:
+		return errorAt(s.Place, "42703", "column %q of relation %q does not exist", s.ColumnName, o.Name)
+	case s.Action == "restart":
+		return r.restartColumn(ctx, s, o, column)
+	case o.Columns[column].Identity:
+		return errorAt(s.Place, "0A000", "the default of the identity column %q cannot change", s.ColumnName).Instead("set its next value with RESTART WITH")
+	}
+	text, err := r.defaultText(ctx, s.Value, o.Columns[column].Type.Type)
+	if err != nil {
+		return err
+	}
+	return r.edit(update(o.ID, func(_ *metadata.Catalog, table *metadata.Object) error {
+		if table.Column(s.ColumnName) != column {
+			return errConcurrentDefinition
+		}
+		table.Columns = slices.Clone(table.Columns)
+		table.Columns[column].Default = text
+		return nil
+	}))
+}
+
 // fixedOptions decide which rows a connector reads or where it writes, so a job's position does not survive a change of them.
 var fixedOptions = []string{"connector", "path", "topic", "topic-pattern", "stream", "table", "table-name", "schema-name", "index", "key-prefix",
 	"slot", "slot.name", "shared-source", "changelog-mode", "history", "follow", "source.monitor-interval", "scan.bounded.mode"}
 
 func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata.Object) error {
-	changed := *o
-	for _, option := range s.Options {
+	changed, options := *o, s.Options
+	if o.Definition == "" {
+		options = r.withoutStorageParameters(options)
+	}
+	for _, option := range options {
 		switch {
 		case option.Key == retentionOption && o.Kind != metadata.Sink:
 			if changed.Retention = 0; s.Action == "set" {

@@ -22,7 +22,7 @@ func (r *resolver) executeDefinition(ctx context.Context, command parse.Command)
 	case *parse.CreateCatalog:
 		return &Result{Tag: "CREATE CATALOG"}, r.createCatalog(ctx, s)
 	case *parse.CreateTable:
-		if s.Like != nil || slices.ContainsFunc(s.Options, func(o parse.Option) bool { return o.Key != retentionOption }) {
+		if s.HasConnector() {
 			return &Result{Tag: "CREATE TABLE"}, r.createExternal(ctx, s, metadata.External)
 		}
 		return r.createTable(ctx, s)
@@ -148,7 +148,7 @@ func (r *resolver) columnOf(ctx context.Context, c *parse.ColumnDefinition) (col
 	if !c.Physical() {
 		return column, errorAt(c.Place, "0A000", "a table without a connector cannot have the computed column %s", c.Name).Instead("compute it in a view")
 	}
-	column = metadata.Column{Name: c.Name, NotNull: c.NotNull, Identity: c.Identity}
+	column = metadata.Column{Name: c.Name, NotNull: c.NotNull, Identity: c.Identity, Always: c.Always}
 	if kind := serialTypes[c.Type.Name]; kind != 0 {
 		column.Type.Kind, column.Identity = kind, true
 	} else if column.Type.Type, err = typeOf(c.Type); err != nil {
@@ -159,13 +159,40 @@ func (r *resolver) columnOf(ctx context.Context, c *parse.ColumnDefinition) (col
 		return column, errorAt(c.Place, "22023", "the identity column %s must be an integer without a default", c.Name)
 	case column.Identity:
 		column.NotNull = true
-	case parse.HasQuery(c.Default):
-		return column, errorAt(c.Default.At(), "0A000", "cannot use a subquery in a DEFAULT expression")
-	case c.Default != nil:
-		column.Default = parse.Print(c.Default)
-		_, err = r.evaluate(ctx, c.Default, column.Type.Type)
 	}
+	column.Default, err = r.defaultText(ctx, c.Default, column.Type.Type)
 	return column, err
+}
+
+// defaultText checks the default of a column, which may be nil, and returns it as it is stored.
+func (r *resolver) defaultText(ctx context.Context, e parse.Expr, t table.Type) (string, error) {
+	if e == nil {
+		return "", nil
+	} else if parse.HasQuery(e) {
+		return "", errorAt(e.At(), "0A000", "cannot use a subquery in a DEFAULT expression")
+	}
+	_, err := r.evaluate(ctx, e, t)
+	return parse.Print(e), err
+}
+
+// withoutStorageParameters returns the options that have an effect, and tells the client of the others.
+func (r *resolver) withoutStorageParameters(options []parse.Option) (others []parse.Option) {
+	for _, o := range options {
+		if o.IsStorageParameter() {
+			r.conn.notify("NOTICE", "00000", "the storage parameter %s has no effect", o.Key)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return others
+}
+
+// checkIndexOptions accepts only storage parameters.
+func (r *resolver) checkIndexOptions(options []parse.Option) error {
+	if others := r.withoutStorageParameters(options); others != nil {
+		return errorAt(others[0].Place, "22023", "unrecognized parameter %q", others[0].Key).Instead("remove it")
+	}
+	return nil
 }
 
 func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Result, error) {
@@ -173,10 +200,17 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 	o, err := r.newObject(s.Place, metadata.Table, s.Name, s.Temporary, s.IfNotExists)
 	if o == nil {
 		return result, err
-	} else if _, err := takeRetention(o, s.Options); err != nil {
+	} else if _, err := takeRetention(o, r.withoutStorageParameters(s.Options)); err != nil {
 		return nil, err
 	}
+	copied := copiedDefinition{key: s.Key}
 	for i := range s.Columns {
+		if like := s.Columns[i].Like; like != nil {
+			if err := r.addLike(o, like, &copied); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		column, err := r.columnOf(ctx, &s.Columns[i])
 		if o.Columns = append(o.Columns, column); err != nil {
 			return nil, err
@@ -189,24 +223,23 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 		}
 		o.Columns = metadata.ColumnsOf(plan.Columns())
 	}
-	for _, name := range s.Key {
-		i := o.Column(name)
-		if i < 0 || slices.Contains(o.Key, i) {
-			return nil, errorAt(s.Place, "42703", "column %q named in the primary key does not exist, or appears twice", name)
+	if o.Storage, o.Ready, o.Key = r.d.newID(), true, []int{0}; copied.key != nil {
+		if err := setKey(s.Place, o, copied.key); err != nil {
+			return nil, err
 		}
-		o.Key, o.Columns[i].NotNull = append(o.Key, i), true
-	}
-	if o.Storage, o.Ready, o.Unique = r.d.newID(), true, o.Key != nil; !o.Unique {
-		o.Key = []int{0}
 	}
 	if err := cmp.Or(checkColumns(s.Place, o.Columns), defineAppendOnly(o, s)); err != nil {
 		return nil, err
 	}
 	before := *r // The query must not see the new table.
-	if err := r.edit(create(o)); err != nil || s.Query == nil {
+	err = r.edit(create(o))
+	for i := 0; i < len(copied.indexes) && err == nil; i++ {
+		err = r.createIndex(&parse.CreateIndex{Place: s.Place, Table: []string{r.catalog.Get(o.Schema).Name, o.Name}, Columns: copied.indexes[i]})
+	}
+	if err != nil || s.Query == nil {
 		return result, err
 	}
-	w, err := before.insert(ctx, o, &parse.Modify{Place: s.Place, Verb: "insert", Query: s.Query})
+	w, err := before.insert(ctx, o, &parse.Modify{Place: s.Place, Verb: "insert", Query: s.Query, Overriding: true})
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +250,7 @@ func (r *resolver) createExternal(ctx context.Context, s *parse.CreateTable, kin
 	o, err := r.newObject(s.Place, kind, s.Name, s.Temporary, s.IfNotExists)
 	if o == nil {
 		return err
-	} else if s.Query != nil || s.Like != nil || s.Options == nil {
+	} else if s.Query != nil || s.Like != nil || s.Options == nil || slices.ContainsFunc(s.Columns, func(c parse.ColumnDefinition) bool { return c.Like != nil }) {
 		return errorAt(s.Place, "0A000", "a table with a connector needs WITH (connector = '…'), and cannot have AS or LIKE").
 			Instead("declare its columns, and write it with INSERT INTO or CREATE SINK")
 	}
@@ -287,7 +320,7 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	if o == nil {
 		return err
 	}
-	if others, err := takeRetention(o, s.Options); err != nil {
+	if others, err := takeRetention(o, r.withoutStorageParameters(s.Options)); err != nil {
 		return err
 	} else if others != nil {
 		return errorAt(others[0].Place, "22023", "the only option of a materialized view is retention")
@@ -343,6 +376,8 @@ func (r *resolver) warnAboutInputs(v *metadata.Version, added map[metadata.ID]*m
 func (r *resolver) createIndex(s *parse.CreateIndex) error {
 	on, err := r.find(s.Place, s.Table, metadata.Table, metadata.MaterializedView, metadata.Source)
 	if err != nil {
+		return err
+	} else if err := r.checkIndexOptions(s.Options); err != nil {
 		return err
 	} else if layoutOf(on, &on.Version).Append {
 		return errorAt(s.Place, "0A000", "an append-only source cannot have an index").Instead("select its rows in a materialized view, and index that")

@@ -161,9 +161,19 @@ func (d *database) await(ctx context.Context, done func(*snapshot) (bool, error)
 func (d *database) nextValues(table metadata.ID, n int) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last := max(d.mu.sequences[table], d.mu.current.stats[table].Sequence)
+	last, used := d.mu.sequences[table]
+	if !used {
+		last = d.mu.current.stats[table].Sequence
+	}
 	d.mu.sequences[table] = last + int64(n)
 	return last + 1
+}
+
+// setSequence sets the last value of a table's identity columns.
+func (d *database) setSequence(table metadata.ID, last int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.sequences[table] = last
 }
 
 // stall is an error that keeps the loop from committing, and that it retries.

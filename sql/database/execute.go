@@ -122,12 +122,11 @@ func (c *Conn) execute(ctx context.Context, command parse.Command) (result *Resu
 	case *parse.Modify:
 		return c.modify(ctx, s)
 	case *parse.Truncate:
-		for _, name := range s.Tables {
-			if _, err := c.modify(ctx, &parse.Modify{Place: s.Place, Verb: "delete", Target: &parse.Table{Place: s.Place, Name: name}}); err != nil {
-				return nil, err
-			}
+		return &Result{Tag: "TRUNCATE TABLE"}, c.truncate(ctx, s)
+	case *parse.Query:
+		if s.Locking != nil {
+			return c.lockedQuery(ctx, s)
 		}
-		return &Result{Tag: "TRUNCATE TABLE"}, nil
 	}
 	return result, c.withResolver(ctx, func(r *resolver) (err error) {
 		if result, err = r.read(ctx, command); result != nil || err != nil {

@@ -88,6 +88,8 @@ func (r *resolver) insertQuery(ctx context.Context, o *metadata.Object, s *parse
 	columns, err := insertedColumns(s, o, len(plan.Columns()))
 	if err != nil {
 		return err
+	} else if err := checkNotGenerated(s, o, columns); err != nil {
+		return err
 	}
 	from := &parse.Derived{Place: s.Place, Query: q, Alias: parse.Alias{Name: "inserted"}}
 	body := &parse.Select{Place: s.Place, From: []parse.From{from}}
@@ -138,6 +140,8 @@ func (r *resolver) insertValues(ctx context.Context, o *metadata.Object, s *pars
 		return err
 	} else if slices.ContainsFunc(s.Rows, func(row []parse.Expr) bool { return len(row) != len(columns) }) {
 		return errorAt(s.Place, syntaxError, "VALUES lists must all be the same length")
+	} else if err := checkNotGenerated(s, o, columns); err != nil {
+		return err
 	}
 	for rows := range slices.Chunk(s.Rows, valuesBatch) {
 		c := &table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(columns))}

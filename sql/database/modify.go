@@ -50,6 +50,26 @@ func (c *Conn) modify(ctx context.Context, s *parse.Modify) (result *Result, _ e
 	return result, nil
 }
 
+func (c *Conn) truncate(ctx context.Context, s *parse.Truncate) error {
+	for _, name := range s.Tables {
+		m := &parse.Modify{Place: s.Place, Verb: "delete", Target: &parse.Table{Place: s.Place, Name: name}}
+		_, err := c.modify(ctx, m)
+		if err == nil && s.Restart {
+			err = c.withResolver(ctx, func(r *resolver) error {
+				o, err := r.target(m)
+				if err != nil || !slices.ContainsFunc(o.Columns, isIdentity) {
+					return err
+				}
+				return r.restartIdentity(o.ID, 1)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Conn) lock(ctx context.Context, table metadata.ID) error {
 	if timeout := c.settings.lockTimeout; timeout > 0 {
 		var cancel context.CancelFunc
@@ -117,6 +137,8 @@ func assigned(s *parse.Modify, o *metadata.Object, set []parse.Item) (items []pa
 			return nil, nil, errorAt(at, "42703", "column %q of relation %q does not exist", assignment.Name, o.Name)
 		case slices.ContainsFunc(set[:i], func(other parse.Item) bool { return other.Name == assignment.Name }):
 			return nil, nil, errorAt(at, syntaxError, "multiple assignments to same column %q", assignment.Name)
+		case assignment.Expr != nil && o.Columns[column].Always:
+			return nil, nil, errorAt(at, "428C9", "column %q is GENERATED ALWAYS, so it can only be updated to DEFAULT", assignment.Name)
 		case assignment.Expr != nil:
 			items[column].Expr = castTo(assignment.Expr, o.Columns[column].Type.Type)
 		default:
@@ -246,16 +268,4 @@ func (r *resolver) queriesOfModification(s *parse.Modify, found func(parse.Place
 		return append(queries, q), err
 	}
 	return queries, nil
-}
-
-// identityValues returns the next values of an identity column.
-func (r *resolver) identityValues(o *metadata.Object, column, n int) (table.Vector, error) {
-	first, v := r.d.nextValues(o.ID, n), table.NewVector(table.InIntegers, n)
-	for i := range v.Integers {
-		v.Integers[i] = first + int64(i)
-	}
-	if bits := map[table.Kind]int{table.Int16: 15, table.Int32: 31, table.Int64: 62}[o.Columns[column].Type.Kind]; first+int64(n) > 1<<bits {
-		return v, Errorf("2200H", "the identity column %q of relation %q has reached its maximum value", o.Columns[column].Name, o.Name)
-	}
-	return v, nil
 }

@@ -54,6 +54,12 @@ type transactionState struct {
 	builds []metadata.ID
 	// notices are sent when the transaction has committed.
 	notices []string
+	// storages has the storage ids of the tables whose layout the transaction relies on.
+	storages map[metadata.ID]metadata.ID
+	// rewritten are the tables whose writes are all their rows, for a new storage id.
+	rewritten []metadata.ID
+	// sequences has the last values of the identity counters that the transaction has restarted.
+	sequences map[metadata.ID]int64
 }
 
 type savepoint struct {
@@ -64,7 +70,8 @@ type savepoint struct {
 
 // clone returns a state that later changes of s do not affect.
 func (s *transactionState) clone() transactionState {
-	c := transactionState{slices.Clip(s.edits), map[metadata.ID]*pending{}, slices.Clip(s.builds), slices.Clip(s.notices)}
+	c := transactionState{slices.Clip(s.edits), map[metadata.ID]*pending{}, slices.Clip(s.builds), slices.Clip(s.notices),
+		maps.Clone(s.storages), slices.Clip(s.rewritten), maps.Clone(s.sequences)}
 	for id, p := range s.writes {
 		c.writes[id] = &pending{rows: p.freeze(), bytes: p.bytes, shared: true, large: slices.Clip(p.large), columns: p.columns}
 	}
@@ -81,7 +88,10 @@ func (t *transaction) snapshot() (s *snapshot, _ *metadata.Catalog, err error) {
 	if t.base != s.catalog {
 		t.base, t.catalog, t.applied = s.catalog, s.catalog, 0
 	}
-	if t.catalog, err = edited(t.catalog, t.edits[t.applied:]...); err != nil {
+	if t.catalog, err = edited(t.catalog, t.edits[t.applied:]...); err == nil {
+		err = t.checkStorage(t.catalog)
+	}
+	if err != nil {
 		t.base = nil
 		s.release()
 		return nil, nil, err
@@ -93,10 +103,40 @@ func (t *transaction) snapshot() (s *snapshot, _ *metadata.Catalog, err error) {
 // edit adds a change of the catalog, if it applies to the catalog of the current statement.
 func (t *transaction) edit(f edit) error {
 	c, err := edited(t.catalog, f)
-	if err == nil {
-		t.edits, t.catalog, t.applied = append(t.edits, f), c, t.applied+1
+	if err != nil {
+		return err
 	}
-	return err
+	for _, o := range c.Objects() {
+		if o == t.catalog.Get(o.ID) {
+			continue
+		}
+		for _, v := range o.Versions() { // Its job was planned for the keys of its inputs.
+			for _, id := range v.Inputs {
+				t.expectStorage(c.Get(id))
+			}
+		}
+	}
+	t.edits, t.catalog, t.applied = append(t.edits, f), c, t.applied+1
+	return nil
+}
+
+// expectStorage makes the transaction fail if another one rewrites a table. It ignores other objects, and nil.
+func (t *transaction) expectStorage(o *metadata.Object) {
+	if o == nil || o.Kind != metadata.Table || t.storages[o.ID] != 0 {
+		return
+	} else if t.storages == nil {
+		t.storages = map[metadata.ID]metadata.ID{}
+	}
+	t.storages[o.ID] = o.Storage
+}
+
+func (t *transaction) checkStorage(c *metadata.Catalog) error {
+	for id, storage := range t.storages {
+		if o := c.Get(id); o != nil && o.Storage != storage {
+			return errConcurrentDefinition
+		}
+	}
+	return nil
 }
 
 // read returns the changes that a query of a relation must see, or nil.
@@ -118,7 +158,9 @@ func (t *transaction) expectUnchanged(s *snapshot, relation metadata.ID) {
 	if t.unchanged == nil {
 		t.unchanged = map[metadata.ID]uint64{}
 	}
-	t.unchanged[relation] = s.epoch
+	if _, earlier := t.unchanged[relation]; !earlier {
+		t.unchanged[relation] = s.epoch
+	}
 }
 
 // write adds the changes of a statement, and takes them over.
@@ -126,7 +168,7 @@ func (t *transaction) write(s *snapshot, o *metadata.Object, c *zset.Changes) er
 	if c.Empty() {
 		return nil
 	}
-	if t.writes == nil {
+	if t.expectStorage(o); t.writes == nil {
 		t.writes = map[metadata.ID]*pending{}
 	}
 	p := t.writes[o.ID]
@@ -202,6 +244,13 @@ func (t *transaction) commit(ctx context.Context) error {
 		t.close()
 		return nil
 	}
+	if t.base == nil { // The catalog may have edits that were rolled back to a savepoint.
+		s, _, err := t.snapshot()
+		if s.release(); err != nil {
+			t.close()
+			return err
+		}
+	}
 	sealed, times := map[metadata.ID]*zset.Changes{}, map[metadata.ID]*timeRange{}
 	for id, p := range t.writes {
 		if o := t.catalog.Get(id); o != nil { // Otherwise the transaction has dropped it.
@@ -231,6 +280,8 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 	catalog, err := edited(e.catalog, t.edits...)
 	if err != nil {
 		return err
+	} else if err := t.checkStorage(catalog); err != nil {
+		return err
 	}
 	updates, claims := map[metadata.ID]*zset.Update{}, map[metadata.ID]map[string]bool{}
 	watermarks := map[metadata.ID]flow.Time{}
@@ -254,6 +305,12 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 		}
 	}
 	e.catalog = catalog
+	for id, last := range t.sequences {
+		if catalog.Get(id) != nil {
+			e.d.setSequence(id, last)
+			e.updateStats(id, func(s *stats) { s.Sequence = last })
+		}
+	}
 	for id, u := range updates {
 		if earlier := e.claimed[id]; earlier != nil {
 			maps.Copy(earlier, claims[id])
@@ -262,8 +319,13 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 		}
 		e.store(catalog.Get(id).Storage, u)
 		e.publish(id, u.Changes, watermarks[id])
-		if slices.ContainsFunc(catalog.Get(id).Columns, func(c metadata.Column) bool { return c.Identity }) {
+		if slices.ContainsFunc(catalog.Get(id).Columns, isIdentity) {
 			e.updateStats(id, func(s *stats) { s.Sequence = e.d.nextValues(id, 0) - 1 })
+		}
+	}
+	for _, id := range t.rewritten {
+		if catalog.Get(id) != nil && e.base.catalog.Get(id) != nil {
+			e.restartLog(id)
 		}
 	}
 	return nil

@@ -113,6 +113,17 @@ func TestPsql(t *testing.T) {
 	}
 }
 
+func TestPgbench(t *testing.T) {
+	s := openShop(t)
+	s.run(t, "", "pgbench", "-i")
+	s.expect(t, "SELECT count(*) FROM pg_indexes WHERE indexname LIKE 'pgbench%pkey'", "3\n")
+	for _, mode := range []string{"simple", "prepared"} {
+		s.run(t, "", "pgbench", "-M", mode, "-c", "3", "-t", "20")
+	}
+	s.expect(t, "SELECT count(*) FROM pgbench_history", "60\n")
+	s.expect(t, "SELECT (SELECT sum(abalance) FROM pgbench_accounts) = (SELECT sum(bbalance) FROM pgbench_branches)", "t\n")
+}
+
 func TestPgx(t *testing.T) {
 	s := openShop(t)
 	type row struct {

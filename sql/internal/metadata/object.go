@@ -129,7 +129,9 @@ type Column struct {
 	// Default is an expression, or "".
 	Default  string `json:"default,omitempty"`
 	Identity bool   `json:"identity,omitempty"`
-	Comment  string `json:"comment,omitempty"`
+	// Always indicates that an identity column is GENERATED ALWAYS.
+	Always  bool   `json:"always,omitempty"`
+	Comment string `json:"comment,omitempty"`
 }
 
 // Type is a data type, which is stored as its declaration in SQL.

@@ -22,6 +22,8 @@ type Parameter struct {
 type databaseParser struct {
 	argument func(Parameter) Expr
 	rowCount bool
+	// locking has the queries of the current statement that have a locking clause.
+	locking []*Query
 }
 
 // ParseCommands parses the statements for a database. argument returns the expression that replaces a parameter; if it is nil,
@@ -40,6 +42,7 @@ func ParseCommands(text string, argument func(Parameter) Expr) (all []Command, _
 		}
 		p.terms = 0
 		all = append(all, p.command())
+		p.checkLocking(all[len(all)-1])
 		if p.tok.kind != end && !p.tok.is(";") {
 			p.failAt(p.tok, "end the previous statement with a semicolon", "is not expected here")
 		}
@@ -114,8 +117,8 @@ func (p *parser) command() Command {
 		return p.modify()
 	case p.take("truncate"):
 		p.take("table")
-		t := &Truncate{at, list(p, func() []string { p.take("only"); return p.path("the name of a table") })}
-		_ = p.takeAll("continue", "identity")
+		t := &Truncate{Place: at, Tables: list(p, func() []string { p.take("only"); return p.path("the name of a table") })}
+		t.Restart = !p.takeAll("continue", "identity") && p.takeAll("restart", "identity")
 		_ = p.take("cascade") || p.take("restrict") // There are no foreign keys.
 		return t
 	case p.take("copy"):

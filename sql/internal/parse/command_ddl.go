@@ -1,7 +1,5 @@
 package parse
 
-import "slices"
-
 // objectKind parses the kind of an object.
 func (p *parser) objectKind() ObjectKind {
 	switch t := p.tok; {
@@ -93,7 +91,7 @@ func (p *parser) createCommand(at Place) Command {
 	switch kind {
 	case "table", "source":
 		t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: ifNotExists, Name: p.path("a name")}
-		if p.tableDefinition(t); t.AppendOnly && (kind == "source" || t.Like != nil || slices.ContainsFunc(t.Options, func(o Option) bool { return o.Key != "retention" })) {
+		if p.tableDefinition(t); t.AppendOnly && (kind == "source" || t.HasConnector()) {
 			p.fail(Errorf(at, "", "APPEND ONLY applies only to a table without a connector").Instead("remove it").WithState(FeatureNotSupported))
 		}
 		if kind == "source" {
@@ -158,6 +156,9 @@ func (p *parser) createIndex(at Place) Command {
 	if p.expect(")"); p.take("include") { // Every index has all columns.
 		p.names("the name of a column")
 	}
+	if p.take("with") {
+		x.Options = p.utilityOptions()
+	}
 	if p.tok.is("where") {
 		p.failAt(p.tok, "filter the rows in a materialized view, and index that", "is not supported in an index")
 	}
@@ -194,18 +195,26 @@ func (p *parser) alter(at Place) Command {
 	case p.oneOf("set", "reset") && p.ahead.is("("):
 		a.Action = p.label("SET")
 		a.Options = p.utilityOptions()
-	case p.tok.is("add") && (p.ahead.isName() || p.ahead.is("column")):
-		p.advance()
+	case p.take("alter"):
+		p.alterColumn(a)
+	case p.take("add"):
+		if p.oneOf("constraint", "primary", "unique", "check", "foreign") {
+			p.addConstraint(a)
+			break
+		}
 		p.take("column")
 		a.Action, a.IfNotExists = "add column", p.ifNotExists()
 		t, first := &CreateTable{}, p.tok
-		if p.tableElement(t); len(t.Columns) == 0 || t.Key != nil {
+		if p.tableElement(t); len(t.Columns) == 0 || t.Key != nil || t.Columns[0].Like != nil {
 			p.failAt(first, "create a new table, and copy the rows", "is not supported as an addition to a table")
 		} else {
 			a.Column = &t.Columns[0]
 		}
 	default:
-		p.failAt(p.tok, "use RENAME TO, SET SCHEMA, ADD COLUMN, SET (…) or RESET (…)", "is not supported in ALTER")
+		p.failAt(p.tok, "use RENAME TO, SET SCHEMA, ADD COLUMN, ADD PRIMARY KEY, ALTER COLUMN, SET (…) or RESET (…)", "is not supported in ALTER")
+	}
+	if p.tok.is(",") {
+		p.failAt(p.tok, "use one statement for each action", "is not supported in ALTER")
 	}
 	return a
 }
@@ -215,14 +224,17 @@ func (p *parser) columnConstraint(c *ColumnDefinition) bool {
 	switch {
 	case p.take("default"):
 		c.Default = p.exprAbove(bindsIs)
-	case p.takeAll("generated", "by"):
-		p.expect("default")
-		fallthrough
-	case p.takeAll("generated", "always"):
+	case p.tok.is("generated") && (p.ahead.is("by") || p.ahead.is("always")):
+		p.advance()
+		if c.Always = p.take("always"); !c.Always {
+			p.expectAll("by", "default")
+		}
 		if p.expect("as"); p.tok.is("(") {
 			p.failAt(p.tok, "compute the column in a view", "is not supported in GENERATED")
 		}
-		p.expect("identity")
+		if p.expect("identity"); p.tok.is("(") {
+			p.failAt(p.tok, "remove the options, and set the first value with ALTER COLUMN … RESTART WITH", "is not supported for an identity column")
+		}
 		c.Identity = true
 	case p.take("constraint"):
 		p.name("the constraint's name")

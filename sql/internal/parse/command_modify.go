@@ -41,6 +41,11 @@ func (p *parser) insertRows(m *Modify) {
 	if p.tok.is("(") && !p.queryFollows() {
 		m.Columns = p.names("the name of a column")
 	}
+	if m.Overriding = p.takeAll("overriding", "system"); m.Overriding {
+		p.expect("value")
+	} else if p.tok.is("overriding") {
+		p.failAt(p.ahead, "omit the identity column", "is not supported after OVERRIDING")
+	}
 	switch at := p.position(); {
 	case p.takeAll("default", "values"):
 		m.Columns, m.Rows = []string{}, [][]Expr{{}}

@@ -40,3 +40,39 @@ func (p *parser) referToWindowTable(f *Function) {
 		p.tables, f.Args[0], f.Args[1] = append(p.tables, t), Arg{Table: t}, Arg{Columns: column.Parts}
 	}
 }
+
+// lockingFollows reports whether the word for begins FOR UPDATE or one of its variants.
+func (p *parser) lockingFollows() bool {
+	return p.database != nil && p.tok.is("for") && (p.ahead.is("update") || p.ahead.is("share") || p.ahead.is("no") || p.ahead.is("key"))
+}
+
+// locking parses a locking clause of a query.
+func (p *parser) locking(q *Query) {
+	if q.Locking != nil {
+		p.failAt(p.tok, "name all tables in one", "is not supported as a second locking clause")
+	}
+	q.Locking, p.database.locking = &Locking{Place: p.position()}, append(p.database.locking, q)
+	if p.advance(); p.takeAll("no", "key") {
+		p.expect("update")
+	} else if !p.take("update") {
+		p.take("key")
+		p.expect("share")
+	}
+	if p.take("of") {
+		q.Locking.Of = list(p, func() string { return p.name("the name of a table") })
+	}
+	if q.Locking.NoWait = p.take("nowait"); p.tok.is("skip") {
+		p.failAt(p.tok, "remove SKIP LOCKED to wait for the lock, or use NOWAIT", "is not supported, because a lock covers a whole table")
+	}
+}
+
+// checkLocking rejects the locking clauses of a statement, unless the statement is their query.
+func (p *parser) checkLocking(c Command) {
+	for _, q := range p.database.locking {
+		if Command(q) != c {
+			p.fail(Errorf(q.Locking.Place, "", "a locking clause is supported only in a SELECT that is a statement of its own").
+				Instead("remove it, and run SELECT … FOR UPDATE earlier in the transaction").WithState(FeatureNotSupported))
+		}
+	}
+	p.database.locking = nil
+}

@@ -93,6 +93,8 @@ type (
 		Rows     [][]Expr
 		Query    *Query
 		Conflict *Conflict
+		// Overriding is OVERRIDING SYSTEM VALUE.
+		Overriding bool
 		// Set is that of UPDATE. A nil expression is DEFAULT.
 		Set       []Item
 		From      []From // FROM of UPDATE, USING of DELETE
@@ -111,6 +113,8 @@ type (
 	Truncate struct {
 		Place
 		Tables [][]string
+		// Restart is RESTART IDENTITY.
+		Restart bool
 	}
 	// CreateNamed is CREATE DATABASE, CREATE SCHEMA or CREATE SECRET.
 	CreateNamed struct {
@@ -134,6 +138,7 @@ type (
 		IfNotExists bool
 		Table       []string
 		Columns     []string
+		Options     []Option
 	}
 	// CreateSink is CREATE SINK. Either Into or Options is set.
 	CreateSink struct {
@@ -157,12 +162,16 @@ type (
 		Kind     ObjectKind
 		Name     []string
 		IfExists bool
-		// Action is "rename", "set schema", "add column", "set", "reset" or "owner".
+		// Action is "rename", "set schema", "add column", "add primary key", "set default", "restart", "set", "reset" or "owner".
 		Action      string
 		To          string
 		Column      *ColumnDefinition
 		IfNotExists bool // of the column
 		Options     []Option
+		Key         []string
+		// ColumnName and Value, which may be nil, are those of ALTER COLUMN.
+		ColumnName string
+		Value      Expr
 	}
 	// Comment is COMMENT ON.
 	Comment struct {

@@ -26,6 +26,8 @@ func Masked(statements string, truncated bool, sensitive func(string) bool, clea
 			out.WriteString("'***'")
 		case t.kind == text && clean(t.value) != t.value:
 			out.WriteString(literal(clean(t.value)))
+		case t.kind == quoted:
+			out.WriteString(clean(raw))
 		default:
 			out.WriteString(raw)
 		}

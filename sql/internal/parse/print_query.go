@@ -48,7 +48,7 @@ func (q *Query) print(p *printer) {
 	if q.Offset != nil {
 		p.write(" offset ", q.Offset)
 	}
-	p.write(iff(q.EmitOnClose, " emit on window close"))
+	p.write(iff(q.EmitOnClose, " emit on window close"), iff(q.Locking != nil, " for update"))
 }
 
 func (p *printer) body(b Body) {

@@ -23,7 +23,9 @@ func (p *parser) withClause() *Query {
 			}
 			p.expect("as")
 			_ = p.take("materialized") || p.takeAll("not", "materialized") // The planner decides.
-			p.expect("(")
+			if p.expect("("); p.oneOf("insert", "update", "delete") {
+				p.failAt(p.tok, "run it as a statement of its own in the same transaction", "is not supported in WITH")
+			}
 			w.Query = p.query()
 			p.expect(")")
 			return w
@@ -69,6 +71,8 @@ func (p *parser) queryAfterWith(q *Query) *Query {
 			} else if q.WithTies = true; q.OrderBy == nil {
 				p.failAt(ties, "add ORDER BY", "begins WITH TIES, which needs an order")
 			}
+		case p.lockingFollows():
+			p.locking(q)
 		default:
 			return q
 		}
@@ -168,6 +172,9 @@ func (p *parser) selectClause() *Select {
 		s.Items = p.selectList()
 	} else if s.Distinct || p.database == nil && p.depth <= 2 { // Outside a database, a result without columns is a mistake.
 		p.unexpected("* or the columns")
+	}
+	if p.tok.is("into") {
+		p.failAt(p.tok, "write CREATE TABLE name AS SELECT …", "is not supported in SELECT")
 	}
 	p.clauses(s)
 	return s

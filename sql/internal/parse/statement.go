@@ -174,7 +174,7 @@ func (p *parser) tableOptions() []Option {
 			o.Key = strings.Join(p.path("the name of an option"), ".")
 		}
 		p.expect("=")
-		if p.tok.kind == quoted || p.tok.kind == word && !p.oneOf("true", "false") {
+		if p.tok.kind == quoted || p.tok.kind == word && !p.oneOf("true", "false") && (p.database == nil || !o.IsStorageParameter()) {
 			p.unexpected("a string in single quotes")
 		}
 		o.Value = p.optionValue()
@@ -229,6 +229,9 @@ func (p *parser) tableElement(t *CreateTable) {
 		t.Watermark = &Watermark{Place: at, Column: p.name("the name of a column")}
 		p.expect("as")
 		t.Watermark.As = p.expr()
+		return
+	case p.database != nil && p.take("like"):
+		t.Columns = append(t.Columns, ColumnDefinition{Place: at, Like: p.likeElement()})
 		return
 	case p.takeAll("primary", "key"):
 		p.key(t, at, p.names("the name of a column"))

@@ -19,6 +19,15 @@ type Query struct {
 	WithTies  bool
 	// EmitOnClose is EMIT ON WINDOW CLOSE, which only the outermost query of a materialized view may have.
 	EmitOnClose bool
+	// Locking exists only in a query that is a statement of a database.
+	Locking *Locking
+}
+
+// Locking is FOR UPDATE, FOR SHARE or one of their variants.
+type Locking struct {
+	Place
+	Of     []string // nil for all tables
+	NoWait bool
 }
 
 // With is a common table expression (CTE).

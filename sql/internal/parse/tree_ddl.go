@@ -34,9 +34,11 @@ type ColumnDefinition struct {
 	As      Expr
 	From    string // the key of METADATA FROM, which defaults to the column's name
 	Virtual bool
-	// Default and Identity exist only in the tables of a database.
-	Default  Expr
-	Identity bool
+	// The rest exists only in the tables of a database. Always is GENERATED ALWAYS.
+	Default          Expr
+	Identity, Always bool
+	// Like, if set, stands for the columns of another relation.
+	Like *TableLike
 }
 
 // Physical reports whether the column is stored in the table's rows.

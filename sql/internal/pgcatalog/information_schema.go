@@ -88,7 +88,7 @@ func columns(m *model, r *relation, add func(row)) {
 		values := m.ofTable(r, row{"column_name": c.Name, "ordinal_position": i + 1, "column_default": nonZero(defaultOf(c)),
 			"is_nullable": yesOrNo(!c.NotNull), "data_type": choose(array, "ARRAY", t.SQLName), "udt_catalog": m.Database, "udt_schema": CatalogSchema,
 			"udt_name": choose(array, "_", "") + t.Name, "is_self_referencing": "NO", "is_identity": yesOrNo(c.Identity),
-			"identity_generation": nonZero(choose(c.Identity, "BY DEFAULT", "")), "identity_cycle": "NO", "is_generated": "NEVER",
+			"identity_generation": nonZero(choose(c.Identity, choose(c.Always, "ALWAYS", "BY DEFAULT"), "")), "identity_cycle": "NO", "is_generated": "NEVER",
 			"is_updatable": yesOrNo(r.isWritable())})
 		maps.Copy(values, precisionOf(c.Type.Type))
 		add(values)

@@ -156,7 +156,7 @@ func attributes(_ *model, r *relation, add func(row)) {
 		add(row{"attrelid": r.oid, "attname": c.Name, "atttypid": oid, "attstattarget": -1, "attlen": length, "attnum": i + 1,
 			"attndims": choose(array, 1, 0), "attcacheoff": -1, "atttypmod": Modifier(c.Type.Type), "attbyval": length > 0 && length <= 8,
 			"attalign": string(t.Align), "attstorage": choose(length < 0, "x", "p"), "attnotnull": c.NotNull, "atthasdef": c.Default != "",
-			"attidentity": choose(c.Identity, "d", ""), "attislocal": true, "attcollation": collationOf(c.Type.Type)})
+			"attidentity": choose(c.Identity, choose(c.Always, "a", "d"), ""), "attislocal": true, "attcollation": collationOf(c.Type.Type)})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -199,11 +200,12 @@ func (s *Store) CheckClaim(ctx context.Context) error {
 // Batch is a set of changes of any size that is committed atomically. After an error its methods do nothing, and the store must
 // be closed.
 type Batch struct {
-	ctx   context.Context
-	s     *Store
-	part  *pebble.Batch
-	parts uint32
-	err   error
+	ctx     context.Context
+	s       *Store
+	part    *pebble.Batch
+	parts   uint32
+	deleted []keyRange
+	err     error
 }
 
 // Begin returns an empty batch.
@@ -218,7 +220,10 @@ func (b *Batch) Set(key, value []byte) { b.added(b.part.Set(key, value, nil)) }
 func (b *Batch) Delete(key []byte) { b.added(b.part.Delete(key, nil)) }
 
 // DeleteRange removes the keys in [from, to).
-func (b *Batch) DeleteRange(from, to []byte) { b.added(b.part.DeleteRange(from, to, nil)) }
+func (b *Batch) DeleteRange(from, to []byte) {
+	b.deleted = append(b.deleted, keyRange{slices.Clone(from), slices.Clone(to)})
+	b.added(b.part.DeleteRange(from, to, nil))
+}
 
 func (b *Batch) added(err error) {
 	if b.err == nil {
@@ -248,10 +253,8 @@ func (b *Batch) Commit() error {
 	}
 	if s.applied.Store(s.next - 1); s.next-s.dueFrom > s.o.BaseEntries || s.logLength > baseBytes {
 		s.dueFrom, s.logLength = s.next, 0
-		select {
-		case s.due <- struct{}{}:
-		default:
-		}
+		s.requestBase()
 	}
+	s.reclaim(b.deleted)
 	return nil
 }

@@ -75,11 +75,12 @@ type Store struct {
 	dueFrom, logLength uint64
 
 	// base is the latest base snapshot. After Open it belongs to the goroutine that takes them.
-	base    base
-	claim   uint64
-	due     chan struct{}
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	base       base
+	claim      uint64
+	due        chan struct{}
+	background context.Context
+	stop       context.CancelFunc
+	running    sync.WaitGroup
 }
 
 // errMoved means that another writer has changed the log while it was being read.
@@ -102,9 +103,8 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		_, _ = rand.Read(s.writer[:]) // It never fails.
 		err := s.restore(ctx)
 		if err == nil {
-			background, stop := context.WithCancel(context.Background())
-			s.stop = stop
-			s.running.Go(func() { s.takeBases(background) })
+			s.background, s.stop = context.WithCancel(context.Background())
+			s.running.Go(func() { s.takeBases(s.background) })
 			return s, nil
 		}
 		if s.db != nil {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -127,4 +129,39 @@ func TestDamagedLogIsReported(t *testing.T) {
 			t.Errorf("got %v, want %q", err, part)
 		}
 	}
+}
+
+func TestDeletedRangeIsFreed(t *testing.T) {
+	st := store.NewMem(vfs.Default)
+	s := open(t, st)
+	s.o.PartBytes = 1 << 20
+	b, random := fill(t, s, "kept"), rand.NewChaCha8([32]byte{})
+	for i := range 6000 {
+		value := make([]byte, 1000+i%2*4000) // Half of them are in blob files.
+		_, _ = random.Read(value)
+		b.Set(fmt.Append(nil, "rows ", i), value)
+	}
+	must(t, b.Commit())
+	must(t, s.takeBase(t.Context()))
+	stored := func() (size int64) {
+		for info, err := range st.List(t.Context(), "db/") {
+			must(t, err)
+			size += info.Size
+		}
+		return size
+	}
+	before, reader := stored(), s.Snapshot()
+	b = s.Begin(t.Context())
+	b.DeleteRange([]byte("rows"), []byte("rowt"))
+	must(t, b.Commit())
+	time.AfterFunc(300*time.Millisecond, func() { _ = reader.Close() })
+	timeout := time.After(time.Minute)
+	for stored() > before/100 {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-timeout:
+			t.Fatalf("the storage has %d of %d bytes", stored(), before)
+		}
+	}
+	want(t, open(t, st), "kept")
 }

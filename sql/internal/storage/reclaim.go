@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	// reclaimBytes is the size from which the space of a deleted range is freed at once. Otherwise later writes free it.
+	reclaimBytes = 4 << 20
+	// reclaimAttempts bounds the attempts to free a range that a snapshot still reads. The pause doubles after each.
+	reclaimAttempts = 12
+)
+
+// keyRange is the keys in [from, to).
+type keyRange struct{ from, to []byte }
+
+func (s *Store) isLarge(r keyRange) bool {
+	size, err := s.db.EstimateDiskUsage(r.from, r.to)
+	return err == nil && size >= reclaimBytes
+}
+
+// reclaim compacts the large ones of some deleted ranges in the background, and requests a base snapshot without them.
+func (s *Store) reclaim(deleted []keyRange) {
+	if deleted = slices.DeleteFunc(deleted, func(r keyRange) bool { return !s.isLarge(r) }); len(deleted) == 0 {
+		return
+	}
+	s.running.Go(func() {
+		for attempt, pause := 0, 200*time.Millisecond; attempt < reclaimAttempts && len(deleted) > 0; attempt, pause = attempt+1, 2*pause {
+			select {
+			case <-s.background.Done():
+				return
+			case <-time.After(pause):
+			}
+			before := len(deleted)
+			if deleted = slices.DeleteFunc(deleted, func(r keyRange) bool { return s.compact(s.background, r) }); len(deleted) < before {
+				s.requestBase()
+			}
+		}
+	})
+}
+
+// compact reports whether a range is small after its compaction.
+func (s *Store) compact(ctx context.Context, r keyRange) bool {
+	if err := s.db.Compact(ctx, r.from, r.to, false); err != nil && ctx.Err() == nil {
+		s.o.Log.Warn("freeing the space of deleted rows", "err", err)
+	}
+	return !s.isLarge(r)
+}
+
+func (s *Store) requestBase() {
+	select {
+	case s.due <- struct{}{}:
+	default:
+	}
+}

@@ -94,6 +94,11 @@ func (s *sqlServer) runChild(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	recovering := "it has been restoring the databases since " + time.Now().UTC().Format(time.RFC3339) + "; connect again in a moment"
+	if before := s.problem.Load(); before != nil {
+		recovering += " (it was restarted after: " + *before + ")"
+	}
+	s.problem.Store(&recovering)
 	defer s.child.Store(nil)
 	defer context.AfterFunc(ctx, func() { s.child.CompareAndSwap(p, nil) })()
 	return p.Run(ctx, child, childRequests{s}, func() {

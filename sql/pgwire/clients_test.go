@@ -114,6 +114,9 @@ func TestPsql(t *testing.T) {
 }
 
 func TestPgbench(t *testing.T) {
+	if err := exec.CommandContext(t.Context(), "pgbench", "--version").Run(); err != nil {
+		t.Skip("pgbench is not installed; Debian has it in the package of the server")
+	}
 	s := openShop(t)
 	s.run(t, "", "pgbench", "-i")
 	s.expect(t, "SELECT count(*) FROM pg_indexes WHERE indexname LIKE 'pgbench%pkey'", "3\n")

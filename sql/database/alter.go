@@ -24,13 +24,15 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 	case s.Action == "owner":
 		r.conn.notify("NOTICE", "00000", "objects have no owners, so the statement has no effect")
 		return nil
+	case o.Kind == metadata.Table && excludesWriters(s) && r.conn.txn.locked[o.ID] < exclusiveLock:
+		if err := r.conn.lock(ctx, o.ID, exclusiveLock); err != nil {
+			return err
+		}
+		return r.conn.withResolver(ctx, func(r *resolver) error { return r.alter(ctx, s) }) // It needs a later snapshot.
 	case s.Action == "add column" && o.Kind == metadata.Table:
 		return r.addColumn(ctx, s, o)
 	case s.Action == "add primary key" && o.Kind == metadata.Table:
-		if err := r.checkIndexOptions(s.Options); err != nil {
-			return err
-		}
-		return r.addPrimaryKey(ctx, s, o.ID)
+		return r.addPrimaryKey(ctx, s, o)
 	case s.ColumnName != "" && o.Kind == metadata.Table:
 		return r.alterColumn(ctx, s, o)
 	case s.Action == "rename" && (o.Schema != 0 && !o.Implicit || o.Kind == metadata.Schema && o.ID != metadata.Public):
@@ -48,6 +50,14 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 		return r.alterOptions(ctx, s, o)
 	}
 	return errorAt(s.Place, "0A000", "this ALTER is not supported for %s", r.catalog.Describe(o))
+}
+
+// excludesWriters reports whether ALTER TABLE would conflict with the rows that another transaction inserts.
+func excludesWriters(s *parse.Alter) bool {
+	if c := s.Column; c != nil {
+		return c.NotNull || c.Default != nil || c.Identity || c.Type != nil && serialTypes[c.Type.Name] != 0
+	}
+	return s.Action == "add primary key" || s.Action == "restart"
 }
 
 // move returns the edit that gives an object another schema or name. Its indexes follow it.
@@ -89,7 +99,6 @@ func (r *resolver) addColumn(ctx context.Context, s *parse.Alter, o *metadata.Ob
 	if err != nil || !hasValue(column) {
 		return err
 	}
-	r.conn.txn.expectUnchanged(r.snapshot, o.ID)
 	_, err = r.conn.modify(ctx, &parse.Modify{Place: s.Place, Verb: "update", Target: &parse.Table{Place: s.Place, Name: s.Name}, Set: []parse.Item{{Name: column.Name}}})
 	return err
 }

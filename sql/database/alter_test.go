@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"testing"
 )
 
@@ -57,7 +58,7 @@ func TestAddPrimaryKeyWithOtherSessions(t *testing.T) {
 	s := newTestServer(t, inMemory(t))
 	a, b := s.connect(), s.connect()
 	const add, reset = "ALTER TABLE t ADD PRIMARY KEY (id)", "DROP TABLE IF EXISTS t CASCADE; CREATE TABLE t (v int, id int); INSERT INTO t VALUES (0, 1)"
-	for _, statement := range []string{"INSERT INTO t VALUES (5, 1)", "CREATE MATERIALIZED VIEW m AS SELECT * FROM t"} {
+	for _, statement := range []string{"CREATE MATERIALIZED VIEW m AS SELECT * FROM t", "CREATE INDEX ON t (v)"} {
 		for _, next := range []string{"COMMIT", "SELECT * FROM t"} {
 			a.exec(reset)
 			b.exec("BEGIN; " + statement)
@@ -68,9 +69,17 @@ func TestAddPrimaryKeyWithOtherSessions(t *testing.T) {
 		}
 	}
 	a.exec(reset)
-	a.exec("BEGIN ISOLATION LEVEL READ COMMITTED; " + add)
-	b.exec("INSERT INTO t VALUES (0, 2)")
-	a.fails("COMMIT", "40001", "concurrent update")
+	b.exec("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM t")
+	a.exec(add)
+	b.fails("INSERT INTO t VALUES (5, 1); COMMIT", "40001", "another transaction")
+	a.exec(reset)
+	b.exec("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM t; SAVEPOINT p")
+	a.exec("INSERT INTO t VALUES (0, 2)")
+	for _, statement := range []string{add, add, "DELETE FROM t"} {
+		b.fails(statement, "40001", "concurrent update")
+		b.exec("ROLLBACK TO p")
+	}
+	b.exec("ROLLBACK")
 	a.exec("BEGIN; " + add)
 	b.exec("CREATE INDEX i ON t (v)")
 	a.fails("COMMIT", "0A000", "drop the index")
@@ -122,9 +131,9 @@ func TestIdentity(t *testing.T) {
 	c.want(next, "51")
 	c.exec("BEGIN; TRUNCATE t RESTART IDENTITY")
 	c.want(next, "1")
-	s.connect().want(next, "52")
+	s.connect().fails("SET lock_timeout = 1; "+next, "55P03", "lock timeout")
 	c.exec("ROLLBACK")
-	c.want(next, "53")
+	c.want(next, "52")
 	c.exec("TRUNCATE t RESTART IDENTITY; " + next)
 	c.want(next, "2")
 	c.exec("ALTER TABLE t ALTER id RESTART")
@@ -195,5 +204,67 @@ func TestRowComparison(t *testing.T) {
 		"true|null|null|false|true|false")
 	if rows := c.exec("SELECT a FROM t WHERE (b, a) > ($1, $2)", "a", "2"); len(rows) != 1 || rows[0] != "0" {
 		t.Errorf("the page is %q", rows)
+	}
+}
+
+// whenBlocked runs a statement in the background, and returns when some sessions wait for locks. The function waits for its error.
+func whenBlocked(s *testServer, c *testConn, text, waiting string) func() error {
+	s.t.Helper()
+	done := make(chan error, 1)
+	go func() { _, err := c.try(context.Background(), text); done <- err }()
+	s.connect().eventually("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'", waiting)
+	return func() error { return <-done }
+}
+
+func TestAlterWaitsForInsertions(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	early, alter, late := s.connect(), s.connect(), s.connect()
+	for statement, want := range map[string][]string{"ADD COLUMN d int DEFAULT 3": {"1|1|3", "2|0|3"}, "ADD PRIMARY KEY (id)": {"1|1", "2|0"}} {
+		early.exec("DROP TABLE IF EXISTS t; CREATE TABLE t (id int, v int)")
+		early.exec("BEGIN; INSERT INTO t VALUES (1, 0)")
+		altered := whenBlocked(s, alter, "ALTER TABLE t "+statement, "1")
+		inserted := whenBlocked(s, late, "INSERT INTO t VALUES (2, 0)", "2")
+		early.exec("UPDATE t SET v = 1; COMMIT") // A holder does not queue behind those that wait for it.
+		if err := errors.Join(altered(), inserted()); err != nil {
+			t.Fatal(err)
+		}
+		early.want("SELECT * FROM t", want...)
+	}
+
+	early.exec("BEGIN; INSERT INTO t VALUES (3, 0)")
+	alter.exec("BEGIN; INSERT INTO t VALUES (4, 0)")
+	altered := whenBlocked(s, alter, "ALTER TABLE t ADD e int DEFAULT 1; COMMIT", "1")
+	early.fails("ALTER TABLE t ADD f int DEFAULT 1", "40P01", "deadlock")
+	if err := altered(); err != nil {
+		t.Fatal(err)
+	}
+
+	// A request that is withdrawn lets those behind it proceed.
+	early.exec("ROLLBACK; BEGIN; INSERT INTO t VALUES (5, 0)")
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() { defer close(done); _, _ = alter.try(ctx, "ALTER TABLE t ADD f int DEFAULT 1") }()
+	late.eventually("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'", "1")
+	inserted := whenBlocked(s, late, "INSERT INTO t VALUES (6, 0)", "2")
+	cancel()
+	if <-done; inserted() != nil {
+		t.Fatal("the insertion has failed")
+	}
+}
+
+func TestConcurrentInsertionsOfOneKey(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	a, b := s.connect(), s.connect()
+	a.exec("CREATE TABLE t (v int, id int PRIMARY KEY)")
+	for clause, code := range map[string]string{"": "23505", "ON CONFLICT DO NOTHING": "40001", "ON CONFLICT (id) DO UPDATE SET v = 9": "40001"} {
+		for _, next := range []string{"COMMIT", "SELECT * FROM t"} {
+			a.exec("TRUNCATE t")
+			a.exec("BEGIN; INSERT INTO t VALUES (1, 3) " + clause)
+			b.exec("INSERT INTO t VALUES (2, 4)")
+			a.want("SELECT * FROM t", "1|3", "2|4")
+			b.exec("INSERT INTO t VALUES (2, 3)")
+			a.fails(next, code, "")
+			a.exec("ROLLBACK")
+		}
 	}
 }

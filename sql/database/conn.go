@@ -102,8 +102,7 @@ func (c *Conn) Zone() *time.Location { return c.settings.zone }
 func (c *Conn) Abort() {
 	if t := c.txn; t != nil {
 		if t.failed = true; len(t.savepoints) == 0 { // It can no longer commit.
-			c.d.locks.release(t.locked)
-			t.locked = nil
+			c.d.locks.release(t)
 		}
 	}
 }

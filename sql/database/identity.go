@@ -10,7 +10,7 @@ import (
 )
 
 // The identity columns of a table share one counter. Its values are drawn outside any transaction, but a restart is transactional: the
-// transaction counts on its own until it commits.
+// transaction, which has the exclusive lock, counts on its own until it commits.
 
 func isIdentity(c metadata.Column) bool { return c.Identity }
 

@@ -60,6 +60,7 @@ func (r *resolver) insert(ctx context.Context, o *metadata.Object, s *parse.Modi
 	}
 	add := func(c *table.Chunk) error { return w.insert(ctx, c) }
 	if s.Conflict != nil {
+		remember(&r.conn.txn.upserted, o.ID, r.snapshot.epoch)
 		u, err := w.newUpsert(ctx, s)
 		if err != nil {
 			return nil, err
@@ -283,11 +284,8 @@ func (c *Conn) copyStream(ctx context.Context, s *parse.CopyStream) (result *Res
 	}
 	insert := &parse.Modify{Place: s.Place, Verb: "insert", Target: target, Columns: s.Columns}
 	result = &Result{Tag: "COPY", Counted: true, Copy: options}
-	return result, c.withResolver(ctx, func(r *resolver) error {
-		o, err := r.target(insert)
-		if err != nil {
-			return err
-		}
+	find := func(r *resolver) (*metadata.Object, error) { return r.target(insert) }
+	return result, c.withLock(ctx, insertLock, find, func(_ *resolver, o *metadata.Object) error {
 		columns, err := insertedColumns(insert, o, -1)
 		for _, i := range columns {
 			result.Columns = append(result.Columns, o.TableColumns()[i])

@@ -20,7 +20,7 @@ func (c *Conn) lockedQuery(ctx context.Context, q *parse.Query) (result *Result,
 				return err
 			}
 			// The query needs a snapshot from after the locks were granted.
-			if wanted = slices.DeleteFunc(wanted, func(id metadata.ID) bool { return slices.Contains(c.txn.locked, id) }); len(wanted) == 0 {
+			if wanted = slices.DeleteFunc(wanted, func(id metadata.ID) bool { return c.txn.locked[id] >= updateLock }); len(wanted) == 0 {
 				result, err = r.read(ctx, q)
 			}
 			return err
@@ -30,7 +30,7 @@ func (c *Conn) lockedQuery(ctx context.Context, q *parse.Query) (result *Result,
 			if q.Locking.NoWait {
 				err = c.lockNow(wanted[i])
 			} else {
-				err = c.lock(ctx, wanted[i])
+				err = c.lock(ctx, wanted[i], updateLock)
 			}
 		}
 		if err != nil {
@@ -43,7 +43,7 @@ func (c *Conn) lockedQuery(ctx context.Context, q *parse.Query) (result *Result,
 func (c *Conn) lockNow(table metadata.ID) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(Errorf("55P03", "could not obtain the lock of a table, which another transaction holds").WithHint("try again, or remove NOWAIT"))
-	return c.txn.lock(ctx, table)
+	return c.txn.lock(ctx, table, updateLock)
 }
 
 // lockedTables returns the tables to which the locking clause of a query applies.

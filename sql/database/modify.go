@@ -20,49 +20,64 @@ func (c *Conn) modify(ctx context.Context, s *parse.Modify) (result *Result, _ e
 	if err := c.checkWritable(); err != nil {
 		return nil, err
 	}
-	var locked metadata.ID
-	for result == nil {
-		var wanted metadata.ID
-		err := c.withResolver(ctx, func(r *resolver) error {
-			o := r.lookup(s.Target.Name)
-			if s.Verb == "insert" && (o == nil || o.Kind == metadata.External) {
-				var err error
-				result, err = r.insertExternal(ctx, s, o)
-				return err
-			}
-			o, err := r.target(s)
-			if err != nil {
-				return err
-			} else if (s.Verb != "insert" || s.Conflict != nil) && o.ID != locked {
-				wanted = o.ID // The statement needs a snapshot from after the lock was granted.
-				return nil
-			}
+	mode := updateLock
+	if s.Verb == "insert" && s.Conflict == nil {
+		mode = insertLock
+	}
+	err := c.withLock(ctx, mode, func(r *resolver) (*metadata.Object, error) {
+		if o := r.lookup(s.Target.Name); s.Verb == "insert" && (o == nil || o.Kind == metadata.External) {
+			return o, nil
+		}
+		return r.target(s)
+	}, func(r *resolver, o *metadata.Object) (err error) {
+		if o == nil || o.Kind == metadata.External {
+			result, err = r.insertExternal(ctx, s, o)
+		} else {
 			result, err = r.modify(ctx, o, s)
-			return err
-		})
-		if err == nil && wanted != 0 {
-			locked, err = wanted, c.lock(ctx, wanted)
 		}
-		if err != nil {
-			return nil, err
-		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	return result, nil
 }
 
+// withLock calls f with the object that find returns. If that is a table, the snapshot is from after its lock was granted.
+func (c *Conn) withLock(ctx context.Context, mode lockMode, find func(*resolver) (*metadata.Object, error), f func(*resolver, *metadata.Object) error) error {
+	for {
+		var wanted metadata.ID
+		err := c.withResolver(ctx, func(r *resolver) error {
+			o, err := find(r)
+			if err != nil {
+				return err
+			} else if o != nil && o.Kind == metadata.Table && c.txn.locked[o.ID] < mode {
+				wanted = o.ID
+				return nil
+			}
+			return f(r, o)
+		})
+		if err != nil || wanted == 0 {
+			return err
+		} else if err := c.lock(ctx, wanted, mode); err != nil {
+			return err
+		}
+	}
+}
+
 func (c *Conn) truncate(ctx context.Context, s *parse.Truncate) error {
+	if err := c.checkWritable(); err != nil {
+		return err
+	}
 	for _, name := range s.Tables {
 		m := &parse.Modify{Place: s.Place, Verb: "delete", Target: &parse.Table{Place: s.Place, Name: name}}
-		_, err := c.modify(ctx, m)
-		if err == nil && s.Restart {
-			err = c.withResolver(ctx, func(r *resolver) error {
-				o, err := r.target(m)
-				if err != nil || !slices.ContainsFunc(o.Columns, isIdentity) {
-					return err
-				}
-				return r.restartIdentity(o.ID, 1)
-			})
-		}
+		mode := map[bool]lockMode{false: updateLock, true: exclusiveLock}[s.Restart]
+		err := c.withLock(ctx, mode, func(r *resolver) (*metadata.Object, error) { return r.target(m) }, func(r *resolver, o *metadata.Object) error {
+			if _, err := r.modify(ctx, o, m); err != nil || !s.Restart || !slices.ContainsFunc(o.Columns, isIdentity) {
+				return err
+			}
+			return r.restartIdentity(o.ID, 1)
+		})
 		if err != nil {
 			return err
 		}
@@ -70,13 +85,13 @@ func (c *Conn) truncate(ctx context.Context, s *parse.Truncate) error {
 	return nil
 }
 
-func (c *Conn) lock(ctx context.Context, table metadata.ID) error {
+func (c *Conn) lock(ctx context.Context, table metadata.ID, mode lockMode) error {
 	if timeout := c.settings.lockTimeout; timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, errLockTimeout)
 		defer cancel()
 	}
-	return c.txn.lock(ctx, table)
+	return c.txn.lock(ctx, table, mode)
 }
 
 // target returns the table that a statement changes.

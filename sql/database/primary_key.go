@@ -11,8 +11,8 @@ import (
 
 // The primary key decides how rows are stored, so adding one copies the rows to a new storage id within the transaction:
 //
-//   - The table's lock keeps updates out. If an insertion commits first, the transaction fails; if it commits later, it fails itself,
-//     because its rows have the old layout (see [transaction.checkStorage]).
+//   - The exclusive lock keeps other writers out. One whose snapshot is older fails, because its rows have the old layout (see
+//     [transaction.checkStorage]).
 //   - The copy is not a change of the table, so it is not published. It may include other changes of the transaction, so the change
 //     log begins anew, and subscriptions end with an error.
 //   - No job may read the table, because its plan and its position would become invalid.
@@ -30,22 +30,16 @@ func setKey(at parse.Place, o *metadata.Object, names []string) error {
 	return nil
 }
 
-func (r *resolver) addPrimaryKey(ctx context.Context, s *parse.Alter, id metadata.ID) error {
-	if err := r.conn.lock(ctx, id); err != nil {
+func (r *resolver) addPrimaryKey(ctx context.Context, s *parse.Alter, o *metadata.Object) error {
+	switch err := r.checkIndexOptions(s.Options); {
+	case err != nil:
 		return err
+	case o.Unique:
+		return errorAt(s.Place, "42P16", "multiple primary keys for table %q are not allowed", o.Name)
+	case o.AppendOnly:
+		return errorAt(s.Place, "0A000", "a primary key cannot be added to the append-only table %q", o.Name).Instead("declare it in CREATE TABLE")
 	}
-	return r.conn.withResolver(ctx, func(r *resolver) error { // The snapshot must be from after the lock was granted.
-		switch o := r.lookup(s.Name); {
-		case o == nil || o.ID != id:
-			return errConcurrentDefinition
-		case o.Unique:
-			return errorAt(s.Place, "42P16", "multiple primary keys for table %q are not allowed", o.Name)
-		case o.AppendOnly:
-			return errorAt(s.Place, "0A000", "a primary key cannot be added to the append-only table %q", o.Name).Instead("declare it in CREATE TABLE")
-		default:
-			return r.rewrite(ctx, s, o)
-		}
-	})
+	return r.rewrite(ctx, s, o)
 }
 
 // rewrite copies the rows of a table, as the transaction sees them, to a new storage id that has a primary key.
@@ -67,7 +61,6 @@ func (r *resolver) rewrite(ctx context.Context, s *parse.Alter, o *metadata.Obje
 	if err != nil {
 		return err
 	}
-	t.expectUnchanged(r.snapshot, o.ID)
 	w, err := r.newWriter(ctx, r.catalog.Get(o.ID), &parse.Modify{})
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ var parameters = func() map[string]parameter {
 		{name: "row_security", initial: "on"},
 		{name: "check_function_bodies", initial: "on"}, {name: "xmloption", initial: "content"}, {name: "default_tablespace"},
 		{name: "default_table_access_method", initial: "heap"}, {name: "work_mem", initial: "4MB"}, {name: "lc_messages", initial: "C"},
-		{name: "lc_monetary", initial: "C"}, {name: "escape_string_warning", initial: "on"},
+		{name: "lc_monetary", initial: "C"}, {name: "escape_string_warning", initial: "on"}, {name: "synchronize_seqscans", initial: "on"},
 	} {
 		all[strings.ToLower(p.name)] = p
 	}

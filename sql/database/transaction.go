@@ -35,7 +35,7 @@ type transaction struct {
 	savepoints []savepoint
 	// initial are the connection's settings after a rollback, and kept those after a commit.
 	initial, kept *settings
-	locked        []metadata.ID
+	locked        map[metadata.ID]lockMode
 	// unchanged has the relations that must still be at the given epoch when the transaction commits.
 	unchanged map[metadata.ID]uint64
 	owned     []*zset.Changes
@@ -58,6 +58,8 @@ type transactionState struct {
 	storages map[metadata.ID]metadata.ID
 	// rewritten are the tables whose writes are all their rows, for a new storage id.
 	rewritten []metadata.ID
+	// checked has the epoch up to which no other transaction has inserted a key of the writes, and upserted that of the first ON CONFLICT.
+	checked, upserted map[metadata.ID]uint64
 	// sequences has the last values of the identity counters that the transaction has restarted.
 	sequences map[metadata.ID]int64
 }
@@ -71,7 +73,7 @@ type savepoint struct {
 // clone returns a state that later changes of s do not affect.
 func (s *transactionState) clone() transactionState {
 	c := transactionState{slices.Clip(s.edits), map[metadata.ID]*pending{}, slices.Clip(s.builds), slices.Clip(s.notices),
-		maps.Clone(s.storages), slices.Clip(s.rewritten), maps.Clone(s.sequences)}
+		maps.Clone(s.storages), slices.Clip(s.rewritten), maps.Clone(s.checked), maps.Clone(s.upserted), maps.Clone(s.sequences)}
 	for id, p := range s.writes {
 		c.writes[id] = &pending{rows: p.freeze(), bytes: p.bytes, shared: true, large: slices.Clip(p.large), columns: p.columns}
 	}
@@ -145,7 +147,12 @@ func (t *transaction) read(s *snapshot, o *metadata.Object) (*pending, error) {
 		t.expectUnchanged(s, o.ID)
 	}
 	p := t.writes[o.ID]
-	for p != nil && len(p.large) > 0 {
+	if p == nil {
+		return nil, nil
+	} else if err := t.checkKeys(s, o, p); err != nil {
+		return nil, err
+	}
+	for len(p.large) > 0 {
 		if err := t.index(s, o, p, p.large[0]); err != nil {
 			return nil, err
 		}
@@ -155,12 +162,7 @@ func (t *transaction) read(s *snapshot, o *metadata.Object) (*pending, error) {
 }
 
 func (t *transaction) expectUnchanged(s *snapshot, relation metadata.ID) {
-	if t.unchanged == nil {
-		t.unchanged = map[metadata.ID]uint64{}
-	}
-	if _, earlier := t.unchanged[relation]; !earlier {
-		t.unchanged[relation] = s.epoch
-	}
+	remember(&t.unchanged, relation, s.epoch)
 }
 
 // write adds the changes of a statement, and takes them over.
@@ -175,6 +177,7 @@ func (t *transaction) write(s *snapshot, o *metadata.Object, c *zset.Changes) er
 	if p == nil {
 		p = &pending{}
 		t.writes[o.ID] = p
+		remember(&t.checked, o.ID, s.epoch)
 	}
 	if p.columns = len(o.Columns); c.Entries <= smallChanges && len(p.large) == 0 {
 		defer c.Close()
@@ -190,7 +193,7 @@ func (t *transaction) index(s *snapshot, o *metadata.Object, p *pending, c *zset
 	if err := t.reserve(2*c.Bytes + c.Entries*entryOverhead); err != nil {
 		return err
 	}
-	return describeViolation(p.add(s, o, c), o, &o.Version)
+	return t.describeConflict(p.add(s, o, c), s, o)
 }
 
 // reserve accounts for the changes in memory, and for some more bytes.
@@ -211,18 +214,22 @@ func (t *transaction) reserve(more int64) error {
 
 var errConcurrentUpdate = Errorf("40001", "could not serialize access due to concurrent update").WithHint("run the transaction again")
 
-// lock waits until the transaction may retract the rows of a table.
-func (t *transaction) lock(ctx context.Context, table metadata.ID) error {
-	if slices.Contains(t.locked, table) {
+// lock waits until the transaction holds the lock of a table in a mode.
+func (t *transaction) lock(ctx context.Context, table metadata.ID, mode lockMode) error {
+	if t.locked[table] >= mode {
+		return nil
+	} else if err := t.d.locks.acquire(ctx, t, table, mode); err != nil {
+		return err
+	} else if t.locked == nil {
+		t.locked = map[metadata.ID]lockMode{}
+	}
+	if t.locked[table] = mode; mode == insertLock {
 		return nil
 	}
-	if err := t.d.locks.acquire(ctx, t, table); err != nil {
-		return err
-	}
-	t.locked = append(t.locked, table)
 	latest := t.d.acquire()
 	defer latest.release()
 	if t.pinned != nil && latest.stats[table].Changed > t.pinned.epoch {
+		t.locked[table] = insertLock // After a rollback to a savepoint, the next request must fail too.
 		return errConcurrentUpdate
 	}
 	return nil
@@ -230,7 +237,7 @@ func (t *transaction) lock(ctx context.Context, table metadata.ID) error {
 
 // close releases what the transaction holds.
 func (t *transaction) close() {
-	t.d.locks.release(t.locked)
+	t.d.locks.release(t)
 	t.pinned.release()
 	t.memory.Free()
 	for _, c := range t.owned {
@@ -301,7 +308,7 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 			return err
 		}
 		if updates[id], err = e.base.check(o.Storage, l, changes); err != nil {
-			return describeViolation(err, o, &o.Version)
+			return t.describeConflict(err, e.base, o)
 		}
 	}
 	e.catalog = catalog

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && linux
 
 package tpch
 
@@ -91,7 +91,7 @@ func (a *devAgent) start() {
 	defer log.Close()
 	a.cmd = exec.Command(a.binary, "agent", "--dev", "--data-dir", filepath.Join(a.dir, "data"), "--listen-postgres", a.address,
 		"--listen-http", "127.0.0.1:0", "--listen-gossip", "127.0.0.1:0", "--listen-rpc", "127.0.0.1:0", "--listen-beam", "")
-	a.cmd.Stderr = log
+	a.cmd.Stderr, a.cmd.SysProcAttr = log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // A timeout runs no cleanup.
 	must(a.t, a.cmd.Start())
 }
 
@@ -103,11 +103,18 @@ func (a *devAgent) restart() {
 
 // serverPID returns the id of the agent's only child, which is the SQL server.
 func (a *devAgent) serverPID() int {
-	out, err := exec.Command("pgrep", "-P", strconv.Itoa(a.cmd.Process.Pid)).Output()
+	files, err := filepath.Glob("/proc/[0-9]*/status")
 	must(a.t, err)
-	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
-	must(a.t, err)
-	return pid
+	for _, file := range files {
+		status, _ := os.ReadFile(file) // The process may have ended.
+		if strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", a.cmd.Process.Pid)) {
+			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			must(a.t, err)
+			return pid
+		}
+	}
+	a.t.Fatal("the agent has no child")
+	return 0
 }
 
 func kill(t *testing.T, pid int) {

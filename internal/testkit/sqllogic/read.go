@@ -24,7 +24,7 @@ type Record struct {
 
 var auxiliary = regexp.MustCompile(`(?is)^\s*(set|flush|create index|drop index|analyze|vacuum)\b`)
 
-// Auxiliary reports whether the statement only tunes or synchronizes the engine for which the suite was written.
+// Auxiliary reports whether the statement only tunes or waits for the engine for which the suite was written.
 func (r *Record) Auxiliary() bool { return auxiliary.MatchString(r.Text) }
 
 func (r *Record) word(i int) string {

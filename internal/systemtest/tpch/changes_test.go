@@ -22,7 +22,7 @@ var transactions = [][]string{
 	},
 	{`DELETE FROM lineitem WHERE l_orderkey % 59 = {59}`, `DELETE FROM orders WHERE o_orderkey % 59 = {59}`},
 	{`DELETE FROM lineitem WHERE l_partkey % 97 = {97} AND l_linenumber > 1`},
-	{`UPDATE lineitem SET l_quantity = l_quantity + {7}, l_extendedprice = l_extendedprice + {991}, l_shipdate = l_shipdate + {61} - 30,
+	{`UPDATE lineitem SET l_quantity = l_quantity + 12 + {7}, l_extendedprice = l_extendedprice + {991}, l_shipdate = l_shipdate + {61} - 30,
 		l_receiptdate = l_receiptdate - {23}, l_returnflag = 'R' WHERE l_orderkey % 47 = {47}`},
 	{`UPDATE orders SET o_orderdate = o_orderdate + {201} - 100, o_orderpriority = '{3}-URGENT', o_custkey = o_custkey + {4},
 		o_totalprice = o_totalprice + {983} WHERE o_orderkey % 43 = {43}`},

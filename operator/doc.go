@@ -37,6 +37,7 @@
 //     [FetchReader]; when a user function has failed on a record: [PlaceReader]; when metrics are read: [BacklogReader];
 //     when a split is assigned: [BackfillReader]
 //   - enumerators, after Restore: [Chooser]
+//   - writers, when the watermark advances: [WatermarkWriter]
 //   - writers, when the input has ended: [Flusher]
 //   - committers, when an attempt starts: [Recoverer]; before each commit: [Auditor]; at each checkpoint and restart:
 //     [Totaler]; after the last commit of a run: [Ender]; when the job has ended: [Clearer]; after a start from a

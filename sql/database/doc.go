@@ -16,7 +16,8 @@
 //  1. In every snapshot, each ready view that has not failed is the result of its query over the stored inputs.
 //  2. A snapshot is published only after its epoch is durable, and a commit returns only after that.
 //  3. The change log of a relation has every change after its floor. The floor never passes the position of a job that reads it.
-//  4. Only the holder of a table's lock retracts its rows. Insertions take no lock, and their keys are checked in the loop.
+//  4. Only the holder of a table's update lock retracts its rows. Insertions share the lock with it, and their keys are checked in the
+//     loop. Only the exclusive mode keeps them out.
 //
 // A [Server] is safe for concurrent use. A [Conn] belongs to one goroutine at a time.
 package database

@@ -87,13 +87,16 @@ func (r *rig) nexmark(query string, events int64) error {
 			client.Produce(r.ctx, &kgo.Record{Value: recordOf(&batch[i])}, produced.Promise())
 		}
 	}
+	// A record of no kind closes all windows, as the end of Flink's input does.
+	end := record(binary.AppendVarint(binary.AppendVarint(nil, 3), time.Now().UnixMilli())).text("").nulls(19)
+	client.Produce(r.ctx, &kgo.Record{Value: end}, produced.Promise())
 	if err := errors.Join(produced.Err(), s.awaitIdle(), s.expect(0, "SELECT count(*) FROM events")); err != nil {
 		return err
 	}
 	wall, cpu, err := s.timed(func() error {
 		err := client.EndTransaction(r.ctx, kgo.TryCommit)
 		// The view changes in the same checkpoint as its source.
-		for stored := int64(0); err == nil && stored < events; {
+		for stored := int64(0); err == nil && stored <= events; {
 			if err = r.sleep(20 * time.Millisecond); err == nil {
 				stored, err = s.storedEvents()
 			}
@@ -110,7 +113,7 @@ func (r *rig) nexmark(query string, events int64) error {
 	} else if rows == 0 {
 		return fmt.Errorf("%s has no rows after %d events", query, events)
 	}
-	return errors.Join(s.expect(events, "SELECT count(*) FROM events"), s.verify("result"))
+	return errors.Join(s.expect(events, "SELECT count(*) FROM events WHERE kind < 3"), s.verify("result"))
 }
 
 // storedEvents returns the number of rows in the source, or the error of its job.

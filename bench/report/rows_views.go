@@ -53,4 +53,5 @@ backfill comes first. The batch query runs for the first time, without the colum
 const storedNexmarkText = `Six queries run over the same 2 million events, with the SQL and Flink's settings of [the first table](#streams-sql-against-flink-sql). **Weir does more
 work here than Flink.** Flink generates the events in its job, and discards the results. Weir reads them as Avro from a stream, stores them
 durably in a source, and stores the view and its change log. The clock starts when the Kafka transaction with all events commits, and stops when a
-query sees the last of them. Weir has its default settings: 1 GiB for the SQL server, and parallelism 1. Each view is checked with ` + "`VERIFY`."
+query sees the last of them. Weir has its default settings: 1 GiB for the SQL server, and parallelism 1. Each view is checked with ` + "`VERIFY`.\n\n" +
+	"Reading and storing the events takes most of Weir's time in q3 and q4. In q1 and q19, storing the large result costs as much again."

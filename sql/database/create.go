@@ -190,7 +190,7 @@ func (r *resolver) withoutStorageParameters(options []parse.Option) (others []pa
 // checkIndexOptions accepts only storage parameters.
 func (r *resolver) checkIndexOptions(options []parse.Option) error {
 	if others := r.withoutStorageParameters(options); others != nil {
-		return errorAt(others[0].Place, "22023", "unrecognized parameter %q", others[0].Key).Instead("remove it")
+		return errorAt(others[0].Place, "22023", "unrecognised parameter %q", others[0].Key).Instead("remove it")
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func (r *resolver) keyOfUpdates(ctx context.Context, d *definition, plan *physic
 		if err != nil {
 			return nil, err
 		}
-		if plan, err = n.CompileMaterializations(ctx, []session.Materialization{{Query: q}}); err != nil {
+		if plan, err = n.CompileMaterializations(ctx, []session.MaterializedQuery{{Query: q}}); err != nil {
 			return nil, jobError(err)
 		}
 		keyed := plan.Sinks()[0]

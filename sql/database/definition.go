@@ -102,7 +102,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	}
 	bound, err := n.Bind(ctx, q) // The errors have their positions in the client's text.
 	if err == nil && forJob {
-		if plan, err = n.CompileMaterializations(ctx, []session.Materialization{{Query: q}}); err == nil {
+		if plan, err = n.CompileMaterializations(ctx, []session.MaterializedQuery{{Query: q}}); err == nil {
 			err = checkMaintainable(q.Place, plan)
 		}
 	}
@@ -330,7 +330,7 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	q := parse.SelectAll(&parse.Table{Place: at, Name: t.Name})
 	if _, err = n.Define(ctx, t); err == nil {
 		if bound, err = n.Bind(ctx, q); err == nil {
-			plan, err = n.CompileMaterializations(ctx, []session.Materialization{{Query: q}})
+			plan, err = n.CompileMaterializations(ctx, []session.MaterializedQuery{{Query: q}})
 		}
 	}
 	if err != nil {

@@ -94,7 +94,7 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 		return err
 	}
 	o := f.jobOptions(fresh)
-	plan, err := n.PrepareMaterializations(f.ctx, []session.Materialization{{Name: "view", Query: q, Sink: f.collector}}, o)
+	plan, err := n.PrepareMaterializations(f.ctx, []session.MaterializedQuery{{Name: "view", Query: q, Sink: f.collector}}, o)
 	if err != nil {
 		return err
 	}

@@ -153,7 +153,7 @@ func (c *testConn) exec(text string, args ...string) []string {
 	c.t.Helper()
 	rows, err := c.try(context.Background(), text, args...)
 	if err != nil {
-		c.t.Fatalf("%.300s: %v %s", text, err, err.(*Error).Detail) //nolint:errorlint // Every error has this type.
+		c.t.Fatalf("%.300s: %v %s", text, err, err.(*Error).Detail)
 	}
 	return rows
 }
@@ -174,7 +174,7 @@ func (c *testConn) want(text string, rows ...string) {
 func (c *testConn) fails(text, code, part string) *Error {
 	c.t.Helper()
 	_, err := c.try(context.Background(), text)
-	e, _ := err.(*Error) //nolint:errorlint // Every error has this type.
+	e, _ := err.(*Error)
 	if e == nil || e.Code != code || !strings.Contains(e.Error()+e.Detail, part) {
 		c.t.Fatalf("%s: got %#v, want SQLSTATE %s and %q", text, e, code, part)
 	}

@@ -30,7 +30,7 @@ func (r *resolver) planOf(ctx context.Context, v *metadata.Version) (*physical.P
 	if err != nil {
 		return nil, err
 	}
-	plan, err := n.CompileMaterializations(ctx, []session.Materialization{{Query: q}})
+	plan, err := n.CompileMaterializations(ctx, []session.MaterializedQuery{{Query: q}})
 	if err != nil {
 		return nil, jobError(err)
 	}

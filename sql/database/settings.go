@@ -137,7 +137,7 @@ func (s *settings) value(name string) string {
 }
 
 func unknownParameter(name string) *Error {
-	return Errorf("42704", "unrecognized configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
+	return Errorf("42704", "unrecognised configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
 }
 
 // with returns the settings with another value. A name with a dot is a user's own.

@@ -131,13 +131,13 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 	if err != nil {
 		return nil, nil, err
 	}
-	var all []session.Materialization
+	var all []session.MaterializedQuery
 	for _, m := range members {
 		q, err := r.selectSource(ctx, n, m)
 		if err != nil {
 			return nil, nil, err
 		}
-		all = append(all, session.Materialization{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
+		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
 			Query: q, Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)

@@ -122,7 +122,7 @@ func (r *resolver) difference(ctx context.Context, n *session.Session, q *parse.
 	buffer := zset.NewBuffer(l, r.d.dir)
 	defer buffer.Close()
 	add := func(c *table.Chunk, weight int64) (err error) {
-		c = normalized(c, l.Types)
+		c = canonical(c, l.Types)
 		for row := 0; row < c.Rows && err == nil; row++ {
 			if keep == nil || keep(c, row) {
 				err = buffer.AddRow(ctx, c, row, weight)
@@ -145,8 +145,8 @@ func (r *resolver) difference(ctx context.Context, n *session.Session, q *parse.
 	return &Result{Counted: true, Columns: withDiff(columns), Rows: newChangeRows(changes, l.Types, true)}, err
 }
 
-// normalized returns a chunk in which values that are to be taken as equal have the same encoding.
-func normalized(c *table.Chunk, types []table.Type) *table.Chunk {
+// canonical returns a chunk in which values that are to be taken as equal have the same encoding.
+func canonical(c *table.Chunk, types []table.Type) *table.Chunk {
 	out := &table.Chunk{Rows: c.Rows, Columns: slices.Clone(c.Columns)}
 	for i, t := range types {
 		switch v := &out.Columns[i]; {

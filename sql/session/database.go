@@ -126,8 +126,8 @@ func (n *Session) RunPlan(ctx context.Context, p *physical.Plan, to Output) (err
 	return n.runQuery(ctx, p, to, nil)
 }
 
-// Materialization is a query whose changes a database stores.
-type Materialization struct {
+// MaterializedQuery is a query whose changes a database stores.
+type MaterializedQuery struct {
 	// Name identifies the result within its job.
 	Name  string
 	Query *parse.Query
@@ -140,12 +140,12 @@ type Materialization struct {
 const relationSink = "relation "
 
 // CompileMaterializations returns the plan of a job that starts with empty state.
-func (n *Session) CompileMaterializations(ctx context.Context, all []Materialization) (_ *physical.Plan, err error) {
+func (n *Session) CompileMaterializations(ctx context.Context, all []MaterializedQuery) (_ *physical.Plan, err error) {
 	defer n.substituted.maskIn(&err)
 	return n.materializationSQL(ctx, all).plan(compile.Options{})
 }
 
-func (n *Session) materializationSQL(ctx context.Context, all []Materialization) jobSQL {
+func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuery) jobSQL {
 	statements, texts := make([]compile.Statement, len(all)), make([]string, len(all))
 	for i, m := range all {
 		statements[i] = compile.Statement{Query: m.Query, Unordered: true, Retracts: true, Columns: m.Columns,
@@ -159,7 +159,7 @@ func (n *Session) materializationSQL(ctx context.Context, all []Materialization)
 }
 
 // PrepareMaterializations returns the job of some materializations, which continues with the plan in its checkpoint.
-func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialization, o host.Options) (_ *graph.Plan, err error) {
+func (n *Session) PrepareMaterializations(ctx context.Context, all []MaterializedQuery, o host.Options) (_ *graph.Plan, err error) {
 	defer n.substituted.maskIn(&err)
 	last, err := n.runner().LastGraph(ctx, o)
 	if err != nil {

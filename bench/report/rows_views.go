@@ -54,4 +54,5 @@ const storedNexmarkText = `Six queries run over the same 2 million events, with 
 work here than Flink.** Flink generates the events in its job, and discards the results. Weir reads them as Avro from a stream, stores them
 durably in a source, and stores the view and its change log. The clock starts when the Kafka transaction with all events commits, and stops when a
 query sees the last of them. Weir has its default settings: 1 GiB for the SQL server, and parallelism 1. Each view is checked with ` + "`VERIFY`.\n\n" +
-	"Reading and storing the events takes most of Weir's time in q3 and q4. In q1 and q19, storing the large result costs as much again."
+	"Reading and storing the events takes most of Weir's time in q3 and q4. In q1 and q19, storing the large result costs as much again.\n" +
+	"The figure for other processes below includes the SQL server, which the harness does not wait for."

@@ -66,7 +66,7 @@ func testCopy(t *testing.T, url string) {
 		{"BINARY", binaryHeader + "\x00\x01", "22P04"},
 		{"BINARY", binaryHeader + "\x00\x02\x00\x00\x00\x04\x00", "22P04"},
 		{"BINARY", binaryHeader + binaryTrailer + "x", "22P04"},
-		{"(FORMAT json)", "", "22023"},
+		{"(FORMAT yaml)", "", "22023"},
 		{"(QUOTE 'x')", "", "0A000"},
 		{"(FORMAT csv, FORCE_NULL (x))", "", "42"},
 		{"(SPEED 1)", "", "42601"},

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -55,6 +56,10 @@ func abandon(builds []metadata.ID) edit {
 
 func (d *database) awaitBuild(ctx context.Context, storage metadata.ID) error {
 	errPoll := errors.New("the job is looked at again")
+	var earlier *Error // An attempt from before the statement does not count.
+	if _, v := d.catalog().Stored(storage); v != nil {
+		earlier = cmp.Or(d.workerOf(v), &worker{}).failing.Load()
+	}
 	for {
 		// A new snapshot of a source that is ready fails without a change of the catalog.
 		polling, cancel := context.WithTimeoutCause(ctx, 200*time.Millisecond, errPoll)
@@ -66,8 +71,8 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID) error {
 			case v.Failure != nil && !v.Ready:
 				return false, Errorf(v.Failure.SQLState, "the backfill of %s has failed: %s", s.catalog.Describe(o), v.Failure.Message)
 			case v.Resnapshot:
-				if w := d.workerOf(v); w != nil && w.failing.Load() != nil {
-					return false, Errorf(w.failing.Load().Code, "%s keeps its rows, and keeps trying to read them again: %v", s.catalog.Describe(o), w.failing.Load())
+				if failing := cmp.Or(d.workerOf(v), &worker{}).failing.Load(); failing != nil && failing != earlier {
+					return false, Errorf(failing.Code, "%s keeps its rows, and keeps trying to read them again: %v", s.catalog.Describe(o), failing)
 				}
 			}
 			return v.Ready && !v.Resnapshot, nil

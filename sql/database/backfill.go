@@ -275,5 +275,5 @@ func failureOf(c *metadata.Catalog, o *metadata.Object) error {
 		return err.WithHint("correct the data and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",
 			c.QualifiedName(failed))
 	}
-	return err.WithHint("correct the cause, and run REFRESH SOURCE %s", c.QualifiedName(failed))
+	return err.WithHint("correct the cause and run REFRESH SOURCE %s, or drop it", c.QualifiedName(failed))
 }

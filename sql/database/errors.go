@@ -52,7 +52,8 @@ func clientError(err error, text, phase string) *Error {
 	if f, ok := errors.AsType[*flow.Failure](err); ok { // The ids of tasks and operators mean nothing to a client.
 		e.Message = strings.Replace(e.Message, metadata.WithoutReferences(f.Error()), metadata.WithoutReferences(f.Text()), 1)
 	}
-	e.Message = strings.Replace(e.Message, "increase --memory", "increase the memory of the SQL server", 1)
+	const option, remedy = "increase --memory", "increase the memory of the SQL server"
+	e.Message, e.Hint = strings.Replace(e.Message, option, remedy, 1), strings.Replace(e.Hint, option, remedy, 1)
 	return e
 }
 

@@ -30,6 +30,8 @@ var notStored = map[string]string{
 	"parse.ColumnDefinition.Place":    "is only for the binder's errors",
 	"parse.ColumnDefinition.Default":  "is set only for a table of a database",
 	"parse.ColumnDefinition.Identity": "is set only for a table of a database",
+	"parse.ColumnDefinition.Always":   "is set only for a table of a database",
+	"parse.ColumnDefinition.Like":     "is set only for a table of a database",
 	"parse.ColumnDefinition.As":       "is not set for a column of a file",
 	"parse.ColumnDefinition.From":     "is not set for a column of a file",
 	"parse.ColumnDefinition.Virtual":  "is not set for a column of a file",

@@ -179,15 +179,15 @@ func (d *Dir) PutIfAbsent(ctx context.Context, key string, data []byte) error {
 	return nil
 }
 
-// inDir makes the folder of target and calls do. Since empty folders are removed
-// by Delete, it may take some tries.
+// inDir creates the directory of target and calls do. A concurrent Delete may remove that directory or a parent while it is empty, so
+// both steps are retried.
 func (d *Dir) inDir(target string, do func() error) error {
 	for try := 0; ; try++ {
-		if err := d.sync.makeDir(d.fs.PathDir(target)); err != nil {
-			return err
+		err := d.sync.makeDir(d.fs.PathDir(target))
+		if err == nil {
+			err = do()
 		}
-		err := do()
-		if try == 3 || !errors.Is(err, os.ErrNotExist) {
+		if try == 10 || !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		d.sync.forget()

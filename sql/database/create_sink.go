@@ -5,11 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/sql/internal/dataflow"
 	"github.com/weirflow/weir/sql/internal/metadata"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
-	"github.com/weirflow/weir/sql/session"
 )
 
 // keyOption lists the primary key of a sink's target, where that is not the key of what the sink reads.
@@ -107,14 +105,11 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 func (r *resolver) keyOfUpdates(ctx context.Context, d *definition, plan *physical.Plan, always bool) (names []string, _ error) {
 	sink, v := plan.Sinks()[0], &d.version
 	if input := d.used[v.Inputs[0]]; len(v.Inputs) == 1 && input.Kind == metadata.MaterializedView {
-		n, q, err := (&resolver{d: r.d, snapshot: r.snapshot, catalog: r.catalog, job: &dataflow.Job{}, appendOnly: true, viewKeys: true}).storedQuery(v)
+		withKeys, err := (&resolver{d: r.d, snapshot: r.snapshot, catalog: r.catalog, appendOnly: true, viewKeys: true}).planOf(ctx, v)
 		if err != nil {
 			return nil, err
 		}
-		if plan, err = n.CompileMaterializations(ctx, []session.MaterializedQuery{{Query: q}}); err != nil {
-			return nil, jobError(err)
-		}
-		keyed := plan.Sinks()[0]
+		keyed := withKeys.Sinks()[0]
 		if len(sink.UniqueKeys) == 0 && len(keyed.UniqueKeys) > 0 && (always || keyed.Retracting()) {
 			v.Key, v.Unique = input.Key, true
 		}

@@ -92,9 +92,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	defining, v := *r, &d.version
 	if defining.definition = d; forJob {
 		defining.job, v.Parallelism = &dataflow.Job{}, r.conn.settings.parallelism
-		if zone := r.conn.settings.value("timezone"); zone != "UTC" {
-			v.TimeZone = zone
-		}
+		v.TimeZone = r.conn.settings.storedZone()
 	}
 	n, err := defining.session(v.TimeZone, v.Parallelism, !forJob)
 	if err != nil {
@@ -338,9 +336,7 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	}
 	sink := plan.Sinks()[0]
 	o.Columns, o.Storage, o.Parallelism = metadata.ColumnsOf(bound.Columns()), r.d.newID(), r.conn.settings.parallelism
-	if zone := r.conn.settings.value("timezone"); zone != "UTC" {
-		o.TimeZone = zone
-	}
+	o.TimeZone = r.conn.settings.storedZone()
 	if o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting(); o.AppendOnly {
 		if t.Watermark != nil {
 			o.EventTime = o.Columns[(&table.Schema{Columns: bound.Columns()}).Find(t.Watermark.Column)].Name

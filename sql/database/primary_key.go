@@ -14,7 +14,7 @@ import (
 //   - The exclusive lock keeps other writers out. One whose snapshot is older fails, because its rows have the old layout (see
 //     [transaction.checkStorage]).
 //   - The copy is not a change of the table, so it is not published. It may include other changes of the transaction, so the change
-//     log begins anew, and subscriptions end with an error.
+//     log is truncated, and subscriptions end with an error.
 //   - No job may read the table, because its plan and its position would become invalid.
 
 // setKey gives a table a primary key.

@@ -26,7 +26,8 @@ func (r *resolver) isBehind(view *metadata.Object) bool {
 
 // planOf returns the plan of a job that computes a version.
 func (r *resolver) planOf(ctx context.Context, v *metadata.Version) (*physical.Plan, error) {
-	n, q, err := (&resolver{d: r.d, snapshot: r.snapshot, catalog: r.catalog, job: &dataflow.Job{}}).storedQuery(v)
+	forJob := &resolver{d: r.d, snapshot: r.snapshot, catalog: r.catalog, job: &dataflow.Job{}, appendOnly: r.appendOnly, viewKeys: r.viewKeys}
+	n, q, err := forJob.storedQuery(v)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +76,7 @@ func (r *resolver) checkRecomputation(ctx context.Context, at parse.Place, view 
 		return err
 	}
 	reasons, here := r.divergences(&view.Version, plan), view.Version
-	if here.TimeZone = r.conn.settings.value("timezone"); here.TimeZone == "UTC" {
-		here.TimeZone = ""
-	}
-	if here.TimeZone != view.TimeZone {
+	if here.TimeZone = r.conn.settings.storedZone(); here.TimeZone != view.TimeZone {
 		local, err := r.planOf(ctx, &here)
 		if err != nil {
 			return err

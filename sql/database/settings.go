@@ -136,6 +136,14 @@ func (s *settings) value(name string) string {
 	return value
 }
 
+// storedZone returns the time zone as a definition stores it, which is "" for UTC.
+func (s *settings) storedZone() string {
+	if zone := s.value("timezone"); zone != "UTC" {
+		return zone
+	}
+	return ""
+}
+
 func unknownParameter(name string) *Error {
 	return Errorf("42704", "unrecognised configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
 }

@@ -15,7 +15,7 @@ import (
 func TestCases(t *testing.T) {
 	o := options{dir: t.TempDir(), postgres: os.Getenv("WEIR_POSTGRES"), orders: 2000, views: 3, period: 40 * time.Millisecond}
 	if o.postgres == "" {
-		t.Skip("WEIR_POSTGRES is not set")
+		t.Fatal("WEIR_POSTGRES is not set")
 	}
 	var err error
 	if o.binary, err = localcluster.Build(t.Context(), o.dir, "cmd/weir"); err != nil {

@@ -36,7 +36,7 @@ func eachUpstream(t *testing.T, test func(*testing.T, upstream)) {
 	t.Run("postgres", func(t *testing.T) {
 		u := upstream{connector: "postgres", url: os.Getenv("WEIR_POSTGRES")}
 		if u.url == "" {
-			t.Skip("WEIR_POSTGRES is not set; see scripts/postgres/server")
+			t.Fatal("WEIR_POSTGRES is not set; see scripts/postgres/server")
 		}
 		conn, err := pgx.Connect(t.Context(), u.url)
 		check(t, err)
@@ -49,7 +49,7 @@ func eachUpstream(t *testing.T, test func(*testing.T, upstream)) {
 		text, _, _ := strings.Cut(os.Getenv("WEIR_MYSQL"), " ")
 		address, err := url.Parse(strings.TrimSpace(strings.Split(text, "\n")[0]))
 		if text == "" || err != nil {
-			t.Skip("WEIR_MYSQL is not set; see scripts/mysql/server")
+			t.Fatal("WEIR_MYSQL is not set; see scripts/mysql/server")
 		}
 		password, _ := address.User.Password()
 		conn, err := client.Connect(address.Host, address.User.Username(), password, address.Path[1:])

@@ -22,7 +22,7 @@ import (
 func newPostgreSQLDatabase(t *testing.T) string {
 	server := os.Getenv("WEIR_POSTGRES")
 	if server == "" {
-		t.Skip("WEIR_POSTGRES is not set; see scripts/postgres/server")
+		t.Fatal("WEIR_POSTGRES is not set; see scripts/postgres/server")
 	}
 	name := fmt.Sprintf("pgwire_%d", rand.Uint32())
 	admin := connect(t, server)
@@ -52,7 +52,7 @@ type shop struct {
 func openShop(t *testing.T) shop {
 	clients := os.Getenv("WEIR_POSTGRES_CLIENTS")
 	if clients == "" {
-		t.Skip("WEIR_POSTGRES_CLIENTS is not set; see scripts/clients/install")
+		t.Fatal("WEIR_POSTGRES_CLIENTS is not set; see scripts/clients/install")
 	}
 	t.Parallel()
 	var database string

@@ -13,7 +13,8 @@ import (
 //
 // Without cgo, Pebble allocates every block that it reads, and Get opens an iterator on each overlapping SST just to
 // test its filter. A pointReader keeps the filters in memory and reuses its buffers; BenchmarkLookup compares the two.
-// Data blocks bypass the block cache, because the states cache the decoded entries.
+// Data blocks bypass the block cache, because the states cache the decoded entries. An SST retains the last block that each state has
+// read, so lookups in ascending order read a block only once.
 //
 // The list of SSTs is correct as long as it includes every ingestion: compactions do not change the contents, and an open
 // file stays readable after Pebble has deleted it. Whatever the reader cannot answer is left to Pebble, which also
@@ -54,7 +55,7 @@ func (r *pointReader) get(key []byte) ([]byte, lookupResult) {
 		if !t.contains(key) {
 			continue
 		}
-		if t.iter == nil && !r.open(t) {
+		if t.reader == nil && !r.open(t) {
 			return nil, unknown
 		}
 		if value, result := t.get(key); result != absent {
@@ -136,7 +137,7 @@ func (r *pointReader) open(t *pointTable) bool {
 }
 
 func (r *pointReader) release(t *pointTable) {
-	if t.iter != nil {
+	if t.reader != nil {
 		r.bytes -= t.bytes
 		r.s.env.filters.Add(-t.bytes)
 		r.s.env.pointFiles.Add(-1)

@@ -3,6 +3,7 @@ package lsm
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -19,15 +20,38 @@ type pointTable struct {
 	// The remaining fields are set while the table is open.
 	options sstable.ReaderOptions
 	reader  *sstable.Reader
-	iter    sstable.Iterator
+	iters   [pointIterators]pointIterator
+	oldest  int // the index of the iterator that is reassigned next
 	buffers block.BufferPool
 	filter  []byte // nil if the table has none
 	bytes   int64
 }
 
+// pointIterator is the iterator that one state uses, or none yet.
+type pointIterator struct {
+	state uint16
+	sstable.Iterator
+	sought []byte // the key of the last successful seek, or empty
+}
+
+// seek moves to the first entry that is not less than a key. Unless it is told that the key ascends, a table with a two-level index reads
+// its current block again. The type of the flags is internal to Pebble, so it is inferred.
+func seek[Flags interface{ EnableTrySeekUsingNext() Flags }, Entry any](
+	seekGE func(sstable.Iterator, []byte, Flags) Entry, it *pointIterator, key []byte,
+) Entry {
+	var flags Flags
+	if len(it.sought) > 0 && bytes.Compare(it.sought, key) <= 0 {
+		flags = flags.EnableTrySeekUsingNext()
+	}
+	it.sought = append(it.sought[:0], key...)
+	return seekGE(it.Iterator, key, flags)
+}
+
 const (
-	// pointBuffers is the number of buffers per table: two index blocks, and the current and the next data block.
-	pointBuffers = 5
+	// pointIterators is the number of states that have their own iterator on a table. A join alternates between those of its two sides.
+	pointIterators = 4
+	// pointBuffers is the number of buffers per table: two index blocks, the next data block, and the current one of each iterator.
+	pointBuffers = 4 + pointIterators
 	// largestPointBlock bounds those buffers. Tables with larger values are left to Pebble.
 	largestPointBlock = 256 << 10
 )
@@ -78,12 +102,25 @@ func (t *pointTable) open(s *Store) error {
 	}
 	t.bytes = int64(len(t.filter)) + int64(layout.TopIndex.Length) + pointBuffers*int64(max(largest, blockSize))
 	t.buffers.Init(pointBuffers)
-	t.iter, err = t.reader.NewPointIter(ctx, sstable.IterOptions{
-		FilterBlockSizeLimit: sstable.NeverUseFilterBlock,
-		Env:                  sstable.ReadEnv{Block: block.ReadEnv{BufferPool: &t.buffers}},
-		ReaderProvider:       sstable.MakeTrivialReaderProvider(t.reader),
-	})
-	return err
+	return nil
+}
+
+// iterator returns the iterator of a state.
+func (t *pointTable) iterator(state uint16) (_ *pointIterator, err error) {
+	for i := range t.iters {
+		if it := &t.iters[i]; it.state == state && it.Iterator != nil {
+			return it, nil
+		}
+	}
+	it := &t.iters[t.oldest]
+	if it.state, t.oldest = state, (t.oldest+1)%pointIterators; it.Iterator == nil {
+		it.Iterator, err = t.reader.NewPointIter(context.Background(), sstable.IterOptions{
+			FilterBlockSizeLimit: sstable.NeverUseFilterBlock,
+			Env:                  sstable.ReadEnv{Block: block.ReadEnv{BufferPool: &t.buffers}},
+			ReaderProvider:       sstable.MakeTrivialReaderProvider(t.reader),
+		})
+	}
+	return it, err
 }
 
 // readFilter reads a filter block without caching it.
@@ -104,8 +141,13 @@ func (t *pointTable) get(key []byte) ([]byte, lookupResult) {
 	if t.filter != nil && !filterPolicy.MayContain(pebble.TableFilter, t.filter, key) {
 		return nil, absent
 	}
-	kv := t.iter.SeekGE(key, 0)
-	if kv == nil && t.iter.Error() != nil {
+	it, err := t.iterator(binary.BigEndian.Uint16(key[2:]))
+	if err != nil {
+		return nil, unknown
+	}
+	kv := seek(sstable.Iterator.SeekGE, it, key)
+	if kv == nil && it.Error() != nil {
+		it.sought = nil
 		return nil, unknown
 	}
 	if kv == nil || !bytes.Equal(kv.K.UserKey, key) {
@@ -125,10 +167,12 @@ func (t *pointTable) get(key []byte) ([]byte, lookupResult) {
 
 // close ignores errors, because the file was only read.
 func (t *pointTable) close() {
-	if t.iter != nil {
-		_ = t.iter.Close()
-		t.buffers.Release()
+	for _, it := range t.iters {
+		if it.Iterator != nil {
+			_ = it.Close()
+		}
 	}
+	t.buffers.Release()
 	if t.reader != nil {
 		_ = t.reader.Close()
 	}
@@ -136,5 +180,5 @@ func (t *pointTable) close() {
 		cached.CacheHandle.EvictFile(cached.FileNum)
 		cached.CacheHandle.Close()
 	}
-	t.options, t.reader, t.iter, t.filter = sstable.ReaderOptions{}, nil, nil, nil
+	t.options, t.reader, t.iters, t.filter = sstable.ReaderOptions{}, nil, [pointIterators]pointIterator{}, nil
 }

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/weirflow/weir/flow"
 )
@@ -159,6 +161,36 @@ func TestPointReaderReleasesFiles(t *testing.T) {
 	s.compactRange([]byte{0}, []byte{0xff})
 	if s.Step(); before != 3 || s.env.pointFiles.Load() != 0 {
 		t.Errorf("%d files were open before the compaction and %d after it, want 3 and 0", before, s.env.pointFiles.Load())
+	}
+}
+
+// A join reads the states of its two sides in turn. The table is large enough for a two-level index.
+func TestAscendingLookupsReadEachBlockOnce(t *testing.T) {
+	const keys, states = 40_000, 2
+	var reads atomic.Int64
+	s := newPointStore(t, 64<<20, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt {
+			reads.Add(1)
+		}
+		return nil
+	})))
+	p, value := s.newPart(), make([]byte, 100)
+	for k := range uint64(states * keys) {
+		p.add(0, uint16(k%states), binary.BigEndian.AppendUint64(nil, k/states*2), value)
+	}
+	if err := s.writePart(p, false); err != nil {
+		t.Fatal(err)
+	}
+	reads.Store(0)
+	for k := range uint64(2 * keys) {
+		for id := range uint16(states) {
+			if _, ok := (&disk{s: s.Store, id: id}).Get(0, binary.BigEndian.AppendUint64(nil, k)); ok != (k%2 == 0) {
+				t.Fatalf("key %d of state %d: found is %t", k, id, ok)
+			}
+		}
+	}
+	if blocks := int64(states * keys * len(value) / blockSize); reads.Load() > 2*blocks || s.DiskLookups() != 2*states*keys {
+		t.Errorf("%d lookups made %d reads of about %d blocks", s.DiskLookups(), reads.Load(), blocks)
 	}
 }
 

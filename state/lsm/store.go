@@ -36,6 +36,7 @@ type Store struct {
 	dbOpts      *pebble.Options
 	compactions *compactions
 	lookups     atomic.Int64 // on disk since the last write
+	allLookups  int64        // on disk since the store was opened
 	tableNumber atomic.Uint64
 	points      pointReader
 

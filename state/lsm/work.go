@@ -120,10 +120,14 @@ func (s *Store) compact(n int) {
 // lookedUp counts n lookups on disk. Where there are many and nothing is written, compactions
 // begin too.
 func (s *Store) lookedUp(n int64) {
+	s.allLookups += n
 	if all := s.lookups.Add(n); all >= manyLookups && all-n < manyLookups {
 		s.compactions.wanted()
 	}
 }
+
+// DiskLookups returns the number of lookups that the cache could not answer. A scan counts as several.
+func (s *Store) DiskLookups() int64 { return s.allLookups }
 
 // sublevels is how many layers of young tables there are.
 func (s *Store) sublevels() int { return int(s.db.Metrics().Levels[0].Sublevels) }

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -26,6 +27,8 @@ type testServer struct {
 	host    *local.Host
 	conns   []*testConn
 	starts  int
+	// stateMemory, if set, replaces the default at the next start.
+	stateMemory int64
 }
 
 func newTestServer(t testing.TB, configure ...func(*Options)) *testServer {
@@ -51,7 +54,7 @@ func inMemory(t testing.TB) func(*Options) {
 
 func (s *testServer) start() {
 	var err error
-	if s.host, err = local.NewHost(64 << 20); err != nil {
+	if s.host, err = local.NewHost(cmp.Or(s.stateMemory, 64<<20)); err != nil {
 		s.t.Fatal(err)
 	}
 	s.starts++

@@ -133,8 +133,15 @@ func (b *Builder) Stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
 		o.States = slices.Concat(o.States, base.ExpiryStates(input))
 	}
 	o.States = withLayouts(b.Op, o.States)
-	return b.Pinned(b.Describe(o), out)
+	edges := b.Pinned(b.Describe(o), out)
+	if b.ReadAtBarriers && !b.Op.HasTTL() && slices.Contains(unorderedKinds, b.Op.Kind) {
+		base.WithSortedInput(o.Impl.(*operator.Impl))
+	}
+	return edges
 }
+
+// unorderedKinds are the operators whose result does not depend on the order of their keys and ports.
+var unorderedKinds = []physical.Kind{physical.GroupAggregate, physical.StreamJoin, physical.TopN, physical.StreamOver}
 
 // Pinned adds a graph operator with the state id of b.Op, if there is one.
 func (b *Builder) Pinned(o *graph.Operator, out operator.Edge) []graph.Edge {

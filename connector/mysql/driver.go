@@ -98,7 +98,7 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
 		return of(shape.Table()).lookupSession(ctx, log)
 	}
-	if len(t.Of.Columns) == 0 {
+	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
 		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
 	}
 	return t, of, err

@@ -282,6 +282,11 @@ type reading struct {
 
 // readingOf returns the reading of a column, or an error if the field can hold none of its values.
 func readingOf(of *dbrow.Table, f dbrow.Field, c *column) (*reading, error) {
+	if c.form != single {
+		if err := of.CheckPrecision(f); err != nil {
+			return nil, err
+		}
+	}
 	place, t := dbrow.PlaceOf(of.Row, f)
 	if set := setterOf(t, c.form); set != nil {
 		return &reading{place, of, set}, nil

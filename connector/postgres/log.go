@@ -209,6 +209,9 @@ func (d *decoder) relation(b []byte) error {
 		}
 		f, described := r.Fields[field], d.column(types[i])
 		read, err := r.readingOf(f, described, d.values)
+		if err == nil && (types[i] == pgtype.Float8OID || types[i] == pgtype.NumericOID) {
+			err = r.CheckPrecision(f)
+		}
 		if err != nil {
 			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was changed: %w", column, quoted(r.name), err)}
 		}

@@ -5,9 +5,11 @@ package database
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -160,18 +162,63 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		u.do("UPDATE " + prefix + "third SET amount = 1")
 		c.eventually("SELECT count(*), sum(amount) FROM third", fmt.Sprint(rows, "|", rows))
 		c.exec("DROP SOURCE third")
-		c.d.mu.Lock()
-		deleting := c.d.mu.deleting
-		var waits []chan struct{}
-		for _, deleted := range deleting {
-			waits = append(waits, deleted)
-		}
-		c.d.mu.Unlock()
-		for _, deleted := range waits {
-			<-deleted
-		}
+		awaitDeletions(c)
 		if u.count != nil && u.count(slots) != 0 {
 			t.Error("the slot is left")
 		}
 	})
+}
+
+// A source must not round the values of a column that was widened upstream, nor hold up the other sources of its connection.
+func TestWidenedColumnFailsItsSource(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		changes := [][3]string{{"int", "bigint", "50000000000"}, {"decimal(5, 2)", "decimal(10, 4)", "1.2345"}}
+		alter := "ALTER COLUMN a TYPE "
+		if u.connector == "mysql" {
+			alter = "MODIFY a "
+			changes = append(changes, [3]string{"date", "datetime", "'2020-01-02 10:11:12'"}, [3]string{"float", "double", "1.23456789012"})
+		} else {
+			changes[1][1] = "numeric" // It does not rewrite the table.
+		}
+		c := newTestServer(t, func(o *Options) { o.Drivers = append(o.Drivers, postgres.ChangeDriver(), mysql.ChangeDriver()) }).connect()
+		c.exec("CREATE SECRET upstream AS '" + u.url + "'")
+		prefix := fmt.Sprintf("widened_%d_", rand.Uint32())
+		source := func(name, table string) {
+			c.exec(fmt.Sprintf("CREATE SOURCE %s WITH (connector = '%s-cdc', url = '${upstream}', table = '%s')", name, u.connector, prefix+table))
+		}
+		create := func(name, typ string) {
+			u.do("CREATE TABLE " + prefix + name + " (id int PRIMARY KEY, a " + typ + ")")
+			t.Cleanup(func() { u.do("DROP TABLE " + prefix + name) })
+			if u.connector == "postgres" {
+				u.do("ALTER TABLE " + prefix + name + " REPLICA IDENTITY FULL")
+			}
+			source(name, name)
+		}
+		create("other", "int")
+		for i, change := range changes {
+			name := fmt.Sprint("s", i)
+			create(name, change[0])
+			u.do("ALTER TABLE " + prefix + name + " " + alter + change[1])
+			u.do("INSERT INTO " + prefix + name + " VALUES (1, " + change[2] + ")")
+			u.do(fmt.Sprintf("INSERT INTO %sother VALUES (%d, 0)", prefix, i))
+			c.eventually("SELECT name, state, error LIKE '%the column a that % has the type%' FROM weir_catalog.objects WHERE kind = 'source'",
+				"other|ready|null", name+"|failed|true")
+			c.eventually("SELECT count(*) FROM other", fmt.Sprint(i+1))
+			source("wider", name)
+			c.want("SELECT a FROM wider", strings.Trim(change[2], "'"))
+			c.exec("DROP SOURCE wider, " + name)
+		}
+		c.exec("DROP SOURCE other")
+		awaitDeletions(c)
+	})
+}
+
+// awaitDeletions returns when the jobs of dropped objects, and their slots, have been deleted.
+func awaitDeletions(c *testConn) {
+	c.d.mu.Lock()
+	waits := slices.Collect(maps.Values(c.d.mu.deleting))
+	c.d.mu.Unlock()
+	for _, deleted := range waits {
+		<-deleted
+	}
 }

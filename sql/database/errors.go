@@ -115,6 +115,9 @@ func describeViolation(err error, o *metadata.Object, v *metadata.Version) error
 	}
 	key := fmt.Sprintf("(%s)=(%s)", strings.Join(names, ", "), strings.Join(values, ", "))
 	switch {
+	case violation.Missing && o.HasConnector() && canRefresh(o):
+		return Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key).
+			WithHint("a change that was not captured, such as a skipped cascade, has changed the row; run REFRESH SOURCE %s", parse.QuoteName(o.Name))
 	case violation.Missing:
 		return Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key).
 			WithHint("read the changelog from its beginning, or declare a primary key")

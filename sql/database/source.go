@@ -45,7 +45,7 @@ func (w *worker) ingest() error {
 	if err == nil || w.ctx.Err() != nil {
 		return err
 	}
-	failures := w.unreadable(s, members)
+	failures := w.unreadable(s, members, !isTemporary(err))
 	if len(failures) == 0 {
 		// Somebody waits for a source that has never worked, and should not wait for retries.
 		for _, o := range membersOf(w.d.catalog(), w.name) {
@@ -72,23 +72,28 @@ func (w *worker) ingest() error {
 }
 
 // unreadable returns the errors of the sources whose own table or columns are the cause, so that the others of a job can continue without
-// them. If no source can be opened, the cause may be the connection, and it returns none.
-func (w *worker) unreadable(s *snapshot, members []*metadata.Object) map[metadata.ID]*Error {
+// them. If no source can be opened, the cause may be the connection, and it returns none. With exact, a wider integer type is a cause too.
+func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool) map[metadata.ID]*Error {
 	failures, r := map[metadata.ID]*Error{}, &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
 	open := func(o *metadata.Object) error {
 		n, err := r.session(o.TimeZone, o.Parallelism, false)
 		if err == nil {
-			_, err = r.selectSource(w.ctx, n, o)
+			_, err = r.selectSource(w.ctx, n, o, exact)
 		}
 		return n.Mask(err)
 	}
-	readable := slices.IndexFunc(members, func(o *metadata.Object) bool { return len(members) > 1 && open(o) == nil })
+	if len(members) == 1 && !canRefresh(members[0]) {
+		return failures
+	}
+	readable := slices.IndexFunc(members, func(o *metadata.Object) bool { return open(o) == nil })
 	for i, o := range members {
-		if readable < 0 || i == readable {
+		if i == readable {
 			continue
 		}
-		// The connection has worked before and after the failure.
-		if err := open(o); err != nil && open(members[readable]) == nil && open(o) != nil {
+		err := open(o)
+		if changed, ok := errors.AsType[*Error](err); ok && changed.Code == datatypeMismatch {
+			failures[o.ID] = changed
+		} else if err != nil && readable >= 0 && open(members[readable]) == nil && open(o) != nil { // The connection works.
 			failures[o.ID] = jobError(inPhase(err, bindError))
 		}
 	}
@@ -133,7 +138,7 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 	}
 	var all []session.MaterializedQuery
 	for _, m := range members {
-		q, err := r.selectSource(ctx, n, m)
+		q, err := r.selectSource(ctx, n, m, false)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -144,8 +149,8 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 	return n, plan, err
 }
 
-// selectSource adds a source to a session, and returns the query of its rows.
-func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object) (*parse.Query, error) {
+// selectSource adds a source to a session, and returns the query of its rows. exact is for [checkSourceColumns].
+func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object, exact bool) (*parse.Query, error) {
 	name, err := r.defineSource(ctx, n, o)
 	if err != nil {
 		return nil, err
@@ -155,12 +160,14 @@ func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *meta
 	if err != nil {
 		return nil, err
 	}
-	return q, checkSourceColumns(o, bound.Columns())
+	return q, checkSourceColumns(o, bound.Columns(), exact)
 }
 
+const datatypeMismatch = "42804"
+
 // checkSourceColumns returns an error if the columns that a connector has discovered cannot be stored in those of a source without loss.
-// An integer that is out of range is an error of its own.
-func checkSourceColumns(o *metadata.Object, discovered []table.Column) error {
+// Unless exact is set, it accepts a wider integer type: the job then fails on the first value that is out of range.
+func checkSourceColumns(o *metadata.Object, discovered []table.Column, exact bool) error {
 	integers := []table.Kind{table.Int16, table.Int32, table.Int64}
 	for _, stored := range o.Columns {
 		i := slices.IndexFunc(discovered, func(c table.Column) bool { return c.Name == stored.Name })
@@ -169,12 +176,12 @@ func checkSourceColumns(o *metadata.Object, discovered []table.Column) error {
 		case i < 0:
 			now = "no longer exists"
 		case discovered[i].Type.Declaration() == stored.Type.Declaration(), slices.Contains(integers, discovered[i].Type.Kind) &&
-			(slices.Contains(integers, stored.Type.Kind) || stored.Type.Kind == table.Decimal):
+			(slices.Contains(integers, stored.Type.Kind) && (!exact || discovered[i].Type.Kind < stored.Type.Kind) || stored.Type.Kind == table.Decimal):
 			continue
 		default:
 			now = fmt.Sprintf("has the type %s now, instead of %s", discovered[i].Type.Declaration(), stored.Type.Declaration())
 		}
-		return Errorf("42804", "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
+		return Errorf(datatypeMismatch, "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
 			WithHint("undo that change; or create another source, and move the views to it with CREATE OR REPLACE MATERIALIZED VIEW")
 	}
 	return nil

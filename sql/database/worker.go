@@ -183,6 +183,8 @@ func (w *worker) clientError(err error) *Error {
 	}
 	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
 		e.Hint = "instead of a start with --fresh, " + remedy
+	} else if w.object.Kind == metadata.Sink && e.Hint == "" && !isTemporary(err) {
+		e.Hint = "the sink retries by itself; if its target can never accept a row, correct the data or the query, and then " + remedy
 	}
 	return &e
 }

@@ -18,6 +18,9 @@ type Provider struct {
 	Name string
 	Of   table.Schema
 	Tag  string
+	// Discovered indicates that the columns are those that the database table had when it was opened. A declared type converts values
+	// as CAST does, but a discovered one must not round those of a column that has been widened since.
+	Discovered bool
 	// BadValues is the policy for values that their declared types cannot hold.
 	BadValues BadValues
 	// PrimaryKey queries the columns of the table's primary key, by which a message about a bad value identifies the row

@@ -3,6 +3,7 @@ package dbrow
 import (
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -66,7 +67,7 @@ func (s *Shape) fields(row unsafe.Pointer) []unsafe.Pointer {
 
 // Table describes how a [Held] holds its row.
 func (s *Shape) Table() Table {
-	t := Table{Row: s.Row, Declared: s.Columns}
+	t := Table{Row: s.Row, Declared: s.Columns, discovered: s.provider != nil && s.provider.Discovered}
 	for i, c := range s.Columns {
 		t.Fields = append(t.Fields, Field{c.Name, []int{i}})
 	}
@@ -104,6 +105,10 @@ func (s *converter) fill(n int, gone []bool, record func(i int) Held) (c table.C
 				c.Columns[j].SetNull(i, n)
 			} else if !put(&c.Columns[j], s.Columns[j].Type, i, p) {
 				h.bad = &badValue{column: j, text: *(*string)(p), next: h.bad}
+			} else if s.provider.Discovered {
+				if text := rounded(&s.Columns[j].Type, p); text != "" {
+					h.bad = &badValue{column: j, text: text, next: h.bad}
+				}
 			}
 		}
 		if h.bad == nil {
@@ -148,6 +153,20 @@ func put(to *table.Vector, t table.Type, i int, p unsafe.Pointer) bool {
 		return to.SetText(t, i, *(*string)(p)) == nil
 	}
 	return true
+}
+
+// rounded returns the text of a value if [put] has rounded it, and otherwise "".
+func rounded(t *table.Type, p unsafe.Pointer) string {
+	if t.Kind == table.Decimal && t.Digits > 0 {
+		if _, fraction, _ := strings.Cut(*(*string)(p), "."); len(strings.TrimRight(fraction, "0")) > t.Scale {
+			return *(*string)(p)
+		}
+	} else if t.Kind == table.Date {
+		if at := (*time.Time)(p); at.Unix()%secondsPerDay != 0 || at.Nanosecond() != 0 {
+			return at.UTC().Format("2006-01-02 15:04:05.999999")
+		}
+	}
+	return ""
 }
 
 // Rows converts the records of a source to chunks.

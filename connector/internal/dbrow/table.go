@@ -22,8 +22,9 @@ type Table struct {
 	// WantsPosition asks the source to call [Table.SetPosition] for each change.
 	WantsPosition bool
 
-	tag   string // the key of the struct tags
-	index int32  // among the tables of a source of SQL
+	discovered bool   // see [Provider.Discovered]
+	tag        string // the key of the struct tags
+	index      int32  // among the tables of a source of SQL
 }
 
 // SQL reports whether SQL reads the table, in which case messages must offer remedies that exist in SQL.
@@ -46,6 +47,14 @@ func (t *Table) Mismatch(f Field, has string, fits table.Kind) error {
 	}
 	return fmt.Errorf("the column %s, which cannot be converted to %s; give the field another type, such as %s, or %s",
 		has, t.Row.FieldByIndex(f.Index).Type, strings.Replace(goTypes[fits].String(), "uint8", "byte", 1), t.Exclusion())
+}
+
+// CheckPrecision is for a column with more precision than real. It returns an error if the field was discovered as real.
+func (t *Table) CheckPrecision(f Field) error {
+	if t.discovered && t.Declared[f.Index[0]].Type.Kind == table.Float32 {
+		return t.Mismatch(f, "has a type with more precision now", table.Float64)
+	}
+	return nil
 }
 
 // NewTable returns the Table of a source whose records are the rows themselves.

@@ -114,14 +114,12 @@ func TestPsql(t *testing.T) {
 }
 
 func TestPgbench(t *testing.T) {
-	if err := exec.CommandContext(t.Context(), "pgbench", "--version").Run(); err != nil {
-		t.Skip("pgbench is not installed; Debian has it in the package of the server")
-	}
 	s := openShop(t)
-	s.run(t, "", "pgbench", "-i")
+	pgbench := filepath.Join(s.clients, "pgbench")
+	s.run(t, "", pgbench, "-i")
 	s.expect(t, "SELECT count(*) FROM pg_indexes WHERE indexname LIKE 'pgbench%pkey'", "3\n")
 	for _, mode := range []string{"simple", "prepared"} {
-		s.run(t, "", "pgbench", "-M", mode, "-c", "3", "-t", "20")
+		s.run(t, "", pgbench, "-M", mode, "-c", "3", "-t", "20")
 	}
 	s.expect(t, "SELECT count(*) FROM pgbench_history", "60\n")
 	s.expect(t, "SELECT (SELECT sum(abalance) FROM pgbench_accounts) = (SELECT sum(bbalance) FROM pgbench_branches)", "t\n")

@@ -113,6 +113,12 @@ func (r *resolver) complete(ctx context.Context, o *metadata.Object, given []int
 		} else if whole.Columns[i], err = r.defaults(ctx, o, i, c.Rows); err != nil {
 			return err
 		}
+		if v := &whole.Columns[i]; o.Columns[i].Padded {
+			v.Texts = slices.Clone(v.Texts)
+			for row, text := range v.Texts {
+				v.Texts[row] = strings.TrimRight(text, " ")
+			}
+		}
 	}
 	return add(whole)
 }

@@ -86,14 +86,14 @@ func (d *database) submit(ctx context.Context, r *request, impatient bool) error
 	}
 }
 
-// edit commits a change of the catalog.
-func (d *database) edit(ctx context.Context, f edit) error {
-	return d.submit(ctx, &request{alone: true, apply: func(e *epoch) error { return e.edit(f) }}, false)
+// edit commits a change of the catalog. impatient is for [database.submit].
+func (d *database) edit(ctx context.Context, impatient bool, f edit) error {
+	return d.submit(ctx, &request{alone: true, apply: func(e *epoch) error { return e.edit(f) }}, impatient)
 }
 
 // editVersion commits a change of the version with a storage id, if that still exists.
 func (d *database) editVersion(ctx context.Context, storage metadata.ID, f func(*metadata.Version)) error {
-	return d.edit(ctx, func(c *metadata.Catalog) error { updateVersion(c, storage, f); return nil })
+	return d.edit(ctx, false, func(c *metadata.Catalog) error { updateVersion(c, storage, f); return nil })
 }
 
 // run is the commit loop. It returns when the database ends, or can no longer commit.

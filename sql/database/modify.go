@@ -161,6 +161,9 @@ func assigned(s *parse.Modify, o *metadata.Object, set []parse.Item) (items []pa
 				generated = append(generated, column)
 			}
 		}
+		if o.Columns[column].Padded {
+			items[column].Expr = &parse.Cast{Place: at, X: items[column].Expr, Type: &parse.Type{Place: at, Name: "bpchar"}}
+		}
 	}
 	return items, generated, nil
 }

@@ -112,10 +112,13 @@ func (r *resolver) Relation(ctx context.Context, at parse.Place, name []string) 
 // relation returns the first columns of an object.
 func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Object, width int) (found session.Relation, err error) {
 	columns := o.TableColumns()[:width]
-	var key []int
+	var key, primary []int
 	unique := o.Unique && !slices.ContainsFunc(o.Key, func(c int) bool { return c >= width })
 	if unique {
 		key = o.Key
+	}
+	if o.Kind == metadata.Table || o.Kind == metadata.Source {
+		primary = key
 	}
 	switch {
 	case o.Kind == metadata.View, r.job == nil && o.Kind == metadata.MaterializedView && o.Failure == nil && r.isBehind(o):
@@ -133,7 +136,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 		appendOnly := o.AppendOnly && (o.Kind != metadata.MaterializedView || r.appendOnly)
 		// The key of a view may change when it is replaced.
 		found.Table = r.job.Input(dataflow.Input{Relation: uint32(o.ID), Columns: table.Schema{Columns: columns, Time: o.EventTime},
-			Key: key, Unique: unique && (o.Kind != metadata.MaterializedView || r.viewKeys), AppendOnly: appendOnly})
+			Key: key, Primary: primary, Unique: unique && (o.Kind != metadata.MaterializedView || r.viewKeys), AppendOnly: appendOnly})
 		return found, nil
 	case o.Kind == metadata.External && !o.Ready:
 		found.External, err = r.d.definitionOf(o)
@@ -144,7 +147,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 	} else if !o.Ready && r.definition == nil {
 		return found, errorAt(at, "55000", "%s has not read its snapshot yet", r.catalog.Describe(o)).Instead("wait until its CREATE has returned")
 	}
-	t := &storedTable{d: r.d, snapshot: r.snapshot, catalog: r.catalog, object: o, columns: columns}
+	t := &storedTable{d: r.d, snapshot: r.snapshot, catalog: r.catalog, object: o, columns: columns, primary: primary}
 	if found.Table = t; r.conn != nil {
 		t.pending, err = r.conn.txn.read(r.snapshot, o)
 		r.warnIfStale(o)

@@ -132,7 +132,7 @@ func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object) error {
 	if d != nil && d.connections.Load() > 0 {
 		return Errorf("55006", "database %q is being accessed by other users", o.Name).WithHint("close its connections first")
 	}
-	if err := s.first.edit(ctx, func(c *metadata.Catalog) error { c.Delete(o.ID); return nil }); err != nil || d == nil {
+	if err := s.first.edit(ctx, false, func(c *metadata.Catalog) error { c.Delete(o.ID); return nil }); err != nil || d == nil {
 		return err
 	}
 	delete(s.mu.databases, o.ID)

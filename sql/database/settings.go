@@ -69,6 +69,7 @@ var parameters = func() map[string]parameter {
 		fixed("integer_datetimes", "on", true), fixed("standard_conforming_strings", "on", true, "true"), fixed("bytea_output", "hex", false),
 		fixed("is_superuser", "off", true), fixed("in_hot_standby", "off", true), fixed("max_identifier_length", "63", false),
 		fixed("max_index_keys", "32", false), fixed("block_size", "8192", false), fixed("lc_collate", "C", false), fixed("lc_ctype", "C", false),
+		fixed("default_with_oids", "off", false, "false"),
 		oneOf("default_transaction_isolation", readCommitted, repeatableRead, serializable), oneOf("default_transaction_read_only", "off", "on"),
 		oneOf("client_min_messages", "notice", "debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "warning", "error"),
 		duration("statement_timeout"), duration("lock_timeout"), duration("idle_in_transaction_session_timeout"), duration("idle_session_timeout"),

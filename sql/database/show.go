@@ -117,6 +117,9 @@ func (r *resolver) createStatement(o *metadata.Object) (string, error) {
 	var parts []string
 	for _, c := range o.Columns {
 		part := parse.QuoteName(c.Name) + " " + c.Type.Declaration()
+		if c.Padded {
+			part = parse.QuoteName(c.Name) + " bpchar"
+		}
 		if c.Always {
 			part += " GENERATED ALWAYS AS IDENTITY"
 		} else if c.Identity {

@@ -268,6 +268,7 @@ func TestFullDisk(t *testing.T) {
 	storage.setFull(true)
 	c.fails("UPDATE t SET x = 2", "40003", "no space left")
 	c.fails("INSERT INTO t VALUES (100)", "53100", "nothing was written")
+	c.fails("CREATE DATABASE other", "53100", "nothing was written")
 	c.want("SELECT v.x, error LIKE '%no space%' FROM v, weir_catalog.status", "1|true")
 	storage.setFull(false)
 	c.eventually("TABLE v", "2")

@@ -23,12 +23,16 @@ type storedTable struct {
 	catalog  *metadata.Catalog
 	object   *metadata.Object
 	columns  []table.Column
+	primary  []int
 	// pending has the changes of the transaction, or is nil.
 	pending *pending
 }
 
 // Schema implements [logical.Table].
 func (t *storedTable) Schema() table.Schema { return table.Schema{Columns: t.columns} }
+
+// PrimaryKey implements [bind.PrimaryKeyTable].
+func (t *storedTable) PrimaryKey() []int { return t.primary }
 
 // Properties implements [logical.Provider].
 func (*storedTable) Properties() table.Properties { return table.Properties{} }

@@ -224,3 +224,32 @@ func TestCancellation(t *testing.T) {
 	}
 	c.want("SELECT 1", "1")
 }
+
+func TestGroupByPrimaryKey(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	c := s.connect()
+	const query = `SELECT c.id, upper(name), count(r.n) FROM customers c LEFT JOIN rentals r ON r.customer = c.id
+		GROUP BY c.id HAVING city <> 'Rome' ORDER BY born`
+	c.exec(`CREATE TABLE customers (id int PRIMARY KEY, name text, city text, born int); CREATE TABLE rentals (customer int, n int, day int, PRIMARY KEY (customer, n));
+		INSERT INTO customers VALUES (1, 'a', 'Oslo', 3), (2, 'a', 'Bern', 2), (3, 'c', 'Rome', 1); INSERT INTO rentals VALUES (1, 1, 5), (1, 2, 6)`)
+	c.want(query, "2|A|0", "1|A|2")
+	c.exec("CREATE MATERIALIZED VIEW v AS " + query)
+	c = s.restart()
+	c.exec("UPDATE customers SET name = 'b' WHERE id = 1")
+	c.want("SELECT * FROM v", "1|B|2", "2|A|0")
+	c.want("VERIFY MATERIALIZED VIEW v")
+	c.want("SELECT day FROM rentals GROUP BY n, customer", "5", "6")
+	for _, ungrouped := range []string{"day FROM rentals GROUP BY customer", "day FROM rentals GROUP BY n", "day FROM customers, rentals GROUP BY id",
+		"name FROM customers GROUP BY ROLLUP (id)", "name FROM (SELECT * FROM customers) t GROUP BY id", "upper FROM v GROUP BY id"} {
+		c.fails("SELECT "+ungrouped, "42803", "must appear in GROUP BY")
+	}
+}
+
+func TestPaddedColumns(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec(`CREATE TABLE t (k character(5) PRIMARY KEY, c char(3) DEFAULT 'd  ', v varchar(3));
+		INSERT INTO t VALUES ('a    ', NULL, 'v '); INSERT INTO t (k) SELECT 'b '; INSERT INTO t (k) VALUES ('c');
+		INSERT INTO t (k) VALUES ('a ') ON CONFLICT (k) DO UPDATE SET c = 'x '; UPDATE t SET c = 'y ' WHERE k = 'c'`)
+	c.want("SELECT * FROM t", "a|x|v ", "b|d|null", "c|y|null")
+	c.fails("INSERT INTO t (k) VALUES ('c  ')", "23505", "duplicate key")
+}

@@ -289,8 +289,12 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 			return nil, operandMismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
 		}
 	}
+	// PostgreSQL converts a list of several values to real, although it compares one value as a double precision.
+	needsDouble := func(x logical.Expr) bool { return x.Type().Kind == table.Float64 || containsExpr[*logical.Column](x) }
 	if t.Kind == 0 {
 		t = table.Text.Of()
+	} else if all[0].Type().Kind == table.Float32 && len(e.List) > 1 && !slices.ContainsFunc(all[1:], needsDouble) {
+		t = table.Float32.Of()
 	}
 	if cannotEquate(t, all...) {
 		return nil, noEquality(e.Place, "in", all...)

@@ -42,6 +42,9 @@ func (p *binder) tableReference(f parse.From) (logical.Node, *scope, error) {
 	switch f := f.(type) {
 	case *parse.Table:
 		n, s, err := p.table(f)
+		if err == nil {
+			markPrimaryKey(n, s)
+		}
 		if err == nil && f.Alias.Name == "" {
 			for i := range s.names {
 				s.names[i].path = f.Name

@@ -49,6 +49,8 @@ type scopedColumn struct {
 	path []string
 	// shadowed indicates that the name refers to another column of the same table.
 	shadowed bool
+	// primary indicates a column of the primary key that its table enforces.
+	primary bool
 	table.Column
 }
 

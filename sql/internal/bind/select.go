@@ -154,6 +154,9 @@ func (sel *selection) addGrouping(
 	if err != nil {
 		return nil, nil, err
 	}
+	if sets == nil {
+		keys = s.withDependentColumns(keys, append(slices.Clip(sel.items), logical.Item{Expr: having}))
+	}
 	if len(sel.inner) > 0 {
 		var answers func(logical.Expr) logical.Expr
 		if n, answers, err = p.joinSubqueries(n, sel.inner, same); err != nil {

@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"strings"
+
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -76,7 +78,9 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 	case from.Kind == 0 || isNumber(from) && isNumber(t) && numeric[from.Kind] < numeric[t.Kind]:
 		text := ""
 		if from.Kind == 0 {
-			text = c.Value.Texts[0]
+			if text = c.Value.Texts[0]; isTime(t) && len(text) == len("20060102") && strings.Trim(text, "0123456789") == "" {
+				text = text[:4] + "-" + text[4:6] + "-" + text[6:]
+			}
 		} else {
 			text = c.Value.Text(from, 0)
 		}

@@ -22,6 +22,8 @@ type Input struct {
 	// Key is the unique key, if Unique is set.
 	Key                []int
 	Unique, AppendOnly bool
+	// Primary is the primary key of a table or a source, or nil.
+	Primary []int
 
 	job *Job
 }
@@ -42,6 +44,9 @@ func (*Input) Supports(table.Predicate) table.Support { return table.Unsupported
 
 // UniqueKey implements [physical.KeyedTable].
 func (in *Input) UniqueKey() ([]int, bool) { return in.Key, in.Unique }
+
+// PrimaryKey implements [bind.PrimaryKeyTable].
+func (in *Input) PrimaryKey() []int { return in.Primary }
 
 // Source adds a feed to the job.
 func (in *Input) Source(r table.ScanRequest) operator.Source[table.Chunk] {

@@ -249,8 +249,9 @@ func extractFromInterval(unit string, s table.Span) table.Number {
 	case "second":
 		return decimalOf(s.Micros%(60*second), 6)
 	case "epoch": // PostgreSQL counts 365.25 days to a year
-		days := int64(s.Months/12)*1461*day/4 + int64(s.Months%12)*30*day
-		return decimalOf(days+int64(s.Days)*day+s.Micros, 6)
+		seconds := int64(s.Months/12)*1461*(day/second)/4 + (int64(s.Months%12)*30+int64(s.Days))*(day/second)
+		epoch, _ := table.NumberOf(seconds).Add(decimalOf(s.Micros, 6)) // It has at most 23 digits.
+		return epoch
 	}
 	return table.NumberOf(0)
 }

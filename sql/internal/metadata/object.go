@@ -126,6 +126,8 @@ type Column struct {
 	Name    string `json:"name"`
 	Type    Type   `json:"type"`
 	NotNull bool   `json:"not_null,omitempty"`
+	// Padded indicates a column of a table that was declared as char(n). Its values are stored without trailing spaces.
+	Padded bool `json:"padded,omitempty"`
 	// Default is an expression, or "".
 	Default  string `json:"default,omitempty"`
 	Identity bool   `json:"identity,omitempty"`

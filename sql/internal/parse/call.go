@@ -55,7 +55,9 @@ func (p *parser) call() Expr {
 		if !p.take("all") {
 			c.Distinct = p.take("distinct")
 		}
-		c.Args = list(p, p.expr)
+		if c.Args = list(p, p.expr); p.tok.is("=>") {
+			p.failAt(p.tok, "pass the arguments by position", "is not supported in the arguments of this function")
+		}
 		if c.Name == "substring" && len(c.Args) == 1 {
 			p.substring(c)
 		}

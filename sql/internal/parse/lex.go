@@ -124,10 +124,10 @@ func (l *lexer) next() (token, *Error) {
 	case c == '\'':
 		t.kind = text
 		t.value, err = l.string(t.Place, '\'', false)
-	case (c == 'e' || c == 'E') && strings.HasPrefix(l.text[start+1:], "'"):
+	case (c|0x20 == 'e' || c|0x20 == 'n') && strings.HasPrefix(l.text[start+1:], "'"): // with escapes, or of national characters
 		l.at++
 		t.kind = text
-		t.value, err = l.string(t.Place, '\'', true)
+		t.value, err = l.string(t.Place, '\'', c|0x20 == 'e')
 	case c == '"' || c == '`':
 		t.kind = quoted
 		if t.value, err = l.string(t.Place, c, false); err == nil && t.value == "" {

@@ -433,3 +433,15 @@ select n, count(*) over (order by n range between 100 preceding and 5 following)
 select 3000000000::int
 ----
 line 1, column 18: a result is out of range for integer: cast 3000000000 to a wider type, or use TRY_CAST
+
+select d in (0.05, 0.1), d not in (0.05, 0.1), d in (0.05), d in (0.05, 0.1::double precision) from (values (0.05::real)) v (d)
+----
+true|false|false|false
+
+select N'it''s', '19970131'::date, date '1997-02-01' > '19970131', '19970131'::timestamp
+----
+it's|1997-01-31|true|1997-01-31 00:00:00
+
+select extract(epoch from interval '146120000 days'), extract(epoch from interval '-1 year -1 month 1.5 seconds')
+----
+12624768000000.000000|-34149598.500000

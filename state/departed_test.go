@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"testing"
 
@@ -101,5 +102,42 @@ func TestNewKeysAreNotLookedFor(t *testing.T) {
 		if d.gets < n/2 {
 			t.Errorf("%s: the disk was asked %d times: nothing had left", name, d.gets)
 		}
+	}
+}
+
+// A cache whose keys are replaced all the time must keep its probe sequences short.
+func TestEvictionLeavesNoLongRuns(t *testing.T) {
+	const keys, cached = 200_000, 24_000
+	hash, err := keyhash.For[int]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := NewCells[int, struct{}, int](registry{}, Descriptor{Name: "c"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, p := &mapDisk{m: map[string]string{}}, c.Resident().(*cells)
+	p.Mount(Mount{Disk: d, MaxParallelism: 4, KeyGroups: flow.KeyGroupRange{End: 4}})
+	longest := 0
+	for k := range keys {
+		if c.Put(hash(k), k, struct{}{}, k); p.t.n < cached {
+			continue
+		}
+		for _, s := range p.t.dir {
+			for run := range bytes.SplitSeq(s.tags, []byte{0}) {
+				longest = max(longest, len(run))
+			}
+		}
+		var flying []func()
+		for p.Cut(d.put(&flying, false), false); !p.Drain(cached); {
+		}
+		for _, f := range flying {
+			f()
+		}
+		p.Settled()
+		p.Evict(1)
+	}
+	if longest == 0 || longest > 1000 {
+		t.Errorf("the longest run has %d slots", longest)
 	}
 }

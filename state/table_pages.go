@@ -417,7 +417,9 @@ func (t *table) thin(p uint64, s *segment, n int) *segment {
 	if t.complete() {
 		pg.departed = departed{} // all that had left is here again
 	}
-	i := uint64(s.hand) & s.mask
+	// The odd stride visits every slot, and spreads the dropped entries over the segment. If they were adjacent, insertions would fill
+	// the other slots completely, and a probe would pass thousands of them.
+	i, stride := uint64(s.hand)&s.mask, s.mask*618/1000|1
 	dropped := 0
 	for steps := 2 * s.len(); steps > 0 && dropped < n; steps-- {
 		m := s.marks[i]
@@ -434,7 +436,7 @@ func (t *table) thin(p uint64, s *segment, n int) *segment {
 			s.setTag(i, 0)
 			dropped++
 		}
-		i = (i + 1) & s.mask
+		i = (i + stride) & s.mask
 	}
 	s.hand = uint32(i)
 	if dropped == 0 {

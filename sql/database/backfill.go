@@ -17,7 +17,7 @@ import (
 
 const (
 	// sliceBytes is how much of a backfill one epoch stores. It bounds the delay of the other changes.
-	sliceBytes = 1 << 20
+	sliceBytes = 256 << 10
 	// joinAfter is the duration of a round of catching up after which the rest is done in the loop.
 	joinAfter = 50 * time.Millisecond
 )

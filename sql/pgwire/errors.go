@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -71,4 +72,12 @@ func errorResponse(err error) *pgproto3.ErrorResponse {
 		r.Routine = "RevalidateCachedQuery" // JDBC and asyncpg look at this field.
 	}
 	return r
+}
+
+// reasonOf returns what a client is told when the context of its connection has ended.
+func reasonOf(ctx context.Context) *database.Error {
+	if e, ok := errors.AsType[*database.Error](context.Cause(ctx)); ok {
+		return e
+	}
+	return errShutdown
 }

@@ -108,8 +108,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// ServeConn serves one connection until the client leaves or ctx ends, and closes it. nc counts as encrypted if it is
-// a [*tls.Conn], or has a method Encrypted that returns true.
+// ServeConn serves one connection until the client leaves or ctx ends, and closes it. If the cause of ctx is a
+// [*database.Error], the client receives that. nc counts as encrypted if it is a [*tls.Conn], or has a method Encrypted
+// that returns true.
 func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 	c := &conn{server: s, net: nc, raw: nc, in: reader{budget: &s.large}}
 	c.life, c.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -122,14 +123,14 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 		}
 	}()
 	nc.SetDeadline(time.Now().Add(s.startupTimeout))
-	defer context.AfterFunc(ctx, func() { c.interrupt(errShutdown) })()
+	defer context.AfterFunc(ctx, func() { c.interrupt(reasonOf(ctx)) })()
 
 	err := c.start()
 	if err == nil {
 		err = c.serve()
 	}
 	if ctx.Err() != nil {
-		err = errShutdown
+		err = reasonOf(ctx)
 	} else if cause := context.Cause(c.life); cause != nil && !errors.Is(cause, errClosed) {
 		err = cause
 	}

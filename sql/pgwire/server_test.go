@@ -151,6 +151,23 @@ func TestDisconnectAndShutdown(t *testing.T) {
 	}
 }
 
+func TestClientReceivesCauseOfContext(t *testing.T) {
+	s, l := startServer(t, Options{}), must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	defer l.Close()
+	ctx, end := context.WithCancelCause(t.Context())
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer end(nil)
+	serving.Go(func() {
+		if nc, err := l.Accept(); err == nil {
+			s.ServeConn(ctx, nc)
+		}
+	})
+	c := connectRaw(t, "postgres://weir@"+l.Addr().String()+"/weir?sslmode=disable")
+	end(fatalf("28000", "revoked"))
+	c.expect("FATAL 28000 | closed")
+}
+
 // Messages that the watcher has read ahead are handled in order.
 func TestReadAhead(t *testing.T) {
 	s := startServer(t, Options{})

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/sql/database"
 	"github.com/weirflow/weir/sql/pgwire"
 )
 
@@ -17,7 +18,7 @@ import (
 type session struct {
 	Client
 	ctx context.Context
-	end context.CancelFunc
+	end context.CancelCauseFunc
 }
 
 type sessionKey struct{}
@@ -30,13 +31,16 @@ func serveSession(ctx context.Context, wire *pgwire.Server, conn net.Conn) {
 	if from := conn.RemoteAddr(); from != nil { // nil if the client has left already
 		s.From = from.String()
 	}
-	s.ctx, s.end = context.WithCancel(context.WithValue(ctx, sessionKey{}, s))
-	defer s.end()
+	s.ctx, s.end = context.WithCancelCause(context.WithValue(ctx, sessionKey{}, s))
+	defer s.end(nil)
 	wire.ServeConn(s.ctx, conn)
 }
 
 // recheckEvery is how long a session can outlast its token.
 const recheckEvery = time.Minute
+
+var errRevoked = &database.Error{Severity: "FATAL", Code: "57P01", Message: "terminating connection because its token is no longer valid",
+	Hint: "connect again with a valid token"}
 
 func (c *child) authenticate(ctx context.Context, _, password string) (readOnly bool, err error) {
 	s := sessionOf(ctx)
@@ -54,7 +58,7 @@ func (c *child) authenticate(ctx context.Context, _, password string) (readOnly 
 			case <-time.After(recheckEvery):
 			}
 			if now, err := c.ask(q); err != nil || now.Client != first.Client {
-				s.end()
+				s.end(errRevoked)
 			}
 		}
 	}()

@@ -56,6 +56,20 @@ func (s *pointStore) compactRange(start, end []byte) {
 	}
 }
 
+// excise removes eight key groups.
+func (s *pointStore) excise(from flow.KeyGroup) {
+	span := pebble.KeyRange{Start: appendPrefix(nil, from, 0), End: appendPrefix(nil, from+8, 0)}
+	if err := s.db.Excise(s.tb.Context(), span); err != nil {
+		s.tb.Fatal(err)
+	}
+	s.points.stale.Store(true)
+	for key := range s.model {
+		if key >= string(span.Start) && key < string(span.End) {
+			delete(s.model, key)
+		}
+	}
+}
+
 // compare looks up all keys, and returns how many the point reader left to Pebble.
 func (s *pointStore) compare(keys uint64) (left int) {
 	s.tb.Helper()
@@ -80,27 +94,16 @@ func TestPointReader(t *testing.T) {
 	s, r := newPointStore(t, 64<<20, vfs.NewMem()), rand.New(rand.NewPCG(1, 2))
 	left := 0
 	for step := range steps {
-		var err error
 		switch from := flow.KeyGroup(r.IntN(120)); r.IntN(8) {
 		case 0:
 			s.compactRange(appendPrefix(nil, from, 0), appendPrefix(nil, from+8, 0))
 		case 1:
-			span := pebble.KeyRange{Start: appendPrefix(nil, from, 0), End: appendPrefix(nil, from+8, 0)}
-			err = s.db.Excise(t.Context(), span)
-			s.points.stale.Store(true)
-			for key := range s.model {
-				if key >= string(span.Start) && key < string(span.End) {
-					delete(s.model, key)
-				}
-			}
+			s.excise(from)
 		default:
 			s.ingest(1+r.IntN(keys/3), func() (uint64, []byte) {
 				values := [][]byte{nil, {}, fmt.Append(nil, step), bytes.Repeat(fmt.Append(nil, step), r.IntN(100)+1)}
 				return r.Uint64N(keys), values[r.IntN(len(values))]
 			})
-		}
-		if err != nil {
-			t.Fatal(err)
 		}
 		left += s.compare(keys)
 	}
@@ -191,6 +194,33 @@ func TestAscendingLookupsReadEachBlockOnce(t *testing.T) {
 	}
 	if blocks := int64(states * keys * len(value) / blockSize); reads.Load() > 2*blocks || s.DiskLookups() != 2*states*keys {
 		t.Errorf("%d lookups made %d reads of about %d blocks", s.DiskLookups(), reads.Load(), blocks)
+	}
+}
+
+// A lookup continues from the previous one if its key is greater. The tables have two-level indexes, and then become virtual.
+func TestLookupsInAnyOrder(t *testing.T) {
+	const keys = 200_000
+	s, r := newPointStore(t, 64<<20, vfs.NewMem()), rand.New(rand.NewPCG(1, 2))
+	for layer := range 2 {
+		s.ingest(keys/4, func() (uint64, []byte) {
+			k := r.Uint64N(keys)
+			return k, [][]byte{nil, fmt.Appendf(nil, "%050d %d", k, layer), fmt.Appendf(nil, "%0200d", layer)}[r.IntN(3)]
+		})
+	}
+	for _, excised := range []flow.KeyGroup{40, 0, 120} {
+		d, group, row := &disk{s: s.Store}, uint64(0), uint64(0)
+		for range 40_000 {
+			if row += []uint64{0, 1, 1, 2, 7, 50, 300}[r.IntN(7)]; row > keys/128+10 {
+				group, row = (group+[]uint64{0, 1, 1, 30}[r.IntN(4)])%128, 0
+			}
+			key := pointKey(row*128 + group)
+			want := s.model[string(key)]
+			if got, ok := d.Get(flow.KeyGroup(group), key[prefixSize:]); ok != (want != nil) || !bytes.Equal(got, want) {
+				t.Fatalf("key %x is %.20q (%t), want %.20q; error: %v", key, got, ok, want, s.Err())
+			}
+		}
+		d.release()
+		s.excise(excised)
 	}
 }
 

@@ -27,6 +27,8 @@ const (
 	dataError   = "22000"
 )
 
+const datatypeMismatch = "42804"
+
 // errorAt returns an error at a position in the statement.
 func errorAt(at parse.Place, code, format string, args ...any) *parse.Error {
 	return parse.Errorf(at, "", format, args...).WithState(code)

@@ -72,7 +72,7 @@ func (w *worker) ingest() error {
 }
 
 // unreadable returns the errors of the sources whose own table or columns are the cause, so that the others of a job can continue without
-// them. If no source can be opened, the cause may be the connection, and it returns none. With exact, a wider integer type is a cause too.
+// them. If no source can be opened, the cause may be the connection, and only changed columns count. exact is for [checkSourceColumns].
 func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool) map[metadata.ID]*Error {
 	failures, r := map[metadata.ID]*Error{}, &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
 	open := func(o *metadata.Object) error {
@@ -82,15 +82,16 @@ func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool)
 		}
 		return n.Mask(err)
 	}
-	if len(members) == 1 && !canRefresh(members[0]) {
+	if len(members) == 1 && (!exact || members[0].Bounded || !canRefresh(members[0])) {
 		return failures
 	}
-	readable := slices.IndexFunc(members, func(o *metadata.Object) bool { return open(o) == nil })
+	errs := make([]error, len(members))
 	for i, o := range members {
-		if i == readable {
-			continue
-		}
-		err := open(o)
+		errs[i] = open(o)
+	}
+	readable := slices.Index(errs, nil)
+	for i, err := range errs {
+		o := members[i]
 		if changed, ok := errors.AsType[*Error](err); ok && changed.Code == datatypeMismatch {
 			failures[o.ID] = changed
 		} else if err != nil && readable >= 0 && open(members[readable]) == nil && open(o) != nil { // The connection works.
@@ -162,8 +163,6 @@ func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *meta
 	}
 	return q, checkSourceColumns(o, bound.Columns(), exact)
 }
-
-const datatypeMismatch = "42804"
 
 // checkSourceColumns returns an error if the columns that a connector has discovered cannot be stored in those of a source without loss.
 // Unless exact is set, it accepts a wider integer type: the job then fails on the first value that is out of range.

@@ -159,7 +159,12 @@ func (w *worker) retry(attempt func() error) {
 		if w.failing.Load() == nil { // It has worked in the meantime.
 			wait = 100 * time.Millisecond
 		}
-		w.setFailing(w.clientError(err))
+		failing := w.clientError(err)
+		if w.object.Kind == metadata.Sink && failing.Hint == "" && !isTemporary(err) {
+			failing.Hint = "the sink retries by itself; if its target can never accept a row, correct the data or the query, " +
+				"drop the sink and create it again"
+		}
+		w.setFailing(failing)
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
 		if sleep(w.ctx, wait) != nil {
 			return
@@ -183,8 +188,6 @@ func (w *worker) clientError(err error) *Error {
 	}
 	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
 		e.Hint = "instead of a start with --fresh, " + remedy
-	} else if w.object.Kind == metadata.Sink && e.Hint == "" && !isTemporary(err) {
-		e.Hint = "the sink retries by itself; if its target can never accept a row, correct the data or the query, and then " + remedy
 	}
 	return &e
 }

@@ -81,7 +81,10 @@ func (g group) Begin(ctx context.Context, members []int) error {
 		s := g.members[i].sink
 		t := &transaction{sink: s, session: c, shape: s.form.Load(), linked: linked}
 		if t.shape == nil {
-			if t.shape, err = s.look(ctx, c); err != nil {
+			if t.shape, err = s.look(ctx, c); err == nil {
+				err = s.keyCheck.Check(t.shape.table.String(), t.shape.key, g.members[i].log)
+			}
+			if err != nil {
 				return commitgroup.Attribute(i, failed(s, err))
 			}
 			s.form.Store(t.shape)

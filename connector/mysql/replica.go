@@ -250,10 +250,7 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 	if len(t.Key) > 0 {
 		parts = append(parts, "PRIMARY KEY ("+quotedAll(t.Names(t.Key))+")")
 	}
-	collation := "utf8mb4_0900_bin" // Keys that differ in case or in trailing spaces must stay distinct.
-	if d.about.mariadb {
-		collation = "utf8mb4_nopad_bin"
-	}
+	collation := exactCollation(d.about.mariadb) // Keys that differ in case or in trailing spaces must stay distinct.
 	doing := "creating table " + nameOf(t.Target).String()
 	if n.Schema != "" {
 		rows, err := d.ask(ctx, doing, "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = "+textOf(n.Schema))

@@ -81,7 +81,8 @@ type sink struct {
 	// changes says that records are changes.
 	changes   bool
 	staleRows resync.Policy
-	sqlSink   bool                  // the sink is a SQL table
+	sqlSink   bool // the sink is a SQL table
+	keyCheck  *dbrow.KeyCheck
 	form      atomic.Pointer[shape] // what the server has said of the table, until something goes wrong
 
 	testing struct {

@@ -24,7 +24,8 @@ type shape struct {
 	bits          []bool // the column has the type BIT
 	guarded       bool   // the table has unique indexes beside that of the keys
 	collated      bool   // a key column has strings
-	packet        int    // bytes that the server takes at once
+	key           []dbrow.KeyColumn
+	packet        int // bytes that the server takes at once
 }
 
 const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
@@ -38,7 +39,8 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 	}
 	of := "TABLE_SCHEMA = " + textOf(found.table.database) + " AND TABLE_NAME = " + textOf(found.table.table)
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE FROM information_schema.COLUMNS WHERE "+of)
+	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION, COLLATION_NAME"+
+		" FROM information_schema.COLUMNS WHERE "+of)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +54,9 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
-		found.collated = found.collated || found.textual[i] && slices.Contains(s.keys, f.Column)
+		if slices.Contains(s.keys, f.Column) {
+			found.collated, found.key = found.collated || found.textual[i], append(found.key, keyColumnOf(f.Column, rows[at], strings.Contains(c.GetServerVersion(), "MariaDB")))
+		}
 		found.binary[i] = !found.textual[i] && takesBytes(kind)
 		found.bits = append(found.bits, kind == "bit")
 	}
@@ -98,6 +102,29 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		return nil, fmt.Errorf("creating the commit marker table; if the user lacks the privilege, have an administrator run %s: %w", statement, err)
 	}
 	return found, nil
+}
+
+// keyColumnOf describes a key column from its row in the query of [sink.look].
+func keyColumnOf(name string, row []string, mariaDB bool) dbrow.KeyColumn {
+	kind, collation := row[1], row[6]
+	c := dbrow.KeyColumn{Name: name, Native: row[2], Type: typeOf(kind, row[2], row[3], row[4])}
+	c.TimeDigits, _ = strconv.Atoi(row[5]) // Other types have none.
+	if collation == "" || collation == "binary" {
+		return c
+	}
+	// The other binary collations ignore trailing spaces, and so does char with any collation.
+	if c.Native += " COLLATE " + collation; kind == "char" || !strings.HasSuffix(collation, "_nopad_bin") && !strings.HasSuffix(collation, "_0900_bin") {
+		c.ExactString = "varchar with COLLATE " + exactCollation(mariaDB)
+	}
+	return c
+}
+
+// exactCollation returns the collation in which only identical strings are equal.
+func exactCollation(mariaDB bool) string {
+	if mariaDB {
+		return "utf8mb4_nopad_bin"
+	}
+	return "utf8mb4_0900_bin"
 }
 
 // takesBytes reports whether columns of a type that is none for texts take bytes as they are. For a number x'31' is 49, and not 1.

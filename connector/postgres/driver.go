@@ -20,7 +20,7 @@ import (
 func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
+			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
 			t, of, err := open(ctx, d, d.Schema)
 			if err != nil {
 				return nil, err
@@ -135,6 +135,9 @@ func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], e
 	s.changes, s.record, s.sqlSink = len(s.keys) > 0, shape.Record, true
 	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
 		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
+	}
+	if s.keyCheck, err = dbrow.NewKeyCheck(d); err != nil {
+		return nil, err
 	}
 	s.records = func() recordsOf[flow.Change[connector.Row]] { return (&dbrow.Loader{Shape: shape}).Load }
 	return s, nil

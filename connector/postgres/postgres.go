@@ -84,6 +84,7 @@ type options struct {
 	changes   bool
 	staleRows resync.Policy
 	sqlSink   bool // the sink is a SQL table
+	keyCheck  *dbrow.KeyCheck
 	replica   bool // it is the target of a replication
 
 	testing struct {

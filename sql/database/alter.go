@@ -235,15 +235,22 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 		}))
 	case o.Kind == metadata.MaterializedView: // It is always current.
 		return failureOf(r.catalog, o)
+	case o.Kind == metadata.Sink:
+		return r.refreshSink(s.Place, o)
 	case !o.HasConnector():
-		return errorAt(s.Place, "0A000", "only a materialized view or a source can be refreshed")
+		return errorAt(s.Place, "0A000", "only a materialized view, a source or a sink can be refreshed")
 	case o.Storage == 0: // Each query reads it.
 		return nil
 	case o.Ready && !o.Bounded && sharingOptions[o.Option("connector")] == "":
 		return errorAt(s.Place, "0A000", "%s has no snapshot to read again", r.catalog.Describe(o)).Instead("refresh only bounded and CDC sources")
 	}
-	return r.build(o.Storage, update(o.ID, func(_ *metadata.Catalog, source *metadata.Object) error {
-		source.Resnapshot, source.Failure = source.Ready, nil
+	return r.resnapshot(o)
+}
+
+// resnapshot restarts the job of a source or a sink with empty state.
+func (r *resolver) resnapshot(o *metadata.Object) error {
+	return r.build(o.Storage, update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
+		o.Resnapshot, o.Failure = o.Ready || o.Kind == metadata.Sink, nil
 		return nil
 	}))
 }

@@ -13,13 +13,13 @@ import (
 var errSuperseded = Errorf("55000", "another statement has dropped or replaced the object before its backfill was complete")
 
 // awaitBuilds waits until the versions that a committed transaction has created are ready. If one fails or the client gives up, what an
-// implicit transaction has created and is not ready is removed again.
-func (c *Conn) awaitBuilds(ctx context.Context, t *transaction) error {
+// implicit transaction has created and is not ready is removed again. began is when the commit began.
+func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time) error {
 	for i, storage := range t.builds {
 		if o, _ := t.catalog.Stored(storage); o == nil { // The transaction has dropped it itself.
 			continue
 		}
-		err := c.d.awaitBuild(ctx, storage)
+		err := c.d.awaitBuild(ctx, storage, began)
 		if err == nil {
 			continue
 		}
@@ -54,12 +54,8 @@ func abandon(builds []metadata.ID) edit {
 	}
 }
 
-func (d *database) awaitBuild(ctx context.Context, storage metadata.ID) error {
+func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began time.Time) error {
 	errPoll := errors.New("the job is looked at again")
-	var earlier *Error // An attempt from before the statement does not count.
-	if _, v := d.catalog().Stored(storage); v != nil {
-		earlier = cmp.Or(d.workerOf(v), &worker{}).failing.Load()
-	}
 	for {
 		// A new snapshot of a source that is ready fails without a change of the catalog.
 		polling, cancel := context.WithTimeoutCause(ctx, 200*time.Millisecond, errPoll)
@@ -71,8 +67,14 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID) error {
 			case v.Failure != nil && !v.Ready:
 				return false, Errorf(v.Failure.SQLState, "the backfill of %s has failed: %s", s.catalog.Describe(o), v.Failure.Message)
 			case v.Resnapshot:
-				if failing := cmp.Or(d.workerOf(v), &worker{}).failing.Load(); failing != nil && failing != earlier {
-					return false, Errorf(failing.Code, "%s keeps its rows, and keeps trying to read them again: %v", s.catalog.Describe(o), failing)
+				w := cmp.Or(d.workerOf(v), &worker{})
+				recent := w.failedAttempt.Load() >= began.UnixNano() // An attempt from before the statement does not count.
+				if failing := w.failing.Load(); failing != nil && recent {
+					what := "keeps its rows, and keeps trying to read them again"
+					if o.Kind == metadata.Sink {
+						what = "keeps trying to write its rows again"
+					}
+					return false, Errorf(failing.Code, "%s %s: %v", s.catalog.Describe(o), what, failing)
 				}
 			}
 			return v.Ready && !v.Resnapshot, nil

@@ -229,6 +229,7 @@ func (c *Conn) commit(ctx context.Context) error {
 	t := c.txn
 	c.closeCursors(false)
 	c.txn, c.settings = nil, t.initial
+	began := time.Now()
 	if err := t.commit(ctx); err != nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (c *Conn) commit(ctx context.Context) error {
 	for _, notice := range t.notices {
 		c.notify("NOTICE", "00000", "%s", notice)
 	}
-	return c.awaitBuilds(ctx, t)
+	return c.awaitBuilds(ctx, t, began)
 }
 
 // transactionControl runs BEGIN, COMMIT and the like.

@@ -13,9 +13,6 @@ import (
 // keyOption lists the primary key of a sink's target, where that is not the key of what the sink reads.
 const keyOption = "primary-key"
 
-// deletingConnectors have the option 'stale-rows'.
-var deletingConnectors = []string{"postgres", "mysql", "iceberg", "delta"}
-
 func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	o, err := r.newObject(s.Place, metadata.Sink, s.Name, false, s.IfNotExists)
 	if o == nil {

@@ -27,8 +27,6 @@ const (
 	dataError   = "22000"
 )
 
-const datatypeMismatch = "42804"
-
 // errorAt returns an error at a position in the statement.
 func errorAt(at parse.Place, code, format string, args ...any) *parse.Error {
 	return parse.Errorf(at, "", format, args...).WithState(code)
@@ -117,12 +115,12 @@ func describeViolation(err error, o *metadata.Object, v *metadata.Version) error
 	}
 	key := fmt.Sprintf("(%s)=(%s)", strings.Join(names, ", "), strings.Join(values, ", "))
 	switch {
-	case violation.Missing && o.HasConnector() && canRefresh(o):
-		return Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key).
-			WithHint("a change that was not captured, such as a skipped cascade, has changed the row; run REFRESH SOURCE %s", parse.QuoteName(o.Name))
 	case violation.Missing:
-		return Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key).
-			WithHint("read the changelog from its beginning, or declare a primary key")
+		e := Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key)
+		if o.HasConnector() && canRefresh(o) {
+			return e.WithHint("a change that was not captured, such as a skipped cascade, has changed the row; run REFRESH SOURCE %s", parse.QuoteName(o.Name))
+		}
+		return e.WithHint("read the changelog from its beginning, or declare a primary key")
 	case o.Kind != metadata.Table:
 		return Errorf("23505", "%s has received two rows with the key %s", o.Name, key)
 	}

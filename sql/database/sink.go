@@ -27,6 +27,37 @@ func commitInterval(o *metadata.Object) (time.Duration, error) {
 	return cmp.Or(interval, time.Second), err
 }
 
+// keyCheckOption is the option by which the sinks of keyCheckConnectors check the key of their table. A standalone job only warns by default.
+const keyCheckOption = "inexact-key"
+
+var keyCheckConnectors = []string{"postgres", "mysql"}
+
+// deletingConnectors have the option 'stale-rows'.
+var deletingConnectors = []string{"postgres", "mysql", "iceberg", "delta"}
+
+// canRewrite reports whether a sink can write its whole result again, and delete the other rows of its target.
+func (d *database) canRewrite(o *metadata.Object) bool {
+	t, err := d.definitionOf(o)
+	return err == nil && len(t.Key) > 0 && slices.Contains(deletingConnectors, o.Option("connector"))
+}
+
+// refreshSink makes a sink discard its position and the changes that it has not written, and write its whole result again.
+func (r *resolver) refreshSink(at parse.Place, o *metadata.Object) error {
+	if !r.d.canRewrite(o) {
+		return errorAt(at, "0A000", "%s cannot replace the rows of its target, which is not a PostgreSQL, MySQL, Iceberg or Delta Lake table with a key",
+			r.catalog.Describe(o)).Instead("drop the sink, empty its target, and create the sink again")
+	}
+	for _, id := range o.Inputs {
+		if err := failureOf(r.catalog, r.catalog.Get(id)); err != nil {
+			return err
+		}
+	}
+	if r.warnAboutInputs(&o.Version, nil); o.Option("stale-rows") == "keep" {
+		r.conn.notify("WARNING", "01000", "with 'stale-rows' = 'keep', the rows whose deletion %s has not written remain in its target", r.catalog.Describe(o))
+	}
+	return r.resnapshot(o)
+}
+
 // warnIfMoved tells the client what a change of the options of an object means, if that is a sink.
 func (r *resolver) warnIfMoved(o *metadata.Object) {
 	if o.Kind == metadata.Sink {
@@ -44,6 +75,9 @@ func (r *resolver) prepareSink(ctx context.Context, o *metadata.Object, options 
 	}
 	target := *o
 	target.Options = slices.DeleteFunc(slices.Clone(o.Options), func(option metadata.Option) bool { return option.Key == intervalOption })
+	if slices.Contains(keyCheckConnectors, o.Option("connector")) && o.Option(keyCheckOption) == "" {
+		target.Options = append(target.Options, metadata.Option{Key: keyCheckOption, Value: "fail"})
+	}
 	t, err := r.d.definitionOf(&target)
 	if err != nil {
 		return nil, nil, err
@@ -86,7 +120,10 @@ func (w *worker) runSink(s *snapshot) (err error) {
 	ctx, ended := context.WithCancel(w.ctx)
 	defer ended()
 	checkpointed := make(chan struct{}, 1)
-	job, options := &dataflow.Job{Ended: ended, Checkpointed: func() { signal(checkpointed) }}, w.jobOptions(false)
+	job := &dataflow.Job{Ended: ended, Checkpointed: func() { signal(checkpointed) }, Snapshot: w.d.canRewrite(w.object)}
+	_, stored := s.catalog.Stored(w.version.Storage)
+	fresh := stored != nil && stored.Resnapshot
+	options := w.jobOptions(fresh)
 	n, prepared, err := w.d.jobResolver(s, job).prepareSink(w.ctx, w.object, options)
 	if err != nil {
 		return err
@@ -109,7 +146,7 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		case ok:
 			w.held.Store(position)
 			err = s.replay(ctx, v.Inputs, position, push, nil)
-		case v.Ready:
+		case v.Ready && !fresh:
 			return errNoCheckpoint // Starting again would repeat rows.
 		default:
 			err = w.pushRows(s, push, job.Drain)
@@ -117,8 +154,9 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		if err == nil {
 			err = commitSink(ctx, job, s.epoch, checkpointed)
 		}
-		if err == nil && !v.Ready {
-			err = w.d.editVersion(ctx, v.Storage, func(v *metadata.Version) { v.Ready = true })
+		if err == nil && (!v.Ready || fresh) {
+			err = w.d.editVersion(ctx, v.Storage, func(v *metadata.Version) { v.Ready, v.Resnapshot = true, v.Resnapshot && !fresh })
+			fresh = false
 		}
 		if err != nil {
 			return err

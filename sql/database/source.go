@@ -92,7 +92,7 @@ func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool)
 	readable := slices.Index(errs, nil)
 	for i, err := range errs {
 		o := members[i]
-		if changed, ok := errors.AsType[*Error](err); ok && changed.Code == datatypeMismatch {
+		if changed, ok := errors.AsType[*Error](err); ok && changed.Code == parse.DatatypeMismatch {
 			failures[o.ID] = changed
 		} else if err != nil && readable >= 0 && open(members[readable]) == nil && open(o) != nil { // The connection works.
 			failures[o.ID] = jobError(inPhase(err, bindError))
@@ -180,7 +180,7 @@ func checkSourceColumns(o *metadata.Object, discovered []table.Column, exact boo
 		default:
 			now = fmt.Sprintf("has the type %s now, instead of %s", discovered[i].Type.Declaration(), stored.Type.Declaration())
 		}
-		return Errorf(datatypeMismatch, "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
+		return Errorf(parse.DatatypeMismatch, "the column %s that %s reads %s", parse.QuoteName(stored.Name), o.Name, now).
 			WithHint("undo that change; or create another source, and move the views to it with CREATE OR REPLACE MATERIALIZED VIEW")
 	}
 	return nil

@@ -29,6 +29,8 @@ type worker struct {
 
 	// held is the epoch after which the worker may need the changes in its logs.
 	held atomic.Uint64
+	// failedAttempt is when the attempt began whose error is in failing. It is stored after that.
+	failedAttempt atomic.Int64
 	// These are for monitoring.
 	failing                                   atomic.Pointer[Error]
 	recovering                                atomic.Bool
@@ -152,6 +154,7 @@ const maxBackoff = 10 * time.Second
 func (w *worker) retry(attempt func() error) {
 	defer w.setFailing(nil)
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, maxBackoff) {
+		began := time.Now()
 		err := attempt()
 		if w.d.checkFenced(err); err == nil || w.ctx.Err() != nil {
 			return
@@ -161,10 +164,11 @@ func (w *worker) retry(attempt func() error) {
 		}
 		failing := w.clientError(err)
 		if w.object.Kind == metadata.Sink && failing.Hint == "" && !isTemporary(err) {
-			failing.Hint = "the sink retries by itself; if its target can never accept a row, correct the data or the query, " +
-				"drop the sink and create it again"
+			failing.Hint = "the sink retries by itself, and ALTER SINK … SET changes its options; if its target can never accept a row, " +
+				"correct the data or the view, and " + w.restartRemedy()
 		}
 		w.setFailing(failing)
+		w.failedAttempt.Store(began.UnixNano())
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
 		if sleep(w.ctx, wait) != nil {
 			return
@@ -175,6 +179,14 @@ func (w *worker) retry(attempt func() error) {
 // freshStart matches the advice of a connector to start its job with empty state.
 var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scratch |with empty state |with )\(?--fresh\)?`)
 
+// jobDetails matches the parts of an error that a client cannot use: the steps of the engine, its records as Go values, and the advice to
+// skip a checkpoint, with which a target would differ from its view for ever.
+var jobDetails = regexp.MustCompile(strings.Join([]string{
+	`discovering splits: `, `hybrid: phase \d+: `, `committing checkpoint \d+(?: of "[^"]*")?: `, `reading the staged file "[^"]*": `,
+	`record \d+ of this subtask: `, `; at record \d+ of this subtask's input: .*`,
+	`, and restart the job \(commit markers .*`, `(?:\. No rows of this checkpoint were written; t|\. T)o resume without .*`,
+}, "|"))
+
 // clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
 func (w *worker) clientError(err error) *Error {
 	e, name := *jobError(err), w.catalog.QualifiedName(w.object)
@@ -182,14 +194,24 @@ func (w *worker) clientError(err error) *Error {
 		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
 			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
 	}
-	remedy := fmt.Sprintf("drop %s and create it again", name)
-	if w.object.HasConnector() && canRefresh(w.object) {
-		remedy = "run REFRESH SOURCE " + name
-	}
+	remedy := w.restartRemedy()
+	e.Message = jobDetails.ReplaceAllLiteralString(e.Message, "")
 	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
 		e.Hint = "instead of a start with --fresh, " + remedy
 	}
 	return &e
+}
+
+// restartRemedy says how the job of a source or a sink is started with empty state.
+func (w *worker) restartRemedy() string {
+	switch name := w.catalog.QualifiedName(w.object); {
+	case w.object.HasConnector() && canRefresh(w.object):
+		return "run REFRESH SOURCE " + name
+	case w.object.Kind == metadata.Sink && w.d.canRewrite(w.object):
+		return "run REFRESH SINK " + name
+	default:
+		return "drop " + name + " and create it again"
+	}
 }
 
 func (w *worker) setFailing(err *Error) {

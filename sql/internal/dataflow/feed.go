@@ -87,8 +87,8 @@ type feed struct {
 const feedSplit = "changes"
 
 // Info implements [operator.Source].
-func (*feed) Info() operator.SourceInfo {
-	return operator.SourceInfo{Kind: "relation", Unbounded: true, Assign: operator.AssignSpread}
+func (f *feed) Info() operator.SourceInfo {
+	return operator.SourceInfo{Kind: "relation", Unbounded: true, Assign: operator.AssignSpread, Snapshot: f.input.job.Snapshot}
 }
 
 // Enumerator implements [operator.Source].

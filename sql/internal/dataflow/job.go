@@ -31,6 +31,8 @@ import (
 type Job struct {
 	// Checkpointed, if set, is called when a checkpoint of the job is complete, and Ended when the job has ended. They must not block.
 	Checkpointed, Ended func()
+	// Snapshot tells the job's sink that a start from empty state writes the whole result; see operator.SourceInfo.
+	Snapshot bool
 
 	feeds []*feed
 	job   host.Job

@@ -105,7 +105,7 @@ type Version struct {
 	Lookups int `json:"lookups,omitempty"`
 	// Job names the job of a source, which the tables of one upstream database share.
 	Job string `json:"job,omitempty"`
-	// Resnapshot indicates that a source must read its whole table again.
+	// Resnapshot indicates that a source must read its whole table again, or that a sink must write its whole result again.
 	Resnapshot bool `json:"resnapshot,omitempty"`
 
 	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.

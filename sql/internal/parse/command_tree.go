@@ -180,7 +180,7 @@ type (
 		Name []string
 		Text string
 	}
-	// Refresh is REFRESH MATERIALIZED VIEW or REFRESH SOURCE. Full is REFRESH … FULL.
+	// Refresh is REFRESH MATERIALIZED VIEW, SOURCE or SINK. Full is REFRESH … FULL.
 	Refresh struct {
 		Place
 		Kind ObjectKind

@@ -1,0 +1,106 @@
+package dbrow
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
+)
+
+// InexactKeyOption is the SQL table option that says what a sink does if its table can take two different keys for one.
+const InexactKeyOption = "inexact-key"
+
+// KeyColumn describes a key column of a sink's table.
+type KeyColumn struct {
+	Name string
+	// Native is the column's type as the server names it, and Type is the nearest type of SQL.
+	Native string
+	Type   table.Type
+	// TimeDigits is the number of fractional digits of a second that a time column stores.
+	TimeDigits int
+	// ExactString is set if different strings can be equal in the column. It is a type in which they cannot.
+	ExactString string
+}
+
+// KeyCheck detects a table whose key is inexact: it ignores case, accents or trailing spaces, or it rounds. The rows of
+// keys that differ only in these respects would overwrite and delete each other. A nil KeyCheck accepts any table.
+type KeyCheck struct {
+	schema table.Schema
+	fails  bool
+	warned sync.Once
+}
+
+// NewKeyCheck returns the check that the options of a SQL table call for.
+func NewKeyCheck(d *connector.Definition) (*KeyCheck, error) {
+	var check *KeyCheck
+	switch value := d.Option(InexactKeyOption); {
+	case !slices.Contains([]string{"", "warn", "fail", "accept"}, value):
+		return nil, &connector.OptionError{Option: InexactKeyOption, Reason: fmt.Sprintf("is %q, but must be 'fail', 'warn' or 'accept'", value)}
+	case value != "accept" && len(d.Schema.Key) > 0:
+		check = &KeyCheck{schema: d.Schema, fails: value == "fail"}
+	}
+	return check, nil
+}
+
+// Check returns an error, or logs a warning once, if one of the key columns of a table is inexact.
+func (k *KeyCheck) Check(name string, key []KeyColumn, log *slog.Logger) error {
+	if k == nil {
+		return nil
+	}
+	for _, c := range key {
+		cause, exact := c.inexact(k.schema.Columns[k.schema.Find(c.Name)].Type)
+		if cause == "" {
+			continue
+		}
+		text := fmt.Sprintf("the key column %q of table %s has the type %s, which %s, so the rows of different keys could overwrite and delete "+
+			"each other. Change the column to %s; or, if no two keys differ only in that respect, set the option '%s' = 'accept'",
+			c.Name, name, c.Native, cause, exact, InexactKeyOption)
+		if k.fails {
+			return &flow.Failure{Domain: flow.DomainUser, Message: text}
+		}
+		k.warned.Do(func() { log.Warn(text) })
+	}
+	return nil
+}
+
+// Floating-point types preserve this many decimal digits.
+const (
+	float32Digits = 6
+	float64Digits = 15
+)
+
+// inexact says how the column takes different values of a type for one, and which type would not. cause is "" if it does not.
+func (c KeyColumn) inexact(from table.Type) (cause, exact string) {
+	times := []table.Kind{table.Timestamp, table.Instant, table.TimeOfDay, table.Interval}
+	switch {
+	case c.ExactString != "" && slices.Contains([]table.Kind{table.Text, table.Bytes, table.JSON}, from.Kind):
+		return "ignores case, accents or trailing spaces", c.ExactString
+	case slices.Contains(times, from.Kind) && (c.Type.Kind == table.Date || slices.Contains(times, c.Type.Kind) && c.TimeDigits < 6):
+		return "rounds times", "a type with a precision of 6 digits"
+	case rounds(from, c.Type):
+		return "rounds values of the type " + from.String(), "that type"
+	}
+	return "", ""
+}
+
+// rounds reports whether a numeric type rounds some values of another.
+func rounds(from, to table.Type) bool {
+	digits, numeric := map[table.Kind]int{table.Int16: 5, table.Int32: 10, table.Int64: 19, table.Decimal: from.Digits,
+		table.Float32: 0, table.Float64: 0}[from.Kind]
+	unbounded := digits == 0 // It can have any scale.
+	switch to.Kind {
+	case table.Int16, table.Int32, table.Int64:
+		return numeric && (unbounded || from.Scale > 0)
+	case table.Decimal:
+		return numeric && to.Digits > 0 && (unbounded || from.Scale > to.Scale)
+	case table.Float32:
+		return numeric && from.Kind != table.Float32 && (unbounded || digits > float32Digits)
+	case table.Float64:
+		return numeric && from.Kind != table.Float32 && from.Kind != table.Float64 && (unbounded || digits > float64Digits)
+	}
+	return false
+}

@@ -1,0 +1,131 @@
+//go:build integration
+
+package database
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/connector/delta"
+	"github.com/weirflow/weir/connector/iceberg"
+	"github.com/weirflow/weir/connector/mysql"
+	"github.com/weirflow/weir/connector/postgres"
+)
+
+func withTargets(o *Options) {
+	o.Drivers = append(o.Drivers, postgres.Driver(), mysql.Driver(), iceberg.Driver(), delta.Driver())
+}
+
+// newTarget creates a table, and returns its name and the options that write it.
+func newTarget(t *testing.T, u upstream, columns string) (name, options string) {
+	name = fmt.Sprint("target_", rand.Uint32())
+	u.do("CREATE TABLE " + name + " (" + columns + ")")
+	t.Cleanup(func() { u.do("DROP TABLE " + name) })
+	return name, fmt.Sprintf("connector = '%s', url = '%s', table = '%s'", u.connector, u.url, name)
+}
+
+func TestSinkRefusesInexactKey(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		const collated, times, numbers = "ignores case, accents or trailing spaces", "rounds times", "rounds values"
+		cases := [][3]string{{"text", "char(5)", collated}, {"numeric(6, 3)", "decimal(6, 2)", numbers}, {"numeric(6, 3)", "decimal(9, 4)", ""},
+			{"timestamp", "date", times}}
+		if u.connector == "mysql" {
+			cases = append(cases, [][3]string{{"text", "varchar(5)", collated}, {"text", "varchar(5) COLLATE utf8mb4_bin", collated},
+				{"text", "varchar(5) COLLATE utf8mb4_nopad_bin", ""}, {"bytea", "varbinary(5)", ""}, {"int", "varchar(5)", ""},
+
+				{"timestamp", "datetime", times}, {"timestamp", "datetime(6)", ""}}...)
+		} else {
+			cases = append(cases, [][3]string{{"text", "varchar(5)", ""}, {"timestamp", "timestamp(3)", times}, {"timestamp", "timestamp", ""}}...)
+		}
+		c := newTestServer(t, withTargets).connect()
+		for _, tc := range cases {
+			_, options := newTarget(t, u, "k "+tc[1]+" PRIMARY KEY, n int")
+			c.exec("CREATE TABLE t (k " + tc[0] + " PRIMARY KEY, n int)")
+			create := "CREATE SINK s FROM t WITH (" + options
+			if tc[2] != "" {
+				c.fails(create+")", dataError, tc[2])
+				c.exec("CREATE TABLE target (k " + tc[0] + ", n int, PRIMARY KEY (k) NOT ENFORCED) WITH (" + options + ")")
+				c.fails("CREATE SINK s INTO target FROM t", dataError, tc[2])
+				c.exec("DROP TABLE target")
+				create += ", 'inexact-key' = 'accept'"
+			}
+			c.exec(create + ")")
+			if tc[0] == "text" && tc[2] == "" {
+				c.exec("CREATE TABLE target (k text, n int) WITH (" + options + ")")
+				c.exec("INSERT INTO t VALUES ('a', 1), ('A', 2), ('a ', 3), ('á', 4)")
+				c.eventually("SELECT count(*) FROM target", "4")
+				c.exec("DELETE FROM t WHERE n IN (2, 3)")
+				c.eventually("SELECT k FROM target", "a", "á")
+				c.exec("DROP TABLE target")
+			}
+			c.exec("DROP TABLE t CASCADE")
+		}
+	})
+}
+
+func TestRefreshSink(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		name, options := newTarget(t, u, "k int PRIMARY KEY, n bigint")
+		s := newTestServer(t, withTargets)
+		c := s.connect()
+		c.exec(`CREATE TABLE t (k int); INSERT INTO t VALUES (1), (2), (3);
+			CREATE MATERIALIZED VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY k; CREATE TABLE target WITH (` + options + ")")
+		c.exec("CREATE SINK s FROM v WITH (" + options + ", 'commit-interval' = '10 ms')")
+		stops := func(cause string) {
+			t.Helper()
+			c.eventually("SELECT state, error LIKE '%"+cause+"%REFRESH SINK %s%' FROM weir_catalog.objects WHERE name = 's'", "retrying|true")
+		}
+		repairs := func(rows ...string) {
+			t.Helper()
+			c.exec("REFRESH SINK s")
+			c.want("SELECT * FROM target ORDER BY k", rows...)
+			c.eventually("SELECT state FROM weir_catalog.objects WHERE name = 's'", "ready")
+		}
+
+		u.do("TRUNCATE " + name)
+		c.exec("INSERT INTO t VALUES (4)")
+		stops("is empty")
+		c.want("SELECT count(*) FROM target", "0")
+		repairs("1|1", "2|1", "3|1", "4|1")
+
+		// The deletion is among the changes that the statement discards.
+		c.exec("INSERT INTO t VALUES (NULL); DELETE FROM t WHERE k = 1")
+		stops("")
+		if e := c.fails("REFRESH SINK s", dataError, "keeps trying to write its rows again"); strings.Contains(e.Message, "commit marker") ||
+			strings.Contains(e.Message, "{Row:") {
+			t.Errorf("the error has details of the job: %v", e)
+		}
+		c = s.restart()
+		c.exec("DELETE FROM t WHERE k IS NULL")
+		repairs("2|1", "3|1", "4|1")
+
+		u.do("INSERT INTO " + name + " VALUES (9, 9)")
+		c.fails("REFRESH SINK s", dataError, "stale-rows")
+		c.want("SELECT count(*) FROM target", "4")
+		c.exec("ALTER SINK s SET ('stale-rows' = 'delete')")
+		repairs("2|1", "3|1", "4|1")
+
+		c = s.restart()
+		c.exec("UPDATE t SET k = 2 WHERE k = 3")
+		c.eventually("SELECT * FROM target", "2|2", "4|1")
+	})
+}
+
+func TestRefreshLakeSink(t *testing.T) {
+	for _, connector := range []string{"iceberg", "delta"} {
+		t.Run(connector, func(t *testing.T) {
+			c := newTestServer(t, withTargets).connect()
+			options := func() string { return fmt.Sprintf("connector = '%s', path = '%s'", connector, t.TempDir()) }
+			keyed := options()
+			c.exec("CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE TABLE log (k int) APPEND ONLY")
+			c.exec("CREATE SINK s FROM t WITH (" + keyed + ", 'commit-interval' = '1 h'); CREATE SINK appends FROM log WITH (" + options() + ")")
+			c.exec("UPDATE t SET k = 3 WHERE k = 1")
+			c.exec("REFRESH SINK s")
+			c.exec("CREATE TABLE target WITH (" + keyed + ")")
+			c.want("SELECT k FROM target ORDER BY k", "2", "3")
+			c.fails("REFRESH SINK appends", "0A000", "cannot replace the rows")
+		})
+	}
+}

@@ -149,7 +149,7 @@ func (r *resolver) columnOf(ctx context.Context, c *parse.ColumnDefinition) (col
 		return column, errorAt(c.Place, "0A000", "a table without a connector cannot have the computed column %s", c.Name).Instead("compute it in a view")
 	}
 	column = metadata.Column{Name: c.Name, NotNull: c.NotNull, Identity: c.Identity, Always: c.Always}
-	column.Padded = slices.Contains([]string{"char", "character", "bpchar"}, c.Type.Name)
+	column.Padded = c.Type.IsPadded()
 	if kind := serialTypes[c.Type.Name]; kind != 0 {
 		column.Type.Kind, column.Identity = kind, true
 	} else if column.Type.Type, err = typeOf(c.Type); err != nil {

@@ -18,7 +18,7 @@ func isString(t table.Type) bool { return t.Kind == 0 || t.Kind == table.Text }
 func (s *scope) postgresCast(e *parse.Cast, x logical.Expr) (none logical.Expr, _ error) {
 	name, args := e.Type.Name, e.Type.Args
 	inDatabase := s.p != nil && s.p.inDatabase()
-	padded := name == "char" || name == "character" || name == "bpchar"
+	padded := e.Type.IsPadded()
 	switch system := logical.SystemTypeNamed(name); {
 	case e.Stored:
 	case system.IsAlias() && s.udf(name+"in") != nil && !e.Try:

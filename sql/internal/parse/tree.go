@@ -225,6 +225,9 @@ type Type struct {
 	Fields []Field // the fields of a row, the element of an array, or the key and value of a map
 }
 
+// IsPadded reports whether the type is char(n), whose trailing spaces are insignificant.
+func (t *Type) IsPadded() bool { return t.Name == "char" || t.Name == "character" || t.Name == "bpchar" }
+
 // Field is a field of a row type.
 type Field struct {
 	Name string

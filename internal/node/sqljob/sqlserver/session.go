@@ -2,6 +2,7 @@ package sqlserver
 
 import (
 	"context"
+	"errors"
 	"net"
 	"regexp"
 	"strings"
@@ -39,8 +40,11 @@ func serveSession(ctx context.Context, wire *pgwire.Server, conn net.Conn) {
 // recheckEvery is how long a session can outlast its token.
 const recheckEvery = time.Minute
 
-var errRevoked = &database.Error{Severity: "FATAL", Code: "57P01", Message: "terminating connection because its token is no longer valid",
-	Hint: "connect again with a valid token"}
+// unconfirmed returns the error that ends a session whose token the agent has not accepted again.
+func unconfirmed(cause error) error {
+	return &database.Error{Severity: "FATAL", Code: "57P01", Message: "terminating connection because its token could not be confirmed: " + cause.Error(),
+		Hint: "connect again with a valid token"}
+}
 
 func (c *child) authenticate(ctx context.Context, _, password string) (readOnly bool, err error) {
 	s := sessionOf(ctx)
@@ -57,8 +61,10 @@ func (c *child) authenticate(ctx context.Context, _, password string) (readOnly 
 				return
 			case <-time.After(recheckEvery):
 			}
-			if now, err := c.ask(q); err != nil || now.Client != first.Client {
-				s.end(errRevoked)
+			if now, err := c.ask(q); err != nil {
+				s.end(unconfirmed(err))
+			} else if now.Client != first.Client {
+				s.end(unconfirmed(errors.New("its name or role has changed")))
 			}
 		}
 	}()

@@ -3,6 +3,7 @@ package base
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/flow"
@@ -106,9 +107,10 @@ func (in *sortedInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		}
 		in.watchPause()
 	}
-	in.hashes = HashRecords(b.Values, in.hashes[:0])
+	in.hashes = slices.Grow(in.hashes[:0], b.Len())
+	hashes := operator.HashesOf(b, HashRecords, in.hashes)
 	for i, r := range b.Values {
-		in.key = binary.BigEndian.AppendUint16(in.key[:0], uint16(flow.KeyGroupOf(in.hashes[i], in.ctx.MaxParallelism)))
+		in.key = binary.BigEndian.AppendUint16(in.key[:0], uint16(flow.KeyGroupOf(hashes[i], in.ctx.MaxParallelism)))
 		in.key = binary.BigEndian.AppendUint64(rowenc.AppendText(append(in.key, byte(in.port)), r.Key), in.records)
 		key := len(in.key)
 		in.key, in.records = append(in.key, r.Row...), in.records+1

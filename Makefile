@@ -267,6 +267,9 @@ tools: $(GOLANGCI) ## prefetch the slowest downloads of make lint and make integ
 	$(call stage,fetch the linters for shell and Python,scripts/lint/run .cache/lint install)
 	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
+	$(call stage,fetch the servers for S3$(comma) Azure$(comma) Google Cloud Storage and HDFS,scripts/stores/servers fetch $(STORES_DIR))
+	$(call stage,fetch Kafka clients,scripts/kafka/clients/install $(KAFKA_DIR)/clients)
+	$(call stage,fetch Spark,scripts/spark/sql install $(LAKE_DIR)/spark)
 
 $(GOLANGCI):
 	$(call stage,build golangci-lint $(GOLANGCI_VERSION),GOFLAGS= GOBIN=$(CURDIR)/.cache/bin go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION))

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // shape is what the server says of a sink's table.
@@ -25,7 +26,8 @@ type shape struct {
 	guarded       bool   // the table has unique indexes beside that of the keys
 	collated      bool   // a key column has strings
 	key           []dbrow.KeyColumn
-	packet        int // bytes that the server takes at once
+	generatedKey  string // the key column with AUTO_INCREMENT, or ""
+	packet        int    // bytes that the server takes at once
 }
 
 const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
@@ -39,8 +41,8 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 	}
 	of := "TABLE_SCHEMA = " + textOf(found.table.database) + " AND TABLE_NAME = " + textOf(found.table.table)
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION, COLLATION_NAME"+
-		" FROM information_schema.COLUMNS WHERE "+of)
+	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION,"+
+		" COLLATION_NAME, EXTRA FROM information_schema.COLUMNS WHERE "+of)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +57,11 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
 		if slices.Contains(s.keys, f.Column) {
-			found.collated, found.key = found.collated || found.textual[i], append(found.key, keyColumnOf(f.Column, rows[at], strings.Contains(c.GetServerVersion(), "MariaDB")))
+			found.collated = found.collated || found.textual[i]
+			found.key = append(found.key, keyColumnOf(f.Column, rows[at], strings.Contains(c.GetServerVersion(), "MariaDB")))
+			if strings.Contains(rows[at][7], "auto_increment") {
+				found.generatedKey = f.Column
+			}
 		}
 		found.binary[i] = !found.textual[i] && takesBytes(kind)
 		found.bits = append(found.bits, kind == "bit")
@@ -109,6 +115,14 @@ func keyColumnOf(name string, row []string, mariaDB bool) dbrow.KeyColumn {
 	kind, collation := row[1], row[6]
 	c := dbrow.KeyColumn{Name: name, Native: row[2], Type: typeOf(kind, row[2], row[3], row[4])}
 	c.TimeDigits, _ = strconv.Atoi(row[5]) // Other types have none.
+	switch {
+	case kind == "uuid":
+		c.Type = table.UUID.Of()
+	case kind == "year", kind == "set", kind == "binary", c.Type.Kind == table.Text && collation == "":
+		c.Type = table.Type{}
+	case (kind == "float" || kind == "double") && row[4] != "": // It rounds to a scale.
+		c.Type = typeOf("decimal", "", row[3], row[4])
+	}
 	if collation == "" || collation == "binary" {
 		return c
 	}
@@ -328,6 +342,9 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 		value := dst[from:]
 		if t.changes && string(value) == null && slices.Contains(t.keys, f.Column) {
 			return fmt.Errorf("column %q: %w", f.Column, errNoKey)
+		}
+		if t.changes && !key && f.Column == t.shape.generatedKey && string(value) == "0" {
+			return fmt.Errorf("column %q: the key is 0, which AUTO_INCREMENT would replace with another number; remove AUTO_INCREMENT from the column", f.Column)
 		}
 		if comparing && t.shape.textual[i] && value[0] != '\'' { // as numbers, "1" and "1a" are the same
 			dst = append(append(append(dst[:from], '\''), slices.Clone(value)...), '\'')

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/internal/commitgroup"
 )
@@ -313,28 +312,4 @@ func (c *committer) explainUpsert(ctx context.Context, tx pgx.Tx) error {
 		return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
 	}
 	return u.checkKey(ctx)
-}
-
-// checkKey applies the option 'inexact-key'.
-func (u *upsert) checkKey(ctx context.Context) error {
-	if u.keyCheck == nil {
-		return nil
-	}
-	rows, _ := u.tx.Query(ctx, "SELECT attname::text, format_type(atttypid, atttypmod) FROM pg_attribute "+ // CollectRows returns the error.
-		"WHERE attrelid = to_regclass($1) AND attname::text = ANY ($2::text[]) ORDER BY attnum", quoted(u.table), u.keys)
-	key, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (c dbrow.KeyColumn, err error) {
-		err = row.Scan(&c.Name, &c.Native)
-		c.Type, c.TimeDigits = typeNamed(c.Native), 6
-		if _, precision, ok := strings.Cut(c.Native, "("); ok {
-			_, _ = fmt.Sscanf(precision, "%d", &c.TimeDigits) // It matters only for a time.
-		}
-		if collate, ok := u.target.collated[c.Name]; ok {
-			c.Native, c.ExactString = c.Native+collate, "text with a deterministic collation"
-		}
-		return c, err
-	})
-	if err != nil {
-		return fmt.Errorf("inspecting the key of table %s: %w", quoted(u.table), err)
-	}
-	return u.keyCheck.Check(quoted(u.table), key, u.ctx.Log)
 }

@@ -38,23 +38,21 @@ var deletingConnectors = []string{"postgres", "mysql", "iceberg", "delta"}
 // canRewrite reports whether a sink can write its whole result again, and delete the other rows of its target.
 func (d *database) canRewrite(o *metadata.Object) bool {
 	t, err := d.definitionOf(o)
-	return err == nil && len(t.Key) > 0 && slices.Contains(deletingConnectors, o.Option("connector"))
+	return err == nil && len(t.Key) > 0 && slices.Contains(deletingConnectors, o.Option("connector")) && o.Option("stale-rows") != "keep"
 }
 
 // refreshSink makes a sink discard its position and the changes that it has not written, and write its whole result again.
 func (r *resolver) refreshSink(at parse.Place, o *metadata.Object) error {
 	if !r.d.canRewrite(o) {
-		return errorAt(at, "0A000", "%s cannot replace the rows of its target, which is not a PostgreSQL, MySQL, Iceberg or Delta Lake table with a key",
-			r.catalog.Describe(o)).Instead("drop the sink, empty its target, and create the sink again")
+		return errorAt(at, "0A000", "%s cannot replace the rows of its target: that needs a PostgreSQL, MySQL, Iceberg or Delta Lake table with a key, "+
+			"and without 'stale-rows' = 'keep'", r.catalog.Describe(o)).Instead("drop the sink, delete its rows from the target, and create it again")
 	}
 	for _, id := range o.Inputs {
 		if err := failureOf(r.catalog, r.catalog.Get(id)); err != nil {
 			return err
 		}
 	}
-	if r.warnAboutInputs(&o.Version, nil); o.Option("stale-rows") == "keep" {
-		r.conn.notify("WARNING", "01000", "with 'stale-rows' = 'keep', the rows whose deletion %s has not written remain in its target", r.catalog.Describe(o))
-	}
+	r.warnAboutInputs(&o.Version, nil)
 	return r.resnapshot(o)
 }
 

@@ -28,16 +28,22 @@ func newTarget(t *testing.T, u upstream, columns string) (name, options string) 
 
 func TestSinkRefusesInexactKey(t *testing.T) {
 	eachUpstream(t, func(t *testing.T, u upstream) {
-		const collated, times, numbers = "ignores case, accents or trailing spaces", "rounds times", "rounds values"
+		const collated, times, numbers, converts = "ignores case, accents or trailing spaces", "rounds times", "rounds values", "can convert"
 		cases := [][3]string{{"text", "char(5)", collated}, {"numeric(6, 3)", "decimal(6, 2)", numbers}, {"numeric(6, 3)", "decimal(9, 4)", ""},
-			{"timestamp", "date", times}}
+			{"timestamp", "date", times}, {"text", "int", converts}, {"text", "uuid", converts}, {"uuid", "uuid", ""}}
 		if u.connector == "mysql" {
 			cases = append(cases, [][3]string{{"text", "varchar(5)", collated}, {"text", "varchar(5) COLLATE utf8mb4_bin", collated},
 				{"text", "varchar(5) COLLATE utf8mb4_nopad_bin", ""}, {"bytea", "varbinary(5)", ""}, {"int", "varchar(5)", ""},
 
-				{"timestamp", "datetime", times}, {"timestamp", "datetime(6)", ""}}...)
+				{"timestamp", "datetime", times}, {"timestamp", "datetime(6)", ""},
+				{"bytea", "binary(4)", converts}, {"int", "year", converts}, {"float8", "double(9, 2)", numbers}, {"float8", "double", ""}}...)
 		} else {
-			cases = append(cases, [][3]string{{"text", "varchar(5)", ""}, {"timestamp", "timestamp(3)", times}, {"timestamp", "timestamp", ""}}...)
+			domain := fmt.Sprint("domain_", rand.Uint32())
+			u.do(fmt.Sprintf("CREATE DOMAIN %s AS numeric(5, 1); CREATE DOMAIN %[1]s_outer AS %[1]s", domain))
+			t.Cleanup(func() { u.do("DROP DOMAIN " + domain + " CASCADE") })
+			cases = append(cases, [][3]string{{"numeric(9, 2)", domain + "_outer", numbers}, {"numeric(9, 1)", domain + "_outer", ""},
+				{"int", "numeric(5, -1)", numbers}, {"text", "inet", converts}, {"interval", "interval day", converts}, {"interval", "interval", ""},
+				{"text", "varchar(5)", ""}, {"timestamp", "timestamp(3)", times}, {"timestamp", "timestamp", ""}}...)
 		}
 		c := newTestServer(t, withTargets).connect()
 		for _, tc := range cases {
@@ -102,7 +108,7 @@ func TestRefreshSink(t *testing.T) {
 		repairs("2|1", "3|1", "4|1")
 
 		u.do("INSERT INTO " + name + " VALUES (9, 9)")
-		c.fails("REFRESH SINK s", dataError, "stale-rows")
+		c.fails("REFRESH SINK s", dataError, "s SET (…) with the table option 'stale-rows'")
 		c.want("SELECT count(*) FROM target", "4")
 		c.exec("ALTER SINK s SET ('stale-rows' = 'delete')")
 		repairs("2|1", "3|1", "4|1")
@@ -110,6 +116,14 @@ func TestRefreshSink(t *testing.T) {
 		c = s.restart()
 		c.exec("UPDATE t SET k = 2 WHERE k = 3")
 		c.eventually("SELECT * FROM target", "2|2", "4|1")
+		c.exec("ALTER SINK s SET ('stale-rows' = 'keep')")
+		c.fails("REFRESH SINK s", "0A000", "cannot replace the rows")
+
+		if u.connector == "mysql" {
+			_, options = newTarget(t, u, "k int AUTO_INCREMENT PRIMARY KEY, n bigint")
+			c.exec("INSERT INTO t VALUES (0)")
+			c.fails("CREATE SINK generated FROM v WITH ("+options+")", dataError, "AUTO_INCREMENT")
+		}
 	})
 }
 

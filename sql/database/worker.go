@@ -196,6 +196,7 @@ func (w *worker) clientError(err error) *Error {
 	}
 	remedy := w.restartRemedy()
 	e.Message = jobDetails.ReplaceAllLiteralString(e.Message, "")
+	e.Message = strings.Replace(e.Message, "Restart the job with the table option", "Run ALTER SINK "+name+" SET (…) with the table option", 1)
 	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
 		e.Hint = "instead of a start with --fresh, " + remedy
 	}

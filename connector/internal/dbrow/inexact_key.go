@@ -17,7 +17,8 @@ const InexactKeyOption = "inexact-key"
 // KeyColumn describes a key column of a sink's table.
 type KeyColumn struct {
 	Name string
-	// Native is the column's type as the server names it, and Type is the nearest type of SQL.
+	// Native is the column's type as the server names it, and Type is the nearest type of SQL, or the zero value if
+	// no type treats values as the column does.
 	Native string
 	Type   table.Type
 	// TimeDigits is the number of fractional digits of a second that a time column stores.
@@ -26,8 +27,9 @@ type KeyColumn struct {
 	ExactString string
 }
 
-// KeyCheck detects a table whose key is inexact: it ignores case, accents or trailing spaces, or it rounds. The rows of
-// keys that differ only in these respects would overwrite and delete each other. A nil KeyCheck accepts any table.
+// KeyCheck detects a table whose key is inexact: it ignores case, accents or trailing spaces, rounds, or parses.
+// The rows of keys that differ only in these respects would overwrite and delete each other.
+// A nil KeyCheck accepts any table.
 type KeyCheck struct {
 	schema table.Schema
 	fails  bool
@@ -76,10 +78,15 @@ const (
 // inexact says how the column takes different values of a type for one, and which type would not. cause is "" if it does not.
 func (c KeyColumn) inexact(from table.Type) (cause, exact string) {
 	times := []table.Kind{table.Timestamp, table.Instant, table.TimeOfDay, table.Interval}
+	dated := func(k table.Kind) bool { return k == table.Timestamp || k == table.Instant }
+	to := c.Type.Kind
 	switch {
 	case c.ExactString != "" && slices.Contains([]table.Kind{table.Text, table.Bytes, table.JSON}, from.Kind):
 		return "ignores case, accents or trailing spaces", c.ExactString
-	case slices.Contains(times, from.Kind) && (c.Type.Kind == table.Date || slices.Contains(times, c.Type.Kind) && c.TimeDigits < 6):
+	case to == 0, from.Kind == table.Text && to != table.Text && to != table.Bytes,
+		dated(from.Kind) && (to == table.TimeOfDay || to == table.Interval), from.Kind == table.Interval && to == table.TimeOfDay:
+		return "can convert different values of the type " + from.String() + " to one", "that type"
+	case slices.Contains(times, from.Kind) && (to == table.Date || slices.Contains(times, to) && c.TimeDigits < 6):
 		return "rounds times", "a type with a precision of 6 digits"
 	case rounds(from, c.Type):
 		return "rounds values of the type " + from.String(), "that type"

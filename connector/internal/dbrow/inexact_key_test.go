@@ -38,6 +38,12 @@ func TestKeyCheck(t *testing.T) {
 		{table.Float64.Of(), KeyColumn{Type: table.Float32.Of()}, true},
 		{table.Float32.Of(), KeyColumn{Type: table.Float64.Of()}, false},
 		{table.Float32.Of(), KeyColumn{Type: decimal(10, 2)}, true},
+		{table.Text.Of(), KeyColumn{Type: table.UUID.Of()}, true},
+		{table.Text.Of(), KeyColumn{Type: table.Bytes.Of()}, false},
+		{table.Int32.Of(), KeyColumn{}, true},
+		{table.Int32.Of(), KeyColumn{Type: decimal(5, -1)}, true},
+		{table.Timestamp.Of(), KeyColumn{Type: table.TimeOfDay.Of(), TimeDigits: 6}, true},
+		{table.TimeOfDay.Of(), KeyColumn{Type: table.Interval.Of(), TimeDigits: 6}, false},
 		{table.Bool.Of(), KeyColumn{Type: table.Int16.Of()}, false},
 	} {
 		c.to.Name = "k"

@@ -1,0 +1,52 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/table"
+)
+
+// keyTypesQuery returns the base type of each column $2 of the table $1, and whether that is a string or an enum.
+const keyTypesQuery = `WITH RECURSIVE key (number, name, type, modifier) AS (
+	SELECT attnum, attname::text, atttypid, atttypmod FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname::text = ANY ($2::text[])
+	UNION ALL SELECT number, name, typbasetype, typtypmod FROM key JOIN pg_type t ON t.oid = type WHERE typtype = 'd')
+	SELECT name, format_type(type, modifier), typcategory IN ('S', 'E') FROM key JOIN pg_type t ON t.oid = type WHERE typtype <> 'd' ORDER BY number`
+
+// checkKey applies the option 'inexact-key'.
+func (u *upsert) checkKey(ctx context.Context) error {
+	if u.keyCheck == nil {
+		return nil
+	}
+	rows, _ := u.tx.Query(ctx, keyTypesQuery, quoted(u.table), u.keys) // CollectRows returns the error.
+	key, err := pgx.CollectRows(rows, u.scanKeyColumn)
+	if err != nil {
+		return fmt.Errorf("inspecting the key of table %s: %w", quoted(u.table), err)
+	}
+	return u.keyCheck.Check(quoted(u.table), key, u.ctx.Log)
+}
+
+func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ error) {
+	var isString bool
+	if err := row.Scan(&c.Name, &c.Native, &isString); err != nil {
+		return c, err
+	}
+	c.Type, c.TimeDigits = typeNamed(c.Native), 6
+	_, modifiers, _ := strings.Cut(c.Native, "(")
+	switch { // A type without modifiers keeps the defaults, so Sscanf may fail.
+	case c.Type.Kind == table.Decimal: // The scale may be negative.
+		_, _ = fmt.Sscanf(modifiers, "%d,%d", &c.Type.Digits, &c.Type.Scale)
+	case c.Type.Kind == table.Text && !isString:
+		c.Type = table.Type{}
+	default:
+		_, _ = fmt.Sscanf(modifiers, "%d", &c.TimeDigits)
+	}
+	if collate, ok := u.target.collated[c.Name]; ok {
+		c.Native, c.ExactString = c.Native+collate, "text with a deterministic collation"
+	}
+	return c, nil
+}

@@ -80,7 +80,7 @@ func (g group) Begin(ctx context.Context, members []int) error {
 	for _, i := range members {
 		s := g.members[i].sink
 		t := &transaction{sink: s, session: c, shape: s.form.Load(), linked: linked}
-		if t.shape == nil {
+		if t.shape == nil || s.keyCheck.Fails() {
 			if t.shape, err = s.look(ctx, c); err == nil {
 				err = s.keyCheck.Check(t.shape.table.String(), t.shape.key, g.members[i].log)
 			}

@@ -94,6 +94,9 @@ func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, 
 	turn commitgroup.Turn,
 ) (int64, error) {
 	u, err := c.newUpsert(ctx, tx, columns)
+	if err == nil && c.keyCheck.Fails() {
+		err = u.checkKey(ctx)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -47,7 +47,7 @@ func TestSinkRefusesInexactKey(t *testing.T) {
 		}
 		c := newTestServer(t, withTargets).connect()
 		for _, tc := range cases {
-			_, options := newTarget(t, u, "k "+tc[1]+" PRIMARY KEY, n int")
+			name, options := newTarget(t, u, "k "+tc[1]+" PRIMARY KEY, n int")
 			c.exec("CREATE TABLE t (k " + tc[0] + " PRIMARY KEY, n int)")
 			create := "CREATE SINK s FROM t WITH (" + options
 			if tc[2] != "" {
@@ -64,6 +64,11 @@ func TestSinkRefusesInexactKey(t *testing.T) {
 				c.eventually("SELECT count(*) FROM target", "4")
 				c.exec("DELETE FROM t WHERE n IN (2, 3)")
 				c.eventually("SELECT k FROM target", "a", "á")
+				u.do("ALTER TABLE " + name + map[string]string{"postgres": " ALTER k TYPE", "mysql": " MODIFY k"}[u.connector] + " char(5)" +
+					map[string]string{"mysql": " COLLATE utf8mb4_bin"}[u.connector])
+				c.exec("INSERT INTO t VALUES ('a ', 5)")
+				c.eventually("SELECT state, error LIKE '%"+collated+"%' FROM weir_catalog.objects WHERE name = 's'", "retrying|true")
+				c.want("SELECT n FROM target", "1", "4")
 				c.exec("DROP TABLE target")
 			}
 			c.exec("DROP TABLE t CASCADE")

@@ -199,6 +199,8 @@ func (w *worker) clientError(err error) *Error {
 	e.Message = strings.Replace(e.Message, "Restart the job with the table option", "Run ALTER SINK "+name+" SET (…) with the table option", 1)
 	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
 		e.Hint = "instead of a start with --fresh, " + remedy
+	} else {
+		e.Message = strings.ReplaceAll(e.Message, ", and restart the job", "") // The worker does that.
 	}
 	return &e
 }

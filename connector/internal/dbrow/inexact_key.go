@@ -48,6 +48,9 @@ func NewKeyCheck(d *connector.Definition) (*KeyCheck, error) {
 	return check, nil
 }
 
+// Fails reports whether an inexact key is an error. The check must then be repeated for each commit, because the table may be altered.
+func (k *KeyCheck) Fails() bool { return k != nil && k.fails }
+
 // Check returns an error, or logs a warning once, if one of the key columns of a table is inexact.
 func (k *KeyCheck) Check(name string, key []KeyColumn, log *slog.Logger) error {
 	if k == nil {

@@ -11,7 +11,9 @@ import (
 )
 
 func TestKeyCheck(t *testing.T) {
-	decimal := func(digits, scale int) table.Type { return table.Type{Kind: table.Decimal, Digits: digits, Scale: scale} }
+	decimal := func(digits, scale int) table.Type {
+		return table.Type{Kind: table.Decimal, Digits: digits, Scale: scale}
+	}
 	collated := KeyColumn{Type: table.Text.Of(), ExactString: "text"}
 	for _, c := range []struct {
 		from    table.Type

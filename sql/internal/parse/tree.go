@@ -226,7 +226,9 @@ type Type struct {
 }
 
 // IsPadded reports whether the type is char(n), whose trailing spaces are insignificant.
-func (t *Type) IsPadded() bool { return t.Name == "char" || t.Name == "character" || t.Name == "bpchar" }
+func (t *Type) IsPadded() bool {
+	return t.Name == "char" || t.Name == "character" || t.Name == "bpchar"
+}
 
 // Field is a field of a row type.
 type Field struct {

@@ -39,6 +39,10 @@ type Driver struct {
 	Takes flow.Changes
 	// ByKey declares that updates and deletions require a primary key: a table without one accepts only inserts.
 	ByKey bool
+	// DeletesStaleRows declares that a table with a primary key has the option 'stale-rows', and can so replace all its rows.
+	DeletesStaleRows bool
+	// DatabaseSinkDefaults has the options whose default in CREATE SINK differs from that in a standalone job.
+	DatabaseSinkDefaults map[string]string
 	// Upsert declares that each message replaces the row of its key, and that a tombstone deletes it.
 	Upsert bool
 	// Topic is set by a connector whose messages have positions, timestamps and headers, which metadata columns require.
@@ -174,6 +178,7 @@ type Definition struct {
 	options map[string]string
 	asked   map[string]bool
 	ignored []*OptionError
+	asText  []string
 }
 
 // Define returns a definition with the given options.
@@ -255,6 +260,14 @@ func (d *Definition) Ignore(option, reason string) {
 
 // Ignored returns the warnings of [Definition.Ignore].
 func (d *Definition) Ignored() []*OptionError { return d.ignored }
+
+// ReadAsText records that a discovered column has the type text, although the external system gives it a type with other comparisons.
+func (d *Definition) ReadAsText(column, externalType string) {
+	d.asText = append(d.asText, fmt.Sprintf("%s (%s)", column, externalType))
+}
+
+// ColumnsReadAsText describes the columns of [Definition.ReadAsText].
+func (d *Definition) ColumnsReadAsText() []string { return d.asText }
 
 // Unknown returns an error if the definition has an option that no caller has looked up.
 func (d *Definition) Unknown() error {

@@ -18,7 +18,7 @@ import (
 // [Source], but including lists, maps and structs, and written as by [Sink], or by [ChangeSink] if they have a primary key. The
 // tables that it opens implement [evolve.Table].
 func Driver() connector.Driver {
-	return connector.Driver{Name: "delta", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: openTable,
+	return connector.Driver{Name: "delta", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, DeletesStaleRows: true, Open: openTable,
 		WriteDatabase: writeDatabase}
 }
 

@@ -19,7 +19,7 @@ import (
 // are read as by [Source], but including lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
 // if they have a primary key. The tables that it opens implement [evolve.Table].
 func Driver() connector.Driver {
-	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, OpenArchive: openArchived, WriteDatabase: writeDatabase, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, DeletesStaleRows: true, OpenArchive: openArchived, WriteDatabase: writeDatabase, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		name, in, err := nameOf(d)
 		if err != nil {
 			return nil, err

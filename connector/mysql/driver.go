@@ -21,6 +21,7 @@ import (
 // table.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
+		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
 			t, of, err := open(ctx, d, d.Schema)
@@ -99,7 +100,7 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 		return of(shape.Table()).lookupSession(ctx, log)
 	}
 	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
+		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, d)
 	}
 	return t, of, err
 }
@@ -107,8 +108,8 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 // askWait is how long a server may take to tell the columns of a table.
 const askWait = 15 * time.Second
 
-// columns asks for those of the source's table.
-func (s *source) columns(ctx context.Context) ([]table.Column, error) {
+// columns queries the columns of the source's table for a definition that declares none.
+func (s *source) columns(ctx context.Context, d *connector.Definition) ([]table.Column, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -132,6 +133,9 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	all := make([]table.Column, len(rows))
 	for i, r := range rows {
 		all[i] = table.Column{Name: r[0], Type: typeOf(r[1], r[2], r[3], r[4]), Optional: true}
+		if kind := strings.ToLower(r[1]); all[i].Type.Kind == table.Text && !strings.HasSuffix(kind, "char") && !strings.HasSuffix(kind, "text") {
+			d.ReadAsText(r[0], kind)
+		}
 	}
 	return all, nil
 }

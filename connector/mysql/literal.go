@@ -89,6 +89,21 @@ func appendLiteral(dst []byte, v reflect.Value, bytes bool) ([]byte, error) {
 	return appendText(dst, text), nil
 }
 
+// literalLength returns the number of characters that a string literal of [appendText] stands for, or 0 for another literal.
+func literalLength(literal []byte) (n int) {
+	if literal[0] != '\'' {
+		return 0
+	}
+	for rest := literal[1 : len(literal)-1]; len(rest) > 0; n++ {
+		_, size := utf8.DecodeRune(rest)
+		if rest[0] == '\\' {
+			size = 2
+		}
+		rest = rest[size:]
+	}
+	return n
+}
+
 func appendBytes(dst []byte, v reflect.Value, bytes bool) ([]byte, error) {
 	b := v.Bytes()
 	switch {

@@ -14,167 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/table"
 )
-
-// shape is what the server says of a sink's table.
-type shape struct {
-	table, epochs name
-	binary        []bool // by field: the column takes bytes, and not texts
-	textual       []bool // the column has texts: numbers are compared with it as such
-	bits          []bool // the column has the type BIT
-	guarded       bool   // the table has unique indexes beside that of the keys
-	collated      bool   // a key column has strings
-	key           []dbrow.KeyColumn
-	generatedKey  string // the key column with AUTO_INCREMENT, or ""
-	packet        int    // bytes that the server takes at once
-}
-
-const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
-
-// look asks for the table, and finds out whether it is what the sink needs and the user may write to it.
-func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
-	found := &shape{table: s.table, epochs: s.epochs, binary: make([]bool, len(s.fields)), textual: make([]bool, len(s.fields))}
-	for _, n := range []*name{&found.table, &found.epochs} {
-		if n.database == "" {
-			n.database = s.database
-		}
-	}
-	of := "TABLE_SCHEMA = " + textOf(found.table.database) + " AND TABLE_NAME = " + textOf(found.table.table)
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION,"+
-		" COLLATION_NAME, EXTRA FROM information_schema.COLUMNS WHERE "+of)
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, or correct the name", found.table)
-	}
-	for i, f := range s.fields {
-		at := slices.IndexFunc(rows, func(r []string) bool { return strings.EqualFold(r[0], f.Column) })
-		if at < 0 {
-			return nil, userFailure("table %v has no column %q; add the column, correct its name, or %s", found.table, f.Column, leaveOut)
-		}
-		kind := rows[at][1]
-		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
-		if slices.Contains(s.keys, f.Column) {
-			found.collated = found.collated || found.textual[i]
-			found.key = append(found.key, keyColumnOf(f.Column, rows[at], strings.Contains(c.GetServerVersion(), "MariaDB")))
-			if strings.Contains(rows[at][7], "auto_increment") {
-				found.generatedKey = f.Column
-			}
-		}
-		found.binary[i] = !found.textual[i] && takesBytes(kind)
-		found.bits = append(found.bits, kind == "bit")
-	}
-	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE WHERE e.TRANSACTIONS = 'NO' AND "+of)
-	if err != nil {
-		return nil, err
-	}
-	if engine != "" {
-		return nil, userFailure("table %v uses the engine %s, which has no transactions, so rows could be duplicated after a failure; run ALTER TABLE %[1]v ENGINE = InnoDB", found.table, engine)
-	}
-	if len(s.keys) > 0 {
-		// A prefix of a column is no key, nor is an expression.
-		if rows, err = c.ask(ctx, "SELECT GROUP_CONCAT(IF(SUB_PART IS NULL, COALESCE(COLUMN_NAME, ''), '') SEPARATOR '\n') FROM information_schema.STATISTICS WHERE NON_UNIQUE = 0 AND "+of+" GROUP BY INDEX_NAME"); err != nil {
-			return nil, err
-		}
-		matching := 0
-		for _, r := range rows {
-			if sameNames(strings.Split(r[0], "\n"), s.keys) {
-				matching++
-			}
-		}
-		if matching == 0 {
-			return nil, userFailure("table %v has no primary key or unique index on exactly the columns that Key names (in SQL, the PRIMARY KEY clause): %s", found.table, strings.Join(s.keys, ", "))
-		}
-		found.guarded = len(rows) > matching
-	}
-	packet, err := c.one(ctx, "SELECT @@max_allowed_packet")
-	if err != nil {
-		return nil, err
-	}
-	if found.packet, err = strconv.Atoi(packet); err != nil {
-		return nil, err
-	}
-	if err := s.tryWrite(ctx, c, found); err != nil {
-		return nil, err
-	}
-	there, err := c.one(ctx, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = "+textOf(found.epochs.database)+" AND TABLE_NAME = "+textOf(found.epochs.table))
-	if err != nil || there != "0" {
-		return found, err
-	}
-	statement := "CREATE TABLE IF NOT EXISTS " + found.epochs.String() + epochColumns + " ENGINE = InnoDB"
-	if err := c.do(ctx, statement); err != nil {
-		return nil, fmt.Errorf("creating the commit marker table; if the user lacks the privilege, have an administrator run %s: %w", statement, err)
-	}
-	return found, nil
-}
-
-// keyColumnOf describes a key column from its row in the query of [sink.look].
-func keyColumnOf(name string, row []string, mariaDB bool) dbrow.KeyColumn {
-	kind, collation := row[1], row[6]
-	c := dbrow.KeyColumn{Name: name, Native: row[2], Type: typeOf(kind, row[2], row[3], row[4])}
-	c.TimeDigits, _ = strconv.Atoi(row[5]) // Other types have none.
-	switch {
-	case kind == "uuid":
-		c.Type = table.UUID.Of()
-	case kind == "year", kind == "set", kind == "binary", c.Type.Kind == table.Text && collation == "":
-		c.Type = table.Type{}
-	case (kind == "float" || kind == "double") && row[4] != "": // It rounds to a scale.
-		c.Type = typeOf("decimal", "", row[3], row[4])
-	}
-	if collation == "" || collation == "binary" {
-		return c
-	}
-	// The other binary collations ignore trailing spaces, and so does char with any collation.
-	if c.Native += " COLLATE " + collation; kind == "char" || !strings.HasSuffix(collation, "_nopad_bin") && !strings.HasSuffix(collation, "_0900_bin") {
-		c.ExactString = "varchar with COLLATE " + exactCollation(mariaDB)
-	}
-	return c
-}
-
-// exactCollation returns the collation in which only identical strings are equal.
-func exactCollation(mariaDB bool) string {
-	if mariaDB {
-		return "utf8mb4_nopad_bin"
-	}
-	return "utf8mb4_0900_bin"
-}
-
-// takesBytes reports whether columns of a type that is none for texts take bytes as they are. For a number x'31' is 49, and not 1.
-func takesBytes(kind string) bool {
-	switch kind {
-	case "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "year", "date", "datetime", "timestamp", "time", "json":
-		return false
-	}
-	return true
-}
-
-// tryWrite has the server look at the statements of a commit, and so finds which rights are missing.
-func (s *sink) tryWrite(ctx context.Context, c *session, found *shape) error {
-	defer c.within(ctx)()
-	values := "(" + strings.Repeat(", ?", len(s.fields))[2:] + ")"
-	statements := []string{s.insert(found.table.String()) + values + s.update(found, false)}
-	if s.changes {
-		statements = append(statements, "DELETE FROM "+found.table.String()+" WHERE "+quoted(s.keys[0])+" = ?")
-	}
-	for _, sql := range statements {
-		p, err := c.Prepare(sql)
-		if err != nil {
-			return err
-		}
-		if err := p.Close(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func sameNames(a, b []string) bool {
-	return len(a) == len(b) && !slices.ContainsFunc(a, func(x string) bool {
-		return !slices.ContainsFunc(b, func(y string) bool { return strings.EqualFold(x, y) })
-	})
-}
 
 func (s *sink) insert(table string) string {
 	return "INSERT INTO " + table + " (" + quotedAll(dbrow.Columns(s.fields)) + ") VALUES "
@@ -345,6 +185,11 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 		}
 		if t.changes && !key && f.Column == t.shape.generatedKey && string(value) == "0" {
 			return fmt.Errorf("column %q: the key is 0, which AUTO_INCREMENT would replace with another number; remove AUTO_INCREMENT from the column", f.Column)
+		}
+		if limit := t.shape.keyLengths[i]; limit > 0 && !key && len(value)-len("''") > limit {
+			if n := literalLength(value); n > limit {
+				return dbrow.LongKeyError(f.Column, n, limit)
+			}
 		}
 		if comparing && t.shape.textual[i] && value[0] != '\'' { // as numbers, "1" and "1a" are the same
 			dst = append(append(append(dst[:from], '\''), slices.Clone(value)...), '\'')

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -19,6 +22,7 @@ import (
 // table.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
+		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
 			t, of, err := open(ctx, d, d.Schema)
@@ -66,13 +70,13 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 		return of(shape.Table()).lookupSession(ctx)
 	}
 	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
+		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, d)
 	}
 	return t, of, err
 }
 
-// columns asks for those of the source's table.
-func (s *source) columns(ctx context.Context) ([]table.Column, error) {
+// columns queries the columns of the source's table for a definition that declares none.
+func (s *source) columns(ctx context.Context, d *connector.Definition) ([]table.Column, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -90,6 +94,9 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	all := make([]table.Column, len(c.columns))
 	for i, col := range c.columns {
 		all[i] = table.Column{Name: col.Name, Type: typeNamed(col.SQL), Optional: true}
+		if all[i].Type.Kind == table.Text && !slices.Contains([]uint32{pgtype.TextOID, pgtype.VarcharOID, pgtype.NameOID}, col.Type) {
+			d.ReadAsText(col.Name, col.SQL)
+		}
 	}
 	return all, nil
 }

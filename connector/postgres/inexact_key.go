@@ -2,12 +2,18 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
@@ -28,6 +34,35 @@ func (u *upsert) checkKey(ctx context.Context) error {
 		return fmt.Errorf("inspecting the key of table %s: %w", quoted(u.table), err)
 	}
 	return u.keyCheck.Check(quoted(u.table), key, u.ctx.Log)
+}
+
+// keyLength returns n if a column is a varchar(n) in a key that is checked, and otherwise 0.
+func (u *upsert) keyLength(column int) int {
+	if u.keyCheck == nil || u.types[column] != pgtype.VarcharOID || !slices.Contains(u.keys, u.columns[column]) {
+		return 0
+	}
+	return max(int(u.fields[column].TypeModifier)-ofModifier, 0)
+}
+
+// checkKeyLengths rejects a row from whose key the server would remove trailing spaces. It runs at the commit, because
+// the column may have been altered since the rows were staged.
+func (u *upsert) checkKeyLengths(ctx context.Context) error {
+	for i, column := range u.columns {
+		limit := u.keyLength(i)
+		if limit == 0 {
+			continue
+		}
+		var key string
+		err := u.tx.QueryRow(ctx, fmt.Sprintf("SELECT %s FROM %s AS rows WHERE char_length(%[1]s) > %[3]d AND NOT %s LIMIT 1",
+			quoted(pgx.Identifier{column}), u.changed(), limit, goneColumn)).Scan(&key)
+		if err == nil {
+			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %s rejects the key %q: %w; widen the column, and restart the job",
+				quoted(u.table), operator.Excerpt(key, 60), dbrow.LongKeyError(column, utf8.RuneCountInString(key), limit))}
+		} else if !errors.Is(err, pgx.ErrNoRows) {
+			return fmt.Errorf("checking the length of the keys: %w", err)
+		}
+	}
+	return nil
 }
 
 func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ error) {

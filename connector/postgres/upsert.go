@@ -123,6 +123,9 @@ func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, 
 	if len(u.selects) == 0 {
 		return 0, nil
 	}
+	if err := u.checkKeyLengths(ctx); err != nil {
+		return 0, err
+	}
 	added, err := u.attempt(ctx, u.statements(nil))
 	if conflict := asConflict(err); conflict != nil && u.target.constrained {
 		added, err = u.resolve(ctx, conflict)
@@ -154,8 +157,8 @@ func (u *upsert) deletesLast() bool { return u.deletes && u.turn.Referenced }
 func (u *upsert) addTemporary(ctx context.Context, types []uint32) (name string, err error) {
 	types = slices.Clone(types)
 	for i, column := range u.columns {
-		if _, ok := u.target.collated[column]; ok && types[i] == pgtype.BPCharOID {
-			types[i] = pgtype.TextOID // It has the same binary format, and is not padded.
+		if _, ok := u.target.collated[column]; ok && types[i] == pgtype.BPCharOID || types[i] == pgtype.VarcharOID && u.keyLength(i) > 0 {
+			types[i] = pgtype.TextOID // It has the same binary format, and is neither padded nor truncated.
 		}
 	}
 	name = fmt.Sprintf("pg_temp.weir_rows_%d_%d", u.turn.Index, len(u.selects))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/weirflow/weir/connector"
@@ -13,6 +14,9 @@ import (
 
 // InexactKeyOption is the SQL table option that says what a sink does if its table can take two different keys for one.
 const InexactKeyOption = "inexact-key"
+
+// DatabaseSinkDefaults returns the value of [connector.Driver.DatabaseSinkDefaults] for a connector that has a [KeyCheck].
+func DatabaseSinkDefaults() map[string]string { return map[string]string{InexactKeyOption: "fail"} }
 
 // KeyColumn describes a key column of a sink's table.
 type KeyColumn struct {
@@ -56,20 +60,29 @@ func (k *KeyCheck) Check(name string, key []KeyColumn, log *slog.Logger) error {
 	if k == nil {
 		return nil
 	}
+	var causes, changes []string
 	for _, c := range key {
-		cause, exact := c.inexact(k.schema.Columns[k.schema.Find(c.Name)].Type)
-		if cause == "" {
-			continue
+		if cause, exact := c.inexact(k.schema.Columns[k.schema.Find(c.Name)].Type); cause != "" {
+			causes = append(causes, fmt.Sprintf("the key column %q has the type %s, which %s", c.Name, c.Native, cause))
+			changes = append(changes, fmt.Sprintf("%q to %s", c.Name, exact))
 		}
-		text := fmt.Sprintf("the key column %q of table %s has the type %s, which %s, so the rows of different keys could overwrite and delete "+
-			"each other. Change the column to %s; or, if no two keys differ only in that respect, set the option '%s' = 'accept'",
-			c.Name, name, c.Native, cause, exact, InexactKeyOption)
-		if k.fails {
-			return &flow.Failure{Domain: flow.DomainUser, Message: text}
-		}
-		k.warned.Do(func() { log.Warn(text) })
 	}
+	if causes == nil {
+		return nil
+	}
+	text := fmt.Sprintf("the rows of different keys could overwrite and delete each other in table %s: %s. Change %s; or, if no two keys "+
+		"differ only in that respect, set the option '%s' = 'accept'", name, strings.Join(causes, "; "), strings.Join(changes, ", and "), InexactKeyOption)
+	if k.fails {
+		return &flow.Failure{Domain: flow.DomainUser, Message: text}
+	}
+	k.warned.Do(func() { log.Warn(text) })
 	return nil
+}
+
+// LongKeyError returns the error for a key that exceeds its varchar column. The servers reject most such values, but silently
+// remove excess white space, which would make the key equal to another.
+func LongKeyError(column string, characters, limit int) error {
+	return fmt.Errorf("the value of the key column %q has %d characters, including trailing spaces, but the column allows %d", column, characters, limit)
 }
 
 // Floating-point types preserve this many decimal digits.

@@ -68,13 +68,12 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 				return false, Errorf(v.Failure.SQLState, "the backfill of %s has failed: %s", s.catalog.Describe(o), v.Failure.Message)
 			case v.Resnapshot:
 				w := cmp.Or(d.workerOf(v), &worker{})
-				recent := w.failedAttempt.Load() >= began.UnixNano() // An attempt from before the statement does not count.
-				if failing := w.failing.Load(); failing != nil && recent {
+				if failing := w.failing.Load(); failing != nil && !failing.began.Before(began) { // An earlier attempt does not count.
 					what := "keeps its rows, and keeps trying to read them again"
 					if o.Kind == metadata.Sink {
 						what = "keeps trying to write its rows again"
 					}
-					return false, Errorf(failing.Code, "%s %s: %v", s.catalog.Describe(o), what, failing)
+					return false, Errorf(failing.err.Code, "%s %s: %v", s.catalog.Describe(o), what, failing.err)
 				}
 			}
 			return v.Ready && !v.Resnapshot, nil

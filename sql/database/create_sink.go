@@ -87,7 +87,7 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 		}
 	}
 	err = r.defineExternal(ctx, target, t)
-	if err == nil && t.Key != nil && target.Option("stale-rows") == "" && slices.Contains(deletingConnectors, target.Option("connector")) {
+	if err == nil && t.Key != nil && target.Option("stale-rows") == "" && r.d.driverOf(target).DeletesStaleRows {
 		r.conn.notify("NOTICE", "00000", "rows that are already in the target remain, even if the query lacks their keys; "+
 			"the option 'stale-rows' = 'delete' removes them")
 	}

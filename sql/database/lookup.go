@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/function"
@@ -92,7 +93,11 @@ func (p *lookupPlan) keyRange(args []Argument) (_ keyRange, ok bool) {
 	ok = true
 	appendArgument := func(key []byte, c *comparison) []byte {
 		t, arg := p.layout.Types[c.column].Kind.Of(), &args[c.argument] // The precision of the column would round the argument.
-		if ok = ok && !arg.Null && (t.Kind != table.Instant || function.HasZone(arg.Text)) && p.value.SetText(t, 0, arg.Text) == nil; !ok {
+		text := arg.Text
+		if p.object.Columns[c.column].Padded {
+			text = strings.TrimRight(text, " ")
+		}
+		if ok = ok && !arg.Null && (t.Kind != table.Instant || function.HasZone(text)) && p.value.SetText(t, 0, text) == nil; !ok {
 			return key
 		}
 		if key = zset.AppendKeyPart(key, t, &p.value, 0); c.op == ">" || c.op == "<=" {

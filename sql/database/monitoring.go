@@ -138,7 +138,7 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 	case failed != nil:
 		return "failed", fmt.Sprintf("%s has failed", r.catalog.Describe(failed))
 	case failing != nil:
-		return "retrying", failing.Error()
+		return "retrying", failing.err.Error()
 	case !o.Ready:
 		return "backfilling", cause
 	case w.recovering.Load():

@@ -47,7 +47,7 @@ func (d *database) jobResolver(s *snapshot, job *dataflow.Job) *resolver {
 // session returns a session that resolves its names with r.
 func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*session.Session, error) {
 	server := &r.d.server.o
-	o := session.Options{Runner: server.Host, Drivers: server.Drivers, Database: r, Parallelism: parallelism}
+	o := session.Options{Runner: server.Host, Drivers: server.Drivers, Database: r, Parallelism: parallelism, Defining: r.detached}
 	if !bounded {
 		o.Parallelism = cmp.Or(parallelism, 1)
 	}
@@ -112,7 +112,12 @@ func (r *resolver) Relation(ctx context.Context, at parse.Place, name []string) 
 // relation returns the first columns of an object.
 func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Object, width int) (found session.Relation, err error) {
 	columns := o.TableColumns()[:width]
-	var key, primary []int
+	var key, primary, padded []int
+	for i, c := range o.Columns {
+		if c.Padded {
+			padded = append(padded, i)
+		}
+	}
 	unique := o.Unique && !slices.ContainsFunc(o.Key, func(c int) bool { return c >= width })
 	if unique {
 		key = o.Key
@@ -136,7 +141,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 		appendOnly := o.AppendOnly && (o.Kind != metadata.MaterializedView || r.appendOnly)
 		// The key of a view may change when it is replaced.
 		found.Table = r.job.Input(dataflow.Input{Relation: uint32(o.ID), Columns: table.Schema{Columns: columns, Time: o.EventTime},
-			Key: key, Primary: primary, Unique: unique && (o.Kind != metadata.MaterializedView || r.viewKeys), AppendOnly: appendOnly})
+			Key: key, Primary: primary, Padded: padded, Unique: unique && (o.Kind != metadata.MaterializedView || r.viewKeys), AppendOnly: appendOnly})
 		return found, nil
 	case o.Kind == metadata.External && !o.Ready:
 		found.External, err = r.d.definitionOf(o)
@@ -147,7 +152,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 	} else if !o.Ready && r.definition == nil {
 		return found, errorAt(at, "55000", "%s has not read its snapshot yet", r.catalog.Describe(o)).Instead("wait until its CREATE has returned")
 	}
-	t := &storedTable{d: r.d, snapshot: r.snapshot, catalog: r.catalog, object: o, columns: columns, primary: primary}
+	t := &storedTable{d: r.d, snapshot: r.snapshot, catalog: r.catalog, object: o, columns: columns, primary: primary, padded: padded}
 	if found.Table = t; r.conn != nil {
 		t.pending, err = r.conn.txn.read(r.snapshot, o)
 		r.warnIfStale(o)
@@ -162,8 +167,8 @@ func (r *resolver) warnIfStale(o *metadata.Object) {
 	}
 	for _, source := range append(r.catalog.Upstream(o), o) {
 		if w := r.d.workerOf(&source.Version); w != nil && source.HasConnector() {
-			if err := w.failing.Load(); err != nil {
-				r.conn.notify("WARNING", "01000", "the result may be out of date, because %s is failing: %v", r.catalog.Describe(source), err)
+			if failing := w.failing.Load(); failing != nil {
+				r.conn.notify("WARNING", "01000", "the result may be out of date, because %s is failing: %v", r.catalog.Describe(source), failing.err)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,18 +28,20 @@ func commitInterval(o *metadata.Object) (time.Duration, error) {
 	return cmp.Or(interval, time.Second), err
 }
 
-// keyCheckOption is the option by which the sinks of keyCheckConnectors check the key of their table. A standalone job only warns by default.
-const keyCheckOption = "inexact-key"
-
-var keyCheckConnectors = []string{"postgres", "mysql"}
-
-// deletingConnectors have the option 'stale-rows'.
-var deletingConnectors = []string{"postgres", "mysql", "iceberg", "delta"}
+// driverOf returns the driver of an object's connector. That of files, which is built in, is returned as the zero value.
+func (d *database) driverOf(o *metadata.Object) connector.Driver {
+	for _, driver := range d.server.o.Drivers {
+		if driver.Name == o.Option("connector") {
+			return driver
+		}
+	}
+	return connector.Driver{}
+}
 
 // canRewrite reports whether a sink can write its whole result again, and delete the other rows of its target.
 func (d *database) canRewrite(o *metadata.Object) bool {
 	t, err := d.definitionOf(o)
-	return err == nil && len(t.Key) > 0 && slices.Contains(deletingConnectors, o.Option("connector")) && o.Option("stale-rows") != "keep"
+	return err == nil && len(t.Key) > 0 && d.driverOf(o).DeletesStaleRows && o.Option("stale-rows") != "keep"
 }
 
 // refreshSink makes a sink discard its position and the changes that it has not written, and write its whole result again.
@@ -73,8 +76,11 @@ func (r *resolver) prepareSink(ctx context.Context, o *metadata.Object, options 
 	}
 	target := *o
 	target.Options = slices.DeleteFunc(slices.Clone(o.Options), func(option metadata.Option) bool { return option.Key == intervalOption })
-	if slices.Contains(keyCheckConnectors, o.Option("connector")) && o.Option(keyCheckOption) == "" {
-		target.Options = append(target.Options, metadata.Option{Key: keyCheckOption, Value: "fail"})
+	defaults := r.d.driverOf(o).DatabaseSinkDefaults
+	for _, key := range slices.Sorted(maps.Keys(defaults)) {
+		if o.Option(key) == "" {
+			target.Options = append(target.Options, metadata.Option{Key: key, Value: defaults[key]})
+		}
 	}
 	t, err := r.d.definitionOf(&target)
 	if err != nil {

@@ -34,7 +34,6 @@ func TestSinkRefusesInexactKey(t *testing.T) {
 		if u.connector == "mysql" {
 			cases = append(cases, [][3]string{{"text", "varchar(5)", collated}, {"text", "varchar(5) COLLATE utf8mb4_bin", collated},
 				{"text", "varchar(5) COLLATE utf8mb4_nopad_bin", ""}, {"bytea", "varbinary(5)", ""}, {"int", "varchar(5)", ""},
-
 				{"timestamp", "datetime", times}, {"timestamp", "datetime(6)", ""},
 				{"bytea", "binary(4)", converts}, {"int", "year", converts}, {"float8", "double(9, 2)", numbers}, {"float8", "double", ""}}...)
 		} else {
@@ -72,6 +71,50 @@ func TestSinkRefusesInexactKey(t *testing.T) {
 				c.exec("DROP TABLE target")
 			}
 			c.exec("DROP TABLE t CASCADE")
+		}
+	})
+}
+
+// Both servers remove the spaces that exceed a varchar, and MySQL also other white space.
+func TestSinkRejectsTruncatedKey(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		collation, alter := "", " ALTER k TYPE "
+		if u.connector == "mysql" {
+			collation, alter = " COLLATE utf8mb4_nopad_bin", " MODIFY k "
+		}
+		name, options := newTarget(t, u, "k varchar(3)"+collation+" PRIMARY KEY, v varchar(1)")
+		c := newTestServer(t, withTargets).connect()
+		c.exec(`CREATE TABLE t (k text PRIMARY KEY, v text); INSERT INTO t VALUES ('é\', 'a '); CREATE TABLE target WITH (` + options + ")")
+		c.exec("CREATE SINK s FROM t WITH (" + options + ", 'commit-interval' = '10 ms')")
+		resize := func(n int) { u.do(fmt.Sprintf("ALTER TABLE %s%svarchar(%d)%s", name, alter, n, collation)) }
+		stops := func(characters int) {
+			t.Helper()
+			c.eventually(fmt.Sprintf("SELECT state, error LIKE '%%has %d characters%%' FROM weir_catalog.objects WHERE name = 's'", characters), "retrying|true")
+			c.want("SELECT * FROM target", `é\|a`)
+		}
+
+		c.exec(`INSERT INTO t VALUES ('é\  ', 'b')`)
+		stops(4)
+		c.exec("DELETE FROM t WHERE v = 'b'")
+		c.exec("REFRESH SINK s")
+
+		resize(2)
+		c.exec(`INSERT INTO t VALUES ('é\ ', 'c')`)
+		stops(3)
+		resize(3)
+		c.eventually("SELECT * FROM target", `é\ |c`, `é\|a`)
+	})
+}
+
+func TestNoticeOfColumnsReadAsText(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		other := map[string]string{"postgres": "inet", "mysql": "enum('b', 'a')"}[u.connector]
+		_, options := newTarget(t, u, "k varchar(3) PRIMARY KEY, other "+other+", v text")
+		c := newTestServer(t, withTargets).connect()
+		c.exec("CREATE TABLE t WITH (" + options + ")")
+		c.noticed("their own types: other (" + other[:4] + ")")
+		if c.want("SELECT * FROM t"); c.notices != nil {
+			t.Errorf("a query repeats the notice: %q", c.notices)
 		}
 	})
 }

@@ -24,6 +24,7 @@ type storedTable struct {
 	object   *metadata.Object
 	columns  []table.Column
 	primary  []int
+	padded   []int
 	// pending has the changes of the transaction, or is nil.
 	pending *pending
 }
@@ -33,6 +34,9 @@ func (t *storedTable) Schema() table.Schema { return table.Schema{Columns: t.col
 
 // PrimaryKey implements [bind.PrimaryKeyTable].
 func (t *storedTable) PrimaryKey() []int { return t.primary }
+
+// PaddedColumns implements [bind.PaddedTable].
+func (t *storedTable) PaddedColumns() []int { return t.padded }
 
 // Properties implements [logical.Provider].
 func (*storedTable) Properties() table.Properties { return table.Properties{} }

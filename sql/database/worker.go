@@ -29,13 +29,17 @@ type worker struct {
 
 	// held is the epoch after which the worker may need the changes in its logs.
 	held atomic.Uint64
-	// failedAttempt is when the attempt began whose error is in failing. It is stored after that.
-	failedAttempt atomic.Int64
 	// These are for monitoring.
-	failing                                   atomic.Pointer[Error]
+	failing                                   atomic.Pointer[failedAttempt]
 	recovering                                atomic.Bool
 	busy, rowsIn, rowsOut, read, total, state atomic.Int64
 	consumed                                  atomic.Int64 // the time of the last snapshot that a sink has written
+}
+
+// failedAttempt is the last run of a job that is being retried.
+type failedAttempt struct {
+	err   *Error
+	began time.Time
 }
 
 // workerSpec is what the catalog says of a worker.
@@ -167,8 +171,7 @@ func (w *worker) retry(attempt func() error) {
 			failing.Hint = "the sink retries by itself, and ALTER SINK … SET changes its options; if its target can never accept a row, " +
 				"correct the data or the view, and " + w.restartRemedy()
 		}
-		w.setFailing(failing)
-		w.failedAttempt.Store(began.UnixNano())
+		w.setFailing(&failedAttempt{failing, began})
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
 		if sleep(w.ctx, wait) != nil {
 			return
@@ -217,11 +220,11 @@ func (w *worker) restartRemedy() string {
 	}
 }
 
-func (w *worker) setFailing(err *Error) {
-	switch was := w.failing.Swap(err); {
-	case was == nil && err != nil:
+func (w *worker) setFailing(attempt *failedAttempt) {
+	switch was := w.failing.Swap(attempt); {
+	case was == nil && attempt != nil:
 		w.d.retrying.Add(1)
-	case was != nil && err == nil:
+	case was != nil && attempt == nil:
 		w.d.retrying.Add(-1)
 	}
 }

@@ -26,6 +26,8 @@ type Options struct {
 	Functions map[string]*logical.Function
 	// Database, if set, supplies the relations and the secrets of a persistent catalog.
 	Database Database
+	// Defining indicates that the session defines a table of Database, and so reports the columns that lose their type.
+	Defining bool
 	// Say, if set, receives notices and warnings.
 	Say func(text string)
 	// SayJobLog also passes the warnings and restarts of running jobs to Say, such as waits and retries. Say is then

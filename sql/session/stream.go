@@ -170,6 +170,10 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err := n.checkOptions(d); err != nil {
 		return nil, atOption(t, err)
 	}
+	if columns := d.ColumnsReadAsText(); columns != nil && n.Defining {
+		n.WarnOnce("these columns are read as text, so they are compared and sorted by their characters, and not by the rules of their own types: " +
+			strings.Join(columns, ", "))
+	}
 	if opened, err = n.withArchive(ctx, t, driver, d, opened); err != nil {
 		return nil, atOption(t, err)
 	}

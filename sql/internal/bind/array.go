@@ -103,7 +103,7 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	for i := range args {
 		all[i] = &args[i]
 	}
-	t, err := castToCommonType("ARRAY", all)
+	t, err := s.p.castToCommonType("ARRAY", all)
 	if err != nil {
 		return nil, err
 	}

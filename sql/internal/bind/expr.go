@@ -204,7 +204,7 @@ func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (lo
 		}
 		y, err = s.bind(chain[i].Right)
 		if restore(); err == nil {
-			x, err = operator(chain[i].Place, chain[i].Op, x, y)
+			x, err = s.operator(chain[i].Place, chain[i].Op, x, y)
 		}
 	}
 	return x, err
@@ -245,15 +245,15 @@ func (s *scope) between(e *parse.Between) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, err := operator(e.Place, ">=", all[0], all[1])
+	from, err := s.operator(e.Place, ">=", all[0], all[1])
 	if err != nil {
 		return nil, err
 	}
-	to, err := operator(e.Place, "<=", all[0], all[2])
+	to, err := s.operator(e.Place, "<=", all[0], all[2])
 	if err != nil {
 		return nil, err
 	}
-	out, err := operator(e.Place, "and", from, to)
+	out, err := s.operator(e.Place, "and", from, to)
 	return negated(out, e.Not), err
 }
 
@@ -283,7 +283,8 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 		return nil, err
 	}
 	t := all[0].Type()
-	for _, x := range all[1:] {
+	for i, x := range all[1:] {
+		all[1+i] = s.comparedWith(x, all[0])
 		var ok bool
 		if t, ok = commonType(t, x.Type()); !ok {
 			return nil, operandMismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
@@ -321,7 +322,7 @@ func (s *scope) equalsRow(at parse.Place, l *parse.Row, item parse.Expr) (logica
 		return nil, parse.Errorf(item.At(), parse.Print(item), "is not a row of %d values", len(l.Parts)).
 			Instead("write (a, b) IN ((1, 2), (3, 4))")
 	}
-	return operator(at, "=", pair[0], pair[1])
+	return s.operator(at, "=", pair[0], pair[1])
 }
 
 func (s *scope) like(e *parse.Like) (logical.Expr, error) {
@@ -367,7 +368,7 @@ func (s *scope) caseExpr(e *parse.Case) (logical.Expr, error) {
 		var when logical.When
 		if when.If, err = s.bind(w.If); err == nil {
 			if of != nil {
-				when.If, err = operator(w.If.At(), "=", of, when.If)
+				when.If, err = s.operator(w.If.At(), "=", of, when.If)
 			} else {
 				when.If, err = asBoolean(when.If, "WHEN")
 			}
@@ -393,14 +394,14 @@ func (s *scope) caseExpr(e *parse.Case) (logical.Expr, error) {
 		}
 		results = append(results, &c.Else)
 	}
-	c.DataType, err = castToCommonType("CASE", results)
+	c.DataType, err = s.p.castToCommonType("CASE", results)
 	return c, err
 }
 
-// castToCommonType casts expressions to their common type.
-func castToCommonType(what string, all []*logical.Expr) (t table.Type, err error) {
+// castToCommonType casts expressions to the type of a result that may be any of them.
+func (p *binder) castToCommonType(what string, all []*logical.Expr) (t table.Type, err error) {
 	for _, e := range all {
-		next, ok := commonType(t, (*e).Type())
+		next, ok := p.resultType(t, (*e).Type())
 		if !ok {
 			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s has the type %s here, but %s earlier", what, typeLabel((*e).Type()),
 				typeLabel(t)).Instead("cast one of them").WithState(parse.DatatypeMismatch)

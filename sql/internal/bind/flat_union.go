@@ -50,7 +50,7 @@ func (p *binder) flatUnion(c *parse.Combined) (logical.Node, error) {
 			b.Items[i].Expr, b.Items[i].Name = untyped(b.Items[i].Expr), item.Name
 			column[j] = &b.Items[i].Expr
 		}
-		t, err := castToCommonType("UNION", column)
+		t, err := p.castToCommonType("UNION", column)
 		for j := 0; j < len(column) && err == nil; j++ {
 			if *column[j], err = castTo(*column[j], t); err == nil {
 				*column[j], err = reshape(c.Place, *column[j], t)

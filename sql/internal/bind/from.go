@@ -43,7 +43,7 @@ func (p *binder) tableReference(f parse.From) (logical.Node, *scope, error) {
 	case *parse.Table:
 		n, s, err := p.table(f)
 		if err == nil {
-			markPrimaryKey(n, s)
+			markColumns(n, s)
 		}
 		if err == nil && f.Alias.Name == "" {
 			for i := range s.names {

@@ -59,7 +59,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		}
 		return s.currentTime(e, f.Overloads()[0].Result.Kind)
 	case f.Typing == function.Variadic:
-		return variadic(e, args)
+		return s.variadic(e, args)
 	case f.Typing == function.OfArray:
 		return systemArrayCall(e, args)
 	case f.Class == function.Table:
@@ -112,7 +112,7 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 	case f.Name == "strftime", f.Name == "strptime":
 		return strftimeCall(e, args)
 	case f.Name == "map":
-		return mapOf(e, args)
+		return s.mapOf(e, args)
 	case f.Name == "map_keys", f.Name == "map_values":
 		return mapCall(e, args)
 	case f.Name == "substring" && len(args) == 2 && typedAsText(args[0]).Type().Kind == table.Text && isText(1):
@@ -204,7 +204,7 @@ func unknownFunction(e *parse.Call) error {
 }
 
 // variadic binds a variadic function. Its arguments are cast to their common type, to text or to JSON.
-func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+func (s *scope) variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) == 0 && !strings.HasPrefix(e.Name, "jsonb") || e.Name == "nullif" && len(args) != 2 ||
 		e.Name == "jsonb_build_object" && len(args)%2 == 1 {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("check the number of arguments").
@@ -235,12 +235,15 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		}
 		return c, nil
 	}
+	if e.Name == "nullif" && args[0].Type().Kind == table.Float32 && numeric[args[1].Type().Kind] > 0 && s.p != nil && s.p.inDatabase() {
+		return template(e.Place, "nullif(x::float8, y::float8)::real", args[0], args[1]), nil // PostgreSQL compares them as = does.
+	}
 	all := make([]*logical.Expr, len(args))
 	for i := range args {
 		all[i] = &args[i]
 	}
 	var err error
-	switch c.DataType, err = castToCommonType(e.Name, all); {
+	switch c.DataType, err = s.p.castToCommonType(e.Name, all); {
 	case err != nil || e.Name == "coalesce":
 	case e.Name == "nullif" && hasCanonicalForm(c.DataType):
 		return nestedNullIf(e.Place, args[0], args[1], c.DataType), nil

@@ -159,7 +159,7 @@ func (s *scope) row(e *parse.Row) (logical.Expr, error) {
 }
 
 // mapOf binds MAP[key, value, …].
-func mapOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+func (s *scope) mapOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) == 0 || len(args)%2 == 1 {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write MAP[key, value, …]").
 			WithState(parse.UndefinedFunction)
@@ -168,11 +168,11 @@ func mapOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	for i := range args {
 		parts[i%2] = append(parts[i%2], &args[i])
 	}
-	key, err := castToCommonType("MAP", parts[0])
+	key, err := s.p.castToCommonType("MAP", parts[0])
 	if err != nil {
 		return nil, err
 	}
-	value, err := castToCommonType("MAP", parts[1])
+	value, err := s.p.castToCommonType("MAP", parts[1])
 	return &logical.Call{Place: e.Place, Name: "object", Args: args, DataType: table.MapOf(key, value)}, err
 }
 

@@ -203,7 +203,7 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 		return nil
 	case "lag", "lead":
 		if len(w.args) == 3 {
-			if w.DataType, err = castToCommonType(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
+			if w.DataType, err = s.p.castToCommonType(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
 				return err
 			} else if hasShape(w.DataType) { // The first argument keeps its own shape.
 				return whole(1)

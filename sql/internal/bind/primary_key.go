@@ -12,16 +12,21 @@ type PrimaryKeyTable interface {
 	PrimaryKey() []int
 }
 
-// markPrimaryKey marks the columns of the primary key in the scope of a table.
-func markPrimaryKey(n logical.Node, s *scope) {
+// markColumns marks the columns of the primary key, and the padded ones, in the scope of a table.
+func markColumns(n logical.Node, s *scope) {
 	if w, ok := n.(*logical.Watermark); ok {
 		n = w.Input
 	}
-	if scan, ok := n.(*logical.Scan); ok {
+	scan, ok := n.(*logical.Scan)
+	if !ok {
+		return
+	}
+	for i, column := range scan.Projection {
 		if t, ok := scan.Table.(PrimaryKeyTable); ok {
-			for i, column := range scan.Projection {
-				s.names[i].primary = slices.Contains(t.PrimaryKey(), column)
-			}
+			s.names[i].primary = slices.Contains(t.PrimaryKey(), column)
+		}
+		if t, ok := scan.Table.(PaddedTable); ok {
+			s.names[i].padded = slices.Contains(t.PaddedColumns(), column)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (s *scope) rowComparison(e *parse.Binary, l, r *parse.Row) (out logical.Exp
 		if err != nil {
 			return nil, err
 		}
-		equal, err := operator(e.Place, "=", pair[0], pair[1])
+		equal, err := s.operator(e.Place, "=", pair[0], pair[1])
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +40,7 @@ func (s *scope) rowOrder(e *parse.Binary, l, r []parse.Expr) (logical.Expr, erro
 		if err != nil {
 			return nil, err
 		}
-		return operator(e.Place, op, pair[0], pair[1])
+		return s.operator(e.Place, op, pair[0], pair[1])
 	}
 	if len(l) == 1 {
 		return compare(e.Op)

@@ -51,6 +51,8 @@ type scopedColumn struct {
 	shadowed bool
 	// primary indicates a column of the primary key that its table enforces.
 	primary bool
+	// padded indicates a char(n) column of a [PaddedTable].
+	padded bool
 	table.Column
 }
 

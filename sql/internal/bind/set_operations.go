@@ -32,7 +32,7 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 		for j, row := range n.Rows {
 			column[j] = &row[i]
 		}
-		t, err := castToCommonType("VALUES", column)
+		t, err := p.castToCommonType("VALUES", column)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 	}
 	sides := [2]*logical.Project{{Input: inputs[0]}, {Input: inputs[1]}}
 	for i := range left {
-		t, ok := commonType(left[i].Type, right[i].Type)
+		t, ok := p.resultType(left[i].Type, right[i].Type)
 		if !ok {
 			return nil, parse.Errorf(c.Place, c.Kind, "has the type %s in column %d on the left, but %s on the right", left[i].Type, i+1,
 				right[i].Type).Instead("cast one of them").WithState(parse.DatatypeMismatch)

@@ -52,6 +52,15 @@ func commonType(a, b table.Type) (table.Type, bool) {
 	return table.Type{}, false
 }
 
+// resultType returns the type of a result that may have either type, as in CASE and UNION. In a database, that of a real and an exact
+// number is real, as in PostgreSQL. A standalone job has double precision, as in Flink, which its state and sinks depend on. p may be nil.
+func (p *binder) resultType(a, b table.Type) (table.Type, bool) {
+	if isNumber(a) && isNumber(b) && max(numeric[a.Kind], numeric[b.Kind]) == numeric[table.Float32] && p != nil && p.inDatabase() {
+		return table.Float32.Of(), true
+	}
+	return commonType(a, b)
+}
+
 // castsImplicitly reports whether from can be cast implicitly to to.
 func castsImplicitly(to, from table.Type) bool {
 	c, ok := commonType(to, from)

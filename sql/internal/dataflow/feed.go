@@ -24,6 +24,8 @@ type Input struct {
 	Unique, AppendOnly bool
 	// Primary is the primary key of a table or a source, or nil.
 	Primary []int
+	// Padded has the columns that were declared as char(n).
+	Padded []int
 
 	job *Job
 }
@@ -47,6 +49,9 @@ func (in *Input) UniqueKey() ([]int, bool) { return in.Key, in.Unique }
 
 // PrimaryKey implements [bind.PrimaryKeyTable].
 func (in *Input) PrimaryKey() []int { return in.Primary }
+
+// PaddedColumns implements [bind.PaddedTable].
+func (in *Input) PaddedColumns() []int { return in.Padded }
 
 // Source adds a feed to the job.
 func (in *Input) Source(r table.ScanRequest) operator.Source[table.Chunk] {

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -94,12 +95,15 @@ func (s *source) columns(ctx context.Context, d *connector.Definition) ([]table.
 	all := make([]table.Column, len(c.columns))
 	for i, col := range c.columns {
 		all[i] = table.Column{Name: col.Name, Type: typeNamed(col.SQL), Optional: true}
-		if all[i].Type.Kind == table.Text && !slices.Contains([]uint32{pgtype.TextOID, pgtype.VarcharOID, pgtype.NameOID}, col.Type) {
+		if t := cmp.Or(all[i].Type.Element, &all[i].Type); t.Kind == table.Text && !slices.Contains(plainStrings, col.Type) {
 			d.ReadAsText(col.Name, col.SQL)
 		}
 	}
 	return all, nil
 }
+
+// plainStrings are the types that are compared as text is, or as its arrays are.
+var plainStrings = []uint32{pgtype.TextOID, pgtype.VarcharOID, pgtype.NameOID, pgtype.TextArrayOID, pgtype.VarcharArrayOID, pgtype.NameArrayOID}
 
 // typeNamed is the type that format_type has written. What package table has no kind for is text.
 func typeNamed(name string) table.Type {

@@ -17,11 +17,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// keyTypesQuery returns the base type of each column $2 of the table $1, and whether that is a string or an enum.
-const keyTypesQuery = `WITH RECURSIVE key (number, name, type, modifier) AS (
-	SELECT attnum, attname::text, atttypid, atttypmod FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname::text = ANY ($2::text[])
-	UNION ALL SELECT number, name, typbasetype, typtypmod FROM key JOIN pg_type t ON t.oid = type WHERE typtype = 'd')
-	SELECT name, format_type(type, modifier), typcategory IN ('S', 'E') FROM key JOIN pg_type t ON t.oid = type WHERE typtype <> 'd' ORDER BY number`
+// keyTypesQuery returns the base type of each column $2 of the table $1, or that of its elements; whether that is a string
+// or an enum; and whether the column is an array.
+const keyTypesQuery = `WITH RECURSIVE key (number, name, type, modifier, is_array) AS (
+	SELECT attnum, attname::text, atttypid, atttypmod, false FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname::text = ANY ($2::text[])
+	UNION ALL SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, CASE typtype WHEN 'd' THEN typtypmod ELSE modifier END,
+		is_array OR typtype <> 'd' FROM key JOIN pg_type t ON t.oid = type WHERE typtype = 'd' OR typcategory = 'A')
+	SELECT name, format_type(type, modifier), typcategory IN ('S', 'E'), is_array FROM key JOIN pg_type t ON t.oid = type
+	WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY number`
 
 // checkKey applies the option 'inexact-key'.
 func (u *upsert) checkKey(ctx context.Context) error {
@@ -66,8 +69,8 @@ func (u *upsert) checkKeyLengths(ctx context.Context) error {
 }
 
 func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ error) {
-	var isString bool
-	if err := row.Scan(&c.Name, &c.Native, &isString); err != nil {
+	var isString, isArray bool
+	if err := row.Scan(&c.Name, &c.Native, &isString, &isArray); err != nil {
 		return c, err
 	}
 	c.Type, c.TimeDigits = typeNamed(c.Native), 6
@@ -79,6 +82,12 @@ func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ err
 		c.Type = table.Type{}
 	default:
 		_, _ = fmt.Sscanf(modifiers, "%d", &c.TimeDigits)
+	}
+	if isArray {
+		if isString && (modifiers != "" || c.Native == "bpchar" || strings.HasSuffix(c.Native, "citext")) {
+			c.ExactString = "text[]"
+		}
+		c.Native, c.Type = c.Native+"[]", table.ArrayOf(c.Type)
 	}
 	if collate, ok := u.target.collated[c.Name]; ok {
 		c.Native, c.ExactString = c.Native+collate, "text with a deterministic collation"

@@ -42,6 +42,8 @@ func TestSinkRefusesInexactKey(t *testing.T) {
 			t.Cleanup(func() { u.do("DROP DOMAIN " + domain + " CASCADE") })
 			cases = append(cases, [][3]string{{"numeric(9, 2)", domain + "_outer", numbers}, {"numeric(9, 1)", domain + "_outer", ""},
 				{"int", "numeric(5, -1)", numbers}, {"text", "inet", converts}, {"interval", "interval day", converts}, {"interval", "interval", ""},
+				{"text[]", "varchar(1)[]", collated}, {"text[]", "text[]", ""}, {"numeric(9, 2)[]", domain + "[]", numbers}, {"int[]", "bigint[]", ""},
+				{"numeric(9, 2)[]", "numeric(5, 1)[]", numbers}, {"timestamp[]", "timestamp(0)[]", times}, {"jsonb", "jsonb", "ignores white space"},
 				{"text", "varchar(5)", ""}, {"timestamp", "timestamp(3)", times}, {"timestamp", "timestamp", ""}}...)
 		}
 		c := newTestServer(t, withTargets).connect()

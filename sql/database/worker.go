@@ -186,7 +186,7 @@ var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scrat
 // skip a checkpoint, with which a target would differ from its view for ever.
 var jobDetails = regexp.MustCompile(strings.Join([]string{
 	`discovering splits: `, `hybrid: phase \d+: `, `committing checkpoint \d+(?: of "[^"]*")?: `, `reading the staged file "[^"]*": `,
-	`record \d+ of this subtask: `, `; at record \d+ of this subtask's input: .*`,
+	`record \d+ of this subtask: `, `; at record \d+ of this subtask's input: (?s:.*)`,
 	`, and restart the job \(commit markers .*`, `(?:\. No rows of this checkpoint were written; t|\. T)o resume without .*`,
 }, "|"))
 

@@ -97,15 +97,20 @@ func (c KeyColumn) inexact(from table.Type) (cause, exact string) {
 	dated := func(k table.Kind) bool { return k == table.Timestamp || k == table.Instant }
 	to := c.Type.Kind
 	switch {
+	case from.Kind == table.Array && to == table.Array:
+		c.Type = *c.Type.Element
+		return c.inexact(*from.Element)
+	case from.Kind == table.JSON && to == table.JSON:
+		return "ignores white space and the order of keys", "text"
 	case c.ExactString != "" && slices.Contains([]table.Kind{table.Text, table.Bytes, table.JSON}, from.Kind):
 		return "ignores case, accents or trailing spaces", c.ExactString
 	case to == 0, from.Kind == table.Text && to != table.Text && to != table.Bytes,
 		dated(from.Kind) && (to == table.TimeOfDay || to == table.Interval), from.Kind == table.Interval && to == table.TimeOfDay:
-		return "can convert different values of the type " + from.String() + " to one", "that type"
+		return "can convert different values of the type " + from.String() + " to one", "the type of the job's column"
 	case slices.Contains(times, from.Kind) && (to == table.Date || slices.Contains(times, to) && c.TimeDigits < 6):
 		return "rounds times", "a type with a precision of 6 digits"
 	case rounds(from, c.Type):
-		return "rounds values of the type " + from.String(), "that type"
+		return "rounds values of the type " + from.String(), "the type of the job's column"
 	}
 	return "", ""
 }

@@ -232,6 +232,10 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 	if err := cmp.Or(checkColumns(s.Place, o.Columns), defineAppendOnly(o, s)); err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(o.Columns, func(c metadata.Column) bool { return c.Padded }) {
+		r.conn.notify("NOTICE", "00000", "char(n) is stored as text without trailing spaces; apply rtrim to a padded value "+
+			"that is compared with such a column, unless that is a literal or a parameter and the column is read from its table")
+	}
 	before := *r // The query must not see the new table.
 	err = r.edit(create(o))
 	for i := 0; i < len(copied.indexes) && err == nil; i++ {

@@ -164,13 +164,17 @@ func (c *testConn) exec(text string, args ...string) []string {
 // want compares the rows of a statement, which are sorted unless it has an order.
 func (c *testConn) want(text string, rows ...string) {
 	c.t.Helper()
-	got := c.exec(text)
-	if !strings.Contains(strings.ToLower(text), "order by") && !strings.Contains(strings.ToLower(text), "fetch") {
-		slices.Sort(got)
-	}
-	if !slices.Equal(got, rows) {
+	if got := inDefinedOrder(text, c.exec(text)); !slices.Equal(got, rows) {
 		c.t.Fatalf("%s:\n got %q\nwant %q", text, got, rows)
 	}
+}
+
+// inDefinedOrder sorts the rows of a statement that does not order them.
+func inDefinedOrder(text string, rows []string) []string {
+	if text = strings.ToLower(text); !strings.Contains(text, "order by") && !strings.Contains(text, "fetch") {
+		slices.Sort(rows)
+	}
+	return rows
 }
 
 // fails expects an error with a SQLSTATE and a part of its text.
@@ -191,7 +195,7 @@ func (c *testConn) eventually(text string, rows ...string) {
 		s := c.d.acquire()
 		s.release()
 		got, _ := c.try(context.Background(), text)
-		if slices.Sort(got); slices.Equal(got, rows) {
+		if slices.Equal(inDefinedOrder(text, got), rows) {
 			return
 		}
 		select {

@@ -252,12 +252,15 @@ func TestPaddedColumns(t *testing.T) {
 		INSERT INTO t (k) VALUES ('a ') ON CONFLICT (k) DO UPDATE SET c = 'x '; UPDATE t SET c = 'y ' WHERE k = 'c'`)
 	c.want("SELECT * FROM t", "a|x|v ", "b|d|null", "c|y|null")
 	c.fails("INSERT INTO t (k) VALUES ('c  ')", "23505", "duplicate key")
+	c.noticed("char(n) is stored as text")
 
 	for _, condition := range []string{"k = 'a  '", "'a ' = k", "k IN ('a ', 'z')", "k BETWEEN 'a ' AND 'a '", "NOT k <> 'a '", "(k, c) = ('a ', 'x ')",
-		"CASE k WHEN 'a ' THEN true END", "k IS NOT DISTINCT FROM 'a '", "EXISTS (SELECT 1 WHERE k = 'a ')", "v = 'v ' AND v <> 'v'"} {
+		"CASE k WHEN 'a ' THEN true END", "k IS NOT DISTINCT FROM 'a '", "EXISTS (SELECT 1 WHERE k = 'a ')", "v = 'v ' AND v <> 'v'",
+		"k = 'a '::varchar", `k = ANY ('{"a ",NULL}')`, "'a ' IN (k, c)", "nullif(k, 'a ') IS NULL", "coalesce(k, '') = 'a '"} {
 		c.want("SELECT k FROM t WHERE "+condition, "a")
 	}
-	c.want("SELECT k FROM t WHERE k = 'a '::text OR k LIKE 'a ' OR k || ' ' = 'a'")
+	c.want("SELECT k FROM t WHERE k = 'a '::text OR k LIKE 'a ' OR k || ' ' = 'a' OR k::text = 'a ' OR k = ANY (ARRAY['a '])")
+	c.want("SELECT k FROM t JOIN t AS other USING (k) WHERE k = 'a '", "a")
 	c.want("SELECT t.k FROM t AS other JOIN t ON t.k = other.k AND t.c = 'x ' GROUP BY t.k HAVING t.k = 'a '", "a")
 	c.exec("CREATE MATERIALIZED VIEW m AS SELECT c FROM t WHERE k IN ('a ', 'b '); DELETE FROM t WHERE k = 'b    '")
 	c.want("SELECT * FROM m", "x")
@@ -271,11 +274,13 @@ func TestCommonTypeOfReal(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
 	c.exec("CREATE TABLE t (r real, n numeric); INSERT INTO t VALUES (16.8, 0.1)")
 	for _, x := range []string{"coalesce(r, 0.0)", "coalesce(r, 0)", "greatest(r, n)", "CASE WHEN n < 0 THEN n ELSE r END", "nullif(r, 16.8)",
-		"(ARRAY[r, 1])[1]", "(SELECT max(r) FROM (SELECT r FROM t UNION SELECT n FROM t) AS u)"} {
+		"(ARRAY[r, 1])[1]", "(SELECT r FROM t FULL JOIN (SELECT n AS r FROM t) AS u USING (r) WHERE r > 1)",
+		"(SELECT max(r) FROM (SELECT r FROM t UNION SELECT n FROM t) AS u)"} {
 		c.exec("CREATE MATERIALIZED VIEW v AS SELECT " + x + " AS x FROM t")
 		c.want("SELECT x::text, pg_typeof(x)::text FROM v", "16.8|real")
 		c.want("SELECT ("+x+")::text FROM t", "16.8")
 		c.exec("DROP MATERIALIZED VIEW v")
 	}
+	c.want("SELECT nullif(16777217, r)::int, nullif(16.8, r)::text, r = ANY (ARRAY[0.1, 16.8]), r IN (0.1, 16.8) FROM t", "16777217|16.8|false|true")
 	c.want("SELECT pg_typeof(coalesce(r, 0::float8))::text, pg_typeof(r + n)::text FROM t", "double precision|double precision")
 }

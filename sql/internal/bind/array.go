@@ -163,13 +163,13 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 // anyOf binds x = ANY (array).
 func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	if a, ok := e.Of.(*parse.Array); ok && a.Query == nil && len(a.Elements) > 0 && (e.Op == "=" && !e.All || e.Op == "<>" && e.All) {
-		return s.in(&parse.In{Place: e.Place, X: e.X, Not: e.All, List: a.Elements})
+		return s.in(&parse.In{Place: e.Place, X: e.X, Not: e.All, List: a.Elements}, true)
 	}
 	all, err := s.bindAll([]parse.Expr{e.X, e.Of})
 	if err != nil {
 		return nil, err
 	}
-	x, a := all[0], all[1]
+	x, a := all[0], s.elementsComparedWith(all[1], all[0])
 	if a.Type().Kind == 0 {
 		if a, err = castTo(a, table.ArrayOf(typedAsText(x).Type())); err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Between:
 		return withinSize(s.between(e))
 	case *parse.In:
-		return withinSize(s.in(e))
+		return withinSize(s.in(e, false))
 	case *parse.Like:
 		return s.like(e)
 	case *parse.Case:
@@ -257,8 +257,8 @@ func (s *scope) between(e *parse.Between) (logical.Expr, error) {
 	return negated(out, e.Not), err
 }
 
-// in binds x IN (a, b) as one call.
-func (s *scope) in(e *parse.In) (logical.Expr, error) {
+// in binds x IN (a, b) as one call. ofArray indicates x = ANY (ARRAY[a, b]), whose elements do not take on the type of x.
+func (s *scope) in(e *parse.In, ofArray bool) (logical.Expr, error) {
 	if e.Query != nil {
 		in, err := s.inSubquery(e.Place, e.X, e.Query)
 		return negated(in, e.Not), err
@@ -282,9 +282,14 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(all[1:], func(x logical.Expr) bool { return !s.isPadded(x) }) {
+		all[0] = s.comparedWith(all[0], all[len(all)-1])
+	}
 	t := all[0].Type()
 	for i, x := range all[1:] {
-		all[1+i] = s.comparedWith(x, all[0])
+		if !ofArray {
+			all[1+i] = s.comparedWith(x, all[0])
+		}
 		var ok bool
 		if t, ok = commonType(t, x.Type()); !ok {
 			return nil, operandMismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
@@ -294,7 +299,7 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	needsDouble := func(x logical.Expr) bool { return x.Type().Kind == table.Float64 || containsExpr[*logical.Column](x) }
 	if t.Kind == 0 {
 		t = table.Text.Of()
-	} else if all[0].Type().Kind == table.Float32 && len(e.List) > 1 && !slices.ContainsFunc(all[1:], needsDouble) {
+	} else if all[0].Type().Kind == table.Float32 && len(e.List) > 1 && !ofArray && !slices.ContainsFunc(all[1:], needsDouble) {
 		t = table.Float32.Of()
 	}
 	if cannotEquate(t, all...) {
@@ -446,6 +451,9 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	}
 	if x, err = explicitCast(e, x, t); err == nil && e.Key {
 		x = canonical(x)
+	}
+	if err == nil && t.Kind == table.Text {
+		x = s.castToString(e, x)
 	}
 	return x, err
 }

@@ -235,8 +235,12 @@ func (s *scope) variadic(e *parse.Call, args []logical.Expr) (logical.Expr, erro
 		}
 		return c, nil
 	}
-	if e.Name == "nullif" && args[0].Type().Kind == table.Float32 && numeric[args[1].Type().Kind] > 0 && s.p != nil && s.p.inDatabase() {
-		return template(e.Place, "nullif(x::float8, y::float8)::real", args[0], args[1]), nil // PostgreSQL compares them as = does.
+	if e.Name == "nullif" { // It compares as = does.
+		args[0], args[1] = s.comparedWith(args[0], args[1]), s.comparedWith(args[1], args[0])
+		if t, _ := s.p.resultType(args[0].Type(), args[1].Type()); t.Kind == table.Float32 && isNumber(args[0].Type()) && isNumber(args[1].Type()) &&
+			!args[0].Type().Equal(args[1].Type()) {
+			return realNullIf(e.Place, args[0], args[1]), nil
+		}
 	}
 	all := make([]*logical.Expr, len(args))
 	for i := range args {
@@ -254,4 +258,12 @@ func (s *scope) variadic(e *parse.Call, args []logical.Expr) (logical.Expr, erro
 		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text").WithState(parse.UndefinedFunction)
 	}
 	return c, err
+}
+
+// realNullIf binds nullif of a real and an exact number, which are compared as double precision.
+func realNullIf(at parse.Place, x, y logical.Expr) logical.Expr {
+	if x.Type().Kind == table.Float32 {
+		return template(at, "nullif(x::float8, y::float8)::real", x, y)
+	}
+	return template(at, "nullif(x::float8, y::float8)", x, y)
 }

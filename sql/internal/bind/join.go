@@ -89,7 +89,7 @@ func (p *binder) joinBound(f *parse.Join, left, right logical.Node, ls, rs *scop
 	if n, err = p.where(n, s, asking); err != nil || len(using) == 0 {
 		return n, s, err
 	}
-	n, s = usingFirst(n, s, using, j.Kind, width)
+	n, s = p.usingFirst(n, s, using, j.Kind, width)
 	return n, p.open(s), nil
 }
 
@@ -126,12 +126,12 @@ func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []u
 }
 
 // usingFirst puts each USING column first, once. The original columns are then found only by their qualified names.
-func usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.JoinKind, width int) (logical.Node, *scope) {
+func (p *binder) usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.JoinKind, width int) (logical.Node, *scope) {
 	all := logical.Identity(n.Columns())
-	p, out := &logical.Project{Input: n}, &scope{}
+	project, out := &logical.Project{Input: n}, &scope{}
 	for _, u := range using {
 		x, l, r := all[u.left], all[u.left].Expr, all[u.right].Expr
-		t, _ := commonType(l.Type(), r.Type())     // The join has compared them.
+		t, _ := p.resultType(l.Type(), r.Type())   // The join has compared them.
 		if kind == logical.Full || !isInteger(t) { // The width of an integer changes no result.
 			l, r, _ = convertBoth(l, r, t)
 		}
@@ -142,14 +142,15 @@ func usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.Join
 			x.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{l, r}, DataType: t}
 		}
 		x.Name = s.names[u.left].Name
-		p.Items = append(p.Items, x)
-		out.names = append(out.names, scopedColumn{Column: table.Column{Name: x.Name, Type: x.Type(), Optional: logical.Nullable(x.Expr)}})
+		project.Items = append(project.Items, x)
+		out.names = append(out.names, scopedColumn{padded: s.names[u.left].padded,
+			Column: table.Column{Name: x.Name, Type: x.Type(), Optional: logical.Nullable(x.Expr)}})
 	}
 	for i, c := range s.names {
 		c.hidden = c.hidden || slices.ContainsFunc(using, func(u usingColumn) bool { return u.left == i || u.right == i })
-		p.Items, out.names = append(p.Items, all[i]), append(out.names, c)
+		project.Items, out.names = append(project.Items, all[i]), append(out.names, c)
 	}
-	return p, out
+	return project, out
 }
 
 // addResidual adds the conditions that are not equalities. For an inner join they become a filter above it. For an

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -14,16 +15,20 @@ type PaddedTable interface {
 	PaddedColumns() []int
 }
 
-// isPadded reports whether an expression is a reference to a char(n) column of a table.
+// isPadded reports whether an expression is a char(n) column of a table, or selects among values of which the first is one.
 func (s *scope) isPadded(e logical.Expr) bool {
-	if outer, ok := e.(*correlated); ok {
-		for s != nil && s.level != outer.level {
+	switch e := e.(type) {
+	case *logical.Column:
+		return e.Index >= 0 && e.Index < len(s.names) && s.names[e.Index].padded && s.names[e.Index].Name == e.Name
+	case *correlated:
+		for s != nil && s.level != e.level {
 			s = s.parent
 		}
-		e = outer.Expr
+		return s != nil && s.isPadded(e.Expr)
+	case *logical.Call:
+		return slices.Contains([]string{"coalesce", "nullif", "greatest", "least"}, e.Name) && s.isPadded(e.Args[0])
 	}
-	c, ok := e.(*logical.Column)
-	return ok && s != nil && c.Index >= 0 && c.Index < len(s.names) && s.names[c.Index].padded && s.names[c.Index].Name == c.Name
+	return false
 }
 
 // operator binds x op y like the function of that name, but knows which columns are padded.
@@ -35,13 +40,45 @@ func (s *scope) operator(at parse.Place, op string, x, y logical.Expr) (logical.
 	return operator(at, op, x, y)
 }
 
-// comparedWith returns x as it is compared with another expression: a literal loses its trailing spaces if that is a char(n) column.
+// comparedWith returns x as it is compared with another expression: a literal loses its trailing spaces if that is padded.
 func (s *scope) comparedWith(x, other logical.Expr) logical.Expr {
 	c, ok := x.(*logical.Const)
-	if !ok || c.DataType.Kind != 0 || c.Null() || !s.isPadded(other) {
+	if !ok || c.DataType.Kind != 0 && !c.Varchar || c.Null() || !s.isPadded(other) {
 		return x
 	}
-	trimmed := &logical.Const{Place: c.Place, Value: table.NewVector(table.InTexts, 1)}
-	trimmed.Value.Texts[0] = strings.TrimRight(c.Value.Texts[0], " ")
-	return trimmed
+	return withText(c, strings.TrimRight(c.Value.Texts[0], " "))
+}
+
+// elementsComparedWith is like comparedWith for an array literal. It leaves an invalid one to its cast.
+func (s *scope) elementsComparedWith(array, other logical.Expr) logical.Expr {
+	c, ok := array.(*logical.Const)
+	if !ok || c.DataType.Kind != 0 || c.Null() || !s.isPadded(other) {
+		return array
+	}
+	elements, err := table.Elements(c.Value.Texts[0])
+	if err != nil {
+		return array
+	}
+	for i := range elements {
+		elements[i].Text = strings.TrimRight(elements[i].Text, " ")
+	}
+	return withText(c, table.ArrayText(elements))
+}
+
+func withText(c *logical.Const, text string) *logical.Const {
+	changed := *c
+	changed.Value = table.Vector{Texts: []string{text}}
+	return &changed
+}
+
+// castToString completes the cast of x to text or varchar, which are one type but for comparisons with a padded column.
+func (s *scope) castToString(e *parse.Cast, x logical.Expr) logical.Expr {
+	if s.isPadded(x) {
+		return &logical.Call{Place: e.Place, Name: "cast", Args: []logical.Expr{x}, DataType: x.Type()}
+	} else if c, ok := x.(*logical.Const); ok {
+		cast := *c
+		cast.Varchar = e.Type.Name == "varchar" || e.Type.Name == "character varying"
+		return &cast
+	}
+	return x
 }

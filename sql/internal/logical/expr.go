@@ -33,6 +33,8 @@ type Const struct {
 	DataType table.Type
 	// Untyped reports that the literal became text only because its context required no other type.
 	Untyped bool
+	// Varchar reports that the literal was cast to varchar, which unlike text is converted to char(n) for a comparison.
+	Varchar bool
 	// Local marks a timestamptz that was written without a time zone, and so is in that of the session.
 	Local bool
 }

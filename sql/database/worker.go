@@ -182,11 +182,11 @@ func (w *worker) retry(attempt func() error) {
 // freshStart matches the advice of a connector to start its job with empty state.
 var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scratch |with empty state |with )\(?--fresh\)?`)
 
-// jobDetails matches the parts of an error that a client cannot use: the steps of the engine, its records as Go values, and the advice to
-// skip a checkpoint, with which a target would differ from its view for ever.
+// jobDetails matches the parts of an error that a client cannot use: the steps of the engine, its records as Go values, a flag, and
+// the advice to skip a checkpoint, with which a target would differ from its view for ever.
 var jobDetails = regexp.MustCompile(strings.Join([]string{
 	`discovering splits: `, `hybrid: phase \d+: `, `committing checkpoint \d+(?: of "[^"]*")?: `, `reading the staged file "[^"]*": `,
-	`record \d+ of this subtask: `, `; at record \d+ of this subtask's input: (?s:.*)`,
+	` \(without --from\)`, `record \d+ of this subtask: `, `; at record \d+ of this subtask's input: (?s:.*)`,
 	`, and restart the job \(commit markers .*`, `(?:\. No rows of this checkpoint were written; t|\. T)o resume without .*`,
 }, "|"))
 

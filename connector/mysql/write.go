@@ -186,7 +186,7 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 		if t.changes && !key && f.Column == t.shape.generatedKey && string(value) == "0" {
 			return fmt.Errorf("column %q: the key is 0, which AUTO_INCREMENT would replace with another number; remove AUTO_INCREMENT from the column", f.Column)
 		}
-		if limit := t.shape.keyLengths[i]; limit > 0 && !key && len(value)-len("''") > limit {
+		if limit := t.shape.keyLengths[i]; limit > 0 && len(value)-len("''") > limit {
 			if n := literalLength(value); n > limit {
 				return dbrow.LongKeyError(f.Column, n, limit)
 			}

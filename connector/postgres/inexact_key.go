@@ -47,7 +47,7 @@ func (u *upsert) keyLength(column int) int {
 	return max(int(u.fields[column].TypeModifier)-ofModifier, 0)
 }
 
-// checkKeyLengths rejects a row from whose key the server would remove trailing spaces. It runs at the commit, because
+// checkKeyLengths rejects a change from whose key the server would remove trailing spaces. It runs at the commit, because
 // the column may have been altered since the rows were staged.
 func (u *upsert) checkKeyLengths(ctx context.Context) error {
 	for i, column := range u.columns {
@@ -56,8 +56,8 @@ func (u *upsert) checkKeyLengths(ctx context.Context) error {
 			continue
 		}
 		var key string
-		err := u.tx.QueryRow(ctx, fmt.Sprintf("SELECT %s FROM %s AS rows WHERE char_length(%[1]s) > %[3]d AND NOT %s LIMIT 1",
-			quoted(pgx.Identifier{column}), u.changed(), limit, goneColumn)).Scan(&key)
+		err := u.tx.QueryRow(ctx, fmt.Sprintf("SELECT %s FROM %s AS rows WHERE char_length(%[1]s) > %[3]d LIMIT 1",
+			quoted(pgx.Identifier{column}), u.changed(), limit)).Scan(&key)
 		if err == nil {
 			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %s rejects the key %q: %w; widen the column, and restart the job",
 				quoted(u.table), operator.Excerpt(key, 60), dbrow.LongKeyError(column, utf8.RuneCountInString(key), limit))}

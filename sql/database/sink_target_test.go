@@ -105,6 +105,15 @@ func TestSinkRejectsTruncatedKey(t *testing.T) {
 		stops(3)
 		resize(3)
 		c.eventually("SELECT * FROM target", `é\ |c`, `é\|a`)
+
+		// The column's new length changes a stored key, whose deletion would then miss it.
+		if u.connector == "postgres" {
+			c.exec("DELETE FROM t WHERE v = 'a '")
+			c.eventually("SELECT v FROM target", "c")
+			resize(2)
+			c.exec("DELETE FROM t")
+			c.eventually("SELECT state FROM weir_catalog.objects WHERE name = 's'", "retrying")
+		}
 	})
 }
 

@@ -264,8 +264,10 @@ func TestPaddedColumns(t *testing.T) {
 	c.want("SELECT t.k FROM t AS other JOIN t ON t.k = other.k AND t.c = 'x ' GROUP BY t.k HAVING t.k = 'a '", "a")
 	c.exec("CREATE MATERIALIZED VIEW m AS SELECT c FROM t WHERE k IN ('a ', 'b '); DELETE FROM t WHERE k = 'b    '")
 	c.want("SELECT * FROM m", "x")
-	if rows := c.exec("SELECT c FROM t WHERE k = $1", "a  "); len(rows) != 1 {
-		t.Errorf("a lookup by a padded key returns %q", rows)
+	for condition, argument := range map[string]string{"k = $1": "a  ", "k = ANY ($1)": `{"a "}`} {
+		if rows := c.exec("SELECT c FROM t WHERE "+condition, argument); len(rows) != 1 {
+			t.Errorf("%s returns %q", condition, rows)
+		}
 	}
 }
 
@@ -273,7 +275,8 @@ func TestPaddedColumns(t *testing.T) {
 func TestCommonTypeOfReal(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
 	c.exec("CREATE TABLE t (r real, n numeric); INSERT INTO t VALUES (16.8, 0.1)")
-	for _, x := range []string{"coalesce(r, 0.0)", "coalesce(r, 0)", "greatest(r, n)", "CASE WHEN n < 0 THEN n ELSE r END", "nullif(r, 16.8)",
+	for _, x := range []string{"coalesce(r, 0.0)", "coalesce(r, 0)", "greatest(r, n)", "CASE WHEN n < 0 THEN n ELSE r END", "nullif(r, 16.8)", "nullif(r, 0::float8)",
+
 		"(ARRAY[r, 1])[1]", "(SELECT r FROM t FULL JOIN (SELECT n AS r FROM t) AS u USING (r) WHERE r > 1)",
 		"(SELECT max(r) FROM (SELECT r FROM t UNION SELECT n FROM t) AS u)"} {
 		c.exec("CREATE MATERIALIZED VIEW v AS SELECT " + x + " AS x FROM t")

@@ -13,7 +13,11 @@ import (
 // DatabaseCatalog is a catalog that may be that of a database, whose clients expect PostgreSQL's names for output columns.
 type DatabaseCatalog interface{ InDatabase() bool }
 
+// inDatabase accepts the nil binder of a constant expression.
 func (p *binder) inDatabase() bool {
+	if p == nil {
+		return false
+	}
 	c, ok := p.catalog.(DatabaseCatalog)
 	return ok && c.InDatabase()
 }

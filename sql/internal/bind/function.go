@@ -237,8 +237,7 @@ func (s *scope) variadic(e *parse.Call, args []logical.Expr) (logical.Expr, erro
 	}
 	if e.Name == "nullif" { // It compares as = does.
 		args[0], args[1] = s.comparedWith(args[0], args[1]), s.comparedWith(args[1], args[0])
-		if t, _ := s.p.resultType(args[0].Type(), args[1].Type()); t.Kind == table.Float32 && isNumber(args[0].Type()) && isNumber(args[1].Type()) &&
-			!args[0].Type().Equal(args[1].Type()) {
+		if x, y := args[0].Type(), args[1].Type(); isNumber(x) && isNumber(y) && (x.Kind == table.Float32) != (y.Kind == table.Float32) && s.p.inDatabase() {
 			return realNullIf(e.Place, args[0], args[1]), nil
 		}
 	}
@@ -260,7 +259,7 @@ func (s *scope) variadic(e *parse.Call, args []logical.Expr) (logical.Expr, erro
 	return c, err
 }
 
-// realNullIf binds nullif of a real and an exact number, which are compared as double precision.
+// realNullIf binds nullif of a real and a number of another type, which are compared as double precision.
 func realNullIf(at parse.Place, x, y logical.Expr) logical.Expr {
 	if x.Type().Kind == table.Float32 {
 		return template(at, "nullif(x::float8, y::float8)::real", x, y)

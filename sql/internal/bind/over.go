@@ -50,7 +50,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	}
 	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name},
 		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name, IgnoreNulls: e.IgnoreNulls}}
-	w.recompute = s.p != nil && s.p.inDatabase()
+	w.recompute = s.p.inDatabase()
 	if err := s.window(e, &w.windowSpec); err != nil {
 		return nil, err
 	}

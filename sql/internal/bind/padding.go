@@ -49,10 +49,10 @@ func (s *scope) comparedWith(x, other logical.Expr) logical.Expr {
 	return withText(c, strings.TrimRight(c.Value.Texts[0], " "))
 }
 
-// elementsComparedWith is like comparedWith for an array literal. It leaves an invalid one to its cast.
+// elementsComparedWith is like comparedWith for an array literal or parameter. It leaves an invalid one to its cast.
 func (s *scope) elementsComparedWith(array, other logical.Expr) logical.Expr {
 	c, ok := array.(*logical.Const)
-	if !ok || c.DataType.Kind != 0 || c.Null() || !s.isPadded(other) {
+	if !ok || c.DataType.Kind != 0 && !c.DataType.Equal(table.ArrayOf(table.Text.Of())) || c.Null() || !s.isPadded(other) {
 		return array
 	}
 	elements, err := table.Elements(c.Value.Texts[0])

@@ -17,7 +17,7 @@ func isString(t table.Type) bool { return t.Kind == 0 || t.Kind == table.Text }
 // postgresCast binds a cast to a system type or to a string type with a length. It returns nil for other casts.
 func (s *scope) postgresCast(e *parse.Cast, x logical.Expr) (none logical.Expr, _ error) {
 	name, args := e.Type.Name, e.Type.Args
-	inDatabase := s.p != nil && s.p.inDatabase()
+	inDatabase := s.p.inDatabase()
 	padded := e.Type.IsPadded()
 	switch system := logical.SystemTypeNamed(name); {
 	case e.Stored:

@@ -53,9 +53,9 @@ func commonType(a, b table.Type) (table.Type, bool) {
 }
 
 // resultType returns the type of a result that may have either type, as in CASE and UNION. In a database, that of a real and an exact
-// number is real, as in PostgreSQL. A standalone job has double precision, as in Flink, which its state and sinks depend on. p may be nil.
+// number is real, as in PostgreSQL. A standalone job has double precision, as in Flink, which its state and sinks depend on.
 func (p *binder) resultType(a, b table.Type) (table.Type, bool) {
-	if isNumber(a) && isNumber(b) && max(numeric[a.Kind], numeric[b.Kind]) == numeric[table.Float32] && p != nil && p.inDatabase() {
+	if isNumber(a) && isNumber(b) && max(numeric[a.Kind], numeric[b.Kind]) == numeric[table.Float32] && p.inDatabase() {
 		return table.Float32.Of(), true
 	}
 	return commonType(a, b)

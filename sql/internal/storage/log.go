@@ -132,6 +132,31 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 	return nil
 }
 
+// fence appends a claim without replaying the log, if the base snapshot has changed during a restore. A predecessor that is still
+// writing could otherwise replace each base snapshot before it has been restored.
+func (s *Store) fence(ctx context.Context) error {
+	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
+	for claimed := uint64(0); ctx.Err() == nil; {
+		bases, err := s.sequences(ctx, "base")
+		// A claim at or before the latest base has taken the place of a deleted entry, and stops nobody.
+		if err != nil || len(bases) == 0 || slices.Max(bases) == s.base.Sequence || slices.Max(bases) < claimed {
+			return err
+		}
+		listed, err := s.sequences(ctx, "log")
+		if err != nil {
+			return err
+		}
+		for claimed, err = slices.Max(append(listed, bases...)), store.ErrExists; errors.Is(err, store.ErrExists); {
+			claimed++
+			err = s.o.Storage.PutIfAbsent(ctx, s.key("log", claimed), claim)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
 // apply writes a committed batch to Pebble.
 func (s *Store) apply(ctx context.Context, sequence uint64, commit *entry) error {
 	for at := sequence - uint64(commit.parts); at <= sequence; at++ {

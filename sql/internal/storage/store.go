@@ -113,6 +113,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		if attempt == attempts || !errors.Is(err, errMoved) && !errors.Is(err, store.ErrNotFound) {
 			return nil, fmt.Errorf("restoring the database at %s: %w", o.Prefix, err)
 		}
+		if err := s.fence(ctx); err != nil {
+			return nil, fmt.Errorf("stopping the previous writer of the database at %s: %w", o.Prefix, err)
+		}
 	}
 }
 

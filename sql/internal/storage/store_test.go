@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -111,6 +112,34 @@ func TestOldWriterStaysFenced(t *testing.T) {
 	want(t, s, "new")
 	if entries, _ := s.sequences(t.Context(), "log"); len(entries) != 4 {
 		t.Errorf("the log has the entries %v, want only the claims", entries)
+	}
+}
+
+// slowFetches calls a function before each download.
+type slowFetches struct {
+	store.Storage
+	meanwhile func()
+}
+
+func (s slowFetches) Fetch(ctx context.Context, key, path string) error {
+	s.meanwhile()
+	return s.Storage.Fetch(ctx, key, path)
+}
+
+// A predecessor may replace its base snapshot in less time than its successor needs to restore one.
+func TestSuccessorStopsBusyWriter(t *testing.T) {
+	st := store.NewMem(vfs.Default)
+	old, commits := open(t, st), 0
+	advance := func() {
+		if err := fill(t, old, fmt.Sprint(commits+1)).Commit(); !errors.Is(err, ErrFenced) {
+			commits++
+			must(t, errors.Join(err, old.takeBase(t.Context())))
+		}
+	}
+	advance()
+	s := open(t, slowFetches{st, advance})
+	if want(t, s, fmt.Sprint(commits)); commits < 2 {
+		t.Error("the predecessor has not written during the restore")
 	}
 }
 

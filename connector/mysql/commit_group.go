@@ -80,19 +80,15 @@ func (g group) Begin(ctx context.Context, members []int) error {
 	for _, i := range members {
 		s := g.members[i].sink
 		t := &transaction{sink: s, session: c, shape: s.form.Load(), linked: linked}
-		if t.shape == nil {
-			t.shape, err = s.look(ctx, c)
-		} else if s.keyCheck.Fails() {
-			t.shape, err = s.withColumns(ctx, c, t.shape)
+		if t.shape == nil || s.keyCheck.Fails() {
+			if t.shape, err = s.look(ctx, c); err == nil {
+				err = s.keyCheck.Check(t.shape.table.String(), t.shape.key, g.members[i].log)
+			}
+			if err != nil {
+				return commitgroup.Attribute(i, failed(s, err))
+			}
+			s.form.Store(t.shape)
 		}
-		if err == nil {
-			err = s.keyCheck.Check(t.shape.table.String(), t.shape.key, g.members[i].log)
-		}
-		if err != nil {
-			s.form.Store(nil)
-			return commitgroup.Attribute(i, failed(s, err))
-		}
-		s.form.Store(t.shape)
 		g.members[i].transaction = t
 	}
 	if err = c.do(ctx, "SET SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 20", "START TRANSACTION"); err == nil {

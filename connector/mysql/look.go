@@ -38,8 +38,6 @@ func (a *about) same(x, y string) bool { return x == y || a.fold && strings.Equa
 const wanted = "'version', 'log_bin', 'binlog_format', 'binlog_row_image', 'binlog_row_metadata', 'binlog_row_value_options', 'gtid_mode', 'server_id', 'server_uuid', 'lower_case_table_names', 'read_only', 'log_slave_updates', 'log_replica_updates', " +
 	"'explicit_defaults_for_timestamp'"
 
-func (c *session) isMariaDB() bool { return strings.Contains(c.GetServerVersion(), "MariaDB") }
-
 func (c *session) about(ctx context.Context) (a about, err error) {
 	rows, err := c.ask(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+wanted+")")
 	if err != nil {
@@ -49,7 +47,7 @@ func (c *session) about(ctx context.Context) (a about, err error) {
 	for _, r := range rows {
 		a.settings[strings.ToLower(r[0])] = r[1]
 	}
-	a.mariadb = c.isMariaDB()
+	a.mariadb = strings.Contains(a.settings["version"], "MariaDB")
 	a.ids = a.mariadb || a.settings["gtid_mode"] == "ON"
 	a.fold = a.settings["lower_case_table_names"] != "0"
 	a.server = "mysql " + a.settings["server_uuid"]

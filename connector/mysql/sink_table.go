@@ -27,18 +27,18 @@ type shape struct {
 
 const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
 
-// condition selects the table's rows in information_schema.
-func (s *shape) condition() string {
-	return "TABLE_SCHEMA = " + textOf(s.table.database) + " AND TABLE_NAME = " + textOf(s.table.table)
-}
-
-// withColumns returns a copy of a shape with the current columns of its table.
-func (s *sink) withColumns(ctx context.Context, c *session, known *shape) (*shape, error) {
+// look inspects the table, and checks that it is what the sink needs and that the user may write to it.
+func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	n := len(s.fields)
-	found := &shape{table: known.table, epochs: known.epochs, guarded: known.guarded, packet: known.packet,
-		binary: make([]bool, n), textual: make([]bool, n), bits: make([]bool, n), keyLengths: make([]int, n)}
+	found := &shape{table: s.table, epochs: s.epochs, binary: make([]bool, n), textual: make([]bool, n), bits: make([]bool, n), keyLengths: make([]int, n)}
+	for _, n := range []*name{&found.table, &found.epochs} {
+		if n.database == "" {
+			n.database = s.database
+		}
+	}
+	of := "TABLE_SCHEMA = " + textOf(found.table.database) + " AND TABLE_NAME = " + textOf(found.table.table)
 	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION,"+
-		" COLLATION_NAME, EXTRA, CHARACTER_MAXIMUM_LENGTH FROM information_schema.COLUMNS WHERE "+found.condition())
+		" COLLATION_NAME, EXTRA, CHARACTER_MAXIMUM_LENGTH FROM information_schema.COLUMNS WHERE "+of)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (s *sink) withColumns(ctx context.Context, c *session, known *shape) (*shap
 		if !slices.Contains(s.keys, f.Column) {
 			continue
 		}
-		key := keyColumnOf(f.Column, rows[at], c.isMariaDB())
+		key := keyColumnOf(f.Column, rows[at], strings.Contains(c.GetServerVersion(), "MariaDB"))
 		found.collated, found.key = found.collated || found.textual[i], append(found.key, key)
 		if strings.Contains(rows[at][7], "auto_increment") {
 			found.generatedKey = f.Column
@@ -65,22 +65,6 @@ func (s *sink) withColumns(ctx context.Context, c *session, known *shape) (*shap
 			found.keyLengths[i], _ = strconv.Atoi(rows[at][8]) // A varchar has a length.
 		}
 	}
-	return found, nil
-}
-
-// look inspects the table, and checks that it is what the sink needs and that the user may write to it.
-func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
-	found := &shape{table: s.table, epochs: s.epochs}
-	for _, n := range []*name{&found.table, &found.epochs} {
-		if n.database == "" {
-			n.database = s.database
-		}
-	}
-	found, err := s.withColumns(ctx, c, found)
-	if err != nil {
-		return nil, err
-	}
-	of := found.condition()
 	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE WHERE e.TRANSACTIONS = 'NO' AND "+of)
 	if err != nil {
 		return nil, err
@@ -126,7 +110,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	return found, nil
 }
 
-// keyColumnOf describes a key column from its row in the query of [sink.withColumns].
+// keyColumnOf describes a key column from its row in the query of [sink.look].
 func keyColumnOf(name string, row []string, mariaDB bool) dbrow.KeyColumn {
 	kind, collation := row[1], row[6]
 	c := dbrow.KeyColumn{Name: name, Native: row[2], Type: typeOf(kind, row[2], row[3], row[4])}

@@ -117,6 +117,20 @@ func TestSinkRejectsTruncatedKey(t *testing.T) {
 	})
 }
 
+// Without the index, an upsert would add a second row for its key.
+func TestSinkStopsIfKeyIndexIsDropped(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		name, options := newTarget(t, u, "k int PRIMARY KEY, n int")
+		c := newTestServer(t, withTargets).connect()
+		c.exec("CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE TABLE target WITH (" + options + ")")
+		c.exec("CREATE SINK s FROM t WITH (" + options + ", 'commit-interval' = '10 ms')")
+		u.do("ALTER TABLE " + name + map[string]string{"postgres": " DROP CONSTRAINT " + name + "_pkey", "mysql": " DROP PRIMARY KEY"}[u.connector])
+		c.exec("UPDATE t SET n = 2")
+		c.eventually("SELECT state FROM weir_catalog.objects WHERE name = 's'", "retrying")
+		c.want("SELECT * FROM target", "1|1")
+	})
+}
+
 func TestNoticeOfColumnsReadAsText(t *testing.T) {
 	eachUpstream(t, func(t *testing.T, u upstream) {
 		other := map[string]string{"postgres": "inet", "mysql": "enum('b', 'a')"}[u.connector]

@@ -275,9 +275,8 @@ func TestPaddedColumns(t *testing.T) {
 func TestCommonTypeOfReal(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
 	c.exec("CREATE TABLE t (r real, n numeric); INSERT INTO t VALUES (16.8, 0.1)")
-	for _, x := range []string{"coalesce(r, 0.0)", "coalesce(r, 0)", "greatest(r, n)", "CASE WHEN n < 0 THEN n ELSE r END", "nullif(r, 16.8)", "nullif(r, 0::float8)",
-
-		"(ARRAY[r, 1])[1]", "(SELECT r FROM t FULL JOIN (SELECT n AS r FROM t) AS u USING (r) WHERE r > 1)",
+	for _, x := range []string{"coalesce(r, 0.0)", "coalesce(r, 0)", "greatest(r, n)", "CASE WHEN n < 0 THEN n ELSE r END", "nullif(r, 16.8)",
+		"nullif(r, 0::float8)", "(ARRAY[r, 1])[1]", "(SELECT r FROM t FULL JOIN (SELECT n AS r FROM t) AS u USING (r) WHERE r > 1)",
 		"(SELECT max(r) FROM (SELECT r FROM t UNION SELECT n FROM t) AS u)"} {
 		c.exec("CREATE MATERIALIZED VIEW v AS SELECT " + x + " AS x FROM t")
 		c.want("SELECT x::text, pg_typeof(x)::text FROM v", "16.8|real")

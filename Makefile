@@ -116,7 +116,7 @@ SCHEDULES ?= 10000
 .PHONY: view-model
 view-model: ## run SCHEDULES simulated schedules of a database with faults, and a tenth as many rounds of random views
 	$(call stage,view model,WEIR_SCHEDULES=$(SCHEDULES) WEIR_RANDOM_VIEWS=$$(($(SCHEDULES) / 10)) \
-		$(gotest) -count=1 -timeout 2h -tags $(tags) -run '^Test(SimulatedSchedules|RandomViews)$$' ./sql/database)
+		$(gotest) -count=1 -timeout 2h -tags $(tags) -run '^Test(SimulatedSchedules|RandomViews)$$' ./database)
 
 FUZZ_TIME ?= 60s
 
@@ -132,22 +132,22 @@ cluster: build ## start a local cluster of 3 servers and 2 workers with TLS and 
 
 .PHONY: planted
 planted: ## inject bugs into the engine and the cluster, one at a time, and check that the tests detect each
-	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/metamorphic
-	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/sim
+	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/metamorphic
+	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/sim
 	@WEIR_STREAM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./streamlog/internal/simulation
 
 # In process a job dies where a seed says; a real process dies when SIGKILL comes. The seeds of a lake share
 # a table that is read after each of them, so their time grows with the square of their number.
 .PHONY: chaos
 chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for lakes), 20 of real processes, an example, and Kafka to Kafka
-	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives' ./internal/testkit/metamorphic)
+	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives' ./internal/test/kit/metamorphic)
 	$(call stage,kills of sources and sinks,WEIR_CHAOS_SEEDS=50 go test -count=1 -timeout 15m -run 'Surviv|Kill' $$(go list ./connector/... | grep -vE '/(iceberg|delta)$$'))
 	$(call stage,kills of the sinks of lakes,WEIR_CHAOS_SEEDS=10 go test -count=1 -timeout 15m -run 'Surviv|Kill' ./connector/iceberg ./connector/delta)
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> kills of processes\n'; \
 	WEIR_CHAOS=1 WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/systemtest/chaos
+		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/test/system/chaos
 
 CDC_SEED  ?= 1
 CDC_SEEDS ?= 200
@@ -158,7 +158,7 @@ cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maint
 	@trap 'scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR)' EXIT; \
 	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" \
 	WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^Test(Replication)?Model$$' ./internal/systemtest/cdcmodel
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^Test(Replication)?Model$$' ./internal/test/system/cdcmodel
 
 LAKE_SEED  ?= 1
 LAKE_SEEDS ?= 200
@@ -169,7 +169,7 @@ lake-model: ## write and follow lake tables that another engine administers by L
 	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
 	@trap 'scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
 	WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/lakemodel
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/test/system/lakemodel
 
 STREAM_SEEDS     ?= 2000
 STREAM_SCHEDULES ?= 10000
@@ -184,7 +184,7 @@ STREAM_RUNS ?= 50
 
 .PHONY: stream-chaos
 stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
-	@WEIR_STREAM_RUNS=$(STREAM_RUNS) go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestHistories$$' ./internal/systemtest/streams
+	@WEIR_STREAM_RUNS=$(STREAM_RUNS) go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestHistories$$' ./internal/test/system/streams
 
 .PHONY: models
 models: cdc-model lake-model stream-model view-model ## run the model tests
@@ -193,7 +193,7 @@ SIM_SEEDS ?= 500
 
 .PHONY: sim
 sim: ## simulate clusters in one process under SIM_SEEDS fault schedules, with a fake clock
-	@SIM_SEEDS=$(SIM_SEEDS) go test -count=1 -v -timeout 2h -run '^TestSim$$' ./internal/testkit/sim 2>&1 | grep --line-buffered -vE '^ *(=== |--- PASS)'
+	@SIM_SEEDS=$(SIM_SEEDS) go test -count=1 -v -timeout 2h -run '^TestSim$$' ./internal/test/kit/sim 2>&1 | grep --line-buffered -vE '^ *(=== |--- PASS)'
 
 # Schedules with networks of their own or small disks want Linux and root, and are skipped
 # without. CHAOS_FIRST=7 CHAOS_SEEDS=1 is one schedule, CHAOS_FAULTS=1,3 some of its faults.
@@ -207,7 +207,7 @@ chaos-cluster: ## run CHAOS_SEEDS fault schedules against clusters of five agent
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> $(CHAOS_SEEDS) schedules over real clusters\n'; \
 	WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_CLUSTERS=$(CHAOS_SEEDS) WEIR_CHAOS_FAULTS=$(CHAOS_FAULTS) WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestClusters$$' ./internal/systemtest/chaos
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestClusters$$' ./internal/test/system/chaos
 	$(if $(CHAOS_FAULTS),,$(call stage,$(SIM_SEEDS) schedules over simulated clusters,$(MAKE) sim))
 
 # A schedule has two kills, and runs once for each language.
@@ -216,30 +216,30 @@ BEAM_SEEDS ?= 5
 chaos-beam: ## run BEAM_SEEDS schedules of process kills against Beam pipelines in Go and Python
 	$(call stage,fetch the Python SDK of Beam,scripts/beam/suites install $(BEAM_DIR) python)
 	@WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_BEAM=$(BEAM_SEEDS) WEIR_BEAM_PYTHON=$(BEAM_DIR)/venv/bin/python \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/systemtest/chaos/beam
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/test/system/chaos/beam
 
 # SOAK_TIME=4m only shows that it works.
 SOAK_TIME ?= 1h
 .PHONY: soak
 soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if the cost of checkpoints keeps growing
-	@WEIR_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/testkit/soak
+	@WEIR_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/test/kit/soak
 
 .PHONY: stream-soak
 stream-soak: ## run transactions, retention, compaction and offloading for SOAK_TIME; fail if memory, files or disk keep growing
-	@WEIR_STREAM_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestStreamSoak$$' ./internal/testkit/soak
+	@WEIR_STREAM_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestStreamSoak$$' ./internal/test/kit/soak
 
 # Two seconds of it are part of make test.
 .PHONY: fuzz-ports
 fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for FUZZ_TIME
-	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/localcluster
+	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/test/localcluster
 
 # The tests that compare with the releases record a new one instead. Only tests and docs may differ from COMMIT.
 COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 
 .PHONY: released
 released: ## record COMMIT as a release: its API, names and stored jobs, against which later versions are tested
-	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/testkit' || { echo 'the source differs from $(COMMIT)'; exit 1; }
-	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/systemtest/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
+	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/test/kit' || { echo 'the source differs from $(COMMIT)'; exit 1; }
+	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/test/system/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
 
 # The first run for a platform compiles everything for it.
 VERSION   ?=
@@ -302,7 +302,7 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
 	WEIR_POSTGRES_CLIENTS=$(CLIENTS_DIR) WEIR_OPENSEARCH=http://127.0.0.1:19650 WEIR_METASTORE=thrift://127.0.0.1:19683 WEIR_HIVE_JARS=$(HIVE_DIR)/lib WEIR_SPARK=$(LAKE_DIR)/spark \
 	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
-		BESIDE=./internal/systemtest/streams UNTIL=./connector/kafka scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
+		BESIDE=./internal/test/system/streams UNTIL=./connector/kafka scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
 
 # BEAM_SUITES names a directory with harnesses for Go's and Python's tests (see scripts/beam/suites),
 # which run more of them; BEAM_ENDPOINT a runner that is there already, such as a cluster.
@@ -329,7 +329,7 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=714)
 	$(call stage,RisingWave streaming as materialized views,$(MAKE) sql-suites WIRE=1 DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=1175)
 	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/orc ./sql/session)
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/format/orc ./sql/session)
 
 .PHONY: beam
 beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/beam.md

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/internal/node/sqljob/remote"
-	"github.com/weirflow/weir/sql/database"
 )
 
 // maxViewRow bounds the memory that a result takes in the agent.

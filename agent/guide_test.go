@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weirflow/weir/internal/node"
-	"github.com/weirflow/weir/internal/testkit/pages"
+	"github.com/weirflow/weir/internal/test/kit/pages"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/metrics"
 )

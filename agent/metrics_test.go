@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
-	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/internal/test/kit/scrape"
 )
 
 // TestFindingsAreExported gives the leader a job's findings, and expects one series for each kind and operator.

@@ -21,13 +21,13 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
-	"github.com/weirflow/weir/internal/schemaregistry"
-	"github.com/weirflow/weir/internal/streamexport"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/bucketstore"
+	"github.com/weirflow/weir/streamlog/export"
 	"github.com/weirflow/weir/streamlog/journal"
 	"github.com/weirflow/weir/streamlog/kafka"
 	"github.com/weirflow/weir/streamlog/replica"
+	"github.com/weirflow/weir/streamlog/schemaregistry"
 	"github.com/weirflow/weir/streamlog/service"
 	"github.com/weirflow/weir/web"
 )
@@ -66,7 +66,7 @@ type openStreams struct {
 	service.Service
 	*schemaregistry.Registry
 	server   *kafka.Server
-	exporter *streamexport.Exporter
+	exporter *export.Exporter
 }
 
 func (o *openStreams) close() error {
@@ -171,7 +171,7 @@ func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openSt
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen.kafka: %w", err), log.Close())
 	}
-	exporter := streamexport.Start(log, registry, s.agent.log)
+	exporter := export.Start(log, registry, s.agent.log)
 	open := &openStreams{server: server, exporter: exporter, Registry: registry, Service: service.Service{
 		Log: log, Coordinator: server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: replicas,
 		Misconfigured: s.misconfigured, ExportError: exporter.Failure,

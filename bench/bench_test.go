@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirflow/weir/bench/text"
 	"github.com/weirflow/weir/internal/base/invariants"
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/sdk/run"
 )
 

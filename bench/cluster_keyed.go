@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/bench/floor"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 )

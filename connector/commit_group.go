@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // sinkGroup is the sinks that share their transactions.

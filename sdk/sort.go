@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/sortop"
+	"github.com/weirflow/weir/internal/engine/sortop"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/batch"
 )

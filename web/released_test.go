@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/weirflow/weir/internal/testkit/released"
+	"github.com/weirflow/weir/internal/test/kit/released"
 )
 
 // TestReleased holds the routes, their parameters and the fields of what goes through them

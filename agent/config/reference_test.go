@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirflow/weir/internal/testkit/pages"
+	"github.com/weirflow/weir/internal/test/kit/pages"
 )
 
 // TestReference writes all keys as a page.

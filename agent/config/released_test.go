@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"github.com/weirflow/weir/internal/testkit/released"
+	"github.com/weirflow/weir/internal/test/kit/released"
 )
 
 // TestReleased holds the keys against those of the release.

@@ -56,4 +56,4 @@ Kafka's memory follows from its heap of 2 GB. Every run reads its records back a
 const historyText = "A topic has 3 million Avro records of 20 fields, compressed with LZ4, and is mirrored to a stream with an Iceberg table. `weir sql` groups by\n" +
 	"one field and sums another. It takes 2.4 to 3.2 CPU seconds over the topic, and 0.29 to 0.43 over the stream: a ratio of 0.12 (0.11–0.13) in\n" +
 	"three pairs of runs. The brokers' CPU time is not counted. `TestHistorySpeed` in\n" +
-	"`internal/systemtest/streams` measures this with `WEIR_HISTORY_RECORDS=3000000`."
+	"`internal/test/system/streams` measures this with `WEIR_HISTORY_RECORDS=3000000`."

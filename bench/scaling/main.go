@@ -22,8 +22,8 @@ import (
 
 	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/bench/floor"
-	"github.com/weirflow/weir/internal/localcluster"
-	"github.com/weirflow/weir/internal/testkit/netns"
+	"github.com/weirflow/weir/internal/test/kit/netns"
+	"github.com/weirflow/weir/internal/test/localcluster"
 )
 
 // parallelism is the same for all numbers of agents.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 )
 
 // Each broker of the case baseline receives the records in this many slices.

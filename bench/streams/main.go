@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/bench"
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 )
 
 var cases = map[string]func(*rig) error{

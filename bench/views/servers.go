@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 

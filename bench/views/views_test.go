@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 )
 
 // TestCases runs each case at a tiny size. The cases check their own results.

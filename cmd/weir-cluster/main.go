@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/internal/test/kit/scrape"
 )
 
 // awaitMetric waits until a Prometheus metric of the script's agent has a value: metric VALUE NAME [LABEL="VALUE"...].

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirflow/weir/internal/testkit/pages"
+	"github.com/weirflow/weir/internal/test/kit/pages"
 )
 
 // TestReference writes what --help says of all commands as one page.

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weirflow/weir/internal/testkit/released"
+	"github.com/weirflow/weir/internal/test/kit/released"
 )
 
 // TestReleased holds the commands and their flags against those of the release.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weirflow/weir/internal/node/sqljob/local"
-	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/internal/node/sqlprint"
 	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/sdk/run"
 	"github.com/weirflow/weir/sql/session"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weirflow/weir/internal/node/sqljob/remote"
-	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/internal/node/sqlprint"
 	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/sql/session"
 )

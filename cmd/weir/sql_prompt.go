@@ -16,7 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weirflow/weir/internal/node/sqljob/remote"
-	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/internal/node/sqlprint"
 	"github.com/weirflow/weir/sql/session"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"

@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/weirflow/weir/flow/codec"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/connector/kafka"
 	"github.com/weirflow/weir/internal/base/properties"
-	"github.com/weirflow/weir/internal/mirror"
 	"github.com/weirflow/weir/obs/display"
+	"github.com/weirflow/weir/streamlog/mirror"
 )
 
 // registryLoginEnv keeps the password of a schema registry out of the list of processes.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // action is a line of a commit or a row of a checkpoint. One of its fields is set ("Actions" in PROTOCOL.md).

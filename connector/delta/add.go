@@ -13,7 +13,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // inspectors is the number of footers that are read concurrently.

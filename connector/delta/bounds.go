@@ -12,7 +12,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

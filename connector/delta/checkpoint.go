@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // A Delta checkpoint has the reconciled actions of a version as the rows of a Parquet file, so that readers need not

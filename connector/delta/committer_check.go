@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // either returns the text for the interface by which the sink was defined.

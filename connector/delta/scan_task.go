@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // scanTask is the note of a file that has a deletion vector or mapped columns, or belongs to the change data feed;

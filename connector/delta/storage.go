@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // storage says how a version of a table stores its columns in data files ("Writer Requirements for Column Mapping" in PROTOCOL.md).

@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // summary is what a changelog sink remembers of a data file, so that a commit does not parse the statistics of all files again.

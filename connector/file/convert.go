@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/xlsx"
+	"github.com/weirflow/weir/internal/format/xlsx"
 )
 
 // converter presents a file that does not consist of lines as one that does. Like a compressed file, such a file is one

@@ -11,7 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/internal/base/timetext"
-	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/orc"
+	"github.com/weirflow/weir/internal/format/orc"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

@@ -3,8 +3,8 @@ package file
 import (
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/orc"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/orc"
 	"github.com/weirflow/weir/table"
 )
 

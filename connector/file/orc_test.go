@@ -22,7 +22,7 @@ import (
 
 // orcFixture returns a file of 900 rows in three stripes, with row groups of 100 rows except in "lz4"; see make.py
 // in its directory.
-func orcFixture(name string) string { return "../../internal/orc/testdata/" + name + ".orc" }
+func orcFixture(name string) string { return "../../internal/format/orc/testdata/" + name + ".orc" }
 
 // orcDirectory copies files to a new directory. The keys are their new names.
 func orcDirectory(t *testing.T, files map[string]string) string {

@@ -9,7 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 const (

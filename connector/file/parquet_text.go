@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // textFiller stands for texts and bytes that are taken as they are. They are lent parts of pages, which would stay

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // ticksFiller is for the times of the engine, which count microseconds.

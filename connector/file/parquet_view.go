@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // ViewedBy is for this module's connectors of table formats that identify columns by field id or that have row-level

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/avro/ocf"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/internal/avrorow"
+	"github.com/weirflow/weir/internal/format/avrorow"
 	"github.com/weirflow/weir/table"
 )
 

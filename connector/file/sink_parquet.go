@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // ParquetSink writes structs to Parquet files in the directory dir. Fields are mapped as for [Parquet]. Pointers become

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow/jsonvalue"
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/xlsx"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/xlsx"
 	"github.com/weirflow/weir/table"
 )
 

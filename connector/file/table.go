@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weirflow/weir/internal/orc"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/orc"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

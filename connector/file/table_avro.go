@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weirflow/weir/internal/avrorow"
+	"github.com/weirflow/weir/internal/format/avrorow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/base/timetext"
-	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/weirflow/weir/internal/orc"
+	"github.com/weirflow/weir/internal/format/orc"
 	"github.com/weirflow/weir/table"
 )
 

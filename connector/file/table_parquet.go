@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

@@ -3,8 +3,8 @@ package file
 import (
 	"fmt"
 
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -1,8 +1,8 @@
 package file
 
 import (
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/base/unscaled"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/base/unscaled"
-	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
-	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 

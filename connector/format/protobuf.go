@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/weirflow/weir/internal/protorow"
+	"github.com/weirflow/weir/internal/format/protorow"
 	"github.com/weirflow/weir/table"
 )
 

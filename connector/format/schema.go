@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/weirflow/weir/internal/avrorow"
+	"github.com/weirflow/weir/internal/format/avrorow"
 	"github.com/weirflow/weir/table"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/connector/hudi"
 	"github.com/weirflow/weir/connector/iceberg"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 )
 
 // Driver exposes the tables of a Hive Metastore to SQL as connector = 'hive'.

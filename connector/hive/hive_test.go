@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/metastore"
-	"github.com/weirflow/weir/internal/metastore/metastoretest"
+	"github.com/weirflow/weir/internal/format/metastore"
+	"github.com/weirflow/weir/internal/format/metastore/metastoretest"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

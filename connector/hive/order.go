@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/jsonrow"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/jsonrow"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

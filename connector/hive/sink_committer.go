@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/operator"
 )
 

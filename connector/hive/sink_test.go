@@ -19,7 +19,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // scanTask is the note of a base file that has the rows of its previous version besides those that a commit appended. Hudi

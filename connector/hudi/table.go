@@ -9,8 +9,8 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/avrorow"
 	"github.com/weirflow/weir/internal/base/properties"
+	"github.com/weirflow/weir/internal/format/avrorow"
 	"github.com/weirflow/weir/table"
 )
 

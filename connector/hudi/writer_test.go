@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/avro/ocf"
 
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 type ride struct {

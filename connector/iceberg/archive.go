@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

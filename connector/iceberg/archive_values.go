@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

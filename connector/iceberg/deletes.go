@@ -15,7 +15,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // deletes are the rows that a snapshot has deleted of older files. All readers of a process share them, and read those of a partition when its

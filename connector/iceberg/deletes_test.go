@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/collect/sourcetest"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 )
 
 // Metastore is a Hive Metastore, which holds tables in the layout of Iceberg's HiveCatalog.

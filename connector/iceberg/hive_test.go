@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/metastore"
-	"github.com/weirflow/weir/internal/metastore/metastoretest"
+	"github.com/weirflow/weir/internal/format/metastore"
+	"github.com/weirflow/weir/internal/format/metastore/metastoretest"
 )
 
 var quickRetries = sinkOption(func(w *writing) { w.testing.backoff = time.Millisecond })

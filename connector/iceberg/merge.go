@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // MergeFiles enables compaction: whenever a commit finds at least many small files in a partition, it merges them into

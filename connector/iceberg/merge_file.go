@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // errOtherColumns is the error for a file whose columns cannot be copied to the table's current schema.

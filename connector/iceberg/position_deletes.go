@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // PositionDeletes makes a [ChangeSink] commit position deletes instead of equality deletes, for engines that cannot read the

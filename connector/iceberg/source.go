@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"

@@ -3,7 +3,7 @@ package iceberg
 import (
 	"fmt"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // storage maps primitive types to their Parquet types ("Parquet" in the specification's Appendix A).

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // Values are texts of their binary form (Appendix D of the specification): numbers and times are little

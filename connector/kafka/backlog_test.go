@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector/blackhole"
 	"github.com/weirflow/weir/connector/kafka"
-	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/internal/test/kit/scrape"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"

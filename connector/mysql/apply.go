@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // keyedTransaction is the transaction of a sink with a key, which applies a checkpoint as a whole.

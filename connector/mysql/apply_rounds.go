@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // rounds is the appliers of tables that foreign keys link, parents first, or one applier alone. The server cannot defer a

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/connector/blackhole"
 	"github.com/weirflow/weir/connector/postgres"
-	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/internal/test/kit/scrape"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // CommitGroup implements [commitgroup.Committer]. Sinks share a connection only if it is encrypted as each of them

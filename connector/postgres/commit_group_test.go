@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/connector/postgres"
-	"github.com/weirflow/weir/internal/testkit/pgcluster"
+	"github.com/weirflow/weir/internal/test/kit/pgcluster"
 )
 
 // node is a running server, as a schema that has the table t.

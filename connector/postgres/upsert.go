@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/resync"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // goneColumn is the column of a temporary table that marks a deletion.

@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sourcetest"
 	"github.com/weirflow/weir/connector/stream"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/testkit/streamtest"
+	"github.com/weirflow/weir/internal/test/kit/streamtest"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"

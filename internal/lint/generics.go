@@ -14,23 +14,23 @@ import (
 // operator/batch has the loops and tables of grouping, in which each record is looked up: without types they would
 // take as long again.
 var genericLimits = map[string]int{
-	"flow":                      40,
-	"flow/codec":                50,
-	"flow/keyhash":              50,
-	"operator":                  1290, // keyed operators look for the entries of many records together
-	"operator/async":            580,
-	"operator/batch":            1620,
-	"operator/join":             680, // a table's rows are looked up by their keys
-	"operator/window":           220,
-	"sdk":                       645,
-	"shuffle":                   60,
-	"shuffle/local":             0,
-	"shuffle/spill":             0,
-	"shuffle/wire":              20,
-	"sql/internal/exec":         160, // streams of a program as tables, and results as streams
-	"sql/internal/exec/base":    45,
-	"sql/internal/exec/opgraph": 35,
-	"state":                     545,
+	"flow":             40,
+	"flow/codec":       50,
+	"flow/keyhash":     50,
+	"operator":         1290, // keyed operators look for the entries of many records together
+	"operator/async":   580,
+	"operator/batch":   1620,
+	"operator/join":    680, // a table's rows are looked up by their keys
+	"operator/window":  220,
+	"sdk":              645,
+	"shuffle":          60,
+	"shuffle/local":    0,
+	"shuffle/spill":    0,
+	"shuffle/wire":     20,
+	"sql/exec":         160, // streams of a program as tables, and results as streams
+	"sql/exec/base":    45,
+	"sql/exec/opgraph": 35,
+	"state":            545,
 }
 
 // GenericCode refuses packages whose generic functions have grown beyond what genericLimits allows.

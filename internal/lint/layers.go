@@ -14,61 +14,62 @@ var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/properties"},
-	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
-		"internal/extsort", "internal/orc", "internal/metastore"},
-	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/sharedsource", "internal/avrorow", "internal/protorow"},
-	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "internal/schemaregistry"},
-	{"internal/node", "internal/sqlprint", "internal/streamexport", "internal/mirror"},
+	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",
+		"internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort"},
+	{"operator", "internal/engine/queryable", "internal/engine/sortop", "internal/engine/commitgroup", "internal/engine/sharedsource",
+		"internal/format/avrorow", "internal/format/protorow"},
+	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "streamlog/schemaregistry"},
+	{"database"},
+	{"internal/node", "streamlog/export", "streamlog/mirror"},
 	{"agent"},
-	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/localcluster", "internal/testkit"},
-	{"cmd", "examples", "bench", "docs", "internal/systemtest", "scripts/release"},
+	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/test/localcluster", "internal/test/kit"},
+	{"cmd", "examples", "bench", "docs", "internal/test/system", "scripts/release"},
 }
 
 // neighbours are the imports along one line that are allowed after all.
 var neighbours = map[[2]string]string{
-	{"sql", "connector"}:                   "tables are read and written through connectors",
-	{"sql", "scheduler"}:                   "the options of a job include the scheduler's listener",
-	{"internal/node", "internal/sqlprint"}: "the web UI formats rows as the terminal does",
-	{"internal/sortop", "operator"}:        "the sort operators that SQL and the SDK share are not public API",
-	{"internal/commitgroup", "operator"}:   "the interface by which sinks commit together is not public API",
-	{"internal/sharedsource", "operator"}:  "the interface by which scans share a source is not public API",
-	{"cmd", "bench"}:                       "`weir bench` runs the cases of bench and compares them with their floors",
-	{"api", "internal/base/unpack"}:        "api/rpc checks the messages that it receives",
-	{"flow", "internal/base/octets"}:       "flow/jsonvalue reads numbers as connector/file does",
+	{"sql", "connector"}:                         "tables are read and written through connectors",
+	{"sql", "scheduler"}:                         "the options of a job include the scheduler's listener",
+	{"internal/engine/sortop", "operator"}:       "the sort operators that SQL and the SDK share are not public API",
+	{"internal/engine/commitgroup", "operator"}:  "the interface by which sinks commit together is not public API",
+	{"internal/engine/sharedsource", "operator"}: "the interface by which scans share a source is not public API",
+	{"cmd", "bench"}:                             "`weir bench` runs the cases of bench and compares them with their floors",
+	{"api", "internal/base/unpack"}:              "api/rpc checks the messages that it receives",
+	{"flow", "internal/base/octets"}:             "flow/jsonvalue reads numbers as connector/file does",
 }
 
-// sqlLayers orders the packages of sql/ as layers does the members: a package may import only those of lower lines.
-// A subpackage that is not listed belongs to its parent. Tests may import any package of sql/.
+// sqlLayers orders the packages of sql/ and database/ as layers does the members: a package may import only those of lower lines.
+// A subpackage that is not listed belongs to its parent. Tests may import any of these packages.
 var sqlLayers = [][]string{
-	{"sql/internal/pattern"},
-	{"sql/internal/parse", "sql/internal/rowenc", "sql/internal/teststore", "sql/session/host"},
-	{"sql/internal/sortkey", "sql/internal/function"},
-	{"sql/internal/logical", "sql/internal/ordered"},
-	{"sql/internal/eval"},
-	{"sql/internal/bind", "sql/internal/stateview"},
-	{"sql/internal/optimize", "sql/internal/catalog", "sql/internal/metadata"},
-	{"sql/internal/physical"},
-	{"sql/internal/legacy"},
-	{"sql/internal/exec/base", "sql/internal/exec/hashkey"},
-	{"sql/internal/exec/opgraph", "sql/internal/exec/recordstore", "sql/internal/exec/optest"},
-	{"sql/internal/exec/sort", "sql/internal/exec/topn", "sql/internal/exec/aggregate", "sql/internal/exec/join", "sql/internal/exec/lookup"},
-	{"sql/internal/exec/timeorder"},
-	{"sql/internal/exec/window", "sql/internal/exec/match"},
-	{"sql/internal/compile", "sql/internal/evolve", "sql/internal/exec"},
-	{"sql/internal/zset", "sql/internal/storage", "sql/internal/pgcatalog"},
-	{"sql/internal/dataflow"},
+	{"sql/pattern"},
+	{"sql/parse", "sql/rowenc", "sql/teststore", "sql/session/host"},
+	{"sql/sortkey", "sql/function"},
+	{"sql/logical", "sql/ordered"},
+	{"sql/eval"},
+	{"sql/bind", "sql/stateview"},
+	{"sql/optimize", "sql/catalog"},
+	{"sql/physical"},
+	{"sql/legacy"},
+	{"sql/exec/base", "sql/exec/hashkey"},
+	{"sql/exec/opgraph", "sql/exec/recordstore", "sql/exec/optest"},
+	{"sql/exec/sort", "sql/exec/topn", "sql/exec/aggregate", "sql/exec/join", "sql/exec/lookup"},
+	{"sql/exec/timeorder"},
+	{"sql/exec/window", "sql/exec/match"},
+	{"sql/compile", "sql/evolve", "sql/exec"},
 	{"sql/session"},
-	{"sql/database"},
-	{"sql/pgwire"},
+	{"database/internal/zset", "database/internal/storage", "database/internal/metadata"},
+	{"database/internal/dataflow", "database/internal/pgcatalog"},
+	{"database"},
+	{"database/pgwire"},
 }
 
 // inTests is what the tests of a folder may import in addition.
-var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}, // a runner and a printer
-	"sql/database": {"internal/node"}, "sql/internal/pgcatalog": {"internal/node"}, "sql/pgwire": {"internal/node"},
-	"internal/streamexport": {"internal/node"}, "internal/testkit/metamorphic": {"sdk/sql"}}
+var inTests = map[string][]string{"sql/session": {"internal/node"}, // a runner and a printer
+	"database": {"internal/node"}, "database/internal/pgcatalog": {"internal/node"}, "database/pgwire": {"internal/node"},
+	"streamlog/export": {"internal/node"}, "internal/test/kit/metamorphic": {"sdk/sql"}}
 
 // forTests are the members that any test file may import: they exist for that.
-var forTests = []string{"internal/testkit", "internal/localcluster", "bench/text"}
+var forTests = []string{"internal/test/kit", "internal/test/localcluster", "bench/text"}
 
 // asUser is what the tests of a member may import in addition, if they are in an
 // external test package: the member's examples are programs as users write them.
@@ -136,7 +137,7 @@ func refuse(f *File, from string, layer int, dir string) string {
 		return ""
 	case f.Test && slices.Contains(inTests[f.Dir()], to):
 		return ""
-	case from == "sql" && to == "sql" && !f.Test:
+	case from == to && (to == "sql" || to == "database") && !f.Test:
 		return refuseInSQL(f.Dir(), dir)
 	case toLayer == 0:
 		return "that folder is in no layer; add it to the table in internal/lint/layers.go"
@@ -155,7 +156,7 @@ func refuse(f *File, from string, layer int, dir string) string {
 	return ""
 }
 
-// refuseInSQL says why one package of sql/ must not import another, or returns "".
+// refuseInSQL says why one package of sql/ or database/ must not import another, or returns "".
 func refuseInSQL(fromDir, toDir string) string {
 	from, fromLayer := memberIn(sqlLayers, fromDir)
 	to, toLayer := memberIn(sqlLayers, toDir)

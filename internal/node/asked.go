@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirflow/weir/cluster/certs"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 )
 
 // asked answers servers of the cluster that ask for the keyed state of the tasks that run here. They connect to the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 )
 
 // elastic is a worker whose plan follows the job's parallelism: a deployment with another one

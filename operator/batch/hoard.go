@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
-	"github.com/weirflow/weir/internal/extsort"
+	"github.com/weirflow/weir/internal/engine/extsort"
 )
 
 // hoard sorts records by hash that all fit into memory, as they are: nothing is encoded.

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/internal/base/spillfile"
-	"github.com/weirflow/weir/internal/extsort"
+	"github.com/weirflow/weir/internal/engine/extsort"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/state"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 )
 
 // enter records that the task calls an operator, or with nil that it does work of its own.

@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/connector/blackhole"
 	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/internal/base/frames"
-	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/hybrid"
 	"github.com/weirflow/weir/connector/slice"
-	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/internal/test/kit/scrape"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/weirflow/weir/internal/testkit/released"
+	"github.com/weirflow/weir/internal/test/kit/released"
 )
 
 // TestReleased holds the flags of programs, and their variables, against those of the release.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/internal/base/frames"
+	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/internal/node"
-	"github.com/weirflow/weir/internal/queryable"
 )
 
 // askedJob is a job that can be asked for its keyed state as soon as it is made.

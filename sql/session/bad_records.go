@@ -10,9 +10,9 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // The options that set the policy for records that cannot be decoded.

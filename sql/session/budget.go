@@ -11,8 +11,8 @@ import (
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )

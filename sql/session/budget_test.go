@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

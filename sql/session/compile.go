@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // compile is the session's only call of the compiler.

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/weirflow/weir/sql/internal/function"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/function"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // The compiler's packages are internal. This file has what a command line or an editor needs of them.

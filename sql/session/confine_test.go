@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/connector/delta"
 	"github.com/weirflow/weir/connector/iceberg"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // TestConfined reaches for planted files in every way that SQL can name a file. Each statement works without a policy.

@@ -31,7 +31,7 @@ import (
 	"github.com/weirflow/weir/connector/opensearch"
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/connector/redis"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

@@ -8,20 +8,20 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/evolve"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/optimize"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/evolve"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/optimize"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )
 
-// This file has what sql/database needs of a session. It uses a new session for each statement and each job.
+// This file has what database needs of a session. It uses a new session for each statement and each job.
 
 // Database is a persistent catalog.
 type Database interface {

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // Discover implements [bind.DiscoveringCatalog]. A table of an external catalog, or a stream with a schema, is defined until the

@@ -7,9 +7,9 @@ import (
 
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // droppedReportInterval is the minimum time between two reports of a running job.

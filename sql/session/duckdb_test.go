@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // python runs a script of testdata over the libraries that scripts/lake/python has installed.

@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/evolve"
+	"github.com/weirflow/weir/sql/evolve"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

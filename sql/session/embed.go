@@ -6,12 +6,12 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/eval"
-	"github.com/weirflow/weir/sql/internal/evolve"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/evolve"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/table"
 )
 

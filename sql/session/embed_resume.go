@@ -8,9 +8,9 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/sql/internal/evolve"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/evolve"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // A program builds its graph before the checkpoint location is known, so its queries are first added with the plans of

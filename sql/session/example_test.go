@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirflow/weir/sql/internal/function"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/function"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // TestDashboard wants the example in SQL to have the rows of the same pipeline in Go.

@@ -20,8 +20,8 @@ import (
 	"github.com/weirflow/weir/connector/hybrid"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
 )
 

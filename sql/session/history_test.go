@@ -17,7 +17,7 @@ import (
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

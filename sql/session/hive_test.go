@@ -13,8 +13,8 @@ import (
 	"github.com/weirflow/weir/connector/delta"
 	"github.com/weirflow/weir/connector/hive"
 	"github.com/weirflow/weir/connector/iceberg"
-	"github.com/weirflow/weir/internal/metastore"
-	"github.com/weirflow/weir/internal/metastore/metastoretest"
+	"github.com/weirflow/weir/internal/format/metastore"
+	"github.com/weirflow/weir/internal/format/metastore/metastoretest"
 )
 
 // hiveCatalog runs statements after the definition of the catalog h.

@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/weirflow/weir/internal/node/sqljob/local"
-	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/internal/node/sqlprint"
 )
 
 // With this runner the zero Session works in tests.

@@ -16,7 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // TestInsertGoesOn ends a job in its middle, some times, and has it go on with another parallelism. What it has written is in the end what a query gives.

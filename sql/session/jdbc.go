@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // jdbcConnectors maps the subprotocols of JDBC URLs to connectors.

@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

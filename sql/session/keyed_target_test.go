@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // keyedJob runs versions of a job that writes to a database table with a primary key.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/obs"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 const tumblingRows = "TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '10' SECOND))"

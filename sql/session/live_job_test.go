@@ -19,7 +19,7 @@ import (
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // liveJob runs an INSERT over files that the test appends to, with checkpoints and an exactly-once sink.

@@ -14,8 +14,8 @@ import (
 	"github.com/weirflow/weir/flow"
 	sizes "github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/exec/lookup"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/exec/lookup"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

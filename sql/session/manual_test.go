@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/datagen"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // sqlExample matches a block of SQL, and the block of text that follows it directly, if there is one.

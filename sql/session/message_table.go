@@ -12,8 +12,8 @@ import (
 	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

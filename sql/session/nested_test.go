@@ -10,10 +10,10 @@ import (
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/evolve"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/evolve"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 const nestedTables = `CREATE TABLE e (r ROW<City text, n int>, m MAP<text, int>) WITH (connector = 'file', path = 'e', format = 'json', follow = '1 s');

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

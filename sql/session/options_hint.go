@@ -5,10 +5,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // hintedCatalog is a session in which one table has the options of a hint.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestORC queries the files that internal/orc/testdata/make.py describes.
+// TestORC queries the files that internal/format/orc/testdata/make.py describes.
 func TestORC(t *testing.T) {
 	runCases(t, strings.ReplaceAll(`
 SELECT count(*), sum(id), max(day), min(price) FROM 'DIR/z*.orc'
@@ -27,5 +27,5 @@ SELECT * FROM '../../connector/file/testdata/columns/acid.orc'
 
 SELECT * FROM read_csv('DIR/zstd.orc')
 ! is an ORC file: read it with format = 'orc'
-`, "DIR", "../../internal/orc/testdata"))
+`, "DIR", "../../internal/format/orc/testdata"))
 }

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/obs"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // A bounded job reports its progress after progressDelay, and then at each progressInterval.

@@ -15,9 +15,9 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/table"
 )
 

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // streamTable is a random table as a log of versions. The table that queries read is a view of the log.

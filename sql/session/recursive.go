@@ -6,12 +6,12 @@ import (
 	"errors"
 
 	"github.com/weirflow/weir/internal/base/mempool"
-	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/connector/replicate"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // script is the progress of RunScript.

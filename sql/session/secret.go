@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weirflow/weir/obs/mask"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // variable matches a reference to an environment variable in a table option.

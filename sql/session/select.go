@@ -7,10 +7,10 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/sql/session/host"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // TestSharedResults checks that a CTE that is evaluated once gives each of its references the rows that the reference

@@ -9,10 +9,10 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/table"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // shuffledRows is the size of the table that shuffledTable defines, which takes about 5 MB in a sort.

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/weirflow/weir/internal/queryable"
-	"github.com/weirflow/weir/sql/internal/stateview"
+	"github.com/weirflow/weir/internal/engine/queryable"
+	"github.com/weirflow/weir/sql/stateview"
 )
 
 // StateLayout parses the layout of a SQL operator's state, so that its keys and rows can be shown as columns.

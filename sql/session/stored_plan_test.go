@@ -12,8 +12,8 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/physical"
 )
 
 // errRoundTrip marks a plan that does not survive being stored.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/internal/testkit/sqllogic"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/internal/test/kit/sqllogic"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // TestSuites runs the sqllogictest files in the folder WEIR_SUITES, each in a session of its own. Package sqllogic explains the counts.

@@ -14,9 +14,9 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/sql/internal/catalog"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 

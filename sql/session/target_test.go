@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/parse"
 )
 
 // run runs statements, whose last result is nobody's.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/function"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/commitgroup"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // Share is what one sink contributes to a transaction of its commit group. Each sink has its own marker, so a checkpoint

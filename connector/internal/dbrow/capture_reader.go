@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/sharedsource"
+	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )

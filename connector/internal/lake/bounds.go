@@ -3,7 +3,7 @@ package lake
 import (
 	"slices"
 
-	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // Bounds returns the statistics of a column from the footer of a file that a sink has written: the null count, or -1 if

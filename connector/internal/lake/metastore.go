@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
-	"github.com/weirflow/weir/internal/metastore"
+	"github.com/weirflow/weir/internal/format/metastore"
 )
 
 // Metastore is a Hive Metastore with the settings that apply to all of its tables.

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/internal/node/sqlprint"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/weirflow/weir/internal/testkit/overlay"
+	"github.com/weirflow/weir/internal/test/kit/overlay"
 )
 
 var plants = []struct{ name, file, old, new string }{

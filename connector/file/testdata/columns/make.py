@@ -44,7 +44,7 @@ for codec in "bzip2", "xz":
     with open(codec + ".avro", "wb") as f:
         fastavro.writer(f, readings, [{"sensor": "a", "value": v} for v in (None, 7, 1.5, "broken")], codec)
 
-# An earlier form of the table in internal/orc/testdata, a file without rows, and the schema of a Hive ACID table.
+# An earlier form of the table in internal/format/orc/testdata, a file without rows, and the schema of a Hive ACID table.
 orc.write_table(pa.table({
     "id": pa.array([-1, -200], pa.int16()), "price": [5, None], "local": [dt.date(2024, 2, 29), None],
     "list": pa.array([[1, None], None], pa.list_(pa.int32())), "flag": ["yes", "no"]}), "old.orc")

@@ -18,10 +18,10 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/database"
+	"github.com/weirflow/weir/database/pgwire"
 	"github.com/weirflow/weir/internal/node/idle"
 	"github.com/weirflow/weir/internal/node/sqljob/local"
-	"github.com/weirflow/weir/sql/database"
-	"github.com/weirflow/weir/sql/pgwire"
 )
 
 // Drivers returns the connectors, given the default connection to streams.

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/sql/database"
-	"github.com/weirflow/weir/sql/pgwire"
+	"github.com/weirflow/weir/database"
+	"github.com/weirflow/weir/database/pgwire"
 )
 
 // session is what the child knows of a connection. It is a value of the connection's context.

@@ -1,4 +1,4 @@
-// Tests of the backlog, record counts, counters and CDC progress of a real job. See internal/systemtest/browser/metrics_test.go.
+// Tests of the backlog, record counts, counters and CDC progress of a real job. See internal/test/system/browser/metrics_test.go.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { accessible, enter, launch, shot } from "./chromium.js";

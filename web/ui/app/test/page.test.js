@@ -1,4 +1,4 @@
-// Tests of the web UI in Chromium. See internal/systemtest/browser, which starts the cluster.
+// Tests of the web UI in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { accessible, cost, enter, except, launch, shot } from "./chromium.js";

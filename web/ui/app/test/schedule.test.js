@@ -1,4 +1,4 @@
-// Tests of schedules and ended jobs in Chromium. See internal/systemtest/browser, which starts the cluster.
+// Tests of schedules and ended jobs in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { accessible, enter, launch } from "./chromium.js";

@@ -1,4 +1,4 @@
-// Three slow jobs in Chromium: the web UI must name the operator that was made slow. See internal/systemtest/browser, which
+// Three slow jobs in Chromium: the web UI must name the operator that was made slow. See internal/test/system/browser, which
 // starts the cluster and submits the jobs.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

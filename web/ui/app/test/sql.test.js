@@ -1,4 +1,4 @@
-// Tests of the web UI's SQL editor in Chromium. See internal/systemtest/browser, which starts the cluster.
+// Tests of the web UI's SQL editor in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/weirflow/weir/internal/testkit/ledger"
+	"github.com/weirflow/weir/internal/test/kit/ledger"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )

@@ -1,0 +1,180 @@
+package database
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/pgcatalog"
+	"github.com/weirflow/weir/sql/parse"
+)
+
+// maxShownQuery is the number of bytes of a statement that pg_stat_activity shows.
+const maxShownQuery = 4 << 10
+
+// sessionTable has the connections to all databases of a server, by their process IDs.
+type sessionTable struct {
+	mu     sync.Mutex
+	conns  map[int32]*Conn
+	lastID int32
+}
+
+// add gives a connection its process ID.
+func (t *sessionTable) add(c *Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.conns == nil {
+		t.conns = map[int32]*Conn{}
+	}
+	for c.id == 0 || t.conns[c.id] != nil {
+		t.lastID = t.lastID%math.MaxInt32 + 1
+		c.id = t.lastID
+	}
+	t.conns[c.id] = c
+}
+
+func (t *sessionTable) remove(c *Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.conns, c.id)
+	close(c.closed)
+}
+
+// get returns the connection with a process ID, or nil.
+func (t *sessionTable) get(id int32) *Conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.conns[id]
+}
+
+func (t *sessionTable) all() []*Conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.SortedFunc(maps.Values(t.conns), func(a, b *Conn) int { return int(a.id - b.id) })
+}
+
+// activity is what other connections see of a connection. Only they contend for its mutex.
+type activity struct {
+	sync.Mutex
+	// status is that of [Conn.Status], or statusActive.
+	status byte
+	// query is not masked.
+	query                                     string
+	transactionStart, queryStart, stateChange time.Time
+	settings                                  *settings
+}
+
+const statusActive = 'A'
+
+var stateNames = map[byte]string{statusActive: "active", 'I': "idle", 'T': "idle in transaction", 'E': "idle in transaction (aborted)"}
+
+// ProcessID returns the value of pg_backend_pid(), which no other open connection to the server has.
+func (c *Conn) ProcessID() int32 { return c.id }
+
+// beginStatement makes sure that there is a transaction, and records that a statement starts.
+func (c *Conn) beginStatement(text string) {
+	var now time.Time
+	if c.txn == nil {
+		c.begin()
+		now = c.txn.start
+	} else {
+		now = time.Now()
+	}
+	if len(text) > maxShownQuery { // An idle connection must not keep a large text.
+		text = strings.Clone(text[:maxShownQuery])
+	}
+	a := &c.activity
+	a.Lock()
+	defer a.Unlock()
+	a.status, a.query, a.settings = statusActive, text, c.settings
+	a.transactionStart, a.queryStart, a.stateChange = c.txn.start, now, now
+}
+
+// becomeIdle records that the connection waits for its client.
+func (c *Conn) becomeIdle() {
+	a, status := &c.activity, c.Status()
+	if a.status == status { // No other goroutine writes it.
+		return
+	}
+	a.Lock()
+	defer a.Unlock()
+	if a.status, a.settings, a.stateChange = status, c.settings, time.Now(); c.txn == nil {
+		a.transactionStart = time.Time{}
+	}
+}
+
+var (
+	errCanceled   = Errorf("57014", "canceling statement due to user request")
+	errTerminated = &Error{Severity: "FATAL", Code: "57P01", Message: "terminating connection due to administrator command"}
+	errIdle       = &Error{Severity: "FATAL", Code: "57P05", Message: "terminating connection due to idle-session timeout",
+		Hint: "connect again, or increase idle_session_timeout"}
+	errIdleInTransaction = &Error{Severity: "FATAL", Code: "25P03", Message: "terminating connection due to idle-in-transaction timeout",
+		Hint: "the transaction was rolled back; end transactions sooner, or increase idle_in_transaction_session_timeout"}
+)
+
+// IdleTimeout returns how long the caller may wait for its client after [Conn.Sync], or 0 if there is no limit. After that time, it must
+// close the connection with the error.
+func (c *Conn) IdleTimeout() (time.Duration, *Error) {
+	if c.Status() == 'I' {
+		return c.settings.idleTimeout, errIdle
+	}
+	return c.settings.idleInTransactionTimeout, errIdleInTransaction
+}
+
+// backends implements [pgcatalog.Backends] for a connection. It uses only what is immutable or has a mutex.
+type backends struct{ viewer *Conn }
+
+func (b backends) List() (all []pgcatalog.Backend) {
+	for _, c := range b.viewer.d.server.sessions.all() {
+		a := &c.activity
+		a.Lock()
+		one := pgcatalog.Backend{ProcessID: c.id, DatabaseID: c.d.id, Database: c.d.name, User: c.options.User, Start: c.connected,
+			Application: a.settings.value("application_name"), State: stateNames[a.status], Query: a.query,
+			TransactionStart: a.transactionStart, QueryStart: a.queryStart, StateChange: a.stateChange}
+		a.Unlock()
+		if b.viewer.options.ReadOnly && c != b.viewer {
+			one.Query = "<insufficient privilege>"
+		} else {
+			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, sensitiveOption.MatchString, withoutPasswords)
+		}
+		one.Blocked = c.d.locks.blockers(c.id) != nil
+		all = append(all, one)
+	}
+	return all
+}
+
+func (b backends) Blockers(id int32) []int32 {
+	if c := b.viewer.d.server.sessions.get(id); c != nil {
+		return c.d.locks.blockers(id)
+	}
+	return nil
+}
+
+func (b backends) Signal(ctx context.Context, id int32, terminate bool, wait time.Duration) bool {
+	c := b.viewer.d.server.sessions.get(id)
+	switch {
+	case c == nil || c.options.Interrupt == nil:
+		b.viewer.notify("WARNING", "01000", "PID %d is not a connection that can be signalled", id)
+		return false
+	case !terminate:
+		c.options.Interrupt(errCanceled)
+		return true
+	}
+	b.viewer.d.log.Info("terminating a connection on request", "pid", id, "requested_by", b.viewer.id)
+	if c.options.Interrupt(errTerminated); wait == 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	select {
+	case <-c.closed:
+		return true
+	case <-ctx.Done():
+		b.viewer.notify("WARNING", "01000", "the connection with PID %d did not terminate within %s", id, wait)
+		return false
+	}
+}

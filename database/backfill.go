@@ -1,0 +1,279 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+)
+
+const (
+	// sliceBytes is how much of a backfill one epoch stores. It bounds the delay of the other changes.
+	sliceBytes = 256 << 10
+	// joinAfter is the duration of a round of catching up after which the rest is done in the loop.
+	joinAfter = 50 * time.Millisecond
+)
+
+// recover restores the ready views at the current snapshot, and adds them to the loop. It returns the requests that
+// must come first.
+func (d *database) recover() (requests []*request) {
+	s := d.acquire()
+	defer s.release()
+	var restored sync.WaitGroup
+	var mu sync.Mutex
+	var edits []edit
+	slots := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+	d.mu.Lock()
+	for _, spec := range workersOf(s.catalog) {
+		if kind := spec.object.Kind; !spec.version.Ready || kind != metadata.MaterializedView && kind != metadata.Index {
+			continue
+		}
+		restored.Add(1)
+		d.startLocked(spec, nil, func(w *worker) {
+			f := newFollower(w)
+			defer f.close()
+			f.ready.Store(true)
+			f.durable.Store(true)
+			w.recovering.Store(true)
+			slots <- struct{}{}
+			err := f.persist(func(bool) (err error) {
+				defer recoverAs(&err)
+				return f.restore(s)
+			})
+			<-slots
+			w.recovering.Store(false)
+			if mu.Lock(); err == nil {
+				d.followers[w.version.Storage] = f
+			} else if w.ctx.Err() == nil {
+				edits = append(edits, f.failure(err))
+			}
+			mu.Unlock()
+			restored.Done()
+			<-w.ctx.Done()
+		})
+	}
+	d.mu.Unlock()
+	restored.Wait()
+	for _, schema := range s.catalog.Objects() {
+		if isTemporarySchema(schema) {
+			edits = append(edits, dropCascade(schema.ID))
+		}
+	}
+	if edits == nil {
+		return nil
+	}
+	return []*request{{done: make(chan error, 1), apply: func(e *epoch) (err error) {
+		e.catalog, err = edited(e.catalog, edits...)
+		return err
+	}}}
+}
+
+// build creates a version of a view or an index, and stays until that is dropped.
+func (w *worker) build() {
+	f := newFollower(w)
+	defer f.close()
+	if err := f.backfill(); err != nil && w.ctx.Err() == nil {
+		_ = w.submit(true, func(e *epoch) error { return e.edit(f.failure(err)) }) // It fails only if the worker is stopped.
+	}
+	<-w.ctx.Done()
+}
+
+func (f *follower) backfill() (err error) {
+	defer recoverAs(&err)
+	if err := f.submit(false, func(e *epoch) error { e.clear(f.version.Storage); return nil }); err != nil { // An earlier process may have begun.
+		return err
+	}
+	start := time.Now()
+	if err := f.readSnapshot(); err != nil {
+		return err
+	}
+	// A view that cannot keep up with its inputs joins when the rounds stop getting shorter. It then slows them down.
+	for previous := time.Duration(math.MaxInt64); ; {
+		began := time.Now()
+		if err := f.round(); err != nil {
+			return err
+		}
+		took := time.Since(began)
+		if took < joinAfter || took >= previous {
+			break
+		}
+		previous = took
+	}
+	f.busy.Add(int64(time.Since(start)))
+	if err := f.join(); err != nil {
+		return err
+	}
+	for f.hasJob() && !f.durable.Load() {
+		select {
+		case <-f.checkpointed:
+		case <-f.ctx.Done():
+			return context.Cause(f.ctx)
+		}
+	}
+	return f.promote()
+}
+
+// awaitInputs returns a snapshot in which all inputs of a version are ready.
+func (w *worker) awaitInputs() (*snapshot, error) {
+	return w.d.await(w.ctx, func(s *snapshot) (bool, error) {
+		for _, id := range w.version.Inputs {
+			input := s.catalog.Get(id)
+			if input == nil {
+				return false, nil // The worker is being stopped.
+			} else if err := failureOf(s.catalog, input); err != nil || !input.Ready {
+				return false, err
+			}
+		}
+		return true, nil
+	})
+}
+
+// pushRows passes the rows of all inputs to push, and calls end after each input. The tables come before the append-only sources,
+// whose rows may look them up.
+func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
+	var tables, streams []*metadata.Object
+	for _, id := range w.version.Inputs {
+		if input := s.catalog.Get(id); input.HasConnector() && input.AppendOnly && !isLookedUp(w.version, id) {
+			streams = append(streams, input)
+		} else {
+			tables = append(tables, input)
+		}
+		w.total.Add(s.stats[s.catalog.Get(id).Storage].Rows)
+	}
+	counted := func(id metadata.ID, block string, watermark flow.Time) error {
+		w.read.Add(zset.Count(block))
+		return push(id, block, watermark)
+	}
+	for _, input := range tables {
+		if err := s.rows(w.ctx, input, &input.Version, counted); err != nil {
+			return err
+		}
+	}
+	if err := end(); err != nil {
+		return err
+	}
+	for _, input := range streams {
+		if err := s.rows(w.ctx, input, &input.Version, counted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *follower) readSnapshot() error {
+	s, err := f.awaitInputs()
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	f.position = s.epoch
+	f.held.Store(s.epoch)
+	if f.hasJob() {
+		err = f.startJob(s, true)
+	} else if f.object.Kind == metadata.MaterializedView {
+		err = f.evaluate(s)
+	}
+	if err != nil {
+		return err
+	}
+	// A flush with a part of the inputs could fail a query that all of them satisfy, so it is only for a lookup join.
+	looksUp := strings.Contains(f.version.Query, " for system_time as of ")
+	return f.pushRows(s, f.push, func() error {
+		if looksUp {
+			return f.absorb()
+		}
+		return nil
+	})
+}
+
+// round stores the output so far, and consumes what the inputs have received in the meantime.
+func (f *follower) round() error {
+	changes, err := f.take()
+	if err != nil {
+		return err
+	}
+	defer changes.Close()
+	if err := f.load(f.version.Storage, f.layout, changes); err != nil {
+		return err
+	}
+	s := f.d.acquire()
+	defer s.release()
+	return f.catchUp(s)
+}
+
+// load stores consolidated changes of a version that nobody reads, a slice in each epoch.
+func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes) error {
+	if changes.Empty() {
+		return nil
+	} else if changes.Duplicate != nil {
+		return &zset.Violation{Entry: *changes.Duplicate}
+	}
+	// Only this worker changes the rows, and no two slices have a row in common, so one snapshot serves to check them all.
+	s := w.d.acquire()
+	defer s.release()
+	w.rowsOut.Add(changes.Entries)
+	slice, size, previous := zset.NewChanges(w.d.dir), int64(0), ""
+	store := func() error {
+		err := slice.Finish()
+		if err != nil {
+			return err
+		}
+		u, err := s.check(storage, l, slice)
+		if slice, size = zset.NewChanges(w.d.dir), 0; err != nil {
+			return err
+		}
+		return w.submit(false, func(e *epoch) error { e.store(storage, u); return nil })
+	}
+	err := changes.Each(func(e zset.Entry) error {
+		if size >= cmp.Or(w.d.server.o.testing.sliceBytes, sliceBytes) && (!l.Unique || e.Key != previous) {
+			if err := store(); err != nil {
+				return err
+			}
+		}
+		size, previous = size+int64(len(e.Key)+len(e.Row)+32), e.Key
+		return slice.Add(e)
+	})
+	if err != nil {
+		return err
+	}
+	return store()
+}
+
+// join hands the follower to the loop, whose epoch consumes the rest of the logs.
+func (f *follower) join() error {
+	return f.submit(false, func(e *epoch) error {
+		if f.dirty.Store(true); f.job != nil {
+			f.checkpointAt = e.now
+		}
+		f.d.followers[f.version.Storage] = f
+		return nil
+	})
+}
+
+// failureOf returns the error for reading a relation that has failed, or whose input has, or else nil.
+func failureOf(c *metadata.Catalog, o *metadata.Object) error {
+	failed := c.Failed(o)
+	if failed == nil {
+		return nil
+	}
+	err := Errorf(failed.Failure.SQLState, "%s has failed: %s", c.Describe(failed), failed.Failure.Message)
+	if failed != o {
+		err.Message = fmt.Sprintf("%s is not current, because %s", c.Describe(o), err.Message)
+	}
+	switch {
+	case failed.Next != nil && failed.Next.Failure == nil:
+		return err.WithHint("it is being built again; weir_catalog.objects shows the progress")
+	case failed.Kind == metadata.MaterializedView:
+		return err.WithHint("correct the data and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",
+			c.QualifiedName(failed))
+	}
+	return err.WithHint("correct the cause and run REFRESH SOURCE %s, or drop it", c.QualifiedName(failed))
+}

@@ -1,0 +1,276 @@
+package database
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/storage"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+)
+
+// epoch collects the changes of one commit. It belongs to the loop.
+type epoch struct {
+	d       *database
+	base    *snapshot
+	number  uint64
+	now     time.Time
+	alone   bool
+	catalog *metadata.Catalog
+	// stats has the entries that differ from those of base.
+	stats map[metadata.ID]stats
+	// updates are by storage id, and logs by the id of the change log.
+	updates map[metadata.ID][]*zset.Update
+	logs    map[metadata.ID]*logged
+	// deleted has ranges of keys, which are deleted before anything is written.
+	deleted [][2][]byte
+	// claimed has the keys that transactions have changed in each table. Its map is nil if they are too many to list.
+	claimed map[metadata.ID]map[string]bool
+	// owned are closed with the epoch.
+	owned []*zset.Changes
+}
+
+// logged is what an epoch appends to a change log. The changes have no row in common.
+type logged struct {
+	changes   []*zset.Changes
+	watermark flow.Time
+}
+
+// each passes the changes to f.
+func (l *logged) each(id metadata.ID, f blockFunc) error {
+	if l == nil {
+		return nil
+	}
+	for _, c := range l.changes {
+		if err := c.Blocks(func(block string) error { return f(id, block, flow.MinTime) }); err != nil {
+			return err
+		}
+	}
+	if l.watermark == flow.MinTime {
+		return nil
+	}
+	return f(id, "", l.watermark)
+}
+
+func (d *database) begin() *epoch {
+	base := d.acquire()
+	d.committing.Store(time.Now().UnixMicro())
+	return &epoch{d: d, base: base, number: base.epoch + 1, now: time.Now(), catalog: base.catalog, stats: map[metadata.ID]stats{},
+		updates: map[metadata.ID][]*zset.Update{}, logs: map[metadata.ID]*logged{}, claimed: map[metadata.ID]map[string]bool{}}
+}
+
+// edit changes a catalog. It is applied again whenever the catalog below it has changed, so it checks what it relies on.
+type edit func(*metadata.Catalog) error
+
+// edited returns a catalog after some edits.
+func edited(c *metadata.Catalog, edits ...edit) (*metadata.Catalog, error) {
+	if len(edits) == 0 {
+		return c, nil
+	}
+	c = c.Clone()
+	for _, f := range edits {
+		if err := f(c); err != nil {
+			return nil, err
+		}
+	}
+	c.RemoveUnused()
+	return c, nil
+}
+
+func (e *epoch) edit(f edit) error {
+	c, err := edited(e.catalog, f)
+	if err == nil {
+		e.catalog = c
+	}
+	return err
+}
+
+// updateVersion changes the version with a storage id, and reports whether there is one.
+func updateVersion(c *metadata.Catalog, storage metadata.ID, f func(*metadata.Version)) bool {
+	o, _ := c.Stored(storage)
+	if o != nil {
+		c.Update(o.ID, func(o *metadata.Object) { f(o.VersionIn(storage)) })
+	}
+	return o != nil
+}
+
+func (e *epoch) updateStats(id metadata.ID, f func(*stats)) {
+	s, ok := e.stats[id]
+	if !ok {
+		s = e.base.stats[id]
+	}
+	f(&s)
+	e.stats[id] = s
+}
+
+// store applies an update to the rows of a storage id, and takes over its changes.
+func (e *epoch) store(storage metadata.ID, u *zset.Update) {
+	if u.Empty() {
+		return
+	}
+	e.updates[storage], e.owned = append(e.updates[storage], u), append(e.owned, u.Changes)
+	e.updateStats(storage, func(s *stats) { s.Rows, s.Bytes = s.Rows+u.Rows, s.Bytes+u.Size })
+}
+
+// publish appends to a change log.
+func (e *epoch) publish(id metadata.ID, c *zset.Changes, watermark flow.Time) {
+	if c.Empty() && watermark == flow.MinTime {
+		return
+	}
+	l := e.logs[id]
+	if l == nil {
+		l = &logged{}
+		e.logs[id] = l
+	}
+	l.changes, l.watermark = append(l.changes, c), watermark
+	e.updateStats(id, func(s *stats) {
+		if s.Changed, s.ChangedAt = e.number, e.now.UnixMicro(); s.Oldest == 0 {
+			s.Oldest = s.ChangedAt
+		}
+		if watermark != flow.MinTime {
+			s.Watermark = watermark
+		}
+	})
+}
+
+// clear deletes the rows, the change log and the statistics of an id.
+func (e *epoch) clear(id metadata.ID) {
+	if _, used := e.base.stats[id]; used {
+		e.deleted = append(e.deleted, [2][]byte{keyOf(rowKeys, id), keyOf(rowKeys, id+1)}, [2][]byte{keyOf(logKeys, id), keyOf(logKeys, id+1)})
+		e.stats[id] = stats{}
+	}
+	delete(e.updates, id)
+	delete(e.logs, id)
+}
+
+// clearDropped deletes what belongs to the objects and versions that the catalog no longer has.
+func (e *epoch) clearDropped() {
+	for _, was := range e.base.catalog.Objects() {
+		now := e.catalog.Get(was.ID)
+		if now == nil || now.Storage == 0 && was.Storage != 0 {
+			e.clear(was.ID)
+		}
+		for _, v := range was.Versions() {
+			if v.Storage != 0 && (now == nil || now.VersionIn(v.Storage) == nil) {
+				e.clear(v.Storage)
+			}
+		}
+	}
+}
+
+// commit passes the changes through the views, makes them durable, and publishes the next snapshot.
+func (e *epoch) commit() error {
+	d := e.d
+	defer func() {
+		for _, c := range e.owned {
+			c.Close()
+		}
+		e.base.release()
+		d.committing.Store(0)
+	}()
+	if err := e.propagate(); err != nil {
+		return err
+	}
+	if e.catalog != e.base.catalog {
+		e.clearDropped()
+	} else if len(e.stats) == 0 {
+		return nil
+	}
+	batch := d.store.Begin(d.ctx)
+	if err := e.write(batch); err != nil {
+		return err
+	}
+	if err := batch.Commit(); err != nil {
+		return err
+	}
+	next := newSnapshot(d.store.Snapshot())
+	next.epoch, next.committed, next.catalog, next.stats = e.number, e.now, e.catalog, maps.Clone(e.base.stats)
+	for id, s := range e.stats {
+		if next.stats[id] = s; s == (stats{}) {
+			delete(next.stats, id)
+		}
+	}
+	d.mu.Lock()
+	d.mu.current = next
+	d.mu.Unlock()
+	close(e.base.superseded)
+	e.base.release()
+	for _, f := range d.followers {
+		f.position = e.number
+	}
+	if e.catalog != e.base.catalog {
+		d.reconcile(e.catalog)
+	}
+	return nil
+}
+
+func (e *epoch) write(b *storage.Batch) (err error) {
+	set := func(key []byte, value any) {
+		encoded, failed := json.Marshal(value)
+		if b.Set(key, encoded); failed != nil {
+			err = failed
+		}
+	}
+	for _, keys := range e.deleted {
+		b.DeleteRange(keys[0], keys[1])
+	}
+	set([]byte{headerKey}, header{formatVersion, e.d.unique, e.number, e.now.UnixMicro(), e.d.nextID.Load()})
+	for id, s := range e.stats {
+		if s == (stats{}) {
+			b.Delete(keyOf(statsKeys, id))
+		} else {
+			set(keyOf(statsKeys, id), s)
+		}
+	}
+	if e.catalog != e.base.catalog || e.base.epoch == 0 {
+		for _, o := range e.base.catalog.Objects() {
+			if e.catalog.Get(o.ID) == nil {
+				b.Delete(keyOf(objectKeys, o.ID))
+			}
+		}
+		for _, o := range e.catalog.Objects() {
+			if o != e.base.catalog.Get(o.ID) || e.base.epoch == 0 {
+				set(keyOf(objectKeys, o.ID), o)
+			}
+		}
+	}
+	for _, updates := range e.updates {
+		for i := 0; i < len(updates) && err == nil; i++ {
+			err = updates[i].Write(b)
+		}
+	}
+	for id, l := range e.logs {
+		if err == nil {
+			err = e.writeLog(b, id, l)
+		}
+	}
+	return err
+}
+
+// writeLog stores changes without their sort keys.
+func (e *epoch) writeLog(b *storage.Batch, id metadata.ID, l *logged) error {
+	prefix, number := logKey(id, e.number), uint32(0)
+	var block, value []byte
+	flush := func(watermark flow.Time) {
+		value = append((&logRecord{committed: e.now.UnixMicro(), watermark: watermark}).append(value[:0]), block...)
+		b.Set(binary.BigEndian.AppendUint32(prefix, number), value)
+		block, number = block[:0], number+1
+	}
+	for _, c := range l.changes {
+		err := c.Each(func(entry zset.Entry) error {
+			entry.Key = ""
+			if block = entry.Append(block); len(block) >= zset.BlockSize && (entry.Weight > 0 || len(block) >= 2*zset.BlockSize) {
+				flush(flow.MinTime)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	flush(l.watermark)
+	return nil
+}

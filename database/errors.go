@@ -1,0 +1,130 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"unicode/utf8"
+
+	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/spillfile"
+	"github.com/weirflow/weir/sql/parse"
+)
+
+// The SQLSTATE of an error in SQL text that has none of its own depends on the phase.
+const (
+	syntaxError = "42601"
+	bindError   = "42000"
+	dataError   = "22000"
+)
+
+// errorAt returns an error at a position in the statement.
+func errorAt(at parse.Place, code, format string, args ...any) *parse.Error {
+	return parse.Errorf(at, "", format, args...).WithState(code)
+}
+
+// clientError converts an error for a client. text is the statement, and phase the SQLSTATE of an error in it that has none.
+func clientError(err error, text, phase string) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	e := Errorf(stateOf(err, "XX000"), "%s", metadata.WithoutReferences(err.Error()))
+	if at, ok := errors.AsType[*parse.Error](err); ok {
+		e.Code, e.Hint = cmp.Or(at.SQLState, stateOf(err, phase)), metadata.WithoutReferences(at.Advice)
+		bare := parse.Error{Place: at.Place, Word: metadata.WithoutReferences(at.Word), Reason: metadata.WithoutReferences(at.Reason)}
+		if e.Message = strings.TrimPrefix(bare.Error(), at.Place.String()+": "); at.Line > 0 && text != "" {
+			e.Position = utf8.RuneCountInString(text[:at.In(text)]) + 1
+		}
+	} else if f, ok := errors.AsType[*flow.Failure](err); ok && e.Code == "XX000" && f.Domain != flow.DomainInternal {
+		e.Code = map[bool]string{true: dataError, false: "58000"}[f.Domain == flow.DomainUser]
+	} else if e.Code == "57014" {
+		e.Message = "canceling statement due to user request"
+	}
+	if f, ok := errors.AsType[*flow.Failure](err); ok { // The ids of tasks and operators mean nothing to a client.
+		e.Message = strings.Replace(e.Message, metadata.WithoutReferences(f.Error()), metadata.WithoutReferences(f.Text()), 1)
+	}
+	const option, remedy = "increase --memory", "increase the memory of the SQL server"
+	e.Message, e.Hint = strings.Replace(e.Message, option, remedy, 1), strings.Replace(e.Hint, option, remedy, 1)
+	return e
+}
+
+// jobError converts the failure of a job. Positions in a stored query mean nothing to a client.
+func jobError(err error) *Error { return clientError(err, "", dataError) }
+
+// stateOf returns the SQLSTATE of the errors that are not about SQL.
+func stateOf(err error, otherwise string) string {
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return "57014"
+	case errors.Is(err, mempool.ErrExhausted):
+		return "53200"
+	case isDiskFull(err):
+		return "53100"
+	case errors.Is(err, confine.ErrDenied):
+		return "42501"
+	}
+	return otherwise
+}
+
+func isDiskFull(err error) bool {
+	// Some failures of a job have only the text of their cause.
+	return errors.Is(err, spillfile.ErrDiskFull) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error())
+}
+
+// isTemporary reports whether a restart of a job may repair an error.
+func isTemporary(err error) bool {
+	f, ok := errors.AsType[*flow.Failure](err)
+	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary) ||
+		errors.Is(err, store.ErrFenced) // A server that has been replaced may have started the job before it found out.
+}
+
+// recoverAs turns a panic into an error, so that one statement or view does not end the server.
+func recoverAs(err *error) {
+	if cause := recover(); cause != nil {
+		*err = &Error{Severity: "ERROR", Code: "XX000", Message: fmt.Sprint("internal error: ", cause), Detail: string(debug.Stack()),
+			Hint: "report this as a bug"}
+	}
+}
+
+// describeViolation converts a [*zset.Violation] in the rows of a version. It returns other errors as they are.
+func describeViolation(err error, o *metadata.Object, v *metadata.Version) error {
+	violation, ok := errors.AsType[*zset.Violation](err)
+	if !ok {
+		return err
+	}
+	l, columns := layoutOf(o, v), v.Key
+	if !v.Unique {
+		columns = zset.All(len(v.Columns))
+	}
+	decoder := zset.NewDecoder(l.Types, columns)
+	decoder.Add(violation.Row, false)
+	row, names, values := decoder.Take(), make([]string, len(columns)), make([]string, len(columns))
+	for i, c := range columns {
+		if names[i], values[i] = parse.QuoteName(v.Columns[c].Name), "null"; !row.Columns[i].Null(0) {
+			values[i] = fmt.Sprintf("%.100s", row.Columns[i].Text(l.Types[c], 0))
+		}
+	}
+	key := fmt.Sprintf("(%s)=(%s)", strings.Join(names, ", "), strings.Join(values, ", "))
+	switch {
+	case violation.Missing:
+		e := Errorf(dataError, "%s has received the deletion or update of a row that it does not have: %s", o.Name, key)
+		if o.HasConnector() && canRefresh(o) {
+			return e.WithHint("a change that was not captured, such as a skipped cascade, has changed the row; run REFRESH SOURCE %s", parse.QuoteName(o.Name))
+		}
+		return e.WithHint("read the changelog from its beginning, or declare a primary key")
+	case o.Kind != metadata.Table:
+		return Errorf("23505", "%s has received two rows with the key %s", o.Name, key)
+	}
+	e := Errorf("23505", "duplicate key value violates unique constraint %q", o.Name+"_pkey")
+	e.Detail = fmt.Sprintf("Key %s already exists.", key)
+	return e
+}

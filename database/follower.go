@@ -1,0 +1,300 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/dataflow"
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/session"
+	"github.com/weirflow/weir/table"
+)
+
+// follower computes the changes of one version of a materialized view or an index. It belongs to its worker until it has joined the
+// loop, and to the loop from then on.
+type follower struct {
+	*worker
+	layout *zset.Layout
+	// job is nil for an index, and for a view that reads no stored relation.
+	job       *dataflow.Job
+	collector *dataflow.Collector
+	// carry has the output that is not stored yet, besides that which the collector has.
+	carry *zset.Buffer
+	// position is the epoch up to which the inputs have been consumed.
+	position uint64
+	// checkpointAt is when the job's next checkpoint is due. It is zero if nothing has changed since the last one.
+	checkpointAt time.Time
+	// pushedLookup indicates that the last push was of an input that the job looks up.
+	pushedLookup bool
+
+	// dirty indicates that the follower needs a step even if its inputs do not change.
+	dirty atomic.Bool
+	// durable indicates that the version can recover. checkpointed is signalled when it is set.
+	durable      atomic.Bool
+	checkpointed chan struct{}
+	// ready indicates that the version has replaced its predecessor, so that only its checkpoint limits what the logs must retain.
+	ready atomic.Bool
+	// mu keeps the worker from closing the job while the loop uses it, which can happen only when the database ends.
+	mu sync.Mutex
+}
+
+func newFollower(w *worker) *follower {
+	l := layoutOf(w.object, w.version)
+	return &follower{worker: w, layout: l, carry: zset.NewBuffer(l, w.d.dir), checkpointed: make(chan struct{}, 1)}
+}
+
+func (f *follower) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.closeJob()
+}
+
+func (f *follower) closeJob() {
+	if f.job != nil {
+		f.job.Close()
+	}
+	f.carry.Close()
+}
+
+// changed asks the loop for a step.
+func (f *follower) changed() {
+	if !f.dirty.Swap(true) {
+		signal(f.d.wake)
+	}
+}
+
+// hasJob reports whether the version needs a job.
+func (f *follower) hasJob() bool {
+	return f.object.Kind == metadata.MaterializedView && len(f.version.Inputs) > 0
+}
+
+// startJob starts the job, with empty state or from its checkpoint.
+func (f *follower) startJob(s *snapshot, fresh bool) error {
+	job := &dataflow.Job{Ended: f.changed}
+	job.Checkpointed = func() {
+		position, ok := job.Durable()
+		if f.state.Store(job.StateBytes()); ok && f.ready.Load() {
+			f.held.Store(position)
+		}
+		f.durable.Store(ok)
+		signal(f.checkpointed)
+	}
+	f.job, f.collector = job, dataflow.NewCollector(f.layout, f.d.dir, f.changed)
+	n, q, err := f.d.jobResolver(s, job).storedQuery(f.version)
+	if err != nil {
+		return err
+	}
+	o := f.jobOptions(fresh)
+	plan, err := n.PrepareMaterializations(f.ctx, []session.MaterializedQuery{{Name: "view", Query: q, Sink: f.collector}}, o)
+	if err != nil {
+		return err
+	}
+	return job.Start(f.ctx, f.d.server.o.Host, plan, o)
+}
+
+// evaluate computes a view that reads no stored relation.
+func (f *follower) evaluate(s *snapshot) error {
+	r := &resolver{d: f.d, snapshot: s, catalog: s.catalog}
+	n, q, err := r.storedQuery(f.version)
+	if err != nil {
+		return err
+	}
+	return r.each(f.ctx, n, q, func(c *table.Chunk) error { return f.carry.AddChunk(f.ctx, c) })
+}
+
+// push passes a block of an input on.
+func (f *follower) push(input metadata.ID, block string, watermark flow.Time) error {
+	f.rowsIn.Add(zset.Count(block))
+	if f.job == nil {
+		return f.carry.AddBlock(f.ctx, block, 1)
+	} else if err := f.awaitLookups(input); err != nil {
+		return err
+	}
+	return f.job.Push(uint32(input), block, watermark)
+}
+
+// absorb moves the results of all that was pushed to carry.
+func (f *follower) absorb() error {
+	if f.job == nil {
+		return nil
+	}
+	changes, err := f.job.Flush(f.collector)
+	if err != nil {
+		return err
+	}
+	defer changes.Close()
+	return f.carry.AddChanges(f.ctx, changes)
+}
+
+// take returns all output that is not stored yet.
+func (f *follower) take() (*zset.Changes, error) {
+	if f.job != nil && f.carry.Bytes() == 0 {
+		return f.job.Flush(f.collector)
+	}
+	if err := f.absorb(); err != nil {
+		return nil, err
+	}
+	return f.carry.Seal(f.ctx)
+}
+
+// catchUp consumes the change logs of the inputs up to a snapshot. The job sees the same epochs as in the loop, so that it passes
+// through no state of its inputs that has never existed.
+func (f *follower) catchUp(s *snapshot) error {
+	if f.position >= s.epoch {
+		return nil
+	}
+	err := s.replay(f.ctx, f.version.Inputs, f.position, f.push, f.absorb)
+	f.position = s.epoch
+	return err
+}
+
+// errNoCheckpoint is the reason for building a view again.
+var errNoCheckpoint = errors.New("the checkpoint of its job is missing")
+
+// restore starts the job from its checkpoint, and brings it to a snapshot.
+//
+// What the job emits again has been stored before, so the changes that the view has logged since are subtracted. For a deterministic
+// query nothing remains. Otherwise the remainder corrects the stored rows, so that they agree with the job's state.
+func (f *follower) restore(s *snapshot) error {
+	f.dirty.Store(true)
+	if f.position = s.epoch; !f.hasJob() {
+		f.held.Store(math.MaxUint64)
+		return nil
+	}
+	f.closeJob()
+	if err := f.startJob(s, false); err != nil {
+		return err
+	}
+	from, ok := f.job.Durable()
+	if !ok || from > s.epoch {
+		return errNoCheckpoint
+	}
+	f.durable.Store(true)
+	f.position = from
+	defer f.collector.Restored.Close()
+	subtract := func(_ metadata.ID, block string, _ flow.Time) error { return f.carry.AddBlock(f.ctx, block, -1) }
+	err := errors.Join(f.carry.AddChanges(f.ctx, f.collector.Restored), s.replay(f.ctx, []metadata.ID{f.version.Storage}, from, subtract, nil))
+	if _, v := s.catalog.Stored(f.version.Storage); err == nil && v.Ready {
+		f.held.Store(from)
+		err = s.replay(f.ctx, []metadata.ID{f.object.ID}, max(from, v.Since), subtract, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if s.changedSince(f.logs, from) {
+		f.checkpointAt = time.Now()
+	}
+	return f.catchUp(s)
+}
+
+// restartPatience is how long a job that fails for an external reason holds up its database.
+const restartPatience = 30 * time.Second
+
+// persist calls attempt until it succeeds, or fails in a way that a restart of the job does not repair.
+func (f *follower) persist(attempt func(again bool) error) error {
+	start := time.Now()
+	for wait, again := 50*time.Millisecond, false; ; wait, again = min(2*wait, time.Second), true {
+		err := attempt(again)
+		if f.d.checkFenced(err); err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
+			if again {
+				f.d.stalled(nil)
+			}
+			return err
+		}
+		f.d.stalled(fmt.Errorf("the job of %s %s: %w", f.object.Kind, f.object.Name, err))
+		if err := sleep(f.ctx, wait); err != nil {
+			return err
+		}
+	}
+}
+
+// advance returns the changes of the version in the epoch after base.
+func (f *follower) advance(base *snapshot, inputs map[metadata.ID]*logged) (u *zset.Update, _ error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	start := time.Now()
+	f.dirty.Store(true) // The output of this step need not wake the loop.
+	err := f.persist(func(again bool) (err error) {
+		defer recoverAs(&err)
+		if f.ctx.Err() != nil {
+			return context.Cause(f.ctx)
+		} else if again {
+			f.carry.Close()
+			err = f.restore(base)
+		} else {
+			err = f.catchUp(base)
+		}
+		for _, id := range f.version.Inputs {
+			if err == nil {
+				err = inputs[id].each(id, f.push)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		changes, err := f.take()
+		if err == nil {
+			u, err = base.check(f.version.Storage, f.layout, changes)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if f.dirty.Store(false); f.job != nil && (f.collector.Pending() || f.job.Err() != nil) {
+		f.changed()
+	}
+	if !u.Empty() {
+		f.rowsOut.Add(u.Entries)
+	}
+	if f.job != nil && f.checkpointAt.IsZero() && (len(inputs) > 0 || !u.Empty()) {
+		f.checkpointAt = start.Add(cmp.Or(f.d.server.o.testing.checkpointInterval, checkpointInterval))
+	}
+	f.busy.Add(int64(time.Since(start)))
+	return u, nil
+}
+
+// checkpoint starts the job's checkpoint between two epochs. It returns when to try again, if it must.
+func (f *follower) checkpoint(now time.Time) time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.job.Checkpointing() || f.carry.Bytes() > 0 {
+		f.checkpointAt = now.Add(time.Second)
+	} else if f.checkpointAt = (time.Time{}); f.job.Checkpoint(f.position) != nil {
+		f.changed() // Its next step reports the error.
+	}
+	return f.checkpointAt
+}
+
+// failure returns the edit that marks the version as failed. A version that was ready is built again, unless its query or its data
+// is the cause.
+func (f *follower) failure(cause error) edit {
+	f.d.log.Error("the "+string(f.object.Kind)+" has failed", "object", f.object.Name, "err", cause)
+	_, inQuery := errors.AsType[*parse.Error](cause)
+	rebuild := !inQuery && (isTemporary(cause) || errors.Is(cause, errNoCheckpoint) || errors.Is(cause, errExpired))
+	failed, storage := jobError(cause), f.d.newID()
+	return func(c *metadata.Catalog) error {
+		updateVersion(c, f.version.Storage, func(v *metadata.Version) {
+			v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+		})
+		if o := c.Get(f.object.ID); rebuild && o != nil && o.Storage == f.version.Storage && o.Ready && o.Next == nil {
+			c.Update(o.ID, func(o *metadata.Object) { o.Next = rebuilt(o.Version, storage) })
+		}
+		return nil
+	}
+}
+
+// rebuilt returns a version with the same definition and no rows.
+func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
+	v.Storage, v.Ready, v.Since, v.Failure = storage, false, 0, nil
+	return &v
+}

@@ -1,0 +1,111 @@
+package dataflow
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/rowenc"
+)
+
+// Delivery is what a job has emitted for a relation between two of its checkpoints.
+type Delivery struct {
+	Changes   *zset.Changes
+	Watermark flow.Time
+	// Complete indicates that the job has started with empty state, so that the changes are all rows of the relation.
+	Complete bool
+}
+
+// committable is the stored form of a [Delivery]. Its blocks, each after its length, are either inline or in a staged file.
+type committable struct {
+	Inline    []byte           `msgpack:"inline,omitempty"`
+	File      *checkpoint.File `msgpack:"file,omitempty"`
+	Watermark int64            `msgpack:"watermark,omitempty"`
+	Complete  bool             `msgpack:"complete,omitempty"`
+}
+
+// inlineBytes is the size up to which changes are part of the manifest, which saves the fsync calls of a file.
+const inlineBytes = 256 << 10
+
+func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
+	c := committable{Watermark: int64(d.Watermark), Complete: d.Complete}
+	write := func(to io.Writer) error {
+		var framed []byte
+		return d.Changes.Blocks(func(block string) error {
+			framed = rowenc.AppendText(framed[:0], block)
+			_, err := to.Write(framed)
+			return err
+		})
+	}
+	if d.Changes.Empty() || d.Changes.Bytes <= inlineBytes {
+		var inline bytes.Buffer
+		if err := write(&inline); err != nil {
+			return nil, err
+		}
+		c.Inline = inline.Bytes()
+		return msgpack.Marshal(&c)
+	}
+	staged, err := ctx.Staging.Create(ctx.Context, "changes")
+	if err != nil {
+		return nil, err
+	}
+	defer staged.Abort()
+	if err := write(staged); err != nil {
+		return nil, err
+	}
+	file, err := staged.Commit()
+	if c.File = &file; err != nil {
+		return nil, err
+	}
+	return msgpack.Marshal(&c)
+}
+
+// decode adds a committable to the delivery.
+func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []byte) (err error) {
+	var c committable
+	if err := unpack.Unmarshal(data, &c); err != nil {
+		return fmt.Errorf("decoding the changes in a checkpoint: %w", err)
+	}
+	d.Watermark, d.Complete = max(d.Watermark, flow.Time(c.Watermark)), d.Complete || c.Complete
+	from, size := io.NopCloser(bytes.NewReader(c.Inline)), int64(len(c.Inline))
+	if c.File != nil {
+		if from, err = staging.Open(ctx, *c.File); err != nil {
+			return err
+		}
+		size = c.File.Size
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	defer func() { // The checksum of a file is verified only at its end.
+		if recover() != nil {
+			err = errors.New("the changes in a checkpoint are corrupt")
+		}
+	}()
+	r := bufio.NewReader(from)
+	for {
+		n, err := binary.ReadUvarint(r)
+		if errors.Is(err, io.EOF) {
+			return d.Changes.Finish()
+		}
+		block := make([]byte, min(n, uint64(size)))
+		if err == nil {
+			_, err = io.ReadFull(r, block)
+		}
+		if err == nil {
+			err = d.Changes.AddBlock(rowenc.Lent(block))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+const (
+	// ingestDelay is the time from a source's first change to the checkpoint that delivers it.
+	ingestDelay = 20 * time.Millisecond
+	// ingestBytes is how much a source reads ahead while the database commits its previous checkpoint.
+	ingestBytes = 4 << 20
+)
+
+// Ingest is the sinks of a job that reads sources. The database is a transactional target of that job: it commits the changes of
+// all sinks together with the number of the job's checkpoint, and ignores that number from then on.
+type Ingest struct {
+	Job *Job
+	Dir string
+	// Bounded indicates that only the job's final checkpoint is needed.
+	Bounded bool
+	// Commit receives a delivery for each sink, in the order of their creation.
+	Commit func(ctx context.Context, checkpoint uint64, all []Delivery) error
+
+	sinks      []*ingestSink
+	committing sync.RWMutex
+}
+
+// Sink adds the sink of one relation, which must have a single subtask. With timed, its watermarks are delivered too.
+func (in *Ingest) Sink(l *zset.Layout, timed bool) operator.Sink[table.Chunk] {
+	in.sinks = append(in.sinks, &ingestSink{in, l, timed, len(in.sinks)})
+	return in.sinks[len(in.sinks)-1]
+}
+
+type ingestSink struct {
+	ingest *Ingest
+	layout *zset.Layout
+	timed  bool
+	index  int
+}
+
+func (*ingestSink) Info() operator.SinkInfo { return sinkInfo }
+
+func (s *ingestSink) Writer(ctx *operator.WriterContext) (operator.Writer[table.Chunk], error) {
+	w := &ingestWriter{bufferWriter: bufferWriter{ctx, zset.NewBuffer(s.layout, s.ingest.Dir)}, sink: s}
+	if w.next = (Delivery{Watermark: flow.MinTime, Complete: ctx.Restored == 0}); w.next.Complete {
+		w.changed()
+	}
+	return w, nil
+}
+
+func (s *ingestSink) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
+	return &ingestCommitter{s, ctx.Staging}, nil
+}
+
+type ingestWriter struct {
+	bufferWriter
+	sink  *ingestSink
+	next  Delivery
+	dirty bool
+	timer *time.Timer
+}
+
+// changed makes sure that a checkpoint follows.
+func (w *ingestWriter) changed() {
+	if in := w.sink.ingest; !w.dirty && !in.Bounded {
+		w.timer = time.AfterFunc(ingestDelay, in.Job.job.Checkpoint)
+	}
+	w.dirty = true
+}
+
+func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
+	if w.changed(); w.buffer.Bytes() > ingestBytes {
+		w.sink.ingest.committing.RLock()
+		defer w.sink.ingest.committing.RUnlock()
+	}
+	return w.bufferWriter.Write(b)
+}
+
+// Watermark implements [operator.WatermarkWriter].
+func (w *ingestWriter) Watermark(t flow.Time) {
+	if w.sink.timed && t > w.next.Watermark {
+		w.next.Watermark = t
+		w.changed()
+	}
+}
+
+func (w *ingestWriter) Prepare(flow.Barrier) (_ []byte, err error) {
+	if !w.dirty {
+		return nil, nil
+	}
+	d := w.next
+	w.dirty, w.next.Complete = false, false
+	if d.Changes, err = w.buffer.Seal(w.ctx.Context); err != nil {
+		return nil, err
+	}
+	defer d.Changes.Close()
+	return encodeDelivery(w.ctx, &d)
+}
+
+func (w *ingestWriter) Close() error {
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+	return w.bufferWriter.Close()
+}
+
+type ingestCommitter struct {
+	sink    *ingestSink
+	staging operator.Staging
+}
+
+func (*ingestCommitter) Commit(context.Context, flow.Epoch, [][]byte) error {
+	return errors.New("the sinks of sources are committed only together")
+}
+
+func (*ingestCommitter) Close() error { return nil }
+
+// CommitGroup implements [commitgroup.Committer].
+func (*ingestCommitter) CommitGroup() string { return "the database" }
+
+// CommitTogether implements [commitgroup.Committer].
+func (c *ingestCommitter) CommitTogether(ctx context.Context, members []commitgroup.Member) error {
+	in := c.sink.ingest
+	in.committing.Lock()
+	defer in.committing.Unlock()
+	all, checkpoint := make([]Delivery, len(in.sinks)), flow.Epoch(0)
+	for _, m := range members {
+		member := m.Committer.(*ingestCommitter)
+		d := &all[member.sink.index]
+		d.Changes, d.Watermark = zset.NewChanges(in.Dir), flow.MinTime
+		for _, prepared := range m.Committables {
+			checkpoint = max(checkpoint, prepared.Epoch)
+			if err := d.decode(ctx, member.staging, prepared.Prepared[0]); err != nil {
+				return err
+			}
+		}
+		if l := member.sink.layout; len(m.Committables) > 1 && !l.Append { // Those of aborted checkpoints are among them.
+			merged := zset.NewBuffer(l, in.Dir)
+			err := merged.AddChanges(ctx, d.Changes)
+			if d.Changes.Close(); err == nil {
+				d.Changes, err = merged.Seal(ctx)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return in.Commit(ctx, uint64(checkpoint), all)
+}

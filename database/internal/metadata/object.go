@@ -1,0 +1,218 @@
+// Package metadata is the persistent catalog of a database: its objects, their names and their dependencies. It is pure.
+//
+// The catalog is the desired state of a database. Statements only change it, and the database starts and stops the jobs that
+// it calls for. docs/format/database.md specifies how an object is stored.
+//
+// A [Catalog] and its objects are immutable once they are shared: a change clones the catalog and replaces objects.
+package metadata
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/sql/bind"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// ID identifies an object, or the storage of one of its versions. The id of an object is its OID. Ids are never reused.
+type ID uint32
+
+// The ids that every database has.
+const (
+	Public  ID = 2200 // the schema public, as in PostgreSQL
+	FirstID ID = 16384
+)
+
+// Kind is the kind of an object, as SQL statements name it.
+type Kind string
+
+// The kinds of objects.
+const (
+	Database         Kind = "database" // only in the catalog of the first database
+	Schema           Kind = "schema"
+	Secret           Kind = "secret"
+	ExternalCatalog  Kind = "catalog"
+	Table            Kind = "table"
+	External         Kind = "external table" // has a connector, and is ingested only while a job reads it
+	Source           Kind = "source"         // has a connector, and is always ingested
+	View             Kind = "view"
+	MaterializedView Kind = "materialized view"
+	Index            Kind = "index"
+	Sink             Kind = "sink"
+)
+
+// Object is an entry of the catalog.
+type Object struct {
+	ID   ID   `json:"id"`
+	Kind Kind `json:"kind"`
+	// Schema is 0 for a database, a schema, a secret and an external catalog.
+	Schema  ID     `json:"schema,omitempty"`
+	Name    string `json:"name"`
+	Comment string `json:"comment,omitempty"`
+	// Created is a checkpoint from before the object existed.
+	Created uint64 `json:"created,omitempty"`
+	// Implicit marks the external table of a stream or of a table in an external catalog, which no statement has created. It
+	// exists while another object depends on it.
+	Implicit bool `json:"implicit,omitempty"`
+	// Retention is how long the changes can be subscribed to. For an append-only source it is how long the rows are stored. 0 is
+	// the default.
+	Retention time.Duration `json:"retention,omitempty"`
+	// Options are those of the connector of a source, an external table or a sink, or of an external catalog.
+	Options []Option `json:"options,omitempty"`
+	// Sealed is the encrypted value of a secret.
+	Sealed []byte `json:"sealed,omitempty"`
+	Version
+	// Next is the version that replaces the current one of a materialized view when it has been built.
+	Next *Version `json:"next,omitempty"`
+}
+
+// Option is an option of a connector.
+type Option struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+// Version is a definition of a relation, with the storage of its rows.
+type Version struct {
+	Columns []Column `json:"columns,omitempty"`
+	// Query is that of a view, a materialized view or a sink. Its table names are those of [Reference].
+	Query string `json:"query,omitempty"`
+	// Definition is the CREATE TABLE of a connector's table, without its options.
+	Definition string `json:"definition,omitempty"`
+	// Depends lists the objects that the definition names.
+	Depends []ID `json:"depends,omitempty"`
+	// Inputs lists the stored relations that the job reads, including those behind plain views.
+	Inputs      []ID   `json:"inputs,omitempty"`
+	TimeZone    string `json:"time_zone,omitempty"`
+	Parallelism int    `json:"parallelism,omitempty"`
+
+	// Storage identifies the stored rows and the job. It is 0 if there is neither.
+	Storage ID `json:"storage,omitempty"`
+	// Key has the indexes of the columns by which the rows are ordered. Unique indicates that they identify a row.
+	Key    []int `json:"key,omitempty"`
+	Unique bool  `json:"unique,omitempty"`
+	// AppendOnly indicates that a table, a source or a materialized view never retracts a row, or that a sink requires that.
+	AppendOnly bool `json:"append_only,omitempty"`
+	// Bounded indicates that the input of a source ends.
+	Bounded bool `json:"bounded,omitempty"`
+	// EventTime names the column of an append-only source or table to which its watermark applies.
+	EventTime string `json:"event_time,omitempty"`
+	// WatermarkDelay is how far the watermark of a table is behind its latest row, in microseconds.
+	WatermarkDelay int64 `json:"watermark_delay,omitempty"`
+	// Lookups is the number of the first Inputs that the job looks up in processing time.
+	Lookups int `json:"lookups,omitempty"`
+	// Job names the job of a source, which the tables of one upstream database share.
+	Job string `json:"job,omitempty"`
+	// Resnapshot indicates that a source must read its whole table again, or that a sink must write its whole result again.
+	Resnapshot bool `json:"resnapshot,omitempty"`
+
+	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.
+	Ready bool   `json:"ready,omitempty"`
+	Since uint64 `json:"since,omitempty"`
+	// Failure is the reason why the version is not maintained.
+	Failure *Failure `json:"failure,omitempty"`
+}
+
+// Failure is an error that has stopped a job.
+type Failure struct {
+	SQLState string `json:"sqlstate"`
+	Message  string `json:"message"`
+}
+
+// Column is a column of a relation.
+type Column struct {
+	Name    string `json:"name"`
+	Type    Type   `json:"type"`
+	NotNull bool   `json:"not_null,omitempty"`
+	// Padded indicates a column of a table that was declared as char(n). Its values are stored without trailing spaces.
+	Padded bool `json:"padded,omitempty"`
+	// Default is an expression, or "".
+	Default  string `json:"default,omitempty"`
+	Identity bool   `json:"identity,omitempty"`
+	// Always indicates that an identity column is GENERATED ALWAYS.
+	Always  bool   `json:"always,omitempty"`
+	Comment string `json:"comment,omitempty"`
+}
+
+// Type is a data type, which is stored as its declaration in SQL.
+type Type struct{ table.Type }
+
+// MarshalText implements [encoding.TextMarshaler].
+func (t Type) MarshalText() ([]byte, error) { return []byte(t.Declaration()), nil }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (t *Type) UnmarshalText(text []byte) error {
+	parsed, err := parse.TypeNamed(string(text), parse.Place{})
+	if err == nil {
+		t.Type, err = bind.TypeOf(parsed)
+	}
+	if err != nil {
+		return fmt.Errorf("the stored type %q: %w", text, err)
+	}
+	return nil
+}
+
+// ColumnsOf returns nullable columns with the names and types of a query's.
+func ColumnsOf(result []table.Column) []Column {
+	columns := make([]Column, len(result))
+	for i, c := range result {
+		columns[i] = Column{Name: c.Name, Type: Type{c.Type}}
+	}
+	return columns
+}
+
+// TableColumns returns the columns as queries see them.
+func (v *Version) TableColumns() []table.Column {
+	columns := make([]table.Column, len(v.Columns))
+	for i, c := range v.Columns {
+		columns[i] = table.Column{Name: c.Name, Type: c.Type.Type, Optional: !c.NotNull}
+	}
+	return columns
+}
+
+// Column returns the index of the column with a name, or -1.
+func (v *Version) Column(name string) int {
+	return slices.IndexFunc(v.Columns, func(c Column) bool { return c.Name == name })
+}
+
+// Extends reports whether the columns begin with the names and types of some others.
+func (v *Version) Extends(columns []Column) bool {
+	return len(v.Columns) >= len(columns) && slices.EqualFunc(v.Columns[:len(columns)], columns, func(a, b Column) bool {
+		return a.Name == b.Name && a.Type.Declaration() == b.Type.Declaration()
+	})
+}
+
+// IsRelation reports whether a query can read the object.
+func (o *Object) IsRelation() bool { return o.Schema != 0 && o.Kind != Index && o.Kind != Sink }
+
+// HasConnector reports whether the object is a source or an external table.
+func (o *Object) HasConnector() bool { return o.Kind == Source || o.Kind == External }
+
+// Versions returns the current version, and the next one if there is one.
+func (o *Object) Versions() []*Version {
+	if o.Next != nil {
+		return []*Version{&o.Version, o.Next}
+	}
+	return []*Version{&o.Version}
+}
+
+// VersionIn returns the version with a storage id, or nil.
+func (o *Object) VersionIn(storage ID) *Version {
+	switch {
+	case o.Storage == storage:
+		return &o.Version
+	case o.Next != nil && o.Next.Storage == storage:
+		return o.Next
+	}
+	return nil
+}
+
+// Option returns the value of a connector's option, or "".
+func (o *Object) Option(key string) string {
+	if i := slices.IndexFunc(o.Options, func(option Option) bool { return option.Key == key }); i >= 0 {
+		return o.Options[i].Value
+	}
+	return ""
+}

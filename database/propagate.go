@@ -1,0 +1,105 @@
+package database
+
+import (
+	"context"
+	"sync"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+)
+
+// step is the work of one follower in an epoch.
+type step struct {
+	follower *follower
+	// upstream has the steps of its inputs.
+	upstream map[metadata.ID]*step
+	done     chan struct{}
+	update   *zset.Update // nil after a failure
+	err      error
+}
+
+// propagate passes the epoch's changes through the views and indexes that they affect. Each runs as soon as its inputs are complete.
+func (e *epoch) propagate() error {
+	steps := map[*follower]*step{} // nil for a follower that is not affected
+	var plan func(f *follower) *step
+	plan = func(f *follower) *step {
+		if s, planned := steps[f]; planned || f == nil {
+			return s
+		}
+		if o := e.catalog.Get(f.object.ID); o == nil || o.VersionIn(f.version.Storage) == nil {
+			return nil
+		}
+		// The changes of a replacement are computed for an epoch in which no timer takes effect.
+		affected := !e.alone && f.dirty.Load()
+		var upstream map[metadata.ID]*step
+		for _, id := range f.version.Inputs {
+			if s := plan(e.d.followers[e.catalog.Get(id).Storage]); s != nil {
+				if upstream == nil {
+					upstream = map[metadata.ID]*step{}
+				}
+				upstream[id] = s
+			}
+			affected = affected || e.logs[id] != nil || upstream[id] != nil
+		}
+		if steps[f] = nil; affected {
+			steps[f] = &step{follower: f, upstream: upstream, done: make(chan struct{})}
+		}
+		return steps[f]
+	}
+	var affected []*step
+	for _, f := range e.d.followers {
+		if s := plan(f); s != nil {
+			affected = append(affected, s)
+		}
+	}
+	var running sync.WaitGroup
+	for _, s := range affected {
+		running.Go(func() { s.run(e) })
+	}
+	if running.Wait(); e.d.ctx.Err() != nil {
+		return context.Cause(e.d.ctx)
+	}
+	for _, s := range affected {
+		if err := s.record(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *step) run(e *epoch) {
+	defer close(s.done)
+	f, inputs := s.follower, map[metadata.ID]*logged{}
+	for _, id := range f.version.Inputs {
+		if up := s.upstream[id]; up != nil {
+			if <-up.done; up.err == nil && !up.update.Empty() {
+				inputs[id] = &logged{[]*zset.Changes{up.update.Changes}, flow.MinTime}
+			}
+		} else if l := e.logs[id]; l != nil {
+			inputs[id] = l
+		}
+	}
+	if len(inputs) == 0 && !f.dirty.Load() {
+		s.update = &zset.Update{}
+		return
+	}
+	s.update, s.err = f.advance(e.base, inputs)
+}
+
+// record adds the outcome of a step to its epoch.
+func (s *step) record(e *epoch) error {
+	f := s.follower
+	if s.err != nil {
+		return e.edit(f.failure(s.err))
+	}
+	e.store(f.version.Storage, s.update)
+	switch o := e.catalog.Get(f.object.ID); {
+	case o.Kind == metadata.Index:
+	case o.Storage == f.version.Storage && o.Ready:
+		e.publish(o.ID, s.update.Changes, flow.MinTime)
+	default: // Nobody reads the version yet, but its recovery will need these changes.
+		e.publish(f.version.Storage, s.update.Changes, flow.MinTime)
+	}
+	return nil
+}

@@ -1,0 +1,249 @@
+package database
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
+)
+
+// snapshot is a database at one epoch. It is immutable. Only its rows need a reference.
+type snapshot struct {
+	epoch     uint64
+	committed time.Time
+	catalog   *metadata.Catalog
+	stats     map[metadata.ID]stats
+	// superseded is closed when there is a later snapshot.
+	superseded chan struct{}
+
+	data       *pebble.Snapshot
+	references atomic.Int64
+}
+
+func newSnapshot(data *pebble.Snapshot) *snapshot {
+	return (&snapshot{data: data, superseded: make(chan struct{})}).retain()
+}
+
+func (s *snapshot) retain() *snapshot {
+	s.references.Add(1)
+	return s
+}
+
+// release does nothing if s is nil.
+func (s *snapshot) release() {
+	if s != nil && s.references.Add(-1) == 0 {
+		_ = s.data.Close() // It only unlinks the snapshot.
+	}
+}
+
+// load sets the fields from the store.
+func (s *snapshot) load() (h header, _ error) {
+	s.catalog, s.stats = metadata.New(), map[metadata.ID]stats{}
+	err := s.each([]byte{headerKey}, func(_, value []byte) error { return json.Unmarshal(value, &h) })
+	if err != nil {
+		return h, err
+	} else if h.Version > formatVersion {
+		return h, fmt.Errorf("it has format version %d, which this release cannot read; upgrade this server", h.Version)
+	}
+	s.epoch, s.committed = h.Epoch, time.UnixMicro(h.Committed)
+	return h, errors.Join(
+		s.each([]byte{objectKeys}, func(_, value []byte) error {
+			o := &metadata.Object{}
+			err := json.Unmarshal(value, o)
+			s.catalog.Put(o)
+			return err
+		}),
+		s.each([]byte{statsKeys}, func(key, value []byte) error {
+			var one stats
+			err := json.Unmarshal(value, &one)
+			s.stats[metadata.ID(binary.BigEndian.Uint32(key[1:]))] = one
+			return err
+		}))
+}
+
+// each calls f for the keys with a prefix. Its arguments are valid during the call.
+func (s *snapshot) each(prefix []byte, f func(key, value []byte) error) error {
+	it, err := s.data.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: successor(prefix)})
+	if err != nil {
+		return err
+	}
+	for it.First(); it.Valid() && err == nil; it.Next() {
+		var value []byte
+		if value, err = it.ValueAndErr(); err == nil {
+			err = f(it.Key(), value)
+		}
+	}
+	return errors.Join(err, it.Close())
+}
+
+// reader returns a function that reads single keys.
+func (s *snapshot) reader() zset.Reader {
+	var value []byte
+	return func(key []byte) ([]byte, bool, error) {
+		stored, closer, err := s.data.Get(key)
+		if errors.Is(err, pebble.ErrNotFound) {
+			return nil, false, nil
+		} else if err != nil {
+			return nil, false, err
+		}
+		value = append(value[:0], stored...)
+		return value, true, closer.Close()
+	}
+}
+
+// check compares changes with the rows of a storage id.
+func (s *snapshot) check(storage metadata.ID, l *zset.Layout, c *zset.Changes) (*zset.Update, error) {
+	var it *pebble.Iterator // The keys ascend, so one iterator is cheaper than a lookup for each.
+	var get zset.Reader
+	if s.stats[storage].Rows > 0 {
+		get = func(key []byte) (value []byte, found bool, err error) {
+			if it == nil {
+				if it, err = s.data.NewIter(&pebble.IterOptions{UpperBound: keyOf(rowKeys, storage+1)}); err != nil {
+					return nil, false, err
+				}
+			}
+			if !it.SeekPrefixGE(key) {
+				return nil, false, it.Error()
+			}
+			value, err = it.ValueAndErr()
+			return value, true, err
+		}
+	}
+	u, err := l.Check(c, keyOf(rowKeys, storage), get)
+	if it != nil {
+		_ = it.Close() // get has reported its error.
+	}
+	return u, err
+}
+
+// changedSince reports whether any of some change logs has an epoch after a position.
+func (s *snapshot) changedSince(logs []metadata.ID, position uint64) bool {
+	for _, id := range logs {
+		if s.stats[id].Changed > position {
+			return true
+		}
+	}
+	return false
+}
+
+// blockFunc receives a block of a relation, which it may retain, and the watermark after it.
+type blockFunc func(relation metadata.ID, block string, watermark flow.Time) error
+
+// rows passes all rows of a version to f.
+func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Version, f blockFunc) error {
+	l := layoutOf(o, v)
+	if l.Append {
+		return s.replay(ctx, []metadata.ID{o.ID}, s.stats[o.ID].Floor, f, nil)
+	}
+	var block []byte
+	emit := func(watermark flow.Time) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		full := string(block)
+		block = block[:0]
+		return f(o.ID, full, watermark)
+	}
+	err := s.each(keyOf(rowKeys, v.Storage), func(key, value []byte) error {
+		row, count := l.Stored(key, value)
+		if block = (zset.Entry{Weight: count, Row: row}).Append(block); len(block) >= zset.BlockSize {
+			return emit(flow.MinTime)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return emit(s.watermarkOf(o))
+}
+
+// errExpired is returned for a position below the floor of a change log.
+var errExpired = errors.New("the changes after its position are no longer retained")
+
+// logCursor reads a change log.
+type logCursor struct {
+	id metadata.ID
+	*pebble.Iterator
+}
+
+// openLog returns a cursor at the first block after a position.
+func (s *snapshot) openLog(id metadata.ID, after uint64) (*logCursor, error) {
+	if s.stats[id].Floor > after {
+		return nil, errExpired
+	}
+	it, err := s.data.NewIter(&pebble.IterOptions{LowerBound: logKey(id, after+1), UpperBound: keyOf(logKeys, id+1)})
+	if err != nil {
+		return nil, err
+	}
+	it.First()
+	return &logCursor{id, it}, nil
+}
+
+// epoch returns that of the current block, or the greatest number at the end.
+func (c *logCursor) epoch() uint64 {
+	if !c.Valid() {
+		return math.MaxUint64
+	}
+	return epochOfKey(c.Key())
+}
+
+// take returns the current block, and advances. After an error, which Error and Close report, the block is empty and the cursor at its end.
+func (c *logCursor) take() logRecord {
+	value, err := c.ValueAndErr()
+	if err != nil {
+		return logRecord{watermark: flow.MinTime}
+	}
+	r := decodeLogRecord(string(value))
+	c.Next()
+	return r
+}
+
+// replay passes the changes after a position to f, one epoch after another. It calls end, unless that is nil, after each epoch.
+func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64, f blockFunc, end func() error) (err error) {
+	var cursors []*logCursor
+	closeLater := func(c io.Closer) { err = errors.Join(err, c.Close()) } // Close reports the errors of reading.
+	for _, id := range logs {
+		if s.stats[id].Changed <= after && s.stats[id].Floor <= after {
+			continue
+		}
+		c, err := s.openLog(id, after)
+		if err != nil {
+			return err
+		}
+		defer closeLater(c)
+		cursors = append(cursors, c)
+	}
+	for {
+		epoch := uint64(math.MaxUint64)
+		for _, c := range cursors {
+			epoch = min(epoch, c.epoch())
+		}
+		if epoch == math.MaxUint64 || ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		for _, c := range cursors {
+			for c.epoch() == epoch {
+				r := c.take()
+				if err := f(c.id, r.block, r.watermark); err != nil {
+					return err
+				}
+			}
+		}
+		if end != nil {
+			if err := end(); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package database
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+const (
+	// splitBytes is the least size of the part of a relation that one subtask of a query reads at a time, unless it is cached.
+	splitBytes = 4 << 20
+	maxSplits  = 16
+)
+
+// storedTable is a table, a source or a materialized view as a query reads it.
+type storedTable struct {
+	d        *database
+	snapshot *snapshot
+	catalog  *metadata.Catalog
+	object   *metadata.Object
+	columns  []table.Column
+	primary  []int
+	padded   []int
+	// pending has the changes of the transaction, or is nil.
+	pending *pending
+}
+
+// Schema implements [logical.Table].
+func (t *storedTable) Schema() table.Schema { return table.Schema{Columns: t.columns} }
+
+// PrimaryKey implements [bind.PrimaryKeyTable].
+func (t *storedTable) PrimaryKey() []int { return t.primary }
+
+// PaddedColumns implements [bind.PaddedTable].
+func (t *storedTable) PaddedColumns() []int { return t.padded }
+
+// Properties implements [logical.Provider].
+func (*storedTable) Properties() table.Properties { return table.Properties{} }
+
+// Statistics implements [logical.Provider].
+func (t *storedTable) Statistics(columns ...string) table.Statistics {
+	stored := t.snapshot.stats[t.object.Storage]
+	s := table.Statistics{Rows: max(stored.Rows, 1), Bytes: stored.Bytes, Columns: make([]table.ColumnStatistics, len(columns))}
+	for i, name := range columns {
+		if o := t.object; o.Unique && len(o.Key) == 1 && o.Columns[o.Key[0]].Name == name {
+			s.Columns[i].Distinct = s.Rows
+		}
+	}
+	return s
+}
+
+// Supports implements [logical.Provider].
+func (t *storedTable) Supports(p table.Predicate) table.Support {
+	if len(p.Conditions) == 0 {
+		return table.Unsupported
+	}
+	column := t.object.Column(p.Conditions[0].Column)
+	if slices.Contains(t.object.Key, column) || slices.ContainsFunc(t.indexes(), func(o *metadata.Object) bool { return slices.Contains(o.Key, column) }) {
+		return table.Inexact
+	}
+	return table.Unsupported
+}
+
+// plan is chooseAccess for any relation.
+func (t *storedTable) plan(predicates []table.Predicate, order []orderKey) access {
+	a := t.chooseAccess(predicates, order)
+	if a.layout.Append {
+		a.ranges = []keyRange{{keyOf(logKeys, t.object.ID), keyOf(logKeys, t.object.ID+1)}}
+	}
+	return a
+}
+
+// Source implements [exec.Scanner].
+func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
+	s := &tableSource{table: t, access: t.plan(r.Predicates, nil)}
+	for _, name := range r.Columns {
+		s.columns = append(s.columns, t.object.Column(name))
+	}
+	segments := t.d.server.columns.segments(t, &s.access, s.columns)
+	if ranges := s.access.ranges; segments == nil && len(ranges) == 1 && ranges[0].to != nil {
+		segments = t.divide(ranges[0], uncached)
+	} else if segments == nil {
+		s.splits, s.ranges = [][]*segment{nil}, ranges
+		return s
+	}
+	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+maxSplits-1)/maxSplits))
+	return s
+}
+
+// divide returns segments with the same content that together are a range.
+func (t *storedTable) divide(rest keyRange, content *[]piece) (segments []*segment) {
+	for _, key := range t.d.store.Boundaries(rest.from, rest.to, splitBytes) {
+		segments, rest.from = append(segments, newSegment(keyRange{rest.from, key}, content)), key
+	}
+	return append(segments, newSegment(rest, content))
+}
+
+// tableSource reads a stored table in a job without checkpoints. The id of a split is its index.
+type tableSource struct {
+	table   *storedTable
+	access  access
+	columns []int
+	splits  [][]*segment
+	// ranges, unless nil, are read by the only split, which has no segments.
+	ranges []keyRange
+}
+
+func (*tableSource) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "relation"} }
+
+func (s *tableSource) Enumerator() (operator.Enumerator, error) {
+	return tableSplits(len(s.splits)), nil
+}
+
+func (s *tableSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
+	return &tableReader{source: s}, nil
+}
+
+// tableSplits is the enumerator of a number of splits.
+type tableSplits int
+
+func (n tableSplits) Discover(context.Context) (operator.Discovery, error) {
+	d := operator.Discovery{Done: true}
+	for i := range int(n) {
+		d.Splits = append(d.Splits, operator.Split{ID: strconv.Itoa(i), Size: 1})
+	}
+	return d, nil
+}
+
+func (tableSplits) Finished([]string)         {}
+func (tableSplits) Snapshot() ([]byte, error) { return nil, nil }
+func (tableSplits) Restore([]byte) error      { return nil }
+func (tableSplits) Close() error              { return nil }
+
+type tableReader struct {
+	source  *tableSource
+	splits  []operator.Split
+	scanner *segmentScanner
+}
+
+func (r *tableReader) Add(s operator.Split) error { r.splits = append(r.splits, s); return nil }
+
+func (r *tableReader) Read(into *operator.Records[table.Chunk], _ int) (operator.Status, error) {
+	if len(r.splits) == 0 {
+		return operator.WaitForWake, nil
+	}
+	if into.Split = r.splits[0].ID; r.scanner == nil {
+		i, err := strconv.Atoi(into.Split)
+		if err != nil {
+			return operator.More, err
+		}
+		s := r.source
+		r.scanner = &segmentScanner{rows: s.table.newScanner(&s.access, s.ranges, s.columns, i == 0), segments: s.splits[i]}
+	}
+	c, err := r.scanner.next()
+	if c != nil {
+		into.Values = append(into.Values, *c)
+	} else if err == nil {
+		r.scanner.rows.close()
+		r.scanner, r.splits, into.Done, into.Progress = nil, r.splits[1:], true, 1
+	}
+	return operator.More, err
+}
+
+func (r *tableReader) Where() string                       { return r.source.table.object.Name }
+func (r *tableReader) Snapshot() ([]operator.Split, error) { return r.splits, nil }
+func (*tableReader) Pause(string, bool)                    {}
+
+func (r *tableReader) Close() error {
+	if r.scanner != nil {
+		r.scanner.rows.close()
+	}
+	return nil
+}

@@ -1,0 +1,290 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirflow/weir/database/internal/dataflow"
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/session"
+	"github.com/weirflow/weir/sql/session/host"
+)
+
+// worker is the goroutine that maintains one version of a view, an index or a sink, or some sources.
+type worker struct {
+	d *database
+	workerSpec
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	// held is the epoch after which the worker may need the changes in its logs.
+	held atomic.Uint64
+	// These are for monitoring.
+	failing                                   atomic.Pointer[failedAttempt]
+	recovering                                atomic.Bool
+	busy, rowsIn, rowsOut, read, total, state atomic.Int64
+	consumed                                  atomic.Int64 // the time of the last snapshot that a sink has written
+}
+
+// failedAttempt is the last run of a job that is being retried.
+type failedAttempt struct {
+	err   *Error
+	began time.Time
+}
+
+// workerSpec is what the catalog says of a worker.
+type workerSpec struct {
+	name string
+	// revision differs if the worker must be restarted.
+	revision   string
+	resnapshot bool
+	catalog    *metadata.Catalog
+	object     *metadata.Object
+	version    *metadata.Version
+	// logs are the change logs that it may read.
+	logs []metadata.ID
+}
+
+// workerName returns the name of the worker of a version.
+func workerName(v *metadata.Version) string {
+	if v.Job != "" {
+		return v.Job
+	}
+	return fmt.Sprint(v.Storage)
+}
+
+// workersOf returns the workers that a catalog calls for.
+func workersOf(c *metadata.Catalog) map[string]workerSpec {
+	all := map[string]workerSpec{}
+	for _, o := range c.Objects() {
+		for _, v := range o.Versions() {
+			if v.Storage == 0 || o.Kind == metadata.Table || v.Failure != nil || v.Bounded && v.Ready && !v.Resnapshot {
+				continue
+			}
+			spec := all[workerName(v)]
+			spec.name, spec.catalog, spec.object, spec.version = workerName(v), c, o, v
+			spec.logs, spec.resnapshot = append(slices.Clone(v.Inputs), v.Storage), spec.resnapshot || v.Resnapshot
+			if o.Kind == metadata.MaterializedView {
+				spec.logs = append(spec.logs, o.ID)
+			}
+			spec.revision += fmt.Sprint(v.Storage, o.Options)
+			for _, id := range v.Depends {
+				spec.revision += string(c.Get(id).Sealed)
+			}
+			all[spec.name] = spec
+		}
+	}
+	return all
+}
+
+// reconcile starts and stops workers, so that they are those of a catalog. It runs in the loop.
+func (d *database) reconcile(c *metadata.Catalog) {
+	wanted := workersOf(c)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name, w := range d.mu.workers {
+		spec, ok := wanted[name]
+		if ok && spec.revision == w.revision && (w.resnapshot || !spec.resnapshot) {
+			w.resnapshot = spec.resnapshot
+			continue
+		}
+		w.cancel()
+		delete(d.followers, w.version.Storage)
+		if delete(d.mu.workers, name); ok {
+			d.startLocked(spec, w.done, (*worker).run)
+			continue
+		}
+		deleted := make(chan struct{})
+		d.mu.deleting[name] = deleted
+		d.running.Go(func() {
+			defer close(deleted)
+			<-w.done
+			d.deleteJob(w)
+			w.dropSlot()
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			if d.mu.deleting[name] == deleted {
+				delete(d.mu.deleting, name)
+			}
+		})
+	}
+	for name, spec := range wanted {
+		if d.mu.workers[name] == nil {
+			d.startLocked(spec, d.mu.deleting[name], (*worker).run)
+		}
+	}
+}
+
+// startLocked starts a worker, which waits for its predecessor if it has one.
+func (d *database) startLocked(spec workerSpec, after <-chan struct{}, run func(*worker)) {
+	w := &worker{d: d, workerSpec: spec, done: make(chan struct{})}
+	w.ctx, w.cancel = context.WithCancel(d.ctx)
+	d.mu.workers[spec.name] = w
+	d.running.Go(func() {
+		defer close(w.done)
+		if after != nil {
+			<-after
+		}
+		run(w)
+	})
+}
+
+func (w *worker) run() {
+	switch {
+	case w.object.HasConnector():
+		w.held.Store(math.MaxUint64)
+		w.retry(w.ingest)
+	case w.object.Kind == metadata.Sink:
+		w.retry(w.deliver)
+	default:
+		w.build()
+	}
+}
+
+// maxBackoff is the longest pause between two attempts of a job.
+const maxBackoff = 10 * time.Second
+
+// retry runs a job until it succeeds or the worker is stopped.
+func (w *worker) retry(attempt func() error) {
+	defer w.setFailing(nil)
+	for wait := 100 * time.Millisecond; ; wait = min(2*wait, maxBackoff) {
+		began := time.Now()
+		err := attempt()
+		if w.d.checkFenced(err); err == nil || w.ctx.Err() != nil {
+			return
+		}
+		if w.failing.Load() == nil { // It has worked in the meantime.
+			wait = 100 * time.Millisecond
+		}
+		failing := w.clientError(err)
+		if w.object.Kind == metadata.Sink && failing.Hint == "" && !isTemporary(err) {
+			failing.Hint = "the sink retries by itself, and ALTER SINK … SET changes its options; if its target can never accept a row, " +
+				"correct the data or the view, and " + w.restartRemedy()
+		}
+		w.setFailing(&failedAttempt{failing, began})
+		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
+		if sleep(w.ctx, wait) != nil {
+			return
+		}
+	}
+}
+
+// freshStart matches the advice of a connector to start its job with empty state.
+var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scratch |with empty state |with )\(?--fresh\)?`)
+
+// jobDetails matches the parts of an error that a client cannot use: the steps of the engine, its records as Go values, a flag, and
+// the advice to skip a checkpoint, with which a target would differ from its view for ever.
+var jobDetails = regexp.MustCompile(strings.Join([]string{
+	`discovering splits: `, `hybrid: phase \d+: `, `committing checkpoint \d+(?: of "[^"]*")?: `, `reading the staged file "[^"]*": `,
+	` \(without --from\)`, `record \d+ of this subtask: `, `; at record \d+ of this subtask's input: (?s:.*)`,
+	`, and restart the job \(commit markers .*`, `(?:\. No rows of this checkpoint were written; t|\. T)o resume without .*`,
+}, "|"))
+
+// clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
+func (w *worker) clientError(err error) *Error {
+	e, name := *jobError(err), w.catalog.QualifiedName(w.object)
+	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
+		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
+			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
+	}
+	remedy := w.restartRemedy()
+	e.Message = jobDetails.ReplaceAllLiteralString(e.Message, "")
+	e.Message = strings.Replace(e.Message, "Restart the job with the table option", "Run ALTER SINK "+name+" SET (…) with the table option", 1)
+	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
+		e.Hint = "instead of a start with --fresh, " + remedy
+	} else {
+		e.Message = strings.ReplaceAll(e.Message, ", and restart the job", "") // The worker does that.
+	}
+	return &e
+}
+
+// restartRemedy says how the job of a source or a sink is started with empty state.
+func (w *worker) restartRemedy() string {
+	switch name := w.catalog.QualifiedName(w.object); {
+	case w.object.HasConnector() && canRefresh(w.object):
+		return "run REFRESH SOURCE " + name
+	case w.object.Kind == metadata.Sink && w.d.canRewrite(w.object):
+		return "run REFRESH SINK " + name
+	default:
+		return "drop " + name + " and create it again"
+	}
+}
+
+func (w *worker) setFailing(attempt *failedAttempt) {
+	switch was := w.failing.Swap(attempt); {
+	case was == nil && attempt != nil:
+		w.d.retrying.Add(1)
+	case was != nil && attempt == nil:
+		w.d.retrying.Add(-1)
+	}
+}
+
+// submit runs a request of the worker, unless the worker has been stopped by then.
+func (w *worker) submit(alone bool, apply func(*epoch) error) error {
+	return w.d.submit(w.ctx, &request{alone: alone, apply: func(e *epoch) error {
+		if w.ctx.Err() != nil {
+			return context.Cause(w.ctx)
+		}
+		return apply(e)
+	}}, false)
+}
+
+// workerOf returns the worker of a version, or nil.
+func (d *database) workerOf(v *metadata.Version) *worker {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.workers[workerName(v)]
+}
+
+func (w *worker) jobOptions(fresh bool) host.Options {
+	return w.d.jobOptions(w.object, w.version, fresh)
+}
+
+// jobOptions returns the options of the job of a version.
+func (d *database) jobOptions(o *metadata.Object, v *metadata.Version, fresh bool) host.Options {
+	job := d.jobPrefix() + workerName(v)
+	return host.Options{Job: flow.JobID(job), Log: d.log.With("object", o.Name),
+		State: host.State{Location: d.server.o.Location, Fresh: fresh, Embedded: true, Work: filepath.Join(d.dir, job)}}
+}
+
+// checkJob compiles the job of a sink or a source as a catalog has it, and checks it against its checkpoint.
+func (d *database) checkJob(ctx context.Context, s *snapshot, c *metadata.Catalog, o *metadata.Object) (err error) {
+	r, options := &resolver{d: d, snapshot: s, catalog: c}, d.jobOptions(o, &o.Version, !o.Ready || o.Bounded)
+	if r.detached = o.HasConnector(); !r.detached {
+		r.job = &dataflow.Job{}
+		_, _, err = r.prepareSink(ctx, o, options)
+	} else if o.Failure == nil {
+		_, _, err = r.planSources(ctx, membersOf(c, o.Job), &dataflow.Ingest{}, options)
+	}
+	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
+		return Errorf("0A000", "%s cannot continue from its position with these options: %s", c.Describe(o), rejected.Effects[0].Text).
+			WithHint("create another %s", o.Kind)
+	}
+	return err
+}
+
+func (d *database) deleteJob(w *worker) {
+	if err := d.server.deleteKeys(d.ctx, "jobs/"+d.jobPrefix()+w.name+"/", nil); err != nil && d.ctx.Err() == nil {
+		d.log.Warn("deleting the checkpoints of a job", "object", w.object.Name, "err", err)
+	}
+}
+
+// deleteUnusedJobs deletes the checkpoints that an earlier process had no time to delete.
+func (d *database) deleteUnusedJobs(ctx context.Context) error {
+	prefix, wanted := "jobs/"+d.jobPrefix(), workersOf(d.catalog())
+	return d.server.deleteKeys(ctx, prefix, func(key string) bool {
+		name, _, _ := strings.Cut(key[len(prefix):], "/")
+		_, ok := wanted[name]
+		return ok
+	})
+}

@@ -1,0 +1,499 @@
+package bind
+
+import (
+	"errors"
+
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// decorrelated is a decorrelated subquery, which is computed for all rows of the outer query at once. After its own
+// columns, each row has the correlated values to which it belongs. The outer query is joined with it on these values.
+type decorrelated struct {
+	logical.Node
+	// keys are the outer query's expressions for the correlated values.
+	keys []logical.Expr
+	// width is the number of the subquery's own columns.
+	width int
+	// exact reports that the join must treat NULL as an ordinary value.
+	exact bool
+	// empty is set if the subquery always has one row, but the node lacks that row when its input is empty. It has the
+	// values of the missing row.
+	empty []logical.Expr
+}
+
+var (
+	// errExact reports that the subquery depends on the outer query by more than equalities.
+	errExact           = errors.New("the subquery needs the values of the outer query")
+	errNotDecorrelated = errors.New("the operator cannot be decorrelated")
+)
+
+// decorrelate decorrelates a subquery of the query at a level, whose rows come from n. above rewrites the outer query's
+// expressions over n. With complete, the result has a row wherever the subquery has one.
+//
+// If the subquery is correlated only by equalities in one filter, its own columns stand in for the outer values:
+//
+//	(SELECT avg(quantity) FROM items i WHERE i.part = p.part)   becomes   SELECT avg(quantity), part FROM items GROUP BY part
+//
+// Otherwise the distinct outer values are joined with the subquery's tables (T. Neumann and A. Kemper, Unnesting
+// Arbitrary Queries, 2015).
+func (p *binder) decorrelate(
+	inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error),
+) (*decorrelated, error) {
+	of := correlatedRefs(inner, level)
+	l := &decorrelator{decorrelated: decorrelated{width: len(inner.Columns())}, level: level}
+	if len(of) == 0 {
+		l.Node = inner
+		return &l.decorrelated, nil
+	}
+	at := of[0].At()
+	if l.onlyEqualities(inner) {
+		err := l.all(inner)
+		if err == nil && !(complete && l.empty != nil) {
+			return &l.decorrelated, nil
+		}
+		if err != nil && !errors.Is(err, errExact) {
+			return nil, err
+		}
+	}
+	if p.selects += countNodes(n); p.selects > maxNodes {
+		return nil, tooLarge(at)
+	}
+	values := &logical.Project{Input: n}
+	l = &decorrelator{decorrelated: decorrelated{width: l.width, exact: true}, level: level, of: of}
+	for _, o := range of {
+		x, err := above(o.Expr)
+		if err != nil {
+			return nil, err
+		}
+		l.keys = append(l.keys, o.Expr)
+		values.Items = append(values.Items, logical.Item{Expr: typedAsText(x), Name: "value"})
+	}
+	if err := checkRepeatable(values); err != nil {
+		return nil, err
+	}
+	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
+	if err := l.all(inner); err != nil {
+		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").
+			Instead("rewrite the subquery as a join").WithState(parse.FeatureNotSupported)
+	}
+	return &l.decorrelated, nil
+}
+
+// join joins n, which has the rows of the outer query, with the subquery.
+func (u *decorrelated) join(kind logical.JoinKind, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (*logical.Join, error) {
+	j := &logical.Join{Kind: kind, Left: n, Right: u.Node}
+	columns := logical.Identity(u.Columns())
+	for i, k := range u.keys {
+		x, err := above(k)
+		if err != nil {
+			return nil, err
+		}
+		if u.exact {
+			j.AddNullSafeKey(typedAsText(x), columns[u.width+i].Expr)
+		} else if err := addEquality(j, typedAsText(x), columns[u.width+i].Expr); err != nil {
+			return nil, err
+		}
+	}
+	if len(j.LeftKeys) == 0 {
+		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
+	}
+	return j, nil
+}
+
+// decorrelator carries the correlated values up through the operators of a subquery.
+type decorrelator struct {
+	decorrelated
+	level int
+	// at is the only correlated filter. It equates keys with own.
+	at  *logical.Filter
+	own []logical.Expr
+	// Otherwise domain has the distinct combinations of the values in of.
+	of     []*correlated
+	domain logical.Node
+}
+
+func (l *decorrelator) all(n logical.Node) (err error) {
+	l.Node, err = l.node(n)
+	return err
+}
+
+// onlyEqualities reports whether all correlated references are equalities in one filter.
+func (l *decorrelator) onlyEqualities(n logical.Node) bool {
+	ok := true
+	var visit func(logical.Node)
+	visit = func(n logical.Node) {
+		f, isFilter := n.(*logical.Filter)
+		var keys, own []logical.Expr
+		expressions(n, func(e logical.Expr) {
+			parts := []logical.Expr{e}
+			if isFilter {
+				parts = logical.Conjuncts(e)
+			}
+			for _, part := range parts {
+				if theirs, _ := refersTo(part, l.level); !theirs {
+					continue
+				}
+				k, o := correlatedEquality(part, l.level)
+				if ok = ok && isFilter && k != nil; ok {
+					keys, own = append(keys, uncorrelated(k, l.level)), append(own, o)
+				}
+			}
+		})
+		if keys != nil {
+			ok = ok && l.at == nil
+			l.at, l.keys, l.own = f, keys, own
+		}
+		for _, in := range n.Children() {
+			visit(*in)
+		}
+	}
+	visit(n)
+	return ok
+}
+
+// correlatedEquality returns the sides of an equality between the outer query and the subquery, or nil if e is not one.
+func correlatedEquality(e logical.Expr, level int) (theirs, own logical.Expr) {
+	c, ok := e.(*logical.Call)
+	if !ok || c.Name != "=" {
+		return nil, nil
+	}
+	for i, x := range c.Args {
+		y := c.Args[1-i]
+		xo, xi := refersTo(x, level)
+		yo, _ := refersTo(y, level)
+		if xo && !xi && !yo {
+			return x, y
+		}
+	}
+	return nil, nil
+}
+
+// rewriteExpr rewrites an expression over a node as one over the lifted node, whose own columns come first.
+func (l *decorrelator) rewriteExpr(e logical.Expr, width int) logical.Expr {
+	if e == nil {
+		return nil
+	}
+	return logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
+		if o, ok := e.(*correlated); ok && o.level == l.level {
+			for i, known := range l.of {
+				if known.String() == o.String() {
+					return l.value(width+i, i), true
+				}
+			}
+		}
+		return e, false
+	})
+}
+
+// value returns the column with the i-th correlated value.
+func (l *decorrelator) value(at, i int) *logical.Column {
+	return &logical.Column{Index: at, Name: "value", DataType: typedAsText(l.of[i]).Type(), Optional: true}
+}
+
+func (l *decorrelator) isCorrelated(n logical.Node) bool {
+	return n == logical.Node(l.at) || len(correlatedRefs(n, l.level)) > 0
+}
+
+// node lifts one operator. The result has the operator's columns, followed by one for each key.
+func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
+	if !l.isCorrelated(n) {
+		if l.domain == nil {
+			return nil, errExact
+		}
+		return &logical.Join{Left: n, Right: l.domain, LeftKeys: logical.ConstantKey(), RightKeys: logical.ConstantKey()}, nil
+	}
+	if f, ok := n.(*logical.Filter); ok && !l.isCorrelated(f.Input) {
+		return l.filter(f), nil
+	}
+	if j, ok := n.(*logical.Join); ok {
+		return l.join(j)
+	}
+	if u, ok := n.(*logical.Union); ok {
+		out := &logical.Union{}
+		for _, in := range u.Inputs {
+			lifted, err := l.side(in)
+			if err != nil {
+				return nil, err
+			}
+			out.Inputs = append(out.Inputs, lifted)
+		}
+		return out, nil
+	}
+	inputs := n.Children()
+	if len(inputs) != 1 {
+		return nil, errNotDecorrelated
+	}
+	width := len((*inputs[0]).Columns())
+	in, err := l.node(*inputs[0])
+	if err != nil {
+		return nil, err
+	}
+	if p, ok := n.(*logical.Project); ok {
+		return l.project(p, in, width), nil
+	}
+	if l.empty != nil {
+		return nil, errExact
+	}
+	// The correlated values follow the input's columns, and must move to the end.
+	values := make([]int, len(l.keys))
+	for i := range values {
+		values[i] = width + i
+	}
+	var out logical.Node
+	own := len(n.Columns())
+	switch n := n.(type) {
+	case *logical.Filter:
+		return &logical.Filter{Input: in, Predicate: l.rewriteExpr(n.Predicate, width)}, nil
+	case *logical.Aggregate:
+		return l.group(n, in, width)
+	case *logical.Rank:
+		r := *n
+		r.Input, r.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		out = &r
+	case *logical.Over:
+		o := *n
+		o.Input, o.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		out = &o
+	case *logical.TimeWindow:
+		w := *n
+		w.Input = in
+		out = &w
+	case *logical.Expand:
+		s := *n
+		s.Input, s.Keys = in, nil
+		for _, k := range n.Keys {
+			s.Keys = append(s.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
+		}
+		out = &s
+	case *logical.ProjectSet:
+		e := *n
+		e.Input, e.Functions = in, nil
+		for _, s := range n.Functions {
+			c := *s
+			c.Args = nil
+			for _, a := range s.Args {
+				c.Args = append(c.Args, l.rewriteExpr(a, width))
+			}
+			e.Functions = append(e.Functions, &c)
+		}
+		out = &e
+	case *logical.MatchRecognize:
+		return nil, parse.Errorf(n.Place, "match_recognize", "has an input that refers to the outer query").
+			Instead("partition by the correlated column, and move the condition after MATCH_RECOGNIZE").WithState(parse.FeatureNotSupported)
+	default:
+		return nil, errNotDecorrelated
+	}
+	return moveToEnd(out, width, len(values), own), nil
+}
+
+// side lifts one of several inputs, which must have its rows for every correlated value.
+func (l *decorrelator) side(n logical.Node) (logical.Node, error) {
+	out, err := l.node(n)
+	if err == nil && l.empty != nil {
+		err = errExact
+	}
+	return out, err
+}
+
+// moveToEnd moves some columns, starting at a position, after the node's own columns.
+func moveToEnd(n logical.Node, at, some, own int) logical.Node {
+	all := logical.Identity(n.Columns())
+	items := append(append([]logical.Item(nil), all[:at]...), all[at+some:own+some]...)
+	return &logical.Project{Input: n, Items: append(items, all[at:at+some]...)}
+}
+
+// filter lifts a filter whose input is not correlated.
+func (l *decorrelator) filter(f *logical.Filter) logical.Node {
+	width := len(f.Input.Columns())
+	var rest []logical.Expr
+	if l.domain == nil {
+		for _, c := range logical.Conjuncts(f.Predicate) {
+			if theirs, _ := refersTo(c, l.level); !theirs {
+				rest = append(rest, c)
+			}
+		}
+		p := &logical.Project{Input: logical.WithFilter(f.Input, rest), Items: logical.Identity(f.Columns())}
+		for _, o := range l.own {
+			p.Items = append(p.Items, logical.Item{Expr: o, Name: "value"})
+		}
+		return p
+	}
+	j := &logical.Join{Left: f.Input, Right: l.domain}
+	for _, c := range logical.Conjuncts(f.Predicate) {
+		if k, own := correlatedEquality(c, l.level); k != nil {
+			if _, some := refersTo(own, l.level); some {
+				j.LeftKeys, j.RightKeys = append(j.LeftKeys, own), append(j.RightKeys, l.rewriteExpr(k, 0))
+				continue
+			}
+		}
+		rest = append(rest, l.rewriteExpr(c, width))
+	}
+	if j.LeftKeys == nil {
+		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
+	}
+	return logical.WithFilter(j, rest)
+}
+
+func (l *decorrelator) project(p *logical.Project, in logical.Node, width int) logical.Node {
+	out := &logical.Project{Input: in}
+	for _, i := range p.Items {
+		out.Items = append(out.Items, logical.Item{Expr: l.rewriteExpr(i.Expr, width), Name: i.Name})
+	}
+	out.Items = append(out.Items, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
+	if l.empty != nil {
+		given := make([]logical.Item, len(l.empty))
+		for i, e := range l.empty {
+			given[i] = logical.Item{Expr: e}
+		}
+		l.empty = nil
+		for _, i := range p.Items {
+			l.empty = append(l.empty, logical.Substitute(i.Expr, given))
+		}
+	}
+	return out
+}
+
+// group lifts an aggregation, by also grouping by the correlated values.
+func (l *decorrelator) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
+	g := *n
+	g.Input, g.Keys, g.Aggregates = in, nil, nil
+	for _, k := range n.Keys {
+		g.Keys = append(g.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
+	}
+	g.Keys = append(g.Keys, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
+	for _, a := range n.Aggregates {
+		c := *a
+		c.Arg, c.Filter = l.rewriteExpr(a.Arg, width), l.rewriteExpr(a.Filter, width)
+		g.Aggregates = append(g.Aggregates, &c)
+	}
+	out := moveToEnd(&g, len(n.Keys), len(l.keys), len(n.Columns()))
+	if len(n.Keys) > 0 {
+		return out, nil
+	}
+	// A global aggregate has a row even if its input has none.
+	var empty []logical.Expr
+	for _, a := range n.Aggregates {
+		e := &logical.Const{Value: table.NewVector(a.DataType.Kind.Store(), 1), DataType: a.DataType}
+		if a.Name != "count" {
+			e.Value.SetNull(0, 1)
+		}
+		empty = append(empty, e)
+	}
+	if l.domain == nil {
+		l.empty = empty
+		return out, nil
+	}
+	j := &logical.Join{Kind: logical.Left, Left: l.domain, Right: out}
+	values, found := logical.Identity(l.domain.Columns()), logical.Identity(out.Columns())
+	for i := range values {
+		j.AddNullSafeKey(values[i].Expr, found[len(empty)+i].Expr)
+	}
+	p, all := &logical.Project{Input: j}, logical.Identity(j.Columns())
+	for i, e := range empty {
+		item := all[len(values)+i]
+		if !e.(*logical.Const).Null() {
+			item.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{item.Expr, e}, DataType: e.Type()}
+		}
+		p.Items = append(p.Items, item)
+	}
+	p.Items = append(p.Items, all[:len(values)]...)
+	return p, nil
+}
+
+// join lifts one side of a join if that suffices. Otherwise it lifts both, and adds the correlated values to the keys.
+func (l *decorrelator) join(n *logical.Join) (logical.Node, error) {
+	some := func(all ...logical.Expr) bool {
+		for _, e := range all {
+			if e != nil {
+				if theirs, _ := refersTo(e, l.level); theirs {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	left, right := l.isCorrelated(n.Left) || some(n.LeftKeys...), l.isCorrelated(n.Right) || some(n.RightKeys...)
+	if some(n.Residual) && !left && !right {
+		left = true
+	}
+	// The preserved side of an outer join must be present for every correlated value.
+	switch n.Kind {
+	case logical.Left, logical.Semi, logical.Anti:
+		left = true
+	case logical.Right:
+		right = true
+	case logical.Full:
+		left, right = true, true
+	}
+	j, widths, keys := *n, [2]int{len(n.Left.Columns()), len(n.Right.Columns())}, len(l.keys)
+	var err error
+	if left {
+		if j.Left, err = l.side(n.Left); err != nil {
+			return nil, err
+		}
+	}
+	if right {
+		if j.Right, err = l.side(n.Right); err != nil {
+			return nil, err
+		}
+	}
+	j.LeftKeys, j.RightKeys = nil, nil
+	for i := range n.LeftKeys {
+		j.LeftKeys = append(j.LeftKeys, l.rewriteExpr(n.LeftKeys[i], widths[0]))
+		j.RightKeys = append(j.RightKeys, l.rewriteExpr(n.RightKeys[i], widths[1]))
+	}
+	if left && right {
+		if l.domain == nil {
+			return nil, errExact
+		}
+		for i, v := range logical.Identity(j.Left.Columns())[widths[0]:] {
+			j.AddNullSafeKey(v.Expr, logical.Identity(j.Right.Columns())[widths[1]+i].Expr)
+		}
+	}
+	// The new positions of the columns of n.
+	places, moved0 := map[int]int{}, 0
+	if left {
+		moved0 = keys
+	}
+	for i := range widths[0] + widths[1] {
+		if places[i] = i; i >= widths[0] {
+			places[i] = i + moved0
+		}
+	}
+	at := widths[0]
+	if !left {
+		at = widths[0] + widths[1]
+	}
+	if n.Residual != nil {
+		j.Residual = logical.Transform(n.Residual, func(e logical.Expr) (logical.Expr, bool) {
+			switch e := e.(type) {
+			case *correlated:
+				if x := l.rewriteExpr(e, at); x != logical.Expr(e) {
+					return x, true
+				}
+			case *logical.Column:
+				c := *e
+				c.Index = places[e.Index]
+				return &c, true
+			}
+			return e, false
+		})
+	}
+	all := logical.Identity(j.Columns())
+	p := &logical.Project{Input: &j}
+	for i := range n.Columns() {
+		p.Items = append(p.Items, all[places[i]])
+	}
+	for i := range keys {
+		v := all[at+i]
+		if n.Kind == logical.Full {
+			v.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{v.Expr, all[widths[0]+keys+widths[1]+i].Expr}, DataType: v.Type()}
+		} else if n.Kind == logical.Right && left {
+			v = all[widths[0]+keys+widths[1]+i]
+		}
+		p.Items = append(p.Items, v)
+	}
+	return p, nil
+}

@@ -1,0 +1,414 @@
+package eval
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"strings"
+
+	"github.com/weirflow/weir/sql/function"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// Partial is the accumulator of an aggregate for some rows of a group. It is sent over exchanges and stored in state.
+type Partial struct {
+	// Rows is the number of rows that have been added: those that are not NULL, or all for count(*).
+	Rows int64
+	// One of these fields has the sum, minimum or maximum, depending on its type. An interval is in Number, and an
+	// integer in its lower half.
+	Number table.Number
+	Float  float64
+	Text   string
+	// Values are encoded values that have not been aggregated yet, as for DISTINCT.
+	Values []string
+}
+
+// These bits mark the fields of an encoded partial that are not zero. The row count is stored above them.
+const (
+	hasNumber = 1 << iota
+	hasFloat
+	hasText
+	hasValues
+	fieldBits = iota
+)
+
+// Append appends the encoding of p.
+func (p *Partial) Append(b []byte) []byte {
+	float := math.Float64bits(p.Float)
+	has := hasNumber*function.Bit(p.Number != table.Number{}) | hasFloat*function.Bit(float != 0) |
+		hasText*function.Bit(p.Text != "") | hasValues*function.Bit(len(p.Values) > 0)
+	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
+		b = rowenc.AppendNumber(b, p.Number)
+	}
+	if has&hasFloat != 0 {
+		b = binary.LittleEndian.AppendUint64(b, float)
+	}
+	if has&hasText != 0 {
+		b = rowenc.AppendText(b, p.Text)
+	}
+	if has&hasValues != 0 {
+		b = binary.AppendUvarint(b, uint64(len(p.Values)))
+		for _, v := range p.Values {
+			b = rowenc.AppendText(b, v)
+		}
+	}
+	return b
+}
+
+// Read decodes what Append has written, and returns the rest of s. Strings refer to s, and the memory of Values is
+// reused.
+func (p *Partial) Read(s string) string {
+	has := rowenc.Varint(&s)
+	p.Rows, p.Number, p.Float = has>>fieldBits, table.Number{}, 0
+	if p.Text != "" || len(p.Values) > 0 {
+		clear(p.Values)
+		p.Text, p.Values = "", p.Values[:0]
+	}
+	if has&hasNumber != 0 {
+		p.Number, s = rowenc.CutNumber(s)
+	}
+	if has&hasFloat != 0 {
+		p.Float, s = rowenc.CutFloat(s)
+	}
+	if has&hasText != 0 {
+		p.Text, s = rowenc.CutText(s)
+	}
+	if has&hasValues != 0 {
+		p.Values = Sized(p.Values, int(rowenc.Uvarint(&s)))
+		for i := range p.Values {
+			p.Values[i], s = rowenc.CutText(s)
+		}
+	}
+	return s
+}
+
+// AggregateFunction is the compiled form of an aggregate call, which adds rows to partials.
+type AggregateFunction struct {
+	*logical.AggregateCall
+	ArgType table.Type // has no kind for count(*)
+	Store   table.Store
+	Compare function.Comparator
+	want    int // the sign with which a new minimum or maximum compares to the current one
+	Own     *ownKernel
+	best    [2]table.Vector // scratch space for the values of two partials
+	one     Partial         // scratch space for Change
+	// someAt and someRows are scratch space for withoutNulls.
+	someAt   []*Partial
+	someRows []int32
+}
+
+func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
+	g := &AggregateFunction{AggregateCall: a}
+	if a.Arg != nil {
+		g.ArgType = a.Arg.Type()
+		g.Store, g.Compare = g.ArgType.Kind.Store(), function.ComparatorOf(g.ArgType)
+	}
+	g.want = 1
+	if a.Name == "min" || a.Name == "bool_and" {
+		g.want = -1
+	}
+	if f := OwnKernel[a.Name]; f != nil && a.UDF == nil {
+		g.Own = f(a)
+	} else if a.UDF != nil {
+		g.Own = a.UDF.Impl.(func(*logical.AggregateCall) *ownKernel)(a)
+	}
+	return g
+}
+
+// AddAll adds the selected rows to the partials of their groups.
+func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32) error {
+	if a.Arg == nil {
+		for _, p := range at {
+			p.Rows++
+		}
+		return nil
+	}
+	sum := a.Name == "sum" || a.Name == "avg"
+	if a.Own != nil && a.Own.addAll != nil {
+		return a.Own.addAll(at, v, rows)
+	}
+	switch at, rows = a.withoutNulls(at, v, rows); {
+	case a.Name == "count":
+		for _, p := range at {
+			p.Rows++
+		}
+		return nil
+	case sum && a.Store == table.InFloats:
+		for i, p := range at {
+			p.Rows++
+			p.Float += v.Floats[rows[i]]
+		}
+		return nil
+	case a.Own == nil && !sum && a.Store == table.InIntegers: // min or max
+		for i, p := range at {
+			if x := v.Integers[rows[i]]; p.Rows == 0 || cmp.Compare(x, int64(p.Number.Low)) == a.want {
+				p.Number.Low = uint64(x)
+			}
+			p.Rows++
+		}
+		return nil
+	case sum && a.Store == table.InNumbers:
+		for i, p := range at {
+			if err := p.AddNumber(&v.Numbers[rows[i]]); err != nil {
+				return err
+			}
+		}
+		return nil
+	case sum && a.Store == table.InIntegers:
+		for i, p := range at {
+			p.Rows++
+			addInteger(&p.Number, v.Integers[rows[i]])
+		}
+		return nil
+	}
+	for i, p := range at {
+		if err := a.Add(p, v, int(rows[i])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AddToOne is AddAll for rows that all belong to one group, whose accumulator can stay in registers. It reports false,
+// and adds nothing, if the aggregate has no such loop.
+func (a *AggregateFunction) AddToOne(p *Partial, v *table.Vector, rows []int32) bool {
+	if a.Arg == nil {
+		p.Rows += int64(len(rows))
+		return true
+	}
+	sum := a.Name == "sum" || a.Name == "avg"
+	if a.Own != nil || a.Name != "count" && a.Store != table.InIntegers && (!sum || a.Store != table.InFloats) {
+		return false
+	}
+	a.someRows = Sized(a.someRows, len(rows))
+	switch rows = NonNull(v, rows, a.someRows); {
+	case a.Name == "count" || len(rows) == 0:
+	case a.Store == table.InFloats:
+		total := p.Float
+		for _, i := range rows {
+			total += v.Floats[i]
+		}
+		p.Float = total
+	case sum:
+		low, high, values := p.Number.Low, p.Number.High, v.Integers
+		for _, i := range rows {
+			var carry uint64
+			low, carry = bits.Add64(low, uint64(values[i]), 0)
+			high += values[i]>>63 + int64(carry)
+		}
+		p.Number.Low, p.Number.High = low, high
+	default:
+		least, greatest := v.Integers[rows[0]], v.Integers[rows[0]]
+		if p.Rows > 0 {
+			least, greatest = int64(p.Number.Low), int64(p.Number.Low)
+		}
+		for _, i := range rows {
+			least, greatest = min(least, v.Integers[i]), max(greatest, v.Integers[i])
+		}
+		if p.Number.Low = uint64(greatest); a.want < 0 {
+			p.Number.Low = uint64(least)
+		}
+	}
+	p.Rows += int64(len(rows))
+	return true
+}
+
+// withoutNulls returns the rows that have a value, and their partials. The result is valid until the next call.
+func (a *AggregateFunction) withoutNulls(at []*Partial, v *table.Vector, rows []int32) ([]*Partial, []int32) {
+	if v.Nulls == nil {
+		return at, rows
+	}
+	a.someAt, a.someRows = Sized(a.someAt, len(at)), Sized(a.someRows, len(at))
+	n := 0
+	for i, p := range at {
+		a.someAt[n], a.someRows[n] = p, rows[i]
+		n += function.Bit(!v.Nulls[rows[i]])
+	}
+	return a.someAt[:n], a.someRows[:n]
+}
+
+// AddNumber adds x to a sum. A sum below 2¹²⁰ can take any 64-bit number without exceeding 38 digits.
+func (p *Partial) AddNumber(x *table.Number) (err error) {
+	p.Rows++
+	if n := &p.Number; n.Scale == x.Scale && x.High == int64(x.Low)>>63 && uint64(n.High+1<<56) < 1<<57 {
+		addInteger(n, int64(x.Low))
+		return nil
+	}
+	p.Number, err = p.Number.AddRounded(*x)
+	return err
+}
+
+// addInteger adds x to the unscaled value of n. Even 2⁶³ additions cannot overflow it.
+func addInteger(n *table.Number, x int64) {
+	low, carry := bits.Add64(n.Low, uint64(x), 0)
+	n.Low = low
+	n.High += x>>63 + int64(carry)
+}
+
+// Add adds one value.
+func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) {
+	if a.Own != nil {
+		return a.Own.Add(p, v, i)
+	}
+	p.Rows++
+	switch a.Name {
+	case "count":
+	case "sum", "avg":
+		switch a.Store {
+		case table.InFloats:
+			p.Float += v.Floats[i]
+		case table.InIntegers:
+			addInteger(&p.Number, v.Integers[i])
+		case table.InIntervals:
+			err = a.addInterval(p, v.Intervals[i], 1)
+		default:
+			p.Number, err = p.Number.AddRounded(v.Numbers[i])
+		}
+	default:
+		if p.Rows > 1 && a.Compare(v, i, a.Best(p), 0)*a.want <= 0 {
+			return nil
+		}
+		a.setBest(p, v, i)
+	}
+	return err
+}
+
+// Best returns the minimum or maximum in p, as a vector that is valid until the next call.
+func (a *AggregateFunction) Best(p *Partial) *table.Vector { return a.bestVector(p, &a.best[0]) }
+
+func (a *AggregateFunction) bestVector(p *Partial, v *table.Vector) *table.Vector {
+	rowenc.Empty(v)
+	a.value(p, v, v.Grow(a.Store))
+	return v
+}
+
+// setBest stores a value as the minimum or maximum of p.
+func (a *AggregateFunction) setBest(p *Partial, v *table.Vector, i int) {
+	switch a.Store {
+	case table.InBools:
+		p.Number = table.Number{}
+		if v.Bools[i] {
+			p.Number.Low = 1
+		}
+	case table.InIntegers:
+		p.Number.Low = uint64(v.Integers[i])
+	case table.InFloats:
+		p.Float = v.Floats[i]
+	case table.InTexts:
+		p.Text = strings.Clone(v.Texts[i]) // do not retain a file's block or other rows
+	case table.InNumbers:
+		p.Number = v.Numbers[i]
+	case table.InIntervals:
+		p.setInterval(v.Intervals[i])
+	}
+}
+
+// value sets row i to the minimum or maximum in p.
+func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
+	switch a.Store {
+	case table.InBools:
+		to.Bools[i] = p.Number.Low == 1
+	case table.InIntegers:
+		to.Integers[i] = int64(p.Number.Low)
+	case table.InFloats:
+		to.Floats[i] = p.Float
+	case table.InTexts:
+		to.Texts[i] = p.Text
+	case table.InNumbers:
+		to.Numbers[i] = p.Number
+	case table.InIntervals:
+		to.Intervals[i] = p.interval()
+	}
+}
+
+// Change adds a value to a count, or to a sum or average of exact numbers, or retracts it. v is nil for count(*). Sums of
+// floating-point numbers use [ExactSum] instead.
+func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract bool) error {
+	one := &a.one
+	if *one = (Partial{Rows: 1}); v != nil {
+		one.Rows = 0
+		if err := a.Add(one, v, i); err != nil {
+			return err
+		}
+	}
+	if retract && a.DataType.Kind == table.Interval {
+		p.Rows--
+		return a.addInterval(p, one.interval(), -1)
+	} else if retract {
+		one.Rows, one.Number = -one.Rows, one.Number.Negative()
+	}
+	return a.Merge(p, one)
+}
+
+// FloatValue returns a floating-point sum, including the non-finite values that [ExactSum] has counted in Number.
+func (p *Partial) FloatValue() float64 {
+	switch n := &p.Number; {
+	case n.High != 0 || n.Low != 0 && n.Scale != 0:
+		return math.NaN()
+	case n.Low != 0:
+		return math.Inf(1)
+	case n.Scale != 0:
+		return math.Inf(-1)
+	}
+	return p.Float
+}
+
+// Merge adds another partial to p.
+func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
+	switch {
+	case a.Name == "count":
+		p.Rows += other.Rows
+	case a.Name == "sum" || a.Name == "avg": // with retractions, a partial of zero rows can have a sum
+		p.Rows += other.Rows
+		p.Float += other.Float
+		if a.Store == table.InIntervals {
+			err = a.addInterval(p, other.interval(), 1)
+		} else if a.Store != table.InFloats {
+			p.Number, err = p.Number.AddRounded(other.Number)
+		}
+	case other.Rows == 0:
+	case a.Own != nil:
+		err = a.Own.Merge(p, other)
+	default:
+		err = a.Add(p, a.bestVector(other, &a.best[1]), 0)
+		p.Rows += other.Rows - 1
+	}
+	return err
+}
+
+// Finish sets row i, which must be the last, to the aggregate's result.
+func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err error) {
+	switch {
+	case a.Own != nil:
+		return a.Own.finish(p, to, i)
+	case a.Name == "count":
+		to.Integers[i] = p.Rows
+	case p.Rows == 0:
+		to.SetNull(i, i+1)
+	case a.Name == "sum" && a.Store == table.InIntervals:
+		to.Intervals[i] = p.interval()
+	case a.Name == "avg" && a.Store == table.InIntervals:
+		to.Intervals[i], err = function.ScaleInterval(p.interval(), float64(p.Rows), true)
+	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
+		n, ok := p.Number.Integer()
+		if to.Integers[i] = n; !ok {
+			return Locate(&logical.Call{Place: a.Place}, function.OutOfRange(a.DataType.Kind))
+		}
+	case a.Name == "sum" && a.DataType.Kind == table.Decimal:
+		to.Numbers[i] = p.Number
+	case a.Name == "sum" && a.DataType.Kind == table.Float32:
+		to.Floats[i] = float64(float32(p.FloatValue()))
+	case a.Name == "sum":
+		to.Floats[i] = p.FloatValue()
+	case a.Name == "avg" && a.DataType.Kind == table.Decimal:
+		to.Numbers[i], err = p.Number.DivideRounded(table.NumberOf(p.Rows))
+	case a.Name == "avg":
+		to.Floats[i] = p.FloatValue() / float64(p.Rows)
+	default:
+		a.value(p, to, i)
+	}
+	return err
+}

@@ -1,0 +1,77 @@
+package join
+
+import (
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/base"
+	"github.com/weirflow/weir/sql/exec/opgraph"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
+)
+
+// Build builds a join with the algorithm that the plan has chosen.
+func Build(b *opgraph.Builder, stages Stages, n *logical.Join) ([]graph.Edge, error) {
+	if n.Residual != nil {
+		if _, err := eval.Compile(n.Residual, false); err != nil {
+			return nil, err
+		}
+	}
+	switch b.Op.Kind {
+	case physical.BroadcastHashJoin:
+		return buildBroadcastJoin(b, stages, n)
+	case physical.HashJoin:
+		return buildHashJoin(b, n)
+	case physical.IntervalJoin:
+		return buildIntervalJoin(b, n)
+	}
+	return buildStreamJoin(b, n)
+}
+
+func buildHashJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
+	checkpoints, states := b.Checkpoints, b.BatchStates(hashJoinStates...)
+	return buildPartitioned(b, n, states, func() operator.Operator { return eval.Must(newHashJoin(n, checkpoints)) })
+}
+
+// buildPartitioned adds a join whose inputs are both partitioned by their keys.
+func buildPartitioned(b *opgraph.Builder, n *logical.Join, states []graph.State, instance func() operator.Operator) ([]graph.Edge, error) {
+	o := &graph.Operator{Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: n.Kind.String()}}, States: states,
+		Impl: &operator.Impl{New: instance}}
+	for side, name := range [2]string{"left", "right"} {
+		in, err := b.Exchange(side, nullKeyMark(n.Kind, side))
+		if err != nil {
+			return nil, err
+		}
+		o.Inputs = append(o.Inputs, graph.Input{Name: name, Type: opgraph.RecordType, Edges: in})
+	}
+	return b.Stateful(o, opgraph.ChunkEdge), nil
+}
+
+// buildStreamJoin builds a StreamJoin, a WindowJoin or a LookupJoin.
+func buildStreamJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
+	strategy, appendOnly := b.Op.Join, b.Op.AppendOnly
+	model := newStreamJoin(n, strategy, appendOnly)
+	model.SetTTL(b.Op.StateTTL)
+	return buildPartitioned(b, n, model.states(), func() operator.Operator {
+		return newStreamJoin(n, strategy, appendOnly)
+	})
+}
+
+func buildIntervalJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
+	bounds := b.Op.Join.Interval
+	return buildPartitioned(b, n, timedJoinStates(), func() operator.Operator { return newIntervalJoin(n, bounds) })
+}
+
+// BuildTemporal builds a TemporalJoin.
+func BuildTemporal(b *opgraph.Builder, n *logical.TemporalJoin) ([]graph.Edge, error) {
+	rowLag, lag := b.Op.Inputs[0].From.WatermarkDelay(n.Times[0]), b.Op.WatermarkDelay(n.Times[0])
+	return buildPartitioned(b, n.Join(), timedJoinStates(), func() operator.Operator { return newTemporalJoin(n, rowLag, lag) })
+}
+
+// nullKeyMark returns the byte for the keys with NULL on one side of a join. It differs from that of the other side.
+func nullKeyMark(kind logical.JoinKind, side int) byte {
+	if emitsAlone(kind, side, false) {
+		return byte(2 + side)
+	}
+	return base.DropNullKey
+}

@@ -1,0 +1,167 @@
+package join
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/base"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// joinCore is what the streaming joins have in common: it receives the rows of both sides, evaluates the residual
+// condition and builds the output. Side 0 is the left input, and side 1 the right.
+type joinCore struct {
+	base.Operator[table.Chunk]
+	base.EventTime
+	kind    logical.JoinKind
+	types   [2][]table.Type
+	output  *base.ChangeBuilder
+	pending []pendingPair
+
+	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
+	filter    eval.ChunkFunc
+	residual  eval.Program    // nil if matching keys are sufficient, or if there is a filter
+	candidate *rowenc.Builder // the pair for which residual is evaluated
+	hashes    []flow.Hash
+}
+
+func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
+	c := joinCore{kind: j.Kind, types: [2][]table.Type{logical.ColumnTypes(j.Left.Columns()), logical.ColumnTypes(j.Right.Columns())},
+		output: base.NewChangeBuilder(logical.ColumnTypes(j.Columns()))}
+	switch c.CurrentWatermark = flow.MinTime; {
+	case residual == nil:
+	case j.Kind == logical.Inner:
+		c.filter = eval.Filter(eval.Must(eval.CompilePredicate(residual)))
+	default:
+		c.residual, c.candidate = eval.Must(eval.Compile(residual, false)), rowenc.NewBuilder(slices.Concat(c.types[0], c.types[1]))
+	}
+	return c
+}
+
+// streamJoinInlet passes the rows of one side to a join.
+type streamJoinInlet struct {
+	core *joinCore
+	side int
+	join interface {
+		// prefetch announces the keys of the next rows.
+		prefetch(hashes []flow.Hash)
+		// process handles one encoded row, which may be a retraction.
+		process(side int, h flow.Hash, key, row string) error
+	}
+}
+
+// prefetchRows is the number of rows whose state is prefetched together.
+const prefetchRows = 64
+
+func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
+	c := in.core
+	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	c.hashes = slices.Grow(c.hashes[:0], len(b.Values))
+	hashes := operator.HashesOf(b, base.HashRecords, c.hashes)
+	for i, h := range hashes {
+		if i%prefetchRows == 0 {
+			in.join.prefetch(hashes[i:min(i+prefetchRows, len(hashes))])
+		}
+		if err := in.join.process(in.side, h, b.Values[i].Key, b.Values[i].Row); err != nil {
+			return err
+		}
+	}
+	return c.flush()
+}
+
+// pendingPair is an output row that has not been decoded yet.
+type pendingPair struct {
+	left, right string
+	retraction  bool
+}
+
+// flush sends the output. Rows are decoded only now, so that each column is allocated once, with the exact size.
+func (c *joinCore) flush() error {
+	c.output.Expect(len(c.pending))
+	for _, p := range c.pending {
+		if c.appendSide(p.left, 0, len(c.types[0])); !c.filtering() {
+			c.appendSide(p.right, len(c.types[0]), len(c.types[1]))
+		}
+		c.output.EndRow(p.retraction)
+	}
+	c.pending = slices.Delete(c.pending, 0, len(c.pending))
+	chunk := c.output.Take()
+	if c.filter == nil || chunk.Rows == 0 {
+		return c.Send(chunk)
+	}
+	passed, err := c.filter(&chunk)
+	if err != nil || passed.Len() == 0 {
+		return err
+	}
+	return c.Send(passed)
+}
+
+// preserved reports whether the rows of a side are in the result if they have no match.
+func (c *joinCore) preserved(side int) bool { return emitsAlone(c.kind, side, false) }
+
+// filtering reports whether the join only filters its left side, as a semi or anti join does.
+func (c *joinCore) filtering() bool { return c.kind == logical.Semi || c.kind == logical.Anti }
+
+// leftRight puts a row of the given side and a row of the other side into the order of the output.
+func leftRight(side int, row, other string) (left, right string) {
+	if side == 0 {
+		return row, other
+	}
+	return other, row
+}
+
+// matches reports whether a row and one of the other side satisfy the residual condition, or are left to the filter.
+func (c *joinCore) matches(side int, row, other string) (bool, error) {
+	if c.residual == nil {
+		return true, nil
+	}
+	left, right := leftRight(side, row, other)
+	c.candidate.Read(left, 0, len(c.types[0]))
+	c.candidate.Read(right, len(c.types[0]), len(c.types[1]))
+	c.candidate.Rows++
+	chunk := c.candidate.Lend()
+	v, err := c.residual(&chunk, nil)
+	return err == nil && v.Bools[0] && !v.Null(0), err
+}
+
+// noRow stands for the missing side of an unmatched row.
+const noRow = ""
+
+// emit inserts n copies of a joined row, or retracts -n copies. The output references the bytes of both rows: see
+// [base.ChangeBuilder.Retain].
+func (c *joinCore) emit(side int, row, other string, n int64) error {
+	left, right := leftRight(side, row, other)
+	for range max(n, -n) {
+		if c.pending = append(c.pending, pendingPair{left, right, n < 0}); len(c.pending) == eval.RowsPerChunk {
+			if err := c.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *joinCore) appendSide(row string, column, width int) {
+	if row == noRow {
+		c.output.Nulls(column, width)
+	} else {
+		c.output.Read(row, column, width)
+	}
+}
+
+// fireTimers calls fire for the key of each timer up to the watermark, and sends the output.
+func (c *joinCore) fireTimers(watermark flow.Time, fire func(h flow.Hash, key string) error) error {
+	for {
+		h, key, _, _, due := c.Timers.Pop(watermark)
+		if !due {
+			return c.flush()
+		}
+		if err := fire(h, key); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package opgraph
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
+	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/sql/stateview"
+	"github.com/weirflow/weir/table"
+)
+
+// withLayouts returns the states of a streaming operator with the layouts that let users look them up by column.
+func withLayouts(op *physical.Operator, states []graph.State) []graph.State {
+	base, ok := keyLayout(op)
+	if !ok {
+		return states
+	}
+	states = slices.Clone(states)
+	for i := range states {
+		l := base
+		describeValues(&l, op, &states[i])
+		states[i].Layout = l.String()
+	}
+	return states
+}
+
+// keyLayout describes the keys of an operator's states. It returns false if they cannot be shown as columns.
+func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
+	var keys []table.Column
+	switch op.Kind {
+	case physical.GroupAggregate, physical.WindowAggregate:
+		keys = op.Columns()[:len(op.Node.(*logical.Aggregate).Keys)]
+	case physical.StreamJoin, physical.WindowJoin, physical.LookupJoin, physical.IntervalJoin, physical.TemporalJoin,
+		physical.TopN, physical.WindowTopN, physical.StreamOver, physical.WindowOver, physical.UpsertMaterialize, physical.ChangelogNormalize:
+		l.Marked = true
+		for _, k := range op.ExchangeKeys(0) {
+			key := table.Column{Name: "key", Type: k.Type()}
+			if c, isColumn := k.(*logical.Column); isColumn {
+				key.Name = op.Inputs[0].From.Columns()[c.Index].Name
+			}
+			keys = append(keys, key)
+		}
+	default:
+		return l, false
+	}
+	l.Keys = stateview.ColumnsOf(keys)
+	// The key of such an array cannot be turned back into its value.
+	return l, !slices.ContainsFunc(keys, func(c table.Column) bool { return c.Type.Kind == table.Array && rowenc.Variable(c.Type) })
+}
+
+// describeValues adds the form of a state's values to l, if they hold rows.
+func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) {
+	if n, ok := op.Node.(*logical.Aggregate); ok {
+		if s.Name == "running" {
+			l.Form, l.Columns = stateview.Group, aggregateColumns(n)
+		}
+		return
+	}
+	input, name := 0, strings.TrimPrefix(s.Name, "left ")
+	if rest, ok := strings.CutPrefix(name, "right "); ok {
+		input, name = 1, rest
+	}
+	switch name {
+	case "rows":
+		if l.Form = stateview.Rows; s.Kind == "map" {
+			l.Form = stateview.Counted
+		}
+	case "waiting":
+		l.Form, input = stateview.Rows, 1-op.Join.BuildSide
+	case "rows roots", "rows pages":
+		l.Form = stateview.Page
+	case "ranking roots", "ranking pages":
+		l.Form, l.Order = stateview.Page, stateview.ByRank
+	case "last", "full":
+		l.Form = stateview.Block
+	case "sent", "current":
+		l.Form = stateview.Row
+	default:
+		return
+	}
+	if op.Kind == physical.IntervalJoin || op.Kind == physical.TemporalJoin {
+		l.Order = stateview.ByTime
+	}
+	l.Columns = stateview.ColumnsOf(op.Inputs[input].From.Columns())
+}
+
+func aggregateColumns(n *logical.Aggregate) []stateview.Column {
+	columns := stateview.ColumnsOf(n.Columns()[len(n.Keys):])
+	for i, call := range n.Aggregates {
+		if eval.AggregateOf(call).Own != nil {
+			continue
+		}
+		if columns[i].Function = call.Name; call.Arg != nil {
+			columns[i].Argument = stateview.TypeOf(call.Arg.Type())
+		}
+	}
+	return columns
+}

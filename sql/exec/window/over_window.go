@@ -1,0 +1,80 @@
+package window
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/exec/base"
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/physical"
+	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// windowOver evaluates window functions over an unbounded input. It buffers each partition until the watermark closes it.
+type windowOver struct {
+	*checkpointedOver
+	watermarkKeys []logical.WatermarkKey
+	keys          []table.Type
+	base.EventTime
+}
+
+func newWindowOver(n *logical.Over, op *physical.Operator) *windowOver {
+	c := &windowOver{checkpointedOver: newCheckpointedOver(n), watermarkKeys: op.WatermarkKeys}
+	columns := n.Input.Columns()
+	for _, p := range n.Partition {
+		c.keys = append(c.keys, columns[p].Type)
+	}
+	return c
+}
+
+func (c *windowOver) Open(ctx *operator.Context) error {
+	if err := c.checkpointedOver.Open(ctx); err != nil {
+		return err
+	}
+	return c.EventTime.OpenEventTime(ctx)
+}
+
+func (c *windowOver) Inlet(flow.Port) any { return c }
+
+func (c *windowOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
+	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	c.hashes = c.hashes[:0]
+	for i, h := range operator.HashesOf(b, base.HashRecords, c.hashes) {
+		p := &b.Values[i]
+		at := base.ClosingWatermark(p.Key[1:], c.keys, c.watermarkKeys)
+		if at <= c.CurrentWatermark {
+			c.Metrics.Late.Add(1)
+			continue
+		}
+		c.Timers.Add(h, p.Key, struct{}{}, at)
+		if row, sign := rowenc.CutSign(p.Row); sign > 0 {
+			c.rows.Append(h, p.Key, strings.Clone(row))
+		} else {
+			c.rows.Set(h, p.Key, applyChange(slices.Clone(c.rows.Get(h, p.Key)), p.Row))
+		}
+	}
+	return nil
+}
+
+// Watermark emits the partitions that have closed.
+func (c *windowOver) Watermark(t flow.Time) (flow.Time, error) {
+	c.CurrentWatermark = max(c.CurrentWatermark, t)
+	for {
+		h, key, _, _, due := c.Timers.Pop(t)
+		if !due {
+			return t, c.Send(c.build.Take())
+		}
+		if rows := c.rows.Get(h, key); len(rows) > 0 {
+			if err := c.partition(rows); err != nil {
+				return t, err
+			}
+		}
+		c.rows.Delete(h, key)
+	}
+}
+
+// EndInput emits nothing, because the final watermark has closed all partitions.
+func (*windowOver) EndInput(flow.Port) error { return nil }

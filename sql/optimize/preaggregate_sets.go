@@ -1,0 +1,83 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// minPreaggregatedSets is the number of grouping sets from which one more aggregation costs little even if it merges no rows.
+const minPreaggregatedSets = 3
+
+// preaggregateSets groups the bounded input of grouping sets by all of their keys first, so that each set aggregates these
+// groups instead of all rows.
+func preaggregateSets(n logical.Node) logical.Node {
+	n = logical.MapInputs(n, preaggregateSets)
+	a, ok := n.(*logical.Aggregate)
+	if !ok {
+		return n
+	}
+	sets, ok := a.Input.(*logical.Expand)
+	if !ok || len(sets.Sets) < minPreaggregatedSets || len(sets.Keys) == 0 || len(a.Keys) != len(sets.Keys)+1 || logical.HasUnboundedInput(sets) {
+		return n
+	}
+	finest := &logical.Aggregate{Place: a.Place, Input: sets.Input, Keys: sets.Keys}
+	for _, call := range a.Aggregates {
+		parts := partialAggregates(call, len(sets.Input.Columns()))
+		if parts == nil {
+			return n
+		}
+		finest.Aggregates = append(finest.Aggregates, parts...)
+	}
+	expand := *sets
+	expand.Input, expand.Keys = finest, logical.Identity(finest.Columns())[:len(sets.Keys)]
+	columns, width := logical.Identity(expand.Columns()), len(finest.Columns())
+	final := &logical.Aggregate{Place: a.Place, Input: &expand, Keys: columns[width : width+len(a.Keys)]}
+	for i, part := range finest.Aggregates { // The seed row of an empty set has only NULLs, which all of these ignore.
+		merge := &logical.AggregateCall{Place: part.Place, Name: part.Name, Arg: columns[len(sets.Keys)+i].Expr, DataType: part.DataType}
+		if part.Name == "count" {
+			merge.Name = "sum"
+		}
+		final.Aggregates = append(final.Aggregates, merge)
+	}
+	merged := logical.Identity(final.Columns())
+	out := &logical.Project{Input: final, Items: slices.Clone(merged[:len(a.Keys)])}
+	merged = merged[len(a.Keys):]
+	for _, call := range a.Aggregates {
+		result := merged[0].Expr
+		switch merged = merged[1:]; call.Name {
+		case "count":
+			result = &logical.Call{Name: "coalesce", Args: []logical.Expr{result, logical.Bigint(call.Place, 0)}, DataType: call.DataType}
+		case "avg":
+			rows := &logical.Call{Name: "cast", Args: []logical.Expr{merged[0].Expr}, DataType: call.DataType}
+			result, merged = &logical.Call{Place: call.Place, Name: "/", Args: []logical.Expr{result, rows}, DataType: call.DataType}, merged[1:]
+		}
+		out.Items = append(out.Items, logical.Item{Expr: result, Name: call.Name})
+	}
+	return out
+}
+
+// partialAggregates returns the aggregates of the first width columns from which a call can be computed for a union of groups,
+// or nil if there are none.
+func partialAggregates(call *logical.AggregateCall, width int) []*logical.AggregateCall {
+	part := *call
+	if call.Filter != nil { // The condition on a later column excludes the seed rows.
+		part.Filter = logical.And(slices.DeleteFunc(logical.Conjuncts(call.Filter), func(e logical.Expr) bool {
+			c, ok := e.(*logical.Column)
+			return ok && c.Index >= width
+		}))
+	}
+	if call.Distinct || call.UDF != nil || slices.ContainsFunc(logical.ColumnsUsed(part.Arg, part.Filter), func(c int) bool { return c >= width }) {
+		return nil
+	}
+	switch kind := call.DataType.Kind; {
+	case call.Name == "avg" && (kind == table.Decimal || kind == table.Float64):
+		count := part
+		part.Name, count.Name, count.DataType = "sum", "count", table.Int64.Of()
+		return []*logical.AggregateCall{&part, &count}
+	case call.Name == "sum" && kind != table.Float32, slices.Contains([]string{"count", "min", "max", "bool_and", "bool_or"}, call.Name):
+		return []*logical.AggregateCall{&part}
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+// Package export keeps the streams that have the setting iceberg.location as Iceberg tables.
+//
+// Invariants:
+//
+//  1. A table has each committed record before its offsets once. Those offsets are stored in the table alone.
+//  2. The log learns of an export only after its commit, and keeps the records until then.
+//  3. One stream is exported at a time, with at most roundBytes of records in memory.
+//
+// An Exporter has one goroutine for each such stream, which sleeps while the stream is idle.
+package export
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/schemaregistry"
+)
+
+// Exporter exports the streams of one log. It is safe for concurrent use.
+type Exporter struct {
+	log      *streamlog.Log
+	registry *schemaregistry.Registry
+	logger   *slog.Logger
+	// turn is held during a round.
+	turn     chan struct{}
+	failures sync.Map // from the ID of a stream to an error
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+}
+
+// Start begins to export. The caller must close the result before the log.
+func Start(log *streamlog.Log, registry *schemaregistry.Registry, logger *slog.Logger) *Exporter {
+	ctx, cancel := context.WithCancel(context.Background())
+	e := &Exporter{log: log, registry: registry, logger: logger, turn: make(chan struct{}, 1), cancel: cancel}
+	e.running.Go(func() { e.supervise(ctx) })
+	return e
+}
+
+// Close abandons the exports that are in progress.
+func (e *Exporter) Close() {
+	e.cancel()
+	e.running.Wait()
+}
+
+// Failure returns the reason why the latest attempt to export a stream has failed, or nil.
+func (e *Exporter) Failure(of streamlog.Stream) error {
+	stored, _ := e.failures.Load(of.ID)
+	err, _ := stored.(error)
+	return err
+}
+
+// worker is the goroutine of one definition of a stream.
+type worker struct {
+	stream streamlog.Stream
+	stop   func()
+}
+
+func (e *Exporter) supervise(ctx context.Context) {
+	workers := map[[16]byte]worker{}
+	for ctx.Err() == nil {
+		changed, wanted := e.log.Redefined(), map[[16]byte]streamlog.Stream{}
+		for _, st := range e.log.Streams() {
+			if st.Config[streamlog.IcebergLocation] != "" {
+				wanted[st.ID] = st
+			}
+		}
+		for id, w := range workers {
+			if st := wanted[id]; st.Partitions != w.stream.Partitions || !maps.Equal(st.Config, w.stream.Config) {
+				w.stop()
+				delete(workers, id)
+				e.failures.Delete(id)
+			}
+		}
+		e.forgetUnexported(ctx)
+		for id, st := range wanted {
+			if _, ok := workers[id]; !ok {
+				workers[id] = e.start(ctx, st)
+			}
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (e *Exporter) start(ctx context.Context, st streamlog.Stream) worker {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	e.running.Go(func() {
+		defer close(done)
+		e.follow(ctx, st)
+	})
+	return worker{st, func() { cancel(); <-done }}
+}
+
+const (
+	maxRetryDelay = time.Minute
+	// A table keeps its snapshots for snapshotsKept intervals, but not for longer than maxSnapshotAge.
+	snapshotsKept  = 1000
+	maxSnapshotAge = 24 * time.Hour
+	// roundTimeout keeps a bucket that does not answer from blocking the other streams.
+	roundTimeout = 30 * time.Minute
+)
+
+// follow exports a stream whenever it has grown and its interval has passed, and without a pause while it has a backlog.
+func (e *Exporter) follow(ctx context.Context, st streamlog.Stream) {
+	millis, _ := strconv.ParseInt(st.Config.Get(streamlog.IcebergInterval), 10, 64) // The log has validated it.
+	interval := time.Duration(millis) * time.Millisecond
+	x := &export{Exporter: e, stream: st, expireAfter: min(snapshotsKept*interval, maxSnapshotAge), logger: e.logger.With("stream", st.Name)}
+	defer x.close()
+	var partitions []streamlog.Partition
+	for i := range st.Partitions {
+		partitions = append(partitions, streamlog.Partition{Stream: st.Name, Index: i})
+	}
+	watcher := e.log.Watch(partitions)
+	defer watcher.Close()
+	for retryDelay := time.Duration(0); ; {
+		began := time.Now()
+		more, err := x.roundInTurn(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			x.close()
+			if before, _ := e.failures.Swap(st.ID, err); before == nil || retryDelay == maxRetryDelay {
+				x.logger.Warn("the export to Iceberg has failed; retrying", "err", err)
+			}
+			retryDelay = min(2*retryDelay+time.Second/4, maxRetryDelay)
+			wait(ctx, time.After(retryDelay))
+			continue
+		}
+		e.failures.Delete(st.ID)
+		if retryDelay = 0; !more {
+			wait(ctx, watcher.Changed())
+			wait(ctx, time.After(interval-time.Since(began)))
+		}
+	}
+}
+
+func wait[T any](ctx context.Context, c <-chan T) {
+	select {
+	case <-c:
+	case <-ctx.Done():
+	}
+}

@@ -167,7 +167,8 @@ func (l *jobLogs) read(ctx context.Context, v *registry.View, a *registry.Alloc,
 	defer r.Close()
 	err = scan(r, func(line api.LogLine) error {
 		begun = true
-		if line.Alloc = a.Alloc.ID; l.q.Stream != "" && line.Stream != l.q.Stream {
+		line.Alloc = a.Alloc.ID
+		if l.q.Stream != "" && line.Stream != l.q.Stream {
 			return nil
 		}
 		return l.emit(ctx, line)

@@ -89,7 +89,8 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	}
 	if _, isSQL := set.SQL(); isSQL && !again && !spec.Replace {
 		// checkRelated must have seen the job that is replaced.
-		if cmd.New = old == nil; old != nil {
+		cmd.New = old == nil
+		if old != nil {
 			cmd.If = old.Spec().Version
 		}
 	}

@@ -83,7 +83,8 @@ func (k *callers) take(addr string) (*caller, error) {
 func (k *callers) give(addr string, c *caller, keep bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if c.users--; !keep || k.to[addr] != c {
+	c.users--
+	if !keep || k.to[addr] != c {
 		k.drop(addr, c)
 	}
 }

@@ -92,7 +92,8 @@ func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []regi
 		}
 		todo = append(todo, &registry.ForgetJob{Job: j.Name})
 		for _, hash := range hashes {
-			if users[hash]--; users[hash] == 0 && programs[hash] != nil {
+			users[hash]--
+			if users[hash] == 0 && programs[hash] != nil {
 				drop(programs[hash])
 			}
 		}

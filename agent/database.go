@@ -78,7 +78,8 @@ func (a *Agent) openDatabase() (err error) {
 		return fmt.Errorf("listen.postgres: %w", err)
 	}
 	a.closes(s.clients)
-	if a.database, s.tls = s, a.serverTLS(); s.tls != nil {
+	a.database, s.tls = s, a.serverTLS()
+	if s.tls != nil {
 		s.tls.ClientAuth, s.tls.VerifyConnection, s.tls.NextProtos = tls.NoClientCert, nil, []string{"postgresql"}
 	}
 	if !c.Server.Enabled {
@@ -92,7 +93,8 @@ func (a *Agent) openDatabase() (err error) {
 		return fmt.Errorf("database.relay_port: %w", err)
 	}
 	a.closes(s.relayListener)
-	if s.meta.Relay = a.advertised(s.relayListener); a.id != nil {
+	s.meta.Relay = a.advertised(s.relayListener)
+	if a.id != nil {
 		s.relayListener = tls.NewListener(s.relayListener, a.serverTLS(certs.Server, certs.Agent))
 	}
 	return a.scrapes.own.Register(databaseCollector{s})

@@ -53,7 +53,8 @@ func (b *backend) Subtasks(ctx context.Context, name, operator string) (l api.Su
 	}
 	for i := range parts {
 		for _, s := range parts[i].Items {
-			if s.Alloc = all[i].Alloc.ID; parts[i].Attempt == l.Attempt {
+			s.Alloc = all[i].Alloc.ID
+			if parts[i].Attempt == l.Attempt {
 				l.Items = append(l.Items, s)
 			}
 		}

@@ -190,7 +190,8 @@ func (k *keyedStates) close() {
 	defer k.mu.Unlock()
 	k.mu.closed = true
 	for _, p := range k.mu.peers {
-		if <-p.made; p.err == nil {
+		<-p.made
+		if p.err == nil {
 			_ = p.Close() // nobody asks any more
 		}
 	}

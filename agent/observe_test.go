@@ -99,7 +99,8 @@ func TestObserve(t *testing.T) {
 		if x.Alloc.Node == w.node.ID {
 			a = w
 		}
-		if at[x.Alloc.Coordinator] = a; x.Alloc.Coordinator {
+		at[x.Alloc.Coordinator] = a
+		if x.Alloc.Coordinator {
 			coordinator = x.Alloc.ID
 		} else {
 			other = x.Alloc.ID

@@ -65,7 +65,8 @@ func TestSave(t *testing.T) {
 		for _, s := range l.Items {
 			listed = append(listed, s.Location)
 		}
-		if p.Cursor = l.Next; l.Next == "" {
+		p.Cursor = l.Next
+		if l.Next == "" {
 			break
 		}
 	}

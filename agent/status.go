@@ -110,7 +110,8 @@ func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, 
 		l.mu.Unlock()
 		err := l.updateAllocs(ctx, id, withInterimReports(l.raft.Registry().View(), all))
 		l.mu.Lock()
-		if t.err = err; err == nil {
+		t.err = err
+		if err == nil {
 			c.registered, c.decided = all, now
 		}
 		l.mu.Unlock()

@@ -86,7 +86,8 @@ func (a *Agent) openStreams() (err error) {
 				"correct the key, or take a backup and move %s away", c.Streams.Storage, storage, a.dir(dir))
 		}
 	}
-	if a.streams = s; c.Streams.Storage == config.StorageReplicated {
+	a.streams = s
+	if c.Streams.Storage == config.StorageReplicated {
 		err = s.openDisk()
 	}
 	if err != nil || !c.Server.Enabled {
@@ -116,7 +117,8 @@ func (s *streams) openDisk() (err error) {
 		return fmt.Errorf("streams.replica_port: %w", err)
 	}
 	a.closes(s.replicaListener)
-	if s.meta.Replica = a.advertised(s.replicaListener); a.id != nil {
+	s.meta.Replica = a.advertised(s.replicaListener)
+	if a.id != nil {
 		s.replicaListener = tls.NewListener(s.replicaListener, a.serverTLS(certs.Server))
 	}
 	return nil

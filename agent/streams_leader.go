@@ -55,7 +55,8 @@ func (s *streams) leadEpoch(ctx context.Context, unclean bool) (served bool, err
 	ctx, resign := context.WithCancelCause(ctx)
 	var replicas *replica.Store
 	defer func() {
-		if resign(nil); replicas != nil {
+		resign(nil)
+		if replicas != nil {
 			replicas.Wait()
 		}
 		err = errors.Join(err, bucketstore.ClearCache(s.cache))

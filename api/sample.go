@@ -150,7 +150,8 @@ func (s *Sample) Keep(records, bytes int) {
 	slices.SortStableFunc(order, func(a, b *SampleRecord) int { return cmp.Or(turn[a]-turn[b], a.Task-b.Task) })
 	kept := make([]SampleRecord, 0, min(records, len(order)))
 	for _, r := range order {
-		if bytes -= len(r.Value) + len(r.Start); len(kept) == records || bytes < 0 && len(kept) > 0 {
+		bytes -= len(r.Value) + len(r.Start)
+		if len(kept) == records || bytes < 0 && len(kept) > 0 {
 			break
 		}
 		kept = append(kept, *r)

@@ -142,7 +142,8 @@ func startProfile(dir string) error {
 	}
 	profiling.Lock()
 	defer profiling.Unlock()
-	if profiling.open++; profiling.open > 1 {
+	profiling.open++
+	if profiling.open > 1 {
 		return nil
 	}
 	f, err := os.Create(filepath.Join(dir, fmt.Sprintf("executor-%d-%d.prof", os.Getpid(), time.Now().UnixMilli())))
@@ -161,7 +162,8 @@ func stopProfile(dir string) error {
 	}
 	profiling.Lock()
 	defer profiling.Unlock()
-	if profiling.open--; profiling.open > 0 {
+	profiling.open--
+	if profiling.open > 0 {
 		return nil
 	}
 	pprof.StopCPUProfile()

@@ -86,7 +86,8 @@ func (d Decision) String() string {
 	if d.Verdict != Ignored {
 		v += " " + d.Barrier.String()
 	}
-	if parts = append(parts, v); len(d.Log) > 0 {
+	parts = append(parts, v)
+	if len(d.Log) > 0 {
 		parts = append(parts, fmt.Sprintf("log %v", d.Log))
 	}
 	if len(d.Take) > 0 {

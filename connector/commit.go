@@ -37,7 +37,8 @@ func (s *staged) begin(o claim.Origin, at mark) {
 
 // refuse hands over a row that the target refuses, unless that was done when the epoch was written before.
 func (s *staged) refuse(bad operator.BadRecord) error {
-	if s.refused++; s.refused <= s.told {
+	s.refused++
+	if s.refused <= s.told {
 		return nil
 	}
 	if err := s.ctx.Refuse(bad); err != nil {

@@ -189,7 +189,8 @@ func (d *delivery) deliver(b *batch) error {
 			}
 			return err
 		}
-		if d.retries.Add(1); t.tries == 1 {
+		d.retries.Add(1)
+		if t.tries == 1 {
 			d.log.Warn(d.kind+": write failed, retrying", "err", err, "fails_after", d.patience)
 		}
 		if !sleep(d.ctx, pause) {

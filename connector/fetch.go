@@ -169,7 +169,8 @@ func (f *fetching) run(s *split, from position) {
 		if string(p.next) != string(p.start) {
 			pause = min(pause, time.Millisecond<<min(empty, 20)) // a filter may have left nothing of a page, or of many
 		}
-		if empty++; !sleep(f.ctx, pause) {
+		empty++
+		if !sleep(f.ctx, pause) {
 			return
 		}
 	}

@@ -88,7 +88,8 @@ func (r *reader) setInTransaction(s *split, inside bool) {
 	if !r.transactional || s.inTransaction == inside {
 		return
 	}
-	if s.inTransaction = inside; inside {
+	s.inTransaction = inside
+	if inside {
 		r.transactions++
 	} else {
 		r.transactions--

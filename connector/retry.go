@@ -103,7 +103,8 @@ type trouble struct {
 // pause is how long to wait after one more failure, or false where it has lasted for longer than patience.
 func (t *trouble) pause(err error, patience time.Duration) (time.Duration, bool) {
 	now := time.Now()
-	if t.tries++; t.tries == 1 {
+	t.tries++
+	if t.tries == 1 {
 		t.since = now
 	}
 	d := min(shortPause<<min(t.tries-1, 10), longPause)

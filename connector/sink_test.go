@@ -96,7 +96,8 @@ func TestLostAnswers(t *testing.T) {
 		d := newTable()
 		steps := 0
 		d.fails = func(string) error {
-			if steps++; steps%7 == 0 {
+			steps++
+			if steps%7 == 0 {
 				return errors.New("the connection is lost")
 			}
 			return nil

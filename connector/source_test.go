@@ -162,7 +162,8 @@ func TestRetry(t *testing.T) {
 				src := numbers(10, 30)
 				fetch, calls := src.Fetch, 0
 				src.Fetch = func(ctx context.Context, from connector.Split[int], page *connector.Page[int, int]) error {
-					if calls++; calls <= c.fails {
+					calls++
+					if calls <= c.fails {
 						return c.with
 					}
 					return fetch(ctx, from, page)
@@ -245,7 +246,8 @@ func TestBuffer(t *testing.T) {
 		d, _ := e.Discover(t.Context())
 		expect := func(a, b int) {
 			t.Helper()
-			if synctest.Wait(); fetched["0"] != a || fetched["1"] != b {
+			synctest.Wait()
+			if fetched["0"] != a || fetched["1"] != b {
 				t.Errorf("fetched %v, want %d and %d pages", fetched, a, b)
 			}
 		}
@@ -270,7 +272,8 @@ func TestSilence(t *testing.T) {
 		src.Endless, src.List = true, nil
 		calls := 0
 		src.Fetch = func(_ context.Context, from connector.Split[int], page *connector.Page[int, int]) error {
-			if calls++; calls%3 == 0 {
+			calls++
+			if calls%3 == 0 {
 				page.Append(calls, flow.MinTime)
 			}
 			page.Next = from.At + page.Len()
@@ -335,7 +338,8 @@ func TestRelist(t *testing.T) {
 func TestLost(t *testing.T) {
 	calls := 0
 	src := connector.Source[int, int]{Kind: "snapshot", Fetch: func(_ context.Context, _ connector.Split[int], page *connector.Page[int, int]) error {
-		if calls++; calls > 1 {
+		calls++
+		if calls > 1 {
 			return connector.Lost(errors.New("the snapshot is gone"))
 		}
 		page.Append(7, flow.MinTime)

@@ -53,7 +53,8 @@ func TestReadStopsAtTransactionBoundary(t *testing.T) {
 				}
 				count, status := map[string]int{}, operator.More
 				read := func() {
-					if synctest.Wait(); status.Wait {
+					synctest.Wait()
+					if status.Wait {
 						<-wake // A deadlock fails the test.
 					}
 					var got operator.Records[int]

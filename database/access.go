@@ -175,7 +175,8 @@ func keyOfValue(t table.Type, value any) []byte {
 		v.Integers, store = []int64{value.Microseconds()}, table.InIntegers
 	case time.Time:
 		const day = 24 * 60 * 60 * 1_000_000
-		if v.Integers, store = []int64{value.UnixMicro()}, table.InIntegers; t.Kind == table.Date {
+		v.Integers, store = []int64{value.UnixMicro()}, table.InIntegers
+		if t.Kind == table.Date {
 			if v.Integers[0]%day != 0 {
 				return nil
 			}

@@ -102,7 +102,8 @@ func (c *Conn) becomeIdle() {
 	}
 	a.Lock()
 	defer a.Unlock()
-	if a.status, a.settings, a.stateChange = status, c.settings, time.Now(); c.txn == nil {
+	a.status, a.settings, a.stateChange = status, c.settings, time.Now()
+	if c.txn == nil {
 		a.transactionStart = time.Time{}
 	}
 }
@@ -165,7 +166,8 @@ func (b backends) Signal(ctx context.Context, id int32, terminate bool, wait tim
 		return true
 	}
 	b.viewer.d.log.Info("terminating a connection on request", "pid", id, "requested_by", b.viewer.id)
-	if c.options.Interrupt(errTerminated); wait == 0 {
+	c.options.Interrupt(errTerminated)
+	if wait == 0 {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)

@@ -68,7 +68,8 @@ func move(id, schema metadata.ID, name string) edit {
 		}
 		for _, o := range append(c.Indexes(id), c.Get(id)) {
 			moved := *o
-			if moved.Schema = cmp.Or(schema, o.Schema); o.ID == id {
+			moved.Schema = cmp.Or(schema, o.Schema)
+			if o.ID == id {
 				moved.Name = cmp.Or(name, o.Name)
 			}
 			if err := create(&moved)(c); err != nil {
@@ -139,7 +140,8 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 	for _, option := range options {
 		switch {
 		case option.Key == retentionOption && o.Kind != metadata.Sink:
-			if changed.Retention = 0; s.Action == "set" {
+			changed.Retention = 0
+			if s.Action == "set" {
 				if _, err := takeRetention(&changed, []parse.Option{option}); err != nil {
 					return err
 				}
@@ -162,7 +164,8 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		r.warnIfMoved(o)
 	}
 	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
-		if o.Retention, o.Options = changed.Retention, changed.Options; o.Definition != "" {
+		o.Retention, o.Options = changed.Retention, changed.Options
+		if o.Definition != "" {
 			o.Depends = changed.Depends
 		}
 		return nil

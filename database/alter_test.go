@@ -247,7 +247,8 @@ func TestAlterWaitsForInsertions(t *testing.T) {
 	late.eventually("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'", "1")
 	inserted := whenBlocked(s, late, "INSERT INTO t VALUES (6, 0)", "2")
 	cancel()
-	if <-done; inserted() != nil {
+	<-done
+	if inserted() != nil {
 		t.Fatal("the insertion has failed")
 	}
 }

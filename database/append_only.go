@@ -18,7 +18,8 @@ import (
 // defineAppendOnly applies APPEND ONLY and WATERMARK FOR to a table that has its columns.
 func defineAppendOnly(o *metadata.Object, s *parse.CreateTable) error {
 	w := s.Watermark
-	if o.AppendOnly = s.AppendOnly; w == nil {
+	o.AppendOnly = s.AppendOnly
+	if w == nil {
 		return nil
 	} else if !s.AppendOnly {
 		return errorAt(w.Place, "0A000", "a table whose rows can be updated has no watermark").Instead("add APPEND ONLY after its columns")

@@ -30,7 +30,8 @@ func TestAppendOnlyTable(t *testing.T) {
 	shown := c.exec("SELECT definition FROM weir_catalog.objects WHERE name = 'readings'")[0]
 	c.exec("DROP TABLE readings")
 	c.exec(shown)
-	if c.want("SELECT definition FROM weir_catalog.objects WHERE name = 'readings'", shown); !strings.HasSuffix(shown, "'00:00:05') APPEND ONLY") {
+	c.want("SELECT definition FROM weir_catalog.objects WHERE name = 'readings'", shown)
+	if !strings.HasSuffix(shown, "'00:00:05') APPEND ONLY") {
 		t.Errorf("got %s", shown)
 	}
 }

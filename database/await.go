@@ -79,7 +79,8 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 			return v.Ready && !v.Resnapshot, nil
 		})
 		cancel()
-		if s.release(); !errors.Is(err, errPoll) {
+		s.release()
+		if !errors.Is(err, errPoll) {
 			return err
 		}
 	}

@@ -50,7 +50,8 @@ func (d *database) recover() (requests []*request) {
 			})
 			<-slots
 			w.recovering.Store(false)
-			if mu.Lock(); err == nil {
+			mu.Lock()
+			if err == nil {
 				d.followers[w.version.Storage] = f
 			} else if w.ctx.Err() == nil {
 				edits = append(edits, f.failure(err))
@@ -227,7 +228,8 @@ func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes
 			return err
 		}
 		u, err := s.check(storage, l, slice)
-		if slice, size = zset.NewChanges(w.d.dir), 0; err != nil {
+		slice, size = zset.NewChanges(w.d.dir), 0
+		if err != nil {
 			return err
 		}
 		return w.submit(false, func(e *epoch) error { e.store(storage, u); return nil })
@@ -250,7 +252,8 @@ func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes
 // join hands the follower to the loop, whose epoch consumes the rest of the logs.
 func (f *follower) join() error {
 	return f.submit(false, func(e *epoch) error {
-		if f.dirty.Store(true); f.job != nil {
+		f.dirty.Store(true)
+		if f.job != nil {
 			f.checkpointAt = e.now
 		}
 		f.d.followers[f.version.Storage] = f

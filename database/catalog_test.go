@@ -99,7 +99,8 @@ func TestReadOnlyConnectionsAndSecrets(t *testing.T) {
 		}
 		return err
 	})
-	if s.start(); err != nil {
+	s.start()
+	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -107,7 +107,8 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 			transfers += 4
 			for done := false; !done; {
 				at, err := c.d.await(t.Context(), func(*snapshot) (bool, error) { return true, nil })
-				if at.release(); err != nil {
+				at.release()
+				if err != nil {
 					t.Fatal(err)
 				}
 				got := strings.Split(c.exec("SELECT -d.amount, (SELECT sum(amount) FROM credited) FROM debited d")[0], "|")

@@ -130,7 +130,8 @@ func (c *columnCache) use(name string, size int64) (m *image, evicted []*image) 
 	m.bytes, c.images = size, append(c.images, m)
 	var total int64
 	for i, other := range slices.Backward(c.images) {
-		if total += other.bytes; total > c.limit {
+		total += other.bytes
+		if total > c.limit {
 			evicted = slices.Clone(c.images[:i+1])
 			c.images = slices.Delete(c.images, 0, i+1)
 			break
@@ -162,7 +163,8 @@ func (m *image) advance(t *storedTable, l *zset.Layout) error {
 			if !starts {
 				i--
 			}
-			if dirty[i], left = true, left-1; left < 0 {
+			dirty[i], left = true, left-1
+			if left < 0 {
 				return errManyChanges
 			}
 			return nil
@@ -273,7 +275,8 @@ func (s *segmentScanner) read() (*table.Chunk, error) {
 		s.reading.content.CompareAndSwap(nil, new(s.pieces))
 		s.reading = nil
 	default:
-		if last.chunks, last.to = append(last.chunks, c), s.rows.nextKey(); last.to != nil {
+		last.chunks, last.to = append(last.chunks, c), s.rows.nextKey()
+		if last.to != nil {
 			s.pieces = append(s.pieces, piece{})
 		}
 	}

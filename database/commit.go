@@ -127,7 +127,8 @@ func (e *epoch) publish(id metadata.ID, c *zset.Changes, watermark flow.Time) {
 	}
 	l.changes, l.watermark = append(l.changes, c), watermark
 	e.updateStats(id, func(s *stats) {
-		if s.Changed, s.ChangedAt = e.number, e.now.UnixMicro(); s.Oldest == 0 {
+		s.Changed, s.ChangedAt = e.number, e.now.UnixMicro()
+		if s.Oldest == 0 {
 			s.Oldest = s.ChangedAt
 		}
 		if watermark != flow.MinTime {
@@ -189,7 +190,8 @@ func (e *epoch) commit() error {
 	next := newSnapshot(d.store.Snapshot())
 	next.epoch, next.committed, next.catalog, next.stats = e.number, e.now, e.catalog, maps.Clone(e.base.stats)
 	for id, s := range e.stats {
-		if next.stats[id] = s; s == (stats{}) {
+		next.stats[id] = s
+		if s == (stats{}) {
 			delete(next.stats, id)
 		}
 	}
@@ -210,7 +212,8 @@ func (e *epoch) commit() error {
 func (e *epoch) write(b *storage.Batch) (err error) {
 	set := func(key []byte, value any) {
 		encoded, failed := json.Marshal(value)
-		if b.Set(key, encoded); failed != nil {
+		b.Set(key, encoded)
+		if failed != nil {
 			err = failed
 		}
 	}

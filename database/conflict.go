@@ -47,7 +47,8 @@ func (t *transaction) checkKeys(s *snapshot, o *metadata.Object, p *pending) err
 	if errors.Is(err, errExpired) {
 		err = nil
 		for inserted := range p.rows {
-			if key = append(key[:prefixLength], inserted...); err == nil {
+			key = append(key[:prefixLength], inserted...)
+			if err == nil {
 				err = check()
 			}
 		}

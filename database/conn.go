@@ -101,7 +101,8 @@ func (c *Conn) Zone() *time.Location { return c.settings.zone }
 // Abort makes the transaction fail, as an error of a statement does.
 func (c *Conn) Abort() {
 	if t := c.txn; t != nil {
-		if t.failed = true; len(t.savepoints) == 0 { // It can no longer commit.
+		t.failed = true
+		if len(t.savepoints) == 0 { // It can no longer commit.
 			c.d.locks.release(t)
 		}
 	}
@@ -193,7 +194,8 @@ func (r *clientRows) Close() {
 func (c *Conn) begin() {
 	if c.txn == nil {
 		c.txn = &transaction{d: c.d, processID: c.id, start: time.Now(), initial: c.settings, isolation: readCommitted}
-		if c.txn.kept = c.settings; len(c.settings.values) > 0 {
+		c.txn.kept = c.settings
+		if len(c.settings.values) > 0 {
 			c.txn.isolation = c.settings.value("default_transaction_isolation")
 			c.txn.readOnly = c.settings.value("default_transaction_read_only") == "on"
 		}
@@ -298,7 +300,8 @@ func (t *transaction) setModes(s *parse.Transaction) error {
 	if t.used && (s.Isolation != "" && s.Isolation != t.isolation || s.Access == "read write" && t.readOnly) {
 		return Errorf("25001", "the mode of a transaction must be set before any query")
 	}
-	if t.isolation = cmp.Or(s.Isolation, t.isolation); s.Access != "" {
+	t.isolation = cmp.Or(s.Isolation, t.isolation)
+	if s.Access != "" {
 		t.readOnly = s.Access == "read only"
 	}
 	return nil

@@ -82,7 +82,8 @@ func (r *resolver) createNamed(ctx context.Context, s *parse.CreateNamed) (err e
 			return r.edit(update(existing.ID, func(_ *metadata.Catalog, secret *metadata.Object) error { secret.Sealed = o.Sealed; return nil }))
 		}
 	}
-	if o.ID = r.d.newID(); r.unlessExists(o, s.IfNotExists) == nil {
+	o.ID = r.d.newID()
+	if r.unlessExists(o, s.IfNotExists) == nil {
 		return nil
 	}
 	return r.edit(func(c *metadata.Catalog) error {
@@ -213,7 +214,8 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 			continue
 		}
 		column, err := r.columnOf(ctx, &s.Columns[i])
-		if o.Columns = append(o.Columns, column); err != nil {
+		o.Columns = append(o.Columns, column)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -224,7 +226,8 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 		}
 		o.Columns = metadata.ColumnsOf(plan.Columns())
 	}
-	if o.Storage, o.Ready, o.Key = r.d.newID(), true, []int{0}; copied.key != nil {
+	o.Storage, o.Ready, o.Key = r.d.newID(), true, []int{0}
+	if copied.key != nil {
 		if err := setKey(s.Place, o, copied.key); err != nil {
 			return nil, err
 		}
@@ -295,7 +298,8 @@ func (r *resolver) createView(ctx context.Context, s *parse.CreateView) error {
 		return err
 	}
 	existing := r.catalog.Conflict(o)
-	if o.Version = d.version; existing == nil || !s.Replace || existing.Kind != metadata.View {
+	o.Version = d.version
+	if existing == nil || !s.Replace || existing.Kind != metadata.View {
 		return r.edit(both(d.prerequisites(), create(o)))
 	}
 	return r.edit(both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
@@ -336,7 +340,8 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	}
 	r.warnAboutInputs(&d.version, d.added)
 	existing := r.catalog.Conflict(o)
-	if o.Version, o.Storage = d.version, r.d.newID(); existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
+	o.Version, o.Storage = d.version, r.d.newID()
+	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
 	}
 	return r.build(o.Storage, both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {

@@ -47,7 +47,8 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 		return err
 	}
 	if err := r.d.checkJob(ctx, r.snapshot, catalog, o); err != nil { // A target that only appends can still follow views that only append.
-		if o.AppendOnly = true; r.d.checkJob(ctx, r.snapshot, catalog, o) != nil {
+		o.AppendOnly = true
+		if r.d.checkJob(ctx, r.snapshot, catalog, o) != nil {
 			if s.Into == nil {
 				return withSinkRemedy(err)
 			}
@@ -62,7 +63,8 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 	t := &parse.CreateTable{Place: s.Place, Name: []string{target.Name}}
 	for _, c := range d.version.Columns {
 		typ, err := parse.TypeNamed(c.Type.Declaration(), s.Place)
-		if t.Columns = append(t.Columns, parse.ColumnDefinition{Place: s.Place, Name: c.Name, Type: typ}); err != nil {
+		t.Columns = append(t.Columns, parse.ColumnDefinition{Place: s.Place, Name: c.Name, Type: typ})
+		if err != nil {
 			return err
 		}
 	}

@@ -105,7 +105,8 @@ func (r *fetchedRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 	if r.left == 0 {
 		return nil, nil
 	}
-	if c, r.cursor.rest = r.cursor.rest, nil; c == nil {
+	c, r.cursor.rest = r.cursor.rest, nil
+	if c == nil {
 		if subscription, ok := r.cursor.result.Rows.(*subscription); ok && r.patient {
 			if r.received {
 				r.until = time.Now()
@@ -121,7 +122,8 @@ func (r *fetchedRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 	if c == nil || err != nil {
 		return nil, err
 	}
-	if r.received = true; r.left > 0 && int64(c.Rows) > r.left {
+	r.received = true
+	if r.left > 0 && int64(c.Rows) > r.left {
 		c, r.cursor.rest = sliceOf(c, 0, int(r.left)), sliceOf(c, int(r.left), c.Rows)
 	}
 	if r.left > 0 {

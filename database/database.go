@@ -144,7 +144,8 @@ func (d *database) await(ctx context.Context, done func(*snapshot) (bool, error)
 		if ok && err == nil {
 			return s, nil
 		}
-		if s.release(); err != nil {
+		s.release()
+		if err != nil {
 			return nil, err
 		}
 		select {

@@ -48,7 +48,8 @@ func (d *definition) refer(ctx context.Context, r *resolver, at parse.Place, nam
 		}
 		d.added[o.ID] = o
 	}
-	if d.used[o.ID] = o; id == 0 {
+	d.used[o.ID] = o
+	if id == 0 {
 		d.named[at] = o
 	}
 	return o, nil
@@ -90,7 +91,8 @@ func namedQuery(v *parse.CreateView) *parse.Query {
 func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool) (d *definition, plan *physical.Plan, err error) {
 	d = &definition{named: map[parse.Place]*metadata.Object{}, used: map[metadata.ID]*metadata.Object{}, added: map[metadata.ID]*metadata.Object{}}
 	defining, v := *r, &d.version
-	if defining.definition = d; forJob {
+	defining.definition = d
+	if forJob {
 		defining.job, v.Parallelism = &dataflow.Job{}, r.conn.settings.parallelism
 		v.TimeZone = r.conn.settings.storedZone()
 	}
@@ -164,7 +166,8 @@ func checkMaintainable(at parse.Place, p *physical.Plan) error {
 	for _, o := range p.Operators {
 		if scan, ok := o.Node.(*logical.Scan); ok {
 			_, input := scan.Table.(*dataflow.Input)
-			if stored = stored || input; o.Unbounded && !input {
+			stored = stored || input
+			if o.Unbounded && !input {
 				return errorAt(scan.Place, "0A000", "%s is unbounded, but is not in the catalog", scan.TableName()).Instead("create it with CREATE SOURCE")
 			}
 		}
@@ -224,7 +227,8 @@ func (r *resolver) planView(ctx context.Context, s *parse.CreateView) (*definiti
 		return nil, nil, err
 	}
 	sink, v := plan.Sinks()[0], &d.version
-	if v.AppendOnly, v.Key = !sink.Retracting(), []int{0}; len(sink.UniqueKeys) > 0 {
+	v.AppendOnly, v.Key = !sink.Retracting(), []int{0}
+	if len(sink.UniqueKeys) > 0 {
 		v.Key, v.Unique = slices.MinFunc(sink.UniqueKeys, func(a, b []int) int { return len(a) - len(b) }), true
 	}
 	return d, plan, nil
@@ -297,7 +301,8 @@ func (r *resolver) defineExternal(ctx context.Context, o *metadata.Object, t *pa
 			break
 		}
 		typ, err := typeOf(c.Type)
-		if o.Columns = append(o.Columns, metadata.Column{Name: c.Name, Type: metadata.Type{Type: typ}}); err != nil {
+		o.Columns = append(o.Columns, metadata.Column{Name: c.Name, Type: metadata.Type{Type: typ}})
+		if err != nil {
 			return err
 		}
 	}
@@ -337,7 +342,8 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	sink := plan.Sinks()[0]
 	o.Columns, o.Storage, o.Parallelism = metadata.ColumnsOf(bound.Columns()), r.d.newID(), r.conn.settings.parallelism
 	o.TimeZone = r.conn.settings.storedZone()
-	if o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting(); o.AppendOnly {
+	o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting()
+	if o.AppendOnly {
 		if t.Watermark != nil {
 			o.EventTime = o.Columns[(&table.Schema{Columns: bound.Columns()}).Find(t.Watermark.Column)].Name
 		}
@@ -351,7 +357,8 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 		o.Key = append(o.Key, o.Column(name))
 	}
 	// The key of a bounded table is not enforced.
-	if o.Unique = key != nil && !o.Bounded; key == nil || slices.Contains(o.Key, -1) {
+	o.Unique = key != nil && !o.Bounded
+	if key == nil || slices.Contains(o.Key, -1) {
 		o.Key, o.Unique = []int{0}, false
 	}
 	return &o, nil

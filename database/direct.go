@@ -60,7 +60,8 @@ func asDirect(p *physical.Plan) *directPlan {
 	} else if o.Kind != physical.Values {
 		return nil
 	}
-	if d.input = o.Node; slices.ContainsFunc(p.Operators, func(o *physical.Operator) bool { return o.Kind == physical.HashBuild }) {
+	d.input = o.Node
+	if slices.ContainsFunc(p.Operators, func(o *physical.Operator) bool { return o.Kind == physical.HashBuild }) {
 		return nil
 	}
 	return d
@@ -120,7 +121,8 @@ func runDirectly(ctx context.Context, p *physical.Plan) (_ Rows, err error) {
 	switch n := d.input.(type) {
 	case *logical.Values:
 		values, err := exec.EvaluateValues(n)
-		if rows.values.chunks = []*table.Chunk{&values}; err != nil {
+		rows.values.chunks = []*table.Chunk{&values}
+		if err != nil {
 			return nil, err
 		}
 	case *logical.Scan:
@@ -139,7 +141,8 @@ func runDirectly(ctx context.Context, p *physical.Plan) (_ Rows, err error) {
 		return rows.sorted(ctx, d.sort)
 	}
 	if d.sort != nil {
-		if rows.skip, rows.limit = d.sort.Offset, d.sort.Limit; rows.limit >= 0 {
+		rows.skip, rows.limit = d.sort.Offset, d.sort.Limit
+		if rows.limit >= 0 {
 			rows.batch = int(min(rows.skip+rows.limit+1, eval.RowsPerChunk))
 		}
 	}
@@ -172,7 +175,8 @@ func (r *directRows) sorted(ctx context.Context, by *logical.Sort) (Rows, error)
 		}
 	}
 	slices.SortStableFunc(entries, func(a, b zset.Entry) int { return strings.Compare(a.Key, b.Key) })
-	if entries = entries[min(by.Offset, int64(len(entries))):]; by.Limit >= 0 {
+	entries = entries[min(by.Offset, int64(len(entries))):]
+	if by.Limit >= 0 {
 		entries = entries[:min(by.Limit, int64(len(entries)))]
 	}
 	rows, decoder := &chunkRows{}, zset.NewDecoder(l.Types, zset.All(by.Visible))
@@ -204,7 +208,8 @@ func (r *directRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 			}
 		}
 		from, to := min(r.skip, int64(c.Len())), int64(c.Len())
-		if r.skip -= from; r.limit > 0 {
+		r.skip -= from
+		if r.limit > 0 {
 			to = min(to, from+r.limit)
 			r.limit -= to - from
 		}
@@ -220,7 +225,8 @@ func (r *directRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 }
 
 func (r *directRows) Close() {
-	if r.limit = 0; r.scanner != nil {
+	r.limit = 0
+	if r.scanner != nil {
 		r.scanner.close()
 	}
 }

@@ -41,7 +41,8 @@ func clientError(err error, text, phase string) *Error {
 	if at, ok := errors.AsType[*parse.Error](err); ok {
 		e.Code, e.Hint = cmp.Or(at.SQLState, stateOf(err, phase)), metadata.WithoutReferences(at.Advice)
 		bare := parse.Error{Place: at.Place, Word: metadata.WithoutReferences(at.Word), Reason: metadata.WithoutReferences(at.Reason)}
-		if e.Message = strings.TrimPrefix(bare.Error(), at.Place.String()+": "); at.Line > 0 && text != "" {
+		e.Message = strings.TrimPrefix(bare.Error(), at.Place.String()+": ")
+		if at.Line > 0 && text != "" {
 			e.Position = utf8.RuneCountInString(text[:at.In(text)]) + 1
 		}
 	} else if f, ok := errors.AsType[*flow.Failure](err); ok && e.Code == "XX000" && f.Domain != flow.DomainInternal {
@@ -109,7 +110,8 @@ func describeViolation(err error, o *metadata.Object, v *metadata.Version) error
 	decoder.Add(violation.Row, false)
 	row, names, values := decoder.Take(), make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		if names[i], values[i] = parse.QuoteName(v.Columns[c].Name), "null"; !row.Columns[i].Null(0) {
+		names[i], values[i] = parse.QuoteName(v.Columns[c].Name), "null"
+		if !row.Columns[i].Null(0) {
 			values[i] = fmt.Sprintf("%.100s", row.Columns[i].Text(l.Types[c], 0))
 		}
 	}

@@ -25,7 +25,8 @@ func endsFailure(command parse.Command) bool {
 func (c *Conn) Execute(ctx context.Context, s *Statement, args []Argument) (result *Result, err error) {
 	defer c.finish(&err, s.text)
 	defer recoverAs(&err)
-	if c.beginStatement(s.text); c.txn.failed && !endsFailure(s.command) {
+	c.beginStatement(s.text)
+	if c.txn.failed && !endsFailure(s.command) {
 		return nil, errAborted
 	} else if c.d.ctx.Err() != nil {
 		return nil, context.Cause(c.d.ctx)
@@ -41,7 +42,8 @@ func (c *Conn) Execute(ctx context.Context, s *Statement, args []Argument) (resu
 	c.functions = functions
 	stop := context.AfterFunc(ctx, cancelFunctions)
 	result, err = c.executeWith(ctx, s, args)
-	switch stop(); {
+	stop()
+	switch {
 	case err != nil && ctx.Err() != nil && clientError(err, "", "").Code == "57014":
 		return nil, context.Cause(ctx)
 	case err != nil:
@@ -190,7 +192,8 @@ func (c *Conn) utility(ctx context.Context, s *parse.Utility) (_ *Result, err er
 	case "flush", "checkpoint":
 		return result, c.d.flush(ctx)
 	case "close":
-		if result.Tag = "CLOSE CURSOR"; s.Argument == "" {
+		result.Tag = "CLOSE CURSOR"
+		if s.Argument == "" {
 			result.Tag += " ALL"
 			c.closeCursors(true)
 			return result, nil
@@ -205,7 +208,8 @@ func (c *Conn) utility(ctx context.Context, s *parse.Utility) (_ *Result, err er
 		}
 		c.Deallocate(s.Argument)
 	case "discard":
-		if result.Tag += " " + strings.ToUpper(s.Argument); s.Argument == "all" {
+		result.Tag += " " + strings.ToUpper(s.Argument)
+		if s.Argument == "all" {
 			c.deallocateAll()
 			c.closeCursors(true)
 			c.settings, c.txn.kept = c.initial, c.initial

@@ -82,7 +82,8 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 	job := &dataflow.Job{Ended: f.changed}
 	job.Checkpointed = func() {
 		position, ok := job.Durable()
-		if f.state.Store(job.StateBytes()); ok && f.ready.Load() {
+		f.state.Store(job.StateBytes())
+		if ok && f.ready.Load() {
 			f.held.Store(position)
 		}
 		f.durable.Store(ok)
@@ -166,7 +167,8 @@ var errNoCheckpoint = errors.New("the checkpoint of its job is missing")
 // query nothing remains. Otherwise the remainder corrects the stored rows, so that they agree with the job's state.
 func (f *follower) restore(s *snapshot) error {
 	f.dirty.Store(true)
-	if f.position = s.epoch; !f.hasJob() {
+	f.position = s.epoch
+	if !f.hasJob() {
 		f.held.Store(math.MaxUint64)
 		return nil
 	}
@@ -204,7 +206,8 @@ func (f *follower) persist(attempt func(again bool) error) error {
 	start := time.Now()
 	for wait, again := 50*time.Millisecond, false; ; wait, again = min(2*wait, time.Second), true {
 		err := attempt(again)
-		if f.d.checkFenced(err); err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
+		f.d.checkFenced(err)
+		if err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
 			if again {
 				f.d.stalled(nil)
 			}
@@ -250,7 +253,8 @@ func (f *follower) advance(base *snapshot, inputs map[metadata.ID]*logged) (u *z
 	if err != nil {
 		return nil, err
 	}
-	if f.dirty.Store(false); f.job != nil && (f.collector.Pending() || f.job.Err() != nil) {
+	f.dirty.Store(false)
+	if f.job != nil && (f.collector.Pending() || f.job.Err() != nil) {
 		f.changed()
 	}
 	if !u.Empty() {
@@ -269,8 +273,11 @@ func (f *follower) checkpoint(now time.Time) time.Time {
 	defer f.mu.Unlock()
 	if f.job.Checkpointing() || f.carry.Bytes() > 0 {
 		f.checkpointAt = now.Add(time.Second)
-	} else if f.checkpointAt = (time.Time{}); f.job.Checkpoint(f.position) != nil {
-		f.changed() // Its next step reports the error.
+	} else {
+		f.checkpointAt = (time.Time{})
+		if f.job.Checkpoint(f.position) != nil {
+			f.changed() // Its next step reports the error.
+		}
 	}
 	return f.checkpointAt
 }

@@ -108,7 +108,8 @@ func formatRows(columns []table.Column, c *table.Chunk) (rows []string) {
 	for row := range c.Rows {
 		cells := make([]string, len(columns))
 		for i, column := range columns {
-			if cells[i] = "null"; !c.Columns[i].Null(row) {
+			cells[i] = "null"
+			if !c.Columns[i].Null(row) {
 				cells[i] = c.Columns[i].Text(column.Type, row)
 			}
 		}

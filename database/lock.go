@@ -76,7 +76,8 @@ func (r *lockRequest) grant() bool {
 	for range r.blockers() {
 		return false
 	}
-	if r.lock.holders[r.txn] = r.mode; r.mode > insertLock {
+	r.lock.holders[r.txn] = r.mode
+	if r.mode > insertLock {
 		r.lock.updater = r.txn
 	}
 	return true
@@ -132,7 +133,8 @@ func (t *lockTable) waitsForLocked(r *lockRequest, txn *transaction, seen map[*t
 		if blocker == txn {
 			return true
 		} else if next := t.waiting[blocker]; next != nil && !seen[blocker] {
-			if seen[blocker] = true; t.waitsForLocked(next, txn, seen) {
+			seen[blocker] = true
+			if t.waitsForLocked(next, txn, seen) {
 				return true
 			}
 		}
@@ -164,7 +166,8 @@ func (t *lockTable) release(txn *transaction) {
 	defer t.mu.Unlock()
 	for table := range txn.locked {
 		l := t.tables[table]
-		if delete(l.holders, txn); l.updater == txn {
+		delete(l.holders, txn)
+		if l.updater == txn {
 			l.updater = nil
 		}
 		t.advanceLocked(table)

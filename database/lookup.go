@@ -100,7 +100,8 @@ func (p *lookupPlan) keyRange(args []Argument) (_ keyRange, ok bool) {
 		if ok = ok && !arg.Null && (t.Kind != table.Instant || function.HasZone(text)) && p.value.SetText(t, 0, text) == nil; !ok {
 			return key
 		}
-		if key = zset.AppendKeyPart(key, t, &p.value, 0); c.op == ">" || c.op == "<=" {
+		key = zset.AppendKeyPart(key, t, &p.value, 0)
+		if c.op == ">" || c.op == "<=" {
 			return successor(key)
 		}
 		return key
@@ -109,7 +110,8 @@ func (p *lookupPlan) keyRange(args []Argument) (_ keyRange, ok bool) {
 	for _, c := range p.equal {
 		p.from = appendArgument(p.from, c)
 	}
-	switch p.to = append(p.to[:0], p.from...); {
+	p.to = append(p.to[:0], p.from...)
+	switch {
 	case p.layout.Unique && len(p.equal) == len(p.layout.Key):
 		return keyRange{from: p.from}, ok
 	case p.high != nil:
@@ -159,7 +161,8 @@ func (r *resolver) planLookup(ctx context.Context, s *Statement, q *parse.Query)
 	}
 	conditions := comparisonsOf(s, t.object, body.Where)
 	for i, o := range append([]*metadata.Object{t.object}, t.indexes()...) {
-		if p.layout = layoutOf(t.object, &t.object.Version); i > 0 {
+		p.layout = layoutOf(t.object, &t.object.Version)
+		if i > 0 {
 			p.layout = &zset.Layout{Types: p.layout.Types, Key: o.Key}
 		}
 		p.reverse = order != nil && order[0].descending

@@ -107,7 +107,8 @@ func (d *database) run() error {
 	var flushAt time.Time // when the output of timers is due
 	for {
 		due := earliest(d.checkpointViews(), flushAt)
-		if timer.Stop(); len(waiting) == 0 {
+		timer.Stop()
+		if len(waiting) == 0 {
 			if !due.IsZero() {
 				timer.Reset(time.Until(due))
 			}
@@ -127,7 +128,8 @@ func (d *database) run() error {
 		}
 		e := d.begin()
 		var accepted []*request
-		if accepted, waiting = e.admit(waiting); !e.alone {
+		accepted, waiting = e.admit(waiting)
+		if !e.alone {
 			flushAt = time.Time{}
 		}
 		err := e.commit()

@@ -157,7 +157,8 @@ func assigned(s *parse.Modify, o *metadata.Object, set []parse.Item) (items []pa
 		case assignment.Expr != nil:
 			items[column].Expr = castTo(assignment.Expr, o.Columns[column].Type.Type)
 		default:
-			if items[column].Expr = defaultOf(at, &o.Columns[column]); o.Columns[column].Identity {
+			items[column].Expr = defaultOf(at, &o.Columns[column])
+			if o.Columns[column].Identity {
 				generated = append(generated, column)
 			}
 		}
@@ -173,7 +174,8 @@ func changeQuery(s *parse.Modify, o *metadata.Object) (q *parse.Query, generated
 	body := &parse.Select{Place: s.Place, Items: columnsIn(s.Place, aliasOf(s), o), From: append([]parse.From{s.Target}, s.From...), Where: s.Where}
 	if s.Verb == "update" {
 		items, identity, err := assigned(s, o, s.Set)
-		if body.Items, generated = append(body.Items, items...), identity; err != nil {
+		body.Items, generated = append(body.Items, items...), identity
+		if err != nil {
 			return nil, nil, err
 		}
 	} else if s.From != nil {
@@ -227,7 +229,8 @@ func (w *writer) firstMatches(c *table.Chunk, matched map[string]bool) (*table.C
 	txn, get, key := w.r.conn.txn, w.r.snapshot.reader(), keyOf(rowKeys, w.table.Storage)
 	var rows []int32
 	for row := range c.Rows {
-		if key = w.layout.AppendKey(key[:prefixLength], c, row); !w.layout.Unique {
+		key = w.layout.AppendKey(key[:prefixLength], c, row)
+		if !w.layout.Unique {
 			key = w.layout.AppendRow(key, c, row)
 		}
 		if matched[string(key)] {

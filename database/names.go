@@ -86,7 +86,8 @@ var missingCodes = map[metadata.Kind]string{metadata.Database: "3D000", metadata
 func (r *resolver) find(at parse.Place, name []string, kinds ...metadata.Kind) (*metadata.Object, error) {
 	what := "relation"
 	if len(kinds) > 0 {
-		if what = string(kinds[0]); missingCodes[kinds[0]] != "" {
+		what = string(kinds[0])
+		if missingCodes[kinds[0]] != "" {
 			catalog := r.catalog
 			if kinds[0] == metadata.Database {
 				catalog = r.d.server.first.catalog()
@@ -147,7 +148,8 @@ func (r *resolver) unlessExists(o *metadata.Object, ifNotExists bool) *metadata.
 }
 
 func (r *resolver) createTemporarySchema() error {
-	if r.conn.hasTemporary = true; r.conn.schema(r.catalog, "pg_temp") != nil {
+	r.conn.hasTemporary = true
+	if r.conn.schema(r.catalog, "pg_temp") != nil {
 		return nil
 	}
 	return r.edit(create(&metadata.Object{ID: r.d.newID(), Kind: metadata.Schema, Name: r.conn.temporarySchema()}))

@@ -48,7 +48,8 @@ func (p *pending) current(l *zset.Layout, get zset.Reader, key []byte) (row stri
 	}
 	if p != nil {
 		for _, e := range p.rows[string(key[prefixLength:])] {
-			if count += e.Weight; e.Weight > 0 {
+			count += e.Weight
+			if e.Weight > 0 {
 				row = e.Row
 			}
 		}
@@ -87,10 +88,14 @@ func (p *pending) put(key string, e zset.Entry) {
 	entries := slices.Clone(p.rows[key])
 	if i := slices.IndexFunc(entries, func(other zset.Entry) bool { return other.Row == e.Row }); i < 0 {
 		entries, p.bytes = append(entries, e), p.bytes+int64(len(key)+len(e.Key)+len(e.Row)+entryOverhead)
-	} else if entries[i].Weight += e.Weight; entries[i].Weight == 0 {
-		entries = slices.Delete(entries, i, i+1)
+	} else {
+		entries[i].Weight += e.Weight
+		if entries[i].Weight == 0 {
+			entries = slices.Delete(entries, i, i+1)
+		}
 	}
-	if p.rows[key] = entries; len(entries) == 0 {
+	p.rows[key] = entries
+	if len(entries) == 0 {
 		delete(p.rows, key)
 	}
 }

@@ -39,7 +39,8 @@ func (f *follower) promote() (err error) {
 		if continues && e.base.changedSince([]metadata.ID{f.version.Storage, o.ID}, s.epoch) {
 			err = errors.Join(buffer.AddChanges(f.ctx, difference), e.base.replay(f.ctx, []metadata.ID{f.version.Storage}, s.epoch, signed(1), nil),
 				e.base.replay(f.ctx, []metadata.ID{o.ID}, s.epoch, signed(-1), nil))
-			if difference.Close(); err == nil {
+			difference.Close()
+			if err == nil {
 				difference, err = buffer.Seal(f.ctx)
 			}
 		}
@@ -54,7 +55,8 @@ func (f *follower) promote() (err error) {
 			e.updateStats(o.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })
 		}
 		e.publish(o.ID, difference, flow.MinTime)
-		if f.ready.Store(true); f.job == nil {
+		f.ready.Store(true)
+		if f.job == nil {
 			f.held.Store(math.MaxUint64)
 		}
 		return nil

@@ -42,7 +42,8 @@ func (e *epoch) propagate() error {
 			}
 			affected = affected || e.logs[id] != nil || upstream[id] != nil
 		}
-		if steps[f] = nil; affected {
+		steps[f] = nil
+		if affected {
 			steps[f] = &step{follower: f, upstream: upstream, done: make(chan struct{})}
 		}
 		return steps[f]
@@ -57,7 +58,8 @@ func (e *epoch) propagate() error {
 	for _, s := range affected {
 		running.Go(func() { s.run(e) })
 	}
-	if running.Wait(); e.d.ctx.Err() != nil {
+	running.Wait()
+	if e.d.ctx.Err() != nil {
 		return context.Cause(e.d.ctx)
 	}
 	for _, s := range affected {
@@ -73,7 +75,8 @@ func (s *step) run(e *epoch) {
 	f, inputs := s.follower, map[metadata.ID]*logged{}
 	for _, id := range f.version.Inputs {
 		if up := s.upstream[id]; up != nil {
-			if <-up.done; up.err == nil && !up.update.Empty() {
+			<-up.done
+			if up.err == nil && !up.update.Empty() {
 				inputs[id] = &logged{[]*zset.Changes{up.update.Changes}, flow.MinTime}
 			}
 		} else if l := e.logs[id]; l != nil {

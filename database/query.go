@@ -46,7 +46,8 @@ type chunkRows struct{ chunks []*table.Chunk }
 func (r *chunkRows) Next(context.Context) (*table.Chunk, error) {
 	for len(r.chunks) > 0 {
 		c := r.chunks[0]
-		if r.chunks = r.chunks[1:]; c.Rows > 0 {
+		r.chunks = r.chunks[1:]
+		if c.Rows > 0 {
 			return c, nil
 		}
 	}

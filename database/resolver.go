@@ -153,7 +153,8 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 		return found, errorAt(at, "55000", "%s has not read its snapshot yet", r.catalog.Describe(o)).Instead("wait until its CREATE has returned")
 	}
 	t := &storedTable{d: r.d, snapshot: r.snapshot, catalog: r.catalog, object: o, columns: columns, primary: primary, padded: padded}
-	if found.Table = t; r.conn != nil {
+	found.Table = t
+	if r.conn != nil {
 		t.pending, err = r.conn.txn.read(r.snapshot, o)
 		r.warnIfStale(o)
 	}

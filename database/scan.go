@@ -77,7 +77,8 @@ func (s *scanner) next(limit int) (*table.Chunk, error) {
 			if err != nil {
 				return nil, err
 			}
-			if s.stored(s.it.Key(), value); s.reverse {
+			s.stored(s.it.Key(), value)
+			if s.reverse {
 				s.it.Prev()
 			} else {
 				s.it.Next()

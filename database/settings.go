@@ -210,7 +210,8 @@ func (c *Conn) set(name, value string, local bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if c.settings = next; !local {
+	c.settings = next
+	if !local {
 		c.txn.kept, err = c.txn.kept.with(name, value)
 	}
 	return err

@@ -70,7 +70,8 @@ func shownOptions(o *metadata.Object) string {
 	for _, option := range o.Options {
 		value := option.Value
 		if !secretReference.MatchString(value) {
-			if value = withoutPasswords(value); sensitiveOption.MatchString(option.Key) {
+			value = withoutPasswords(value)
+			if sensitiveOption.MatchString(option.Key) {
 				value = "***"
 			}
 		}

@@ -60,8 +60,11 @@ func (f *faultyStorage) write(do func() error) error {
 		return syscall.ENOSPC
 	} else if f.dead {
 		return errors.New("the process has ended")
-	} else if f.left--; f.left != -1 {
-		return do()
+	} else {
+		f.left--
+		if f.left != -1 {
+			return do()
+		}
 	}
 	if f.fault == crashAfter || f.fault == lostResponse {
 		if err := do(); err != nil {
@@ -170,7 +173,8 @@ func (m *simulation) schedule() {
 		o := m.options
 		o.Host, o.Work, o.testing.storage = host, m.t.TempDir(), nil
 		successor, err := Open(m.t.Context(), o)
-		if clients.Wait(); err == nil {
+		clients.Wait()
+		if err == nil {
 			err = errors.Join(successor.Close(), host.Close())
 		}
 		if err != nil {
@@ -178,7 +182,8 @@ func (m *simulation) schedule() {
 		}
 	}
 	clients.Wait()
-	if m.storage.arm(-1, 0); takeover || server.Err() != nil {
+	m.storage.arm(-1, 0)
+	if takeover || server.Err() != nil {
 		m.restart()
 	}
 }
@@ -230,7 +235,8 @@ func (m *simulation) read(c *testConn, _ *rand.Rand) {
 			got = append(got, strings.Split(strings.Replace(strings.Join(rows, "|"), "null", "0", 1), "|")...)
 		}
 	}
-	if c.rollback(); m.tolerated(err) {
+	c.rollback()
+	if m.tolerated(err) {
 		return
 	}
 	m.reads.Add(1)

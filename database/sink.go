@@ -171,7 +171,8 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		w.busy.Add(int64(time.Since(start)))
 		w.setFailing(nil)
 		s.release()
-		if s, err = nil, sleep(ctx, interval-time.Since(start)); err != nil {
+		s, err = nil, sleep(ctx, interval-time.Since(start))
+		if err != nil {
 			return err
 		}
 		if s, err = w.d.await(ctx, func(s *snapshot) (bool, error) {

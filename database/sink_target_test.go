@@ -138,7 +138,8 @@ func TestNoticeOfColumnsReadAsText(t *testing.T) {
 		c := newTestServer(t, withTargets).connect()
 		c.exec("CREATE TABLE t WITH (" + options + ")")
 		c.noticed("their own types: other (" + other[:4] + ")")
-		if c.want("SELECT * FROM t"); c.notices != nil {
+		c.want("SELECT * FROM t")
+		if c.notices != nil {
 			t.Errorf("a query repeats the notice: %q", c.notices)
 		}
 	})

@@ -50,7 +50,8 @@ func (w *worker) ingest() error {
 		// Somebody waits for a source that has never worked, and should not wait for retries.
 		for _, o := range membersOf(w.d.catalog(), w.name) {
 			if failed := w.clientError(err); !o.Ready {
-				if failures[o.ID] = failed; len(members) > 1 {
+				failures[o.ID] = failed
+				if len(members) > 1 {
 					failed.Message += fmt.Sprintf(" (%d sources share this connection; weir_catalog.objects shows whether another one is the cause)", len(members))
 				}
 			}

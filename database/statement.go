@@ -128,7 +128,8 @@ func (s *Statement) with(types []table.Type, args []Argument) (_ parse.Command, 
 func (c *Conn) Describe(ctx context.Context, s *Statement, declared []table.Type) (_ *Description, err error) {
 	defer c.finish(&err, s.text)
 	defer recoverAs(&err)
-	if c.begin(); c.txn.failed && !endsFailure(s.command) {
+	c.begin()
+	if c.txn.failed && !endsFailure(s.command) {
 		return nil, errAborted
 	}
 	d, err := c.describe(ctx, s, declared)

@@ -147,7 +147,8 @@ func (r *tableReader) Read(into *operator.Records[table.Chunk], _ int) (operator
 	if len(r.splits) == 0 {
 		return operator.WaitForWake, nil
 	}
-	if into.Split = r.splits[0].ID; r.scanner == nil {
+	into.Split = r.splits[0].ID
+	if r.scanner == nil {
 		i, err := strconv.Atoi(into.Split)
 		if err != nil {
 			return operator.More, err

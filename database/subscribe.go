@@ -83,7 +83,8 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 			return nil, sub.expired(r.snapshot)
 		}
 	}
-	if sub.unreported = sub.progress; withSnapshot {
+	sub.unreported = sub.progress
+	if withSnapshot {
 		t := &storedTable{snapshot: r.snapshot, catalog: r.catalog, object: o}
 		a := t.plan(nil, nil)
 		sub.snapshot, sub.scanner = r.snapshot.retain(), t.newScanner(&a, a.ranges, zset.All(len(l.Types)), false)

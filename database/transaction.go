@@ -82,10 +82,14 @@ func (s *transactionState) clone() transactionState {
 
 // snapshot returns the snapshot of the next statement, which the caller must release, and the catalog with the transaction's edits.
 func (t *transaction) snapshot() (s *snapshot, _ *metadata.Catalog, err error) {
-	if t.used = true; t.pinned != nil {
+	t.used = true
+	if t.pinned != nil {
 		s = t.pinned.retain()
-	} else if s = t.d.acquire(); t.explicit && t.readOnly || t.isolation != readCommitted {
-		t.pinned = s.retain()
+	} else {
+		s = t.d.acquire()
+		if t.explicit && t.readOnly || t.isolation != readCommitted {
+			t.pinned = s.retain()
+		}
 	}
 	if t.base != s.catalog {
 		t.base, t.catalog, t.applied = s.catalog, s.catalog, 0
@@ -170,7 +174,8 @@ func (t *transaction) write(s *snapshot, o *metadata.Object, c *zset.Changes) er
 	if c.Empty() {
 		return nil
 	}
-	if t.expectStorage(o); t.writes == nil {
+	t.expectStorage(o)
+	if t.writes == nil {
 		t.writes = map[metadata.ID]*pending{}
 	}
 	p := t.writes[o.ID]
@@ -179,11 +184,13 @@ func (t *transaction) write(s *snapshot, o *metadata.Object, c *zset.Changes) er
 		t.writes[o.ID] = p
 		remember(&t.checked, o.ID, s.epoch)
 	}
-	if p.columns = len(o.Columns); c.Entries <= smallChanges && len(p.large) == 0 {
+	p.columns = len(o.Columns)
+	if c.Entries <= smallChanges && len(p.large) == 0 {
 		defer c.Close()
 		return t.index(s, o, p, c)
 	}
-	if t.owned, p.large = append(t.owned, c), append(p.large, c); c.Duplicate != nil {
+	t.owned, p.large = append(t.owned, c), append(p.large, c)
+	if c.Duplicate != nil {
 		return describeViolation(&zset.Violation{Entry: *c.Duplicate}, o, &o.Version)
 	}
 	return t.reserve(0)
@@ -223,7 +230,8 @@ func (t *transaction) lock(ctx context.Context, table metadata.ID, mode lockMode
 	} else if t.locked == nil {
 		t.locked = map[metadata.ID]lockMode{}
 	}
-	if t.locked[table] = mode; mode == insertLock {
+	t.locked[table] = mode
+	if mode == insertLock {
 		return nil
 	}
 	latest := t.d.acquire()
@@ -253,7 +261,8 @@ func (t *transaction) commit(ctx context.Context) error {
 	}
 	if t.base == nil { // The catalog may have edits that were rolled back to a savepoint.
 		s, _, err := t.snapshot()
-		if s.release(); err != nil {
+		s.release()
+		if err != nil {
 			t.close()
 			return err
 		}
@@ -354,7 +363,8 @@ func (e *epoch) claim(table metadata.ID, l *zset.Layout, changes *zset.Changes) 
 	keys := map[string]bool{}
 	return keys, changes.Each(func(entry zset.Entry) error {
 		key := string(l.AppendStoredKey(nil, entry))
-		if keys[key] = true; earlier[key] {
+		keys[key] = true
+		if earlier[key] {
 			return errNextEpoch
 		}
 		return nil

@@ -183,7 +183,8 @@ func newChangeRows(c *zset.Changes, types []table.Type, weighted bool) *changeRo
 
 func (r *changeRows) Next(context.Context) (*table.Chunk, error) {
 	block, err := r.changes.Block(r.block)
-	if r.block++; block == "" || err != nil {
+	r.block++
+	if block == "" || err != nil {
 		return nil, err
 	}
 	var weights table.Vector

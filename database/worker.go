@@ -100,7 +100,8 @@ func (d *database) reconcile(c *metadata.Catalog) {
 		}
 		w.cancel()
 		delete(d.followers, w.version.Storage)
-		if delete(d.mu.workers, name); ok {
+		delete(d.mu.workers, name)
+		if ok {
 			d.startLocked(spec, w.done, (*worker).run)
 			continue
 		}
@@ -160,7 +161,8 @@ func (w *worker) retry(attempt func() error) {
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, maxBackoff) {
 		began := time.Now()
 		err := attempt()
-		if w.d.checkFenced(err); err == nil || w.ctx.Err() != nil {
+		w.d.checkFenced(err)
+		if err == nil || w.ctx.Err() != nil {
 			return
 		}
 		if w.failing.Load() == nil { // It has worked in the meantime.

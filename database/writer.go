@@ -26,7 +26,8 @@ type writer struct {
 
 func (r *resolver) newWriter(ctx context.Context, o *metadata.Object, s *parse.Modify) (w *writer, err error) {
 	w = &writer{r: r, table: o, layout: layoutOf(o, &o.Version)}
-	if w.buffer = zset.NewBuffer(w.layout, r.d.dir); s.Returning == nil {
+	w.buffer = zset.NewBuffer(w.layout, r.d.dir)
+	if s.Returning == nil {
 		return w, nil
 	}
 	if w.returning, err = r.compileRow(ctx, returningQuery(s), "RETURNING"); err != nil {
@@ -52,7 +53,8 @@ func (w *writer) add(ctx context.Context, c *table.Chunk, weight int64) error {
 
 // affected counts the selected rows of a chunk, and computes their RETURNING clause.
 func (w *writer) affected(ctx context.Context, c *table.Chunk) error {
-	if w.count += int64(c.Len()); w.returning == nil || c.Len() == 0 {
+	w.count += int64(c.Len())
+	if w.returning == nil || c.Len() == 0 {
 		return nil
 	}
 	returned, err := w.returning.run(c)

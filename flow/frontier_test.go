@@ -236,7 +236,8 @@ func TestFrontierKnowsNoOrder(t *testing.T) {
 				steps = append(steps, i)
 				reached = max(reached, flow.Time(at))
 			}
-			if steps = append(steps, i); !in.idle {
+			steps = append(steps, i)
+			if !in.idle {
 				least = min(least, reached)
 			}
 			greatest = max(greatest, reached)

@@ -124,7 +124,8 @@ func prefix(o *Operator) string {
 				}
 				b.WriteRune(r)
 				hyphen = false
-				if n++; n == maxPrefixPart {
+				n++
+				if n == maxPrefixPart {
 					break
 				}
 			} else {

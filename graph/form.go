@@ -57,7 +57,8 @@ func (w *formWalk) run() error {
 			isKey = top.isMap && top.left%2 == 0
 			top.left--
 		}
-		if values++; values > maxFormValues {
+		values++
+		if values > maxFormValues {
 			return fmt.Errorf("more than %d values", maxFormValues)
 		}
 		if err := w.value(isKey); err != nil {

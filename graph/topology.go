@@ -73,7 +73,8 @@ func (t *topology) sort() {
 		i := free.pop()
 		t.order = append(t.order, i)
 		for _, e := range t.out[i] {
-			if waiting[e.to]--; waiting[e.to] == 0 {
+			waiting[e.to]--
+			if waiting[e.to] == 0 {
 				free.push(e.to)
 			}
 		}

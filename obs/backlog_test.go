@@ -52,7 +52,8 @@ func TestBacklogIsMeasuredOnDemand(t *testing.T) {
 		delay.Store(int64(time.Hour))
 		read("a measurement hangs", backlogInterval, backlogWait, 7, 60)
 		began := time.Now()
-		if stop(); time.Since(began) != 0 {
+		stop()
+		if time.Since(began) != 0 {
 			t.Errorf("stop took %v", time.Since(began))
 		}
 		read("a closed reader has no backlog", time.Minute, 0, 7, 0)

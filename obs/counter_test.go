@@ -47,7 +47,8 @@ func TestCountersAreBounded(t *testing.T) {
 	}
 	for _, name := range []string{"", "1st", "a b", "a\n", "\xff", RejectedCounter, strings.Repeat("a", 65)} {
 		var s Counters
-		if s.Get(name); s.Err() == nil {
+		s.Get(name)
+		if s.Err() == nil {
 			t.Errorf("the name %q is accepted", name)
 		}
 	}

@@ -376,7 +376,8 @@ func (s *source) pulled(st Status, worked bool) Pulled {
 func (s *source) merge() {
 	least, greatest, any := flow.MaxTime, flow.MinTime, false
 	for _, sp := range s.splits {
-		if greatest = max(greatest, sp.splitWatermark()); !sp.idle {
+		greatest = max(greatest, sp.splitWatermark())
+		if !sp.idle {
 			least, any = min(least, sp.splitWatermark()), true
 		}
 	}

@@ -43,7 +43,8 @@ func (s *source) idle(now flow.Time, p *Pulled) bool {
 		empty, has := s.empty, sp.paused || queue != nil && queue.Queued(sp.id)
 		if fetch != nil && !has {
 			unseen, ok := fetch.Empty(sp.id)
-			if has = !ok; unseen >= 0 {
+			has = !ok
+			if unseen >= 0 {
 				empty = now.Add(-unseen)
 			}
 		}

@@ -39,7 +39,8 @@ func TestForgottenWake(t *testing.T) {
 				t.Fatalf("%+v, and not to be asked at %d", p, until)
 			}
 			src.runsSource["a"] = append(src.runsSource["a"], 2)
-			if task.now += 10_000_000; wakes {
+			task.now += 10_000_000
+			if wakes {
 				wake()
 			}
 			if p = pull(t, op); !p.Worked {

@@ -69,7 +69,8 @@ func stateOptions[V any](opts []StateOption) (o state.Options[V], err error) {
 	for _, opt := range opts {
 		switch opt := opt.(type) {
 		case ttlOption:
-			if ttls++; ttls > 1 {
+			ttls++
+			if ttls > 1 {
 				err = errors.Join(err, errors.New("two options set its TTL; remove one"))
 			}
 			if opt.After == 0 {

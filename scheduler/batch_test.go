@@ -55,7 +55,8 @@ func TestBatchCommitFails(t *testing.T) {
 			v, failures := newVault(), tc.commits
 			v.fail, v.lost = tc.fail, tc.lost
 			c, s := inBatch(t, v, func(context.Context, flow.Epoch) error {
-				if failures--; failures >= 0 {
+				failures--
+				if failures >= 0 {
 					return retryable("no route")
 				}
 				return nil

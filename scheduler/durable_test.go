@@ -203,7 +203,8 @@ func TestRestartsAfterFailuresAtEachStep(t *testing.T) {
 			v := newVault()
 			n := 0
 			c := keeping(t, v, setup{discover: all("a"), commit: func(context.Context, flow.Epoch) error {
-				if n++; n <= failures {
+				n++
+				if n <= failures {
 					return retryable("no route")
 				}
 				return nil

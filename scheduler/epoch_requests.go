@@ -245,7 +245,8 @@ func (s *Scheduler) savepointAborted(a checkpoint.Abort) {
 	}
 	again := false
 	s.answer(a.Barrier.Epoch, func(w *savepointRequest) (done bool) {
-		if w.tries++; w.tries < savepointTries {
+		w.tries++
+		if w.tries < savepointTries {
 			again = true
 			return false
 		}

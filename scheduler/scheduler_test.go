@@ -115,7 +115,8 @@ func (c *crew) NoMoreSplits(m *api.NoMoreSplits) {
 		return
 	}
 	c.state(api.Drained, nil, m.Task)
-	if c.noMore++; c.noMore == len(c.source) {
+	c.noMore++
+	if c.noMore == len(c.source) {
 		c.state(api.Drained, nil, c.tasks...)
 	}
 }

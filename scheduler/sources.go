@@ -275,7 +275,8 @@ func (src *source) roused(subtask int) {
 	if !src.rousing[subtask] {
 		return
 	}
-	if delete(src.rousing, subtask); len(src.rousing) == 0 {
+	delete(src.rousing, subtask)
+	if len(src.rousing) == 0 {
 		src.do(src.assigner.Release())
 	}
 }

@@ -133,7 +133,8 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 	sides := []graph.Output{sideOutput[BadRecord]("dead-letter")}
 	anyOrder := info.Assign == operator.AssignOnDemand && !w.inOrder
 	if w.s.Generator != nil && !info.Unbounded && anyOrder {
-		if w.s.AtEnd, w.s.AlignGroup = true, ""; !w.s.BySplit {
+		w.s.AtEnd, w.s.AlignGroup = true, ""
+		if !w.s.BySplit {
 			w.s.Generator = nil
 		}
 		attrs = append(slices.Clip(attrs), graph.Attr{Key: "watermark", Value: "at the end"})

@@ -91,7 +91,8 @@ func (p *Pipeline) unboundedSource(edges []graph.Edge, visited map[*graph.Operat
 		if o == nil || visited[o] {
 			continue
 		}
-		if visited[o] = true; o.Unbounded {
+		visited[o] = true
+		if o.Unbounded {
 			return o
 		}
 		for _, in := range o.Inputs {

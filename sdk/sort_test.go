@@ -54,7 +54,8 @@ func checkKeyOrder[K sdk.Sortable](t *testing.T, values ...K) {
 		t.Fatal(err)
 	}
 	reversed := descending.Results()
-	if slices.Reverse(reversed); !slices.Equal(ascending.Results(), want) || !slices.Equal(reversed, want) {
+	slices.Reverse(reversed)
+	if !slices.Equal(ascending.Results(), want) || !slices.Equal(reversed, want) {
 		t.Errorf("%T keys: ascending %v, descending and reversed %v", values[0], ascending.Results(), reversed)
 	}
 }
@@ -155,7 +156,8 @@ func TestSortIsExactAcrossRestarts(t *testing.T) {
 				Durable: run.Durable{State: dir, Backend: backend},
 				OnEpoch: func(run.EpochStats) {
 					if read.Load() > 1000 && checkpoints.Add(1) == 2 {
-						if close(interrupted); how == "crash" {
+						close(interrupted)
+						if how == "crash" {
 							cancel()
 						}
 					}

@@ -258,13 +258,16 @@ func TestBatchBytes(t *testing.T) {
 				}
 			}
 		}
-		if size(1000, 50); p.largest != 10 {
+		size(1000, 50)
+		if p.largest != 10 {
 			t.Errorf("%s: %d records of 1000 bytes in batches of 10000", name, p.largest)
 		}
-		if size(1_000_000, 50); p.largest != 1 && p.batches < 40 {
+		size(1_000_000, 50)
+		if p.largest != 1 && p.batches < 40 {
 			t.Errorf("%s: %d batches of up to %d", name, p.batches, p.largest)
 		}
-		if size(20, 500); p.largest != 100 {
+		size(20, 500)
+		if p.largest != 100 {
 			t.Errorf("%s: small records do not fill batches again: %d", name, p.largest)
 		}
 	}

@@ -199,7 +199,8 @@ func TestPagedMaps(t *testing.T) {
 				if ok := m.Delete(hash(k), k, u); ok != had {
 					rt.Fatalf("Delete(%q, %q) is %v", k, u, ok)
 				}
-				if delete(want[k], u); len(want[k]) == 0 {
+				delete(want[k], u)
+				if len(want[k]) == 0 {
 					delete(want, k)
 				}
 			case "each":

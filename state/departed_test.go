@@ -120,7 +120,8 @@ func TestEvictionLeavesNoLongRuns(t *testing.T) {
 	p.Mount(Mount{Disk: d, MaxParallelism: 4, KeyGroups: flow.KeyGroupRange{End: 4}})
 	longest := 0
 	for k := range keys {
-		if c.Put(hash(k), k, struct{}{}, k); p.t.n < cached {
+		c.Put(hash(k), k, struct{}{}, k)
+		if p.t.n < cached {
 			continue
 		}
 		for _, s := range p.t.dir {

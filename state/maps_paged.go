@@ -244,7 +244,8 @@ func (p *mapPages) set(h flow.Hash, k, u, v unsafe.Pointer, s *pagedMap, i int) 
 		i = p.add(s, u, v, p.cur|used, false)
 		p.counts.add(h, 1)
 		own, _ := p.entry(s, i)
-		if p.dirtied.push(s, own); p.dirtied.len()%64 == 1 { // Else entries would count as nothing until some go to the disk.
+		p.dirtied.push(s, own)
+		if p.dirtied.len()%64 == 1 { // Else entries would count as nothing until some go to the disk.
 			p.sample(u, v)
 		}
 		return

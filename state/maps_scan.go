@@ -93,7 +93,8 @@ func (p *mapPages) each(h flow.Hash, k unsafe.Pointer, f func(u, v unsafe.Pointe
 			if s.marks[i]&gone != 0 {
 				continue
 			}
-			if p.lend(s, i); !f(p.entry(s, i)) {
+			p.lend(s, i)
+			if !f(p.entry(s, i)) {
 				return
 			}
 		}

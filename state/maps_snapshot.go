@@ -90,7 +90,8 @@ func (l *mapsLoader) Load(g flow.KeyGroup, key, value []byte) error {
 		return err
 	}
 	before := l.m.Entries()
-	if l.m.put(h, k, u, v); l.m.Entries() == before {
+	l.m.put(h, k, u, v)
+	if l.m.Entries() == before {
 		return l.f.twice()
 	}
 	return nil

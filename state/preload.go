@@ -36,7 +36,8 @@ func (s *preloadScan) next(m *Mount, n int, load func(g flow.KeyGroup, key, valu
 		g, from, left := m.KeyGroups.First+flow.KeyGroup(s.group), s.from, min(n, chunk)
 		s.from, n = nil, n-left
 		m.Disk.Scan(g, nil, from, func(key, value []byte) bool {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				s.from = bytes.Clone(key)
 				return false
 			}

@@ -98,7 +98,8 @@ func (l *Lookup) Run() (err error) {
 	defer caught(l.f.desc, &err)
 	for i := range l.hashes {
 		e := l.f.shape.At(l.asked, i)
-		if l.of.lookUp(l, i, e, l.f.shape.nameOf(e)); l.err != nil {
+		l.of.lookUp(l, i, e, l.f.shape.nameOf(e))
+		if l.err != nil {
 			return l.err
 		}
 	}

@@ -14,7 +14,8 @@ func (t *table) empty(again bool, f func(h flow.Hash, e unsafe.Pointer)) {
 		return
 	}
 	t.each(func(h flow.Hash, e unsafe.Pointer) bool { f(h, e); return true })
-	if t.n, again = 0, again && 8*t.n > t.slots(); !again {
+	t.n, again = 0, again && 8*t.n > t.slots()
+	if !again {
 		t.restart()
 		return
 	}

@@ -67,7 +67,8 @@ func (t *table) fetchTags(i int, hashes []flow.Hash, mixed uint64) {
 		p := uint64(h) ^ mixed
 		s := t.dir[p>>1>>(t.shift&63)]
 		at[n] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.tags)), p&s.mask)
-		if n++; t.pages != nil {
+		n++
+		if t.pages != nil {
 			at[n] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.marks)), p&s.mask)
 			n++
 		}

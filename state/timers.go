@@ -260,7 +260,8 @@ func (t *timers) delete(h flow.Hash, k, n unsafe.Pointer, at flow.Time) bool {
 	}
 	i := *p
 	t.known.remove(h, k, t.idOf(n, at))
-	if t.unlink(i); t.lists[t.timer(i).list].head == none {
+	t.unlink(i)
+	if t.lists[t.timer(i).list].head == none {
 		t.empty++
 	}
 	t.release(i)

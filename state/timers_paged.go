@@ -147,7 +147,8 @@ func (t *timers) readOn(i int) {
 	e := t.slot.Make(1)
 	k, ns := unsafe.Add(e, t.keyAt), unsafe.Add(e, t.nameAt)
 	p.Disk.Scan(g, nil, c.key, func(key, _ []byte) bool {
-		if n++; n > p.chunk {
+		n++
+		if n > p.chunk {
 			c.at, c.key = timeOf(key), append(c.key[:0], key...)
 			more = true
 			return false
@@ -286,7 +287,8 @@ func (t *timers) takeBack(h flow.Hash, k, n unsafe.Pointer, at flow.Time, p *uin
 	if t.p.marks[i]&gone != 0 {
 		return false
 	}
-	if t.unlink(i); t.lists[t.timer(i).list].head == none {
+	t.unlink(i)
+	if t.lists[t.timer(i).list].head == none {
 		t.empty++
 	}
 	if t.strike(i) {

@@ -34,7 +34,8 @@ func (s *Sweepers) Add(r Resident) {
 // Step sweeps part of one state, and reports whether more work is ready.
 func (s *Sweepers) Step() (more bool) {
 	for range s.list {
-		if s.turn++; s.turn >= len(s.list) {
+		s.turn++
+		if s.turn >= len(s.list) {
 			s.turn = 0
 		}
 		if s.list[s.turn].Sweep(sweepPiece) {
@@ -113,7 +114,8 @@ func (s *sweeping) through(n int, now, most flow.Time, t swept) (done bool) {
 	s.keys, s.ends = s.keys[:0], s.ends[:0]
 	from := s.from
 	s.disk.Scan(s.group, nil, from, func(key, value []byte) bool {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			s.from = append(s.from[:0:0], key...)
 			done = false
 			return false

@@ -43,7 +43,8 @@ func TestBackupPinsFiles(t *testing.T) {
 			r.write(p, "too late")
 			r.must(errors.Join(r.Delete(ctx, r.Streams()[0]), r.Maintain(ctx), r.offload(ctx)))
 		})))))
-		if r.must(r.offload(ctx)); len(r.bucket().objects) > 0 || len(r.files()) != 2 {
+		r.must(r.offload(ctx))
+		if len(r.bucket().objects) > 0 || len(r.files()) != 2 {
 			r.t.Errorf("%d objects and %d files remain after the backup", len(r.bucket().objects), len(r.files()))
 		}
 		r.options.Bucket = nil

@@ -52,7 +52,8 @@ func (l *Log) Compact(ctx context.Context) (err error) {
 		if failure == nil {
 			continue
 		}
-		if c.out.release(); !errors.Is(failure, ErrNotFound) && !errors.Is(failure, ErrOutOfRange) { // the records were deleted meanwhile
+		c.out.release()
+		if !errors.Is(failure, ErrNotFound) && !errors.Is(failure, ErrOutOfRange) { // the records were deleted meanwhile
 			plan.partition.compactionFailed, err = time.Now(), cmp.Or(err, fmt.Errorf("compacting %s: %w", plan.name, failure))
 		}
 	}
@@ -132,7 +133,8 @@ func (p *compactionPass) index(ctx context.Context) (full bool, err error) {
 			return errStop
 		}
 		tombstones, err := p.keys.add(&p.rewriter.Decoder, b)
-		if p.tombstones, latest = p.tombstones || tombstones, at.appendTime; err == nil && p.out.full() {
+		p.tombstones, latest = p.tombstones || tombstones, at.appendTime
+		if err == nil && p.out.full() {
 			err = p.out.commit(ctx) // the output for other partitions, which blocks maintenance
 		}
 		return err
@@ -154,7 +156,8 @@ func (p *compactionPass) rewrite(ctx context.Context) error {
 		step := compactionStep{Partition: p.partition.id, Range: rewrittenRange{Start: done.Start, End: done.End}, Horizon: p.horizon,
 			Purged: min(done.End, p.dirty.End)}
 		if next = done.End; next >= p.dirty.End && p.byKey {
-			if step.Clean, step.Expired = p.dirty.End, p.expired; p.tombstones {
+			step.Clean, step.Expired = p.dirty.End, p.expired
+			if p.tombstones {
 				step.TombstonesTime = -1
 			}
 		}
@@ -183,7 +186,8 @@ func (p *compactionPass) rewriteSpans(ctx context.Context, from int64) (done Ran
 		for i := 0; i < x.len() && err == nil; i++ {
 			err = p.rewriteBatch(ctx, s.file, x.at(i), done.Start)
 		}
-		if done.End = s.End; err != nil {
+		done.End = s.End
+		if err != nil {
 			return done, err
 		}
 	}

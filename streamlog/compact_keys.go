@@ -93,9 +93,11 @@ func (x *keyIndex) add(d *batch.Decoder, b batch.Batch) (tombstones bool, err er
 	x.reserve(x.keys + int(b.Count()))
 	err = d.Records(b, func(r batch.Record) {
 		delta := uint32(r.Offset - x.base)
-		if x.latest[delta/64] |= 1 << (delta % 64); r.Key != nil {
+		x.latest[delta/64] |= 1 << (delta % 64)
+		if r.Key != nil {
 			tombstones = tombstones || r.Value == nil
-			if x.stage(r.Key, delta); len(x.staged) == batch.FilterWidth {
+			x.stage(r.Key, delta)
+			if len(x.staged) == batch.FilterWidth {
 				x.insertStaged()
 			}
 		}

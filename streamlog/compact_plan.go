@@ -107,7 +107,8 @@ func (s *state) planCompaction(p *partition, now int64, purge bool) (plan compac
 	plan = compactionPlan{name: Partition{st.Name, p.id.Index}, partition: p, start: p.Start}
 	if aborted := p.txns.Aborted; purge {
 		end := min(sealedEnd, aborted[len(aborted)-1].Last+1)
-		if plan.sealFirst = end <= aborted[0].Last; aborted[0].Last < p.stable() {
+		plan.sealFirst = end <= aborted[0].Last
+		if aborted[0].Last < p.stable() {
 			plan.start, plan.dirty = aborted[0].Stable, Range{end, end}
 			return plan, true
 		}
@@ -139,7 +140,8 @@ func (s *state) isDirty(p *partition, policy policy, horizon, now int64) (due, i
 				break
 			}
 		}
-		if total += sp.bytesFrom(p.Start); sp.End > clean {
+		total += sp.bytesFrom(p.Start)
+		if sp.End > clean {
 			dirty, oldest = dirty+max(sp.bytesFrom(clean), 1), min(oldest, sp.FirstAppend)
 		}
 	}

@@ -57,7 +57,8 @@ func (w *compactionWriter) add(b batch.Batch, at location) error {
 			return err
 		}
 	}
-	if at.offset, at.count = w.removed.offset, int32(at.end()-w.removed.offset); b == nil {
+	at.offset, at.count = w.removed.offset, int32(at.end()-w.removed.offset)
+	if b == nil {
 		w.removed = at
 		return nil
 	}
@@ -67,7 +68,8 @@ func (w *compactionWriter) add(b batch.Batch, at location) error {
 }
 
 func (w *compactionWriter) coverRemoved() error {
-	if w.removed.maxTimestamp = noTimestamp; w.removed.count == 0 {
+	w.removed.maxTimestamp = noTimestamp
+	if w.removed.count == 0 {
 		return nil
 	}
 	return w.add(batch.AppendEmpty(nil, w.removed.offset, w.removed.count), w.removed)

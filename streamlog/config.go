@@ -151,7 +151,8 @@ func (c Config) policy() policy {
 		compacts: c.HasPolicy("compact"), minCompactionLag: integer("min.compaction.lag.ms"), maxCompactionLag: integer("max.compaction.lag.ms"),
 		tombstoneMillis: integer("delete.retention.ms"), segmentBytes: integer("segment.bytes"), segmentMillis: integer("segment.ms"),
 	}
-	if p.dirtyRatio, _ = strconv.ParseFloat(c.Get("min.cleanable.dirty.ratio"), 64); !c.HasPolicy("delete") {
+	p.dirtyRatio, _ = strconv.ParseFloat(c.Get("min.cleanable.dirty.ratio"), 64)
+	if !c.HasPolicy("delete") {
 		p.retentionMillis, p.retentionBytes = -1, -1
 	}
 	return p

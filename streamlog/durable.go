@@ -33,7 +33,8 @@ func (l *Log) recordDurable() {
 	l.durable.Lock()
 	defer l.durable.Unlock()
 	var p durablePosition
-	if l.inspect(func(s *state) { p = durablePosition{s.active.Name, s.active.Size} }); p == l.durable.recorded || l.Redundant() {
+	l.inspect(func(s *state) { p = durablePosition{s.active.Name, s.active.Size} })
+	if p == l.durable.recorded || l.Redundant() {
 		return
 	}
 	if err := journal.WriteFile(l.dir, durableFile, &journal.Entry{Metadata: p.encode()}); err != nil {

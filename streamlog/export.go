@@ -75,7 +75,8 @@ func (l *Log) Redefined() (changed <-chan struct{}) {
 }
 
 func (s *state) countDefinition() {
-	if s.definitions++; s.redefined != nil {
+	s.definitions++
+	if s.redefined != nil {
 		close(s.redefined)
 		s.redefined = nil
 	}

@@ -66,7 +66,8 @@ func (r *rig) open() (err error) {
 }
 
 func (r *rig) close() {
-	if r.hook.Store(nil); r.Log != nil {
+	r.hook.Store(nil)
+	if r.Log != nil {
 		r.must(r.Close())
 		r.Log = nil
 	}
@@ -333,7 +334,8 @@ func TestRetention(t *testing.T) {
 		r.must(r.Maintain(t.Context()))
 		r.expect(byAge, 100)
 		before := r.Stats()
-		if r.must(r.Maintain(t.Context())); r.Stats() != before {
+		r.must(r.Maintain(t.Context()))
+		if r.Stats() != before {
 			t.Errorf("an idle log has written: %+v, and then %+v", before, r.Stats())
 		}
 	})
@@ -417,7 +419,8 @@ func TestRewriteNeedsFreeSpace(t *testing.T) {
 	r.must(r.DeleteRecords(t.Context(), map[Partition]int64{p: 7}))
 	for _, free := range []uint64{4000, 8000} {
 		r.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: free})
-		if r.must(r.Maintain(t.Context())); (r.Stats().RewrittenBytes > 0) != (free == 8000) {
+		r.must(r.Maintain(t.Context()))
+		if (r.Stats().RewrittenBytes > 0) != (free == 8000) {
 			t.Errorf("with %d bytes free: %+v", free, r.Stats())
 		}
 	}

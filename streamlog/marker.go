@@ -87,7 +87,8 @@ func (s *state) publish(c *publication, changed func(*partition)) {
 		}
 		cuts = cuts[max(len(cuts)-min(maxCuts, sharedCuts/(s.markers+1)), 0):]
 		s.markers -= len(st.markers)
-		if st.markers[change.Sink] = (storedMarker{change.Marker, cuts}); change.Marker.Run == "" {
+		st.markers[change.Sink] = (storedMarker{change.Marker, cuts})
+		if change.Marker.Run == "" {
 			delete(st.markers, change.Sink)
 		}
 		s.markers += len(st.markers)

@@ -156,10 +156,12 @@ func (m *model) withFault(action func()) {
 	inject := func() error {
 		m.faults.Lock()
 		defer m.faults.Unlock()
-		if untilCrash--; untilCrash == -1 {
+		untilCrash--
+		if untilCrash == -1 {
 			m.crashed, m.crashedBucket = m.disk.CrashClone(loss), m.bucket().clone()
 		}
-		if untilError--; untilError == -1 {
+		untilError--
+		if untilError == -1 {
 			return syscall.EIO
 		}
 		return nil
@@ -170,7 +172,8 @@ func (m *model) withFault(action func()) {
 	time.Sleep(time.Second) // for a retry
 	synctest.Wait()
 	m.bucket().hook.Store(nil)
-	if m.hook.Store(nil); untilError < 0 {
+	m.hook.Store(nil)
+	if untilError < 0 {
 		m.covered["I/O error"]++
 	}
 	if m.crashed == nil {
@@ -227,7 +230,8 @@ func (m *model) commitJob() {
 		acknowledged = err == nil && m.crashed == nil
 	})
 	if stored := m.marker("a").Checkpoint == checkpoint; !acknowledged {
-		if m.covered[fmt.Sprint("interrupted transaction was stored: ", stored)]++; !stored {
+		m.covered[fmt.Sprint("interrupted transaction was stored: ", stored)]++
+		if !stored {
 			m.must(m.transact(checkpoint, batches))
 		}
 	}

@@ -35,7 +35,8 @@ func TestSimulation(t *testing.T) {
 			})
 		})
 	}
-	if t.Log(covered); covered["settled"] > 100 && len(covered) != 11 {
+	t.Log(covered)
+	if covered["settled"] > 100 && len(covered) != 11 {
 		t.Errorf("some situations never arose: %v", covered)
 	}
 }
@@ -56,7 +57,8 @@ func keyedOf(r batch.Record) keyed { return keyed{r.Offset, string(r.Key), strin
 // fold applies records to a table.
 func fold(table map[string]string, records []keyed) map[string]string {
 	for _, r := range records {
-		if table[r.key] = r.value; r.value == "" {
+		table[r.key] = r.value
+		if r.value == "" {
 			delete(table, r.key)
 		}
 	}
@@ -165,7 +167,8 @@ func (m *txnModel) step() {
 	case n < 49:
 		st, _ := m.Stream(p.name.Stream)
 		v, err := m.Version(ctx, st, AsOf{})
-		if m.must(err); len(v.Splits[p.name.Index]) > 0 {
+		m.must(err)
+		if len(v.Splits[p.name.Index]) > 0 {
 			p.pinned = v.Splits[p.name.Index][0].End
 		}
 	default:
@@ -204,7 +207,8 @@ func (m *txnModel) append(by modelProducer, to Partition, records ...batch.Recor
 func (m *txnModel) produce(by *modelProducer, p *txnPartition) {
 	records := make([]batch.Record, 1+m.random.IntN(4))
 	for i := range records {
-		if records[i].Key = []byte{'a' + byte(m.random.IntN(7))}; m.random.IntN(4) > 0 {
+		records[i].Key = []byte{'a' + byte(m.random.IntN(7))}
+		if m.random.IntN(4) > 0 {
 			records[i].Value = fmt.Appendf(nil, "%-*d", 1<<m.random.IntN(9), m.random.Uint32())
 		}
 	}
@@ -243,14 +247,16 @@ func (m *txnModel) restart(by *modelProducer) {
 // decided records an outcome, and checks that a delayed write of the transaction is rejected.
 func (m *txnModel) decided(by *modelProducer, outcome TxnState, next ProducerEpoch) {
 	if by.open != nil {
-		if *by.open = outcome; outcome == TxnCommitted {
+		*by.open = outcome
+		if outcome == TxnCommitted {
 			maps.Copy(m.offsets, by.offsets)
 		}
 	}
 	if _, err := m.append(*by, m.pick().name, batch.Record{Key: []byte("late")}); err == nil {
 		m.violation("a write was accepted after the end of its transaction")
 	}
-	if by.open, by.offsets = nil, nil; next != by.ProducerEpoch {
+	by.open, by.offsets = nil, nil
+	if next != by.ProducerEpoch {
 		by.ProducerEpoch, by.sequences = next, map[Partition]int32{}
 	}
 }
@@ -265,8 +271,11 @@ func (m *txnModel) wait() {
 	for _, by := range m.producers {
 		if by.open == nil {
 			continue
-		} else if m.covered["timeout"]++; m.AddToTxn(m.t.Context(), by.TxnProducer, nil) == nil {
-			m.violation("a transaction has continued after its timeout")
+		} else {
+			m.covered["timeout"]++
+			if m.AddToTxn(m.t.Context(), by.TxnProducer, nil) == nil {
+				m.violation("a transaction has continued after its timeout")
+			}
 		}
 		next, err := m.InitProducer(m.t.Context(), by.TxnProducer, modelTxnTimeout)
 		m.must(err)
@@ -316,7 +325,8 @@ func (m *txnModel) disturbNextRead() {
 	synctest.Wait()
 	countdown := m.random.IntN(8)
 	m.hook.Store(new(func(errorfs.Op) error {
-		if countdown--; countdown < 0 {
+		countdown--
+		if countdown < 0 {
 			m.hook.Store(nil)
 			m.must(errors.Join(m.Compact(m.t.Context()), m.reclaimAll()))
 			m.covered["disturbed read"]++
@@ -330,7 +340,8 @@ func (m *txnModel) check(p *txnPartition) []keyed {
 		m.disturbNextRead()
 	}
 	got, err := m.consume(p.name, m.random.IntN(2) == 0, 1500<<m.random.IntN(4))
-	if m.hook.Store(nil); err != nil {
+	m.hook.Store(nil)
+	if err != nil {
 		m.violation("%s: %v", p.name, err)
 	}
 	want, rest := p.committed(1<<62), got

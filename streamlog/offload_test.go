@@ -147,7 +147,8 @@ func TestOffloadSortsAndKeepsNewest(t *testing.T) {
 			t.Fatalf("reading the tail: %d records, error %v, %d bytes downloaded", len(got), err, b.downloaded)
 		}
 		r.expect(p, 0, want...)
-		if synctest.Wait(); int64(b.downloaded) > stats.BucketBytes/4 {
+		synctest.Wait()
+		if int64(b.downloaded) > stats.BucketBytes/4 {
 			t.Errorf("one of ten partitions needed %d of %d bytes", b.downloaded, stats.BucketBytes)
 		}
 	})
@@ -190,12 +191,14 @@ func TestForgetfulBucket(t *testing.T) {
 				r.expect(p, 0, want...)
 
 				b.hook.Store(nil)
-				if r.must(r.offload(ctx)); len(b.objects) != 1 {
+				r.must(r.offload(ctx))
+				if len(b.objects) != 1 {
 					r.t.Fatalf("the bucket has %d objects", len(b.objects))
 				}
 				intact := b.clone()
 				r.must(damage(ctx))
-				if r.must(r.Maintain(ctx)); r.Stats().CorruptFiles != 1 && name != "flipped" {
+				r.must(r.Maintain(ctx))
+				if r.Stats().CorruptFiles != 1 && name != "flipped" {
 					r.t.Error("scrubbing found nothing")
 				}
 				_, err := r.read(p, 0)
@@ -207,7 +210,8 @@ func TestForgetfulBucket(t *testing.T) {
 				b.objects = intact.objects
 				b.Unlock()
 				r.expect(p, 0, want...)
-				if r.must(r.Maintain(ctx)); r.Stats().CorruptFiles != 0 {
+				r.must(r.Maintain(ctx))
+				if r.Stats().CorruptFiles != 0 {
 					r.t.Error("the restored object still counts as corrupt")
 				}
 			})
@@ -298,7 +302,8 @@ func TestRetentionDuringUpload(t *testing.T) {
 			return errors.Join(r.DeleteRecords(ctx, map[Partition]int64{p: 99}), r.Maintain(ctx))
 		})
 		r.must(r.offload(r.t.Context()))
-		if r.expect(p, 99, want[99]); len(r.bucket().objects) > 0 || r.diskBytes() > 3000 {
+		r.expect(p, 99, want[99])
+		if len(r.bucket().objects) > 0 || r.diskBytes() > 3000 {
 			r.t.Errorf("%d objects and %d bytes on the disk remain", len(r.bucket().objects), r.diskBytes())
 		}
 	})
@@ -337,7 +342,8 @@ func TestDeletionWaitsForRightBucket(t *testing.T) {
 		r.fails(r.offload(ctx), errNoMarker)
 		r.options = original
 		r.cutPower()
-		if r.must(r.offload(ctx)); len(r.bucket().objects) > 0 {
+		r.must(r.offload(ctx))
+		if len(r.bucket().objects) > 0 {
 			r.t.Error("the object remains")
 		}
 	})
@@ -349,7 +355,8 @@ func TestOffloadAfterLostObject(t *testing.T) {
 		clear(r.bucket().objects)
 		r.cutPower()
 		r.write(p, want...)
-		if r.must(errors.Join(r.sealActive(r.t.Context()), r.offload(r.t.Context()))); len(r.bucket().objects) != 1 {
+		r.must(errors.Join(r.sealActive(r.t.Context()), r.offload(r.t.Context())))
+		if len(r.bucket().objects) != 1 {
 			r.t.Error("the new file was not offloaded")
 		}
 	})
@@ -373,14 +380,16 @@ func TestSmallReadsOfManyPartitions(t *testing.T) {
 			_, err := reader.FirstAt(Partition{"s", i}, 0)
 			r.must(err)
 		}
-		if synctest.Wait(); b.downloaded == 0 || b.downloaded > size/5 {
+		synctest.Wait()
+		if b.downloaded == 0 || b.downloaded > size/5 {
 			t.Errorf("the lookups by time downloaded %d of %d bytes", b.downloaded, size)
 		}
 		for n := range int32(25 * 30) {
 			_, _, err := reader.Read(nil, Partition{"s", n % 25}, int64(n/25), 1000)
 			r.must(err)
 		}
-		if synctest.Wait(); b.downloaded > 2*size {
+		synctest.Wait()
+		if b.downloaded > 2*size {
 			t.Errorf("the consumer downloaded %d of %d bytes", b.downloaded, size)
 		}
 	})

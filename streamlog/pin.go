@@ -18,7 +18,8 @@ func (l *Log) pinLocked(f *file) (unpin func()) {
 	return sync.OnceFunc(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.mu.pins[f]--; l.mu.pins[f] == 0 {
+		l.mu.pins[f]--
+		if l.mu.pins[f] == 0 {
 			delete(l.mu.pins, f)
 		}
 	})

@@ -233,7 +233,8 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 	if *c, err = r.newCursor(from); err != nil {
 		return e, err
 	}
-	if c.offset = offset; offset < c.Start || offset > c.End {
+	c.offset = offset
+	if offset < c.Start || offset > c.End {
 		return Extract{Range: c.Range, Stable: c.stable}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)
 	}
 	err = c.each(func(f *file, at location) error {
@@ -247,7 +248,8 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 		}
 		return err
 	})
-	if e.Range, e.Stable = c.Range, c.stable; err != nil && e.Bytes == 0 {
+	e.Range, e.Stable = c.Range, c.stable
+	if err != nil && e.Bytes == 0 {
 		return e, fmt.Errorf("%s: %w", from, err)
 	}
 	return e, nil

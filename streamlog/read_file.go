@@ -59,7 +59,8 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	if err == nil {
 		return nil
 	}
-	if r.Close(); r.log.ctx.Err() != nil {
+	r.Close()
+	if r.log.ctx.Err() != nil {
 		return ErrClosed
 	}
 	name, missing := r.log.path(f.Name), errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoObject)
@@ -110,7 +111,8 @@ func (r *Reader) open(f *file) error {
 		return nil
 	}
 	o := &offloadedFile{reader: r, file: f}
-	if r.log.inspect(func(*state) { o.info = f.fileInfo }); o.info.Object == "" {
+	r.log.inspect(func(*state) { o.info = f.fileInfo })
+	if o.info.Object == "" {
 		return err
 	}
 	if index, err := r.log.store.Open(f.indexName()); err == nil {

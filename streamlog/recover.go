@@ -71,7 +71,8 @@ func (l *Log) recoverFiles() error {
 func (l *Log) replay(name string) error {
 	s := newState(name)
 	w, err := l.store.Resume(name, func(position int64, metadata []byte) error {
-		if l.extent.entries++; position == 0 {
+		l.extent.entries++
+		if position == 0 {
 			l.extent.snapshotSize = int64(journal.HeaderSize + len(metadata))
 		}
 		return s.apply(position, metadata, func(*partition) {})

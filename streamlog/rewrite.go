@@ -108,7 +108,8 @@ func (w *segmentWriter) seal() error {
 	info := fileInfo{Name: w.name, Seal: w.writer.Size()}
 	entry, spans := sealEntry(info.Seal, w.spans)
 	err := errors.Join(w.writer.Append(entry), w.writer.Close())
-	if info.Size, w.writer = w.writer.Size(), nil; err != nil {
+	info.Size, w.writer = w.writer.Size(), nil
+	if err != nil {
 		return err
 	}
 	handle, err := w.log.store.Open(w.name)

@@ -90,7 +90,8 @@ func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewrite
 	// fitting returns the names of the first file, and of those after it that fit within a limit.
 	fitting := func(files []*file, limit int64) (names []string) {
 		for i, f := range files {
-			if limit -= live[f].bytes; limit >= 0 || i == 0 {
+			limit -= live[f].bytes
+			if limit >= 0 || i == 0 {
 				names = append(names, f.Name)
 			}
 		}

@@ -105,7 +105,8 @@ func TestDelayedEndOfTransaction(t *testing.T) {
 				if repeated := r.endTxn(first, outcomes[0]); repeated != second {
 					t.Errorf("a retry got %+v, want %+v", repeated, second)
 				}
-				if r.must(r.putInTxn(second, p, "b=second")); restart {
+				r.must(r.putInTxn(second, p, "b=second"))
+				if restart {
 					r.cutPower()
 				}
 
@@ -119,7 +120,8 @@ func TestDelayedEndOfTransaction(t *testing.T) {
 
 				r.endTxn(second, outcomes[1])
 				r.expectCommitted(p, map[TxnState]string{TxnCommitted: "0:a=first", TxnAborted: "2:b=second"}[outcomes[0]])
-				if r.expectCommitted(other); len(r.Offsets("g")) > 0 {
+				r.expectCommitted(other)
+				if len(r.Offsets("g")) > 0 {
 					t.Errorf("the delayed offsets were committed: %v", r.Offsets("g"))
 				}
 			})
@@ -210,7 +212,8 @@ func TestReplicaReturnsAfterCompaction(t *testing.T) {
 	resign()
 
 	names, err := stale.List("/replicas")
-	if r.must(err); !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".fragment") }) {
+	r.must(err)
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".fragment") }) {
 		t.Fatalf("the stopped replica has only %v", names)
 	}
 	s.start(2, stale.CrashClone(vfs.CrashCloneCfg{}))
@@ -219,7 +222,8 @@ func TestReplicaReturnsAfterCompaction(t *testing.T) {
 	r.expectCommitted(p, "1:kept=old")
 	r.expectCommitted(committed, "0:k=committed")
 	data, _, err := r.NewReader().Read(nil, p, 0, 1<<20)
-	if r.must(err); strings.Contains(string(data), "deleted") || strings.Contains(string(data), "aborted") || r.Stats().OpenTxns > 0 {
+	r.must(err)
+	if strings.Contains(string(data), "deleted") || strings.Contains(string(data), "aborted") || r.Stats().OpenTxns > 0 {
 		t.Errorf("%d transactions are open, and an uncommitted read returns %q", r.Stats().OpenTxns, data)
 	}
 }

@@ -231,7 +231,8 @@ func (s *state) trim(t trim) {
 func (s *state) define(d definition) *stream {
 	st := cmp.Or(s.streams[d.Number], &stream{markers: map[string]storedMarker{}, pins: map[string]versionPin{}})
 	for _, p := range st.partitions {
-		if p.expired = 0; st.Config[IcebergLocation] != d.Config[IcebergLocation] {
+		p.expired = 0
+		if st.Config[IcebergLocation] != d.Config[IcebergLocation] {
 			p.exported = 0
 		}
 	}

@@ -98,7 +98,8 @@ func unreadable(r *rig, about string) (n int) {
 		if !slices.Equal(values(got), storedValues[at:at+len(got)]) || err != nil && !errors.Is(err, ErrCorrupt) {
 			r.t.Fatalf("%s: read %.3q from offset %d, error %v", about, values(got), 2+at, err)
 		}
-		if at += len(got); err != nil {
+		at += len(got)
+		if err != nil {
 			n++
 		}
 	}
@@ -117,7 +118,8 @@ func TestFlippedBits(t *testing.T) {
 			damaged[name] = bytes.Clone(data)
 			damaged[name][i] ^= 1 << (i % 8)
 			if err := r.openFiles(damaged); err != nil {
-				if refused++; name != storedActive || !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
+				refused++
+				if name != storedActive || !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
 					t.Fatalf("byte %d of %s: %v", i, name, err)
 				}
 				if !maps.EqualFunc(r.files(), damaged, bytes.Equal) {
@@ -134,7 +136,8 @@ func TestFlippedBits(t *testing.T) {
 				r.must(r.Maintain(t.Context())) // the failed rewrite is not repeated
 			}
 			n := unreadable(r, name)
-			if reported += n; n > 2 || n > 0 && r.files()[name] == nil {
+			reported += n
+			if n > 2 || n > 0 && r.files()[name] == nil {
 				t.Fatalf("byte %d of %s: %d records are unreadable, or the file was deleted", i, name, n)
 			}
 		}
@@ -154,8 +157,11 @@ func TestMissingFiles(t *testing.T) {
 		if err := r.openFiles(rest); name == storedActive {
 			r.fails(err, ErrCorrupt)
 			continue
-		} else if r.must(err); unreadable(r, name) != 2 {
-			t.Errorf("without %s, the wrong number of records is unreadable", name)
+		} else {
+			r.must(err)
+			if unreadable(r, name) != 2 {
+				t.Errorf("without %s, the wrong number of records is unreadable", name)
+			}
 		}
 		// Putting the file back is a remedy, also after maintenance.
 		r.must(r.Maintain(t.Context()))
@@ -202,7 +208,8 @@ func TestDeletingCorruptRecordsReleasesTheirFile(t *testing.T) {
 	r.must(r.openFiles(files))
 	before := unreadable(r, "the first batch")
 	r.must(errors.Join(r.DeleteRecords(t.Context(), map[Partition]int64{storedPartition: 3}), r.Maintain(t.Context())))
-	if r.expect(storedPartition, 3, storedValues[1:]...); before != 1 || r.Stats().CorruptFiles != 0 {
+	r.expect(storedPartition, 3, storedValues[1:]...)
+	if before != 1 || r.Stats().CorruptFiles != 0 {
 		t.Errorf("%d records were unreadable: %+v", before, r.Stats())
 	}
 }

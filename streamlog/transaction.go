@@ -94,7 +94,8 @@ func (t *Transaction) Add(write int, partition int32, data []byte) error {
 		return fmt.Errorf("%w: a commit may have %d batches; take checkpoints more often", batch.ErrInvalid, maxTransactionBatches)
 	}
 	t.batches = append(t.batches, stagedBatch{int32(write), partition, t.size, uint32(len(b)), maxTimestamp})
-	if t.size += int64(len(b)); t.spool == nil {
+	t.size += int64(len(b))
+	if t.spool == nil {
 		t.buffer = append(t.buffer, b...)
 	} else if _, err := t.spool.WriteAt(b, t.size-int64(len(b))); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)

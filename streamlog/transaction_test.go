@@ -113,7 +113,8 @@ func TestVersions(t *testing.T) {
 		r.expectVersion(AsOf{Checkpoint: 5, Job: "job"}, "[[{0 3}]]")
 		for _, at := range []AsOf{{Checkpoint: 2}, {Checkpoint: 6}, {Checkpoint: 3, Job: "other"}, {Time: first.Time + 60_000}} {
 			_, err := r.Version(t.Context(), r.stream("s"), at)
-			if r.fails(err, ErrConflict); at.Job != "" && !strings.Contains(err.Error(), `a job "other"`) {
+			r.fails(err, ErrConflict)
+			if at.Job != "" && !strings.Contains(err.Error(), `a job "other"`) {
 				t.Errorf("the error does not name the job: %v", err)
 			}
 		}

@@ -105,7 +105,8 @@ func (l *Log) queueTxnLocked(c *txn) {
 		for _, id := range t.Partitions {
 			if p := l.mu.state.partition(id); p != nil {
 				op := p.nextAppend(marker, noTimestamp, c.Status.Since)
-				if op.kind = kindAbort; commit {
+				op.kind = kindAbort
+				if commit {
 					op.kind = kindCommit
 				}
 				l.enqueueLocked(policy{}, p, op, marker)
@@ -162,7 +163,8 @@ func (l *Log) abortExpired() (open bool) {
 		}
 		open = len(l.mu.txns.ongoing) > 0
 	})
-	if slices.Sort(names); names != nil {
+	slices.Sort(names)
+	if names != nil {
 		l.o.Log.Warn("aborting transactions that have exceeded transaction.timeout.ms", "count", len(names), "first", names[0])
 	}
 	return open

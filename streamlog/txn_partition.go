@@ -88,7 +88,8 @@ func (s *state) trackTxn(t *partitionTxns, op appendOp) {
 // forgetAborted drops the aborted transactions that end before an offset, whose records must have been deleted.
 func (s *state) forgetAborted(p *partition, before int64) {
 	rest := p.txns.Aborted.from(before)
-	if s.aborted -= len(p.txns.Aborted) - len(rest); len(rest) == 0 {
+	s.aborted -= len(p.txns.Aborted) - len(rest)
+	if len(rest) == 0 {
 		rest = nil
 	}
 	p.txns.Aborted = rest

@@ -97,7 +97,8 @@ func newTxnTable() *txnTable { return &txnTable{all: map[string]*txn{}, ongoing:
 func (s *txnTable) apply(c *txn) (committed []offsetsChange) {
 	t := s.all[c.Name]
 	if t != nil {
-		if s.bytes -= t.bytes; c.Status.State == TxnCommitted {
+		s.bytes -= t.bytes
+		if c.Status.State == TxnCommitted {
 			committed = t.Offsets
 		}
 	}
@@ -114,7 +115,8 @@ func (s *txnTable) apply(c *txn) (committed []offsetsChange) {
 		}
 	}
 	t.Status, t.Offsets, t.bytes = c.Status, append(t.Offsets, c.Offsets...), t.bytes+c.contentBytes()
-	if s.all[c.Name], s.bytes = t, s.bytes+t.bytes; t.Status.State == TxnOngoing {
+	s.all[c.Name], s.bytes = t, s.bytes+t.bytes
+	if t.Status.State == TxnOngoing {
 		s.ongoing[c.Name] = t
 	}
 	return committed
@@ -193,7 +195,8 @@ func (s *txnTable) end(by TxnProducer, outcome TxnState, now, unused int64) (c *
 		return nil, fmt.Errorf("%w: %.100q has no open transaction, but the state %s", ErrTxnState, by.Name, t.Status.State)
 	}
 	c = &txn{Name: by.Name, Status: t.Status}
-	if c.Status.State, c.Status.Since = outcome, now; by.Version2 {
+	c.Status.State, c.Status.Since = outcome, now
+	if by.Version2 {
 		c.Status.Producer, c.Status.Previous = by.next(unused), by.ProducerEpoch
 	}
 	return c, nil

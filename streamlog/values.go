@@ -64,7 +64,8 @@ func (s *state) changeValues(c *valuesChange) {
 	stored := s.values[c.Namespace]
 	for key, value := range c.Put {
 		s.valueBytes[c.Namespace] += valueCost(key, value) - valueCost(key, stored[key])
-		if stored[key] = value; len(value) == 0 {
+		stored[key] = value
+		if len(value) == 0 {
 			delete(stored, key)
 		}
 	}

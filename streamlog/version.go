@@ -198,7 +198,8 @@ func (l *Log) settle(ctx context.Context, of Stream, at AsOf) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if l.mu.settled = max(l.mu.settled, min(at.Time, l.appendTimeLocked())); st.transaction != nil {
+	l.mu.settled = max(l.mu.settled, min(at.Time, l.appendTimeLocked()))
+	if st.transaction != nil {
 		err = l.awaitLocked(ctx, st.transaction)
 	}
 	return at.Time, cmp.Or(err, l.awaitLocked(ctx, l.requestCommitLocked()))
@@ -233,7 +234,8 @@ func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Ra
 		}
 		end := x.at(sort.Search(x.len()-1, func(i int) bool { return x.at(i).appendTime > limit })).offset
 		ranges := slices.DeleteFunc(splits[s.Partition.Index], func(part Range) bool { return part.Start >= end })
-		if splits[s.Partition.Index] = ranges; len(ranges) > 0 {
+		splits[s.Partition.Index] = ranges
+		if len(ranges) > 0 {
 			ranges[len(ranges)-1].End = min(end, ranges[len(ranges)-1].End)
 		}
 	}
@@ -246,8 +248,11 @@ func (p *partition) split(whole Range, size int64) (parts []Range) {
 	for _, s := range p.spansFrom(whole.Start) {
 		if s.End > whole.End {
 			break
-		} else if pending += s.bytesFrom(whole.Start); pending < size {
-			continue
+		} else {
+			pending += s.bytesFrom(whole.Start)
+			if pending < size {
+				continue
+			}
 		}
 		for n := max(s.bytesFrom(whole.Start)/size, 1); whole.Start < s.End; n-- {
 			from := max(whole.Start, s.Start)

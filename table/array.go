@@ -62,7 +62,8 @@ func Elements(s string) ([]Element, error) {
 			}
 			s = s[end:]
 		}
-		if all = append(all, e); s == "" {
+		all = append(all, e)
+		if s == "" {
 			return all, nil
 		}
 		s = s[1:]

@@ -209,7 +209,8 @@ func (b *Binding) texts(t reflect.Type) {
 		b.get = func(from *Vector, i int, v reflect.Value) error { copy(v.Bytes(), from.Texts[i]); return nil }
 	case b.Type.Kind == JSON:
 		b.put = func(to *Vector, i int, v reflect.Value) {
-			if to.Texts[i] = "null"; v.Len() > 0 { // as encoding/json writes an empty one
+			to.Texts[i] = "null"
+			if v.Len() > 0 { // as encoding/json writes an empty one
 				to.Texts[i] = string(v.Bytes())
 			}
 		}
@@ -227,7 +228,8 @@ func (b *Binding) arrays(t reflect.Type) bool {
 		n := v.Len()
 		all, values := make([]Element, n), NewVector(store, n)
 		for j := range all {
-			if e.Put(&values, j, n, v.Index(j)); values.Null(j) {
+			e.Put(&values, j, n, v.Index(j))
+			if values.Null(j) {
 				all[j].Null = true
 			} else {
 				all[j].Text = values.ElementText(e.Type, j)

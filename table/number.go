@@ -193,7 +193,8 @@ func smallQuotient(a, b Number, times uint64, scale int32) Number {
 	low, rest := bits.Div64(high%d, low, d)
 	q := Number{High: int64(high / d), Low: low, Scale: scale}
 	if rest >= d-rest {
-		if q.Low++; q.Low == 0 {
+		q.Low++
+		if q.Low == 0 {
 			q.High++
 		}
 	}

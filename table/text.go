@@ -132,7 +132,8 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 		}
 	case Int16, Int32, Int64:
 		n, err := strconv.ParseInt(trimmed, 10, map[Kind]int{Int16: 16, Int32: 32, Int64: 64}[t.Kind])
-		if v.Integers[i] = n; err != nil {
+		v.Integers[i] = n
+		if err != nil {
 			if errors.Is(err, strconv.ErrRange) {
 				return fmt.Errorf("%.40s is out of range for type %s", trimmed, t)
 			}
@@ -144,7 +145,8 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 			bits = 32
 		}
 		f, err := strconv.ParseFloat(trimmed, bits)
-		if v.Floats[i] = f; err != nil || strings.ContainsAny(trimmed, "_xX") {
+		v.Floats[i] = f
+		if err != nil || strings.ContainsAny(trimmed, "_xX") {
 			return bad()
 		}
 	case Decimal:
@@ -159,7 +161,8 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 	case Array:
 		return v.setArray(t, i, s)
 	case JSON:
-		if v.Texts[i] = s; !json.Valid([]byte(s)) {
+		v.Texts[i] = s
+		if !json.Valid([]byte(s)) {
 			return bad()
 		}
 	case Bytes:
@@ -169,7 +172,8 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 		}
 	case UUID:
 		b, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(trimmed, "{}"), "-", ""))
-		if v.Texts[i] = string(b); err != nil || len(b) != 16 {
+		v.Texts[i] = string(b)
+		if err != nil || len(b) != 16 {
 			return bad()
 		}
 	case Date, Timestamp, Instant:
@@ -177,17 +181,20 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 		if !ok {
 			return bad()
 		}
-		if v.Integers[i] = at.UnixMicro(); t.Kind == Date {
+		v.Integers[i] = at.UnixMicro()
+		if t.Kind == Date {
 			v.Integers[i] = floor(at.Unix(), secondsPerDay)
 		}
 	case TimeOfDay:
 		micros, ok := clockIn(trimmed)
-		if v.Integers[i] = micros; !ok || micros > microsPerDay {
+		v.Integers[i] = micros
+		if !ok || micros > microsPerDay {
 			return bad()
 		}
 	case Interval:
 		span, ok := ParseSpan(trimmed, "")
-		if v.Intervals[i] = span; !ok {
+		v.Intervals[i] = span
+		if !ok {
 			return bad()
 		}
 	default:
@@ -299,7 +306,8 @@ func bytesIn(s string) (string, bool) {
 	var all []byte
 	for {
 		plain, rest, more := strings.Cut(s, `\`)
-		if all = append(all, plain...); !more {
+		all = append(all, plain...)
+		if !more {
 			return string(all), true
 		}
 		if strings.HasPrefix(rest, `\`) {

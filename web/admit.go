@@ -163,7 +163,8 @@ func (c *call) forwardToLeader() (bool, error) {
 			c.refuse(e)
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if answered(); r.StatusCode >= 400 {
+			answered()
+			if r.StatusCode >= 400 {
 				c.result = &api.Error{Code: api.CodeInternal, Message: "the leader answered " + r.Status}
 			}
 			return nil

@@ -59,7 +59,8 @@ func queryDatabase(d Database, c *call) (any, error) {
 	if err := c.body(&q); err != nil {
 		return nil, err
 	}
-	if c.about = q.Database; q.Database == "" || strings.ContainsRune(q.Database+q.Text, 0) {
+	c.about = q.Database
+	if q.Database == "" || strings.ContainsRune(q.Database+q.Text, 0) {
 		return nil, invalid("the request must name a database, such as weir, and must not contain the character NUL")
 	}
 	return c.streamViews(func(show func(*api.SQLView) error) error { return d.Query(c.ctx, c.from(), c.token(), &q, show) })

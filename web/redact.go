@@ -120,7 +120,8 @@ func publicDatabase(d api.Database) api.Database {
 		d.Error = withheld
 	}
 	d.Objects = mapped(d.Objects, func(o api.DatabaseObject) api.DatabaseObject {
-		if o.Definition = ""; o.Error != "" {
+		o.Definition = ""
+		if o.Error != "" {
 			o.Error = withheld
 		}
 		return o

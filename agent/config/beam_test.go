@@ -32,7 +32,8 @@ func TestBeamPort(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := Default()
 			l.DataDir, l.Listen.Beam, l.Beam.Open = t.TempDir(), c.address, c.open
-			if l.Server = (Server{Enabled: true, BootstrapExpect: 1}); c.worker {
+			l.Server = (Server{Enabled: true, BootstrapExpect: 1})
+			if c.worker {
 				l.Server, l.Join = Server{}, []string{"10.0.0.1:7471"}
 			}
 			if c.tokens {

@@ -43,7 +43,8 @@ const minBucketCache Size = 16 << 20
 const minStreamBuffers Size = 4 * streamlog.MaxBatch
 
 func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
-	if c.checkStreamStorage(wrong); c.Listen.Kafka == "" {
+	c.checkStreamStorage(wrong)
+	if c.Listen.Kafka == "" {
 		return
 	}
 	if _, _, err := net.SplitHostPort(c.Listen.Kafka); err != nil {

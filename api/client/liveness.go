@@ -39,7 +39,8 @@ func (l *liveness) RoundTrip(r *http.Request) (*http.Response, error) {
 		cancel(fmt.Errorf("%w within %s", errSilent, l.timeout))
 	})
 	body := &watchedBody{ctx: ctx, stop: func() {
-		if cancel(nil); probing.Stop() {
+		cancel(nil)
+		if probing.Stop() {
 			close(done)
 		}
 		<-done

@@ -45,7 +45,8 @@ func newPeer(s stream, out, in kinds, opt Options) *peer {
 // end gives the stream up, once. It waits for nothing.
 func (p *peer) end(err error) {
 	p.once.Do(func() {
-		if p.err = err; p.endSent.Load() {
+		p.err = err
+		if p.endSent.Load() {
 			p.err = ErrOver
 		}
 		close(p.done)

@@ -132,7 +132,8 @@ func (s *Service) Begin(deps Dependencies) (token string, err error) {
 	n := 0
 	own := make(Dependencies, len(deps))
 	for id, list := range deps {
-		if n += len(list); n > s.o.Number {
+		n += len(list)
+		if n > s.o.Number {
 			return "", refuse(codes.ResourceExhausted, "artifact: the pipeline has more than %d dependencies", s.o.Number)
 		}
 		if len(list) == 0 {

@@ -56,7 +56,8 @@ func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Depen
 		if err != nil {
 			return nil, nil, fmt.Errorf("artifact: resolve the dependencies of environment %q: %w", id, err)
 		}
-		if n += len(list); n > s.o.Number {
+		n += len(list)
+		if n > s.o.Number {
 			return nil, nil, refuse(codes.ResourceExhausted, "artifact: environment %q: the pipeline has more than %d dependencies", id, s.o.Number)
 		}
 		staged[id] = make([]*pipepb.ArtifactInformation, len(list))
@@ -201,7 +202,8 @@ func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func(
 		if err != nil {
 			return Hash{}, err
 		}
-		if size += int64(len(data)); size > s.o.Size {
+		size += int64(len(data))
+		if size > s.o.Size {
 			return Hash{}, refuse(codes.ResourceExhausted, "it exceeds the limit of %d bytes", s.o.Size)
 		}
 		if err := s.account(ss, int64(len(data))); err != nil {

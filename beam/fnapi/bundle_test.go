@@ -305,7 +305,8 @@ func TestRoom(t *testing.T) {
 	b, sink := begin(t, w, plain(t))
 	n := 0
 	for b.SendTo(0, make([]byte, 1<<20)) {
-		if n++; n > 100 {
+		n++
+		if n > 100 {
 			t.Fatal("never told to pause")
 		}
 	}

@@ -235,8 +235,11 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 				w.aside()
 			} else if w.stalled(held) {
 				misses = 0
-			} else if misses++; misses > 1 {
-				w.fail(fmt.Errorf("the worker sends state requests, but has not read the responses for %v", w.s.o.Stall))
+			} else {
+				misses++
+				if misses > 1 {
+					w.fail(fmt.Errorf("the worker sends state requests, but has not read the responses for %v", w.s.o.Stall))
+				}
 			}
 			timer.Reset(w.s.o.Stall)
 		}

@@ -298,7 +298,8 @@ func (w *world) reach(t *testing.T, id string, want State) {
 		if err != nil {
 			t.Fatalf("job %s was %v and does not become %v: %v", id, seen, want, err)
 		}
-		if seen = append(seen, e.GetState()); e.GetState() == want {
+		seen = append(seen, e.GetState())
+		if e.GetState() == want {
 			return
 		}
 	}

@@ -77,7 +77,8 @@ var options = []option{
 	{own + "mode", jobpb.PipelineOptionType_STRING, string(ModeAuto), "streaming (all tasks run concurrently), batch (stage by stage, with shuffle files), or auto",
 		func(o *Options, v *structpb.Value) error {
 			s, err := text(v)
-			if o.Mode = Mode(s); s == "" {
+			o.Mode = Mode(s)
+			if s == "" {
 				o.Mode = ModeAuto
 			}
 			if err == nil && !slices.Contains([]Mode{ModeAuto, ModeStreaming, ModeBatch}, o.Mode) {

@@ -162,7 +162,8 @@ func newStrings(values []string) Strings {
 	values = slices.Compact(values)
 	size := 0
 	for i, s := range values {
-		if size += len(s); size > maxStrings {
+		size += len(s)
+		if size > maxStrings {
 			values = values[:i]
 			break
 		}

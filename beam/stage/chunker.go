@@ -51,7 +51,8 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 			continue
 		}
 		at += n
-		if count++; count == chunkCount || at-from >= chunkBytes {
+		count++
+		if count == chunkCount || at-from >= chunkBytes {
 			emit(Chunk{Data: data[from:at:at], Count: count})
 			from, count = at, 0
 		}

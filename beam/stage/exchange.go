@@ -146,7 +146,8 @@ func (o *scatter) cut(c Chunk) error {
 			return fmt.Errorf("collection %q: an element: %w", o.name, err)
 		}
 		at += n
-		if count++; count == most || at == len(c.Data) {
+		count++
+		if count == most || at == len(c.Data) {
 			o.batch.Values = append(o.batch.Values, Chunk{Data: c.Data[from:at:at], Count: count})
 			from, count = at, 0
 		}

@@ -225,7 +225,8 @@ var errNoState = errors.New("the stage has no state with this name")
 // changed takes timers that a worker has set or taken back.
 func (k *keys) changed(family int, data []byte) {
 	k.set = append(k.set, timerChunk{&k.families[family], data})
-	if k.setBytes += len(data); k.setBytes > k.o.opt.Output {
+	k.setBytes += len(data)
+	if k.setBytes > k.o.opt.Output {
 		k.early()
 	}
 }

@@ -93,7 +93,8 @@ func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 		if s.data, err = appendFired(s.data, o, n, v); err != nil {
 			return err
 		}
-		if s.count++; len(s.data) >= chunkBytes {
+		s.count++
+		if len(s.data) >= chunkBytes {
 			return k.sent()
 		}
 		return nil

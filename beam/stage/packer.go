@@ -19,7 +19,8 @@ func (p *packer) room() []byte { return p.buf }
 // put takes what room has become, with one element more.
 func (p *packer) put(b []byte) error {
 	p.buf = b
-	if p.count++; p.count < chunkCount && len(p.buf) < chunkBytes {
+	p.count++
+	if p.count < chunkCount && len(p.buf) < chunkBytes {
 		return nil
 	}
 	return p.flush()

@@ -82,7 +82,8 @@ func TestSidePanes(t *testing.T) {
 		}
 		send("a")
 		see()
-		if send("b"); passed != 0 {
+		send("b")
+		if passed != 0 {
 			t.Error("what waits has passed before it can see anything")
 		}
 		see("\x01a", "\x01b")

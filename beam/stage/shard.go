@@ -91,7 +91,8 @@ var errOther = errors.New("another part of the bundle has failed")
 func (s *shard) ended(r *fnapi.Result, err error) {
 	t := s.t
 	t.running--
-	if s.result = r; err == nil {
+	s.result = r
+	if err == nil {
 		err = s.check()
 	}
 	switch {

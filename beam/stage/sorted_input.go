@@ -30,7 +30,8 @@ func (q *sortedInput) open(s state.Store, op flow.OperatorID) (err error) {
 // add keeps an element.
 func (q *sortedInput) add(o stateKey, at flow.Time, element []byte) {
 	v, fresh := q.at.Ref(o.hash, o.key, at)
-	if *v = append(*v, element...); fresh {
+	*v = append(*v, element...)
+	if fresh {
 		q.times.Add(o.hash, o.key, struct{}{}, at)
 	}
 }

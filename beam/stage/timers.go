@@ -106,7 +106,8 @@ func (t *timers) put(o stateKey, n timerName, v timer) {
 }
 
 func (t *timers) unqueue(o stateKey, n timerName, v timer) {
-	if t.queue(&v).Delete(o.hash, o.key, n, v.At); v.Clock && t.hurried {
+	t.queue(&v).Delete(o.hash, o.key, n, v.At)
+	if v.Clock && t.hurried {
 		t.clock.Delete(o.hash, o.key, n, v.At)
 	}
 	if v.Hold != flow.MaxTime {

@@ -58,7 +58,8 @@ func TestPilesRescale(t *testing.T) {
 		if got != expect || p.hold() != window.Time(r.First) {
 			t.Errorf("%v has %q, not %q; hold %v", r, got, expect, p.hold())
 		}
-		if p.drop(w); p.pages.Len() != 0 || p.hold() != window.MaxTime {
+		p.drop(w)
+		if p.pages.Len() != 0 || p.hold() != window.MaxTime {
 			t.Errorf("%d pages are left", p.pages.Len())
 		}
 	}

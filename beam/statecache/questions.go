@@ -172,7 +172,8 @@ func (q *questions) took(r *fnpb.StateResponse) bool {
 		if r.GetError() != "" {
 			t.err = errors.New(r.GetError())
 		}
-		if t.open--; t.open == 0 && t.done != nil {
+		t.open--
+		if t.open == 0 && t.done != nil {
 			close(t.done)
 		}
 		return true

@@ -40,7 +40,8 @@ func (b *builder) collect(p *pipepb.Pipeline) error {
 	tests := 0
 	for _, n := range b.nodes {
 		if n.by == byRunner && n.kind == TestStream {
-			if tests++; tests > 1 {
+			tests++
+			if tests > 1 {
 				return refuse(n.t, "a pipeline can have only one test stream; put all events into one")
 			}
 		}

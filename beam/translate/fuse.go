@@ -156,7 +156,8 @@ func (b *builder) sortedVertices() []*vertex {
 		v := b.vertices[ready.pop()]
 		done = append(done, v)
 		for next := range v.after {
-			if waits[next.at]--; waits[next.at] == 0 {
+			waits[next.at]--
+			if waits[next.at] == 0 {
 				ready.push(next.at)
 			}
 		}

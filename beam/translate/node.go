@@ -176,7 +176,8 @@ func (b *builder) order(*pipepb.Pipeline) error {
 		done = append(done, n)
 		for _, p := range values(n.t.GetOutputs()) {
 			for _, next := range append(slices.Clone(b.used[p]), b.sided[p]...) {
-				if waits[next]--; waits[next] == 0 {
+				waits[next]--
+				if waits[next] == 0 {
 					ready.push(next.at)
 				}
 			}

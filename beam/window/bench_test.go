@@ -120,7 +120,8 @@ func BenchmarkFixed(b *testing.B) {
 				if err := m.Element(ws[0], at, value); err != nil {
 					b.Fatal(err)
 				}
-				if n++; n%(keys*per) == 0 {
+				n++
+				if n%(keys*per) == 0 {
 					m.Advance(at+1000/per, at)
 					if err := st.fire(m, at+1000/per); err != nil {
 						b.Fatal(err)

@@ -43,7 +43,8 @@ func FuzzNote(f *testing.F) {
 		if err := again.parse(c, tr.nodes); err != nil {
 			t.Fatalf("%x was read from %x: %v", c, b, err)
 		}
-		if again.append(nil); !bytes.Equal(c, again.append(nil)) || !reflect.DeepEqual(n, again) {
+		again.append(nil)
+		if !bytes.Equal(c, again.append(nil)) || !reflect.DeepEqual(n, again) {
 			t.Fatalf("%+v and %+v", n, again)
 		}
 	})

@@ -242,7 +242,8 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 		return false, err
 	}
 	if !n.trig.fin[0] {
-		if m.r.onElement(0); m.r.shouldFire(0) {
+		m.r.onElement(0)
+		if m.r.shouldFire(0) {
 			if err := m.fire(slot, w); err != nil {
 				return false, err
 			}

@@ -315,7 +315,8 @@ func TestDefaultModel(t *testing.T) {
 		late, in := int64(0), MinTime
 		pane := func(k kw) {
 			want = append(want, fmt.Sprintf("%s %v %v", k.key, k.w, bags[k]))
-			if fired[k] = true; !s.Accumulating {
+			fired[k] = true
+			if !s.Accumulating {
 				bags[k] = nil
 			}
 		}

@@ -183,7 +183,8 @@ func (r *run) onFire(i int) {
 		r.st.fin[i] = r.st.fin[main] || r.st.fin[until]
 	case repeat:
 		j := n.subs[0]
-		if r.onFire(j); r.st.fin[j] {
+		r.onFire(j)
+		if r.st.fin[j] {
 			r.restart(j)
 		}
 	}
@@ -236,11 +237,13 @@ func (r *run) merge(i int, from []note) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount:
 		// One that had enough has them still.
-		if r.st.fin[i] = some; !some {
+		r.st.fin[i] = some
+		if !some {
 			r.st.val[i] = sum
 		}
 	case afterProcessingTime, afterSynchronized:
-		if r.st.fin[i] = all; !all {
+		r.st.fin[i] = all
+		if !all {
 			r.st.val[i] = first
 		}
 	case afterEndOfWindow:
@@ -259,7 +262,8 @@ func (r *run) merge(i int, from []note) {
 	case afterEach:
 		// After the first that a merge has revived, the others have not begun.
 		for _, j := range n.subs {
-			if r.merge(j, from); !r.st.fin[j] {
+			r.merge(j, from)
+			if !r.st.fin[j] {
 				break
 			}
 		}

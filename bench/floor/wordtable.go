@@ -55,7 +55,8 @@ func (t *wordTable) find(h uint64, word []byte) *wordSlot {
 
 // insert puts a word with a count of 0 into the free slot that find returned.
 func (t *wordTable) insert(s *wordSlot, h uint64, word string) *wordSlot {
-	if t.used++; 2*t.used > len(t.slots) {
+	t.used++
+	if 2*t.used > len(t.slots) {
 		old := t.slots
 		t.slots = make([]wordSlot, 2*len(old))
 		for i := range old {

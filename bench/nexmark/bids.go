@@ -131,7 +131,8 @@ func Q22(events *sdk.Stream[Event]) *sdk.Stream[Folders] {
 		*out = Folders{Auction: b.Auction, Bidder: b.Bidder, Price: b.Price, Channel: b.Channel}
 		part := 0
 		for dir := range strings.SplitSeq(b.URL, "/") {
-			switch part++; part {
+			part++
+			switch part {
 			case 4:
 				out.Dir1 = dir
 			case 5:

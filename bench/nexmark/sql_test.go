@@ -113,7 +113,8 @@ func asDefined(t *testing.T, e nexmark.Event) []byte {
 	fields := map[string]any{}
 	for f, v := range part.Fields() {
 		name := strings.ToLower(strings.Replace(f.Name, "Time", "happened", 1))
-		if fields[name] = v.Interface(); f.Type == reflect.TypeFor[sdk.Time]() {
+		fields[name] = v.Interface()
+		if f.Type == reflect.TypeFor[sdk.Time]() {
 			fields[name] = cells(v.Interface())[0]
 		}
 	}
@@ -140,7 +141,8 @@ func inputs(t *testing.T, all []nexmark.Event) map[string]string {
 	var records []*kgo.Record
 	for i, e := range all {
 		line, name := asDefined(t, e), fmt.Sprintf("early-%d.jsonl", 4*i/len(all))
-		if records = append(records, &kgo.Record{Topic: "all", Value: line}); 2*i >= len(all) {
+		records = append(records, &kgo.Record{Topic: "all", Value: line})
+		if 2*i >= len(all) {
 			records, name = append(records, &kgo.Record{Topic: "later", Value: line}), "events.jsonl"
 		}
 		files[name] = append(append(files[name], line...), '\n')
@@ -208,7 +210,8 @@ func added(t *testing.T, parallelism int, died *atomic.Int32, add func(p *sdk.Pi
 		first, epochs := o, 0
 		first.Parallelism, first.Epoch, first.BatchSize = 3-parallelism, time.Millisecond, 16
 		first.OnEpoch = func(run.EpochStats) {
-			if epochs++; epochs == 2 {
+			epochs++
+			if epochs == 2 {
 				cancel()
 			}
 		}
@@ -223,7 +226,8 @@ func added(t *testing.T, parallelism int, died *atomic.Int32, add func(p *sdk.Pi
 	}
 	times := map[string]int{}
 	for _, r := range got.Results() {
-		if times[r.Key] += r.Value; times[r.Key] == 0 {
+		times[r.Key] += r.Value
+		if times[r.Key] == 0 {
 			delete(times, r.Key)
 		}
 	}
@@ -289,7 +293,8 @@ func TestTimeBounds(t *testing.T) {
 			})
 		}
 		want := results(false)
-		if compare(t, results(true), want); len(want) == 0 {
+		compare(t, results(true), want)
+		if len(want) == 0 {
 			t.Errorf("%s has no results", name)
 		}
 	}
@@ -322,7 +327,8 @@ func TestQ10SQL(t *testing.T) {
 		nexmark.Q10(events, dir)
 		return nil
 	})
-	if compare(t, lines(nexmark.Q10SQL), want); len(want) == 0 {
+	compare(t, lines(nexmark.Q10SQL), want)
+	if len(want) == 0 {
 		t.Error("no line was written")
 	}
 }

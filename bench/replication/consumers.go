@@ -44,7 +44,8 @@ func (r *rig) weir(name string, to target, options string, flags ...string) *con
 		return err
 	}
 	c.stop = func() error {
-		if c.process.stop(syscall.SIGINT); c.process.ProcessState.ExitCode() != 128+int(syscall.SIGINT) {
+		c.process.stop(syscall.SIGINT)
+		if c.process.ProcessState.ExitCode() != 128+int(syscall.SIGINT) {
 			return fmt.Errorf("stopping %s: %s", name, c.process.ProcessState)
 		}
 		return nil

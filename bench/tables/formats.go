@@ -44,7 +44,8 @@ func scanORC(ctx context.Context, _ int64, folder string) (bench.Result, error) 
 	return scanChunks(ctx, folder, func(c *table.Chunk) (sum int64) {
 		id, city, at, cents, tip := c.Columns[0].Integers, c.Columns[1].Texts, c.Columns[2].Integers, c.Columns[3].Integers, &c.Columns[4]
 		for i := range c.Rows {
-			if sum += id[i] + int64(len(city[i])) + at[i]/1e6 + cents[i]; !tip.Null(i) {
+			sum += id[i] + int64(len(city[i])) + at[i]/1e6 + cents[i]
+			if !tip.Null(i) {
 				sum += tip.Integers[i]
 			}
 		}

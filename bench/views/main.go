@@ -53,7 +53,8 @@ type rig struct {
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	r, err := measure(ctx, options{binary: "bin/weir", dir: ".cache", orders: 1_000_000, views: 100, period: 4 * time.Second, settle: 30 * time.Second}, os.Args[1:])
-	if cancel(); err == nil {
+	cancel()
+	if err == nil {
 		err = json.NewEncoder(os.Stdout).Encode(r)
 	}
 	if err != nil {

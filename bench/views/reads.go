@@ -62,7 +62,8 @@ func (r *rig) reads() error {
 	var samples [][]time.Duration
 	for _, d := range readers {
 		all, err := d.pointsDuringUpdates()
-		if samples = append(samples, all); err != nil {
+		samples = append(samples, all)
+		if err != nil {
 			return err
 		}
 	}
@@ -83,7 +84,8 @@ func (r *rig) cpuPerCall(readers []*reader, read func(*reader) error) ([]time.Du
 				}
 				return err
 			})
-			if cpu[i] += used; turn == 0 { // It warms the server up.
+			cpu[i] += used
+			if turn == 0 { // It warms the server up.
 				cpu[i], calls[i], err = 0, 0, errors.Join(err, d.awaitIdle())
 			}
 			if err != nil {
@@ -120,7 +122,8 @@ func (d *reader) someRange() error {
 	rows, _ := d.conn.Query(d.r.ctx, "SELECT account, region, orders, total FROM accounts WHERE account >= $1 AND account < $2 ORDER BY account",
 		from, from+rangeRows) // rows has the error.
 	_, err := pgx.ForEachRow(rows, []any{&account, &region, &orders, &total}, func() error {
-		if next++; account != next-1 {
+		next++
+		if account != next-1 {
 			return fmt.Errorf("the range has account %d instead of %d", account, next-1)
 		}
 		return d.checkTotal(account, total)

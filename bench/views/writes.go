@@ -33,7 +33,8 @@ func (r *rig) writes() error {
 		}
 		var next atomic.Int64
 		latencies, err := s.insertForPeriod(&next)
-		if samples = append(samples, latencies); err != nil {
+		samples = append(samples, latencies)
+		if err != nil {
 			return err
 		}
 		sessions, failures, before := make([]*server, writers), make([]error, writers), next.Load()

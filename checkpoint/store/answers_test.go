@@ -108,7 +108,8 @@ func TestListResumes(t *testing.T) {
 			if !ordered {
 				slices.Reverse(all)
 			}
-			if try++; try < 3 {
+			try++
+			if try < 3 {
 				return all[:2*try], store.ErrTemporary
 			}
 			return all, nil

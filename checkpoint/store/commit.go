@@ -214,7 +214,8 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 			if number != taken {
 				taken, times = number, 0
 			}
-			if times++; times > j.opts.Retry.Tries {
+			times++
+			if times > j.opts.Retry.Tries {
 				return 0, nil, fmt.Errorf("%w: begin attempt %d of job %s: the storage has an object at %s but does not list it",
 					ErrTemporary, c.attempt, j.id, j.entryKey(number))
 			}

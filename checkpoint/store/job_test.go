@@ -276,7 +276,8 @@ func TestListBesideCommits(t *testing.T) {
 		if op != "get" {
 			return nil
 		}
-		if gets++; gets != 2 {
+		gets++
+		if gets != 2 {
 			return nil
 		}
 		b.must(b.commit(2, 10))

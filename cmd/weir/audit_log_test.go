@@ -101,7 +101,8 @@ func TestAuditFollowed(t *testing.T) {
 		n := 0
 		c := &cluster{format: format, watch: true}
 		err := c.followAudit(t.Context(), cmd, func(e api.AuditEntry) bool { return e.Who == "ada" }, 1, func(_ context.Context, limit int) (api.AuditList, error) {
-			if n++; n > len(answers) {
+			n++
+			if n > len(answers) {
 				return api.AuditList{}, enough
 			}
 			l := answers[n-1]

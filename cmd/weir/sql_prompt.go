@@ -101,7 +101,8 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 			}
 			continue
 		}
-		if text += line + "\n"; strings.TrimSpace(text) == "" {
+		text += line + "\n"
+		if strings.TrimSpace(text) == "" {
 			text = ""
 		}
 		if session.Complete(text) {
@@ -143,7 +144,8 @@ func (p *sqlPrompt) line(t *term.Terminal, prompt string) (string, error) {
 // command runs a backslash command, and reports whether it ends the shell.
 func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 	name, arg, _ := strings.Cut(line, " ")
-	switch arg = strings.TrimSpace(arg); name {
+	arg = strings.TrimSpace(arg)
+	switch name {
 	case `\q`, "exit", "quit":
 		return true
 	case `\?`, `\h`, "help":

@@ -293,7 +293,8 @@ func (s *stateSource) lines(ctx context.Context, wanted func(operator, name stri
 		if _, err := out.Write(append(line, "}\n"...)); err != nil {
 			return err
 		}
-		if n++; n == limit {
+		n++
+		if n == limit {
 			return errStop
 		}
 		return nil

@@ -29,7 +29,8 @@ func (s *stateSource) layoutOf(d state.Descriptor) queryable.Layout {
 
 // storedKey splits the key of an entry from its map key or namespace, and from the time of a timer.
 func (j *entryJSON) storedKey(e portable.Entry) (key, part []byte, err error) {
-	if key = e.Key; j.timed {
+	key = e.Key
+	if j.timed {
 		key = key[min(timeSize, len(key)):]
 	}
 	if _, part, err = j.key.Append(nil, key); err != nil {
@@ -63,7 +64,8 @@ func (j *entryJSON) asColumns(line []byte, layout queryable.Layout, e portable.E
 	if err := json.Unmarshal(append(line, '}'), &entry); err != nil {
 		return nil, err
 	}
-	if entry.Key = columns.Key; columns.MapKey != nil {
+	entry.Key = columns.Key
+	if columns.MapKey != nil {
 		entry.MapKey = columns.MapKey
 	}
 	if columns.Value != nil {

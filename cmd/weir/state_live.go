@@ -90,7 +90,8 @@ func (l *liveFlags) scan(cmd *cobra.Command, args []string, limit int64) error {
 	return l.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		const page = 1000
 		for p, left := (client.Page{}), limit; ; {
-			if p.Limit = page; limit > 0 {
+			p.Limit = page
+			if limit > 0 {
 				p.Limit = int(min(left, page))
 			}
 			a, err := cl.ScanRange(ctx, args[0], args[1], l.keys, p)
@@ -98,7 +99,8 @@ func (l *liveFlags) scan(cmd *cobra.Command, args []string, limit int64) error {
 				return err
 			}
 			n, err := printLive(cmd.OutOrStdout(), &a, left)
-			if left -= n; err != nil || a.Next == "" || limit > 0 && left <= 0 {
+			left -= n
+			if err != nil || a.Next == "" || limit > 0 && left <= 0 {
 				return err
 			}
 			p.Cursor = a.Next

@@ -134,7 +134,8 @@ func (c *column) set(v *table.Vector, kind table.Kind, row int, index int64) {
 	x *= 0xd6e8feb86659fd93
 	x ^= x >> 32
 	if !c.sequence {
-		if n = int64(x >> 1); c.to-c.from >= 0 && c.to-c.from < math.MaxInt64 {
+		n = int64(x >> 1)
+		if c.to-c.from >= 0 && c.to-c.from < math.MaxInt64 {
 			n = c.from + int64(x%uint64(c.to-c.from+1))
 		}
 	}
@@ -144,7 +145,8 @@ func (c *column) set(v *table.Vector, kind table.Kind, row int, index int64) {
 	case table.InIntegers:
 		v.Integers[row] = n
 	case table.InFloats:
-		if v.Floats[row] = float64(n); !c.sequence && c.to-c.from > 0 {
+		v.Floats[row] = float64(n)
+		if !c.sequence && c.to-c.from > 0 {
 			v.Floats[row] = float64(c.from) + float64(x>>11)/(1<<53)*float64(c.to-c.from)
 		}
 	case table.InNumbers:

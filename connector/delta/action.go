@@ -96,7 +96,8 @@ type fileKey struct{ path, vector string }
 func (f *logicalFile) key() fileKey {
 	k := fileKey{path: withoutFileScheme(f.Path)}
 	if v := f.DeletionVector; v != nil {
-		if k.vector = v.StorageType + v.PathOrInlineDv; v.Offset != nil {
+		k.vector = v.StorageType + v.PathOrInlineDv
+		if v.Offset != nil {
 			k.vector += fmt.Sprint("@", *v.Offset)
 		}
 	}

@@ -76,7 +76,8 @@ func (c *committer) alter(s *state, changes []evolve.Change) (actions []action, 
 	case altered != "":
 		a.metaData.setSchema(a.schema)
 		a.metaData.set(lake.AlteredProperty, altered)
-		if operation = "UPDATE SCHEMA"; !reflect.DeepEqual(a.protocol, s.protocol) {
+		operation = "UPDATE SCHEMA"
+		if !reflect.DeepEqual(a.protocol, s.protocol) {
 			actions = append(actions, action{Protocol: &a.protocol})
 		}
 		actions = append(actions, action{MetaData: &a.metaData})
@@ -186,7 +187,8 @@ func (a *alteration) Widen(name string, t table.Type) error {
 		return fmt.Errorf("it has no type widening; set the table option '%s' = 'true', which its readers must support", wideningProperty)
 	}
 	a.metaData.set(wideningProperty, "true")
-	if a.protocol = a.protocol.with("typeWidening"); to == "timestamp_ntz" {
+	a.protocol = a.protocol.with("typeWidening")
+	if to == "timestamp_ntz" {
 		a.protocol = a.protocol.with("timestampNtz")
 	}
 	var earlier struct {

@@ -52,7 +52,8 @@ func statsOf(r io.ReaderAt, footer *parquet.Footer, records int64, partitions pa
 			}
 		}
 		least, greatest := boundOf(c, &bounds, 0), boundOf(c, &bounds, 1)
-		if s.MinValues[c.Name], s.MaxValues[c.Name] = least, greatest; least == nil || greatest == nil {
+		s.MinValues[c.Name], s.MaxValues[c.Name] = least, greatest
+		if least == nil || greatest == nil {
 			s.MinValues, s.MaxValues = nil, nil
 		}
 	}
@@ -175,7 +176,8 @@ func unscaled(v *parquet.Slices, i int) *big.Int {
 		units.SetInt64(v.Int64s[i])
 	case i < len(v.Texts):
 		b := []byte(v.Texts[i])
-		if units.SetBytes(b); len(b) > 0 && int8(b[0]) < 0 {
+		units.SetBytes(b)
+		if len(b) > 0 && int8(b[0]) < 0 {
 			units.Sub(units, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 		}
 	}

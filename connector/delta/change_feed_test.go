@@ -28,11 +28,13 @@ func wantChanges(t *testing.T, location, want string, opts ...SourceOption) {
 	no(t, err)
 	var got []string
 	for _, c := range all {
-		if got = append(got, fmt.Sprint(c.Version, " ", c.Type, " ", c.N)); time.Since(c.At).Abs() > time.Hour {
+		got = append(got, fmt.Sprint(c.Version, " ", c.Type, " ", c.N))
+		if time.Since(c.At).Abs() > time.Hour {
 			t.Errorf("%v has the wrong commit timestamp", c)
 		}
 	}
-	if slices.Sort(got); strings.Join(got, ", ") != want {
+	slices.Sort(got)
+	if strings.Join(got, ", ") != want {
 		t.Errorf("got %q, want %q", strings.Join(got, ", "), want)
 	}
 }
@@ -113,7 +115,8 @@ func TestChangeFeedScans(t *testing.T) {
 	for _, s := range d.Splits {
 		ids[s.ID] = true
 	}
-	if no(t, err); len(ids) != 8 || len(d.Splits) != 8 {
+	no(t, err)
+	if len(ids) != 8 || len(d.Splits) != 8 {
 		t.Errorf("%d splits have %d ids, want 8", len(d.Splits), len(ids))
 	}
 	delete(options, "read-change-feed")

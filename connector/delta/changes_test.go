@@ -48,7 +48,8 @@ func (u *upserter) start(opts ...SinkOption) {
 // put writes a row, or its deletion if the value is empty.
 func (u *upserter) put(id int64, value string) {
 	c := flow.Change[item]{Kind: flow.UpdatedTo, Row: item{[]string{"a", "b/c"}[id%2], id, value}}
-	if u.want[id] = c.Row; value == "" {
+	u.want[id] = c.Row
+	if value == "" {
 		c.Kind = flow.Deleted
 		delete(u.want, id)
 	}
@@ -125,7 +126,8 @@ func TestChanges(t *testing.T) {
 							want = append(want, fmt.Sprint(id, " insert ", now))
 						}
 					}
-					if slices.Sort(want); !slices.Equal(u.changes(from), want) {
+					slices.Sort(want)
+					if !slices.Equal(u.changes(from), want) {
 						t.Fatalf("the feed has %q, want %q", u.changes(from), want)
 					}
 					for _, f := range u.latest().files {
@@ -204,7 +206,8 @@ func TestUpsertOpensOnlyFilesWithinBounds(t *testing.T) {
 	defer u.job.Stop()
 	no(t, u.job.Start(t.Context(), ChangeSink[item](u.location, Key("id"))))
 	for id := range int64(50) {
-		if u.put(id, "x"); id%10 == 9 {
+		u.put(id, "x")
+		if id%10 == 9 {
 			u.end()
 		}
 	}
@@ -212,7 +215,8 @@ func TestUpsertOpensOnlyFilesWithinBounds(t *testing.T) {
 	u.put(0, "")
 	u.put(49, "")
 	u.end()
-	if u.check(); len(o.paths) != 3 {
+	u.check()
+	if len(o.paths) != 3 {
 		t.Errorf("want the key file and two data files, got %q", o.paths)
 	}
 }
@@ -274,7 +278,8 @@ func TestAbortedCheckpointJoinsTheNextVersion(t *testing.T) {
 		u.end()
 		no(t, c.CommitAll(t.Context(), all))
 		no(t, c.CommitAll(t.Context(), all))
-		if u.check(); u.latest().Version != 2 || !slices.Equal(u.changes(2), feed) {
+		u.check()
+		if u.latest().Version != 2 || !slices.Equal(u.changes(2), feed) {
 			t.Errorf("version %d has the changes %q", u.latest().Version, u.changes(2))
 		}
 	}

@@ -93,7 +93,8 @@ func TestCheckpointRetainsTombstones(t *testing.T) {
 		for key := range maps.Keys(o.latest().tombstones) {
 			got = append(got, key.path)
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("a retention of %q leaves the tombstones that are %q days old, want %q", retention, got, want)
 		}
 	}

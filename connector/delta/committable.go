@@ -79,7 +79,8 @@ func decodePending(checkpoints []operator.Committable) (*pending, error) {
 		for _, f := range written {
 			name, isKeys := strings.CutPrefix(f.Name, keysFolder+"/")
 			generation := first + lake.GenerationOf(name)
-			if next = max(next, generation+1); isKeys {
+			next = max(next, generation+1)
+			if isKeys {
 				p.keys = append(p.keys, pendingFile{f, generation})
 			} else {
 				p.data = append(p.data, pendingFile{f, generation})

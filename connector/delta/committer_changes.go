@@ -69,7 +69,8 @@ func (c *committer) applyChanges(ctx context.Context, epoch flow.Epoch, p *pendi
 	published := false
 	err := c.commit(ctx, func(s *state) (_ []action, err error) {
 		if c.marker(s) >= epoch { // Another attempt has committed the checkpoint, or a copy of the job has.
-			if attempt = nil; c.marker(s) > epoch || s.txns[c.app+filesTxn].Version != p.checksum() {
+			attempt = nil
+			if c.marker(s) > epoch || s.txns[c.app+filesTxn].Version != p.checksum() {
 				return nil, lake.Copies("delta", c.log.at, epoch)
 			}
 			return nil, nil

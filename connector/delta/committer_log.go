@@ -144,7 +144,8 @@ func (c *committer) commit(ctx context.Context, build func(*state) ([]action, er
 			return err
 		}
 		next, err := c.log.put(ctx, c.state.position, actions)
-		switch unconfirmed = nil; {
+		unconfirmed = nil
+		switch {
 		case err == nil:
 			c.state.apply(next)
 			c.adopt(c.state)

@@ -25,7 +25,8 @@ func TestExpiredMarker(t *testing.T) {
 		s := o.latest()
 		old := time.Now().AddDate(0, -1, 0)
 		no(t, os.Chtimes(filepath.Join(o.location, s.ordered()[0].Path), old, old))
-		if clear(s.txns); compacted {
+		clear(s.txns)
+		if compacted {
 			clear(s.files)
 		}
 		no(t, o.writeCheckpoint(t.Context(), s))

@@ -64,7 +64,8 @@ func (w *writing) checkProperties() error {
 			return fmt.Errorf("delta: the table property %s is %q, but must be %s", key, w.properties[key], settable[known[i]].values)
 		}
 	}
-	if w.properties = checked; w.keyed() && checked[appendOnlyProperty] == "true" {
+	w.properties = checked
+	if w.keyed() && checked[appendOnlyProperty] == "true" {
 		return fmt.Errorf("delta: a table that receives changes cannot be append-only; remove the property %s", appendOnlyProperty)
 	}
 	return nil
@@ -83,7 +84,8 @@ func (w *writing) createTable() []action {
 	s, features := schema{Type: "struct"}, map[string]bool{}
 	for _, c := range w.columns.Columns {
 		field := newColumn(c)
-		if s.Fields = append(s.Fields, field); field.hasType("timestamp_ntz") {
+		s.Fields = append(s.Fields, field)
+		if field.hasType("timestamp_ntz") {
 			features["timestampNtz"] = true
 		}
 	}

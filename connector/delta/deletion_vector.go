@@ -156,7 +156,8 @@ func (f *vectorFile) add(ctx context.Context, w *rewriter, rows *roaring64.Bitma
 
 func (f *vectorFile) flush(ctx context.Context, w *rewriter) error {
 	data := f.data
-	if f.data = nil; data == nil {
+	f.data = nil
+	if data == nil {
 		return nil
 	}
 	return w.store(ctx, "deletion_vector_"+f.id.String()+".bin", data)

@@ -80,7 +80,8 @@ func TestDeletionVectors(t *testing.T) {
 			setVector(&deletionVector{StorageType: "u", PathOrInlineDv: "x"})
 			_, err = read(t, Source[ride](o.location))
 			wantError(t, err, "invalid descriptor")
-			if setVector(nil); !slices.Equal(o.rows(), upTo(6)) {
+			setVector(nil)
+			if !slices.Equal(o.rows(), upTo(6)) {
 				t.Errorf("without deletion vectors, the table has %v", o.rows())
 			}
 		})
@@ -177,7 +178,8 @@ func TestTypeWidening(t *testing.T) {
 	}
 	change("decimal(22,2)")
 	chunks, err := readAll(t, openProvider(t, o.location).Source(table.ScanRequest{Columns: []string{"n"}}))
-	if no(t, err); !slices.ContainsFunc(chunks, func(c table.Chunk) bool { return c.Columns[0].Numbers[0].String() == "7.00" }) {
+	no(t, err)
+	if !slices.ContainsFunc(chunks, func(c table.Chunk) bool { return c.Columns[0].Numbers[0].String() == "7.00" }) {
 		t.Errorf("got %v", chunks)
 	}
 	scantest.Check(t, openProvider(t, o.location), scantest.Options{Rounds: 20})
@@ -195,10 +197,12 @@ func TestSpellingsOfLocalPaths(t *testing.T) {
 	at := func(kind, prefix string) string {
 		return fmt.Sprintf(`{%q:{"path":%q,"size":%d}}`, kind, prefix+f.Path, f.Size)
 	}
-	if o.commit(at("remove", ""), at("add", "file:"+o.root+"/")); len(o.rows()) != 1 {
+	o.commit(at("remove", ""), at("add", "file:"+o.root+"/"))
+	if len(o.rows()) != 1 {
 		t.Errorf("the table has %v", o.rows())
 	}
-	if o.commit(at("remove", "file://"+o.root+"/")); len(o.rows()) != 0 {
+	o.commit(at("remove", "file://"+o.root+"/"))
+	if len(o.rows()) != 0 {
 		t.Errorf("after the removal, the table has %v", o.rows())
 	}
 }
@@ -220,7 +224,8 @@ func TestListingStartsAtLastCheckpoint(t *testing.T) {
 		o := newOwner(t, place())
 		o.insert(0, 22)
 		counted := &countedListing{Store: o.Store}
-		if o.Store = counted; len(o.latest().files) != 22 || counted.files > 5 {
+		o.Store = counted
+		if len(o.latest().files) != 22 || counted.files > 5 {
 			t.Errorf("%s: %d files were listed", name, counted.files)
 		}
 		for _, wrong := range []int{15, 99} {

@@ -202,7 +202,8 @@ func (c *keyColumn) bound(text string, upper bool) string {
 		return ""
 	}
 	if c.sqlType.Kind == table.Instant || c.sqlType.Kind == table.Timestamp { // Statistics have only milliseconds.
-		if n -= 1000; upper {
+		n -= 1000
+		if upper {
 			n += 2000
 		}
 	}

@@ -267,7 +267,8 @@ func (l *log) loadVersion(ctx context.Context, all *listing, v version) (_ *stat
 		if err != nil {
 			return nil, err
 		}
-		if at.Hash, s.timestamp = c.hash, c.timestamp(); n > base {
+		at.Hash, s.timestamp = c.hash, c.timestamp()
+		if n > base {
 			s.reconcile(c.actions)
 		}
 	}

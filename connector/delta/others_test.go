@@ -82,7 +82,8 @@ func TestOthersReadUpserts(t *testing.T) {
 			}
 			var first []ride
 			for n := range 64 {
-				if first = append(first, rideOf(n)); n < 3 {
+				first = append(first, rideOf(n))
+				if n < 3 {
 					first[n].City = "Oslo"
 				}
 			}

@@ -108,7 +108,8 @@ func (st *storage) partitionValues(name string) (pairs, error) {
 				value = t.Format(partitionInstant)
 			}
 		}
-		if p[column] = &value; right == noValue {
+		p[column] = &value
+		if right == noValue {
 			p[column] = nil
 		}
 	}

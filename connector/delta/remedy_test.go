@@ -27,7 +27,8 @@ func TestRepeatedRowsAreLogged(t *testing.T) {
 		{operator.CommitterContext{Job: "new", Savepoint: &operator.Savepoint{Job: "owner0", Epoch: 2}}, false, ""},
 	} {
 		o := newOwner(t, t.TempDir())
-		if o.insert(0, 2); c.compacted {
+		o.insert(0, 2)
+		if c.compacted {
 			for path := range o.latest().files {
 				o.commit(fmt.Sprintf(`{"remove":{"path":%q}}`, path), `{"add":{"path":"compacted.parquet"}}`)
 			}

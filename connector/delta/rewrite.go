@@ -137,7 +137,8 @@ func (w *rewritten) choose(s rowSource, first int64, keep []bool) error {
 		if keep[i] = label != ""; !keep[i] {
 			continue
 		}
-		if w.rows++; w.folder == changeFolder {
+		w.rows++
+		if w.folder == changeFolder {
 			if err := w.writer.Columns[len(w.writer.Columns)-1].Text(label); err != nil {
 				return err
 			}
@@ -167,7 +168,8 @@ func (w *rewritten) finish(ctx context.Context) error {
 	}
 	data := w.buffer.Bytes()
 	f := add{PartitionValues: w.partition, Size: int64(len(data)), ModificationTime: time.Now().UnixMilli()}
-	if f.Path = w.folder + "rows-" + lake.NewID() + ".parquet"; f.PartitionValues == nil {
+	f.Path = w.folder + "rows-" + lake.NewID() + ".parquet"
+	if f.PartitionValues == nil {
 		f.PartitionValues = pairs{}
 	}
 	if w.folder != changeFolder {

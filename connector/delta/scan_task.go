@@ -80,7 +80,8 @@ func (f *finder) locate(a *plannedFile, task scanTask, partitions map[string]str
 	if a.DeletionVector != nil {
 		task.Vector, err = f.log.locateVector(a.DeletionVector)
 	}
-	if task.Change = a.change; err == nil && a.within != nil {
+	task.Change = a.change
+	if err == nil && a.within != nil {
 		task.Change.Within, err = f.log.locateVector(a.within)
 	}
 	if err == nil && (task.Vector != nil || task.Mode != unmapped || task.Change != nil) {

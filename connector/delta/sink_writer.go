@@ -19,7 +19,8 @@ import (
 
 // fileSink returns a sink of Parquet files in the table's directory.
 func fileSink[T any](w *writing, location string, opts ...file.SinkOption) *file.Sink[T] {
-	if opts = append(slices.Clip(w.files), opts...); w.sql {
+	opts = append(slices.Clip(w.files), opts...)
+	if w.sql {
 		return any(file.RowSink(location, "parquet", w.columns.Columns, append(opts, file.NestedColumns(nil))...)).(*file.Sink[T])
 	}
 	return file.ParquetSink[T](location, opts...)

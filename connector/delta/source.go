@@ -45,7 +45,8 @@ func At(t time.Time) SourceOption { return func(r *reading) { r.time = t } }
 // a table that is dropped, recreated or restored from a backup, and a log cleanup that removes an unread version.
 func Follow(interval time.Duration) SourceOption {
 	return func(r *reading) {
-		if r.follow = interval; interval == 0 {
+		r.follow = interval
+		if interval == 0 {
 			r.follow = -1
 		}
 	}

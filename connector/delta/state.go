@@ -67,7 +67,8 @@ func (s *state) apply(c *commit) {
 func (s *state) reconcile(actions []action) {
 	for i := range actions {
 		a := &actions[i]
-		switch s.unknown = cmp.Or(s.unknown, a.unknown); {
+		s.unknown = cmp.Or(s.unknown, a.unknown)
+		switch {
 		case a.Add != nil:
 			s.files[a.Add.key().path] = *a.Add
 			delete(s.tombstones, a.Add.key())

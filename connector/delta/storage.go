@@ -71,7 +71,8 @@ func (st *storage) locate(columns []parquet.Schema) []int {
 // interpret returns a column of a file as the table sees it. The table has an sdk.Time as a long, which files annotate.
 func (st *storage) interpret(stored parquet.Schema) parquet.Schema {
 	if c := st.columnOf(&stored); c >= 0 {
-		if stored.Name = st.physical[c]; stored.Meaning == parquet.Timestamp && st.Fields[c].simple() == "long" {
+		stored.Name = st.physical[c]
+		if stored.Meaning == parquet.Timestamp && st.Fields[c].simple() == "long" {
 			stored.Meaning, stored.Unit = parquet.Plain, 0
 		}
 	}

@@ -280,7 +280,8 @@ func (c *Catalog) resolve(ctx context.Context, name string, op operation, known,
 		if err != nil {
 			return err
 		}
-		if r.root, r.query = t.root(), c.s3.Query(t.Location); object.IsURL(r.root) {
+		r.root, r.query = t.root(), c.s3.Query(t.Location)
+		if object.IsURL(r.root) {
 			r.lease = object.NewLease(r.root, r.renew)
 			r.lease.Set(g)
 		}

@@ -266,7 +266,8 @@ func TestUnityRejects(t *testing.T) {
 		writeErr := j.Start(t.Context(), Sink[ride](rides, Into(u.catalog())))
 		j.Stop()
 		confine.Set(nil)
-		if wantStop(t, writeErr, c.read+c.write); c.read == "" {
+		wantStop(t, writeErr, c.read+c.write)
+		if c.read == "" {
 			no(t, readErr)
 		} else {
 			wantStop(t, readErr, c.read)

@@ -120,7 +120,8 @@ func (u *upsert) removeStale(ctx context.Context, check resync.Check) error {
 			return err
 		}
 		live := roaring64.New()
-		if live.AddRange(0, uint64(rows)); f.deleted != nil {
+		live.AddRange(0, uint64(rows))
+		if f.deleted != nil {
 			live.AndNot(f.deleted)
 		}
 		total, stale, f.gone = total+count(live), stale+count(live)-count(f.gone), live

@@ -118,7 +118,8 @@ func (u *upsert) match(ctx context.Context, f *upsertFile, partition []byte, key
 		if err := u.loadVector(ctx, f); err != nil || contains(f.deleted, row) {
 			return err
 		}
-		if mark(&f.gone, row); k.file != nil && f.generation < 0 {
+		mark(&f.gone, row)
+		if k.file != nil && f.generation < 0 {
 			mark(&f.updated, row)
 			mark(&k.file.updated, k.row)
 			k.file = nil

@@ -61,7 +61,8 @@ func (h *avroHeader) parse() bool {
 		h.err = errNoAvro
 		return true
 	}
-	if h.at = 4; len(h.buf) < 4 {
+	h.at = 4
+	if len(h.buf) < 4 {
 		return false
 	}
 	for {

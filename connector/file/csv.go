@@ -200,7 +200,8 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 		}
 	}
 	for i := 0; i < max; {
-		if i += c.run(into, max-i); i == max {
+		i += c.run(into, max-i)
+		if i == max {
 			break
 		}
 		rec, more, done, err := c.record()

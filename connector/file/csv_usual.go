@@ -140,7 +140,8 @@ func (u *usual) row(b []byte, i int, p unsafe.Pointer) int {
 				return -1
 			}
 		}
-		if i = end + 1; b[end] == '\n' {
+		i = end + 1
+		if b[end] == '\n' {
 			if n+1 < u.least || end-from > u.maxRecord {
 				return -1
 			}

@@ -85,7 +85,8 @@ func (f *Delimited) unescape(text string) string {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if c == f.Escape[0] && i+1 < len(text) {
-			switch i++; text[i] {
+			i++
+			switch text[i] {
 			case 'n':
 				c = '\n'
 			case 'r':
@@ -213,8 +214,11 @@ func (f *Delimited) appendEntries(b []byte, one *table.Vector, t table.Type, tex
 		}
 		if key = one.Text(*t.Shape.Key, 0); seen[key] {
 			continue
-		} else if seen[key] = true; !hasValue {
-			value = f.Null
+		} else {
+			seen[key] = true
+			if !hasValue {
+				value = f.Null
+			}
 		}
 		if b, err = f.appendJSON(append(jsonrow.AppendString(b, key), ':'), one, *t.Shape.Value, value, level+2); err != nil {
 			return nil, err

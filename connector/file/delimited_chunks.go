@@ -114,7 +114,8 @@ func (c *delimitedChunks) setRow(columns []table.Vector, row int, line string) (
 // filter leaves the rows that pass the filters, and the columns that the scan returns.
 func (c *delimitedChunks) filter(chunk *table.Chunk) error {
 	for _, f := range c.filters {
-		if f.chunk.Rows = chunk.Rows; chunk.Rows == 0 {
+		f.chunk.Rows = chunk.Rows
+		if chunk.Rows == 0 {
 			break
 		}
 		for i, at := range f.columns {

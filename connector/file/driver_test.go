@@ -119,7 +119,8 @@ func (r *run[T]) read(splits []operator.Split) error {
 			r.values = append(r.values, into.Values...)
 			done = into.Done
 			progress += into.Progress
-			if r.reads++; r.reads > 1_000_000 {
+			r.reads++
+			if r.reads > 1_000_000 {
 				return fmt.Errorf("the reader does not end")
 			}
 		}

@@ -24,7 +24,8 @@ import (
 // read as several splits in any encoding.
 func Encoding(name string) LineOption {
 	return func(s *settings) {
-		if s.encoding = name; name == "" {
+		s.encoding = name
+		if name == "" {
 			s.encoding = "none" // refused by charsetOf
 		}
 	}

@@ -143,16 +143,19 @@ func TestNotUTF8(t *testing.T) {
 	// Text need not be UTF-8, unless it is said to be.
 	latin := write(t, "in", []byte("K\xf6ln\nBonn\n"))
 	r := run[string]{t: t, src: Text(latin)}
-	if ok(t, r.all()); !slices.Equal(r.values, []string{"K\xf6ln", "Bonn"}) {
+	ok(t, r.all())
+	if !slices.Equal(r.values, []string{"K\xf6ln", "Bonn"}) {
 		t.Errorf("got %q", r.values)
 	}
 	r = run[string]{t: t, src: Text(latin, Encoding("utf-8"))}
-	if ok(t, r.all()); !slices.Equal(r.values, []string{"Bonn"}) || len(r.bad) != 1 {
+	ok(t, r.all())
+	if !slices.Equal(r.values, []string{"Bonn"}) || len(r.bad) != 1 {
 		t.Errorf("got %q, bad %v", r.values, r.bad)
 	}
 	// What is no text in the encoding that was named is told.
 	r = run[string]{t: t, src: Text(latin, Encoding("shift_jis"))}
-	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "invalid in the encoding shift_jis") {
+	ok(t, r.all())
+	if len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "invalid in the encoding shift_jis") {
 		t.Errorf("got %q, bad %v", r.values, r.bad)
 	}
 }
@@ -254,7 +257,8 @@ func TestForeignFiles(t *testing.T) {
 	// These are texts that only begin so.
 	for _, text := range []string{"PAR1,PAR2\n", "ORCHESTRA\n", "BZh, a name\n", "a\x00b\n"} {
 		r := run[string]{t: t, src: Text(write(t, "in", []byte(text)))}
-		if ok(t, r.all()); !slices.Equal(r.values, []string{strings.TrimSuffix(text, "\n")}) {
+		ok(t, r.all())
+		if !slices.Equal(r.values, []string{strings.TrimSuffix(text, "\n")}) {
 			t.Errorf("%q: %q", text, r.values)
 		}
 	}
@@ -265,11 +269,13 @@ func TestBzip2(t *testing.T) {
 	// printf 'a\nb\n' | bzip2, and printf 'c\n' | bzip2
 	data := "\x42\x5a\x68\x39\x31\x41\x59\x26\x53\x59\x3c\x85\x41\x12\x00\x00\x01\x41\x00\x00\x10\x30\x00\x20\x00\x30\xcc\x0c\x7a\x82\x71\x77\x24\x53\x85\x09\x03\xc8\x54\x11\x20\x42\x5a\x68\x39\x31\x41\x59\x26\x53\x59\xc3\xcc\x48\xed\x00\x00\x00\xc1\x00\x00\x10\x08\x00\x20\x00\x21\x00\x82\xb1\x77\x24\x53\x85\x09\x0c\x3c\xc4\x8e\xd0"
 	r := run[string]{t: t, src: Text(write(t, "in.bz2", []byte(data)))}
-	if ok(t, r.all()); !slices.Equal(r.values, []string{"a", "b", "c"}) {
+	ok(t, r.all())
+	if !slices.Equal(r.values, []string{"a", "b", "c"}) {
 		t.Errorf("got %q", r.values)
 	}
 	r = run[string]{t: t, src: Text(write(t, "in.bz2", []byte(data[:len(data)-5])))}
-	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "the bzip2 stream ends unexpectedly") {
+	ok(t, r.all())
+	if len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "the bzip2 stream ends unexpectedly") {
 		t.Errorf("cut off: %q, bad %v", r.values, r.bad)
 	}
 }
@@ -296,7 +302,8 @@ func TestIgnoreVanished(t *testing.T) {
 	r := run[string]{t: t, src: Text(dir, IgnoreChanged())}
 	splits := must[[]operator.Split](t)(r.discover())
 	ok(t, os.Remove(filepath.Join(dir, "a")))
-	if ok(t, r.read(splits)); !slices.Equal(r.values, []string{"b"}) {
+	ok(t, r.read(splits))
+	if !slices.Equal(r.values, []string{"b"}) {
 		t.Errorf("got %q", r.values)
 	}
 	r.src = Text(dir)

@@ -413,7 +413,8 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 			l.Notes = append(l.Notes, f.note)
 		}
 	}
-	if l.Finder = e.saved; e.found != nil {
+	l.Finder = e.saved
+	if e.found != nil {
 		var err error
 		if l.Finder, err = e.found.Snapshot(); err != nil {
 			return nil, err

@@ -236,7 +236,8 @@ func TestWatchCopiedBack(t *testing.T) {
 				}
 				return
 			}
-			if ok(t, err); len(d.Splits) > 0 {
+			ok(t, err)
+			if len(d.Splits) > 0 {
 				t.Errorf("it is read again: %q", ids(dir, d))
 			}
 		})

@@ -136,7 +136,8 @@ func (e *Export) flush() (err error) {
 	for i := 0; i < len(e.held) && err == nil; i++ {
 		err = e.encoder.encode(&e.held[i])
 	}
-	if e.held = e.held[:0]; errors.Is(err, table.ErrDigits) {
+	e.held = e.held[:0]
+	if errors.Is(err, table.ErrDigits) {
 		err = fmt.Errorf("%w; cast it to a type such as numeric(38,10)", err)
 	}
 	if err != nil {

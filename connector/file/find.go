@@ -82,7 +82,8 @@ func (e *enumerator) find(ctx context.Context) (operator.Discovery, error) {
 		e.packed, e.listed, after = nil, f.After == 0, f.After
 	}
 	d, err := e.more(ctx)
-	if d.Done = d.Done && e.listed; !e.listed && len(e.rest) == 0 {
+	d.Done = d.Done && e.listed
+	if !e.listed && len(e.rest) == 0 {
 		d.After = max(after, time.Millisecond)
 	}
 	return d, err

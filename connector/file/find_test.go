@@ -59,7 +59,8 @@ func firstRowOf(t *testing.T, columns []table.Column, opts ...ColumnOption) (row
 		return nil, err
 	}
 	for i, v := range r.values[0].Columns {
-		if row = append(row, "NULL"); !v.Null(0) {
+		row = append(row, "NULL")
+		if !v.Null(0) {
 			row[i] = v.Text(columns[i].Type, 0)
 		}
 	}

@@ -230,7 +230,8 @@ func (r *followReader[T]) scan(g *growing[T]) error {
 		if err != nil {
 			return err
 		}
-		if newline = c.newline; len(head) == mark {
+		newline = c.newline
+		if len(head) == mark {
 			g.newline = newline
 		}
 	}

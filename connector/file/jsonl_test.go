@@ -73,12 +73,14 @@ func TestJSONNotLines(t *testing.T) {
 	}
 	// Arrays may be what the lines hold, and a first line may be broken.
 	pairs := run[[]int]{t: t, src: JSONLines[[]int](write(t, "in", []byte("[1,2]\n[3]\n")))}
-	if ok(t, pairs.all()); len(pairs.values) != 2 {
+	ok(t, pairs.all())
+	if len(pairs.values) != 2 {
 		t.Errorf("got %v", pairs.values)
 	}
 	for _, first := range []string{`{"user":"a","n":`, `{`, `[INFO] begin`, `{"user":"a","n":"x"}`, `{"user":"a",`} {
 		r := run[click]{t: t, src: JSONLines[click](write(t, "in", []byte(first+"\n"+`{"user":"b","n":2}`+"\n")))}
-		if ok(t, r.all()); !slices.Equal(r.values, []click{{"b", 2}}) || len(r.bad) != 1 {
+		ok(t, r.all())
+		if !slices.Equal(r.values, []click{{"b", 2}}) || len(r.bad) != 1 {
 			t.Errorf("%s: got %v, bad %v", first, r.values, r.bad)
 		}
 	}

@@ -190,29 +190,32 @@ func (l *lines) next() (line []byte, more, done bool, err error) {
 		if i := l.find(l.seen); i >= 0 {
 			line = l.block[l.at:i:i]
 			l.took(i + len(l.newline))
-		} else if l.seen = l.complete(); !l.eof {
-			if l.full-l.at > l.env.set.maxRecord {
-				if l.extended {
-					return nil, false, false, errOpenRecord
+		} else {
+			l.seen = l.complete()
+			if !l.eof {
+				if l.full-l.at > l.env.set.maxRecord {
+					if l.extended {
+						return nil, false, false, errOpenRecord
+					}
+					if err := l.startLong(); err != nil {
+						return nil, false, false, err
+					}
+					continue
 				}
-				if err := l.startLong(); err != nil {
+				if l.loaded > skipStep {
+					l.loaded = 0
+					return nil, false, false, nil
+				}
+				if err := l.fill(); err != nil {
 					return nil, false, false, err
 				}
 				continue
+			} else if l.at < l.full {
+				line = l.block[l.at:l.full:l.full]
+				l.took(l.full)
+			} else {
+				return nil, false, true, nil
 			}
-			if l.loaded > skipStep {
-				l.loaded = 0
-				return nil, false, false, nil
-			}
-			if err := l.fill(); err != nil {
-				return nil, false, false, err
-			}
-			continue
-		} else if l.at < l.full {
-			line = l.block[l.at:l.full:l.full]
-			l.took(l.full)
-		} else {
-			return nil, false, true, nil
 		}
 		if len(line) > l.env.set.maxRecord {
 			if l.extended {

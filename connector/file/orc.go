@@ -52,7 +52,8 @@ func (c *orcChunks) addFields(fields []table.Binding) error {
 	matched := false
 	for _, f := range fields {
 		i := column(c.names, f.Name)
-		switch matched = matched || i >= 0; {
+		matched = matched || i >= 0
+		switch {
 		case i < 0 && !f.Optional:
 			return refused(c.d.Path, "has no column %q; its columns are %q; name the column with a `table:\"...\"` tag, or make the field a pointer if some files lack the column",
 				f.Name, c.names)

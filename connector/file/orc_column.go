@@ -26,7 +26,8 @@ type conversion func(v *table.Vector, n int) (row int, reason string)
 // add reads column i of the file as want, whose type the caller has checked. If i is -1, all values are NULL.
 func (c *orcChunks) add(want table.Column, i int) (err error) {
 	v := &orcColumn{is: want, index: i}
-	if c.of = append(c.of, v); i < 0 {
+	c.of = append(c.of, v)
+	if i < 0 {
 		return nil
 	}
 	if v.Column, err = c.reader.Column(i); err != nil {

@@ -50,7 +50,8 @@ func (c *parquetColumn) makePiece(texts, made []string) {
 	for i, text := range texts[:n] {
 		from := piece.Len()
 		piece.WriteString(text)
-		if made[i] = empty; text != "" {
+		made[i] = empty
+		if text != "" {
 			made[i] = piece.String()[from:]
 		}
 	}

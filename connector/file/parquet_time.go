@@ -75,7 +75,8 @@ func clockFiller(f *field, s *parquet.Schema, tell misfit) filler {
 // clock writes a time of day as "15:04:05.999999999" would, and midnight at the end of the day as 24:00:00.
 func clock(d time.Duration) string {
 	s := fmt.Sprintf("%02d:%02d:%02d", d/time.Hour, d/time.Minute%60, d/time.Second%60)
-	if d %= time.Second; d != 0 {
+	d %= time.Second
+	if d != 0 {
 		s += strings.TrimRight(fmt.Sprintf(".%09d", d), "0")
 	}
 	return s

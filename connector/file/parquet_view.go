@@ -53,7 +53,8 @@ func mapField(f *parquet.Field, m *parquet.Mapping) {
 	for i := range fields {
 		mapField(&fields[i], m.Field(fields[i].Name))
 	}
-	if f.ID = m.ID; len(m.Stored) > 0 {
+	f.ID = m.ID
+	if len(m.Stored) > 0 {
 		f.Key, f.Name = f.Name, m.Stored[0]
 	}
 }
@@ -143,7 +144,8 @@ func (c *parquetRows) leaveOut(keep []bool) {
 		return
 	}
 	own := len(c.view.Without)
-	if c.clearDeleted(keep, c.view.Gone, c.deleted[:own]); c.view.Except != nil {
+	c.clearDeleted(keep, c.view.Gone, c.deleted[:own])
+	if c.view.Except != nil {
 		c.excepted = append(c.excepted[:0], keep...)
 		c.clearDeleted(c.excepted, c.view.Except.Gone, c.deleted[own:])
 		for row, excepted := range c.excepted {

@@ -65,7 +65,8 @@ func (e *earlier) add(id string, epoch flow.Epoch, path string) {
 		r = &earlierRun{}
 		e.runs[id] = r
 	}
-	if r.files++; epoch >= r.epoch {
+	r.files++
+	if epoch >= r.epoch {
 		r.epoch, r.newest = epoch, path
 	}
 }

@@ -46,7 +46,8 @@ func (ids *columnIDs) number(column *parquet.Schema) bool {
 	if ids == nil {
 		return true
 	}
-	if column.ID = ids.of[column.Name]; column.Meaning == parquet.Signed { // as Iceberg wants it, whose numbers have 32 or 64 bits
+	column.ID = ids.of[column.Name]
+	if column.Meaning == parquet.Signed { // as Iceberg wants it, whose numbers have 32 or 64 bits
 		column.Meaning, column.Bits = parquet.Plain, 0
 	}
 	return column.ID != 0

@@ -386,7 +386,8 @@ func (k killed) run(t *testing.T, seed uint64) {
 		if err == nil {
 			break
 		}
-		if kills++; kills > 50 {
+		kills++
+		if kills > 50 {
 			t.Fatalf("seed %d: it does not end: %v", seed, err)
 		}
 		check("after a kill")
@@ -426,7 +427,8 @@ func unpacked(t testing.TB, data string) string {
 // dies lets n operations pass and fails all after them, as a killed process does.
 func dies(n int) errorfs.Injector {
 	return errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			return errorfs.ErrInjected
 		}
 		return nil

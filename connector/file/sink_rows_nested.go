@@ -43,7 +43,8 @@ func parquetField(name string, t table.Type, nested bool) (_ parquet.Field, err 
 		return f
 	}
 	f := parquet.Field{Schema: schemaOf(t)}
-	switch f.Name, f.Optional = name, true; {
+	f.Name, f.Optional = name, true
+	switch {
 	case t.Kind == table.Decimal && t.Digits == 0:
 		err = fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", name)
 	case !nested:

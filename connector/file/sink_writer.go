@@ -184,7 +184,8 @@ func (w *writer[T]) part(key string) (*part[T], error) {
 	p, ok := w.open[key]
 	if !ok {
 		if len(w.open) >= w.sink.set.maxOpen {
-			if w.evicted++; w.evicted == w.sink.set.maxOpen && w.sink.set.sql {
+			w.evicted++
+			if w.evicted == w.sink.set.maxOpen && w.sink.set.sql {
 				w.ctx.Log.Warn(fmt.Sprintf("at most %d partitions are open at a time; if the rows are not grouped by partition, "+
 					"add ORDER BY on the partition columns to avoid many small files", w.sink.set.maxOpen))
 			}
@@ -377,7 +378,8 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 		}
 	}
 	w.count()
-	if w.epoch = b.Epoch + 1; appearing(w.fs) {
+	w.epoch = b.Epoch + 1
+	if appearing(w.fs) {
 		w.number = firstNumber(w.fs, w.ctx.Attempt)
 	}
 	if len(w.closed) == 0 && len(open) == 0 {

@@ -24,7 +24,8 @@ func layoutOf(format string) string {
 			layout.WriteByte(c)
 			continue
 		}
-		if i++; i == len(format) || directives[format[i]] == "" {
+		i++
+		if i == len(format) || directives[format[i]] == "" {
 			return ""
 		}
 		// Without a separator, the number needs both digits. A layout also gives _2 another meaning.

@@ -126,7 +126,8 @@ func (f *finder) delimiter() (comma byte, rows []candidate, width int) {
 		all, counts, usual := f.candidates(c), map[int]int{}, 1
 		for _, row := range all {
 			if n := len(row.cells); n > 1 {
-				if counts[n]++; counts[n] > counts[usual] || counts[n] == counts[usual] && n > usual {
+				counts[n]++
+				if counts[n] > counts[usual] || counts[n] == counts[usual] && n > usual {
 					usual = n
 				}
 			}
@@ -213,7 +214,8 @@ func (f *finder) headAt(comma byte, rows []candidate, at int) *head {
 func columnNames(cells []string) []string {
 	columns := make([]table.Column, len(cells))
 	for i, cell := range cells {
-		if columns[i].Name = strings.Clone(cell); cell == "" {
+		columns[i].Name = strings.Clone(cell)
+		if cell == "" {
 			columns[i].Name = "column" + strconv.Itoa(i)
 		}
 	}

@@ -34,7 +34,8 @@ type occurrences struct {
 }
 
 func (t *occurrences) add(s string) {
-	if t.count++; t.count == 1 {
+	t.count++
+	if t.count == 1 {
 		t.example = strings.Clone(s)
 	}
 }
@@ -54,7 +55,8 @@ func (g *cellGuess) add(s string) {
 		if whole, _, _ := strings.Cut(number, "."); len(whole) == 5 && whole >= "25569" && whole < "73051" { // 1970 to 2100
 			g.serials++
 		}
-		if g.typed.add(s); g.doubt && kind == table.Float64 {
+		g.typed.add(s)
+		if g.doubt && kind == table.Float64 {
 			g.look(s)
 		}
 	case isNullSpelling(s):
@@ -189,7 +191,8 @@ func (t *Table) guessFrom(chunk *table.Chunk, guesses []*cellGuess) {
 	for i, g := range guesses {
 		for row, text := range chunk.Columns[i].Texts {
 			if !chunk.Columns[i].Null(row) {
-				if filled[row] = true; !t.options.allText {
+				filled[row] = true
+				if !t.options.allText {
 					g.add(text)
 				}
 			}

@@ -102,7 +102,8 @@ func (p *cellParser) time(v *table.Vector, row int, s string) error {
 			return v.SetText(p.typ, row, s)
 		}
 	}
-	if v.Integers[row] = at.UnixMicro(); p.typ.Kind == table.Date {
+	v.Integers[row] = at.UnixMicro()
+	if p.typ.Kind == table.Date {
 		day := at.Truncate(24 * time.Hour)
 		v.Integers[row], ok = day.UnixMicro()/microsPerDay, ok && (!p.inferred || day.Equal(at))
 	}

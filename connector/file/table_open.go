@@ -179,7 +179,8 @@ func (t *Table) inspect(s *sampler, some, all []found) (err error) {
 		}
 	}
 	t.stored = len(t.schema.Columns)
-	if t.addPartitions(all); o.filename {
+	t.addPartitions(all)
+	if o.filename {
 		t.schema.Columns = append(t.schema.Columns, table.Column{Name: filenameColumn, Type: table.Text.Of()})
 	}
 	return err
@@ -197,7 +198,8 @@ func (t *Table) lacking() string {
 
 // declare applies the declared columns to the inferred schema.
 func (t *Table) declare() error {
-	if t.declared = !t.hasSchema(); t.format == "json" || t.stored == 0 {
+	t.declared = !t.hasSchema()
+	if t.format == "json" || t.stored == 0 {
 		derived := table.Schema{Columns: t.schema.Columns[t.stored:]}
 		stored := slices.DeleteFunc(slices.Clone(t.options.declared), func(c table.Column) bool { return derived.Find(c.Name) >= 0 })
 		t.schema.Columns, t.stored = append(stored, derived.Columns...), len(stored)

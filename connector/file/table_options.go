@@ -167,7 +167,8 @@ func invalidOption(name, format string, args ...any) error {
 func oneOf[T any](to *T, values map[string]T) func(string) string {
 	return func(v string) string {
 		value, ok := values[strings.ToLower(v)]
-		if *to = value; !ok {
+		*to = value
+		if !ok {
 			return "one of '" + strings.Join(slices.Sorted(maps.Keys(values)), "', '") + "'"
 		}
 		return ""

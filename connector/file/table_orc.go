@@ -41,7 +41,8 @@ func (t *Table) describeORC(s *sampler) error {
 		if err := cmp.Or(err, s.ctx.Err()); err != nil {
 			return err
 		}
-		if rows, size = rows+f.Rows, size+found.size; len(f.Columns) == 0 && f.Rows == 0 {
+		rows, size = rows+f.Rows, size+found.size
+		if len(f.Columns) == 0 && f.Rows == 0 {
 			continue
 		}
 		names, err := t.merge(found.path, f.Columns)

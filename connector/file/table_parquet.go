@@ -202,7 +202,8 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 
 // take decodes the next n rows, and selects those that are not deleted.
 func (c *parquetChunks) take(n int) (err error) {
-	if c.rows = append(c.rows[:0], everyRow[:n]...); c.tested {
+	c.rows = append(c.rows[:0], everyRow[:n]...)
+	if c.tested {
 		err = c.choose(n)
 		c.rows = append(c.rows[:0], c.chosen...)
 	}
@@ -269,7 +270,8 @@ func (t *Table) describeParquet(s *sampler) error {
 		if _, err := t.merge(f.path, columns); err != nil {
 			return err
 		}
-		if rows, size = rows+footer.Rows, size+f.size; len(t.places) <= sampledFiles {
+		rows, size = rows+footer.Rows, size+f.size
+		if len(t.places) <= sampledFiles {
 			t.footers = append(t.footers, footer)
 		}
 	}

@@ -20,7 +20,8 @@ func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int
 }
 
 func (c *vectorColumn) fillStored(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
-	if to.Nulls = nil; v.Nulls != nil {
+	to.Nulls = nil
+	if v.Nulls != nil {
 		to.Nulls = append(to.Nulls, v.Nulls[:n]...)
 	}
 	s := c.schema

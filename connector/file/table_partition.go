@@ -117,7 +117,8 @@ func (t *Table) filtersOut(path string, predicates []table.Predicate) bool {
 		row := table.Chunk{Rows: 1}
 		for _, name := range p.Columns {
 			v, err := t.constant(path, name)
-			if row.Columns = append(row.Columns, v); err != nil {
+			row.Columns = append(row.Columns, v)
+			if err != nil {
 				return false
 			}
 		}
@@ -152,7 +153,8 @@ func (t *Table) addComputed(s *source[table.Chunk], columns []string, predicates
 				c.constants[i] = &table.Vector{Integers: []int64{int64(file)<<offsetBits + d.Start}}
 			default:
 				v, err := t.constant(d.Path, name)
-				if c.constants[i] = &v; err != nil {
+				c.constants[i] = &v
+				if err != nil {
 					return nil, err
 				}
 			}

@@ -103,7 +103,8 @@ func (t *Table) Sifts() bool { return t.format == "parquet" }
 // Deprecated: Use [Table.Source], which also skips row groups.
 func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
 	s := t.source(columns, func(c *pushdown) {
-		if c.gives = wanted; sieves != nil {
+		c.gives = wanted
+		if sieves != nil {
 			for _, sieve := range sieves() {
 				c.addFilter(sieve.Columns, sieve.Choose)
 			}
@@ -212,7 +213,8 @@ func limited(open opener[table.Chunk], limit int64, ordered bool) opener[table.C
 		if ordered && place < env.lastPlace {
 			env.returned = 0
 		}
-		if env.lastPlace = place; env.returned >= limit {
+		env.lastPlace = place
+		if env.returned >= limit {
 			return skippedSplit(d.Path), nil
 		}
 		c, err := open(in, d, env)

@@ -132,7 +132,8 @@ func TestLimitEndsScan(t *testing.T) {
 		}
 	}
 	j := sourcetest.Start(t, openTable(t, dir, nil).Source(table.ScanRequest{Limit: 3}), sourcetest.Options{}, nil)
-	if j.ReadAll(); len(j.Records) != 2 {
+	j.ReadAll()
+	if len(j.Records) != 2 {
 		t.Errorf("a scan of 3 rows reads %d files of 2 rows", len(j.Records))
 	}
 }

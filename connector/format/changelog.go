@@ -61,7 +61,8 @@ func newImageWriter(d *Decoder) *imageWriter {
 func (w *imageWriter) convert(setterOf func(table.Column) jsonrow.Setter) {
 	for i, c := range w.decoder.value.fields {
 		set := setterOf(c)
-		if w.rows.Convert(i, set); slices.Contains(w.keyTargets, i) {
+		w.rows.Convert(i, set)
+		if slices.Contains(w.keyTargets, i) {
 			w.keys.Convert(slices.Index(w.keyTargets, i), set)
 		}
 	}

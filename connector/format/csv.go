@@ -75,7 +75,8 @@ func (c *csvCodec) decoder(_ context.Context, all, read []table.Column) (decodeF
 			if err == nil && target >= 0 {
 				err = c.set(&all[i], &into[target], row, field, quoted)
 			}
-			if record = strings.TrimPrefix(rest, c.delimiter); err != nil {
+			record = strings.TrimPrefix(rest, c.delimiter)
+			if err != nil {
 				return err
 			}
 		}
@@ -88,7 +89,8 @@ func (c *csvCodec) set(column *table.Column, v *table.Vector, row int, field str
 	if field == c.null && !quoted || field == "" && t.Kind != table.Text {
 		return setNull(column, v, row)
 	}
-	if v.Nulls[row] = false; t.Kind == table.Timestamp { // An offset is applied, as in JSON.
+	v.Nulls[row] = false
+	if t.Kind == table.Timestamp { // An offset is applied, as in JSON.
 		t.Kind = table.Instant
 	}
 	if err := v.SetText(t, row, field); err != nil {

@@ -173,7 +173,8 @@ func (d *debezium) writer(all []table.Column) (changeWriter, error) {
 		}
 		before, after, op := &event[debeziumBefore], &event[debeziumAfter], &event[debeziumOp]
 		before.Texts[0], before.Nulls[0], after.Texts[0], after.Nulls[0] = asString(text), !deleted, asString(text), deleted
-		if op.Texts[0] = "c"; deleted {
+		op.Texts[0] = "c"
+		if deleted {
 			op.Texts[0] = "d"
 		}
 		return encode(b, event, 0)

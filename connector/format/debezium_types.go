@@ -86,7 +86,8 @@ func (c *connectTypes) converter(column table.Column, s *connectSchema) jsonrow.
 		return convertStrings(cast, setBinary)
 	case t.Kind == table.JSON && c.quotedJSON:
 		return convertStrings(cast, func(v *table.Vector, row int, text string) error {
-			if v.Texts[row] = text; !json.Valid(asBytes(text)) {
+			v.Texts[row] = text
+			if !json.Valid(asBytes(text)) {
 				v.Texts[row] = asString(jsonrow.AppendString(nil, text))
 			}
 			return nil

@@ -96,7 +96,8 @@ func (d *Decoder) Decode(messages []connector.Message, bad func(operator.BadReco
 			if failure, ok := errors.AsType[*flow.Failure](err); ok {
 				return table.Chunk{}, failure
 			}
-			if d.kinds = d.kinds[:len(d.origins)]; errors.Is(err, jsonrow.ErrBlank) {
+			d.kinds = d.kinds[:len(d.origins)]
+			if errors.Is(err, jsonrow.ErrBlank) {
 				continue
 			}
 			if err := bad(badRecord(d.message, err)); err != nil {
@@ -146,7 +147,8 @@ func decodeNulls(_ []byte, into []table.Vector, row int) error {
 // addRow appends a row with a value, and with the key and the metadata of the current message.
 func (d *Decoder) addRow(kind flow.ChangeKind, decode decodeFunc, value []byte) error {
 	row := len(d.kinds)
-	if d.kinds = append(d.kinds, kind); row == d.capacity {
+	d.kinds = append(d.kinds, kind)
+	if row == d.capacity {
 		d.grow()
 	}
 	if err := decode(value, d.value.vectors, row); err != nil {

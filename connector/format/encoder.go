@@ -41,7 +41,8 @@ func (m *Mapping) NewEncoder() (_ *Encoder, err error) {
 	for i, c := range m.schema.Columns {
 		if key := m.layout.Metadata[c.Name]; key != "" {
 			write, err := newMetadataWriter(c, i, key)
-			if e.metadata = append(e.metadata, write); err != nil {
+			e.metadata = append(e.metadata, write)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -101,7 +102,8 @@ func (e *Encoder) keep(b []byte, err error) (kept []byte, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.scratch = b[:0]; len(b) >= len(e.memory) {
+	e.scratch = b[:0]
+	if len(b) >= len(e.memory) {
 		e.memory = make([]byte, max(len(b), blockSize))
 	}
 	n := copy(e.memory, b)

@@ -58,7 +58,8 @@ func find(columns []table.Column, name string) int {
 
 // setNull sets a value to NULL, if its column allows that.
 func setNull(c *table.Column, v *table.Vector, row int) error {
-	if v.Nulls[row] = true; !c.Optional {
+	v.Nulls[row] = true
+	if !c.Optional {
 		return fmt.Errorf("column %q has no value, but is declared NOT NULL", c.Name)
 	}
 	return nil

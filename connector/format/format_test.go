@@ -188,7 +188,8 @@ func FuzzDecode(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, i uint8, value []byte) {
-		if i %= uint8(len(decoders)); strings.HasSuffix(allFormats[i], "-confluent") && hasSchemaID(value) && binary.BigEndian.Uint32(value) > 0 {
+		i %= uint8(len(decoders))
+		if strings.HasSuffix(allFormats[i], "-confluent") && hasSchemaID(value) && binary.BigEndian.Uint32(value) > 0 {
 			return // Each unknown id would cost a connection.
 		}
 		c := must(decoders[i].Decode([]connector.Message{{Value: value}}, func(operator.BadRecord) error { return nil }))

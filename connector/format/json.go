@@ -95,7 +95,8 @@ func (c *jsonCodec) rewrite(b []byte, t table.Type, value []byte, depth int) []b
 	case value[0] == '"' && c.iso && (t.Kind == table.Timestamp || t.Kind == table.Instant):
 		if day, clock, ok := bytes.Cut(value, []byte(" ")); ok {
 			clock, utc := bytes.CutSuffix(clock, []byte(`+00"`))
-			if b = append(append(append(b, day...), 'T'), clock...); utc {
+			b = append(append(append(b, day...), 'T'), clock...)
+			if utc {
 				b = append(b, `Z"`...)
 			}
 			return b

@@ -40,7 +40,8 @@ func (s *jsonSchema) encoder(all []table.Column) (encodeFunc, error) {
 	all = slices.Clone(all)
 	for i := range all {
 		if at := find(s.fields, all[i].Name); at >= 0 {
-			if all[i].Name = s.fields[at].Name; all[i].Type.Kind == table.Timestamp && s.fields[at].Type.Kind == table.Instant {
+			all[i].Name = s.fields[at].Name
+			if all[i].Type.Kind == table.Timestamp && s.fields[at].Type.Kind == table.Instant {
 				all[i].Type.Kind = table.Instant // A date-time has an offset.
 			}
 		}
@@ -101,7 +102,8 @@ var jsonKinds = map[string]table.Kind{"boolean": table.Bool, "integer": table.In
 
 func (w *schemaWalker) typeOf(document string, text []byte) (t table.Type, nullable bool) {
 	var s subschema
-	if w.budget--; w.budget < 0 || json.Unmarshal(text, &s) != nil {
+	w.budget--
+	if w.budget < 0 || json.Unmarshal(text, &s) != nil {
 		return table.JSON.Of(), true
 	} else if s.Ref != "" {
 		return w.follow(document, s.Ref)
@@ -112,7 +114,8 @@ func (w *schemaWalker) typeOf(document string, text []byte) (t table.Type, nulla
 		kinds = []string{"object"}
 	}
 	for _, kind := range kinds {
-		if nullable = nullable || kind == "null"; kind != "null" {
+		nullable = nullable || kind == "null"
+		if kind != "null" {
 			choices = append(choices, w.kindOf(document, &s, kind))
 		}
 	}
@@ -180,7 +183,8 @@ func deriveJSONSchema(t table.Type, nullable, closed bool) string {
 		var properties, required []string
 		for _, f := range t.Shape.Fields {
 			name := string(jsonrow.AppendString(nil, f.Name))
-			if properties = append(properties, name+":"+deriveJSONSchema(f.Type, f.Optional, false)); !f.Optional {
+			properties = append(properties, name+":"+deriveJSONSchema(f.Type, f.Optional, false))
+			if !f.Optional {
 				required = append(required, name)
 			}
 		}

@@ -95,7 +95,8 @@ func (m *Mapping) readKeyOptions(d *connector.Definition) error {
 	const include = "value.fields-include"
 	m.keyPrefix, m.keyFields, m.exceptKey = d.Option("key.fields-prefix"), m.schema.Key, strings.EqualFold(d.Option(include), "EXCEPT_KEY")
 	if list := d.Option("key.fields"); list != "" {
-		if m.keyFields = strings.Split(list, ";"); m.layout.Upsert {
+		m.keyFields = strings.Split(list, ";")
+		if m.layout.Upsert {
 			return invalid("key.fields", "does not apply to upserts, whose key is the PRIMARY KEY; remove it")
 		}
 	}
@@ -144,7 +145,8 @@ func (m *Mapping) Changes() flow.Changes {
 // versions of the schemas in a registry.
 func (m *Mapping) Describe(ctx context.Context) (columns []table.Column, pin map[string]string, err error) {
 	value, ok := cmp.Or[any](m.envelope, m.value.codec).(describer)
-	if pin = map[string]string{}; !ok {
+	pin = map[string]string{}
+	if !ok {
 		return nil, nil, nil
 	}
 	if columns, err = value.describe(ctx, pin); err != nil || columns == nil {

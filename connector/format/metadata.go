@@ -136,7 +136,8 @@ func (m *Mapping) metadataReader(c table.Column, key string) (metadataReader, er
 		return nil, fmt.Errorf("the metadata column %q would differ between a row and its retraction: add a PRIMARY KEY to the table", c.Name)
 	}
 	return func(d *Decoder, v *table.Vector, row int) error {
-		if v.Nulls[row] = false; !source.read(d, &c.Type, v, row) {
+		v.Nulls[row] = false
+		if !source.read(d, &c.Type, v, row) {
 			return setNull(&c, v, row)
 		}
 		return nil

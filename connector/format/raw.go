@@ -62,7 +62,8 @@ func (c *rawCodec) decoder(_ context.Context, all, _ []table.Column) (decodeFunc
 		for i := range size {
 			bits |= uint64(data[i]) << c.shift(i, size)
 		}
-		switch v.Nulls[row] = false; k {
+		v.Nulls[row] = false
+		switch k {
 		case table.JSON:
 			return v.SetText(all[0].Type, row, asString(data))
 		case table.Text, table.Bytes:

@@ -96,7 +96,8 @@ func (c *registeredCodec) needSubject() error {
 
 // stored returns the table's own schema in the registry: the one with its id, or the latest of its subject.
 func (c *registeredCodec) stored(ctx context.Context) (s schema, id int, err error) {
-	if id, err = c.id, c.needSubject(); id == 0 && err == nil {
+	id, err = c.id, c.needSubject()
+	if id == 0 && err == nil {
 		id, err = c.registry.latest(ctx, c.subject)
 	}
 	if err == nil {

@@ -79,7 +79,8 @@ func (f *finder) find(ctx context.Context) (files []file.Find, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.Sort(next.Seen); f.r.follow == 0 {
+	slices.Sort(next.Seen)
+	if f.r.follow == 0 {
 		next.Seen = nil
 	}
 	f.at = &next
@@ -195,7 +196,8 @@ func (f *finder) directoryOf(t *metastore.Table, name string, p *metastore.Parti
 	}
 	d := &directory{name: name, format: s.Format, values: map[string]*string{}}
 	for i, value := range p.Values {
-		if d.values[t.PartitionKeys[i].Name] = &value; value == metastore.DefaultPartition {
+		d.values[t.PartitionKeys[i].Name] = &value
+		if value == metastore.DefaultPartition {
 			d.values[t.PartitionKeys[i].Name] = nil
 		}
 	}

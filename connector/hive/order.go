@@ -26,7 +26,8 @@ func ranksOf(t *metastore.Table, names []string) ([]rank, error) {
 	all := make([]rank, len(names))
 	for i, name := range names {
 		values, _ := metastore.PartitionValues(t.PartitionKeys, name)
-		if all[i] = (rank{name: name, values: values}); len(values) != len(t.PartitionKeys) {
+		all[i] = (rank{name: name, values: values})
+		if len(values) != len(t.PartitionKeys) {
 			return nil, rejected("the name of the partition %s does not match the table's partition columns; drop the partition", name)
 		}
 	}

@@ -39,7 +39,8 @@ func timeExtractorOf(d *connector.Definition) (e timeExtractor, err error) {
 	}
 	e.pattern = d.Option(timePattern)
 	for _, token := range formatterToken.FindAllString(d.Option(timeFormatter), -1) {
-		if e.layout += layouts[token]; layouts[token] == "" {
+		e.layout += layouts[token]
+		if layouts[token] == "" {
 			return e, &connector.OptionError{Option: timeFormatter,
 				Reason: fmt.Sprintf("has %q, but may have only yyyy, MM, dd, HH, mm, ss, 'T', spaces and the characters -/:.", token)}
 		}

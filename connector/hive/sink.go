@@ -242,7 +242,8 @@ func (to *target) checkPartition(name string, p *metastore.Partition) error {
 	if s.Format == "text" && !s.LastTakesRest && slices.Max(append([]int{-1}, to.from[min(s.Columns, len(to.from)):]...)) < 0 {
 		s.Columns = to.storage.Columns // It lacks only columns that the job does not write.
 	}
-	switch s.Store = to.storage.Store; {
+	s.Store = to.storage.Store
+	switch {
 	case err != nil:
 	case lake.Path(p.Location) != to.root+"/"+name:
 		location, _, _ := strings.Cut(p.Location, "?")

@@ -133,7 +133,8 @@ func decodeCheckpoint(prepared [][]byte) (all checkpoint, err error) {
 		if err := unpack.Unmarshal(data, &one); err != nil {
 			return all, rejected("the pre-commit data cannot be decoded: %v", err)
 		}
-		if all.watermark = min(all.watermark, one.Watermark); one.Writers != len(prepared) { // Some have missed an aborted checkpoint.
+		all.watermark = min(all.watermark, one.Watermark)
+		if one.Writers != len(prepared) { // Some have missed an aborted checkpoint.
 			all.watermark = flow.MinTime
 		}
 		if one.Files != nil {

@@ -83,7 +83,8 @@ func (l *pendingList) read(ctx context.Context, to *target, e lake.Entry) error 
 	}
 	for name, at := range since {
 		values, _ := metastore.PartitionValues(to.PartitionKeys, name)
-		if l.since[name] = at; len(values) != len(to.PartitionKeys) {
+		l.since[name] = at
+		if len(values) != len(to.PartitionKeys) {
 			return invalid
 		}
 	}

@@ -152,7 +152,8 @@ func (r *run) checkpoint(partitions string, watermarks ...string) error {
 			r.metrics[i].Watermark.Store(at.UnixMicro())
 		}
 		data, err := r.writers[i].Prepare(flow.Barrier{Epoch: r.epoch})
-		if must(r.f.t, err); data != nil {
+		must(r.f.t, err)
+		if data != nil {
 			prepared = append(prepared, data)
 		}
 	}
@@ -190,7 +191,8 @@ func TestPartitionTimeTrigger(t *testing.T) {
 	defer s.Close()
 	left, err := s.List(t.Context(), root, "")
 	_, missing := s.Stat(t.Context(), root+"/k=2026-10-26/_SUCCESS")
-	if must(t, errors.Join(err, missing)); slices.ContainsFunc(left, func(e lake.Entry) bool { return strings.HasPrefix(e.Name, ".pending") }) {
+	must(t, errors.Join(err, missing))
+	if slices.ContainsFunc(left, func(e lake.Entry) bool { return strings.HasPrefix(e.Name, ".pending") }) {
 		t.Errorf("the table's directory has %v", left)
 	}
 }

@@ -112,7 +112,8 @@ func (w *writer) newPartition(row connector.Row) (name string, err error) {
 	values := make([]string, len(w.to.keys))
 	for i, at := range w.to.keys {
 		v, t := row[at], w.w.columns[at].Type
-		if values[i] = v.Text; t.Kind != table.Text && t.Kind != table.Decimal {
+		values[i] = v.Text
+		if t.Kind != table.Text && t.Kind != table.Decimal {
 			values[i] = (&table.Vector{Bools: []bool{v.Integer != 0}, Integers: []int64{v.Integer}}).Text(t, 0)
 		}
 		if v.Null || values[i] == "" {

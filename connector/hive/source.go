@@ -69,7 +69,8 @@ func readingOf(d *connector.Definition) (r *reading, err error) {
 	check(invalid)
 	interval, invalid := d.Duration(intervalOption, "follow")
 	check(invalid)
-	switch r.extractor, r.reload = extractor, time.Hour; { // The defaults are Flink's.
+	r.extractor, r.reload = extractor, time.Hour
+	switch { // The defaults are Flink's.
 	case r.latest:
 		r.reload = cmp.Or(interval, time.Hour)
 	case streaming || d.Option("follow") != "":
@@ -99,13 +100,15 @@ func (r *reading) bind(t *metastore.Table) error {
 		return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("selects partitions, but %s has none; remove it", t)}
 	case r.order == byName:
 		values, ok := metastore.PartitionValues(t.PartitionKeys, r.start)
-		if r.first = (&rank{values: values}); !ok {
+		r.first = (&rank{values: values})
+		if !ok {
 			return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("is %q, but must be the name of a partition, such as '%s=…'",
 				r.start, t.PartitionKeys[0].Name)}
 		}
 	default:
 		at, err := parseTimestamp(r.start)
-		if r.first = (&rank{time: at}); err != nil {
+		r.first = (&rank{time: at})
+		if err != nil {
 			return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00'", r.start)}
 		}
 	}

@@ -227,7 +227,8 @@ func (s *storage) setDelimiters(properties map[string]string) error {
 	}
 	s.EscapeLineEnds, s.LastTakesRest = isTrue(properties["serialization.escape.crlf"]), isTrue(properties["serialization.last.column.takes.rest"])
 	header, err := strconv.ParseUint(cmp.Or(properties["skip.header.line.count"], "0"), 10, 31)
-	if s.HeaderLines = int64(header); err != nil {
+	s.HeaderLines = int64(header)
+	if err != nil {
 		return rejected("its property skip.header.line.count is %q, but must be a number", properties["skip.header.line.count"])
 	}
 	return nil

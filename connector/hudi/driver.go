@@ -67,7 +67,8 @@ func (v *version) estimate() (s table.Statistics) {
 	rows, bytes := int64(1), int64(usualRow)
 	for _, f := range v.files {
 		size := v.stored[f.path].Size
-		if s.Bytes += size; f.rows > 0 {
+		s.Bytes += size
+		if f.rows > 0 {
 			rows, bytes = rows+f.rows, bytes+size
 		}
 	}

@@ -202,10 +202,13 @@ func (m *model) check() {
 		m.outcomes["stopped"]++
 		m.follower = follow(m.writer)
 		must(m.t, m.follower.poll())
-	} else if wantRows(m.t, "following", m.follower.rows, err, m.rows()); m.mustStop {
-		m.t.Fatal("the follower has passed a commit that removes rows")
 	} else {
-		m.outcomes["followed"]++
+		wantRows(m.t, "following", m.follower.rows, err, m.rows())
+		if m.mustStop {
+			m.t.Fatal("the follower has passed a commit that removes rows")
+		} else {
+			m.outcomes["followed"]++
+		}
 	}
 	m.mayStop, m.mustStop = false, false
 }
@@ -376,7 +379,8 @@ func TestDriver(t *testing.T) {
 	must(t, err)
 	j := sourcetest.Start(t, defined.(connector.TableProvider).Source(table.ScanRequest{Columns: []string{"n"}, Predicates: []table.Predicate{inRome}}),
 		sourcetest.Options{}, nil)
-	if j.ReadAll(); len(j.Records) != 1 || !slices.Equal(j.Values()[0].Columns[0].Integers, []int64{3}) {
+	j.ReadAll()
+	if len(j.Records) != 1 || !slices.Equal(j.Values()[0].Columns[0].Integers, []int64{3}) {
 		t.Errorf("got %v", j.Values())
 	}
 }

@@ -45,7 +45,8 @@ func AsOf(instant string) SourceOption { return func(r *reading) { r.asOf = inst
 // deletes or overwrites rows fails the job, because rows that were read cannot be retracted.
 func Follow(interval time.Duration) SourceOption {
 	return func(r *reading) {
-		if r.follow = interval; interval == 0 {
+		r.follow = interval
+		if interval == 0 {
 			r.follow = -1
 		}
 	}

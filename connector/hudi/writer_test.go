@@ -122,7 +122,8 @@ func (w *writer) put(c *write, g fileGroup, rows []ride, stat writeStat) {
 			rows[i].Commit = c.instant
 		}
 		row, _ := json.Marshal(rows[i])
-		if must(w.t, f.WriteJSON(row)); i%4 == 3 {
+		must(w.t, f.WriteJSON(row))
+		if i%4 == 3 {
 			must(w.t, f.Flush())
 		}
 	}
@@ -163,7 +164,8 @@ var commitSchema = avro.MustParse(`{"type":"record","name":"HoodieReplaceCommitM
 func (w *writer) complete(c *write) string {
 	name := c.instant + "." + c.action
 	data, err := json.Marshal(&c.metadata)
-	if must(w.t, err); w.version >= 8 {
+	must(w.t, err)
+	if w.version >= 8 {
 		var b bytes.Buffer
 		f, err := ocf.NewWriter(&b, commitSchema)
 		must(w.t, err)

@@ -202,7 +202,8 @@ func (e *enumerator[T]) Restore(data []byte) error {
 		return errors.New("hybrid: restoring the enumerator: the rows of the archive are incomplete")
 	}
 	if e.tail == nil && e.source.overlap != nil && p.Phase == 0 { // The snapshot is from a job without SkipOverlap.
-		if e.tail = newTail(); p.Begun {
+		e.tail = newTail()
+		if p.Begun {
 			e.tail.Truncated, e.tail.Cut = true, flow.MaxTime // Splits that have finished cannot be examined.
 		}
 	}

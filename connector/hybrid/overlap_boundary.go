@@ -108,7 +108,8 @@ func (b *boundary) archived(r Row) (bool, error) {
 	case b.passed:
 		return false, nil
 	case b.Newest == flow.MinTime:
-		if b.passed = true; b.match(r.Hash) {
+		b.passed = true
+		if b.match(r.Hash) {
 			return false, errors.New("it begins with a row that is also in the archive, and without an event time " +
 				"the archived rows cannot be told from new rows with the same values")
 		}
@@ -124,7 +125,8 @@ func (b *boundary) archived(r Row) (bool, error) {
 		b.Assumed++
 	case b.match(r.Hash):
 		// Whatever follows a row that was written after the archive is new too, unless the archive was filtered.
-		if b.Assumed = 0; b.Shared || b.Missing > 0 {
+		b.Assumed = 0
+		if b.Shared || b.Missing > 0 {
 			b.Doubtful++
 		}
 	case b.Assumed > 0 && !b.Ended:
@@ -179,7 +181,8 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 		if dropped {
 			continue
 		}
-		if read.Values[kept] = read.Values[i]; len(read.Times) > 0 {
+		read.Values[kept] = read.Values[i]
+		if len(read.Times) > 0 {
 			read.Times[kept] = read.Times[i]
 		}
 		if len(read.Hashes) > 0 {

@@ -116,7 +116,8 @@ func TestOverlapOfLargeArchive(t *testing.T) {
 			}
 			continue
 		}
-		if j.ReadAll(); len(j.Records) != c.rows || !strings.Contains(log.String(), c.warning) || c.warning == "" && log.Len() > 0 {
+		j.ReadAll()
+		if len(j.Records) != c.rows || !strings.Contains(log.String(), c.warning) || c.warning == "" && log.Len() > 0 {
 			t.Errorf("the source returns %d rows, want %d; it logs %q, want %q", len(j.Records), c.rows, &log, c.warning)
 		}
 	}
@@ -147,7 +148,8 @@ func TestOverlapReportsIdenticalRows(t *testing.T) {
 func TestOverlapWithoutEventTime(t *testing.T) {
 	a, b, c := event{flow.MinTime, 1}, event{flow.MinTime, 2}, event{flow.MinTime, 3}
 	j := sourcetest.Start(t, withoutOverlap([]event{a, b}, []event{c, a}), sourcetest.Options{}, nil)
-	if j.ReadAll(); !slices.Equal(j.Values(), []event{a, b, c, a}) {
+	j.ReadAll()
+	if !slices.Equal(j.Values(), []event{a, b, c, a}) {
 		t.Errorf("a stream that follows the archive gives %v", j.Values())
 	}
 	err := sourcetest.Start(t, withoutOverlap([]event{a, b}, []event{b, c}), sourcetest.Options{}, nil).Fail()
@@ -164,7 +166,8 @@ func TestOverlapAfterUpgrade(t *testing.T) {
 	var log bytes.Buffer
 	o := sourcetest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))}
 	after := sourcetest.Start(t, withoutOverlap(archive, stream), o, before.Snapshot())
-	if after.ReadAll(); len(before.Records)+len(after.Records) != 20 || !strings.Contains(log.String(), "are read twice") {
+	after.ReadAll()
+	if len(before.Records)+len(after.Records) != 20 || !strings.Contains(log.String(), "are read twice") {
 		t.Errorf("the source returns %v and %v, and logs %q", before.Values(), after.Values(), &log)
 	}
 }

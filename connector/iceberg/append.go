@@ -243,7 +243,8 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: writing a snapshot of %s: %w", t.name, err)
 	}
-	if s.Summary = a.summary(base, files, removals); a.replaces {
+	s.Summary = a.summary(base, files, removals)
+	if a.replaces {
 		summariseRemoval(s.Summary, parent)
 	}
 	if err := t.goOn(s, parent, a.after); err != nil {

@@ -232,7 +232,8 @@ func (a *Archive) finishFile(ctx context.Context) error {
 	}
 	f := &newFile{spec: spec.ID}
 	stored, err := a.c.t.store(ctx, f, a.open, &a.orphans)
-	if a.open = nil; stored {
+	a.open = nil
+	if stored {
 		a.files = append(a.files, f)
 	}
 	return err

@@ -45,7 +45,8 @@ func openArchived(ctx context.Context, of *connector.Archive, columns []table.Co
 		declared := col.Type
 		col.Type, col.Optional = archivedType(col.Type), true
 		if stored := t.schema().find(col.Name); stored != nil {
-			if a.existing[col.Name] = true; stored.Doc != docOf(declared) || !readableAs(stored.simple(), typeName(col.Type)) {
+			a.existing[col.Name] = true
+			if stored.Doc != docOf(declared) || !readableAs(stored.simple(), typeName(col.Type)) {
 				return nil, false, fmt.Errorf("the column %q has the type %s in the Iceberg table %s, and cannot be read as %s",
 					col.Name, cmp.Or(stored.Doc, stored.simple()), t.name, declared)
 			}

@@ -42,7 +42,8 @@ type changeList struct {
 }
 
 func (l *changeList) add(kind string, t scanTask, except *note) {
-	if t.Change = (&rowChange{Snapshot: l.s.ID, Type: kind}); except != nil {
+	t.Change = (&rowChange{Snapshot: l.s.ID, Type: kind})
+	if except != nil {
 		t.Change.Except = &note{Snapshot: except.Snapshot, Sequence: except.Sequence, Partition: except.Partition, Path: except.Path}
 	}
 	values := lake.ChangeValues(kind, l.s.Sequence, time.UnixMilli(l.s.Time))

@@ -41,7 +41,8 @@ func pollChanges(t *testing.T, location string, state []byte) (_ []rideChange, n
 	defer r.Close()
 	ids := map[string]bool{}
 	for _, s := range d.Splits {
-		if no(t, r.Add(s)); ids[s.ID] {
+		no(t, r.Add(s))
+		if ids[s.ID] {
 			t.Errorf("two splits have the id %s", s.ID)
 		}
 		ids[s.ID] = true
@@ -74,13 +75,15 @@ func TestChangeFeed(t *testing.T) {
 			for epoch := range 16 {
 				for range 1 + r.IntN(25) {
 					change := flow.Change[ride]{Row: rideOf(r.IntN(60)), Kind: flow.UpdatedTo}
-					if change.Row.Tip = new(r.Float64()); r.IntN(4) == 0 {
+					change.Row.Tip = new(r.Float64())
+					if r.IntN(4) == 0 {
 						change.Kind = flow.Deleted
 					}
 					no(t, j.Write(change))
 				}
 				_, err := j.End(t.Context())
-				if no(t, err); epoch%3 != 1 && epoch < 12 {
+				no(t, err)
+				if epoch%3 != 1 && epoch < 12 {
 					continue
 				}
 				var changes []rideChange
@@ -118,7 +121,8 @@ func TestChangeFeedRejections(t *testing.T) {
 	for epoch := 0; epoch < 30 && err == nil; epoch++ {
 		no(t, j.Write(flow.Change[ride]{Row: rideOf(1), Kind: flow.UpdatedTo}))
 		_, err = j.End(t.Context())
-		if no(t, err); epoch%2 == 0 {
+		no(t, err)
+		if epoch%2 == 0 {
 			_, state, err = pollChanges(t, location, state)
 		}
 	}

@@ -25,11 +25,13 @@ func TestChanges(t *testing.T) {
 				for range r.IntN(30) {
 					c := flow.Change[ride]{Row: rideOf(r.IntN(20))}
 					c.Row.City = fmt.Sprint(r.Int())
-					if c.Kind = flow.UpdatedTo; r.IntN(3) == 0 {
+					c.Kind = flow.UpdatedTo
+					if r.IntN(3) == 0 {
 						c.Kind = flow.Deleted
 					}
 					no(t, j.Write(c))
-					if delete(want, c.Row.N); c.Kind.There() {
+					delete(want, c.Row.N)
+					if c.Kind.There() {
 						want[c.Row.N] = c.Row
 					}
 				}

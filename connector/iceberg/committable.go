@@ -100,7 +100,8 @@ func (all committables) files(t *lakeTable) (files []*newFile, _ error) {
 		}
 		next := first
 		for _, f := range more {
-			if f.generation += first; f.e.File.Content == equals {
+			f.generation += first
+			if f.e.File.Content == equals {
 				next = max(next, f.generation+1)
 			}
 		}

@@ -193,7 +193,8 @@ func (c *committer) CommitAll(ctx context.Context, checkpoints []operator.Commit
 			return err
 		}
 		for _, p := range some {
-			if p.epoch = checkpoint.Epoch; p.Data != nil || p.Deletes != nil || p.Complete != 0 {
+			p.epoch = checkpoint.Epoch
+			if p.Data != nil || p.Deletes != nil || p.Complete != 0 {
 				all = append(all, p)
 			}
 		}
@@ -389,7 +390,8 @@ func (c *committer) Records(encoded [][]byte) (n int64, err error) {
 		return 0, err
 	}
 	for _, p := range all {
-		if n += p.Changes; c.w.changes || p.Data == nil {
+		n += p.Changes
+		if c.w.changes || p.Data == nil {
 			continue
 		}
 		files, err := file.WrittenIn([][]byte{p.Data})

@@ -46,7 +46,8 @@ func (c *committer) Total() ([]byte, error) {
 
 // Resume implements operator.Totaler.
 func (c *committer) Resume(total []byte) error {
-	if c.state = (sinkState{}); total == nil {
+	c.state = (sinkState{})
+	if total == nil {
 		return nil
 	}
 	if err := unpack.Unmarshal(total, &c.state); err != nil {
@@ -99,7 +100,8 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 			return nil, err
 		}
 		do, after := &change{set: map[string]string{}}, *t
-		if ids = bind(t.schema(), c.w.columns.Names(), c.state.Columns); c.w.addColumns {
+		ids = bind(t.schema(), c.w.columns.Names(), c.state.Columns)
+		if c.w.addColumns {
 			do.schema = c.w.withNewColumns(t.metadata, ids)
 		}
 		if do.schema != nil { // The table is altered only if the job can then write to it.

@@ -312,7 +312,8 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 		defer mu.Unlock()
 		for path, all := range found {
 			rows.positions[path] = append(rows.positions[path], deletedPositions{*e.Sequence, all})
-			if d.bytes += int64(8 * len(all)); d.bytes > mostDeleted {
+			d.bytes += int64(8 * len(all))
+			if d.bytes > mostDeleted {
 				return errTooMany
 			}
 		}
@@ -349,7 +350,8 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 	newest := rows.equal[i].newest
 	for k := range keys {
 		if _, there := newest[k]; !there {
-			if d.bytes += int64(len(k)) + 48; d.bytes > mostDeleted {
+			d.bytes += int64(len(k)) + 48
+			if d.bytes > mostDeleted {
 				return errTooMany
 			}
 		}

@@ -54,7 +54,8 @@ func (m *metadata) expirable(age time.Duration, now time.Time) []int64 {
 	retained := map[int64]bool{}
 	retain := func(head int64, while func(s *snapshot, depth int) bool) {
 		for s, depth := byID[head], 0; s != nil && depth < len(byID) && while(s, depth); depth++ {
-			if retained[s.ID] = true; s.Parent == nil {
+			retained[s.ID] = true
+			if s.Parent == nil {
 				break
 			}
 			s = byID[*s.Parent]

@@ -133,7 +133,8 @@ func TestLongHistoryIsNotListed(t *testing.T) {
 	no(t, err)
 	defer c.Close()
 	lt, err = c.load(t.Context())
-	if no(t, err); lt.version != last || requests.Load() > 15 {
+	no(t, err)
+	if lt.version != last || requests.Load() > 15 {
 		t.Errorf("version %d took %d requests", lt.version, requests.Load())
 	}
 }

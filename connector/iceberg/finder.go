@@ -136,7 +136,8 @@ func (f *finder) appended(ctx context.Context, t *lakeTable) (all []file.Find, e
 		return nil, err
 	}
 	for _, s := range later {
-		if f.ID = &s.ID; s.operation() == "replace" { // the same rows in other files
+		f.ID = &s.ID
+		if s.operation() == "replace" { // the same rows in other files
 			continue
 		}
 		removes := false
@@ -227,7 +228,8 @@ func (t *lakeTable) removesRows(ctx context.Context, s *snapshot) (bool, error) 
 		if own && (m.DeletedFiles > 0 || m.Content != ofData && m.AddedFiles > 0) {
 			return true, nil
 		}
-		if inherited[m.Content&1] += int64(m.ExistingFiles); !own {
+		inherited[m.Content&1] += int64(m.ExistingFiles)
+		if !own {
 			inherited[m.Content&1] += int64(m.AddedFiles)
 		}
 	}

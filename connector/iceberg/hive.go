@@ -149,7 +149,8 @@ func describeIn(e *metastore.Table, lt *lakeTable) {
 		s := lt.snapshot(*lt.CurrentSnapshot)
 		e.Parameters["current-snapshot-id"], e.Parameters["current-snapshot-timestamp-ms"] = strconv.FormatInt(s.ID, 10), strconv.FormatInt(s.Time, 10)
 		for parameter, total := range map[string]string{"numFiles": "total-data-files", "numRows": "total-records", "totalSize": "total-files-size"} {
-			if e.Parameters[parameter] = s.Summary[total]; s.Summary[total] == "" {
+			e.Parameters[parameter] = s.Summary[total]
+			if s.Summary[total] == "" {
 				delete(e.Parameters, parameter)
 			}
 		}

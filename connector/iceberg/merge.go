@@ -20,7 +20,8 @@ import (
 // Compaction runs between two checkpoints, and the next checkpoint waits for it.
 func MergeFiles(many int) SinkOption {
 	return sinkOption(func(w *writing) {
-		if w.merge = many; many == 0 {
+		w.merge = many
+		if many == 0 {
 			w.merge = -1
 		}
 	})
@@ -51,7 +52,8 @@ func (c *committer) merge(ctx context.Context) {
 	if c.w.merge == 0 {
 		return
 	}
-	if c.unmerged--; c.unmerged > 0 {
+	c.unmerged--
+	if c.unmerged > 0 {
 		return
 	}
 	c.unmerged = c.w.merge
@@ -147,7 +149,8 @@ func (m *merging) choose(groups map[string][]grouped) {
 		})
 		size := int64(0)
 		for i, f := range g {
-			if size += f.File.Size; size > mostMerged { // The others are for the next time.
+			size += f.File.Size
+			if size > mostMerged { // The others are for the next time.
 				m.leave(key, g[i:])
 				groups[key] = g[:i]
 				break
@@ -259,7 +262,8 @@ func (w *manifests) without(of *manifest, replaced func(e *entry, spec int) bool
 		if e.Status == deleted {
 			return nil
 		}
-		if e.Status = existing; replaced(e, int(of.Spec)) {
+		e.Status = existing
+		if replaced(e, int(of.Spec)) {
 			changed = true
 			e.Status, e.Snapshot = deleted, &w.s.ID
 			countFile(counts, &e.File, "deleted", "removed")

@@ -88,7 +88,8 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 			if err == nil {
 				err = nested.Project(f, field, m.w, at, copies)
 			}
-			if schemas[s.ID] = s; err != nil {
+			schemas[s.ID] = s
+			if err != nil {
 				return err
 			}
 		case at >= 0 && (!s.Flat || !copies(s, &m.columns[at].Schema)):

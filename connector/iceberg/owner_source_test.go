@@ -49,7 +49,8 @@ func wantNew[T item | renamedItem](t *testing.T, f *follower[T], want string) {
 		}
 		rows = append(rows, fmt.Sprint(item(each).ID, "|", v))
 	}
-	if slices.Sort(rows); strings.Join(rows, " ") != want {
+	slices.Sort(rows)
+	if strings.Join(rows, " ") != want {
 		t.Errorf("the new rows are %q, want %s", rows, want)
 	}
 }

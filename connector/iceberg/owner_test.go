@@ -117,7 +117,8 @@ func (o *owner) interceptCommits() (proxy string, beforeCommit func(code string)
 	forward := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if r.Body = io.NopCloser(bytes.NewReader(body)); err == nil && strings.Contains(string(body), "add-snapshot") {
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		if err == nil && strings.Contains(string(body), "add-snapshot") {
 			if code := next.Swap(nil); code != nil {
 				_, err = o.try(*code)
 			}

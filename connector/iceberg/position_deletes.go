@@ -74,7 +74,8 @@ func (c *conversion) convert(ctx context.Context, s *snapshot, list []manifest, 
 		if _, e.types, err = c.t.specOf(f.spec); err != nil {
 			return nil, err
 		}
-		if c.note(e, f.spec, true); e.File.Content == rows {
+		c.note(e, f.spec, true)
+		if e.File.Content == rows {
 			kept = append(kept, f)
 		}
 	}
@@ -114,7 +115,8 @@ func (c *conversion) note(e entry, spec int, isNew bool) {
 		c.targets[e.File.Path] = target
 		c.partitions[scope], c.partitions[""] = append(c.partitions[scope], target), append(c.partitions[""], target)
 	case e.File.Content == equals:
-		if c.equalities[scope] = append(c.equalities[scope], e); !isNew {
+		c.equalities[scope] = append(c.equalities[scope], e)
+		if !isNew {
 			c.removed[e.File.Path] = true
 		}
 	case of != "" && strings.EqualFold(e.File.Format, "parquet"):
@@ -155,7 +157,8 @@ func (c *conversion) read(ctx context.Context, files []entry, limit int64) (_ *d
 func (c *conversion) applyFiles(ctx context.Context, scope string, files []entry) error {
 	for len(files) > 0 {
 		found, rest, err := c.read(ctx, files, maxConvertedKeys)
-		if files = rest; err != nil {
+		files = rest
+		if err != nil {
 			return err
 		}
 		for _, keys := range found.equal {
@@ -177,7 +180,8 @@ func (c *conversion) apply(ctx context.Context, scope string, keys *deletedKeys)
 		if err := c.match(ctx, target, keys); err != nil {
 			return fmt.Errorf("finding the keys in %s: %w", target.File.Path, err)
 		}
-		if c.deleted += len(target.gone) - before; 8*c.deleted > mostDeleted {
+		c.deleted += len(target.gone) - before
+		if 8*c.deleted > mostDeleted {
 			return errTooMany
 		}
 	}

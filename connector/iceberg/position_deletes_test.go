@@ -57,7 +57,8 @@ func TestPositionDeletes(t *testing.T) {
 				for range 1 + r.IntN(40) {
 					change := flow.Change[ride]{Row: rideOf(r.IntN(150)), Kind: flow.UpdatedTo}
 					change.Row.N, change.Row.Tip = change.Row.N-75, new(r.Float64())
-					if want[change.Row.N] = change.Row; r.IntN(4) == 0 {
+					want[change.Row.N] = change.Row
+					if r.IntN(4) == 0 {
 						delete(want, change.Row.N)
 						change.Kind = flow.Deleted
 					}
@@ -66,7 +67,8 @@ func TestPositionDeletes(t *testing.T) {
 				_, err := j.End(t.Context())
 				no(t, err)
 				got, err := read(t, Source[ride](location))
-				if no(t, err); len(got) != len(want) || slices.ContainsFunc(got, func(r ride) bool { return !same(r, want[r.N]) }) {
+				no(t, err)
+				if len(got) != len(want) || slices.ContainsFunc(got, func(r ride) bool { return !same(r, want[r.N]) }) {
 					t.Fatalf("after commit %d the table has the keys %d, want %d", epoch, numbers(got), slices.Sorted(maps.Keys(want)))
 				}
 				if epoch < 3 {
@@ -76,7 +78,8 @@ func TestPositionDeletes(t *testing.T) {
 				for _, e := range files[rows] {
 					stored += e.File.Records
 				}
-				if withPositions += len(files[positions]); len(files[equals]) > 0 || 2*stored > 3*int64(len(want)) {
+				withPositions += len(files[positions])
+				if len(files[equals]) > 0 || 2*stored > 3*int64(len(want)) {
 					t.Fatalf("after commit %d the table has %d equality delete files, and stores %d rows for %d",
 						epoch, len(files[equals]), stored, len(want))
 				}
@@ -134,7 +137,8 @@ func TestPositionDeletesInOneCommit(t *testing.T) {
 	_, err := j.End(t.Context())
 	no(t, err)
 	got, err := read(t, Source[ride](location))
-	if no(t, err); len(got) != 3 || got[0].City[0] != '3' || got[1].City[0] != '4' || got[2].City[0] != '5' {
+	no(t, err)
+	if len(got) != 3 || got[0].City[0] != '3' || got[1].City[0] != '4' || got[2].City[0] != '5' {
 		t.Errorf("the table has the keys %d, or old rows", numbers(got))
 	}
 	if files := liveFiles(t, location); len(files[equals]) > 0 || len(files[positions]) == 0 {

@@ -167,7 +167,8 @@ func TestSigV4(t *testing.T) {
 			for says, option := range map[string]RESTOption{"wrong scope": SigV4(service, "us-east-1"),
 				"does not match": AWSCredentials("second", "wrong", "session-of-second")} {
 				_, err := read(t, Source[ride]("city.rides", c.catalog(option)))
-				if wantStop(t, err, says, "signed for the service "+service); strings.Contains(err.Error(), "session-of") {
+				wantStop(t, err, says, "signed for the service "+service)
+				if strings.Contains(err.Error(), "session-of") {
 					t.Errorf("the error has the session token: %v", err)
 				}
 			}
@@ -243,12 +244,14 @@ func TestConfinedSigV4(t *testing.T) {
 	}
 	for _, allow := range []string{c.s3.Location("lake/open"), confine.Anywhere} {
 		confine.Set(&confine.Policy{Allow: []string{allow}})
-		if wantStop(t, start("s3://lake/open/rides"), "access denied", "sql.locations"); c.headers != nil {
+		wantStop(t, start("s3://lake/open/rides"), "access denied", "sql.locations")
+		if c.headers != nil {
 			t.Fatal("a request was signed")
 		}
 	}
 	confine.Set(&confine.Policy{Allow: []string{c.url, c.s3.Location("lake/open")}})
-	if wantStop(t, start("s3://lake/closed/rides"), "access denied", "closed"); c.location("rides") != "" {
+	wantStop(t, start("s3://lake/closed/rides"), "access denied", "closed")
+	if c.location("rides") != "" {
 		t.Fatal("the table was created")
 	}
 	no(t, start("s3://lake/open/rides"))

@@ -65,7 +65,8 @@ func (c *fakeCatalog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		c.t.Error(err)
 	}
-	if r.Body = io.NopCloser(bytes.NewReader(body)); c.twice {
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if c.twice {
 		c.answer(r)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}

@@ -27,7 +27,8 @@ func define(base map[string]string, columns string, options ...string) *connecto
 		if words[1] == "decimal" {
 			c.Type = table.Type{Kind: table.Decimal, Digits: 12, Scale: 2}
 		}
-		if s.Columns = append(s.Columns, c); slices.Contains(words, "key") {
+		s.Columns = append(s.Columns, c)
+		if slices.Contains(words, "key") {
 			s.Key = append(s.Key, c.Name)
 		}
 	}
@@ -63,7 +64,8 @@ func newJob(t *testing.T) *sqlJob {
 
 // restart resumes from the latest checkpoint with a definition.
 func (j *sqlJob) restart(d *connector.Definition) error {
-	if j.d = d; len(d.Schema.Key) > 0 {
+	j.d = d
+	if len(d.Schema.Key) > 0 {
 		sink, err := Driver().Into(d)
 		no(j.t, err)
 		return j.upserts.Start(j.t.Context(), sink)
@@ -125,7 +127,8 @@ func selectAll(t *testing.T, d *connector.Definition) (string, error) {
 		for row := range c.Rows {
 			values := make([]string, len(s.Columns))
 			for i := range values {
-				if values[i] = "null"; !c.Columns[i].Null(row) {
+				values[i] = "null"
+				if !c.Columns[i].Null(row) {
 					values[i] = c.Columns[i].Text(s.Columns[i].Type, row)
 				}
 			}
@@ -212,7 +215,8 @@ func (f *follower[T]) readPending() (all []T, err error) {
 		if into.Done {
 			f.e.Finished([]string{into.Split})
 		}
-		if all = append(all, into.Values...); err != nil || status.Wait {
+		all = append(all, into.Values...)
+		if err != nil || status.Wait {
 			return all, err
 		}
 	}

@@ -125,7 +125,8 @@ func IgnoreRollbacks() SinkOption { return sinkOption(func(w *writing) { w.ignor
 // and the metadata file that each commit rewrites keeps growing.
 func ExpireAfter(age time.Duration) SinkOption {
 	return sinkOption(func(w *writing) {
-		if w.expire = age; age == 0 {
+		w.expire = age
+		if age == 0 {
 			w.expire = -1
 		}
 	})

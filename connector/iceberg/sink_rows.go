@@ -81,7 +81,8 @@ func partitionsOf(d *connector.Definition) (all []Partition, err error) {
 			return nil, &connector.OptionError{Option: "partition-by", Reason: fmt.Sprintf("is invalid at %q: list columns such as 'city, day(at), bucket(id, 16)'", rest)}
 		}
 		width, _ := strconv.Atoi(m[5]) // of the forms that have one
-		switch rest = rest[len(m[0]):]; {
+		rest = rest[len(m[0]):]
+		switch {
 		case m[1] != "":
 			all = append(all, Partition{m[2], transform(m[1]), m[2] + "_" + m[1]})
 		case m[3] == "bucket":

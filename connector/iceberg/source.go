@@ -58,7 +58,8 @@ func At(t time.Time) SourceOption { return sourceOption(func(r *reading) { r.tim
 // snapshot that deletes or updates rows fails the job unless the source reads the [ChangeFeed]. A rollback always does.
 func Follow(interval time.Duration) SourceOption {
 	return sourceOption(func(r *reading) {
-		if r.follow = interval; interval == 0 {
+		r.follow = interval
+		if interval == 0 {
 			r.follow = -1
 		}
 	})

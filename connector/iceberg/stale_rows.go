@@ -43,7 +43,8 @@ func (p properties) Record(_ context.Context, name claim.Origin) (string, error)
 
 func (p properties) SetRecord(_ context.Context, name claim.Origin, text string) error {
 	key := recordProperty + name.String()
-	if p.set[key] = text; p.t.Properties[key] == text {
+	p.set[key] = text
+	if p.t.Properties[key] == text {
 		delete(p.set, key)
 	}
 	return nil
@@ -143,7 +144,8 @@ func (a *appending) makeTracked(ctx context.Context, t *lakeTable, complete bool
 	if err != nil || tracker == nil {
 		return do, err
 	}
-	if r.Rows = 0; owned || a.replaces {
+	r.Rows = 0
+	if owned || a.replaces {
 		r.Rows = do.snapshot.ID
 	}
 	maps.Copy(p.set, c.unsaved)

@@ -68,7 +68,8 @@ func fromAvro(typ string, v any) (*string, error) {
 	case nil:
 		return nil, nil
 	case time.Time:
-		switch s = littleLong(v.UnixMicro()); typ {
+		s = littleLong(v.UnixMicro())
+		switch typ {
 		case "date":
 			s = littleInt(int32(v.Unix() / 86400))
 		case "timestamp_ns", "timestamptz_ns":

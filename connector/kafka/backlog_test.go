@@ -36,7 +36,8 @@ func TestConsumerLag(t *testing.T) {
 	p := sdk.New("lag")
 	seen := sdk.NewCounter(p, "seen")
 	sdk.Write(sdk.Update(sdk.Read(p, kafka.Source(brokers, []string{"a"}, kafka.JSON[row]())), func(r *row) {
-		if seen.Inc(); r.N < 0 {
+		seen.Inc()
+		if r.N < 0 {
 			<-t.Context().Done()
 		}
 	}), blackhole.New[row]())

@@ -48,7 +48,8 @@ func writeTable(d *connector.Definition) (operator.Sink[connector.Message], erro
 	o := newTableOptions(d)
 	o.readSinkOptions()
 	(&tableOptions{Definition: d}).readSourceOptions() // A table may have them too.
-	if d.Options("scan."); len(o.topics) != 1 {
+	d.Options("scan.")
+	if len(o.topics) != 1 {
 		o.fail("topic", "must name one topic in a table that is written")
 	}
 	if o.err != nil {

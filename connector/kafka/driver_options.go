@@ -89,7 +89,8 @@ func (o *tableOptions) readSecurity() {
 	protocol := o.oneOf(protocolOption, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	config, err := keystore.Config(func(option string) (string, string) { return "properties." + option, o.Option("properties." + option) })
 	o.oneOf("properties.ssl.endpoint.identification.algorithm", "https")
-	if o.err = cmp.Or(o.err, err); strings.HasSuffix(protocol, "SSL") {
+	o.err = cmp.Or(o.err, err)
+	if strings.HasSuffix(protocol, "SSL") {
 		o.both(TLS(config))
 	} else if config != nil {
 		o.fail(protocolOption, "must be SSL or SASL_SSL, because the table has a trust store or a key store")
@@ -118,7 +119,8 @@ func (o *tableOptions) readSourceOptions() {
 	start := o.bound("scan.startup.", "earliest-offset", "group-offsets")
 	// Flink's default mode, group-offsets, is the one to which auto.offset.reset applies.
 	if mode := o.Option("scan.startup.mode"); strings.EqualFold(mode, "group-offsets") || mode == "" && reset != "" && group != "" {
-		if start = (bound{kind: boundGroup, group: group, reset: reset}); group == "" {
+		start = (bound{kind: boundGroup, group: group, reset: reset})
+		if group == "" {
 			o.fail("scan.startup.mode", "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'")
 		}
 	} else if mode == "" && reset == "latest" {
@@ -170,7 +172,8 @@ func (o *tableOptions) offsets(option string) map[Partition]int64 {
 		if _, repeated := all[p]; repeated && err == nil {
 			o.fail(option, "lists partition %d twice; remove one of its offsets", p.Partition)
 		}
-		if all[p] = offset; err != nil || p.Topic == "" || p.Partition < 0 || offset < 0 {
+		all[p] = offset
+		if err != nil || p.Topic == "" || p.Partition < 0 || offset < 0 {
 			o.fail(option, "requires a single topic, and must have the form 'partition:0,offset:42;partition:1,offset:300'")
 		}
 	}

@@ -301,7 +301,8 @@ func TestRealRights(t *testing.T) {
 	k := sourcetest.Start(t, source(secured, []string{topic}, login, kafka.EndLatest()), real(), nil)
 	k.ReadAll()
 	got := k.Values()
-	if slices.Sort(got); !slices.Equal(got, numbers(1, 6)) {
+	slices.Sort(got)
+	if !slices.Equal(got, numbers(1, 6)) {
 		t.Errorf("read %q", got)
 	}
 	for _, r := range k.Records {

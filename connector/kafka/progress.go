@@ -44,7 +44,8 @@ func (r *reader[T]) Committed(_ flow.Epoch, splits []operator.Split) error {
 		if err != nil {
 			return err
 		}
-		if reading[p.partition()] = true; !p.Earliest {
+		reading[p.partition()] = true
+		if !p.Earliest {
 			tell(p)
 		}
 	}

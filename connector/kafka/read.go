@@ -150,7 +150,8 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 			if len(c.records) == 0 && c.ended == endedNot {
 				continue
 			}
-			if o.chunk, o.at = c, 0; c.ended == endedGone {
+			o.chunk, o.at = c, 0
+			if c.ended == endedGone {
 				o.End = o.Next
 			}
 		}

@@ -36,7 +36,8 @@ const (
 // ask notes that the client is asked for records.
 func (in *inbox) ask(interrupt context.CancelFunc) {
 	in.mu.Lock()
-	if in.mu.interrupt = interrupt; len(in.mu.fresh) > 0 {
+	in.mu.interrupt = interrupt
+	if len(in.mu.fresh) > 0 {
 		interrupt()
 	}
 	if !in.mu.left {
@@ -48,7 +49,8 @@ func (in *inbox) ask(interrupt context.CancelFunc) {
 // asked notes that what it gave has been put; all says that it has nothing more.
 func (in *inbox) asked(all bool) {
 	in.mu.Lock()
-	if in.mu.since, in.mu.left = (time.Time{}), !all; all {
+	in.mu.since, in.mu.left = (time.Time{}), !all
+	if all {
 		in.mu.last = time.Now()
 		in.mu.polls++
 	}

@@ -118,7 +118,8 @@ func (a *applier) temporary(kind string) string {
 // survey counts the records, and drops those that a deletion supersedes or that are superseded deletions.
 func (a *applier) survey(ctx context.Context) error {
 	err := a.scan(ctx, func(_ int, record reflect.Value) {
-		if a.total++; a.isDeletion(record) {
+		a.total++
+		if a.isDeletion(record) {
 			a.deletions++
 		}
 	})
@@ -266,7 +267,8 @@ func (a *applier) countUpserts(ctx context.Context, rows int, result *gomysql.Re
 		return err
 	}
 	before := a.updated
-	if a.updated, err = strconv.ParseInt(text, 10, 64); result != nil {
+	a.updated, err = strconv.ParseInt(text, 10, 64)
+	if result != nil {
 		a.added += int64(rows) - (a.updated - before)
 	}
 	return err

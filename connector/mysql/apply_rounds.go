@@ -48,7 +48,8 @@ func (r rounds) finish(ctx context.Context) error {
 		}
 	}
 	err := r.each(func(a *applier) error {
-		if a.final = true; a.pending.count() == 0 {
+		a.final = true
+		if a.pending.count() == 0 {
 			return nil
 		}
 		return a.reinsert(ctx)
@@ -93,7 +94,8 @@ func (r rounds) deleteRound(ctx context.Context) error {
 
 // upsertRound tries to apply the pending upserts.
 func (a *applier) upsertRound(ctx context.Context) error {
-	if a.orphans = false; a.pending.count() == 0 {
+	a.orphans = false
+	if a.pending.count() == 0 {
 		return nil
 	}
 	a.updated = 0 // The sinks of a transaction share the variable.

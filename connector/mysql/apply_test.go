@@ -74,8 +74,11 @@ func TestChangesRespectConstraints(t *testing.T) {
 				must(t, j.Write(changesOf(c.changes)...))
 				if _, err := j.End(t.Context()); c.err == "" {
 					must(t, err)
-				} else if c.want = before; err == nil || !strings.Contains(err.Error(), c.err) {
-					t.Errorf("got %v, want %q", err, c.err)
+				} else {
+					c.want = before
+					if err == nil || !strings.Contains(err.Error(), c.err) {
+						t.Errorf("got %v, want %q", err, c.err)
+					}
 				}
 				if got, children := d.rowsOf(t, table), d.ask(t, "SELECT COUNT(*) FROM "+child); got != c.want || children != "2" {
 					t.Errorf("got %q and %s children, want %q", got, children, c.want)
@@ -150,7 +153,8 @@ func TestRandomChangesReachTheirResult(t *testing.T) {
 					if old := rows[letter]; old.ID != "" {
 						must(t, j.Write(flow.Change[pair]{Row: old, Kind: flow.Deleted}))
 					}
-					if rows[letter] = (pair{}); !slices.ContainsFunc(rows, func(p pair) bool { return p.V == v }) {
+					rows[letter] = (pair{})
+					if !slices.ContainsFunc(rows, func(p pair) bool { return p.V == v }) {
 						rows[letter] = pair{string(rune("aA"[r.IntN(2)]) + rune(letter)), v}
 						must(t, j.Write(flow.Change[pair]{Row: rows[letter]}))
 					}

@@ -34,7 +34,8 @@ func (c *charset) decode(dst, b []byte) (text []byte, appended bool) {
 	}
 	for dst = dst[:0]; len(b) > 0; {
 		r, size := c.next(b)
-		if b = b[size:]; utf16.IsSurrogate(r) { // The server encodes it like any other code point.
+		b = b[size:]
+		if utf16.IsSurrogate(r) { // The server encodes it like any other code point.
 			dst = append(dst, 0xed, 0x80|byte(r>>6)&0x3f, 0x80|byte(r)&0x3f)
 		} else {
 			dst = utf8.AppendRune(dst, r)

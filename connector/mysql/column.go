@@ -106,7 +106,8 @@ func (v *value) integer(b []byte, n int) []byte {
 	for i := n - 1; i >= 0; i-- {
 		u = u<<8 | uint64(b[i])
 	}
-	if v.int = int64(u); v.form == signed {
+	v.int = int64(u)
+	if v.form == signed {
 		shift := 64 - 8*n
 		v.int = v.int << shift >> shift
 	}
@@ -178,7 +179,8 @@ func (c *column) logged(v *value, b []byte) (rest []byte, err error) {
 	case gomysql.MYSQL_TYPE_TINY, gomysql.MYSQL_TYPE_SHORT, gomysql.MYSQL_TYPE_INT24, gomysql.MYSQL_TYPE_LONG, gomysql.MYSQL_TYPE_LONGLONG:
 		return v.integer(b, c.size), nil
 	case gomysql.MYSQL_TYPE_YEAR:
-		if rest = v.integer(b, 1); v.int > 0 {
+		rest = v.integer(b, 1)
+		if v.int > 0 {
 			v.int += 1900
 		}
 		return rest, nil
@@ -235,7 +237,8 @@ func (c *column) decode(v *value) (err error) {
 		}
 	case len(v.data) < c.pad || c.format != nil: // The binlog omits the zeros at the end of BINARY(n).
 		v.buf = append(append(v.buf[:0], v.data...), make([]byte, max(c.pad-len(v.data), 0))...)
-		if v.data = v.buf; c.format != nil {
+		v.data = v.buf
+		if c.format != nil {
 			v.buf = c.format(v.buf, v.buf[:c.pad])
 			v.data = v.buf[len(v.data):]
 		}

@@ -202,7 +202,8 @@ func readColumns(ctx context.Context, c *session, in string, tables map[string]*
 		case r[6] != "":
 			column.Native += " CHARACTER SET " + r[6] + " COLLATE " + r[7]
 		}
-		if f.columns = append(f.columns, column); r[6] != "" {
+		f.columns = append(f.columns, column)
+		if r[6] != "" {
 			if _, err := c.charset(ctx, r[6]); err != nil {
 				return err
 			}

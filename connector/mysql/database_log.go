@@ -149,12 +149,15 @@ func (l *databaseLog) event(ctx context.Context, deadline time.Time) (more bool,
 		return true, err
 	}
 	_, _ = f.in.Discard(f.used) // It has been buffered.
-	if f.used = 0; f.in.Buffered() == 0 {
-		if _ = f.SetReadDeadline(deadline); ctx.Err() != nil {
+	f.used = 0
+	if f.in.Buffered() == 0 {
+		_ = f.SetReadDeadline(deadline)
+		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
 		_, err := f.in.Peek(1)
-		if _ = f.SetReadDeadline(time.Now().Add(silence)); ctx.Err() != nil {
+		_ = f.SetReadDeadline(time.Now().Add(silence))
+		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -167,7 +170,8 @@ func (l *databaseLog) event(ctx context.Context, deadline time.Time) (more bool,
 		}
 	}
 	_, err := f.nextEvent(nil)
-	if l.silent, l.at.Offset = (time.Time{}), d.end; l.at.File != d.file.name { // The event that names a file ends in the previous one.
+	l.silent, l.at.Offset = (time.Time{}), d.end
+	if l.at.File != d.file.name { // The event that names a file ends in the previous one.
 		l.at = place{File: d.file.name}
 	}
 	return true, err
@@ -297,7 +301,8 @@ func (l *databaseLog) isCopied(t *replicatedTable) bool {
 // changes passes the rows of an event to the tracker.
 func (l *databaseLog) changes(r *relation, what flow.ChangeKind, b []byte) (err error) {
 	d, t := l.binlog.log, r.replicated
-	if d.Read++; l.tables[t.Name] != t || l.isCopied(t) {
+	d.Read++
+	if l.tables[t.Name] != t || l.isCopied(t) {
 		return nil
 	}
 	if r.bound != t.definition {
@@ -331,7 +336,8 @@ func (l *databaseLog) changes(r *relation, what flow.ChangeKind, b []byte) (err 
 // omitted handles an event whose rows cannot be decoded.
 func (l *databaseLog) omitted(r *relation, why string) {
 	t := r.replicated
-	if l.binlog.log.Read++; l.tables[t.Name] == t && !l.isCopied(t) {
+	l.binlog.log.Read++
+	if l.tables[t.Name] == t && !l.isCopied(t) {
 		t.captured.Resync(replica.Reload, why)
 	}
 }
@@ -343,7 +349,8 @@ type rowBuffer struct {
 }
 
 func (r *rowBuffer) reset(columns int) {
-	if r.values, r.text = append(r.values[:0], make([]replica.Value, columns)...), r.text[:0]; cap(r.text) > pageMemory {
+	r.values, r.text = append(r.values[:0], make([]replica.Value, columns)...), r.text[:0]
+	if cap(r.text) > pageMemory {
 		r.text = nil
 	}
 }
@@ -353,8 +360,11 @@ func (r *rowBuffer) set(at int, v *value, kind table.Kind) {
 	start := len(r.text)
 	if kind == table.Bytes {
 		r.text = hex.AppendEncode(append(r.text, `\x`...), v.text())
-	} else if r.text = v.appendTo(r.text); kind == table.Instant {
-		r.text = append(r.text, "+00"...)
+	} else {
+		r.text = v.appendTo(r.text)
+		if kind == table.Instant {
+			r.text = append(r.text, "+00"...)
+		}
 	}
 	r.values[at] = replica.Value{State: replica.Present, Text: r.text[start:]}
 }
@@ -367,7 +377,8 @@ func (r *rowBuffer) decode(v *value, from *relation, b []byte) (rest []byte, err
 		if nulls[i/8]&(1<<(i%8)) != 0 {
 			continue
 		}
-		if b, err = from.columns[i].logged(v, b); at < 0 {
+		b, err = from.columns[i].logged(v, b)
+		if at < 0 {
 			continue
 		} else if err != nil {
 			return nil, userFailure("column %q of table %v: %w", from.columns[i].name, from.name, err)

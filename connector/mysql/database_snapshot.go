@@ -184,7 +184,8 @@ func keyRange(d *replica.Definition, after []replica.Value, limit int) string {
 	equal := ""
 	for i, at := range d.Key {
 		column := quoted(d.Columns[at].Name)
-		if key = append(key, column); after != nil {
+		key = append(key, column)
+		if after != nil {
 			value := string(appendValue(nil, d.Columns[at].Type.Kind, after[i]))
 			alternatives, equal = append(alternatives, equal+column+" > "+value), equal+column+" = "+value+" AND "
 		}

@@ -82,7 +82,8 @@ func (t *replicatedTable) apply(c ddl.ColumnChange) {
 func (t *replicatedTable) adopt(f *foundTable) {
 	tracked, definition := *f.tracked, *f.tracked.Definition
 	definition.Columns, definition.Unique = maps.Clone(definition.Columns), maps.Clone(definition.Unique)
-	if tracked.Captured, tracked.Definition = maps.Clone(tracked.Captured), &definition; t.Tracked != nil {
+	tracked.Captured, tracked.Definition = maps.Clone(tracked.Captured), &definition
+	if t.Tracked != nil {
 		tracked.Shadows = t.Tracked.Shadows // Only the binlog shows what has happened to them.
 	}
 	t.Tracked = &tracked
@@ -94,7 +95,8 @@ func (t *replicatedTable) adopt(f *foundTable) {
 func (t *replicatedTable) define(f *foundTable, now *databaseCatalog) *replica.Definition {
 	d := &replica.Definition{Name: t.Name, Dialect: now.dialect, Server: now.server}
 	if f != nil {
-		if d.Problem, d.Rows = f.problem, f.rows; d.Problem != nil {
+		d.Problem, d.Rows = f.problem, f.rows
+		if d.Problem != nil {
 			return d
 		}
 		t.takeTypes(f)
@@ -129,7 +131,8 @@ func (t *replicatedTable) takeTypes(f *foundTable) {
 			continue
 		}
 		t.LastID++
-		switch c.ID = t.LastID; {
+		c.ID = t.LastID
+		switch {
 		case at >= 0:
 			t.Columns[at], t.backfill = c, fmt.Sprintf("column %q was converted", c.Name)
 		case slices.Contains(t.unfilled, lower):
@@ -159,7 +162,8 @@ func (t *replicatedTable) match(logged []column) (to []int, sure bool) {
 		if was, known := t.Tracked.Definition.Columns[lower]; at >= 0 && (!known || !ddl.Widens(was, t.Columns[at].Stored)) {
 			at = -1
 		}
-		if to = append(to, at); at >= 0 {
+		to = append(to, at)
+		if at >= 0 {
 			matched++
 		}
 	}

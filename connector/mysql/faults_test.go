@@ -153,7 +153,8 @@ func TestLogFaults(t *testing.T) {
 			seen := 0
 			var work sync.WaitGroup
 			sdk.Write(sdk.Map(sdk.Read(p, mysql.Changes[id](d.url, table)), func(c sdk.Change[id]) sdk.Change[id] {
-				switch seen++; seen {
+				seen++
+				switch seen {
 				case 2: // the snapshot's last
 					work.Go(func() { d.do(t, "INSERT INTO "+table+" VALUES (3, 3)") })
 				case 3:

@@ -112,7 +112,8 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			return f.log.failure("reading an XA transaction from the binlog again", err)
 		}
 		n, err := f.log.inner(to) // of what was received last
-		if f.size += n; err != nil {
+		f.size += n
+		if err != nil {
 			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
 		}
 		if n > 0 {
@@ -125,7 +126,8 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			break // soon has set another deadline than that of the end
 		}
 		n, err = f.nextEvent(to)
-		if f.size += n; err != nil {
+		f.size += n
+		if err != nil {
 			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
 		}
 	}

@@ -94,7 +94,8 @@ func (d *decoder) verifyFile(event []byte) error {
 	case *replication.MariadbGTIDListEvent:
 		precede = d.domains == nil || domainsPrecede(d.domains, d.about.settings["server_id"], e.GTIDs)
 	case *replication.PreviousGTIDsEvent:
-		if d.flush(); d.set != nil {
+		d.flush()
+		if d.set != nil {
 			precede, err = setPrecedes(d.set, d.about.settings["server_uuid"], e.GTIDSets, d.purged)
 		}
 	}

@@ -210,7 +210,8 @@ func appendOpaque(dst []byte, kind byte, b []byte) ([]byte, error) {
 		switch kind {
 		case gomysql.MYSQL_TYPE_TIME:
 			v.form = span
-			if v.int = (whole>>12*3600+whole>>6&63*60+whole&63)*1e6 + int64(micro); negative {
+			v.int = (whole>>12*3600+whole>>6&63*60+whole&63)*1e6 + int64(micro)
+			if negative {
 				v.int = -v.int
 			}
 		case gomysql.MYSQL_TYPE_DATE:

@@ -198,7 +198,8 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 	at := flow.Time(binary.LittleEndian.Uint32(b)) * 1e6
 	switch e := event.(type) {
 	case *replication.FormatDescriptionEvent:
-		if d.sum = 0; e.ChecksumAlgorithm == replication.BINLOG_CHECKSUM_ALG_CRC32 {
+		d.sum = 0
+		if e.ChecksumAlgorithm == replication.BINLOG_CHECKSUM_ALG_CRC32 {
 			d.sum = replication.BinlogChecksumLength
 		}
 		return d.beginFile(int64(at / 1e6))
@@ -216,7 +217,8 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		d.begin(e, at, e.ImmediateCommitTime())
 	case *replication.MariadbGTIDEvent:
 		d.begin(e, at, time.Time{})
-		if d.open = !e.IsStandalone(); e.Flags&flagPreparedXA != 0 {
+		d.open = !e.IsStandalone()
+		if e.Flags&flagPreparedXA != 0 {
 			d.beginXA()
 		}
 	}

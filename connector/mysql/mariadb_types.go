@@ -39,7 +39,8 @@ func appendInet6(dst, b []byte) []byte {
 	group := func(i int) uint16 { return binary.BigEndian.Uint16(b[2*i:]) }
 	gap, length := -1, 0
 	for i, run := 0, 0; i < 8; i++ {
-		if run++; group(i) != 0 {
+		run++
+		if group(i) != 0 {
 			run = 0
 		} else if run > length {
 			gap, length = i+1-run, run
@@ -55,7 +56,8 @@ func appendInet6(dst, b []byte) []byte {
 		case i == 6 && gap == 0 && (length == 6 || length == 5 && group(5) == 0xffff):
 			return appendInet4(dst, b[12:])
 		default:
-			if dst = strconv.AppendUint(dst, uint64(group(i)), 16); i < 7 {
+			dst = strconv.AppendUint(dst, uint64(group(i)), 16)
+			if i < 7 {
 				dst = append(dst, ':')
 			}
 		}

@@ -52,7 +52,8 @@ func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[s
 	settings = map[string]string{}
 	for _, o := range []skipOption{skipTruncateOption, skipAlterOption, skipCascadesOption} {
 		value := cmp.Or(d.Option(o.sqlName), "false")
-		switch settings[o.sqlName] = value; value {
+		settings[o.sqlName] = value
+		switch value {
 		case "true":
 			opts = append(opts, o.option())
 		case "false":

@@ -194,7 +194,8 @@ func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (*replic
 	}
 	e := &replica.Existing{}
 	for _, r := range rows {
-		if e.Columns, e.Types = append(e.Columns, r[0]), append(e.Types, r[1]); r[2] == "PRI" {
+		e.Columns, e.Types = append(e.Columns, r[0]), append(e.Types, r[1])
+		if r[2] == "PRI" {
 			e.Key = append(e.Key, r[0])
 		}
 	}
@@ -279,7 +280,8 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 	}
 	for _, m := range a.Modify {
 		from := m.From
-		if from.Name = m.To.Name; d.definition(t, from) != d.definition(t, m.To) {
+		from.Name = m.To.Name
+		if d.definition(t, from) != d.definition(t, m.To) {
 			clauses = append(clauses, "CHANGE COLUMN "+quoted(m.From.Name)+" "+d.definition(t, m.To))
 		} else if m.Renames() {
 			clauses = append(clauses, "RENAME COLUMN "+quoted(m.From.Name)+" TO "+quoted(m.To.Name))

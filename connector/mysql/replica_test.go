@@ -232,7 +232,8 @@ func (r *replicaJob) follow(during func()) error {
 	check(r.t, err)
 	for first := true; first || !f.log.covers(end); first = false {
 		if err := f.read(ctx, r); err != nil {
-			if r.rows = before; flow.FailureOf(err).Retryable && ctx.Err() == nil { // as for a new character set
+			r.rows = before
+			if flow.FailureOf(err).Retryable && ctx.Err() == nil { // as for a new character set
 				r.t.Log(err)
 				return r.resume()
 			}

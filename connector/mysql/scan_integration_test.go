@@ -56,7 +56,8 @@ func testScanContract(t *testing.T, d database) {
 	after, err := table.PredicateOf(table.Greater("id", int64(5)), table.Int32.Of())
 	must(t, err)
 	j := sourcetest.Start(t, p.Source(table.ScanRequest{Predicates: []table.Predicate{after}, Limit: 3}), sourcetest.Options{Real: true}, nil)
-	if j.ReadAll(); len(j.Records) != 1 || j.Records[0].Value.Len() != 3 {
+	j.ReadAll()
+	if len(j.Records) != 1 || j.Records[0].Value.Len() != 3 {
 		t.Errorf("a scan with a limit of 3 returns %+v", j.Values())
 	}
 	if estimate := p.Statistics(); estimate.Rows < 100 || estimate.Bytes == 0 {

@@ -127,7 +127,8 @@ func keyColumnOf(name string, row []string, mariaDB bool) dbrow.KeyColumn {
 		return c
 	}
 	// The other binary collations ignore trailing spaces, and so does char with any collation.
-	if c.Native += " COLLATE " + collation; kind == "char" || !strings.HasSuffix(collation, "_nopad_bin") && !strings.HasSuffix(collation, "_0900_bin") {
+	c.Native += " COLLATE " + collation
+	if kind == "char" || !strings.HasSuffix(collation, "_nopad_bin") && !strings.HasSuffix(collation, "_0900_bin") {
 		c.ExactString = "varchar with COLLATE " + exactCollation(mariaDB)
 	}
 	return c

@@ -191,7 +191,8 @@ func (f *feed) dump(ctx context.Context, from *reached) error {
 // soon waits a moment for more, and reports whether there is some. What receive has returned last is of no use then.
 func (f *feed) soon(d time.Duration) bool {
 	_, _ = f.in.Discard(f.used)
-	if f.used = 0; f.in.Buffered() > 0 {
+	f.used = 0
+	if f.in.Buffered() > 0 {
 		return true
 	}
 	_ = f.SetReadDeadline(time.Now().Add(d))

@@ -47,7 +47,8 @@ func TestServer(t *testing.T) {
 		var doc struct {
 			Source order `json:"_source"`
 		}
-		if ask(http.MethodGet, "/orders/_doc/"+o.ID, "", &doc); doc.Source == o {
+		ask(http.MethodGet, "/orders/_doc/"+o.ID, "", &doc)
+		if doc.Source == o {
 			return 1
 		}
 		return 0

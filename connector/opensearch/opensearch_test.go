@@ -52,7 +52,8 @@ func (x *index) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "who are you?", http.StatusUnauthorized)
 		return
 	}
-	if x.requests++; x.requests%7 == 3 {
+	x.requests++
+	if x.requests%7 == 3 {
 		http.Error(w, "too many", http.StatusTooManyRequests)
 		return
 	}
@@ -123,7 +124,8 @@ func TestDocuments(t *testing.T) {
 		flow.Change[order]{Row: order{"odd", -1}}, flow.Change[order]{Row: order{"none", 0}}, flow.Change[order]{Row: order{"", 5}}, flow.Change[order]{Row: order{"", 7}})
 	refused := sdk.TryWrite(sdk.Read(p, changes), opensearch.DocumentSink(url, "orders", func(c flow.Change[order]) opensearch.Document {
 		d := opensearch.Document{ID: c.Row.ID, Deleted: !c.Kind.There()}
-		if d.Source, _ = json.MarshalIndent(c.Row, "", " "); c.Row.ID == "none" {
+		d.Source, _ = json.MarshalIndent(c.Row, "", " ")
+		if c.Row.ID == "none" {
 			d.Source = []byte("{")
 		}
 		return d

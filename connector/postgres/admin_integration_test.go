@@ -55,7 +55,8 @@ func TestHarmlessOperations(t *testing.T) {
 					j.suspend()
 				}
 				s.do(c.operations...)
-				if s.do("DELETE FROM t WHERE id = 1; INSERT INTO t (id) VALUES (50)"); mode == "stopped" {
+				s.do("DELETE FROM t WHERE id = 1; INSERT INTO t (id) VALUES (50)")
+				if mode == "stopped" {
 					j.start()
 				}
 				j.follows()
@@ -189,7 +190,8 @@ func TestEditedColumns(t *testing.T) {
 			j.follows().suspend()
 			s.do("UPDATE journal SET v = NULL", "UPDATE t SET s = 'set' WHERE id = 1; DELETE FROM t WHERE id = 2")
 			j.columns, j.want = []string{"id", "v", "s"}, "SELECT id, s FROM t"
-			if j.start(); c.cause != "" {
+			j.start()
+			if c.cause != "" {
 				j.fails(c.cause, "--fresh")
 				j.startFresh()
 			}
@@ -242,7 +244,8 @@ func TestUnpublishableTables(t *testing.T) {
 				t.Error("the job has left a publication or a slot")
 			}
 			s.do("UPDATE t SET v = 3 WHERE id = 2")
-			if s.applyRemedy(message); name == "partitions without an identity" {
+			s.applyRemedy(message)
+			if name == "partitions without an identity" {
 				s.applyRemedy(j.start().fails("in each new partition"))
 			}
 			j.start().follows()

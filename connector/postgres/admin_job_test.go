@@ -250,7 +250,8 @@ func (j *journalJob) follows() *journalJob {
 func (j *journalJob) suspend() {
 	j.t.Helper()
 	close(j.stop)
-	if await(j.t, "the job to stop", j.hasEnded); !errors.Is(j.err, run.ErrStopped) {
+	await(j.t, "the job to stop", j.hasEnded)
+	if !errors.Is(j.err, run.ErrStopped) {
 		j.t.Fatalf("the job has ended with %v", j.err)
 	}
 	await(j.t, "the slot to become inactive", func() bool { return j.count(ownSlots+" AND slot_name = '$name' AND active") == 0 })

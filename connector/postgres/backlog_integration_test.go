@@ -32,7 +32,8 @@ func TestSlotLag(t *testing.T) {
 			seen := sdk.NewCounter(p, "seen")
 			changes := sdk.Read(p, postgres.Changes[stock](s.url, from, postgres.Publication(publication+from)))
 			sdk.Write(sdk.Update(changes, func(c *sdk.Change[stock]) {
-				if seen.Inc(); c.Row.ID == hangAt {
+				seen.Inc()
+				if c.Row.ID == hangAt {
 					<-t.Context().Done()
 				}
 			}), blackhole.New[sdk.Change[stock]]())

@@ -258,7 +258,8 @@ func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 func (c *columnBaseline) advanceUse(table *tableState, now *columnState, read bool, p *policy) (err error) {
 	switch {
 	case !read:
-		if c.Labels = nil; c.Use == columnRead {
+		c.Labels = nil
+		if c.Use == columnRead {
 			c.Use = columnIgnored
 		}
 		return nil

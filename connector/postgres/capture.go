@@ -259,7 +259,8 @@ func (c *capture) awaitReader(ctx context.Context) (waiting bool, err error) {
 
 func (c *capture) closeHolder() error {
 	holder := c.holder
-	if c.holder = nil; holder == nil {
+	c.holder = nil
+	if holder == nil {
 		return nil
 	}
 	return holder.close()
@@ -268,7 +269,8 @@ func (c *capture) closeHolder() error {
 // close drops what no later run needs.
 func (c *capture) close() error {
 	err, created := c.closeHolder(), c.created
-	if c.created = ""; created == "" {
+	c.created = ""
+	if created == "" {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

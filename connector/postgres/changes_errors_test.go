@@ -211,7 +211,8 @@ func TestViewBreaks(t *testing.T) {
 	p := sdk.New("view " + table)
 	got, seen := collect.New[int64](), 0
 	sdk.Write(sdk.Map(sdk.Read(p, postgres.Table[row](s.url, table+"_view")), func(r row) int64 {
-		if seen++; seen == 1000 {
+		seen++
+		if seen == 1000 {
 			do(t, conn, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'weir source' AND state = 'active'")
 		}
 		return r.ID

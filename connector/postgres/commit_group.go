@@ -84,7 +84,8 @@ func (g group) commitFailure(shares []claim.Share[prepared], err error) error {
 	var last claim.Mark
 	var origins []claim.Origin
 	for _, s := range shares {
-		if origins = append(origins, s.Origin); s.Last().Epoch >= last.Epoch {
+		origins = append(origins, s.Origin)
+		if s.Last().Epoch >= last.Epoch {
 			last = s.Last()
 		}
 	}

@@ -91,7 +91,8 @@ func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {
 	for c.starting = true; c.states == "" && err == nil; { // A check that publishes tables asks for another.
 		err = c.check(ctx)
 	}
-	if stop(); err == nil {
+	stop()
+	if err == nil {
 		err = s.recordOwner(ctx, c.conn, job.Job)
 	}
 	if err == nil && found.There {

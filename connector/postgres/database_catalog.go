@@ -250,7 +250,8 @@ func (c *databaseCatalog) forgetReplaced(now *catalogSnapshot) error {
 			continue
 		}
 		t.captured = nil
-		if delete(c.tables, oid); oids[t.Name] != 0 {
+		delete(c.tables, oid)
+		if oids[t.Name] != 0 {
 			if err := c.tracker.Replace(t.Name); err != nil {
 				return err
 			}

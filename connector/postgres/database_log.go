@@ -66,7 +66,8 @@ func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.T
 		if err == nil {
 			return
 		}
-		if l.catalog.close(); stream != nil {
+		l.catalog.close()
+		if stream != nil {
 			err = errors.Join(err, stream.close())
 		}
 	}()
@@ -145,7 +146,8 @@ func (l *databaseLog) Next(ctx context.Context, deadline time.Time) (more bool, 
 	}
 	if !deadline.Equal(l.deadline) {
 		l.deadline = deadline
-		if _ = l.Conn().SetReadDeadline(deadline); ctx.Err() != nil {
+		_ = l.Conn().SetReadDeadline(deadline)
+		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
 	}
@@ -153,7 +155,8 @@ func (l *databaseLog) Next(ctx context.Context, deadline time.Time) (more bool, 
 	if pgconn.Timeout(err) {
 		return false, l.timedOut(ctx)
 	}
-	if l.silent = (time.Time{}); err == nil {
+	l.silent = (time.Time{})
+	if err == nil {
 		err = l.handle(b)
 	}
 	if err != nil {
@@ -190,7 +193,8 @@ func (l *databaseLog) beginHeld(ctx context.Context) error {
 	if err := l.checked(w.cover(ctx, t)); err != nil {
 		return err
 	}
-	if l.held, w.owed = nil, max(w.owed, 1); !w.covers(t) {
+	l.held, w.owed = nil, max(w.owed, 1)
+	if !w.covers(t) {
 		l.unseen = append(l.unseen, t)
 	}
 	l.begin(t, held)

@@ -204,7 +204,8 @@ func keyComparison(d *replica.Definition) (key, parameters string) {
 
 func setValues(row []replica.Value, texts [][]byte) {
 	for i, text := range texts[:min(len(texts), len(row))] {
-		if row[i] = (replica.Value{}); text != nil {
+		row[i] = (replica.Value{})
+		if text != nil {
 			row[i] = replica.Value{State: replica.Present, Text: text}
 		}
 	}

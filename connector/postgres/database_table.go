@@ -100,7 +100,8 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 		}
 		columns, d.Columns = append(columns, c), append(d.Columns, a.column(c.ID))
 	}
-	if t.LastNum = max(t.LastNum, f.LastNum); unseen > 0 && t.Columns != nil && e.backfill == "" {
+	t.LastNum = max(t.LastNum, f.LastNum)
+	if unseen > 0 && t.Columns != nil && e.backfill == "" {
 		// The WAL may have their values under the name of a later column.
 		e.backfill = "a column was added and dropped again, so the WAL does not identify all columns"
 	}
@@ -123,13 +124,15 @@ func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKe
 	at := slices.IndexFunc(t.Columns, func(known replicatedColumn) bool { return known.Num == c.Num })
 	if at < 0 {
 		t.LastID++
-		if c.ID, e.added = t.LastID, true; state.Filled || c.Num < t.LastNum {
+		c.ID, e.added = t.LastID, true
+		if state.Filled || c.Num < t.LastNum {
 			return fmt.Sprintf("column %q was added with a default", c.Name)
 		}
 		return ""
 	}
 	known := &t.Columns[at]
-	if c.ID = known.ID; known.Version != c.Version {
+	c.ID = known.ID
+	if known.Version != c.Version {
 		e.altered, e.keyAltered = c.Name, e.keyAltered || isKey
 	}
 	switch {
@@ -162,7 +165,8 @@ func widensType(from, to string) bool {
 	split := func(name string) (base string, size int) {
 		base, rest, sized := strings.Cut(name, "(")
 		digits, suffix, _ := strings.Cut(rest, ")")
-		if size, _ = strconv.Atoi(digits); !sized {
+		size, _ = strconv.Atoi(digits)
+		if !sized {
 			size = 1 << 30
 		}
 		return strings.Replace(base+suffix, "character varying", "text", 1), size
@@ -197,7 +201,8 @@ func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot,
 	if e.backfill != "" {
 		resync(kindOf(e.inKey), e.backfill)
 	}
-	if b.Name = state.Name; b.Publication != state.Publication || b.Membership != state.Membership {
+	b.Name = state.Name
+	if b.Publication != state.Publication || b.Membership != state.Membership {
 		t.Barrier = now.seen.xmax
 	}
 	p := &policy{resync: func(o operation, cause string) {
@@ -255,7 +260,8 @@ func (t *replicatedTable) match(logged []loggedColumn, commit uint64) (to []int,
 				sure = false
 			}
 		}
-		if to[i] = -1; found == nil {
+		to[i] = -1
+		if found == nil {
 			sure = false
 			continue
 		}

@@ -134,7 +134,8 @@ func (s *source) resumeSlot(ctx context.Context, conn *pgx.Conn, stream *feed, f
 		return found, err
 	}
 	// A standby may change its timeline while the job reads. It cannot diverge from a slot of its own.
-	if from.Timeline = ""; !found.Standby {
+	from.Timeline = ""
+	if !found.Standby {
 		from.Timeline = timelines.current().name()
 	}
 	if !from.Behind { // Otherwise the enumerator has just done this.

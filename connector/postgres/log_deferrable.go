@@ -102,7 +102,8 @@ func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool, to
 	if what == 'D' {
 		return nil
 	}
-	if d.held.add(r, d.new); d.held.bytes >= maxHeldBytes {
+	d.held.add(r, d.new)
+	if d.held.bytes >= maxHeldBytes {
 		d.held.rememberKeys()
 		d.release(to)
 	}

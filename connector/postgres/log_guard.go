@@ -106,7 +106,8 @@ func (g *guard) admit(r *relation) error {
 	r.baseline.noteIdentity(r, from)
 	r.narrow = r.narrow[:0]
 	for oid, n := range r.baseline.narrow {
-		if n.at = nil; oid != r.oid {
+		n.at = nil
+		if oid != r.oid {
 			for i, name := range r.names {
 				if slices.Contains(n.lacks, name) {
 					n.at = append(n.at, i)
@@ -149,7 +150,8 @@ func (b *tableBaseline) noteIdentity(r, from *relation) {
 			lacks = append(lacks, c.Name)
 		}
 	}
-	if delete(b.narrow, from.oid); len(lacks) > 0 {
+	delete(b.narrow, from.oid)
+	if len(lacks) > 0 {
 		if b.narrow == nil {
 			b.narrow = map[uint32]narrowIdentity{}
 		}

@@ -113,7 +113,8 @@ func (c *committer) lock(ctx context.Context, tx pgx.Tx, o claim.Origin) (m clai
 	}
 	err = tx.QueryRow(ctx, "SELECT attempt, epoch, nonce FROM "+quoted(c.epochs)+" WHERE job = $1 AND sink = $2 FOR UPDATE", o.Job, o.Operator).
 		Scan(&m.Attempt, &m.Epoch, &m.Run)
-	if there = err == nil; errors.Is(err, pgx.ErrNoRows) {
+	there = err == nil
+	if errors.Is(err, pgx.ErrNoRows) {
 		err = nil
 	}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "55P03" {

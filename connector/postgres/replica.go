@@ -205,7 +205,8 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 	return d.run(ctx, "creating table "+qualified(t.Target), func() (err error) {
 		missing := false // IF NOT EXISTS would need the privilege even for a schema that exists.
 		if schema := quoted(pgx.Identifier{n.Schema}); n.Schema != "" {
-			if err = d.tx.QueryRow(ctx, "SELECT to_regnamespace($1) IS NULL", schema).Scan(&missing); missing {
+			err = d.tx.QueryRow(ctx, "SELECT to_regnamespace($1) IS NULL", schema).Scan(&missing)
+			if missing {
 				create = "CREATE SCHEMA " + schema + "; " + create
 			}
 		}
@@ -261,7 +262,8 @@ func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) err
 	if err != nil {
 		return err
 	}
-	if from.Table += "_pkey"; !taken && len(index.Table) <= maxNameBytes {
+	from.Table += "_pkey"
+	if !taken && len(index.Table) <= maxNameBytes {
 		statements = append(statements, "ALTER INDEX IF EXISTS "+qualified(from)+" RENAME TO "+quoted(pgx.Identifier{index.Table}))
 	}
 	return d.exec(ctx, doing, statements...)

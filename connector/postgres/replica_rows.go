@@ -126,7 +126,8 @@ func (d *replicaDatabase) tryCopy(ctx context.Context, n replica.Name, t *replic
 		return false, err
 	}
 	err, end := d.copyRows(ctx, n, t, b), "RELEASE weir"
-	if done = err == nil; hasCode(err, "23505") {
+	done = err == nil
+	if hasCode(err, "23505") {
 		err, end = nil, undoSavepoint
 	}
 	if err == nil {

@@ -19,7 +19,8 @@ import (
 // source connects to the one that is the primary. The guide docs/guide/postgres.md lists the server settings.
 func Failover() SourceOption {
 	return sourceOption(func(s *source) {
-		if s.failover = true; s.config == nil {
+		s.failover = true
+		if s.config == nil {
 			return
 		}
 		if s.config.ValidateConnect == nil { // The URL has no target_session_attrs.

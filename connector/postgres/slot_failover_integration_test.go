@@ -137,7 +137,8 @@ func TestStandbys(t *testing.T) {
 		// The promoted server's WAL passes the job's LSN, and its slot is intact.
 		standby.do("INSERT INTO t SELECT generate_series(1000, 2000), 0")
 		j.from = standby.url
-		if j.start().fails("the timelines have diverged", "--fresh"); !errors.Is(j.err, postgres.ErrGap) {
+		j.start().fails("the timelines have diverged", "--fresh")
+		if !errors.Is(j.err, postgres.ErrGap) {
 			t.Errorf("%v is not ErrGap", j.err)
 		}
 		standby.isCopiedBy(j.startFresh())

@@ -138,7 +138,8 @@ func TestExhaustedSlots(t *testing.T) {
 		j.startFresh()
 		waits := func() bool { return strings.Contains(j.log.String(), "needs 2 free replication slots") }
 		// They may also release one, and then the job starts.
-		if await(t, "the job to wait or to start", func() bool { return waits() || s.count("journal") > 0 }); waits() {
+		await(t, "the job to wait or to start", func() bool { return waits() || s.count("journal") > 0 })
+		if waits() {
 			break
 		}
 		j.follows().suspend()
@@ -277,7 +278,8 @@ func TestTableIncludesChildren(t *testing.T) {
 	for _, url := range []string{s.url, pooled, strings.Replace(s.url, "weir:weir", s.name+":reader", 1)} {
 		p, got := sdk.New("children "+s.name), collect.New[pair]()
 		sdk.Write(sdk.Read(p, postgres.Table[pair](url, s.name+".t")), got)
-		if must(t, run.Run(t.Context(), p, run.Options{Parallelism: 2})); sumOfIDs(got.Results()) != 11104 {
+		must(t, run.Run(t.Context(), p, run.Options{Parallelism: 2}))
+		if sumOfIDs(got.Results()) != 11104 {
 			t.Errorf("%s: the rows are %v", url, got.Results())
 		}
 	}

@@ -167,7 +167,8 @@ func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err
 	if e.capture == nil {
 		stop := e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "read "+e.tableNames())
 		resolved, err = e.resolveReadable(ctx, e.conn)
-		if stop(); err == nil {
+		stop()
+		if err == nil {
 			_, err = e.conn.Exec(ctx, begin+settings)
 		}
 		if err == nil {

@@ -170,7 +170,8 @@ func (u *upsert) addTemporary(ctx context.Context, types []uint32) (name string,
 	for i, column := range u.columns {
 		id := quoted(pgx.Identifier{column})
 		collate, ok := u.target.collated[column]
-		if values[i] += collate + " AS " + id; ok {
+		values[i] += collate + " AS " + id
+		if ok {
 			values = append(values, fmt.Sprintf(`CAST(%s AS text) COLLATE "C" AS %s`, id, u.spelling(column)))
 		}
 	}

@@ -63,7 +63,8 @@ func (u *upsert) resolve(ctx context.Context, conflict *pgconn.PgError) (added i
 func (u *upsert) reinsertStatement() string {
 	values := make([]string, len(u.target.stored))
 	for i, column := range u.target.stored {
-		if values[i] = "gone."; slices.Contains(u.columns, column) {
+		values[i] = "gone."
+		if slices.Contains(u.columns, column) {
 			values[i] = "last."
 		}
 		values[i] += quoted(pgx.Identifier{column})

@@ -97,8 +97,11 @@ func TestChangesRespectConstraints(t *testing.T) {
 			must(t, j.Write(changesOf(c.changes)...))
 			if _, err := j.End(t.Context()); c.err == "" {
 				must(t, err)
-			} else if c.want = before; err == nil || !strings.Contains(err.Error(), c.err) {
-				t.Errorf("got %v, want %q", err, c.err)
+			} else {
+				c.want = before
+				if err == nil || !strings.Contains(err.Error(), c.err) {
+					t.Errorf("got %v, want %q", err, c.err)
+				}
 			}
 			if got, left := rowsOf(t, conn, "c"), rowsOf(t, conn, "child"); got != c.want || left != children {
 				t.Errorf("got %s and the children %s, want %s and %s", got, left, c.want, children)

@@ -112,7 +112,8 @@ func (w *watcher) open(ctx context.Context) error {
 		return err
 	}
 	stored := w.baselines
-	if w.baselines = make([]*tableBaseline, len(named)); stored == nil {
+	w.baselines = make([]*tableBaseline, len(named))
+	if stored == nil {
 		w.xmin = seen.xmin
 	}
 	for i, t := range w.source.tables {
@@ -183,7 +184,8 @@ func (w *watcher) check(ctx context.Context) error {
 	}
 	// A single slow query, such as the first, must not delay changes for long.
 	w.pause = max(minCheckPause, min(checkPauseFactor*time.Since(start), 2*w.pause, idleCheckPause))
-	if w.owed = max(w.owed-1, 0); text != w.states {
+	w.owed = max(w.owed-1, 0)
+	if text != w.states {
 		w.states, w.modified = text, true
 		if err := w.handleChange(ctx); err != nil {
 			return err

@@ -59,7 +59,8 @@ func (v driver) lookup(ctx context.Context, name string) (options map[string]str
 		return err
 	}
 	for range s.servers {
-		if err = s.try(ctx, lookupTimeout, describe); s.reached.Load() {
+		err = s.try(ctx, lookupTimeout, describe)
+		if s.reached.Load() {
 			break
 		}
 	}

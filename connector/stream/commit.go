@@ -105,7 +105,8 @@ func (c *committer) readMarker(ctx context.Context, server *client.Client, strea
 	if i := slices.IndexFunc(info.Sinks, func(s streams.Sink) bool { return s.Name == w.Sink }); i >= 0 {
 		w.Expected = info.Sinks[i].Marker
 	}
-	if w.ID = info.ID; err == nil && c.isOwn(w) && w.Expected.Checkpoint < c.state.Committed && (!c.Claimed || w.Expected.Run == c.Run) {
+	w.ID = info.ID
+	if err == nil && c.isOwn(w) && w.Expected.Checkpoint < c.state.Committed && (!c.Claimed || w.Expected.Run == c.Run) {
 		return w, permanent("stream %q has the job's output only up to checkpoint %d, but the job has committed checkpoint %d, "+
 			"as after a restore of the streams from a backup; %s", stream, w.Expected.Checkpoint, c.state.Committed, freshRemedy)
 	}
@@ -145,7 +146,8 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 // End lets the server evict the marker of a finished job. A failure only keeps the marker, so it is not reported.
 func (c *committer) End(ctx context.Context, finished bool) error {
 	w := streams.Write{Stream: c.state.Stream, ID: c.state.ID, Sink: c.state.Sink, Expected: c.marker, Next: c.marker}
-	if c.finished = finished; finished && c.Claimed && !c.marker.Expendable {
+	c.finished = finished
+	if finished && c.Claimed && !c.marker.Expendable {
 		w.Next.Expendable, c.marker, c.state.Committed = true, streams.Marker{}, 0
 		_ = c.try(ctx, firstContactLimit, func(ctx context.Context, server *client.Client) error {
 			return c.send(ctx, server, []streams.Write{w}, nil)
@@ -190,7 +192,8 @@ func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Me
 			if err != nil {
 				return err
 			}
-			if planned[i] = w; w.Next != w.Expected {
+			planned[i] = w
+			if w.Next != w.Expected {
 				writes, parts = append(writes, w), append(parts, outputs[i]...)
 			}
 		}
@@ -224,7 +227,8 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 	if err == nil && now.Attempt < at.Attempt { // that attempt had claimed the sink, so an older one has reset the marker
 		err = claim.ErrUnknown
 	}
-	switch w.Next = w.Expected; {
+	w.Next = w.Expected
+	switch {
 	case errors.Is(err, claim.ErrReplaced):
 		return w, permanent("stream %q: %w; give each job its own name", w.Stream, err)
 	case err != nil:
@@ -240,7 +244,8 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 
 // settle records the outcome of a write.
 func (c *committer) settle(w streams.Write, err error) {
-	if c.marker = (streams.Marker{}); err == nil && c.Claimed {
+	c.marker = (streams.Marker{})
+	if err == nil && c.Claimed {
 		c.marker, c.state.Committed = w.Next, w.Next.Checkpoint
 	}
 }

@@ -78,7 +78,8 @@ func (f *fetcher) run(ctx context.Context) {
 		request, interrupt := context.WithCancel(ctx)
 		err := f.fetch(request, interrupt)
 		interrupted := request.Err() != nil
-		if interrupt(); err != nil && !interrupted {
+		interrupt()
+		if err != nil && !interrupted {
 			f.mu.Lock()
 			f.mu.err = err
 			f.mu.Unlock()
@@ -95,11 +96,13 @@ func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, spli
 	f.mu.interrupt = interrupt
 	buffered, wait := 0, longPoll
 	for _, s := range f.mu.order {
-		if s.polled = false; s.paused {
+		s.polled = false
+		if s.paused {
 			wait = min(wait, shortPoll)
 			continue
 		}
-		if buffered += s.bytes; s.reaches(s.fetched) {
+		buffered += s.bytes
+		if s.reaches(s.fetched) {
 			continue
 		}
 		if s.End >= 0 {
@@ -110,7 +113,8 @@ func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, spli
 		request.ID, request.Pin = s.ID, s.Pin
 		request.Splits, splits = append(request.Splits, s.unfetched()), append(splits, s)
 	}
-	if request.WaitMillis = int(wait.Milliseconds()); buffered >= prefetchBytes {
+	request.WaitMillis = int(wait.Milliseconds())
+	if buffered >= prefetchBytes {
 		return request, nil
 	}
 	for _, s := range splits {
@@ -137,7 +141,8 @@ func (f *fetcher) fetch(ctx context.Context, interrupt context.CancelFunc) error
 		if err == nil {
 			batches, err = parseFrames(frames, request.Splits)
 		}
-		if f.store(splits, request, batches); len(batches) > 0 {
+		f.store(splits, request, batches)
+		if len(batches) > 0 {
 			f.task.Wake()
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
@@ -186,7 +191,8 @@ func (f *fetcher) store(splits []*split, request streams.Read, batches map[int][
 	now, served := time.Now(), map[*split]bool{}
 	for i, s := range splits {
 		received, hasRecords := batches[i]
-		if s.polled, s.checked = false, (time.Time{}); batches == nil || s.fetched != request.Splits[i].Start {
+		s.polled, s.checked = false, (time.Time{})
+		if batches == nil || s.fetched != request.Splits[i].Start {
 			continue
 		}
 		if !hasRecords {

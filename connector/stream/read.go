@@ -57,13 +57,15 @@ func (r *reader) Add(assigned operator.Split) error {
 	if err := json.Unmarshal(assigned.Data, &s.position); err != nil {
 		return fmt.Errorf("stream: decoding split %q: %w", assigned.ID, err)
 	}
-	if s.fetched = s.Start; s.Stream != r.stream { // see enumerator.Restore
+	s.fetched = s.Start
+	if s.Stream != r.stream { // see enumerator.Restore
 		s.End = s.Start
 	}
 	r.splits, r.byID[s.id] = append(r.splits, s), s
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.order = append(r.mu.order, s); s.End < 0 {
+	r.mu.order = append(r.mu.order, s)
+	if s.End < 0 {
 		r.mu.interrupt()
 	}
 	r.signal()
@@ -81,7 +83,8 @@ func (r *reader) Pause(id string, paused bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.byID[id]; s != nil {
-		if s.paused = paused; paused {
+		s.paused = paused
+		if paused {
 			r.shelveLocked(s)
 		}
 		if s == r.current {
@@ -161,10 +164,12 @@ func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 	s := r.current
 	if len(r.records) == 0 {
 		var b batch.Batch
-		if r.mu.Lock(); len(s.batches) > 0 {
+		r.mu.Lock()
+		if len(s.batches) > 0 {
 			b = s.batches[0]
 		}
-		if r.mu.Unlock(); b == nil {
+		r.mu.Unlock()
+		if b == nil {
 			return nil, 0, nil
 		}
 		if err := r.decode(b); err != nil {
@@ -175,7 +180,8 @@ func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 	records, r.records = r.records[:n], r.records[n:]
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.Previous = checksumOf(s.batches[0]); len(r.records) > 0 {
+	s.Previous = checksumOf(s.batches[0])
+	if len(r.records) > 0 {
 		s.Start = r.records[0].Offset
 	} else {
 		if s.Start = s.batches[0].End(); s.reaches(s.Start) {

@@ -133,7 +133,8 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 
 func (w *writer) add(r *batch.Record) error {
 	p := w.sticky
-	if w.keyed.Key = r.Key; r.Key != nil {
+	w.keyed.Key = r.Key
+	if r.Key != nil {
 		p = w.partitioner.Partition(&w.keyed, len(w.builders))
 	}
 	b := &w.builders[p]
@@ -144,7 +145,8 @@ func (w *writer) add(r *batch.Record) error {
 		w.sticky = (w.sticky + 1) % len(w.builders)
 	}
 	w.next.Records++
-	if b.Add(r); b.Size() <= w.batchSize {
+	b.Add(r)
+	if b.Size() <= w.batchSize {
 		return nil
 	}
 	err := w.flush(p)
@@ -159,7 +161,8 @@ func (w *writer) flush(partition int) (err error) {
 	}
 	b := w.builders[partition].Finish(batch.NoProducer)
 	w.next.Frames = append(streams.AppendFrameHeader(w.next.Frames, partition, len(b)), b...)
-	if w.next.Bytes += int64(streams.FrameHeaderSize + len(b)); w.next.Bytes <= inlineBytes {
+	w.next.Bytes += int64(streams.FrameHeaderSize + len(b))
+	if w.next.Bytes <= inlineBytes {
 		return nil
 	}
 	if w.file == nil {

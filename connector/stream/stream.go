@@ -80,7 +80,8 @@ func String() Decoder[string] { return func(r Record) (string, error) { return s
 // ToJSON encodes a value as JSON. key may be nil.
 func ToJSON[T any](key func(T) []byte) Encoder[T] {
 	return func(v T) (m Message, err error) {
-		if m.Value, err = json.Marshal(v); key != nil {
+		m.Value, err = json.Marshal(v)
+		if key != nil {
 			m.Key = key(v)
 		}
 		return m, err

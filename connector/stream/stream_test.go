@@ -221,7 +221,8 @@ func TestSinksCommitTogether(t *testing.T) {
 	sdk.Write(input, r.sink("left"))
 	sdk.Write(input, r.sink("right"))
 	err := run.Run(t.Context(), p, run.Options{})
-	if r.must(err); transfers.Load() != 1 {
+	r.must(err)
+	if transfers.Load() != 1 {
 		t.Errorf("the records were sent in %d requests", transfers.Load())
 	}
 	for _, name := range []string{"left", "right"} {

@@ -144,7 +144,8 @@ func TestPgx(t *testing.T) {
 			id, want.B, want.I8, want.N, want.S, want.Y, want.Tz, want.Iv, want.Ai))(t)
 		rows := must(s.Query(t.Context(), "SELECT b, i8, n, s, y, tz, iv, ai FROM every WHERE id = $1", mode, id))(t)
 		got := must(pgx.CollectExactlyOneRow(rows, pgx.RowToStructByName[row]))(t)
-		if got.Tz = got.Tz.Local(); fmt.Sprint(got) != fmt.Sprint(want) {
+		got.Tz = got.Tz.Local()
+		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%v: got %v, want %v", mode, got, want)
 		}
 	}

@@ -82,7 +82,8 @@ func (c *conn) serve() error {
 		if err := c.report(err); err != nil {
 			return err
 		}
-		if c.skipping = err != nil; kind == 'S' || kind == 'Q' || kind == 'F' {
+		c.skipping = err != nil
+		if kind == 'S' || kind == 'Q' || kind == 'F' {
 			c.skipping = false
 			if err := c.report(c.sync()); err != nil {
 				return err
@@ -92,7 +93,8 @@ func (c *conn) serve() error {
 		} else if c.skipping || kind == 'H' || len(c.out) >= flushSize {
 			err = c.flush()
 		}
-		if c.running.Store(false); err != nil {
+		c.running.Store(false)
+		if err != nil {
 			return err
 		}
 	}

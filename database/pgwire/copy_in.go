@@ -164,7 +164,8 @@ func (r *copyReader) convert() (*table.Chunk, error) {
 			f, v, column := fields[i], &chunk.Columns[i], &r.columns[i]
 			s := data[start:f.end]
 			var err error
-			switch start = f.end; {
+			start = f.end
+			switch {
 			case f.null && !column.Optional:
 				err = database.Errorf("23502", "null value in column %q violates not-null constraint", column.Name)
 			case f.null:

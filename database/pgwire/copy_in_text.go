@@ -61,7 +61,8 @@ func (r *copyReader) checkHeader() error {
 	start, schema := 0, table.Schema{Columns: r.columns}
 	for i, f := range r.fields {
 		name, want := string(r.data[start:f.end]), r.columns[i].Name
-		switch start = f.end; {
+		start = f.end
+		switch {
 		case name == want:
 		case r.matchHeader:
 			return badCopyData("column name mismatch in header line field %d: got %.100q, expected %q", i+1, name, want)
@@ -129,7 +130,8 @@ func (r *copyReader) scanRow() error {
 					r.in.Discard(i + 1)
 					return r.endRow(b)
 				}
-				if escaped = false; b == '\n' {
+				escaped = false
+				if b == '\n' {
 					r.breaks++
 				}
 			case !r.csv:
@@ -222,7 +224,8 @@ func (r *copyReader) unescape(s []byte) int {
 	r.data = append(r.data, s[:i]...)
 	for i < len(s) && s[i] != r.delimiter {
 		b := s[i]
-		if i++; b == '\\' && i < len(s) {
+		i++
+		if b == '\\' && i < len(s) {
 			var size int
 			b, size = escapedByte(s[i:])
 			i += size

@@ -137,7 +137,8 @@ func (w *copyWriter) appendValue(b, value []byte, quoted bool) []byte {
 // endLine ends the line that begins at start, and converts it to the encoding. It can do so in place, because each
 // character becomes one byte.
 func (w *copyWriter) endLine(b []byte, start int) ([]byte, error) {
-	if b = append(b, '\n'); w.encoding == nil {
+	b = append(b, '\n')
+	if w.encoding == nil {
 		return b, nil
 	}
 	b, rest := b[:start], b[start:]

@@ -185,16 +185,19 @@ func setBinary(v *table.Vector, t *table.Type, wire *pgcatalog.Type, i int, s st
 		return inputError(v.SetText(*t, i, s), t)
 	case table.Date:
 		days := int64(int32(uint32At(s))) + epochDays
-		if v.Integers[i] = days; days < firstDay || days >= endDay {
+		v.Integers[i] = days
+		if days < firstDay || days >= endDay {
 			return timeOutOfRange(t)
 		}
 	case table.Timestamp, table.Instant:
 		micros := int64(uint64At(s))
-		if v.Integers[i] = micros + epochMicros; micros < firstDay*microsPerDay-epochMicros || micros >= endDay*microsPerDay-epochMicros {
+		v.Integers[i] = micros + epochMicros
+		if micros < firstDay*microsPerDay-epochMicros || micros >= endDay*microsPerDay-epochMicros {
 			return timeOutOfRange(t)
 		}
 	case table.TimeOfDay:
-		if v.Integers[i] = int64(uint64At(s)); uint64At(s) > microsPerDay {
+		v.Integers[i] = int64(uint64At(s))
+		if uint64At(s) > microsPerDay {
 			return database.Errorf("22008", "time out of range")
 		}
 	case table.Interval:
@@ -245,7 +248,8 @@ func setBinaryArray(v *table.Vector, t *table.Type, wire *pgcatalog.Type, i int,
 			return errBinaryFormat
 		}
 		size := uint32At(s)
-		if s = s[4:]; size == nullLength {
+		s = s[4:]
+		if size == nullLength {
 			all[j].Null = true
 			continue
 		} else if int64(size) > int64(len(s)) {

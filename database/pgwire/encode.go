@@ -51,7 +51,8 @@ func (e encoder) appendTuple(b []byte, columns []table.Column, f formats, chunk 
 
 // appendField appends a value with its length.
 func (e encoder) appendField(b []byte, t *table.Type, inBinary bool, v *table.Vector, i int) (_ []byte, err error) {
-	if b = be.AppendUint32(b, nullLength); v.Null(i) {
+	b = be.AppendUint32(b, nullLength)
+	if v.Null(i) {
 		return b, nil
 	}
 	start := len(b)
@@ -278,7 +279,8 @@ func appendInterval(b []byte, s table.Span) []byte {
 		if negative && n > 0 {
 			b = append(b, '+')
 		}
-		if b = append(strconv.AppendInt(b, int64(n), 10), units[i]...); n != 1 {
+		b = append(strconv.AppendInt(b, int64(n), 10), units[i]...)
+		if n != 1 {
 			b = append(b, 's')
 		}
 		b, negative = append(b, ' '), n < 0

@@ -113,7 +113,8 @@ func numericText(s string) (string, error) {
 		if group >= numericBase {
 			return "", errBinaryFormat
 		}
-		if b = appendTwo(appendTwo(b, uint64(group/100)), uint64(group%100)); w == 0 {
+		b = appendTwo(appendTwo(b, uint64(group/100)), uint64(group%100))
+		if w == 0 {
 			b = append(b, '.')
 			point = len(b)
 		}

@@ -285,7 +285,8 @@ func TestOneReadAndWritePerRoundTrip(t *testing.T) {
 	for range 100 {
 		check(t, c.QueryRow(t.Context(), "read", 1).Scan(new(int)))
 	}
-	if reads, writes = counted.reads.Load()-reads, counted.writes.Load()-writes; reads != 100 || writes != 100 {
+	reads, writes = counted.reads.Load()-reads, counted.writes.Load()-writes
+	if reads != 100 || writes != 100 {
 		t.Errorf("100 round trips took %d reads and %d writes", reads, writes)
 	}
 }

@@ -91,8 +91,11 @@ func (s *socket) watch() {
 		s.ahead = s.ahead[:len(s.ahead)+n]
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return
-		} else if s.err = err; err != nil {
-			s.end(errClosed)
+		} else {
+			s.err = err
+			if err != nil {
+				s.end(errClosed)
+			}
 		}
 	}
 }

@@ -115,8 +115,11 @@ func (c *conn) negotiateEncryption() (code uint32, body []byte, err error) {
 		if code == gssRequest || config == nil || c.encrypted() {
 			c.out = append(c.out, 'N')
 			err = c.flush()
-		} else if c.out = append(c.out, 'S'); c.flush() == nil {
-			err = c.startTLS(c.net)
+		} else {
+			c.out = append(c.out, 'S')
+			if c.flush() == nil {
+				err = c.startTLS(c.net)
+			}
 		}
 		if err != nil {
 			return 0, nil, err

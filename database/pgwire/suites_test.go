@@ -55,7 +55,8 @@ func lastResult(ctx context.Context, c *pgconn.PgConn, text string) (rows [][]st
 	for _, row := range results[len(results)-1].Rows {
 		cells := make([]string, len(row))
 		for i, value := range row {
-			if cells[i] = string(value); value == nil {
+			cells[i] = string(value)
+			if value == nil {
 				cells[i] = "NULL"
 			}
 		}

@@ -23,7 +23,8 @@ func model(changes int64) map[int64]Sale {
 			newest[c.Customer] = c.Campaign
 		}
 		c := sale(change(i))
-		if delete(rows, c.Row.ID); !c.Kind.There() {
+		delete(rows, c.Row.ID)
+		if !c.Kind.There() {
 			continue
 		}
 		if campaign, ok := newest[c.Row.Customer]; ok {

@@ -22,7 +22,8 @@ type walk struct {
 const maxDepth = 10000
 
 func (w walk) deeper(n *node) walk {
-	if w.depth++; w.depth > maxDepth {
+	w.depth++
+	if w.depth > maxDepth {
 		// A panic and not an error, because Append has none: whoever encodes values
 		// that it does not know calls TryAppend.
 		panic(&EncodeError{Type: n.typ.String(), Reason: "it is nested more than 10000 deep, or its pointers form a cycle"})

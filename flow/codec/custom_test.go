@@ -16,7 +16,8 @@ func TestOtherMethods(t *testing.T) {
 	if _, err := now.Reading(was); err == nil || !strings.Contains(err.Error(), "written by its encoding.BinaryMarshaler, and would be read by its encoding.TextMarshaler") {
 		t.Errorf("%v", err)
 	}
-	if was.As = ""; !now.Schema().Holds(was) {
+	was.As = ""
+	if !now.Schema().Holds(was) {
 		t.Error("an older schema is another")
 	}
 	if _, err := now.ReadingFor(was, codec.ForPart); err != nil {

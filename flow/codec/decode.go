@@ -43,7 +43,8 @@ func (r *reader) in(part string) int {
 // deeper counts one level of pointers, slices and maps; each return of r.depth to
 // its old value is the caller's.
 func (r *reader) deeper(i int, n *node) bool {
-	if r.depth++; r.depth > maxDepth {
+	r.depth++
+	if r.depth > maxDepth {
 		r.failFound(i, n.want, "values nested more than "+strconv.Itoa(maxDepth)+" deep")
 		return false
 	}

@@ -27,10 +27,14 @@ func (n *node) decodeFields(r *reader, i int, p unsafe.Pointer) int {
 		switch f.op {
 		case opInt64, opInt32:
 			var v int64
-			if v, next = readInt(src, i); f.op == opInt64 {
+			v, next = readInt(src, i)
+			if f.op == opInt64 {
 				*(*int64)(q) = v
-			} else if *(*int32)(q) = int32(v); int64(int32(v)) != v {
-				next = -1
+			} else {
+				*(*int32)(q) = int32(v)
+				if int64(int32(v)) != v {
+					next = -1
+				}
 			}
 		case opFloat64:
 			if uint(i) < uint(len(src)) && src[i] == tagFloat64 && len(src)-i >= 9 {

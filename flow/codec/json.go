@@ -143,7 +143,8 @@ type jsonWriter struct {
 // deeper counts one level of pointers, slices, maps and recursive types.
 func (w *jsonWriter) deeper(i int, want string) bool {
 	const most = 2 * maxDepth // a level of a recursive type counts twice
-	if w.depth++; w.depth > most {
+	w.depth++
+	if w.depth > most {
 		w.failFound(i, want, "values nested more than "+strconv.Itoa(most)+" deep")
 		return false
 	}

@@ -80,7 +80,8 @@ func (a *adapter) adapt(n *node, s *Schema, around []*Schema, path string) (*nod
 		was := a.inKey
 		a.inKey = true
 		m.key, err = a.adapt(n.key, s.Key, around, path+"[key]")
-		if a.inKey = was; err == nil {
+		a.inKey = was
+		if err == nil {
 			m.elem, err = a.adapt(n.elem, s.Elem, around, path+"[value]")
 		}
 	case opStruct:

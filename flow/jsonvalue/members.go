@@ -98,7 +98,8 @@ func EachMember(data []byte, f func(key string, value []byte)) bool {
 // array.
 func EachElement(data []byte, f func(value []byte)) bool {
 	r := reader{data: data}
-	if r.space(); !r.literal("[") {
+	r.space()
+	if !r.literal("[") {
 		return false
 	}
 	r.space()
@@ -144,7 +145,8 @@ func (r *reader) members(data []byte, f func(key, value []byte)) bool {
 	} else {
 		for more, ok := true, false; more; {
 			key, fine := r.quoted()
-			if r.space(); !fine || !r.literal(":") {
+			r.space()
+			if !fine || !r.literal(":") {
 				return false
 			}
 			r.space()

@@ -221,7 +221,8 @@ func (r *reader) run() bool {
 	from := r.at
 	for len(r.data)-r.at >= 8 {
 		_, n := octets.Short(octets.Word(r.data, r.at))
-		if r.at += n; n < 8 {
+		r.at += n
+		if n < 8 {
 			return r.at > from
 		}
 	}

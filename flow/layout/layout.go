@@ -67,7 +67,8 @@ func (l *Type) mark(t reflect.Type, at uintptr) {
 	switch t.Kind() {
 	case reflect.Array:
 		for i := range t.Len() {
-			if l.mark(t.Elem(), at+uintptr(i)*t.Elem().Size()); l.Pointerless {
+			l.mark(t.Elem(), at+uintptr(i)*t.Elem().Size())
+			if l.Pointerless {
 				return // and so are the others
 			}
 		}

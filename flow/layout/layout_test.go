@@ -65,7 +65,8 @@ func check[T any](t *testing.T, make func(n int) T) {
 				l.Set(l.At(s.Data, s.Len-1), unsafe.Pointer(&v))
 				want = append(want, make(i))
 			case "grow":
-				if l.Grow(s, 300); s.Cap < s.Len+300 {
+				l.Grow(s, 300)
+				if s.Cap < s.Len+300 {
 					rt.Fatalf("room for %d behind %d", s.Cap-s.Len, s.Len)
 				}
 			case "set":

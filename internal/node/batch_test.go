@@ -135,7 +135,8 @@ func (c *stages) check(t *testing.T, got []total) {
 	most, seen := map[int]int64{}, map[total]int{}
 	for _, x := range got {
 		most[x.Key] = max(most[x.Key], x.Value)
-		if seen[x]++; seen[x] > 1 {
+		seen[x]++
+		if seen[x] > 1 {
 			t.Fatalf("%v is there %d times", x, seen[x])
 		}
 	}
@@ -238,7 +239,8 @@ func TestBatchLosses(t *testing.T) {
 				if e.Kind != "finished" || e.Task.Chain != "moved" {
 					return
 				}
-				if done++; done != 3 {
+				done++
+				if done != 3 {
 					return
 				}
 				// All read by "sums", which is about to run; one of the two that come

@@ -54,7 +54,8 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 		return t, nil // nothing of it will be restored
 	}
 	sql := cmp.Or(plan.Graph.SQL, &graph.SQL{})
-	if t.Notes, err = sql.Notes, sql.Rejected; err == nil {
+	t.Notes, err = sql.Notes, sql.Rejected
+	if err == nil {
 		err = errors.Join(scheduler.CheckResume(plan, m, opt.State.AllowDropped), worker.CheckStates(ctx, plan, m))
 	}
 	if err != nil {

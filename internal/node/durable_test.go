@@ -225,7 +225,8 @@ func TestGoesOnInTheNextProcess(t *testing.T) {
 		}
 		c.opt.Listener = w.listener()
 		c.parallelism, c.epochs = 1+stops%3, &w.epochs
-		if c.opt.State.Backend = node.Memory; stops > 2 {
+		c.opt.State.Backend = node.Memory
+		if stops > 2 {
 			c.opt.State.Backend = node.LSM
 		}
 		e = c.embedded(t, dir)

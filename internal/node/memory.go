@@ -32,7 +32,8 @@ func LimitMemory(process int64) (restore func()) {
 	}
 	return func() {
 		mempool.Process().SetLimit(pool)
-		if debug.SetMemoryLimit(limit); setPercent {
+		debug.SetMemoryLimit(limit)
+		if setPercent {
 			debug.SetGCPercent(percent)
 		}
 	}
@@ -41,7 +42,8 @@ func LimitMemory(process int64) (restore func()) {
 // CollectSooner undoes the change of GOGC by [LimitMemory] until restore is called. Without that change it does nothing.
 func CollectSooner() (restore func()) {
 	current := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-	if metrics.Read(current); current[0].Value.Uint64() != collectAt || os.Getenv("GOGC") != "" {
+	metrics.Read(current)
+	if current[0].Value.Uint64() != collectAt || os.Getenv("GOGC") != "" {
 		return func() {}
 	}
 	debug.SetGCPercent(100)

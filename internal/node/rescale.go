@@ -84,7 +84,8 @@ func (c *Coordinator) end(s *scheduler.Scheduler, next *graph.Plan) {
 	r := c.rescaling
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.next = next; r.mu.of == s {
+	r.mu.next = next
+	if r.mu.of == s {
 		return // it was told
 	}
 	r.mu.of = s

@@ -104,7 +104,8 @@ func Unpack(text string, labels ...Label) ([]*dto.MetricFamily, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("metrics: family %d of the executor's response: %w", len(all)+1, err)
 		}
-		if series += len(m.Metric); series > maxSeries {
+		series += len(m.Metric)
+		if series > maxSeries {
 			return nil, fmt.Errorf("metrics: the executor sent more than %d series", maxSeries)
 		}
 		if !known(m.GetName()) {

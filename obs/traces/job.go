@@ -120,7 +120,8 @@ func (j *Job) Failing(why string) {
 	was := j.mu.recovery
 	j.mu.recovery = nil
 	j.endLocked(why)
-	if j.mu.recovery = was; was == nil {
+	j.mu.recovery = was
+	if was == nil {
 		_, j.mu.recovery = j.begin(j.parent, "recovery", attribute.Int64("weir.attempt", int64(j.mu.attempt)))
 	}
 	j.mu.recovery.AddEvent("failed", trace.WithAttributes(attribute.String("weir.cause", j.clip(why))))

@@ -192,7 +192,8 @@ func (o *caller[In, Q, R, Out]) take(v In, t flow.Time, number int64, now flow.T
 	}
 	// Goroutines stay for the next call: one with a stack that has grown already
 	// is worth a microsecond.
-	if o.calls++; o.calls > o.workers {
+	o.calls++
+	if o.calls > o.workers {
 		o.workers++
 		o.running.Go(o.work)
 	}
@@ -277,7 +278,8 @@ func (o *caller[In, Q, R, Out]) settle(c *call[Q, R, entry[In, Out]]) {
 	for _, tk := range c.waiters {
 		e := &tk.entry
 		e.attempts = c.attempts
-		if e.err = c.err; c.err == nil {
+		e.err = c.err
+		if c.err == nil {
 			o.leaving = e
 			e.out = o.answer(e.in, c.answer)
 			o.leaving = nil

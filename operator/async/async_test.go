@@ -110,7 +110,8 @@ func TestAnyOrder(t *testing.T) {
 				return e.ID, nil
 			}, Options{Ordered: ordered, Capacity: capacity}))
 			for i, e := range events {
-				if e.ID = i; e.Watermark {
+				e.ID = i
+				if e.Watermark {
 					d.watermark(flow.Time(i))
 				} else {
 					d.send(e)

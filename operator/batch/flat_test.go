@@ -47,7 +47,8 @@ func TestManyKeys(t *testing.T) {
 	for i := range int64(n) {
 		k := rng.Int64N(keys)
 		want[k] = last{want[k].Count + 1, want[k].Sum + i, i}
-		if in.Append(event{k, i}, flow.Time(i%5)); in.Len() == 1000 {
+		in.Append(event{k, i}, flow.Time(i%5))
+		if in.Len() == 1000 {
 			if err := c.Inlet(0).(operator.Receiver[event]).Receive(&in); err != nil {
 				t.Fatal(err)
 			}

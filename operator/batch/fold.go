@@ -101,7 +101,8 @@ func (f *Folder[K, In, A]) Add(ctx context.Context, h flow.Hash, v *In, t flow.T
 func (f *Folder[K, In, A]) add(ctx context.Context, h flow.Hash, v *In, t flow.Time) error {
 	f.stats.Records++
 	if !f.moved {
-		if f.check--; f.check <= 0 {
+		f.check--
+		if f.check <= 0 {
 			if err := f.measure(ctx); err != nil {
 				return err
 			}
@@ -132,7 +133,8 @@ func (f *Folder[K, In, A]) place(h flow.Hash, key K) (g *group[K, A], fresh bool
 // measure adds up what accumulators hold, and gives the table up if that is too much.
 func (f *Folder[K, In, A]) measure(ctx context.Context) error {
 	f.table.measure()
-	if f.check = max(minCheck, f.table.n/4); f.mem.fixedAcc {
+	f.check = max(minCheck, f.table.n/4)
+	if f.mem.fixedAcc {
 		f.check = 1 << 30
 	}
 	f.stats.Memory = max(f.stats.Memory, f.size())

@@ -173,7 +173,8 @@ func (g *Grouper[K, A]) merge(ctx context.Context, h flow.Hash, kv *operator.Key
 // count counts records that come.
 func (g *Grouper[K, A]) count(n int) {
 	g.stats.Records += int64(n)
-	if g.check -= n; g.check <= 0 {
+	g.check -= n
+	if g.check <= 0 {
 		g.measure()
 	}
 }
@@ -232,7 +233,8 @@ func (g *Grouper[K, A]) measure() {
 		g.besides += g.parts[p].besides()
 		n += g.parts[p].n
 	}
-	if g.check = max(minCheck, n/4); g.mem.fixedAcc {
+	g.check = max(minCheck, n/4)
+	if g.mem.fixedAcc {
 		g.check = 1 << 30
 	}
 }

@@ -237,7 +237,8 @@ func TestGroupMemory(t *testing.T) {
 				return fmt.Errorf("%d came %d times", kv.Key, kv.Value[0])
 			}
 		}
-		if seen += len(b.Values); seen/100_000 != (seen-len(b.Values))/100_000 {
+		seen += len(b.Values)
+		if seen/100_000 != (seen-len(b.Values))/100_000 {
 			most = max(most, heap()-before)
 		}
 		return nil
@@ -262,7 +263,8 @@ func TestGroupFailingDisk(t *testing.T) {
 		mem, dir := scratchFS()
 		count, hit, armed := 0, false, true
 		fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if count++; armed && count == n+1 {
+			count++
+			if armed && count == n+1 {
 				hit = true
 				return injected
 			}

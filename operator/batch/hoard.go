@@ -33,7 +33,8 @@ func (h *hoard) add(b *flow.Rows, hashes []flow.Hash, bytes int) {
 	l := h.typ.Layout()
 	for from := 0; from < b.Values.Len; {
 		if h.used == 0 || h.chunks[h.used-1].Values.Len == hoardRows {
-			if h.used++; h.used > len(h.chunks) {
+			h.used++
+			if h.used > len(h.chunks) {
 				c := &flow.Rows{Hashes: make([]flow.Hash, 0, hoardRows)}
 				l.Grow(&c.Values, hoardRows)
 				h.chunks = append(h.chunks, c)

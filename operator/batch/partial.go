@@ -157,14 +157,16 @@ func (p *Partial[K, A]) Upsert(h flow.Hash, key K) (*A, error) {
 // count counts records that come, and now and then the memory that accumulators have grown to.
 func (p *Partial[K, A]) count(n int) error {
 	p.stats.Records += int64(n)
-	if p.check -= n; p.check > 0 || p.table.accs.Pointerless() {
+	p.check -= n
+	if p.check > 0 || p.table.accs.Pointerless() {
 		return nil
 	}
 	p.check = max(minCheck, len(p.table.slots)/8)
 	if p.pass > 0 {
 		return nil
 	}
-	if p.table.measure(); p.table.size() <= p.opt.Memory {
+	p.table.measure()
+	if p.table.size() <= p.opt.Memory {
 		return nil
 	}
 	return p.Flush()

@@ -129,7 +129,8 @@ func (c *compressor) Compress(block []byte) (_ []byte, err error) {
 }
 
 func (c *compressor) Decompress(dst, compressed []byte) ([]byte, error) {
-	if c.input.Reset(compressed); c.reader == nil {
+	c.input.Reset(compressed)
+	if c.reader == nil {
 		c.reader = spill.NewBlockReader(&c.input)
 	}
 	block, _, err := c.reader.Next()

@@ -150,7 +150,8 @@ func TestSortFailingDisk(t *testing.T) {
 		mem, dir := scratchFS()
 		count, hit, armed := 0, false, true
 		fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if count++; armed && count == n+1 {
+			count++
+			if armed && count == n+1 {
 				hit = true
 				return injected
 			}

@@ -223,7 +223,8 @@ func (t *table[K, A]) reset(keep bool) {
 	}
 	clear(t.chunks)
 	t.chunks = t.chunks[:0]
-	if t.index.n = 0; keep {
+	t.index.n = 0
+	if keep {
 		clear(t.index.slots)
 	} else {
 		t.index.slots = nil

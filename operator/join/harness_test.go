@@ -239,7 +239,8 @@ func (d *drive) run(rt *rapid.T, spread int) (in input) {
 			for range n {
 				id++
 				l := lrec{rapid.IntRange(0, 2).Draw(rt, "key"), at(), id}
-				if b = append(b, l); l.At > now {
+				b = append(b, l)
+				if l.At > now {
 					in.left = append(in.left, l)
 				} else {
 					in.lateL = append(in.lateL, l)
@@ -251,7 +252,8 @@ func (d *drive) run(rt *rapid.T, spread int) (in input) {
 			for range n {
 				id++
 				r := rrec{rapid.IntRange(0, 2).Draw(rt, "key"), at(), id, rapid.IntRange(0, 4).Draw(rt, "ends") == 0}
-				if b = append(b, r); r.At > now {
+				b = append(b, r)
+				if r.At > now {
 					in.right = append(in.right, r)
 				} else {
 					in.lateR = append(in.lateR, r)

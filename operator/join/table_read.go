@@ -135,7 +135,8 @@ func (r *reading) split(s operator.Split) error {
 		if err != nil {
 			return err
 		}
-		if r.bytes += p.bytes; r.bytes > mostTable {
+		r.bytes += p.bytes
+		if r.bytes > mostTable {
 			return fmt.Errorf("its rows take more than %d MB, and all of them are held in memory: filter out the rows that are not needed, for example with file.Where, "+
 				"or use sdk.Join or sdk.TemporalJoin", mostTable>>20)
 		}

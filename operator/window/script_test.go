@@ -55,7 +55,8 @@ func TestScripts(t *testing.T) {
 				}
 			case "watermark":
 				var at flow.Time
-				if at = flow.MaxTime; td.CmdArgs[0].Key != "max" {
+				at = flow.MaxTime
+				if td.CmdArgs[0].Key != "max" {
 					fmt.Sscan(td.CmdArgs[0].Key, &at)
 				}
 				d.watermark(t, at)

@@ -37,14 +37,16 @@ func (l timeline) run(w Window) (i, m int) {
 	const steps = 4
 	m = l.Len
 	for m > 0 && l.window(m-1).Start >= w.End {
-		if m--; l.Len-m == steps {
+		m--
+		if l.Len-m == steps {
 			m = sort.Search(m, func(x int) bool { return l.window(x).Start >= w.End })
 			break
 		}
 	}
 	i = m
 	for i > 0 && l.window(i-1).End > w.Start {
-		if i--; m-i == steps {
+		i--
+		if m-i == steps {
 			i = sort.Search(i, func(x int) bool { return l.window(x).End > w.Start })
 			break
 		}

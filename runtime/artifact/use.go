@@ -44,7 +44,8 @@ func (s *Store) Use(ctx context.Context, h Hash, from ...Source) (path string, r
 func (s *Store) unpin(h Hash) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.pins[h]--; s.mu.pins[h] == 0 {
+	s.mu.pins[h]--
+	if s.mu.pins[h] == 0 {
 		delete(s.mu.pins, h)
 	}
 	if e := s.mu.entries[h]; e != nil {
@@ -170,7 +171,8 @@ func (s *Store) Fetch(ctx context.Context, h Hash, from ...Source) error {
 			if err == nil {
 				return nil
 			}
-			if errs = append(errs, err); ctx.Err() != nil || errors.Is(err, ErrNoRoom) {
+			errs = append(errs, err)
+			if ctx.Err() != nil || errors.Is(err, ErrNoRoom) {
 				break
 			}
 		}
@@ -241,7 +243,8 @@ func (s *Store) single(ctx context.Context, key flightKey, do func(context.Conte
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.waiters--; f.waiters == 0 {
+	f.waiters--
+	if f.waiters == 0 {
 		f.cancel()
 		if s.mu.flights[key] == f {
 			delete(s.mu.flights, key) // who comes now does not get its end

@@ -75,7 +75,8 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 		if err != nil {
 			return nil, err
 		}
-		if child[i], ours[i] = w, r; i == 0 {
+		child[i], ours[i] = w, r
+		if i == 0 {
 			child[i], ours[i] = r, w
 		}
 	}

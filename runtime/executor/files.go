@@ -59,7 +59,8 @@ func (m *Manager) keep(a api.Alloc) *keptFiles {
 	}
 	var sum int64
 	for i := len(m.mu.kept) - 1; i >= 0; i-- {
-		if sum += m.mu.kept[i].bytes; sum > m.o.FilesBudget/2 || len(m.mu.kept)-i > maxKept {
+		sum += m.mu.kept[i].bytes
+		if sum > m.o.FilesBudget/2 || len(m.mu.kept)-i > maxKept {
 			old := m.mu.kept[:i+1]
 			m.freeLocked(func(k *keptFiles) bool { return slices.Contains(old, k) })
 			break

@@ -290,7 +290,8 @@ func (l *lifecycle) say() {
 		r := l.pending[next]
 		l.pending = slices.Delete(l.pending, next, next+1)
 		l.waiting = append(l.waiting, r)
-		if c.Request, c.Ask = r.ID, r.Ask; r.Ask == "" {
+		c.Request, c.Ask = r.ID, r.Ask
+		if r.Ask == "" {
 			c.Wish, c.Savepoint = w, r.Savepoint
 		}
 	}
@@ -304,7 +305,8 @@ func (l *lifecycle) say() {
 // has closed its input, and hears nothing more.
 func (l *lifecycle) sent(now time.Duration, ok bool) {
 	l.tick(now)
-	if l.writing = !ok; ok {
+	l.writing = !ok
+	if ok {
 		l.say()
 	}
 }

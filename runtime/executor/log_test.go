@@ -428,7 +428,8 @@ func FuzzTail(f *testing.F) {
 		all := slices.Collect(bytes.Lines(content))
 		from, want := len(all), 0
 		for from > 0 && want < n {
-			if from--; marks == "" || len(all[from]) > markAt && strings.ContainsRune(marks, rune(all[from][markAt])) {
+			from--
+			if marks == "" || len(all[from]) > markAt && strings.ContainsRune(marks, rune(all[from][markAt])) {
 				want++
 			}
 		}

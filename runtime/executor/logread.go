@@ -148,7 +148,8 @@ func (r *logReader) begin(tail int, marks string) error {
 			return fmt.Errorf("executor: read a log: %w", err)
 		}
 		r.mu.seq, r.mu.off = seqs[i], off
-		if tail -= lines; tail == 0 {
+		tail -= lines
+		if tail == 0 {
 			return nil
 		}
 	}
@@ -187,7 +188,8 @@ func tailOf(path string, end int64, n int, marks string) (off int64, lines int, 
 			if at+int64(i)+1 == end || !ofStream(p[i+1:], marks) {
 				continue // what is behind the last line, or another's
 			}
-			if lines++; lines == n {
+			lines++
+			if lines == n {
 				return at + int64(i) + 1, n, nil
 			}
 		}

@@ -593,7 +593,8 @@ func TestFilesBudget(t *testing.T) {
 	}
 	for _, m := range []*Manager{{o: Options{FilesBudget: 800}}, {o: Options{KeepFiles: time.Hour}}} {
 		cfg := api.ExecutorConfig{}
-		if m.configureFiles(&cfg); cfg.Files != "" || cfg.FilesBudget != 0 {
+		m.configureFiles(&cfg)
+		if cfg.Files != "" || cfg.FilesBudget != 0 {
 			t.Errorf("%q, %d: want none", cfg.Files, cfg.FilesBudget)
 		}
 	}

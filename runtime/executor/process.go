@@ -264,7 +264,8 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 	in := bufio.NewReaderSize(r, 4<<10)
 	bad, burst, since := 0, 0, time.Now()
 	note := func(format string, args ...any) {
-		if bad++; bad <= maxBad {
+		bad++
+		if bad <= maxBad {
 			log.note(fmt.Sprintf(format, args...))
 		}
 	}
@@ -286,7 +287,8 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 		if err != nil {
 			break
 		}
-		if burst++; burst >= eventBurst {
+		burst++
+		if burst >= eventBurst {
 			time.Sleep(time.Until(since.Add(eventWindow)))
 			burst, since = 0, time.Now()
 		}

@@ -228,7 +228,8 @@ func (v *epochViews) dropLocked() {
 	var kept []epochView
 	for i, one := range slices.Backward(v.mu.all) {
 		if i < newest {
-			if held++; held > maxHeld || !now.Before(one.held) {
+			held++
+			if held > maxHeld || !now.Before(one.held) {
 				one.Close()
 				continue
 			}

@@ -49,7 +49,8 @@ func (t *Task) stepSource() (bool, error) {
 	if p.Settle {
 		t.settle(p.Clock)
 	}
-	if t.deferral.inTransaction = p.InTransaction; t.deferral.pending() {
+	t.deferral.inTransaction = p.InTransaction
+	if t.deferral.pending() {
 		if p.Worked && p.InTransaction {
 			t.reportDeferral()
 		}

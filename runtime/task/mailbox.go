@@ -43,7 +43,8 @@ func (m *mailbox) take() func() error {
 	}
 	f := m.mu.queue[m.mu.next]
 	m.mu.queue[m.mu.next] = nil
-	if m.mu.next++; m.mu.next == len(m.mu.queue) {
+	m.mu.next++
+	if m.mu.next == len(m.mu.queue) {
 		m.mu.queue, m.mu.next = m.mu.queue[:0], 0
 	}
 	m.count.Store(int32(len(m.mu.queue) - m.mu.next))

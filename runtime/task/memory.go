@@ -54,7 +54,8 @@ func (t *Task) reserveState() error {
 		return nil
 	}
 	uncertain := tables > 4*m.tables || estimate > 2*m.measured && estimate > m.account.Share()/16
-	if m.reserved = estimate; !uncertain && m.reservation.Resize(estimate) == nil {
+	m.reserved = estimate
+	if !uncertain && m.reservation.Resize(estimate) == nil {
 		return nil
 	}
 	m.measured, m.tables, m.received = 0, tables, received

@@ -220,7 +220,8 @@ func (s *sampler) seen() (all obs.Sampled, err error) {
 				r.Start = startOf(text)
 			}
 		}
-		if left -= len(r.JSON) + len(r.Start); left < 0 && len(all.Records) > 0 {
+		left -= len(r.JSON) + len(r.Start)
+		if left < 0 && len(all.Records) > 0 {
 			break
 		}
 		from = k.end

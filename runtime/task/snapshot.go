@@ -254,7 +254,8 @@ func (s *snapshot) writeInFlight(to SnapshotFiles) error {
 	}
 	s.result.Pause += f.pause.Microseconds()
 	s.result.Books = append(s.result.Books, f.books...)
-	if s.result.Channels = f.channels; len(f.channels) == 0 {
+	s.result.Channels = f.channels
+	if len(f.channels) == 0 {
 		return nil
 	}
 	return f.write(s.ctx, to)

@@ -173,7 +173,8 @@ func (u *unit) built(t *task.Task) {
 	for {
 		u.mu.Lock()
 		early := u.early
-		if u.early = nil; len(early) == 0 {
+		u.early = nil
+		if len(early) == 0 {
 			u.task = t
 			u.mu.Unlock()
 			return

@@ -129,7 +129,8 @@ func TestJobThatIsBehindIsRestored(t *testing.T) {
 			})
 		})
 	}
-	if t.Logf("%d records were overtaken", overtaken); overtaken < 1000 {
+	t.Logf("%d records were overtaken", overtaken)
+	if overtaken < 1000 {
 		t.Error("too few records were overtaken; the test does not test much")
 	}
 }

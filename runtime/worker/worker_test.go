@@ -158,7 +158,8 @@ func newRig(t *testing.T, seed uint64) *rig {
 		State: func(_ flow.TaskID, max int, groups flow.KeyGroupRange) (state.Store, error) {
 			r.ledger.Lock()
 			defer r.ledger.Unlock()
-			if r.made++; r.made == 3 && r.refuse != nil {
+			r.made++
+			if r.made == 3 && r.refuse != nil {
 				return nil, r.refuse
 			}
 			return counted{memory.New(memory.Options{MaxParallelism: max, KeyGroups: groups}), r}, nil

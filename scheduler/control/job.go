@@ -295,7 +295,8 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 			f.tries = max(f.tries, a.Try+1)
 		}
 		f.last = a
-		if times[a.Node]++; times[a.Node] == 2 {
+		times[a.Node]++
+		if times[a.Node] == 2 {
 			f.avoid = append(f.avoid, a.Node)
 		}
 	}

@@ -101,7 +101,8 @@ func (r *round) expire(j *Job, ch *JobChange) {
 		if by == 0 || !r.draining(a) {
 			continue
 		}
-		if r.next(by); by <= r.c.Now {
+		r.next(by)
+		if by <= r.c.Now {
 			r.stop(ch, a)
 			ch.Events = append(ch.Events, fmt.Sprintf("stopping executor %s: the drain deadline of %s has passed", a.ID, a.Node))
 		}

@@ -315,7 +315,8 @@ func (w *world) elect() {
 func (w *world) carry(d *Decision, index, most int) {
 	w.c.Now = w.clock()
 	for _, n := range d.Nodes {
-		if most--; most < 0 {
+		most--
+		if most < 0 {
 			return
 		}
 		if node := w.nodeOf(n.Node); !gone(node.Status) && (index == w.index || gone(n.Status)) {
@@ -330,7 +331,8 @@ func (w *world) carry(d *Decision, index, most int) {
 		}
 	}
 	for _, j := range d.Jobs {
-		if most--; most < 0 {
+		most--
+		if most < 0 {
 			return
 		}
 		if w.changed[j.Job] > index || !w.room(j.Start) {
@@ -358,7 +360,8 @@ func (w *world) room(starts []api.Alloc) bool {
 	}
 	for _, a := range starts {
 		n := w.nodeOf(a.Node)
-		if used[a.Node] += a.Slots; n.Status != api.NodeReady || used[a.Node] > n.Slots {
+		used[a.Node] += a.Slots
+		if n.Status != api.NodeReady || used[a.Node] > n.Slots {
 			return false
 		}
 	}

@@ -135,7 +135,8 @@ func (s *Schedule) Due(handled, now time.Time) (d Decision) {
 			d.Run = t
 			break
 		}
-		if d.Missed++; d.Missed == 1 {
+		d.Missed++
+		if d.Missed == 1 {
 			d.FirstMissed = t
 		}
 		d.LastMissed = t

@@ -122,7 +122,8 @@ func (w *world) do(verb, rest string) {
 		if err == nil {
 			_, err = s.WriteTo(&b)
 		}
-		if w.r = registry.New(); err == nil {
+		w.r = registry.New()
+		if err == nil {
 			err = w.r.Restore(&b)
 		}
 		if err != nil {

@@ -136,7 +136,8 @@ func (s *Scaler) keep(now seen) {
 func (s *Scaler) wants(now int64, d time.Duration) (wants []int, full bool) {
 	from := now - d.Microseconds()
 	for i := len(s.window) - 1; i >= 0; i-- {
-		if wants = append(wants, s.window[i].want); s.window[i].at <= from {
+		wants = append(wants, s.window[i].want)
+		if s.window[i].at <= from {
 			return wants, true
 		}
 	}

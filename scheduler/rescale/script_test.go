@@ -59,7 +59,8 @@ type model struct {
 
 func duration(t *testing.T, d *datadriven.TestData, key string, to *time.Duration) {
 	var s string
-	if d.MaybeScanArgs(t, key, &s); s == "" {
+	d.MaybeScanArgs(t, key, &s)
+	if s == "" {
 		return
 	}
 	v, err := time.ParseDuration(s)
@@ -71,7 +72,8 @@ func duration(t *testing.T, d *datadriven.TestData, key string, to *time.Duratio
 
 func number(t *testing.T, d *datadriven.TestData, key string, dflt float64) float64 {
 	var s string
-	if d.MaybeScanArgs(t, key, &s); s == "" {
+	d.MaybeScanArgs(t, key, &s)
+	if s == "" {
 		return dflt
 	}
 	var v float64

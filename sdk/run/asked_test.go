@@ -217,7 +217,8 @@ func (m *model) look(ctx context.Context, state *client.State[int64, int64], r *
 	found := 0
 	var wrong error
 	of, err := state.GetAll(ctx, api.AtNow, keys, func(i int, v int64) {
-		if found++; v < counted(least, keys[i]) {
+		found++
+		if v < counted(least, keys[i]) {
 			wrong = fmt.Errorf("key %d has %d numbers, and had %d before", keys[i], v, counted(least, keys[i]))
 		}
 	})

@@ -50,7 +50,8 @@ func TestBacklogOfOwnConnector(t *testing.T) {
 	end.Store(3)
 	queue := connector.Source[int64, int64]{Kind: "queue", Endless: true, Poll: 10 * time.Millisecond,
 		Fetch: func(_ context.Context, from connector.Split[int64], page *connector.Page[int64, int64]) error {
-			if page.Next = from.At; from.At < min(end.Load(), 4) {
+			page.Next = from.At
+			if from.At < min(end.Load(), 4) {
 				page.Values, page.Next = append(page.Values, from.At), from.At+1
 			}
 			return nil
@@ -65,7 +66,8 @@ func TestBacklogOfOwnConnector(t *testing.T) {
 	seen := sdk.NewCounter(p, "seen")
 	in := sdk.Read(p, hybrid.New[int64](slice.Of[int64](-1), hybrid.Then[int64](queue)), sdk.Name("in"))
 	sdk.Write(sdk.Update(in, func(n *int64) {
-		if seen.Inc(); *n == 3 {
+		seen.Inc()
+		if *n == 3 {
 			<-t.Context().Done()
 		}
 	}), blackhole.New[int64]())

@@ -22,7 +22,8 @@ func TestCheckpointTimeoutFlag(t *testing.T) {
 			t.Errorf("own flag %v: the timeout is %s: %v", own, f.Options.CheckpointTimeout, err)
 		}
 		var help strings.Builder
-		if usage(&help, "job", "job", fs); strings.Count(help.String(), "--checkpoint-timeout") != 1 {
+		usage(&help, "job", "job", fs)
+		if strings.Count(help.String(), "--checkpoint-timeout") != 1 {
 			t.Errorf("own flag %v: %s", own, &help)
 		}
 	}

@@ -52,7 +52,8 @@ func TestUserPanicNamesOperatorAndRecord(t *testing.T) {
 		err := run.Run(t.Context(), p, o)
 		wants(t, err, flow.DomainUser, `operator "divide"`, "integer divide by zero", "record 3 of this subtask's input: 0")
 		var f *flow.Failure
-		if errors.As(err, &f); !strings.Contains(f.Stack, "failure_test.go") {
+		errors.As(err, &f)
+		if !strings.Contains(f.Stack, "failure_test.go") {
 			t.Errorf("the stack does not show the user's line: %s", f.Stack)
 		}
 	})
@@ -260,7 +261,8 @@ type failingWriter struct {
 }
 
 func (w *failingWriter) Write(b *flow.Batch[int64]) error {
-	if w.n += b.Len(); w.n > 50_000 {
+	w.n += b.Len()
+	if w.n > 50_000 {
 		return errors.New("disk full")
 	}
 	return nil

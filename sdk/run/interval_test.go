@@ -38,7 +38,8 @@ func TestCheckpointIntervalNames(t *testing.T) {
 			listed = "\n  --epoch DURATION"
 		}
 		var help strings.Builder
-		if usage(&help, "p", "j", fs); !strings.Contains(help.String(), listed) {
+		usage(&help, "p", "j", fs)
+		if !strings.Contains(help.String(), listed) {
 			t.Errorf("%+v: the help does not list %q:\n%s", c, listed, &help)
 		}
 	}

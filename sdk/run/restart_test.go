@@ -13,7 +13,8 @@ func TestRestartBudget(t *testing.T) {
 	for most, r := range map[int]Restart{3: {Most: 3}, 20: {Window: time.Hour}} {
 		p, n := r.policy(), 0
 		for p.Decide(1, lost).Restart {
-			if n++; n > 50 {
+			n++
+			if n > 50 {
 				break
 			}
 		}

@@ -18,7 +18,8 @@ func TestStopClosesWindows(t *testing.T) {
 		stop := make(chan struct{})
 		seen := 0
 		times := sdk.Map(sdk.ReadTimed(p, slice.Of(1, 2, 3).Unbounded(), sdk.Ascending(func(n int) sdk.Time { return sdk.Time(n) })), func(n int) int {
-			if seen++; seen == 3 {
+			seen++
+			if seen == 3 {
 				close(stop)
 			}
 			return n
@@ -45,7 +46,8 @@ func TestStopGivesWhatTriggersByTheClockHaveNotCovered(t *testing.T) {
 		stop := make(chan struct{})
 		seen := 0
 		tapped := sdk.Map(words, func(w string) string {
-			if seen++; seen == 3 {
+			seen++
+			if seen == 3 {
 				close(stop)
 			}
 			return w

@@ -217,7 +217,8 @@ func TestKeepOpen(t *testing.T) {
 		stop, seen := make(chan struct{}), 0
 		p := sdk.New("open")
 		lines := sdk.Map(sdk.Read(p, file.Text(in)), func(s string) string {
-			switch seen++; {
+			seen++
+			switch {
 			case runs == 3:
 			case seen == 250:
 				close(stop)

@@ -26,7 +26,8 @@ func TestCounterAfterEachStep(t *testing.T) {
 			n    int
 			want uint64
 		}{{1, 0}, {-1, 1}, {2, 1}, {-2, 2}} {
-			if in.Push(step.n, 0); h.Counter("dropped") != step.want {
+			in.Push(step.n, 0)
+			if h.Counter("dropped") != step.want {
 				t.Errorf("after %d the counter is %d", step.n, h.Counter("dropped"))
 			}
 		}

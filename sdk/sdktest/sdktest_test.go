@@ -185,7 +185,8 @@ func TestMisuseIsTold(t *testing.T) {
 		"no bubble": {func(r *recorder) { sdktest.New(r) }, "synctest.Test"},
 	} {
 		r := &recorder{TB: t}
-		if fails(r, func() { c.use(r) }); !strings.Contains(r.said, c.want) {
+		fails(r, func() { c.use(r) })
+		if !strings.Contains(r.said, c.want) {
 			t.Errorf("%s: %q", name, r.said)
 		}
 	}
@@ -260,7 +261,8 @@ func TestRun(t *testing.T) {
 	p := sdk.New("p")
 	sdk.Write(sdk.Map(sdk.Read(p, slice.Of(0)), func(v int) int { return 1 / v }), collect.New[int]())
 	r := &recorder{TB: t}
-	if fails(r, func() { sdktest.Run(r, p) }); !strings.Contains(r.said, "divide by zero") {
+	fails(r, func() { sdktest.Run(r, p) })
+	if !strings.Contains(r.said, "divide by zero") {
 		t.Error(r.said)
 	}
 }

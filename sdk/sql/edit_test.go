@@ -70,7 +70,8 @@ func (e *editedProgram) want(err error, want map[int64]int64) {
 	e.t.Helper()
 	got := map[int64]int64{}
 	for _, c := range e.totals.Results() {
-		if got[c.Row.Parity] = c.Row.Total; !c.Kind.There() {
+		got[c.Row.Parity] = c.Row.Total
+		if !c.Kind.There() {
 			delete(got, c.Row.Parity)
 		}
 	}

@@ -27,7 +27,8 @@ func TestDeletedByKey(t *testing.T) {
 		var changes []sdk.Change[row]
 		for id := int64(0); id < rows; id += every {
 			c := sdk.Change[row]{Row: row{id, id + int64(round)*rows}, Kind: sdk.UpdatedTo}
-			if model[id] = c.Row.Cents; round == 2 {
+			model[id] = c.Row.Cents
+			if round == 2 {
 				c.Kind = sdk.Deleted
 				delete(model, id)
 			}

@@ -193,7 +193,8 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 				return nil, session.Errorf(at, "", "%s emits rows and retracts them later", what).
 					Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
-			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
+			kinds |= 1 << flow.Deleted
+			if len(r.schema.Key) > 0 {
 				inserted, kinds = flow.UpdatedTo, flow.AllChanges
 			}
 		}

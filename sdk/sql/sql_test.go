@@ -174,7 +174,8 @@ type sum struct {
 // changeOf changes 50 orders again and again. Deletions have the key alone, as those of databases do.
 func changeOf(i int64) sdk.Change[order] {
 	o := orderOf(i)
-	if o.ID = i % 50; datagen.Hash(1, i)%4 == 0 {
+	o.ID = i % 50
+	if datagen.Hash(1, i)%4 == 0 {
 		return sdk.Change[order]{Row: order{ID: o.ID}, Kind: sdk.Deleted}
 	}
 	return sdk.Change[order]{Row: o, Kind: sdk.UpdatedTo}
@@ -220,7 +221,8 @@ func TestChanges(t *testing.T) {
 	}
 	left := map[string]sum{}
 	for _, c := range got.Results() {
-		if left[c.Row.Shop] = c.Row; !c.Kind.There() {
+		left[c.Row.Shop] = c.Row
+		if !c.Kind.There() {
 			delete(left, c.Row.Shop)
 		}
 	}

@@ -75,7 +75,8 @@ func scramble(t *testing.T, make Transport, seed uint64) {
 			}
 			l.barriers++
 			g.Block(e.Channel, true)
-			if waiting++; waiting == n {
+			waiting++
+			if waiting == n {
 				aligned, waiting = aligned+1, 0
 				for i := range n {
 					g.Block(i, false)

@@ -209,7 +209,8 @@ func overtakes(t *testing.T, make Transport) {
 		e := c.must()
 		got = append(got, fmt.Sprint(e.Channel, e.Records, e.Control.Barrier.Epoch))
 	}
-	if slices.Sort(got); fmt.Sprint(got) != "[0 0 0 0 0 1 0 0 2 0 1 0 0 2 0 1 1 0]" {
+	slices.Sort(got)
+	if fmt.Sprint(got) != "[0 0 0 0 0 1 0 0 2 0 1 0 0 2 0 1 1 0]" {
 		t.Fatal(got)
 	}
 	if g.Logged() == 0 {
@@ -453,7 +454,8 @@ func leap(t *testing.T, make Transport, seed uint64) (overtook int) {
 				if rng.IntN(2) == 0 {
 					g.Lend(i)
 				}
-				if blocked[i] = true; len(blocked) == n {
+				blocked[i] = true
+				if len(blocked) == n {
 					aligning++
 					unblock()
 				}

@@ -194,7 +194,8 @@ func TestFailingDisk(t *testing.T) {
 				return nil
 			}
 			left--
-			if hit = hit || left == -1; left == -1 {
+			hit = hit || left == -1
+			if left == -1 {
 				return full
 			}
 			return nil
@@ -239,7 +240,8 @@ func TestFailingReads(t *testing.T) {
 	for n := int32(0); n < 1000; n++ {
 		left := n
 		s.fs = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if left--; left == -1 && op.Kind != errorfs.OpFileClose {
+			left--
+			if left == -1 && op.Kind != errorfs.OpFileClose {
 				return broken
 			}
 			return nil

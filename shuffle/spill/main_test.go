@@ -160,7 +160,8 @@ func read(t testing.TB, from Opener, ids []ID, r Range, parts int, credit int) (
 			if e.Control != want[line[e.Channel]] {
 				t.Fatalf("%v, want %v", e.Control, want[line[e.Channel]])
 			}
-			if line[e.Channel]++; line[e.Channel] == 3 {
+			line[e.Channel]++
+			if line[e.Channel] == 3 {
 				barriers++
 			}
 		}

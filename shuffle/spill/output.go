@@ -209,7 +209,8 @@ func (o *Output) take(ctx context.Context, p int, b *flow.Rows, from, to int) (e
 	o.keep(p, o.block)
 	s := &o.index.parts[p]
 	s.Add(n)
-	if s.Raw += int64(len(o.frame)); o.nums != nil {
+	s.Raw += int64(len(o.frame))
+	if o.nums != nil {
 		// As if the columns were not packed: there is a byte for each record at least.
 		s.Raw += int64(to-from)*int64(o.codec.Layout().Size) - int64(len(o.frame))
 	}

@@ -47,7 +47,8 @@ func newPacer(g shuffle.Gate) *pacer {
 func (p *pacer) Next() (shuffle.Event, bool, error) {
 	e, ok, err := p.Gate.Next()
 	if ok && e.Records == 0 && e.Control.Kind == flow.ControlWatermark && IsStep(e.Control.Time) {
-		if p.left--; p.left == 0 {
+		p.left--
+		if p.left == 0 {
 			p.left = p.Channels()
 			p.taken <- struct{}{} // there is room: the next step ends later
 		}

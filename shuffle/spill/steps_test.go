@@ -103,7 +103,8 @@ func drain(t *testing.T, rd *Reader, see func(shuffle.Event)) error {
 			<-wake
 			continue
 		}
-		if see(e); e.Records == 0 && e.Control.Kind == flow.ControlEnd {
+		see(e)
+		if e.Records == 0 && e.Control.Kind == flow.ControlEnd {
 			ended++
 		}
 	}

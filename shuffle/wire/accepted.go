@@ -206,7 +206,8 @@ func (a *accepted) charge(in *inbound, h header) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if in.unreturned >= in.limit {
-		if in.pushed++; h.flags&flagPushed == 0 || in.pushed > maxPushed {
+		in.pushed++
+		if h.flags&flagPushed == 0 || in.pushed > maxPushed {
 			return protocol("%s: a batch exceeds the credit of %d bytes, of which %d are used", in.id, in.limit, in.unreturned)
 		}
 	}

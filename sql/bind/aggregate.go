@@ -213,7 +213,8 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		}
 		a.DataType, a.OrderBy = table.Float64.Of(), nil
 		x, y, err := convertBoth(args[0], args[1], a.DataType)
-		if values, keys = []logical.Expr{x, y}, nil; err != nil {
+		values, keys = []logical.Expr{x, y}, nil
+		if err != nil {
 			return err
 		}
 	case "jsonb_agg", "jsonb_object_agg":
@@ -232,11 +233,13 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		}
 		if a.Name == "approx_percentile" {
 			relativeError, err := relativeErrorOf(e, args)
-			if values = []logical.Expr{relativeError}; err != nil {
+			values = []logical.Expr{relativeError}
+			if err != nil {
 				return err
 			}
 		}
-		if a.DataType = keys[0].Type(); a.Name != "percentile_disc" {
+		a.DataType = keys[0].Type()
+		if a.Name != "percentile_disc" {
 			x, err := convert(keys[0], table.Float64.Of())
 			if err != nil || !isNumber(a.DataType) {
 				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc").

@@ -57,7 +57,8 @@ func (p *binder) decorrelate(
 			return nil, err
 		}
 	}
-	if p.selects += countNodes(n); p.selects > maxNodes {
+	p.selects += countNodes(n)
+	if p.selects > maxNodes {
 		return nil, tooLarge(at)
 	}
 	values := &logical.Project{Input: n}
@@ -458,7 +459,8 @@ func (l *decorrelator) join(n *logical.Join) (logical.Node, error) {
 		moved0 = keys
 	}
 	for i := range widths[0] + widths[1] {
-		if places[i] = i; i >= widths[0] {
+		places[i] = i
+		if i >= widths[0] {
 			places[i] = i + moved0
 		}
 	}

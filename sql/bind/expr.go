@@ -203,7 +203,8 @@ func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (lo
 			restore = s.assume(x, true, op == "or")
 		}
 		y, err = s.bind(chain[i].Right)
-		if restore(); err == nil {
+		restore()
+		if err == nil {
 			x, err = s.operator(chain[i].Place, chain[i].Op, x, y)
 		}
 	}

@@ -25,7 +25,8 @@ func (p *binder) from(q *parse.Select, by []parse.Order) (logical.Node, *scope, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if n = p.offerFilename(n, s, q, by); len(all) > 1 {
+	n = p.offerFilename(n, s, q, by)
+	if len(all) > 1 {
 		for _, c := range conditions {
 			conditions = append(conditions, commonConjuncts(c)...)
 		}

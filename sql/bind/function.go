@@ -94,7 +94,8 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 	for _, macro := range f.Macros {
 		parameters, body, _ := strings.Cut(macro, ":")
 		names, within := strings.Fields(parameters), &scope{p: s.p, clause: e.Name}
-		if forms = append(forms, e.Name+"("+strings.Join(names, ", ")+")"); len(names) == len(args) {
+		forms = append(forms, e.Name+"("+strings.Join(names, ", ")+")")
+		if len(names) == len(args) {
 			for i, name := range names {
 				within.aliases = append(within.aliases, logical.Item{Expr: args[i], Name: name})
 			}

@@ -30,7 +30,8 @@ func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, ag
 		there := columns[len(columns)-1].Expr
 		for i, a := range aggregates {
 			c := *a
-			if c.Filter = there; a.Filter != nil {
+			c.Filter = there
+			if a.Filter != nil {
 				c.Filter = logical.BoolCall(a.Place, "and", there, a.Filter)
 			}
 			g.Aggregates[i] = &c
@@ -153,7 +154,8 @@ func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Ite
 			}
 			own = append(own, set)
 		}
-		switch several = several || g.Kind != ""; g.Kind {
+		several = several || g.Kind != ""
+		switch g.Kind {
 		case "rollup":
 			all := [][]int{nil}
 			for i, set := range own {

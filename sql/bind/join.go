@@ -135,7 +135,8 @@ func (p *binder) usingFirst(n logical.Node, s *scope, using []usingColumn, kind 
 		if kind == logical.Full || !isInteger(t) { // The width of an integer changes no result.
 			l, r, _ = convertBoth(l, r, t)
 		}
-		switch x.Expr = l; kind {
+		x.Expr = l
+		switch kind {
 		case logical.Right:
 			x.Expr = r
 		case logical.Full:
@@ -378,7 +379,8 @@ func (p *binder) tables(
 					j.LeftKeys, j.RightKeys = append(j.LeftKeys, logical.Remap(a, places)), append(j.RightKeys, logical.Shift(b, -t.From))
 				}
 			}
-			if next = i; j.LeftKeys != nil {
+			next = i
+			if j.LeftKeys != nil {
 				break
 			}
 		}

@@ -26,7 +26,8 @@ func (p *binder) matchRecognize(f *parse.MatchRecognize) (logical.Node, *scope, 
 		input: &scope{names: s.names, clause: "this part of MATCH_RECOGNIZE", p: p}}
 	in, ties := p.inheritedOrder(in, true)
 	names, err := m.order(f, in)
-	if m.node.Keys = append(m.node.Keys, ties...); err == nil {
+	m.node.Keys = append(m.node.Keys, ties...)
+	if err == nil {
 		err = m.rowPattern(f)
 	}
 	if err == nil {
@@ -75,7 +76,8 @@ func (m *matchBinder) rowPattern(f *parse.MatchRecognize) (err error) {
 		}
 		n.Pattern.Terms = append(n.Pattern.Terms, pattern.Term{Variable: m.variable(t.Variable), Quantifier: t.Quantifier})
 	}
-	if n.Pattern.Skip = f.Skip; f.SkipTo != "" {
+	n.Pattern.Skip = f.Skip
+	if f.SkipTo != "" {
 		if n.Pattern.SkipTo = m.variable(f.SkipTo); n.Pattern.SkipTo < 0 {
 			return unknownVariable(f.Place, f.SkipTo)
 		}

@@ -95,7 +95,8 @@ func (m *matchBinder) rowTime(c *parse.Call, v *logical.MatchValue) (err error) 
 func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 	if len(c.Args) == 1 {
 		if star, ok := c.Args[0].(*parse.Star); ok { // count(A.*)
-			if v.Variable, c.Star = m.variable(qualifiedName(star.Table)), true; v.Variable < 0 {
+			v.Variable, c.Star = m.variable(qualifiedName(star.Table)), true
+			if v.Variable < 0 {
 				return unknownVariable(star.Place, qualifiedName(star.Table))
 			}
 		}
@@ -104,7 +105,8 @@ func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 	if err != nil {
 		return err
 	}
-	if v.Aggregate, a.Filter = a, filter; a.Distinct || c.IgnoreNulls {
+	v.Aggregate, a.Filter = a, filter
+	if a.Distinct || c.IgnoreNulls {
 		return parse.Errorf(c.Place, c.Name, "does not support DISTINCT or IGNORE NULLS in MATCH_RECOGNIZE").
 			Instead("collect the values with array_agg, and process the array").WithState(parse.FeatureNotSupported)
 	}

@@ -17,7 +17,8 @@ func nestedType(t *parse.Type) (table.Type, error) {
 	fields := make([]table.Column, len(t.Fields))
 	for i, f := range t.Fields {
 		typ, err := TypeOf(f.Type)
-		if fields[i] = (table.Column{Name: f.Name, Type: typ, Optional: true}); err != nil {
+		fields[i] = (table.Column{Name: f.Name, Type: typ, Optional: true})
+		if err != nil {
 			return typ, err
 		}
 	}
@@ -211,7 +212,8 @@ func renameFields(at parse.Place, x logical.Expr, t table.Type) (logical.Expr, e
 // fieldNames returns how to rename the fields of the rows within a value, or nil if all of them correspond by name. With
 // stored, named fields must do so.
 func fieldNames(at parse.Place, from, to table.Type, stored bool) (r *function.Renaming, err error) {
-	switch from, to = table.ArrayOf(from).Item(), table.ArrayOf(to).Item(); { // An inner array is stored as JSON.
+	from, to = table.ArrayOf(from).Item(), table.ArrayOf(to).Item()
+	switch { // An inner array is stored as JSON.
 	case from.Kind == table.Array && to.Kind == table.Array:
 		r, err = fieldNames(at, from.Item(), to.Item(), stored)
 	case from.IsMap() && to.IsMap():

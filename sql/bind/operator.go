@@ -48,7 +48,8 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		}
 		x, y = asText(x), asText(y)
 	case "->", "->>":
-		if of = table.JSON.Of(); op == "->>" {
+		of = table.JSON.Of()
+		if op == "->>" {
 			of = table.Text.Of()
 		}
 		to := table.Text.Of()
@@ -100,7 +101,8 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		return &logical.Call{Place: at, Name: map[bool]string{true: "overlaps", false: "contains"}[op == "&&"], Args: []logical.Expr{x, y},
 			DataType: of}, nil
 	case "#>", "#>>":
-		if of = table.JSON.Of(); op == "#>>" {
+		of = table.JSON.Of()
+		if op == "#>>" {
 			of = table.Text.Of()
 		}
 		if x.Type().Kind != table.JSON {

@@ -98,7 +98,8 @@ func (p *binder) carryOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys 
 			}
 			return &logical.Project{Input: subquery.Input, Items: items}
 		}
-		if keys = make([]logical.SortKey, 2); ofFiles {
+		keys = make([]logical.SortKey, 2)
+		if ofFiles {
 			return withVirtual(n, table.SplitColumn, table.RowColumn)
 		}
 		return nil

@@ -40,7 +40,8 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 		return nil, err
 	}
 	call := *e
-	if call.Over = defined; e.Name == "row_number" || e.Name == "rank" || e.Name == "dense_rank" {
+	call.Over = defined
+	if e.Name == "row_number" || e.Name == "rank" || e.Name == "dense_rank" {
 		return s.rank(&call)
 	}
 	e = &call
@@ -265,7 +266,8 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		if !ok || c.Null() || !isInteger(c.DataType) || c.Value.Integers[0] < 0 {
 			return parse.Errorf(b.By.At(), parse.Print(b.By), "is not a valid frame offset").Instead("use an integer constant")
 		}
-		if edge.Offset = min(c.Value.Integers[0], maxRows); b.Kind == "preceding" {
+		edge.Offset = min(c.Value.Integers[0], maxRows)
+		if b.Kind == "preceding" {
 			edge.Offset = -edge.Offset
 		}
 	}

@@ -33,7 +33,8 @@ func (p *binder) pivot(v *parse.Pivot) (logical.Node, *scope, error) {
 				return nil, nil, parse.Errorf(a.At(), parse.Print(a.Expr), "is not an aggregate call").Instead("write, for example, sum(amount)")
 			}
 			filtered, name := *call, pivotName(value)
-			if filtered.Filter = (&parse.Binary{Place: value.At(), Op: "is not distinct from", Left: v.On, Right: value.Expr}); call.Filter != nil {
+			filtered.Filter = (&parse.Binary{Place: value.At(), Op: "is not distinct from", Left: v.On, Right: value.Expr})
+			if call.Filter != nil {
 				filtered.Filter = &parse.Binary{Place: value.At(), Op: "and", Left: filtered.Filter, Right: call.Filter}
 			}
 			if a.Name != "" || len(v.Aggregates) > 1 {

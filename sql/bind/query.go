@@ -201,7 +201,8 @@ func (o order) without(n logical.Node) logical.Node {
 }
 
 func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, error) {
-	if p.selects++; p.selects > maxNodes {
+	p.selects++
+	if p.selects > maxNodes {
 		return nil, order{}, tooLarge(b.At())
 	}
 	if s, ok := b.(*parse.Select); ok {

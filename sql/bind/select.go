@@ -64,7 +64,8 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	}
 	if q.Qualify != nil {
 		x, err := outer.condition(q.Qualify, "QUALIFY")
-		if sel.items = append(sel.items, logical.Item{Expr: x, Name: "qualify"}); err != nil {
+		sel.items = append(sel.items, logical.Item{Expr: x, Name: "qualify"})
+		if err != nil {
 			return nil, o, err
 		}
 	}

@@ -111,7 +111,8 @@ func typeLiterals(n logical.Node, own, other []table.Column) {
 	for i := range own {
 		if c, ok := p.Items[i].Expr.(*logical.Const); ok && c.Untyped && own[i].Type.Kind == table.Text {
 			bare := *c
-			if bare.DataType = (table.Type{}); c.Null() {
+			bare.DataType = (table.Type{})
+			if c.Null() {
 				bare.Value = table.NewVector(table.InTexts, 1)
 				bare.Value.SetNull(0, 1)
 			}

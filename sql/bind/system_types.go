@@ -35,7 +35,8 @@ func (s *scope) postgresCast(e *parse.Cast, x logical.Expr) (none logical.Expr, 
 		return explicitCast(e, x, system.Type())
 	case name == "array" && len(e.Type.Fields) == 1 && logical.SystemTypeOf(x.Type()).ZeroBased():
 		t, err := TypeOf(e.Type)
-		if t.Digits = int(logical.VectorArray); err != nil {
+		t.Digits = int(logical.VectorArray)
+		if err != nil {
 			return nil, err
 		}
 		return explicitCast(e, x, t)
@@ -43,7 +44,8 @@ func (s *scope) postgresCast(e *parse.Cast, x logical.Expr) (none logical.Expr, 
 		if args == nil && name != "bpchar" {
 			args = []int{1}
 		}
-		if x = asText(x); len(args) > 1 || args != nil && (args[0] < 1 || args[0] > 10<<20) {
+		x = asText(x)
+		if len(args) > 1 || args != nil && (args[0] < 1 || args[0] > 10<<20) {
 			return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "has an invalid length").Instead("write a length from 1 to %d", 10<<20).
 				WithState(parse.InvalidParameterValue)
 		} else if args != nil {

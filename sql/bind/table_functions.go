@@ -52,7 +52,8 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		step := t.Kind
 		switch {
 		case ok && isTime(t):
-			if step = table.Interval; len(args) < 3 {
+			step = table.Interval
+			if len(args) < 3 {
 				return nil, parse.Errorf(at, name, "needs a step for a series of timestamps").
 					Instead("write %s(from, to, INTERVAL '1 day')", name)
 			}

@@ -67,7 +67,8 @@ func volatileOrigin(n logical.Node, columns []int, streaming bool) (found *logic
 				own = append(own, c-offset)
 			}
 		}
-		if found = volatileOrigin(*in, own, streaming); !union {
+		found = volatileOrigin(*in, own, streaming)
+		if !union {
 			offset += width
 		}
 	}
@@ -85,7 +86,8 @@ func strftimeCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	}
 	template, err := function.TemplateOfStrftime(format.Place, format.Value.Texts[0])
 	x := args[0]
-	switch args = []logical.Expr{x, textConstant(format.Place, template)}; {
+	args = []logical.Expr{x, textConstant(format.Place, template)}
+	switch {
 	case err != nil:
 	case e.Name == "strftime":
 		return overloaded(&parse.Call{Place: e.Place, Name: "to_char"}, args)

@@ -40,7 +40,8 @@ func (p *Partial) Append(b []byte) []byte {
 	float := math.Float64bits(p.Float)
 	has := hasNumber*function.Bit(p.Number != table.Number{}) | hasFloat*function.Bit(float != 0) |
 		hasText*function.Bit(p.Text != "") | hasValues*function.Bit(len(p.Values) > 0)
-	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
+	b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has))
+	if has&hasNumber != 0 {
 		b = rowenc.AppendNumber(b, p.Number)
 	}
 	if has&hasFloat != 0 {
@@ -130,7 +131,8 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 	if a.Own != nil && a.Own.addAll != nil {
 		return a.Own.addAll(at, v, rows)
 	}
-	switch at, rows = a.withoutNulls(at, v, rows); {
+	at, rows = a.withoutNulls(at, v, rows)
+	switch {
 	case a.Name == "count":
 		for _, p := range at {
 			p.Rows++
@@ -208,7 +210,8 @@ func (a *AggregateFunction) AddToOne(p *Partial, v *table.Vector, rows []int32) 
 		for _, i := range rows {
 			least, greatest = min(least, v.Integers[i]), max(greatest, v.Integers[i])
 		}
-		if p.Number.Low = uint64(greatest); a.want < 0 {
+		p.Number.Low = uint64(greatest)
+		if a.want < 0 {
 			p.Number.Low = uint64(least)
 		}
 	}
@@ -328,7 +331,8 @@ func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
 // floating-point numbers use [ExactSum] instead.
 func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract bool) error {
 	one := &a.one
-	if *one = (Partial{Rows: 1}); v != nil {
+	*one = (Partial{Rows: 1})
+	if v != nil {
 		one.Rows = 0
 		if err := a.Add(one, v, i); err != nil {
 			return err
@@ -394,7 +398,8 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 		to.Intervals[i], err = function.ScaleInterval(p.interval(), float64(p.Rows), true)
 	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
 		n, ok := p.Number.Integer()
-		if to.Integers[i] = n; !ok {
+		to.Integers[i] = n
+		if !ok {
 			return Locate(&logical.Call{Place: a.Place}, function.OutOfRange(a.DataType.Kind))
 		}
 	case a.Name == "sum" && a.DataType.Kind == table.Decimal:

@@ -92,7 +92,8 @@ func bitwiseKernel(a *logical.AggregateCall) *ownKernel {
 		Add:   func(p *Partial, v *table.Vector, i int) error { add(p, uint64(v.Integers[i]), 1); return nil },
 		Merge: func(p, other *Partial) error { add(p, other.Number.Low, other.Rows); return nil },
 		finish: func(p *Partial, to *table.Vector, i int) error {
-			if to.Integers[i] = int64(p.Number.Low); p.Rows == 0 {
+			to.Integers[i] = int64(p.Number.Low)
+			if p.Rows == 0 {
 				to.SetNull(i, i+1)
 			}
 			return nil
@@ -139,7 +140,8 @@ func extremeRow(a *logical.AggregateCall) *ownKernel {
 			(c.Columns[0].Null(0) || c.Columns[len(c.Columns)-1].Null(0)) {
 			return nil
 		}
-		if to.Rows += rows; to.Rows == rows {
+		to.Rows += rows
+		if to.Rows == rows {
 			to.Text = row
 			return nil
 		}
@@ -185,7 +187,8 @@ func collect(a *logical.AggregateCall) *ownKernel {
 func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 	const each = int64(unsafe.Sizeof(""))
 	take := func(to *Partial, bytes int64) error {
-		if to.Number.Low += uint64(bytes); to.Number.Low > uint64(most) {
+		to.Number.Low += uint64(bytes)
+		if to.Number.Low > uint64(most) {
 			return parse.Errorf(a.Place, a.Name, "stores all values of a group, and one group needs more than %d MB", most>>20).
 				Instead("increase --memory, group by more columns, or filter the rows first")
 		}
@@ -257,7 +260,8 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 			} else if j > 0 && len(a.ArgTypes) == 2+len(a.OrderBy) && !c.Columns[1].Null(int(row)) { // Each row has its own separator.
 				b.WriteString(c.Columns[1].Texts[row])
 			}
-			if b.WriteString(v.Texts[row]); b.Len() > function.MaxString {
+			b.WriteString(v.Texts[row])
+			if b.Len() > function.MaxString {
 				return errors.New("the result would be longer than 256 MiB")
 			}
 		}

@@ -61,7 +61,8 @@ func covariance(a *logical.AggregateCall) *ownKernel {
 			case "corr":
 				divisor = math.Sqrt(m.xx * m.yy)
 			}
-			if to.Floats[i] = m.xy / divisor; divisor <= 0 {
+			to.Floats[i] = m.xy / divisor
+			if divisor <= 0 {
 				to.SetNull(i, i+1)
 			}
 			return nil

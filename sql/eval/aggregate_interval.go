@@ -17,7 +17,8 @@ func (p *Partial) setInterval(s table.Span) {
 // addInterval adds to a sum of intervals, or subtracts if sign is -1.
 func (a *AggregateFunction) addInterval(p *Partial, s table.Span, sign int64) error {
 	sum, err := function.AddIntervals(p.interval(), s, sign)
-	if p.setInterval(sum); err != nil {
+	p.setInterval(sum)
+	if err != nil {
 		return Locate(&logical.Call{Place: a.Place}, err)
 	}
 	return nil

@@ -66,7 +66,8 @@ func sketch(a *logical.AggregateCall) *ownKernel {
 			if c := decoder.read(v.Texts[i]); c.Columns[1].Null(0) {
 				return nil
 			}
-			if p.Rows, p.Values = p.Rows+1, append(p.Values, v.Texts[i]); len(p.Values) > 256+len(p.Text)/bucketBytes {
+			p.Rows, p.Values = p.Rows+1, append(p.Values, v.Texts[i])
+			if len(p.Values) > 256+len(p.Text)/bucketBytes {
 				store(p, buckets(p))
 			}
 			return nil
@@ -86,7 +87,8 @@ func sketch(a *logical.AggregateCall) *ownKernel {
 				slices.Reverse(all)
 			}
 			for _, b := range all {
-				if to.Floats[i], rank = b.value, rank-b.count; rank <= 0 {
+				to.Floats[i], rank = b.value, rank-b.count
+				if rank <= 0 {
 					break
 				}
 			}

@@ -91,7 +91,8 @@ func withinMemory(kernel function.Kernel, total *int64) function.Kernel {
 		if err := kernel(args, to, i); err != nil || to.Null(i) {
 			return err
 		}
-		if *total += int64(len(to.Texts[i])); *total > limit {
+		*total += int64(len(to.Texts[i]))
+		if *total > limit {
 			return fmt.Errorf("the values of one batch of rows need more than %d MB; use shorter values, or increase --memory", limit>>20)
 		}
 		return nil

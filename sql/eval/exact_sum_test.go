@@ -71,7 +71,8 @@ func TestExactSumReadsPlainSum(t *testing.T) {
 	}{{1e18, 1, math.Inf(1)}, {math.Inf(1), -1, 1e18}, {1e18, -1, 20.5}} {
 		s.Load(&p)
 		s.Change(step.x, step.sign)
-		if s.Store(&p, nil); p.FloatValue() != step.want {
+		s.Store(&p, nil)
+		if p.FloatValue() != step.want {
 			t.Fatalf("after %+d times %v the sum is %v, want %v", step.sign, step.x, p.FloatValue(), step.want)
 		}
 	}

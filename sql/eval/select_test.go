@@ -21,7 +21,8 @@ func TestSelectNth(t *testing.T) {
 				t.Fatalf("position %d has %d, but position %d of %v has %d", i, v, n, values, sorted[n])
 			}
 		}
-		if slices.Sort(rows); !slices.Equal(rows, AllRows(len(values))) {
+		slices.Sort(rows)
+		if !slices.Equal(rows, AllRows(len(values))) {
 			t.Fatalf("the rows are %v", rows)
 		}
 	}

@@ -99,7 +99,8 @@ func (r *reporter) missed(v *vertex) string {
 		if seen[v] {
 			return
 		}
-		if seen[v] = true; isSource(v.op) && (v.op.Unbounded || !v.restart) && !slices.Contains(names, name(v.op)) {
+		seen[v] = true
+		if isSource(v.op) && (v.op.Unbounded || !v.restart) && !slices.Contains(names, name(v.op)) {
 			names = append(names, name(v.op))
 		}
 		for _, e := range v.edges() {
@@ -210,7 +211,8 @@ func (r *reporter) dropped() {
 		case isSink(o):
 			r.add(Lossy, "%s is no longer written, and its uncommitted output is dropped unless the job was stopped", name(o))
 		default:
-			if derivable[o] = complete; !complete {
+			derivable[o] = complete
+			if !complete {
 				r.add(Lossy, "the state of the previous %s is dropped", describe(o))
 			}
 		}

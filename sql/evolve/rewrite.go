@@ -56,7 +56,8 @@ func (r *rewriter) vertex(v *vertex) *physical.Operator {
 		o.StateID = v.stored.StateID
 	case v.stored != nil && o.Kind == physical.UpsertMaterialize:
 		o.StateID, o.Generation, o.Previous = v.stored.StateID, v.stored.Generation, v.stored.Previous
-		if o.StateTTL = v.ttl(); v.restart {
+		o.StateTTL = v.ttl()
+		if v.restart {
 			o.Generation, o.Previous = r.Generation, v.stored.Columns()
 		}
 	case v.restart, v.inserted:
@@ -108,7 +109,8 @@ func (r *rewriter) graft(v *vertex, inputs []physical.Input) *physical.Operator 
 	for i, in := range o.Inputs {
 		o.Inputs[i].From = r.project(inputs[v.mapping.inputs[i]].From, v.mapping.in[i], in.From)
 	}
-	if o.StateTTL = v.ttl(); v.replay {
+	o.StateTTL = v.ttl()
+	if v.replay {
 		o.Generation = r.Generation
 	}
 	return r.project(r.add(&o), v.mapping.out, v.op)

@@ -13,7 +13,8 @@ func restartSharedSources(vertices []*vertex) (changed bool) {
 		if name == "" {
 			continue
 		}
-		if scans[name] = append(scans[name], v); v.stored != nil {
+		scans[name] = append(scans[name], v)
+		if v.stored != nil {
 			if other, ok := successor[v.stored.SharedSource()]; ok && other != name {
 				name = ""
 			}
@@ -45,7 +46,8 @@ func (r *rewriter) keepSharedSources(vertices []*vertex) {
 		}
 		scans, id := next[o.SharedSource()], stored[v.stored.SharedSource()][0].StateID
 		for _, other := range scans {
-			if delete(r.result.Copied, other.StateID); other.StateID == id {
+			delete(r.result.Copied, other.StateID)
+			if other.StateID == id {
 				other.StateID = scans[0].StateID
 			}
 		}

@@ -24,7 +24,8 @@ func (b *build) upsertMaterialize() ([]graph.Edge, error) {
 // sink passes the rows to the next target.
 func (b *build) sink() error {
 	target, rows := b.targets[0], b.Input(0)
-	if b.targets = b.targets[1:]; b.Op.Inputs[0].Exchange == physical.Hash {
+	b.targets = b.targets[1:]
+	if b.Op.Inputs[0].Exchange == physical.Hash {
 		in, err := b.Partitioned()
 		if err != nil {
 			return err

@@ -65,8 +65,11 @@ func (c *changelogNormalize) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		}
 		if deleted[i] {
 			c.current.Delete(hashes[i], in.Key, struct{}{})
-		} else if *row = strings.Clone(in.Row); !c.bounded {
-			c.add(*row, false)
+		} else {
+			*row = strings.Clone(in.Row)
+			if !c.bounded {
+				c.add(*row, false)
+			}
 		}
 		if err := c.sendIfFull(); err != nil {
 			return err
@@ -101,7 +104,8 @@ func (c *changelogNormalize) sendIfFull() error {
 // Replay implements [base.Replayer]. Over a bounded input it also deletes the rows.
 func (c *changelogNormalize) Replay() error {
 	for _, k := range base.KeysOf(c.current) {
-		if c.add(*c.current.Find(k.Hash, k.Key, struct{}{}), false); c.bounded {
+		c.add(*c.current.Find(k.Hash, k.Key, struct{}{}), false)
+		if c.bounded {
 			c.current.Delete(k.Hash, k.Key, struct{}{})
 		}
 		if err := c.sendIfFull(); err != nil {

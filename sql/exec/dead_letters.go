@@ -55,7 +55,8 @@ func (b *build) deadLetters(n *logical.Scan, source *graph.Operator, bad *BadRec
 	scan, identified, added := b.Op, b.Identified, b.Added
 	defer func() { b.Op, b.Identified, b.Added = scan, identified, added }()
 	b.Op = &physical.Operator{Kind: physical.SinkKind, Sink: &physical.Sink{Table: bad.Table}, Inputs: []physical.Input{{From: scan}}}
-	if b.Identified, b.Added = nil, nil; scan.StateID != "" {
+	b.Identified, b.Added = nil, nil
+	if scan.StateID != "" {
 		b.Op.StateID = fmt.Sprintf("dead-letters-%.6x", sha256.Sum256([]byte(scan.StateID)))
 	}
 	source.Outputs = append(source.Outputs, graph.Output{Name: "dead-letter", Type: badRecordType, Impl: operator.EdgeOf[operator.BadRecord]()})
@@ -90,7 +91,8 @@ func (d *deadLetterRows) Receive(b *flow.Batch[operator.BadRecord]) error {
 			case "raw":
 				v.Texts[i] = string(r.Raw)
 			default:
-				if v.Integers[i] = int64(r.Time); r.Time == flow.MinTime {
+				v.Integers[i] = int64(r.Time)
+				if r.Time == flow.MinTime {
 					v.SetNull(i, c.Rows)
 				}
 			}

@@ -27,7 +27,8 @@ func (d *dropUpdateBefore) Inlet(flow.Port) any { return d }
 
 func (d *dropUpdateBefore) Receive(b *flow.Batch[table.Chunk]) error {
 	for _, c := range b.Values {
-		if d.Count(&c); c.Gone != nil {
+		d.Count(&c)
+		if c.Gone != nil {
 			rows := eval.Selection(&c)
 			c.Chosen = make([]int32, 0, len(rows))
 			for i, row := range rows {

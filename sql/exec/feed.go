@@ -34,7 +34,8 @@ func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes b
 		s.Columns[0].Name = "value"
 	}
 	at := -1
-	if s.Time = time; time != "" {
+	s.Time = time
+	if time != "" {
 		if at = s.Find(time); at < 0 {
 			at, s.Columns = len(s.Columns), append(s.Columns, table.Column{})
 		}
@@ -156,7 +157,8 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 			continue
 		}
 		for i := range n {
-			if to.Integers[i] = int64(b.Time(i)); b.Time(i) == flow.MinTime {
+			to.Integers[i] = int64(b.Time(i))
+			if b.Time(i) == flow.MinTime {
 				to.SetNull(i, n)
 			}
 		}

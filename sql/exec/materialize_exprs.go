@@ -138,7 +138,8 @@ func (m *materializeExprs) Replay() (err error) {
 				rowenc.Uvarint(&values)
 			}
 			output.Read(strings.Clone(values), width, len(m.items))
-			if output.Rows++; output.Rows == eval.RowsPerChunk {
+			output.Rows++
+			if output.Rows == eval.RowsPerChunk {
 				err = m.Send(output.Take())
 			}
 			return err == nil

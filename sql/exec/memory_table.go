@@ -60,7 +60,8 @@ func (s *Stored) columnStatistics(column int) (all table.ColumnStatistics) {
 			}
 		}
 	}
-	if all.NullsKnown = true; least <= greatest {
+	all.NullsKnown = true
+	if least <= greatest {
 		bounds, t := table.Vector{Integers: []int64{least, greatest}}, s.Of.Columns[column].Type
 		all.Min, all.Max = bounds.Value(t, 0), bounds.Value(t, 1)
 	}

@@ -102,7 +102,8 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 					return err
 				}
 			}
-			if some = some || found; !found {
+			some = some || found
+			if !found {
 				next[j] = nil
 				for k := range columns {
 					columns[k].SetNull(b.Rows, b.Rows+1)
@@ -128,7 +129,8 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		if e.node.Ordinality {
 			b.Columns[at].Integers = append(b.Columns[at].Integers, number)
 		}
-		if b.EndRow(c.Back(i)); b.Rows == eval.RowsPerChunk {
+		b.EndRow(c.Back(i))
+		if b.Rows == eval.RowsPerChunk {
 			if err := e.Send(b.Take()); err != nil {
 				return err
 			}
@@ -168,7 +170,8 @@ func setFunctionOf(s *logical.TableFunction) setFunction {
 			all, err := table.Elements(a[0].Texts[i])
 			n := int64(0)
 			return func(to []table.Vector, at int) (bool, error) {
-				if n++; n > int64(len(all)) || a[1].Integers[i] != 1 {
+				n++
+				if n > int64(len(all)) || a[1].Integers[i] != 1 {
 					return false, nil
 				}
 				to[0].Integers[at] = n
@@ -340,7 +343,8 @@ func fromJSON(name, text string) (func([]table.Vector, int) (bool, error), error
 		if i == len(keys) {
 			return false, nil
 		}
-		if to[0].Texts[at] = keys[i]; len(to) > 1 {
+		to[0].Texts[at] = keys[i]
+		if len(to) > 1 {
 			function.SetJSON(&to[1], at, values[keys[i]], name == "jsonb_each_text")
 		}
 		i++

@@ -52,7 +52,8 @@ func (r *Result) add(c *table.Chunk) error {
 	rows, width, complete := eval.Selection(c), len(c.Columns), false
 	if l := r.limit; l != nil {
 		position := func(row int64) int64 { return min(max(row-r.mu.received, 0), int64(c.Len())) }
-		if width = l.Visible; l.Limit >= 0 {
+		width = l.Visible
+		if l.Limit >= 0 {
 			rows = rows[:position(l.Offset+l.Limit)]
 		}
 		rows = rows[position(l.Offset):]

@@ -150,7 +150,8 @@ func (f *temporalFilter) change(h flow.Hash, in *rowenc.Encoded, threshold flow.
 	f.buf = append(binary.BigEndian.AppendUint64(f.buf[:0], uint64(threshold)), row...)
 	name := rowenc.Lent(f.buf)
 	count, _ := f.rows.Get(h, in.Key, name)
-	switch count += sign; {
+	count += sign
+	switch {
 	case count < 0: // The threshold of the retracted row has been reached.
 		return !f.node.Expires()
 	case count > 0:
@@ -215,7 +216,8 @@ func (f *temporalFilter) fire(h flow.Hash, key string) error {
 func (f *temporalFilter) emit(row storedRow, retraction bool) error {
 	for range row.count {
 		f.output.Read(row.name[thresholdBytes:], 0, len(f.output.Types))
-		if f.output.EndRow(retraction); f.output.Rows < eval.RowsPerChunk {
+		f.output.EndRow(retraction)
+		if f.output.Rows < eval.RowsPerChunk {
 			continue
 		}
 		if err := f.Send(f.output.Take()); err != nil {

@@ -38,7 +38,8 @@ func (c *manualClock) advance(t *testing.T, to flow.Time) (calls int) {
 	for op := range maps.Clone(c.wakeAt) {
 		for at, ok := c.wakeAt[op]; ok && at <= to; at, ok = c.wakeAt[op] {
 			delete(c.wakeAt, op)
-			if calls++; op.ProcessingTime(at) != nil {
+			calls++
+			if op.ProcessingTime(at) != nil {
 				t.Fatal("the timer call failed")
 			}
 		}
@@ -198,7 +199,8 @@ func TestTemporalFilterAfterClockStepsBack(t *testing.T) {
 	j.clock.advance(t, start+clockTick)
 	j.clock.now = start
 	j.restart(2)
-	if j.send(int64(start+clockTick), true); len(j.result) != 0 {
+	j.send(int64(start+clockTick), true)
+	if len(j.result) != 0 {
 		t.Errorf("the result is %v: the row was retracted twice", j.result)
 	}
 }

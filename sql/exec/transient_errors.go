@@ -58,7 +58,8 @@ func (m *deferringMap) withoutFailing(apply eval.ChunkFunc, c table.Chunk, rows,
 	if c.Back(int(rows[0])) {
 		failing.count -= 2
 	}
-	if m.failing[err.Error()] = failing; failing.count == 0 {
+	m.failing[err.Error()] = failing
+	if failing.count == 0 {
 		delete(m.failing, err.Error())
 	}
 	return passed

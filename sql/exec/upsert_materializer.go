@@ -180,7 +180,8 @@ func (m *upsertMaterializer) current(k *upsertKey, sent string) (row string, fou
 
 func (m *upsertMaterializer) emit(row string, deleted bool) error {
 	m.build.Read(row, 0, m.width)
-	if m.build.EndRow(deleted); m.build.Rows == eval.RowsPerChunk {
+	m.build.EndRow(deleted)
+	if m.build.Rows == eval.RowsPerChunk {
 		return m.Send(m.build.Take())
 	}
 	return nil

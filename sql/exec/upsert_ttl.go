@@ -22,7 +22,8 @@ func (m *upsertMaterializer) Expire(h flow.Hash, key, row string) error {
 	if _, stored := m.rows.Get(h, key, row); !stored {
 		return nil
 	}
-	if m.rows.Delete(h, key, row); m.rows.Len(h, key) == 0 {
+	m.rows.Delete(h, key, row)
+	if m.rows.Len(h, key) == 0 {
 		m.sent.Delete(h, key, struct{}{})
 	}
 	return nil

@@ -66,7 +66,8 @@ func stringToArray(a []*table.Vector, to *table.Vector, i int) error {
 	}
 	all := make([]table.Element, len(parts))
 	for j, s := range parts {
-		if all[j].Text = s; len(a) > 2 && !a[2].Null(i) && s == a[2].Texts[i] {
+		all[j].Text = s
+		if len(a) > 2 && !a[2].Null(i) && s == a[2].Texts[i] {
 			all[j] = table.Element{Null: true}
 		}
 	}
@@ -121,7 +122,8 @@ func subscript(e *Call) Kernel {
 func dimensions(e *Call) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		all, err := table.Elements(a[0].Texts[i])
-		if to.Integers[i] = int64(len(all)); e.Name == "array_lower" || e.Name == "array_ndims" {
+		to.Integers[i] = int64(len(all))
+		if e.Name == "array_lower" || e.Name == "array_ndims" {
 			to.Integers[i] = 1
 		}
 		if (len(a) > 1 || e.Name == "array_ndims") && (len(all) == 0 || len(a) > 1 && a[1].Integers[i] != 1) {
@@ -139,7 +141,8 @@ func sumElements(v *table.Vector, n int, from, result table.Kind, to *table.Vect
 		if v.Null(j) {
 			continue
 		}
-		switch found = true; from.Store() {
+		found = true
+		switch from.Store() {
 		case table.InFloats:
 			inexact, err = floatOf("+", inexact, v.Floats[j])
 		case table.InIntegers:
@@ -378,7 +381,8 @@ func quantified(e *Call) Kernel {
 				return err
 			}
 		}
-		if to.Bools[i] = every; null {
+		to.Bools[i] = every
+		if null {
 			setNull(to, i)
 		}
 		return err

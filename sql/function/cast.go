@@ -135,7 +135,8 @@ func toInteger(from table.Type, to table.Kind) Kernel {
 		case table.InNumbers:
 			n, ok = a[0].Numbers[i].Integer()
 		}
-		if out.Integers[i] = n; !ok || !Fits(n, to) {
+		out.Integers[i] = n
+		if !ok || !Fits(n, to) {
 			return fmt.Errorf("%w for %s: cast %s to a wider type, or use TRY_CAST", errRange, to, a[0].Text(from, i))
 		}
 		return nil

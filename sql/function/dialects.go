@@ -154,7 +154,8 @@ func crossedBoundaries(a []*table.Vector, to *table.Vector, i int) error {
 func addUnits(a []*table.Vector, to *table.Vector, i int) error {
 	unit, n := SpanUnit(a[0].Texts[i]), a[1].Integers[i]
 	at, ok := table.Span{Months: unit.Months * int32(n), Micros: unit.Micros * n}.Add(a[2].Integers[i])
-	if to.Integers[i] = at; !ok || math.Abs(float64(unit.Order())*float64(n)) > 1<<62 {
+	to.Integers[i] = at
+	if !ok || math.Abs(float64(unit.Order())*float64(n)) > 1<<62 {
 		return OutOfRange(table.Timestamp)
 	}
 	return nil
@@ -199,7 +200,8 @@ func jsonValue(e *Call) (Kernel, error) {
 		case e.Name == "json_exists":
 			to.Bools[i] = json.Valid(value)
 		case e.Name == "json_query":
-			if to.Texts[i] = string(value); !json.Valid(value) || value[0] != '{' && value[0] != '[' {
+			to.Texts[i] = string(value)
+			if !json.Valid(value) || value[0] != '{' && value[0] != '[' {
 				setNull(to, i)
 			}
 		case isString:
@@ -220,11 +222,13 @@ func jsonStep(key, index string) func(value []byte) []byte {
 	return func(value []byte) []byte {
 		at := 0
 		element := func(e []byte) {
-			if at++; at == want+1 {
+			at++
+			if at == want+1 {
 				found[0] = e
 			}
 		}
-		if found[0] = nil; index == "" && members.Find(value, found) || index != "" && jsonvalue.EachElement(value, element) {
+		found[0] = nil
+		if index == "" && members.Find(value, found) || index != "" && jsonvalue.EachElement(value, element) {
 			return found[0]
 		}
 		return nil

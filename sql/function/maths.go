@@ -36,7 +36,8 @@ var mathFunctions = []Function{
 			if x <= 0 || base <= 0 {
 				return errors.New("cannot take the logarithm of zero or of a negative number")
 			}
-			if to.Floats[i] = math.Log(x) / math.Log(base); base == 10 {
+			to.Floats[i] = math.Log(x) / math.Log(base)
+			if base == 10 {
 				to.Floats[i] = math.Log10(x)
 			}
 			if base == 1 {
@@ -60,11 +61,13 @@ var mathFunctions = []Function{
 	}},
 	{Name: "lcm", Signatures: "bigint bigint → bigint", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		x, y := a[0].Integers[i], a[1].Integers[i]
-		if to.Integers[i] = 0; x == 0 || y == 0 {
+		to.Integers[i] = 0
+		if x == 0 || y == 0 {
 			return nil
 		}
 		r, ok, _ := IntegerOf("*", x/gcd(x, y), y)
-		if to.Integers[i] = max(r, -r); !ok || r == math.MinInt64 {
+		to.Integers[i] = max(r, -r)
+		if !ok || r == math.MinInt64 {
 			return OutOfRange(table.Int64)
 		}
 		return nil
@@ -199,7 +202,8 @@ func numericKernel(name string, kind table.Kind) Kernel {
 				if name == "negative" || n < 0 {
 					n = -n
 				}
-				if to.Integers[i] = n; !Fits(n, kind) || n == math.MinInt64 {
+				to.Integers[i] = n
+				if !Fits(n, kind) || n == math.MinInt64 {
 					return OutOfRange(kind)
 				}
 				return nil
@@ -290,7 +294,8 @@ func float(f func(float64) float64) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		x := a[0].Floats[i]
 		r := f(x)
-		if to.Floats[i] = r; math.IsNaN(r) && !math.IsNaN(x) {
+		to.Floats[i] = r
+		if math.IsNaN(r) && !math.IsNaN(x) {
 			return fmt.Errorf("the argument %v is out of range for this function", x)
 		}
 		if math.IsInf(r, 0) && !math.IsInf(x, 0) {
@@ -318,7 +323,8 @@ func bitwise(op string, kind table.Kind) Kernel {
 				x >>= by
 				break
 			}
-			switch x <<= by; kind { // bits beyond the type are lost
+			x <<= by
+			switch kind { // bits beyond the type are lost
 			case table.Int16:
 				x = int64(int16(x))
 			case table.Int32:

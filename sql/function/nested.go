@@ -29,7 +29,8 @@ func field(e *Call) (Kernel, error) {
 	}
 	members, found := jsonvalue.FoldedMembersOf(e.Args[1].Value.Texts[0]), make([][]byte, 1)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		if members.Find(bytesOf(a[0].Texts[i]), found); found[0] == nil {
+		members.Find(bytesOf(a[0].Texts[i]), found)
+		if found[0] == nil {
 			setNull(to, i)
 		}
 		to.Texts[i] = unsafe.String(unsafe.SliceData(found[0]), len(found[0]))
@@ -138,7 +139,8 @@ func (r *Renaming) String() string {
 	}
 	parts := make([]string, len(r.Names))
 	for i, name := range r.Names {
-		if parts[i] = strconv.Quote(name); i < len(r.From) {
+		parts[i] = strconv.Quote(name)
+		if i < len(r.From) {
 			parts[i] = strconv.Quote(r.From[i]) + " to " + parts[i]
 		}
 		if i < len(r.Fields) && r.Fields[i] != nil {

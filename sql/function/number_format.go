@@ -104,7 +104,8 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 				parts = parts[:len(parts)-1]
 			}
 		}
-		if s += "." + parts; s == "." && room > 0 {
+		s += "." + parts
+		if s == "." && room > 0 {
 			s = "0."
 		}
 	}

@@ -185,7 +185,8 @@ func regexpKernel(e *Call) (Kernel, error) {
 		var b strings.Builder
 		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
 			b.WriteString(s[from:m[0]])
-			if from = m[1]; b.Len() > MaxString {
+			from = m[1]
+			if b.Len() > MaxString {
 				return errTooLong
 			}
 			expand(&b, by, s, m)
@@ -200,7 +201,8 @@ func regexpKernel(e *Call) (Kernel, error) {
 func expand(b *strings.Builder, by, s string, m []int) {
 	for len(by) > 0 {
 		before, after, found := strings.Cut(by, `\`)
-		if b.WriteString(before); !found || after == "" {
+		b.WriteString(before)
+		if !found || after == "" {
 			return
 		}
 		group := -1
@@ -214,7 +216,8 @@ func expand(b *strings.Builder, by, s string, m []int) {
 		default:
 			b.WriteString(after[:1])
 		}
-		if by = after[1:]; group >= 0 && 2*group < len(m) && m[2*group] >= 0 {
+		by = after[1:]
+		if group >= 0 && 2*group < len(m) && m[2*group] >= 0 {
 			b.WriteString(s[m[2*group]:m[2*group+1]])
 		}
 	}

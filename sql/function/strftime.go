@@ -23,7 +23,8 @@ func TemplateOfStrftime(at parse.Place, format string) (string, error) {
 			return "", parse.Errorf(at, "", "the format must not contain a double quote").Instead("add the quote with ||")
 		}
 		// The quotes also separate patterns that would otherwise form another one.
-		if format = format[len(literal):]; literal != "" || b.Len() > 0 {
+		format = format[len(literal):]
+		if literal != "" || b.Len() > 0 {
 			b.WriteString(`"` + literal + `"`)
 		}
 		specifier := format[:min(len(format), 2+Bit(strings.HasPrefix(format, "%-")))]

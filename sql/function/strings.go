@@ -137,7 +137,8 @@ var stringFunctions = []Function{
 			s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
 			for ; n > 0 && by != ""; n-- {
 				_, rest, found := strings.Cut(s, by)
-				if s = rest; !found {
+				s = rest
+				if !found {
 					to.SetNull(i, len(to.Texts))
 					return nil
 				}
@@ -227,7 +228,8 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 	var b strings.Builder
 	for len(s) > 0 {
 		before, after, found := strings.Cut(s, "%")
-		if b.WriteString(before); !found {
+		b.WriteString(before)
+		if !found {
 			break
 		}
 		if s = after; s == "" {
@@ -245,7 +247,8 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 			return errors.New("the format string ends with %: write %% for a percent sign")
 		}
 		c := s[0]
-		if s = s[1:]; c == '%' {
+		s = s[1:]
+		if c == '%' {
 			b.WriteByte('%')
 			continue
 		}
@@ -335,7 +338,8 @@ func initcap(s string) string {
 	within := false
 	return strings.Map(func(r rune) rune {
 		first := !within
-		if within = unicode.IsLetter(r) || unicode.IsDigit(r); first {
+		within = unicode.IsLetter(r) || unicode.IsDigit(r)
+		if first {
 			return unicode.ToUpper(r)
 		}
 		return unicode.ToLower(r)
@@ -359,7 +363,8 @@ func pad(left bool) Kernel {
 		}
 		size := int64(utf8.RuneCountInString(fill))
 		more := runeSlice(strings.Repeat(fill, int(missing/size)+1), 0, missing)
-		if to.Texts[i] = s + more; left {
+		to.Texts[i] = s + more
+		if left {
 			to.Texts[i] = more + s
 		}
 		return nil

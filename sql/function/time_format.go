@@ -256,7 +256,8 @@ func fromChar(e *Call) Kernel {
 	forms := parseInputFormat(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		at, err := parseByFormat(forms, a[0].Texts[i])
-		if to.Integers[i] = at; e.DataType.Kind == table.Date {
+		to.Integers[i] = at
+		if e.DataType.Kind == table.Date {
 			to.Integers[i] = FloorDiv(at, day)
 		}
 		return err
@@ -384,7 +385,8 @@ func parseByFormat(forms []formatElement, s string) (int64, error) {
 		if hour < 1 || hour > 12 {
 			return 0, fmt.Errorf("%.40q has the hour %d, which is invalid on a 12-hour clock", whole, hour)
 		}
-		if hour %= 12; afternoon {
+		hour %= 12
+		if afternoon {
 			hour += 12
 		}
 	}

@@ -107,7 +107,8 @@ func toTimestamp(e *Call) (Kernel, error) {
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		micros := math.RoundToEven(a[0].Floats[i] * 1e6)
-		if to.Integers[i] = int64(micros); !(math.Abs(micros) < 9e18) {
+		to.Integers[i] = int64(micros)
+		if !(math.Abs(micros) < 9e18) {
 			return OutOfRange(table.Instant)
 		}
 		return nil

@@ -51,7 +51,8 @@ func timeArithmetic(e *Call) Kernel {
 				s = table.Span{Months: -s.Months, Days: -s.Days, Micros: -s.Micros}
 			}
 			at, ok := s.Add(a[0].Integers[i])
-			if to.Integers[i] = at; !ok {
+			to.Integers[i] = at
+			if !ok {
 				return ErrTime
 			}
 			return nil
@@ -68,7 +69,8 @@ func timeArithmetic(e *Call) Kernel {
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error { // days
 		d := a[0].Integers[i] + sign*a[1].Integers[i]
-		if to.Integers[i] = d; d != int64(int32(d)) {
+		to.Integers[i] = d
+		if d != int64(int32(d)) {
 			return ErrTime
 		}
 		return nil

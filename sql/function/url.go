@@ -21,7 +21,8 @@ func parseURL(a []*table.Vector, to *table.Vector, i int) error {
 		setNull(to, i)
 		return nil
 	}
-	if to.Texts[i] = address[match[2*group]:match[2*group+1]]; len(a) == 2 {
+	to.Texts[i] = address[match[2*group]:match[2*group+1]]
+	if len(a) == 2 {
 		return nil
 	}
 	for pair := range strings.SplitSeq(to.Texts[i], "&") {
@@ -36,7 +37,8 @@ func parseURL(a []*table.Vector, to *table.Vector, i int) error {
 
 func decodeURL(a []*table.Vector, to *table.Vector, i int) error {
 	decoded, invalid := url.QueryUnescape(a[0].Texts[i])
-	if to.Texts[i] = strings.ToValidUTF8(decoded, "\ufffd"); invalid != nil {
+	to.Texts[i] = strings.ToValidUTF8(decoded, "\ufffd")
+	if invalid != nil {
 		setNull(to, i)
 	}
 	return nil

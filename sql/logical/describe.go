@@ -42,7 +42,8 @@ func durationArgument(name string, microseconds int64) string {
 func orderArgument(input Node, keys []SortKey) string {
 	columns, parts := input.Columns(), make([]string, len(keys))
 	for i, k := range keys {
-		if parts[i] = ColumnNames(columns, []int{k.Column}); k.Descending {
+		parts[i] = ColumnNames(columns, []int{k.Column})
+		if k.Descending {
 			parts[i] += " desc"
 		}
 		switch {

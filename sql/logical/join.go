@@ -82,7 +82,8 @@ func (n *Join) Describe() string {
 	for i := range n.LeftKeys {
 		on = append(on, n.LeftKeys[i].String()+" = "+n.RightKeys[i].String())
 	}
-	if s += argument("on", strings.Join(on, ", ")); n.Residual != nil {
+	s += argument("on", strings.Join(on, ", "))
+	if n.Residual != nil {
 		s += argument("residual", n.Residual.String())
 	}
 	return s + closesArgument(n.WindowKeys, func(key int) string { return n.LeftKeys[key].String() })

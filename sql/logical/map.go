@@ -68,7 +68,8 @@ func RewriteExprs(n Node, f func(Expr) Expr) Node {
 		n.Aggregates = mapped(n.Aggregates, aggregate)
 	case *MatchRecognize: // Its conditions and measures are not over the input.
 		n.Values = mapped(n.Values, func(v MatchValue) MatchValue {
-			if v.Arg = optional(v.Arg); v.Aggregate != nil {
+			v.Arg = optional(v.Arg)
+			if v.Aggregate != nil {
 				v.Aggregate = aggregate(v.Aggregate)
 			}
 			return v

@@ -10,7 +10,8 @@ import (
 
 // chooseTimeOrder makes an Over whose partitions are unrelated to the watermark process its rows in time order, if it can.
 func (a *Analysis) chooseTimeOrder(n *Over) {
-	if n.Order = NoTimeOrder; len(a.WatermarkKeys(n)) > 0 {
+	n.Order = NoTimeOrder
+	if len(a.WatermarkKeys(n)) > 0 {
 		return
 	}
 	if functions, err := a.streamingFunctions(n); err == nil {
@@ -40,7 +41,8 @@ func (f *WindowFunction) IsOffset() bool {
 }
 
 func (f *WindowFunction) resolveDistance(input Node) *parse.Error {
-	if f.Distance = 1; len(f.Args) < 2 {
+	f.Distance = 1
+	if len(f.Args) < 2 {
 		return nil
 	}
 	e := definitionOf(input, f.Args[1])

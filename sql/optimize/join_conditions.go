@@ -55,7 +55,8 @@ func rewriteFilter(n *logical.Filter, rewrite joinRewrite) logical.Node {
 	if len(rest) == len(conditions) {
 		return n
 	}
-	if input = logical.WithFilter(&j, rest); projected {
+	input = logical.WithFilter(&j, rest)
+	if projected {
 		return &logical.Project{Input: input, Items: project.Items}
 	}
 	return input

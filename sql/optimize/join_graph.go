@@ -115,7 +115,8 @@ func (g *joinGraph) add(n logical.Node, depth int) (columns []logical.Item) {
 			pair := [2]logical.Expr{logical.Substitute(n.LeftKeys[i], left), logical.Substitute(n.RightKeys[i], right)}
 			g.equalities = append(g.equalities, pair)
 		}
-		if columns = slices.Concat(left, right); n.Residual != nil {
+		columns = slices.Concat(left, right)
+		if n.Residual != nil {
 			g.pending = append(g.pending, logical.Conjuncts(logical.Substitute(n.Residual, columns))...)
 		}
 	}

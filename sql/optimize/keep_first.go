@@ -22,7 +22,8 @@ func keepFirstByEventTime(root logical.Node, o *Options) (logical.Node, error) {
 		return n
 	}
 	rewritten := withIntervalJoins(rewrite(root), o)
-	if setEmitModes(rewritten, o); isAccepted(rewritten, o) {
+	setEmitModes(rewritten, o)
+	if isAccepted(rewritten, o) {
 		return rewritten, nil
 	}
 	return root, nil

@@ -29,7 +29,8 @@ func orderJoins(n logical.Node, o *Options) (logical.Node, error) {
 		numbers: map[string]int{}, estimator: estimator{nodes: map[logical.Node]estimate{}, builds: map[int]*logical.HashBuild{}}}
 	n = markSharedResults(pruned(n)) // Pruning copies the nodes that the planner modifies.
 	if p.hasStages() {
-		if n = p.scalarSubqueries(n); len(p.subqueries) > 0 {
+		n = p.scalarSubqueries(n)
+		if len(p.subqueries) > 0 {
 			n = pruned(push(n, nil))
 		}
 	}
@@ -149,7 +150,8 @@ func (p *joinPlanner) fixedJoin(n *logical.Join, wanted []int) logical.Node {
 		at[width+c] = width + i
 	}
 	out := side.join(j.Kind, j.Left, j.LeftKeys)
-	if out.Place = j.Place; j.Residual != nil {
+	out.Place = j.Place
+	if j.Residual != nil {
 		out.Residual = logical.Remap(j.Residual, at)
 	}
 	return projectColumns(out, at, n.Columns())

@@ -46,7 +46,8 @@ func preaggregateSets(n logical.Node) logical.Node {
 	merged = merged[len(a.Keys):]
 	for _, call := range a.Aggregates {
 		result := merged[0].Expr
-		switch merged = merged[1:]; call.Name {
+		merged = merged[1:]
+		switch call.Name {
 		case "count":
 			result = &logical.Call{Name: "coalesce", Args: []logical.Expr{result, logical.Bigint(call.Place, 0)}, DataType: call.DataType}
 		case "avg":

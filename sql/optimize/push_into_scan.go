@@ -34,11 +34,13 @@ func pushDown(n logical.Node, limit int64) logical.Node {
 			return pruned(p) // The scan need not return the columns that only its predicates read.
 		}
 	case *logical.Sort:
-		if limit = 0; len(n.Keys) == 0 && n.Limit > 0 && n.Limit <= math.MaxInt64-n.Offset {
+		limit = 0
+		if len(n.Keys) == 0 && n.Limit > 0 && n.Limit <= math.MaxInt64-n.Offset {
 			limit = n.Limit + n.Offset
 		}
 	case *logical.Rank: // A table that is read with the positions of its rows applies a limit in their order.
-		if limit = 0; n.Partition == nil && isFileOrder(n.Input, n.Keys) {
+		limit = 0
+		if n.Partition == nil && isFileOrder(n.Input, n.Keys) {
 			limit = n.Limit
 		}
 	default:

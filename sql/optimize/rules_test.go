@@ -90,7 +90,8 @@ func TestRules(t *testing.T) {
 				EmitOnClose: d.HasArg("close"), SinkAppends: d.HasArg("close"), Trace: func(rule string, n logical.Node) {
 					after := logical.Explain(n)
 					if rule == filepath.Base(path) && result == "" {
-						if result = after; after == before {
+						result = after
+						if after == before {
 							result = "unchanged\n"
 						}
 					}

@@ -242,7 +242,8 @@ func traceThrough(n logical.Node, side int, in windowTrace) windowTrace {
 	if j, ok := wider.(*logical.Join); ok && side == 0 && j.Residual != nil {
 		positions := map[int]int{}
 		for _, c := range logical.ColumnsOf(j.Residual) {
-			if positions[c] = c; c >= added {
+			positions[c] = c
+			if c >= added {
 				positions[c]++
 			}
 		}

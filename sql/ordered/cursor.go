@@ -34,7 +34,8 @@ func (c *Cursor) Count() int64 { return c.leaf.count(c.index) }
 
 // Next advances to the next value.
 func (c *Cursor) Next() {
-	if c.index++; !c.Valid() {
+	c.index++
+	if !c.Valid() {
 		c.nextLeaf()
 	}
 }

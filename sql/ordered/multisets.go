@@ -133,7 +133,8 @@ func (s *Set) store(number int64, p page) { s.update(number, s.modify(number), p
 
 // update replaces a page at the place that modify has returned.
 func (s *Set) update(number int64, stored *page, p page) {
-	if *stored = p; number == rootNumber {
+	*stored = p
+	if number == rootNumber {
 		s.root = p
 	}
 }

@@ -85,7 +85,8 @@ func (s *Set) Add(value string, n int64) (previous int64) {
 	i, found := leaf.search(value)
 	if !found {
 		leaf = s.reserve(number, leaf, len(value)+slotSize).insert(i, value, n)
-		if s.update(number, stored, leaf); leaf.overfull() {
+		s.update(number, stored, leaf)
+		if leaf.overfull() {
 			s.split(number, leaf, last && i == leaf.len()-1)
 		}
 		return 0

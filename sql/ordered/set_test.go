@@ -113,7 +113,8 @@ func TestModel(t *testing.T) {
 				if previous := s.Add(v, n); previous != model[v] {
 					t.Fatalf("round %d: the previous count is %d, want %d", round, previous, model[v])
 				}
-				if model[v] += n; model[v] == 0 {
+				model[v] += n
+				if model[v] == 0 {
 					delete(model, v)
 				}
 			}
@@ -144,7 +145,8 @@ func TestModel(t *testing.T) {
 			}
 			checkSet(t, &s, model)
 			height = max(height, s.root.level()+1)
-			if job.Step(); round%5 == 0 {
+			job.Step()
+			if round%5 == 0 {
 				if checkpoint := job.Checkpoint(); round%10 == 0 {
 					job.Restore(checkpoint, 1+r.IntN(3))
 					sets = openAll(t, job)
@@ -193,7 +195,8 @@ func TestCost(t *testing.T) {
 		"Select": func() { s.Select(n / 2) },
 	} {
 		before := m.Accesses()
-		if operation(); m.Accesses()-before > 12 { // two descents through three levels, and one split
+		operation()
+		if m.Accesses()-before > 12 { // two descents through three levels, and one split
 			t.Errorf("%s accessed %d pages", name, m.Accesses()-before)
 		}
 		if allocations := testing.AllocsPerRun(100, operation); allocations > 0 {
@@ -220,7 +223,8 @@ func TestLostPages(t *testing.T) {
 		}
 		s.DeleteFrom(value(400))
 		s.DeleteBefore(value(200))
-		if s.Clear(); !s.Empty() {
+		s.Clear()
+		if !s.Empty() {
 			t.Errorf("without page %d, Clear left values", lost)
 		}
 	}

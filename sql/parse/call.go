@@ -29,7 +29,8 @@ func (p *parser) call() Expr {
 		if p.take("placing") {
 			c.Args = append(c.Args, p.expr())
 			p.expect("from")
-			if c.Args = append(c.Args, p.expr()); p.take("for") {
+			c.Args = append(c.Args, p.expr())
+			if p.take("for") {
 				c.Args = append(c.Args, p.expr())
 			}
 		}
@@ -55,7 +56,8 @@ func (p *parser) call() Expr {
 		if !p.take("all") {
 			c.Distinct = p.take("distinct")
 		}
-		if c.Args = list(p, p.expr); p.tok.is("=>") {
+		c.Args = list(p, p.expr)
+		if p.tok.is("=>") {
 			p.failAt(p.tok, "pass the arguments by position", "is not supported in the arguments of this function")
 		}
 		if c.Name == "substring" && len(c.Args) == 1 {
@@ -64,7 +66,8 @@ func (p *parser) call() Expr {
 		if c.Name == "floor" && p.take("to") { // Flink's FLOOR(time TO unit)
 			c.Name, c.Args = "date_trunc", append([]Expr{&String{p.position(), p.label("a unit, such as HOUR")}}, c.Args...)
 		}
-		if p.nullTreatment(c); p.takeAll("order", "by") {
+		p.nullTreatment(c)
+		if p.takeAll("order", "by") {
 			c.OrderBy = p.orderBy()
 		}
 		p.expect(")")
@@ -83,7 +86,8 @@ func (p *parser) call() Expr {
 		c.Filter = p.expr()
 		p.expect(")")
 	}
-	if p.nullTreatment(c); p.take("over") {
+	p.nullTreatment(c)
+	if p.take("over") {
 		c.Over = p.window()
 	}
 	return c

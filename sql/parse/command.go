@@ -197,7 +197,8 @@ func (p *parser) transactionCommand(at Place) Command {
 	case p.take("rollback"), p.take("abort"):
 		t.Action = "rollback"
 	case p.takeAll("set", "transaction"):
-		if t.Action = "set"; p.tok.is("snapshot") {
+		t.Action = "set"
+		if p.tok.is("snapshot") {
 			p.failAt(p.tok, "use one transaction for all statements", "is not supported")
 		}
 	case p.take("savepoint"):
@@ -271,7 +272,8 @@ func (p *parser) sessionCommand(at Place) Command {
 	case p.take("discard"):
 		return &Utility{at, verb, p.label("ALL")}
 	case p.take("deallocate"), p.take("close"), p.take("unlisten"):
-		if p.take("prepare"); p.take("all") || p.take("*") {
+		p.take("prepare")
+		if p.take("all") || p.take("*") {
 			return &Utility{Place: at, Verb: verb}
 		}
 		return &Utility{at, verb, p.name("a name, or ALL")}
@@ -316,9 +318,11 @@ func (p *parser) setParameter(at Place) Command {
 		return t
 	}
 	s := &SetParameter{Place: at, Local: p.take("local")}
-	switch p.take("session"); {
+	p.take("session")
+	switch {
 	case p.takeAll("time", "zone"):
-		if s.Name = "timezone"; p.take("local") {
+		s.Name = "timezone"
+		if p.take("local") {
 			return s
 		}
 	case p.take("names"):
@@ -328,7 +332,8 @@ func (p *parser) setParameter(at Place) Command {
 	case p.oneOf("role", "authorization", "constraints"):
 		p.failAt(p.tok, "", "is not supported in SET")
 	default:
-		if s.Name = p.settingKey(); !p.take("to") {
+		s.Name = p.settingKey()
+		if !p.take("to") {
 			p.expect("=")
 		}
 	}
@@ -343,7 +348,8 @@ func (p *parser) cursorCommand(at Place) Command {
 	case p.take("declare"):
 		d := &Declare{Place: at, Name: p.name("a name for the cursor"), Binary: p.take("binary")}
 		_ = p.take("insensitive") || p.take("asensitive")
-		if p.takeAll("no", "scroll"); p.tok.is("scroll") {
+		p.takeAll("no", "scroll")
+		if p.tok.is("scroll") {
 			p.failAt(p.tok, "remove it: cursors only move forward", "is not supported")
 		}
 		p.expect("cursor")
@@ -364,7 +370,8 @@ func (p *parser) cursorCommand(at Place) Command {
 			p.failAt(p.tok, "use FORWARD", "is not supported, because cursors only move forward")
 		}
 		_ = p.take("from") || p.take("in")
-		if f.Name = p.name("the name of a cursor"); p.take("with") {
+		f.Name = p.name("the name of a cursor")
+		if p.take("with") {
 			f.Options = p.utilityOptions()
 		}
 		return f
@@ -383,7 +390,8 @@ func (p *parser) subscribe() *Subscribe {
 	s := &Subscribe{Place: p.position()}
 	p.advance()
 	p.take("to")
-	if s.Name = p.path("the name of a table, source or materialized view"); p.take("after") {
+	s.Name = p.path("the name of a table, source or materialized view")
+	if p.take("after") {
 		s.After = p.rowCount()
 	}
 	if p.take("with") {

@@ -32,7 +32,8 @@ func (p *parser) definitionCommand(at Place) Command {
 		return p.alter(at)
 	case p.takeAll("comment", "on"):
 		c := &Comment{Place: at, Kind: p.objectKind(), Name: p.path("a name")}
-		if p.expect("is"); !p.take("null") {
+		p.expect("is")
+		if !p.take("null") {
 			c.Text = p.stringValue()
 		}
 		return c
@@ -76,7 +77,8 @@ func (p *parser) withData() {
 func (p *parser) createCommand(at Place) Command {
 	replace := p.takeAll("or", "replace")
 	temporary := p.take("temporary") || p.take("temp")
-	if p.take("unlogged"); p.tok.is("unique") {
+	p.take("unlogged")
+	if p.tok.is("unique") {
 		p.failAt(p.tok, "use a primary key, or an index without UNIQUE", "is not supported for an index")
 	}
 	first := p.tok
@@ -91,7 +93,8 @@ func (p *parser) createCommand(at Place) Command {
 	switch kind {
 	case "table", "source":
 		t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: ifNotExists, Name: p.path("a name")}
-		if p.tableDefinition(t); t.AppendOnly && (kind == "source" || t.HasConnector()) {
+		p.tableDefinition(t)
+		if t.AppendOnly && (kind == "source" || t.HasConnector()) {
 			p.fail(Errorf(at, "", "APPEND ONLY applies only to a table without a connector").Instead("remove it").WithState(FeatureNotSupported))
 		}
 		if kind == "source" {
@@ -108,7 +111,8 @@ func (p *parser) createCommand(at Place) Command {
 		if kind != "view" && p.take("with") {
 			v.Options = p.utilityOptions()
 		}
-		if p.expect("as"); kind == "view" {
+		p.expect("as")
+		if kind == "view" {
 			v.Query = p.query()
 			return v.CreateView
 		}
@@ -140,7 +144,8 @@ func (p *parser) createIndex(at Place) Command {
 		x.Name = p.name("a name for the index")
 	}
 	p.expect("on")
-	if x.Table = p.path("the name of a table"); p.take("using") && !p.take("btree") && !p.take("hash") {
+	x.Table = p.path("the name of a table")
+	if p.take("using") && !p.take("btree") && !p.take("hash") {
 		p.failAt(p.tok, "use btree", "is not supported as an index method")
 	}
 	p.expect("(")
@@ -153,7 +158,8 @@ func (p *parser) createIndex(at Place) Command {
 		_ = p.takeAll("nulls", "first") || p.takeAll("nulls", "last")
 		return name
 	})
-	if p.expect(")"); p.take("include") { // Every index has all columns.
+	p.expect(")")
+	if p.take("include") { // Every index has all columns.
 		p.names("the name of a column")
 	}
 	if p.take("with") {
@@ -185,7 +191,8 @@ func (p *parser) createSink(s *CreateSink) Command {
 func (p *parser) alter(at Place) Command {
 	a := &Alter{Place: at, Kind: p.objectKind(), IfExists: p.takeAll("if", "exists")}
 	p.take("only")
-	switch a.Name = p.path("a name"); {
+	a.Name = p.path("a name")
+	switch {
 	case p.takeAll("rename", "to"):
 		a.Action, a.To = "rename", p.name("the new name")
 	case p.takeAll("set", "schema"):
@@ -205,7 +212,8 @@ func (p *parser) alter(at Place) Command {
 		p.take("column")
 		a.Action, a.IfNotExists = "add column", p.ifNotExists()
 		t, first := &CreateTable{}, p.tok
-		if p.tableElement(t); len(t.Columns) == 0 || t.Key != nil || t.Columns[0].Like != nil {
+		p.tableElement(t)
+		if len(t.Columns) == 0 || t.Key != nil || t.Columns[0].Like != nil {
 			p.failAt(first, "create a new table, and copy the rows", "is not supported as an addition to a table")
 		} else {
 			a.Column = &t.Columns[0]
@@ -229,10 +237,12 @@ func (p *parser) columnConstraint(c *ColumnDefinition) bool {
 		if c.Always = p.take("always"); !c.Always {
 			p.expectAll("by", "default")
 		}
-		if p.expect("as"); p.tok.is("(") {
+		p.expect("as")
+		if p.tok.is("(") {
 			p.failAt(p.tok, "compute the column in a view", "is not supported in GENERATED")
 		}
-		if p.expect("identity"); p.tok.is("(") {
+		p.expect("identity")
+		if p.tok.is("(") {
 			p.failAt(p.tok, "remove the options, and set the first value with ALTER COLUMN … RESTART WITH", "is not supported for an identity column")
 		}
 		c.Identity = true

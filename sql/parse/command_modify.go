@@ -5,7 +5,8 @@ import "slices"
 // modify parses INSERT, UPDATE or DELETE.
 func (p *parser) modify() *Modify {
 	m := &Modify{Place: p.position(), Verb: p.tok.value}
-	switch p.advance(); m.Verb {
+	p.advance()
+	switch m.Verb {
 	case "insert":
 		p.expect("into")
 	case "delete":
@@ -20,7 +21,8 @@ func (p *parser) modify() *Modify {
 	case "insert":
 		p.insertRows(m)
 	case "update":
-		if m.Set = p.assignments(); p.take("from") {
+		m.Set = p.assignments()
+		if p.take("from") {
 			m.From = list(p, p.from)
 		}
 	case "delete":
@@ -69,9 +71,11 @@ func (p *parser) insertRows(m *Modify) {
 		} else if p.takeAll("on", "constraint") {
 			p.name("the name of the primary key")
 		}
-		if p.expect("do"); !p.take("nothing") {
+		p.expect("do")
+		if !p.take("nothing") {
 			p.expect("update")
-			if m.Conflict.Set = p.assignments(); p.take("where") {
+			m.Conflict.Set = p.assignments()
+			if p.take("where") {
 				m.Conflict.Where = p.expr()
 			}
 		}
@@ -115,8 +119,11 @@ func (p *parser) copyCommand(at Place) Command {
 	if p.take("(") {
 		c.Query = p.queryOrSubscribe()
 		p.expect(")")
-	} else if c.Table = p.path("the name of a table"); p.tok.is("(") {
-		c.Columns = p.names("the name of a column")
+	} else {
+		c.Table = p.path("the name of a table")
+		if p.tok.is("(") {
+			c.Columns = p.names("the name of a column")
+		}
 	}
 	if c.In = c.Query == nil && p.takeAll("from", "stdin"); !c.In && !p.takeAll("to", "stdout") {
 		q, ok := c.Query.(*Query)
@@ -127,7 +134,8 @@ func (p *parser) copyCommand(at Place) Command {
 		}
 		return p.copyTarget(&Copy{Place: at, Query: q})
 	}
-	if p.take("with"); p.tok.is("(") {
+	p.take("with")
+	if p.tok.is("(") {
 		c.Options = p.utilityOptions()
 		return c
 	}

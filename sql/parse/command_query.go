@@ -52,7 +52,8 @@ func (p *parser) locking(q *Query) {
 		p.failAt(p.tok, "name all tables in one", "is not supported as a second locking clause")
 	}
 	q.Locking, p.database.locking = &Locking{Place: p.position()}, append(p.database.locking, q)
-	if p.advance(); p.takeAll("no", "key") {
+	p.advance()
+	if p.takeAll("no", "key") {
 		p.expect("update")
 	} else if !p.take("update") {
 		p.take("key")
@@ -61,7 +62,8 @@ func (p *parser) locking(q *Query) {
 	if p.take("of") {
 		q.Locking.Of = list(p, func() string { return p.name("the name of a table") })
 	}
-	if q.Locking.NoWait = p.take("nowait"); p.tok.is("skip") {
+	q.Locking.NoWait = p.take("nowait")
+	if p.tok.is("skip") {
 		p.failAt(p.tok, "remove SKIP LOCKED to wait for the lock, or use NOWAIT", "is not supported, because a lock covers a whole table")
 	}
 }

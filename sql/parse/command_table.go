@@ -41,7 +41,8 @@ func (p *parser) addConstraint(a *Alter) {
 	} else if p.tok.is("using") {
 		p.failAt(p.tok, "list the columns", "is not supported for a primary key")
 	}
-	if a.Action, a.Key = "add primary key", p.names("the name of a column"); p.take("with") {
+	a.Action, a.Key = "add primary key", p.names("the name of a column")
+	if p.take("with") {
 		a.Options = p.utilityOptions()
 	}
 }
@@ -49,13 +50,15 @@ func (p *parser) addConstraint(a *Alter) {
 // alterColumn parses what follows ALTER TABLE name ALTER.
 func (p *parser) alterColumn(a *Alter) {
 	p.take("column")
-	switch a.ColumnName = p.name("the name of a column"); {
+	a.ColumnName = p.name("the name of a column")
+	switch {
 	case p.takeAll("set", "default"):
 		a.Action, a.Value = "set default", p.expr()
 	case p.takeAll("drop", "default"):
 		a.Action = "set default"
 	case p.take("restart"):
-		if a.Action = "restart"; p.take("with") || p.tok.kind == number {
+		a.Action = "restart"
+		if p.take("with") || p.tok.kind == number {
 			a.Value = p.expr()
 		}
 	default:

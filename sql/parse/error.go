@@ -18,7 +18,8 @@ func (p Place) In(text string) int {
 		if at == p {
 			return i
 		}
-		if at.Column++; r == '\n' {
+		at.Column++
+		if r == '\n' {
 			at = Place{at.Line + 1, 1}
 		}
 	}

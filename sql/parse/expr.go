@@ -42,7 +42,8 @@ func (p *parser) exprAbove(least int) Expr {
 		if next == nil {
 			return x
 		}
-		if p.terms++; p.terms > maxTerms {
+		p.terms++
+		if p.terms > maxTerms {
 			p.tooComplex("put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
 		}
 		x = next
@@ -227,7 +228,8 @@ func (p *parser) inBetweenOrLike(x Expr) Expr {
 	if p.oneOf("any", "some", "all") {
 		return p.quantifiedLike(*l)
 	}
-	if l.Pattern = p.exprAbove(bindsIn); p.take("escape") {
+	l.Pattern = p.exprAbove(bindsIn)
+	if p.take("escape") {
 		l.Esc = p.exprAbove(bindsIn)
 	}
 	return l
@@ -244,7 +246,8 @@ func (p *parser) quantifiedLike(like Like) (all Expr) {
 	size := 0
 	Some(like.X, func(Expr) bool { size++; return false })
 	for _, like.Pattern = range list(p, p.expr) {
-		if p.terms += size; all == nil { // The tree has the operand once for each pattern.
+		p.terms += size
+		if all == nil { // The tree has the operand once for each pattern.
 			all = new(like)
 		} else {
 			all = &Binary{like.Place, op, all, new(like)}

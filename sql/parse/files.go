@@ -109,11 +109,13 @@ func (p *parser) copyTarget(c *Copy) *Copy {
 	if p.tok.is("from") {
 		p.failAt(p.tok, "write INSERT INTO name SELECT * FROM 'path'", "is not supported in COPY")
 	}
-	if p.expect("to"); p.tok.kind != text {
+	p.expect("to")
+	if p.tok.kind != text {
 		p.unexpected("a path in single quotes")
 	}
 	c.Options = []Option{{Place: p.tok.Place, Key: "path", Value: p.tok.value}}
-	if p.advance(); !p.take("with") && !p.tok.is("(") {
+	p.advance()
+	if !p.take("with") && !p.tok.is("(") {
 		return c
 	}
 	p.expect("(")
@@ -156,7 +158,8 @@ func SelectAll(from From) *Query {
 }
 
 func (c *Copy) print(p *printer) {
-	if p.write("copy (", c.Query, ") to ", literal(c.Options[0].Value)); len(c.Options) > 1 {
+	p.write("copy (", c.Query, ") to ", literal(c.Options[0].Value))
+	if len(c.Options) > 1 {
 		p.write(" (")
 		p.options(c.Options[1:])
 		p.write(")")

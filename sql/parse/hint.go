@@ -23,7 +23,8 @@ var (
 // optionsHint parses and consumes the OPTIONS hint before the current token, if there is one.
 func (p *parser) optionsHint() []Option {
 	c := p.tok.options
-	if p.tok.options = nil; c == nil {
+	p.tok.options = nil
+	if c == nil {
 		return nil
 	}
 	in := parserAt(c.text, c.Place)
@@ -60,7 +61,8 @@ func (p *parser) ttlHint() TTLHint {
 		p.unexpected("a table")
 	}
 	p.advance()
-	if p.expect("="); p.tok.kind != text {
+	p.expect("=")
+	if p.tok.kind != text {
 		p.unexpected("a duration")
 	}
 	h.Duration = p.tok.value

@@ -41,11 +41,13 @@ func (p *parser) expectAll(words ...string) {
 
 func (p *parser) matchRecognize(input From) From {
 	m := &MatchRecognize{Place: p.tok.Place, Input: input}
-	if p.expectAll("match_recognize", "("); p.takeAll("partition", "by") {
+	p.expectAll("match_recognize", "(")
+	if p.takeAll("partition", "by") {
 		m.PartitionBy = list(p, p.expr)
 	}
 	p.expectAll("order", "by")
-	if m.OrderBy = p.orderBy(); p.take("measures") {
+	m.OrderBy = p.orderBy()
+	if p.take("measures") {
 		m.Measures = list(p, func() Item {
 			x := p.expr()
 			p.expect("as")
@@ -79,11 +81,13 @@ func (p *parser) matchRecognize(input From) From {
 }
 
 func (p *parser) afterMatch(m *MatchRecognize) {
-	if p.expectAll("match", "skip"); p.take("past") {
+	p.expectAll("match", "skip")
+	if p.take("past") {
 		p.expectAll("last", "row")
 		return
 	}
-	switch p.expect("to"); {
+	p.expect("to")
+	switch {
 	case p.takeAll("next", "row"):
 		m.Skip = pattern.ToNextRow
 		return
@@ -110,7 +114,8 @@ func (p *parser) patternTerm() PatternTerm {
 		t.Max = 1
 	case p.take("{"):
 		t.Min = p.repetitions(0)
-		if t.Max = t.Min; p.take(",") {
+		t.Max = t.Min
+		if p.take(",") {
 			t.Max = p.repetitions(pattern.Unbounded)
 		}
 		p.expect("}")
@@ -147,7 +152,8 @@ func (m *MatchRecognize) print(p *printer) {
 	for i, t := range m.Pattern {
 		p.write(iff(i > 0, " "), quote(t.Variable), t.Quantifier.String())
 	}
-	if p.write(")"); m.Within != nil {
+	p.write(")")
+	if m.Within != nil {
 		p.write(" within ", m.Within)
 	}
 	p.write(" define ")

@@ -177,7 +177,8 @@ func (p *parser) advance() {
 		p.fail(err)
 		return
 	}
-	if p.ahead = t; p.origin != nil {
+	p.ahead = t
+	if p.origin != nil {
 		p.ahead.Place = *p.origin
 	}
 }
@@ -192,7 +193,8 @@ func (p *parser) fail(err *Error) {
 // failAt fails at a token.
 func (p *parser) failAt(t token, advice, format string, args ...any) {
 	err := Errorf(t.Place, t.raw, format, args...)
-	if err.Advice = advice; strings.HasPrefix(format, "is not supported") {
+	err.Advice = advice
+	if strings.HasPrefix(format, "is not supported") {
 		err.SQLState = FeatureNotSupported
 	}
 	p.fail(err)

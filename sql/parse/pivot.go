@@ -22,7 +22,8 @@ func (p *parser) pivotQuery() Body {
 	p.advance()
 	v.Input = p.relation()
 	p.expect("on")
-	if p.pivotValues(v); p.take("using") {
+	p.pivotValues(v)
+	if p.take("using") {
 		v.Aggregates = list(p, p.namedExpr)
 	}
 	p.pivotKeys(v)
@@ -55,7 +56,8 @@ func (p *parser) pivot(input From) From {
 }
 
 func (p *parser) pivotValues(v *Pivot) {
-	if v.On = p.exprAbove(bindsIn); p.take("in") {
+	v.On = p.exprAbove(bindsIn)
+	if p.take("in") {
 		p.expect("(")
 		v.Values = list(p, p.namedExpr)
 		p.expect(")")
@@ -87,7 +89,8 @@ func (v *Pivot) print(p *printer) {
 	p.write(" pivot (")
 	p.items(v.Aggregates)
 	p.write(" for ")
-	if p.inner(v.On); v.Values != nil {
+	p.inner(v.On)
+	if v.Values != nil {
 		p.write(" in (")
 		p.items(v.Values)
 		p.write(")")

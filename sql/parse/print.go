@@ -84,7 +84,8 @@ func (n *Star) print(p *printer) {
 	if len(n.Table) > 0 {
 		p.write(dotted(n.Table), ".")
 	}
-	if p.write("*"); n.Exclude != nil {
+	p.write("*")
+	if n.Exclude != nil {
 		p.write(" exclude ", namesOf(n.Exclude))
 	}
 }
@@ -213,7 +214,8 @@ func (n *Call) print(p *printer) {
 	if n.Filter != nil {
 		p.write(" filter (where ", n.Filter, ")")
 	}
-	if p.write(iff(n.IgnoreNulls, " ignore nulls")); n.Over != nil {
+	p.write(iff(n.IgnoreNulls, " ignore nulls"))
+	if n.Over != nil {
 		p.write(" over ", n.Over)
 	}
 }
@@ -289,7 +291,8 @@ func (n *Index) print(p *printer) {
 	if n.From != nil {
 		p.write(n.From)
 	}
-	if p.write(":"); n.To != nil {
+	p.write(":")
+	if n.To != nil {
 		p.write(n.To)
 	}
 	p.write("]")

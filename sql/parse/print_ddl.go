@@ -6,7 +6,8 @@ func (t *CreateTable) print(p *printer) {
 	p.write("create ", iff(t.Temporary, "temporary "), "table ", iff(t.IfNotExists, "if not exists "), dotted(t.Name))
 	parts := 0
 	next := func() {
-		if parts++; parts == 1 {
+		parts++
+		if parts == 1 {
 			p.write(" (")
 		} else {
 			p.write(", ")
@@ -36,7 +37,8 @@ func (t *CreateTable) print(p *printer) {
 	if parts > 0 {
 		p.write(")")
 	}
-	if p.write(iff(t.AppendOnly, " append only")); len(t.Options) > 0 {
+	p.write(iff(t.AppendOnly, " append only"))
+	if len(t.Options) > 0 {
 		p.write(" with ")
 		p.tableOptions(t.Options)
 	}

@@ -82,7 +82,8 @@ func (s *Select) print(p *printer) {
 		p.write(" group by ")
 		each(p, s.GroupBy, func(g Group) { g.print(p) })
 	}
-	if p.write(iff(s.GroupAll, " group by all")); s.Having != nil {
+	p.write(iff(s.GroupAll, " group by all"))
+	if s.Having != nil {
 		p.write(" having ", s.Having)
 	}
 	if len(s.Windows) > 0 {
@@ -153,7 +154,8 @@ func (a *Alias) print(p *printer) {
 func (t *Table) print(p *printer) {
 	switch {
 	case t.Name != nil:
-		if p.write(dotted(t.Name)); t.Options != nil {
+		p.write(dotted(t.Name))
+		if t.Options != nil {
 			p.write(" /*+ options")
 			p.tableOptions(t.Options)
 			p.write(" */")
@@ -280,7 +282,8 @@ func (d *Describe) print(p *printer) {
 func (*ShowTables) print(p *printer) { p.write("show tables") }
 
 func (e *Explain) print(p *printer) {
-	if p.write("explain "); e.Analyze {
+	p.write("explain ")
+	if e.Analyze {
 		p.write("analyze ")
 	}
 	p.write(e.Statement)

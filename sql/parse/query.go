@@ -23,7 +23,8 @@ func (p *parser) withClause() *Query {
 			}
 			p.expect("as")
 			_ = p.take("materialized") || p.takeAll("not", "materialized") // The planner decides.
-			if p.expect("("); p.oneOf("insert", "update", "delete") {
+			p.expect("(")
+			if p.oneOf("insert", "update", "delete") {
 				p.failAt(p.tok, "run it as a statement of its own in the same transaction", "is not supported in WITH")
 			}
 			w.Query = p.query()
@@ -68,8 +69,11 @@ func (p *parser) queryAfterWith(q *Query) *Query {
 			}
 			if ties := p.tok; !p.takeAll("with", "ties") {
 				p.expect("only")
-			} else if q.WithTies = true; q.OrderBy == nil {
-				p.failAt(ties, "add ORDER BY", "begins WITH TIES, which needs an order")
+			} else {
+				q.WithTies = true
+				if q.OrderBy == nil {
+					p.failAt(ties, "add ORDER BY", "begins WITH TIES, which needs an order")
+				}
 			}
 		case p.lockingFollows():
 			p.locking(q)
@@ -87,7 +91,8 @@ func (p *parser) orderBy() []Order {
 		}
 		if p.tok.is("nulls") {
 			p.advance()
-			if o.Nulls = p.tok.value; !p.take("first") && !p.take("last") {
+			o.Nulls = p.tok.value
+			if !p.take("first") && !p.take("last") {
 				p.unexpected("FIRST or LAST")
 			}
 		}
@@ -219,7 +224,8 @@ func (p *parser) clauses(s *Select) {
 	if p.take("from") {
 		s.From = list(p, p.from)
 	}
-	if p.usingSample(s); p.take("where") {
+	p.usingSample(s)
+	if p.take("where") {
 		s.Where = p.expr()
 	}
 	if p.takeAll("group", "by") {
@@ -241,7 +247,8 @@ func (p *parser) clauses(s *Select) {
 	if p.take("qualify") {
 		s.Qualify = p.expr()
 	}
-	if p.usingSample(s); p.tok.is("where") {
+	p.usingSample(s)
+	if p.tok.is("where") {
 		p.failAt(p.tok, "move it before GROUP BY, or use HAVING", "is not expected here")
 	}
 }
@@ -376,7 +383,8 @@ func (p *parser) primaryRelation() From {
 		return f
 	}
 	t := p.reference("the name of a table, or a file path in single quotes")
-	if t.Options = p.optionsHint(); p.takeAll("for", "system_time") {
+	t.Options = p.optionsHint()
+	if p.takeAll("for", "system_time") {
 		p.expect("as")
 		p.expect("of")
 		t.AsOf = p.expr()
@@ -484,7 +492,8 @@ func (p *parser) function() *Function {
 		return a
 	})
 	p.expect(")")
-	if p.referToWindowTable(f); by != nil {
+	p.referToWindowTable(f)
+	if by != nil {
 		f.Args = append(f.Args, Arg{Name: "partition", Columns: by})
 	}
 	return f

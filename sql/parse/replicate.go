@@ -39,7 +39,8 @@ func (p *parser) replicate(at Place) *Replicate {
 	p.expect("from")
 	r.From = p.endpoint()
 	p.expect("to")
-	if r.To = p.endpoint(); p.take("with") {
+	r.To = p.endpoint()
+	if p.take("with") {
 		r.Options = p.tableOptions()
 	}
 	return r
@@ -69,7 +70,8 @@ func (r *Replicate) print(p *printer) {
 	p.write(" from ")
 	r.From.print(p)
 	p.write(" to ")
-	if r.To.print(p); r.Options != nil {
+	r.To.print(p)
+	if r.Options != nil {
 		p.write(" with ")
 		p.tableOptions(r.Options)
 	}

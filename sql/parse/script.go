@@ -71,12 +71,17 @@ func (p *parser) set() Statement {
 	if p.tok.kind == end || p.tok.is(";") {
 		return s
 	}
-	if s.Option.Place = p.position(); p.takeAll("time", "zone") {
+	s.Option.Place = p.position()
+	if p.takeAll("time", "zone") {
 		s.Option.Key = "timezone"
-	} else if s.Option.Key = p.settingKey(); !p.take("to") {
-		p.expect("=")
+	} else {
+		s.Option.Key = p.settingKey()
+		if !p.take("to") {
+			p.expect("=")
+		}
 	}
-	if s.Option.Value = p.tok.value; p.tok.kind != text && p.tok.kind != number && p.tok.kind != word {
+	s.Option.Value = p.tok.value
+	if p.tok.kind != text && p.tok.kind != number && p.tok.kind != word {
 		p.unexpected("a value in single quotes")
 	}
 	p.advance()
@@ -122,13 +127,15 @@ func (n *StatementSet) print(p *printer) {
 }
 
 func (n *Set) print(p *printer) {
-	if p.write("set"); n.Option.Key != "" {
+	p.write("set")
+	if n.Option.Key != "" {
 		p.write(" ", literal(n.Option.Key), " = ", literal(n.Option.Value))
 	}
 }
 
 func (n *Reset) print(p *printer) {
-	if p.write("reset"); n.Key != "" {
+	p.write("reset")
+	if n.Key != "" {
 		p.write(" ", literal(n.Key))
 	}
 }

@@ -136,7 +136,8 @@ func (p *parser) tableDefinition(t *CreateTable) *CreateTable {
 	}
 	if o := (Option{Place: p.tok.Place, Key: "partition-by"}); p.takeAll("partitioned", "by") {
 		o.Value = strings.Join(p.names("the name of a column"), ", ")
-		if t.Options = append(t.Options, o); !p.tok.is("with") {
+		t.Options = append(t.Options, o)
+		if !p.tok.is("with") {
 			p.unexpected("WITH (connector = '…')")
 		}
 	}
@@ -155,7 +156,8 @@ func (p *parser) tableDefinition(t *CreateTable) *CreateTable {
 		p.unexpected("WITH (connector = '…')")
 	}
 	p.advance()
-	if t.Options = append(t.Options, p.tableOptions()...); p.take("as") {
+	t.Options = append(t.Options, p.tableOptions()...)
+	if p.take("as") {
 		t.Query = p.query()
 	} else if p.tok.is("like") {
 		t.Like = p.tableLike()
@@ -187,7 +189,8 @@ func (p *parser) tableOptions() []Option {
 func (p *parser) tableLike() *TableLike {
 	p.expect("like")
 	l := &TableLike{Place: p.tok.Place}
-	if l.Table = p.path("the name of a table"); !p.take("(") {
+	l.Table = p.path("the name of a table")
+	if !p.take("(") {
 		return l
 	}
 	keyword := func(all ...string) string {
@@ -249,7 +252,8 @@ func (p *parser) tableElement(t *CreateTable) {
 	} else {
 		c.Type = p.typ()
 		if p.take("metadata") {
-			if c.From = c.Name; p.take("from") {
+			c.From = c.Name
+			if p.take("from") {
 				if p.tok.kind != text {
 					p.unexpected("a string in single quotes")
 				}

@@ -86,7 +86,8 @@ func (p *parser) fields(t *Type) {
 	t.Fields = list(p, func() (f Field) {
 		if t.Name == "row" {
 			written := p.tok
-			if f.Name = p.label("the name of a field"); written.kind == word {
+			f.Name = p.label("the name of a field")
+			if written.kind == word {
 				f.Name = written.raw // JSON keys are case-sensitive
 			}
 		}

@@ -68,7 +68,8 @@ func (m *Matcher) Step(time int64) error {
 	for _, term := range m.initial {
 		m.Partials = append(m.Partials, Partial{Start: m.Rows, StartTime: time, Term: term})
 	}
-	if m.next = m.next[:0]; len(m.seen) > 2*len(m.Partials)+64 { // Clearing a map costs as much as its greatest size.
+	m.next = m.next[:0]
+	if len(m.seen) > 2*len(m.Partials)+64 { // Clearing a map costs as much as its greatest size.
 		m.seen = map[future]struct{}{}
 	}
 	clear(m.seen)

@@ -41,7 +41,8 @@ func (r *rows) backtrack(p *Pattern, start, term, count int, summary string) str
 		return summary
 	}
 	t, row, stay, leave := p.Terms[term], start+len(summary)/2, "", ""
-	if r.current = row; count != t.Max && row < len(r.values) && (p.Within == 0 || r.times[row]-r.times[start] < p.Within) {
+	r.current = row
+	if count != t.Max && row < len(r.values) && (p.Within == 0 || r.times[row]-r.times[start] < p.Within) {
 		if extended, ok, _ := r.Extend(summary, t.Variable); ok {
 			stay = r.backtrack(p, start, term, count+1, extended)
 		}
@@ -99,7 +100,8 @@ func TestAgainstBacktracking(t *testing.T) {
 		if err == nil {
 			err = m.Advance(End)
 		}
-		if slices.Sort(r.matches); err != wantErr || !slices.Equal(r.matches, want) || err == nil && len(m.Partials) > 0 {
+		slices.Sort(r.matches)
+		if err != wantErr || !slices.Equal(r.matches, want) || err == nil && len(m.Partials) > 0 {
 			t.Fatalf("seed %d, %+v: got %q, %v; want %q, %v", seed, p, r.matches, err, want, wantErr)
 		}
 		found += len(want)

@@ -100,7 +100,8 @@ func decodeBody(body []byte) (*Plan, error) {
 		return nil, err
 	}
 	p, c := &Plan{}, &coder{decoding: true}
-	if planMessage(c, p, stored); c.err != nil {
+	planMessage(c, p, stored)
+	if c.err != nil {
 		return nil, c.err
 	}
 	return p, nil

@@ -164,7 +164,8 @@ func text[T ~string](c *coder, p *T, stored any) any {
 	}
 	return c.message(stored, func(m *message) {
 		encoded := base64.StdEncoding.EncodeToString([]byte(*p))
-		if field(m, "base64", &encoded, text); c.decoding {
+		field(m, "base64", &encoded, text)
+		if c.decoding {
 			b, err := base64.StdEncoding.DecodeString(encoded)
 			c.require(err == nil, "not base64")
 			*p = T(b)
@@ -204,8 +205,11 @@ func listOf[T any](element form[T]) form[[]T] {
 		values := storedAs[[]any](c, stored, "a list")
 		if !c.decoding {
 			values = make([]any, len(*p))
-		} else if *p = nil; len(values) > 0 {
-			*p = make([]T, len(values))
+		} else {
+			*p = nil
+			if len(values) > 0 {
+				*p = make([]T, len(values))
+			}
 		}
 		for i := 0; i < len(values) && c.err == nil; i++ {
 			c.path = append(c.path, strconv.Itoa(i))

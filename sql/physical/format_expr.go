@@ -100,7 +100,8 @@ func (c *coder) assemble(terms []term) logical.Expr {
 	var depths []int
 	for _, t := range terms {
 		first := len(stack) - t.operands
-		if c.require(first >= 0, "an expression lacks operands"); c.err != nil {
+		c.require(first >= 0, "an expression lacks operands")
+		if c.err != nil {
 			return nil
 		}
 		operands, depth := slices.Clone(stack[first:]), 1
@@ -121,7 +122,8 @@ func (c *coder) assemble(terms []term) logical.Expr {
 		}
 		stack, depths = append(stack[:first], t.expr), append(depths[:first], depth)
 	}
-	if c.require(len(stack) <= 1, "an expression has surplus operands"); c.err != nil || len(stack) == 0 {
+	c.require(len(stack) <= 1, "an expression has surplus operands")
+	if c.err != nil || len(stack) == 0 {
 		return nil
 	}
 	return stack[0]
@@ -154,7 +156,8 @@ func termFields(m *message, t *term) {
 	case *logical.Case:
 		op = "case"
 	}
-	if field(m, "op", &op, oneOf("column", "constant", "call", "case")); m.err != nil {
+	field(m, "op", &op, oneOf("column", "constant", "call", "case"))
+	if m.err != nil {
 		return
 	}
 	switch op {
@@ -195,7 +198,8 @@ func columnFields(m *message, e *logical.Column) {
 	label(m, "name", &e.Name, text)
 	field(m, "type", &e.DataType, dataType)
 	field(m, "nullable", &e.Optional, boolean)
-	if label(m, "at", &e.Place, position); m.decoding && m.err == nil {
+	label(m, "at", &e.Place, position)
+	if m.decoding && m.err == nil {
 		m.require(storeOf(e.DataType) == storeOf(m.scope.columns[e.Index].Type), "a column reference has the wrong type")
 	}
 }

@@ -86,7 +86,8 @@ func (w *fieldWalker) walk(v reflect.Value) {
 			name := v.Type().String() + "." + v.Type().Field(i).Name
 			// The children of a node are derived from the inputs of its operator.
 			if _, child := valueOf(v.Field(i)).(*physical.Row); !child && notStored[name] == "" {
-				if w.visit(name, v.Field(i)); v.Field(i).CanSet() {
+				w.visit(name, v.Field(i))
+				if v.Field(i).CanSet() {
 					w.walk(v.Field(i))
 				}
 			}

@@ -8,13 +8,15 @@ import (
 
 // timeOrderField stores how an operator orders its input, and checks that the first sort key can be a time.
 func timeOrderField(m *message, order *logical.TimeOrder, keys []logical.SortKey) {
-	if field(m, "time_order", order, enum[logical.TimeOrder]("", "event_time", "processing_time")); *order != logical.NoTimeOrder {
+	field(m, "time_order", order, enum[logical.TimeOrder]("", "event_time", "processing_time"))
+	if *order != logical.NoTimeOrder {
 		requireTimeKey(m, keys)
 	}
 }
 
 func requireTimeKey(m *message, keys []logical.SortKey) {
-	if m.require(len(keys) > 0, "the time key is missing"); m.err == nil {
+	m.require(len(keys) > 0, "the time key is missing")
+	if m.err == nil {
 		requireTime(m, keys[0].Column)
 	}
 }
@@ -27,10 +29,12 @@ func matchFields(m *message, n *logical.MatchRecognize) {
 	field(m, "partition", &n.Partition, columns)
 	field(m, "order_by", &n.Keys, sortKeys(column))
 	timeOrderField(m, &n.Order, n.Keys)
-	if field(m, "within", &n.Pattern.Within, natural); n.Pattern.Within > 0 {
+	field(m, "within", &n.Pattern.Within, natural)
+	if n.Pattern.Within > 0 {
 		requireTimeKey(m, n.Keys)
 	}
-	if field(m, "values", &n.Values, listOf(messageOf(matchValueFields))); m.err != nil {
+	field(m, "values", &n.Values, listOf(messageOf(matchValueFields)))
+	if m.err != nil {
 		return
 	}
 	m.scope = scope{columns: n.ValueColumns()}

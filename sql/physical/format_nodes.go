@@ -69,7 +69,8 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 
 // specFields lists the fields of an operator's specification. Columns refer to the first input unless stated otherwise.
 func specFields(m *message, n logical.Node) {
-	if m.scope = (scope{}); len(n.Children()) > 0 {
+	m.scope = (scope{})
+	if len(n.Children()) > 0 {
 		m.over(0)
 	}
 	switch n := n.(type) {
@@ -129,7 +130,8 @@ func specFields(m *message, n logical.Node) {
 		field(m, "keys", &n.Keys, exprs)
 		field(m, "value", &n.Value, expr)
 		field(m, "minimum", &n.Minimum, boolean)
-		if field(m, "size", &n.Size, natural); n.Size > 0 {
+		field(m, "size", &n.Size, natural)
+		if n.Size > 0 {
 			field(m, "time", &n.Time, column)
 		}
 	case *logical.Aggregate:
@@ -156,7 +158,8 @@ func specFields(m *message, n logical.Node) {
 		joinTimeFields(m, &n.Times)
 		field(m, "outer", &n.Outer, boolean)
 		label(m, "at", &n.Place, position)
-		if field(m, "upserts", &n.Upserts, boolean); n.Upserts {
+		field(m, "upserts", &n.Upserts, boolean)
+		if n.Upserts {
 			m.over(1)
 			field(m, "change_time", &n.ChangeTime, column)
 			requireTime(m, n.ChangeTime)
@@ -222,11 +225,13 @@ func tableLookupFields(m *message, n *logical.TableLookup) {
 	field(m, "outer", &n.Outer, boolean)
 	label(m, "at", &n.Place, position)
 	field(m, "scan", n.Table, messageOf(scanFields))
-	if m.require(n.Table.Table != nil, "a lookup has no table"); m.err != nil {
+	m.require(n.Table.Table != nil, "a lookup has no table")
+	if m.err != nil {
 		return
 	}
 	m.scope = scope{columns: n.Table.Columns()}
-	if field(m, "items", &n.Items, items); m.err != nil {
+	field(m, "items", &n.Items, items)
+	if m.err != nil {
 		return
 	}
 	m.scope = scope{columns: n.Join().Right.Columns()}
@@ -249,7 +254,8 @@ func scanFields(m *message, n *logical.Scan) {
 		read = n.Columns()
 	}
 	// Scans that differ only in their columns can be merged, so the columns are not part of the structure.
-	if label(m, "columns", &read, listOf(columnDefinition)); m.decoding {
+	label(m, "columns", &read, listOf(columnDefinition))
+	if m.decoding {
 		n.Table = &storedTable{read}
 		for i := range read {
 			n.Projection = append(n.Projection, i)
@@ -269,8 +275,10 @@ func scanFields(m *message, n *logical.Scan) {
 		}
 		field(m, "expression", &p.Expr, expr)
 		m.scope = output
-		if field(m, "exact", &exact, boolean); m.decoding {
-			if p.Support = table.Inexact; exact {
+		field(m, "exact", &exact, boolean)
+		if m.decoding {
+			p.Support = table.Inexact
+			if exact {
 				p.Support = table.Exact
 			}
 		}
@@ -307,7 +315,8 @@ func windowFunctionFields(m *message, f *logical.WindowFunction) {
 	bound := messageOf(func(m *message, b *logical.FrameBound) {
 		field(m, "unbounded", &b.Unbounded, boolean)
 		field(m, "offset", &b.Offset, integer)
-		if field(m, "column", &b.Column, integer); b.Column >= 0 && f.Frame.Kind == "range" && !b.Unbounded {
+		field(m, "column", &b.Column, integer)
+		if b.Column >= 0 && f.Frame.Kind == "range" && !b.Unbounded {
 			m.require(b.Column < len(m.scope.columns), "index out of range")
 			if m.numbering != nil {
 				field(m, "value", &b.Column, column)

@@ -17,7 +17,8 @@ func planMessage(c *coder, p *Plan, stored any) any {
 	c.indexes = map[*Operator]int{}
 	return c.message(stored, func(m *message) {
 		field(m, "checkpoints", &p.Checkpoints, boolean)
-		if field(m, "operators", &p.Operators, listOf(optional(messageOf(operatorFields)))); m.err != nil {
+		field(m, "operators", &p.Operators, listOf(optional(messageOf(operatorFields))))
+		if m.err != nil {
 			return
 		}
 		m.require(len(p.Sinks()) > 0, "there is no sink")
@@ -90,7 +91,8 @@ func (m *message) attach(o *Operator, spec logical.Node) {
 	} else if spec != nil {
 		inputs = len(spec.Children())
 	}
-	if m.require(len(o.Inputs) == inputs, "wrong number of inputs"); m.err != nil || spec == nil {
+	m.require(len(o.Inputs) == inputs, "wrong number of inputs")
+	if m.err != nil || spec == nil {
 		return
 	}
 	var rows []logical.Node
@@ -166,7 +168,8 @@ func watermarkKeys(keys int) form[[]logical.WatermarkKey] {
 func joinStrategyFields(m *message, o *Operator) {
 	s := &o.Join
 	build := uint8(s.BuildSide + 1)
-	if field(m, "build", &build, enum[uint8]("none", "left", "right")); m.decoding {
+	field(m, "build", &build, enum[uint8]("none", "left", "right"))
+	if m.decoding {
 		s.BuildSide = int(build) - 1
 	}
 	field(m, "lookup", &s.Lookup, boolean)

@@ -44,7 +44,8 @@ func parseType(name string, depth int) (t table.Type, ok bool) {
 	if i < 0 || kind == "" {
 		return t, false
 	}
-	if t.Kind = table.Kind(i); parameterised {
+	t.Kind = table.Kind(i)
+	if parameterised {
 		if _, err := fmt.Sscanf(parameters, "%d,%d)", &t.Digits, &t.Scale); err != nil || t.Digits < 0 || t.Scale < 0 {
 			return t, false
 		}
@@ -95,8 +96,10 @@ func storeOf(t table.Type) table.Store {
 // constantValue converts the fields that hold the value of a constant, which is a vector of one row.
 func constantValue(m *message, v *table.Vector, t table.Type) {
 	null := !m.decoding && v.Null(0)
-	if field(m, "null", &null, boolean); m.decoding {
-		if *v = table.NewVector(storeOf(t), 1); null {
+	field(m, "null", &null, boolean)
+	if m.decoding {
+		*v = table.NewVector(storeOf(t), 1)
+		if null {
 			v.SetNull(0, 1)
 		}
 	}
@@ -117,7 +120,8 @@ func constantValue(m *message, v *table.Vector, t table.Type) {
 		low := int64(n.Low)
 		field(m, "high", &n.High, integer)
 		field(m, "low", &low, integer)
-		if field(m, "scale", &n.Scale, integer); m.decoding {
+		field(m, "scale", &n.Scale, integer)
+		if m.decoding {
 			n.Low = uint64(low)
 			m.require(n.Scale >= 0 && n.Scale <= math.MaxInt16, "scale out of range")
 		}

@@ -200,7 +200,8 @@ func (o *Operator) scanKey(n *logical.Scan) {
 // each input row at most once.
 func (o *Operator) inherit(unique bool) {
 	in := o.Inputs[0].From
-	if o.Distribution = in.Distribution; unique {
+	o.Distribution = in.Distribution
+	if unique {
 		for _, key := range in.UniqueKeys {
 			o.addUniqueKey(key)
 		}

@@ -43,7 +43,8 @@ func (p *Plan) Resolve(r Resolver) error {
 	// Encoding visits every call, so it finds the user-defined functions of any operator.
 	var functions []*logical.Function
 	c := &coder{onFunction: func(f *logical.Function) { functions = append(functions, f) }}
-	if planMessage(c, p, nil); c.err != nil {
+	planMessage(c, p, nil)
+	if c.err != nil {
 		return c.err
 	}
 	for _, f := range functions {

@@ -361,7 +361,8 @@ func (s *sharer) exactly(references []*reference, values []int) *relation {
 			} else {
 				item.Expr = available[in.find(value, c)].Expr
 			}
-			if items[value] = item; i == 0 {
+			items[value] = item
+			if i == 0 {
 				own = append(own, item)
 			}
 		}

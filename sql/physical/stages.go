@@ -86,7 +86,8 @@ func (b *builder) scheduleStages() {
 		for _, in := range o.rowInputs() {
 			s.next[in.From] = append(s.next[in.From], o)
 		}
-		if s.wait(o, o.StagesRead()); o.Kind == BroadcastHashJoin {
+		s.wait(o, o.StagesRead())
+		if o.Kind == BroadcastHashJoin {
 			s.wait(o, []int{o.Inputs[1].From.Stage()})
 		}
 	}

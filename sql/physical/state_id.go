@@ -37,7 +37,8 @@ func (b *builder) stateID(o *Operator, n logical.Node) string {
 	default:
 		id += "-state"
 	}
-	if b.ids[id]++; b.ids[id] > 1 {
+	b.ids[id]++
+	if b.ids[id] > 1 {
 		return fmt.Sprintf("%s-%d", id, b.ids[id])
 	}
 	return id

@@ -46,7 +46,8 @@ func (p *Plan) assignTTL(session int64) {
 			default:
 				ttl[i] = max(session, longest[in.From])
 			}
-			if longest[o] = max(longest[o], longest[in.From], ttl[i]); ttl[i] > 0 {
+			longest[o] = max(longest[o], longest[in.From], ttl[i])
+			if ttl[i] > 0 {
 				o.StateTTL, o.AppendOnly = ttl, [2]bool{}
 			}
 		}

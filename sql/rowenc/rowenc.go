@@ -238,7 +238,8 @@ func (b *Builder) Read(packed string, at, columns int) (rest string) {
 			Empty(v)
 		}
 		null := packed[0] == 0
-		switch packed = packed[1:]; {
+		packed = packed[1:]
+		switch {
 		case null:
 			i := v.Grow(s)
 			v.SetNull(i, i+1)

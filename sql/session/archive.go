@@ -194,7 +194,8 @@ func (a *archivedTable) decodedRows(r table.ScanRequest) operator.Source[table.C
 		return func(read, into *chunks) error {
 			for _, c := range read.Values {
 				messages, rows := a.takeUndecoded(&c, at)
-				if c.Columns = c.Columns[:len(r.Columns)]; c.Len() > 0 {
+				c.Columns = c.Columns[:len(r.Columns)]
+				if c.Len() > 0 {
 					into.Values = append(into.Values, c)
 				}
 				if messages == nil {

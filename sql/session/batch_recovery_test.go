@@ -71,7 +71,8 @@ func (j *interruptedJob) run(t *testing.T, parallelism int, memory int64, stop b
 		if j.budget.Load() > 0 {
 			return
 		}
-		if exhausted++; exhausted == 2 && stop {
+		exhausted++
+		if exhausted == 2 && stop {
 			e.Stop()
 		} else if exhausted == 2 {
 			crash()

@@ -32,7 +32,8 @@ func sameRows(t *testing.T, s *Session, query string, reference *Session, refere
 	got, err := s.ask(t, query)
 	want, wantErr := reference.ask(t, referenceQuery)
 	slices.Sort(got)
-	if slices.Sort(want); err != nil || wantErr != nil || !slices.Equal(got, want) {
+	slices.Sort(want)
+	if err != nil || wantErr != nil || !slices.Equal(got, want) {
 		t.Fatalf("%s\n%v, %v: %s", query, err, wantErr, difference(got, want))
 	}
 	return len(want)

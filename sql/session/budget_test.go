@@ -223,7 +223,8 @@ func TestConcurrentQueriesShareThePool(t *testing.T) {
 	for range 2 {
 		others.Go(func() {
 			got, peak, err := askWithin(t, &Session{}, pool, sort)
-			if check(got, err); peak > pool.Limit()/2 {
+			check(got, err)
+			if peak > pool.Limit()/2 {
 				t.Errorf("a later query has reserved %d bytes, more than its share", peak)
 			}
 		})

@@ -125,7 +125,8 @@ func TestSharedSourceEdits(t *testing.T) {
 			t.Errorf("reordering has taken a snapshot: %q", j.notes)
 		}
 		j.rejects(job("b", "a", "c"), "because another table with its", "--allow-dropped-state")
-		if allow = true; !run("b", "a", "c") {
+		allow = true
+		if !run("b", "a", "c") {
 			t.Errorf("adding has taken no snapshot: %q", j.notes)
 		}
 		j.await("a|3", "b|3", "c|3")
@@ -210,7 +211,8 @@ func TestUpserts(t *testing.T) {
 			j.start(columns+with+query, 2)
 			j.await("b|1|0|3010")
 			d.do("UPDATE " + name + " SET n = 1")
-			if <-j.ended; !strings.Contains(fmt.Sprint(j.err), "add 'unchanged-values' = 'reselect'") {
+			<-j.ended
+			if !strings.Contains(fmt.Sprint(j.err), "add 'unchanged-values' = 'reselect'") {
 				t.Fatalf("an unchanged value gives %v", j.err)
 			}
 			with += ", 'unchanged-values' = 'reselect'"

@@ -28,10 +28,14 @@ func TestUpsertsSurviveRestarts(t *testing.T) {
 		j.add("c", fmt.Sprint(round))
 		for i := range 200 {
 			id, v := r.IntN(30), 1000*round+i
-			if delete(model, id); r.IntN(4) == 0 {
+			delete(model, id)
+			if r.IntN(4) == 0 {
 				j.add("c", fmt.Sprintf(`{"op":"d","before":{"id":%d}}`, id))
-			} else if j.add("c", fmt.Sprintf(`{"op":"u","after":{"id":%d,"v":%d}}`, id, v)); v%3 > 0 {
-				model[id] = fmt.Sprint(id, "|", v)
+			} else {
+				j.add("c", fmt.Sprintf(`{"op":"u","after":{"id":%d,"v":%d}}`, id, v))
+				if v%3 > 0 {
+					model[id] = fmt.Sprint(id, "|", v)
+				}
 			}
 		}
 		j.configure = func(s *Session) { s.testing.disk = true }

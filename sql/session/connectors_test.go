@@ -399,7 +399,8 @@ func checkResumedPadding(t *testing.T, d database, before, after, padding string
 	j.start(fmt.Sprintf(job, after), 1)
 	d.do("UPDATE " + name + " SET code = 'b'")
 	j.await("b" + padding)
-	if j.stop(); !strings.Contains(strings.Join(j.notes, "\n"), "set 'char-padding' = '"+before+"'") {
+	j.stop()
+	if !strings.Contains(strings.Join(j.notes, "\n"), "set 'char-padding' = '"+before+"'") {
 		t.Errorf("the notices are %q", j.notes)
 	}
 }

@@ -146,7 +146,8 @@ func insertOf(t *parse.CreateTable) []*parse.Insert {
 // the options say otherwise, the job refuses a directory that has the results of an earlier run.
 func (n *Session) createTarget(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
 	defined := *t
-	if defined.Query = nil; t.Columns == nil {
+	defined.Query = nil
+	if t.Columns == nil {
 		columns, err := n.columns(ctx, t.Query)
 		if err == nil {
 			defined.Columns, err = declare(t.Place, table.UniqueNames(columns))
@@ -167,7 +168,8 @@ func declare(at parse.Place, columns []table.Column) ([]parse.ColumnDefinition, 
 	all := make([]parse.ColumnDefinition, len(columns))
 	for i, c := range columns {
 		typ, err := parse.TypeNamed(c.Type.Declaration(), at)
-		if all[i] = (parse.ColumnDefinition{Place: at, Name: c.Name, Type: typ}); err != nil {
+		all[i] = (parse.ColumnDefinition{Place: at, Name: c.Name, Type: typ})
+		if err != nil {
 			return nil, err
 		}
 	}

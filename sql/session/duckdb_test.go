@@ -91,7 +91,8 @@ func expectAsStreams(t *testing.T, text string, want []string) {
 	for i := 0; i < len(statements) && err == nil; i++ {
 		err = s.Run(t.Context(), statements[i], sum)
 	}
-	if slices.Sort(want); err != nil || !sum.changes || !slices.EqualFunc(sum.left(), want, equalRows) {
+	slices.Sort(want)
+	if err != nil || !sum.changes || !slices.EqualFunc(sum.left(), want, equalRows) {
 		t.Errorf("over streams: %v %s", err, difference(sum.left(), want))
 	}
 }
@@ -151,7 +152,8 @@ func TestRandomInDuckDB(t *testing.T) {
 			}
 			got, err := s.ask(t, query)
 			got, want := sortedLines(got), sortedLines(cellsOf(r.Rows[i]))
-			if ran++; err == nil && slices.Equal(got, want) {
+			ran++
+			if err == nil && slices.Equal(got, want) {
 				got, err = addedLive(t, query, streams)
 				if _, refused := errors.AsType[*parse.Error](err); refused {
 					continue
@@ -162,7 +164,8 @@ func TestRandomInDuckDB(t *testing.T) {
 			if err == nil && slices.Equal(got, want) {
 				continue
 			}
-			if failures++; failures < 8 {
+			failures++
+			if failures < 8 {
 				t.Errorf("%s\n%v %s", query, err, difference(got, want))
 			}
 			if failures == 1 {
@@ -170,7 +173,8 @@ func TestRandomInDuckDB(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d queries, %d of them over streams too, %d differ", ran, streamed, failures); ran < 600 || streamed < ran/3 {
+	t.Logf("%d queries, %d of them over streams too, %d differ", ran, streamed, failures)
+	if ran < 600 || streamed < ran/3 {
 		t.Errorf("too few of %d queries were compared", 60*20)
 	}
 }

@@ -19,7 +19,8 @@ type pair struct{ k, v int }
 type bag map[pair]int
 
 func (b bag) add(p pair, n int) {
-	if b[p] += n; b[p] == 0 {
+	b[p] += n
+	if b[p] == 0 {
 		delete(b, p)
 	}
 }
@@ -160,7 +161,8 @@ func (m *modelNode) result() bag {
 	case "top":
 		taken := map[int]int{}
 		for _, p := range slices.Backward(m.inputs[0].input(m).rows()) {
-			if taken[p.k]++; taken[p.k] <= 1+m.n%3 {
+			taken[p.k]++
+			if taken[p.k] <= 1+m.n%3 {
 				out.add(pair{p.k, p.v + m.id}, 1)
 			}
 		}
@@ -183,7 +185,8 @@ func (m *modelNode) join(left, right []pair) bag {
 			if (l.k+m.n)%modelKeys != r.k || m.kind != "lookup" && (l.v+m.id)%3 != r.v%3 {
 				continue
 			}
-			if found, matched[r] = true, true; m.kind != "semi" && m.kind != "anti" {
+			found, matched[r] = true, true
+			if m.kind != "semi" && m.kind != "anti" {
 				out.add(pair{l.k, l.v + 2*r.v}, 1)
 			}
 		}

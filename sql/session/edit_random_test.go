@@ -36,7 +36,8 @@ func TestRandomEdits(t *testing.T) {
 				r := newRandomJob(t, rand.New(rand.NewPCG(seed, uint64(i))))
 				for range 5 {
 					outcomes[r.editAndRun()]++
-					if edits++; len(r.content("")) > 0 {
+					edits++
+					if len(r.content("")) > 0 {
 						filled++
 					}
 				}
@@ -156,7 +157,8 @@ func (r *randomJob) editAndRun() string {
 		if outcome == harmless || r.sink("").Len() != written {
 			r.t.Fatalf("%s\nwas rejected, and the sink has %d more changes: %v", &r.history, r.sink("").Len()-written, err)
 		}
-		if outcome = forced; q.IntN(2) == 0 {
+		outcome = forced
+		if q.IntN(2) == 0 {
 			outcome = rejected
 			undo()
 		}
@@ -176,7 +178,8 @@ func (r *randomJob) editAndRun() string {
 	}
 	for m := range wasReset {
 		// An edit that is accepted without the flag must not lose any rows, whatever it recomputes.
-		if m.missed, m.first = nil, 0; outcome == forced {
+		m.missed, m.first = nil, 0
+		if outcome == forced {
 			m.reset(emitted, wasReset, lengths)
 		}
 	}
@@ -210,7 +213,8 @@ func (r *randomJob) verify() {
 	}
 	compare := func(what string, got []string) {
 		slices.Sort(got)
-		if slices.Sort(want); r.keyed {
+		slices.Sort(want)
+		if r.keyed {
 			got, want = slices.Compact(got), slices.Compact(want)
 		}
 		if !slices.Equal(got, want) {

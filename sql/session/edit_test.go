@@ -225,7 +225,8 @@ func TestEdits(t *testing.T) {
 
 				// The new version resumes without the flag, and does not repeat the transition.
 				before, j.parallelism = j.sink("").Len(), 3
-				if j.mustRun(edited, false); j.sink("").Len() != before {
+				j.mustRun(edited, false)
+				if j.sink("").Len() != before {
 					t.Errorf("a restart has written %d more changes", j.sink("").Len()-before)
 				}
 			})
@@ -347,7 +348,8 @@ func TestOldRowsAreDeletedByKey(t *testing.T) {
 				script := insertInto("n bigint, id "+typ+", PRIMARY KEY (id) NOT ENFORCED",
 					fmt.Sprintf("SELECT count(*), %s FROM e GROUP BY 2", key))
 				j.addFirstInput()
-				if j.mustRun(script, false); len(j.content("")) < 2 {
+				j.mustRun(script, false)
+				if len(j.content("")) < 2 {
 					t.Fatalf("the table has only %s", j.values(""))
 				}
 				j.mustRun(script+" HAVING count(*) > 9", false)

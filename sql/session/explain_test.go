@@ -105,7 +105,8 @@ func TestExplainMatchesJobGraph(t *testing.T) {
 		}
 	}
 	slices.Sort(printed)
-	if slices.Sort(built); !slices.Equal(built, printed) || strings.Count(text, "TableScan") != 1 {
+	slices.Sort(built)
+	if !slices.Equal(built, printed) || strings.Count(text, "TableScan") != 1 {
 		t.Errorf("the job graph has %v, and the plan is\n%s", built, text)
 	}
 	for _, want := range []string{"Sink totals key=[person#0]", "UpsertMaterialize", "Sink large", "Reused @1"} {

@@ -62,7 +62,8 @@ func (n *Session) withCatalogOptions(t *parse.CreateTable) (*parse.CreateTable, 
 				Instead("define the table with CREATE TABLE … WITH (path = '…')")
 		}
 		root, parameters, hasParameters := strings.Cut(inherited[at].Value, "?")
-		if inherited[at].Value = strings.TrimRight(root, "/") + "/" + strings.Join(parts, "/"); hasParameters {
+		inherited[at].Value = strings.TrimRight(root, "/") + "/" + strings.Join(parts, "/")
+		if hasParameters {
 			inherited[at].Value += "?" + parameters
 		}
 	}

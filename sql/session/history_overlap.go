@@ -245,7 +245,8 @@ func appendRowKey(key []byte, columns []table.Column, c *table.Chunk, row int) [
 			key = append(key, 0)
 			continue
 		}
-		switch key = append(key, 1); kind.Store() {
+		key = append(key, 1)
+		switch kind.Store() {
 		case table.InBools:
 			if v.Bools[row] {
 				key[len(key)-1] = 2

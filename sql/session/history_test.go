@@ -210,7 +210,8 @@ func TestHistoryOfQuietTopic(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		counted := &summing{goal: n, cancel: cancel}
 		err = s.Run(ctx, q, counted)
-		if cancel(); counted.sum != n {
+		cancel()
+		if counted.sum != n {
 			t.Errorf("with parallelism %d, the windows count %d of %d rows: %v", o.Parallelism, counted.sum, n, err)
 		}
 	}

@@ -130,7 +130,8 @@ func TestHiveLatestPartitionJoin(t *testing.T) {
 	for i := range 6 {
 		j.add("e", `{"k":"a"}`)
 		want = append(want, "12")
-		if j.await(want...); i > 0 {
+		j.await(want...)
+		if i > 0 {
 			continue
 		}
 		files, _ := filepath.Glob(s.Warehouse + "/d/day=12/*/*/part-*")

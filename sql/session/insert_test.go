@@ -50,7 +50,8 @@ func TestInsertGoesOn(t *testing.T) {
 		s.testing.node.Interval = time.Millisecond
 		epochs := 0
 		s.testing.node.Listener.Committed = func(flow.Barrier) {
-			if epochs++; epochs == 2 && run < 5 {
+			epochs++
+			if epochs == 2 && run < 5 {
 				cancel()
 			}
 		}
@@ -58,7 +59,8 @@ func TestInsertGoesOn(t *testing.T) {
 			err = s.Run(ctx, one, nil)
 		}
 		if done = err == nil; !done {
-			if ended++; !errors.Is(err, context.Canceled) {
+			ended++
+			if !errors.Is(err, context.Canceled) {
 				t.Fatal(err)
 			}
 		}

@@ -135,7 +135,8 @@ func (n *Session) jobOptions(name string, at parse.Place) (host.Options, error) 
 		o.Job = host.NewRun("insert")
 		return o, n.requireState()
 	}
-	if o.Job = flow.JobID(name); n.jobs[name] > 0 {
+	o.Job = flow.JobID(name)
+	if n.jobs[name] > 0 {
 		o.Job = flow.JobID(fmt.Sprintf("%s-%d", name, n.jobs[name]+1))
 	}
 	if n.From != "" && n.From == n.restored {

@@ -36,7 +36,8 @@ func TestNestedLakeColumns(t *testing.T) {
 	j.stop()
 	python(t, "testdata/lake_nested.py", "rename", dir)
 	j.start(job, 1)
-	if <-j.ended; !strings.Contains(fmt.Sprint(j.err), `the field "r.n"`) || len(j.rows()) != 1 {
+	<-j.ended
+	if !strings.Contains(fmt.Sprint(j.err), `the field "r.n"`) || len(j.rows()) != 1 {
 		t.Errorf("after a field was renamed, the job has the rows %q and the error %v", j.rows(), j.err)
 	}
 }
@@ -167,11 +168,13 @@ func compareLakeTables(t *testing.T, kind, dir string, c lakeSuite) {
 	verdicts, err := os.ReadFile(results + "/verdicts")
 	counts := map[string]int{}
 	for i, verdict := range strings.Fields(string(verdicts)) {
-		if counts[verdict]++; verdict == "rejected" || verdict == "unchecked" {
+		counts[verdict]++
+		if verdict == "rejected" || verdict == "unchecked" {
 			t.Logf("%s: %s: %v", verdict, tables[i], failures[i])
 		}
 	}
-	if t.Log(counts); err != nil || counts["equal"] < c.floor {
+	t.Log(counts)
+	if err != nil || counts["equal"] < c.floor {
 		t.Errorf("%d tables are equal, want at least %d: %v", counts["equal"], c.floor, err)
 	}
 }

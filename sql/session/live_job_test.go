@@ -183,7 +183,8 @@ func (j *liveJob) changes() (all []string) {
 	for _, m := range j.results.Results() {
 		sign, object := "+", m.Value
 		if !m.Change.There() {
-			if sign = "-"; object == nil {
+			sign = "-"
+			if object == nil {
 				object = m.Key
 			}
 		}

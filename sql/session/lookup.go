@@ -136,7 +136,8 @@ func parseLookupOptions(d *connector.Definition) (_ *lookup.Options, err error) 
 	case mode != "NONE":
 		return nil, invalidOption(lookupCache, "must be NONE, PARTIAL or FULL")
 	}
-	if o.Retries = number(3, lookupRetries); err == nil && ttl != nil {
+	o.Retries = number(3, lookupRetries)
+	if err == nil && ttl != nil {
 		if _, err = d.Need(ttl...); err == nil {
 			o.TTL, err = d.Duration(ttl...)
 		}

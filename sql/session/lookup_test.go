@@ -33,7 +33,8 @@ func checkLookups(t *testing.T, options string, drivers ...connector.Driver) {
 		got, err := ask(t, tables+strings.ReplaceAll(query, "ASOF", "FOR SYSTEM_TIME AS OF proctime()"), s)
 		want, plainErr := ask(t, tables+strings.ReplaceAll(query, "ASOF", ""), s)
 		slices.Sort(got)
-		if slices.Sort(want); err != nil || plainErr != nil || len(want) == 0 || !slices.Equal(got, want) {
+		slices.Sort(want)
+		if err != nil || plainErr != nil || len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("%s with %s: %v, %v\n%s", query, options, err, plainErr, difference(got, want))
 		}
 	}
@@ -71,7 +72,8 @@ func TestLookupTableIsReloaded(t *testing.T) {
 	j.rejects(job(", 'lookup.cache' = 'FULL'"), "periodic-reload.interval", "is missing")
 	j.add("e", `{"k":"a"}`)
 	j.start(job(", 'lookup.max-memory' = '10', "+reloadEvery+"'1 h'"), 1)
-	if <-j.ended; !strings.Contains(fmt.Sprint(j.err), "raise 'lookup.max-memory'") {
+	<-j.ended
+	if !strings.Contains(fmt.Sprint(j.err), "raise 'lookup.max-memory'") {
 		t.Errorf("the error is %v", j.err)
 	}
 }

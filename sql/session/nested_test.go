@@ -118,7 +118,8 @@ func TestExplainNested(t *testing.T) {
 
 func TestHeaderOfTwoRows(t *testing.T) {
 	book, err := os.ReadFile("testdata/two_row_header.xlsx")
-	if t.Chdir(t.TempDir()); err == nil {
+	t.Chdir(t.TempDir())
+	if err == nil {
 		err = os.WriteFile("h.xlsx", book, 0o600)
 	}
 	if err != nil {

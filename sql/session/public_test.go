@@ -37,7 +37,8 @@ func TestPublicNestedParquet(t *testing.T) {
 	python(t, "testdata/nested_parquet.py", "list", files, results)
 	list, err := os.ReadFile(results + "/list")
 	names := strings.Fields(string(list))
-	if t.Log(names); err != nil || len(names) < 10 {
+	t.Log(names)
+	if err != nil || len(names) < 10 {
 		t.Fatalf("there are %d files with nested columns: %v", len(names), err)
 	}
 	for _, name := range names {

@@ -141,7 +141,8 @@ func TestPushdownKeepsResults(t *testing.T) {
 		var want []string
 		for i, from := range []string{"kept", "'" + path + "'", "remote"} {
 			got, err := s.ask(t, "SELECT b FROM "+from+" WHERE "+where)
-			if slices.Sort(got); i == 0 {
+			slices.Sort(got)
+			if i == 0 {
 				want = got
 			}
 			if err != nil || !slices.Equal(got, want) {

@@ -202,7 +202,8 @@ func TestRandomStreams(t *testing.T) {
 				t.Fatalf("seed %d, round %d, parallelism %d: %+v\n%s\n%v %s",
 					seed, round, stream.Parallelism, tables, query, err, difference(got, want))
 			}
-			if compared++; len(want) == 0 {
+			compared++
+			if len(want) == 0 {
 				empty++
 			}
 		}

@@ -41,7 +41,8 @@ func (g *generator) setup() (statements []string) {
 		for id := range g.IntN(30) {
 			row := []string{fmt.Sprint(id)}
 			for _, c := range t.columns[1:] {
-				if row = append(row, g.literal(c.kind)); g.IntN(6) == 0 {
+				row = append(row, g.literal(c.kind))
+				if g.IntN(6) == 0 {
 					row[len(row)-1] = "NULL"
 				}
 			}
@@ -236,12 +237,14 @@ func TestGroupsInMemory(t *testing.T) {
 	disk := Session{Options: Options{Parallelism: 1}}
 	disk.testing.disk, disk.Memory = true, 400_000
 	want, err := ask(t, strings.Replace(query, "sum(n)", "sum(DISTINCT n)", 1), disk)
-	if slices.Sort(want); err != nil || len(want) < 100_000 {
+	slices.Sort(want)
+	if err != nil || len(want) < 100_000 {
 		t.Fatal(len(want), err)
 	}
 	for _, s := range []Session{{Options: Options{Parallelism: 2}}, disk} {
 		got, err := ask(t, query, s)
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%d groups, %d wanted: %v %s", len(got), len(want), err, difference(got, want))
 		}
 	}
@@ -310,7 +313,8 @@ func TestRandom(t *testing.T) {
 				if err != nil {
 					got = []string{err.Error()} // such as a number that is out of range
 				}
-				if slices.Sort(got); i == 0 {
+				slices.Sort(got)
+				if i == 0 {
 					first, firstErr = got, err
 				} else if !slices.Equal(got, first) {
 					t.Fatalf("seed %d, %d: %s;\n%s\nin session %d: %s", seed, n, setup, query, i, difference(got, first))

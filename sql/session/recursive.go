@@ -61,7 +61,8 @@ func (n *Session) Recurse(ctx context.Context, r *bind.Recursion) (logical.Table
 	for range maxIterations + 1 {
 		err := n.evaluate(ctx, plan, to)
 		latest := &exec.Stored{Of: r.Schema, Chunks: rows.chunks[len(all.Chunks):]}
-		if all.Chunks = rows.chunks; err != nil || latest.Rows() == 0 {
+		all.Chunks = rows.chunks
+		if err != nil || latest.Rows() == 0 {
 			return all, cmp.Or(err, ctx.Err())
 		}
 		if plan, err = r.Step(latest); err != nil {

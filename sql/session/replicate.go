@@ -91,7 +91,8 @@ func openEndpoint[T any](n *Session, e parse.Endpoint, role string, opener func(
 			continue
 		}
 		// A database is named in the same way for reading its changes and for writing.
-		if supported = append(supported, d.Name); strings.TrimSuffix(d.Name, "-cdc") == strings.TrimSuffix(name, "-cdc") {
+		supported = append(supported, d.Name)
+		if strings.TrimSuffix(d.Name, "-cdc") == strings.TrimSuffix(name, "-cdc") {
 			return withDefinition(n, t, func(definition *connector.Definition) (T, error) {
 				definition.Option("connector")
 				return opener(d)(definition)

@@ -48,7 +48,8 @@ func TestJoinRules(t *testing.T) {
 		got, err := optimized.ask(t, query)
 		want, plainErr := plain.ask(t, query)
 		slices.Sort(got)
-		if slices.Sort(want); err != nil || plainErr != nil || !slices.Equal(got, want) {
+		slices.Sort(want)
+		if err != nil || plainErr != nil || !slices.Equal(got, want) {
 			t.Fatalf("%s\n%s\n%v, %v: %s", setup, query, err, plainErr, difference(got, want))
 		}
 		withRows += min(len(want), 1)

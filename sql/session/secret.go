@@ -20,7 +20,8 @@ func (n *Session) option(o parse.Option) (value string, err error) {
 		name := named[2 : len(named)-1]
 		if n.Database != nil {
 			value, failed := n.Database.Secret(name)
-			if n.substituted.add(value); failed != nil {
+			n.substituted.add(value)
+			if failed != nil {
 				err = parse.Errorf(o.Place, o.Key, "cannot be read: %v", failed)
 			}
 			return value

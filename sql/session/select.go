@@ -86,7 +86,8 @@ func keepsFileOrder(p *physical.Plan) bool {
 		case *logical.Filter:
 			filtered = true
 		case *logical.Sort:
-			if limited = node.Limit >= 0; len(node.Keys) > 0 {
+			limited = node.Limit >= 0
+			if len(node.Keys) > 0 {
 				return false
 			}
 		case *logical.Project, *logical.ProjectSet, nil:

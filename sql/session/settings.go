@@ -65,7 +65,8 @@ func getInterval(o *Options) string {
 }
 
 func setInterval(o *Options, v string) (err error) {
-	if o.CheckpointInterval = 0; v == "" {
+	o.CheckpointInterval = 0
+	if v == "" {
 		return nil
 	}
 	if strings.Trim(v, "0123456789") == "" {
@@ -100,7 +101,8 @@ func getParallelism(o *Options) string {
 }
 
 func setParallelism(o *Options, v string) (err error) {
-	if o.Parallelism = 0; v == "" {
+	o.Parallelism = 0
+	if v == "" {
 		return nil
 	}
 	if o.Parallelism, err = strconv.Atoi(v); err != nil || o.Parallelism < 1 {

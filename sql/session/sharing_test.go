@@ -63,7 +63,8 @@ func TestSharedResults(t *testing.T) {
 				if streaming && strings.Contains(cte, "p.age > o.id") { // An outer join of streams supports only equalities.
 					continue
 				}
-				if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+				slices.Sort(got)
+				if err != nil || !slices.Equal(got, want) {
 					t.Errorf("%s\nas a stream: %t: %v %s", text, streaming, err, difference(got, want))
 				}
 			}

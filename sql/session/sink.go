@@ -163,13 +163,15 @@ func messageTarget(t *parse.CreateTable, driver *connector.Driver, d *connector.
 		return nil, err
 	}
 	declared := d.Schema
-	if d.Schema.Columns = slices.Clone(columns); strings.Contains(formatName(t)+d.Option("key.format"), "avro") {
+	d.Schema.Columns = slices.Clone(columns)
+	if strings.Contains(formatName(t)+d.Option("key.format"), "avro") {
 		for i, c := range columns { // Nullability changes the encoding, so it must be as for reading.
 			d.Schema.Columns[i].Optional = declared.Columns[declared.Find(c.Name)].Optional
 		}
 	}
 	mapping, err := openFormats(t, driver, d)
-	if d.Schema = declared; err == nil {
+	d.Schema = declared
+	if err == nil {
 		_, err = mapping.NewEncoder()
 	}
 	return exec.Records(sink, func() exec.Recorder[connector.Message] {

@@ -36,7 +36,8 @@ func sortedRows(compare func(a, b shuffledRow) int) []shuffledRow {
 	all := make([]shuffledRow, shuffledRows)
 	for i := range all {
 		n := i + 1
-		if all[i] = (shuffledRow{n, n * 7919 % 1009, fmt.Sprint("a long common prefix ", n*31%977)}); n%100 == 0 {
+		all[i] = (shuffledRow{n, n * 7919 % 1009, fmt.Sprint("a long common prefix ", n*31%977)})
+		if n%100 == 0 {
 			all[i].k = 1009
 		}
 	}

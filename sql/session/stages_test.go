@@ -16,7 +16,8 @@ func (g *generator) joins() string {
 		t := g.table()
 		key := func(of from) string { return of.columns[g.IntN(2)].name }
 		on := key(all[g.IntN(len(all))]) + " = " + key(t)
-		switch f.columns = append(f.columns, t.columns...); g.IntN(8) {
+		f.columns = append(f.columns, t.columns...)
+		switch g.IntN(8) {
 		case 0:
 			on += " AND " + key(all[g.IntN(len(all))]) + " = " + key(t)
 		case 1:
@@ -56,7 +57,8 @@ func TestStages(t *testing.T) {
 			var want []string
 			for i, s := range sessions {
 				got, err := s.ask(t, query)
-				if slices.Sort(got); i == 0 {
+				slices.Sort(got)
+				if i == 0 {
 					want, some = got, some+min(len(got), 1)
 				}
 				if err != nil || !slices.Equal(got, want) {

@@ -122,7 +122,8 @@ func TestStateStaysFlat(t *testing.T) {
 			}
 		}
 	}
-	if maps.DeleteFunc(early, func(_ string, size int64) bool { return size == 0 }); len(early) < 10 {
+	maps.DeleteFunc(early, func(_ string, size int64) bool { return size == 0 })
+	if len(early) < 10 {
 		t.Errorf("the state of too few operators was measured: %v", early)
 	}
 }

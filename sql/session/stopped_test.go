@@ -49,7 +49,8 @@ func stop(t *testing.T, text string, drivers []connector.Driver, state host.Stat
 	var e *node.Embedded
 	epochs := 0
 	o.Listener.Committed = func(flow.Barrier) {
-		if epochs++; at != nil && epochs == 5 {
+		epochs++
+		if at != nil && epochs == 5 {
 			e.Stop()
 			at()
 		}

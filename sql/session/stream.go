@@ -261,7 +261,8 @@ func (c changelogOutput) Begin(columns []table.Column) error {
 func (c changelogOutput) Rows(rows *table.Chunk) error {
 	signs := table.NewVector(table.InTexts, rows.Rows)
 	for i := range signs.Texts {
-		if signs.Texts[i] = "+"; rows.Back(i) {
+		signs.Texts[i] = "+"
+		if rows.Back(i) {
 			signs.Texts[i] = "-"
 		}
 	}

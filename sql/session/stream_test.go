@@ -169,7 +169,8 @@ type pacedReader struct {
 }
 
 func (r *pacedReader) Read(into *operator.Records[connector.Message], limit int) (operator.Status, error) {
-	if r.reads++; r.reads > 5 && resting.Load() {
+	r.reads++
+	if r.reads > 5 && resting.Load() {
 		return operator.WaitUntil(r.now() + 500), nil
 	}
 	if r.reads%2 == 0 && slow.Load() {
@@ -256,7 +257,8 @@ func TestStreamGoesOn(t *testing.T) {
 				epochs := 0
 				resting.Store(run < 3)
 				s.testing.node.Listener.Committed = func(flow.Barrier) {
-					if epochs++; epochs == 1+run%2 && run < 3 {
+					epochs++
+					if epochs == 1+run%2 && run < 3 {
 						cancel()
 					}
 				}
@@ -264,7 +266,8 @@ func TestStreamGoesOn(t *testing.T) {
 					err = s.Run(ctx, one, nil)
 				}
 				if done = err == nil; !done {
-					if ended++; !errors.Is(err, context.Canceled) {
+					ended++
+					if !errors.Is(err, context.Canceled) {
 						t.Fatal(err)
 					}
 				}

@@ -31,7 +31,8 @@ func (n *Session) DeclaredFiles(ctx context.Context, t *parse.Table, columns []t
 	if err != nil {
 		return nil, atOption(&parse.CreateTable{Place: t.Place, Options: t.Options}, err)
 	}
-	if files.Table = files.As(known); n.testing.endless {
+	files.Table = files.As(known)
+	if n.testing.endless {
 		return unbounded(files.Table), nil
 	}
 	return files, nil
@@ -68,7 +69,8 @@ func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []tabl
 	if err == nil && t.Of == nil && !t.Declared && !n.legacy { // A table with a name may be written too.
 		err = file.CheckReading(d)
 	}
-	if files.badRecordHandling = bad; err == nil {
+	files.badRecordHandling = bad
+	if err == nil {
 		files.Table, err = file.OpenDefined(ctx, d)
 	}
 	if err != nil {

@@ -31,14 +31,16 @@ func TestTemporal(t *testing.T) {
 		"SELECT window_end, sum(rate) FROM TABLE(TUMBLE(TABLE (SELECT o.at, r.rate FROM {orders} o {rates}), DESCRIPTOR(at), INTERVAL '1' MINUTE)) GROUP BY window_end",
 	} {
 		want, err := ask(t, strings.NewReplacer("{orders}", "("+someOrders+")", "{rates}", ratesUntil).Replace(query), Session{})
-		if slices.Sort(want); err != nil || len(want) < 20 {
+		slices.Sort(want)
+		if err != nil || len(want) < 20 {
 			t.Fatalf("%s\n%d rows, %v", query, len(want), err)
 		}
 		for i := range 4 {
 			s := Session{Options: Options{Parallelism: 1 + i%2, Drivers: []connector.Driver{ordersFrom, ratesFrom}}}
 			s.testing.live = i < 2
 			got, err := ask(t, orders+rates+strings.NewReplacer("{orders}", "orders", "{rates}", asOf).Replace(query), s)
-			if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+			slices.Sort(got)
+			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s\nin run %d: %v %s", query, i, err, difference(got, want))
 			}
 		}

@@ -237,7 +237,8 @@ func TestTimestampDiffFilter(t *testing.T) {
 		query := events + "; SELECT i FROM e WHERE timestampdiff(DAY, now(), at) " + condition
 		got, err := addedLive(t, query, s)
 		want, batchErr := ask(t, query, s)
-		if slices.Sort(want); err != nil || batchErr != nil || len(want) == 0 || !slices.Equal(got, want) {
+		slices.Sort(want)
+		if err != nil || batchErr != nil || len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("%s: the rows are %q, %v; want %q, %v", condition, got, err, want, batchErr)
 		}
 	}

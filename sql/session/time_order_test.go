@@ -92,7 +92,8 @@ func TestTimeOrderEqualsBatch(t *testing.T) {
 		s := Session{Options: Options{Parallelism: 1 + i%3, Drivers: []connector.Driver{d}}}
 		s.testing.node.BatchSize, s.testing.compiled, s.testing.plain = 8, roundTrip, i%5 == 4
 		got, err := addedLive(t, stream+query, s)
-		if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+		slices.Sort(want)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("seed %d: %s\n%v %s", seed, query, err, difference(got, want))
 		}
 	}
@@ -107,7 +108,8 @@ func TestLongPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := addedLive(t, strings.Replace(stream, "SECOND", "DAY", 1)+query, Session{Options: Options{Drivers: []connector.Driver{d}}})
-	if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+	slices.Sort(want)
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v %s", err, difference(got, want))
 	}
 }
@@ -132,7 +134,8 @@ func TestTimeOrderResumes(t *testing.T) {
 			j.start(text, 3)
 			j.add("e", timedRow("a", 100, 8), timedRow("a", 4, 9), timedRow("a", 6, 20))
 			j.until(c.then, func() bool { return strings.Join(j.changes(), " ") == c.first+c.then })
-			if j.stop(); !strings.Contains(strings.Join(j.notes, "\n"), "1 late row") {
+			j.stop()
+			if !strings.Contains(strings.Join(j.notes, "\n"), "1 late row") {
 				t.Errorf("the notes are %q, want one about the late row", j.notes)
 			}
 		})

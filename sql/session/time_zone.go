@@ -11,7 +11,8 @@ import (
 )
 
 func setTimeZone(o *Options, name string) error {
-	if o.timeZone = ""; name == "" || strings.EqualFold(name, "UTC") {
+	o.timeZone = ""
+	if name == "" || strings.EqualFold(name, "UTC") {
 		return nil
 	}
 	if function.IsOffset(name) && o.Database == nil { // PostgreSQL and Flink give the sign opposite meanings.

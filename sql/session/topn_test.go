@@ -39,7 +39,8 @@ func TestTopNOverAggregates(t *testing.T) {
 		{ranked("rank()", "PARTITION BY s ORDER BY n DESC"), false},
 	} {
 		want, err := ask(t, "CREATE VIEW t AS "+rows+"; "+c.query, Session{})
-		if slices.Sort(want); err != nil || len(want) < 4 {
+		slices.Sort(want)
+		if err != nil || len(want) < 4 {
 			t.Fatalf("%s\nover a table: %d rows, %v", c.query, len(want), err)
 		}
 		s := Session{Options: Options{Drivers: []connector.Driver{d}, Parallelism: 2}}

@@ -39,12 +39,14 @@ func TestUpsertsWithoutMaterializer(t *testing.T) {
 		}
 		slow.Store(true)
 		err := run(t.Context(), t, insert, s)
-		if slow.Store(false); err != nil {
+		slow.Store(false)
+		if err != nil {
 			t.Fatal(err)
 		}
 		latest, deletions := map[string]string{}, 0
 		for _, m := range written.Results() {
-			if latest[string(m.Key)] = string(m.Value); m.Value == nil {
+			latest[string(m.Key)] = string(m.Value)
+			if m.Value == nil {
 				delete(latest, string(m.Key))
 				deletions++
 			}

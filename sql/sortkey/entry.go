@@ -11,7 +11,8 @@ const longSortKey = 0xff
 //
 // The length is one byte, or, from 255 on, four little-endian bytes and 0xff.
 func FinishEntry(b []byte, keyLength int, row string) []byte {
-	if b = append(b, row...); keyLength < longSortKey {
+	b = append(b, row...)
+	if keyLength < longSortKey {
 		return append(b, byte(keyLength))
 	}
 	return append(binary.LittleEndian.AppendUint32(b, uint32(keyLength)), longSortKey)

@@ -65,7 +65,8 @@ func (c *Column) Append(dst []byte, v *table.Vector, row int) []byte {
 	case table.InIntervals:
 		dst = appendInteger(dst, v.Intervals[row].Order())
 	case table.InBools:
-		if dst = append(dst, 1); v.Bools[row] {
+		dst = append(dst, 1)
+		if v.Bools[row] {
 			dst[start] = 2
 		}
 	case table.InTexts:
@@ -141,7 +142,8 @@ func digits(u uint64) int {
 
 func appendDecimal(dst []byte, v table.Number) []byte {
 	sign := v.Sign()
-	if dst = append(dst, byte(2+sign)); sign == 0 {
+	dst = append(dst, byte(2+sign))
+	if sign == 0 {
 		return dst
 	}
 	if sign < 0 {

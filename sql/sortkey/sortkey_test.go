@@ -87,7 +87,8 @@ func compare(t *testing.T, c Column, a *table.Vector, i int, b *table.Vector, j 
 	case table.InIntervals:
 		order = cmp.Compare(a.Intervals[i].Order(), b.Intervals[j].Order())
 	case table.InTexts:
-		if order = strings.Compare(a.Texts[i], b.Texts[j]); c.Type.Kind == table.Array {
+		order = strings.Compare(a.Texts[i], b.Texts[j])
+		if c.Type.Kind == table.Array {
 			element := Column{Type: *c.Type.Element}
 			order = slices.CompareFunc(parseArray(t, element.Type, a.Texts[i]), parseArray(t, element.Type, b.Texts[j]),
 				func(x, y table.Vector) int { return compare(t, element, &x, 0, &y, 0) })

@@ -124,7 +124,8 @@ func (l *Layout) decodePage(page string) (json.RawMessage, error) {
 	rows, total := []counted{}, int64(0)
 	var errs []error
 	leaf := ordered.ReadPage([]byte(page), func(value string, count int64, leaf bool) {
-		if total += count; leaf {
+		total += count
+		if leaf {
 			row, err := l.decodeRow(l.unwrap(value))
 			rows, errs = append(rows, counted{row, max(count, -count)}), append(errs, err) // Joins mark matched rows by the sign.
 		}

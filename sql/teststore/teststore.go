@@ -39,7 +39,8 @@ func New(t testing.TB, budget int64) *Job {
 		j.check(err)
 	}
 	t.Cleanup(func() {
-		if j.close(); j.env != nil {
+		j.close()
+		if j.env != nil {
 			j.check(j.env.Close())
 		}
 	})
@@ -102,7 +103,8 @@ func (j *Job) Restore(checkpoint []state.Saved, parallelism int) {
 			s, err = j.env.Open(lsm.Options{Dir: "state", FS: vfs.NewMem(), MaxParallelism: MaxParallelism, KeyGroups: groups})
 			j.check(err)
 		}
-		if j.Stores = append(j.Stores, s); checkpoint != nil {
+		j.Stores = append(j.Stores, s)
+		if checkpoint != nil {
 			j.check(s.Restore(j.t.Context(), checkpoint))
 		}
 	}

@@ -74,7 +74,8 @@ func benchUpdates(b *testing.B, keys uint64, memory int64, epoch int) {
 			default:
 			}
 		}
-		if since += 1024; since >= epoch {
+		since += 1024
+		if since >= epoch {
 			for snap != nil && len(written) == 0 {
 				if s.Step() {
 					continue

@@ -76,7 +76,8 @@ func TestLongLife(t *testing.T) {
 				t.Errorf("%d tasks: %d tables were written", tasks, copied)
 			}
 			counters(t, part).Each(func(_ flow.Hash, k uint64, _ struct{}, v *int64) bool {
-				if n++; *v != 440 {
+				n++
+				if *v != 440 {
 					t.Errorf("%d tasks: counter %d is %d, not 440", tasks, k, *v)
 				}
 				return true

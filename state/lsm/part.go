@@ -141,7 +141,8 @@ func appendPrefix(dst []byte, g flow.KeyGroup, id uint16) []byte {
 func appendEnd(dst, b []byte) []byte {
 	dst = append(dst[:0], b...)
 	for i := len(dst) - 1; i >= 0; i-- {
-		if dst[i]++; dst[i] != 0 {
+		dst[i]++
+		if dst[i] != 0 {
 			return dst[:i+1]
 		}
 	}

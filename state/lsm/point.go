@@ -96,7 +96,8 @@ func (r *pointReader) refresh() {
 		}
 		for _, info := range infos {
 			t := previous[info.FileNum]
-			if delete(previous, info.FileNum); t == nil {
+			delete(previous, info.FileNum)
+			if t == nil {
 				t = &pointTable{info: info}
 			}
 			r.tables, r.size = append(r.tables, t), r.size+info.Size

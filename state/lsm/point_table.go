@@ -113,7 +113,8 @@ func (t *pointTable) iterator(state uint16) (_ *pointIterator, err error) {
 		}
 	}
 	it := &t.iters[t.oldest]
-	if it.state, t.oldest = state, (t.oldest+1)%pointIterators; it.Iterator == nil {
+	it.state, t.oldest = state, (t.oldest+1)%pointIterators
+	if it.Iterator == nil {
 		it.Iterator, err = t.reader.NewPointIter(context.Background(), sstable.IterOptions{
 			FilterBlockSizeLimit: sstable.NeverUseFilterBlock,
 			Env:                  sstable.ReadEnv{Block: block.ReadEnv{BufferPool: &t.buffers}},

@@ -143,10 +143,12 @@ func TestPointReaderDefersToPebble(t *testing.T) {
 			if left := s.compare(keys); left != 0 || s.points.bytes == 0 {
 				t.Fatalf("before: %d lookups were left to Pebble, and the open tables have %d bytes", left, s.points.bytes)
 			}
-			if cause(s); s.compare(keys) == 0 {
+			cause(s)
+			if s.compare(keys) == 0 {
 				t.Error("no lookup was left to Pebble")
 			}
-			if s.points.close(); s.points.bytes != 0 || s.env.pointFiles.Load() != 0 {
+			s.points.close()
+			if s.points.bytes != 0 || s.env.pointFiles.Load() != 0 {
 				t.Errorf("%d bytes and %d files remain after closing", s.points.bytes, s.env.pointFiles.Load())
 			}
 		})
@@ -162,7 +164,8 @@ func TestPointReaderReleasesFiles(t *testing.T) {
 	s.compare(1000)
 	before := s.env.pointFiles.Load()
 	s.compactRange([]byte{0}, []byte{0xff})
-	if s.Step(); before != 3 || s.env.pointFiles.Load() != 0 {
+	s.Step()
+	if before != 3 || s.env.pointFiles.Load() != 0 {
 		t.Errorf("%d files were open before the compaction and %d after it, want 3 and 0", before, s.env.pointFiles.Load())
 	}
 }
@@ -210,7 +213,8 @@ func TestLookupsInAnyOrder(t *testing.T) {
 	for _, excised := range []flow.KeyGroup{40, 0, 120} {
 		d, group, row := &disk{s: s.Store}, uint64(0), uint64(0)
 		for range 40_000 {
-			if row += []uint64{0, 1, 1, 2, 7, 50, 300}[r.IntN(7)]; row > keys/128+10 {
+			row += []uint64{0, 1, 1, 2, 7, 50, 300}[r.IntN(7)]
+			if row > keys/128+10 {
 				group, row = (group+[]uint64{0, 1, 1, 30}[r.IntN(4)])%128, 0
 			}
 			key := pointKey(row*128 + group)

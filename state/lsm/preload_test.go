@@ -83,7 +83,8 @@ func TestPreload(t *testing.T) {
 			k := random.Uint64N(2 * keys)
 			p.check(k, want[k])
 			want[k] = []string{"", "updated"}[i%2]
-			if p.set(k, want[k]); i%500 == 499 {
+			p.set(k, want[k])
+			if i%500 == 499 {
 				p.save()
 			}
 			p.store.Step()

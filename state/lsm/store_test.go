@@ -108,7 +108,8 @@ func TestUnchanged(t *testing.T) {
 		}, true},
 	} {
 		snapshot(state.FormLSM)
-		if c.do(); err != nil || s.Unchanged() == c.change {
+		c.do()
+		if err != nil || s.Unchanged() == c.change {
 			t.Errorf("after %s, Unchanged is %t; error: %v", c.name, s.Unchanged(), err)
 		}
 	}
@@ -176,7 +177,8 @@ func TestFlushOnlyWithoutRoom(t *testing.T) {
 		}
 		flushed := false
 		for k := range keys {
-			if sums.Put(hash(k), k, struct{}{}, 1); k%1024 == 0 {
+			sums.Put(hash(k), k, struct{}{}, 1)
+			if k%1024 == 0 {
 				s.Step()
 				flushed = flushed || len(s.jobs) > 0
 			}

@@ -45,7 +45,8 @@ func TestFloatsAsTheyCame(t *testing.T) {
 	if v, ok := mortal.Get(); !ok || v != "v" {
 		t.Errorf("%q, %v", v, ok)
 	}
-	if now = 2_000_000; !gone(mortal) {
+	now = 2_000_000
+	if !gone(mortal) {
 		t.Error("nobody knows that it may live for longer")
 	}
 }

@@ -110,7 +110,8 @@ func testUnclaimed(t *testing.T, open Open) {
 	}
 	renamed := desc("times")
 	renamed.Former = "timers"
-	if tm = must(state.NewTimers[string, struct{}](s, renamed)); len(s.Unclaimed()) != 2 {
+	tm = must(state.NewTimers[string, struct{}](s, renamed))
+	if len(s.Unclaimed()) != 2 {
 		t.Errorf("%d timers, unclaimed: %v", tm.Len(), s.Unclaimed())
 	}
 	for _, d := range s.Unclaimed() {

@@ -71,7 +71,8 @@ func (s *untypedSubject[K, N]) call(t *rapid.T) {
 		look("Find", (*int64)(s.c.Find(h, k, n)))
 	case "held":
 		p := (*int64)(s.c.Held(h, k, n))
-		if look("Held", p); had {
+		look("Held", p)
+		if had {
 			s.set(t, e, p, false)
 		}
 	case "delete":

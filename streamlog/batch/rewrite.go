@@ -43,7 +43,8 @@ func (w *Rewriter) Filter(b Batch, keep func([]Record) uint64) (_ Batch, maxTime
 		bits := keep(w.group)
 		for i := range w.group {
 			from := rest.data
-			if rest.take(rest.varint()); bits&(1<<i) != 0 {
+			rest.take(rest.varint())
+			if bits&(1<<i) != 0 {
 				w.kept, count, maxTimestamp = append(w.kept, from[:len(from)-len(rest.data)]...), count+1, max(maxTimestamp, w.group[i].Timestamp)
 			}
 		}
@@ -54,7 +55,8 @@ func (w *Rewriter) Filter(b Batch, keep func([]Record) uint64) (_ Batch, maxTime
 			filterGroup()
 		}
 	})
-	if filterGroup(); err != nil || count == 0 {
+	filterGroup()
+	if err != nil || count == 0 {
 		return nil, 0, err
 	} else if count == b.Count() {
 		return b, maxTimestamp, nil

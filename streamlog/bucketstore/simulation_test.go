@@ -37,7 +37,8 @@ func (b *faultyBucket) request(execute func() error) error {
 		return errors.New("timeout")
 	}
 	delay := func() {
-		if b.Sleep(b.UpTo(100 * time.Millisecond)); b.Chance(20) {
+		b.Sleep(b.UpTo(100 * time.Millisecond))
+		if b.Chance(20) {
 			b.Sleep(b.UpTo(20 * time.Second))
 		}
 	}

@@ -138,7 +138,8 @@ func (o *output) Rows(c *table.Chunk) error {
 	for row := range c.Rows {
 		var cells []string
 		for i, column := range o.columns {
-			if cells = append(cells, "-"); !c.Columns[i].Null(row) {
+			cells = append(cells, "-")
+			if !c.Columns[i].Null(row) {
 				cells[i] = c.Columns[i].Text(column.Type, row)
 			}
 		}
@@ -317,19 +318,22 @@ func TestTableByKey(t *testing.T) {
 		for i := range 1 + random.IntN(max(100-20*round, 6)) {
 			k := random.IntN(80)
 			key, value := fmt.Sprint(k), ""
-			if delete(model, key); random.IntN(4) > 0 {
+			delete(model, key)
+			if random.IntN(4) > 0 {
 				model[key], value = 1000*round+i, v+long(1000*round+i)
 			}
 			r.write(int32(k%2), key, value)
 		}
-		if r.must(r.round()); random.IntN(5) == 0 {
+		r.must(r.round())
+		if random.IntN(5) == 0 {
 			r.x.close()
 		}
 		var want []string
 		for key, n := range model {
 			want = append(want, fmt.Sprintf("%s|%d", key, n))
 		}
-		if slices.Sort(want); round%6 == 5 {
+		slices.Sort(want)
+		if round%6 == 5 {
 			r.expect("SELECT convert_from(_key, 'UTF8'), n FROM lake", strings.Join(want, " "))
 		}
 	}

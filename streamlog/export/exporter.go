@@ -136,7 +136,8 @@ func (e *Exporter) follow(ctx context.Context, st streamlog.Stream) {
 			continue
 		}
 		e.failures.Delete(st.ID)
-		if retryDelay = 0; !more {
+		retryDelay = 0
+		if !more {
 			wait(ctx, watcher.Changed())
 			wait(ctx, time.After(interval-time.Since(began)))
 		}

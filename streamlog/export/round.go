@@ -140,7 +140,8 @@ func (x *export) read(in *records) error {
 		case from > stable.End:
 			return diverged("the table has %s up to offset %d, but the stream ends at offset %d", p, from, stable.End)
 		}
-		if in.next[p.Index] = from; from < stable.End && in.bytes < roundBytes {
+		in.next[p.Index] = from
+		if from < stable.End && in.bytes < roundBytes {
 			if err := in.readPartition(x.log, p, stable.End); err != nil {
 				return err
 			}
@@ -169,7 +170,8 @@ func (in *records) readPartition(log *streamlog.Log, p streamlog.Partition, end 
 		in.add(p, &r)
 		return true
 	})
-	if in.next[p.Index] = next; stopped >= 0 {
+	in.next[p.Index] = next
+	if stopped >= 0 {
 		in.next[p.Index] = stopped
 	}
 	return err

@@ -88,7 +88,8 @@ func (x *export) headerOf(value []byte) []byte {
 // Protobuf messages they have.
 func (x *export) evolveFor(ctx context.Context, latest int) (err error) {
 	typ, ok := x.registry.TypeOf(latest)
-	if x.latestColumns = nil; !ok {
+	x.latestColumns = nil
+	if !ok {
 		return nil
 	}
 	if x.latestColumns, err = x.describe(ctx, typ, latest, nil); err != nil {
@@ -221,7 +222,8 @@ func (x *export) layout() format.Layout {
 // describe returns the columns of a schema. header may be nil.
 func (x *export) describe(ctx context.Context, typ sr.SchemaType, id int, header []byte) ([]table.Column, error) {
 	l, options := x.layout(), map[string]string{"format": formatOf(typ), formatOf(typ) + ".schema-id": strconv.Itoa(id)}
-	if l.Sample = header; header == nil && typ == sr.TypeProtobuf {
+	l.Sample = header
+	if header == nil && typ == sr.TypeProtobuf {
 		options[formatOf(typ)+".message"] = "*"
 	}
 	mapping, err := format.Open(connector.Define(x.stream.Name, table.Schema{}, options), l)
@@ -234,7 +236,8 @@ func (x *export) describe(ctx context.Context, typ sr.SchemaType, id int, header
 	}
 	columns = slices.Clone(columns)
 	for i, c := range columns {
-		if columns[i].Optional = true; (&table.Schema{Columns: undecodedColumns}).Find(c.Name) >= 0 {
+		columns[i].Optional = true
+		if (&table.Schema{Columns: undecodedColumns}).Find(c.Name) >= 0 {
 			return nil, fmt.Errorf("its schema %d has the field %q, whose name is reserved", id, c.Name)
 		}
 	}

@@ -147,7 +147,8 @@ func (c *Coordinator) Reconcile(now time.Time, catalog *streamlog.Catalog, h Hea
 	default:
 		g.update(m, &h, compiled)
 	}
-	if c.settleAssigned(h.Group, g); h.Epoch >= 0 {
+	c.settleAssigned(h.Group, g)
+	if h.Epoch >= 0 {
 		reply = g.advance(m, &h, now)
 	} else {
 		reply = HeartbeatReply{Member: h.Member, Epoch: h.Epoch}
@@ -221,7 +222,8 @@ func (g *assignedGroup) join(h *Heartbeat) (*assignedMember, error) {
 func (g *assignedGroup) detach(m *assignedMember) {
 	g.release(m.assigned)
 	g.release(m.revoking)
-	if delete(g.members, m.Member); g.typ == Consumer {
+	delete(g.members, m.Member)
+	if g.typ == Consumer {
 		g.departed, m.digest = append(g.departed, m.Member), [sha256.Size]byte{}
 	}
 }
@@ -284,17 +286,20 @@ func (c *Coordinator) settleAssigned(name string, g *assignedGroup) {
 	for _, member := range g.departed {
 		c.changes[consumerKeyOf(name, member)] = nil
 	}
-	if g.departed = nil; !g.changed {
+	g.departed = nil
+	if !g.changed {
 		return
 	}
-	if g.changed, g.epoch = false, g.epoch+1; g.typ == Consumer {
+	g.changed, g.epoch = false, g.epoch+1
+	if g.typ == Consumer {
 		assignors[g.assignor()](g.sortedMembers())
 	}
 	c.bytes, g.bytes = c.bytes-g.bytes, 0
 	for _, m := range g.members {
 		g.bytes += m.size()
 	}
-	if c.assigned[name], c.bytes = g, c.bytes+g.bytes; len(g.members) == 0 {
+	c.assigned[name], c.bytes = g, c.bytes+g.bytes
+	if len(g.members) == 0 {
 		delete(c.assigned, name)
 	}
 }

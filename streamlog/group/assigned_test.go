@@ -40,10 +40,12 @@ func (m *heartbeater) beat(c *Coordinator, catalog *streamlog.Catalog, lost bool
 		h.Pattern = nil
 	}
 	reply, err := c.Reconcile(time.Unix(1, 0), catalog, h)
-	if m.unsure = lost || err != nil; err != nil {
+	m.unsure = lost || err != nil
+	if err != nil {
 		m.Epoch, m.Owned, m.received = JoinEpoch, Assignment{}, Assignment{}
 	} else if !lost {
-		if m.Epoch = reply.Epoch; reply.Assignment != nil {
+		m.Epoch = reply.Epoch
+		if reply.Assignment != nil {
 			m.received = reply.Assignment
 		}
 	}
@@ -68,7 +70,8 @@ func TestConsumerGroup(t *testing.T) {
 			consumed := partitionSet{}
 			for _, m := range members {
 				twice, once := consumed.count(m.Owned)
-				if all = append(all, once); twice > 0 {
+				all = append(all, once)
+				if twice > 0 {
 					t.Fatalf("%s consumes a partition of another member", m.Member)
 				}
 				for topic, indexes := range m.Owned {
@@ -109,7 +112,8 @@ func TestConsumerGroup(t *testing.T) {
 		if all[0]+all[1]+all[2] != int(sizes[0]+sizes[1]) || slices.Max(all)-slices.Min(all) > spread || c.Describe("g").State != string(Stable) {
 			t.Fatalf("the members have %v partitions of %v", all, sizes)
 		}
-		if c.Expire(time.Unix(1e6, 0)); c.bytes != 0 || c.HasMembers("g") {
+		c.Expire(time.Unix(1e6, 0))
+		if c.bytes != 0 || c.HasMembers("g") {
 			t.Fatalf("%d bytes remain", c.bytes)
 		}
 	})
@@ -125,19 +129,22 @@ func TestRevocationAndStaticMembers(t *testing.T) {
 		t.Error("a commit from before a revocation must be rejected, and a later one accepted")
 	}
 	successor := newHeartbeater("c", "uniform")
-	if successor.Instance = b.Instance; !errors.Is(successor.beat(c, catalog, false), kerr.UnreleasedInstanceID) {
+	successor.Instance = b.Instance
+	if !errors.Is(successor.beat(c, catalog, false), kerr.UnreleasedInstanceID) {
 		t.Error("an instance has joined twice")
 	}
 	epoch := a.Epoch
 	b.Epoch = staticLeaveEpoch
 	err := b.beat(c, catalog, false)
-	if converge(c, catalog, a, successor); err != nil || a.Epoch != epoch || fmt.Sprint(successor.Owned) != fmt.Sprint(b.Owned) {
+	converge(c, catalog, a, successor)
+	if err != nil || a.Epoch != epoch || fmt.Sprint(successor.Owned) != fmt.Sprint(b.Owned) {
 		t.Errorf("the restart of a static member has caused a rebalance: %v", err)
 	}
 	a.Pattern, a.unsure = new("none"), true
 	err = a.beat(c, catalog, false)
 	c.Expire(c.Wake())
-	if converge(c, catalog, successor); err != nil || len(successor.Owned[[16]byte{}]) != 4 {
+	converge(c, catalog, successor)
+	if err != nil || len(successor.Owned[[16]byte{}]) != 4 {
 		t.Errorf("a member that does not revoke has kept its partitions: %v", err)
 	}
 }

@@ -126,7 +126,8 @@ func (c *Coordinator) Heartbeat(now time.Time, name string, id Identity, generat
 	if code != 0 {
 		return code
 	}
-	if m.seen = now; g.state == Preparing {
+	m.seen = now
+	if g.state == Preparing {
 		return kerr.RebalanceInProgress.Code
 	}
 	return 0
@@ -165,7 +166,8 @@ func (c *Coordinator) MayCommit(now time.Time, name string, id Identity, generat
 	if code != 0 {
 		return code
 	}
-	if m.seen = now; g.state == Completing {
+	m.seen = now
+	if g.state == Completing {
 		return kerr.RebalanceInProgress.Code
 	}
 	return 0

@@ -15,7 +15,8 @@ func (c *Coordinator) Type(name string) Type {
 // DescribeAssigned describes a consumer group or a share group. Any other group is empty.
 func (c *Coordinator) DescribeAssigned(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 	out, g := kmsg.NewConsumerGroupDescribeResponseGroup(), c.assigned[name]
-	if out.Group, out.State = name, string(Empty); g == nil {
+	out.Group, out.State = name, string(Empty)
+	if g == nil {
 		return out
 	}
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = string(Stable), g.epoch, g.epoch, g.assignor()

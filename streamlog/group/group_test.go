@@ -146,7 +146,8 @@ func TestRandomClients(t *testing.T) {
 				t.Fatalf("seed %d: %d requests are waiting in %+v after\n%s", seed, s.waiting, d, &s.out)
 			}
 		}
-		if s.run("wait 2m"); s.waiting != 0 || s.bytes != 0 || len(s.Names()) != 0 || !s.Wake().IsZero() {
+		s.run("wait 2m")
+		if s.waiting != 0 || s.bytes != 0 || len(s.Names()) != 0 || !s.Wake().IsZero() {
 			t.Fatalf("seed %d: %d requests and %d bytes remain after\n%s", seed, s.waiting, s.bytes, &s.out)
 		}
 	}

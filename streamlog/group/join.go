@@ -139,7 +139,8 @@ func (g *group) replace(old, m *member, version int16, now time.Time) *kmsg.Join
 		return nil
 	}
 	resp := g.joined(m)
-	if resp.SkipAssignment = at == 0; at == 0 && version < 9 {
+	resp.SkipAssignment = at == 0
+	if at == 0 && version < 9 {
 		resp.LeaderID, resp.Members = old.Member, nil // an older client assigns partitions whenever it is the leader
 	}
 	return resp
@@ -150,7 +151,8 @@ func (g *group) completeJoin(now time.Time) {
 	if g.state != Preparing || slices.ContainsFunc(g.members, func(m *member) bool { return m.joining == nil }) {
 		return
 	}
-	if g.generation++; len(g.members) == 0 {
+	g.generation++
+	if len(g.members) == 0 {
 		g.state = Empty
 		return
 	}

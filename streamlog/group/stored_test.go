@@ -62,7 +62,8 @@ func TestStoredClassicGroup(t *testing.T) {
 		t.Errorf("the successor of a static member has %q, and its predecessor gets %v", got, kerr.ErrorForCode(code))
 	}
 	join(new("other"))
-	if r.restart(); len(r.values) > 0 {
+	r.restart()
+	if len(r.values) > 0 {
 		t.Errorf("a rebalancing group is stored: %q", r.values)
 	}
 }
@@ -74,7 +75,8 @@ func TestStoredConsumerGroup(t *testing.T) {
 		r.restart()
 		reply, err := r.Reconcile(r.now, r.catalog, Heartbeat{Type: Consumer, Group: "g", Identity: Identity{Member: member}, Epoch: last[member].Epoch,
 			SessionTimeout: time.Minute, RebalanceTimeout: time.Hour, Pattern: new("t"), Owned: owned})
-		if last[member] = reply; err != nil {
+		last[member] = reply
+		if err != nil {
 			t.Fatal(err)
 		}
 		return reply.Assignment[topic]
@@ -88,11 +90,13 @@ func TestStoredConsumerGroup(t *testing.T) {
 	if got := heartbeat("b", nil); len(got) != 1 || got[0] == kept[0] {
 		t.Fatalf("a has %v, and b has %v", kept, got)
 	}
-	if heartbeat("b", last["b"].Assignment); r.MayCommit(r.now, "g", Identity{Member: "a"}, last["a"].Epoch) != 0 {
+	heartbeat("b", last["b"].Assignment)
+	if r.MayCommit(r.now, "g", Identity{Member: "a"}, last["a"].Epoch) != 0 {
 		t.Error("a may not commit after a restart")
 	}
 	r.Expire(r.Wake())
-	if r.restart(); len(r.values) > 0 {
+	r.restart()
+	if len(r.values) > 0 {
 		t.Errorf("expired members are stored: %q", r.values)
 	}
 	if _, err := r.Reconcile(r.now, r.catalog, Heartbeat{Type: Consumer, Group: "g", Identity: Identity{Member: "a"}, Epoch: 1}); !errors.Is(err, kerr.UnknownMemberID) {

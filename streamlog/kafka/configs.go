@@ -191,7 +191,8 @@ func editList(list string, op kmsg.IncrementalAlterConfigOp, items string) strin
 		set[strings.TrimSpace(item)] = true
 	}
 	for item := range strings.SplitSeq(items, ",") {
-		if item = strings.TrimSpace(item); op == kmsg.IncrementalAlterConfigOpSubtract {
+		item = strings.TrimSpace(item)
+		if op == kmsg.IncrementalAlterConfigOpSubtract {
 			delete(set, item)
 		} else if len(set) < 3 { // A third item is invalid, whichever it is.
 			set[item] = true

@@ -239,7 +239,8 @@ func (r *request) serveListing(api *api) error {
 	out := r.encode(nil, api.handle(r))
 	memory, err := r.responses.reserve(r.ctx, cap(out))
 	defer memory.release()
-	if <-r.listings; err == nil {
+	<-r.listings
+	if err == nil {
 		r.write(out, r.memory, memory)
 	}
 	return err

@@ -16,7 +16,8 @@ import (
 
 // groupType returns the type of a group. One that has only committed offsets counts as classic.
 func (s *Server) groupType(name string) (typ group.Type) {
-	if s.groups.with(func(c *group.Coordinator, _ time.Time) { typ = c.Type(name) }); typ == "" && s.shares.has(name) {
+	s.groups.with(func(c *group.Coordinator, _ time.Time) { typ = c.Type(name) })
+	if typ == "" && s.shares.has(name) {
 		return group.Share
 	}
 	return cmp.Or(typ, group.Classic)

@@ -26,7 +26,8 @@ func (r *request) reconcile(h group.Heartbeat) (reply group.HeartbeatReply, inte
 	}
 	h.Client, h.SessionTimeout = r.client(), r.groupDuration(h.Group, string(h.Type)+".session.timeout.ms")
 	catalog, interval := r.log.Catalog(), min(r.groupDuration(h.Group, string(h.Type)+".heartbeat.interval.ms"), h.SessionTimeout/3)
-	if r.groups.with(func(c *group.Coordinator, now time.Time) { reply, err = c.Reconcile(now, catalog, h) }); reply.Waiting {
+	r.groups.with(func(c *group.Coordinator, now time.Time) { reply, err = c.Reconcile(now, catalog, h) })
+	if reply.Waiting {
 		interval = min(interval, waitingInterval)
 	}
 	if err == nil && h.Type == group.Consumer && (reply.Assignment != nil || reply.Epoch < 0) {

@@ -24,7 +24,8 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 		for _, p := range t.Partitions {
 			found, err := r.findOffset(reader, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Timestamp)
 			out := kmsg.NewListOffsetsResponseTopicPartition()
-			if out.Partition, out.ErrorCode = p.Partition, code(err); err == nil && found.Offset >= 0 {
+			out.Partition, out.ErrorCode = p.Partition, code(err)
+			if err == nil && found.Offset >= 0 {
 				out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, streamlog.LeaderEpoch
 			}
 			topic.Partitions = append(topic.Partitions, out)

@@ -44,7 +44,8 @@ func (r *request) newOffsetCommit(name string, mayCommit func(*group.Coordinator
 
 func (c *offsetCommit) add(name streamlog.Partition, offset int64, metadata *string, result *int16) {
 	o := streamlog.Offset{Offset: offset, Metadata: *cmp.Or(metadata, new(""))}
-	if *result = cmp.Or(c.rejected, c.request.checkPartition(Consume, name)); len(o.Metadata) > maxOffsetMetadata {
+	*result = cmp.Or(c.rejected, c.request.checkPartition(Consume, name))
+	if len(o.Metadata) > maxOffsetMetadata {
 		*result = kerr.OffsetMetadataTooLarge.Code
 	} else if *result == 0 {
 		c.offsets[name], c.results = o, append(c.results, result)
@@ -158,7 +159,8 @@ func (r *request) offsetDelete(req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	var subscribed map[string]bool
 	resp, stored := kmsg.NewPtrOffsetDeleteResponse(), len(r.log.Offsets(req.Group)) > 0
 	resp.ErrorCode = r.inGroup(req.Group, func(c *group.Coordinator, _ time.Time) int16 {
-		if subscribed = c.Subscriptions(req.Group); !stored && !c.HasMembers(req.Group) {
+		subscribed = c.Subscriptions(req.Group)
+		if !stored && !c.HasMembers(req.Group) {
 			return kerr.GroupIDNotFound.Code
 		}
 		return 0

@@ -43,12 +43,14 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 		for i, in := range t.Partitions {
 			var a streamlog.Appended
 			name, err := streamlog.Partition{Stream: t.Topic, Index: in.Partition}, topicErr
-			if bytes += len(in.Records); err == nil {
+			bytes += len(in.Records)
+			if err == nil {
 				a, err = r.appendBatch(by, name, in.Records)
 			}
 			out := &topic.Partitions[i]
 			out.Default()
-			if out.Partition = in.Partition; err != nil {
+			out.Partition = in.Partition
+			if err != nil {
 				out.BaseOffset, out.ErrorCode, out.ErrorMessage, failure = -1, code(err), message(err), err
 				if bad, ok := errors.AsType[*batch.RecordError](err); ok {
 					out.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{{RelativeOffset: bad.Index, ErrorMessage: message(bad.Reason)}}
@@ -63,7 +65,8 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	req.Topics = nil // they refer to the frame
 	r.releaseFrame()
 	r.confirmRejection(failure)
-	if p.resp.ThrottleMillis = r.throttle(producerRate, bytes); req.Acks != 0 {
+	p.resp.ThrottleMillis = r.throttle(producerRate, bytes)
+	if req.Acks != 0 {
 		p.request = *r
 		r.memory = reservation{}
 		r.unanswered.Add(1)
@@ -97,7 +100,8 @@ func (r *request) appendBatch(by streamlog.TxnProducer, to streamlog.Partition, 
 		if r.rejected == nil {
 			r.rejected = map[streamlog.Partition]rejection{}
 		}
-		if r.rejected[to] = (rejection{p, kindOf(err)}); len(r.rejected) > maxRejected {
+		r.rejected[to] = (rejection{p, kindOf(err)})
+		if len(r.rejected) > maxRejected {
 			r.close(errors.New("writes to too many partitions were rejected"))
 		}
 	}

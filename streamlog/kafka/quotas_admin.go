@@ -56,11 +56,13 @@ func quotaChanges(e kmsg.AlterClientQuotasRequestEntry) (map[string][]byte, erro
 	}
 	put := map[string][]byte{}
 	for _, op := range e.Ops {
-		if key.Quota = op.Key; op.Key != producerRate && op.Key != consumerRate || !op.Remove && !(op.Value >= 1 && op.Value <= math.MaxInt64) {
+		key.Quota = op.Key
+		if op.Key != producerRate && op.Key != consumerRate || !op.Remove && !(op.Value >= 1 && op.Value <= math.MaxInt64) {
 			return nil, errorf(kerr.InvalidRequest, "the quotas are %s and %s, and must be at least 1", producerRate, consumerRate)
 		}
 		text, _ := json.Marshal(key) // It has only strings.
-		if put[string(text)] = nil; !op.Remove {
+		put[string(text)] = nil
+		if !op.Remove {
 			put[string(text)] = fmt.Appendf(nil, "%.0f", op.Value)
 		}
 	}

@@ -44,7 +44,8 @@ func TestRouter(t *testing.T) {
 		serving.Go(func() { r.Lead(leading, must(NewServer(log, r.o))) })
 		record, err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).First()
 		resign()
-		if serving.Wait(); err != nil || record.Offset != int64(term) {
+		serving.Wait()
+		if err != nil || record.Offset != int64(term) {
 			t.Fatalf("term %d: offset %d, error %v", term, record.Offset, err)
 		}
 	}

@@ -184,7 +184,8 @@ func TestExactlyOnceAcrossPowerFailures(t *testing.T) {
 			producer.Produce(t.Context(), r, func(_ *kgo.Record, err error) { results <- err })
 		}
 		for i := range chunk {
-			if current.Load().is(<-results, nil); i != 50 {
+			current.Load().is(<-results, nil)
+			if i != 50 {
 				continue
 			}
 			sockets.Lock()

@@ -44,7 +44,8 @@ const (
 func parseShape(words []string) (s shape, rest []string) {
 	for len(words) > 0 {
 		kind, versions, _ := strings.Cut(words[0], "@")
-		if words = words[1:]; kind == "]" || kind == "}" {
+		words = words[1:]
+		if kind == "]" || kind == "}" {
 			break
 		}
 		f := field{kind: kind, max: math.MaxInt16}
@@ -113,7 +114,8 @@ func (w *walker) fields(s shape) {
 			w.Span(n)
 		default:
 			for n := w.length(f.kind); n > 0 && w.next(); n-- {
-				if w.fields(f.element); f.kind == "[" {
+				w.fields(f.element)
+				if f.kind == "[" {
 					w.tags()
 				}
 			}

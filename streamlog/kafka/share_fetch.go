@@ -67,7 +67,8 @@ func (r *request) shareFetch(req *kmsg.ShareFetchRequest) kmsg.Response {
 
 func (f *shareFetch) release() {
 	f.reader.Close()
-	if f.reserved.release(); f.records != nil {
+	f.reserved.release()
+	if f.records != nil {
 		f.records.release()
 		f.records = nil
 	}
@@ -84,7 +85,8 @@ func (f *shareFetch) await(patience time.Duration) error {
 		if err != nil || f.done || time.Until(deadline) <= 0 || f.memory.wanted() {
 			return err
 		}
-		if f.release(); watcher == nil {
+		f.release()
+		if watcher == nil {
 			watcher = f.log.Watch(names)
 			defer watcher.Close()
 		} else if len(sources) == 0 {
@@ -125,11 +127,13 @@ func (f *shareFetch) findSources() (names []streamlog.Partition, sources []share
 		p := f.shares.partitionLocked(f.group, id)
 		p.Release("", now, f.deliveryLimit)
 		p.Skip(0, r.Start)
-		if names = append(names, name); p.Next() < r.End {
+		names = append(names, name)
+		if p.Next() < r.End {
 			sources = append(sources, shareSource{p, id, name, r.End})
 		}
 	}
-	if _, err = f.shares.storeLocked(f.ctx, f.group, f.partitions); names != nil {
+	_, err = f.shares.storeLocked(f.ctx, f.group, f.partitions)
+	if names != nil {
 		changed = f.shares.mu.groups[f.group].changed
 	}
 	return names, sources, changed, err
@@ -188,7 +192,8 @@ func (f *shareFetch) acquire(s shareSource, data []byte) {
 	kept, lease := data[:0], f.lease()
 	for len(data) > 0 && f.wanted > 0 {
 		b := batch.First(data)
-		if data = data[len(b):]; b.Control() || b.Count() == 0 {
+		data = data[len(b):]
+		if b.Control() || b.Count() == 0 {
 			s.Skip(b.Offset(), b.End())
 			continue
 		}
@@ -197,7 +202,8 @@ func (f *shareFetch) acquire(s shareSource, data []byte) {
 			limit = f.wanted
 		}
 		acquired, n, alone := s.Acquire(lease, b.Offset(), b.End(), limit, !f.done)
-		if f.wanted -= n; alone {
+		f.wanted -= n
+		if alone {
 			f.wanted = 0
 		}
 		if n > 0 {

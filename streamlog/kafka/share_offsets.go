@@ -50,7 +50,8 @@ func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[s
 	}
 	s.shares.mu.Lock()
 	commit, err := s.shares.resetLocked(ctx, name, starts)
-	if s.shares.mu.Unlock(); err != nil {
+	s.shares.mu.Unlock()
+	if err != nil {
 		return err
 	}
 	return commit.Wait(ctx)
@@ -108,7 +109,8 @@ func (r *request) alterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
 			out := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: r.checkPartition(Consume, name)}
-			if topic.Partitions = append(topic.Partitions, out); out.ErrorCode == 0 {
+			topic.Partitions = append(topic.Partitions, out)
+			if out.ErrorCode == 0 {
 				offsets[name] = p.StartOffset
 			}
 		}

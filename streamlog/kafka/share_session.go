@@ -102,12 +102,14 @@ func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
 			named, out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = append(named, id), code(err), message(err)
 		}
 	}
-	if r.commit, err = r.shares.storeLocked(r.ctx, r.group, named); req.ShareSessionEpoch == closeSession {
+	r.commit, err = r.shares.storeLocked(r.ctx, r.group, named)
+	if req.ShareSessionEpoch == closeSession {
 		r.closeSessionLocked(r.ctx, r.shareMember)
 	} else if fetches {
 		r.partitions = mergePartitions(session.partitions, named, req.ForgottenTopicsData)
 		r.shares.mu.sessionPartitions += len(r.partitions) - len(session.partitions)
-		if session.partitions = r.partitions; r.shares.mu.sessionPartitions > maxSessionPartitions {
+		session.partitions = r.partitions
+		if r.shares.mu.sessionPartitions > maxSessionPartitions {
 			r.closeSessionLocked(r.ctx, r.shareMember)
 			return kerr.ShareSessionLimitReached
 		}
@@ -137,7 +139,8 @@ func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, 
 	session := all[r.shareMember]
 	switch {
 	case epoch == openSession && mayOpen:
-		if r.closeSessionLocked(r.ctx, r.shareMember); len(all) >= maxShareSessions {
+		r.closeSessionLocked(r.ctx, r.shareMember)
+		if len(all) >= maxShareSessions {
 			return nil, kerr.ShareSessionLimitReached
 		}
 		session, r.hasShareSession = &shareSession{owner: r.connection}, true
@@ -158,7 +161,8 @@ func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
 		return
 	}
 	delete(s.shares.mu.sessions, of)
-	if s.shares.mu.sessionPartitions -= len(session.partitions); g == nil {
+	s.shares.mu.sessionPartitions -= len(session.partitions)
+	if g == nil {
 		return
 	}
 	ids, limit := make([]sharePartitionID, 0, len(g.partitions)), s.deliveryLimitOf(of.group)

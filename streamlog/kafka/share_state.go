@@ -81,7 +81,8 @@ func (s *shares) installLocked(group string, id sharePartitionID, p *share.Parti
 		s.mu.groups[group] = &shareGroup{map[sharePartitionID]*sharePartition{}, make(chan struct{})}
 	}
 	g := s.mu.groups[group]
-	if g.partitions[id] = (&sharePartition{Partition: p}); p == nil {
+	g.partitions[id] = (&sharePartition{Partition: p})
+	if p == nil {
 		delete(g.partitions, id)
 	}
 	if len(g.partitions) == 0 {
@@ -101,7 +102,8 @@ func (s *shares) partitionLocked(group string, id sharePartitionID) *sharePartit
 func (s *shares) resetLocked(ctx context.Context, group string, starts map[sharePartitionID]int64) (*streamlog.Commit, error) {
 	put, states := map[string][]byte{}, map[sharePartitionID]*share.Partition{}
 	for id, start := range starts {
-		if put[id.key(group)], states[id] = nil, nil; start >= 0 {
+		put[id.key(group)], states[id] = nil, nil
+		if start >= 0 {
 			states[id] = share.New(start)
 			put[id.key(group)] = states[id].Encode()
 		}
@@ -152,7 +154,8 @@ func (s *shares) beginLocked(ctx context.Context, group string, st streamlog.Str
 	}
 	for id := range starts {
 		r, err := s.log.StableRange(streamlog.Partition{Stream: st.Name, Index: id.index})
-		if starts[id] = r.Start; err != nil {
+		starts[id] = r.Start
+		if err != nil {
 			return nil, err
 		} else if latest && len(starts) == int(st.Partitions) {
 			starts[id] = r.End
@@ -166,7 +169,8 @@ func (s *shares) storeLocked(ctx context.Context, group string, ids []shareParti
 	put, changed := map[string][]byte{}, []*sharePartition(nil)
 	for _, id := range ids {
 		if p := s.partitionLocked(group, id); p != nil && p.Changed {
-			if put[id.key(group)], changed = p.Encode(), append(changed, p); p.Exhausted > 0 {
+			put[id.key(group)], changed = p.Encode(), append(changed, p)
+			if p.Exhausted > 0 {
 				s.warn("a share group gives up records that have reached share.delivery.count.limit", "group", group,
 					"stream", s.log.Catalog().ByID[id.topic].Name, "partition", id.index, "records", p.Exhausted)
 				s.exhausted.Add(p.Exhausted)

@@ -172,7 +172,8 @@ func (w *worker) acknowledge(offset int64, outcome share.Outcome) error {
 			},
 		}}}},
 	}).(*kmsg.ShareAcknowledgeResponse)
-	if w.epoch++; resp.ErrorCode != 0 {
+	w.epoch++
+	if resp.ErrorCode != 0 {
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)

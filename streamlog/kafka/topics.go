@@ -20,7 +20,8 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 			st, err = r.create(st, req.ValidateOnly)
 		}
 		out := kmsg.NewCreateTopicsResponseTopic()
-		if out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code(err), message(err); err == nil {
+		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code(err), message(err)
+		if err == nil {
 			out.TopicID, out.NumPartitions, out.ReplicationFactor = st.ID, st.Partitions, 1
 			for _, c := range configEntries(streamlog.Settings, st.Config) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
@@ -44,7 +45,8 @@ func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.St
 		st.Partitions = r.o.Partitions
 	}
 	for _, a := range t.ReplicaAssignment {
-		if st.Partitions = int32(len(t.ReplicaAssignment)); !slices.Equal(a.Replicas, r.replicas()) {
+		st.Partitions = int32(len(t.ReplicaAssignment))
+		if !slices.Equal(a.Replicas, r.replicas()) {
 			return st, errAssignment
 		}
 	}

@@ -80,7 +80,8 @@ func (r *request) addPartitionsToTxn(req *kmsg.AddPartitionsToTxnRequest) kmsg.R
 		for _, i := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: i}
 			out := kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: i, ErrorCode: r.checkPartition(Produce, name)}
-			if names, topic.Partitions = append(names, name), append(topic.Partitions, out); out.ErrorCode != 0 {
+			names, topic.Partitions = append(names, name), append(topic.Partitions, out)
+			if out.ErrorCode != 0 {
 				result = kerr.OperationNotAttempted.Code
 			}
 		}

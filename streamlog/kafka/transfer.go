@@ -55,7 +55,8 @@ func (c *connection) transfer(frame []byte, move func([]byte) (int, error), firs
 			c.close(errStalled)
 		})
 		_, err := move(chunk)
-		if close(moved); !stalled.Stop() {
+		close(moved)
+		if !stalled.Stop() {
 			<-watched
 		}
 		if err != nil {

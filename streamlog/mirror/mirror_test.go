@@ -103,7 +103,8 @@ func (r *rig) difference() error {
 			}
 			return true
 		})
-		if reader.Close(); err != nil || failed != nil || !slices.Equal(got, want) {
+		reader.Close()
+		if err != nil || failed != nil || !slices.Equal(got, want) {
 			return fmt.Errorf("partition %d: %w\n got %q\nwant %q", i, errors.Join(err, failed), got, want)
 		}
 	}

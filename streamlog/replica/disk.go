@@ -203,7 +203,8 @@ func (d *Disk) read(r *request, out *reply) error {
 	}
 	defer handle.Close()
 	part := journal.Part{Data: badSectors{handle}, Start: r.Start}
-	if out.End = r.End; r.Op != opRead {
+	out.End = r.End
+	if r.Op != opRead {
 		info, err := handle.Stat()
 		if err != nil {
 			return err

@@ -177,7 +177,8 @@ func (l *leader) allocate() uint64 {
 
 func (l *leader) release(id uint64) {
 	l.locked(func() {
-		if l.mu.held[id]--; l.mu.held[id] == 0 {
+		l.mu.held[id]--
+		if l.mu.held[id] == 0 {
 			delete(l.mu.held, id)
 		}
 	})
@@ -191,7 +192,8 @@ type edit struct {
 
 // closing returns the edit that closes a fragment at a position.
 func closing(f fragment, end int64) edit {
-	if f.End, f.Open = end, false; end == f.Start {
+	f.End, f.Open = end, false
+	if end == f.Start {
 		return edit{delete: []uint64{f.id}}
 	}
 	return edit{replace: []fragment{f}}
@@ -200,7 +202,8 @@ func closing(f fragment, end int64) edit {
 // commit changes the catalog and the leader's copy of it. Any error ends the epoch, because the outcome is unknown.
 func (l *leader) commit(p port, e edit) (err error) {
 	c := Change{Epoch: l.epoch, Add: encodeFragments(e.add), Replace: encodeFragments(e.replace), Delete: e.delete}
-	if l.locked(func() { c.Last, err = l.mu.last, l.mu.failure }); err != nil {
+	l.locked(func() { c.Last, err = l.mu.last, l.mu.failure })
+	if err != nil {
 		return err
 	}
 	if err := p.commit(c); err != nil {
@@ -300,7 +303,8 @@ func (l *leader) gather(p port, requests []*request, patience time.Duration, eno
 			break
 		}
 		if i := slices.Index(requests, r.request); i >= 0 {
-			if requests = slices.Delete(requests, i, i+1); l.observe(r).err == nil {
+			requests = slices.Delete(requests, i, i+1)
+			if l.observe(r).err == nil {
 				replies = append(replies, r)
 			}
 		}

@@ -61,7 +61,8 @@ func (l *leader) place() (nodes []string) {
 	}
 	fill(Factor, l.healthyLocked)
 	fill(Factor, func(n *nodeState) bool { return n.usable() && n.free >= l.o.MinFree })
-	if fill(quorum, (*nodeState).usable); len(nodes) < quorum {
+	fill(quorum, (*nodeState).usable)
+	if len(nodes) < quorum {
 		fill(Factor, func(n *nodeState) bool { return !n.Down })
 	}
 	return nodes

@@ -88,7 +88,8 @@ type replicaID struct {
 
 func (l *leader) newReader(p port, name string) (*reader, error) {
 	r := &reader{leader: l, port: p, name: name}
-	if l.locked(r.refreshLocked); len(r.fragments) == 0 {
+	l.locked(r.refreshLocked)
+	if len(r.fragments) == 0 {
 		return nil, fs.ErrNotExist
 	}
 	return r, nil
@@ -200,7 +201,8 @@ func (l *leader) replay(p port, name string, apply func(position int64, metadata
 	}
 	defer r.Close()
 	var lost bool
-	if l.locked(func() { lost = r.fragments[0].Open }); lost {
+	l.locked(func() { lost = r.fragments[0].Open })
+	if lost {
 		return 0, l.unreachable("no reachable replica has the start of the file; start the agents that are down, or restore a backup into a new cluster")
 	}
 	var entries []byte

@@ -39,7 +39,8 @@ func (l *leader) survey(p port, patience time.Duration) (inventory, error) {
 		sizes := map[uint64]int64{}
 		for b := r.data; len(b) >= 16; b = b[16:] {
 			id, size := le.Uint64(b), int64(le.Uint64(b[8:]))
-			if sizes[id] = size; id > last && size > 0 && !l.o.UncleanRecovery {
+			sizes[id] = size
+			if id > last && size > 0 && !l.o.UncleanRecovery {
 				return nil, l.fail(fmt.Errorf("agent %s has the replica %s, which is newer than the cluster's state, so that state has been rolled back; "+
 					"start the servers that have the newer state, or set streams.unclean_recovery to discard the newer records", r.request.Node, replicaName(id)))
 			}
@@ -155,7 +156,8 @@ func (r *repairer) repair(f tracked, found inventory) (worked bool, err error) {
 	}
 	if f.suspect && len(targets) > 0 {
 		r.update(f.id, func(t *tracked) {
-			if t.suspect, t.scrubbed = err != nil, (time.Time{}); allAnswered {
+			t.suspect, t.scrubbed = err != nil, (time.Time{})
+			if allAnswered {
 				t.scrubbed = r.mu.now
 			}
 		})

@@ -47,12 +47,14 @@ func TestFlippedBitIsBypassedAndRepaired(t *testing.T) {
 		w.overwrite(w.machine(c.o.Self), f.id, 5, []byte{1}, true)
 		r, _ := c.newReader(c.newPort(), "journal")
 		_, err := journal.ReadMetadata(r, f.End, 0)
-		if w.expectError(err, "corrupt"); !r.Reject() {
+		w.expectError(err, "corrupt")
+		if !r.Reject() {
 			t.Error("there is no other replica to try")
 		}
 		_, err = journal.ReadMetadata(r, f.End, 0)
 		w.must(errors.Join(err, c.writer.closeIfDegraded()))
-		if c.repair(1); w.intactReplicas(f) != Factor {
+		c.repair(1)
+		if w.intactReplicas(f) != Factor {
 			t.Error("the replica was not repaired")
 		}
 	})
@@ -63,7 +65,8 @@ func TestLostFenceRequest(t *testing.T) {
 	scenario(t, 3, func(w *world, old *client) {
 		w.blocked = func(r *request) bool { return r.Epoch > old.epoch && r.Node == "0" }
 		started, c := w.Now, w.newClient(old.history)
-		if w.must(errors.Join(c.open(), c.append())); w.Now-started > time.Second {
+		w.must(errors.Join(c.open(), c.append()))
+		if w.Now-started > time.Second {
 			t.Errorf("the recovery took %s", w.Now-started)
 		}
 		w.expectError(old.append(), journal.ErrFenced.Error())
@@ -124,7 +127,8 @@ func TestSlowReplicaUsesBoundedMemory(t *testing.T) {
 	scenario(t, 3, func(w *world, c *client) {
 		w.machines[0].silent = true
 		for range maxLagEntries + 10 {
-			if w.must(c.append()); len(c.writer.window) > maxLagEntries {
+			w.must(c.append())
+			if len(c.writer.window) > maxLagEntries {
 				t.Errorf("%d entries are retained", len(c.writer.window))
 			}
 		}
@@ -163,7 +167,8 @@ func TestScanReportsCorruption(t *testing.T) {
 		w.must(c.writer.closeFragment())
 		w.overwrite(w.machine(c.o.Self), f.id, int(f.End)-1, []byte{0}, true)
 		r, _ := c.newReader(c.newPort(), "journal")
-		if w.must(journal.Verify(r, f.End)); !c.fragments()[0].suspect {
+		w.must(journal.Verify(r, f.End))
+		if !c.fragments()[0].suspect {
 			t.Error("no repair was requested")
 		}
 	})

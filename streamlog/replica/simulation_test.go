@@ -82,13 +82,15 @@ func (c *client) run() {
 	w.Go(func() { c.repair(5) })
 	w.Go(func() {
 		other := &writer{leader: c.leader, port: c.newPort(), current: fragment{File: "other"}}
-		if w.Sleep(w.UpTo(10 * time.Second)); c.remove(other.port, "other") == nil {
+		w.Sleep(w.UpTo(10 * time.Second))
+		if c.remove(other.port, "other") == nil {
 			_ = errors.Join(other.append((&journal.Entry{Metadata: []byte("x")}).Encode(0)), other.closeFragment())
 		}
 	})
 	for range 12 {
 		_ = c.append() // a leader that knows that it is fenced is harmless, so this one ignores errors
-		if w.Sleep(w.UpTo(2 * time.Second)); w.Chance(6) {
+		w.Sleep(w.UpTo(2 * time.Second))
+		if w.Chance(6) {
 			_ = c.writer.closeIfDegraded()
 		}
 	}

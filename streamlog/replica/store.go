@@ -105,7 +105,8 @@ func (s *Store) runRepairs() {
 		if err != nil {
 			l.o.Log.Error("cannot repair the stream replicas; the repair will be retried", "err", err)
 		}
-		switch due = time.Now(); {
+		due = time.Now()
+		switch {
 		case repaired:
 		case err != nil || s.status.Load().UnderReplicated > 0:
 			due = due.Add(quickTimeout)
@@ -123,7 +124,8 @@ func (s *Store) closeDegraded() {
 		a.mu.Lock()
 		// A disk that lists its files, but writes slowly or not at all, would otherwise cause a new fragment in each round.
 		if w := &a.writer; w.current.Open && time.Since(a.degraded) >= a.backoff && w.closeIfDegraded() == nil && !w.current.Open {
-			if a.backoff = min(2*a.backoff+time.Second, maxBackoff); time.Since(a.degraded) > 2*maxBackoff {
+			a.backoff = min(2*a.backoff+time.Second, maxBackoff)
+			if time.Since(a.degraded) > 2*maxBackoff {
 				a.backoff = time.Second
 			}
 			a.degraded = time.Now()

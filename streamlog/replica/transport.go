@@ -204,7 +204,8 @@ func (t *transport) call(address string, r *request) reply {
 		err = c.exchange(r, &out)
 		t.release(address, c, err != nil)
 	}
-	switch out.request = r; {
+	out.request = r
+	switch {
 	case err != nil:
 		out.err = err
 	case out.Fenced:

@@ -62,7 +62,8 @@ func TestTransport(t *testing.T) {
 			t.Errorf("step %d: got %d bytes and %v, want %s", i, len(out.data), out.err, step.want)
 		}
 	}
-	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc >= maxMessage {
+	runtime.ReadMemStats(&after)
+	if after.TotalAlloc-before.TotalAlloc >= maxMessage {
 		t.Errorf("the requests have allocated %d bytes", after.TotalAlloc-before.TotalAlloc)
 	}
 }

@@ -95,7 +95,8 @@ func (m *machine) contents(id uint64) []byte {
 func (w *world) overwrite(m *machine, id uint64, at int, data []byte, sync bool) {
 	f, err := m.files.OpenReadWrite("/r/"+replicaName(id), vfs.WriteCategoryUnspecified)
 	w.must(err)
-	if _, err = f.WriteAt(data, int64(at)); sync {
+	_, err = f.WriteAt(data, int64(at))
+	if sync {
 		w.must(f.Sync())
 	}
 	w.must(errors.Join(err, f.Close()))
@@ -135,7 +136,8 @@ func (w *world) transmit(r *request, done func(reply)) {
 	disk := m.disk // a connection does not outlive its process
 	sent.data, sent.into = bytes.Clone(r.data), nil
 	answer := func(out reply) {
-		if out.request = r; !answered {
+		out.request = r
+		if !answered {
 			answered, out.data = true, append(r.into[:0], out.data...)
 			done(out)
 		}
@@ -255,7 +257,8 @@ func (p *simulatedPort) send(r *request) {
 
 func (p *simulatedPort) sendQueued(id replicaID) {
 	p.transmit(p.queued[id][0], func(r reply) {
-		if p.deliver(r); r.err != nil {
+		p.deliver(r)
+		if r.err != nil {
 			p.queued[id][0] = nil
 		} else if p.queued[id] = p.queued[id][1:]; len(p.queued[id]) > 0 {
 			p.sendQueued(id)

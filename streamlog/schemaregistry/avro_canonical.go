@@ -22,7 +22,8 @@ func normaliseAvro(node any, namespace string) any {
 		case "map":
 			n["values"] = normaliseAvro(n["values"], namespace)
 		default:
-			if n["type"] = normaliseAvro(n["type"], namespace); len(n) == 1 {
+			n["type"] = normaliseAvro(n["type"], namespace)
+			if len(n) == 1 {
 				return n["type"]
 			}
 		}
@@ -44,7 +45,8 @@ func normaliseNamed(n map[string]any, namespace string) {
 	fields, _ := n["fields"].([]any)
 	for _, field := range fields {
 		if f, ok := field.(map[string]any); ok {
-			if f["type"] = normaliseAvro(f["type"], namespace); f["order"] == "ascending" {
+			f["type"] = normaliseAvro(f["type"], namespace)
+			if f["order"] == "ascending" {
 				delete(f, "order")
 			}
 		}

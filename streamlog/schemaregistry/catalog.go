@@ -78,7 +78,8 @@ func (c *catalog) apply(put change) error {
 		case versionKey:
 			err = c.applyVersion(version{Subject: subject, Number: number}, value)
 		case configKey, modeKey:
-			if c.settings[key] = string(value); value == nil {
+			c.settings[key] = string(value)
+			if value == nil {
 				delete(c.settings, key)
 			}
 		case lastIDKey:
@@ -103,7 +104,8 @@ func (c *catalog) applyVersion(v version, value []byte) (err error) {
 		err = json.Unmarshal(value, &v)
 		all = slices.Insert(all, at, v)
 	}
-	if c.subjects[v.Subject] = all; len(all) == 0 {
+	c.subjects[v.Subject] = all
+	if len(all) == 0 {
 		delete(c.subjects, v.Subject)
 	}
 	return err

@@ -135,10 +135,14 @@ func (c *catalog) remove(put change, versions []version, permanent bool) error {
 		used[v.ID] = used[v.ID] || remains(v)
 	}
 	for _, v := range versions {
-		if v.Deleted = true; !permanent {
+		v.Deleted = true
+		if !permanent {
 			put.set(v.key(), v)
-		} else if put[v.key()] = nil; !used[v.ID] {
-			put.set(schemaKey+strconv.Itoa(v.ID), definition{Digest: c.schemas[v.ID].Digest})
+		} else {
+			put[v.key()] = nil
+			if !used[v.ID] {
+				put.set(schemaKey+strconv.Itoa(v.ID), definition{Digest: c.schemas[v.ID].Digest})
+			}
 		}
 	}
 	if !slices.ContainsFunc(c.subjects[subject], func(v version) bool { return remains(v) && !v.Deleted }) {

@@ -51,7 +51,8 @@ func conjuncts(s *jsonschema.Schema) []*jsonschema.Schema {
 
 func (c *inclusion) check(path string, w, r *jsonschema.Schema) (err error) {
 	pair := [2]*jsonschema.Schema{w, r}
-	if c.steps++; c.steps > maxInclusionSteps {
+	c.steps++
+	if c.steps > maxInclusionSteps {
 		return errors.New("the schemas are too complex to compare; set the subject's compatibility level to NONE")
 	} else if r == anything || isNothing(w) || c.open[pair] {
 		return nil

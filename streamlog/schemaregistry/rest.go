@@ -90,11 +90,13 @@ func (r *request) match(pattern string, given []string) (ok bool, err error) {
 			r.subject, _ = url.PathUnescape(given[i]) // The server has parsed the URL.
 			err = checkSubject(r.subject)
 		case "{id}":
-			if r.id = int(number); invalid != nil || number < 1 {
+			r.id = int(number)
+			if invalid != nil || number < 1 {
 				err = errorf(sr.ErrSchemaNotFound, "there is no schema with the id %.20q", given[i])
 			}
 		case "{version}":
-			if r.version = int(number); given[i] == "latest" {
+			r.version = int(number)
+			if given[i] == "latest" {
 				r.version = latest
 			} else if invalid != nil || number < 1 && number != latest {
 				err = errorf(sr.ErrInvalidVersion, "the version must be a positive integer or latest")

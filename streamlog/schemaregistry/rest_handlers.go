@@ -20,7 +20,8 @@ type described struct {
 
 func (c *catalog) describe(v version, r *request) (described, error) {
 	d, err := c.schema(v.ID)
-	if d.Digest = ""; err == nil && d.Type == sr.TypeProtobuf {
+	d.Digest = ""
+	if err == nil && d.Type == sr.TypeProtobuf {
 		var s schema
 		if s, err = c.compiled(v.ID); err == nil && r.query.Get("format") == "serialized" {
 			d.Schema, err = s.(*protobufSchema).serialized()

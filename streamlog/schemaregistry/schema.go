@@ -60,8 +60,11 @@ func (c *catalog) resolve(d definition, all []reference, seen map[string]bool) (
 	for _, r := range d.References {
 		if seen[r.Name] {
 			continue
-		} else if seen[r.Name] = true; len(seen) > maxReferences {
-			return nil, fmt.Errorf("the schema has more than %d references", maxReferences)
+		} else {
+			seen[r.Name] = true
+			if len(seen) > maxReferences {
+				return nil, fmt.Errorf("the schema has more than %d references", maxReferences)
+			}
 		}
 		v, err := c.version(r.Subject, r.Version, true)
 		if err != nil {
@@ -102,7 +105,8 @@ func (c *catalog) cached(id int) (*cached, error) {
 	}
 	c.cache.Lock()
 	known := c.cache.schemas[id]
-	if c.cache.Unlock(); known != nil {
+	c.cache.Unlock()
+	if known != nil {
 		return known, nil
 	}
 	s, err := c.compile(&d)
@@ -112,7 +116,8 @@ func (c *catalog) cached(id int) (*cached, error) {
 	known = &cached{schema: s, validators: sync.Pool{New: func() any { return s.validator() }}}
 	c.cache.Lock()
 	defer c.cache.Unlock()
-	if c.cache.bytes += len(d.Schema); c.cache.schemas == nil || c.cache.bytes > maxCachedBytes {
+	c.cache.bytes += len(d.Schema)
+	if c.cache.schemas == nil || c.cache.bytes > maxCachedBytes {
 		c.cache.schemas, c.cache.bytes = map[int]*cached{}, len(d.Schema)
 	}
 	c.cache.schemas[id] = known
@@ -123,7 +128,8 @@ func (c *catalog) cached(id int) (*cached, error) {
 func canonicalJSON(text string, normalise func(document any) any) []byte {
 	var document any
 	decoder := json.NewDecoder(bytes.NewReader([]byte(text)))
-	if decoder.UseNumber(); decoder.Decode(&document) != nil {
+	decoder.UseNumber()
+	if decoder.Decode(&document) != nil {
 		return []byte(text)
 	}
 	out, _ := json.Marshal(normalise(document)) // It came from JSON.

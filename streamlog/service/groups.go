@@ -65,7 +65,8 @@ func (s *Service) Group(name string) (streams.Group, error) {
 			continue // the stream has been deleted
 		}
 		progress := streams.GroupPartition{Stream: p.Stream, Partition: p.Index, Committed: committed[p].Offset, End: r.End, Client: clients[p]}
-		if progress.Lag = r.Lag(progress.Committed); len(shared) > 0 {
+		progress.Lag = r.Lag(progress.Committed)
+		if len(shared) > 0 {
 			progress.Lag = shared[p].Lag
 		}
 		g.Partitions, g.Streams, g.Lag = append(g.Partitions, progress), append(g.Streams, p.Stream), g.Lag+progress.Lag

@@ -58,7 +58,8 @@ func (s *Service) Read(ctx context.Context, dst []byte, name string, request str
 			continue
 		}
 		header := len(dst)
-		if dst = streams.AppendFrameHeader(dst, i, 0); room <= 0 {
+		dst = streams.AppendFrameHeader(dst, i, 0)
+		if room <= 0 {
 			continue
 		}
 		dst, err = readSplit(reader, dst, p, split, min(room, share))

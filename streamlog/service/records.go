@@ -33,7 +33,8 @@ func (s *Service) Produce(ctx context.Context, name string, request streams.Prod
 	partitioner, keyed := kgo.StickyKeyPartitioner(nil).ForTopic(name), new(kgo.Record)
 	for i := range request.Records {
 		from := &request.Records[i]
-		if elements += 1 + len(from.Headers); elements > streams.MaxRecords {
+		elements += 1 + len(from.Headers)
+		if elements > streams.MaxRecords {
 			return out, api.Errorf(api.CodeTooLarge, "the request has more than %d records and headers", streams.MaxRecords).WithHint("split it")
 		}
 		if err := from.Validate(); err != nil {

@@ -188,7 +188,8 @@ func (p *Partition) Release(member string, now time.Time, deliveryLimit int16) {
 
 func (p *Partition) release(i int, deliveryLimit int16) {
 	r := &p.runs[i]
-	if r.state, p.Changed = (state{deliveries: r.deliveries}), true; r.deliveries >= deliveryLimit {
+	r.state, p.Changed = (state{deliveries: r.deliveries}), true
+	if r.deliveries >= deliveryLimit {
 		r.state, p.Exhausted = state{done: true}, p.Exhausted+r.end-p.startOf(i)
 	}
 }

@@ -46,7 +46,8 @@ func TestModel(t *testing.T) {
 					t.Fatalf("the error is %v", err)
 				}
 				for i := start; i < end && err == nil; i++ {
-					if records[i].deadline = l.Until.UnixMilli(); outcome == Release {
+					records[i].deadline = l.Until.UnixMilli()
+					if outcome == Release {
 						release(&records[i])
 					} else if outcome != Renew {
 						records[i] = state{done: true}

@@ -146,7 +146,8 @@ func (c *Cluster) Restart(ctx context.Context, name string) (api.Done, error) {
 func (c *Cluster) Rollback(ctx context.Context, name string, r api.RollbackRequest) (api.Done, error) {
 	return c.act(ctx, name, func(s *State, j *Job, d *api.Done) {
 		to := cmp.Or(r.Version, j.Info.Spec.Version-1)
-		if d.Message = fmt.Sprintf("version %d replaces version %d", to, j.Info.Spec.Version); r.DryRun {
+		d.Message = fmt.Sprintf("version %d replaces version %d", to, j.Info.Spec.Version)
+		if r.DryRun {
 			return
 		}
 		j.Info.Spec.Version++

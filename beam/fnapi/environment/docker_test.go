@@ -76,7 +76,8 @@ func TestDocker(t *testing.T) {
 	var did []string
 	for _, call := range calls() {
 		verb, rest, _ := strings.Cut(call, " ")
-		if did = append(did, verb); verb == "run" {
+		did = append(did, verb)
+		if verb == "run" {
 			for _, want := range []string{"--mount=type=bind,src=" + gcloud + ",dst=/root/.config/gcloud ",
 				`--mount=type=bind,"src=` + key + `",dst=/docker_cred_file.json --env=GOOGLE_APPLICATION_CREDENTIALS=/docker_cred_file.json beam:1 --id=`} {
 				if !strings.Contains(rest, want) {

@@ -107,7 +107,8 @@ func gather(runs []Run, section, row, name string) side {
 func all(runs []Run, s Section, r Row) []side {
 	sides := make([]side, len(r.Sides))
 	for i, one := range r.Sides {
-		if sides[i] = gather(runs, s.Name, r.Name, one.Name); one.Together {
+		sides[i] = gather(runs, s.Name, r.Name, one.Name)
+		if one.Together {
 			sides[i] = sides[0].peer()
 		}
 	}

@@ -43,7 +43,8 @@ func plot(s Section, m Metric, runs []Run) (svg string, ok bool) {
 		left = max(left, 20+nameLetter*len(r.Name))
 		for _, one := range all(runs, s, r) {
 			v := one.median(m.Of)
-			if p.values = append(p.values, v); v > 0 {
+			p.values = append(p.values, v)
+			if v > 0 {
 				least, most = min(least, v), max(most, v)
 			}
 		}

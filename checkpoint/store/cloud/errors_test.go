@@ -209,7 +209,8 @@ func TestMayNotRead(t *testing.T) {
 		case strings.HasSuffix(r.URL.Path, "/o") && r.Method == http.MethodGet:
 			return answer(r, 200, "", `{}`), nil
 		case r.Method == http.MethodPost:
-			if puts++; puts > 1 {
+			puts++
+			if puts > 1 {
 				return answer(r, 412, "", googleError(412, "conditionNotMet")), nil
 			}
 			return answer(r, 200, "", `{"name":"a"}`), nil

@@ -43,7 +43,8 @@ func TestLease(t *testing.T) {
 				func() error { return b.Delete(ctx, "t/c") },
 				func() error {
 					for info, err := range b.List(ctx, "t/", "", true) {
-						if names += info.Name + " "; err != nil {
+						names += info.Name + " "
+						if err != nil {
 							return err
 						}
 					}

@@ -60,7 +60,8 @@ func (g *googleObjects) List(ctx context.Context, prefix, after string, shallow 
 					return
 				}
 			}
-			if page = page[:0]; err != nil {
+			page = page[:0]
+			if err != nil {
 				return
 			}
 		}

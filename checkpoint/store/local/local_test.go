@@ -348,14 +348,16 @@ func TestBooks(t *testing.T) {
 			}
 			for e, keys := range named {
 				for _, k := range keys {
-					if idle[k] = 0; !b.has(k) {
+					idle[k] = 0
+					if !b.has(k) {
 						t.Fatalf("file %s of epoch %d is gone; epoch %d is committed", k.blob, e, newest)
 					}
 				}
 			}
 			var sum int64
 			for k := range b.entries {
-				if sum += k.size; idle[k] > 2 {
+				sum += k.size
+				if idle[k] > 2 {
 					t.Fatalf("file %s stays, which nothing names", k.blob)
 				}
 			}

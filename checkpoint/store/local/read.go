@@ -150,7 +150,8 @@ func (f *Files) damaged(at place, file checkpoint.File, why error) {
 	f.mu.stats.Damaged++
 	f.mu.Unlock()
 	f.o.Log.Warn("the local copy of a checkpoint file is unusable; reading from storage", "file", file.Name, "path", at.path, "err", why)
-	if f.missing(at); !at.own {
+	f.missing(at)
+	if !at.own {
 		_ = f.o.FS.Remove(at.path) // Whoever keeps it finds out.
 	}
 }

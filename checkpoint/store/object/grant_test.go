@@ -34,7 +34,8 @@ func (i *issuer) renew(context.Context) (Grant, error) {
 	}
 	i.n++
 	g := Grant{Token: fmt.Sprint(i.n)}
-	if i.valid[g.Token] = true; i.life != 0 {
+	i.valid[g.Token] = true
+	if i.life != 0 {
 		g.Until = time.Now().Add(i.life)
 	}
 	return g, nil

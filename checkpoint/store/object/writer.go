@@ -51,7 +51,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 
 // send begins to send the part in hand, when the one before it is there.
 func (w *Writer) send() {
-	if w.wait(); w.err != nil {
+	w.wait()
+	if w.err != nil {
 		return
 	}
 	data := w.part

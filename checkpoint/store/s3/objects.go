@@ -34,7 +34,8 @@ func init() {
 		if err != nil {
 			return nil, err
 		}
-		if b.leased = lease != nil; IsTableBucket("s3://" + u.Host) {
+		b.leased = lease != nil
+		if IsTableBucket("s3://" + u.Host) {
 			return tableObjects{&objects{b}}, nil
 		}
 		return &objects{b}, nil
@@ -99,7 +100,8 @@ func (p *pageOrder) add(info object.Info) bool {
 	if p.folders && !info.Folder && !p.flush() {
 		return false
 	}
-	if p.held = append(p.held, info); info.Folder {
+	p.held = append(p.held, info)
+	if info.Folder {
 		p.folders = true
 	} else if len(p.held) >= 2*pageSize { // The first half is of pages before.
 		first := p.held[:pageSize]

@@ -35,7 +35,8 @@ func (c *Clouds) serveGoogle(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	path, isJSON := strings.CutPrefix(strings.TrimPrefix(r.URL.Path, "/upload"), "/storage/v1/b")
 	bucket, name, _ := strings.Cut(path[1:], "/")
-	if bucket += "/"; isJSON {
+	bucket += "/"
+	if isJSON {
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "o"), "/")
 	}
 	describe := func(name string) map[string]any {
@@ -48,7 +49,8 @@ func (c *Clouds) serveGoogle(w http.ResponseWriter, r *http.Request) {
 	switch o, exists := c.mu.objects[bucket+name]; {
 	case r.Method == http.MethodPost:
 		name, o, err = c.googleObjectLocked(r, bucket, name, body)
-		if _, exists = c.mu.objects[bucket+name]; err != nil {
+		_, exists = c.mu.objects[bucket+name]
+		if err != nil {
 			refuse(http.StatusBadRequest)
 			return
 		} else if exists && q.Get("ifGenerationMatch") == "0" {
@@ -91,7 +93,8 @@ func (c *Clouds) googleObjectLocked(r *http.Request, bucket, name string, body [
 		body = nil
 		for _, source := range request.SourceObjects {
 			part, ok := c.mu.objects[bucket+source.Name]
-			if body = append(body, part.data...); !ok {
+			body = append(body, part.data...)
+			if !ok {
 				err = io.ErrUnexpectedEOF
 			}
 		}

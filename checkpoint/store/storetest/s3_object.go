@@ -66,7 +66,8 @@ func (s *S3) get(w http.ResponseWriter, r *http.Request, key string) {
 	if from, to, ok := strings.Cut(strings.TrimPrefix(r.Header.Get("Range"), "bytes="), "-"); ok {
 		a, _ := strconv.Atoi(from)
 		b, err := strconv.Atoi(to)
-		if b = min(b, len(data)-1); err != nil {
+		b = min(b, len(data)-1)
+		if err != nil {
 			b = len(data) - 1
 		}
 		if a > b {

@@ -46,7 +46,8 @@ func VerifySigV4(r *http.Request, secret func(key string) string) (Signature, er
 	path, query, _ := strings.Cut(r.RequestURI, "?")
 	payload, declared := fmt.Sprintf("%x", sha256.Sum256(body)), r.Header.Get("X-Amz-Content-Sha256")
 	if s.Service == "s3" { // Only S3 encodes the path once, and accepts payloads without a hash.
-		if path = r.URL.Path; declared == "UNSIGNED-PAYLOAD" || strings.HasPrefix(declared, "STREAMING-") {
+		path = r.URL.Path
+		if declared == "UNSIGNED-PAYLOAD" || strings.HasPrefix(declared, "STREAMING-") {
 			payload = declared
 		}
 	}

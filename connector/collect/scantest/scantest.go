@@ -233,7 +233,8 @@ func (c *checker) checkStatistics() {
 func without(all, others []string) (rest []string) {
 	for _, s := range all {
 		i, found := slices.BinarySearch(others, s)
-		if others = others[i:]; found {
+		others = others[i:]
+		if found {
 			others = others[1:]
 		} else {
 			rest = append(rest, s)

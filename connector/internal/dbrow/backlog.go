@@ -67,8 +67,11 @@ func (p *Progress) EndPage(commit flow.Time, changes int) {
 	m, now := &p.mu, time.Now()
 	if commit != 0 && (commit != m.commit || changes > 0) {
 		m.commit, m.lag, m.idle = commit, max(now.Sub(commit.Std()), 0), 0 // The server's clock may be ahead.
-	} else if m.idle += now.Sub(m.since); m.idle >= caughtUpAfter {
-		m.lag = 0
+	} else {
+		m.idle += now.Sub(m.since)
+		if m.idle >= caughtUpAfter {
+			m.lag = 0
+		}
 	}
 	m.reading, m.since = false, now
 }

@@ -45,7 +45,8 @@ func TestBadValues(t *testing.T) {
 			}
 			return h
 		})
-		if chunk = without(chunk, skipped); err != nil {
+		chunk = without(chunk, skipped)
+		if err != nil {
 			chunk.Rows = 0
 		}
 		chunk.Columns = chunk.Columns[:shape.emitted]

@@ -84,13 +84,15 @@ func NewCapture(d *connector.Definition) (_ *Capture, stored table.Schema, _ err
 			problem = "must be 'upsert' or 'append' for a table with metadata columns, because a retraction has to equal the row that it cancels"
 		}
 	case "upsert":
-		if c.Mode = Upserts; len(stored.Key) == 0 {
+		c.Mode = Upserts
+		if len(stored.Key) == 0 {
 			problem = "is 'upsert', which requires a primary key: declare the columns, and add PRIMARY KEY (column) NOT ENFORCED"
 		} else if slices.ContainsFunc(stored.Key, func(name string) bool { return d.Metadata[name] != "" }) {
 			problem = "is 'upsert', which requires the primary key of the database table: remove the metadata column from the key"
 		}
 	case "append":
-		if c.Mode = Appends; len(stored.Key) > 0 {
+		c.Mode = Appends
+		if len(stored.Key) > 0 {
 			problem = "is 'append', so a key has a row for each of its changes: remove the primary key from the definition"
 		} else if len(stored.Columns) == 0 {
 			problem = "is 'append', which requires a column list: declare the columns, and kind text METADATA FROM 'row_kind'"

@@ -54,7 +54,8 @@ func (r *changeReader) convert(read *changeRecords, into *operator.Records[table
 		}
 		t.read = read
 		c, err := t.changes()
-		if t.rows = t.rows[:0]; err != nil {
+		t.rows = t.rows[:0]
+		if err != nil {
 			return err
 		}
 		for _, out := range t.layout.outputs {

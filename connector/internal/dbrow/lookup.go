@@ -68,7 +68,8 @@ func (l *lookup) readPage(ctx context.Context, emit func(*table.Chunk) error) (d
 
 func (l *lookup) Close() error {
 	s := l.session
-	if l.session = nil; s == nil {
+	l.session = nil
+	if s == nil {
 		return nil
 	}
 	return s.Close()

@@ -48,7 +48,8 @@ func (p *Pushdown) Clauses(split string, translate Translator) string {
 			if field := p.read.Find(c.Column); field >= 0 && sound && c.Validate() == nil && operands+len(c.Values) <= maxOperands {
 				sql, exact = translate(field, p.read.Columns[field].Type, c)
 			}
-			if limited = limited && exact && sql != ""; sql != "" {
+			limited = limited && exact && sql != ""
+			if sql != "" {
 				conditions, operands = append(conditions, sql), operands+len(c.Values)
 			} else if p.unsent != nil {
 				p.unsent(c)

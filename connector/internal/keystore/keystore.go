@@ -48,7 +48,8 @@ func Config(l Lookup) (*tls.Config, error) {
 	}
 	if own != nil {
 		pair, err := tls.X509KeyPair(own, own)
-		if config.Certificates = []tls.Certificate{pair}; err != nil {
+		config.Certificates = []tls.Certificate{pair}
+		if err != nil {
 			return nil, l.invalid("ssl.keystore.location", fmt.Errorf("it needs a certificate and its key, which in PEM must not be encrypted: %w", err))
 		}
 	}

@@ -67,7 +67,8 @@ func (w *ChangeWriter[T]) Write(b *flow.Batch[flow.Change[T]]) error {
 		}
 		w.keep(&c.Row, c.Kind.There())
 	}
-	if w.next.Count += int64(len(b.Values)); w.bytes < GenerationBytes {
+	w.next.Count += int64(len(b.Values))
+	if w.bytes < GenerationBytes {
 		return nil
 	}
 	err := w.flush()

@@ -129,7 +129,8 @@ func Choose(d *connector.Definition, number string) (m Chosen, err error) {
 		if v.SetText(table.Instant.Of(), 0, text) != nil {
 			return m, &connector.OptionError{Option: "at", Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00+02'", text)}
 		}
-		if m.Time = time.UnixMicro(v.Integers[0]); m.Number != nil {
+		m.Time = time.UnixMicro(v.Integers[0])
+		if m.Number != nil {
 			return m, &connector.OptionError{Option: "at", Reason: "and " + number + " are mutually exclusive; remove one of them"}
 		}
 	}

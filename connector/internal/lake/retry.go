@@ -37,7 +37,8 @@ type Retry struct {
 // Wait logs an attempt that failed with cause, and waits until the next one is due. retryAfter is the delay that the
 // server requested, or 0. Wait returns an error if ctx has ended, or a retryable failure after [MaxAttempts].
 func (r *Retry) Wait(ctx context.Context, cause error, retryAfter time.Duration) error {
-	if r.failed++; r.failed >= MaxAttempts {
+	r.failed++
+	if r.failed >= MaxAttempts {
 		return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: cause, Message: fmt.Sprintf(
 			"committing to the table %s failed %d times: %v; if other writers commit continuously, make them commit less often",
 			r.Table, r.failed, cause)}

@@ -103,7 +103,8 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 		return nil
 	}
 	t.log.Warn(fmt.Sprintf("altering %s, because table %s has changed: %s", next.Target, c.Name, change))
-	if c.adopt(next); backfill {
+	c.adopt(next)
+	if backfill {
 		c.Resync(Backfill, "the target cannot widen a column in place")
 	}
 	return nil

@@ -89,11 +89,13 @@ func (j *Job) newChangeSet(parts []*prepared) (*changeSet, error) {
 				byTarget[after.Target], s.changes = c, append(s.changes, c)
 			}
 			if c.id != staged.ID { // A table that replaces another is loaded from the start.
-				if *c = (change{id: staged.ID}); !staged.New {
+				*c = (change{id: staged.ID})
+				if !staged.New {
 					c.before = versions[0]
 				}
 			}
-			if c.after = after; staged.Truncate {
+			c.after = after
+			if staged.Truncate {
 				c.truncate, c.runs = true, nil
 			}
 			for _, r := range staged.Runs {
@@ -152,7 +154,8 @@ func (s *changeSet) load(ctx context.Context, staging operator.Staging, parts []
 				if r.Offset < 0 || r.Size <= 0 || r.Size > len(data)-r.Offset {
 					return errCorrupt
 				}
-				if r.data = data[r.Offset : r.Offset+r.Size]; wanted > 0 {
+				r.data = data[r.Offset : r.Offset+r.Size]
+				if wanted > 0 {
 					if r.block, err = s.spill.Append(r.data); err != nil {
 						return err
 					}

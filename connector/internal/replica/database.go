@@ -179,7 +179,8 @@ func (c *databaseCommitter) commit(ctx context.Context, g claim.Group[*prepared]
 	err = c.transact(ctx, func() error {
 		filled = map[string]bool{}
 		now, written, err := c.lock(ctx, g.Origin, at)
-		if superseded = now.Epoch > at.Epoch; err != nil || written {
+		superseded = now.Epoch > at.Epoch
+		if err != nil || written {
 			return err
 		}
 		plans := make([]tablePlan, len(set.changes))
@@ -208,7 +209,8 @@ func (c *databaseCommitter) commit(ctx context.Context, g claim.Group[*prepared]
 	}
 	for _, change := range set.changes {
 		name := change.after.Target.String()
-		if c.state.Filled[name] = filled[name]; !filled[name] {
+		c.state.Filled[name] = filled[name]
+		if !filled[name] {
 			delete(c.state.Filled, name)
 		}
 		if change.ends() {

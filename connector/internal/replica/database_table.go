@@ -19,14 +19,16 @@ type tablePlan struct {
 // prepare creates and alters the table and its staging table.
 func (p *tablePlan) prepare(ctx context.Context, token string) error {
 	t := p.after
-	if p.visible = true; !p.loads() && p.before.sameColumns(t) {
+	p.visible = true
+	if !p.loads() && p.before.sameColumns(t) {
 		return nil
 	}
 	existing, err := p.db.Describe(ctx, t.Target)
 	if err != nil {
 		return err
 	}
-	if p.visible = existing != nil && !(p.loads() && t.Rebuild); existing == nil && !p.loads() {
+	p.visible = existing != nil && !(p.loads() && t.Rebuild)
+	if existing == nil && !p.loads() {
 		return p.job.missing(t, t.Target)
 	}
 	if p.before == nil {
@@ -55,7 +57,8 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 
 func (p *tablePlan) alter(ctx context.Context, n Name, existing *Existing, token string) error {
 	a := alteration(p.before, p.after)
-	if a.within(existing.Columns); a.Empty() {
+	a.within(existing.Columns)
+	if a.Empty() {
 		return nil
 	}
 	return p.db.Alter(ctx, n, p.after, a, token)

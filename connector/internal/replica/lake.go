@@ -117,11 +117,13 @@ func (t *lakeTarget) define(of *Table) *connector.Definition {
 	maps.Copy(options, t.Defaults)
 	maps.Copy(options, t.options)
 	if path, query, hasQuery := strings.Cut(options["path"], "?"); path != "" {
-		if options["path"] = strings.TrimRight(path, "/") + "/" + strings.ReplaceAll(name, ".", "/"); hasQuery {
+		options["path"] = strings.TrimRight(path, "/") + "/" + strings.ReplaceAll(name, ".", "/")
+		if hasQuery {
 			options["path"] += "?" + query
 		}
 	}
-	if options["stale-rows"] = "delete"; len(of.Key) == 0 {
+	options["stale-rows"] = "delete"
+	if len(of.Key) == 0 {
 		maps.DeleteFunc(options, func(option, _ string) bool {
 			return option == "stale-rows" || option == "delete-files" || option == "merge-files" && t.Defaults[option] == ""
 		})

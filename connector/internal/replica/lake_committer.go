@@ -146,7 +146,8 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 	}
 	err = each(lakeParallelism, func(p *lakePlan) error { return p.open(ctx) })
 	for _, p := range plans {
-		if c.sinks[p.after.Target] = p.sink; p.sink != nil {
+		c.sinks[p.after.Target] = p.sink
+		if p.sink != nil {
 			c.opened[p.after.Target] = true
 		}
 	}
@@ -181,7 +182,8 @@ func (p *lakePlan) open(ctx context.Context) error {
 		return nil
 	}
 	err := p.sink.close()
-	if p.sink = nil; err != nil {
+	p.sink = nil
+	if err != nil {
 		return err
 	}
 	d, opened := p.target.define(t), p.opened[t.Target]
@@ -225,7 +227,8 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 	prefix := fmt.Sprintf("%016x", rand.Uint64())
 	job := &operator.CommitterContext{Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator, Name: p.context.Name, Log: p.log}
 	s := &lakeSink{}
-	if p.sink = s; len(p.after.Key) == 0 {
+	p.sink = s
+	if len(p.after.Key) == 0 {
 		if s.appends, err = p.target.Append(d, prefix); err == nil {
 			s.committer, err = s.appends.Committer(job)
 		}

@@ -62,7 +62,8 @@ func (d *reducer) reduce(data []byte, r *loadedRun, to *Table, write func(*Batch
 					d.values = append(d.values, row[i])
 				}
 			}
-			if d.batch.Rows = append(d.batch.Rows, d.values[start:]); len(d.values) >= batchValues {
+			d.batch.Rows = append(d.batch.Rows, d.values[start:])
+			if len(d.values) >= batchValues {
 				if err := write(&d.batch); err != nil {
 					return err
 				}
@@ -94,14 +95,16 @@ func (d *reducer) reduce(data []byte, r *loadedRun, to *Table, write func(*Batch
 
 // collect sets changes to the last change of each key.
 func (d *reducer) collect(data []byte, r *loadedRun) error {
-	if d.changes = d.changes[:0]; d.byKey == nil {
+	d.changes = d.changes[:0]
+	if d.byKey == nil {
 		d.byKey = map[string]int{}
 	}
 	row, earlier := make([]Value, len(r.table.Columns)), make([]Value, len(r.table.Columns))
 	for len(data) > 0 {
 		rest, err := decodeRow(row, data[1:])
 		c := reduced{Op(data[0]), data[1 : len(data)-len(rest)]}
-		if data = rest; err != nil || c.op < Insert || c.op > CopyNew {
+		data = rest
+		if err != nil || c.op < Insert || c.op > CopyNew {
 			return errCorrupt
 		}
 		if c.op == Copy {
@@ -154,7 +157,8 @@ func (d *reducer) partialUpdates(row []Value, from []int) map[string][]reduced {
 		}
 		_, _ = decodeRow(row, c.row)
 		for i, at := range from {
-			if mask[i] = 0; at >= 0 && row[at].State == Unchanged {
+			mask[i] = 0
+			if at >= 0 && row[at].State == Unchanged {
 				mask[i] = 1
 			}
 		}

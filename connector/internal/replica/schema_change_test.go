@@ -54,7 +54,8 @@ func TestStepsPermuteNames(t *testing.T) {
 				want[c.Name] = ""
 			}
 		}
-		if applySteps(t, row, before, after); !maps.Equal(row, want) {
+		applySteps(t, row, before, after)
+		if !maps.Equal(row, want) {
 			t.Fatalf("from %v to %v: got %v, want %v", before.Columns, after.Columns, row, want)
 		}
 		// An alteration that is repeated after a failure must change nothing, unless it says that it would.

@@ -178,7 +178,8 @@ func (d *simulatedDatabase) Next(context.Context, time.Time) (bool, error) {
 }
 
 func (d *simulatedDatabase) Snapshot(_ context.Context, of *Definition, after []Value, limit int) (Chunk, error) {
-	if d.write(); slices.ContainsFunc(d.events[d.at:], func(e simulatedEvent) bool { return e.ddl }) {
+	d.write()
+	if slices.ContainsFunc(d.events[d.at:], func(e simulatedEvent) bool { return e.ddl }) {
 		return nil, Unready("the table may have been altered")
 	}
 	s, c := d.after(len(d.events))[of.Name], &simulatedChunk{}
@@ -224,7 +225,8 @@ type simulatedCopy struct {
 }
 
 func (c *simulatedCopy) apply(t *testing.T, set *changeSet, change *change) {
-	if c.table = change.after; change.begins() || change.truncate {
+	c.table = change.after
+	if change.begins() || change.truncate {
 		c.rows = map[string]map[string]string{}
 	}
 	for _, row := range c.rows {
@@ -241,7 +243,8 @@ func (c *simulatedCopy) apply(t *testing.T, set *changeSet, change *change) {
 			for i, v := range values {
 				row[c.table.Columns[i].Name] = string(v.Text)
 			}
-			if c.rows[key] = row; b.Op == Delete {
+			c.rows[key] = row
+			if b.Op == Delete {
 				delete(c.rows, key)
 			}
 		}
@@ -305,7 +308,8 @@ func simulate(t *testing.T, seed uint64) {
 			continue
 		}
 		data, err := w.Prepare(flow.Barrier{})
-		if must(t, err); data != nil {
+		must(t, err)
+		if data != nil {
 			p, _, err := decodePrepared(data)
 			must(t, err)
 			parts = append(parts, p)

@@ -95,7 +95,8 @@ func (c *chunkCopy) add(row []Value) {
 	default:
 		c.emitRow(Copy, row)
 	}
-	if c.bytes += len(c.tracker.scratch); c.rows == c.limit {
+	c.bytes += len(c.tracker.scratch)
+	if c.rows == c.limit {
 		c.Cursor = nil
 		for _, i := range c.definition.Key {
 			c.Cursor = append(c.Cursor, bytes.Clone(row[i].Text))
@@ -106,7 +107,8 @@ func (c *chunkCopy) add(row []Value) {
 // end ends the chunk, and the snapshot unless the chunk was full.
 func (c *chunkCopy) end() {
 	c.tracker.encoded = ""
-	if c.Rows += int64(c.rows); c.limit > 0 && c.rows == c.limit {
+	c.Rows += int64(c.rows)
+	if c.limit > 0 && c.rows == c.limit {
 		c.chunkRows = min(max(chunkBytes/(c.bytes/c.rows+1), 1), maxChunkRows)
 		return
 	}
@@ -125,7 +127,8 @@ func (t *Tracker) progress() (p obs.Capture) {
 		if c.isSignal() {
 			continue
 		}
-		if p.Tables++; c.awaitsSnapshot() {
+		p.Tables++
+		if c.awaitsSnapshot() {
 			p.SnapshotTables++
 			p.SnapshotRows += c.Rows
 			p.SnapshotRowsEstimate += max(c.definition.Rows, c.Rows)

@@ -171,7 +171,8 @@ func (r *reader) Backlog(ctx context.Context) (b operator.Backlog, err error) {
 	if at := r.pausedAt.Load(); at != 0 {
 		capture.Lag += time.Since(flow.Time(at).Std())
 	}
-	if capture.RetainedBytes = -1; r.job.Source.Retention != nil {
+	capture.RetainedBytes = -1
+	if r.job.Source.Retention != nil {
 		b.Unit = obs.BacklogBytes
 		b.Amount, capture.RetainedBytes, err = r.job.Source.Retention(ctx)
 	}

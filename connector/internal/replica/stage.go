@@ -114,7 +114,8 @@ func (w *stageWriter) Write(b *flow.Batch[Record]) error {
 		bytes += 1 + len(r.Data)
 	}
 	w.task.Metrics.Bytes.Add(int64(bytes))
-	if w.buffered += bytes; w.buffered < segmentBytes {
+	w.buffered += bytes
+	if w.buffered < segmentBytes {
 		return nil
 	}
 	return w.flush(false)
@@ -146,11 +147,13 @@ func (w *stageWriter) flush(last bool) error {
 			r.Segment, r.Offset, r.Size = len(w.segments), len(data), len(s2.Encode(data[len(data):cap(data)], rows))
 			data, t.Runs = data[:r.Offset+r.Size], append(t.Runs, r)
 		}
-		if t.open, t.rows = t.open[:0], t.rows[:0]; cap(t.rows) > keptBytes {
+		t.open, t.rows = t.open[:0], t.rows[:0]
+		if cap(t.rows) > keptBytes {
 			t.rows = nil
 		}
 	}
-	if w.buffered, w.packed = 0, data; last || cap(data) > 2*segmentBytes {
+	w.buffered, w.packed = 0, data
+	if last || cap(data) > 2*segmentBytes {
 		w.packed = nil
 	}
 	switch {

@@ -96,7 +96,8 @@ func golden(t *testing.T, name string, data []byte) []byte {
 		must(t, os.WriteFile("testdata/"+name, data, 0o600))
 	}
 	stored, err := os.ReadFile("testdata/" + name)
-	if must(t, err); !bytes.Equal(stored, data) {
+	must(t, err)
+	if !bytes.Equal(stored, data) {
 		t.Errorf("the format of %s has changed: got %q", name, data)
 	}
 	return stored
@@ -111,7 +112,8 @@ func TestStoredFormat(t *testing.T) {
 	rows, err := committed(t, j, nil, data)
 	want := []string{"copy id=1 total=2.50 tags={a}", "delete id=5", "upsert id=6 total=1.00 tags=", "insert id=2 total=3.00 tags={}",
 		"update id=1 total=4.00"}
-	if must(t, err); !slices.Equal(rows, want) {
+	must(t, err)
+	if !slices.Equal(rows, want) {
 		t.Errorf("got %q, want %q", rows, want)
 	}
 
@@ -144,7 +146,8 @@ func TestSeveralSegments(t *testing.T) {
 		want = append(want, fmt.Sprintf("insert id=%d total= tags=%x", 10+i, large))
 	}
 	rows, err := committed(t, j, staging, prepare(t, c, staging))
-	if must(t, err); len(staging.files) != 3 || !slices.Equal(rows, want) {
+	must(t, err)
+	if len(staging.files) != 3 || !slices.Equal(rows, want) {
 		t.Errorf("got %d rows from %d files", len(rows), len(staging.files))
 	}
 }

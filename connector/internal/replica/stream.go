@@ -85,7 +85,8 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	}
 	s.at.Bytes += int64(bytes)
 	s.unsealed.Add(int64(bytes))
-	if page.Next, page.Bytes, page.InTransaction = s.at, bytes, s.at.Inside; s.at.Inside {
+	page.Next, page.Bytes, page.InTransaction = s.at, bytes, s.at.Inside
+	if s.at.Inside {
 		page.Next = position{Bytes: s.at.Bytes, Inside: true}
 	} else {
 		page.Bytes += 2 * (len(s.at.Log) + len(s.at.State)) // A page has the positions of its start and its end.

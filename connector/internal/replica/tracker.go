@@ -209,7 +209,8 @@ func (t *Tracker) Define(d *Definition) (*Captured, error) {
 	if problem != nil {
 		return nil, t.block(d.Name, old != nil, problem)
 	}
-	if delete(t.blocked, d.Name); c == nil {
+	delete(t.blocked, d.Name)
+	if c == nil {
 		t.state.LastID++
 		c = &Captured{tracker: t, ID: t.state.LastID, Name: d.Name, Pending: Reload, Muted: true}
 		t.tables[d.Name], t.encoded = c, ""

@@ -38,7 +38,8 @@ func lineageOf(g *graph.Graph, sink flow.OperatorID) lineage {
 		for _, a := range o.Attrs {
 			fmt.Fprintf(&attrs, "%q=%q", a.Key, a.Value)
 		}
-		if operators = append(operators, o.Kind+attrs.String()); o.Kind == graph.KindSource {
+		operators = append(operators, o.Kind+attrs.String())
+		if o.Kind == graph.KindSource {
 			sources = append(sources, attrs.String())
 		}
 		for _, in := range o.Inputs {

@@ -70,7 +70,8 @@ func (t *Tracker) Recover(ctx context.Context, db Database, restored flow.Epoch)
 		t.since = flow.TimeOf(time.Now())
 	}
 	p := t.Plan(start, r)
-	if t.resync = p.Resync; p.Warning != "" {
+	t.resync = p.Resync
+	if p.Warning != "" {
 		hasRows, err := db.HasRows(ctx)
 		if err != nil {
 			return err

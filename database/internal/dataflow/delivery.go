@@ -65,7 +65,8 @@ func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
 		return nil, err
 	}
 	file, err := staged.Commit()
-	if c.File = &file; err != nil {
+	c.File = &file
+	if err != nil {
 		return nil, err
 	}
 	return msgpack.Marshal(&c)

@@ -116,7 +116,8 @@ func (f *feed) Watermark() flow.Time { return f.watermark }
 type feedEnumerator struct{ found bool }
 
 func (e *feedEnumerator) Discover(context.Context) (d operator.Discovery, _ error) {
-	if d.Done = true; !e.found {
+	d.Done = true
+	if !e.found {
 		e.found, d.Splits = true, []operator.Split{{ID: feedSplit}}
 	}
 	return d, nil
@@ -181,8 +182,11 @@ func (r *feedReader) Read(into *operator.Records[table.Chunk], _ int) (operator.
 		}
 		if retracted = r.entry.Weight < 0; !retracted {
 			r.entry.Weight--
-		} else if r.entry.Weight++; r.feed.input.AppendOnly {
-			return operator.More, &flow.Failure{Domain: flow.DomainUser, Message: ErrRetraction.Error(), Cause: ErrRetraction}
+		} else {
+			r.entry.Weight++
+			if r.feed.input.AppendOnly {
+				return operator.More, &flow.Failure{Domain: flow.DomainUser, Message: ErrRetraction.Error(), Cause: ErrRetraction}
+			}
 		}
 		r.rows.Add(r.entry.Row, retracted)
 	}

@@ -78,7 +78,8 @@ func (w *ingestWriter) changed() {
 }
 
 func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
-	if w.changed(); w.buffer.Bytes() > ingestBytes {
+	w.changed()
+	if w.buffer.Bytes() > ingestBytes {
 		w.sink.ingest.committing.RLock()
 		defer w.sink.ingest.committing.RUnlock()
 	}
@@ -146,7 +147,8 @@ func (c *ingestCommitter) CommitTogether(ctx context.Context, members []commitgr
 		if l := member.sink.layout; len(m.Committables) > 1 && !l.Append { // Those of aborted checkpoints are among them.
 			merged := zset.NewBuffer(l, in.Dir)
 			err := merged.AddChanges(ctx, d.Changes)
-			if d.Changes.Close(); err == nil {
+			d.Changes.Close()
+			if err == nil {
 				d.Changes, err = merged.Seal(ctx)
 			}
 			if err != nil {

@@ -60,12 +60,14 @@ func (j *Job) Start(ctx context.Context, h host.Host, p *graph.Plan, o host.Opti
 		Acknowledged: func(_ flow.Barrier, tasks []checkpoint.TaskSnapshot) { j.stateBytes.Store(stateBytes(tasks)) },
 		Committed: func(flow.Barrier) {
 			j.durable.Store(j.pending.Load())
-			if j.pending.Store(0); j.Checkpointed != nil {
+			j.pending.Store(0)
+			if j.Checkpointed != nil {
 				j.Checkpointed()
 			}
 		},
 		Aborted: func(flow.Barrier, string) {
-			if j.pending.Store(0); j.Checkpointed != nil {
+			j.pending.Store(0)
+			if j.Checkpointed != nil {
 				j.Checkpointed()
 			}
 		},
@@ -77,7 +79,8 @@ func (j *Job) Start(ctx context.Context, h host.Host, p *graph.Plan, o host.Opti
 	j.done = make(chan struct{})
 	go func() {
 		j.err = j.job.Run(ctx)
-		if close(j.done); j.Ended != nil {
+		close(j.done)
+		if j.Ended != nil {
 			j.Ended()
 		}
 	}()

@@ -29,7 +29,8 @@ func shop() pgcatalog.Environment {
 	gross.Default, gross.Comment = "0", "Gross"
 	columns := []metadata.Column{notNull(id), notNull(customer), gross, column("at", table.Instant.Of()), column("tags", table.ArrayOf(table.Text.Of()))}
 	in := func(schema, id metadata.ID, kind metadata.Kind, name string, v metadata.Version) *metadata.Object {
-		if v.Ready = true; kind != metadata.View && kind != metadata.External {
+		v.Ready = true
+		if kind != metadata.View && kind != metadata.External {
 			v.Storage = id
 		}
 		return &metadata.Object{ID: id, Schema: schema, Kind: kind, Name: name, Version: v}

@@ -211,7 +211,8 @@ func dependencies(m *model, r *relation, add func(row)) {
 	case r.on != nil:
 		depend(classOID, r.oid, classOID, r.on.oid, "a")
 	default:
-		if depend(classOID, r.oid, namespaceOID, r.schema.oid, "n"); r.isView() {
+		depend(classOID, r.oid, namespaceOID, r.schema.oid, "n")
+		if r.isView() {
 			depend(rewriteOID, r.oid+ruleOffset, classOID, r.oid, "i")
 			for _, input := range m.inputs(r) {
 				depend(rewriteOID, r.oid+ruleOffset, classOID, input.oid, "n")

@@ -134,7 +134,8 @@ func (s *Snapshot) build(d *definition) (*exec.Stored, error) {
 			}
 			v.Settle(chunk.Rows + 1)
 		}
-		if chunk.Rows++; used != len(r) {
+		chunk.Rows++
+		if used != len(r) {
 			panic(fmt.Sprintf("pgcatalog: %s lacks a column of %v", d.name, r))
 		}
 	})
@@ -160,7 +161,8 @@ func put(to *table.Vector, i, n int, value any) {
 		elements := make([]table.Element, v.Len())
 		for j := range elements {
 			e := v.Index(j).Interface()
-			if elements[j].Null = e == nil; e != nil {
+			elements[j].Null = e == nil
+			if e != nil {
 				elements[j].Text = fmt.Sprint(e)
 			}
 		}

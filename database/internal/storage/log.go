@@ -121,7 +121,8 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 				return err
 			}
 		case e.kind == claimEntry:
-			if s.base.Claims = append(s.base.Claims, s.next); e.writer == s.writer {
+			s.base.Claims = append(s.base.Claims, s.next)
+			if e.writer == s.writer {
 				s.claim = s.next
 			}
 		}
@@ -192,7 +193,8 @@ func (s *Store) append(ctx context.Context, e *entry) error {
 			}
 		}
 		if err == nil {
-			if s.next, s.logLength = s.next+1, s.logLength+uint64(len(data)); stalled {
+			s.next, s.logLength = s.next+1, s.logLength+uint64(len(data))
+			if stalled {
 				s.o.Stalled(nil)
 			}
 			return nil
@@ -276,7 +278,8 @@ func (b *Batch) Commit() error {
 	if err := s.apply(b.ctx, s.next-1, e); err != nil {
 		return err
 	}
-	if s.applied.Store(s.next - 1); s.next-s.dueFrom > s.o.BaseEntries || s.logLength > baseBytes {
+	s.applied.Store(s.next - 1)
+	if s.next-s.dueFrom > s.o.BaseEntries || s.logLength > baseBytes {
 		s.dueFrom, s.logLength = s.next, 0
 		s.requestBase()
 	}

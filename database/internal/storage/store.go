@@ -190,7 +190,8 @@ func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
 		if key := t.Smallest.UserKey; size >= bytes && string(key) > string(from) && string(key) < string(to) {
 			keys, size = append(keys, key), 0
 		}
-		if size += t.Size; len(t.GetBlobReferenceFiles()) > 0 { // Its values count towards the size at which a table ends.
+		size += t.Size
+		if len(t.GetBlobReferenceFiles()) > 0 { // Its values count towards the size at which a table ends.
 			size += bytes
 		}
 	}

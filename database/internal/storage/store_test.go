@@ -138,7 +138,8 @@ func TestSuccessorStopsBusyWriter(t *testing.T) {
 	}
 	advance()
 	s := open(t, slowFetches{st, advance})
-	if want(t, s, fmt.Sprint(commits)); commits < 2 {
+	want(t, s, fmt.Sprint(commits))
+	if commits < 2 {
 		t.Error("the predecessor has not written during the restore")
 	}
 }

@@ -87,7 +87,8 @@ func (b *Buffer) AddBlock(ctx context.Context, block string, sign int64) error {
 
 // add adds b.entry, which begins with a sort key of the given length.
 func (b *Buffer) add(ctx context.Context, key int, weight int64) error {
-	if b.bytes += int64(len(b.entry)) + 3; b.layout.Append {
+	b.bytes += int64(len(b.entry)) + 3
+	if b.layout.Append {
 		if b.appended == nil {
 			b.appended = NewChanges(b.dir)
 		}
@@ -103,7 +104,8 @@ func (b *Buffer) Seal(ctx context.Context) (_ *Changes, err error) {
 	if b.bytes == 0 {
 		return nil, nil
 	}
-	if b.bytes = 0; b.layout.Append {
+	b.bytes = 0
+	if b.layout.Append {
 		c := b.appended
 		b.appended = nil
 		return c, c.Finish()

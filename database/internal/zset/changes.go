@@ -36,7 +36,8 @@ func (c *Changes) Empty() bool { return c == nil || c.Entries == 0 }
 
 // Add appends an entry. [Changes.Finish] must follow the last one.
 func (c *Changes) Add(e Entry) error {
-	if c.Entries++; e.Weight < 0 {
+	c.Entries++
+	if e.Weight < 0 {
 		c.Retractions++
 	}
 	if c.open = e.Append(c.open); len(c.open) >= BlockSize {
@@ -61,7 +62,8 @@ func (c *Changes) Finish() error {
 		return nil
 	}
 	block := c.open
-	if c.open, c.Bytes = c.open[:0], c.Bytes+int64(len(block)); c.Bytes <= residentBytes {
+	c.open, c.Bytes = c.open[:0], c.Bytes+int64(len(block))
+	if c.Bytes <= residentBytes {
 		c.resident = append(c.resident, string(block))
 		return nil
 	}

@@ -8,7 +8,8 @@ import (
 
 // AppendStoredKey appends the key under which the store has the row of an entry.
 func (l *Layout) AppendStoredKey(b []byte, e Entry) []byte {
-	if b = append(b, e.Key...); l.Unique {
+	b = append(b, e.Key...)
+	if l.Unique {
 		return b
 	}
 	return append(b, e.Row...)

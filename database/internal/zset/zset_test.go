@@ -56,7 +56,8 @@ func TestUpdatesAgreeWithModel(t *testing.T) {
 				if old, ok := model[key]; ok {
 					_ = b.AddRow(t.Context(), rowOf(key, old), 0, -1)
 				}
-				if delete(model, key); random.IntN(4) > 0 {
+				delete(model, key)
+				if random.IntN(4) > 0 {
 					model[key] = strings.Repeat(string(rune('a'+random.IntN(3))), width)
 					_ = b.AddRow(t.Context(), rowOf(key, model[key]), 0, 1)
 				}
@@ -69,7 +70,8 @@ func TestUpdatesAgreeWithModel(t *testing.T) {
 				row, count := l.Stored([]byte(key), []byte(value))
 				decoder.Add(row, false)
 				c := decoder.Take()
-				if got[c.Columns[2].Integers[0]] = c.Columns[1].Texts[0]; count != 1 || !c.Columns[0].Null(0) {
+				got[c.Columns[2].Integers[0]] = c.Columns[1].Texts[0]
+				if count != 1 || !c.Columns[0].Null(0) {
 					t.Fatalf("the row %q has the count %d", row, count)
 				}
 			}

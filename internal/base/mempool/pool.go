@@ -242,7 +242,8 @@ func (e *ExhaustedError) Error() string {
 	if e.Others >= 1e6 {
 		text += fmt.Sprintf("; other queries and tables in this process hold %s", megabytes(e.Others))
 	}
-	if text += ": increase --memory"; e.Remedy != "" {
+	text += ": increase --memory"
+	if e.Remedy != "" {
 		text += ", or " + e.Remedy
 	}
 	return text

@@ -32,7 +32,8 @@ func Parse(data []byte) (map[string]string, error) {
 			continue
 		}
 		m := entry.FindStringSubmatch(begun + line)
-		if begun = ""; m == nil {
+		begun = ""
+		if m == nil {
 			return nil, errors.New("has a line that is not NAME=VALUE")
 		}
 		all[m[1]] = escape.ReplaceAllStringFunc(m[2], unescape)

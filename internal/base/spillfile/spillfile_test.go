@@ -63,7 +63,8 @@ func TestEachOperationFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := File{Dir: Dir{Path: "tmp", FS: errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if calls++; calls == failing {
+			calls++
+			if calls == failing {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -38,7 +38,8 @@ func Parse(s string) (t time.Time, ok bool) {
 			return time.Time{}, false
 		}
 	}
-	if year += 100 * century; day > 28 && time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() != day {
+	year += 100 * century
+	if day > 28 && time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() != day {
 		return time.Time{}, false // the month is shorter
 	}
 	t = time.Unix(int64(86_400*daysSince1970(year, month, day)+3600*hour+60*minute+second), int64(nanos)).UTC()
@@ -63,7 +64,8 @@ func Parse(s string) (t time.Time, ok bool) {
 // daysSince1970 counts days of the Gregorian calendar, as time.Date does, which does more. A year begins in March here, so
 // that its last day is the one that leap years have more.
 func daysSince1970(year, month, day int) int {
-	if month += 9; month < 12 {
+	month += 9
+	if month < 12 {
 		year--
 	} else {
 		month -= 12

@@ -130,7 +130,8 @@ func (l Limits) head(data []byte) (size int, inner uint64, err error) {
 	if per > 0 {
 		return 1 + width, per * length, nil
 	}
-	if n += length; n > uint64(len(data)-1-width) {
+	n += length
+	if n > uint64(len(data)-1-width) {
 		return 0, 0, errTruncated
 	}
 	return 1 + width + int(n), 0, nil

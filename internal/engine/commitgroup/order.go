@@ -28,7 +28,8 @@ func Write(n int, references []Reference, write func(Turn) error) error {
 			}
 			turns[r.Child].Refers, turns[r.Parent].Referenced = true, true
 			ancestors := make([]bool, n)
-			if visit(parents, r.Parent, ancestors, func(int) {}); !ancestors[r.Child] {
+			visit(parents, r.Parent, ancestors, func(int) {})
+			if !ancestors[r.Child] {
 				parents[r.Child] = append(parents[r.Child], r.Parent)
 			}
 		}

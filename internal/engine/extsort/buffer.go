@@ -122,7 +122,8 @@ func (b *Buffer) sort(refs []Ref, depth int) {
 		b.spare = make([]Ref, cap(b.refs))
 	}
 	SortRefs(refs, b.spare)
-	if depth += 8; 0 <= b.keyLen && b.keyLen <= depth {
+	depth += 8
+	if 0 <= b.keyLen && b.keyLen <= depth {
 		return
 	}
 	for len(refs) > 0 {

@@ -97,7 +97,8 @@ func TestRunsSpillAtAnyTime(t *testing.T) {
 		var buffer Buffer
 		blocks := 0
 		for i, key := range keys {
-			if buffer.Add(key, position(i)); buffer.Len() < 300 && i < len(keys)-1 {
+			buffer.Add(key, position(i))
+			if buffer.Len() < 300 && i < len(keys)-1 {
 				continue
 			}
 			run := runs.Begin()

@@ -169,7 +169,8 @@ func (r *Runs) reduce(ctx context.Context, fanIn int) error {
 		var first int
 		var size, smallest int64
 		for i, run := range r.runs {
-			if size += run.bytes; i >= n {
+			size += run.bytes
+			if i >= n {
 				size -= r.runs[i-n].bytes
 			}
 			if i == n-1 || i >= n && size < smallest {
@@ -233,7 +234,8 @@ func (s *runSource) nextBlock() (data []byte, err error) {
 		return nil, nil
 	}
 	b := run.blocks[0]
-	if run.blocks = run.blocks[1:]; b.data != nil {
+	run.blocks = run.blocks[1:]
+	if b.data != nil {
 		data, b.data = b.data, nil
 		r.resident -= int64(cap(data))
 		return data, nil
@@ -243,7 +245,8 @@ func (s *runSource) nextBlock() (data []byte, err error) {
 	} else if r.compressed, err = b.file.Read(b.at, r.compressed); err == nil {
 		s.buf, err = r.Compressor.Decompress(s.buf[:0], r.compressed)
 	}
-	if b.file.unread--; err == nil && b.file.unread == 0 {
+	b.file.unread--
+	if err == nil && b.file.unread == 0 {
 		err = b.file.Close()
 	}
 	return s.buf, err

@@ -175,7 +175,8 @@ func (j *Job) Page(ctx context.Context, name string, keys api.KeyRange, limit in
 			if err != nil {
 				return a, fmt.Errorf("state %s: a value: %w", k.id(), err)
 			}
-			if e.Expires, e.Value = int64(at), value; at <= now {
+			e.Expires, e.Value = int64(at), value
+			if at <= now {
 				continue
 			}
 		}

@@ -356,7 +356,8 @@ func (f *Found) take(parts []*routed, replies []*Reply) error {
 				return api.Errorf(api.CodeInternal, "an executor's response does not match the request")
 			}
 			from := parts[i].from[e.Get]
-			if size += len(e.Part) + len(e.Value); size > maxFound {
+			size += len(e.Part) + len(e.Value)
+			if size > maxFound {
 				return tooLarge("the result is larger than %d MB", maxFound>>20)
 			}
 			e.Key = from.numbers[e.Key]

@@ -57,7 +57,8 @@ func (k *Known) encodeKeyWord(word string) ([]byte, error) {
 // showColumns replaces those parts of an entry for which the state's layout has columns.
 func (k *Known) showColumns(to *api.StateEntry, key, part, value []byte) error {
 	columns, err := k.layout.Entry(key, part, value)
-	if to.Key = columns.Key; columns.MapKey != nil {
+	to.Key = columns.Key
+	if columns.MapKey != nil {
 		to.MapKey = columns.MapKey
 	}
 	if columns.Value != nil {

@@ -288,7 +288,8 @@ func (run *Running) prepare(ctx context.Context, q *Request, r *Reply) (all []*a
 	keys := 0
 	for i := range q.Gets {
 		g := &q.Gets[i]
-		if keys += len(g.Keys); keys > MaxKeys || len(g.Parts) > 0 && len(g.Parts) != len(g.Keys) {
+		keys += len(g.Keys)
+		if keys > MaxKeys || len(g.Parts) > 0 && len(g.Parts) != len(g.Keys) {
 			return nil, refuse(Invalid, "a request can have at most %d keys, and either one map key or namespace per key or none", MaxKeys)
 		}
 		t, s, err := run.find(ctx, g.Chain, g.Subtask, g.Operator, g.Name)
@@ -335,8 +336,11 @@ func collect(all []*asked, r *Reply) error {
 	for i, a := range all {
 		if i == 0 {
 			r.Epoch, r.Time = uint64(a.epoch), a.at
-		} else if r.Time = min(r.Time, a.at); r.Epoch != uint64(a.epoch) {
-			return refuse(Unkept, "tasks are at checkpoint %d and checkpoint %d", r.Epoch, a.epoch)
+		} else {
+			r.Time = min(r.Time, a.at)
+			if r.Epoch != uint64(a.epoch) {
+				return refuse(Unkept, "tasks are at checkpoint %d and checkpoint %d", r.Epoch, a.epoch)
+			}
 		}
 		for _, l := range a.lookups {
 			r.Entries = slices.Grow(r.Entries, l.keys)

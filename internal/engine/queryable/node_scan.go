@@ -88,7 +88,8 @@ func (p *page) take(key, value []byte) bool {
 	}
 	if p.keys != nil {
 		in, err := p.keys.has(key)
-		if p.err = err; err != nil || !in {
+		p.err = err
+		if err != nil || !in {
 			p.skip = append(p.skip[:0], key...)
 			p.after = p.skip
 			return err == nil

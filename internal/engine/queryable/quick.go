@@ -49,7 +49,8 @@ func (n *Node) Begin(of *frames.Request, q *Request, tell func(reply func() *Rep
 	for _, a := range all {
 		a.at = r.Time
 		done := func(err error) {
-			if a.err = err; left.Add(-1) != 0 {
+			a.err = err
+			if left.Add(-1) != 0 {
 				return
 			}
 			if timer := late.Load(); timer != nil {

@@ -105,7 +105,8 @@ func (j *Job) page(ctx context.Context, t *Table, k *Known, keys api.KeyRange, l
 		for i := range r.Entries {
 			size += len(r.Entries[i].Stored) + len(r.Entries[i].Value)
 		}
-		if at.Group, at.After = r.Group, r.After; !r.More {
+		at.Group, at.After = r.Group, r.After
+		if !r.More {
 			at.Subtask, at.Group, at.After = at.Subtask+1, 0, nil
 		}
 		if full := len(found.Entries[0]) >= limit || size > maxPage || time.Since(began) > oneTry/2; full && at.Subtask < len(k.places) {

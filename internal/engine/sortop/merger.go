@@ -83,14 +83,16 @@ func (m *Merger) Receive(b *flow.Batch[Block]) error {
 	for _, block := range b.Values {
 		r := m.open[block.Run]
 		if r == nil || r.index != block.Index {
-			if r = (&openRun{key: int64(len(m.next)) << 32}); m.stored == nil {
+			r = (&openRun{key: int64(len(m.next)) << 32})
+			if m.stored == nil {
 				r.run = m.runs.Begin()
 			} else {
 				m.next = append(m.next, r.key)
 			}
 			m.open[block.Run] = r
 		}
-		if r.index = block.Index + 1; m.stored == nil {
+		r.index = block.Index + 1
+		if m.stored == nil {
 			m.runs.Append(r.run, block.Data)
 		} else {
 			m.stored.Put(hashKey(r.key), r.key, struct{}{}, block.Data)
@@ -141,7 +143,8 @@ func (m *Merger) Emit(emit func(e *extsort.Entry) (more bool, err error)) error 
 	var buffers int64
 	var err error
 	fanIn := m.runs.FanIn(func(size int64) bool {
-		if buffers = size; err == nil {
+		buffers = size
+		if err == nil {
 			err = m.reserve(size)
 		}
 		return m.granted(size)
@@ -169,7 +172,8 @@ func (m *Merger) Emit(emit func(e *extsort.Entry) (more bool, err error)) error 
 	if err != nil {
 		return err
 	}
-	if m.next = nil; m.stored != nil {
+	m.next = nil
+	if m.stored != nil {
 		m.stored.Delete(hashKey(formatKey), formatKey, struct{}{})
 	}
 	clear(m.open)

@@ -131,7 +131,8 @@ func (p *Producer) truncate() error {
 		if err != nil {
 			return err
 		}
-		if p.spare.Add(e.Key, e.Value); n == p.Limit-1 {
+		p.spare.Add(e.Key, e.Value)
+		if n == p.Limit-1 {
 			p.bounded, p.bound = true, append(p.bound[:0], e.Key...)
 		}
 	}

@@ -90,7 +90,8 @@ func (o *recordProducer) receive(b *flow.Rows) error {
 	for i := range b.Values.Len {
 		o.cursor.I = i
 		record := o.sort.Type.Layout().At(b.Values.Data, i)
-		if o.value = append(o.value[:0], 0); len(b.Times) > 0 {
+		o.value = append(o.value[:0], 0)
+		if len(b.Times) > 0 {
 			o.value = binary.LittleEndian.AppendUint64(append(o.value[:0], 1), uint64(b.Times[i]))
 		}
 		o.key, o.value = o.sort.appendKey(o.key[:0], record), o.sort.Type.Append(o.value, record)
@@ -185,7 +186,8 @@ func (o *recordMerger) add(e *extsort.Entry) error {
 			return errChanged("key")
 		}
 	}
-	if o.bytes += len(value); b.Values.Len >= o.BatchSize || o.bytes >= maxBatchBytes {
+	o.bytes += len(value)
+	if b.Values.Len >= o.BatchSize || o.bytes >= maxBatchBytes {
 		return o.flush()
 	}
 	return nil

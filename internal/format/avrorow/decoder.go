@@ -139,7 +139,8 @@ func (d *Decoder) Decode(data []byte, into []table.Vector, row int) (rest []byte
 func (d *Decoder) value(field *node, column int, v *table.Vector, row int) {
 	c, start := &d.columns[column], d.data
 	n := d.branch(field)
-	switch v.Nulls[row] = n.wire == null; {
+	v.Nulls[row] = n.wire == null
+	switch {
 	case n.wire == null && !c.Optional:
 		d.fail(fmt.Errorf("column %q has no value, but is declared NOT NULL", c.Name))
 	case n.wire == null:
@@ -151,7 +152,8 @@ func (d *Decoder) value(field *node, column int, v *table.Vector, row int) {
 		v.Texts[row] = table.ArrayText(d.elements)
 	default:
 		d.data = start
-		if d.scratch = d.appendJSON(d.scratch[:0], field); d.err == nil {
+		d.scratch = d.appendJSON(d.scratch[:0], field)
+		if d.err == nil {
 			d.fail(d.setters[column](v, row, bytes.Clone(d.scratch)))
 		}
 	}
@@ -170,7 +172,8 @@ func (d *Decoder) readElements(n *node, t *table.Type) (ok bool) {
 		case e.wire == null:
 			d.elements = append(d.elements, table.Element{Null: true})
 		case e.wire < record && e.typ.Kind == t.Kind && jsonrow.Holds(t, &e.typ):
-			if d.primitive(e, &d.one, 0); d.err == nil {
+			d.primitive(e, &d.one, 0)
+			if d.err == nil {
 				d.elements = append(d.elements, table.Element{Text: d.one.ElementText(*t, 0)})
 			}
 		default:

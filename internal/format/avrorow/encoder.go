@@ -217,7 +217,8 @@ func (e *Encoder) appendField(b []byte, n *node, i int, value []byte) ([]byte, e
 func (e *Encoder) appendItems(b []byte, n *node, value []byte) (_ []byte, err error) {
 	start, count := len(b), int64(0)
 	item := func(value []byte) {
-		if count++; err == nil {
+		count++
+		if err == nil {
 			b, err = e.appendJSON(b, n.children[0], value)
 		}
 	}

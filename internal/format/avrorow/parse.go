@@ -48,7 +48,8 @@ func ParseLibrary(text string, references ...string) (*avro.Schema, error) {
 func withoutInvalidDefaults(text string, valid func(string) bool) string {
 	var document any
 	decoder := json.NewDecoder(strings.NewReader(text))
-	if decoder.UseNumber(); !json.Valid([]byte(text)) || decoder.Decode(&document) != nil {
+	decoder.UseNumber()
+	if !json.Valid([]byte(text)) || decoder.Decode(&document) != nil {
 		return text
 	}
 	current := func() string {
@@ -58,7 +59,8 @@ func withoutInvalidDefaults(text string, valid func(string) bool) string {
 	removed, attempts := removeDefaults(nil, document), 0
 	var restore func(some []fieldDefault)
 	restore = func(some []fieldDefault) {
-		if attempts++; len(some) == 0 || attempts > maxAttempts {
+		attempts++
+		if len(some) == 0 || attempts > maxAttempts {
 			return
 		}
 		for _, d := range some {

@@ -150,7 +150,8 @@ func setBytes(n *node, v *table.Vector, row int, b []byte) error {
 // members yields the name and the type of each field of a record, element of an array or entry of a map. The caller
 // must read each value.
 func (r *reader) members(n *node, yield func(name string, value *node)) {
-	if r.depth++; r.depth > maxDepth {
+	r.depth++
+	if r.depth > maxDepth {
 		r.fail(fmt.Errorf("the Avro record is nested more than %d levels deep", maxDepth))
 	}
 	defer func() { r.depth-- }()
@@ -166,7 +167,8 @@ func (r *reader) members(n *node, yield func(name string, value *node)) {
 			r.long() // the size of the block
 		}
 		for ; count > 0 && r.count(); count-- {
-			if r.one.Texts[0] = ""; n.wire == mapping {
+			r.one.Texts[0] = ""
+			if n.wire == mapping {
 				r.primitive(&mapKey, &r.one, 0)
 			}
 			yield(r.one.Texts[0], n.children[0])
@@ -178,7 +180,8 @@ var mapKey = primitives["string"]
 
 // count counts one member, and reports whether reading may continue.
 func (r *reader) count() bool {
-	if r.items++; r.items > maxItems {
+	r.items++
+	if r.items > maxItems {
 		r.fail(fmt.Errorf("the Avro record has more than %d values", maxItems))
 	}
 	return r.err == nil

@@ -123,7 +123,8 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 		n.name = strings.TrimPrefix(namespace+"."+s.Name[dot+1:], ".")
 		named[namespace+"."+s.Name[dot+1:]] = &n
 	}
-	if n.weight = 1; primitive {
+	n.weight = 1
+	if primitive {
 		n.names, n.size = s.Symbols, s.Size
 		n.annotate(s)
 		return &n, nil
@@ -133,7 +134,8 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 		if err != nil {
 			return nil, err
 		}
-		if n.children, n.weight = append(n.children, child), n.weight+child.weight; n.weight > maxWeight {
+		n.children, n.weight = append(n.children, child), n.weight+child.weight
+		if n.weight > maxWeight {
 			return nil, fmt.Errorf("it has more than %d fields", maxWeight)
 		}
 	}

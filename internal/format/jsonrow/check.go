@@ -77,7 +77,8 @@ func checker(t table.Type, asText bool) func(value []byte) error {
 		}
 	}
 	return func(value []byte) error {
-		if err = nil; len(value) > 0 && value[0] != 'n' && !each(value) {
+		err = nil
+		if len(value) > 0 && value[0] != 'n' && !each(value) {
 			return fmt.Errorf("%.40s is not a valid %s", value, t.Declaration())
 		}
 		return err

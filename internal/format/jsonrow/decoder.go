@@ -124,7 +124,8 @@ func (d *Decoder) Rows() int { return d.chunk.Rows }
 // End appends the chunk to chunks, unless it has no rows.
 func (d *Decoder) End(chunks []table.Chunk) []table.Chunk {
 	c := d.chunk
-	if d.chunk = (table.Chunk{}); c.Rows == 0 {
+	d.chunk = (table.Chunk{})
+	if c.Rows == 0 {
 		return chunks
 	}
 	for i := range c.Columns {

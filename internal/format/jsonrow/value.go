@@ -80,7 +80,8 @@ func digits(value []byte) (n int64) {
 		return -1
 	}
 	for _, c := range value {
-		if c -= '0'; c > 9 {
+		c -= '0'
+		if c > 9 {
 			return -1
 		}
 		n = 10*n + int64(c)
@@ -103,7 +104,8 @@ func toInteger(t table.Type) Setter {
 		default:
 			return parse(v, t, row, value)
 		}
-		if v.Integers[row] = n; !ok || n > most || n < -most-1 {
+		v.Integers[row] = n
+		if !ok || n > most || n < -most-1 {
 			return fmt.Errorf("%.40s is out of range for type %s", value, t)
 		}
 		return nil
@@ -141,7 +143,8 @@ func toTime(t table.Type) Setter {
 		if t.Kind == table.Date || t.Kind == table.TimeOfDay {
 			micros := v.Integers[row]
 			clock := (micros%microsPerDay + microsPerDay) % microsPerDay
-			if v.Integers[row] = clock; t.Kind == table.Date {
+			v.Integers[row] = clock
+			if t.Kind == table.Date {
 				v.Integers[row] = (micros - clock) / microsPerDay
 			}
 		}

@@ -132,7 +132,8 @@ func (c *Client) call(ctx context.Context, m method, args Struct) (result Struct
 		if err = c.connect(ctx); err != nil {
 			break
 		}
-		if result, err = c.exchange(ctx, m, args); c.conn != nil || !m.repeatable || ctx.Err() != nil {
+		result, err = c.exchange(ctx, m, args)
+		if c.conn != nil || !m.repeatable || ctx.Err() != nil {
 			break
 		}
 	}
@@ -185,7 +186,8 @@ func (c *Client) connect(ctx context.Context) error {
 		c.in, c.missing = bufio.NewReader(c.conn), map[string]bool{}
 		c.protocol = Protocol(thrift.NewStreamTransport(c.in, c.conn), c.Framed)
 		// Like Hive's own client, it continues if the server does not accept the user.
-		if _, err = c.exchange(ctx, setUser, Struct{1: User(), 2: ListOf[string]()}); c.conn != nil {
+		_, err = c.exchange(ctx, setUser, Struct{1: User(), 2: ListOf[string]()})
+		if c.conn != nil {
 			return nil
 		}
 		if _, isNetwork := errors.AsType[thrift.TTransportException](err); isNetwork && ctx.Err() == nil {

@@ -150,7 +150,8 @@ func TestLocks(t *testing.T) {
 	// The caller gives up while the response is in flight.
 	ctx, cancel := context.WithCancel(t.Context())
 	s.Intercept(func(method string, handle func()) bool {
-		if handle(); method == "lock" {
+		handle()
+		if method == "lock" {
 			cancel()
 		}
 		return method != "lock"

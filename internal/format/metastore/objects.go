@@ -74,7 +74,8 @@ func columnsOf(s Struct, id int16) (all []Column) {
 func encodeColumns(columns []Column) List {
 	all := make([]Struct, len(columns))
 	for i, c := range columns {
-		if all[i] = (Struct{1: c.Name, 2: c.Type}); c.Comment != "" {
+		all[i] = (Struct{1: c.Name, 2: c.Type})
+		if c.Comment != "" {
 			all[i][3] = c.Comment
 		}
 	}

@@ -67,7 +67,8 @@ func splitArguments(text string) (all []string) {
 		case '<', '(':
 			depth++
 		case '>', ')':
-			if depth--; depth == 0 && i == len(text)-1 {
+			depth--
+			if depth == 0 && i == len(text)-1 {
 				return append(all, text[from:i])
 			}
 		case ',':

@@ -190,7 +190,8 @@ func (d *decoder) fields(depth int) (Struct, error) {
 }
 
 func (d *decoder) value(t thrift.TType, depth int) (any, error) {
-	if d.left -= valueOverhead; d.left < 0 || depth > maxDepth {
+	d.left -= valueOverhead
+	if d.left < 0 || depth > maxDepth {
 		return nil, errTooLarge
 	}
 	switch t {

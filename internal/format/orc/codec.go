@@ -76,7 +76,8 @@ func (d *decompressor) decompress(c codec, dst []byte) (n int, err error) {
 func readAll(dst []byte, r io.Reader) (n int, _ error) {
 	for n < len(dst) {
 		k, err := r.Read(dst[n:])
-		if n += k; errors.Is(err, io.EOF) {
+		n += k
+		if errors.Is(err, io.EOF) {
 			return n, nil
 		} else if err != nil {
 			return n, err

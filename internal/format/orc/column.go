@@ -30,7 +30,8 @@ func (c *Column) ReadArrays() bool {
 func newColumn(r *Reader, i int) *Column {
 	c := &Column{r: r, name: r.file.Columns[i].Name}
 	c.values = c.addNode(r.file.roots[i])
-	if c.root = c.values; c.values.id != 0 {
+	c.root = c.values
+	if c.values.id != 0 {
 		c.root = &node{r: r, fileType: &r.file.types[0], fields: []*node{c.values}}
 		c.nodes = append(c.nodes, c.root)
 	}
@@ -70,7 +71,8 @@ func (c *Column) Ranges(f func(at Range, isIndex bool)) {
 // Read sets v to the values of the current batch, and reuses its slices. Strings are never overwritten.
 func (c *Column) Read(v *table.Vector) error {
 	err := c.moveTo(c.r.row)
-	if c.row = -1; err == nil {
+	c.row = -1
+	if err == nil {
 		err = c.read(v, c.r.rows)
 	}
 	if err != nil {

@@ -97,7 +97,8 @@ func rescale(d table.Number, scale int32) (table.Number, bool) {
 	high, low := uint64(d.High), d.Low
 	for d.Scale != scale {
 		step := max(min(scale-d.Scale, maxDigits64), -maxDigits64)
-		if d.Scale += step; step < 0 {
+		d.Scale += step
+		if step < 0 {
 			by := powersOfTen[-step]
 			low, _ = bits.Div64(high%by, low, by)
 			high /= by
@@ -111,7 +112,8 @@ func rescale(d table.Number, scale int32) (table.Number, bool) {
 		}
 	}
 	const limitHigh, limitLow = 0x4b3b4ca85a86c47a, 0x098a224000000000 // 10³⁸
-	if d.High, d.Low = int64(high), low; negative {
+	d.High, d.Low = int64(high), low
+	if negative {
 		d = d.Negative()
 	}
 	return d, high < limitHigh || high == limitHigh && low < limitLow

@@ -213,7 +213,8 @@ func (z *inflater) block(dst []byte, n int) (int, error) {
 			continue
 		}
 		if entry&isBase == 0 {
-			if z.at, z.bits, z.count = at, input&(1<<count-1), count; entry&isEnd == 0 {
+			z.at, z.bits, z.count = at, input&(1<<count-1), count
+			if entry&isEnd == 0 {
 				return n, errDeflate
 			}
 			return n, nil

@@ -27,7 +27,8 @@ func deflated(sizes ...int) (all [][]byte) {
 	for _, size := range sizes {
 		var data []byte
 		for len(data) < size {
-			if data = append(data, byte(4*r.ExpFloat64())); r.IntN(20) == 0 {
+			data = append(data, byte(4*r.ExpFloat64()))
+			if r.IntN(20) == 0 {
 				from := max(len(data)-1-r.IntN(1<<r.IntN(16)), 0)
 				for i := range r.IntN(1 << r.IntN(10)) {
 					data = append(data, data[from+i])

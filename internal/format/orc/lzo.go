@@ -57,7 +57,8 @@ func decodeLZO(dst, src []byte) (n int, _ error) {
 		case op >= 16:
 			length = in.length(op, 7) + 2
 			word := in.byte() | in.byte()<<8
-			if distance, literals = (op&8)<<11+word>>2, word&3; distance == 0 { // the end marker
+			distance, literals = (op&8)<<11+word>>2, word&3
+			if distance == 0 { // the end marker
 				if in.truncated || len(in.rest) > 0 {
 					return 0, errLZO
 				}

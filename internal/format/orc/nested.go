@@ -46,7 +46,8 @@ func (c *Column) readNested(v *table.Vector, rows int) error {
 // appendArray appends the next list that load has decoded.
 func (c *Column) appendArray(b []byte) (_ []byte, err error) {
 	list, child := c.values, c.values.fields[0]
-	if list.row++; list.vector.Null(list.row - 1) {
+	list.row++
+	if list.vector.Null(list.row - 1) {
 		return b, nil
 	}
 	from := child.row
@@ -67,14 +68,17 @@ func (n *node) load(rows int64) error {
 	if err := n.r.charge(min(rows, maxRow) * valueBytes); err != nil {
 		return err
 	}
-	if n.row, n.taken = 0, 0; !n.nested() {
+	n.row, n.taken = 0, 0
+	if !n.nested() {
 		return n.read(&n.vector, int(rows))
 	}
 	nulls, present, err := n.readNulls(int(rows))
-	if n.vector.Nulls = nulls; err != nil {
+	n.vector.Nulls = nulls
+	if err != nil {
 		return err
 	}
-	switch rows = int64(present); n.kind {
+	rows = int64(present)
+	switch n.kind {
 	case unionKind:
 		return n.readTags(present, func(child *node, rows int) error { return child.load(int64(rows)) })
 	case listKind, mapKind:
@@ -92,7 +96,8 @@ func (n *node) readTags(count int, each func(child *node, rows int) error) error
 	err := n.bytes.read(n.small)
 	var rows [256]int
 	for _, tag := range n.small {
-		if rows[tag]++; int(tag) >= len(n.fields) && err == nil {
+		rows[tag]++
+		if int(tag) >= len(n.fields) && err == nil {
 			return corrupt("a union of %d types has the tag %d", len(n.fields), tag)
 		}
 	}
@@ -118,7 +123,8 @@ func jsonKeys(t table.Type) (keys [][]byte) {
 // field names are repeated in it.
 func (n *node) appendJSON(b []byte) (_ []byte, err error) {
 	row, start := n.row, len(b)
-	switch n.row++; {
+	n.row++
+	switch {
 	case !n.nested():
 		return n.appendLeaf(b, row)
 	case n.vector.Null(row):

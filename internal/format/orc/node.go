@@ -52,7 +52,8 @@ func (n *node) open() (err error) {
 	at := &n.r.locations[n.id]
 	isString := n.sql.Kind == table.Text || n.sql.Kind == table.Bytes
 	v2 := at.encoding&v2Encoding != 0
-	if n.hasDictionary = at.encoding&dictionaryEncoding != 0; at.encoding > dictionaryEncoding|v2Encoding {
+	n.hasDictionary = at.encoding&dictionaryEncoding != 0
+	if at.encoding > dictionaryEncoding|v2Encoding {
 		return unsupported("the encoding number %d", at.encoding)
 	} else if n.hasDictionary && !isString {
 		return corrupt("a column of type %s has a dictionary", n.sql)
@@ -68,7 +69,8 @@ func (n *node) open() (err error) {
 	n.bits = bitDecoder{bytes: n.bytes}
 	n.ints.open(&n.data, !isString, v2 || n.isDecimal64())
 	n.seconds.open(&n.second, n.kind == decimalKind, v2)
-	if n.seekers = n.seekers[:0]; n.hasNulls() {
+	n.seekers = n.seekers[:0]
+	if n.hasNulls() {
 		n.seekers = append(n.seekers, &n.nullBits)
 	}
 	switch k := n.kind; {
@@ -83,7 +85,8 @@ func (n *node) open() (err error) {
 		n.seekers = append(n.seekers, &n.seconds)
 	case k == timestampKind, k == instantKind:
 		n.seekers = append(n.seekers, &n.ints, &n.seconds)
-		if n.zone = &utc; k == timestampKind {
+		n.zone = &utc
+		if k == timestampKind {
 			n.zone, err = n.r.writerZone()
 		}
 	case isString && !n.hasDictionary, k == decimalKind && !n.isDecimal64():

@@ -261,7 +261,8 @@ func readDamaged(t *testing.T, data []byte) (failed bool) {
 		failed = failed || err != nil
 	}
 	f, err := Open(bytes.NewReader(data), int64(len(data)))
-	if check(err); err != nil {
+	check(err)
+	if err != nil {
 		return true
 	}
 	for i := range f.Columns[:min(len(f.Columns), 30)] {

@@ -28,7 +28,8 @@ func (p *parser) fields(message []byte) iter.Seq[field] {
 			number, typ, n := protowire.ConsumeTag(b)
 			f := field{number: number}
 			if n >= 0 {
-				switch b = b[n:]; typ {
+				b = b[n:]
+				switch typ {
 				case protowire.VarintType:
 					f.value, n = protowire.ConsumeVarint(b)
 				case protowire.Fixed64Type:
@@ -43,7 +44,8 @@ func (p *parser) fields(message []byte) iter.Seq[field] {
 				p.err = corrupt("a metadata message cannot be parsed")
 				return
 			}
-			if b = b[n:]; !yield(f) {
+			b = b[n:]
+			if !yield(f) {
 				return
 			}
 		}

@@ -67,7 +67,8 @@ func (r *Reader) Column(i int) (*Column, error) {
 
 // hold accounts for buffers.
 func (r *Reader) hold(bytes int64) error {
-	if r.held += bytes; r.held > maxBuffers {
+	r.held += bytes
+	if r.held > maxBuffers {
 		return unsupported("reading columns whose buffers and dictionaries exceed %d MiB", maxBuffers>>20)
 	}
 	return nil
@@ -89,7 +90,8 @@ func (r *Reader) readMetadata(at Range) (all []byte, _ error) {
 
 // OpenStripe reads the footer of stripe i.
 func (r *Reader) OpenStripe(i int) error {
-	if r.stripe = r.file.Stripes[i]; len(r.columns) == 0 {
+	r.stripe = r.file.Stripes[i]
+	if len(r.columns) == 0 {
 		return nil
 	}
 	for _, c := range r.columns {
@@ -167,7 +169,8 @@ func (r *Reader) Batch(row int64, most int) int {
 
 // charge accounts for the strings and nested values of the batch.
 func (r *Reader) charge(bytes int64) error {
-	switch r.used += min(bytes, 1<<40); {
+	r.used += min(bytes, 1<<40)
+	switch {
 	case r.used > maxBatch && r.rows > 1:
 		return ErrBatchTooLarge
 	case r.used > maxRow:

@@ -223,7 +223,8 @@ func (d *intDecoder) decodePatched(run []int64, width uint) error {
 	}
 	at := uint64(0)
 	for _, patch := range patches {
-		if at += uint64(patch) >> patchWidth; at >= uint64(len(run)) {
+		at += uint64(patch) >> patchWidth
+		if at >= uint64(len(run)) {
 			return corrupt("a patch is beyond the end of its run")
 		}
 		run[at] |= patch & (1<<patchWidth - 1) << width

@@ -66,7 +66,8 @@ func (s *stream) load() error {
 			return err
 		}
 		word := int64(header[0]) | int64(header[1])<<8 | int64(header[2])<<16
-		if at, length, original = at+3, word>>1, word&1 != 0; length > s.To-at {
+		at, length, original = at+3, word>>1, word&1 != 0
+		if length > s.To-at {
 			return corrupt("the compression chunk at byte %d exceeds its stream", s.next)
 		}
 	}
@@ -194,7 +195,8 @@ func (s *stream) seek(position []uint64) error {
 	if within > maxBlockSize {
 		return errPosition
 	}
-	if s.buf = s.chunk; at != s.chunkAt {
+	s.buf = s.chunk
+	if at != s.chunkAt {
 		s.buf, s.next, s.chunkAt = nil, at, -1
 	}
 	return s.skip(int64(within))

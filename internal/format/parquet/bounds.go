@@ -67,7 +67,8 @@ func (c *Column) ofPage() (Bounds, error) {
 				return Bounds{}, err
 			}
 			r := &thriftReader{b: b}
-			if c.pages = parseIndex(r); r.err != nil {
+			c.pages = parseIndex(r)
+			if r.err != nil {
 				return Bounds{}, r.err
 			}
 		}

@@ -38,7 +38,8 @@ func (c *Copier) addLeaves(r io.ReaderAt, fields []Field, parent levelMap) {
 	for i := range fields {
 		f := &fields[i]
 		at := parent.within(f, f)
-		if c.addLeaves(r, f.Fields, at); f.Fields == nil {
+		c.addLeaves(r, f.Fields, at)
+		if f.Fields == nil {
 			c.leaves = append(c.leaves, leafCopy{leafReader: c.footer.leafReader(r, f, at.highest()), column: len(c.leaves), levelMap: at})
 		}
 	}
@@ -48,7 +49,8 @@ func copiedFields(fields []Field) []Field {
 	fields = slices.Clone(fields)
 	for i := range fields {
 		f := &fields[i]
-		switch f.leaf, f.Fields = 0, copiedFields(f.Fields); {
+		f.leaf, f.Fields = 0, copiedFields(f.Fields)
+		switch {
 		case f.Physical == Int96, f.Meaning == Timestamp:
 			f.Physical, f.Meaning, f.Unit = Int64, Timestamp, Micros
 		case f.Meaning == Map && f.isCollection(): // Older writers annotate the entry too.

@@ -43,7 +43,8 @@ func (m levelMap) within(from, to *Field) levelMap {
 	if nullable {
 		present++
 	}
-	if m.definitions = slices.Clone(m.definitions); from.Optional || from.Repeated {
+	m.definitions = slices.Clone(m.definitions)
+	if from.Optional || from.Repeated {
 		m.definitions = append(m.definitions, present)
 		if !nullable {
 			m.definitions[last] = nullInRequired

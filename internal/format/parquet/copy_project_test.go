@@ -78,7 +78,8 @@ func project(t *testing.T, from, to Field, rows []string, keep []bool) ([]any, e
 	w, err := NewNestedWriter(&file, []Field{from}, Uncompressed, "test")
 	succeed(t, err)
 	for i, row := range rows {
-		if succeed(t, w.WriteJSON([]byte(row))); i == len(rows)/3 {
+		succeed(t, w.WriteJSON([]byte(row)))
+		if i == len(rows)/3 {
 			succeed(t, w.Flush())
 		}
 	}
@@ -112,7 +113,8 @@ func TestProjectRandomSchemas(t *testing.T) {
 			text, err := json.Marshal(map[string]any{"x": x.value()})
 			var row map[string]any
 			succeed(t, errors.Join(err, json.Unmarshal(text, &row)))
-			if rows, keep = append(rows, string(text)), append(keep, r.IntN(3) > 0); keep[len(keep)-1] {
+			rows, keep = append(rows, string(text)), append(keep, r.IntN(3) > 0)
+			if keep[len(keep)-1] {
 				want = append(want, map[string]any{"x": convert(row["x"])})
 			}
 		}

@@ -85,7 +85,8 @@ func nest(elements []element, n int32, depth int, leaves *int) (fields []Field, 
 		}
 		e := &elements[0]
 		f := Field{Schema: e.Schema, Repeated: e.repeated}
-		switch elements = elements[1:]; {
+		elements = elements[1:]
+		switch {
 		case e.physical && e.children == 0:
 			f.leaf = *leaves
 			*leaves++

@@ -88,7 +88,8 @@ func (a *assembler) projected(b []byte) (_ []byte, err error) {
 	}
 	b = b[:start]
 	for i, m := range a.Members {
-		if b = append(b, a.keys[i]...); m.Field < 0 {
+		b = append(b, a.keys[i]...)
+		if m.Field < 0 {
 			b = append(b, m.Constant...)
 		} else if b, err = a.children[m.Field].value(b); err != nil {
 			return b, err
@@ -106,7 +107,8 @@ func (n *Nested) Open(group int) error {
 // Append appends the value of the next row.
 func (n *Nested) Append(b []byte) ([]byte, error) {
 	b, err := n.root.value(b)
-	if n.left--; n.left == 0 && err == nil {
+	n.left--
+	if n.left == 0 && err == nil {
 		err = n.root.checkEnd(n.group)
 	}
 	return b, err
@@ -121,7 +123,8 @@ func (n *Nested) Skip(rows int64) error {
 			}
 		}
 	}
-	if n.left -= rows; n.left == 0 {
+	n.left -= rows
+	if n.left == 0 {
 		return n.root.checkEnd(n.group)
 	}
 	return nil

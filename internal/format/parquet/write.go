@@ -84,7 +84,8 @@ func (f *Writer) addColumns(fields []Field, path []string, parent levels) (_ []F
 		}
 		s.Optional = highest.definition > 0 // it has entries without a value
 		c := newColumnWriter(s, f.codec)
-		if c.path = path; len(path) > 1 || field.Repeated {
+		c.path = path
+		if len(path) > 1 || field.Repeated {
 			c.nested = &leafLevels{highest: highest}
 		}
 		field.leaf, f.Columns = len(f.Columns), append(f.Columns, c)

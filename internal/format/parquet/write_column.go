@@ -234,7 +234,8 @@ func (c *ColumnWriter) page(rows int) error {
 		page = b
 	} else {
 		c.chunk.plain = true
-		if page = c.values; len(b) > 0 {
+		page = c.values
+		if len(b) > 0 {
 			b = append(b, c.values...)
 			page = b
 		}

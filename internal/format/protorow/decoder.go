@@ -135,7 +135,8 @@ func (d *Decoder) array(f *field, s slot, v *table.Vector, row int) error {
 			return err
 		}
 		text := d.one.ElementText(f.item, 0)
-		if size += len(text) + 1; size > maxJSON {
+		size += len(text) + 1
+		if size > maxJSON {
 			return errTooLarge
 		}
 		d.elements = append(d.elements, table.Element{Text: text})
@@ -190,7 +191,8 @@ func (d *Decoder) scan(m *Message, slots []slot, data []byte) error {
 
 func (d *Decoder) add(s *slot, o occurrence) {
 	at := int32(len(d.values))
-	if d.values = append(d.values, o); s.last == 0 {
+	d.values = append(d.values, o)
+	if s.last == 0 {
 		s.first = at
 	} else {
 		d.values[s.last].next = at

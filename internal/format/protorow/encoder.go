@@ -129,12 +129,14 @@ func (e *Encoder) appendField(b []byte, f *field, value []byte, depth int) (_ []
 		valid = jsonvalue.EachMember(value, func(key string, value []byte) {
 			start = len(b)
 			write(f.message.fields[0], jsonrow.AppendString(nil, key))
-			if write(f.message.fields[1], value); err == nil {
+			write(f.message.fields[1], value)
+			if err == nil {
 				b = enclose(b, f, start)
 			}
 		})
 	default:
-		if valid = jsonvalue.EachElement(value, func(element []byte) { write(f, element) }); f.IsPacked() && len(b) > start {
+		valid = jsonvalue.EachElement(value, func(element []byte) { write(f, element) })
+		if f.IsPacked() && len(b) > start {
 			b = enclose(b, f, start)
 		}
 	}

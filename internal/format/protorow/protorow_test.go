@@ -74,7 +74,8 @@ func TestAgainstLibrary(t *testing.T) {
 		}
 		want, got := dynamicpb.NewMessage(m.descriptor), dynamicpb.NewMessage(m.descriptor)
 		must(0, proto.Unmarshal(data, want))
-		if must(0, proto.Unmarshal(must(must(m.NewEncoder(m.Columns())).Append(nil, row, 0)), got)); !proto.Equal(got, want) {
+		must(0, proto.Unmarshal(must(must(m.NewEncoder(m.Columns())).Append(nil, row, 0)), got))
+		if !proto.Equal(got, want) {
 			t.Errorf("%s is written as %v", c.message, got)
 		}
 	}
@@ -83,7 +84,8 @@ func TestAgainstLibrary(t *testing.T) {
 func TestDeclaredDefault(t *testing.T) {
 	m := compile("proto2", "optional sint32 a = 1 [default = -3];")
 	row := oneRow(m.Columns())
-	if must(0, m.NewDecoder(nil, m.Columns()).Decode(nil, row, 0)); row[0].Null(0) || row[0].Integers[0] != -3 {
+	must(0, m.NewDecoder(nil, m.Columns()).Decode(nil, row, 0))
+	if row[0].Null(0) || row[0].Integers[0] != -3 {
 		t.Errorf("the value is %+v", row[0])
 	}
 }

@@ -100,7 +100,8 @@ func (f *field) write(v *table.Vector, row int) (o occurrence, err error) {
 			err = fmt.Errorf("%d is out of range for type %s", v.Integers[row], f.kind)
 		}
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		if o.bits = v.Numbers[row].Low; v.Numbers[row].High != 0 {
+		o.bits = v.Numbers[row].Low
+		if v.Numbers[row].High != 0 {
 			err = fmt.Errorf("%s is out of range for type %s", v.Numbers[row], f.kind)
 		}
 	case protoreflect.FloatKind:

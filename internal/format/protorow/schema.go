@@ -82,7 +82,8 @@ func (f *File) Path(name string) ([]int, error) {
 			if name == "." || strings.HasSuffix("."+string(m.FullName()), strings.ReplaceAll(name, "$", ".")) {
 				return path
 			}
-			if known = append(known, m.FullName()); nested == nil {
+			known = append(known, m.FullName())
+			if nested == nil {
 				nested = search(m.Messages(), path)
 			}
 		}
@@ -221,10 +222,12 @@ func (known messages) compile(d protoreflect.MessageDescriptor) *Message {
 	weight := 0
 	for i := range d.Fields().Len() {
 		f := known.field(d.Fields().Get(i))
-		if m.fields = append(m.fields, f); int(f.Number()) < len(m.byNumber) {
+		m.fields = append(m.fields, f)
+		if int(f.Number()) < len(m.byNumber) {
 			m.byNumber[f.Number()] = f
 		}
-		if weight++; f.message != nil {
+		weight++
+		if f.message != nil {
 			weight += f.message.weight
 		}
 	}

@@ -100,7 +100,8 @@ var wellKnownTypes = map[protoreflect.FullName]*wellKnown{
 	"google.type.TimeOfDay": {table.TimeOfDay.Of(),
 		func(p parts, v *table.Vector, row int) error {
 			micros := (int64(p.int32(0))*3600+int64(p.int32(1))*60+int64(p.int32(2)))*1e6 + int64(p.int32(3))/1000
-			if v.Integers[row] = micros; micros < 0 || micros > secondsPerDay*1e6 {
+			v.Integers[row] = micros
+			if micros < 0 || micros > secondsPerDay*1e6 {
 				return errors.New("the time of day is out of range")
 			}
 			return nil

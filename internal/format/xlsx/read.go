@@ -127,7 +127,8 @@ func (r *Rows) setCells(stored []storedCell) error {
 		if err != nil {
 			return fmt.Errorf("cell %s%d %w", columnName(column), r.number, err)
 		}
-		if size += len(value.Text); size > maxRowBytes {
+		size += len(value.Text)
+		if size > maxRowBytes {
 			return fmt.Errorf("row %d has more than %d MiB", r.number, maxRowBytes>>20)
 		}
 		if value != (Cell{}) {

@@ -67,7 +67,8 @@ func Open(r io.ReaderAt, size int64) (*Workbook, error) {
 		if !absolute {
 			part = path.Join("xl", part)
 		}
-		if w.related[path.Base(l.Type)] = part; path.Base(l.Type) == "worksheet" {
+		w.related[path.Base(l.Type)] = part
+		if path.Base(l.Type) == "worksheet" {
 			worksheets[l.ID] = part
 		}
 	}
@@ -78,7 +79,8 @@ func Open(r io.ReaderAt, size int64) (*Workbook, error) {
 			}
 		}
 	}
-	if w.from1904 = book.Properties.From1904; len(w.Sheets) == 0 {
+	w.from1904 = book.Properties.From1904
+	if len(w.Sheets) == 0 {
 		return nil, errors.New("it has no worksheet")
 	}
 	return w, nil

@@ -94,7 +94,8 @@ func (w *Writer) escape(s string) {
 
 // Add adds row i of a vector as the next cell.
 func (w *Writer) Add(t table.Type, v *table.Vector, i int) error {
-	if w.column++; v.Null(i) {
+	w.column++
+	if v.Null(i) {
 		return nil
 	}
 	fmt.Fprintf(&w.row, `<c r="%s%d"`, columnName(w.column), w.rows+1)
@@ -116,7 +117,8 @@ func (w *Writer) Add(t table.Type, v *table.Vector, i int) error {
 // native returns the attributes and the value of a cell that is not a string. The value is empty for a string.
 func native(t table.Type, v *table.Vector, i int, text string) (attributes, value string) {
 	serial := func(days float64) string {
-		if days += unixSerial; days < firstSerial || days >= lastSerial {
+		days += unixSerial
+		if days < firstSerial || days >= lastSerial {
 			return ""
 		}
 		return strconv.FormatFloat(days, 'f', -1, 64)
@@ -147,7 +149,8 @@ func native(t table.Type, v *table.Vector, i int, text string) (attributes, valu
 
 // EndRow ends the current row.
 func (w *Writer) EndRow() error {
-	if w.rows++; w.rows > maxRows {
+	w.rows++
+	if w.rows > maxRows {
 		return fmt.Errorf("a worksheet holds at most %d rows; write CSV or Parquet instead", maxRows)
 	}
 	_, err := fmt.Fprintf(w.sheet, `<row r="%d">%s</row>`, w.rows, w.row.Bytes())

@@ -112,7 +112,8 @@ func TestBounds(t *testing.T) {
 		output, input int
 	}{{0, 0, 0}, {16_000_000, 2_000_000, 500_000}, {1 << 20, 1 << 20, 256 << 10}, {1 << 40, 32 << 20, 4 << 20}} {
 		var o stage.Options
-		if bounds(&o, c.share, 2); o.Output != c.output || o.BundleBytes != c.input {
+		bounds(&o, c.share, 2)
+		if o.Output != c.output || o.BundleBytes != c.input {
 			t.Errorf("a share of %d: %d, %d", c.share, o.Output, o.BundleBytes)
 		}
 	}

@@ -125,7 +125,8 @@ func (l *checkpointLog) endLocked(e *checkpointEntry, status, reason string, now
 	if status == api.CheckpointAborted {
 		count, kept = &l.mu.aborted, keptAborted
 	}
-	if *count++; *count > kept {
+	*count++
+	if *count > kept {
 		oldest := slices.IndexFunc(l.mu.entries, func(e *checkpointEntry) bool { return e.Status == status })
 		l.mu.entries = slices.Delete(l.mu.entries, oldest, oldest+1)
 	}

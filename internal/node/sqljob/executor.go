@@ -196,7 +196,8 @@ func (e *executor) answer(ctx context.Context, ask string) (string, bool) {
 	if err == nil {
 		t, err = s.CheckJob(ctx, job)
 	}
-	if t.Looked = true; err != nil {
+	t.Looked = true
+	if err != nil {
 		t.Refused = api.Shorten(err.Error(), maxRejection)
 	}
 	text, err := json.Marshal(&t)

@@ -73,7 +73,8 @@ func runView(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewe
 // finish records the outcome of the script.
 func (v *viewer) finish(err error) {
 	v.update(func(to *api.SQLView) {
-		if to.Done = true; err == nil {
+		to.Done = true
+		if err == nil {
 			return
 		}
 		to.Mistake = &api.SQLMistake{Message: api.Shorten(err.Error(), maxErrorBytes)}

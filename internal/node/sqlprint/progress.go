@@ -23,7 +23,8 @@ func (b *Bar) Set(share float64) {
 	const width = 40
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.eraseLocked(); share < 1 && !b.midLine {
+	b.eraseLocked()
+	if share < 1 && !b.midLine {
 		fmt.Fprintf(b.To, "[%-*s] %2d%% read", width, strings.Repeat("=", int(share*width)), int(100*share))
 		b.shown = true
 	}

@@ -45,7 +45,8 @@ func (s *Snapshot) Apply(columns []table.Column, c *table.Chunk) error {
 		if s.counts[row] == 0 {
 			s.bytes += len(row)
 		}
-		if s.counts[row] += by; s.counts[row] == 0 {
+		s.counts[row] += by
+		if s.counts[row] == 0 {
 			s.bytes -= len(row)
 			delete(s.counts, row)
 		}

@@ -101,7 +101,8 @@ func (n *Node) place() error {
 		n.Postgres = at(6)
 	}
 	if n.Server {
-		if n.Raft = at(3); n.c.o.Streams != nil {
+		n.Raft = at(3)
+		if n.c.o.Streams != nil {
 			n.Kafka = at(5)
 		}
 		if !n.c.o.Secure { // who comes there has neither certificate nor token

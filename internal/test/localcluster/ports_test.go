@@ -349,7 +349,8 @@ func garbage(rng *rand.Rand) []byte {
 	}
 	tail := make([]byte, n)
 	for i := range tail {
-		if tail[i] = byte(rng.Uint32()); rng.IntN(4) == 0 {
+		tail[i] = byte(rng.Uint32())
+		if rng.IntN(4) == 0 {
 			tail[i] = []byte{0, 1, 0x7f, 0x80, 0xff, 0xdf, 0xc6, 0x93}[rng.IntN(8)]
 		}
 	}

@@ -247,7 +247,8 @@ type recordOutput struct {
 // sendRecords emits the collected records.
 func (o *recordOutput) sendRecords() error {
 	o.batch.Values = rowenc.SplitRecords(o.batch.Values[:0], o.buf, o.ends)
-	if o.buf, o.ends = o.buf[:0], o.ends[:0]; len(o.batch.Values) == 0 {
+	o.buf, o.ends = o.buf[:0], o.ends[:0]
+	if len(o.batch.Values) == 0 {
 		return nil
 	}
 	return o.Out.Send(&o.batch)

@@ -79,7 +79,8 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	if err != nil {
 		return 0, err
 	}
-	if d.rows = eval.NonNull(v, d.rows, d.rows); d.bypass > 0 {
+	d.rows = eval.NonNull(v, d.rows, d.rows)
+	if d.bypass > 0 {
 		for _, row := range d.rows {
 			d.appendValue(&c.groups[d.groups.Integers[row]], d.rowBits[row], v, int(row))
 		}

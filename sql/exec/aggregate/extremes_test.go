@@ -45,7 +45,8 @@ func extremesRecord(r optest.Row, count int) rowenc.Encoded {
 func naiveExtremes(rows []optest.Row) optest.Bag {
 	values, payloads, result := map[int64][]int64{}, map[int64]string{}, optest.Bag{}
 	for _, r := range rows {
-		if payloads[r.Key] = max(payloads[r.Key], r.Payload); !r.Null {
+		payloads[r.Key] = max(payloads[r.Key], r.Payload)
+		if !r.Null {
 			values[r.Key] = append(values[r.Key], r.Value)
 		}
 	}

@@ -120,7 +120,8 @@ func (f *extremumFilter) observe(c *table.Chunk) (*table.Vector, error) {
 	for n, row := range rows {
 		if id := int(f.ids[n]); !v.Null(int(row)) && (f.best.Nulls[id] || f.compare(v, int(row), &f.best, id)*f.better > 0) {
 			f.best.Nulls[id] = false
-			if function.Copy(f.store, &f.best, id, v, int(row)); f.store == table.InTexts {
+			function.Copy(f.store, &f.best, id, v, int(row))
+			if f.store == table.InTexts {
 				f.best.Texts[id] = strings.Clone(v.Texts[row]) // do not retain the whole input buffer
 				f.stringBytes += len(v.Texts[row])
 			}

@@ -115,7 +115,8 @@ func (a *hashAggregate) add(records []rowenc.Encoded, hashes []flow.Hash) error 
 		}
 		for j, f := range a.aggregates {
 			var err error
-			switch row = a.partial.Read(row); {
+			row = a.partial.Read(row)
+			switch {
 			case f.Distinct && a.partial.Rows <= 0:
 				err = a.addDistinct(id, j, &a.partial)
 			case a.partial.Rows != 0:
@@ -178,7 +179,8 @@ func (a *hashAggregate) export(to func([]rowenc.Encoded) error) error {
 				buf = a.groups.load(id, j).Append(buf)
 			}
 		}
-		if ends = append(ends, len(buf)); len(buf) < recordstore.MinPartitionBytes && i < total-1 {
+		ends = append(ends, len(buf))
+		if len(buf) < recordstore.MinPartitionBytes && i < total-1 {
 			continue
 		}
 		records = rowenc.SplitRecords(records[:0], buf, ends)
@@ -271,7 +273,8 @@ func (a *hashAggregate) emitGroups() error {
 				return err
 			}
 		}
-		if b.Rows++; b.Rows == eval.RowsPerChunk {
+		b.Rows++
+		if b.Rows == eval.RowsPerChunk {
 			if err := a.Send(b.Take()); err != nil {
 				return err
 			}

@@ -143,7 +143,8 @@ func (a *hashAggregate) countOnce(h flow.Hash, key string, id, j int, bits uint6
 			decoded = true
 		}
 		err := a.aggregates[j].Add(a.groups.load(id, j), &d.value, 0)
-		if a.groups.store(id, j); err != nil {
+		a.groups.store(id, j)
+		if err != nil {
 			return err
 		}
 	}
@@ -155,7 +156,8 @@ func (a *hashAggregate) finishDistinct() error {
 	d := &a.distinct
 	overflow := d.overflow
 	d.overflow = nil
-	if d.clear(); overflow == nil {
+	d.clear()
+	if overflow == nil {
 		return nil
 	}
 	defer overflow.Close()

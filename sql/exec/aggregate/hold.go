@@ -31,10 +31,12 @@ type heldUpdates struct {
 // updateOrHold stores the current group, and emits its update now or later.
 func (o *streamAggregate) updateOrHold(h flow.Hash, key string) error {
 	held := &o.held
-	if held.records++; !o.spec.holdsUpdates || held.records <= holdAfter || !o.exists() {
+	held.records++
+	if !o.spec.holdsUpdates || held.records <= holdAfter || !o.exists() {
 		return o.update(h, key)
 	}
-	if o.store(o.emitted); held.keys == nil {
+	o.store(o.emitted)
+	if held.keys == nil {
 		o.Task.WakeAt(o, o.Task.Now()+maxHold)
 	}
 	if at := o.group.HeldAt; at >= len(held.keys) || held.keys[at] != key {

@@ -46,7 +46,8 @@ func (t *keyTable) find(hash uint32, key, note string, insert bool) int {
 				return -1
 			}
 			t.add(key, note)
-			if s.hash, s.id = hash, uint32(t.len()); 2*t.len() > len(t.slots) {
+			s.hash, s.id = hash, uint32(t.len())
+			if 2*t.len() > len(t.slots) {
 				t.grow()
 			}
 			return t.len() - 1

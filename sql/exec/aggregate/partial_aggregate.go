@@ -40,7 +40,8 @@ func (p *partialAggregate) Inlet(flow.Port) any { return p }
 func (p *partialAggregate) Receive(b *flow.Batch[table.Chunk]) (err error) {
 	for i := 0; i < len(b.Values) && err == nil; i++ {
 		c := &b.Values[i]
-		if p.Count(c); p.bypass > 0 {
+		p.Count(c)
+		if p.bypass > 0 {
 			p.bypass -= c.Len()
 			err = p.sendRows(c)
 		} else {
@@ -54,7 +55,8 @@ func (p *partialAggregate) combine(c *table.Chunk) error {
 	if err := p.combiner.add(c); err != nil {
 		return err
 	}
-	if p.rows += c.Len(); !p.combiner.full() {
+	p.rows += c.Len()
+	if !p.combiner.full() {
 		return nil
 	}
 	if p.simple && len(p.combiner.groups) > p.rows/2 {
@@ -108,7 +110,8 @@ func (p *partialAggregate) sendRows(chunk *table.Chunk) error {
 	for _, row := range eval.Selection(chunk) {
 		i := int(row)
 		p.buf = rowenc.AppendKeys(p.buf, c.types, keys, i)
-		if p.ends, p.key = append(p.ends, len(p.buf)), p.key[:0]; c.hasDisplayKey {
+		p.ends, p.key = append(p.ends, len(p.buf)), p.key[:0]
+		if c.hasDisplayKey {
 			p.key = rowenc.AppendRow(p.key, c.types, keys, i)
 		}
 		p.buf = append(binary.AppendUvarint(p.buf, uint64(len(p.key))), p.key...)

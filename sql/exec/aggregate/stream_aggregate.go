@@ -133,7 +133,8 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			}
 			o.Timers.Add(h, in.Key, struct{}{}, closesAt)
 		}
-		if o.load(g); fresh {
+		o.load(g)
+		if fresh {
 			o.displayKey = displayKey
 		}
 		err := o.merge(h, in.Key, partials)
@@ -175,7 +176,8 @@ func (o *streamAggregate) rowsIn(partials string) int64 {
 
 // load makes g, which may be new, the current group.
 func (o *streamAggregate) load(g *runningGroup) {
-	if o.group = g; g.Packed == "" {
+	o.group = g
+	if g.Packed == "" {
 		o.displayKey, o.emitted, g.Own = "", "", make([]eval.Partial, o.owned)
 		clear(o.accumulators)
 		return
@@ -217,7 +219,8 @@ func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
 		partials = strings.Clone(partials) // These accumulators retain substrings, which would pin the whole batch.
 	}
 	for j, a := range o.aggregates {
-		switch partials = o.incoming.Read(partials); {
+		partials = o.incoming.Read(partials)
+		switch {
 		case o.ordersValues[j]:
 			err = o.changeExtremes(h, key, j, o.incoming.Values)
 		case o.storesValues[j] && o.spec.retracting:
@@ -313,7 +316,8 @@ func (o *streamAggregate) emit(key, result string, retraction bool) error {
 	}
 	o.output.Read(key, 0, len(o.keyTypes))
 	o.output.Read(result[1:], len(o.keyTypes), len(o.result.Types))
-	if o.output.EndRow(retraction); o.output.Rows == eval.RowsPerChunk {
+	o.output.EndRow(retraction)
+	if o.output.Rows == eval.RowsPerChunk {
 		return o.Send(o.output.Take())
 	}
 	return nil
@@ -346,7 +350,8 @@ func (o *streamAggregate) Watermark(t flow.Time) (flow.Time, error) {
 		if g == nil {
 			continue
 		}
-		if o.load(g); o.exists() {
+		o.load(g)
+		if o.exists() {
 			result, err := o.encodeResult()
 			if err == nil {
 				err = o.emit(key, string(result), false)

@@ -41,13 +41,15 @@ func newStreamAggregateSpec(n *logical.Aggregate, op *physical.Operator) *stream
 		s.watermarkKeys = append(s.watermarkKeys, logical.WatermarkKey{Key: w.Column, Lag: w.Delay})
 	}
 	countRows := []*logical.AggregateCall{{Name: "count", DataType: table.Int64.Of()}}
-	if s.calls = n.Aggregates; s.retracting {
+	s.calls = n.Aggregates
+	if s.retracting {
 		s.calls = slices.Concat(s.calls, countRows)
 	}
 	s.partials = s.calls
 	s.rowCount = slices.IndexFunc(s.calls, func(a *logical.AggregateCall) bool { return a.Arg == nil && a.Filter == nil })
 	if len(s.windowKeys) > 0 {
-		if s.watermarkKeys = s.windowKeys; s.rowCount < 0 {
+		s.watermarkKeys = s.windowKeys
+		if s.rowCount < 0 {
 			s.partials, s.rowCount = slices.Concat(s.calls, countRows), len(s.calls)
 		}
 	}

@@ -14,7 +14,8 @@ var _ base.Expirer = (*streamAggregate)(nil)
 func (o *streamAggregate) StoredKeys() []base.HashedKey { return base.KeysOf(o.groups) }
 
 func (o *streamAggregate) EachMember(h flow.Hash, key string, f func(string)) {
-	if f(base.WholeKey); o.values != nil && !o.spec.retracting {
+	f(base.WholeKey)
+	if o.values != nil && !o.spec.retracting {
 		o.values.Each(h, key, func(name string, _ int64) bool { f(name); return true })
 	}
 }

@@ -16,7 +16,8 @@ func (o *streamAggregate) addDistinct(h flow.Hash, key string, j int, values []s
 		name, bits := o.distincts.read(o.aggregates[j], j, encoded)
 		o.expiry.Touch(h, key, name)
 		seen, _ := o.values.Get(h, key, name)
-		if bits &^= uint64(seen); bits == 0 {
+		bits &^= uint64(seen)
+		if bits == 0 {
 			continue
 		}
 		o.values.Put(h, key, name, seen|int64(bits))

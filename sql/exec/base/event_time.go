@@ -42,7 +42,8 @@ func (c *EventTime) Barrier(flow.Barrier) ([]byte, error) {
 	}
 	c.marks.Save(c.CurrentWatermark)
 	if m := c.ctx.Metrics; !c.remarked && m.Late.Load() > 0 {
-		if c.remarked = true; m.Remark("late", lateRemark) {
+		c.remarked = true
+		if m.Remark("late", lateRemark) {
 			c.ctx.Log.Warn(lateRemark)
 		}
 	}
@@ -64,7 +65,8 @@ func ClosingWatermark(key string, types []table.Type, by []logical.WatermarkKey)
 	at := flow.MaxTime
 	for i, t := range types {
 		null := key[0] == 0
-		if key = key[1:]; null {
+		key = key[1:]
+		if null {
 			continue
 		}
 		s := t.Kind.Store()

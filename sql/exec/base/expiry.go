@@ -99,7 +99,8 @@ func (s *stateTTL) OpenExpiry(op operator.Operator, input int, of Expirer) (none
 	if e.ttl == 0 { // The times would be out of date if the job got a TTL again.
 		return none, e.sweep(flow.MaxTime, func(flow.Hash, string, string) error { return nil })
 	}
-	if e.schedule(); !e.waking {
+	e.schedule()
+	if !e.waking {
 		e.adopt()
 	}
 	s.expiries = append(s.expiries, e)
@@ -139,11 +140,13 @@ func (e *Expiry) touch(h flow.Hash, key, member string) {
 	now += e.tick - 1 - (now+e.tick-1)%e.tick
 	member = strings.Clone(member) // States do not copy a namespace.
 	times, fresh := e.written.Ref(h, key, member)
-	if times.Latest = now; !fresh {
+	times.Latest = now
+	if !fresh {
 		return
 	}
 	times.Timer = now
-	if e.timers.Add(h, key, member, now); !e.waking {
+	e.timers.Add(h, key, member, now)
+	if !e.waking {
 		e.schedule()
 	}
 }

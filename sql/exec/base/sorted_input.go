@@ -171,7 +171,8 @@ func (s *sortedInput) replay() error {
 			s.batch.Hashes = HashRecords(s.batch.Values, s.batch.Hashes[:0])
 			err = s.inlets[port].Receive(&s.batch)
 			clear(s.batch.Values)
-			if s.batch.Values, unstepped = s.batch.Values[:0], unstepped+n; err == nil && unstepped >= eval.RowsPerChunk {
+			s.batch.Values, unstepped = s.batch.Values[:0], unstepped+n
+			if err == nil && unstepped >= eval.RowsPerChunk {
 				s.ctx.State.Step() // It keeps the state within its memory, which the task does between batches.
 				unstepped, err = 0, errors.Join(s.ctx.State.Err(), s.ctx.Task.Context().Err())
 			}

@@ -58,7 +58,8 @@ func (x *Index) Find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
 	ids = eval.Sized(ids, len(rows))
 	switch {
 	case len(keys) == 0:
-		if clear(ids); len(x.keys) == 0 && len(rows) > 0 {
+		clear(ids)
+		if len(x.keys) == 0 && len(rows) > 0 {
 			x.add(keys, 0)
 		}
 	case len(keys) == 1 && x.types[0].Kind.Store() == table.InIntegers:
@@ -120,7 +121,8 @@ func (x *Index) check(keys []*table.Vector, rows, ids []int32) {
 			continue
 		}
 		known := len(x.keys)
-		if ids[n] = x.other(keys, i); len(x.keys) > known {
+		ids[n] = x.other(keys, i)
+		if len(x.keys) > known {
 			x.storeValues(keys, int(i))
 		}
 	}
@@ -205,7 +207,8 @@ func (t *integerTable) slot(key int64) *integerSlot {
 	if s := t.at(key); s.id != 0 {
 		return s
 	}
-	if t.used++; 2*t.used >= len(t.slots) {
+	t.used++
+	if 2*t.used >= len(t.slots) {
 		t.grow()
 	}
 	return t.at(key)

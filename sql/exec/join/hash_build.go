@@ -154,7 +154,8 @@ type buildReceiver struct {
 
 func (r *buildReceiver) Open(ctx *operator.Context) error {
 	r.Context, r.entered = ctx, true
-	if r.stage.enter(nil); !r.stage.claim() {
+	r.stage.enter(nil)
+	if !r.stage.claim() {
 		return nil
 	}
 	_, types, key := buildLayout(r.stage.node)
@@ -238,7 +239,8 @@ func (r *buildReceiver) EndInput(flow.Port) error {
 }
 
 func (r *buildReceiver) Close() error {
-	if r.result.release(); r.entered {
+	r.result.release()
+	if r.entered {
 		r.stage.leave()
 	}
 	return nil

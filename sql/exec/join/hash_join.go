@@ -75,7 +75,8 @@ func (j *hashJoin) Barrier(flow.Barrier) ([]byte, error) { j.input.log.Flush(); 
 func (j *hashJoin) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
 
 func (j *hashJoin) EndInput(flow.Port) error {
-	if j.ended++; j.ended < 2 {
+	j.ended++
+	if j.ended < 2 {
 		return nil
 	}
 	if j.Restored != 0 && j.input.log != nil {

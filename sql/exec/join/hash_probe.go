@@ -75,7 +75,8 @@ func (p *hashProbe) begin(h *hashTable) {
 	if emitsAlone(p.kind, 1, false) {
 		p.matched[1] = make([]bool, h.rows)
 	}
-	if p.untilIndex = math.MaxInt64; p.ranges != nil {
+	p.untilIndex = math.MaxInt64
+	if p.ranges != nil {
 		p.untilIndex = indexCostInPairs * int64(h.rows)
 	}
 }
@@ -83,7 +84,8 @@ func (p *hashProbe) begin(h *hashTable) {
 // indexRanges builds the range index, once the pairs that were compared without it have cost about as much as it does.
 func (p *hashProbe) indexRanges() {
 	h := p.cursor.hashTable
-	if p.untilIndex = math.MaxInt64; !h.hasLongChains() {
+	p.untilIndex = math.MaxInt64
+	if !h.hasLongChains() {
 		return
 	}
 	if p.rangeMemory == nil {
@@ -97,7 +99,8 @@ func (p *hashProbe) indexRanges() {
 
 // release forgets the table.
 func (p *hashProbe) release() {
-	if p.cursor.hashTable = nil; p.rangeMemory != nil {
+	p.cursor.hashTable = nil
+	if p.rangeMemory != nil {
 		p.ranges.reset()
 		p.rangeMemory.Free()
 	}
@@ -160,7 +163,8 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 					return err
 				}
 			}
-			if p.lefts, p.rights = append(p.lefts, row), append(p.rights, at-1); t.unique {
+			p.lefts, p.rights = append(p.lefts, row), append(p.rights, at-1)
+			if t.unique {
 				break
 			}
 		}
@@ -169,7 +173,8 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 		return err
 	}
 	if p.blocks != nil {
-		if p.blocks.merge(matched); !p.blocks.last {
+		p.blocks.merge(matched)
+		if !p.blocks.last {
 			return nil
 		}
 	}
@@ -214,7 +219,8 @@ func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err erro
 			continue
 		}
 		p.ranges.each(int(row), matches[n]-1, func(match int32) bool {
-			if p.lefts, p.rights = append(p.lefts, row), append(p.rights, match); len(p.lefts) == eval.RowsPerChunk {
+			p.lefts, p.rights = append(p.lefts, row), append(p.rights, match)
+			if len(p.lefts) == eval.RowsPerChunk {
 				err = p.emitPairs(c, false)
 			}
 			return err == nil && (!p.existence() || !p.matched[0][row])

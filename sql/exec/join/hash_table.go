@@ -197,7 +197,8 @@ type tableCursor struct {
 
 // attach directs the cursor to an indexed table, or to none.
 func (f *tableCursor) attach(h *hashTable) {
-	if f.hashTable = h; h != nil && f.keyHasher == nil {
+	f.hashTable = h
+	if h != nil && f.keyHasher == nil {
 		f.keyHasher = hashkey.NewHasher(h.keyTypes)
 	}
 }
@@ -215,7 +216,8 @@ func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) 
 		found[n], positions[n] = rows[i], p
 		n += f.bit(p)
 	}
-	if found = found[:n]; f.dense && !wantMatches {
+	found = found[:n]
+	if f.dense && !wantMatches {
 		return found, nil
 	}
 	f.matches = eval.Sized(f.matches, n)

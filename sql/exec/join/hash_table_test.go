@@ -22,7 +22,8 @@ func TestHashTable(t *testing.T) {
 		some := func(n int) *table.Chunk {
 			v := table.NewVector(table.InIntegers, n)
 			for i := range n {
-				if v.Integers[i] = key(); rng.IntN(20) == 0 {
+				v.Integers[i] = key()
+				if rng.IntN(20) == 0 {
 					v.SetNull(i, n)
 				}
 			}
@@ -39,7 +40,8 @@ func TestHashTable(t *testing.T) {
 			}
 			h.add(c)
 		}
-		if h.index([]int{0}); h.unique != unique {
+		h.index([]int{0})
+		if h.unique != unique {
 			t.Errorf("%s: unique is %v", name, h.unique)
 		}
 		var f tableCursor

@@ -141,7 +141,8 @@ func (j *intervalJoin) expire(h flow.Hash, key string) error {
 		rows := j.rows[side].Of(h, key)
 		c, expired := rows.Seek(""), false
 		for ; c.Valid() && j.expiry(side, timeAt(&c)) <= j.CurrentWatermark; c.Next() {
-			if expired = true; j.preserved(side) && c.Count() > 0 {
+			expired = true
+			if j.preserved(side) && c.Count() > 0 {
 				if err := j.emit(side, j.rowAt(&c), noRow, c.Count()); err != nil {
 					return err
 				}

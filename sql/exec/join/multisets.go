@@ -50,7 +50,8 @@ func (m *multisets) migrate(h flow.Hash, key string) {
 		return
 	}
 	m.legacy.Each(h, key, func(value string, count int64) bool {
-		if found = true; m.convert != nil {
+		found = true
+		if m.convert != nil {
 			value = m.convert(value)
 		}
 		set.Add(value, count)

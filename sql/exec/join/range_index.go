@@ -118,7 +118,8 @@ func (x *rangeIndex) build(h *hashTable) {
 			}
 			from := len(x.rows)
 			for at := head; at != 0; at = h.match(h.key, head-1, h.after(at)) {
-				if visited[at-1] = true; !by.values.Null(int(at-1)) && (x.pruned == nil || !x.pruned.values.Null(int(at-1))) {
+				visited[at-1] = true
+				if !by.values.Null(int(at-1)) && (x.pruned == nil || !x.pruned.values.Null(int(at-1))) {
 					x.rows = append(x.rows, at-1)
 				}
 			}
@@ -245,7 +246,8 @@ func (x *rangeIndex) descend(row, from, to int, found func(match int32) bool) {
 	}
 	for len(stack) > 0 {
 		node := stack[len(stack)-1]
-		switch stack = stack[:len(stack)-1]; {
+		stack = stack[:len(stack)-1]
+		switch {
 		case !x.pruned.holds(x.extreme(node), row):
 		case node < leaves:
 			stack = append(stack, 2*node+1, 2*node)

@@ -21,7 +21,8 @@ func TestRangeIndex(t *testing.T) {
 		for j, most := range []int64{keys, 30, 30} {
 			v := table.NewVector(table.InIntegers, rows)
 			for i := range rows {
-				if v.Integers[i] = r.Int64N(most) << 40; r.IntN(10) == 0 && j > 0 { // The keys are too sparse for a dense table.
+				v.Integers[i] = r.Int64N(most) << 40
+				if r.IntN(10) == 0 && j > 0 { // The keys are too sparse for a dense table.
 					v.SetNull(i, rows)
 				}
 			}
@@ -65,7 +66,8 @@ func TestRangeIndex(t *testing.T) {
 				return right.Columns[0].Integers[match] != left.Columns[0].Integers[row] ||
 					slices.ContainsFunc(tests, func(holds func(int, int) bool) bool { return !holds(int(row), int(match)) })
 			})
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				t.Fatalf("%s: row %d matches %v, want %v", n.Residual, row, got, want)
 			}
 		}

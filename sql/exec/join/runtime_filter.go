@@ -109,7 +109,8 @@ func newRuntimeFilter(key []logical.Expr, build *buildResult) (eval.Predicate, e
 			}
 		}
 		found, _ := cursor.find(vectors, rows, false)
-		if seen, passed = seen+len(rows), passed+len(found); seen >= filterSample {
+		seen, passed = seen+len(rows), passed+len(found)
+		if seen >= filterSample {
 			if 4*passed > 3*seen {
 				paused = filterPause
 			}

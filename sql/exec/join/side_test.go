@@ -28,7 +28,8 @@ func TestJoinSide(t *testing.T) {
 				delete(model, key)
 			} else {
 				row := strings.Repeat(strconv.Itoa(r.IntN(3)), []int{0, 1, 300, 3000, 2 * blockBytes}[r.IntN(5)])
-				if s.add(h, key, row, 1); model[key] == nil {
+				s.add(h, key, row, 1)
+				if model[key] == nil {
 					model[key] = map[string]int64{}
 				}
 				model[key][row]++

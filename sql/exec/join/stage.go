@@ -69,7 +69,8 @@ var errBuildIncomplete = errors.New("the job was stopped before the build side o
 func (s *buildStage) enter(wake func()) *buildRun {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.open++; s.mu.run == nil {
+	s.mu.open++
+	if s.mu.run == nil {
 		s.mu.run = &buildRun{done: make(chan struct{})}
 	}
 	if wake != nil {
@@ -81,7 +82,8 @@ func (s *buildStage) enter(wake func()) *buildRun {
 func (s *buildStage) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.open--; s.mu.open == 0 {
+	s.mu.open--
+	if s.mu.open == 0 {
 		s.mu.run.result.release()
 		s.mu.run = nil
 	}
@@ -124,7 +126,8 @@ func (s *buildStage) result() *buildResult {
 func (s *buildStage) addReaders(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.readers += n; s.mu.readers == 0 && s.mu.run != nil {
+	s.mu.readers += n
+	if s.mu.readers == 0 && s.mu.run != nil {
 		s.mu.run.result.release()
 		s.mu.run.result = nil
 	}

@@ -69,7 +69,8 @@ func (s *gatedSource) Splits() ([]operator.Split, error) {
 }
 
 func (s *gatedSource) Barrier(b flow.Barrier) ([]byte, error) {
-	if s.checkpoint = b.Epoch; !s.passing {
+	s.checkpoint = b.Epoch
+	if !s.passing {
 		s.wake()
 	}
 	return s.sourceOperator.Barrier(b)
@@ -152,7 +153,8 @@ func (b *rowBuffer) Inlet(flow.Port) any { return b }
 func (b *rowBuffer) Receive(batch *flow.Batch[table.Chunk]) (err error) {
 	for i := 0; i < len(batch.Values) && err == nil; i++ {
 		c := &batch.Values[i]
-		if b.Count(c); b.passing {
+		b.Count(c)
+		if b.passing {
 			err = b.Send(*c)
 		} else {
 			err = b.stored.add(0, b.encoder.Encode(c, nil), nil)
@@ -178,7 +180,8 @@ func (b *rowBuffer) ProcessingTime(flow.Time) error {
 
 func (b *rowBuffer) Barrier(barrier flow.Barrier) ([]byte, error) {
 	b.stored.log.Flush()
-	if b.checkpoint = barrier.Epoch; !b.passing {
+	b.checkpoint = barrier.Epoch
+	if !b.passing {
 		b.wake()
 	}
 	return nil, nil
@@ -188,7 +191,8 @@ func (b *rowBuffer) Barrier(barrier flow.Barrier) ([]byte, error) {
 func (b *rowBuffer) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
 
 func (b *rowBuffer) EndInput(flow.Port) error {
-	if b.ended = true; b.passing {
+	b.ended = true
+	if b.passing {
 		return b.Task.Advance(b, flow.MaxTime)
 	}
 	return nil

@@ -32,7 +32,8 @@ type joinCore struct {
 func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
 	c := joinCore{kind: j.Kind, types: [2][]table.Type{logical.ColumnTypes(j.Left.Columns()), logical.ColumnTypes(j.Right.Columns())},
 		output: base.NewChangeBuilder(logical.ColumnTypes(j.Columns()))}
-	switch c.CurrentWatermark = flow.MinTime; {
+	c.CurrentWatermark = flow.MinTime
+	switch {
 	case residual == nil:
 	case j.Kind == logical.Inner:
 		c.filter = eval.Filter(eval.Must(eval.CompilePredicate(residual)))
@@ -83,7 +84,8 @@ type pendingPair struct {
 func (c *joinCore) flush() error {
 	c.output.Expect(len(c.pending))
 	for _, p := range c.pending {
-		if c.appendSide(p.left, 0, len(c.types[0])); !c.filtering() {
+		c.appendSide(p.left, 0, len(c.types[0]))
+		if !c.filtering() {
 			c.appendSide(p.right, len(c.types[0]), len(c.types[1]))
 		}
 		c.output.EndRow(p.retraction)

@@ -221,7 +221,8 @@ func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error
 	p := &s.probe
 	p.side, p.hash, p.key, p.row, p.count, p.matches = side, h, key, row, n, 0
 	s.sides[1-side].each(h, key, p.visit)
-	if p.key, p.row = "", ""; p.err != nil {
+	p.key, p.row = "", ""
+	if p.err != nil {
 		return p.err
 	}
 	if s.pairs[side] != nil && s.mode != replaying {
@@ -293,7 +294,8 @@ func (s *streamJoin) closeKey(h flow.Hash, key string) error {
 		}
 	}
 	for side, rows := range s.sides {
-		if rows.clear(h, key); s.pairs[side] != nil {
+		rows.clear(h, key)
+		if s.pairs[side] != nil {
 			pairs := s.pairs[side].Of(h, key)
 			pairs.Clear()
 		}

@@ -36,7 +36,8 @@ func naiveJoin(kind logical.JoinKind, sides [2][]optest.Row, on func(left, right
 		matched := false
 		for i, right := range sides[1] {
 			if left.Key == right.Key && on(left, right) {
-				if matched, rightMatched[i] = true, true; kind != logical.Semi && kind != logical.Anti {
+				matched, rightMatched[i] = true, true
+				if kind != logical.Semi && kind != logical.Anti {
 					result[left.Encode()+right.Encode()]++
 				}
 			}
@@ -195,7 +196,8 @@ func TestIntervalJoin(t *testing.T) {
 		for i := range 3 * len(joinKinds) {
 			n, stores := joinOnKey(joinKinds[i/3]), newStores()
 			bounds := []logical.IntervalBounds{{Lower: -20, Upper: 12}, {Lower: 3, Upper: 5}, {Lower: -9, Upper: 0}}[i%3]
-			if bounds.Columns = [2]int{1, 1}; i%3 == 2 {
+			bounds.Columns = [2]int{1, 1}
+			if i%3 == 2 {
 				bounds.Residual = &logical.Call{Name: "<", Args: []logical.Expr{payload(2), payload(5)}, DataType: table.Bool.Of()}
 			}
 			on := func(left, right optest.Row) bool {
@@ -257,7 +259,8 @@ func TestTemporalJoin(t *testing.T) {
 				versions := int64(0)
 				job.Check(o.rows[1].Each(func(s *ordered.Set) error {
 					c := s.Seek("")
-					if c.Next(); c.Valid() {
+					c.Next()
+					if c.Valid() {
 						versions++
 					}
 					return nil
@@ -284,10 +287,12 @@ func TestIntervalJoinRetention(t *testing.T) {
 		return rows
 	}
 	for i := range int64(10_000) {
-		if job.Send(0, optest.Row{Value: i * 100}.Record(1)); i%20 == 0 { // a right row matches the last 11 left rows
+		job.Send(0, optest.Row{Value: i * 100}.Record(1))
+		if i%20 == 0 { // a right row matches the last 11 left rows
 			job.Send(1, optest.Row{Value: i * 100}.Record(1))
 		}
-		if job.Watermark(flow.Time(i*100 - 1)); stored(0) > 15 || stored(1) > 2 {
+		job.Watermark(flow.Time(i*100 - 1))
+		if stored(0) > 15 || stored(1) > 2 {
 			t.Fatalf("after row %d, %d and %d rows are stored", i, stored(0), stored(1))
 		}
 	}

@@ -34,7 +34,8 @@ func (s *streamJoin) lookUp(h flow.Hash, key, row string, sign int64) (err error
 	stored.Add(rowenc.Lent(s.entry), sign)
 	s.entry = binary.BigEndian.AppendUint64(s.entry, uint64(max(copies, copies+sign)))
 	prefix := len(s.entry)
-	if s.found = s.found[:0]; sign > 0 {
+	s.found = s.found[:0]
+	if sign > 0 {
 		s.sides[1].each(h, key, func(other string, count int64) bool {
 			var match bool
 			if match, err = s.matches(0, row, other); match {

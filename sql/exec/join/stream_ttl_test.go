@@ -80,7 +80,8 @@ func TestExpiringJoin(t *testing.T) {
 				changeSide(job, r, &sides)
 				result.Apply(t, job.Output())
 				job.Pass(1)
-				if job.Send(0); len(job.Output()) > 0 {
+				job.Send(0)
+				if len(job.Output()) > 0 {
 					t.Fatalf("case %d: an expiry changed the output", i)
 				}
 			}

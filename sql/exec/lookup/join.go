@@ -158,7 +158,8 @@ func (j *join) emit(c *table.Chunk, rows []int32) (err error) {
 	width := len(j.right.Types)
 	add := func(row int32, padded bool) {
 		j.left, j.padded = append(j.left, row), append(j.padded, padded)
-		if j.right.Rows++; j.right.Rows == eval.RowsPerChunk {
+		j.right.Rows++
+		if j.right.Rows == eval.RowsPerChunk {
 			err = j.flush(c)
 		}
 	}
@@ -176,7 +177,8 @@ func (j *join) emit(c *table.Chunk, rows []int32) (err error) {
 		}
 	}
 	clear(j.entries)
-	if j.entries = j.entries[:0]; err != nil || len(j.left) == 0 {
+	j.entries = j.entries[:0]
+	if err != nil || len(j.left) == 0 {
 		return err
 	}
 	return j.flush(c)
@@ -187,7 +189,8 @@ func (j *join) flush(c *table.Chunk) (err error) {
 	for i := range c.Columns {
 		out.Columns = append(out.Columns, c.Columns[i].Pick(j.left))
 	}
-	if out.Columns = append(out.Columns, j.right.Take().Columns...); j.residual != nil {
+	out.Columns = append(out.Columns, j.right.Take().Columns...)
+	if j.residual != nil {
 		if out.Chosen, err = j.applyResidual(out); err != nil {
 			return err
 		}

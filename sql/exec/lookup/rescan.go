@@ -61,7 +61,8 @@ func (s *scan) eachSplit(source operator.Source[table.Chunk], visit func(operato
 	for {
 		found, err := splits.Discover(s.ctx)
 		for i := 0; i < len(found.Splits) && err == nil; i++ {
-			if digest, err = xxh3.HashSeed(found.Splits[i].Data, digest), visit(found.Splits[i]); err == nil {
+			digest, err = xxh3.HashSeed(found.Splits[i].Data, digest), visit(found.Splits[i])
+			if err == nil {
 				splits.Finished([]string{found.Splits[i].ID})
 			}
 		}

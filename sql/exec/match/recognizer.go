@@ -69,7 +69,8 @@ func (r *recognizer) Clear() {
 }
 
 func (r *recognizer) Load(_ flow.Hash, _, stored string) {
-	if r.Clear(); stored == "" {
+	r.Clear()
+	if stored == "" {
 		return
 	}
 	next := func() int64 { return rowenc.Varint(&stored) }

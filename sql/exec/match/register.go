@@ -30,7 +30,8 @@ type register struct {
 func newRegister(v logical.MatchValue, rows *recentRows) (r *register, err error) {
 	r, arg := &register{MatchValue: v, rows: rows}, v.Arg
 	if a := v.Aggregate; a != nil {
-		if r.aggregate, arg = eval.AggregateOf(a), a.Arg; a.Filter != nil {
+		r.aggregate, arg = eval.AggregateOf(a), a.Arg
+		if a.Filter != nil {
 			r.filter, err = eval.Compile(a.Filter, false)
 		}
 	}
@@ -61,7 +62,8 @@ func (r *register) update(contents string, variable int) (_ string, err error) {
 		_, values = rowenc.CutText(values)
 		count--
 	}
-	if r.updated = append(append(r.updated[:0], byte(count+1)), values...); !r.First || count == r.Offset {
+	r.updated = append(append(r.updated[:0], byte(count+1)), values...)
+	if !r.First || count == r.Offset {
 		err = r.evaluateArgument()
 		r.updated = rowenc.AppendText(r.updated, rowenc.Lent(r.argument))
 	}
@@ -73,7 +75,8 @@ func (r *register) evaluateArgument() error {
 		return nil
 	}
 	row := r.rows.back(r.Previous)
-	if r.version = r.rows.version; row == nil {
+	r.version = r.rows.version
+	if row == nil {
 		r.argument = append(r.argument[:0], 0) // NULL
 		return nil
 	}
@@ -111,7 +114,8 @@ var null = []bool{true}
 
 // read sets a vector of one row to the value of some contents.
 func (r *register) read(contents string, to *table.Vector) error {
-	if to.Nulls = nil; r.aggregate != nil {
+	to.Nulls = nil
+	if r.aggregate != nil {
 		r.loadAccumulator(contents)
 		return r.aggregate.Finish(&r.accumulator, to, 0)
 	}

@@ -66,7 +66,8 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 	}
 	switch name {
 	case "rows":
-		if l.Form = stateview.Rows; s.Kind == "map" {
+		l.Form = stateview.Rows
+		if s.Kind == "map" {
 			l.Form = stateview.Counted
 		}
 	case "waiting":
@@ -94,7 +95,8 @@ func aggregateColumns(n *logical.Aggregate) []stateview.Column {
 		if eval.AggregateOf(call).Own != nil {
 			continue
 		}
-		if columns[i].Function = call.Name; call.Arg != nil {
+		columns[i].Function = call.Name
+		if call.Arg != nil {
 			columns[i].Argument = stateview.TypeOf(call.Arg.Type())
 		}
 	}

@@ -158,7 +158,8 @@ type Bag map[string]int
 func (b Bag) Apply(t testing.TB, changes []Change) Bag {
 	t.Helper()
 	for _, c := range changes {
-		if b[c.Row] += c.Count; b[c.Row] < 0 {
+		b[c.Row] += c.Count
+		if b[c.Row] < 0 {
 			t.Fatalf("%q was retracted, but is not in the result", c.Row)
 		} else if b[c.Row] == 0 {
 			delete(b, c.Row)

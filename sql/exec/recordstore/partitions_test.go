@@ -83,7 +83,8 @@ func TestInputLog(t *testing.T) {
 	if n := len(slices.Concat(want...)); n < records/8 || log.blocks.Len() == 0 {
 		t.Errorf("%d records were logged in %d values", n, log.blocks.Len())
 	}
-	if log.Clear(); log.blocks.Len() > 0 || log.pending > 0 {
+	log.Clear()
+	if log.blocks.Len() > 0 || log.pending > 0 {
 		t.Errorf("%d values and %d bytes are left", log.blocks.Len(), log.pending)
 	}
 }

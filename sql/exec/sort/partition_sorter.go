@@ -68,7 +68,8 @@ func (s *PartitionSorter) Add(b *flow.Batch[rowenc.Encoded]) error {
 		r := keyedRow{partitionEnd: partitionLen, sortKeyEnd: len(s.key)}
 		var err error
 		s.key = append(s.key, in.Row...)
-		if r.data = s.key; s.intercept != nil {
+		r.data = s.key
+		if s.intercept != nil {
 			err = s.intercept(r)
 		} else {
 			err = s.put(r)

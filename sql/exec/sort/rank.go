@@ -41,7 +41,8 @@ const (
 
 func newSortedRank(n *logical.Rank) *sortedRank {
 	o := &sortedRank{node: n, input: NewPartitionSorter(n.Input.Columns(), n.Keys)}
-	if o.input.deterministic = true; 0 < n.Limit && n.Limit <= maxBestRows {
+	o.input.deterministic = true
+	if 0 < n.Limit && n.Limit <= maxBestRows {
 		o.best, o.input.intercept = map[string]*[]keyedRow{}, o.offer
 	}
 	return o
@@ -179,12 +180,14 @@ func (r *rankCounter) restart() { r.rows, r.rank = 0, 0 }
 
 // next returns the rank of the next row, which has the given sort key.
 func (r *rankCounter) next(key []byte) int64 {
-	switch r.rows++; {
+	r.rows++
+	switch {
 	case r.function == "row_number":
 		return r.rows
 	case r.rows == 1 || !bytes.Equal(key, r.lastKey):
 		r.lastKey = append(r.lastKey[:0], key...)
-		if r.rank++; r.function == "rank" {
+		r.rank++
+		if r.function == "rank" {
 			r.rank = r.rows
 		}
 	}

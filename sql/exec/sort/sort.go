@@ -84,7 +84,8 @@ func (o *partialSort) Close() error {
 func (o *partialSort) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
-		if o.Count(c); o.spec.limit == 0 {
+		o.Count(c)
+		if o.spec.limit == 0 {
 			continue
 		}
 		if err := o.add(c); err != nil {
@@ -147,7 +148,8 @@ func (o *mergeSort) emitResult() error {
 	spec, read := o.spec, int64(0)
 	ranks, output := rankCounter{function: spec.ranking}, newSortOutput(spec.types, spec.ranking != "", o.Send)
 	err := o.runs.Emit(func(e *extsort.Entry) (more bool, err error) {
-		switch read++; {
+		read++
+		switch {
 		case spec.ranking != "":
 			keyLen, _ := binary.Uvarint(e.Value)
 			err = output.add(e.Key[keyLen:], ranks.next(e.Key[:keyLen]))
@@ -186,12 +188,14 @@ func newSortOutput(types []table.Type, ranked bool, emit func(table.Chunk) error
 
 // add appends a row, which it does not retain.
 func (o *sortOutput) add(row []byte, rank int64) error {
-	if o.builder.Read(o.strings.Copy(row), 0, o.width); o.ranked {
+	o.builder.Read(o.strings.Copy(row), 0, o.width)
+	if o.ranked {
 		ranks := &o.builder.Columns[o.width]
 		ranks.Integers = append(ranks.Integers, rank)
 	}
 	o.builder.Rows++
-	if o.bytes += len(row); o.builder.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
+	o.bytes += len(row)
+	if o.builder.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
 		return o.flush()
 	}
 	return nil

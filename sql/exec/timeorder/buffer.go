@@ -86,7 +86,8 @@ func (s *sequencer) release(h flow.Hash, key string, complete flow.Time) (more b
 		}
 	}
 	if released > 0 {
-		if s.expiry.Touch(h, key, base.WholeKey); c.Valid() {
+		s.expiry.Touch(h, key, base.WholeKey)
+		if c.Valid() {
 			s.scratch = append(s.scratch[:0], c.Value()...)
 			rows.DeleteBefore(rowenc.Lent(s.scratch))
 		} else {

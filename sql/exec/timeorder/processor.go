@@ -42,7 +42,8 @@ type Output struct {
 
 // Emit completes a row, after a value has been appended to each column.
 func (o *Output) Emit() error {
-	if o.EndRow(false); o.Rows < eval.RowsPerChunk {
+	o.EndRow(false)
+	if o.Rows < eval.RowsPerChunk {
 		return nil
 	}
 	return o.flush()

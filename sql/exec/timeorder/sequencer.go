@@ -134,7 +134,8 @@ func (s *sequencer) advance(h flow.Hash, key string, complete flow.Time) error {
 		if old != NoWake {
 			s.wakes.Delete(h, key, struct{}{}, old)
 		}
-		if s.current.Wake = wake; wake != NoWake {
+		s.current.Wake = wake
+		if wake != NoWake {
 			s.wakes.Add(h, key, struct{}{}, wake)
 		}
 	}

@@ -26,8 +26,11 @@ func consolidate(changes []rankChange) []rankChange {
 		last := len(out) - 1
 		if last < 0 || out[last].entry != c.entry {
 			out = append(out, c)
-		} else if out[last].count += c.count; out[last].count == 0 {
-			out = out[:last]
+		} else {
+			out[last].count += c.count
+			if out[last].count == 0 {
+				out = out[:last]
+			}
 		}
 	}
 	return out
@@ -73,7 +76,8 @@ func (t *topN) emitChanges(changes []rankChange) ([]rankChange, error) {
 			if err := t.shiftRanks(from, end, shift); err != nil {
 				return nil, err
 			}
-			if from = end; r.dense {
+			from = end
+			if r.dense {
 				peers := r.rows.Rank(end) - r.rows.Rank(key)
 				added = int64(function.Bit(peers+added > 0) - function.Bit(peers > 0))
 			}
@@ -119,7 +123,8 @@ func (t *topN) shiftUntil(from, to string, shift int64) error {
 		return nil
 	}
 	c.preceding = r.rows.Rank(c.Value())
-	if c.rank = c.preceding + 1; r.ties {
+	c.rank = c.preceding + 1
+	if r.ties {
 		c.rank = r.rank(r.peerKey(c.Value()), max(limit, limit-shift))
 	}
 	for ; inRange() && min(c.rank, c.rank+shift) <= limit; c.next() {
@@ -185,7 +190,8 @@ func (t *topN) flushChanges(final bool) error {
 				return err
 			}
 		}
-		if t.retracted, t.inserted = slices.Delete(t.retracted, 0, pairs), slices.Delete(t.inserted, 0, pairs); !final {
+		t.retracted, t.inserted = slices.Delete(t.retracted, 0, pairs), slices.Delete(t.inserted, 0, pairs)
+		if !final {
 			return nil
 		}
 	}

@@ -56,8 +56,10 @@ func (r *rankSorted) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	for i, in := range b.Values {
 		last, _ := r.last.Next(i, hashes, in.Key, struct{}{})
 		r.key = sortkey.Append(r.key[:0], r.order, &rows, i)
-		if last.Rows++; !bytes.Equal(r.key, last.Key) {
-			if last.Key, last.Rank = append(last.Key[:0], r.key...), last.Rank+1; r.node.Name == "rank" {
+		last.Rows++
+		if !bytes.Equal(r.key, last.Key) {
+			last.Key, last.Rank = append(last.Key[:0], r.key...), last.Rank+1
+			if r.node.Name == "rank" {
 				last.Rank = last.Rows
 			}
 		}

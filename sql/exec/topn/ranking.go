@@ -56,7 +56,8 @@ func (r *ranking) rank(key string, atMost int64) int64 {
 // skipPeers advances a cursor to the next sort key.
 func (r *ranking) skipPeers(c *ordered.Cursor) {
 	key := r.peerKey(c.Value())
-	if c.Next(); c.Valid() && strings.HasPrefix(c.Value(), key) {
+	c.Next()
+	if c.Valid() && strings.HasPrefix(c.Value(), key) {
 		r.buffer = append(append(r.buffer[:0], key...), afterPeers...)
 		*c = r.rows.Seek(rowenc.Lent(r.buffer))
 	}
@@ -104,13 +105,15 @@ func (r *ranking) add(entry string, n int64) {
 }
 
 func (r *ranking) deleteFrom(start string) {
-	if r.rows.DeleteFrom(start); r.indexed {
+	r.rows.DeleteFrom(start)
+	if r.indexed {
 		r.peers.DeleteFrom(start)
 	}
 }
 
 func (r *ranking) clear() {
-	if r.rows.Clear(); r.indexed {
+	r.rows.Clear()
+	if r.indexed {
 		r.peers.Clear()
 	}
 }
@@ -157,7 +160,8 @@ func (r *ranking) scan(rows *ordered.Set, from string, rank, preceding int64) ra
 func (c *rankCursor) next() {
 	r, previous := c.ranking, c.Value()
 	c.preceding += c.Count()
-	switch c.Next(); {
+	c.Next()
+	switch {
 	case !c.Valid() || r.ties && r.peerKey(c.Value()) == r.peerKey(previous):
 	case r.dense:
 		c.rank++

@@ -144,7 +144,8 @@ func (t *topN) Open(ctx *operator.Context) (err error) {
 	if len(t.spec.watermarkKeys) > 0 {
 		return t.EventTime.OpenEventTime(ctx)
 	}
-	if t.expiry, err = t.OpenExpiry(t, 0, t); t.spec.expiresRows() {
+	t.expiry, err = t.OpenExpiry(t, 0, t)
+	if t.spec.expiresRows() {
 		t.current.expiry = t.expiry
 	}
 	return err
@@ -195,7 +196,8 @@ func (t *topN) scheduleClose(h flow.Hash, key string, first int32) bool {
 // seek makes a partition the current one.
 func (t *topN) seek(h flow.Hash, key string) {
 	t.scratch = t.scratch[:0]
-	if t.current.rows = t.rows.Of(h, key); t.peers != nil {
+	t.current.rows = t.rows.Of(h, key)
+	if t.peers != nil {
 		t.current.peers = t.peers.Of(h, key)
 	}
 	if t.legacy.Len() == 0 {
@@ -355,7 +357,8 @@ func (t *topN) Watermark(now flow.Time) (flow.Time, error) {
 	if t.spec.bounded {
 		return flow.MinTime, nil
 	}
-	if t.CurrentWatermark = max(t.CurrentWatermark, now); t.Timers == nil {
+	t.CurrentWatermark = max(t.CurrentWatermark, now)
+	if t.Timers == nil {
 		return now, nil
 	}
 	for {
@@ -378,7 +381,8 @@ func (t *topN) emitResult() error {
 	if !t.spec.bounded || t.Stopped {
 		return nil
 	}
-	if t.migrateAll(); t.peers != nil {
+	t.migrateAll()
+	if t.peers != nil {
 		if err := t.peers.Drain(func(*ordered.Set) error { return nil }); err != nil {
 			return err
 		}

@@ -57,7 +57,8 @@ func naiveTopN(n *logical.Rank, rows []optest.Row) optest.Bag {
 		if i > 0 && r.Key != sorted[i-1].Key {
 			clear(ranks)
 		}
-		if ranks["row_number"]++; i == 0 || order(sorted[i-1], r) != 0 {
+		ranks["row_number"]++
+		if i == 0 || order(sorted[i-1], r) != 0 {
 			ranks["rank"], ranks["dense_rank"] = ranks["row_number"], ranks["dense_rank"]+1
 		}
 		if rank := ranks[n.Name]; n.Limit == 0 || rank <= n.Limit {
@@ -113,7 +114,8 @@ func (in *rankInput) writeLegacy(t *testing.T, stores *teststore.Job, spec topNS
 		}
 		record := r.Record(1)
 		in.rows = append(in.rows, r)
-		if legacy.Append(base.HashKey(record.Key), record.Key, record.Row); clock.Timers != nil {
+		legacy.Append(base.HashKey(record.Key), record.Key, record.Row)
+		if clock.Timers != nil {
 			clock.Timers.Add(base.HashKey(record.Key), record.Key, struct{}{}, flow.Time(r.Key))
 		}
 	}
@@ -231,7 +233,8 @@ func TestWindowTopN(t *testing.T) {
 		}
 		job.Watermark(flow.MaxTime)
 		result.Apply(t, job.Output()).Expect(t, naiveTopN(spec.Rank, in.rows), "at the end")
-		if expectNoRankState(t, job); job.Metrics.Late.Load() != 6 {
+		expectNoRankState(t, job)
+		if job.Metrics.Late.Load() != 6 {
 			t.Errorf("%d rows were late, want 6", job.Metrics.Late.Load())
 		}
 	})

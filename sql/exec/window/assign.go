@@ -31,7 +31,8 @@ func (w *windowAssign) Receive(b *flow.Batch[table.Chunk]) error {
 			return nullTimeError(w.node.Place)
 		}
 		w.steps = eval.Sized(w.steps, c.Rows)
-		if eval.RoundDown(times.Integers, rows, w.node.Step, w.steps); w.node.Kind == logical.Cumulate {
+		eval.RoundDown(times.Integers, rows, w.node.Step, w.steps)
+		if w.node.Kind == logical.Cumulate {
 			w.firsts = eval.Sized(w.firsts, c.Rows)
 			eval.RoundDown(times.Integers, rows, w.node.Size, w.firsts)
 		}

@@ -25,7 +25,8 @@ func (p *windowPartition) distinctAggregate(f *logical.WindowFunction, a *eval.A
 		from, end := p.frame(f, i)
 		stale := from < first || end < next // The offset of a RANGE frame may vary.
 		for ; first < min(from, next) && !stale; first++ {
-			if copies[values[first]]--; values[first] > 0 && copies[values[first]] == 0 {
+			copies[values[first]]--
+			if values[first] > 0 && copies[values[first]] == 0 {
 				sum.Rows, stale = sum.Rows-1, a.Name != "count"
 			}
 		}
@@ -36,7 +37,8 @@ func (p *windowPartition) distinctAggregate(f *logical.WindowFunction, a *eval.A
 			sum, next = eval.Partial{}, from
 		}
 		for first, next = from, max(next, from); next < end; next++ {
-			if copies[values[next]]++; values[next] > 0 && copies[values[next]] == 1 {
+			copies[values[next]]++
+			if values[next] > 0 && copies[values[next]] == 1 {
 				if err := accumulate(a, &sum, p.Chunk, next); err != nil {
 					return err
 				}
@@ -76,14 +78,16 @@ func (a *slidingAggregate) slideDistinct(at position) error {
 			}
 			c.Next()
 		}
-		if a.evict(at); stale {
+		a.evict(at)
+		if stale {
 			a.copies.Clear()
 			a.merged, a.back = 0, eval.Partial{}
 		}
 	}
 	end := a.end(at)
 	err := a.merge(&a.back, a.merged, end)
-	if a.merged = end; a.from.Unbounded {
+	a.merged = end
+	if a.from.Unbounded {
 		a.entries.DeleteBefore(a.bound(at, a.to.Offset+1))
 		a.merged = 0
 	}

@@ -98,7 +98,8 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 			c.Columns[i] = c.Columns[i].Pick(order)
 		}
 	}
-	if p.windowFunctions, p.Chunk, p.bytes = w, c, bytes; w.usesPeers {
+	p.windowFunctions, p.Chunk, p.bytes = w, c, bytes
+	if w.usesPeers {
 		p.findPeers()
 	}
 	for i, f := range w.node.Functions {
@@ -116,7 +117,8 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 		for j := range results {
 			appendRange(&w.build.Columns[len(w.types)+j], w.build.Rows, &results[j], start, end)
 		}
-		if w.build.Rows, start = w.build.Rows+end-start, end; w.build.Rows == eval.RowsPerChunk {
+		w.build.Rows, start = w.build.Rows+end-start, end
+		if w.build.Rows == eval.RowsPerChunk {
 			if err := w.flush(); err != nil {
 				return err
 			}
@@ -257,7 +259,8 @@ func (p *windowPartition) frame(f *logical.WindowFunction, i int) (from, end int
 	if !f.Frame.From.Unbounded {
 		from = p.edge(f.Frame.Kind, f.Frame.From, i, 0)
 	}
-	if end = p.Rows; !f.Frame.To.Unbounded {
+	end = p.Rows
+	if !f.Frame.To.Unbounded {
 		end = p.edge(f.Frame.Kind, f.Frame.To, i, 1)
 	}
 	return from, max(from, end)
@@ -307,7 +310,8 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		for i := range p.Rows {
 			_, end := p.frame(f, i)
 			if i > 0 && end == done && to.Texts == nil { // The frame is that of the previous row.
-				if function.Copy(f.DataType.Kind.Store(), to, i, to, i-1); to.Nulls != nil && len(to.Nulls) >= i && to.Nulls[i-1] {
+				function.Copy(f.DataType.Kind.Store(), to, i, to, i-1)
+				if to.Nulls != nil && len(to.Nulls) >= i && to.Nulls[i-1] {
 					to.SetNull(i, i+1)
 				}
 				continue
@@ -343,7 +347,8 @@ func (p *windowPartition) slide(f *logical.WindowFunction, a *eval.AggregateFunc
 		for ; done < end && err == nil; done++ {
 			err = accumulate(a, &tail, p.Chunk, done)
 		}
-		if sum = (eval.Partial{}); from < middle && err == nil {
+		sum = (eval.Partial{})
+		if from < middle && err == nil {
 			err = a.Merge(&sum, &p.suffixes[from-first])
 		}
 		if err = cmp.Or(err, a.Merge(&sum, &tail)); err == nil {

@@ -60,7 +60,8 @@ func (o *windowOrder) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			continue
 		}
 		rows, fresh := o.rows.Ref(h, in.Key, closesAt)
-		if *rows = append(*rows, in.Row...); fresh {
+		*rows = append(*rows, in.Row...)
+		if fresh {
 			o.timers.Add(h, in.Key, struct{}{}, closesAt)
 		}
 	}
@@ -71,7 +72,8 @@ func (o *windowOrder) Receive(b *flow.Batch[rowenc.Encoded]) error {
 func (o *windowOrder) emit(rows string) error {
 	for rows != "" {
 		rows = o.output.Read(rows, 0, len(o.output.Types))
-		if o.output.Rows++; o.output.Rows < eval.RowsPerChunk {
+		o.output.Rows++
+		if o.output.Rows < eval.RowsPerChunk {
 			continue
 		}
 		if err := o.Send(o.output.Take()); err != nil {

@@ -91,7 +91,8 @@ func (s *streamOver) emitDifference(before, after []string) error {
 	s.results = s.results[:0]
 	clear(s.deltas)
 	for i, rows := range [2][]string{before, after} {
-		if s.sign = 2*i - 1; len(rows) == 0 {
+		s.sign = 2*i - 1
+		if len(rows) == 0 {
 			continue
 		}
 		if err := s.partition(rows); err != nil {
@@ -106,7 +107,8 @@ func (s *streamOver) emitDifference(before, after []string) error {
 		delta := s.deltas[row]
 		for range max(delta, -delta) {
 			s.output.Read(row, 0, len(s.output.Types))
-			if s.output.EndRow(delta < 0); s.output.Rows < eval.RowsPerChunk {
+			s.output.EndRow(delta < 0)
+			if s.output.Rows < eval.RowsPerChunk {
 				continue
 			}
 			if err := s.Send(s.output.Take()); err != nil {

@@ -70,7 +70,8 @@ func isDistinct(f *logical.WindowFunction) bool { return f.Aggregate != nil && f
 func buildTimeOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	states := ordered.States("waiting")
 	for i, f := range n.Functions {
-		if states = append(states, ordered.States(frameState(i))...); isDistinct(f) {
+		states = append(states, ordered.States(frameState(i))...)
+		if isDistinct(f) {
 			states = append(states, ordered.States(distinctState(i))...)
 		}
 	}
@@ -103,11 +104,13 @@ func (o *timeOver) Open(ctx *operator.Context, out *timeorder.Output) (err error
 }
 
 func (o *timeOver) Load(h flow.Hash, key, stored string) {
-	if o.rows, o.latest = o.waiting.Of(h, key), (position{}); stored != "" {
+	o.rows, o.latest = o.waiting.Of(h, key), (position{})
+	if stored != "" {
 		stored = o.latest.read(stored)
 	}
 	for _, f := range o.frames {
-		if f.entries = f.all.Of(h, key); f.aggregate != nil {
+		f.entries = f.all.Of(h, key)
+		if f.aggregate != nil {
 			stored = f.aggregate.load(stored)
 		}
 		if f.allCopies != nil {
@@ -132,7 +135,8 @@ func (o *timeOver) Store(b []byte) ([]byte, flow.Time) {
 func (o *timeOver) Clear() {
 	o.latest = position{}
 	for _, f := range o.frames {
-		if f.entries.Clear(); f.allCopies != nil {
+		f.entries.Clear()
+		if f.allCopies != nil {
 			f.copies.Clear()
 		}
 	}
@@ -158,7 +162,8 @@ func (o *timeOver) Add(peers []string, time flow.Time) error {
 		}
 	}
 	for i, row := range peers {
-		if at[byRow]++; o.looksAhead {
+		at[byRow]++
+		if o.looksAhead {
 			o.scratch = append(at.append(o.scratch[:0]), row...)
 			o.rows.Add(rowenc.Lent(o.scratch), 1)
 		} else if err := o.emit(row, &c, i, at); err != nil {

@@ -78,7 +78,8 @@ func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 	}
 	if current.Rows == nil {
 		if s.lastTime(&current) <= s.CurrentWatermark {
-			if s.Metrics.Late.Add(1); len(rest) == 0 {
+			s.Metrics.Late.Add(1)
+			if len(rest) == 0 {
 				s.open.Delete(h, key, struct{}{})
 			}
 			return
@@ -128,7 +129,8 @@ func (s *sessionWindow) emit(current *session) error {
 			v := &s.output.Columns[width+i]
 			v.Integers = append(v.Integers, at)
 		}
-		if s.output.EndRow(false); s.output.Rows == eval.RowsPerChunk {
+		s.output.EndRow(false)
+		if s.output.Rows == eval.RowsPerChunk {
 			if err := s.Send(s.output.Take()); err != nil {
 				return err
 			}

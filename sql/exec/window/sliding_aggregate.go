@@ -64,7 +64,8 @@ func (a *slidingAggregate) push(c *table.Chunk, i int, at position) error {
 	if err := accumulate(a.fn, &a.one, c, i); err != nil || a.one.Rows == 0 {
 		return err
 	}
-	if a.scratch = a.one.Append(a.entryKey(at)); a.fn.Distinct {
+	a.scratch = a.one.Append(a.entryKey(at))
+	if a.fn.Distinct {
 		a.scratch = appendDistinctKey(a.scratch, a.fn, c, i)
 	}
 	a.entries.Add(rowenc.Lent(a.scratch), 1)

@@ -109,7 +109,8 @@ func (f *slidingFrame) push(c *table.Chunk, i int, at position) error {
 func (f *slidingFrame) completeAt(at, latest position) flow.Time {
 	switch last := at[f.unit].Plus(flow.Time(f.to.Offset)); {
 	case f.to.Unbounded:
-		if f.evict(at); f.end(at) < f.nth {
+		f.evict(at)
+		if f.end(at) < f.nth {
 			return flow.MaxTime
 		}
 	case f.unit == byTime && f.to.Offset > 0:
@@ -133,7 +134,8 @@ func (f *slidingFrame) appendResult(c *table.Chunk, i int, at position) error {
 	switch entry, ok := f.entries.Select(max(index, 0)); {
 	case ok && index >= 0 && index < end:
 		entry = f.out.Retain(entry)
-		if f.out.Read(entry[entryKeyBytes:], f.column, 1); f.nth < 0 && index > 0 {
+		f.out.Read(entry[entryKeyBytes:], f.column, 1)
+		if f.nth < 0 && index > 0 {
 			f.entries.DeleteBefore(entry)
 		}
 	case len(f.function.Args) > 2: // the default of lag or lead

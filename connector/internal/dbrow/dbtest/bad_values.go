@@ -75,7 +75,8 @@ func (b *badTable) insert(id, bad int) string {
 func (b *badTable) row(sign string, id, null int) string {
 	texts := []string{fmt.Sprint(sign, id)}
 	for i, v := range b.values {
-		if texts = append(texts, v.Good); i == null {
+		texts = append(texts, v.Good)
+		if i == null {
 			texts[len(texts)-1] = "NULL"
 		}
 	}
@@ -148,7 +149,8 @@ func (b *badTable) checkScans() {
 		for i, r := range rows {
 			got[i] = r.String()
 		}
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %q and the error %v, want %q", got, err, want)
 		}
 	}
@@ -170,7 +172,8 @@ func (b *badTable) checkScans() {
 		nulls := table.ScanRequest{Columns: r.Columns, Predicates: []table.Predicate{isNull}}
 		expect(scan("null", inferred, nulls), fmt.Sprintf("+%d|NULL", i))
 
-		if column.Optional = false; i == 0 {
+		column.Optional = false
+		if i == 0 {
 			scan("null", table.Schema{Columns: []table.Column{id, column}}, r).Fails("NOT NULL", "'bad-values' = 'skip'")
 		}
 		if column.Type.Kind == table.Text {

@@ -222,7 +222,8 @@ func checkKills(t *testing.T, s Schema) {
 			if a, b, c := g.Rows("a"), g.Rows("b"), g.Rows("c"); a != b || b != c {
 				t.Errorf("at the step %q, a reader sees %q, %q and %q", name, a, b, c)
 			}
-			if left--; left != 0 {
+			left--
+			if left != 0 {
 				return nil
 			}
 			seen[name] = true

@@ -111,7 +111,8 @@ type Row struct {
 func (r Row) String() string {
 	texts := make([]string, len(r.Values))
 	for i, v := range r.Values {
-		if texts[i] = v.Text; v.Null {
+		texts[i] = v.Text
+		if v.Null {
 			texts[i] = "NULL"
 		}
 	}

@@ -49,7 +49,8 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 	for _, t := range e.Tables {
 		a := alteration{parser: e.parser, Definition: t.Definition, captured: t.Captured, all: t.AllColumns}
 		if !e.same(name, t.Name) {
-			if a.Definition, a.shadow, a.all = e.shadowOf(t, name), true, false; a.Definition == nil {
+			a.Definition, a.shadow, a.all = e.shadowOf(t, name), true, false
+			if a.Definition == nil {
 				continue
 			}
 		}
@@ -212,7 +213,8 @@ func (a *alteration) add(p tokens) bool {
 		if known && conditional {
 			continue
 		}
-		if a.addInlineConstraints(name, e); a.all && !known {
+		a.addInlineConstraints(name, e)
+		if a.all && !known {
 			c := a.column(e, a.Definition)
 			filled := c.NotNull || c.AutoIncrement || c.Generated != "" || e.has("DEFAULT") && !e.has("DEFAULT", "NULL")
 			a.captured[name], a.columns, conditional = Use{}, append(a.columns, ColumnChange{To: name, Filled: filled}), false
@@ -246,7 +248,8 @@ func (a *alteration) drop(p tokens) bool {
 		name := p.lower()
 		if _, ok := a.captured[name]; ok {
 			a.report(ColumnDropped, "it dropped the column %q", name)
-			if delete(a.Columns, name); a.all {
+			delete(a.Columns, name)
+			if a.all {
 				delete(a.captured, name)
 				a.columns = append(a.columns, ColumnChange{From: name})
 			}

@@ -107,7 +107,8 @@ func (s parser) column(p tokens, table *Definition) Column {
 		c.NotNull = true
 	}
 	if c.isString() {
-		if c.Collation = collation; c.Charset == "" && collation == "" {
+		c.Collation = collation
+		if c.Charset == "" && collation == "" {
 			c.Collation = table.Collation
 		}
 		c.Charset = cmp.Or(c.Charset, charsetOfCollation(collation), table.Charset)
@@ -165,7 +166,8 @@ func (s parser) dataType(p *tokens) Column {
 			c.Type = "double"
 		}
 	default:
-		if c.Length = number(arguments[0]); len(arguments) > 1 {
+		c.Length = number(arguments[0])
+		if len(arguments) > 1 {
 			c.Scale = number(arguments[1])
 		}
 	}

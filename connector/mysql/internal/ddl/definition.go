@@ -114,7 +114,8 @@ func isConstraint(p tokens) bool {
 func (d *Definition) addConstraint(p tokens) (primaryKey []string) {
 	name := ""
 	if p.accept("CONSTRAINT") {
-		if p.acceptCondition(); !p.peek().is("PRIMARY", "UNIQUE", "FOREIGN", "CHECK") {
+		p.acceptCondition()
+		if !p.peek().is("PRIMARY", "UNIQUE", "FOREIGN", "CHECK") {
 			name = p.next().text
 		}
 	}
@@ -126,7 +127,8 @@ func (d *Definition) addConstraint(p tokens) (primaryKey []string) {
 		return nil
 	}
 	p.acceptAny("KEY", "INDEX")
-	if p.acceptCondition(); p.peek().isName() && !p.peek().is("USING") {
+	p.acceptCondition()
+	if p.peek().isName() && !p.peek().is("USING") {
 		name = p.next().text
 	}
 	p.until("(")

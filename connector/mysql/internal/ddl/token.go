@@ -100,7 +100,8 @@ func unquote(sql string, backslashes bool) (content string, n int) {
 	var text strings.Builder
 	for n = 1; n < len(sql); n++ {
 		if sql[n] == sql[0] {
-			if n++; n == len(sql) || sql[n] != sql[0] { // A doubled quote is an escaped quote.
+			n++
+			if n == len(sql) || sql[n] != sql[0] { // A doubled quote is an escaped quote.
 				break
 			}
 		} else if backslashes && sql[n] == '\\' && n+1 < len(sql) {
@@ -239,7 +240,8 @@ func (p tokens) names(database string) (all []Name) {
 func (p tokens) canonical() string {
 	texts := make([]string, len(p))
 	for i, t := range p {
-		if texts[i] = strings.ToLower(t.text); t.kind == literal {
+		texts[i] = strings.ToLower(t.text)
+		if t.kind == literal {
 			texts[i] = "'" + strings.ReplaceAll(t.text, "'", "''") + "'"
 		}
 	}

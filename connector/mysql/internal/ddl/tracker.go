@@ -204,7 +204,8 @@ func (e *execution) statement(p tokens) bool {
 	case verb.is("SAVEPOINT", "RELEASE"):
 		e.Kind = Savepoint
 	case verb.is("ROLLBACK"):
-		if e.Kind = Rollback; p.has("TO") {
+		e.Kind = Rollback
+		if p.has("TO") {
 			e.Kind = RollbackToSavepoint
 		}
 	case verb.is("INSERT", "REPLACE"):
@@ -307,7 +308,8 @@ func (e *execution) createTable(p tokens) {
 			continue
 		}
 		e.reportReplaced(t, "it replaced the table")
-		if t.Definition = d; d.Cascade != "" {
+		t.Definition = d
+		if d.Cascade != "" {
 			e.report(t, CascadeAdded, "it created the table with a foreign key that deletes or updates its rows")
 		}
 	}

@@ -72,7 +72,8 @@ func (s *Server) Intercept(f func(method string, handle func()) (answer bool)) {
 func (s *Server) Drop(table, partition string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.partitions[table], partition); partition == "" {
+	delete(s.partitions[table], partition)
+	if partition == "" {
 		delete(s.tables, table)
 	}
 }
@@ -151,7 +152,8 @@ func (s *Server) handleLocked(method string, args ms.Struct) ms.Struct {
 		return ms.Struct{0: s.tables[nameIn(args)]}
 	case "create_table":
 		t := ms.TableOf(request)
-		if t.Created = time.Unix(s.clock, 0); t.Database != "default" {
+		t.Created = time.Unix(s.clock, 0)
+		if t.Database != "default" {
 			return throw(2, "no such database")
 		} else if s.tables[t.String()] != nil {
 			return throw(1, "the table already exists")

@@ -163,7 +163,8 @@ func statementLength(script string) int {
 			return len(script)
 		}
 		// Each test scans the statement, so one with very many semicolons in its strings is tested only at line ends.
-		if n += i + 1; (tries < 64 || strings.HasPrefix(script[n:], "\n")) && session.Complete(script[:n]) {
+		n += i + 1
+		if (tries < 64 || strings.HasPrefix(script[n:], "\n")) && session.Complete(script[:n]) {
 			return n
 		}
 	}

@@ -90,13 +90,15 @@ func (s *Session) nextChunk(r *pgconn.ResultReader, columns []table.Column, live
 		for i, value := range r.Values() {
 			v, t := &c.Columns[i], columns[i].Type
 			row := v.Grow(t.Kind.Store())
-			if size += len(value); value == nil {
+			size += len(value)
+			if value == nil {
 				v.SetNull(row, row+1)
 			} else if err := v.SetText(t, row, string(value)); err != nil {
 				return nil, fmt.Errorf("the column %q of the result: %w", columns[i].Name, err)
 			}
 		}
-		if c.Rows++; live && s.conn.Frontend().ReadBufferLen() == 0 {
+		c.Rows++
+		if live && s.conn.Frontend().ReadBufferLen() == 0 {
 			break
 		}
 	}

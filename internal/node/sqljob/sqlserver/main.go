@@ -49,7 +49,8 @@ func Main(drivers Drivers) int {
 	clients, clientsErr := adopt(clientsFD)
 	requests, requestsErr := adopt(requestsFD)
 	unix, ok := clients.(*net.UnixConn)
-	if c.agent.channel = newChannel(requests); !ok || errors.Join(clientsErr, requestsErr) != nil || c.agent.receive(&c.config) != nil {
+	c.agent.channel = newChannel(requests)
+	if !ok || errors.Join(clientsErr, requestsErr) != nil || c.agent.receive(&c.config) != nil {
 		fmt.Fprintf(os.Stderr, "weir: only an agent can start the SQL server: unset %s, and run weir agent --listen-postgres\n", Env)
 		return 2
 	}

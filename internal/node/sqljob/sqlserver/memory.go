@@ -17,7 +17,8 @@ func watchMemory(ctx context.Context, ceiling uint64) <-chan error {
 	var afterCollection func(struct{})
 	afterCollection = func(struct{}) {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		if metrics.Read(live); live[0].Value.Uint64() > ceiling {
+		metrics.Read(live)
+		if live[0].Value.Uint64() > ceiling {
 			exceeded <- fmt.Errorf("a statement or a view has made it use %d MB of memory; process smaller values, or increase database.memory",
 				live[0].Value.Uint64()>>20)
 		} else if ctx.Err() == nil {

@@ -50,7 +50,8 @@ func (b *build) pipeline() *sdk.Pipeline {
 		}
 		in := make([]*sdk.Stream[Record], len(n.in))
 		for j, r := range n.in {
-			if in[j] = streams[r.node][r.out]; b.c.Changed != 0 && mix(b.c.Changed, uint64(i), uint64(j))%3 == 0 {
+			in[j] = streams[r.node][r.out]
+			if b.c.Changed != 0 && mix(b.c.Changed, uint64(i), uint64(j))%3 == 0 {
 				in[j] = sdk.Map(in[j], func(r Record) Record { return r }, b.between(b.p.Nodes[r.node])...)
 			}
 		}

@@ -203,7 +203,8 @@ var tallyOp = &op{
 				Each: checked(b, n, s, func(c *sdk.Context[laneKey], r Record, out *sdk.Out[Record]) {
 					class := mod(r.Val, 5)
 					count, _ := counts.Get(class)
-					if count++; count > n.p[1] {
+					count++
+					if count > n.p[1] {
 						counts.Delete(class)
 					} else {
 						counts.Set(class, count)

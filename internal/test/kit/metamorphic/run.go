@@ -195,7 +195,8 @@ func await(done <-chan error, stop *stopper, patience time.Duration) error {
 			last, still = now, 0
 			continue
 		}
-		if still++; still >= looks {
+		still++
+		if still >= looks {
 			return stuckError(reg, patience)
 		}
 	}

@@ -113,7 +113,8 @@ func (c *Cluster) start(t *testing.T, data string, settings []string) *Server {
 	go func() { _ = cmd.Wait(); close(ended) }()
 	s.Kill = func() { _ = cmd.Process.Signal(syscall.SIGQUIT); <-ended }
 	t.Cleanup(func() {
-		if s.Kill(); t.Failed() {
+		s.Kill()
+		if t.Failed() {
 			text, _ := os.ReadFile(log.Name()) // The test has failed already.
 			t.Logf("the end of the log of %s:\n%s", data, text[max(len(text)-8000, 0):])
 		}

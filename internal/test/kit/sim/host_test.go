@@ -60,7 +60,8 @@ func (h *host) freeze(on bool) {
 	now := h.clock()
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
-	if h.frozen = 0; on {
+	h.frozen = 0
+	if on {
 		h.frozen = now
 	}
 }

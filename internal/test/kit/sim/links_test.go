@@ -136,7 +136,8 @@ func (n *Network) Cut(from, to string, c Class) {
 			continue
 		}
 		l := link{from, to, data}
-		if n.mu.cut[l]++; data {
+		n.mu.cut[l]++
+		if data {
 			time.AfterFunc(keepAlive, func() { n.giveUp(l) })
 		}
 	}

@@ -104,7 +104,8 @@ type streamSoak struct {
 }
 
 func (s *streamSoak) must(err error) {
-	if s.t.Helper(); err != nil {
+	s.t.Helper()
+	if err != nil {
 		s.t.Fatal(cmp.Or(context.Cause(s.ctx), err))
 	}
 }
@@ -298,7 +299,8 @@ func (s *streamSoak) check(p streamlog.Partition, records []*kgo.Record) error {
 			continue
 		}
 		n, err := numberOf(r)
-		if table[string(r.Key)] = n; err != nil {
+		table[string(r.Key)] = n
+		if err != nil {
 			return err
 		}
 		// Two transactions in a row have the same key in the topic window.

@@ -62,7 +62,8 @@ func (y *Tally) Add(r *Record, rows [][]string, err error) {
 type count struct{ passed, all int }
 
 func (c *count) add(passed bool, n int) {
-	if c.all += n; passed {
+	c.all += n
+	if passed {
 		c.passed += n
 	}
 }

@@ -41,7 +41,8 @@ func hungJob(t *testing.T) *client.Client {
 	parsed := sdk.NewCounter(p, "parsed")
 	in := sdk.ReadTimed(p, queue, sdk.Ascending(func(s int64) sdk.Time { return sdk.Time(s * 1e6) }), sdk.Name("queue"))
 	good := sdk.TryMap(in, func(s int64) (int64, error) {
-		switch parsed.Inc(); s {
+		parsed.Inc()
+		switch s {
 		case bad:
 			return 0, errors.New("unreadable")
 		case hang:

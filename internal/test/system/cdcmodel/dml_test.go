@@ -50,7 +50,8 @@ var transactions = []operation{
 		}
 		return g.between("XA START "+xid, last, func() {
 			g.changes()
-			if g.sql("XA END %s", xid); !onePhase {
+			g.sql("XA END %s", xid)
+			if !onePhase {
 				g.sql("XA PREPARE %s", xid)
 				g.act(pause)
 			}

@@ -167,7 +167,8 @@ func (g *generator) createPostgresTable(name string, full, fullPartitions bool) 
 }
 
 func (g *generator) createPostgresPartition(table string, p int, full bool) {
-	if g.sql("CREATE TABLE %s_p%d PARTITION OF %[1]s %[3]s", table, p, postgresBounds(p)); full {
+	g.sql("CREATE TABLE %s_p%d PARTITION OF %[1]s %[3]s", table, p, postgresBounds(p))
+	if full {
 		g.sql("ALTER TABLE %s_p%d REPLICA IDENTITY FULL", table, p)
 	}
 }

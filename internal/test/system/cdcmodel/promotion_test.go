@@ -186,7 +186,8 @@ func TestReplicationAcrossPromotion(t *testing.T) {
 				b.transact()
 			}
 			b.alter()
-			if progress(); round%2 == 0 {
+			progress()
+			if round%2 == 0 {
 				j := jobs[round/2%len(jobs)]
 				j.signal(os.Kill)
 				j.start(1)

@@ -44,7 +44,8 @@ func (r *replication) has(table string, want ...string) {
 	var err error
 	equal := func() bool { return err == nil && slices.Equal(got[1:], want) }
 	await(func() bool {
-		if got, err = r.to.read(table); !equal() {
+		got, err = r.to.read(table)
+		if !equal() {
 			throttle(r.t, 4)
 		}
 		return equal() || r.job.ended()
@@ -174,7 +175,8 @@ func TestReplicationOfUnseenColumn(t *testing.T) {
 	r.restart("", "")
 	r.has("a", "id=1 j=1234567890123456789012.5")
 	r.do("ALTER TABLE a DROP j, ADD v int; UPDATE a SET v = 2")
-	if r.has("a", "id=1 v=2"); strings.Contains(r.job.output(), "dropped again") {
+	r.has("a", "id=1 v=2")
+	if strings.Contains(r.job.output(), "dropped again") {
 		t.Errorf("a column that was dropped before the job began has caused a backfill:\n%s", r.job.output())
 	}
 	r.job.signal(syscall.SIGTERM)

@@ -100,7 +100,8 @@ func newScript(seed int, f flavour, more ...operation) script {
 	s := script{layout: g.layout, setup: g.steps}
 	g.steps = nil
 
-	if g.act(start); g.chance(50) {
+	g.act(start)
+	if g.chance(50) {
 		g.act(compare) // Otherwise the next operations race with the snapshot.
 	}
 	disruptive := g.chance(65)

@@ -437,7 +437,8 @@ func (r *clusterRun) look() error {
 	if extra := r.want.extra(got); extra != "" {
 		return errors.New("a reader saw what is no result: " + extra)
 	}
-	if r.looks++; r.looks%10 == 0 {
+	r.looks++
+	if r.looks%10 == 0 {
 		return r.committed()
 	}
 	return nil

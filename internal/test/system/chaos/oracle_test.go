@@ -176,7 +176,8 @@ func (r results) differences(got results) string {
 				continue
 			}
 			lost, more = lost+max(0, -d), more+max(0, d)
-			if shown++; shown <= 5 {
+			shown++
+			if shown <= 5 {
 				fmt.Fprintf(&b, "  %s: %q comes %d times, should %d\n", f, line[:min(len(line), 200)], got[f][line], r[f][line])
 			}
 		}

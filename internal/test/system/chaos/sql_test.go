@@ -116,11 +116,13 @@ func (j *sqlJob) wantOrdered() results {
 	want := results{}
 	add := func(branch, value int) { want.add(".", `{"id":%d,"cents":%d}`, branch, value) }
 	for id := range j.rounds*ticksPerRound - 1 {
-		if add(-1, id+max(id-5, 0)); id%7 == 6 {
+		add(-1, id+max(id-5, 0))
+		if id%7 == 6 {
 			add(-2, 7*(id-3))
 			continue
 		}
-		if add(-4, id); id%7 == 0 {
+		add(-4, id)
+		if id%7 == 0 {
 			add(-3, id)
 		}
 	}
@@ -203,7 +205,8 @@ func (j *sqlJob) awaitProgress(ended <-chan struct{}) string {
 	files := len(j.paid.seen)
 	j.feed()
 	why := j.await(ended, func() string {
-		if j.missing(); len(j.paid.seen) == files {
+		j.missing()
+		if len(j.paid.seen) == files {
 			return "no new rows were published"
 		}
 		return ""

@@ -56,7 +56,8 @@ func (r *run) alter(variant int) bool {
 		changes, r.follower.reason = append(changes, r.renameAndWiden(r.newName())...), "alter"
 	}
 	applied, before := r.evolveAndDescribe(changes...), r.writer.sql
-	if r.editWriter(); r.upsert && r.writer.sql != before { // The job must write its result again before the owner changes the table.
+	r.editWriter()
+	if r.upsert && r.writer.sql != before { // The job must write its result again before the owner changes the table.
 		r.write()
 		r.settle()
 	}

@@ -172,15 +172,18 @@ func (r *run) audit() {
 	r.query(&now, "describe")
 	r.checkMetadata(&now)
 	var missing []string
-	if r.query(&missing, "missing_files"); len(missing) > 0 {
+	r.query(&missing, "missing_files")
+	if len(missing) > 0 {
 		r.t.Errorf("files that the table retains are missing or unprotected: %q", missing)
 	}
 	var got []tuple
-	if r.query(&got, "second_reading"); got != nil && r.model.difference(got) != "" {
+	r.query(&got, "second_reading")
+	if got != nil && r.model.difference(got) != "" {
 		r.t.Errorf("the second outside reader differs from the model: %s", r.model.difference(got))
 	}
 	for head, want := range r.history {
-		if r.query(&got, "read_at", head); got != nil && want.difference(got) != "" {
+		r.query(&got, "read_at", head)
+		if got != nil && want.difference(got) != "" {
 			r.t.Errorf("the snapshot or version %d has changed: %s", head, want.difference(got))
 		}
 	}

@@ -146,7 +146,8 @@ func newRun(t *testing.T, e *engine, binary, catalog string, seed uint64) *run {
 	r.writer, r.follower = newJob("writer"), newJob("follower")
 	t.Cleanup(func() {
 		for _, j := range r.jobs() {
-			if j.signal(os.Kill); t.Failed() {
+			j.signal(os.Kill)
+			if t.Failed() {
 				r.note("the %s ran %s\nand printed:\n%s", j.name, j.sql, j.output())
 			}
 		}

@@ -190,7 +190,8 @@ func (r *run) tag(variant int, branch []tuple) bool {
 	var snapshot int64
 	var got []tuple
 	r.administer(&snapshot, "tag", variant, r.newName(), branch)
-	if r.query(&got, "read_at", snapshot); r.history[snapshot] == nil {
+	r.query(&got, "read_at", snapshot)
+	if r.history[snapshot] == nil {
 		r.history[snapshot] = rowsOf(got)
 	}
 	return true

@@ -106,7 +106,8 @@ func (r *run) write() {
 			before = &old
 		}
 		r.earlier[t.ID], r.model[t.ID], r.own[t.ID] = append(r.earlier[t.ID], before), t, !deleted
-		if r.result[t.ID] = t; deleted {
+		r.result[t.ID] = t
+		if deleted {
 			delete(r.model, t.ID)
 			delete(r.result, t.ID)
 		}
@@ -121,7 +122,8 @@ func (r *run) write() {
 	must(r.t, os.WriteFile(hidden, lines.Bytes(), 0o666))
 	must(r.t, os.Chtimes(hidden, complete, complete))
 	must(r.t, os.Rename(hidden, filepath.Join(r.writer.files(), fmt.Sprintf("%05d.jsonl", r.counter))))
-	if r.lagging = true; r.expires {
+	r.lagging = true
+	if r.expires {
 		r.follower.reason = "expire-after"
 	}
 }

@@ -136,7 +136,8 @@ func (a *agent) awaitReplicas() (leader *localcluster.Node) {
 	a.t.Helper()
 	a.eventually(func() error {
 		s, err := a.Client(token.Read).StreamStatus(a.ctx)
-		if leader = a.Node(s.Leader); err == nil && s.UnderReplicated > 0 {
+		leader = a.Node(s.Leader)
+		if err == nil && s.UnderReplicated > 0 {
 			return fmt.Errorf("the status is %+v", s)
 		}
 		return err

@@ -36,7 +36,8 @@ func TestBucket(t *testing.T) {
 			records = append(records, r)
 			fmt.Fprintf(&want[r.Partition], "%s\n", r.Value)
 		}
-		if a.must(client.ProduceSync(a.ctx, records...).FirstErr()); round == 30 {
+		a.must(client.ProduceSync(a.ctx, records...).FirstErr())
+		if round == 30 {
 			a.must(node.Kill())
 			a.must(node.Start(a.ctx))
 		}

@@ -102,7 +102,8 @@ ssl.keystore.location=%s
 
 	for _, args := range [][]string{kcat(limited, "-P -t orders"), kcat(read(a.TokenFile(token.Read)), "-C -e -t orders")} {
 		stdout, stderr, err := a.try("second\n", "kcat", args...)
-		if a.contains(stderr, "Broker: Topic auth"); err == nil || stdout != "" {
+		a.contains(stderr, "Broker: Topic auth")
+		if err == nil || stdout != "" {
 			t.Errorf("a token without the permission got %q, error %v", stdout, err)
 		}
 	}

@@ -177,7 +177,8 @@ func TestKafkaStreams(t *testing.T) {
 	counts.checkTwice(2*events, func(records []*kgo.Record) error {
 		got := map[string]int{}
 		for _, r := range records {
-			if got[string(r.Key)]++; string(r.Value) != strconv.Itoa(got[string(r.Key)]) {
+			got[string(r.Key)]++
+			if string(r.Value) != strconv.Itoa(got[string(r.Key)]) {
 				return fmt.Errorf("result %d of %s is %s", got[string(r.Key)], r.Key, r.Value)
 			}
 		}

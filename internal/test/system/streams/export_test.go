@@ -72,12 +72,14 @@ func TestExportWhileLeadersAreKilled(t *testing.T) {
 		for i := range 3000 >> min(round, 4) {
 			count++
 			key, more := count*7919%3000, []byte(nil)
-			if sum, latest[key] = sum+count, count; round >= 6 {
+			sum, latest[key] = sum+count, count
+			if round >= 6 {
 				more = []byte{0}
 			}
 			for name, header := range headers {
 				r := &kgo.Record{Topic: name, Key: fmt.Append(nil, key), Value: append(binaryencoding.AppendVarint(header, int64(count)), more...)}
-				if records = append(records, r); name == "latest" && i%10 == 0 {
+				records = append(records, r)
+				if name == "latest" && i%10 == 0 {
 					r.Value = nil
 					delete(latest, key)
 				}

@@ -117,7 +117,8 @@ func (a *agent) flipBits(random *rand.Rand, pattern string) {
 	a.must(err)
 	for _, name := range names {
 		data, err := os.ReadFile(name)
-		if a.must(err); len(data) > 0 {
+		a.must(err)
+		if len(data) > 0 {
 			data[random.IntN(len(data))] ^= 1
 			a.must(os.WriteFile(name, data, 0o600))
 		}
@@ -129,7 +130,8 @@ func (a *agent) injectFault(random *rand.Rand, progress func()) {
 	leader, unlucky := a.awaitReplicas(), a.Servers()[0]
 	faults := []string{"kill the leader", "pause the leader", "stop the leader", "kill all", "lose a disk", "flip bits"}
 	fault := faults[random.IntN(len(faults))]
-	switch a.t.Log(fault, "while", leader.Name, "leads"); fault {
+	a.t.Log(fault, "while", leader.Name, "leads")
+	switch fault {
 	case "kill the leader":
 		a.must(leader.Kill())
 		progress()
@@ -215,7 +217,8 @@ func TestHistories(t *testing.T) {
 			var times []time.Time
 			for range 3 {
 				a.injectFault(random, func() { a.awaitCount(h, h.count()+300) })
-				if times = append(times, time.Now()); random.IntN(2) == 0 {
+				times = append(times, time.Now())
+				if random.IntN(2) == 0 {
 					killJob()
 					killJob = a.startCopy()
 				}

@@ -42,8 +42,11 @@ func TestHistorySpeed(t *testing.T) {
 			if n := random.Int64N(100 << i); i%2 == 1 {
 				text := fmt.Sprint("value-", n)
 				value = append(binaryencoding.AppendVarint(value, int64(len(text))), text...)
-			} else if value = binaryencoding.AppendVarint(value, n); i == 10 {
-				sum += n
+			} else {
+				value = binaryencoding.AppendVarint(value, n)
+				if i == 10 {
+					sum += n
+				}
 			}
 		}
 		source.Produce(a.ctx, &kgo.Record{Topic: topic, Value: value}, nil)

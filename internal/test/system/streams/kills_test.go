@@ -46,7 +46,8 @@ func TestKills(t *testing.T) {
 		var next [partitions]int64
 		for n := 0; n < total && !t.Failed(); {
 			for _, r := range c.PollFetches(a.ctx).Records() {
-				if check(r, nil); r.Offset != next[r.Partition] {
+				check(r, nil)
+				if r.Offset != next[r.Partition] {
 					check(r, fmt.Errorf("offset %d is next", next[r.Partition]))
 				}
 				next[r.Partition]++

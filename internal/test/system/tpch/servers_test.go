@@ -142,7 +142,8 @@ func run(ctx context.Context, c *pgconn.PgConn, statement string) (rows [][]stri
 	for _, row := range results[0].Rows {
 		cells := make([]string, len(row))
 		for i, value := range row {
-			if cells[i] = string(value); value == nil {
+			cells[i] = string(value)
+			if value == nil {
 				cells[i] = "NULL"
 			}
 		}

@@ -110,7 +110,8 @@ func (w *warehouse) copyTables() {
 		f, err := os.Open(path)
 		must(w.t, err)
 		tag, err := w.conn.CopyFrom(w.t.Context(), f, "COPY "+name+" FROM STDIN (FORMAT csv)")
-		if f.Close(); err != nil || tag.String() != "COPY "+want {
+		f.Close()
+		if err != nil || tag.String() != "COPY "+want {
 			w.t.Fatalf("%s: got %q and %v, want %s rows", name, tag, err, want)
 		}
 	}
@@ -210,7 +211,8 @@ func (w *warehouse) compare(after string) {
 			w.results[name][fmt.Sprint(normalised(want))] = true
 		}
 	}
-	if w.t.Logf("compared after %s and %d transactions", after, w.committed); w.t.Failed() {
+	w.t.Logf("compared after %s and %d transactions", after, w.committed)
+	if w.t.Failed() {
 		w.t.FailNow()
 	}
 }

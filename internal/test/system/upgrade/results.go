@@ -76,7 +76,8 @@ func (r Results) Differences(want Results) string {
 			if got == want {
 				continue
 			}
-			if wrong++; wrong <= 3 {
+			wrong++
+			if wrong <= 3 {
 				fmt.Fprintf(&b, "%s: %.200q is there %d times, not %d\n", folder, line, got, want)
 			}
 		}

@@ -24,7 +24,8 @@ import (
 var weir, demo string
 
 func TestMain(m *testing.M) {
-	if flag.Parse(); testing.Short() {
+	flag.Parse()
+	if testing.Short() {
 		return
 	}
 	dir, err := os.MkdirTemp("", "weir-warehouse-test-")

@@ -101,7 +101,8 @@ func (f *read) ProcessElement(e *sdf.ManualWatermarkEstimator, t *sdf.LockRTrack
 		}
 		e.UpdateWatermark(time.UnixMilli(ms))
 		emit(beam.EventTime(ms), key, value)
-		if n++; n == most && f.Pause > 0 {
+		n++
+		if n == most && f.Pause > 0 {
 			return sdf.ResumeProcessingIn(f.Pause), nil
 		}
 	}

@@ -251,7 +251,10 @@ func (a *Agent) openExecutors() (err error) {
 	o.Dir = a.dir("trials")
 	a.trials.open(o)
 	a.onClose(a.trials.close)
-	o.Dir, o.KeepFiles, o.FilesBudget, o.Answer = a.dir("executors"), keepFiles, int64(c.Limits.LocalFiles), a.answer
+	o.Dir = a.dir("executors")
+	o.KeepFiles = keepFiles
+	o.FilesBudget = int64(c.Limits.LocalFiles)
+	o.Answer = a.answer
 	o.Report = func(x api.AllocStatus) {
 		a.scrapes.told(x)
 		a.link.news()
@@ -277,7 +280,9 @@ const keepFiles = 10 * time.Minute
 
 // configure completes what an executor is started with.
 func (a *Agent) configure(x *api.ExecutorConfig) error {
-	x.Node, x.Listen, x.Outputs = a.node, a.o.Config.Listen.Executors, a.outputs.addr
+	x.Node = a.node
+	x.Listen = a.o.Config.Listen.Executors
+	x.Outputs = a.outputs.addr
 	x.Traces = a.o.Config.Traces.Endpoint
 	if a.id == nil {
 		return nil
@@ -343,7 +348,9 @@ func (a *Agent) openRaft() error {
 	if a.o.Host.Wall != nil {
 		a.leader.wall = a.o.Host.Wall
 	}
-	a.leader.log, a.leader.version, a.leader.open = a.log, a.o.Version, a.serve
+	a.leader.log = a.log
+	a.leader.version = a.o.Version
+	a.leader.open = a.serve
 	a.leader.rpc = func(id string) string {
 		m, _ := a.member(id)
 		return m.Node.RPC
@@ -387,7 +394,9 @@ func (a *Agent) openGossip() (err error) {
 	c := &a.o.Config
 	o := gossip.Options{Meta: gossip.Meta{Node: a.node}, Listen: c.Listen.Gossip, Seeds: c.Join, Transport: a.o.Host.Gossip, Logger: a.log}
 	if a.raft != nil {
-		o.Meta.Raft, o.Meta.Expect, o.Meta.Started = a.raft.Addr(), c.Server.BootstrapExpect, a.raft.Started()
+		o.Meta.Raft = a.raft.Addr()
+		o.Meta.Expect = c.Server.BootstrapExpect
+		o.Meta.Started = a.raft.Started()
 		o.Meta.Level = registry.Level
 	}
 	if a.streams != nil {

@@ -116,7 +116,8 @@ func (r *rotating) openLocked() error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	r.mu.f, r.mu.size = f, size
+	r.mu.f = f
+	r.mu.size = size
 	return nil
 }
 

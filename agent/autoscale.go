@@ -178,7 +178,9 @@ func (f *scaledJob) look(ctx context.Context) {
 			f.say("stay: "+err.Error(), nil)
 			return
 		}
-		f.wish, f.scaler, f.lastReported = w, scaler, ""
+		f.wish = w
+		f.scaler = scaler
+		f.lastReported = ""
 	}
 	if up := micros(f.wish.UpAfter); up > 0 {
 		f.every = min(max(up/3, soonestSample), latestSample)
@@ -238,7 +240,8 @@ func (f *scaledJob) change(ctx context.Context, sample *rescale.Sample, d *resca
 			f.s.log.Warn("cannot record an autoscaler event", "job", f.name, "err", err)
 			return
 		}
-		f.lastReported, f.lastReportedAt = to, now
+		f.lastReported = to
+		f.lastReportedAt = now
 		return
 	}
 	f.s.log.Info("autoscaler rescaled a job", "job", f.name, "from", sample.Parallelism, "to", d.Parallelism, "why", d.Reason)

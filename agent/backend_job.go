@@ -62,7 +62,8 @@ func (b *backend) Job(_ context.Context, name string) (api.JobInfo, error) {
 		return api.JobInfo{}, web.NoJob(name)
 	}
 	i := b.info(v, j)
-	i.Autoscale, i.Result = b.a.scaler.told(j), j.Report.Result
+	i.Autoscale = b.a.scaler.told(j)
+	i.Result = j.Report.Result
 	for _, of := range j.Versions {
 		i.Versions = append(i.Versions, api.JobVersion{Spec: of.Spec, Ran: of.Ran})
 	}
@@ -160,7 +161,10 @@ func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) 
 	}
 	s := api.MergeStats(parts)
 	r := b.a.leader.reported(v, v.Job(name))
-	s.Job, s.Time, s.Attempt, s.Epoch = name, time.Now().UnixMicro(), r.Attempt, r.Epoch
+	s.Job = name
+	s.Time = time.Now().UnixMicro()
+	s.Attempt = r.Attempt
+	s.Epoch = r.Epoch
 	return s, nil
 }
 

@@ -87,7 +87,10 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, fmt.Sprintf("the first run discards the checkpoints of the existing job %q", name))
 	}
 	cmd := &registry.PutSchedule{Spec: *spec}
-	cmd.Spec.Job.Fresh, cmd.Spec.Job.Unchecked, cmd.Spec.Job.Replace = false, false, false // they apply to this request only
+	// they apply to this request only
+	cmd.Spec.Job.Fresh = false
+	cmd.Spec.Job.Unchecked = false
+	cmd.Spec.Job.Replace = false
 	here := spec.Job.Artifact == "" || v.Artifact(spec.Job.Artifact) != nil
 	switch {
 	case !here && !dry:
@@ -100,7 +103,9 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, notes...)
 	default:
 		trial := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
-		trial.Version, trial.By, trial.Replace = 1, web.Caller(ctx), spec.Job.Replace
+		trial.Version = 1
+		trial.By = web.Caller(ctx)
+		trial.Replace = spec.Job.Replace
 		if j := v.Job(name); j != nil {
 			trial.Version = j.Spec().Version + 1
 		}
@@ -191,7 +196,8 @@ func (b *backend) RunSchedule(ctx context.Context, name string, r api.RunRequest
 		// The run belongs to the caller, who may not be allowed to use its secrets. Such a run would be retried for
 		// minutes, during which the scheduled runs are skipped.
 		trial := withEnv(s.Spec.Job, api.ScheduledTimeEnv, c.Local)
-		trial.Version, trial.By = s.Version+1, web.Caller(ctx)
+		trial.Version = s.Version + 1
+		trial.By = web.Caller(ctx)
 		if trial.State != "" {
 			trial = withEnv(trial, api.FreshEnv, strconv.FormatUint(trial.Version, 10))
 		}

@@ -23,7 +23,8 @@ import (
 func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string, dry bool) (s api.Submitted, err error) {
 	v := b.view()
 	set := *spec
-	set.Submitted, set.By = time.Now().UnixMicro(), web.Caller(ctx)
+	set.Submitted = time.Now().UnixMicro()
+	set.By = web.Caller(ctx)
 	s = api.Submitted{Job: set.Name, Version: 1, DryRun: dry, Index: v.Index()}
 	old, again := v.Job(set.Name), false
 	var fresh uint64 // of the first try of a repeated request
@@ -59,7 +60,8 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		s.Notes = append(s.Notes, "the program has not been uploaded, so it was not validated")
 	case !again && !spec.Unchecked:
 		tried := set
-		tried.Version, tried.Replace = s.Version, spec.Replace
+		tried.Version = s.Version
+		tried.Replace = spec.Replace
 		var notes []string
 		if spec.Fresh {
 			notes, err = b.tryFresh(ctx, v, &tried, old)
@@ -251,7 +253,8 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 		}
 		message += fmt.Sprintf(", as version %d, which has failed; %s", j.Spec().Version, hint)
 	}
-	set.Submitted, set.By = time.Now().UnixMicro(), web.Caller(ctx)
+	set.Submitted = time.Now().UnixMicro()
+	set.By = web.Caller(ctx)
 	r, err := b.decide(ctx, &registry.SubmitJob{Spec: set, If: j.Spec().Version})
 	b.traced("restart", &set, r, err)
 	return api.Done{Message: message, Version: r.Version, Index: r.Index}, err
@@ -261,7 +264,8 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 // known; nil where none is remembered. With a number it is that version.
 func differs(j *registry.Job, number uint64) *registry.Version {
 	last := len(j.Versions) - 1
-	before, now := j.Versions[:last], &j.Versions[last]
+	before := j.Versions[:last]
+	now := &j.Versions[last]
 	if number != 0 {
 		if i := slices.IndexFunc(before, func(o registry.Version) bool { return o.Spec.Version == number }); i >= 0 {
 			return &before[i]
@@ -315,7 +319,8 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 			WithHint("submit the earlier program with --schedule, and repeat the run with weir schedule run %s --time TIME", name)
 	}
 	set := to.Spec.Again()
-	set.Version, set.By = to.Spec.Version, web.Caller(ctx)
+	set.Version = to.Spec.Version
+	set.By = web.Caller(ctx)
 	tried := set
 	tried.Replace = true // Both are versions of one job.
 	notes, err := b.try(ctx, v, &tried, j)
@@ -334,7 +339,8 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	if r.DryRun {
 		return api.Done{Message: "would roll back: " + message, Index: b.Index()}, nil
 	}
-	set.Submitted, set.By = time.Now().UnixMicro(), web.Caller(ctx)
+	set.Submitted = time.Now().UnixMicro()
+	set.By = web.Caller(ctx)
 	done, err := b.decide(ctx, &registry.SubmitJob{Spec: set, If: now})
 	b.traced("rollback", &set, done, err)
 	return api.Done{Message: fmt.Sprintf("%s, as version %d", message, done.Version), Version: done.Version, Index: done.Index}, err

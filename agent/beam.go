@@ -101,7 +101,8 @@ func (c *beamCluster) Ask(ctx context.Context, job, what string) ([]string, erro
 	if err != nil {
 		return nil, err
 	}
-	answers, errs := make([]string, len(all)), make([]error, len(all))
+	answers := make([]string, len(all))
+	errs := make([]error, len(all))
 	var side sync.WaitGroup
 	for i, x := range all {
 		side.Go(func() { answers[i], errs[i] = c.a.askAt(ctx, v, x, what, 0) })
@@ -163,7 +164,8 @@ func (c *beamCluster) Submit(ctx context.Context, spec *api.JobSpec) error {
 		return err
 	}
 	set := *spec
-	set.Submitted, set.By = time.Now().UnixMicro(), beamCaller
+	set.Submitted = time.Now().UnixMicro()
+	set.By = beamCaller
 	r, err := c.decide(asBeam(ctx), &registry.SubmitJob{Spec: set, Request: spec.Name, New: true})
 	c.traced("submit", &set, r, err)
 	return err

@@ -77,7 +77,8 @@ func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []regi
 	full := func() bool { return count > registry.MaxArtifacts*3/4 || bytes > budget/4*3 }
 	drop := func(p *registry.Artifact) {
 		todo = append(todo, &registry.DeleteArtifact{Hash: p.Hash})
-		count, bytes = count-1, bytes-p.Size
+		count--
+		bytes -= p.Size
 	}
 	for len(free) > 0 && full() {
 		drop(free[0])

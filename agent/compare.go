@@ -39,7 +39,11 @@ func epochOf(s *api.AllocStatus) uint64 {
 
 // sum tells orders from others. It is not 0.
 func sum(o api.Orders) uint64 {
-	o.Seq, o.Leader, o.Lease, o.Index, o.Sum = 0, "", 0, 0, 0
+	o.Seq = 0
+	o.Leader = ""
+	o.Lease = 0
+	o.Index = 0
+	o.Sum = 0
 	b, err := json.Marshal(&o)
 	if err != nil {
 		panic("agent: cannot encode orders: " + err.Error())

@@ -80,7 +80,9 @@ func (a *Agent) openDatabase() (err error) {
 	a.closes(s.clients)
 	a.database, s.tls = s, a.serverTLS()
 	if s.tls != nil {
-		s.tls.ClientAuth, s.tls.VerifyConnection, s.tls.NextProtos = tls.NoClientCert, nil, []string{"postgresql"}
+		s.tls.ClientAuth = tls.NoClientCert
+		s.tls.VerifyConnection = nil
+		s.tls.NextProtos = []string{"postgresql"}
 	}
 	if !c.Server.Enabled {
 		return nil

@@ -141,12 +141,14 @@ func (s *sqlServer) negotiate(conn net.Conn) (c peekedConn, err error) {
 		}
 		switch code := binary.BigEndian.Uint32(header[4:]); {
 		case header[0] == tlsHandshake && mayEncrypt:
-			c, mayEncrypt = peek(tls.Server(c, s.tls)), false
+			c = peek(tls.Server(c, s.tls))
+			mayEncrypt = false
 		case code == sslRequest && mayEncrypt:
 			// Bytes that follow the request too early go to the handshake, and fail it.
 			_, _ = c.input.Discard(len(header))
 			_, err = c.Write([]byte{'S'})
-			c, mayEncrypt = peek(tls.Server(c, s.tls)), false
+			c = peek(tls.Server(c, s.tls))
+			mayEncrypt = false
 		case code == sslRequest, code == gssRequest:
 			_, _ = c.input.Discard(len(header))
 			_, err = c.Write([]byte{'N'})

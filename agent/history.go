@@ -114,7 +114,9 @@ func (h *historian) past(j *registry.Job) *past {
 		h.jobs[j.Name] = p
 	}
 	if p != nil && p.version != j.Spec().Version {
-		p.version, p.graph, p.last = j.Spec().Version, nil, nil
+		p.version = j.Spec().Version
+		p.graph = nil
+		p.last = nil
 	}
 	return p
 }

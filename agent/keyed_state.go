@@ -51,7 +51,8 @@ func (b *backend) KeyedState(name string) (web.KeyedState, error) {
 	j := k.mu.jobs[name]
 	if j == nil {
 		if k.mu.jobs == nil {
-			k.mu.jobs, k.mu.peers = map[string]*queryable.Job{}, map[string]*statePeer{}
+			k.mu.jobs = map[string]*queryable.Job{}
+			k.mu.peers = map[string]*statePeer{}
 		}
 		j = queryable.NewJob(name, &stateExecutors{k, name}).WithLayouts(session.StateLayout)
 		k.mu.jobs[name] = j

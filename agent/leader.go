@@ -213,9 +213,11 @@ func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error)
 	if now, ok := l.raft.Leading(); !ok || now != term {
 		return nil, errLeadsNoMore
 	}
-	o.Seq, o.Lease = r.Seq, l.lease.Microseconds()
+	o.Seq = r.Seq
+	o.Lease = l.lease.Microseconds()
 	if r.Brief && o.Sum == r.Have {
-		o.Allocs, o.Requests = nil, nil
+		o.Allocs = nil
+		o.Requests = nil
 	}
 	return &o, nil
 }
@@ -239,7 +241,9 @@ func (l *leader) take(ctx context.Context, r *api.Report) error {
 		l.mu.heard[r.Node.ID] = c
 	}
 	news := c.at.IsZero() || c.dead || c.leaves != r.Leaving
-	c.at, c.dead, c.leaves = now, false, r.Leaving
+	c.at = now
+	c.dead = false
+	c.leaves = r.Leaving
 	c.newest = r.Allocs
 	told := c.knows(r.Allocs, now)
 	l.mu.Unlock()

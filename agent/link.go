@@ -221,7 +221,8 @@ func (l *link) report(ctx context.Context) {
 		return
 	}
 	l.mu.Lock()
-	answers, leaving := slices.Clone(l.mu.answers), l.mu.leaving
+	answers := slices.Clone(l.mu.answers)
+	leaving := l.mu.leaving
 	l.mu.Unlock()
 	l.seq++
 	r := &api.Report{Seq: l.seq, Life: l.opt.Life, Node: l.opt.Node, Leaving: leaving, Allocs: l.opt.Runs.Statuses(), Answers: answers, Outputs: l.opt.Outputs(),
@@ -258,7 +259,8 @@ func (l *link) connect(addr string) bool {
 		l.opt.Log.Warn("cannot connect to a server", "server", addr, "err", err)
 		return false
 	}
-	l.client, l.addr = c, addr
+	l.client = c
+	l.addr = addr
 	return true
 }
 

@@ -93,7 +93,8 @@ func (l *leader) ended(ctx context.Context, addr string, heard func() bool) bool
 func (l *leader) looks(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	l.mu.Lock()
-	l.mu.ctx, l.mu.looking = ctx, map[api.NodeID]bool{}
+	l.mu.ctx = ctx
+	l.mu.looking = map[api.NodeID]bool{}
 	l.mu.Unlock()
 	return func() {
 		l.mu.Lock()

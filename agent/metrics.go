@@ -169,7 +169,9 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 // cluster reports the leader's view of all agents, slots and jobs.
 func (c agentCollector) cluster(gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	v := c.a.raft.Registry().View()
-	nodes, used, free := map[api.NodeStatus]int{api.NodeReady: 0, api.NodeLost: 0}, 0, 0
+	nodes := map[api.NodeStatus]int{api.NodeReady: 0, api.NodeLost: 0}
+	used := 0
+	free := 0
 	for _, n := range v.Nodes() {
 		nodes[n.Status]++
 		gauge(nodeStatus, 1, string(n.Info.ID), n.Info.Name, string(n.Status))

@@ -94,7 +94,8 @@ func (o observer) Metrics(ctx context.Context, w io.Writer) error {
 		if err := metrics.Write(&b, all...); err != nil {
 			o.a.log.Debug("some metrics were skipped", "err", err)
 		}
-		s.mu.at, s.mu.text = time.Now(), b.Bytes()
+		s.mu.at = time.Now()
+		s.mu.text = b.Bytes()
 	}
 	_, err := w.Write(s.mu.text)
 	return err
@@ -113,7 +114,8 @@ func (a *Agent) scrapeExecutors(ctx context.Context) []prometheus.Gatherer {
 			var of prometheus.Gatherer
 			if err == nil {
 				families, uerr := metrics.Unpack(text, metrics.Label{Name: "job_name", Value: job}, metrics.Label{Name: "alloc", Value: string(id)})
-				of, err = metrics.Unpacked(families), uerr
+				of = metrics.Unpacked(families)
+				err = uerr
 			}
 			answered := 1.0
 			if err != nil {

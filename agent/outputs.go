@@ -51,7 +51,8 @@ func (a *Agent) openOutputs() error {
 	if err != nil {
 		return fmt.Errorf("listen.executors: %w", err)
 	}
-	o.addr, o.listener = a.advertised(l), l
+	o.addr = a.advertised(l)
+	o.listener = l
 	o.server = rpc.NewOutputServer(node.Serve(store), a.serverTLS(certs.Executor), ofJob, rpc.Options{Log: a.log})
 	a.outputs = o
 	a.onClose(func() error {

@@ -102,7 +102,8 @@ func (a *Agent) leave(ctx context.Context) {
 func (a *Agent) watch(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	events, asked := a.gossip.Load().Events(), a.gossip.Load().Asked()
+	events := a.gossip.Load().Events()
+	asked := a.gossip.Load().Asked()
 	started, lowered := false, uint64(0)
 	for {
 		if a.raft != nil {

@@ -32,8 +32,11 @@ const (
 )
 
 func (qs *queries) open(o executor.Options) {
-	o.Memory, o.Configure = 0, nil // They take no slots, and speak to nobody.
-	qs.options, qs.free = o, make(chan int, maxQueries)
+	// They take no slots, and speak to nobody.
+	o.Memory = 0
+	o.Configure = nil
+	qs.options = o
+	qs.free = make(chan int, maxQueries)
 	for i := range maxQueries {
 		qs.free <- i
 	}
@@ -61,7 +64,8 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 	}
 	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
 	job := sqljob.ViewSpec(r)
-	job.Memory, job.By = queryMemory, web.Caller(ctx)
+	job.Memory = queryMemory
+	job.By = web.Caller(ctx)
 	q.id = api.AllocID(job.Name + "." + randomText())
 	if err := q.runs.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {
 		return err
@@ -89,7 +93,9 @@ type viewed struct {
 func (q *viewed) follow(ctx context.Context, show func(*api.SQLView) error) error {
 	next := time.NewTimer(0)
 	defer next.Stop()
-	last, asked, pause := "", uint64(0), firstView
+	last := ""
+	asked := uint64(0)
+	pause := firstView
 	for {
 		select {
 		case <-ctx.Done():

@@ -73,7 +73,9 @@ func withInterimReports(v *registry.View, all []api.AllocStatus) []api.AllocStat
 		if a := v.Alloc(s.Alloc); s.Job != nil && s.Job.Status.Ended() && a != nil && a.Live() {
 			if j := v.Job(a.Alloc.Job); !j.Status.Ended() && j.Report.Status == s.Job.Status {
 				interim, report := a.Status, *s.Job
-				report.Status, report.Reason, report.Result = api.JobRunning, "", ""
+				report.Status = api.JobRunning
+				report.Reason = ""
+				report.Result = ""
 				interim.Job = &report
 				out = append(out, interim)
 			}
@@ -112,7 +114,8 @@ func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, 
 		l.mu.Lock()
 		t.err = err
 		if err == nil {
-			c.registered, c.decided = all, now
+			c.registered = all
+			c.decided = now
 		}
 		l.mu.Unlock()
 	}

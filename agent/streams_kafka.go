@@ -37,7 +37,8 @@ func (s *streams) listenKafka() (err error) {
 	}
 	if c.Storage != config.StorageLocal {
 		s.meta.Kafka, s.meta.Advertise = address, c.Advertise
-		s.kafka.BrokerID, s.kafka.Peers = brokerID(a.node.Name), a.brokers
+		s.kafka.BrokerID = brokerID(a.node.Name)
+		s.kafka.Peers = a.brokers
 		s.router = kafka.NewRouter(s.kafka, a.leadingBroker, a.dialer(certs.Server))
 	}
 	return nil

@@ -63,7 +63,9 @@ func (s *streams) leadEpoch(ctx context.Context, unclean bool) (served bool, err
 	}()
 	o := s.options
 	if s.config.Storage == config.StorageBucket {
-		o.CommitInterval, o.ExtentEntries, o.LocalBytes = bucketstore.CommitInterval, bucketstore.ExtentEntries, 0
+		o.CommitInterval = bucketstore.CommitInterval
+		o.ExtentEntries = bucketstore.ExtentEntries
+		o.LocalBytes = 0
 		o.Store, err = bucketstore.Open(ctx, resign, s.bucket.journal(), s.cache)
 	} else {
 		replicas, err = s.openReplicas(ctx, resign, unclean)

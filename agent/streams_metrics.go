@@ -61,7 +61,8 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		gauge(streamsServing, 0)
 		return
 	}
-	stats, connections := open.Log.Stats(), open.server.Connections()
+	stats := open.Log.Stats()
+	connections := open.server.Connections()
 	if c.router != nil {
 		connections = c.router.Connections()
 	}

@@ -40,11 +40,13 @@ type trial struct {
 }
 
 func (ts *trials) open(o executor.Options) {
-	ts.options, ts.room = o, make(chan struct{}, 1)
+	ts.options = o
+	ts.room = make(chan struct{}, 1)
 	ts.options.Report = func(s api.AllocStatus) {
 		ts.change(func(t *trial) {
 			if s.Alloc == t.id {
-				t.status, t.ran = s, t.ran || s.State == api.AllocRunning
+				t.status = s
+				t.ran = t.ran || s.State == api.AllocRunning
 			}
 		})
 	}

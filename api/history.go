@@ -75,7 +75,8 @@ func PointOf(g *JobGraph, s, before *JobStats) JobPoint {
 	}
 	for i := range s.Operators {
 		o := &s.Operators[i]
-		p.Busiest, p.Backpressured = max(p.Busiest, o.Busiest), max(p.Backpressured, o.Backpressured)
+		p.Busiest = max(p.Busiest, o.Busiest)
+		p.Backpressured = max(p.Backpressured, o.Backpressured)
 		p.StateBytes += o.StateBytes
 		p.LateRecords += o.LateRecords
 		p.BadRecords += o.BadRecords

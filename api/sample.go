@@ -144,7 +144,8 @@ func (s *Sample) Keep(records, bytes int) {
 	order := make([]*SampleRecord, len(s.Records))
 	for i := range s.Records {
 		r := &s.Records[i]
-		order[i], turn[r] = r, of[r.Task]
+		order[i] = r
+		turn[r] = of[r.Task]
 		of[r.Task]++
 	}
 	slices.SortStableFunc(order, func(a, b *SampleRecord) int { return cmp.Or(turn[a]-turn[b], a.Task-b.Task) })

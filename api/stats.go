@@ -99,7 +99,9 @@ func MergeStats(of []JobStats) JobStats {
 	m.Operators = []OperatorStats{}
 	at := map[string]int{}
 	for _, s := range newest {
-		m.Job, m.Time, m.Epoch = s.Job, max(m.Time, s.Time), max(m.Epoch, s.Epoch)
+		m.Job = s.Job
+		m.Time = max(m.Time, s.Time)
+		m.Epoch = max(m.Epoch, s.Epoch)
 		m.CheckpointPending = max(m.CheckpointPending, s.CheckpointPending)
 		for name, n := range s.Counters {
 			if m.Counters == nil {
@@ -141,7 +143,8 @@ func (s *OperatorStats) add(o *OperatorStats) {
 	mean(&s.Idle, o.Idle)
 	mean(&s.Backpressured, o.Backpressured)
 	mean(&s.SelfBusy, o.SelfBusy)
-	s.Busiest, s.InCall = max(s.Busiest, o.Busiest), max(s.InCall, o.InCall)
+	s.Busiest = max(s.Busiest, o.Busiest)
+	s.InCall = max(s.InCall, o.InCall)
 	s.Parallelism += o.Parallelism
 	s.RecordsIn += o.RecordsIn
 	s.RecordsOut += o.RecordsOut

@@ -64,7 +64,9 @@ func (s *JobSpec) FreshSince() uint64 {
 // checkpoints. Permission to drop state applies to one submission, and is removed.
 func (s *JobSpec) Again() JobSpec {
 	a := *s
-	a.Version, a.Submitted, a.By = 0, 0, ""
+	a.Version = 0
+	a.Submitted = 0
+	a.By = ""
 	if s.FreshSince() > 0 || s.AllowsDroppedState() {
 		a.Env = maps.Clone(s.Env)
 		delete(a.Env, FreshEnv)

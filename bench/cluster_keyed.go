@@ -112,7 +112,9 @@ func (c *cluster) runKeyed(ctx context.Context, po programOptions, spec api.JobS
 	if err := os.MkdirAll(po.Out, 0o700); err != nil {
 		return j, t, fmt.Errorf("creating the directory for measurements: %w", err)
 	}
-	spec.Name, spec.Parallelism, spec.State = "keyed", po.Splits, filepath.Join(c.Dir(), "state")
+	spec.Name = "keyed"
+	spec.Parallelism = po.Splits
+	spec.State = filepath.Join(c.Dir(), "state")
 	spec.Args = append(po.args("cluster-keyed"), spec.Args...)
 	if j, err = c.runJob(ctx, spec); err != nil {
 		return j, t, err

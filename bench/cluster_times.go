@@ -31,7 +31,8 @@ func milliseconds(what string, d time.Duration, goal float64) Figure {
 
 // beside puts another engine's value beside a figure.
 func (f Figure) beside(peer string, value float64) Figure {
-	f.Peer, f.PeerValue = peer, value
+	f.Peer = peer
+	f.PeerValue = value
 	return f
 }
 
@@ -162,7 +163,8 @@ func (h *heartJob) executors(ctx context.Context) (coordinator, other api.AllocI
 		switch {
 		case a.Status.State != api.AllocRunning || a.Status.PID == 0:
 		case a.Alloc.Coordinator && a.Alloc.Term >= term:
-			coordinator, term = a, a.Alloc.Term
+			coordinator = a
+			term = a.Alloc.Term
 		case !a.Alloc.Coordinator:
 			other = a
 		}
@@ -187,7 +189,8 @@ func kill(pid int) error {
 // into fills what is the same for all cases of clusters.
 func (h *heartJob) into(r *Result, began time.Time) error {
 	all, err := beats(h.heart)
-	r.Events, r.WallS = int64(len(all)), time.Since(began).Seconds()
+	r.Events = int64(len(all))
+	r.WallS = time.Since(began).Seconds()
 	if r.WallS > 0 {
 		r.EventsPerS = float64(r.Events) / r.WallS
 	}

@@ -145,7 +145,8 @@ func (l *latencies) add(d time.Duration) {
 func (l *latencies) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all, l.next = l.all[:0], 0
+	l.all = l.all[:0]
+	l.next = 0
 }
 
 func (l *latencies) quantile(q float64) float64 {

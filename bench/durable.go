@@ -73,7 +73,9 @@ func (o *Options) settings(name string) (_ run.Options, done func() error, err e
 	if !o.durable() {
 		return r, func() error { return nil }, nil
 	}
-	r.State, r.Job, r.Fresh = o.State, "bench-"+name, true
+	r.State = o.State
+	r.Job = "bench-" + name
+	r.Fresh = true
 	r.Restart.Never = true
 	done = func() error { return nil }
 	if r.State == "" {

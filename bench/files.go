@@ -119,7 +119,8 @@ func readTable(ctx context.Context, t fileTable, dir string, o Options) (rows, c
 
 // writeTable writes one file to the folder o.Write, in order.
 func writeTable(ctx context.Context, t fileTable, o Options) (Result, error) {
-	o.Parallelism, o.Mode = 1, run.ModeStreaming
+	o.Parallelism = 1
+	o.Mode = run.ModeStreaming
 	o.Checkpoint = max(o.Checkpoint, time.Hour) // an epoch ends the file
 	p := sdk.New("files-write")
 	if err := t.write(p, o); err != nil {

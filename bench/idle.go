@@ -43,7 +43,8 @@ func runIdle(ctx context.Context, o Options) (r Result, _ error) {
 			Figure{What: what + "CPU, of one core", Unit: "%", Value: 100 * cpu.Seconds() / o.Settle.Seconds()},
 			Figure{What: what + "written to the state directory", Unit: "files", Value: float64(files)})
 	}
-	r.Events, r.WallS = 2*idleRecords, time.Since(began).Seconds()
+	r.Events = 2 * idleRecords
+	r.WallS = time.Since(began).Seconds()
 	return r, nil
 }
 
@@ -80,7 +81,8 @@ func measureIdle(ctx context.Context, o Options, aggregations int) (cpu time.Dur
 	if err = wait(cmp.Or(o.warmUp, idleWarmUp)); err == nil {
 		began, before := time.Now(), processCPU()
 		err = wait(o.Settle)
-		cpu, files = processCPU()-before, filesSince(settings.State, began)
+		cpu = processCPU() - before
+		files = filesSince(settings.State, began)
 	}
 	stop(nil)
 	<-ended

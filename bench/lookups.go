@@ -226,8 +226,10 @@ func (l *callTimes) at(q float64) float64 {
 // askFor calls ask at a rate for some time. Each call has its moment, and a goroutine that is late makes up for it.
 func askFor(over time.Duration, calls, keys int, most int64, ask func([]uint64) error) (l callTimes, err error) {
 	var all sync.WaitGroup
-	parts, errs := make([][]time.Duration, askers), make([]error, askers)
-	began, every := time.Now(), time.Second*askers/time.Duration(calls)
+	parts := make([][]time.Duration, askers)
+	errs := make([]error, askers)
+	began := time.Now()
+	every := time.Second * askers / time.Duration(calls)
 	for i := range askers {
 		all.Go(func() {
 			asked := make([]uint64, keys)

@@ -85,7 +85,9 @@ func runNexmark(ctx context.Context, o Options) (Result, error) {
 		n = 10_000_000
 	}
 	if o.Write != "" {
-		o.Query, o.Parallelism = "write", 1         // which keeps the order
+		// which keeps the order
+		o.Query = "write"
+		o.Parallelism = 1
 		o.Checkpoint = max(o.Checkpoint, time.Hour) // an epoch ends the file
 	} else if o.Query == "" {
 		o.Query = "q0"

@@ -78,7 +78,9 @@ type told struct {
 
 // tell writes it, whole or not at all.
 func (t *told) tell(dir string, subtask int) error {
-	t.Process, t.CPUS, t.PeakRSSM = os.Getpid(), processCPU().Seconds(), peakRSS()
+	t.Process = os.Getpid()
+	t.CPUS = processCPU().Seconds()
+	t.PeakRSSM = peakRSS()
 	b, err := json.Marshal(t)
 	if err != nil {
 		return fmt.Errorf("what was measured: %w", err)

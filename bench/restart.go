@@ -88,7 +88,8 @@ func runRestart(ctx context.Context, o Options) (r Result, err error) {
 	}
 
 	after := restartRun{done: make(chan struct{}), want: 1 << 62}
-	settings.Stop, settings.Fresh = after.done, false
+	settings.Stop = after.done
+	settings.Fresh = false
 	hot := max(keys/restartShare, 1)
 	var e epochs
 	settings.OnEpoch = func(s run.EpochStats) {

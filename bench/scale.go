@@ -159,7 +159,8 @@ func (s *Scale) decisions() error {
 			return fmt.Errorf("telling that executors run: %w", err)
 		}
 	}
-	s.LogBytesPerTask, s.LogEntries = float64(b.bytes)/float64(s.Tasks), b.entries
+	s.LogBytesPerTask = float64(b.bytes) / float64(s.Tasks)
+	s.LogEntries = b.entries
 	if took, err = b.decide(s, 0); err != nil {
 		return err
 	}
@@ -224,7 +225,8 @@ func (s *Scale) reports(ctx context.Context, c *cluster, settle time.Duration) (
 	s.StartS = time.Since(start).Seconds()
 
 	crowd.late.reset()
-	reports, cpu := crowd.reports.Load(), CPUOf(server.PID())
+	reports := crowd.reports.Load()
+	cpu := CPUOf(server.PID())
 	start = time.Now()
 	select {
 	case <-time.After(settle):
@@ -237,7 +239,10 @@ func (s *Scale) reports(ctx context.Context, c *cluster, settle time.Duration) (
 	s.LeaderCPU = (CPUOf(server.PID()) - cpu).Seconds() / wall
 	s.LeaderRSSMB = RSSOf(server.PID())
 	s.LateP99MS = crowd.late.quantile(0.99)
-	r.Events, r.EventsPerS, r.CPUS, r.PeakRSSMB = n, s.HeartbeatsPerS, s.LeaderCPU*wall, s.LeaderRSSMB
+	r.Events = n
+	r.EventsPerS = s.HeartbeatsPerS
+	r.CPUS = s.LeaderCPU * wall
+	r.PeakRSSMB = s.LeaderRSSMB
 	return r, crowd.failed()
 }
 

@@ -60,7 +60,8 @@ func runShuffle(ctx context.Context, o Options) (r Result, err error) {
 		}
 		wall += seconds(m.WallS)
 		cpu += seconds(m.CPUS)
-		r.PeakRSSMB, r.AllocsPerEvent = max(r.PeakRSSMB, m.PeakRSSMB), max(r.AllocsPerEvent, m.AllocsPerEvent)
+		r.PeakRSSMB = max(r.PeakRSSMB, m.PeakRSSMB)
+		r.AllocsPerEvent = max(r.AllocsPerEvent, m.AllocsPerEvent)
 		if o.NoFloor {
 			continue
 		}
@@ -137,7 +138,9 @@ func shuffleFrames(ctx context.Context, n int64) (size int, err error) {
 			vals[i][j] = byte(i * j >> 3)
 		}
 	}
-	wake, over, stop := make(chan struct{}, 1), make(chan error, 1), make(chan struct{})
+	wake := make(chan struct{}, 1)
+	over := make(chan error, 1)
+	stop := make(chan struct{})
 	gate.Notify(func() {
 		select {
 		case wake <- struct{}{}:

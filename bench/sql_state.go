@@ -68,7 +68,8 @@ type stateResult struct {
 }
 
 func runSQLState(ctx context.Context, o Options) (Result, error) {
-	n, query := cmp.Or(o.Events, 8_000_000), cmp.Or(o.Query, "join")
+	n := cmp.Or(o.Events, 8_000_000)
+	query := cmp.Or(o.Query, "join")
 	p := sdk.New("sql-state")
 	var results *sdk.Stream[sdk.Change[stateResult]]
 	var expected func() int64

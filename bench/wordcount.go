@@ -89,7 +89,9 @@ func runWordCount(ctx context.Context, o Options) (Result, error) {
 	}
 	words = f.Events
 	r.Results, r.Check = sink.results, words
-	r.Events, r.EventsPerS, r.AllocsPerEvent = words, float64(words)/r.WallS, r.AllocsPerEvent/float64(words)
+	r.Events = words
+	r.EventsPerS = float64(words) / r.WallS
+	r.AllocsPerEvent = r.AllocsPerEvent / float64(words)
 	if !o.NoFloor {
 		r.FloorPerS = f.EventsPerSecond()
 	}

@@ -162,7 +162,8 @@ func (a *Aligner) Barrier(channel int, b flow.Barrier) Decision {
 		return d
 	}
 	if !aligning {
-		a.current, a.missing = b, len(a.inputs)
+		a.current = b
+		a.missing = len(a.inputs)
 		a.forget(b.Epoch - 1)
 	}
 	// Whoever is behind has what this one had before the barrier, and more.
@@ -203,7 +204,9 @@ func (a *Aligner) Abort(epoch flow.Epoch) Decision {
 // release ends epoch here and unblocks all channels. It reports whether any was
 // blocked.
 func (a *Aligner) release(epoch flow.Epoch) bool {
-	a.current, a.missing, a.last = flow.Barrier{}, 0, epoch
+	a.current = flow.Barrier{}
+	a.missing = 0
+	a.last = epoch
 	n := 0
 	for n < len(a.aborted) && a.aborted[n] <= epoch {
 		n++

@@ -160,9 +160,11 @@ func (a *Aligner) overtook(channel int, b flow.Barrier) (d Decision) {
 	default:
 		in.open = false
 		a.open--
-		d.Take, d.Taken = []int{channel}, e
+		d.Take = []int{channel}
+		d.Taken = e
 		if a.open == 0 {
-			d.Complete, a.capturing = true, flow.Barrier{}
+			d.Complete = true
+			a.capturing = flow.Barrier{}
 		}
 	}
 	return d
@@ -170,7 +172,8 @@ func (a *Aligner) overtook(channel int, b flow.Barrier) (d Decision) {
 
 // closeAll ends the epoch that has overtaken records.
 func (a *Aligner) closeAll() {
-	a.capturing, a.open = flow.Barrier{}, 0
+	a.capturing = flow.Barrier{}
+	a.open = 0
 	for i := range a.inputs {
 		a.inputs[i].open = false
 	}

@@ -240,7 +240,8 @@ func (b *balancer) subtask(o *TargetOperator, subtask int, taken bool) error {
 		if known && given != b.taken[key] {
 			return b.wrong(where, "%d records were taken from its inputs, but it received %d", b.taken[key], given)
 		}
-		given, known = b.taken[key], true
+		given = b.taken[key]
+		known = true
 	}
 	if known && b.commits[key.operator] && given != b.prepared[key] {
 		return b.wrong(where, "%d records were sent to the sink, but it prepared %d", given, b.prepared[key])

@@ -241,7 +241,8 @@ func (c *Coordinator) Committed(epoch flow.Epoch, now flow.Time) ([]Action, erro
 		return nil, err
 	}
 	c.remove(e, now)
-	c.committed, c.aborts = epoch, 0
+	c.committed = epoch
+	c.aborts = 0
 	acts := []Action{NotifyCommitted{e.barrier}}
 	if e.barrier.Kind == flow.BarrierFinal {
 		c.complete = true

@@ -213,7 +213,8 @@ func (r *resolver) targets() error {
 			if r.chains[id] != nil {
 				return fmt.Errorf("checkpoint: operator %s is in the plan twice", id)
 			}
-			r.chains[id], r.byID[id] = c, &c.Operators[j]
+			r.chains[id] = c
+			r.byID[id] = &c.Operators[j]
 		}
 		for s := range c.Parallelism {
 			r.out.Tasks[flow.TaskID{Chain: c.ID, Subtask: s}] = &TaskRestore{Epoch: r.m.Epoch}

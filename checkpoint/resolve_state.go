@@ -200,7 +200,8 @@ func inOrder(splits [][]byte, ids, found []string) {
 
 // sources puts the splits of readers and of the job's side together.
 func (r *resolver) sources() error {
-	read, reached := map[flow.OperatorID][][]byte{}, map[flow.OperatorID]int64{}
+	read := map[flow.OperatorID][][]byte{}
+	reached := map[flow.OperatorID]int64{}
 	for _, s := range r.states {
 		if s.mode == Splits {
 			read[s.operator] = append(read[s.operator], slices.Concat(s.parts...)...)
@@ -220,7 +221,8 @@ func (r *resolver) sources() error {
 			continue
 		}
 		restore := SourceRestore{Enumerator: s.Enumerator, Done: s.Done, Splits: slices.Concat(held, s.Unassigned), Reached: reached[op]}
-		ids, order := map[string]bool{}, make([]string, len(restore.Splits))
+		ids := map[string]bool{}
+		order := make([]string, len(restore.Splits))
 		for i, b := range restore.Splits {
 			sp, err := DecodeSplit(b)
 			if err != nil {
@@ -229,7 +231,8 @@ func (r *resolver) sources() error {
 			if ids[sp.ID] {
 				return r.inconsistent("source %s has split %q twice", op, sp.ID)
 			}
-			ids[sp.ID], order[i] = true, sp.ID
+			ids[sp.ID] = true
+			order[i] = sp.ID
 		}
 		inOrder(restore.Splits[:len(held)], order, s.Assigned)
 		for _, id := range s.Assigned {

@@ -30,7 +30,9 @@ type staged struct {
 // begin begins to write an epoch, maybe once more.
 func (s *staged) begin(o claim.Origin, at mark) {
 	if s.of != o || s.at != at {
-		s.of, s.at, s.told = o, at, 0
+		s.of = o
+		s.at = at
+		s.told = 0
 	}
 	s.refused = 0
 }
@@ -138,7 +140,8 @@ func (c *repeater) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) 
 
 func (c *repeater) deliver(ctx context.Context, o claim.Origin, at mark, parts []prepared) error {
 	d := newDelivery(ctx, c.limits, c.form, c.target.write)
-	d.log, d.retries = c.ctx.Log, uncounted{}
+	d.log = c.ctx.Log
+	d.retries = uncounted{}
 	d.name = func(lane, batch int) string {
 		return fmt.Sprintf("%v/%d/%d/%d/%d", o, at.Attempt, at.Epoch, lane, batch)
 	}

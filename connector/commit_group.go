@@ -53,7 +53,8 @@ func (g *sinkGroup) try(ctx context.Context, members []int, what func(context.Co
 func (*marker) CommitShared(ctx context.Context, target claim.Target, members []commitgroup.Member) error {
 	g := groupOf(target)
 	failed := func(member int, err error) error {
-		c, all := g.markers[member], members[member].Committables
+		c := g.markers[member]
+		all := members[member].Committables
 		return &commitgroup.Error{Index: member,
 			Err: fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, all[len(all)-1].Epoch, c.ctx.Name, err)}
 	}
@@ -104,7 +105,8 @@ func (g *sinkGroup) write(ctx context.Context, shares []claim.Share[prepared]) e
 // RecoverShared implements [claim.Sharer]. It claims the sinks, and sets their markers to the restored checkpoint.
 func (*marker) RecoverShared(ctx context.Context, target claim.Target, restored flow.Epoch) error {
 	g := groupOf(target)
-	members, before := make([]int, len(g.markers)), make([]mark, len(g.markers))
+	members := make([]int, len(g.markers))
+	before := make([]mark, len(g.markers))
 	for i := range members {
 		members[i] = i
 	}

@@ -72,7 +72,8 @@ func (c *marker) writeBatches(ctx context.Context, tx transaction, o claim.Origi
 				return err
 			}
 		}
-		filling, batches = &batch{}, batches+1
+		filling = &batch{}
+		batches++
 		return nil
 	}
 	err := c.each(ctx, parts, func(rows *flow.Rows) error {

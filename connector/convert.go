@@ -48,12 +48,18 @@ type convertedReader[A, B any] struct {
 
 func (r *convertedReader[A, B]) Read(into *operator.Records[B], limit int) (operator.Status, error) {
 	r.read.Reset()
-	r.read.Split, r.read.Done, r.read.Bytes, r.read.Progress = "", false, 0, 0
+	r.read.Split = ""
+	r.read.Done = false
+	r.read.Bytes = 0
+	r.read.Progress = 0
 	st, err := r.from.Read(&r.read, limit)
 	if err != nil {
 		return st, err
 	}
-	into.Split, into.Done, into.Bytes, into.Progress = r.read.Split, r.read.Done, r.read.Bytes, r.read.Progress
+	into.Split = r.read.Split
+	into.Done = r.read.Done
+	into.Bytes = r.read.Bytes
+	into.Progress = r.read.Progress
 	if len(r.read.Values) == 0 {
 		return st, nil
 	}

@@ -237,7 +237,8 @@ type direct struct {
 
 func newDirect(l limits, ctx *operator.WriterContext, form *rowForm, t target) *direct {
 	d := newDelivery(ctx.Context, l, form, t.write)
-	d.log, d.retries = ctx.Log, &ctx.Metrics.Retries
+	d.log = ctx.Log
+	d.retries = &ctx.Metrics.Retries
 	return &direct{d, ctx, t}
 }
 

@@ -39,7 +39,8 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 	switch {
 	case err == nil:
 		d.Splits, err = e.fresh(found)
-		e.listed, e.silent = true, time.Time{}
+		e.listed = true
+		e.silent = time.Time{}
 		return d, err
 	case !e.listed || ctx.Err() != nil || !mends(err):
 		return operator.Discovery{}, fmt.Errorf("%s: listing splits: %w", e.kind, external(err))

@@ -189,11 +189,13 @@ func (f *fetching) fetch(s *split, c *connection, from position) (*page, error) 
 	}
 	name, timeout := "Fetch", f.timeout
 	if f.streams {
-		name, timeout = "Next", 0
+		name = "Next"
+		timeout = 0
 	}
 	f.mu.Lock()
 	used := f.mu.free
-	f.mu.free, s.asking = nil, time.Now()
+	f.mu.free = nil
+	s.asking = time.Now()
 	f.mu.Unlock()
 	p, err := call(f.ctx, name, timeout, func(ctx context.Context) (*page, error) { return c.next(ctx, from.At, used) })
 	if err != nil {

@@ -68,7 +68,9 @@ func (r *reader) read(into *flow.Rows, limit int) (got, error) {
 			return got{Status: operator.Status{Wait: true, InTransaction: r.transactions > 0}}, err
 		}
 		g := got{Status: operator.More, split: s.id}
-		r.last, r.first, r.before = s, s.read, position{At: s.page.start}
+		r.last = s
+		r.first = s.read
+		r.before = position{At: s.page.start}
 		err = r.readSplit(s, into, limit, &g)
 		r.put(s, g.done)
 		g.InTransaction = r.transactions > 0
@@ -122,7 +124,9 @@ func (r *reader) readSplit(s *split, into *flow.Rows, limit int, g *got) error {
 			break
 		}
 		g.bytes += int64(p.bytes)
-		s.at, s.page, s.read = position{At: p.next, Skip: p.rest}, nil, 0
+		s.at = position{At: p.next, Skip: p.rest}
+		s.page = nil
+		s.read = 0
 		g.done = p.done
 		if !r.nextPage(s, p) || g.done || into.Values.Len == limit || !s.inTransaction && r.barrierPending() {
 			break
@@ -207,7 +211,8 @@ func (r *reader) put(s *split, done bool) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.reading, s.published = false, at
+	s.reading = false
+	s.published = at
 	if done {
 		delete(r.mu.splits, s.id)
 		return

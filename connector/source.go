@@ -237,7 +237,10 @@ type typedReader[T any] struct{ *reader }
 
 func (r *typedReader[T]) Read(into *operator.Records[T], limit int) (operator.Status, error) {
 	got, err := r.read(flow.RowsOf(&into.Batch), limit)
-	into.Split, into.Done, into.Bytes, into.Progress = got.split, got.done, got.bytes, got.progress
+	into.Split = got.split
+	into.Done = got.done
+	into.Bytes = got.bytes
+	into.Progress = got.progress
 	return got.Status, err
 }
 

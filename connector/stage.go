@@ -46,7 +46,10 @@ type stagedRows struct {
 }
 
 func prepare(ctx *operator.WriterContext, p prepared) ([]byte, error) {
-	p.Job, p.Operator, p.Attempt, p.Subtask = string(ctx.Job), string(ctx.Operator), ctx.Attempt, ctx.Subtask
+	p.Job = string(ctx.Job)
+	p.Operator = string(ctx.Operator)
+	p.Attempt = ctx.Attempt
+	p.Subtask = ctx.Subtask
 	return msgpack.Marshal(&p)
 }
 
@@ -183,7 +186,8 @@ func (w *stager) end() error {
 	if err != nil {
 		return err
 	}
-	w.ready, w.file = append(w.ready, stagedRows{f, w.rows}), nil
+	w.ready = append(w.ready, stagedRows{f, w.rows})
+	w.file = nil
 	return nil
 }
 
@@ -199,7 +203,9 @@ func (w *stager) Prepare(b flow.Barrier) ([]byte, error) {
 		return nil, nil
 	}
 	p := prepared{Records: w.given, Files: w.ready, Complete: w.complete.At(b)}
-	w.ready, w.given, w.complete = nil, 0, 0
+	w.ready = nil
+	w.given = 0
+	w.complete = 0
 	return prepare(w.task, p)
 }
 
@@ -303,7 +309,8 @@ func parseRows(body []byte, c *codec.Type, rows *flow.Rows) ([]byte, error) {
 		if n <= 0 {
 			return nil, io.ErrUnexpectedEOF
 		}
-		rows.Times, body = append(rows.Times, flow.Time(t)), body[n:]
+		rows.Times = append(rows.Times, flow.Time(t))
+		body = body[n:]
 	}
 	return body, nil
 }

@@ -245,7 +245,8 @@ func (d *Definition) Options(prefix string) map[string]string {
 	all := map[string]string{}
 	for name, value := range d.options {
 		if rest, ok := strings.CutPrefix(name, prefix); ok {
-			d.asked[name], all[rest] = true, value
+			d.asked[name] = true
+			all[rest] = value
 		}
 	}
 	return all

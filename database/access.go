@@ -77,7 +77,8 @@ func (t *storedTable) indexes() []*metadata.Object {
 }
 
 func (t *storedTable) accessBy(storage metadata.ID, l *zset.Layout, conditions []table.Condition, order []orderKey) access {
-	a, prefixes := access{layout: l}, [][]byte{keyOf(rowKeys, storage)}
+	a := access{layout: l}
+	prefixes := [][]byte{keyOf(rowKeys, storage)}
 	var low, high []byte // of the column after the equal ones
 	for _, column := range l.Key {
 		var values [][]byte
@@ -91,7 +92,9 @@ func (t *storedTable) accessBy(storage metadata.ID, l *zset.Layout, conditions [
 				longer = append(longer, slices.Concat(prefix, value))
 			}
 		}
-		prefixes, low, high = longer, nil, nil
+		prefixes = longer
+		low = nil
+		high = nil
 		a.equal++
 	}
 	a.bounded = low != nil || high != nil
@@ -162,20 +165,27 @@ func keyOfValue(t table.Type, value any) []byte {
 	var store table.Store
 	switch value := value.(type) {
 	case bool:
-		v.Bools, store = []bool{value}, table.InBools
+		v.Bools = []bool{value}
+		store = table.InBools
 	case int64:
-		v.Integers, store = []int64{value}, table.InIntegers
+		v.Integers = []int64{value}
+		store = table.InIntegers
 	case float64:
-		v.Floats, store = []float64{value}, table.InFloats
+		v.Floats = []float64{value}
+		store = table.InFloats
 	case table.Number:
-		v.Numbers, store = []table.Number{value}, table.InNumbers
+		v.Numbers = []table.Number{value}
+		store = table.InNumbers
 	case string:
-		v.Texts, store = []string{value}, table.InTexts
+		v.Texts = []string{value}
+		store = table.InTexts
 	case time.Duration:
-		v.Integers, store = []int64{value.Microseconds()}, table.InIntegers
+		v.Integers = []int64{value.Microseconds()}
+		store = table.InIntegers
 	case time.Time:
 		const day = 24 * 60 * 60 * 1_000_000
-		v.Integers, store = []int64{value.UnixMicro()}, table.InIntegers
+		v.Integers = []int64{value.UnixMicro()}
+		store = table.InIntegers
 		if t.Kind == table.Date {
 			if v.Integers[0]%day != 0 {
 				return nil

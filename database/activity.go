@@ -90,7 +90,9 @@ func (c *Conn) beginStatement(text string) {
 	a := &c.activity
 	a.Lock()
 	defer a.Unlock()
-	a.status, a.query, a.settings = statusActive, text, c.settings
+	a.status = statusActive
+	a.query = text
+	a.settings = c.settings
 	a.transactionStart, a.queryStart, a.stateChange = c.txn.start, now, now
 }
 
@@ -102,7 +104,9 @@ func (c *Conn) becomeIdle() {
 	}
 	a.Lock()
 	defer a.Unlock()
-	a.status, a.settings, a.stateChange = status, c.settings, time.Now()
+	a.status = status
+	a.settings = c.settings
+	a.stateChange = time.Now()
 	if c.txn == nil {
 		a.transactionStart = time.Time{}
 	}

@@ -164,7 +164,8 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		r.warnIfMoved(o)
 	}
 	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
-		o.Retention, o.Options = changed.Retention, changed.Options
+		o.Retention = changed.Retention
+		o.Options = changed.Options
 		if o.Definition != "" {
 			o.Depends = changed.Depends
 		}
@@ -199,7 +200,8 @@ func (r *resolver) checkOptions(ctx context.Context, at parse.Place, o *metadata
 func (r *resolver) comment(s *parse.Comment) error {
 	name, kinds := s.Name, kindsOf(s.Kind)
 	if s.Kind == "column" && len(name) > 1 {
-		name, kinds = name[:len(name)-1], nil
+		name = name[:len(name)-1]
+		kinds = nil
 	} else if s.Kind == "database" {
 		return errorAt(s.Place, "0A000", "a database cannot have a comment")
 	}
@@ -253,7 +255,8 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 // resnapshot restarts the job of a source or a sink with empty state.
 func (r *resolver) resnapshot(o *metadata.Object) error {
 	return r.build(o.Storage, update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
-		o.Resnapshot, o.Failure = o.Ready || o.Kind == metadata.Sink, nil
+		o.Resnapshot = o.Ready || o.Kind == metadata.Sink
+		o.Failure = nil
 		return nil
 	}))
 }

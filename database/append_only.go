@@ -26,7 +26,9 @@ func defineAppendOnly(o *metadata.Object, s *parse.CreateTable) error {
 	}
 	column, delay, err := bind.WatermarkOf(w, o.TableColumns())
 	if err == nil {
-		o.EventTime, o.WatermarkDelay, o.Columns[column].NotNull = o.Columns[column].Name, delay, true
+		o.EventTime = o.Columns[column].Name
+		o.WatermarkDelay = delay
+		o.Columns[column].NotNull = true
 	}
 	return err
 }
@@ -57,7 +59,8 @@ func timesOf(ctx context.Context, o *metadata.Object, c *zset.Changes) (*timeRan
 	if o.EventTime == "" {
 		return nil, nil //nolint:nilnil // There is no range.
 	}
-	times, rows := &timeRange{flow.MaxTime, flow.MinTime}, zset.NewDecoder(layoutOf(o, &o.Version).Types, []int{o.Column(o.EventTime)})
+	times := &timeRange{flow.MaxTime, flow.MinTime}
+	rows := zset.NewDecoder(layoutOf(o, &o.Version).Types, []int{o.Column(o.EventTime)})
 	return times, c.Blocks(func(block string) error {
 		for block != "" {
 			var e zset.Entry
@@ -66,7 +69,8 @@ func timesOf(ctx context.Context, o *metadata.Object, c *zset.Changes) (*timeRan
 		}
 		chunk := rows.Take()
 		for _, t := range chunk.Columns[0].Integers[:chunk.Rows] {
-			times.first, times.last = min(times.first, flow.Time(t)), max(times.last, flow.Time(t))
+			times.first = min(times.first, flow.Time(t))
+			times.last = max(times.last, flow.Time(t))
 		}
 		return context.Cause(ctx)
 	})

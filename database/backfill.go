@@ -221,14 +221,17 @@ func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes
 	s := w.d.acquire()
 	defer s.release()
 	w.rowsOut.Add(changes.Entries)
-	slice, size, previous := zset.NewChanges(w.d.dir), int64(0), ""
+	slice := zset.NewChanges(w.d.dir)
+	size := int64(0)
+	previous := ""
 	store := func() error {
 		err := slice.Finish()
 		if err != nil {
 			return err
 		}
 		u, err := s.check(storage, l, slice)
-		slice, size = zset.NewChanges(w.d.dir), 0
+		slice = zset.NewChanges(w.d.dir)
+		size = 0
 		if err != nil {
 			return err
 		}
@@ -240,7 +243,8 @@ func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes
 				return err
 			}
 		}
-		size, previous = size+int64(len(e.Key)+len(e.Row)+32), e.Key
+		size = size + int64(len(e.Key)+len(e.Row)+32)
+		previous = e.Key
 		return slice.Add(e)
 	})
 	if err != nil {

@@ -76,7 +76,8 @@ func newSegment(keys keyRange, content *[]piece) *segment {
 
 // segments returns those of a scan of some columns, or nil if it is not to be cached.
 func (c *columnCache) segments(t *storedTable, a *access, columns []int) []*segment {
-	o, stored := t.object, t.snapshot.stats[t.object.Storage]
+	o := t.object
+	stored := t.snapshot.stats[t.object.Storage]
 	size := imageBytes(a.layout, columns, stored)
 	if t.pending != nil || !o.Ready || a.restricted() || a.layout.Append || stored.Rows < pieceRows || size > c.limit {
 		return nil
@@ -154,8 +155,10 @@ var errManyChanges = errors.New("too many changes")
 // advance replaces the segments that have changed up to the snapshot of a table.
 func (m *image) advance(t *storedTable, l *zset.Layout) error {
 	m.split()
-	dirty, left := make([]bool, len(m.segments)), t.snapshot.stats[t.object.Storage].Rows/16
-	keys, key := zset.NewKeyer(l), keyOf(rowKeys, t.object.Storage)
+	dirty := make([]bool, len(m.segments))
+	left := t.snapshot.stats[t.object.Storage].Rows / 16
+	keys := zset.NewKeyer(l)
+	key := keyOf(rowKeys, t.object.Storage)
 	err := t.snapshot.replay(context.Background(), []metadata.ID{t.object.ID}, m.changed, func(_ metadata.ID, block string, _ flow.Time) error {
 		return keys.Each(block, func(e zset.Entry) error {
 			key = l.AppendStoredKey(key[:prefixLength], e)
@@ -163,7 +166,8 @@ func (m *image) advance(t *storedTable, l *zset.Layout) error {
 			if !starts {
 				i--
 			}
-			dirty[i], left = true, left-1
+			dirty[i] = true
+			left--
 			if left < 0 {
 				return errManyChanges
 			}
@@ -204,7 +208,8 @@ func (m *image) split() {
 		}
 		from := s.keys.from
 		for _, p := range *content {
-			next, from = append(next, newSegment(keyRange{from, p.to}, &[]piece{p})), p.to
+			next = append(next, newSegment(keyRange{from, p.to}, &[]piece{p}))
+			from = p.to
 		}
 		s.content.Store(uncached)
 	}
@@ -247,7 +252,9 @@ func (s *segmentScanner) next() (*table.Chunk, error) {
 			return s.rows.next(eval.RowsPerChunk)
 		default:
 			if content := s.segments[0].content.Load(); content == nil || content == uncached {
-				s.reading, s.pieces, s.rows.ranges = s.segments[0], []piece{{}}, []keyRange{s.segments[0].keys}
+				s.reading = s.segments[0]
+				s.pieces = []piece{{}}
+				s.rows.ranges = []keyRange{s.segments[0].keys}
 			} else {
 				for _, p := range *content {
 					s.cached = append(s.cached, p.chunks...)
@@ -275,7 +282,8 @@ func (s *segmentScanner) read() (*table.Chunk, error) {
 		s.reading.content.CompareAndSwap(nil, new(s.pieces))
 		s.reading = nil
 	default:
-		last.chunks, last.to = append(last.chunks, c), s.rows.nextKey()
+		last.chunks = append(last.chunks, c)
+		last.to = s.rows.nextKey()
 		if last.to != nil {
 			s.pieces = append(s.pieces, piece{})
 		}

@@ -125,7 +125,8 @@ func (e *epoch) publish(id metadata.ID, c *zset.Changes, watermark flow.Time) {
 		l = &logged{}
 		e.logs[id] = l
 	}
-	l.changes, l.watermark = append(l.changes, c), watermark
+	l.changes = append(l.changes, c)
+	l.watermark = watermark
 	e.updateStats(id, func(s *stats) {
 		s.Changed, s.ChangedAt = e.number, e.now.UnixMicro()
 		if s.Oldest == 0 {
@@ -260,7 +261,8 @@ func (e *epoch) writeLog(b *storage.Batch, id metadata.ID, l *logged) error {
 	flush := func(watermark flow.Time) {
 		value = append((&logRecord{committed: e.now.UnixMicro(), watermark: watermark}).append(value[:0]), block...)
 		b.Set(binary.BigEndian.AppendUint32(prefix, number), value)
-		block, number = block[:0], number+1
+		block = block[:0]
+		number++
 	}
 	for _, c := range l.changes {
 		err := c.Each(func(entry zset.Entry) error {

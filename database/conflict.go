@@ -19,7 +19,9 @@ func (t *transaction) checkKeys(s *snapshot, o *metadata.Object, p *pending) err
 	if !o.Unique || s.stats[o.ID].Changed <= checked {
 		return nil
 	}
-	l, get, key := layoutOf(o, &o.Version), s.reader(), keyOf(rowKeys, o.Storage)
+	l := layoutOf(o, &o.Version)
+	get := s.reader()
+	key := keyOf(rowKeys, o.Storage)
 	check := func() error {
 		if p.rows[string(key[prefixLength:])] == nil {
 			return nil

@@ -59,7 +59,9 @@ func (s *Server) Connect(o ConnOptions) (*Conn, error) {
 		fatal.Severity = "FATAL"
 		return nil, &fatal
 	}
-	c.settings, c.connected, c.closed = c.initial, time.Now(), make(chan struct{})
+	c.settings = c.initial
+	c.connected = time.Now()
+	c.closed = make(chan struct{})
 	c.becomeIdle()
 	s.sessions.add(c)
 	return c, nil
@@ -222,7 +224,8 @@ func (c *Conn) Sync(ctx context.Context) (err error) {
 func (c *Conn) rollback() {
 	if t := c.txn; t != nil {
 		c.closeCursors(false)
-		c.txn, c.settings = nil, t.initial
+		c.txn = nil
+		c.settings = t.initial
 		t.close()
 	}
 }
@@ -230,7 +233,8 @@ func (c *Conn) rollback() {
 func (c *Conn) commit(ctx context.Context) error {
 	t := c.txn
 	c.closeCursors(false)
-	c.txn, c.settings = nil, t.initial
+	c.txn = nil
+	c.settings = t.initial
 	began := time.Now()
 	if err := t.commit(ctx); err != nil {
 		return err
@@ -244,7 +248,8 @@ func (c *Conn) commit(ctx context.Context) error {
 
 // transactionControl runs BEGIN, COMMIT and the like.
 func (c *Conn) transactionControl(ctx context.Context, s *parse.Transaction) (*Result, error) {
-	t, result := c.txn, &Result{Tag: strings.ToUpper(strings.Fields(s.Action)[0])}
+	t := c.txn
+	result := &Result{Tag: strings.ToUpper(strings.Fields(s.Action)[0])}
 	if !t.explicit && s.Savepoint != "" {
 		return nil, Errorf("25P01", "%s can only be used in transaction blocks", strings.ToUpper(s.Action))
 	} else if !t.explicit && s.Action != "begin" && s.Action != "set default" {
@@ -288,7 +293,10 @@ func (c *Conn) transactionControl(ctx context.Context, s *parse.Transaction) (*R
 		} else if s.Action == "release" {
 			t.savepoints = t.savepoints[:i]
 		} else {
-			t.savepoints, t.transactionState, t.failed, t.base = t.savepoints[:i+1], p.clone(), false, nil
+			t.savepoints = t.savepoints[:i+1]
+			t.transactionState = p.clone()
+			t.failed = false
+			t.base = nil
 			c.settings, t.kept = p.settings, p.kept
 		}
 		return result, nil

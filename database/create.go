@@ -152,7 +152,8 @@ func (r *resolver) columnOf(ctx context.Context, c *parse.ColumnDefinition) (col
 	column = metadata.Column{Name: c.Name, NotNull: c.NotNull, Identity: c.Identity, Always: c.Always}
 	column.Padded = c.Type.IsPadded()
 	if kind := serialTypes[c.Type.Name]; kind != 0 {
-		column.Type.Kind, column.Identity = kind, true
+		column.Type.Kind = kind
+		column.Identity = true
 	} else if column.Type.Type, err = typeOf(c.Type); err != nil {
 		return column, err
 	}
@@ -226,7 +227,9 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 		}
 		o.Columns = metadata.ColumnsOf(plan.Columns())
 	}
-	o.Storage, o.Ready, o.Key = r.d.newID(), true, []int{0}
+	o.Storage = r.d.newID()
+	o.Ready = true
+	o.Key = []int{0}
 	if copied.key != nil {
 		if err := setKey(s.Place, o, copied.key); err != nil {
 			return nil, err

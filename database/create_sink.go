@@ -37,7 +37,8 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	if err != nil {
 		return err
 	}
-	o.Version, o.Options = d.version, target.Options
+	o.Version = d.version
+	o.Options = target.Options
 	o.Storage, o.Definition, o.Depends = r.d.newID(), target.Definition, slices.Concat(o.Depends, secretsIn(r.catalog, o.Options))
 	if _, err := commitInterval(o); err != nil {
 		return errorAt(s.Place, "22023", "%v", err)
@@ -110,7 +111,8 @@ func (r *resolver) keyOfUpdates(ctx context.Context, d *definition, plan *physic
 		}
 		keyed := withKeys.Sinks()[0]
 		if len(sink.UniqueKeys) == 0 && len(keyed.UniqueKeys) > 0 && (always || keyed.Retracting()) {
-			v.Key, v.Unique = input.Key, true
+			v.Key = input.Key
+			v.Unique = true
 		}
 		if len(sink.UniqueKeys) == 0 || !always && !keyed.Retracting() {
 			sink = keyed

@@ -54,7 +54,8 @@ func (c *Conn) closeCursor(name string) error {
 		return Errorf("34000", "cursor %q does not exist", name)
 	}
 	cursor.result.Rows.Close()
-	cursor.result.Rows, cursor.rest = &chunkRows{}, nil
+	cursor.result.Rows = &chunkRows{}
+	cursor.rest = nil
 	delete(c.cursors, name)
 	return nil
 }
@@ -117,7 +118,8 @@ func (r *fetchedRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 		}
 	}
 	if errors.Is(err, errNoRowsYet) {
-		r.left, err = 0, nil
+		r.left = 0
+		err = nil
 	}
 	if c == nil || err != nil {
 		return nil, err

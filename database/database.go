@@ -76,7 +76,9 @@ func (d *database) jobPrefix() string { return fmt.Sprintf("database-%d-", d.id)
 func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (_ *database, err error) {
 	d := &database{server: s, id: id, name: name, dir: filepath.Join(s.o.Work, fmt.Sprint(id)), log: s.o.Log.With("database", name),
 		requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
-	d.mu.workers, d.mu.deleting, d.mu.sequences = map[string]*worker{}, map[string]chan struct{}{}, map[metadata.ID]int64{}
+	d.mu.workers = map[string]*worker{}
+	d.mu.deleting = map[string]chan struct{}{}
+	d.mu.sequences = map[metadata.ID]int64{}
 	d.store, err = storage.Open(ctx, storage.Options{Storage: s.storage, Prefix: d.prefix(), Dir: filepath.Join(d.dir, "store"), Cache: s.cache,
 		Splits: [][]byte{{rowKeys}, {rowKeys + 1}}, Stalled: d.stalled, Log: d.log,
 		BaseEntries: s.o.testing.baseEntries, PartBytes: s.o.testing.partBytes})
@@ -104,7 +106,8 @@ func (d *database) load() (*snapshot, error) {
 	s := newSnapshot(d.store.Snapshot())
 	h, err := s.load()
 	if s.epoch == 0 && err == nil {
-		h.NextID, h.Unique = uint32(metadata.FirstID), strings.ToLower(rand.Text()[:8])
+		h.NextID = uint32(metadata.FirstID)
+		h.Unique = strings.ToLower(rand.Text()[:8])
 		s.catalog.Put(&metadata.Object{ID: metadata.Public, Kind: metadata.Schema, Name: "public"})
 	}
 	d.unique = h.Unique

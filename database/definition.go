@@ -93,7 +93,8 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	defining, v := *r, &d.version
 	defining.definition = d
 	if forJob {
-		defining.job, v.Parallelism = &dataflow.Job{}, r.conn.settings.parallelism
+		defining.job = &dataflow.Job{}
+		v.Parallelism = r.conn.settings.parallelism
 		v.TimeZone = r.conn.settings.storedZone()
 	}
 	n, err := defining.session(v.TimeZone, v.Parallelism, !forJob)
@@ -125,7 +126,8 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	}
 	for _, t := range references {
 		if o := d.named[t.Place]; o != nil {
-			t.Name, v.Depends = metadata.Reference(o, t.Name[len(t.Name)-1]), append(v.Depends, o.ID)
+			t.Name = metadata.Reference(o, t.Name[len(t.Name)-1])
+			v.Depends = append(v.Depends, o.ID)
 		} else if id, _ := metadata.Referenced(t.Name); d.used[id] != nil {
 			v.Depends = append(v.Depends, id)
 		}
@@ -227,9 +229,11 @@ func (r *resolver) planView(ctx context.Context, s *parse.CreateView) (*definiti
 		return nil, nil, err
 	}
 	sink, v := plan.Sinks()[0], &d.version
-	v.AppendOnly, v.Key = !sink.Retracting(), []int{0}
+	v.AppendOnly = !sink.Retracting()
+	v.Key = []int{0}
 	if len(sink.UniqueKeys) > 0 {
-		v.Key, v.Unique = slices.MinFunc(sink.UniqueKeys, func(a, b []int) int { return len(a) - len(b) }), true
+		v.Key = slices.MinFunc(sink.UniqueKeys, func(a, b []int) int { return len(a) - len(b) })
+		v.Unique = true
 	}
 	return d, plan, nil
 }
@@ -246,7 +250,9 @@ func (d *definition) prerequisites() edit {
 			case current.Storage != 0:
 				continue
 			default:
-				o.Schema, o.Name, o.Comment = current.Schema, current.Name, current.Comment
+				o.Schema = current.Schema
+				o.Name = current.Name
+				o.Comment = current.Comment
 			}
 			if o.Storage != 0 {
 				o.Job = jobFor(c, &o)
@@ -282,7 +288,8 @@ func (r *resolver) defineExternal(ctx context.Context, o *metadata.Object, t *pa
 	if err != nil {
 		return err
 	}
-	o.Options, o.Columns = nil, nil
+	o.Options = nil
+	o.Columns = nil
 	for _, option := range portable.Options {
 		o.Options = append(o.Options, metadata.Option{Key: option.Key, Value: option.Value})
 	}
@@ -340,7 +347,9 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 		return nil, jobError(inPhase(err, bindError)) // The positions are in the stored definition.
 	}
 	sink := plan.Sinks()[0]
-	o.Columns, o.Storage, o.Parallelism = metadata.ColumnsOf(bound.Columns()), r.d.newID(), r.conn.settings.parallelism
+	o.Columns = metadata.ColumnsOf(bound.Columns())
+	o.Storage = r.d.newID()
+	o.Parallelism = r.conn.settings.parallelism
 	o.TimeZone = r.conn.settings.storedZone()
 	o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting()
 	if o.AppendOnly {
@@ -359,7 +368,8 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	// The key of a bounded table is not enforced.
 	o.Unique = key != nil && !o.Bounded
 	if key == nil || slices.Contains(o.Key, -1) {
-		o.Key, o.Unique = []int{0}, false
+		o.Key = []int{0}
+		o.Unique = false
 	}
 	return &o, nil
 }

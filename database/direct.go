@@ -45,7 +45,8 @@ type directPlan struct {
 // asDirect returns nil if a plan needs a job.
 func asDirect(p *physical.Plan) *directPlan {
 	sink := p.Operators[len(p.Operators)-1]
-	d, o := &directPlan{width: len(sink.Columns())}, sink.Inputs[0].From
+	d := &directPlan{width: len(sink.Columns())}
+	o := sink.Inputs[0].From
 	if d.sort, _ = o.Node.(*logical.Sort); d.sort != nil {
 		o = o.Inputs[0].From
 	}
@@ -126,7 +127,8 @@ func runDirectly(ctx context.Context, p *physical.Plan) (_ Rows, err error) {
 			return nil, err
 		}
 	case *logical.Scan:
-		t, predicates := n.Table.(*storedTable), make([]table.Predicate, len(n.Predicates))
+		t := n.Table.(*storedTable)
+		predicates := make([]table.Predicate, len(n.Predicates))
 		for i := range predicates {
 			predicates[i] = n.Predicates[i].Describe()
 		}
@@ -171,7 +173,8 @@ func (r *directRows) sorted(ctx context.Context, by *logical.Sort) (Rows, error)
 			key := len(entry)
 			entry = l.AppendRow(entry, c, row)
 			text := string(entry)
-			entries, size = append(entries, zset.Entry{Key: text[:key], Row: text[key:]}), size+len(text)+48
+			entries = append(entries, zset.Entry{Key: text[:key], Row: text[key:]})
+			size = size + len(text) + 48
 		}
 	}
 	slices.SortStableFunc(entries, func(a, b zset.Entry) int { return strings.Compare(a.Key, b.Key) })
@@ -179,7 +182,8 @@ func (r *directRows) sorted(ctx context.Context, by *logical.Sort) (Rows, error)
 	if by.Limit >= 0 {
 		entries = entries[:min(by.Limit, int64(len(entries)))]
 	}
-	rows, decoder := &chunkRows{}, zset.NewDecoder(l.Types, zset.All(by.Visible))
+	rows := &chunkRows{}
+	decoder := zset.NewDecoder(l.Types, zset.All(by.Visible))
 	for some := range slices.Chunk(entries, eval.RowsPerChunk) {
 		for _, e := range some {
 			decoder.Add(e.Row, false)

@@ -30,7 +30,8 @@ func (r *resolver) drop(ctx context.Context, s *parse.DropObjects) error {
 		o, err := r.find(s.Place, name, kindsOf(s.Kind)...)
 		if s.Kind == "table" && err != nil { // CREATE TABLE makes a source of a CDC table.
 			if source := r.lookup(name); source != nil && sharingOptions[source.Option("connector")] != "" && source.Kind == metadata.Source {
-				o, err = source, nil
+				o = source
+				err = nil
 			}
 		}
 		switch {

@@ -39,7 +39,8 @@ func clientError(err error, text, phase string) *Error {
 	}
 	e := Errorf(stateOf(err, "XX000"), "%s", metadata.WithoutReferences(err.Error()))
 	if at, ok := errors.AsType[*parse.Error](err); ok {
-		e.Code, e.Hint = cmp.Or(at.SQLState, stateOf(err, phase)), metadata.WithoutReferences(at.Advice)
+		e.Code = cmp.Or(at.SQLState, stateOf(err, phase))
+		e.Hint = metadata.WithoutReferences(at.Advice)
 		bare := parse.Error{Place: at.Place, Word: metadata.WithoutReferences(at.Word), Reason: metadata.WithoutReferences(at.Reason)}
 		e.Message = strings.TrimPrefix(bare.Error(), at.Place.String()+": ")
 		if at.Line > 0 && text != "" {
@@ -108,7 +109,9 @@ func describeViolation(err error, o *metadata.Object, v *metadata.Version) error
 	}
 	decoder := zset.NewDecoder(l.Types, columns)
 	decoder.Add(violation.Row, false)
-	row, names, values := decoder.Take(), make([]string, len(columns)), make([]string, len(columns))
+	row := decoder.Take()
+	names := make([]string, len(columns))
+	values := make([]string, len(columns))
 	for i, c := range columns {
 		names[i], values[i] = parse.QuoteName(v.Columns[c].Name), "null"
 		if !row.Columns[i].Null(0) {

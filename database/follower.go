@@ -302,6 +302,9 @@ func (f *follower) failure(cause error) edit {
 
 // rebuilt returns a version with the same definition and no rows.
 func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
-	v.Storage, v.Ready, v.Since, v.Failure = storage, false, 0, nil
+	v.Storage = storage
+	v.Ready = false
+	v.Since = 0
+	v.Failure = nil
 	return &v
 }

@@ -168,7 +168,8 @@ func (r *resolver) insertValues(ctx context.Context, o *metadata.Object, s *pars
 
 // valuesOf evaluates the i-th expression of some rows. Literals need no plan, and the other expressions share one.
 func (r *resolver) valuesOf(ctx context.Context, o *metadata.Object, column int, s *parse.Modify, rows [][]parse.Expr, i int) (table.Vector, error) {
-	t, inUTC := o.Columns[column].Type.Type, r.conn.settings.value("timezone") == "UTC"
+	t := o.Columns[column].Type.Type
+	inUTC := r.conn.settings.value("timezone") == "UTC"
 	v := table.NewVector(t.Kind.Store(), len(rows))
 	var defaulted, computed []int
 	list := &parse.Select{Place: s.Place}
@@ -176,7 +177,8 @@ func (r *resolver) valuesOf(ctx context.Context, o *metadata.Object, column int,
 		if e := rows[row][i]; e == nil {
 			defaulted = append(defaulted, row)
 		} else if !setLiteral(&v, row, len(rows), t, e, inUTC) {
-			computed, list.Items = append(computed, row), append(list.Items, parse.Item{Expr: castTo(e, t)})
+			computed = append(computed, row)
+			list.Items = append(list.Items, parse.Item{Expr: castTo(e, t)})
 		}
 	}
 	set := func(row int, from *table.Vector, at int) {
@@ -214,11 +216,13 @@ func (r *resolver) valuesOf(ctx context.Context, o *metadata.Object, column int,
 
 // setLiteral stores an expression if it is a literal of the type. The binder handles the others, and reports the errors.
 func setLiteral(v *table.Vector, row, rows int, t table.Type, e parse.Expr, inUTC bool) bool {
-	sign, isNumber := "", t.Kind >= table.Int16 && t.Kind <= table.Decimal
+	sign := ""
+	isNumber := t.Kind >= table.Int16 && t.Kind <= table.Decimal
 	switch x := e.(type) {
 	case *parse.Unary:
 		if _, ok := x.X.(*parse.Number); ok && x.Op == "-" {
-			sign, e = "-", x.X
+			sign = "-"
+			e = x.X
 		}
 	case *parse.Cast: // as of a parameter
 		if _, isString := x.X.(*parse.String); isString && !x.Try && x.Type.Args == nil && x.Type.Name == t.Kind.String() {
@@ -245,7 +249,9 @@ func setLiteral(v *table.Vector, row, rows int, t table.Type, e parse.Expr, inUT
 
 // insertExternal runs the job of an INSERT into a table with a connector. o is nil for a name that the catalog lacks, such as a stream's.
 func (r *resolver) insertExternal(ctx context.Context, s *parse.Modify, o *metadata.Object) (*Result, error) {
-	n, name := r.querySession(), []string{"@0/1", s.Target.Name[len(s.Target.Name)-1]} // No relation has this name.
+	// No relation has this name.
+	n := r.querySession()
+	name := []string{"@0/1", s.Target.Name[len(s.Target.Name)-1]}
 	if o == nil {
 		var err error
 		if o, err = r.discover(ctx, s.Target.Place, s.Target.Name); err != nil {
@@ -271,7 +277,8 @@ func (r *resolver) insertExternal(ctx context.Context, s *parse.Modify, o *metad
 
 // copyStream runs COPY … TO STDOUT, or prepares COPY … FROM STDIN.
 func (c *Conn) copyStream(ctx context.Context, s *parse.CopyStream) (result *Result, err error) {
-	options, target := map[string]string{}, &parse.Table{Place: s.Place, Name: s.Table}
+	options := map[string]string{}
+	target := &parse.Table{Place: s.Place, Name: s.Table}
 	for _, o := range s.Options {
 		options[o.Key] = o.Value
 	}
@@ -281,7 +288,8 @@ func (c *Conn) copyStream(ctx context.Context, s *parse.CopyStream) (result *Res
 			q = parse.SelectColumns(target, s.Columns)
 		}
 		if result, err = c.execute(ctx, q); err == nil {
-			result.Tag, result.Copy = "COPY", options
+			result.Tag = "COPY"
+			result.Copy = options
 		}
 		return result, err
 	}

@@ -110,7 +110,8 @@ func (t *lockTable) request(txn *transaction, table metadata.ID, mode lockMode) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.tables == nil {
-		t.tables, t.waiting = map[metadata.ID]*tableLock{}, map[*transaction]*lockRequest{}
+		t.tables = map[metadata.ID]*tableLock{}
+		t.waiting = map[*transaction]*lockRequest{}
 	}
 	if t.tables[table] == nil {
 		t.tables[table] = &tableLock{holders: map[*transaction]lockMode{}}

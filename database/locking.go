@@ -52,7 +52,8 @@ func (r *resolver) lockedTables(q *parse.Query) (tables []metadata.ID, _ error) 
 	if !ok {
 		return nil, errorAt(q.Locking.Place, "0A000", "a locking clause is supported only directly in a SELECT").Instead("lock the tables with separate queries")
 	}
-	unmatched, all := slices.Clone(q.Locking.Of), q.Locking.Of == nil
+	unmatched := slices.Clone(q.Locking.Of)
+	all := q.Locking.Of == nil
 	for from := slices.Clone(body.From); len(from) > 0; from = from[1:] {
 		switch f := from[0].(type) {
 		case *parse.Join:
@@ -69,7 +70,8 @@ func (r *resolver) lockedTables(q *parse.Query) (tables []metadata.ID, _ error) 
 			} else if o.Kind != metadata.Table {
 				return nil, errorAt(f.Place, "0A000", "cannot lock rows in %s", r.catalog.Describe(o)).Instead("name the tables in FOR UPDATE OF")
 			}
-			tables, unmatched = append(tables, o.ID), slices.DeleteFunc(unmatched, func(name string) bool { return name == alias })
+			tables = append(tables, o.ID)
+			unmatched = slices.DeleteFunc(unmatched, func(name string) bool { return name == alias })
 		case *parse.Function: // It has no rows to lock.
 		default:
 			if all {

@@ -67,7 +67,8 @@ func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*R
 	if !ok {
 		return nil, nil
 	}
-	scan, wanted := scanner{snapshot: snapshot, layout: p.layout, ranges: []keyRange{keys}, reverse: p.reverse, rows: p.rows}, eval.RowsPerChunk
+	scan := scanner{snapshot: snapshot, layout: p.layout, ranges: []keyRange{keys}, reverse: p.reverse, rows: p.rows}
+	wanted := eval.RowsPerChunk
 	defer scan.close()
 	if p.limit >= 0 {
 		wanted = int(min(p.limit, eval.RowsPerChunk))
@@ -92,7 +93,9 @@ func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*R
 func (p *lookupPlan) keyRange(args []Argument) (_ keyRange, ok bool) {
 	ok = true
 	appendArgument := func(key []byte, c *comparison) []byte {
-		t, arg := p.layout.Types[c.column].Kind.Of(), &args[c.argument] // The precision of the column would round the argument.
+		// The precision of the column would round the argument.
+		t := p.layout.Types[c.column].Kind.Of()
+		arg := &args[c.argument]
 		text := arg.Text
 		if p.object.Columns[c.column].Padded {
 			text = strings.TrimRight(text, " ")
@@ -167,7 +170,10 @@ func (r *resolver) planLookup(ctx context.Context, s *Statement, q *parse.Query)
 		}
 		p.reverse = order != nil && order[0].descending
 		if key := p.layout.Key; p.matchKey(conditions) && (t.follows(order, key, p.reverse) || t.follows(order, key[len(p.equal):], p.reverse)) {
-			p.object, p.limit, p.columns, p.from = t.object, sort.Limit, bound.Columns(), keyOf(rowKeys, o.Storage)
+			p.object = t.object
+			p.limit = sort.Limit
+			p.columns = bound.Columns()
+			p.from = keyOf(rowKeys, o.Storage)
 			p.rows = zset.NewDecoder(p.layout.Types, selected[:sort.Visible])
 			p.value = table.Vector{Bools: make([]bool, 1), Integers: make([]int64, 1), Texts: make([]string, 1)}
 			break
@@ -188,7 +194,9 @@ func (p *lookupPlan) matchKey(conditions []*comparison) bool {
 		}
 		return nil
 	}
-	p.equal, p.low, p.high = nil, nil, nil
+	p.equal = nil
+	p.low = nil
+	p.high = nil
 	for i, column := range p.layout.Key {
 		if slices.Contains(p.layout.Key[:i], column) {
 			break

@@ -178,7 +178,8 @@ func (e *epoch) admit(requests []*request) (accepted, later []*request) {
 		case err != nil:
 			r.answer(err)
 		default:
-			accepted, e.alone = append(accepted, r), r.alone
+			accepted = append(accepted, r)
+			e.alone = r.alone
 		}
 	}
 	return accepted, later

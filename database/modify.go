@@ -108,7 +108,8 @@ func (r *resolver) target(s *parse.Modify) (*metadata.Object, error) {
 func (r *resolver) modify(ctx context.Context, o *metadata.Object, s *parse.Modify) (*Result, error) {
 	run, tag := r.change, strings.ToUpper(s.Verb)
 	if s.Verb == "insert" {
-		run, tag = r.insert, "INSERT 0"
+		run = r.insert
+		tag = "INSERT 0"
 	}
 	w, err := run(ctx, o, s)
 	if err != nil {
@@ -174,13 +175,15 @@ func changeQuery(s *parse.Modify, o *metadata.Object) (q *parse.Query, generated
 	body := &parse.Select{Place: s.Place, Items: columnsIn(s.Place, aliasOf(s), o), From: append([]parse.From{s.Target}, s.From...), Where: s.Where}
 	if s.Verb == "update" {
 		items, identity, err := assigned(s, o, s.Set)
-		body.Items, generated = append(body.Items, items...), identity
+		body.Items = append(body.Items, items...)
+		generated = identity
 		if err != nil {
 			return nil, nil, err
 		}
 	} else if s.From != nil {
 		matches := &parse.Select{Place: s.Place, Items: []parse.Item{{Expr: &parse.Null{Place: s.Place}}}, From: s.From, Where: s.Where}
-		body.From, body.Where = body.From[:1], &parse.Exists{Place: s.Place, Query: &parse.Query{Place: s.Place, Body: matches}}
+		body.From = body.From[:1]
+		body.Where = &parse.Exists{Place: s.Place, Query: &parse.Query{Place: s.Place, Body: matches}}
 	}
 	if slices.ContainsFunc(s.With, func(w parse.With) bool { return len(s.Target.Name) == 1 && w.Name == s.Target.Name[0] }) {
 		return nil, nil, errorAt(s.Target.Place, "42712", "a WITH query has the name of the table that is changed").Instead("rename it")
@@ -198,7 +201,8 @@ func (r *resolver) change(ctx context.Context, o *metadata.Object, s *parse.Modi
 	if err != nil {
 		return nil, err
 	}
-	width, matched := len(o.Columns), map[string]bool{}
+	width := len(o.Columns)
+	matched := map[string]bool{}
 	return w, w.finish(ctx, r.each(ctx, r.querySession(), q, func(c *table.Chunk) (err error) {
 		if s.Verb == "update" && s.From != nil {
 			if c, err = w.firstMatches(c, matched); err != nil {
@@ -262,7 +266,8 @@ func (r *resolver) queriesOfModification(s *parse.Modify, found func(parse.Place
 	if err != nil {
 		return nil, err
 	}
-	rows, computed := s.Rows, &parse.Select{Place: s.Place}
+	rows := s.Rows
+	computed := &parse.Select{Place: s.Place}
 	if s.Query != nil {
 		queries = append(queries, withPrefix(s, s.Query))
 		if body, ok := s.Query.Body.(*parse.Select); ok {

@@ -114,7 +114,8 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		to.add(append(append(append(row, ""), make([]any, 11)...), orNull(definition))...)
 		return nil
 	}
-	w, stored := cmp.Or(r.d.workerOf(&o.Version), &worker{}), r.snapshot.stats[o.Storage]
+	w := cmp.Or(r.d.workerOf(&o.Version), &worker{})
+	stored := r.snapshot.stats[o.Storage]
 	state, cause := r.stateOf(o, w)
 	var read, total any
 	if building := w; o.Next != nil || !o.Ready {

@@ -117,7 +117,8 @@ func (r *resolver) newObject(at parse.Place, kind metadata.Kind, name []string, 
 	if name = c.withoutDatabase(name); len(name) > 2 {
 		return nil, errorAt(at, "0A000", "cross-database references are not implemented: %s", strings.Join(name, "."))
 	}
-	o, schemas := &metadata.Object{Kind: kind, Name: name[len(name)-1]}, c.settings.searchPath
+	o := &metadata.Object{Kind: kind, Name: name[len(name)-1]}
+	schemas := c.settings.searchPath
 	if len(name) == 2 {
 		schemas = name[:1]
 	}
@@ -134,7 +135,8 @@ func (r *resolver) newObject(at parse.Place, kind metadata.Kind, name []string, 
 	} else {
 		return nil, errorAt(at, "3F000", "no schema has been selected to create in").Instead("qualify the name, or set search_path")
 	}
-	o.ID, o.Created = r.d.newID(), r.snapshot.epoch
+	o.ID = r.d.newID()
+	o.Created = r.snapshot.epoch
 	return r.unlessExists(o, ifNotExists), nil
 }
 

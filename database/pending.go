@@ -65,9 +65,12 @@ func (p *pending) add(s *snapshot, o *metadata.Object, c *zset.Changes) error {
 	if p.shared || p.rows == nil {
 		rows := make(map[string][]zset.Entry, len(p.rows))
 		maps.Copy(rows, p.rows)
-		p.rows, p.shared = rows, false
+		p.rows = rows
+		p.shared = false
 	}
-	l, get, key := layoutOf(o, &o.Version), s.reader(), keyOf(rowKeys, o.Storage)
+	l := layoutOf(o, &o.Version)
+	get := s.reader()
+	key := keyOf(rowKeys, o.Storage)
 	var previous zset.Entry
 	return c.Each(func(e zset.Entry) error {
 		key = l.AppendStoredKey(key[:prefixLength], e)
@@ -87,7 +90,8 @@ func (p *pending) add(s *snapshot, o *metadata.Object, c *zset.Changes) error {
 func (p *pending) put(key string, e zset.Entry) {
 	entries := slices.Clone(p.rows[key])
 	if i := slices.IndexFunc(entries, func(other zset.Entry) bool { return other.Row == e.Row }); i < 0 {
-		entries, p.bytes = append(entries, e), p.bytes+int64(len(key)+len(e.Key)+len(e.Row)+entryOverhead)
+		entries = append(entries, e)
+		p.bytes = p.bytes + int64(len(key)+len(e.Key)+len(e.Row)+entryOverhead)
 	} else {
 		entries[i].Weight += e.Weight
 		if entries[i].Weight == 0 {

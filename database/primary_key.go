@@ -19,13 +19,16 @@ import (
 
 // setKey gives a table a primary key.
 func setKey(at parse.Place, o *metadata.Object, names []string) error {
-	o.Columns, o.Key, o.Unique = slices.Clone(o.Columns), nil, true
+	o.Columns = slices.Clone(o.Columns)
+	o.Key = nil
+	o.Unique = true
 	for _, name := range names {
 		i := o.Column(name)
 		if i < 0 || slices.Contains(o.Key, i) {
 			return errorAt(at, "42703", "column %q named in the primary key does not exist, or appears twice", name)
 		}
-		o.Key, o.Columns[i].NotNull = append(o.Key, i), true
+		o.Key = append(o.Key, i)
+		o.Columns[i].NotNull = true
 	}
 	return nil
 }

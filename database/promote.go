@@ -74,9 +74,11 @@ func (f *follower) promotion(epoch uint64, retracts bool) edit {
 		}
 		c.Update(o.ID, func(o *metadata.Object) {
 			if o.Storage != f.version.Storage {
-				o.Version, o.Next = withComments(*o.Next, o.Columns), nil
+				o.Version = withComments(*o.Next, o.Columns)
+				o.Next = nil
 			}
-			o.Ready, o.Since = true, epoch
+			o.Ready = true
+			o.Since = epoch
 		})
 		return nil
 	}

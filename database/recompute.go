@@ -75,7 +75,8 @@ func (r *resolver) checkRecomputation(ctx context.Context, at parse.Place, view 
 	if err != nil {
 		return err
 	}
-	reasons, here := r.divergences(&view.Version, plan), view.Version
+	reasons := r.divergences(&view.Version, plan)
+	here := view.Version
 	if here.TimeZone = r.conn.settings.storedZone(); here.TimeZone != view.TimeZone {
 		local, err := r.planOf(ctx, &here)
 		if err != nil {

@@ -130,7 +130,8 @@ func (s *snapshot) expired(id metadata.ID, cutoff time.Time, position uint64, co
 func (x *expiry) apply(e *epoch) {
 	e.deleted = append(e.deleted, [2][]byte{logKey(x.id, e.base.stats[x.id].Floor+1), logKey(x.id, x.floor+1)})
 	e.updateStats(x.id, func(s *stats) {
-		s.Floor, s.Oldest = x.floor, x.oldest
+		s.Floor = x.floor
+		s.Oldest = x.oldest
 		if x.oldest == 0 && s.Changed > x.floor {
 			s.Oldest = s.ChangedAt
 		}

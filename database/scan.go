@@ -91,7 +91,8 @@ func (s *scanner) next(limit int) (*table.Chunk, error) {
 			}
 			s.ranges = s.ranges[1:]
 		case len(s.inserted) > 0:
-			s.repeated, s.inserted = s.inserted[0], s.inserted[1:]
+			s.repeated = s.inserted[0]
+			s.inserted = s.inserted[1:]
 		case s.rows.Len() == 0:
 			return nil, nil
 		default:

@@ -59,8 +59,10 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 	if o.testing.storage != nil {
 		s.storage = o.testing.storage(s.storage)
 	}
-	s.cache, s.account = pebble.NewCache(o.Memory/5), mempool.Process().Open(0)
-	s.account.ExcludesState, s.columns.limit = true, o.Memory/cacheShare
+	s.cache = pebble.NewCache(o.Memory / 5)
+	s.account = mempool.Process().Open(0)
+	s.account.ExcludesState = true
+	s.columns.limit = o.Memory / cacheShare
 	s.account.Reserve("the views", "").Set(o.Memory/5 + s.columns.limit + StateMemory(o.Memory))
 	s.ctx, s.fail = context.WithCancelCause(mempool.With(context.Background(), s.account))
 	s.mu.databases = map[metadata.ID]*database{}

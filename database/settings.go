@@ -97,7 +97,8 @@ func checkZone(name string) (string, bool) {
 	}
 	// A number counts hours east of Greenwich, but the offset in a POSIX name counts west.
 	if hours, err := strconv.ParseFloat(name, 64); err == nil && math.Abs(hours) <= 15 {
-		minutes, signs := int(math.Round(math.Abs(hours)*60)), map[bool]string{true: "-+", false: "+-"}[hours < 0]
+		minutes := int(math.Round(math.Abs(hours) * 60))
+		signs := map[bool]string{true: "-+", false: "+-"}[hours < 0]
 		offset := strings.TrimSuffix(fmt.Sprintf("%02d:%02d", minutes/60, minutes%60), ":00")
 		name = fmt.Sprintf("<%c%s>%c%[2]s", signs[0], offset, signs[1])
 	} else if err == nil {

@@ -28,7 +28,8 @@ func (r *resolver) show(s *parse.Show) (*Result, error) {
 	}
 	var names []string
 	if kinds[0] == metadata.Database {
-		names, catalog = []string{DefaultName}, r.d.server.first.catalog()
+		names = []string{DefaultName}
+		catalog = r.d.server.first.catalog()
 	}
 	for _, o := range catalog.Objects() {
 		if slices.Contains(kinds, o.Kind) {
@@ -111,7 +112,8 @@ func (r *resolver) createStatement(o *metadata.Object) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		t.Name, t.Options = []string{"t"}, nil
+		t.Name = []string{"t"}
+		t.Options = nil
 		return head + strings.TrimPrefix(parse.Print(t), "create table t") + shownOptions(o), nil
 	case metadata.Table:
 	}

@@ -171,7 +171,8 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		w.busy.Add(int64(time.Since(start)))
 		w.setFailing(nil)
 		s.release()
-		s, err = nil, sleep(ctx, interval-time.Since(start))
+		s = nil
+		err = sleep(ctx, interval-time.Since(start))
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,8 @@ func (w *worker) dropSlot() {
 		return
 	}
 	r, slot := &resolver{d: w.d, catalog: w.catalog}, w.d.slotOf(w.object)
-	options, secrets := map[string]string{"slot": slot}, []string(nil)
+	options := map[string]string{"slot": slot}
+	secrets := []string(nil)
 	for _, o := range w.object.Options {
 		options[o.Key] = secretReference.ReplaceAllStringFunc(o.Value, func(reference string) string {
 			value, _ := r.Secret(reference[2 : len(reference)-1]) // Without it, connecting fails.

@@ -49,7 +49,8 @@ func (s *snapshot) release() {
 
 // load sets the fields from the store.
 func (s *snapshot) load() (h header, _ error) {
-	s.catalog, s.stats = metadata.New(), map[metadata.ID]stats{}
+	s.catalog = metadata.New()
+	s.stats = map[metadata.ID]stats{}
 	err := s.each([]byte{headerKey}, func(_, value []byte) error { return json.Unmarshal(value, &h) })
 	if err != nil {
 		return h, err

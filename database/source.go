@@ -62,7 +62,8 @@ func (w *worker) ingest() error {
 			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						o.Failure, o.Resnapshot = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}, false
+						o.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+						o.Resnapshot = false
 					})
 					return nil
 				})
@@ -75,7 +76,8 @@ func (w *worker) ingest() error {
 // unreadable returns the errors of the sources whose own table or columns are the cause, so that the others of a job can continue without
 // them. If no source can be opened, the cause may be the connection, and only changed columns count. exact is for [checkSourceColumns].
 func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool) map[metadata.ID]*Error {
-	failures, r := map[metadata.ID]*Error{}, &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
+	failures := map[metadata.ID]*Error{}
+	r := &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
 	open := func(o *metadata.Object) error {
 		n, err := r.session(o.TimeZone, o.Parallelism, false)
 		if err == nil {
@@ -216,7 +218,8 @@ func (w *worker) prepareSources(members []*metadata.Object, fresh bool) error {
 func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, all []dataflow.Delivery) error {
 	s := w.d.acquire()
 	defer s.release()
-	updates, becomesReady := make([]*zset.Update, len(members)), false
+	updates := make([]*zset.Update, len(members))
+	becomesReady := false
 	for i, member := range members {
 		m, delivery := s.catalog.Get(member.ID), &all[i]
 		if m == nil || m.Storage != member.Storage {

@@ -158,7 +158,8 @@ func (c *Conn) describe(ctx context.Context, s *Statement, declared []table.Type
 		return nil, err
 	}
 	if !slices.EqualFunc(s.types, types, table.Type.Equal) {
-		s.types, s.lookup = types, nil
+		s.types = types
+		s.lookup = nil
 	}
 	return &Description{Parameters: types, Columns: columns}, nil
 }

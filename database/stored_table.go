@@ -84,7 +84,8 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	if ranges := s.access.ranges; segments == nil && len(ranges) == 1 && ranges[0].to != nil {
 		segments = t.divide(ranges[0], uncached)
 	} else if segments == nil {
-		s.splits, s.ranges = [][]*segment{nil}, ranges
+		s.splits = [][]*segment{nil}
+		s.ranges = ranges
 		return s
 	}
 	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+maxSplits-1)/maxSplits))
@@ -94,7 +95,8 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 // divide returns segments with the same content that together are a range.
 func (t *storedTable) divide(rest keyRange, content *[]piece) (segments []*segment) {
 	for _, key := range t.d.store.Boundaries(rest.from, rest.to, splitBytes) {
-		segments, rest.from = append(segments, newSegment(keyRange{rest.from, key}, content)), key
+		segments = append(segments, newSegment(keyRange{rest.from, key}, content))
+		rest.from = key
 	}
 	return append(segments, newSegment(rest, content))
 }
@@ -161,7 +163,10 @@ func (r *tableReader) Read(into *operator.Records[table.Chunk], _ int) (operator
 		into.Values = append(into.Values, *c)
 	} else if err == nil {
 		r.scanner.rows.close()
-		r.scanner, r.splits, into.Done, into.Progress = nil, r.splits[1:], true, 1
+		r.scanner = nil
+		r.splits = r.splits[1:]
+		into.Done = true
+		into.Progress = 1
 	}
 	return operator.More, err
 }

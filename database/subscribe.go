@@ -87,7 +87,8 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 	if withSnapshot {
 		t := &storedTable{snapshot: r.snapshot, catalog: r.catalog, object: o}
 		a := t.plan(nil, nil)
-		sub.snapshot, sub.scanner = r.snapshot.retain(), t.newScanner(&a, a.ranges, zset.All(len(l.Types)), false)
+		sub.snapshot = r.snapshot.retain()
+		sub.scanner = t.newScanner(&a, a.ranges, zset.All(len(l.Types)), false)
 	}
 	return &Result{Tag: "SUBSCRIBE", Counted: true, Columns: subscriptionColumns(o), Rows: sub, Live: true}, nil
 }
@@ -146,7 +147,8 @@ func (s *subscription) readBlock() *table.Chunk {
 		weights = append(weights, e.Weight)
 	}
 	if s.log.epoch() != epoch && s.log.Error() == nil {
-		s.position, s.unreported = epoch, s.progress
+		s.position = epoch
+		s.unreported = s.progress
 	}
 	if weights == nil {
 		return nil
@@ -200,5 +202,7 @@ func (s *subscription) Close() {
 		_ = s.log.Close() // next has reported its error.
 	}
 	s.snapshot.release()
-	s.snapshot, s.scanner, s.log = nil, nil, nil
+	s.snapshot = nil
+	s.scanner = nil
+	s.log = nil
 }

@@ -71,7 +71,10 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 	if r.system != nil {
 		return r.system
 	}
-	c, ctx, catalog, stats := r.conn, r.ctx, r.catalog, r.snapshot.stats
+	c := r.conn
+	ctx := r.ctx
+	catalog := r.catalog
+	stats := r.snapshot.stats
 	settings := c.allSettings()
 	e := pgcatalog.Environment{
 		Catalog: catalog, Databases: c.d.server.databaseObjects(), Database: c.d.name, User: c.options.User, ReadOnly: c.options.ReadOnly,

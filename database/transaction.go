@@ -92,7 +92,9 @@ func (t *transaction) snapshot() (s *snapshot, _ *metadata.Catalog, err error) {
 		}
 	}
 	if t.base != s.catalog {
-		t.base, t.catalog, t.applied = s.catalog, s.catalog, 0
+		t.base = s.catalog
+		t.catalog = s.catalog
+		t.applied = 0
 	}
 	if t.catalog, err = edited(t.catalog, t.edits[t.applied:]...); err == nil {
 		err = t.checkStorage(t.catalog)
@@ -122,7 +124,9 @@ func (t *transaction) edit(f edit) error {
 			}
 		}
 	}
-	t.edits, t.catalog, t.applied = append(t.edits, f), c, t.applied+1
+	t.edits = append(t.edits, f)
+	t.catalog = c
+	t.applied++
 	return nil
 }
 
@@ -267,7 +271,8 @@ func (t *transaction) commit(ctx context.Context) error {
 			return err
 		}
 	}
-	sealed, times := map[metadata.ID]*zset.Changes{}, map[metadata.ID]*timeRange{}
+	sealed := map[metadata.ID]*zset.Changes{}
+	times := map[metadata.ID]*timeRange{}
 	for id, p := range t.writes {
 		if o := t.catalog.Get(id); o != nil { // Otherwise the transaction has dropped it.
 			c, err := p.seal(ctx, layoutOf(o, &o.Version), t.d.dir)
@@ -299,7 +304,8 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 	} else if err := t.checkStorage(catalog); err != nil {
 		return err
 	}
-	updates, claims := map[metadata.ID]*zset.Update{}, map[metadata.ID]map[string]bool{}
+	updates := map[metadata.ID]*zset.Update{}
+	claims := map[metadata.ID]map[string]bool{}
 	watermarks := map[metadata.ID]flow.Time{}
 	for id, changes := range sealed {
 		o := catalog.Get(id)

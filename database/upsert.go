@@ -57,7 +57,8 @@ func (u *upsert) add(ctx context.Context, c *table.Chunk) error {
 	if !u.table.Unique {
 		return u.insert(ctx, c)
 	}
-	get, key := u.r.snapshot.reader(), keyOf(rowKeys, u.table.Storage)
+	get := u.r.snapshot.reader()
+	key := keyOf(rowKeys, u.table.Storage)
 	existing := zset.NewDecoder(u.layout.Types, zset.All(len(u.layout.Types)))
 	fresh, conflicting := []int32{}, []int32{}
 	for row := range c.Rows {

@@ -72,8 +72,12 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 				continue
 			}
 			spec := all[workerName(v)]
-			spec.name, spec.catalog, spec.object, spec.version = workerName(v), c, o, v
-			spec.logs, spec.resnapshot = append(slices.Clone(v.Inputs), v.Storage), spec.resnapshot || v.Resnapshot
+			spec.name = workerName(v)
+			spec.catalog = c
+			spec.object = o
+			spec.version = v
+			spec.logs = append(slices.Clone(v.Inputs), v.Storage)
+			spec.resnapshot = spec.resnapshot || v.Resnapshot
 			if o.Kind == metadata.MaterializedView {
 				spec.logs = append(spec.logs, o.ID)
 			}
@@ -194,7 +198,8 @@ var jobDetails = regexp.MustCompile(strings.Join([]string{
 
 // clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
 func (w *worker) clientError(err error) *Error {
-	e, name := *jobError(err), w.catalog.QualifiedName(w.object)
+	e := *jobError(err)
+	name := w.catalog.QualifiedName(w.object)
 	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
 		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
 			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)

@@ -93,7 +93,9 @@ func (r *resolver) compileRow(ctx context.Context, q *parse.Query, clause string
 	if !ok {
 		project = &logical.Project{Input: plan, Items: logical.Identity(plan.Columns())}
 	}
-	body, scans, plain := q.Body.(*parse.Select), 0, true
+	body := q.Body.(*parse.Select)
+	scans := 0
+	plain := true
 	logical.Walk(project.Input, func(n logical.Node) {
 		switch n := n.(type) {
 		case *logical.Project: // A join may have one that changes nothing.

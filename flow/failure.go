@@ -102,7 +102,8 @@ func FailureOf(err error) *Failure {
 	}
 	if f, ok := errors.AsType[*Failure](err); ok {
 		g := *f
-		g.Message, g.Cause = err.Error(), err
+		g.Message = err.Error()
+		g.Cause = err
 		// Error says the place in front; it need not stand in the middle too.
 		if before, ok := strings.CutSuffix(g.Message, f.Error()); ok {
 			g.Message = before + f.Text()

@@ -155,7 +155,9 @@ func (f *Frontier) End(i int) bool {
 func (f *Frontier) InputEnded(i int) bool { return f.inputs[i].ended }
 
 func (f *Frontier) update() bool {
-	least, active, idle := MaxTime, false, false
+	least := MaxTime
+	active := false
+	idle := false
 	ended, greatest := MaxTime, MinTime
 	for g := range f.groups {
 		f.groups[g] = group{after: f.groups[g].after, least: MaxTime, limit: MaxTime}
@@ -170,14 +172,16 @@ func (f *Frontier) update() bool {
 			}
 		case in.group > 0:
 			g := &f.groups[in.group-1]
-			g.active, g.least = g.active || !in.idle, min(g.least, in.time)
+			g.active = g.active || !in.idle
+			g.least = min(g.least, in.time)
 		}
 	}
 	for i := range f.groups {
 		g := &f.groups[i]
 		for _, other := range g.after {
 			o := &f.groups[other]
-			g.woken, o.limit = g.woken || o.active, min(o.limit, g.least)
+			g.woken = g.woken || o.active
+			o.limit = min(o.limit, g.least)
 		}
 	}
 	for i := range f.inputs {

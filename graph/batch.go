@@ -65,6 +65,7 @@ func (g *Graph) inFront(at, before *Operator, i int, taken map[flow.OperatorID]b
 	}
 	c.Inputs = []Input{before.Inputs[0]}
 	c.Inputs[0].Edges = []Edge{{From: e.From, Output: e.Output, Exchange: Exchange{Kind: Forward}}}
-	e.From, e.Output = c.ID, 0
+	e.From = c.ID
+	e.Output = 0
 	return &c
 }

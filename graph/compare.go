@@ -53,7 +53,8 @@ func Compare(last, next *Graph, kept func(flow.OperatorID) bool, drop bool) (ane
 		at := slices.IndexFunc(found, func(p problem) bool { return p.id != "" })
 		if at >= 0 {
 			if g, err := next.withID(found[at].Operator, found[at].id); err == nil {
-				next, found = g, found[at:at+1]
+				next = g
+				found = found[at : at+1]
 			} else {
 				at = -1
 			}
@@ -94,11 +95,13 @@ func (g *Graph) withID(op, id flow.OperatorID) (*Graph, error) {
 		c := *o
 		switch {
 		case o.ID == op:
-			c.ID, c.UserID = id, true
+			c.ID = id
+			c.UserID = true
 		case !o.UserID:
 			c.ID = flow.OperatorID(fmt.Sprintf("%s%d", provisional, i))
 		}
-		out.Operators[i], now[o.ID] = &c, c.ID
+		out.Operators[i] = &c
+		now[o.ID] = c.ID
 	}
 	for _, o := range out.Operators {
 		o.Inputs = slices.Clone(o.Inputs)
@@ -285,7 +288,9 @@ func (c *comparer) refuse(n *Operator, id flow.OperatorID, what, do string) {
 // report returns the problems in the order of next.
 func (c *comparer) report() []problem {
 	for n, p := range c.wrong {
-		p.Operator, p.Name, p.Kind = n.ID, n.Name, n.Kind
+		p.Operator = n.ID
+		p.Name = n.Name
+		p.Kind = n.Kind
 		c.found = append(c.found, *p)
 	}
 	at := make(map[flow.OperatorID]int, len(c.next.Operators))

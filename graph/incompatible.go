@@ -84,7 +84,8 @@ func readsOther(o, n *Operator) *problem {
 			return startsOver(fmt.Sprintf("it started a bounded read of the %s %q, but specifies %q now", a.Key, a.Value, b.Value), "change it back")
 		case o.Unbounded && len(gone) > 0:
 			p := startsOver(fmt.Sprintf("it has read the %s %q, but this program specifies %q", a.Key, strings.Join(gone, ","), b.Value), "")
-			p.Do, p.startsOver = "read the previous input again, or drop its read positions (--allow-dropped-state)", false
+			p.Do = "read the previous input again, or drop its read positions (--allow-dropped-state)"
+			p.startsOver = false
 			return p
 		}
 	}

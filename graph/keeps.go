@@ -17,7 +17,8 @@ func (g *Graph) Nameless() []*Operator {
 // KeepsAs reports whether the same operators keep the same in both graphs: whether they may be two versions of one program.
 func (g *Graph) KeepsAs(last *Graph) bool {
 	keepsNone := func(o *Operator) bool { return !o.Keeps() }
-	was, is := slices.DeleteFunc(slices.Clone(last.Operators), keepsNone), slices.DeleteFunc(slices.Clone(g.Operators), keepsNone)
+	was := slices.DeleteFunc(slices.Clone(last.Operators), keepsNone)
+	is := slices.DeleteFunc(slices.Clone(g.Operators), keepsNone)
 	return len(was) == len(is) && !slices.ContainsFunc(was, func(o *Operator) bool {
 		n := g.Operator(o.ID)
 		return n == nil || incompatible(o, n) != nil || !sameStates(o, n)

@@ -80,7 +80,8 @@ func (o *Operator) WatchBacklog(ctx context.Context, measure func(context.Contex
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if err == nil && g.mu.start != nil {
-			g.mu.value, g.mu.measured = Backlog{max(b.Amount, 0), b.Unit, b.Capture}, time.Now()
+			g.mu.value = Backlog{max(b.Amount, 0), b.Unit, b.Capture}
+			g.mu.measured = time.Now()
 		}
 	}
 	g.mu.Lock()
@@ -91,7 +92,8 @@ func (o *Operator) WatchBacklog(ctx context.Context, measure func(context.Contex
 		cancel()
 		g.mu.Lock()
 		running := g.mu.running
-		g.mu.start, g.mu.value = nil, Backlog{}
+		g.mu.start = nil
+		g.mu.value = Backlog{}
 		g.mu.Unlock()
 		if running == nil {
 			return
@@ -123,7 +125,8 @@ func (g *backlogGauge) refresh() <-chan struct{} {
 		}
 	}
 	if age >= backlogInterval {
-		g.mu.running, g.mu.started = make(chan struct{}), time.Now()
+		g.mu.running = make(chan struct{})
+		g.mu.started = time.Now()
 		(*g.mu.start)(g.mu.running)
 	}
 	return g.mu.running

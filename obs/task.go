@@ -73,7 +73,9 @@ func (t Times) Sub(u Times) Times {
 func (t *Task) Begin(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mu.running, t.mu.since, t.mu.doing = true, now, working
+	t.mu.running = true
+	t.mu.since = now
+	t.mu.doing = working
 }
 
 // Wait records that the task starts waiting: for consumers if backpressured is true, and otherwise for work.
@@ -93,7 +95,9 @@ func (t *Task) End(now time.Time) {
 	t.turn(now, working)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mu.running, t.mu.inputs, t.mu.sampler = false, nil, nil
+	t.mu.running = false
+	t.mu.inputs = nil
+	t.mu.sampler = nil
 }
 
 // Takes sets the task's input exchanges. It must be called before Begin.
@@ -115,7 +119,8 @@ func (t *Task) turn(now time.Time, d doing) {
 	defer t.mu.Unlock()
 	if t.mu.running {
 		t.chargeLocked(now.Sub(t.mu.since))
-		t.mu.since, t.mu.doing = now, d
+		t.mu.since = now
+		t.mu.doing = d
 	}
 }
 

@@ -90,7 +90,8 @@ func (r *rulesPort[K, In, R, Out]) Receive(b *flow.Batch[R]) error {
 	p := r.p
 	p.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	Enter(&r.cursor, b)
-	r.b.open, r.b.watermark = true, p.key.watermark
+	r.b.open = true
+	r.b.watermark = p.key.watermark
 	for i, v := range b.Values {
 		r.cursor.I = i
 		r.b.time = b.Time(i)

@@ -187,7 +187,9 @@ func (s *BroadcastState[U, V]) restore(o checkpoint.OperatorState) error {
 	if err != nil {
 		return fmt.Errorf("%w: broadcast state %q: %w", state.ErrIncompatible, s.name, err)
 	}
-	s.entries, s.index, s.live = nil, map[U]int{}, 0
+	s.entries = nil
+	s.index = map[U]int{}
+	s.live = 0
 	for i, b := range o.Items[1:] {
 		var e broadcastItem[U, V]
 		rest, err := reading.Decode(b, &e)

@@ -33,7 +33,9 @@ type Cursor struct {
 
 // Enter begins a batch.
 func Enter[T any](c *Cursor, b *flow.Batch[T]) {
-	c.batch, c.typ, c.I = flow.RowsOf(b), reflect.TypeFor[T](), 0
+	c.batch = flow.RowsOf(b)
+	c.typ = reflect.TypeFor[T]()
+	c.I = 0
 }
 
 // Leave ends the batch.

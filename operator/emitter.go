@@ -18,7 +18,10 @@ type Emitter[T any] struct {
 
 // Bind prepares the emitter to send batches of at most limit records to out.
 func (e *Emitter[T]) Bind(out *Output[T], limit int) {
-	e.out, e.limit, e.now, e.timed = out, limit, flow.MinTime, false
+	e.out = out
+	e.limit = limit
+	e.now = flow.MinTime
+	e.timed = false
 	e.batch.Values = make([]T, 0, limit)
 }
 

@@ -107,7 +107,8 @@ func (s *timerService[K]) fire(c *Keyed[K], upTo flow.Time, processing bool, f f
 		if !ok {
 			break
 		}
-		c.Hash, c.Key = h, k
+		c.Hash = h
+		c.Key = k
 		c.time = at
 		if processing {
 			c.time = c.watermark.Plus(1)
@@ -178,7 +179,9 @@ func (p *process[K, In, Out]) Failing() string { return failing(&p.port.cursor, 
 func (p *process[K, In, Out]) Open(ctx *Context) error {
 	return p.open(ctx, p, func(s *Setup[K]) {
 		fn := p.make(s)
-		p.port.each, p.onTimer, p.onClose = fn.Each, fn.Timer, fn.Close
+		p.port.each = fn.Each
+		p.onTimer = fn.Timer
+		p.onClose = fn.Close
 		s.fail(fn.check())
 	})
 }

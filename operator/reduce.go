@@ -40,7 +40,9 @@ func (r *reducer[K, T]) Receive(b *flow.Batch[T]) error {
 	vals := b.Values
 	hashes := r.hashes(b)[:len(vals)]
 	out := column(&r.batch, len(vals))[:len(vals)]
-	of, f, cells := r.key.Of, r.f, r.cells
+	of := r.key.Of
+	f := r.f
+	cells := r.cells
 	for i := range vals {
 		r.cursor.I = i
 		acc, fresh := cells.Next(i, hashes, of(vals[i]), struct{}{})
@@ -95,7 +97,10 @@ func (r *running[K, In, Acc, Out]) Receive(b *flow.Batch[In]) error {
 	vals := b.Values
 	hashes := r.hashes(b)[:len(vals)]
 	out := column(&r.batch, len(vals))[:len(vals)]
-	of, add, result, cells := r.key.Of, r.a.Add, r.a.Result, r.cells
+	of := r.key.Of
+	add := r.a.Add
+	result := r.a.Result
+	cells := r.cells
 	for i := range vals {
 		r.cursor.I = i
 		k := of(vals[i])

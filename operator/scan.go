@@ -38,7 +38,9 @@ func (o *scanner[K, S, In, Out]) Receive(b *flow.Batch[In]) error {
 	in := b.Values
 	hashes := o.hashes(b)[:len(in)]
 	picked := pickInto(&o.batch, b.Times, len(in))
-	of, f, cells := o.key.Of, o.f, o.cells
+	of := o.key.Of
+	f := o.f
+	cells := o.cells
 	for i := range in {
 		o.cursor.I = i
 		s, _ := cells.Next(i, hashes, of(in[i]), struct{}{})

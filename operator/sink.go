@@ -58,7 +58,8 @@ func (in *sinkInlet[T]) Receive(b *flow.Batch[T]) error {
 	in.s.count(len(b.Values))
 	if err := in.writer.Write(b); err != nil {
 		if at, ok := errors.AsType[*recordError](err); ok {
-			in.s.cursor.I, in.s.cursor.whole = at.index, false
+			in.s.cursor.I = at.index
+			in.s.cursor.whole = false
 		}
 		return external(err)
 	}
@@ -137,8 +138,10 @@ func (s *sink) Close() error {
 
 // Staged is what has become part of what the writer has prepared last.
 func (s *sink) Staged() (files []checkpoint.File, records int64) {
-	files, records = s.staged, s.records
-	s.staged, s.records = nil, 0
+	files = s.staged
+	records = s.records
+	s.staged = nil
+	s.records = 0
 	return files, records
 }
 

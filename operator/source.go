@@ -107,7 +107,10 @@ func (s *source) Outlet(o flow.Outlet) Attacher {
 
 func (s *source) Open(ctx *Context) error {
 	s.Context = ctx
-	s.watermark, s.sent, s.sentAt, s.reported = flow.MinTime, flow.MinTime, flow.MinTime, flow.MinTime
+	s.watermark = flow.MinTime
+	s.sent = flow.MinTime
+	s.sentAt = flow.MinTime
+	s.reported = flow.MinTime
 	s.backfilled = flow.MinTime
 	r, err := s.in.open(&ReaderContext{
 		Context: ctx.Task.Context(), Job: ctx.Job, Operator: ctx.Operator, Name: ctx.Name,
@@ -157,7 +160,8 @@ func (s *source) AddSplit(sp Split) error {
 	s.requested, s.starved, s.expecting, s.waits = false, false, false, false
 	at := &sourceSplit{id: sp.ID, generator: s.watermarks.generator(), watermark: flow.MinTime, heard: flow.MinTime, bySplit: s.watermarks.BySplit}
 	if sp.Reached != 0 && at.generator != nil {
-		at.watermark, s.resumed = sp.Reached, s.watermarks.timed()
+		at.watermark = sp.Reached
+		s.resumed = s.watermarks.timed()
 	}
 	at.told = at.observe
 	s.splits[sp.ID] = at
@@ -228,7 +232,10 @@ func (s *source) Pull() (Pulled, error) {
 	}
 	s.resumeForBarrier()
 	s.got.Truncate()
-	s.got.Split, s.got.Done, s.got.Bytes, s.got.Progress = "", false, 0, 0
+	s.got.Split = ""
+	s.got.Done = false
+	s.got.Bytes = 0
+	s.got.Progress = 0
 	st, err := s.in.read(s.BatchSize)
 	if err != nil {
 		return Pulled{}, external(err)
@@ -308,7 +315,9 @@ func (s *source) silent() bool {
 
 // observe is told of the times of records, and returns which of them are late for good.
 func (sp *sourceSplit) observe(times []flow.Time) []int {
-	sp.heard, sp.idle, sp.late = flow.MinTime, false, sp.late[:0]
+	sp.heard = flow.MinTime
+	sp.idle = false
+	sp.late = sp.late[:0]
 	switch {
 	case sp.generator == nil || len(times) == 0:
 	case sp.bySplit:
@@ -342,7 +351,8 @@ func (s *source) askGenerators() {
 func (s *source) pulled(st Status, worked bool) Pulled {
 	p := Pulled{Status: st, Worked: worked, Watermark: s.sent}
 	if len(s.splits) == 0 && s.noMore {
-		p.Ended, p.Watermark = true, flow.MaxTime
+		p.Ended = true
+		p.Watermark = flow.MaxTime
 		return p
 	}
 	if len(s.splits) == 0 {
@@ -374,11 +384,14 @@ func (s *source) pulled(st Status, worked bool) Pulled {
 // merge takes the least watermark of the splits that are not idle, or the greatest where all
 // are, as flow.Frontier does.
 func (s *source) merge() {
-	least, greatest, any := flow.MaxTime, flow.MinTime, false
+	least := flow.MaxTime
+	greatest := flow.MinTime
+	any := false
 	for _, sp := range s.splits {
 		greatest = max(greatest, sp.splitWatermark())
 		if !sp.idle {
-			least, any = min(least, sp.splitWatermark()), true
+			least = min(least, sp.splitWatermark())
+			any = true
 		}
 	}
 	if !any {
@@ -397,7 +410,9 @@ func (s *source) Align(group string, t flow.Time) error {
 	s.waits = false
 	for _, sp := range s.splits {
 		if paused := sp.splitWatermark() > s.align && !s.barrierWaits(); paused != sp.paused {
-			sp.paused, sp.heard = paused, flow.MinTime // it is silent from when it goes on
+			// it is silent from when it goes on
+			sp.paused = paused
+			sp.heard = flow.MinTime
 			s.reader.Pause(sp.id, paused)
 		}
 	}
@@ -417,7 +432,8 @@ func (s *source) resumeForBarrier() {
 	}
 	for _, sp := range s.splits {
 		if sp.paused {
-			sp.paused, sp.heard = false, flow.MinTime
+			sp.paused = false
+			sp.heard = flow.MinTime
 			s.reader.Pause(sp.id, false)
 		}
 	}

@@ -62,7 +62,8 @@ func (s *sourceInput[T]) open(ctx *ReaderContext) (untypedReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.reader, s.out.Metrics = r, ctx.Metrics
+	s.reader = r
+	s.out.Metrics = ctx.Metrics
 	s.unset = unsetTimes{ctx: ctx, where: r.Where}
 	return r, nil
 }
@@ -131,6 +132,7 @@ func takeOut(l *layout.Type, from *flow.Rows, rows []int) *flow.Rows {
 	}
 	out.Values.Len = len(rows)
 	l.Forget(l.At(from.Values.Data, kept), from.Values.Len-kept)
-	from.Values.Len, from.Times = kept, from.Times[:kept]
+	from.Values.Len = kept
+	from.Times = from.Times[:kept]
 	return out
 }

@@ -40,7 +40,8 @@ func (s *source) idle(now flow.Time, p *Pulled) bool {
 	fetch, _ := s.reader.(FetchReader)
 	all, next := true, flow.MaxTime
 	for _, sp := range s.splits {
-		empty, has := s.empty, sp.paused || queue != nil && queue.Queued(sp.id)
+		empty := s.empty
+		has := sp.paused || queue != nil && queue.Queued(sp.id)
 		if fetch != nil && !has {
 			unseen, ok := fetch.Empty(sp.id)
 			has = !ok
@@ -49,7 +50,10 @@ func (s *source) idle(now flow.Time, p *Pulled) bool {
 			}
 		}
 		if has {
-			sp.heard, sp.idle, all = flow.MinTime, false, false // it is silent from when it goes on
+			// it is silent from when it goes on
+			sp.heard = flow.MinTime
+			sp.idle = false
+			all = false
 			continue
 		}
 		if sp.heard == flow.MinTime {
@@ -57,7 +61,8 @@ func (s *source) idle(now flow.Time, p *Pulled) bool {
 		}
 		due := sp.heard.Add(after)
 		if sp.idle = empty >= due; !sp.idle {
-			all, next = false, min(next, max(due, now.Add(watermarkEvery)))
+			all = false
+			next = min(next, max(due, now.Add(watermarkEvery)))
 		}
 	}
 	if p.Wait && next != flow.MaxTime && (p.Until == 0 || next < p.Until) {

@@ -40,7 +40,8 @@ func (u *userfn[K, Out]) open(ctx *Context, op Operator, make func(*Setup[K])) e
 	u.Context = ctx
 	u.out.Metrics = ctx.Metrics
 	u.emit.Bind(&u.out, ctx.BatchSize)
-	u.key.task, u.key.watermark = ctx.Task, flow.MinTime
+	u.key.task = ctx.Task
+	u.key.watermark = flow.MinTime
 	if err := u.key.timers.open(ctx, op); err != nil {
 		return err
 	}

@@ -114,7 +114,8 @@ func (a *attempt) restored(r *restored, err error) {
 		return
 	}
 	opt := s.opt.Epochs
-	opt.First, opt.Clock = r.first, r.clock
+	opt.First = r.first
+	opt.Clock = r.clock
 	if a.epochs, err = checkpoint.NewCoordinator(a.number, s.tasks, s.heads, opt); err != nil {
 		s.step(job.CommitFailed{Attempt: a.number, Failure: refused(err)})
 		return

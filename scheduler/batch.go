@@ -257,7 +257,10 @@ func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 		if err != nil {
 			return false, fmt.Errorf("retrying the commit of the final checkpoint %d: %w", m.Epoch, err)
 		}
-		r.Epoch, r.Created, r.Finished, done = flow.Epoch(m.Epoch), flow.Time(m.Created), true, true
+		r.Epoch = flow.Epoch(m.Epoch)
+		r.Created = flow.Time(m.Created)
+		r.Finished = true
+		done = true
 	}
 	if err := s.pub.recover(s.final - 1); err != nil {
 		return false, err

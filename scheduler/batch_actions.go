@@ -66,7 +66,8 @@ func (s *Batch) after(d time.Duration, f func()) {
 func (s *Batch) tell(kind string, id flow.TaskID, at flow.Attempt, on *batchExecutor, text string) {
 	e := TaskEvent{Kind: kind, Task: id, Attempt: flow.Attempt(try(at)), Message: text}
 	if on != nil {
-		e.Alloc, e.Node = on.hello.Alloc, on.hello.Node
+		e.Alloc = on.hello.Alloc
+		e.Node = on.hello.Node
 	}
 	s.opt.Log.Debug(text, "task", id, "attempt", at)
 	s.opt.Task(e)
@@ -243,7 +244,8 @@ func (s *Batch) persist(ctx context.Context, m *checkpoint.Manifest) error {
 			return nil
 		}
 	}
-	s.tried, m.Attempt = s.writer, uint64(s.writer)
+	s.tried = s.writer
+	m.Attempt = uint64(s.writer)
 	err := s.opt.Storage.Commit(ctx, m)
 	s.written = err == nil
 	return err
@@ -258,6 +260,7 @@ func (s *Batch) clearUp(ctx context.Context, again bool) {
 		return
 	}
 	defer after.close()
-	after.ctx, after.forgets = ctx, s.forgets()
+	after.ctx = ctx
+	after.forgets = s.forgets()
 	after.clear(again)
 }

@@ -81,7 +81,9 @@ func (j *journal) anew() {
 	}
 	all := j.s.snapshot()
 	j.mu.Lock()
-	j.mu.pending, j.mu.whole, j.mu.asked = all, true, false
+	j.mu.pending = all
+	j.mu.whole = true
+	j.mu.asked = false
 	j.mu.Unlock()
 	select {
 	case j.wake <- struct{}{}:
@@ -102,7 +104,8 @@ func (j *journal) run() {
 		}
 		j.mu.Lock()
 		entries, whole := j.mu.pending, j.mu.whole
-		j.mu.pending, j.mu.whole = nil, false
+		j.mu.pending = nil
+		j.mu.whole = false
 		j.mu.Unlock()
 		if len(entries) > 0 {
 			if err := j.write(ctx, entries, whole); err != nil {
@@ -269,7 +272,8 @@ func (s *Batch) goOn(ctx context.Context) error {
 	if err := s.machine.Resume(entries, there); err != nil {
 		return err
 	}
-	own, kept := map[flow.OperatorID]map[int][]string{}, map[flow.ChainID]int{}
+	own := map[flow.OperatorID]map[int][]string{}
+	kept := map[flow.ChainID]int{}
 	for at, id := range s.machine.Kept() {
 		kept[id.Chain]++
 		if op := flow.OperatorID(id.Chain); s.sources[op] != nil {
@@ -413,6 +417,8 @@ func (src *batchSource) resume(in *batch.Input, own map[int][]string) error {
 
 // forget begins anew.
 func (src *batchSource) forget() {
-	src.splits, src.found, src.order = src.newSplits(), map[string]operator.Split{}, nil
+	src.splits = src.newSplits()
+	src.found = map[string]operator.Split{}
+	src.order = nil
 	src.complete, src.looked = false, false
 }

@@ -144,7 +144,8 @@ func (src *batchSource) discover() {
 	if err := src.look(describeJob(ctx, &src.s.opt.Options, src.op)); err != nil && ctx.Err() == nil {
 		f := *flow.FailureOf(err)
 		if _, given := errors.AsType[*flow.Failure](err); !given {
-			f.Domain, f.Cause = flow.DomainExternal, err
+			f.Domain = flow.DomainExternal
+			f.Cause = err
 		}
 		f.Operator, f.Name, f.Message = src.op.ID, src.op.Name, "discovering splits: "+f.Text()
 		s.post(func() { s.failJob(&f) })

@@ -102,7 +102,8 @@ func (s *Scheduler) holds(b flow.Barrier) bool {
 	hold := s.wishes.suspend > 0 && b.Epoch >= s.wishes.suspend
 	for _, w := range s.wishes.savepoints {
 		if b.Kind == flow.BarrierSavepoint && w.stop && w.from > 0 && w.from <= b.Epoch {
-			w.heldEpoch, hold = b.Epoch, true
+			w.heldEpoch = b.Epoch
+			hold = true
 		}
 	}
 	return hold
@@ -317,6 +318,7 @@ func (s *Scheduler) keep(b flow.Barrier, m *checkpoint.Manifest) {
 // go on with their totals, which are of the job that was.
 func published(m *checkpoint.Manifest) *checkpoint.Manifest {
 	p := *m
-	p.Committables, p.Sinks = nil, nil
+	p.Committables = nil
+	p.Sinks = nil
 	return &p
 }

@@ -44,7 +44,9 @@ func (s *Scheduler) injectWanted() {
 		m.Tasks = append(m.Tasks, apiTask(id))
 	}
 	if b, ok := a.epochs.Flush(); ok {
-		a.flushWanted, m.Epoch, m.Clock = false, uint64(b.Epoch), int64(b.Clock)
+		a.flushWanted = false
+		m.Epoch = uint64(b.Epoch)
+		m.Clock = int64(b.Clock)
 		s.worker.InjectBarrier(m)
 	}
 }

@@ -53,7 +53,10 @@ func (d *idleDetector) next(e pendingCommit, now flow.Time) storageStep {
 }
 
 // stored records a manifest that was written.
-func (d *idleDetector) stored(m *checkpoint.Manifest, now flow.Time) { d.last, d.checked = m, now }
+func (d *idleDetector) stored(m *checkpoint.Manifest, now flow.Time) {
+	d.last = m
+	d.checked = now
+}
 
 // repeats reports whether a checkpoint equals the last manifest. The sinks' totals change only in a commit, so they are
 // equal if neither has a committable.
@@ -69,7 +72,10 @@ func sameSnapshot(a, b checkpoint.TaskSnapshot) bool {
 	if !slices.Equal(a.Books, b.Books) {
 		return false
 	}
-	a.Books, a.Took, a.Pause, a.Bytes = nil, b.Took, b.Pause, b.Bytes
+	a.Books = nil
+	a.Took = b.Took
+	a.Pause = b.Pause
+	a.Bytes = b.Bytes
 	b.Books = nil
 	return reflect.DeepEqual(&a, &b)
 }

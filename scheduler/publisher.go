@@ -50,7 +50,8 @@ func newPublisher(opt *Options, number flow.Attempt) (*publisher, error) {
 			return nil, err
 		}
 		if impl.Sink != nil {
-			c.impl[o.ID], c.name[o.ID] = impl.Sink, o.Name
+			c.impl[o.ID] = impl.Sink
+			c.name[o.ID] = o.Name
 		}
 	}
 	return c, nil
@@ -136,7 +137,8 @@ func (c *publisher) members(group string) (ids []flow.OperatorID, members []comm
 			return nil, nil, c.failure(o.ID, err)
 		}
 		if member, ok := k.(commitgroup.Committer); ok && member.CommitGroup() == group {
-			ids, members = append(ids, o.ID), append(members, commitgroup.Member{Committer: member})
+			ids = append(ids, o.ID)
+			members = append(members, commitgroup.Member{Committer: member})
 		}
 	}
 	return ids, members, nil
@@ -201,7 +203,8 @@ func (c *publisher) failure(op flow.OperatorID, err error) error {
 			return err
 		}
 		g := *flow.FailureOf(err)
-		g.Operator, g.Name = op, c.name[op]
+		g.Operator = op
+		g.Name = c.name[op]
 		return &g
 	}
 	return &flow.Failure{Operator: op, Name: c.name[op], Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
@@ -228,7 +231,8 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.open[op], c.contexts[op] = k, ctx
+	c.open[op] = k
+	c.contexts[op] = ctx
 	return k, nil
 }
 
@@ -343,7 +347,8 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 		if !ok {
 			continue
 		}
-		ctx, ids := describeJob(c.ctx, c.opt, o), []flow.OperatorID{o.ID}
+		ctx := describeJob(c.ctx, c.opt, o)
+		ids := []flow.OperatorID{o.ID}
 		run := func() error { return rec.Recover(ctx, epoch) }
 		if first, ok := k.(commitgroup.Recoverer); ok {
 			var members []commitgroup.Member

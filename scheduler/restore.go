@@ -109,7 +109,8 @@ func (c *committers) restore() (*restored, error) {
 		if r.manifest, err = s.opt.From(ctx); err != nil {
 			return nil, storageFailure("reading the checkpoint to restore", err)
 		}
-		r.savepoint, r.first = true, max(r.first, flow.Epoch(r.manifest.Epoch)+1)
+		r.savepoint = true
+		r.first = max(r.first, flow.Epoch(r.manifest.Epoch)+1)
 		c.savepoint = &operator.Savepoint{Job: flow.JobID(r.manifest.Job), Epoch: flow.Epoch(r.manifest.Epoch),
 			Created: flow.Time(r.manifest.Created)}
 	}
@@ -120,7 +121,9 @@ func (c *committers) restore() (*restored, error) {
 			return nil, &flow.Failure{Domain: flow.DomainUser, Message: "restoring: " + err.Error(), Cause: err}
 		}
 		c.added = addedOperators(s.opt.Plan.Graph, last)
-		r.epoch, r.dropped, r.clock = res.Epoch, res.Dropped, flow.Time(r.manifest.Clock)
+		r.epoch = res.Epoch
+		r.dropped = res.Dropped
+		r.clock = flow.Time(r.manifest.Clock)
 		r.final = flow.BarrierKind(r.manifest.Kind) == flow.BarrierFinal && !r.savepoint
 	}
 	if s.opt.Storage != nil {
@@ -201,7 +204,8 @@ func (s *Scheduler) told(r *restored) {
 		}
 		t.Sources[op] = left
 	}
-	s.cur.read.Attempt, s.cur.read.Epoch = t.Attempt, t.Epoch
+	s.cur.read.Attempt = t.Attempt
+	s.cur.read.Epoch = t.Epoch
 	s.opt.Listener.Restored(t)
 }
 

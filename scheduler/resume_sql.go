@@ -46,7 +46,8 @@ func withCopiedSources(g *graph.Graph, m *checkpoint.Manifest) *checkpoint.Manif
 		return m
 	}
 	out, has := *m, m.Keeps()
-	out.Sources, out.Tasks = slices.Clone(m.Sources), slices.Clone(m.Tasks)
+	out.Sources = slices.Clone(m.Sources)
+	out.Tasks = slices.Clone(m.Tasks)
 	for _, to := range slices.Sorted(maps.Keys(g.SQL.Copied)) {
 		if has(to) { // The graph has written this checkpoint itself.
 			continue

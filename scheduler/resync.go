@@ -9,7 +9,8 @@ import (
 // readsSnapshots reports whether an operator has an unbounded source upstream, and every such source begins with a
 // snapshot of its table.
 func readsSnapshots(g *graph.Graph, op flow.OperatorID) bool {
-	found, seen := false, map[flow.OperatorID]bool{op: true}
+	found := false
+	seen := map[flow.OperatorID]bool{op: true}
 	for queue := []flow.OperatorID{op}; len(queue) > 0; queue = queue[1:] {
 		o := g.Operator(queue[0])
 		if o.Unbounded {
@@ -21,7 +22,8 @@ func readsSnapshots(g *graph.Graph, op flow.OperatorID) bool {
 		for _, in := range o.Inputs {
 			for _, e := range in.Edges {
 				if !seen[e.From] {
-					seen[e.From], queue = true, append(queue, e.From)
+					seen[e.From] = true
+					queue = append(queue, e.From)
 				}
 			}
 		}

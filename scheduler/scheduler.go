@@ -321,7 +321,8 @@ func (s *Scheduler) failJob(op *graph.Operator, what string, err error) {
 	}
 	var given *flow.Failure
 	if !errors.As(err, &given) {
-		f.Domain, f.Retryable = flow.DomainExternal, true
+		f.Domain = flow.DomainExternal
+		f.Retryable = true
 	}
 	f.Operator, f.Name, f.Message = op.ID, op.Name, what+": "+f.Text()
 	s.step(job.CommitFailed{Attempt: s.machine.Attempt(), Failure: &f})

@@ -28,7 +28,8 @@ func (s *Scheduler) Settle(m *api.Settle) {
 		}
 		w := &s.cur.settling
 		w.drivers[taskID(m.Task)] = true
-		w.wanted, w.clock = true, flow.Time(m.Clock)
+		w.wanted = true
+		w.clock = flow.Time(m.Clock)
 		s.settle()
 	})
 }

@@ -424,7 +424,10 @@ func (r *restoredSource) drop() {
 // restore takes in what an earlier attempt left. Nothing is assigned yet: no
 // subtask is there.
 func (src *source) restore(r *restoredSource) {
-	src.enumerator, src.done, src.en, src.reached = r.Enumerator, r.Done, r.en, r.Reached
+	src.enumerator = r.Enumerator
+	src.done = r.Done
+	src.en = r.en
+	src.reached = r.Reached
 	ids := make([]split.ID, 0, len(r.splits))
 	for i, sp := range r.splits {
 		src.found[split.ID(sp.ID)] = foundSplit{sp, r.Splits[i]}
@@ -474,6 +477,7 @@ func (src *source) restoreSource(r checkpoint.SourceRestore) (*restoredSource, e
 		src.closeEnumerator(en)
 		return nil, err
 	}
-	out.Enumerator, out.en = at, en
+	out.Enumerator = at
+	out.en = en
 	return out, nil
 }

@@ -54,7 +54,8 @@ func best[T any](all []T, n int, less func(a, b T) bool) []T {
 			all[i] = all[sorted]
 			continue
 		}
-		all[i], rest = last, rest[:len(rest)-1]
+		all[i] = last
+		rest = rest[:len(rest)-1]
 	}
 	clear(all[min(n, len(all)):])
 	return all[:min(n, len(all))]

@@ -109,7 +109,8 @@ func (w WatermarkStrategy[T]) LateBySplit() WatermarkStrategy[T] {
 func (w WatermarkStrategy[T]) WithAlignment(group string, drift time.Duration) WatermarkStrategy[T] {
 	w.refuse(group == "", "WithAlignment requires a group name")
 	w.refuse(drift < 0, "the maximum drift of alignment group %q is %v; it cannot be negative", group, drift)
-	w.s.AlignGroup, w.s.AlignDrift = group, drift
+	w.s.AlignGroup = group
+	w.s.AlignDrift = drift
 	return w
 }
 
@@ -133,7 +134,8 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 	sides := []graph.Output{sideOutput[BadRecord]("dead-letter")}
 	anyOrder := info.Assign == operator.AssignOnDemand && !w.inOrder
 	if w.s.Generator != nil && !info.Unbounded && anyOrder {
-		w.s.AtEnd, w.s.AlignGroup = true, ""
+		w.s.AtEnd = true
+		w.s.AlignGroup = ""
 		if !w.s.BySplit {
 			w.s.Generator = nil
 		}
@@ -149,7 +151,10 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 		attrs = append(slices.Clip(attrs), graph.Attr{Key: "late", Value: "by split"})
 	}
 	cfg := operator.SourceConfig[T]{Source: src, Watermark: w.s, Bad: so.bad}
-	name := commonOption(func(o *graph.Operator) { o.Name, o.Unbounded = info.Kind, info.Unbounded })
+	name := commonOption(func(o *graph.Operator) {
+		o.Name = info.Kind
+		o.Unbounded = info.Unbounded
+	})
 	return add[T](p, spec{
 		kind: graph.KindSource, attrs: attrs, changes: info.Changes, opts: append([]Option{name}, so.common...),
 		sides: sides, errs: []error{validate(src), w.err, so.bad.Validate()},

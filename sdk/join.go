@@ -78,7 +78,8 @@ func TableJoin[L any, K comparable, R, Out any](s *Stream[L], key func(L) K, tab
 	make, err := join.NewTable(join.Table[K, L, R]{Source: table, Key: key, RowKey: rowKey, Kind: kind}, f)
 	var attrs []graph.Attr
 	if err == nil {
-		attrs, err = tableAttrs(kind, table.Info()), validate(table)
+		attrs = tableAttrs(kind, table.Info())
+		err = validate(table)
 	}
 	return add[Out](s.p, spec{kind: "table-join", inputs: []graph.Input{input(s, "in")}, opts: opts, attrs: attrs, errs: []error{err}, impl: impl(make)})
 }

@@ -39,7 +39,10 @@ func Name(name string) CommonOption { return commonOption(func(o *graph.Operator
 // from an earlier checkpoint. By default, the id is derived from the operator's kind, name and upstream operators, and
 // changes when they do. Every stateful operator should have an explicit id; weir graph lists those that do not.
 func ID(id string) CommonOption {
-	return commonOption(func(o *graph.Operator) { o.ID, o.UserID = flow.OperatorID(id), true })
+	return commonOption(func(o *graph.Operator) {
+		o.ID = flow.OperatorID(id)
+		o.UserID = true
+	})
 }
 
 // Parallelism sets the number of subtasks of the operator. Default: the job's parallelism.

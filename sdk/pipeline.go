@@ -153,7 +153,8 @@ func add[Out any](p *Pipeline, s spec) *Stream[Out] {
 
 // addOne adds an operator with a main output, and returns the stream of that.
 func (p *Pipeline) addOne(s spec, out graph.Output) stream {
-	out.Changes, out.Passes = s.changes, s.passes
+	out.Changes = s.changes
+	out.Passes = s.passes
 	return stream{p: p, from: []outlet{{op: p.add(s, append([]graph.Output{out}, s.sides...))}}}
 }
 

@@ -21,7 +21,8 @@ func Splice[T any](p *Pipeline, name string, in []AnyStream, build func(g *graph
 func (p *Pipeline) splice(name string, in []AnyStream, out graph.Output, build func(*graph.Graph, [][]graph.Edge) (*graph.Operator, error)) stream {
 	var last *graph.Operator
 	var err error
-	edges, before := make([][]graph.Edge, len(in)), len(p.g.Operators)
+	edges := make([][]graph.Edge, len(in))
+	before := len(p.g.Operators)
 	for i := 0; i < len(in) && err == nil; i++ {
 		edges[i], err = inputOf(in[i].untyped(), "", "").Edges, samePipeline(p, in[i].untyped().p)
 	}

@@ -138,7 +138,8 @@ func ReduceWindow[K comparable, T any](w *Windowed[K, T], f func(acc, v T) T, op
 		if acc.Some {
 			v = f(acc.Value, v)
 		}
-		acc.Value, acc.Some = v, true
+		acc.Value = v
+		acc.Some = true
 	}
 	results, late = AggregateWindow(w, Aggregator[T, folded, T]{
 		Add: add,

@@ -77,7 +77,8 @@ func (r *Replay) frame() ([]byte, error) {
 	if len(r.data) < 8 {
 		return nil, r.corrupt("%d bytes are left and the end is missing", len(r.data))
 	}
-	n, sum := binary.LittleEndian.Uint32(r.data), binary.LittleEndian.Uint32(r.data[4:])
+	n := binary.LittleEndian.Uint32(r.data)
+	sum := binary.LittleEndian.Uint32(r.data[4:])
 	end := n == 0
 	if end {
 		n = 8
@@ -196,7 +197,8 @@ func (r *Replay) filter() error {
 	if n < b.Values.Len {
 		l.Clear(l.At(b.Values.Data, n), b.Values.Len-n)
 	}
-	b.Values.Len, b.Hashes = n, b.Hashes[:n]
+	b.Values.Len = n
+	b.Hashes = b.Hashes[:n]
 	if len(b.Times) > 0 {
 		b.Times = b.Times[:n]
 	}

@@ -32,7 +32,8 @@ func TypeOf[T any]() (*Type, error) {
 
 // pick is the one loop over single records in an exchange.
 func pick[T any](to, from *flow.Rows, places []int32) {
-	b, vals := flow.BatchOf[T](to), flow.BatchOf[T](from).Values
+	b := flow.BatchOf[T](to)
+	vals := flow.BatchOf[T](from).Values
 	n := len(b.Values)
 	b.Values = b.Values[:n+len(places)]
 	out := b.Values[n:][:len(places)]

@@ -24,14 +24,17 @@ func (c *cuts) freeze(put Put, join bool) {
 	if !join || c.flying == 0 {
 		c.takeOff()
 	}
-	c.old, c.from, c.put = c.cur, c.cur, put
+	c.old = c.cur
+	c.from = c.cur
+	c.put = put
 	c.cur ^= dirty
 }
 
 // flush begins a cut that freezes nothing.
 func (c *cuts) flush(put Put) {
 	c.takeOff()
-	c.from, c.put = c.cur, put
+	c.from = c.cur
+	c.put = put
 }
 
 // takeOff chooses the flight bit of a cut.
@@ -48,7 +51,11 @@ func (c *cuts) takeOff() {
 }
 
 // drained says that there is nothing more to give.
-func (c *cuts) drained() { c.old, c.from, c.put = 0, 0, nil }
+func (c *cuts) drained() {
+	c.old = 0
+	c.from = 0
+	c.put = nil
+}
 
 // settled says that what was put at the earliest cut that has not settled is on
 // disk.

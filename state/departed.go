@@ -41,7 +41,8 @@ func (d *departed) add(place uint64, most int64) {
 			*d = departed{blind: true}
 			return
 		}
-		d.layers, d.room = append(d.layers, make([]uint64, size)), size*wordEntries
+		d.layers = append(d.layers, make([]uint64, size))
+		d.room = size * wordEntries
 	}
 	last := d.layers[len(d.layers)-1]
 	at, mask := mixDeparted(place)

@@ -151,7 +151,8 @@ func newValues[K comparable, V any](s Store, d Descriptor, cur *Current[K], o *O
 	if err != nil {
 		return nil, err
 	}
-	d.Kind, d.Former = KindValue, o.Former
+	d.Kind = KindValue
+	d.Former = o.Former
 	return newHeld(s, d, &cur.Hash, unsafe.Pointer(&cur.Key), heldTypes[K, V](), &all)
 }
 
@@ -237,7 +238,8 @@ func NewList[K comparable, V any](s Store, d Descriptor, cur *Current[K], o Opti
 	if err != nil {
 		return nil, err
 	}
-	d.Kind, d.Former = KindList, o.Former
+	d.Kind = KindList
+	d.Former = o.Former
 	h, err := newHeld(s, d, &cur.Hash, unsafe.Pointer(&cur.Key), heldTypes[K, []V](), &all)
 	if err != nil {
 		return nil, err

@@ -115,7 +115,8 @@ func ref[K, N comparable, V any](t *table, h flow.Hash, k K, n N) (v *V, fresh b
 			}
 			s, j := t.insert(p, h)
 			e := slotAt[K, N, V](s, j)
-			e.k, e.n = k, n
+			e.k = k
+			e.n = n
 			ownStrings(unsafe.Pointer(e), t.strings)
 			return &e.v, true
 		}

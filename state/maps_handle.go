@@ -55,7 +55,8 @@ func (b *heldMap) declare(s Store, d Descriptor, t types, o *options) error {
 	}
 	e.scratch = e.pairs.value.Make(1)
 	e.swept = sweptMaps{m: &e.submaps, scratch: e.pairs.value.Make(1)}
-	b.m, b.e = &e.submaps, e
+	b.m = &e.submaps
+	b.e = e
 	return s.Register(e)
 }
 

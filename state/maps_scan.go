@@ -106,7 +106,8 @@ func (p *mapPages) each(h flow.Hash, k unsafe.Pointer, f func(u, v unsafe.Pointe
 				return
 			}
 		}
-		from, all = next, next == nil
+		from = next
+		all = next == nil
 	}
 }
 
@@ -122,7 +123,8 @@ func (p *mapPages) count(h flow.Hash, k unsafe.Pointer) (n int) {
 				n++
 			}
 		}
-		from, all = next, next == nil
+		from = next
+		all = next == nil
 	}
 	return n
 }
@@ -144,7 +146,8 @@ func (p *mapPages) clear(h flow.Hash, k unsafe.Pointer) {
 				p.strike(s, p.add(s, u, v, onDisk, true))
 			}
 		}
-		from, all = next, next == nil
+		from = next
+		all = next == nil
 	}
 	p.close(s)
 }

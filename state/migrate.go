@@ -39,7 +39,8 @@ func Migrate[Old, New any](f func(Old) New) Migration[New] {
 // program: state is rejected if its version is later than the program's, or earlier and without a migration.
 func MigrateVersion[Old, New any](from int, f func(Old) New) Migration[New] {
 	m := Migrate(f).steps()
-	m.versioned, m.from = true, from
+	m.versioned = true
+	m.from = from
 	return m
 }
 

@@ -33,8 +33,11 @@ func (s *preloadScan) next(m *Mount, n int, load func(g flow.KeyGroup, key, valu
 			s.done = true
 			break
 		}
-		g, from, left := m.KeyGroups.First+flow.KeyGroup(s.group), s.from, min(n, chunk)
-		s.from, n = nil, n-left
+		g := m.KeyGroups.First + flow.KeyGroup(s.group)
+		from := s.from
+		left := min(n, chunk)
+		s.from = nil
+		n -= left
 		m.Disk.Scan(g, nil, from, func(key, value []byte) bool {
 			left--
 			if left < 0 {

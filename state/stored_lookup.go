@@ -131,7 +131,9 @@ func (l *Lookup) RunIn(v View) error {
 // Entries that have expired at now are skipped. The slices belong to l.
 func (l *Lookup) Each(now flow.Time, f func(i int, part, value []byte, expires flow.Time)) error {
 	for _, s := range l.found {
-		part, value, at := l.out[s.start:s.value], l.out[s.value:s.end], flow.Time(0)
+		part := l.out[s.start:s.value]
+		value := l.out[s.value:s.end]
+		at := flow.Time(0)
 		if l.f.life.after > 0 {
 			var err error
 			if at, value, err = expiry(value); err != nil {

@@ -101,7 +101,8 @@ func (p *pairs) remove(s *submap, i int) {
 	if c := s.entries.Cap; c > indexed && last < c/4 {
 		data := p.Make(c / 2)
 		p.Copy(data, s.entries.Data, last)
-		s.entries.Data, s.entries.Cap = data, c/2
+		s.entries.Data = data
+		s.entries.Cap = c / 2
 	}
 }
 

@@ -77,7 +77,9 @@ const (
 // init makes an empty table. Where keys are so small that this is as fast, and hashes are
 // those of the keys, it hashes them when they move.
 func (t *table) init(s *shape, rehash bool) {
-	t.shape, t.unhashed, t.sight = s, rehash && s.small, &nothing
+	t.shape = s
+	t.unhashed = rehash && s.small
+	t.sight = &nothing
 	t.restart()
 }
 
@@ -85,7 +87,8 @@ func (t *table) init(s *shape, rehash bool) {
 func (t *table) restart() {
 	s := t.newSegment(minSlots, 0)
 	t.forget()
-	t.dir, t.shift = []*segment{s}, 63
+	t.dir = []*segment{s}
+	t.shift = 63
 	t.bytes = s.bytes()
 }
 
@@ -192,9 +195,12 @@ func (t *table) find(h flow.Hash, k, n unsafe.Pointer) (*segment, uint64) {
 // findFlat is find where the key is a word, and so is the namespace if there is one.
 func (t *table) findFlat(h flow.Hash, k uint64, n unsafe.Pointer) (*segment, uint64) {
 	// Without a namespace the key stands in for it.
-	p, name, nameAt := uint64(h), k, uintptr(0)
+	p := uint64(h)
+	name := k
+	nameAt := uintptr(0)
 	if t.names != always {
-		name, nameAt = *(*uint64)(n), t.nameAt
+		name = *(*uint64)(n)
+		nameAt = t.nameAt
 		p ^= mum(name^mix1, mix2)
 	}
 	s := t.dir[p>>1>>(t.shift&63)]

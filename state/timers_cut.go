@@ -73,7 +73,8 @@ func (t *timers) Drain(n int) (done bool) {
 	if p.next < len(p.leaving) || len(p.bury) > 0 {
 		return false
 	}
-	p.leaving, p.next = p.leaving[:0], 0
+	p.leaving = p.leaving[:0]
+	p.next = 0
 	p.drained()
 	return true
 }
@@ -202,7 +203,8 @@ func (t *timers) renumber() {
 		to[i] = none
 	}
 	timers := layout.Slice{Data: t.slot.Make(t.known.n), Cap: t.known.n}
-	marks, ats := make([]mark, 0, t.known.n), make([]flow.Time, 0, t.known.n)
+	marks := make([]mark, 0, t.known.n)
+	ats := make([]flow.Time, 0, t.known.n)
 	t.known.each(func(_ flow.Hash, e unsafe.Pointer) bool {
 		number := (*uint32)(t.known.valueOf(e))
 		i := *number
@@ -210,7 +212,8 @@ func (t *timers) renumber() {
 		to[i] = *number
 		t.slot.Set(t.slot.At(timers.Data, timers.Len), unsafe.Pointer(t.timer(i)))
 		timers.Len++
-		marks, ats = append(marks, p.marks[i]), append(ats, p.ats[i])
+		marks = append(marks, p.marks[i])
+		ats = append(ats, p.ats[i])
 		return true
 	})
 	at := func(i uint32) uint32 {
@@ -229,7 +232,9 @@ func (t *timers) renumber() {
 		l := &t.lists[d.list]
 		l.head, l.tail = at(l.head), at(l.tail)
 	}
-	t.freeTmr, p.marks, p.ats = none, marks, ats
+	t.freeTmr = none
+	p.marks = marks
+	p.ats = ats
 	known := func(list []uint32) []uint32 {
 		kept := make([]uint32, 0, len(list))
 		for _, i := range list {
@@ -262,5 +267,7 @@ func (t *timers) renumberLists() {
 			e.list = to[e.list]
 		}
 	}
-	t.lists, t.freeList, t.recent = lists, none, none
+	t.lists = lists
+	t.freeList = none
+	t.recent = none
 }

@@ -169,7 +169,8 @@ func (t *timers) readOn(i int) {
 		*ref = j
 		t.link(j, at)
 		p.stretch(t.timers.Len)
-		p.marks[j], p.ats[j] = p.marks[j]&listed|onDisk, at
+		p.marks[j] = p.marks[j]&listed | onDisk
+		p.ats[j] = at
 		p.here++
 		t.sample(j)
 		return true

@@ -139,7 +139,8 @@ func (s *sweptMaps) here(n int, now, most flow.Time) (done bool) {
 			m = (*submap)(t.valueOf(e))
 		} else {
 			paged := *(**pagedMap)(t.valueOf(e))
-			m, marks = &paged.submap, paged.marks
+			m = &paged.submap
+			marks = paged.marks
 		}
 		n -= m.entries.Len
 		for i := range m.entries.Len {

@@ -75,7 +75,10 @@ const (
 	throughDisk
 )
 
-func (s *sweeping) mount(m Mount) { s.disk, s.own = m.Disk, m.KeyGroups }
+func (s *sweeping) mount(m Mount) {
+	s.disk = m.Disk
+	s.own = m.KeyGroups
+}
 
 func (s *sweeping) sweep(l *life, n int, t swept) (more bool) {
 	now := l.now()
@@ -92,7 +95,8 @@ func (s *sweeping) sweep(l *life, n int, t swept) (more bool) {
 			break
 		}
 		s.stage = throughDisk
-		s.group, s.from = s.own.First, nil
+		s.group = s.own.First
+		s.from = nil
 		if s.disk == nil {
 			s.stage = resting
 		}
@@ -111,7 +115,8 @@ func (s *sweeping) sweep(l *life, n int, t swept) (more bool) {
 // was the last of them.
 func (s *sweeping) through(n int, now, most flow.Time, t swept) (done bool) {
 	done = true
-	s.keys, s.ends = s.keys[:0], s.ends[:0]
+	s.keys = s.keys[:0]
+	s.ends = s.ends[:0]
 	from := s.from
 	s.disk.Scan(s.group, nil, from, func(key, value []byte) bool {
 		n--
@@ -148,7 +153,8 @@ func (w *walk) some(t *table, n int, f func(h flow.Hash, e unsafe.Pointer)) (don
 	for n > 0 {
 		s := t.dir[w.at>>1>>(t.shift&63)]
 		if s != w.seg {
-			w.seg, w.slot = s, 0
+			w.seg = s
+			w.slot = 0
 		}
 		end := min(w.slot+n, s.len())
 		n -= end - w.slot

@@ -108,7 +108,8 @@ func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]
 	if err != nil {
 		return nil, err
 	}
-	offsets, now := map[int32]int64{}, l.appendTimeLocked()
+	offsets := map[int32]int64{}
+	now := l.appendTimeLocked()
 	for i, list := range batches {
 		_, p, err := l.mu.state.lookup(Partition{to.Name, i})
 		if err != nil {

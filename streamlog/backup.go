@@ -109,7 +109,8 @@ func readBackup(from io.Reader, store func(name string, copyTo func(io.Writer) e
 // it. The directory may be a mount point, so Restore writes in place. If it is interrupted, the log does not open.
 func Restore(o Options, from io.Reader) (streams []Stream, err error) {
 	o.EnsureDefaults()
-	o.Bucket, o.Store = nil, nil
+	o.Bucket = nil
+	o.Store = nil
 	l := newLog(o)
 	defer l.stop()
 	if l.lock, err = l.dir.Lock(); err != nil {

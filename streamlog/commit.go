@@ -161,7 +161,8 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 					f(s)
 				}
 			}
-			s.active.Size, l.mu.writing = l.extent.Size(), nil
+			s.active.Size = l.extent.Size()
+			l.mu.writing = nil
 			full = full || s.activeBatches >= maxExtentBatches
 			if written > 0 {
 				l.mu.free -= written

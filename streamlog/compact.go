@@ -89,10 +89,12 @@ type compactionPass struct {
 // compact runs passes over a partition until its dirty range has fitted into the index.
 func (c *compactor) compact(ctx context.Context, p *partition) error {
 	for l, keys := c.out.log, newKeyIndex(); ; keys.reset() {
-		pass, due := &compactionPass{compactor: c, keys: keys}, false
+		pass := &compactionPass{compactor: c, keys: keys}
+		due := false
 		l.inspect(func(*state) {
 			if pass.compactionPlan, due = l.planCompactionLocked(p); due {
-				pass.cursor, p.compactingUntil = c.reader.cursorLocked(p), max(p.compactingUntil, min(pass.horizon, p.AppendTime))
+				pass.cursor = c.reader.cursorLocked(p)
+				p.compactingUntil = max(p.compactingUntil, min(pass.horizon, p.AppendTime))
 			}
 		})
 		if !due {
@@ -133,7 +135,8 @@ func (p *compactionPass) index(ctx context.Context) (full bool, err error) {
 			return errStop
 		}
 		tombstones, err := p.keys.add(&p.rewriter.Decoder, b)
-		p.tombstones, latest = p.tombstones || tombstones, at.appendTime
+		p.tombstones = p.tombstones || tombstones
+		latest = at.appendTime
 		if err == nil && p.out.full() {
 			err = p.out.commit(ctx) // the output for other partitions, which blocks maintenance
 		}

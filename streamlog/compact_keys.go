@@ -40,7 +40,8 @@ func newKeyIndex() *keyIndex {
 // reset empties the index, and keeps its table.
 func (x *keyIndex) reset() {
 	clear(x.slots)
-	x.keys, x.latest = 0, nil
+	x.keys = 0
+	x.latest = nil
 }
 
 // stage hashes a key, and prefetches its slot, so that the cache misses of several keys overlap.

@@ -109,12 +109,14 @@ func (s *state) planCompaction(p *partition, now int64, purge bool) (plan compac
 		end := min(sealedEnd, aborted[len(aborted)-1].Last+1)
 		plan.sealFirst = end <= aborted[0].Last
 		if aborted[0].Last < p.stable() {
-			plan.start, plan.dirty = aborted[0].Stable, Range{end, end}
+			plan.start = aborted[0].Stable
+			plan.dirty = Range{end, end}
 			return plan, true
 		}
 	}
 	pinned := st.pinnedTime(now)
-	plan.byKey, plan.horizon = true, min(now-st.policy.minCompactionLag, pinned)
+	plan.byKey = true
+	plan.horizon = min(now-st.policy.minCompactionLag, pinned)
 	clean := max(p.compaction.Clean, p.Start)
 	plan.dirty = Range{clean, max(clean, sealedEnd)}
 	for _, m := range p.compaction.Tombstones {

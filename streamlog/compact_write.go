@@ -34,7 +34,8 @@ func (w *compactionWriter) begin(ctx context.Context) (err error) {
 		return nil
 	}
 	l.maintaining.Lock()
-	w.segments, w.work = &segmentWriter{log: l, listed: map[string][]spanInfo{}}, 0
+	w.segments = &segmentWriter{log: l, listed: map[string][]spanInfo{}}
+	w.work = 0
 	if need := 2 * l.o.ExtentSize; l.store.Free() < need+l.o.MinFree {
 		if err = l.reclaim(ctx); err == nil && l.store.Free() < need {
 			err = fmt.Errorf("%w: compaction needs %d free bytes; free disk space", ErrUnavailable, need)
@@ -47,7 +48,8 @@ func (w *compactionWriter) begin(ctx context.Context) (err error) {
 func (w *compactionWriter) full() bool { return w.segments != nil && w.work >= w.log.o.ExtentSize }
 
 func (w *compactionWriter) beginStep(id partitionID, start int64) {
-	w.partition, w.removed = id, location{offset: start}
+	w.partition = id
+	w.removed = location{offset: start}
 }
 
 // add writes the batch that replaces a location. It is nil if no record remains.
@@ -112,7 +114,8 @@ func (w *compactionWriter) commit(ctx context.Context) error {
 func (w *compactionWriter) release() {
 	if w.segments != nil {
 		w.segments.close()
-		w.segments, w.steps = nil, nil
+		w.segments = nil
+		w.steps = nil
 		w.log.maintaining.Unlock()
 	}
 }

@@ -109,13 +109,15 @@ func (c Config) ValidateFor(settings []Setting) error {
 }
 
 func (s Setting) validate(value string) error {
-	valid, want := slices.Contains(s.Values, strings.ReplaceAll(value, ", ", ",")), strings.Join(s.Values, " or ")
+	valid := slices.Contains(s.Values, strings.ReplaceAll(value, ", ", ","))
+	want := strings.Join(s.Values, " or ")
 	if s.Text {
 		valid, want = int64(len(value)) <= s.Max && utf8.ValidString(value) && !strings.ContainsFunc(value, unicode.IsControl),
 			fmt.Sprintf("one line of up to %d bytes", s.Max)
 	} else if s.Ratio {
 		x, err := strconv.ParseFloat(value, 64)
-		valid, want = err == nil && len(value) <= 30 && 0 <= x && x <= 1, "a number from 0 to 1"
+		valid = err == nil && len(value) <= 30 && 0 <= x && x <= 1
+		want = "a number from 0 to 1"
 	} else if len(s.Values) == 0 {
 		n, err := strconv.ParseInt(value, 10, 64)
 		valid, want = err == nil && len(value) <= 20 && s.Min <= n && n <= s.Max, fmt.Sprintf("an integer from %d to %d", s.Min, s.Max)

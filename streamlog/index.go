@@ -83,7 +83,9 @@ func addBatch(spans []span, id partitionID, f *file, l location) []span {
 		spans = append(spans, span{spanInfo: info, file: f})
 	}
 	s := &spans[len(spans)-1]
-	s.End, s.MaxTimestamp, s.LastAppend = l.end(), max(s.MaxTimestamp, l.maxTimestamp), l.appendTime
+	s.End = l.end()
+	s.MaxTimestamp = max(s.MaxTimestamp, l.maxTimestamp)
+	s.LastAppend = l.appendTime
 	s.Bytes += l.size
 	s.Batches++
 	s.index = s.index.add(l)

@@ -138,7 +138,9 @@ func newLog(o Options) *Log {
 	if l.store = o.Store; l.store == nil {
 		l.store = l.dir
 	}
-	l.mu.pending, l.mu.pins, l.mu.creating = newGroupCommit(journal.Entry{}), map[*file]int{}, map[string]bool{}
+	l.mu.pending = newGroupCommit(journal.Entry{})
+	l.mu.pins = map[*file]int{}
+	l.mu.creating = map[string]bool{}
 	return l
 }
 
@@ -244,7 +246,8 @@ func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, stats := l.mu.state, l.mu.stats
-	stats.DiskBytes, stats.OpenTxns = s.sealedBytes+s.active.Size, len(s.txns.ongoing)
+	stats.DiskBytes = s.sealedBytes + s.active.Size
+	stats.OpenTxns = len(s.txns.ongoing)
 	stats.Rejecting = errors.Join(l.mu.failure, l.checkSpaceLocked())
 	if s.active.corrupt {
 		stats.CorruptFiles++

@@ -38,7 +38,8 @@ func (l *Log) Maintain(ctx context.Context) error {
 
 // reclaim deletes and rewrites files until none is worth it, or until retention is due again.
 func (l *Log) reclaim(ctx context.Context) error {
-	deadline, sealed := time.Now().Add(l.o.MaintenanceInterval), false
+	deadline := time.Now().Add(l.o.MaintenanceInterval)
+	sealed := false
 	for {
 		if err := l.removeUnreferenced(ctx); err != nil {
 			return err
@@ -53,7 +54,8 @@ func (l *Log) reclaim(ctx context.Context) error {
 		case time.Now().After(deadline):
 			return nil
 		case plan.sealActive && !sealed:
-			sealed, err = true, l.sealActive(ctx)
+			sealed = true
+			err = l.sealActive(ctx)
 		case len(plan.inputs) > 0:
 			err = l.rewrite(ctx, plan)
 		default:

@@ -74,13 +74,15 @@ func (l *Log) AppendCopies(ctx context.Context, to Stream, copies map[int32]Copy
 func (l *Log) locateCopies(copies map[int32]Copy) (map[int32][]copiedBatch, error) {
 	decoder := <-l.decoders
 	defer func() { l.decoders <- decoder }()
-	located, skipped := map[int32][]copiedBatch{}, int64(0)
+	located := map[int32][]copiedBatch{}
+	skipped := int64(0)
 	for i, c := range copies {
 		next := max(c.After, 0)
 		add := func(b batch.Batch, maxTimestamp int64) {
 			b.Assign(b.Offset(), LeaderEpoch)
 			at := location{offset: next, count: int32(b.End() - next), size: uint32(len(b)), maxTimestamp: maxTimestamp, prefixChecksum: b.PrefixChecksum()}
-			located[i], next = append(located[i], copiedBatch{b, at}), b.End()
+			located[i] = append(located[i], copiedBatch{b, at})
+			next = b.End()
 		}
 		for data := c.Batches; len(data) > 0; {
 			b, rest, err := batch.Cut(data)

@@ -22,7 +22,8 @@ func (s *state) planOffload(keep, extentSize, room int64, crowded, short bool) o
 	excess := -keep
 	for _, f := range s.sealed {
 		if f.Object == "" && !f.corrupt && live[f].spans > 0 && (short || f.Size >= extentSize/mergeWidth) {
-			local, excess = append(local, f), excess+f.Size
+			local = append(local, f)
+			excess += f.Size
 		}
 	}
 	slices.SortFunc(local, func(a, b *file) int {
@@ -38,7 +39,8 @@ func (s *state) planOffload(keep, extentSize, room int64, crowded, short bool) o
 		if !strings.HasSuffix(f.Name, extentSuffix) || u.partitions == 1 && 2*u.bytes >= f.Size || u.bytes > room {
 			return offloadPlan{upload: f}
 		}
-		unsorted, room = append(unsorted, f.Name), room-u.bytes
+		unsorted = append(unsorted, f.Name)
+		room -= u.bytes
 		if short || !crowded || len(unsorted) == mergeWidth || room < 2*extentSize {
 			slices.Sort(unsorted)
 			return offloadPlan{rewritePlan: rewritePlan{inputs: unsorted, spans: s.spansIn(unsorted)}}

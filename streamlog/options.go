@@ -137,6 +137,7 @@ type clock struct {
 
 // read returns both readings in Unix milliseconds.
 func (c clock) read() (earlier, later int64) {
-	wall, monotonic := c.wall().UnixMilli(), c.startWall.Add(time.Since(c.started)).UnixMilli()
+	wall := c.wall().UnixMilli()
+	monotonic := c.startWall.Add(time.Since(c.started)).UnixMilli()
 	return min(wall, monotonic), max(wall, monotonic)
 }

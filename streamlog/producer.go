@@ -28,7 +28,8 @@ func (p producer) latest() sequenced { return p.Recent[len(p.Recent)-1] }
 // with returns the producer after one more batch. It reuses the memory of Recent.
 func (p producer) with(op appendOp) producer {
 	if op.producer.Epoch != p.Epoch {
-		p.Epoch, p.Recent = op.producer.Epoch, p.Recent[:0]
+		p.Epoch = op.producer.Epoch
+		p.Recent = p.Recent[:0]
 	}
 	if len(p.Recent) == producerWindow {
 		p.Recent = slices.Delete(p.Recent, 0, 1)

@@ -248,7 +248,8 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 		}
 		return err
 	})
-	e.Range, e.Stable = c.Range, c.stable
+	e.Range = c.Range
+	e.Stable = c.stable
 	if err != nil && e.Bytes == 0 {
 		return e, fmt.Errorf("%s: %w", from, err)
 	}

@@ -90,7 +90,8 @@ func (b *blocks) wait() {
 // keyAt returns the block that contains a position. A sparse read gets a small block unless the large one is cached:
 // with a large block for each of its partitions, a consumer would evict them before it has read them.
 func (b *blocks) keyAt(f *file, position int64, sparse bool) cacheKey {
-	large, small := cacheKey{f, position - position%b.size, b.size}, b.size/smallBlocks
+	large := cacheKey{f, position - position%b.size, b.size}
+	small := b.size / smallBlocks
 	if sparse && !b.cache.has(large) {
 		return cacheKey{f, position - position%small, small}
 	}
@@ -197,7 +198,8 @@ func (o *offloadedFile) ReadAt(p []byte, position int64) (n int, err error) {
 			if err != nil {
 				return n, err
 			}
-			o.block, o.start = block, key.position
+			o.block = block
+			o.start = key.position
 		}
 		n += copy(p[n:], o.block[at-o.start:])
 	}

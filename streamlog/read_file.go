@@ -43,7 +43,8 @@ func (l *Log) newBackgroundReader() *Reader { return &Reader{log: l, background:
 func (r *Reader) Close() {
 	if r.file != nil {
 		_ = r.handle.Close() // it was only read
-		r.file, r.handle = nil, nil
+		r.file = nil
+		r.handle = nil
 	}
 }
 
@@ -63,7 +64,8 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	if r.log.ctx.Err() != nil {
 		return ErrClosed
 	}
-	name, missing := r.log.path(f.Name), errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoObject)
+	name := r.log.path(f.Name)
+	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoObject)
 	var known bool
 	r.log.inspect(func(s *state) {
 		if f.Object != "" {
@@ -107,7 +109,8 @@ func (r *Reader) open(f *file) error {
 	r.Close()
 	handle, err := r.log.store.Open(f.Name)
 	if err == nil {
-		r.file, r.handle = f, handle
+		r.file = f
+		r.handle = handle
 		return nil
 	}
 	o := &offloadedFile{reader: r, file: f}
@@ -118,7 +121,8 @@ func (r *Reader) open(f *file) error {
 	if index, err := r.log.store.Open(f.indexName()); err == nil {
 		o.index = index
 	}
-	r.file, r.handle = f, o
+	r.file = f
+	r.handle = o
 	return nil
 }
 

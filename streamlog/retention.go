@@ -68,7 +68,8 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		for p := range s.allPartitions() {
 			policy := s.streams[p.id.Stream].policy
 			if e := p.expiry(policy, now); e.start > p.Start || e.within.file != nil {
-				candidates, policies[p.id.Stream] = append(candidates, candidate{trim{p.id, p.Start, now}, e}), policy
+				candidates = append(candidates, candidate{trim{p.id, p.Start, now}, e})
+				policies[p.id.Stream] = policy
 			}
 		}
 	})

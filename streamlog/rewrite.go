@@ -108,7 +108,8 @@ func (w *segmentWriter) seal() error {
 	info := fileInfo{Name: w.name, Seal: w.writer.Size()}
 	entry, spans := sealEntry(info.Seal, w.spans)
 	err := errors.Join(w.writer.Append(entry), w.writer.Close())
-	info.Size, w.writer = w.writer.Size(), nil
+	info.Size = w.writer.Size()
+	w.writer = nil
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,8 @@ func (w *segmentWriter) seal() error {
 	if err != nil {
 		return fmt.Errorf("verifying the new segment %s: %w", w.log.path(w.name), err)
 	}
-	w.sealed, w.listed[w.name] = append(w.sealed, info), spans
+	w.sealed = append(w.sealed, info)
+	w.listed[w.name] = spans
 	return nil
 }
 

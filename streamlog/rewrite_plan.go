@@ -40,7 +40,8 @@ func (s *state) usage() (live map[*file]usage, gaps bool) {
 				u.partitions++
 			}
 			live[sp.file] = usage{u.bytes + sp.bytesFrom(p.Start), max(u.lastAppend, sp.LastAppend), u.spans + 1, u.partitions, p}
-			gaps, next = gaps || sp.Start > next, sp.End
+			gaps = gaps || sp.Start > next
+			next = sp.End
 		}
 		gaps = gaps || next < p.End
 	}
@@ -70,7 +71,8 @@ func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewrite
 	var sparse, small, fragmented, offloaded []*file
 	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 		f := s.sealed[name]
-		u, extent := live[f], strings.HasSuffix(name, extentSuffix)
+		u := live[f]
+		extent := strings.HasSuffix(name, extentSuffix)
 		switch {
 		case u.spans == 0 && !(f.unlisted && gaps):
 			empty = append(empty, name)

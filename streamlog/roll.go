@@ -22,7 +22,8 @@ func (l *Log) roll(ctx context.Context) error {
 				}
 			}
 		}
-		stored, info.Name = s.snapshot(), s.active.Name
+		stored = s.snapshot()
+		info.Name = s.active.Name
 	})
 	old := l.extent
 	info.Seal = old.Size()
@@ -49,7 +50,8 @@ func (l *Log) roll(ctx context.Context) error {
 
 // sealEntry returns the entry that seals a file at a position, and the spans as it lists them.
 func sealEntry(position int64, spans []span) (*journal.Entry, []spanInfo) {
-	entry, infos := new(journal.Entry), make([]spanInfo, len(spans))
+	entry := new(journal.Entry)
+	infos := make([]spanInfo, len(spans))
 	for i, s := range spans {
 		at, _ := entry.Add(s.index)
 		s.IndexPosition, s.IndexChecksum = uint32(position+journal.HeaderSize+int64(at)), journal.Checksum(s.index)
@@ -61,7 +63,8 @@ func sealEntry(position int64, spans []span) (*journal.Entry, []spanInfo) {
 
 // newExtent returns a function that creates an extent and makes it the active one. The function may be retried.
 func (l *Log) newExtent(number uint64, from *snapshot) func() error {
-	w, first := l.store.Create(fileName(number, extentSuffix), journal.OnAppend), journal.Entry{Metadata: (&command{Snapshot: from}).encode()}
+	w := l.store.Create(fileName(number, extentSuffix), journal.OnAppend)
+	first := journal.Entry{Metadata: (&command{Snapshot: from}).encode()}
 	return func() error {
 		err := w.Append(&first)
 		if err == nil {

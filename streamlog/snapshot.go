@@ -59,7 +59,8 @@ func (s *state) snapshot() *snapshot {
 
 // restore fills an empty state.
 func (s *state) restore(from *snapshot) {
-	s.id, s.lastStream = from.ID, from.LastStream
+	s.id = from.ID
+	s.lastStream = from.LastStream
 	for _, stored := range from.Streams {
 		stored.Definition.Partitions = int32(len(stored.Partitions))
 		st := s.define(stored.Definition)
@@ -67,7 +68,9 @@ func (s *state) restore(from *snapshot) {
 		maps.Copy(st.pins, stored.Pins)
 		s.markers += len(st.markers)
 		for i, p := range st.partitions {
-			p.partitionState, p.txns, p.compaction = stored.Partitions[i], stored.Txns[i], stored.Compaction[i]
+			p.partitionState = stored.Partitions[i]
+			p.txns = stored.Txns[i]
+			p.compaction = stored.Compaction[i]
 			s.aborted += len(p.txns.Aborted)
 			s.producers += len(p.Producers)
 		}

@@ -238,7 +238,9 @@ func (s *state) define(d definition) *stream {
 	}
 	s.countDefinition()
 	st.definition, st.policy = d, d.Config.policy()
-	s.streams[d.Number], s.byName[d.Name], s.lastStream = st, st, max(s.lastStream, d.Number)
+	s.streams[d.Number] = st
+	s.byName[d.Name] = st
+	s.lastStream = max(s.lastStream, d.Number)
 	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
 		st.partitions = append(st.partitions, &partition{id: partitionID{d.Number, i}})
 		s.partitions++
@@ -317,5 +319,6 @@ func (s *state) rolled(info fileInfo, spans []spanInfo, next string) {
 	s.sealed[old.Name] = old
 	s.sealedBytes += old.Size
 	s.attach(old, spans)
-	s.active, s.activeBatches = &file{fileInfo: fileInfo{Name: next}}, 0
+	s.active = &file{fileInfo: fileInfo{Name: next}}
+	s.activeBatches = 0
 }

@@ -137,7 +137,8 @@ func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*comma
 	if err := cmp.Or(next.Config.Validate(), l.checkExport(s, d, next.Config)); err != nil || dryRun {
 		return nil, err
 	}
-	d.Partitions, d.Config = next.Partitions, next.Config
+	d.Partitions = next.Partitions
+	d.Config = next.Config
 	return &command{Define: &d}, nil
 }
 

@@ -122,17 +122,21 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	}
 	done := &Commit{done: make(chan struct{})}
 	for _, st := range targets {
-		st.transaction, st.transactionTime, st.blocked = done, c.Time, t.spool != nil
+		st.transaction = done
+		st.transactionTime = c.Time
+		st.blocked = t.spool != nil
 	}
 	defer func() {
 		for _, st := range targets {
-			st.transaction, st.blocked = nil, false
+			st.transaction = nil
+			st.blocked = false
 		}
 		done.finish(nil)
 	}()
 	if t.spool == nil {
 		for _, staged := range t.batches {
-			st, b := targets[staged.write], batch.Batch(t.buffer[staged.position:][:staged.size])
+			st := targets[staged.write]
+			b := batch.Batch(t.buffer[staged.position:][:staged.size])
 			p := st.partitions[staged.partition]
 			l.enqueueLocked(st.policy, p, p.nextAppend(b, staged.maxTimestamp, c.Time), b)
 		}
@@ -173,7 +177,8 @@ func (t *Transaction) streamsLocked(ctx context.Context) (targets []*stream, err
 // planLocked checks the markers and the limits, and chooses the append time of all batches.
 func (t *Transaction) planLocked(targets []*stream) (*publication, error) {
 	l := t.log
-	c, added := &publication{Time: l.appendTimeLocked()}, 0
+	c := &publication{Time: l.appendTimeLocked()}
+	added := 0
 	for i, w := range t.writes {
 		stored, exists := targets[i].markers[w.Sink]
 		if stored.Marker != w.Expected {
@@ -209,7 +214,8 @@ type spooledPartition struct {
 
 // writeSegmentsLocked adds the spooled batches to a publication. It releases the lock while it writes.
 func (t *Transaction) writeSegmentsLocked(ctx context.Context, targets []*stream, c *publication, w *segmentWriter) error {
-	l, spooled := t.log, map[*partition]*spooledPartition{}
+	l := t.log
+	spooled := map[*partition]*spooledPartition{}
 	for _, b := range t.batches {
 		st := targets[b.write]
 		p := st.partitions[b.partition]

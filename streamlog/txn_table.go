@@ -115,7 +115,8 @@ func (s *txnTable) apply(c *txn) (committed []offsetsChange) {
 		}
 	}
 	t.Status, t.Offsets, t.bytes = c.Status, append(t.Offsets, c.Offsets...), t.bytes+c.contentBytes()
-	s.all[c.Name], s.bytes = t, s.bytes+t.bytes
+	s.all[c.Name] = t
+	s.bytes += t.bytes
 	if t.Status.State == TxnOngoing {
 		s.ongoing[c.Name] = t
 	}
@@ -165,7 +166,8 @@ func (s *txnTable) extend(by TxnProducer, mayBegin bool, partitions []partitionI
 			added = append(added, id)
 		}
 	}
-	status, open := t.Status, t.Status.State == TxnOngoing
+	status := t.Status
+	open := t.Status.State == TxnOngoing
 	switch {
 	case !mayBegin && (!open || added != nil):
 		return nil, fmt.Errorf("%w: %.100q has no open transaction that includes this partition or group", ErrTxnState, by.Name)
@@ -174,7 +176,9 @@ func (s *txnTable) extend(by TxnProducer, mayBegin bool, partitions []partitionI
 	case s.bytes > maxTxnBytes:
 		return nil, fmt.Errorf("%w: the open transactions have too many partitions and offsets", ErrUnavailable)
 	case !open:
-		status.State, status.Since, status.Previous = TxnOngoing, now, NoEpoch
+		status.State = TxnOngoing
+		status.Since = now
+		status.Previous = NoEpoch
 	}
 	return &txn{Name: by.Name, Status: status, Partitions: added, Offsets: offsets}, nil
 }
@@ -195,7 +199,8 @@ func (s *txnTable) end(by TxnProducer, outcome TxnState, now, unused int64) (c *
 		return nil, fmt.Errorf("%w: %.100q has no open transaction, but the state %s", ErrTxnState, by.Name, t.Status.State)
 	}
 	c = &txn{Name: by.Name, Status: t.Status}
-	c.Status.State, c.Status.Since = outcome, now
+	c.Status.State = outcome
+	c.Status.Since = now
 	if by.Version2 {
 		c.Status.Producer, c.Status.Previous = by.next(unused), by.ProducerEpoch
 	}

@@ -148,7 +148,8 @@ func (l *Log) pinStarts(ctx context.Context, of Stream, limit int64) (pin versio
 			pin.Time = st.timeToPin(min(limit, l.appendTimeLocked()-1))
 			hash.Write(le.AppendUint64(nil, uint64(pin.Time)))
 		}
-		pin.Stream, pin.Name = st.Number, strconv.FormatUint(hash.Sum64(), 36)
+		pin.Stream = st.Number
+		pin.Name = strconv.FormatUint(hash.Sum64(), 36)
 		pin.Until = st.pins[pin.Name].Until
 		return l.extend(pin), nil
 	})
@@ -257,7 +258,9 @@ func (p *partition) split(whole Range, size int64) (parts []Range) {
 		for n := max(s.bytesFrom(whole.Start)/size, 1); whole.Start < s.End; n-- {
 			from := max(whole.Start, s.Start)
 			end := from + max((s.End-from)/n, 1)
-			parts, whole.Start, pending = append(parts, Range{whole.Start, end}), end, 0
+			parts = append(parts, Range{whole.Start, end})
+			whole.Start = end
+			pending = 0
 		}
 	}
 	if whole.Start < whole.End {

@@ -30,7 +30,8 @@ func Bind(t reflect.Type) (Schema, []Binding, error) {
 		if !ok {
 			return s, nil, fmt.Errorf("table: the column %q of %s is an array of arrays, which is not supported", f.Name, t)
 		}
-		b.Name, b.index = f.Name, f.Index
+		b.Name = f.Name
+		b.index = f.Index
 		all[i] = b
 	}
 	return s, all, err
@@ -98,7 +99,8 @@ func (b *Binding) in(record reflect.Value) reflect.Value {
 
 func bindingOf(t reflect.Type) (b Binding, ok bool) {
 	if t.Kind() == reflect.Pointer {
-		b.Optional, t = true, t.Elem()
+		b.Optional = true
+		t = t.Elem()
 	}
 	if b.Type, ok = typeOf(t); !ok {
 		return b, false

@@ -93,7 +93,8 @@ type ColumnStatistics struct {
 func (s ColumnStatistics) Merge(other ColumnStatistics) ColumnStatistics {
 	var all ColumnStatistics
 	if s.NullsKnown && other.NullsKnown {
-		all.Nulls, all.NullsKnown = s.Nulls+other.Nulls, true
+		all.Nulls = s.Nulls + other.Nulls
+		all.NullsKnown = true
 	}
 	if s.Distinct > 0 && other.Distinct > 0 {
 		all.Distinct = max(s.Distinct, other.Distinct)

@@ -75,7 +75,8 @@ func (b *fields) add(t reflect.Type, at []int) error {
 		c := Column{Name: name}
 		of := f.Type
 		if of.Kind() == reflect.Pointer {
-			c.Optional, of = true, of.Elem()
+			c.Optional = true
+			of = of.Elem()
 		}
 		var ok bool
 		if c.Type, ok = typeOf(of); !ok {

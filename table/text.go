@@ -107,7 +107,8 @@ func (s Span) String() string {
 	if s.Micros != 0 || parts == nil {
 		sign, size := "", s.Micros
 		if size < 0 {
-			sign, size = "-", -size
+			sign = "-"
+			size = -size
 		} else if negative {
 			sign = "+"
 		}
@@ -252,7 +253,8 @@ func timeIn(s string, zoned bool) (time.Time, bool) {
 	offset, ok := clockIn(zone[1:])
 	if len(zone) == 3 {
 		hours, err := strconv.Atoi(zone[1:])
-		offset, ok = int64(hours)*3_600_000_000, err == nil
+		offset = int64(hours) * 3_600_000_000
+		ok = err == nil
 	}
 	if !ok || offset > 16*3_600_000_000 {
 		return t, false
@@ -311,14 +313,16 @@ func bytesIn(s string) (string, bool) {
 			return string(all), true
 		}
 		if strings.HasPrefix(rest, `\`) {
-			all, s = append(all, '\\'), rest[1:]
+			all = append(all, '\\')
+			s = rest[1:]
 			continue
 		}
 		n, err := strconv.ParseUint(rest[:min(len(rest), 3)], 8, 8)
 		if err != nil || len(rest) < 3 {
 			return "", false
 		}
-		all, s = append(all, byte(n)), rest[3:]
+		all = append(all, byte(n))
+		s = rest[3:]
 	}
 }
 

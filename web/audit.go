@@ -148,7 +148,8 @@ func (l *lookupCounts) repeats(s *Server, key lookupKey, attrs []slog.Attr) bool
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := l.counts[key]; n != nil {
-		n.repeats, n.last = n.repeats+1, attrs
+		n.repeats++
+		n.last = attrs
 		return true
 	}
 	if l.timer == nil {
@@ -167,7 +168,8 @@ func (l *lookupCounts) flush(s *Server) {
 	if l.timer != nil {
 		l.timer.Stop()
 	}
-	l.counts, l.timer = nil, nil
+	l.counts = nil
+	l.timer = nil
 	l.mu.Unlock()
 	for key, n := range counts {
 		if n.repeats > 0 {

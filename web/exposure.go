@@ -29,10 +29,12 @@ func Exposure(l Listen) error {
 	}
 	var missing, todo []string
 	if !l.TLS {
-		missing, todo = append(missing, "TLS"), append(todo, "create certificates with weir tls ca and weir tls cert and configure them under tls")
+		missing = append(missing, "TLS")
+		todo = append(todo, "create certificates with weir tls ca and weir tls cert and configure them under tls")
 	}
 	if !l.Tokens && !l.NoTokens {
-		missing, todo = append(missing, "tokens"), append(todo, "create a token with weir token create and set token_file to the token file")
+		missing = append(missing, "tokens")
+		todo = append(todo, "create a token with weir token create and set token_file to the token file")
 	}
 	return fmt.Errorf("listening on %s without %s would let anyone run code on this host: listen on 127.0.0.1, or %s",
 		l.Address, strings.Join(missing, " and "), strings.Join(todo, ", and "))

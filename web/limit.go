@@ -159,7 +159,8 @@ func (l *boundedListener) leaveLocked(c *boundedConn) {
 	if c.silent != nil {
 		l.mu.silent.Remove(c.silent)
 	}
-	c.placed, c.silent = false, nil
+	c.placed = false
+	c.silent = nil
 }
 
 // heard is told by the server what becomes of a connection. With TLS it is active when both sides have shown their certificates.

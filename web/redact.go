@@ -98,7 +98,8 @@ func publicJob(j api.JobInfo) api.JobInfo {
 		if a.Status.State != api.AllocLost { // only the cluster says why an executor is lost
 			a.Status.Exit = keep(exitPrefix(), a.Status.Exit)
 		}
-		a.Status.Lines, a.Status.Job = nil, nil
+		a.Status.Lines = nil
+		a.Status.Job = nil
 		return a
 	})
 	return j

@@ -44,10 +44,12 @@ func readBatches(s Streams, c *call) (_ any, err error) {
 	if err := c.decode(http.MaxBytesReader(c.w, c.r.Body, maxRead), &request); err != nil {
 		return nil, err
 	}
-	fetch, named := streams.Fetch{ID: request.ID, WaitMillis: request.WaitMillis}, map[int32]bool{}
+	fetch := streams.Fetch{ID: request.ID, WaitMillis: request.WaitMillis}
+	named := map[int32]bool{}
 	for _, split := range request.Splits {
 		if !named[split.Partition] {
-			fetch.From, named[split.Partition] = append(fetch.From, streams.Position{Partition: split.Partition, Offset: split.Start}), true
+			fetch.From = append(fetch.From, streams.Position{Partition: split.Partition, Offset: split.Start})
+			named[split.Partition] = true
 		}
 	}
 	if err := c.awaitRecords(s, fetch, c.server.reads); err != nil {
@@ -65,7 +67,9 @@ func readBatches(s Streams, c *call) (_ any, err error) {
 }
 
 func commitBatches(s Streams, c *call) (any, error) {
-	size, slots := uint64(c.r.ContentLength), c.server.commits // an unknown length is -1
+	// an unknown length is -1
+	size := uint64(c.r.ContentLength)
+	slots := c.server.commits
 	if size > largeCommit {
 		slots = c.server.largeCommits
 	}
@@ -88,7 +92,8 @@ func commitBatches(s Streams, c *call) (any, error) {
 		if uint64(w.Bytes) > size {
 			return nil, invalid("the writes have more bytes than the request")
 		}
-		names, size = append(names, w.Stream), size-uint64(w.Bytes)
+		names = append(names, w.Stream)
+		size -= uint64(w.Bytes)
 	}
 	c.detail = "streams " + strings.Join(names, ", ")
 	return api.Done{Message: "committed"}, s.Commit(c.ctx, writes, body)

@@ -145,7 +145,8 @@ func meant(word string, all []string) string {
 			d = min(d, 1) // "certificate" for "cert"
 		}
 		if d < least {
-			best, least = a, d
+			best = a
+			least = d
 		}
 	}
 	if best == "" {

@@ -127,7 +127,8 @@ var keys = keysOf(reflect.TypeFor[Config](), "", nil)
 func keysOf(t reflect.Type, prefix string, index []int) (all []key) {
 	for i := range t.NumField() {
 		f := t.Field(i)
-		name, at := prefix+f.Tag.Get("yaml"), append(slices.Clone(index), i)
+		name := prefix + f.Tag.Get("yaml")
+		at := append(slices.Clone(index), i)
 		if f.Type.Kind() == reflect.Struct {
 			all = append(all, keysOf(f.Type, name+".", at)...)
 		} else {

@@ -28,7 +28,8 @@ func (s Size) String() string {
 	}
 	n, unit := int64(s), 0
 	for unit < 4 && n%size.Binary == 0 {
-		n, unit = n/size.Binary, unit+1
+		n = n / size.Binary
+		unit++
 	}
 	return strconv.FormatInt(n, 10) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[unit]
 }

@@ -311,7 +311,8 @@ func (r *request) setJSON(body any) error {
 		return fmt.Errorf("client: %w", err)
 	}
 	data := bytes.TrimSpace(text.Bytes())
-	r.kind, r.size = "application/json", int64(len(data))
+	r.kind = "application/json"
+	r.size = int64(len(data))
 	r.body = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 	return nil
 }

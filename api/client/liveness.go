@@ -26,7 +26,8 @@ type liveness struct {
 // RoundTrip probes the server until the body of the response is closed.
 func (l *liveness) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	interval, done := min(l.timeout/2, maxProbeInterval), make(chan struct{})
+	interval := min(l.timeout/2, maxProbeInterval)
+	done := make(chan struct{})
 	probing := time.AfterFunc(interval, func() {
 		defer close(done)
 		for !l.silent(ctx, r.URL) {

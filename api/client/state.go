@@ -102,7 +102,8 @@ func (s *State[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error) 
 // GetAll looks up keys at api.AtNow or api.AtEpoch, and calls found with the index and value of each key that has a
 // value.
 func (s *State[K, V]) GetAll(ctx context.Context, at string, keys []K, found func(i int, v V)) (Moment, error) {
-	values, there := make([]V, len(keys)), make([]bool, len(keys))
+	values := make([]V, len(keys))
+	there := make([]bool, len(keys))
 	m, err := s.s.get(ctx, at, unsafe.Pointer(unsafe.SliceData(keys)), len(keys), func(i int) unsafe.Pointer {
 		there[i] = true
 		return unsafe.Pointer(&values[i])
@@ -133,7 +134,9 @@ type knownTypes struct {
 }
 
 func (s *untypedState) init(c *Client, job, state string, key, value reflect.Type) (err error) {
-	s.c, s.job, s.state = c, job, state
+	s.c = c
+	s.job = job
+	s.state = state
 	if s.key, err = codec.Of(key); err == nil {
 		s.value, err = codec.Of(value)
 	}

@@ -128,7 +128,8 @@ func (r *logsRead) repeated(line api.LogLine) bool {
 	l.repeated = -1
 	r.oldest = min(r.oldest, line.Time)
 	if line.Time != l.time {
-		l.time, l.lines = line.Time, 0
+		l.time = line.Time
+		l.lines = 0
 	}
 	l.lines++
 	return false
@@ -151,7 +152,8 @@ func (c *Client) follow(ctx context.Context, read func(patient bool, heard func(
 
 // stream reads a line of JSON for each value.
 func stream[T any](ctx context.Context, c *Client, r request, emit func(T) error) error {
-	r.method, r.repeatable = http.MethodGet, true
+	r.method = http.MethodGet
+	r.repeatable = true
 	response, err := c.do(ctx, r)
 	if err != nil {
 		return err

@@ -125,7 +125,10 @@ func (s *NodeServer) report(_ any, ctx context.Context, decode func(any) error, 
 		return nil, status.Error(codes.InvalidArgument, "a report: "+cut(err.Error()))
 	}
 	if c, ok := ctx.Value(connection{}).(*agentConn); ok {
-		c.update(func() { c.agent, c.reports = r.Node.ID, c.reports+1 })
+		c.update(func() {
+			c.agent = r.Node.ID
+			c.reports++
+		})
 		defer c.update(func() { c.reports-- })
 	}
 	o, err := s.node.Report(ctx, r)

@@ -146,7 +146,8 @@ func (s *Service) Begin(deps Dependencies) (token string, err error) {
 	}
 	ss := &session{token: token, deps: own, turn: make(chan struct{}, 1)}
 	if len(own) == 0 {
-		ss.staged, ss.files = Dependencies{}, map[Hash]bool{}
+		ss.staged = Dependencies{}
+		ss.files = map[Hash]bool{}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -32,7 +32,9 @@ func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error
 		err = context.Cause(ctx)
 	}
 	if err == nil {
-		ss.staged, ss.files, ss.failure = staged, files, nil
+		ss.staged = staged
+		ss.files = files
+		ss.failure = nil
 	} else {
 		ss.failure = err
 	}
@@ -50,7 +52,9 @@ func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error
 
 // take gets all dependencies of a session.
 func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Dependencies, map[Hash]bool, error) {
-	staged, files, n := Dependencies{}, map[Hash]bool{}, 0
+	staged := Dependencies{}
+	files := map[Hash]bool{}
+	n := 0
 	for _, id := range slices.Sorted(maps.Keys(ss.deps)) {
 		list, err := c.resolve(ctx, ss.deps[id])
 		if err != nil {

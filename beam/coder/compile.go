@@ -142,17 +142,21 @@ func (c *Coder) form(payload []byte) error {
 	case Bool:
 		c.op = opBool
 	case Double:
-		c.op, c.size = opFixed, 8
+		c.op = opFixed
+		c.size = 8
 	case GlobalWindow:
 		c.op = opFixed
 	case KV:
 		c.op = opSequence
 	case ShardedKey:
-		c.op, c.parts = opSequence, []*Coder{length, c.parts[0]}
+		c.op = opSequence
+		c.parts = []*Coder{length, c.parts[0]}
 	case IntervalWindow:
-		c.op, c.parts = opSequence, []*Coder{eight, number}
+		c.op = opSequence
+		c.parts = []*Coder{eight, number}
 	case CustomWindow:
-		c.op, c.parts = opSequence, []*Coder{eight, c.parts[0]}
+		c.op = opSequence
+		c.parts = []*Coder{eight, c.parts[0]}
 	case Iterable:
 		c.op = opIterable
 	case StateBackedIterable:

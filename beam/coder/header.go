@@ -43,7 +43,8 @@ func (c *Coder) header(b []byte, h *Header) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	h.Windows, h.Count = windows, many
+	h.Windows = windows
+	h.Count = many
 	n += l
 	if l, err = ReadPane(b[n:], &h.Pane); err != nil {
 		return 0, err

@@ -54,7 +54,8 @@ func (b *Bundle) drop() {
 	}
 	if b.early != nil {
 		// The worker has not heard of it.
-		b.closed, b.early = true, nil
+		b.closed = true
+		b.early = nil
 		b.w.mu.Lock()
 		delete(b.w.mu.answers, b.id)
 		b.w.mu.Unlock()

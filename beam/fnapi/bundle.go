@@ -143,7 +143,9 @@ func (b *Bundle) wrap(cause error, lost bool) *Error {
 		cause = known.Cause
 	}
 	e := b.w.wrap(cause)
-	e.Instruction, e.Stage, e.Lost = b.id, b.d.Name, lost
+	e.Instruction = b.id
+	e.Stage = b.d.Name
+	e.Lost = lost
 	return e
 }
 
@@ -170,7 +172,9 @@ func (b *Bundle) leave() {
 func (b *Bundle) end(r *Result, err error) {
 	b.mu.Lock()
 	if !b.mu.over {
-		b.mu.over, b.mu.result, b.mu.err = true, r, err
+		b.mu.over = true
+		b.mu.result = r
+		b.mu.err = err
 		b.gone.Store(true)
 	}
 	b.tellAndUnlock()
@@ -182,7 +186,9 @@ func (b *Bundle) tellAndUnlock() {
 		return
 	}
 	b.mu.told = true
-	r, err, forget := b.mu.result, b.mu.err, b.mu.responded
+	r := b.mu.result
+	err := b.mu.err
+	forget := b.mu.responded
 	b.mu.Unlock()
 	b.waive()
 	if forget {

@@ -266,7 +266,8 @@ func (w *Worker) stalled(held func(*Bundle) int64) bool {
 		n := held(b)
 		b.mu.Unlock()
 		if n > most {
-			worst, most = b, n
+			worst = b
+			most = n
 		}
 	}
 	if worst != nil {

@@ -69,6 +69,7 @@ func (o *outbox[T]) close() []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	items := o.mu.items
-	o.mu.items, o.mu.shut = nil, true
+	o.mu.items = nil
+	o.mu.shut = true
 	return items
 }

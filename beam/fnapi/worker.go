@@ -182,9 +182,13 @@ func (w *Worker) fail(cause error) {
 	}
 	err := w.wrap(cause)
 	w.mu.err = err
-	answers, bundles, statuses := w.mu.answers, w.mu.bundles, w.mu.health
+	answers := w.mu.answers
+	bundles := w.mu.bundles
+	statuses := w.mu.health
 	w.mu.cut = len(bundles) > 0
-	w.mu.answers, w.mu.bundles, w.mu.health = nil, nil, nil
+	w.mu.answers = nil
+	w.mu.bundles = nil
+	w.mu.health = nil
 	close(w.ended)
 	w.mu.Unlock()
 	w.s.remove(w)

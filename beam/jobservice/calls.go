@@ -149,7 +149,9 @@ func (s *Service) GetJobMetrics(ctx context.Context, r *jobpb.GetJobMetricsReque
 		return nil, err
 	}
 	j.mu.Lock()
-	over, running, m := terminal(j.mu.history.current().state), j.mu.running, j.mu.metrics
+	over := terminal(j.mu.history.current().state)
+	running := j.mu.running
+	m := j.mu.metrics
 	j.mu.Unlock()
 	if !over && running != nil {
 		ctx, cancel := context.WithTimeout(ctx, s.c.Timeout)

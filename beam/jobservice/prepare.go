@@ -141,7 +141,8 @@ func (s *Service) submit(ctx context.Context, id string) (*job, error) {
 		return nil, status.Errorf(codes.Internal, "jobservice: job %q: %v", p.name, err)
 	}
 	j := s.newJob(Job{ID: p.job, Name: p.name, Pipeline: pipeline, Options: p.options, Raw: p.raw, Token: p.token, Savepoint: p.options.Savepoint}, time.Now())
-	j.preparation, j.artifactBytes = p.id, bytes
+	j.preparation = p.id
+	j.artifactBytes = bytes
 	j.mu.history.addState(j.created, stopped)
 	if j.pipeline, err = proto.Marshal(pipeline); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "jobservice: job %q: encode the pipeline: %v", p.name, err)

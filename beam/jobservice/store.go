@@ -73,7 +73,9 @@ func (m Metrics) proto() *jobpb.MetricResults {
 
 // fromRecord makes a job of what was stored.
 func (s *Service) fromRecord(r *Record) (*job, error) {
-	pipeline, raw, metrics := new(pipepb.Pipeline), new(structpb.Struct), new(jobpb.MetricResults)
+	pipeline := new(pipepb.Pipeline)
+	raw := new(structpb.Struct)
+	metrics := new(jobpb.MetricResults)
 	if err := proto.Unmarshal(r.Pipeline, pipeline); err != nil {
 		return nil, fmt.Errorf("jobservice: the stored pipeline of job %q: %w", r.ID, err)
 	}
@@ -88,7 +90,10 @@ func (s *Service) fromRecord(r *Record) (*job, error) {
 		return nil, fmt.Errorf("jobservice: stored job %q: %w", r.ID, err)
 	}
 	j := s.newJob(Job{ID: r.ID, Name: r.Name, Pipeline: pipeline, Options: options, Raw: raw, Token: r.Token, Savepoint: r.Savepoint}, r.Created)
-	j.preparation, j.pipeline, j.raw, j.artifactBytes = r.Preparation, r.Pipeline, r.Options, r.ArtifactBytes
+	j.preparation = r.Preparation
+	j.pipeline = r.Pipeline
+	j.raw = r.Options
+	j.artifactBytes = r.ArtifactBytes
 	j.mu.savepoint, j.mu.cause = r.Savepoint, r.Cause
 	j.mu.metrics = Metrics{Attempted: metrics.GetAttempted(), Committed: metrics.GetCommitted()}
 	if r.Cause != "" {

@@ -18,7 +18,8 @@ type decoder struct {
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
-		d.failed, d.b = true, nil
+		d.failed = true
+		d.b = nil
 		return 0
 	}
 	d.b = d.b[n:]
@@ -29,7 +30,8 @@ func (d *decoder) int64() int64 { return int64(d.uvarint()) }
 
 func (d *decoder) take(n uint64) []byte {
 	if n > uint64(len(d.b)) {
-		d.failed, d.b = true, nil
+		d.failed = true
+		d.b = nil
 		return nil
 	}
 	b := d.b[:n]

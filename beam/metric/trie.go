@@ -80,7 +80,8 @@ func (n *node) trim() *node {
 	most := 0
 	for _, name := range slices.Sorted(maps.Keys(n.children)) {
 		if size := n.children[name].leaves; size > most {
-			largest, most = name, size
+			largest = name
+			most = size
 		}
 	}
 	if most <= 1 {

@@ -66,7 +66,9 @@ func (c *change) add(data []byte) {
 
 func (c *change) clear() {
 	clear(c.added)
-	c.cleared, c.added, c.bytes = true, c.added[:0], 0
+	c.cleared = true
+	c.added = c.added[:0]
+	c.bytes = 0
 }
 
 func (c *change) reset() {
@@ -138,7 +140,9 @@ func (b *bags) write(o stateKey, name string, c *change, whole bool) (was, is bo
 	}
 	v, _ = b.first.Ref(o.hash, o.key, name)
 	if c.cleared {
-		v.Pages, v.Fill, v.Page = 0, 0, v.Page[:0]
+		v.Pages = 0
+		v.Fill = 0
+		v.Page = v.Page[:0]
 	}
 	for _, piece := range c.added {
 		if v.Pages == 0 || whole || int(v.Fill)+len(piece) > pageBytes {

@@ -222,7 +222,8 @@ func (o *stage) retry(r *bundle) error {
 	}
 	o.Log.Warn("a bundle failed; retrying", "stage", o.step.Name, "elements", r.elements, "try", r.tries, "error", err)
 	o.Metrics.Retries.Add(1)
-	r.kept, r.keptBytes = nil, 0
+	r.kept = nil
+	r.keptBytes = 0
 	if o.keys != nil {
 		o.keys.dropCacheTokens()
 	}

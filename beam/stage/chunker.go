@@ -31,7 +31,9 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 		data = append(c.rest, data...)
 		c.rest = nil
 	}
-	from, at, count := 0, 0, int32(0)
+	from := 0
+	at := 0
+	count := int32(0)
 	for at < len(data) {
 		n, err := c.coder.Skip(data[at:])
 		if err != nil {
@@ -47,14 +49,16 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 			}
 			c.dropped++
 			at += n
-			from, count = at, 0
+			from = at
+			count = 0
 			continue
 		}
 		at += n
 		count++
 		if count == chunkCount || at-from >= chunkBytes {
 			emit(Chunk{Data: data[from:at:at], Count: count})
-			from, count = at, 0
+			from = at
+			count = 0
 		}
 	}
 	if count > 0 {

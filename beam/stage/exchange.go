@@ -139,7 +139,9 @@ func (o *scatter) Receive(b *flow.Batch[Chunk]) error {
 // cut divides a chunk into as many parts as there are subtasks, twice, as their sizes differ.
 func (o *scatter) cut(c Chunk) error {
 	most := max(1, c.Count/int32(2*o.Parallelism))
-	from, at, count := 0, 0, int32(0)
+	from := 0
+	at := 0
+	count := int32(0)
 	for at < len(c.Data) {
 		n, err := o.coder.Skip(c.Data[at:])
 		if err != nil {
@@ -149,7 +151,8 @@ func (o *scatter) cut(c Chunk) error {
 		count++
 		if count == most || at == len(c.Data) {
 			o.batch.Values = append(o.batch.Values, Chunk{Data: c.Data[from:at:at], Count: count})
-			from, count = at, 0
+			from = at
+			count = 0
 		}
 	}
 	return nil

@@ -35,7 +35,8 @@ func (l *firstEntries[K]) cut() {
 	for i := range l.entries {
 		if l.bytes >= answerBytes {
 			clear(l.entries[i:])
-			l.entries, l.more = l.entries[:i], true
+			l.entries = l.entries[:i]
+			l.more = true
 			return
 		}
 		l.bytes += len(l.entries[i].data)

@@ -83,7 +83,8 @@ func (b *builder) step(s *translate.Step) error {
 
 // add adds an operator and makes its id.
 func (b *builder) add(o *graph.Operator) *graph.Operator {
-	o.ID, o.UserID = b.id(o.Name), true
+	o.ID = b.id(o.Name)
+	o.UserID = true
 	o.Name = label(o.Name)
 	for i := range o.Inputs {
 		o.Inputs[i].Name = label(o.Inputs[i].Name)
@@ -352,7 +353,8 @@ func (b *builder) group(s *translate.Step) error {
 	b.leave(o, s.Outputs, graph.Forward)
 	for _, c := range s.Outputs {
 		if b.lazyGroups(c) {
-			g.lazyGroups, b.groups[c] = true, s.Name
+			g.lazyGroups = true
+			b.groups[c] = s.Name
 		}
 	}
 	return nil

@@ -226,15 +226,19 @@ func (o *sorter) next(m *member) error {
 		}
 	}
 	if !same {
-		o.some, o.key, o.in = true, m.key(), m.In
+		o.some = true
+		o.key = m.key()
+		o.in = m.In
 		o.earliest, o.latest = m.At, m.At
 	}
-	o.earliest, o.latest = min(o.earliest, m.At), max(o.latest, m.At+window.Time(m.Span))
+	o.earliest = min(o.earliest, m.At)
+	o.latest = max(o.latest, m.At+window.Time(m.Span))
 	o.count += 1 + int(m.More)
 	o.values = append(o.values, m.Pair[m.Cut:]...)
 	if o.lazyGroups && (len(o.values) > groupInline || o.group.large.name != "" && len(o.values) > 0) {
 		err := o.group.large.add(o.values, int32(o.count-o.sent))
-		o.values, o.sent = o.values[:0], o.count
+		o.values = o.values[:0]
+		o.sent = o.count
 		return err
 	}
 	if len(o.values) > o.opt.Group {

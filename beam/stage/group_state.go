@@ -99,7 +99,10 @@ func (s *groupState) open(ctx *operator.Context, form string) (err error) {
 }
 
 // at sets the key.
-func (s *groupState) at(h flow.Hash, key string) { s.hash, s.key = h, key }
+func (s *groupState) at(h flow.Hash, key string) {
+	s.hash = h
+	s.key = key
+}
 
 // ref is the slot's entry, made if it is not there. It is good until the next call.
 func (s *groupState) ref(w window.Window) *slot {
@@ -202,7 +205,11 @@ func (s *groupState) Clear(w window.Window) error {
 	}
 	last := v.Last
 	v = s.ref(w)
-	v.Count, v.Size, v.Last, v.Fill, v.Page = 0, 0, 0, 0, nil
+	v.Count = 0
+	v.Size = 0
+	v.Last = 0
+	v.Fill = 0
+	v.Page = nil
 	s.drop(w, v)
 	for no := uint32(1); no <= last; no++ {
 		s.pages.Delete(s.hash, s.key, page{w, no})
@@ -310,14 +317,16 @@ func (s *groupState) due(d window.Domain, upTo flow.Time) (window.Window, bool) 
 			return w, false
 		}
 		s.at(h, k)
-		w, s.domain = slot, d
+		w = slot
+		s.domain = d
 	} else {
 		h, k, t, _, ok := s.processing.Pop(upTo)
 		if !ok {
 			return w, false
 		}
 		s.at(h, k)
-		w, s.domain = t.Slot, t.Domain
+		w = t.Slot
+		s.domain = t.Domain
 	}
 	// The entry may be empty now; whoever is called next writes or clears it.
 	v := s.ref(w)

@@ -51,7 +51,9 @@ func (g *groupTable) add(m *member, in []byte) bool {
 	g.bytes = binary.AppendUvarint(g.bytes, uint64(len(value)))
 	g.bytes = append(g.bytes, value...)
 	if p.count == 0 {
-		p.first, p.earliest, p.latest = at, m.At, m.At
+		p.first = at
+		p.earliest = m.At
+		p.latest = m.At
 	} else {
 		binary.LittleEndian.PutUint32(g.bytes[p.last:], at)
 	}
@@ -148,6 +150,9 @@ func (g *groupTable) flush(f func(*member) error) error {
 	}
 	clear(g.slots)
 	clear(g.named)
-	g.groups, g.bytes, g.windows, g.count = g.groups[:0], g.bytes[:0], g.windows[:0], 0
+	g.groups = g.groups[:0]
+	g.bytes = g.bytes[:0]
+	g.windows = g.windows[:0]
+	g.count = 0
 	return nil
 }

@@ -53,7 +53,9 @@ func (r *impulseReader) Read(into *operator.Records[Chunk], _ int) (operator.Sta
 	}
 	r.has = false
 	into.Values = append(into.Values, Chunk{Data: r.element, Count: 1})
-	into.Split, into.Done, into.Progress = impulseSplit, true, 1
+	into.Split = impulseSplit
+	into.Done = true
+	into.Progress = 1
 	return operator.More, nil
 }
 

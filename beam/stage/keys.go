@@ -261,7 +261,8 @@ func (k *keys) forget() {
 		s.forget()
 	}
 	clear(k.set)
-	k.set, k.setBytes = k.set[:0], 0
+	k.set = k.set[:0]
+	k.setBytes = 0
 }
 
 // end keeps what the bundle has changed, and ends the windows that expire with it.

@@ -143,6 +143,7 @@ func (k *keys) admit(dst []byte, v Keyed, h flow.Hash) ([]byte, error) {
 	case k.header.Count:
 		return append(dst, v.Value...), nil
 	}
-	k.header.Windows, k.header.Count = kept, count
+	k.header.Windows = kept
+	k.header.Count = count
 	return append(coder.AppendHeader(dst, &k.header), v.Value[n:]...), nil
 }

@@ -37,7 +37,8 @@ func (r *largeGroup) add(values []byte, count int32) error {
 	if r.name == "" {
 		r.name = fmt.Sprintf("%d-%d", os.Getpid(), uniqueNames.Add(1))
 	}
-	r.data, r.count = append(r.data, values...), r.count+count
+	r.data = append(r.data, values...)
+	r.count += count
 	if len(r.data) < answerBytes {
 		return nil
 	}
@@ -49,7 +50,8 @@ func (r *largeGroup) flush() error {
 		return nil
 	}
 	r.batch.Values = append(r.batch.Values[:0], Chunk{Data: r.data, Count: r.count, Rest: r.name, Values: true})
-	r.data, r.count = nil, 0
+	r.data = nil
+	r.count = 0
 	err := r.out.Send(&r.batch)
 	r.batch.Reset()
 	return err
@@ -92,7 +94,8 @@ func (r *largeGroups) keep(c Chunk) error {
 }
 
 func (r *largeGroups) close() error {
-	r.by, r.used = nil, nil
+	r.by = nil
+	r.used = nil
 	return r.file.Close()
 }
 

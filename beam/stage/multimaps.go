@@ -44,7 +44,10 @@ func (c *mapChange) entry(name string) *change {
 }
 
 // clear clears the map. Its entries' changes go with it.
-func (c *mapChange) clear() { c.cleared, c.entries = true, nil }
+func (c *mapChange) clear() {
+	c.cleared = true
+	c.entries = nil
+}
 
 // within begins the names of a window's bags.
 func within(window string) string { return asString(coder.AppendBytes(nil, asBytes(window))) }

@@ -32,7 +32,8 @@ func (p *packer) flush() error {
 		return nil
 	}
 	p.batch.Values = append(p.batch.Values[:0], Chunk{Data: p.buf, Count: p.count})
-	p.buf, p.count = nil, 0
+	p.buf = nil
+	p.count = 0
 	err := p.out.Send(&p.batch)
 	p.batch.Reset()
 	return err

@@ -105,7 +105,9 @@ func (p *sidePort) readPane(data []byte, h *coder.Header) (x pane, n int, err er
 	if len(data) < n+4 {
 		return bad(coder.ErrMalformed)
 	}
-	x.raw, x.index, x.count = h.Windows, h.Pane.Index, int(binary.BigEndian.Uint32(data[n:]))
+	x.raw = h.Windows
+	x.index = h.Pane.Index
+	x.count = int(binary.BigEndian.Uint32(data[n:]))
 	n += 4
 	from := n
 	for range x.count {

@@ -289,7 +289,8 @@ func (s *sideInputs) admit(c Chunk) (Chunk, error) {
 			return out, err
 		}
 		if ready {
-			s.readyWindows, s.readyKnown = append(s.readyWindows[:0], s.header.Windows...), true
+			s.readyWindows = append(s.readyWindows[:0], s.header.Windows...)
+			s.readyKnown = true
 			out = out.with(c, from, at)
 		}
 	}
@@ -335,7 +336,8 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 		group = flow.KeyGroupOf(keyHash(string(key)), s.waiting.groups.many)
 	}
 	h := s.header
-	h.Count, windows = 1, s.header.Windows
+	h.Count = 1
+	windows = s.header.Windows
 	for range s.header.Count {
 		w, n, err := windowOf(own, windows)
 		if err != nil {
@@ -371,7 +373,8 @@ func (s *sideInputs) sweep() {
 	if s.o.batchMode || now <= s.swept {
 		return
 	}
-	s.swept, s.readyKnown = now, false
+	s.swept = now
+	s.readyKnown = false
 	for _, in := range s.inputs {
 		if in.global() {
 			continue

@@ -131,7 +131,8 @@ func (o *sideLog) last(c Chunk) (last window.Time, err error) {
 			var w window.Window
 			l := 0
 			if w, l, err = windowOf(in.Part(1), windows); err == nil {
-				last, windows = max(last, w.Last()), windows[l:]
+				last = max(last, w.Last())
+				windows = windows[l:]
 			}
 		}
 		if err != nil {

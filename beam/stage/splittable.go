@@ -43,7 +43,10 @@ func (s *splittable) open(ctx *operator.Context) error { return s.residuals.open
 
 // begin is of part.
 func (s *splittable) begin(*try) {
-	s.asked, s.ended, s.returned, s.later = false, nil, newReturned(), nil
+	s.asked = false
+	s.ended = nil
+	s.returned = newReturned()
+	s.later = nil
 }
 
 // answer is of part.
@@ -68,7 +71,8 @@ func (s *splittable) end(*try) error {
 	for _, d := range s.later {
 		s.residuals.add(d.residual, d.due)
 	}
-	s.closed, s.later = false, nil
+	s.closed = false
+	s.later = nil
 	return nil
 }
 

@@ -366,6 +366,7 @@ func (o *stage) blamed(err error) error {
 		return nil
 	}
 	f := *flow.FailureOf(err)
-	f.Operator, f.Name = o.Operator, o.Name
+	f.Operator = o.Operator
+	f.Name = o.Name
 	return &f
 }

@@ -24,7 +24,8 @@ func (l *listedEvents) next() (e testEvent, over, ok bool, _ error) {
 	if len(l.left) == 0 {
 		return e, true, true, nil
 	}
-	e, l.left = l.left[0], l.left[1:]
+	e = l.left[0]
+	l.left = l.left[1:]
 	return e, false, true, nil
 }
 
@@ -67,7 +68,9 @@ func (r *testReader) Add(s operator.Split) error {
 	if n <= 0 || m <= 0 || n+m != len(s.Data) || skip > math.MaxInt32 {
 		return fmt.Errorf("stage: %x is not a position in a test stream", s.Data)
 	}
-	r.started, r.clock, r.skip = coder.Millis(begun), coder.Millis(begun), int(skip)
+	r.started = coder.Millis(begun)
+	r.clock = coder.Millis(begun)
+	r.skip = int(skip)
 	return nil
 }
 

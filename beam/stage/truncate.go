@@ -52,6 +52,7 @@ func (s *splittable) truncated(r *bundle, res *fnapi.Result) error {
 		}
 		s.later = append(s.later, delayed{residual{Data: k.chunk.Data, Count: k.chunk.Count, Hold: hold, Truncated: true}, now})
 	}
-	r.kept, r.keptBytes = nil, 0
+	r.kept = nil
+	r.keptBytes = 0
 	return nil
 }

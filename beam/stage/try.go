@@ -104,7 +104,8 @@ func (t *try) putAside() {
 			break
 		}
 		e.chunk.Release()
-		e.chunk, e.aside = nil, at
+		e.chunk = nil
+		e.aside = at
 	}
 	t.putBack(queue)
 }
@@ -122,7 +123,8 @@ func (t *try) take() error {
 	defer t.aside.Unlock()
 	t.mu.Lock()
 	t.taken, t.mu.queue = t.mu.queue, t.taken[:0]
-	t.mu.called, t.mu.quiet = false, 0
+	t.mu.called = false
+	t.mu.quiet = 0
 	t.mu.Unlock()
 	if len(t.taken) > 0 {
 		return nil
@@ -240,7 +242,8 @@ func (o *stage) flushKept(r *bundle) error {
 	o.sending = true
 	defer func() { o.sending = false }()
 	all := r.kept
-	r.kept, r.keptBytes = nil, 0
+	r.kept = nil
+	r.keptBytes = 0
 	for i := 0; i < len(all); {
 		o.batch.Reset()
 		outlet := all[i].outlet

@@ -89,7 +89,8 @@ func (s *changes[C]) of(key, window []byte) (*C, error) {
 	s.used++
 	// They lie in the message, which may be large.
 	o.key = strings.Clone(o.key)
-	c.owner, c.window = o, string(window)
+	c.owner = o
+	c.window = string(window)
 	s.at[place{o.key, c.window}] = c
 	return &c.change, nil
 }
@@ -100,11 +101,14 @@ func (s *changes[C]) size() int { return s.bytes }
 func (s *changes[C]) reset(again func(*C)) {
 	clear(s.at)
 	for _, c := range s.all[:s.used] {
-		c.owner, c.window = stateKey{}, ""
+		c.owner = stateKey{}
+		c.window = ""
 		again(&c.change)
 	}
 	if s.used > 1<<14 {
-		s.all, s.at = nil, nil // a large bundle is not the rule
+		// a large bundle is not the rule
+		s.all = nil
+		s.at = nil
 	}
 	s.used, s.bytes = 0, 0
 }

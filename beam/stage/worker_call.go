@@ -105,7 +105,8 @@ func (a *callResult) Done(_ *fnapi.Result, err error) {
 	a.task.Mail(func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.done, a.err = true, err
+		a.done = true
+		a.err = err
 		return nil
 	})
 }

@@ -72,7 +72,9 @@ func (w *Workers) pool(id string, e *pipepb.Environment) (*environment.Pool, err
 		}
 	}
 	c := w.configure(id, e)
-	c.Services, c.ID, c.Environment = w.services, id, e
+	c.Services = w.services
+	c.ID = id
+	c.Environment = e
 	made, err := environment.New(c)
 	if err != nil {
 		return nil, err

@@ -42,7 +42,8 @@ type told struct {
 func newQuestions(stream grpc.ClientStream, w *worker) *questions {
 	// As many answers wait as there are functions that do, at most. The SDK takes them at once.
 	q := &questions{ClientStream: stream, w: w, answers: make(chan *fnpb.StateResponse, 64), over: make(chan struct{})}
-	q.mu.reads, q.mu.told = map[string]read{}, map[string]*told{}
+	q.mu.reads = map[string]read{}
+	q.mu.told = map[string]*told{}
 	go q.receive() // ends with the stream
 	return q
 }
@@ -89,7 +90,9 @@ func (q *questions) RecvMsg(m any) error {
 		if !ok {
 			return fmt.Errorf("statecache: a state response cannot be received into %T", m)
 		}
-		to.Id, to.Error, to.Response = r.GetId(), r.GetError(), r.GetResponse()
+		to.Id = r.GetId()
+		to.Error = r.GetError()
+		to.Response = r.GetResponse()
 		return nil
 	case <-q.over:
 		return q.err

@@ -33,7 +33,8 @@ type worker struct {
 
 func newWorker() *worker {
 	w := &worker{most: most}
-	w.mu.bundles, w.mu.shelves = map[string]*bundle{}, map[string]*shelf{}
+	w.mu.bundles = map[string]*bundle{}
+	w.mu.shelves = map[string]*shelf{}
 	return w
 }
 
@@ -163,7 +164,8 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 	}
 	if b.via != via {
 		b.lost = b.lost || b.told != nil
-		b.via, b.told = via, nil
+		b.via = via
+		b.told = nil
 	}
 	c := b.shelf.states[place{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}]
 	a = &fnpb.StateResponse{Id: r.GetId()}
@@ -181,7 +183,10 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 			}
 		}
 		w.countLocked(b.shelf, -len(c.data))
-		c.data, c.ahead, c.cleared = nil, 0, true // a reader may yet have the old ones
+		// a reader may yet have the old ones
+		c.data = nil
+		c.ahead = 0
+		c.cleared = true
 		a.Response = cleared
 	case *fnpb.StateRequest_Append:
 		data := of.Append.GetData()
@@ -233,7 +238,10 @@ func (c *content) tell(r *fnpb.StateRequest) (all []*fnpb.StateRequest) {
 		all = append(all, &fnpb.StateRequest{InstructionId: r.GetInstructionId(), StateKey: r.GetStateKey(),
 			Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: c.data[len(c.data)-c.ahead:]}}})
 	}
-	c.filled, c.ahead, c.cleared, c.changed = len(c.data) > 0, 0, false, false
+	c.filled = len(c.data) > 0
+	c.ahead = 0
+	c.cleared = false
+	c.changed = false
 	return all
 }
 

@@ -170,19 +170,26 @@ func stateForm(s *pipepb.StateSpec) (protocol string, coders []*string) {
 	byKind := ""
 	switch spec := s.GetSpec().(type) {
 	case *pipepb.StateSpec_ReadModifyWriteSpec:
-		byKind, coders = urn.StateBag, []*string{&spec.ReadModifyWriteSpec.CoderId}
+		byKind = urn.StateBag
+		coders = []*string{&spec.ReadModifyWriteSpec.CoderId}
 	case *pipepb.StateSpec_BagSpec:
-		byKind, coders = urn.StateBag, []*string{&spec.BagSpec.ElementCoderId}
+		byKind = urn.StateBag
+		coders = []*string{&spec.BagSpec.ElementCoderId}
 	case *pipepb.StateSpec_CombiningSpec:
-		byKind, coders = urn.StateBag, []*string{&spec.CombiningSpec.AccumulatorCoderId}
+		byKind = urn.StateBag
+		coders = []*string{&spec.CombiningSpec.AccumulatorCoderId}
 	case *pipepb.StateSpec_MapSpec:
-		byKind, coders = urn.StateMultimap, []*string{&spec.MapSpec.KeyCoderId, &spec.MapSpec.ValueCoderId}
+		byKind = urn.StateMultimap
+		coders = []*string{&spec.MapSpec.KeyCoderId, &spec.MapSpec.ValueCoderId}
 	case *pipepb.StateSpec_MultimapSpec:
-		byKind, coders = urn.StateMultimap, []*string{&spec.MultimapSpec.KeyCoderId, &spec.MultimapSpec.ValueCoderId}
+		byKind = urn.StateMultimap
+		coders = []*string{&spec.MultimapSpec.KeyCoderId, &spec.MultimapSpec.ValueCoderId}
 	case *pipepb.StateSpec_SetSpec:
-		byKind, coders = urn.StateMultimap, []*string{&spec.SetSpec.ElementCoderId}
+		byKind = urn.StateMultimap
+		coders = []*string{&spec.SetSpec.ElementCoderId}
 	case *pipepb.StateSpec_OrderedListSpec:
-		byKind, coders = urn.StateOrderedList, []*string{&spec.OrderedListSpec.ElementCoderId}
+		byKind = urn.StateOrderedList
+		coders = []*string{&spec.OrderedListSpec.ElementCoderId}
 	}
 	if protocol == "" {
 		protocol = byKind

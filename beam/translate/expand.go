@@ -164,7 +164,8 @@ func (b *builder) split(n *node) error {
 	if len(n.mains) != 1 || b.comps.GetPcollections()[n.mains[0]] == nil {
 		return refuse(n.t, "a ParDo must have one main input in the pipeline's components, not %d", len(n.mains))
 	}
-	main, like := "", b.comps.GetPcollections()[n.mains[0]]
+	main := ""
+	like := b.comps.GetPcollections()[n.mains[0]]
 	for local := range n.t.GetInputs() {
 		if _, side := n.sides[local]; !side {
 			main = local

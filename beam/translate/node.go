@@ -115,7 +115,9 @@ func (b *builder) unique(name, id string) string {
 
 // connect finds who makes and who reads each PCollection.
 func (b *builder) connect(*pipepb.Pipeline) error {
-	b.made, b.used, b.sided = map[string]*node{}, map[string][]*node{}, map[string][]*node{}
+	b.made = map[string]*node{}
+	b.used = map[string][]*node{}
+	b.sided = map[string][]*node{}
 	for _, n := range b.nodes {
 		for _, local := range sorted(n.t.GetOutputs()) {
 			p := n.t.GetOutputs()[local]

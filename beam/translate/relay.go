@@ -60,7 +60,8 @@ func (b *builder) wanted(n *node, in, out string) string {
 // alike refuses collections with other windows, which the runner hands on as they are.
 func (b *builder) alike(n *node, in, out *pipepb.PCollection) error {
 	all := b.comps.GetWindowingStrategies()
-	x, y := all[in.GetWindowingStrategyId()].GetWindowCoderId(), all[out.GetWindowingStrategyId()].GetWindowCoderId()
+	x := all[in.GetWindowingStrategyId()].GetWindowCoderId()
+	y := all[out.GetWindowingStrategyId()].GetWindowCoderId()
 	if !b.wire.Same(x, y) {
 		return refuse(n.t, "its input's windows are encoded by %q, those of its output by %q; use the same windows for both", x, y)
 	}

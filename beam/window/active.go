@@ -95,7 +95,8 @@ func (a *active) append(b []byte) []byte {
 }
 
 func (a *active) parse(b []byte) error {
-	a.next, a.entries = 0, a.entries[:0]
+	a.next = 0
+	a.entries = a.entries[:0]
 	if len(b) == 0 {
 		return nil
 	}

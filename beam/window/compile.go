@@ -124,19 +124,27 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form, size, period, offset = fixed, p.GetSize(), p.GetSize(), p.GetOffset()
+		f.form = fixed
+		size = p.GetSize()
+		period = p.GetSize()
+		offset = p.GetOffset()
 	case urn.SlidingWindows:
 		var p pipepb.SlidingWindowsPayload
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form, size, period, offset = sliding, p.GetSize(), p.GetPeriod(), p.GetOffset()
+		f.form = sliding
+		size = p.GetSize()
+		period = p.GetPeriod()
+		offset = p.GetOffset()
 	case urn.SessionWindows:
 		var p pipepb.SessionWindowsPayload
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form, size, period = sessions, p.GetGapSize(), p.GetGapSize()
+		f.form = sessions
+		size = p.GetGapSize()
+		period = p.GetGapSize()
 	default:
 		f.form = custom
 		return f, nil

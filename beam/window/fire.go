@@ -20,7 +20,9 @@ func (m *Machine) EventTimer(slot Window) error {
 		if !m.s.direct {
 			return nil
 		}
-		n.dirty, n.phase = true, ending // elements that left no note have set the timer
+		// elements that left no note have set the timer
+		n.dirty = true
+		n.phase = ending
 	}
 	if m.s.Expired(w, m.in) {
 		return m.expire(slot, w, at)
@@ -50,7 +52,8 @@ func (m *Machine) holdEnd(slot, w Window) error {
 	if m.s.OutputTime != EndOfWindow || !n.dirty || n.held || w.Last() < m.out {
 		return nil
 	}
-	n.held, n.hold = true, w.Last()
+	n.held = true
+	n.hold = w.Last()
 	return m.c.State.SetHold(slot, n.hold)
 }
 
@@ -125,7 +128,9 @@ func (m *Machine) fire(slot, w Window) error {
 		}
 	}
 	if finished {
-		n.closed, n.paned, n.pane = true, false, Pane{}
+		n.closed = true
+		n.paned = false
+		n.pane = Pane{}
 		n.trig.reset(len(m.r.nodes))
 	}
 	return nil
@@ -187,7 +192,8 @@ func (m *Machine) emit(slot, w Window, last, clears bool) error {
 		if n.held {
 			at = n.hold
 		}
-		n.paned, n.pane = true, p
+		n.paned = true
+		n.pane = p
 		if err := m.c.Emit(Output{Window: w, Time: at, Pane: p, Slot: slot, Clears: clears}); err != nil {
 			return err
 		}
@@ -195,7 +201,8 @@ func (m *Machine) emit(slot, w Window, last, clears bool) error {
 	if !n.held {
 		return nil
 	}
-	n.held, n.hold = false, 0
+	n.held = false
+	n.hold = 0
 	return m.c.State.ClearHold(slot)
 }
 
@@ -213,7 +220,8 @@ func (m *Machine) nextPane(w Window, last bool) Pane {
 	case !early || w.Last() < m.out:
 		p.Timing = Late
 	case m.in <= w.Last():
-		p.Timing, p.NonSpeculative = Early, -1
+		p.Timing = Early
+		p.NonSpeculative = -1
 	default:
 		p.Timing = OnTime
 	}

@@ -322,7 +322,8 @@ func (m *Machine) holdFor(slot, w Window, at Time) error {
 	case n.held && m.s.OutputTime == Earliest && at >= n.hold, n.held && m.s.OutputTime == Latest && at <= n.hold:
 		return nil
 	}
-	n.held, n.hold = true, at
+	n.held = true
+	n.hold = at
 	return m.c.State.SetHold(slot, at)
 }
 
@@ -336,7 +337,8 @@ func (m *Machine) load(slot, w Window) error {
 }
 
 func (m *Machine) look(w Window) {
-	m.r.st, m.r.last = &m.n.trig, w.Last()
+	m.r.st = &m.n.trig
+	m.r.last = w.Last()
 	m.r.in, m.r.proc, m.r.sync = m.in, m.proc, m.sync
 }
 
@@ -390,7 +392,8 @@ func (m *Machine) wake(slot Window) error {
 		if err != nil {
 			return err
 		}
-		n.waking[i], n.wake[i] = ok, at
+		n.waking[i] = ok
+		n.wake[i] = at
 	}
 	return nil
 }

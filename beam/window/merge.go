@@ -73,7 +73,8 @@ func (m *Machine) home(w Window) int {
 // mergeNew makes an entry for each window of the elements, after merging them with
 // the open ones. Elements of an expired window do not take part.
 func (m *Machine) mergeNew(es []Element) error {
-	m.cands, m.moved = m.cands[:0], m.moved[:0]
+	m.cands = m.cands[:0]
+	m.moved = m.moved[:0]
 	for i := range es {
 		w := es[i].Window
 		if m.s.Fn.form == sessions && (w.Kind != Interval || w.Start >= w.End) {
@@ -246,7 +247,8 @@ func (m *Machine) mergeSlots(into Window) error {
 	}
 	n.reset(len(m.r.nodes))
 	n.found = src[0].found
-	n.waking, n.wake = src[0].waking, src[0].wake
+	n.waking = src[0].waking
+	n.wake = src[0].wake
 	next := dying
 	if m.in <= into.Last() {
 		next = ending
@@ -259,11 +261,13 @@ func (m *Machine) mergeSlots(into Window) error {
 			next = ending // a timer that is due, perhaps, but has not fired
 		}
 		if f.held && (!n.held || m.s.OutputTime == Earliest && f.hold < n.hold || m.s.OutputTime == Latest && f.hold > n.hold) {
-			n.held, n.hold = true, f.hold
+			n.held = true
+			n.hold = f.hold
 		}
 		if k == 0 {
 			if m.act.entries[m.from[0]].w == into {
-				n.paned, n.pane = f.paned, f.pane
+				n.paned = f.paned
+				n.pane = f.pane
 			}
 			continue
 		}

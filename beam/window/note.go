@@ -118,8 +118,12 @@ func (n *note) parse(b []byte, nodes []node) error {
 	r := reader{b: b}
 	f0, f1 := r.byte(), r.byte()
 	n.found = true
-	n.dirty, n.closed, n.paned, n.held = f0&flagDirty != 0, f0&flagClosed != 0, f0&flagPaned != 0, f0&flagHeld != 0
-	n.phase, n.pane.Timing = phase(f0>>shiftPhase&3), Timing(f0>>shiftTime)
+	n.dirty = f0&flagDirty != 0
+	n.closed = f0&flagClosed != 0
+	n.paned = f0&flagPaned != 0
+	n.held = f0&flagHeld != 0
+	n.phase = phase(f0 >> shiftPhase & 3)
+	n.pane.Timing = Timing(f0 >> shiftTime)
 	n.waking = [2]bool{f1&flagWake0 != 0, f1&flagWake1 != 0}
 	if n.phase > dying || f1 > flagWake0|flagWake1|flagTrig {
 		r.bad = true
@@ -187,7 +191,8 @@ func (r *reader) byte() byte {
 func (r *reader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.bad, r.b = true, nil
+		r.bad = true
+		r.b = nil
 		return 0
 	}
 	r.b = r.b[n:]
@@ -197,7 +202,8 @@ func (r *reader) uvarint() uint64 {
 func (r *reader) varint() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.bad, r.b = true, nil
+		r.bad = true
+		r.b = nil
 		return 0
 	}
 	r.b = r.b[n:]
@@ -215,7 +221,8 @@ func (r *reader) time() Time {
 
 func (r *reader) bytes(n uint64) []byte {
 	if n > uint64(len(r.b)) {
-		r.bad, r.b = true, nil
+		r.bad = true
+		r.b = nil
 		return nil
 	}
 	v := r.b[:n]

@@ -96,14 +96,17 @@ func (r *Runs) Add(w Window) (over Window, ok bool) {
 		r.w.End = max(r.w.End, w.End)
 		return Window{}, false
 	}
-	over, ok = r.w, r.open
-	r.w, r.open = w, true
+	over = r.w
+	ok = r.open
+	r.w = w
+	r.open = true
 	return over, ok
 }
 
 // End returns the last session, if there was any, and begins anew.
 func (r *Runs) End() (over Window, ok bool) {
-	over, ok = r.w, r.open
+	over = r.w
+	ok = r.open
 	*r = Runs{}
 	return over, ok
 }

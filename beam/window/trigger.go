@@ -94,12 +94,14 @@ func (t *Trigger) add(p *pipepb.Trigger, depth int) (int, error) {
 	case *pipepb.Trigger_Always_:
 		n.op = always
 	case *pipepb.Trigger_ElementCount_:
-		n.op, n.count = elementCount, int64(k.ElementCount.GetElementCount())
+		n.op = elementCount
+		n.count = int64(k.ElementCount.GetElementCount())
 		if n.count < 1 {
 			return 0, fmt.Errorf("trigger element_count of %d: %w", n.count, ErrInvalid)
 		}
 	case *pipepb.Trigger_AfterProcessingTime_:
-		n.op, t.timed = afterProcessingTime, true
+		n.op = afterProcessingTime
+		t.timed = true
 		for _, x := range k.AfterProcessingTime.GetTimestampTransforms() {
 			tr, err := compileTransform(x)
 			if err != nil {
@@ -108,10 +110,12 @@ func (t *Trigger) add(p *pipepb.Trigger, depth int) (int, error) {
 			n.times = append(n.times, tr)
 		}
 	case *pipepb.Trigger_AfterSynchronizedProcessingTime_:
-		n.op, t.timed = afterSynchronized, true
+		n.op = afterSynchronized
+		t.timed = true
 	case *pipepb.Trigger_AfterEndOfWindow_:
 		n.op = afterEndOfWindow
-		e, l := k.AfterEndOfWindow.GetEarlyFirings(), k.AfterEndOfWindow.GetLateFirings()
+		e := k.AfterEndOfWindow.GetEarlyFirings()
+		l := k.AfterEndOfWindow.GetLateFirings()
 		if e == nil && l != nil {
 			e = &pipepb.Trigger{Trigger: &pipepb.Trigger_Never_{Never: &pipepb.Trigger_Never{}}}
 		}
@@ -122,15 +126,20 @@ func (t *Trigger) add(p *pipepb.Trigger, depth int) (int, error) {
 			subs = append(subs, l)
 		}
 	case *pipepb.Trigger_AfterAll_:
-		n.op, subs = afterAll, k.AfterAll.GetSubtriggers()
+		n.op = afterAll
+		subs = k.AfterAll.GetSubtriggers()
 	case *pipepb.Trigger_AfterAny_:
-		n.op, subs = afterAny, k.AfterAny.GetSubtriggers()
+		n.op = afterAny
+		subs = k.AfterAny.GetSubtriggers()
 	case *pipepb.Trigger_AfterEach_:
-		n.op, subs = afterEach, k.AfterEach.GetSubtriggers()
+		n.op = afterEach
+		subs = k.AfterEach.GetSubtriggers()
 	case *pipepb.Trigger_OrFinally_:
-		n.op, subs = orFinally, []*pipepb.Trigger{k.OrFinally.GetMain(), k.OrFinally.GetFinally()}
+		n.op = orFinally
+		subs = []*pipepb.Trigger{k.OrFinally.GetMain(), k.OrFinally.GetFinally()}
 	case *pipepb.Trigger_Repeat_:
-		n.op, subs = repeat, []*pipepb.Trigger{k.Repeat.GetSubtrigger()}
+		n.op = repeat
+		subs = []*pipepb.Trigger{k.Repeat.GetSubtrigger()}
 	default:
 		return 0, fmt.Errorf("trigger %T: %w", k, ErrUnsupported)
 	}

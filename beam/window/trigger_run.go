@@ -10,9 +10,11 @@ type triggers struct {
 
 func (t *triggers) reset(n int) {
 	if cap(t.fin) < n {
-		t.fin, t.val = make([]bool, n), make([]int64, n)
+		t.fin = make([]bool, n)
+		t.val = make([]int64, n)
 	}
-	t.fin, t.val = t.fin[:n], t.val[:n]
+	t.fin = t.fin[:n]
+	t.val = t.val[:n]
 	clear(t.fin)
 	clear(t.val)
 }
@@ -145,7 +147,8 @@ func (r *run) shouldFire(i int) bool {
 func (r *run) onFire(i int) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount, afterProcessingTime, afterSynchronized:
-		r.st.val[i], r.st.fin[i] = 0, true
+		r.st.val[i] = 0
+		r.st.fin[i] = true
 	case afterEndOfWindow:
 		r.fireEndOfWindow(i, n)
 	case afterAll:
@@ -225,7 +228,10 @@ func (r *run) restart(i int) {
 // merge makes the state, which is all zero, that of the window into which those with
 // the states of from have merged.
 func (r *run) merge(i int, from []note) {
-	all, some, sum, first := true, false, int64(0), int64(0)
+	all := true
+	some := false
+	sum := int64(0)
+	first := int64(0)
 	for k := range from {
 		f := &from[k].trig
 		all, some = all && f.fin[i], some || f.fin[i]
@@ -309,7 +315,8 @@ func (r *run) wake(of op) (at Time, ok bool) {
 			t, now = min(t+1, MaxTime), r.sync
 		}
 		if (t > now || t == now && !r.timer) && (!ok || t < at) {
-			at, ok = t, true
+			at = t
+			ok = true
 		}
 	}
 	return at, ok

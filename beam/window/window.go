@@ -96,7 +96,8 @@ func ParseKey(b []byte) (Window, error) {
 	case w.Kind == Interval && len(rest) == 16:
 		w.End, w.Start = at(0), at(8)
 	case w.Kind == Opaque && len(rest) >= 8:
-		w.End, w.Data = at(0), string(rest[8:])
+		w.End = at(0)
+		w.Data = string(rest[8:])
 	case w.Kind == slotKind && len(rest) == 8:
 		w.Start = at(0)
 	default:

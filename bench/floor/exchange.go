@@ -78,14 +78,16 @@ func generate(from int, events int64, keys uint64, outputs []chan *eventBatch, t
 			b := open[to]
 			b.events = append(b.events, e)
 			if len(b.events) == BatchSize {
-				b.from, b.watermark = from, i
+				b.from = from
+				b.watermark = i
 				outputs[to] <- b
 				open[to] = take()
 			}
 		}
 	}
 	for to, b := range open {
-		b.from, b.watermark = from, maxTime
+		b.from = from
+		b.watermark = maxTime
 		outputs[to] <- b
 	}
 }

@@ -81,7 +81,8 @@ func sumByWindow(in <-chan *eventBatch, recycle func(*eventBatch), parallelism i
 					flush()
 				}
 			}
-			spare, current = panes[0].sums, pane{}
+			spare = panes[0].sums
+			current = pane{}
 			clear(spare)
 			panes = slices.Delete(panes, 0, 1)
 		}

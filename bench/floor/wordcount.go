@@ -118,11 +118,13 @@ func (r fileRange) read(buf []byte) ([]byte, error) {
 		n, err := f.ReadAt(more[:], at)
 		for i, c := range more[:n] {
 			if space[c] {
-				n, err = i+1, nil
+				n = i + 1
+				err = nil
 				break
 			}
 		}
-		buf, at = append(buf, more[:n]...), at+int64(n)
+		buf = append(buf, more[:n]...)
+		at += int64(n)
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {

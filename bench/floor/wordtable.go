@@ -66,7 +66,8 @@ func (t *wordTable) insert(s *wordSlot, h uint64, word string) *wordSlot {
 		}
 		s = t.find(h, []byte(word))
 	}
-	s.hash, s.word = h, word
+	s.hash = h
+	s.word = word
 	return s
 }
 

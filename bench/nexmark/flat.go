@@ -43,14 +43,32 @@ func flatten(e *Event, f *flat) bool {
 	switch e.Kind {
 	case PersonEvent:
 		p := e.Person
-		f.PersonID, f.Name, f.Email, f.CreditCard, f.City, f.State, f.Extra = p.ID, p.Name, p.Email, p.CreditCard, p.City, p.State, p.Extra
+		f.PersonID = p.ID
+		f.Name = p.Name
+		f.Email = p.Email
+		f.CreditCard = p.CreditCard
+		f.City = p.City
+		f.State = p.State
+		f.Extra = p.Extra
 	case AuctionEvent:
 		a := e.Auction
-		f.AuctionID, f.Item, f.Description, f.InitialBid, f.Reserve = a.ID, a.Item, a.Description, a.InitialBid, a.Reserve
-		f.Expires, f.Seller, f.Category, f.Extra = a.Expires.Std(), a.Seller, a.Category, a.Extra
+		f.AuctionID = a.ID
+		f.Item = a.Item
+		f.Description = a.Description
+		f.InitialBid = a.InitialBid
+		f.Reserve = a.Reserve
+		f.Expires = a.Expires.Std()
+		f.Seller = a.Seller
+		f.Category = a.Category
+		f.Extra = a.Extra
 	case BidEvent:
 		b := &e.Bid
-		f.Auction, f.Bidder, f.Price, f.Channel, f.URL, f.Extra = b.Auction, b.Bidder, b.Price, b.Channel, b.URL, b.Extra
+		f.Auction = b.Auction
+		f.Bidder = b.Bidder
+		f.Price = b.Price
+		f.Channel = b.Channel
+		f.URL = b.URL
+		f.Extra = b.Extra
 	}
 	return true
 }

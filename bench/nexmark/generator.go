@@ -92,7 +92,9 @@ func (g *Generator) Fill(first int64, out []Event) {
 		case at < persons+auctions:
 			*e = Event{Kind: AuctionEvent, Auction: g.auction(id, &r)}
 		default:
-			e.Kind, e.Auction, e.Person = BidEvent, nil, nil
+			e.Kind = BidEvent
+			e.Auction = nil
+			e.Person = nil
 			g.bid(id, &r, &e.Bid)
 		}
 	}

@@ -52,7 +52,8 @@ func highest[K comparable, T any](k *sdk.Keyed[K, T], size time.Duration, value 
 				return
 			}
 			if v > t.Value {
-				t.Value, t.Records = v, t.Records[:0]
+				t.Value = v
+				t.Records = t.Records[:0]
 			}
 			t.Records = append(t.Records, r)
 		},

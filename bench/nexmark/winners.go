@@ -86,7 +86,8 @@ func winners[A, B, Out any](auctions *sdk.Keyed[int64, A], bids *sdk.Keyed[int64
 			if from, to := c.span(st.Auction); at < from || at > to || st.Bids && !c.better(b, st.Best) {
 				return false
 			}
-			st.Best, st.Bids = b, true
+			st.Best = b
+			st.Bids = true
 			return true
 		}
 		return sdk.CoProcessor[int64, A, B, Out]{

@@ -55,7 +55,8 @@ func (r *rig) catchUp(w workload) error {
 	compare := func(what string, ours, theirs *consumer, of func(cost) float64) {
 		r.Figures = append(r.Figures, bench.Figure{What: what, Unit: "s", Value: of(costs[ours]), Peer: theirs.name, PeerValue: of(costs[theirs])})
 	}
-	wall, total := func(c cost) float64 { return c.wall }, func(c cost) float64 { return c.source + c.own + c.target }
+	wall := func(c cost) float64 { return c.wall }
+	total := func(c cost) float64 { return c.source + c.own + c.target }
 	compare("to PostgreSQL, against a subscription: time", toPostgres, subscription, wall)
 	compare("to PostgreSQL, against a subscription: CPU of Weir and both servers", toPostgres, subscription, total)
 	compare("to Kafka, against Debezium: time", toKafka, debezium, wall)
@@ -173,7 +174,8 @@ func (r *rig) apply(c *consumer) (cost, error) {
 	case lake:
 		interval = time.Second
 	}
-	before, started := cost{0, r.source.cpu(), c.cpu(), c.target.cpu()}, time.Now()
+	before := cost{0, r.source.cpu(), c.cpu(), c.target.cpu()}
+	started := time.Now()
 	if err := inTurn(c.start, func() error { return r.awaitRows(c, markers, interval) }); err != nil {
 		return cost{}, err
 	}

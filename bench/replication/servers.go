@@ -22,7 +22,8 @@ import (
 func (r *rig) script(env []string, command ...string) (string, error) {
 	cmd := exec.CommandContext(context.WithoutCancel(r.ctx), command[0], command[1:]...)
 	var said strings.Builder
-	cmd.Env, cmd.Stderr = append(os.Environ(), env...), &said
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = &said
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, &said)
@@ -120,7 +121,10 @@ func (r *rig) spawn(name string, command ...string) (*process, error) {
 	}
 	defer log.Close()
 	p := &process{Cmd: exec.CommandContext(r.ctx, command[0], command[1:]...), exited: make(chan struct{})}
-	p.Stdout, p.Stderr, p.Env = log, log, append(os.Environ(), "GOGC=", "GOMEMLIMIT=") // Weir has its own settings.
+	// Weir has its own settings.
+	p.Stdout = log
+	p.Stderr = log
+	p.Env = append(os.Environ(), "GOGC=", "GOMEMLIMIT=")
 	if err := p.Start(); err != nil {
 		return nil, err
 	}

@@ -52,7 +52,9 @@ func sections(z sizes) []page.Section {
 		queries = append(queries, row(q.Name, q.What,
 			weir("nexmark", "--query", q.Name, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q.Name, events)))
 	}
-	keyed, few, sorted := z.scaled(50_000_000), z.scaled(10_000_000), z.scaled(10_000_000)
+	keyed := z.scaled(50_000_000)
+	few := z.scaled(10_000_000)
+	sorted := z.scaled(10_000_000)
 	return slices.Concat(ofSQL(z), ofViews(z), ofState(z), besideFastest(), besideClients(), ofReplication(), ofStreamStorage(), []page.Section{
 		{Name: "nexmark", Title: "Nexmark: Go programs against Flink SQL", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
 			Text: `**This table compares [hand-written Go programs](../bench/nexmark) with Flink SQL, so it does not compare equal work.** For SQL against SQL, see

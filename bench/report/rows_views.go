@@ -13,7 +13,8 @@ func ofViews(z sizes) []page.Section {
 		peer.Name = "Peer"
 		return page.Row{Name: "views-" + workload, What: what, Sides: []page.Side{ours(workload), peer}}
 	}
-	together, alone := page.Side{Together: true}, page.Side{Missing: "no other system is measured"}
+	together := page.Side{Together: true}
+	alone := page.Side{Missing: "no other system is measured"}
 	events := z.scaled(2_000_000)
 	query := func(name, what string) page.Row {
 		return row(name+"-view", what, ours(name, events), flink(name, events))

@@ -94,7 +94,8 @@ func measure(ctx context.Context, agents int, work workload) (cpu float64, bytes
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	cpu, bytes = clusterCPU(c), hosts.Moved().Bytes
+	cpu = clusterCPU(c)
+	bytes = hosts.Moved().Bytes
 	err = work(ctx, c)
 	return clusterCPU(c) - cpu, hosts.Moved().Bytes - bytes, err
 }
@@ -129,6 +130,7 @@ func keyed(ctx context.Context, c *localcluster.Cluster) error {
 // tpch submits each query as a job. The script compares the results with DuckDB's.
 func tpch(ctx context.Context, c *localcluster.Cluster) error {
 	script := exec.CommandContext(ctx, "bench/peers/sql/run", "cluster", "tpch")
-	script.Env, script.Stderr = c.CLI(ctx).Env, os.Stderr
+	script.Env = c.CLI(ctx).Env
+	script.Stderr = os.Stderr
 	return script.Run()
 }

@@ -30,7 +30,8 @@ func (r *rig) baseline() error {
 }
 
 func (r *rig) compareWith(other *rig, batchBytes int32) (err error) {
-	topic, sides := fmt.Sprint("topic", batchBytes), [2]*rig{r, other}
+	topic := fmt.Sprint("topic", batchBytes)
+	sides := [2]*rig{r, other}
 	var clients [2]*kgo.Client
 	for i, side := range sides {
 		if clients[i], err = side.create(topic, 16, kgo.ProducerBatchMaxBytes(batchBytes)); err != nil {
@@ -52,7 +53,8 @@ func (r *rig) compareWith(other *rig, batchBytes int32) (err error) {
 		}
 		sum, squares = sum+cpu[0]-cpu[1], squares+(cpu[0]-cpu[1])*(cpu[0]-cpu[1])
 	}
-	what, deviation := fmt.Sprintf("batches of up to %d bytes: ", batchBytes), math.Sqrt((squares-sum*sum/baselineSlices)/(baselineSlices-1))
+	what := fmt.Sprintf("batches of up to %d bytes: ", batchBytes)
+	deviation := math.Sqrt((squares - sum*sum/baselineSlices) / (baselineSlices - 1))
 	r.report(what+"broker CPU", total[0]/gigabytes, "s/GB")
 	r.report(what+"broker CPU of the baseline", total[1]/gigabytes, "s/GB")
 	r.report(what+"standard error of the difference", deviation*math.Sqrt(baselineSlices)/gigabytes, "s/GB")

@@ -39,7 +39,8 @@ func (r *rig) create(topic string, partitions int, options ...kgo.Opt) (*kgo.Cli
 	if err != nil {
 		return nil, err
 	}
-	admin, config := kadm.NewClient(c), map[string]*string{}
+	admin := kadm.NewClient(c)
+	config := map[string]*string{}
 	if r.side == "kafka-fsync" {
 		config["flush.messages"] = new("1")
 	}
@@ -89,7 +90,10 @@ func (r *rig) consume(topic string, options ...kgo.Opt) error {
 	var sum uint64
 	for n := 0; n < records && err == nil; {
 		fetches := c.PollFetches(r.ctx)
-		fetches.EachRecord(func(record *kgo.Record) { n, sum = n+1, sum+binary.BigEndian.Uint64(record.Key) })
+		fetches.EachRecord(func(record *kgo.Record) {
+			n++
+			sum += binary.BigEndian.Uint64(record.Key)
+		})
 		err = fetches.Err()
 	}
 	return cmp.Or(err, checkKeys(sum))

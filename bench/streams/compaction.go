@@ -139,7 +139,8 @@ func (r *rig) checkTable(topic string, keys int) error {
 			if seen[key] || record.Value[0] != byte(key%2) {
 				err = fmt.Errorf("offset %d has a superseded record", record.Offset)
 			}
-			seen[key], n = true, n+1
+			seen[key] = true
+			n++
 		})
 		err = cmp.Or(err, fetches.Err())
 	}

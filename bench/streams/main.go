@@ -89,7 +89,8 @@ func (r *rig) start() error {
 	const dir = ".cache/peers/kafka"
 	broker := func(action string) ([]byte, error) {
 		cmd := exec.CommandContext(context.WithoutCancel(r.ctx), "scripts/kafka/broker", action, dir)
-		cmd.Env, cmd.Stderr = append(os.Environ(), "KAFKA_PORT=19292", "KAFKA_HEAP=2048", "KAFKA_BENCHMARK=1"), os.Stderr
+		cmd.Env = append(os.Environ(), "KAFKA_PORT=19292", "KAFKA_HEAP=2048", "KAFKA_BENCHMARK=1")
+		cmd.Stderr = os.Stderr
 		return cmd.Output()
 	}
 	r.Versions, r.stop = map[string]string{"Kafka": "4.4.0"}, func() error {

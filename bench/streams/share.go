@@ -51,7 +51,10 @@ func (r *rig) drain(group string) (wall, cpu float64, err error) {
 	var sum uint64
 	poll := func() error {
 		fetches := c.PollFetches(r.ctx)
-		fetches.EachRecord(func(record *kgo.Record) { n, sum = n+1, sum+binary.BigEndian.Uint64(record.Key) })
+		fetches.EachRecord(func(record *kgo.Record) {
+			n++
+			sum += binary.BigEndian.Uint64(record.Key)
+		})
 		c.MarkAcks(kgo.AckAccept)
 		return fetches.Err()
 	}

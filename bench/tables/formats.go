@@ -42,7 +42,11 @@ func scanDelta(ctx context.Context, _ int64, folder string) (bench.Result, error
 
 func scanORC(ctx context.Context, _ int64, folder string) (bench.Result, error) {
 	return scanChunks(ctx, folder, func(c *table.Chunk) (sum int64) {
-		id, city, at, cents, tip := c.Columns[0].Integers, c.Columns[1].Texts, c.Columns[2].Integers, c.Columns[3].Integers, &c.Columns[4]
+		id := c.Columns[0].Integers
+		city := c.Columns[1].Texts
+		at := c.Columns[2].Integers
+		cents := c.Columns[3].Integers
+		tip := &c.Columns[4]
 		for i := range c.Rows {
 			sum += id[i] + int64(len(city[i])) + at[i]/1e6 + cents[i]
 			if !tip.Null(i) {

@@ -88,7 +88,8 @@ func (p *probe) during(work func() error) (samples []time.Duration, _ error) {
 			p.client.Produce(p.r.ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 				mu.Lock()
 				defer mu.Unlock()
-				acknowledged, failure = append(acknowledged, time.Now()), errors.Join(failure, err)
+				acknowledged = append(acknowledged, time.Now())
+				failure = errors.Join(failure, err)
 			})
 		}
 		return nil

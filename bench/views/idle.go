@@ -46,7 +46,8 @@ func (r *rig) idle() error {
 	stop := repeat(time.Millisecond, func() error {
 		start := time.Now()
 		err := reader.expect(rows+1, fmt.Sprint("SELECT sum(orders) FROM v", reads%r.views))
-		reads, slowest = reads+1, max(slowest, time.Since(start))
+		reads++
+		slowest = max(slowest, time.Since(start))
 		return err
 	})
 	wall, _, err = s.timed(func() error { return create(r.views) })

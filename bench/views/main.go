@@ -116,7 +116,8 @@ func (r *rig) sleep(d time.Duration) error {
 
 // repeat calls f, at most once in an interval, until the returned function is called. That returns the first error of f.
 func repeat(interval time.Duration, f func() error) (stop func() error) {
-	stopped, ended := make(chan struct{}), make(chan error, 1)
+	stopped := make(chan struct{})
+	ended := make(chan error, 1)
 	go func() {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()

@@ -79,7 +79,8 @@ func (r *rig) nexmark(query string, events int64) error {
 		return err
 	}
 	var produced kgo.FirstErrPromise
-	generator, batch := nexmark.NewGenerator(nexmark.Config{}), make([]nexmark.Event, 1000)
+	generator := nexmark.NewGenerator(nexmark.Config{})
+	batch := make([]nexmark.Event, 1000)
 	for first := int64(0); first < events; first += int64(len(batch)) {
 		batch = batch[:min(int64(len(batch)), events-first)]
 		generator.Fill(first, batch)

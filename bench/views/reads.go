@@ -74,7 +74,8 @@ func (r *rig) reads() error {
 // cpuPerCall lets the readers take turns, so that other load on the machine affects them alike.
 func (r *rig) cpuPerCall(readers []*reader, read func(*reader) error) ([]time.Duration, error) {
 	const turns = 4
-	cpu, calls := make([]time.Duration, len(readers)), make([]int64, len(readers))
+	cpu := make([]time.Duration, len(readers))
+	calls := make([]int64, len(readers))
 	for turn := range 1 + turns {
 		for i, d := range readers {
 			_, used, err := d.timed(func() (err error) {
@@ -86,7 +87,9 @@ func (r *rig) cpuPerCall(readers []*reader, read func(*reader) error) ([]time.Du
 			})
 			cpu[i] += used
 			if turn == 0 { // It warms the server up.
-				cpu[i], calls[i], err = 0, 0, errors.Join(err, d.awaitIdle())
+				cpu[i] = 0
+				calls[i] = 0
+				err = errors.Join(err, d.awaitIdle())
 			}
 			if err != nil {
 				return nil, err
@@ -153,7 +156,8 @@ func (d *reader) aggregate() error {
 
 // insertTen adds orders of ten accounts in one statement.
 func insertTen(s *server, first int64) error {
-	text, args := "INSERT INTO orders VALUES ", []any(nil)
+	text := "INSERT INTO orders VALUES "
+	args := []any(nil)
 	for i := range int64(10) {
 		n := len(args)
 		text += fmt.Sprintf("($%d, $%d, $%d, $%d, $%d),", n+1, n+2, n+3, n+4, n+5)

@@ -88,7 +88,8 @@ func (r *rig) runPostgres() (url string, _ error) {
 	script := func(action string) (string, error) {
 		cmd := exec.CommandContext(context.WithoutCancel(r.ctx), "scripts/postgres/server", action, ".cache/peers/postgres-views")
 		var said strings.Builder
-		cmd.Env, cmd.Stderr = append(os.Environ(), fmt.Sprint("POSTGRES_PORT=", port), "POSTGRES_BENCHMARK=1"), &said
+		cmd.Env = append(os.Environ(), fmt.Sprint("POSTGRES_PORT=", port), "POSTGRES_BENCHMARK=1")
+		cmd.Stderr = &said
 		out, err := cmd.Output()
 		if err != nil {
 			return "", fmt.Errorf("%s: %w: %s", cmd, err, &said)

@@ -37,7 +37,9 @@ func (r *rig) writes() error {
 		if err != nil {
 			return err
 		}
-		sessions, failures, before := make([]*server, writers), make([]error, writers), next.Load()
+		sessions := make([]*server, writers)
+		failures := make([]error, writers)
+		before := next.Load()
 		for i := range sessions {
 			if sessions[i], err = s.session(); err != nil {
 				return err
@@ -55,7 +57,8 @@ func (r *rig) writes() error {
 			return err
 		}
 		rows := float64(next.Load() - before)
-		rates, cpus = append(rates, rows/wall.Seconds()), append(cpus, float64(cpu.Microseconds())/rows)
+		rates = append(rates, rows/wall.Seconds())
+		cpus = append(cpus, float64(cpu.Microseconds())/rows)
 	}
 	r.reportLatency("one connection", samples...)
 	r.report(fmt.Sprint(writers, " connections: rate"), "rows/s", rates...)

@@ -134,7 +134,8 @@ func (j *Job) manifest(e Numbered) (*checkpoint.Manifest, error) {
 // putEntry puts an entry of the job under a number. Lost answers are settled: nil means
 // that the entry is in the log, ErrExists that another one has the number.
 func (j *Job) putEntry(ctx context.Context, number uint64, e *Entry) error {
-	data, key := AppendEntry(nil, e), j.entryKey(number)
+	data := AppendEntry(nil, e)
+	key := j.entryKey(number)
 	return j.opts.Retry.do(ctx, func(ctx context.Context) error {
 		err := j.st.PutIfAbsent(ctx, key, data)
 		if !errors.Is(err, ErrExists) {
@@ -212,7 +213,8 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 		if errors.Is(err, ErrExists) {
 			// Somebody was faster; it is decided by what the log says now.
 			if number != taken {
-				taken, times = number, 0
+				taken = number
+				times = 0
 			}
 			times++
 			if times > j.opts.Retry.Tries {
@@ -356,7 +358,8 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 		return fmt.Errorf("store: commit checkpoint %d of job %s: it is unknown whether it was committed: %w", m.Epoch, j.id, err)
 	}
 	done := *c
-	done.next, done.epoch = c.next+1, flow.Epoch(m.Epoch)
+	done.next = c.next + 1
+	done.epoch = flow.Epoch(m.Epoch)
 	if err := j.behind(ctx, &done); err != nil {
 		return fmt.Errorf("store: commit checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}

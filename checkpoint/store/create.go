@@ -104,7 +104,8 @@ func (s *spooled) Write(p []byte) (int, error) {
 		if err != nil {
 			return 0, fmt.Errorf("store: spool: %w", err)
 		}
-		s.path, s.file = path, f
+		s.path = path
+		s.file = f
 		// A name is for those who link to it. Without one nothing is left after a crash.
 		if s.j.opts.Local == nil && fs.Remove(path) == nil {
 			s.path = ""

@@ -167,7 +167,8 @@ func (d *Dir) PutIfAbsent(ctx context.Context, key string, data []byte) error {
 		// Where it exists as well: what a caller may now rely on has to be safe, even if the
 		// one who put it there could not sync the folder.
 		if serr := d.sync.of(d.fs.PathDir(target)); serr != nil {
-			err, exists = serr, false
+			err = serr
+			exists = false
 		}
 	}
 	switch {

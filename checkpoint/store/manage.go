@@ -76,7 +76,8 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	}
 	// The number stays taken, so that nobody finds it free.
 	gone := *ms[i].Entry
-	gone.Kind, gone.Manifest = Removed, nil
+	gone.Kind = Removed
+	gone.Manifest = nil
 	if err := j.put(ctx, j.entryKey(ms[i].Number), AppendEntry(nil, &gone)); err != nil {
 		return fmt.Errorf("store: delete checkpoint %d of job %s: %w", e, j.id, err)
 	}

@@ -254,7 +254,8 @@ var errIdle = errors.New("store: no data received")
 
 func (s *resumingReader) open() error {
 	ctx, cancel := context.WithCancelCause(s.ctx)
-	s.bodyCtx, s.cancel = ctx, cancel
+	s.bodyCtx = ctx
+	s.cancel = cancel
 	s.idle = time.AfterFunc(s.r.policy.Timeout, func() { cancel(errIdle) })
 	body, err := s.r.Storage.Get(ctx, s.key)
 	if err == nil {

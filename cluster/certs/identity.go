@@ -282,7 +282,8 @@ func (id *Identity) now() *trust {
 	t, err := id.read()
 	if err == nil {
 		// A pair that is half replaced is looked at again.
-		id.mu.trust, id.mu.changed = t, changed
+		id.mu.trust = t
+		id.mu.changed = changed
 	}
 	id.opts.Reloaded(err)
 	return id.mu.trust
@@ -339,7 +340,8 @@ func (id *Identity) parse(ca, cert, key []byte) (*trust, error) {
 		t.signer = chain[0]
 		if c := leafOf(chain); c != nil {
 			chain = append([]*x509.Certificate{c}, chain...)
-			t.own.Certificate, t.own.Leaf = [][]byte{c.Raw}, c
+			t.own.Certificate = [][]byte{c.Raw}
+			t.own.Leaf = c
 		}
 	}
 	if t.role, t.job, err = t.check(chain, x509.ExtKeyUsageAny, id.opts.Now()); err != nil {

@@ -165,7 +165,8 @@ func Open(o Options) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: listen at %s: %w", o.Listen, err)
 	}
 	self := g.list.LocalNode()
-	g.addr, g.port = self.Address(), int(self.Port)
+	g.addr = self.Address()
+	g.port = int(self.Port)
 	if len(o.Seeds) > 0 {
 		g.wg.Go(g.join)
 	} else {
@@ -190,16 +191,21 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	c.Name = string(g.o.Meta.Node.ID)
 	c.Label = g.o.Cluster
 	c.Transport = transport
-	c.BindAddr, c.BindPort = ip.String(), port
-	c.AdvertiseAddr, c.AdvertisePort = ip.String(), port
+	c.BindAddr = ip.String()
+	c.BindPort = port
+	c.AdvertiseAddr = ip.String()
+	c.AdvertisePort = port
 	if g.o.Advertise != "" {
 		ip, port, err := splitAddr(g.o.Advertise)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("gossip: advertise: %w", err), transport.Shutdown())
 		}
-		c.AdvertiseAddr, c.AdvertisePort = ip.String(), port
+		c.AdvertiseAddr = ip.String()
+		c.AdvertisePort = port
 	}
-	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = g.o.Probe, g.o.Probe/2, g.o.Probe/5
+	c.ProbeInterval = g.o.Probe
+	c.ProbeTimeout = g.o.Probe / 2
+	c.GossipInterval = g.o.Probe / 5
 	c.PushPullInterval = 30 * g.o.Probe // what news by packets did not reach, it does
 	c.TCPTimeout = max(2*g.o.Probe, time.Second)
 	c.GossipToTheDeadTime = 30 * g.o.Probe
@@ -207,7 +213,10 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	if g.keys != nil {
 		c.Keyring = g.keys.ring
 	}
-	c.Delegate, c.Events, c.Alive, c.Conflict = delegate{g}, g.table, g.table, g.table
+	c.Delegate = delegate{g}
+	c.Events = g.table
+	c.Alive = g.table
+	c.Conflict = g.table
 	c.Logger = logger
 	return c, nil
 }
@@ -248,7 +257,8 @@ func (g *Gossip) setMeta(m Meta) error {
 // SetMeta tells others something new of this agent. Its id stays. With an error about time it
 // is told nevertheless, later.
 func (g *Gossip) SetMeta(ctx context.Context, m Meta) error {
-	m.Node.ID, m.Instance = g.o.Meta.Node.ID, g.o.Meta.Instance
+	m.Node.ID = g.o.Meta.Node.ID
+	m.Instance = g.o.Meta.Instance
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	if g.closed {

@@ -19,7 +19,8 @@ func (l lines) Write(p []byte) (int, error) {
 		"[DEBUG] ": slog.LevelDebug, "[INFO] ": slog.LevelInfo, "[WARN] ": slog.LevelWarn, "[ERR] ": slog.LevelError,
 	} {
 		if rest, ok := bytes.CutPrefix(line, []byte(name)); ok {
-			level, line = is, rest
+			level = is
+			line = rest
 		}
 	}
 	line = bytes.TrimPrefix(line, []byte("memberlist: "))

@@ -105,7 +105,8 @@ func (t *table) NotifyLeave(n *memberlist.Node) {
 	kind := MemberFailed
 	m.Status, m.Since = Failed, t.now()
 	if slices.Contains(t.mu.goodbyes, goodbye{n.Name, m.Instance}) {
-		kind, m.Status = MemberLeft, Left
+		kind = MemberLeft
+		m.Status = Left
 	}
 	t.mu.members[n.Name] = m
 	t.forgetLocked()

@@ -33,7 +33,8 @@ func (c *catchUp) observe(o *hraft.Observation) bool {
 	if l, ok := o.Data.(hraft.LeaderObservation); ok && l.LeaderID == "" {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.target, c.reached = 0, false
+		c.target = 0
+		c.reached = false
 	}
 	return false
 }

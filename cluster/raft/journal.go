@@ -98,13 +98,16 @@ func (j *journal) completeSeal() error {
 		return err
 	}
 	next := *tail
-	next.ID, next.CreateTime = s.NextSegmentID, time.Now()
+	next.ID = s.NextSegmentID
+	next.CreateTime = time.Now()
 	s.NextSegmentID++
 	if last == 0 { // its only entries were never stored
 		*tail = next
 	} else {
 		// Without IndexStart its index is not trusted: see segments.
-		tail.SealTime, tail.MaxIndex, tail.IndexStart = next.CreateTime, last, 0
+		tail.SealTime = next.CreateTime
+		tail.MaxIndex = last
+		tail.IndexStart = 0
 		next.BaseIndex, next.MinIndex = last+1, last+1
 		s.Segments = append(s.Segments, next)
 	}

@@ -226,7 +226,8 @@ func (n *Node) lead(ctx context.Context) {
 func (n *Node) setLeading(term uint64, over <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.leading, n.mu.over = term, over
+	n.mu.leading = term
+	n.mu.over = over
 }
 
 // Stats are figures for people.

@@ -33,7 +33,8 @@ func Recover(dir, id string, dry bool) (r Recovery, err error) {
 	if err != nil {
 		return r, err
 	}
-	r.Entries, r.Why = c.Last, c.Err
+	r.Entries = c.Last
+	r.Why = c.Err
 	if c.Lost != 0 {
 		r.Lost = c.Last - c.Lost + 1
 	}

@@ -34,7 +34,10 @@ func openStorage(o *Options) (*storage, error) {
 	s := &storage{wait: newWaiter(o.Logger)}
 	if o.Dir == "" {
 		m := hraft.NewInmemStore()
-		s.logs, s.stable, s.snapshots, s.close = m, m, hraft.NewInmemSnapshotStore(), func() error { return nil }
+		s.logs = m
+		s.stable = m
+		s.snapshots = hraft.NewInmemSnapshotStore()
+		s.close = func() error { return nil }
 		return s, nil
 	}
 	dir := filepath.Join(o.Dir, "log")
@@ -84,7 +87,8 @@ func (s *storage) look() (c content, err error) {
 	}
 	from := uint64(1)
 	if len(all) > 0 {
-		c.Last, c.Servers = all[0].Index, all[0].Configuration.Servers
+		c.Last = all[0].Index
+		c.Servers = all[0].Configuration.Servers
 		from = all[len(all)-1].Index + 1 // it may have to go on from there
 	}
 	first, err := s.logs.FirstIndex()
@@ -100,7 +104,8 @@ func (s *storage) look() (c content, err error) {
 	for i := max(from, first); i <= last && last > 0; i++ {
 		var l hraft.Log
 		if err := s.logs.GetLog(i, &l); err != nil {
-			c.Lost, c.Err = i, err
+			c.Lost = i
+			c.Err = err
 			return c, nil
 		}
 		if l.Type == hraft.LogConfiguration && i > newest {

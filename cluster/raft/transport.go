@@ -35,7 +35,8 @@ func (t *transport) AppendEntries(id hraft.ServerID, to hraft.ServerAddress, q *
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.knows == nil || t.term != q.Term {
-			t.term, t.knows = q.Term, map[hraft.ServerID]known{}
+			t.term = q.Term
+			t.knows = map[hraft.ServerID]known{}
 		}
 		t.knows[id] = known{entry, time.Now()}
 	}

@@ -256,7 +256,8 @@ func (cmd *UpdateAllocs) apply(c *change) error {
 // updateAlloc takes over what is told of a live allocation, and reports whether it is news.
 func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 	summary := status.Summary
-	status.Job, status.Summary = nil, ""
+	status.Job = nil
+	status.Summary = ""
 	status.Exit = api.Shorten(status.Exit, MaxText)
 	status.Data, status.Control = api.Shorten(status.Data, MaxText), api.Shorten(status.Control, MaxText)
 	if n := len(status.Lines); n > MaxLines {

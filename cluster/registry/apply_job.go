@@ -36,7 +36,8 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 					return fmt.Errorf("%w: request %s already submitted a different specification of job %s: use a new id",
 						ErrRefused, cmd.Request, spec.Name)
 				}
-				c.result.Repeat, c.result.Version = true, v.Spec.Version
+				c.result.Repeat = true
+				c.result.Version = v.Spec.Version
 				return nil
 			}
 		}
@@ -92,10 +93,18 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	if was != nil && was.Spec().Parallelism != spec.Parallelism {
 		j.Scale.Parallelism = 0 // whoever submits another parallelism means it
 	}
-	j.Restarted, j.Report.Restarts, j.Moved, j.Moving = 0, 0, 0, false
-	j.Started, j.Summary = 0, nil
-	j.Wish, j.Index = api.WishRun, c.index
-	j.Status, j.Since, j.Reason, j.Save = api.JobPending, c.time, "", Save{}
+	j.Restarted = 0
+	j.Report.Restarts = 0
+	j.Moved = 0
+	j.Moving = false
+	j.Started = 0
+	j.Summary = nil
+	j.Wish = api.WishRun
+	j.Index = c.index
+	j.Status = api.JobPending
+	j.Since = c.time
+	j.Reason = ""
+	j.Save = Save{}
 	c.s.jobs[j.Name] = j
 	c.result.Version = spec.Version
 	c.note(Event{Kind: EventSubmitted, Job: j.Name, Text: fmt.Sprintf("version %d", spec.Version)})
@@ -136,7 +145,9 @@ func specSize(spec *api.JobSpec) (int, error) {
 // sameSpec compares what a user writes, not what the registry adds.
 func sameSpec(x, y api.JobSpec) bool {
 	for _, s := range []*api.JobSpec{&x, &y} {
-		s.Version, s.Submitted, s.By = 0, 0, ""
+		s.Version = 0
+		s.Submitted = 0
+		s.By = ""
 	}
 	a, errA := marshal(&x)
 	b, errB := marshal(&y)
@@ -181,7 +192,8 @@ func (cmd *SetWish) apply(c *change) error {
 		case ended:
 			return fmt.Errorf("%w: job %s is already %s", ErrRefused, cmd.Job, was.Status)
 		case was.Wish == cmd.Wish:
-			c.result.Repeat, c.result.Request = true, was.Save.Request
+			c.result.Repeat = true
+			c.result.Request = was.Save.Request
 			return nil
 		case was.Wish == api.WishCancel:
 			return fmt.Errorf("%w: job %s is being cancelled", ErrRefused, cmd.Job)
@@ -190,9 +202,11 @@ func (cmd *SetWish) apply(c *change) error {
 		return fmt.Errorf("%w: %.40q is not a valid desired state of a job", ErrRefused, cmd.Wish)
 	}
 	j := was.clone()
-	j.Wish, j.Index = cmd.Wish, c.index
+	j.Wish = cmd.Wish
+	j.Index = c.index
 	if ended {
-		j.Started, j.Summary = 0, nil
+		j.Started = 0
+		j.Summary = nil
 	}
 	text := string(cmd.Wish)
 	if save {
@@ -226,7 +240,8 @@ func (cmd *SetScale) apply(c *change) error {
 		return nil
 	}
 	j := was.clone()
-	j.Scale, j.Index = s, c.index
+	j.Scale = s
+	j.Index = c.index
 	c.s.jobs[cmd.Job] = j
 	text := fmt.Sprintf("parallelism %d", s.Parallelism)
 	if s.Max > 0 {
@@ -263,7 +278,8 @@ func (c *change) report(a *Alloc, report *api.JobReport) bool {
 	}
 	was := j
 	j = j.clone()
-	j.Report, j.Reported = news, c.time
+	j.Report = news
+	j.Reported = c.time
 	if j.Moved = was.moved(news); j.Moved > was.Moved {
 		j.Moving = false
 	}
@@ -338,7 +354,9 @@ func (c *change) setJobStatus(name string, status api.JobStatus, reason string) 
 		c.s.jobs[name] = j
 		return
 	}
-	j.Status, j.Since, j.Index = status, c.time, c.index
+	j.Status = status
+	j.Since = c.time
+	j.Index = c.index
 	if status.Ended() {
 		j.Save = Save{}
 	}

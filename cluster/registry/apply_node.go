@@ -46,11 +46,17 @@ func (cmd *RegisterNode) apply(c *change) error {
 		return nil
 	case was.Gone():
 		n := was.clone()
-		n.Info, n.Status, n.Reason, n.Since, n.Index, n.Life = info, api.NodeReady, "", c.time, c.index, cmd.Life
+		n.Info = info
+		n.Status = api.NodeReady
+		n.Reason = ""
+		n.Since = c.time
+		n.Index = c.index
+		n.Life = cmd.Life
 		n.Registration++
 		text := "node " + info.Name + " has rejoined"
 		if was.Drain {
-			n.Status, n.Drain = api.NodeDraining, false
+			n.Status = api.NodeDraining
+			n.Drain = false
 			text += ", and is still drained"
 		}
 		c.s.nodes[info.ID] = n
@@ -70,7 +76,9 @@ func (cmd *RegisterNode) apply(c *change) error {
 		return nil
 	}
 	n := was.clone()
-	n.Info, n.Index, n.Life = info, c.index, max(was.Life, cmd.Life)
+	n.Info = info
+	n.Index = c.index
+	n.Life = max(was.Life, cmd.Life)
 	c.s.nodes[info.ID] = n
 	if cmd.Fresh || anew {
 		c.loseAllocs(info.ID, "its agent was restarted")
@@ -117,7 +125,9 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 	case api.NodeReady, api.NodeDraining:
 		if was.Drain && cmd.Status == api.NodeReady {
 			n := was.clone()
-			n.Drain, n.DrainBy, n.Index = false, 0, c.index
+			n.Drain = false
+			n.DrainBy = 0
+			n.Index = c.index
 			c.s.nodes[cmd.Node] = n
 			c.note(Event{Kind: EventNode, Node: cmd.Node, Text: "node " + n.Info.Name + " will not be drained when it rejoins"})
 			return nil
@@ -160,7 +170,8 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 func (c *change) loseAllocs(node api.NodeID, why string) {
 	for _, id := range slices.Clone(c.s.nodes[node].Allocs) {
 		status := c.s.allocs[id].Status // its last lines stay readable
-		status.State, status.Exit = api.AllocLost, why
+		status.State = api.AllocLost
+		status.Exit = why
 		c.updateAlloc(c.s.allocs[id], status)
 	}
 }

@@ -109,7 +109,8 @@ func (cmd *DeleteArtifact) apply(c *change) error {
 func (s *state) usedBy(hash string) (job string, used bool) {
 	for name, j := range s.jobs {
 		if (!used || name < job) && slices.ContainsFunc(j.Versions, func(v Version) bool { return v.Spec.Artifact == hash }) {
-			job, used = name, true
+			job = name
+			used = true
 		}
 	}
 	return job, used

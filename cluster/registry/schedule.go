@@ -115,7 +115,9 @@ func (*RunSchedule) kind() string    { return "run_schedule" }
 func (cmd *PutSchedule) apply(c *change) error {
 	spec := cmd.Spec
 	spec.Job = cloneSpec(spec.Job)
-	spec.Job.Version, spec.Job.Submitted, spec.Job.By = 0, c.time, c.by
+	spec.Job.Version = 0
+	spec.Job.Submitted = c.time
+	spec.Job.By = c.by
 	if err := checkSpec(&spec.Job); err != nil {
 		return err
 	}
@@ -138,7 +140,8 @@ func (cmd *PutSchedule) apply(c *change) error {
 	if s.Spec.Cron != spec.Cron || s.Spec.TimeZone != spec.TimeZone {
 		s.Handled = max(s.Handled, c.time)
 	}
-	s.Spec, s.Version = spec, max(s.Version, cmd.Version)
+	s.Spec = spec
+	s.Version = max(s.Version, cmd.Version)
 	if j := c.s.jobs[name]; j != nil {
 		for i := range j.Versions {
 			s.Version = max(s.Version, j.Versions[i].Spec.Version, j.Versions[i].Spec.FreshSince())
@@ -171,7 +174,8 @@ func (cmd *PauseSchedule) apply(c *change) error {
 		c.result.Repeat = true
 		return nil
 	}
-	s.Paused, s.Handled = cmd.Paused, max(s.Handled, c.time)
+	s.Paused = cmd.Paused
+	s.Handled = max(s.Handled, c.time)
 	c.putSchedule(s)
 	return nil
 }
@@ -241,7 +245,8 @@ func (cmd *RunSchedule) start(c *change, s *Schedule) error {
 	}
 	run := api.ScheduledRun{Time: cmd.Time, Status: string(api.JobPending), Version: c.result.Version, Started: c.time}
 	if cmd.At == 0 {
-		run.Manual, run.By = true, c.by
+		run.Manual = true
+		run.By = c.by
 	}
 	s.Version = run.Version
 	s.record(run)
@@ -285,7 +290,8 @@ func (c *change) followRun(name string) {
 				}
 			}
 		case r.Ended == 0:
-			r.Status, r.Ended = string(api.JobCancelled), c.time
+			r.Status = string(api.JobCancelled)
+			r.Ended = c.time
 			r.Reason = fmt.Sprintf("replaced by version %d of the job", spec.Version)
 		}
 	}

@@ -156,7 +156,8 @@ func (r *Registry) Restore(from io.Reader) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.s, r.mu.behind = s, nil
+	r.mu.s = s
+	r.mu.behind = nil
 	r.wakeLocked()
 	r.wentLocked()
 	return nil
@@ -211,7 +212,8 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 	if _, err := io.ReadFull(in, head[:]); err != nil {
 		return nil, short(err)
 	}
-	size, sum := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
+	size := binary.LittleEndian.Uint32(head[:])
+	sum := binary.LittleEndian.Uint32(head[4:])
 	isEnd := size == 0
 	if isEnd {
 		size = 8

@@ -51,7 +51,8 @@ func (cmd *ClaimStreams) apply(c *change) error {
 		return err
 	}
 	if c.s.streams.ID == "" {
-		c.s.streams.ID, c.s.fragments = cmd.ID, newFragments()
+		c.s.streams.ID = cmd.ID
+		c.s.fragments = newFragments()
 	}
 	c.s.streams.Epoch++
 	c.result.Version = c.s.streams.Epoch
@@ -96,7 +97,8 @@ func (v *View) Fragments(yield func(Fragment) bool) {
 func (s *state) addStreams(p *piece) error {
 	switch {
 	case p.Streams != nil && p.Streams.ID != "" && s.fragments == nil:
-		s.streams, s.fragments = *p.Streams, newFragments()
+		s.streams = *p.Streams
+		s.fragments = newFragments()
 	case p.Streams == nil && s.fragments != nil && s.fragments.Len() < MaxFragments && len(p.Fragment.Record) <= MaxFragment:
 		s.fragments.ReplaceOrInsert(*p.Fragment)
 	default:

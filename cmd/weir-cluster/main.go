@@ -44,7 +44,9 @@ func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
-	o.Log, o.Streams, o.Database = w, map[string]any{}, map[string]any{}
+	o.Log = w
+	o.Streams = map[string]any{}
+	o.Database = map[string]any{}
 	if o.Servers+o.Workers >= 3 {
 		o.Streams["storage"] = "replicated"
 	}

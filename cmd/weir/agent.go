@@ -48,7 +48,8 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 			return &exitError{code: 2, err: err}
 		}
 		if dev {
-			l.Server.Enabled, l.Server.BootstrapExpect = true, 1
+			l.Server.Enabled = true
+			l.Server.BootstrapExpect = 1
 			if l.Source("data_dir").Kind == "default" {
 				dir, err := os.MkdirTemp("", "weir-dev-")
 				if err != nil {

@@ -112,7 +112,8 @@ func audited(ms []*checkpoint.Manifest) (audit, error) {
 			return a, err
 		}
 		if err := checkpoint.Balance(flow.Epoch(m.Epoch), m.Tasks, p); err != nil && wrong == nil {
-			wrong, a.Balanced = err, false
+			wrong = err
+			a.Balanced = false
 			if i, ok := errors.AsType[*checkpoint.ImbalanceError](err); ok {
 				a.Wrong = &auditWrong{m.Epoch, i.Where, i.What}
 			}

@@ -139,7 +139,8 @@ func (a *auditShown) news(l api.AuditList) (news []api.AuditEntry) {
 	}
 	oldest := l.Items[0].Time
 	if a.seen == nil {
-		a.since, a.seen = oldest, map[auditID]bool{}
+		a.since = oldest
+		a.seen = map[auditID]bool{}
 	}
 	for _, e := range l.Items {
 		if id := (auditID{e.Server, e.Time, e.Request}); e.Time >= a.since && !a.seen[id] {

@@ -74,7 +74,8 @@ periodic checkpoints, whose cost is also reported.`,
 			if err := oneOf("--mode", mode, "streaming", "batch"); err != nil {
 				return err
 			}
-			o.Audit, o.Mode = run.Audit(audit), run.Mode(mode)
+			o.Audit = run.Audit(audit)
+			o.Mode = run.Mode(mode)
 			chosen, err := chooseCases(cases, args)
 			if err != nil {
 				return err
@@ -173,7 +174,8 @@ func chooseCases(cases []bench.Case, names []string) ([]bench.Case, error) {
 		found := false
 		for _, c := range cases {
 			if c.Name == name {
-				chosen, found = append(chosen, c), true
+				chosen = append(chosen, c)
+				found = true
 			}
 		}
 		if !found {

@@ -141,7 +141,9 @@ func (b *binary) compile(ctx context.Context, stderr io.Writer) error {
 	}
 	defer out.clear()
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", b.path, b.pkg)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = b.dir, out, out
+	cmd.Dir = b.dir
+	cmd.Stdout = out
+	cmd.Stderr = out
 	switch err := cmd.Run(); {
 	case ctx.Err() != nil:
 		return ctx.Err()

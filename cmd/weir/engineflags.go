@@ -54,7 +54,8 @@ func addEngineFlags(cmd *cobra.Command, names ...string) *run.Flags {
 			added.Name, added.Shorthand = "format", "o"
 		}
 		if f.Name == olderIntervalFlag {
-			added.Hidden, value.env = true, run.EnvName(intervalFlag)
+			added.Hidden = true
+			value.env = run.EnvName(intervalFlag)
 		}
 		if value.Type() == "bool" {
 			added.NoOptDefVal = "true"

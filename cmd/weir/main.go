@@ -68,9 +68,11 @@ func execute(args []string) int {
 	}
 	code := 1
 	if e, ok := errors.AsType[*exitError](err); ok {
-		code, err = e.code, e.err
+		code = e.code
+		err = e.err
 	} else if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		code, err = 130, nil
+		code = 130
+		err = nil
 	}
 	if err != nil {
 		// Errors that were joined are one line each.

@@ -78,7 +78,8 @@ main function calls run.Main; the weir command builds, runs and monitors it.`,
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
-			c.Args, c.RunE = cobra.ArbitraryArgs, unknownBelow
+			c.Args = cobra.ArbitraryArgs
+			c.RunE = unknownBelow
 			for _, shell := range c.Commands() {
 				shell.Args = atMost(0)
 			}

@@ -126,14 +126,17 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	defer stdin.remove()
 	s.options.Stdin = sync.OnceValues(stdin.spool)
 	say := func(text string) { fmt.Fprintln(bar.Above(bar.To), "weir: "+display.Line(text)) }
-	s.options.Drivers, s.options.Say, s.options.SayJobLog = sqlDrivers(s.remote.cluster.streamConnection), say, true
+	s.options.Drivers = sqlDrivers(s.remote.cluster.streamConnection)
+	s.options.Say = say
+	s.options.SayJobLog = true
 	s.options.Runner = local.Runner{Stopping: func() (context.Context, context.CancelFunc) {
 		ctx, cancel := awaitCheckpoint()
 		say("taking a checkpoint before stopping; press Ctrl-C again to stop at once")
 		return ctx, cancel
 	}}
 	defer local.LimitMemory(s.options.Memory)()
-	current, source := &session.Session{Options: s.options}, "-e"
+	current := &session.Session{Options: s.options}
+	source := "-e"
 	switch given := cmd.Flags().Changed("execute"); {
 	case given && len(args) > 0:
 		return misuse("pass the statements either with -e or in %s, not both", args[0])

@@ -72,7 +72,8 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 	t := term.NewTerminal(keys, "")
 	t.History = &p.history
 	p.names.database = p.database
-	p.names.session, p.names.say = p.session, func(s string) { fmt.Fprint(t, s) }
+	p.names.session = p.session
+	p.names.say = func(s string) { fmt.Fprint(t, s) }
 	t.AutoCompleteCallback = func(line string, pos int, key rune) (string, int, bool) {
 		return p.names.complete(ctx, line, pos, key)
 	}
@@ -86,7 +87,8 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 		line, err := p.line(t, prompt)
 		switch {
 		case keys.hit:
-			keys.hit, text = false, ""
+			keys.hit = false
+			text = ""
 			continue
 		case errors.Is(err, io.EOF):
 			fmt.Fprintln(p.out)
@@ -226,7 +228,8 @@ func (r *interrupts) Read(b []byte) (int, error) {
 			return n, err
 		}
 		const toEnd, deleteLine = 5, 21
-		r.hit, r.left = true, []byte{toEnd, deleteLine, '\r'}
+		r.hit = true
+		r.left = []byte{toEnd, deleteLine, '\r'}
 	}
 	n := copy(b, r.left)
 	r.left = r.left[n:]

@@ -69,7 +69,8 @@ func (s *sqlSubmission) run(cmd *cobra.Command, o session.Options, script, sourc
 
 // completeSQL makes spec, with the settings of the flags, the job to submit.
 func (s *sqlSubmission) completeSQL(spec *api.JobSpec) error {
-	s.spec.Parallelism, s.memory = max(spec.Parallelism, 1), "0"
+	s.spec.Parallelism = max(spec.Parallelism, 1)
+	s.memory = "0"
 	if err := s.complete(spec.Args, spec.Parallelism > 0); err != nil {
 		return err
 	}
@@ -79,8 +80,12 @@ func (s *sqlSubmission) completeSQL(spec *api.JobSpec) error {
 	}
 	maps.Copy(spec.Env, flags.Env)
 	maps.Copy(spec.Secrets, flags.Secrets)
-	spec.Parallelism, spec.Autoscale = flags.Parallelism, flags.Autoscale
-	spec.SlotsPerExecutor, spec.CPUs, spec.Zone, spec.Spread = flags.SlotsPerExecutor, flags.CPUs, flags.Zone, flags.Spread
+	spec.Parallelism = flags.Parallelism
+	spec.Autoscale = flags.Autoscale
+	spec.SlotsPerExecutor = flags.SlotsPerExecutor
+	spec.CPUs = flags.CPUs
+	spec.Zone = flags.Zone
+	spec.Spread = flags.Spread
 	s.spec = *spec
 	return nil
 }

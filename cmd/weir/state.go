@@ -133,7 +133,8 @@ key type. The output is not sorted.`,
   weir state scan --savepoint ./savepoints/clickstream-17 --operator sessions`,
 		Args: atMost(2),
 	}
-	flags, live := addStateFlags(cmd), addLiveFlags(cmd)
+	flags := addStateFlags(cmd)
+	live := addLiveFlags(cmd)
 	cmd.Flags().Int64Var(&limit, "limit", 0, "print at most `N` entries (default all)")
 	cmd.Flags().StringVar(&live.keys.From, "from", "", "for a running job, only keys greater than or equal to `KEY`")
 	cmd.Flags().StringVar(&live.keys.To, "to", "", "for a running job, only keys less than `KEY`")
@@ -170,7 +171,8 @@ a JSON object or array with the values of several.`,
   weir state get --state ./state clickstream --operator sums --name sum --key '{"shop":3,"day":"mon"}'`,
 		Args: atMost(3),
 	}
-	flags, live := addStateFlags(cmd), addLiveFlags(cmd)
+	flags := addStateFlags(cmd)
+	live := addLiveFlags(cmd)
 	cmd.Flags().StringVar(&key, "key", "", "the `KEY`, as JSON or a plain string")
 	cmd.Flags().StringVar(&live.at, "at", "", "for a running job, `WHEN` to read: now, or checkpoint for the latest completed one (default now)")
 	cmd.Flags().StringVar(&live.mapKey, "map-key", "", "for map state of a running job, only the value of this map `KEY`")

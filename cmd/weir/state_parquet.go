@@ -23,7 +23,8 @@ func (s *stateSource) parquet(ctx context.Context, wanted func(operator, name st
 		return fmt.Errorf("the schema of the state %q of %s cannot be read", chosen.Name, chosen.Operator)
 	}
 	st := state.Stored{Schema: *chosen.Schema}
-	st.Descriptor.Name, st.Descriptor.Kind = chosen.Name, chosen.Schema.Kind
+	st.Descriptor.Name = chosen.Name
+	st.Descriptor.Kind = chosen.Schema.Kind
 	j, err := newEntryJSON(st, codec.JSONTable)
 	if err != nil {
 		return err
@@ -58,7 +59,8 @@ func (s *stateSource) parquet(ctx context.Context, wanted func(operator, name st
 
 // columns returns the columns of the state's entries.
 func (j *entryJSON) columns() []parquet.Field {
-	group, key := column("key_group", &codec.Schema{Kind: codec.KindInt32}), column("key", &j.st.Schema.Key)
+	group := column("key_group", &codec.Schema{Kind: codec.KindInt32})
+	key := column("key", &j.st.Schema.Key)
 	group.Optional, key.Optional = false, false
 	c := []parquet.Field{group}
 	if j.timed {
@@ -105,7 +107,8 @@ func column(name string, s *codec.Schema) parquet.Field {
 	if !ok {
 		leaf = scalarColumns[codec.KindString]
 	}
-	leaf.Name, leaf.Optional = name, true
+	leaf.Name = name
+	leaf.Optional = true
 	return parquet.Field{Schema: leaf}
 }
 

@@ -165,7 +165,8 @@ func newStreamTruncateCmd() *cobra.Command {
 func newStreamDeleteCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete STREAM", Short: "Delete a stream, with its records and committed offsets", Args: streamArgs(0),
 		Example: "  weir stream delete orders --yes"}
-	c, confirmed := addClusterFlags(cmd).formats(cmd), cmd.Flags().Bool("yes", false, confirmHelp)
+	c := addClusterFlags(cmd).formats(cmd)
+	confirmed := cmd.Flags().Bool("yes", false, confirmHelp)
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		info, err := cl.Stream(ctx, args[0])
 		if err != nil {

@@ -28,7 +28,8 @@ func (c *cluster) showGroup(w io.Writer, g streams.Group) error {
 		for _, p := range g.Partitions {
 			committed, lag := "-", "-"
 			if p.Committed >= 0 {
-				committed, lag = strconv.FormatInt(p.Committed, 10), strconv.FormatInt(p.Lag, 10)
+				committed = strconv.FormatInt(p.Committed, 10)
+				lag = strconv.FormatInt(p.Lag, 10)
 			}
 			fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%s\t%s\n", p.Stream, p.Partition, committed, p.End, lag, dash(readable(&p.Client, nil)))
 		}

@@ -32,7 +32,8 @@ The streams are read-only until --promote. Stop the producers before that, and t
 		Example: `  weir stream mirror 'orders|payments' --brokers kafka:9092 --schema-registry http://registry:8081 --follow
   weir stream mirror 'orders|payments' --brokers kafka:9092 --schema-registry http://registry:8081 --promote`,
 		Args: exactly(1, "a pattern of topics")}
-	o, f := mirror.Options{Refresh: 10 * time.Second}, cmd.Flags()
+	o := mirror.Options{Refresh: 10 * time.Second}
+	f := cmd.Flags()
 	brokers := f.StringSlice("brokers", nil, "`ADDRESSES` of Kafka brokers, separated by commas; required")
 	propertiesFile := f.String("properties", "", "`FILE` with the security properties of a Java client, such as security.protocol")
 	registry := f.String("schema-registry", "", "`URL` of the cluster's schema registry; "+registryLoginEnv+" may have USER:PASSWORD")
@@ -46,7 +47,8 @@ The streams are read-only until --promote. Stop the producers before that, and t
 		} else if o.Follow && o.Promote {
 			return misuse("--follow and --promote are mutually exclusive")
 		}
-		o.Weir, o.Say = cl, func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), display.Line(text)) }
+		o.Weir = cl
+		o.Say = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), display.Line(text)) }
 		if o.Topics, err = regexp.Compile("^(?:" + args[0] + ")$"); err != nil {
 			return misuse("the pattern cannot be used: %w", err)
 		}

@@ -185,7 +185,8 @@ func scanWholeLines(data []byte, atEOF bool) (int, []byte, error) {
 func (p *producer) run(ctx context.Context, in io.Reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	scanner, chunks := bufio.NewScanner(in), make(chan []byte, 4)
+	scanner := bufio.NewScanner(in)
+	chunks := make(chan []byte, 4)
 	scanner.Buffer(make([]byte, 256<<10), streams.MaxProduceBytes)
 	scanner.Split(scanWholeLines)
 	go func() {
@@ -239,7 +240,10 @@ func (p *producer) add(ctx context.Context, chunk []byte) error {
 				return err
 			}
 		}
-		p.pending, p.bytes, p.elements, p.line = append(p.pending, r), p.bytes+len(line), p.elements+1+len(r.Headers), p.line+1
+		p.pending = append(p.pending, r)
+		p.bytes += len(line)
+		p.elements = p.elements + 1 + len(r.Headers)
+		p.line++
 	}
 	return nil
 }
@@ -271,6 +275,8 @@ func (p *producer) flush(ctx context.Context) error {
 		}
 	}
 	p.storedLine, p.stored = p.line, p.stored+len(p.pending)
-	p.pending, p.bytes, p.elements = p.pending[:0], 0, 0
+	p.pending = p.pending[:0]
+	p.bytes = 0
+	p.elements = 0
 	return nil
 }

@@ -118,7 +118,10 @@ func waitUntilRuns(ctx context.Context, cl *client.Client, w io.Writer, job stri
 			return err
 		}
 		if j.Status != status || j.Attempt != attempt {
-			since, status, attempt, epoch = time.Now(), j.Status, j.Attempt, j.Epoch
+			since = time.Now()
+			status = j.Status
+			attempt = j.Attempt
+			epoch = j.Epoch
 		}
 		switch so := time.Since(since); {
 		case status == api.JobRunning && (j.Epoch > epoch || so > quietWithin || so > readWithin && hasRead(ctx, cl, job, attempt)):

@@ -104,7 +104,8 @@ browsers.`,
 			if err != nil {
 				return err
 			}
-			cert, key := filepath.Join(dir, name+".pem"), filepath.Join(dir, name+"-key.pem")
+			cert := filepath.Join(dir, name+".pem")
+			key := filepath.Join(dir, name+"-key.pem")
 			if err := pair.Write(cert, key); err != nil {
 				return err
 			}

@@ -158,7 +158,9 @@ func (s *Sink[T]) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.records -= s.mu.count
-	s.mu.visible, s.mu.count, s.mu.missing = nil, 0, 0
+	s.mu.visible = nil
+	s.mu.count = 0
+	s.mu.missing = 0
 }
 
 // Info describes the sink.

@@ -184,7 +184,9 @@ func resolve(path string) (string, error) {
 		}
 		path = wd + "/" + path // filepath.Join would remove "link/.." without following the link
 	}
-	at, rest, links := "/", path, 0
+	at := "/"
+	rest := path
+	links := 0
 	for rest != "" {
 		var name string
 		name, rest, _ = strings.Cut(rest, "/")

@@ -30,9 +30,11 @@ const flushSize = 32 << 10
 // format prints the value as fmt.Print does.
 func Print[T any](out io.Writer, format func(T) string) operator.Sink[T] {
 	s := &sink[T]{format: format}
-	s.mu.out, s.name = out, "output"
+	s.mu.out = out
+	s.name = "output"
 	if out == nil {
-		s.mu.out, s.name = os.Stdout, "standard output"
+		s.mu.out = os.Stdout
+		s.name = "standard output"
 	}
 	if f, ok := s.mu.out.(*os.File); ok && out != nil {
 		s.name = f.Name()

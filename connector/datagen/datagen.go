@@ -108,7 +108,8 @@ func Rate(perSecond float64) Option {
 		if !(perSecond > 0 && perSecond <= 1e12) {
 			o.refuse("Rate(%v): the rate must be more than 0 and at most 1e12 records per second; omit Rate for no limit", perSecond)
 		}
-		o.rate, o.hasRate = perSecond, true
+		o.rate = perSecond
+		o.hasRate = true
 	})
 }
 

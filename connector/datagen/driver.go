@@ -60,7 +60,8 @@ func openTable(d *connector.Definition) (*rows, error) {
 		if c.Type.Kind.Store() == 0 {
 			return nil, fmt.Errorf("the column %s has type %s, for which values cannot be generated", c.Name, c.Type)
 		}
-		at, one := "fields."+c.Name+".", column{seed: uint64(i+1) * 0x9e3779b97f4a7c15}
+		at := "fields." + c.Name + "."
+		one := column{seed: uint64(i+1) * 0x9e3779b97f4a7c15}
 		switch kind := d.Option(at + "kind"); kind {
 		case "", "random":
 		case "sequence":
@@ -108,7 +109,8 @@ func (t *rows) Scan(names []string) operator.Source[table.Chunk] {
 	var types []table.Type
 	for _, n := range names {
 		i := t.schema.Find(n)
-		columns, types = append(columns, t.columns[i]), append(types, t.schema.Columns[i].Type)
+		columns = append(columns, t.columns[i])
+		types = append(types, t.schema.Columns[i].Type)
 	}
 	indexes := New(func(i int64) int64 { return i }, t.options...)
 	return connector.Convert(indexes, func(*operator.ReaderContext) func(*operator.Records[int64], *operator.Records[table.Chunk]) error {

@@ -64,7 +64,10 @@ func (c *committer) lost(name string) error {
 
 // inspect derives the partition values and the statistics of a file.
 func (c *committer) inspect(ctx context.Context, st *storage, f file.Written) (d dataFile, err error) {
-	d.Path, d.DataChange, d.Size, d.ModificationTime = logPath(f), true, f.Size, time.Now().UnixMilli()
+	d.Path = logPath(f)
+	d.DataChange = true
+	d.Size = f.Size
+	d.ModificationTime = time.Now().UnixMilli()
 	if d.PartitionValues, err = st.partitionValues(f.Name); err != nil {
 		return d, err
 	}
@@ -85,6 +88,8 @@ func (c *committer) inspect(ctx context.Context, st *storage, f file.Written) (d
 		return d, err
 	}
 	b, err := json.Marshal(s)
-	d.columns, d.nulls, d.Stats = footer.Columns, s.NullCount, string(b)
+	d.columns = footer.Columns
+	d.nulls = s.NullCount
+	d.Stats = string(b)
 	return d, err
 }

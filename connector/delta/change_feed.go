@@ -48,7 +48,8 @@ type plannedFile struct {
 
 // changesOf returns the files that have the changes of a commit's actions. The size of a removed file is -1 if it is unknown.
 func changesOf(v version, actions []action) (files []plannedFile) {
-	adds, removes := map[string]*add{}, map[string]*remove{}
+	adds := map[string]*add{}
+	removes := map[string]*remove{}
 	for _, a := range actions {
 		switch {
 		case a.CDC != nil:

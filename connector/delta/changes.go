@@ -90,7 +90,8 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 		keys = append(keys, lake.FieldOf(reflect.TypeFor[T](), s.w.columns, name))
 	}
 	w := lake.NewChangeWriter[T](ctx, keys)
-	w.Check, w.Encode = s.w.keyChecker(), encodeChanges
+	w.Check = s.w.keyChecker()
+	w.Encode = encodeChanges
 	if w.Data, err = dataWriter[T](to, &w.Generation); err != nil {
 		return nil, err
 	}

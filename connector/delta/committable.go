@@ -86,7 +86,8 @@ func decodePending(checkpoints []operator.Committable) (*pending, error) {
 				p.data = append(p.data, pendingFile{f, generation})
 			}
 		}
-		p.files, first = append(p.files, operator.Committable{Epoch: checkpoint.Epoch, Prepared: files}), next
+		p.files = append(p.files, operator.Committable{Epoch: checkpoint.Epoch, Prepared: files})
+		first = next
 	}
 	slices.SortStableFunc(p.keys, func(a, b pendingFile) int { return a.generation - b.generation })
 	return p, nil

@@ -57,7 +57,8 @@ func (c *committer) refresh(ctx context.Context) (err error) {
 		return err
 	}
 	s := c.state
-	c.state, err = nil, errStale
+	c.state = nil
+	err = errStale
 	if s != nil {
 		err = c.log.advance(ctx, s.position, func(next *commit) error { s.apply(next); return nil })
 	}
@@ -155,7 +156,8 @@ func (c *committer) commit(ctx context.Context, build func(*state) ([]action, er
 			c.checkpoint(ctx)
 			return nil
 		case errors.Is(err, errStale):
-			unconfirmed, c.state = next, nil
+			unconfirmed = next
+			c.state = nil
 		case !errors.Is(err, errTaken):
 			return err
 		}

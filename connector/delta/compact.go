@@ -34,7 +34,8 @@ func (c *committer) compact(ctx context.Context) {
 	if err != nil { // The table does not exist.
 		return
 	}
-	w, described := &rewriter{log: c.log, st: st}, base.metaData
+	w := &rewriter{log: c.log, st: st}
+	described := base.metaData
 	actions, err := c.mergeAll(ctx, w)
 	if err != nil {
 		c.log.discard(ctx, w.written...)
@@ -64,7 +65,8 @@ func (c *committer) compact(ctx context.Context) {
 
 // mergeAll writes the merged files, and returns the actions that replace their sources.
 func (c *committer) mergeAll(ctx context.Context, w *rewriter) (actions []action, _ error) {
-	least, classes := cmp.Or(c.w.merge, defaultMerge), map[string][]*add{}
+	least := cmp.Or(c.w.merge, defaultMerge)
+	classes := map[string][]*add{}
 	for _, f := range c.state.ordered() {
 		if class, _ := slices.BinarySearch(sizeClasses, f.Size); class < len(sizeClasses) {
 			partition, _ := json.Marshal(f.PartitionValues) // Strings cannot fail.
@@ -89,7 +91,8 @@ func (c *committer) mergeAll(ctx context.Context, w *rewriter) (actions []action
 				return nil, fmt.Errorf("reading %s: %w", f.Path, err)
 			}
 			if layouts[layout] = append(layouts[layout], f); len(layouts[layout]) > len(group) {
-				group, groupSize = layouts[layout], groupSize+f.Size
+				group = layouts[layout]
+				groupSize += f.Size
 			}
 			if len(group) >= least && (groupSize >= rewrittenBytes || len(group) >= maxCompactedFiles) {
 				break
@@ -102,7 +105,9 @@ func (c *committer) mergeAll(ctx context.Context, w *rewriter) (actions []action
 		if err != nil {
 			return nil, err
 		}
-		actions, size, files = append(actions, some...), size+groupSize, files+int64(len(group))
+		actions = append(actions, some...)
+		size += groupSize
+		files = files + int64(len(group))
 	}
 	return actions, nil
 }
@@ -122,7 +127,8 @@ func (c *committer) layoutOf(ctx context.Context, w *rewriter, f *add) (string, 
 	if err != nil {
 		return "", err
 	}
-	s.layout, s.schema = fmt.Sprint(xxh3.HashString128(fmt.Sprintf("%#v", copier.Fields))), c.state.metaData.SchemaString
+	s.layout = fmt.Sprint(xxh3.HashString128(fmt.Sprintf("%#v", copier.Fields)))
+	s.schema = c.state.metaData.SchemaString
 	return s.layout, nil
 }
 
@@ -133,7 +139,8 @@ func (w *rewriter) merge(ctx context.Context, files []*add) (actions []action, _
 		if err != nil {
 			return nil, err
 		}
-		sources, actions = append(sources, without(f, deleted)), append(actions, removal(f, false))
+		sources = append(sources, without(f, deleted))
+		actions = append(actions, removal(f, false))
 	}
 	merged, err := w.rewrite(ctx, folderOf(files[0].Path), sources)
 	for i := range merged {

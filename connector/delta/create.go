@@ -53,7 +53,8 @@ func isInterval(v string) bool { return parseRetention(v) != forever }
 
 // checkProperties validates the properties, and gives their names the case that other engines expect.
 func (w *writing) checkProperties() error {
-	known, checked := slices.Sorted(maps.Keys(settable)), map[string]string{}
+	known := slices.Sorted(maps.Keys(settable))
+	checked := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(w.properties)) {
 		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, key) })
 		if i < 0 {
@@ -81,7 +82,8 @@ func (w *writing) createTable() []action {
 	for key, value := range w.properties {
 		m.set(key, value)
 	}
-	s, features := schema{Type: "struct"}, map[string]bool{}
+	s := schema{Type: "struct"}
+	features := map[string]bool{}
 	for _, c := range w.columns.Columns {
 		field := newColumn(c)
 		s.Fields = append(s.Fields, field)
@@ -114,7 +116,8 @@ func (w *writing) createTable() []action {
 func (m *metaData) set(key, value string) {
 	properties := pairs{}
 	maps.Copy(properties, m.Configuration)
-	m.Configuration, properties[key] = properties, &value
+	m.Configuration = properties
+	properties[key] = &value
 }
 
 func (m *metaData) setSchema(s schema) {

@@ -65,7 +65,8 @@ func decodeZ85(text string) (data []byte) {
 			return nil
 		}
 		if i%5 == 4 {
-			data, word = binary.BigEndian.AppendUint32(data, uint32(word)), 0
+			data = binary.BigEndian.AppendUint32(data, uint32(word))
+			word = 0
 		}
 	}
 	return data
@@ -142,7 +143,8 @@ const vectorFileBytes = 16 << 20
 func (f *vectorFile) add(ctx context.Context, w *rewriter, rows *roaring64.Bitmap) (*deletionVector, error) {
 	if f.data == nil {
 		const formatVersion = 1
-		f.id, f.data = uuid.New(), []byte{formatVersion}
+		f.id = uuid.New()
+		f.data = []byte{formatVersion}
 	}
 	offset := len(f.data)
 	f.data = lake.AppendVector(f.data, rows)

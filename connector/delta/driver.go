@@ -43,7 +43,8 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	t := &lake.Defined{Follow: m.Follow != 0}
 	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 		r := r
-		r.columns, r.pushed = columns, conditions
+		r.columns = columns
+		r.pushed = conditions
 		return newSource(&r, func(location string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
 			return file.ParquetTable(location, t.Of, opts...).Source(request)
 		})

@@ -68,7 +68,8 @@ func (f *finder) Find(ctx context.Context) (_ file.Finds, err error) {
 	if err != nil {
 		return file.Finds{}, failed(err)
 	}
-	f.at, f.columns = p.header, p.columns
+	f.at = p.header
+	f.columns = p.columns
 	return file.Finds{Files: files, After: f.r.follow}, nil
 }
 

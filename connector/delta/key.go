@@ -39,7 +39,8 @@ func newKeyColumns(st *storage, names []string) *keyColumns {
 		case slices.Contains(st.partitions, physical):
 			k.partitioned = append(k.partitioned, c)
 		case !k.indexed && (c.typ == "string" || c.sqlType.Kind.Store() == table.InIntegers):
-			k.stored, k.indexed = slices.Insert(k.stored, 0, c), true
+			k.stored = slices.Insert(k.stored, 0, c)
+			k.indexed = true
 		default:
 			k.stored = append(k.stored, c)
 		}
@@ -66,7 +67,8 @@ func (k *keyColumns) scan(r io.ReaderAt, footer *parquet.Footer, partition []byt
 		columns = slices.Concat(k.stored, k.partitioned)
 	}
 	var readers []*parquet.Column
-	values, encoders := make([]*parquet.Values, len(columns)), make([]func(key []byte, row int) []byte, len(columns))
+	values := make([]*parquet.Values, len(columns))
+	encoders := make([]func(key []byte, row int) []byte, len(columns))
 	for i, c := range columns {
 		if at[c.index] < 0 {
 			encoders[i] = func(key []byte, _ int) []byte { return append(key, 0) }

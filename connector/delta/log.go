@@ -137,7 +137,9 @@ func newListing(entries []lake.Entry) *listing {
 		if err != nil || len(number) != 20 {
 			continue
 		}
-		v, part, parts := version(n), 0, 0
+		v := version(n)
+		part := 0
+		parts := 0
 		switch _, err := fmt.Sscanf(kind, "checkpoint.%d.%d.parquet", &part, &parts); {
 		case kind == "json":
 			all.commits[v] = e.Modified
@@ -241,7 +243,8 @@ func (l *log) versionOf(ctx context.Context, all *listing, v version, until time
 }
 
 func (l *log) loadVersion(ctx context.Context, all *listing, v version) (_ *state, err error) {
-	base, at := all.checkpointFor(v), position{Version: v, anchor: commitName(v)}
+	base := all.checkpointFor(v)
+	at := position{Version: v, anchor: commitName(v)}
 	for n := base + 1; n <= v; n++ {
 		if _, ok := all.commits[n]; !ok {
 			return nil, l.missing(all, v, n)

@@ -52,7 +52,8 @@ func replicaSink(d *connector.Definition, prefix string) (*sink[connector.Row], 
 	if err != nil {
 		return nil, err
 	}
-	w.files, w.exclusive = append(w.files, file.Prefix(prefix)), true
+	w.files = append(w.files, file.Prefix(prefix))
+	w.exclusive = true
 	return newSink[connector.Row](w, nil), nil
 }
 

@@ -186,7 +186,9 @@ func (w *rewritten) finish(ctx context.Context) error {
 		f.Stats = string(b)
 	}
 	err := w.store(ctx, f.Path, data)
-	w.files, w.writer, w.rows = append(w.files, f), nil, 0
+	w.files = append(w.files, f)
+	w.writer = nil
+	w.rows = 0
 	w.buffer.Reset()
 	return err
 }

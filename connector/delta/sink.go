@@ -107,7 +107,9 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 		return nil, s.err
 	}
 	c := *ctx
-	c.Tell, c.Replace = nil, false // The log decides which files are replaced: see replace.go.
+	// The log decides which files are replaced: see replace.go.
+	c.Tell = nil
+	c.Replace = false
 	files, err := s.files.Committer(&c)
 	if err != nil {
 		return nil, err

@@ -83,7 +83,8 @@ func (r *records) Record(_ context.Context, name claim.Origin) (text string, _ e
 	for _, app := range slices.AppendSeq(slices.Collect(maps.Keys(r.s.txns)), maps.Keys(r.set)) {
 		if rest, ok := strings.CutPrefix(app, id+"="); ok {
 			if v, _ := r.get(app); v > latest {
-				text, latest = rest, v
+				text = rest
+				latest = v
 			}
 		}
 	}

@@ -78,7 +78,8 @@ func (s *state) reconcile(actions []action) {
 				delete(s.files, key.path)
 			}
 			tombstone := *a.Remove
-			tombstone.Stats, tombstone.Tags = "", nil
+			tombstone.Stats = ""
+			tombstone.Tags = nil
 			s.tombstones[key] = tombstone
 		case a.Txn != nil:
 			s.txns[a.Txn.AppID] = *a.Txn

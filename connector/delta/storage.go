@@ -73,7 +73,8 @@ func (st *storage) interpret(stored parquet.Schema) parquet.Schema {
 	if c := st.columnOf(&stored); c >= 0 {
 		stored.Name = st.physical[c]
 		if stored.Meaning == parquet.Timestamp && st.Fields[c].simple() == "long" {
-			stored.Meaning, stored.Unit = parquet.Plain, 0
+			stored.Meaning = parquet.Plain
+			stored.Unit = 0
 		}
 	}
 	return stored

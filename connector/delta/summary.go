@@ -44,7 +44,8 @@ func (s *summary) bounds(f *add, key *keyColumns) (least, greatest string, bound
 		if json.Unmarshal([]byte(f.Stats), &st) != nil {
 			st = stats{}
 		}
-		s.least, s.greatest = c.bound(plain(st.MinValues[c.physical]), false), c.bound(plain(st.MaxValues[c.physical]), true)
+		s.least = c.bound(plain(st.MinValues[c.physical]), false)
+		s.greatest = c.bound(plain(st.MaxValues[c.physical]), true)
 		s.stats, s.column, s.typ = f.Stats, c.physical, c.typ
 	}
 	return s.least, s.greatest, s.greatest != ""

@@ -127,7 +127,8 @@ func isWidening(from, to string) bool {
 	if now.Kind == table.Decimal {
 		digits, numeric := map[string]int{"byte": 3, "short": 5, "integer": 10, "long": 20}[from] // The preview allowed these.
 		if was.Kind == table.Decimal {
-			digits, numeric = was.Digits-was.Scale, true
+			digits = was.Digits - was.Scale
+			numeric = true
 		}
 		return numeric && now.Scale >= was.Scale && now.Digits-now.Scale >= digits
 	}

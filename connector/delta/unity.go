@@ -83,7 +83,8 @@ func tableOf(d *connector.Definition) (string, *Catalog, error) {
 		path, err := d.Need("path")
 		return path, nil, err
 	}
-	c, name := Unity(url), cmp.Or(d.Option("table"), d.Name)
+	c := Unity(url)
+	name := cmp.Or(d.Option("table"), d.Name)
 	c.s3 = lake.S3Of(d)
 	return name, c, cmp.Or(c.client.Configure(d, c.client.URL+tokenEndpoint, defaultScope), c.validate(name))
 }
@@ -182,7 +183,8 @@ func (t *tableInfo) root() string {
 
 // ask sends a request about a table.
 func (c *Catalog) ask(ctx context.Context, name, method, path string, body, to any) error {
-	err, advice := c.client.Do(ctx, method, c.client.URL+unityAPI+path, body, to), ""
+	err := c.client.Do(ctx, method, c.client.URL+unityAPI+path, body, to)
+	advice := ""
 	switch restclient.Status(err) {
 	case http.StatusNotFound:
 		return fmt.Errorf("delta: %w named %s: %w; check the name and the catalog's URL, or create the table in the catalog", ErrNoTable, name, err)

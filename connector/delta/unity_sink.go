@@ -29,7 +29,9 @@ func (c *committer) enter(ctx context.Context) (context.Context, error) {
 	if err != nil {
 		return ctx, err
 	}
-	c.table, c.files = t, files // The committer that this replaces has opened nothing.
+	// The committer that this replaces has opened nothing.
+	c.table = t
+	c.files = files
 	return object.WithLease(ctx, t.lease), nil
 }
 

@@ -23,7 +23,8 @@ func (r *reading) resolve(ctx context.Context, known string) (*reading, error) {
 		return nil, err
 	}
 	resolved := *r
-	resolved.location, resolved.table = t.root+t.query, t
+	resolved.location = t.root + t.query
+	resolved.table = t
 	return &resolved, nil
 }
 

@@ -199,7 +199,8 @@ func (u *upsert) actionsOf(ctx context.Context, f *upsertFile) (actions []action
 		return actions, err
 	case old && u.s.takesVectors() && 3*count(all) < rows && count(all) <= lake.MaxVectorRows:
 		next := f.add
-		next.DataChange, next.Stats = true, looseStats(f.Stats, rows)
+		next.DataChange = true
+		next.Stats = looseStats(f.Stats, rows)
 		next.DeletionVector, err = u.vectors.add(ctx, &u.rewriter, all)
 		return append(actions, action{Add: &next}), err
 	}

@@ -69,8 +69,10 @@ func (u *upsert) readKeys(ctx context.Context, f pendingFile, keys *keySet) erro
 			return nil
 		}
 		text := string(key)
-		keys.at[text], keys.partitions[text[partition:]] = int32(len(keys.states)), true
-		keys.states, keys.bytes = append(keys.states, keyState{generation: f.generation}), keys.bytes+len(key)+80
+		keys.at[text] = int32(len(keys.states))
+		keys.partitions[text[partition:]] = true
+		keys.states = append(keys.states, keyState{generation: f.generation})
+		keys.bytes = keys.bytes + len(key) + 80
 		return nil
 	})
 }
@@ -111,7 +113,8 @@ func (u *upsert) match(ctx context.Context, f *upsertFile, partition []byte, key
 		k := &keys.states[at]
 		if k.generation <= f.generation {
 			if keys.pairs {
-				k.file, k.row = f, row
+				k.file = f
+				k.row = row
 			}
 			return nil
 		}

@@ -112,11 +112,14 @@ func openAvroBlocks[T any](in *input, d splitData, env *environment) (*avroCurso
 	}
 	switch {
 	case d.At.Started:
-		c.mark, c.row, c.lost = d.At.Offset, d.At.Row, d.At.Lost
+		c.mark = d.At.Offset
+		c.row = d.At.Row
+		c.lost = d.At.Lost
 	case d.Start == 0:
 		c.mark = after - int64(len(c.sync))
 	default:
-		c.mark, c.lost = d.Start, true
+		c.mark = d.Start
+		c.lost = true
 	}
 	return c, string(schema), nil
 }
@@ -156,7 +159,8 @@ func (c *avroCursor[T]) readOn(into *operator.Records[T], max int) (bool, error)
 			into.Values = into.Values[:n]
 			c.damage(err)
 			err = c.env.bad(c.where(), c.block, fmt.Sprintf("%v; the remaining %d records of the block, including this one, are skipped", err, c.count-c.row))
-			c.row, c.block = c.count, nil
+			c.row = c.count
+			c.block = nil
 			if err != nil {
 				return false, err
 			}
@@ -175,7 +179,10 @@ func (c *avroCursor[T]) readOn(into *operator.Records[T], max int) (bool, error)
 			return false, err
 		}
 	}
-	c.mark, c.row, c.loaded, c.block = c.next, 0, false, nil
+	c.mark = c.next
+	c.row = 0
+	c.loaded = false
+	c.block = nil
 	return false, nil
 }
 
@@ -229,7 +236,8 @@ func (c *avroCursor[T]) load() (done bool, err error) {
 			return false, fmt.Errorf("%w: the Avro block at byte %d cannot be decompressed (%s): %w", errCorrupt, at, c.codec.Name(), err)
 		}
 	}
-	c.count, c.loaded = count, true
+	c.count = count
+	c.loaded = true
 	// Go on within the block, if it was left there.
 	for i := int64(0); i < min(c.row, c.count) && len(c.block) > 0; i++ {
 		rest, err := c.skip(c.block)
@@ -255,7 +263,10 @@ func (c *avroCursor[T]) tolerate(err error) error {
 	if err := c.env.bad(c.where(), raw, err.Error()+"; reading continues at the next block that can be found"); err != nil {
 		return err
 	}
-	c.mark, c.row, c.loaded, c.lost = c.mark+1, 0, false, true
+	c.mark++
+	c.row = 0
+	c.loaded = false
+	c.lost = true
 	return nil
 }
 

@@ -81,7 +81,8 @@ func openFound(fsys fileSystem, f found) (_ inFile, err error) {
 func openVersion(fsys fileSystem, d *splitData) (inFile, error) {
 	f := found{path: d.Path, size: d.Size, modTime: d.ModTime, version: d.Version, named: d.Named, note: d.Note}
 	if d.trusted {
-		f.version, f.named = "", false
+		f.version = ""
+		f.named = false
 	}
 	return openFound(fsys, f)
 }

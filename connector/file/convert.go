@@ -48,7 +48,8 @@ func isDocument(head []byte) bool {
 	var first json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(head)).Decode(&first)
 	if errors.Is(err, io.ErrUnexpectedEOF) && len(head) >= headSize/8 { // The value continues after the head.
-		first, err = bytes.TrimSpace(head), nil
+		first = bytes.TrimSpace(head)
+		err = nil
 	}
 	return oneArray(head) || err == nil && bytes.ContainsAny(first, "\r\n")
 }
@@ -62,7 +63,10 @@ func (l *lines) convertDocument() error {
 	if l.charset.decoder != nil {
 		limited.R = transform.NewReader(l.src, l.charset.decoder)
 	}
-	d, arrays, within, record := json.NewDecoder(limited), oneArray(l.begins), false, 0
+	d := json.NewDecoder(limited)
+	arrays := oneArray(l.begins)
+	within := false
+	record := 0
 	var value json.RawMessage
 	next := func(to *bytes.Buffer) error {
 		limited.N = int64(l.env.set.maxRecord) + 1
@@ -94,7 +98,8 @@ func (l *lines) convertDocument() error {
 			return unreadable(l.d.Path, err, fmt.Sprintf("is not valid JSON in record %d, after byte %d: %%v; correct the file", record+1, d.InputOffset()))
 		}
 	}}
-	l.kind, l.form = converted, form{charset: plainText, newline: plainText.newline}
+	l.kind = converted
+	l.form = form{charset: plainText, newline: plainText.newline}
 	return nil
 }
 

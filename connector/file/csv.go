@@ -92,8 +92,11 @@ const headBlock = 32 << 10
 // begin reads the header, and goes to the first record of the split or to where reading was left.
 func (c *csvCursor[T]) begin(d splitData) error {
 	whole, env, set, ctx := d, *c.env, *c.env.set, *c.env.ctx
-	env.set, env.ctx = &set, &ctx
-	whole.Start, whole.End, whole.At = 0, d.Size, position{}
+	env.set = &set
+	env.ctx = &ctx
+	whole.Start = 0
+	whole.End = d.Size
+	whole.At = position{}
 	fresh := d.whole() && !d.At.Started
 	if !fresh {
 		set.testing.blockSize = min(set.testing.blockSize, headBlock)
@@ -337,7 +340,9 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 			}
 			return rec, true, false, nil
 		case !c.open:
-			c.open, c.firstLen, c.firstLine = true, c.at-c.prev, before+1
+			c.open = true
+			c.firstLen = c.at - c.prev
+			c.firstLine = before + 1
 		}
 		if c.ended() {
 			return nil, false, false, c.unclosed(c.prev, "a quote is not closed before the end of the file; "+quotesAdvice)

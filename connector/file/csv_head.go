@@ -162,7 +162,9 @@ func (f *finder) find(all bool) (*head, error) {
 		return &head{comma: comma, names: f.columns, rows: f.at[0], quoted: f.quoted(comma)}, nil
 	}
 	// If there is none, the row with the most names tells what is wrong.
-	near, nearest, most := first, []string(nil), len(f.fields)/2
+	near := first
+	nearest := []string(nil)
+	most := len(f.fields) / 2
 	for i := first; i < len(f.text); i++ {
 		if f.text[i] == "" {
 			continue
@@ -176,11 +178,14 @@ func (f *finder) find(all bool) (*head, error) {
 			}
 			fit := f.fit(names)
 			if fit > best && (i == first || f.complete(names, fit)) {
-				best, h = fit, &head{comma: comma, names: names, rows: f.at[i+n], titles: i - first, quoted: f.quoted(comma)}
+				best = fit
+				h = &head{comma: comma, names: names, rows: f.at[i+n], titles: i - first, quoted: f.quoted(comma)}
 				h.blanks = len(names) > 1 && strings.Count(f.text[i], string(comma)+" ") == len(names)-1
 			}
 			if fit > most {
-				most, near, nearest = fit, i, names
+				most = fit
+				near = i
+				nearest = names
 			}
 			if best > 0 && comma == ',' {
 				break

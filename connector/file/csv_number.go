@@ -69,12 +69,16 @@ func (n *numerals) look(v string) {
 func (n *numerals) rewrite(dst []byte, v string) []byte {
 	from := len(dst)
 	if v != "" && (v[0] == '-' || v[0] == '+') {
-		dst, v = append(dst, v[0]), v[1:]
+		dst = append(dst, v[0])
+		v = v[1:]
 	}
-	zero, last, digits := strings.HasPrefix(v, "0"), "", 0
+	zero := strings.HasPrefix(v, "0")
+	last := ""
+	digits := 0
 	for v != "" {
 		if '0' <= v[0] && v[0] <= '9' {
-			dst, v = append(dst, v[0]), v[1:]
+			dst = append(dst, v[0])
+			v = v[1:]
 			digits++
 			continue
 		}
@@ -86,13 +90,16 @@ func (n *numerals) rewrite(dst []byte, v string) []byte {
 		if zero || digits == 0 || digits > 3 || !first && (mark != last || digits == 1 || digits == 2 && n.decimal != '.') {
 			return dst[:from]
 		}
-		last, digits, v = mark, 0, v[len(mark):]
+		last = mark
+		digits = 0
+		v = v[len(mark):]
 	}
 	if last != "" && digits != 3 {
 		return dst[:from]
 	}
 	if v != "" && v[0] == n.decimal {
-		dst, v = append(dst, '.'), v[1:]
+		dst = append(dst, '.')
+		v = v[1:]
 	}
 	return append(dst, v...)
 }

@@ -42,14 +42,16 @@ func (d *dialect) goesOn(row []byte, s *scan) bool {
 				s.at = len(row)
 				return true
 			}
-			s.quoted, s.at = false, d.blanks(row, end+1)
+			s.quoted = false
+			s.at = d.blanks(row, end+1)
 			if s.at == len(row) || row[s.at] != d.comma {
 				return false // it ends, or cut says what is wrong
 			}
 			s.at++
 		}
 		if from := d.opening(row, s.at); from >= 0 {
-			s.at, s.quoted = from, true
+			s.at = from
+			s.quoted = true
 			continue
 		}
 		i := bytes.IndexByte(row[s.at:], d.comma)
@@ -130,7 +132,9 @@ const notClosed = "has a quote that is not closed"
 
 // cut makes values of a row. It returns what is wrong.
 func (d *dialect) cut(rec []byte, r *cells) string {
-	r.values, r.empty, r.quoted = r.values[:0], r.empty[:0], 0
+	r.values = r.values[:0]
+	r.empty = r.empty[:0]
+	r.quoted = 0
 	for {
 		from := d.opening(rec, 0)
 		if from < 0 {

@@ -56,7 +56,8 @@ func newCSVTable(fields []field, names []string, from string, set *csvSettings) 
 		if t.set1[i] != nil {
 			return nil, fmt.Errorf("file: the column %q is mapped to two fields, one of which is %s", t.names[i], f.goName)
 		}
-		t.set1[i], t.fields[i] = t.values.setterOf(*f), f
+		t.set1[i] = t.values.setterOf(*f)
+		t.fields[i] = f
 		if f.pointer && f.text() && !slices.Contains(set.nulls, "") {
 			t.empty[i] = present(*f)
 		}
@@ -199,7 +200,8 @@ func present(f field) setter {
 func (c *values) typed(f field) setter {
 	if f.pointer {
 		inner := f
-		inner.pointer, inner.offset = false, 0
+		inner.pointer = false
+		inner.offset = 0
 		set, typ, off, text := c.typed(inner), f.typ, f.offset, f.text()
 		return func(p unsafe.Pointer, v string) error {
 			if !text {

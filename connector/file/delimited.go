@@ -141,7 +141,8 @@ func (f *Delimited) setScalar(v *table.Vector, t table.Type, row int, text strin
 	case table.Int16, table.Int32, table.Int64: // Hive drops the fraction.
 		whole, fraction, _ := strings.Cut(text, ".")
 		n, err := strconv.ParseInt(whole, 10, 16<<(t.Kind-table.Int16))
-		v.Integers[row], valid = n, err == nil && strings.Trim(fraction, "0123456789") == ""
+		v.Integers[row] = n
+		valid = err == nil && strings.Trim(fraction, "0123456789") == ""
 	case table.Timestamp:
 		if at, ok := timetext.Parse(text); ok && timetext.Zoned(text) {
 			return fmt.Errorf("%.40q has a time zone, but the column has none", text)
@@ -172,7 +173,8 @@ func (f *Delimited) appendJSON(b []byte, one *table.Vector, t table.Type, text s
 			b, err = f.appendJSON(b, one, t.Item(), item, level+1)
 		}
 	case t.IsRow():
-		b, more = append(b, '{'), true
+		b = append(b, '{')
+		more = true
 		for i := 0; i < len(t.Shape.Fields) && err == nil; i++ {
 			field, value := &t.Shape.Fields[i], f.Null
 			if more {
@@ -233,7 +235,8 @@ func (f *Delimited) appendField(b []byte, t table.Type, text string) ([]byte, er
 	from := len(b)
 	if t.Kind == table.Bytes {
 		b = base64.StdEncoding.AppendEncode(b, unsafe.Slice(unsafe.StringData(text), len(text)))
-		text, b = string(b[from:]), b[:from]
+		text = string(b[from:])
+		b = b[:from]
 	}
 	for _, c := range []byte(text) {
 		escapes := f.Escape != "" && t.Kind == table.Text

@@ -33,7 +33,8 @@ func openDelimited(in *input, d splitData, env *environment, l *Layout, columns 
 		if v.fixed, err = partitionVector(&d, want); err != nil {
 			return nil, err
 		}
-		c.of, width = append(c.of, v), max(width, v.position+1)
+		c.of = append(c.of, v)
+		width = max(width, v.position+1)
 	}
 	c.fields = make([]string, width)
 	c.lines, err = openLines(in, d, env)

@@ -119,7 +119,8 @@ func (e *enumerator) more(ctx context.Context) (operator.Discovery, error) {
 			return operator.Discovery{}, err
 		}
 		if n > 0 {
-			e.rest, e.packed = e.rest[n:], nil
+			e.rest = e.rest[n:]
+			e.packed = nil
 		}
 		d.Done = len(e.rest) == 0
 	}
@@ -203,7 +204,9 @@ func (e *enumerator) watch(ctx context.Context, files []found) (operator.Discove
 	}
 	// Files that were just written when the job started are taken the next time if they are complete.
 	d.Partial = !e.begun && len(fresh) > 0
-	e.seen, e.fresh, e.begun = here, fresh, true
+	e.seen = here
+	e.fresh = fresh
+	e.begun = true
 	return d, nil
 }
 
@@ -461,7 +464,8 @@ func (e *enumerator) Restore(data []byte) error {
 			r.version = l.Versions[i]
 		}
 		if len(l.Values) == len(l.Rest) {
-			r.named, r.values = true, l.Values[i]
+			r.named = true
+			r.values = l.Values[i]
 		}
 		if len(l.Notes) == len(l.Rest) {
 			r.note = l.Notes[i]
@@ -469,7 +473,8 @@ func (e *enumerator) Restore(data []byte) error {
 		e.rest = append(e.rest, r)
 	}
 	e.saved = l.Finder
-	e.listed, e.seen = l.Listed, make(map[string]stamp, len(l.Files))
+	e.listed = l.Listed
+	e.seen = make(map[string]stamp, len(l.Files))
 	for i, f := range l.Files {
 		s := stamp{size: f.Size, modTime: f.ModTime}
 		if len(l.Samples) >= 8*(i+1) {

@@ -52,7 +52,8 @@ func NewExport(d *connector.Definition) (*Export, error) {
 	e := &Export{options: o, columns: slices.Clone(d.Schema.Columns), temp: filepath.Join(dir, "."+name+"-"+rand.Text()[:8]+".inprogress")}
 	for i, c := range e.columns {
 		if (o.format == "parquet" || o.format == "avro") && c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
-			e.unscaled, e.columns[i].Type.Digits = append(e.unscaled, i), table.MaxDigits
+			e.unscaled = append(e.unscaled, i)
+			e.columns[i].Type.Digits = table.MaxDigits
 		}
 	}
 	if _, err := o.sink(e.columns); err != nil { // Rejects the options before the query runs.
@@ -115,7 +116,8 @@ func (e *Export) Write(c *table.Chunk) error {
 // fitScales widens the scales for a row or, once the file has begun, rejects a row that would be rounded.
 func (e *Export) fitScales(c *table.Chunk, row int) error {
 	for _, i := range e.unscaled {
-		t, n := &e.columns[i].Type, c.Columns[i].Numbers[row]
+		t := &e.columns[i].Type
+		n := c.Columns[i].Numbers[row]
 		switch {
 		case c.Columns[i].Null(row):
 		case e.encoder == nil && n.Scale <= table.MaxDigits:

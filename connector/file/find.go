@@ -51,7 +51,10 @@ type Find struct {
 // FoundBy makes a source read the files that a [Finder] enumerates. The source's path gives their location and
 // determines which bucket is opened. Columns that a file lacks are null. The source is bounded unless endless is set.
 func FoundBy(finder func() (Finder, error), endless bool) ColumnOption {
-	return func(s *settings) { s.finder, s.endless = finder, endless }
+	return func(s *settings) {
+		s.finder = finder
+		s.endless = endless
+	}
 }
 
 // FoundRepeatedly lets the [Finder] return a file more than once, each time with a different [Find.Note].
@@ -79,7 +82,9 @@ func (e *enumerator) find(ctx context.Context) (operator.Discovery, error) {
 		for _, f := range f.Files {
 			e.rest = append(e.rest, found{path: f.Path, size: f.Size, modTime: f.Modified.UnixNano(), named: true, values: f.Values, note: f.Note})
 		}
-		e.packed, e.listed, after = nil, f.After == 0, f.After
+		e.packed = nil
+		e.listed = f.After == 0
+		after = f.After
 	}
 	d, err := e.more(ctx)
 	d.Done = d.Done && e.listed

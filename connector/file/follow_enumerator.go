@@ -169,7 +169,8 @@ func (e *followEnumerator) Restore(data []byte) error {
 		return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read complete files from %q, without Follow: "+
 			"give the source another id (sdk.ID), or start from scratch (--fresh)", e.path)}
 	}
-	e.known, e.begun = f.Files, true
+	e.known = f.Files
+	e.begun = true
 	if e.known == nil {
 		e.known = map[uint64]string{}
 	}

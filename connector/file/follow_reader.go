@@ -117,7 +117,8 @@ func (r *followReader[T]) step(g *growing[T], into *operator.Records[T], max int
 	if err == nil {
 		g.from = g.cur.position().Line
 		done, err = g.cur.read(into, max)
-		g.data.At, g.got = g.cur.position(), len(into.Values)
+		g.data.At = g.cur.position()
+		g.got = len(into.Values)
 		g.records += int64(g.got)
 		if c, ok := g.cur.(wants); ok && !g.compared && g.records > 0 && (done || g.records >= sampled) && err == nil {
 			g.compared = true
@@ -186,7 +187,9 @@ func (r *followReader[T]) look(g *growing[T], now flow.Time) error {
 	case g.gone == flow.MinTime:
 		g.gone = now
 	case now >= g.gone.Add(lingers):
-		g.last, g.limit = true, g.data.Size // a last line without its end, too
+		// a last line without its end, too
+		g.last = true
+		g.limit = g.data.Size
 	}
 	return nil
 }
@@ -210,7 +213,12 @@ func (r *followReader[T]) truncated(g *growing[T]) error {
 	if err != nil {
 		return external(true, fmt.Errorf("%s: %w", g.data.Path, err))
 	}
-	g.data.File, g.data.At, g.data.Size, g.limit, g.scanned, g.newline = &id, position{}, size, 0, 0, nil
+	g.data.File = &id
+	g.data.At = position{}
+	g.data.Size = size
+	g.limit = 0
+	g.scanned = 0
+	g.newline = nil
 	return r.scan(g)
 }
 

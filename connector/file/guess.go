@@ -52,7 +52,9 @@ func guess(text []byte) (name, label string) {
 			before = r
 		}
 		if i == 0 || score > best {
-			name, label, best = l.name, l.label, score
+			name = l.name
+			label = l.label
+			best = score
 		}
 	}
 	return name, label

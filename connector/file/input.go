@@ -100,7 +100,8 @@ func openInput(fsys fileSystem, d *splitData) (*input, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	in.fresh, d.Sample = false, in.sample
+	in.fresh = false
+	d.Sample = in.sample
 	return in, nil
 }
 

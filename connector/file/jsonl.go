@@ -130,7 +130,8 @@ func (c *jsonCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 				return false, err
 			}
 		}
-		c.fresh, c.begins = false, nil
+		c.fresh = false
+		c.begins = nil
 	}
 	return false, nil
 }
@@ -194,12 +195,15 @@ func (c *jsonCursor[T]) spread() bool {
 	text := bytes.TrimPrefix(c.readable(c.block[c.prev:min(c.full, c.prev+longHead)]), mark)
 	more := !c.eof || c.full-c.prev > longHead
 	if c.d.Start > 0 { // in the middle of such a value nothing can be told
-		text, more = c.begins, true
+		text = c.begins
+		more = true
 	}
 	var v json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(text)).Decode(&v)
 	if more && errors.Is(err, io.ErrUnexpectedEOF) {
-		v, err = bytes.TrimSpace(text), nil // what is there is the beginning of one
+		// what is there is the beginning of one
+		v = bytes.TrimSpace(text)
+		err = nil
 	}
 	return err == nil && bytes.ContainsAny(v, "\r\n")
 }

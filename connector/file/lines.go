@@ -82,7 +82,8 @@ func openLines(in *input, d splitData, env *environment) (*lines, error) {
 		if l.src, err = env.set.convert(in); err != nil {
 			return nil, err
 		}
-		l.kind, l.form = converted, form{charset: plainText, newline: plainText.newline}
+		l.kind = converted
+		l.form = form{charset: plainText, newline: plainText.newline}
 		return l, l.seek()
 	}
 	in.ahead(object.Range{From: d.Start, To: d.End})
@@ -245,19 +246,26 @@ func (l *lines) next() (line []byte, more, done bool, err error) {
 
 // took moves on to the line that begins at block[to].
 func (l *lines) took(to int) {
-	l.first, l.prev = l.offset(), l.at
+	l.first = l.offset()
+	l.prev = l.at
 	l.at, l.seen = to, to
 	l.line++
 }
 
 // extend makes the next line begin where the last one did, for a record that goes
 // on. It must follow next at once.
-func (l *lines) extend() { l.at, l.extended = l.prev, true }
+func (l *lines) extend() {
+	l.at = l.prev
+	l.extended = true
+}
 
 // retreat goes on n bytes behind the beginning of the record that was handed out
 // last or was being extended. line is the number of lines then.
 func (l *lines) retreat(from int, n int, line int64) {
-	l.at, l.seen, l.line, l.extended = from+n, from+n, line, false
+	l.at = from + n
+	l.seen = from + n
+	l.line = line
+	l.extended = false
 }
 
 // ended reports whether the last line was the file's last.
@@ -275,7 +283,11 @@ func (l *lines) startLong() error {
 func (l *lines) drop() {
 	to := l.complete()
 	l.base += int64(to)
-	l.block, l.at, l.seen, l.full, l.valid = l.block[to:], 0, 0, l.full-to, 0
+	l.block = l.block[to:]
+	l.at = 0
+	l.seen = 0
+	l.full -= to
+	l.valid = 0
 }
 
 // skipLong reads on in a line that is too long; done when its end was found.
@@ -365,7 +377,11 @@ func (l *lines) grow() {
 }
 
 // grown lets a followed file go on to size, behind the end of a line.
-func (l *lines) grown(size int64) { l.d.Size, l.d.End, l.eof = size, size, false }
+func (l *lines) grown(size int64) {
+	l.d.Size = size
+	l.d.End = size
+	l.eof = false
+}
 
 // park holds no memory while a followed file has nothing more.
 func (l *lines) park() {
@@ -397,7 +413,8 @@ func (l *lines) position() position {
 	p := position{Started: true, Offset: l.offset(), Line: l.line}
 	if l.tooLong {
 		// A long line is begun again, but not handed over again.
-		p.Offset, p.Refused = l.start, true
+		p.Offset = l.start
+		p.Refused = true
 	}
 	if l.kind == plain {
 		p.Read = min(max(p.Offset-l.d.Start, 0), l.d.End-l.d.Start)

@@ -125,7 +125,9 @@ func (c *orcChunks) advance() (int64, error) {
 		rows, at := c.file.Stripes[c.stripe].Rows, c.row-c.first
 		switch {
 		case at >= rows:
-			c.stripe, c.first, c.opened = c.stripe+1, c.first+rows, false
+			c.stripe++
+			c.first += rows
+			c.opened = false
 		case !c.opened:
 			if err := c.openStripe(rows); err != nil {
 				return 0, err
@@ -179,7 +181,8 @@ func (c *orcChunks) openStripe(rows int64) error {
 	if err := c.reader.OpenStripe(c.stripe); err != nil {
 		return err
 	}
-	c.opened, c.checked = true, rows
+	c.opened = true
+	c.checked = rows
 	var ranges []object.Range
 	for i, v := range c.of {
 		pruned := len(c.conditions[i]) > 0

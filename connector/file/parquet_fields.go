@@ -69,7 +69,8 @@ type unfitValue struct {
 }
 
 func (c *parquetRows) misfit(i int, f *field, value any) {
-	raw, why := fmt.Sprint(value), fmt.Sprintf("a %s cannot represent the value exactly", f.typ)
+	raw := fmt.Sprint(value)
+	why := fmt.Sprintf("a %s cannot represent the value exactly", f.typ)
 	if f.typ.Kind() == reflect.String { // LogicalTypes.md, "STRING"
 		why = "the string is not valid UTF-8, which Parquet requires; use a field of type []byte to read it unchanged"
 	}
@@ -126,7 +127,8 @@ func (c *parquetRows) match(names []string, fields []field) error {
 		case !s.Flat:
 			return refused(c.d.Path, "has nested values (lists or groups) in the column %q, which are not supported; exclude %s with the tag `parquet:\"-\"`", s.Name, field.goName)
 		}
-		taken[i], some = field.goName, true
+		taken[i] = field.goName
+		some = true
 		if s.Meaning == parquet.Null {
 			continue // pandas writes a column of Nones so
 		}
@@ -151,7 +153,9 @@ func (c *parquetRows) want(i int, f field) error {
 		return mismatch(c.d.Path, &f, s)
 	}
 	plain := f.typ.Kind() == reflect.String && s.Physical == parquet.Bytes && s.Meaning != parquet.Decimal
-	col.text, col.utf8 = plain || f.typ == bytesType, plain && s.Meaning == parquet.Text // LogicalTypes.md, "STRING"
+	// LogicalTypes.md, "STRING"
+	col.text = plain || f.typ == bytesType
+	col.utf8 = plain && s.Meaning == parquet.Text
 	return c.add(col)
 }
 

@@ -121,7 +121,8 @@ type number interface {
 
 // numbers copies integers to a type that holds all of up to so many bits.
 func numbers[To number](f *field, s *parquet.Schema, tell misfit, most int, signed bool) filler {
-	width, unsigned := 64, s.Meaning == parquet.Unsigned
+	width := 64
+	unsigned := s.Meaning == parquet.Unsigned
 	switch {
 	case s.Physical == parquet.Int32:
 		width = 32

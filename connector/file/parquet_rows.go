@@ -188,7 +188,9 @@ func (c *parquetRows) openGroup() error {
 		col.behind = 0
 	}
 	c.left, c.most = rows, min(max(bytesPerRead*rows/bytes, 1), rowsPerRead)
-	c.stretch, c.seen, c.chosen = 0, 0, nil
+	c.stretch = 0
+	c.seen = 0
+	c.chosen = nil
 	c.group++
 	return nil
 }
@@ -208,7 +210,8 @@ func (c *parquetRows) read(into *layout.Slice, max int) (bool, error) {
 	if err := c.next(); err != nil {
 		return false, c.failed(err)
 	}
-	end, until := into.Len+int(min(int64(max), c.most)), c.row+mostLooked
+	end := into.Len + int(min(int64(max), c.most))
+	until := c.row + mostLooked
 	for into.Len < end && c.left > 0 && (!c.tested || c.row < until) {
 		from := into.Len
 		err := c.look()
@@ -247,7 +250,8 @@ func (c *parquetRows) look() error {
 		c.stretch = int(min(c.left, 1<<30))
 		return nil
 	}
-	c.seen, c.chosen = 0, nil
+	c.seen = 0
+	c.chosen = nil
 	n := int(min(c.left, rowsPerLook))
 	for _, col := range c.columns {
 		if !col.early() {
@@ -282,7 +286,8 @@ func (c *parquetRows) look() error {
 // choose asks the conditions about the next n rows.
 func (c *parquetRows) choose(n int) error {
 	if cap(c.keep) < n {
-		c.keep, c.memory = make([]bool, rowsPerLook), make([]uint32, rowsPerLook)
+		c.keep = make([]bool, rowsPerLook)
+		c.memory = make([]uint32, rowsPerLook)
 	}
 	keep := c.keep[:n]
 	for i := range keep {

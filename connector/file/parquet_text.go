@@ -19,9 +19,12 @@ var empty = unsafe.String(new(byte), 0)
 // share sets texts of a dictionary, each of which is made once.
 func (c *parquetColumn) share(v *parquet.Values, n int, p unsafe.Pointer, stride uintptr) {
 	if c.entries != v.Entries {
-		c.entries, c.shared = v.Entries, make([]string, len(v.Texts))
+		c.entries = v.Entries
+		c.shared = make([]string, len(v.Texts))
 	}
-	shared, nulls, f := c.shared, v.Nulls, &c.field
+	shared := c.shared
+	nulls := v.Nulls
+	f := &c.field
 	for i, at := range v.At[:n] {
 		if nulls != nil && nulls[i] {
 			continue

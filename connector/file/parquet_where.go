@@ -54,7 +54,8 @@ func (t *columnTest) keep(v *parquet.Values, keep []bool) {
 func (t *columnTest) ofEntries(entries *parquet.Slices) []bool {
 	if t.entries != entries {
 		n := entries.Len()
-		t.entries, t.known = entries, make([]bool, n)
+		t.entries = entries
+		t.known = make([]bool, n)
 		if n > 1 {
 			t.holds(entries, n-1, t.known[:n-1])
 		}
@@ -137,7 +138,8 @@ func (c *parquetRows) matchConditions(names []string, fields []field) error {
 				return err
 			}
 		}
-		c.columns[at].tests, c.tested = append(c.columns[at].tests, t), true
+		c.columns[at].tests = append(c.columns[at].tests, t)
+		c.tested = true
 	}
 	return nil
 }
@@ -258,7 +260,8 @@ func inOrder(f *field, s *parquet.Schema) bool {
 // readerOf reads values as the field has them, but numbers as the widest type of their kind. It also tells which do not fit.
 func readerOf[V any](f *field, s *parquet.Schema) func(v *parquet.Slices, n int) (values []V, unfit []int) {
 	as := *f
-	as.offset, as.pointer = 0, false
+	as.offset = 0
+	as.pointer = false
 	if wide := reflect.TypeFor[V](); f.typ != durationType && wide.Kind() != reflect.String && wide != timeType {
 		as.typ = wide
 	}

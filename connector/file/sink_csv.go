@@ -109,7 +109,8 @@ func appenderOf(f field, comma byte) appender {
 	off := f.offset
 	if f.pointer {
 		inner := f
-		inner.pointer, inner.offset = false, 0
+		inner.pointer = false
+		inner.offset = 0
 		add := appenderOf(inner, comma)
 		return func(dst []byte, p unsafe.Pointer) []byte {
 			if v := *(*unsafe.Pointer)(unsafe.Add(p, off)); v != nil {

@@ -67,7 +67,8 @@ func (e *earlier) add(id string, epoch flow.Epoch, path string) {
 	}
 	r.files++
 	if epoch >= r.epoch {
-		r.epoch, r.newest = epoch, path
+		r.epoch = epoch
+		r.newest = path
 	}
 }
 
@@ -131,7 +132,8 @@ func (c *committer) tell(format string, args ...any) {
 
 // greet decides about what a job finds that begins.
 func (c *committer) greet(found *earlier) error {
-	c.old, c.asked = nil, true
+	c.old = nil
+	c.asked = true
 	if err := c.remove(c.path(replaceName(c.id))); err != nil {
 		return err // of a run that has not come to it
 	}
@@ -214,7 +216,8 @@ func (c *committer) planned() error {
 	if err := unpack.Unmarshal(data, r); err != nil {
 		return fmt.Errorf("%s cannot be read: %w", c.path(replaceName(c.id)), err)
 	}
-	c.old, c.asked = r, true
+	c.old = r
+	c.asked = true
 	return nil
 }
 

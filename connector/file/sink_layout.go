@@ -16,7 +16,8 @@ import (
 // partition, which must be safe to use as it is.
 func LayoutSink(dir string, l *Layout, columns []table.Column, from []int, directory func(connector.Row) string) *Sink[connector.Row] {
 	s := newSink[connector.Row](l.Format, dir+l.Parameters, ".txt", sinkSettings{sql: true, verbatim: true})
-	s.texts, s.partition = nil, directory
+	s.texts = nil
+	s.partition = directory
 	if l.Format == "parquet" {
 		s.suffix, s.err = ".parquet", cmp.Or(s.err, parquetRowSink(s, columns, true))
 	} else {

@@ -27,7 +27,8 @@ func (c *committer) setMark(epoch flow.Epoch) error {
 	if epoch <= c.mark {
 		return nil
 	}
-	name, err := c.path(markName(c.id, epoch)), fs.ErrNotExist
+	name := c.path(markName(c.id, epoch))
+	err := fs.ErrNotExist
 	if c.mark > 0 {
 		err = c.fs.Rename(c.path(markName(c.id, c.mark)), name)
 	}

@@ -32,9 +32,11 @@ func ParquetSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	var adders []columnAdder
 	for _, f := range fields {
 		column, add := adderOf(f)
-		column.Name, column.Optional = f.name, f.pointer
+		column.Name = f.name
+		column.Optional = f.pointer
 		if field := (parquet.Field{Schema: column}); set.ids.label(&field) {
-			columns, adders = append(columns, field), append(adders, add)
+			columns = append(columns, field)
+			adders = append(adders, add)
 		}
 	}
 	s.encoder = func(w io.Writer) (encoder[T], error) { return beginParquet[T](w, &s.set, columns, adders) }
@@ -48,7 +50,8 @@ func (ids *columnIDs) number(column *parquet.Schema) bool {
 	}
 	column.ID = ids.of[column.Name]
 	if column.Meaning == parquet.Signed { // as Iceberg wants it, whose numbers have 32 or 64 bits
-		column.Meaning, column.Bits = parquet.Plain, 0
+		column.Meaning = parquet.Plain
+		column.Bits = 0
 	}
 	return column.ID != 0
 }

@@ -27,7 +27,8 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 		return err
 	}
 	r := recovery{c: c, restored: restored, mark: restored}
-	c.mark, c.began = 0, publishing{known: true}
+	c.mark = 0
+	c.began = publishing{known: true}
 	if err := r.run(ctx, true); err != nil {
 		return external(true, fmt.Errorf("file: removing the leftovers of earlier attempts in %s: %w", c.dir, err))
 	}

@@ -61,7 +61,8 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool)
 			if s.set.nested != nil {
 				numberFields(&field, s.set.nested.of[c.Name])
 			}
-			fields, written = append(fields, field), append(written, i)
+			fields = append(fields, field)
+			written = append(written, i)
 		}
 	}
 	s.encoder = func(w io.Writer) (encoder[connector.Row], error) {
@@ -70,7 +71,8 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool)
 			return nil, err
 		}
 		for field, i := range written {
-			add, flat := valueAdder(&columns[i]), fields[field].Fields == nil
+			add := valueAdder(&columns[i])
+			flat := fields[field].Fields == nil
 			if !flat {
 				shred := nestedAdder(e.w, field, columns[i])
 				add = func(_ *parquet.ColumnWriter, v *connector.Value) error { return shred(v) }

@@ -43,7 +43,8 @@ func parquetField(name string, t table.Type, nested bool) (_ parquet.Field, err 
 		return f
 	}
 	f := parquet.Field{Schema: schemaOf(t)}
-	f.Name, f.Optional = name, true
+	f.Name = name
+	f.Optional = true
 	switch {
 	case t.Kind == table.Decimal && t.Digits == 0:
 		err = fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", name)
@@ -77,7 +78,8 @@ func shredderOf(name string, t table.Type) shredder {
 		}
 	case t.IsMap():
 		key, item := shredderOf(name, *t.Shape.Key), shredderOf(name, *t.Shape.Value)
-		positions, one := map[string]int{}, jsonrow.Scalar()
+		positions := map[string]int{}
+		one := jsonrow.Scalar()
 		present = func(value []byte, within func(shredder, []byte) any) (any, bool) {
 			var list []any
 			clear(positions)
@@ -120,13 +122,15 @@ func shredderOf(name string, t table.Type) shredder {
 }
 
 func rowShredder(name string, fields []table.Column) func([]byte, func(shredder, []byte) any) (any, bool) {
-	members, values := jsonvalue.FoldedMembersOf((&table.Schema{Columns: fields}).Names()...), make([][]byte, len(fields))
+	members := jsonvalue.FoldedMembersOf((&table.Schema{Columns: fields}).Names()...)
+	values := make([][]byte, len(fields))
 	var inner []shredder
 	for _, f := range fields {
 		inner = append(inner, shredderOf(name, f.Type))
 	}
 	return func(value []byte, within func(shredder, []byte) any) (any, bool) {
-		group, ok := make(map[string]any, len(fields)), members.Find(value, values)
+		group := make(map[string]any, len(fields))
+		ok := members.Find(value, values)
 		for i, f := range fields {
 			group[f.Name] = within(inner[i], values[i])
 		}
@@ -136,7 +140,9 @@ func rowShredder(name string, fields []table.Column) func([]byte, func(shredder,
 
 func leafShredder(name string, t table.Type) func([]byte, func(shredder, []byte) any) (any, bool) {
 	columns := []table.Column{{Name: name, Type: t}}
-	set, add, one := jsonrow.CastTo(t), valueAdder(&columns[0]), table.Chunk{Rows: 1, Columns: []table.Vector{table.NewVector(t.Kind.Store(), 1)}}
+	set := jsonrow.CastTo(t)
+	add := valueAdder(&columns[0])
+	one := table.Chunk{Rows: 1, Columns: []table.Vector{table.NewVector(t.Kind.Store(), 1)}}
 	return func(value []byte, _ func(shredder, []byte) any) (any, bool) {
 		err := set(&one.Columns[0], 0, value)
 		row := connector.RowOf(columns, &one, 0)
@@ -146,7 +152,8 @@ func leafShredder(name string, t table.Type) func([]byte, func(shredder, []byte)
 
 // nestedAdder returns a function that writes the values of a nested column to a field of a file.
 func nestedAdder(w *parquet.Writer, field int, of table.Column) func(*connector.Value) error {
-	shred, one := shredderOf(of.Name, of.Type), newScratchValue()
+	shred := shredderOf(of.Name, of.Type)
+	one := newScratchValue()
 	return func(v *connector.Value) error {
 		if err := one.set(&of, *v); err != nil {
 			return err

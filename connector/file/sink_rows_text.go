@@ -43,7 +43,11 @@ func newScratchValue() scratchValue {
 }
 
 func (s *scratchValue) set(c *table.Column, v connector.Value) error {
-	s.Nulls[0], s.Bools[0], s.Integers[0], s.Floats[0], s.Texts[0] = v.Null, v.Integer != 0, v.Integer, v.Float, v.Text
+	s.Nulls[0] = v.Null
+	s.Bools[0] = v.Integer != 0
+	s.Integers[0] = v.Integer
+	s.Floats[0] = v.Float
+	s.Texts[0] = v.Text
 	if k := c.Type.Kind; !v.Null && heldAsText(k) && (k.Store() != table.InTexts || k == table.UUID) {
 		return s.SetText(c.Type, 0, v.Text)
 	}

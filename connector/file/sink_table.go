@@ -80,7 +80,8 @@ func (o *tableOptions) sink(all []table.Column) (*Sink[connector.Row], error) {
 
 // partitionColumns returns the indexes of the columns that name directories, and of those that are stored in the files.
 func (o *tableOptions) partitionColumns(all []table.Column) (keys, stored []int, _ error) {
-	schema, option := table.Schema{Columns: all}, o.given["partition_by"]
+	schema := table.Schema{Columns: all}
+	option := o.given["partition_by"]
 	for _, name := range o.partitionBy {
 		i := schema.Find(strings.TrimSpace(name))
 		if i < 0 || slices.Contains(keys, i) {

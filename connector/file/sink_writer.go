@@ -474,7 +474,9 @@ func (w *writer[T]) Close() error {
 			drop = append(drop, func() error { return w.remove(c.temp, c.upload) })
 		}
 	}
-	w.open, w.closed, w.last = nil, nil, nil
+	w.open = nil
+	w.closed = nil
+	w.last = nil
 	if err := errors.Join(dropAll(w.fs, drop), leave(w.fs)); err != nil {
 		return external(true, fmt.Errorf("file: removing the in-progress files of %s: %w", w.sink.dir, err))
 	}

@@ -62,7 +62,9 @@ func (s *source[T]) Info() operator.SourceInfo {
 	}
 	if s.set.follow > 0 {
 		info.Attrs = append(attrs, graph.Attr{Key: "follow", Value: s.set.follow.String()})
-		info.Unbounded, info.Assign = true, operator.AssignSpread // files are read side by side
+		// files are read side by side
+		info.Unbounded = true
+		info.Assign = operator.AssignSpread
 	} else {
 		info.Sequential = s.set.sequential
 	}

@@ -87,7 +87,8 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 	as.schema.Columns = slices.Clone(t.schema.Columns)
 	for name, kind := range kinds {
 		if i := as.schema.Find(name); i >= 0 && (kind == table.Text || kind == table.Decimal) {
-			as.schema.Columns[i].Type, as.overridden[as.schema.Columns[i].Name] = kind.Of(), true
+			as.schema.Columns[i].Type = kind.Of()
+			as.overridden[as.schema.Columns[i].Name] = true
 		}
 	}
 	return &as

@@ -80,7 +80,8 @@ func (o *tableOptions) tableHeader(f *finder, l *lines, known []string) (*head, 
 	}
 	if at == 0 && len(rows[0].cells) == 1 && comma != f.commas[0] { // The file has one column, whose values contain the character.
 		if other := f.candidates(f.commas[0]); len(other) > 0 {
-			comma, rows = f.commas[0], other
+			comma = f.commas[0]
+			rows = other
 		}
 	}
 	if value := dataCell(rows[at:]); value != "" && o.header == nil {
@@ -112,7 +113,8 @@ func (f *finder) byNames(known []string, onlyFirst bool) (best *head, most int) 
 			}
 			// One name in a later row may be a value, unless the rows above it are titles.
 			if matches > most && (at == 0 || matches > 1 || rows[at-1].filled() == 1 && len(h.names) > 1) {
-				best, most = h, matches
+				best = h
+				most = matches
 			}
 		}
 	}
@@ -123,7 +125,9 @@ func (f *finder) byNames(known []string, onlyFirst bool) (best *head, most int) 
 func (f *finder) delimiter() (comma byte, rows []candidate, width int) {
 	best := -1
 	for _, c := range f.commas {
-		all, counts, usual := f.candidates(c), map[int]int{}, 1
+		all := f.candidates(c)
+		counts := map[int]int{}
+		usual := 1
 		for _, row := range all {
 			if n := len(row.cells); n > 1 {
 				counts[n]++
@@ -138,7 +142,10 @@ func (f *finder) delimiter() (comma byte, rows []candidate, width int) {
 			score += 2 * headRows * n
 		}
 		if score > best || score == best && usual > width {
-			comma, rows, width, best = c, all, usual, score
+			comma = c
+			rows = all
+			width = usual
+			best = score
 		}
 	}
 	return comma, rows, width

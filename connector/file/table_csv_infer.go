@@ -88,7 +88,8 @@ var dateName = regexp.MustCompile(`(?i)date|datum|day$|time|when|created|updated
 
 // result returns the column's type, the layouts of its times, and a warning about values that may be misread.
 func (g *cellGuess) result(name string) (t table.Type, layouts []string, warning string) {
-	t, layouts = g.typ(), g.layouts
+	t = g.typ()
+	layouts = g.layouts
 	if g.dates.count > 0 && layouts == nil {
 		layouts = unambiguous(g.formats)
 	}
@@ -156,7 +157,8 @@ func (t *Table) describeCSV(s *sampler) error {
 }
 
 func (t *Table) sampleCSV(s *sampler, c *csvChunks, guesses map[string]*cellGuess) error {
-	columns, of := make([]table.Column, len(c.table.names)), make([]*cellGuess, len(c.table.names))
+	columns := make([]table.Column, len(c.table.names))
+	of := make([]*cellGuess, len(c.table.names))
 	for i, name := range c.table.names {
 		columns[i] = table.Column{Name: name, Type: table.Text.Of(), Optional: true}
 	}

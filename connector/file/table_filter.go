@@ -84,7 +84,10 @@ func (c *parquetChunks) filterByDictionary(f *pushedFilter, column *vectorColumn
 	if len(f.passes) == 0 {
 		return false
 	}
-	rows, selected, at, passes := c.rows, 0, v.At, f.passes
+	rows := c.rows
+	selected := 0
+	at := v.At
+	passes := f.passes
 	for _, row := range rows {
 		rows[selected] = row
 		selected += int(passes[at[row]])

@@ -85,7 +85,8 @@ func (t *Table) describeJSON(s *sampler) error {
 			return
 		}
 		if types[key] == nil {
-			names, types[key] = append(names, key), &memberGuess{}
+			names = append(names, key)
+			types[key] = &memberGuess{}
 		}
 		if types[key].kind == 0 && value[0] == '"' && t.options.declared == nil {
 			if text, _ := jsonvalue.TextOf(value); fittingFormats(dateFormats, text) != nil {

@@ -35,7 +35,10 @@ type Layout struct {
 // Hive connector. name identifies the table in plans, and layout receives the [Find.Note] of a file.
 func MixedTable(name string, schema table.Schema, layout func(note []byte) (*Layout, error), opts ...ColumnOption) *Table {
 	t := ParquetTable(name, schema, opts...)
-	t.format, t.set.layout, t.set.sql, t.set.delimited = mixedFormat, layout, true, true
+	t.format = mixedFormat
+	t.set.layout = layout
+	t.set.sql = true
+	t.set.delimited = true
 	t.set.view = func(_ context.Context, note []byte) (*parquet.View, error) {
 		l, err := layout(note)
 		if err != nil {

@@ -101,9 +101,12 @@ func (t *Table) withFiles(ctx context.Context, mayBeEmpty bool, describe func(*s
 		}
 	}
 	if o.format == "xlsx" {
-		o.comma, o.padding, o.skipEmpty = ',', true, true
+		o.comma = ','
+		o.padding = true
+		o.skipEmpty = true
 		o.convert = func(in *input) (io.ReadCloser, error) { return convertSheet(in, o.sheet) }
-		set.csvSettings, set.convert = o.csvSettings, o.convert
+		set.csvSettings = o.csvSettings
+		set.convert = o.convert
 	}
 	t.path, t.format, t.set, t.rows = o.path, cmp.Or(o.format, "json"), o.settings, (t.size+usualRow-1)/usualRow
 	if err := o.checkFormat(); err != nil && o.format != "" {
@@ -132,7 +135,9 @@ func (t *Table) list(ctx context.Context, set *settings) ([]found, error) {
 func (t *Table) describe(s *sampler) error {
 	o, files := t.options, s.files
 	if len(files) == 0 {
-		t.schema.Columns, t.stored, t.declared = slices.Clone(o.declared), len(o.declared), true
+		t.schema.Columns = slices.Clone(o.declared)
+		t.stored = len(o.declared)
+		t.declared = true
 		return t.schema.Validate()
 	}
 	err := t.inspect(s, o.sample(files), files)
@@ -161,7 +166,9 @@ func (t *Table) inspect(s *sampler, some, all []found) (err error) {
 	if o.sampleSize < 0 {
 		s.rows = math.MaxInt
 	}
-	t.schema, t.variants, t.layouts = table.Schema{}, nil, map[string][]string{}
+	t.schema = table.Schema{}
+	t.variants = nil
+	t.layouts = map[string][]string{}
 	switch t.format {
 	case "csv":
 		err = t.describeCSV(s)
@@ -202,7 +209,8 @@ func (t *Table) declare() error {
 	if t.format == "json" || t.stored == 0 {
 		derived := table.Schema{Columns: t.schema.Columns[t.stored:]}
 		stored := slices.DeleteFunc(slices.Clone(t.options.declared), func(c table.Column) bool { return derived.Find(c.Name) >= 0 })
-		t.schema.Columns, t.stored = append(stored, derived.Columns...), len(stored)
+		t.schema.Columns = append(stored, derived.Columns...)
+		t.stored = len(stored)
 	}
 	if name := t.lacking(); name != "" {
 		advice := "correct its name"

@@ -280,7 +280,8 @@ func sqlError(err error) error {
 	}
 	translated := &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: sqlMessage(err.Error())}
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
-		translated.Domain, translated.Retryable = f.Domain, f.Retryable
+		translated.Domain = f.Domain
+		translated.Retryable = f.Retryable
 	}
 	return translated
 }

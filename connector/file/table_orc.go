@@ -35,7 +35,8 @@ func openORCTable(in *input, d splitData, columns []table.Column) (*orcChunks, e
 // describeORC sets the schema and the statistics from the footers of the sampled files.
 func (t *Table) describeORC(s *sampler) error {
 	var rows, size int64
-	t.orcFiles, t.unreadable = nil, map[string]error{}
+	t.orcFiles = nil
+	t.unreadable = map[string]error{}
 	for _, found := range s.files {
 		f, err := orcFileOf(s.set, found)
 		if err := cmp.Or(err, s.ctx.Err()); err != nil {
@@ -88,7 +89,8 @@ func orcStatistics(files []*orc.File, of table.Column) (all table.ColumnStatisti
 		case i < 0 || orcConversion(f.Columns[i].Type, of.Type) != nil:
 			return table.ColumnStatistics{}
 		case first:
-			all, first = f.Statistics(i), false
+			all = f.Statistics(i)
+			first = false
 		default:
 			all = all.Merge(f.Statistics(i))
 		}

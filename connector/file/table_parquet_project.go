@@ -88,7 +88,8 @@ func (p projection) format(s *parquet.Schema) (parquet.LeafFormat, error) {
 	}
 	c := vectorColumn{is: table.Column{Type: want}, schema: s}
 	if stored := leafType(s); widens(stored, want) {
-		c.is.Type, c.wider = stored, &want
+		c.is.Type = stored
+		c.wider = &want
 	}
 	var values table.Vector
 	return func(b []byte, v *parquet.Values, i, n int) ([]byte, error) {

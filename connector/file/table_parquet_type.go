@@ -26,14 +26,16 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 	case field == nil && stored.Equal(want), c.d.Named && storedAs(want, stored, s):
 	case c.d.Named && widens(stored, want),
 		c.view != nil && c.view.IntegersAsText && want.Kind == table.Text && (stored.Kind == table.Int32 || stored.Kind == table.Int64):
-		v.is.Type, v.wider = stored, &want
+		v.is.Type = stored
+		v.wider = &want
 	case c.d.Named:
 		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+
 			"start the job again; otherwise rewrite the file, or do not select the column", v.is.Name, stored, want)
 	case !holdsType(want, stored):
 		return typeConflict(c.d.Path, v.is, stored)
 	case field == nil && (!isNumber(want.Kind) || want.Kind.Store() != stored.Kind.Store()):
-		v.is.Type, v.wider = stored, &want
+		v.is.Type = stored
+		v.wider = &want
 	}
 	if field != nil {
 		v.nested = &nestedColumn{set: jsonrow.CastTo(want)}

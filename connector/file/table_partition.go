@@ -46,7 +46,8 @@ func (t *Table) addPartitions(files []found) {
 	if o.hive != nil || o.declared != nil {
 		spelled = nil
 	}
-	stored, guesses := t.schema.Names(), map[string]*guessed{}
+	stored := t.schema.Names()
+	guesses := map[string]*guessed{}
 	for _, f := range files {
 		keys, values := partitionsOf(f.path)
 		for i := len(spelled); i < len(keys); i++ {

@@ -58,7 +58,8 @@ func (t *Table) Scan(columns []string) operator.Source[table.Chunk] {
 
 // Source implements [connector.TableProvider].
 func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
-	columns, predicates := r.Columns, map[table.Support][]table.Predicate{}
+	columns := r.Columns
+	predicates := map[table.Support][]table.Predicate{}
 	for _, p := range r.Predicates {
 		predicates[t.Supports(p)] = append(predicates[t.Supports(p)], p)
 	}

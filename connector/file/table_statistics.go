@@ -59,7 +59,8 @@ func footerStatistics(footers []*parquet.Footer, of table.Column) (all table.Col
 			case s.NullsKnown && s.Nulls == f.Groups[g].Rows: // It has no bounds, and needs none.
 				nulls += s.Nulls
 			case first:
-				all, first = s, false
+				all = s
+				first = false
 			default:
 				all = all.Merge(s)
 			}

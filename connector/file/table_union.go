@@ -29,7 +29,9 @@ func (t *Table) merge(path string, columns []table.Column) ([]string, error) {
 		if !ok { // The scan reports the conflict if the column is read.
 			wider = all.Type
 		}
-		names[i], all.Type, all.Optional = all.Name, wider, all.Optional || c.Optional
+		names[i] = all.Name
+		all.Type = wider
+		all.Optional = all.Optional || c.Optional
 	}
 	for i := range known {
 		t.schema.Columns[i].Optional = t.schema.Columns[i].Optional || !slices.Contains(names, known[i])

@@ -19,7 +19,8 @@ func Text(path string, opts ...TextOption) operator.Source[string] {
 		o.text(&set)
 	}
 	s := newSource[string]("text", path, set)
-	s.plan, s.open = planBytes, openText
+	s.plan = planBytes
+	s.open = openText
 	return s
 }
 
@@ -71,7 +72,9 @@ func (c textCursor) run(values []string, max int) []string {
 	if l.tooLong || l.offset() == 0 || c.checked || l.charset.decoder != nil {
 		return values
 	}
-	block, at, begin := stringOf(l.block[:l.full]), l.at, l.prev
+	block := stringOf(l.block[:l.full])
+	at := l.at
+	begin := l.prev
 	stop := min(l.end-l.base, int64(len(block))) // a line that begins there is not ours
 	lines := 0
 	for int64(at) < stop && len(values) < max {
@@ -88,7 +91,8 @@ func (c textCursor) run(values []string, max int) []string {
 		lines++
 	}
 	if lines > 0 {
-		l.first, l.prev = l.base+int64(begin), begin
+		l.first = l.base + int64(begin)
+		l.prev = begin
 		l.at, l.seen = at, at
 		l.line += int64(lines)
 	}

@@ -44,13 +44,15 @@ type imageWriter struct {
 }
 
 func newImageWriter(d *Decoder) *imageWriter {
-	all, key := &table.Schema{Columns: d.mapping.value.fields}, d.mapping.schema.Key
+	all := &table.Schema{Columns: d.mapping.value.fields}
+	key := d.mapping.schema.Key
 	w := &imageWriter{decoder: d, keyed: len(key) > 0, rows: jsonrow.Declared(all, names(d.value.fields)),
 		keyMembers: jsonvalue.FoldedMembersOf(key...), keyValues: [2][][]byte{make([][]byte, len(key)), make([][]byte, len(key))}}
 	var read []string
 	for _, name := range key {
 		if i := find(d.value.fields, name); i >= 0 {
-			read, w.keyTargets = append(read, name), append(w.keyTargets, i)
+			read = append(read, name)
+			w.keyTargets = append(w.keyTargets, i)
 		}
 	}
 	w.keys = jsonrow.Declared(all, read)

@@ -163,7 +163,9 @@ func (d *debezium) writer(all []table.Column) (changeWriter, error) {
 		columns = append(columns, table.Column{Name: "source", Type: table.RowOf(table.Column{Name: "connector", Type: table.Text.Of()})})
 	}
 	encode, err := d.events.encoder(columns)
-	rows, event, text := jsonrow.NewEncoder(all), newVectors(columns, 1), []byte(nil)
+	rows := jsonrow.NewEncoder(all)
+	event := newVectors(columns, 1)
+	text := []byte(nil)
 	if d.writesSource {
 		event[debeziumSource].Texts[0] = `{"connector":"weir"}`
 	}
@@ -171,7 +173,9 @@ func (d *debezium) writer(all []table.Column) (changeWriter, error) {
 		if text, err = rows.Append(text[:0], &table.Chunk{Columns: from}, row); err != nil {
 			return nil, err
 		}
-		before, after, op := &event[debeziumBefore], &event[debeziumAfter], &event[debeziumOp]
+		before := &event[debeziumBefore]
+		after := &event[debeziumAfter]
+		op := &event[debeziumOp]
 		before.Texts[0], before.Nulls[0], after.Texts[0], after.Nulls[0] = asString(text), !deleted, asString(text), deleted
 		op.Texts[0] = "c"
 		if deleted {

@@ -52,7 +52,8 @@ func openConnectTypes(o *options) connectTypes {
 	if o.get("time-unit") != "" {
 		c.timeUnit = o.oneOf("time-unit", "milliseconds", "microseconds", "nanoseconds", "declared")
 	}
-	c.precise, c.precisions = o.oneOf("decimal-handling-mode", "string", "double", "precise") == "precise", o.layout.Precisions
+	c.precise = o.oneOf("decimal-handling-mode", "string", "double", "precise") == "precise"
+	c.precisions = o.layout.Precisions
 	return c
 }
 
@@ -77,7 +78,8 @@ func (c *connectTypes) setter(column table.Column, s *connectSchema) jsonrow.Set
 }
 
 func (c *connectTypes) converter(column table.Column, s *connectSchema) jsonrow.Setter {
-	t, name := column.Type, s.Name[strings.LastIndexByte(s.Name, '.')+1:]
+	t := column.Type
+	name := s.Name[strings.LastIndexByte(s.Name, '.')+1:]
 	cast := jsonrow.CastTo(t)
 	switch {
 	case t.Kind == table.Array:
@@ -128,9 +130,11 @@ func (c *connectTypes) decimalSetter(t table.Type, s *connectSchema, cast jsonro
 	scale, unknown := strconv.Atoi(s.Parameters.Scale)
 	encoded := unknown == nil
 	if s.Type == "" && c.precise && t.Digits > 0 {
-		scale, encoded = t.Scale, true
+		scale = t.Scale
+		encoded = true
 	}
-	members, parts := jsonvalue.MembersOf("value", "scale"), make([][]byte, 2)
+	members := jsonvalue.MembersOf("value", "scale")
+	parts := make([][]byte, 2)
 	return func(v *table.Vector, row int, value []byte) (err error) {
 		scale := scale
 		switch {

@@ -87,8 +87,10 @@ func (m *Mapping) NewDecoder(ctx context.Context, columns []string) (_ *Decoder,
 // bad, and continues unless that returns an error. A deletion from a table with a primary key has only its key and its
 // metadata; its other columns are NULL.
 func (d *Decoder) Decode(messages []connector.Message, bad func(operator.BadRecord) error) (table.Chunk, error) {
-	d.chunk, d.capacity = table.Chunk{Columns: newVectors(d.columns, len(messages))}, len(messages)
-	d.origins, d.kinds = d.origins[:0], d.kinds[:0]
+	d.chunk = table.Chunk{Columns: newVectors(d.columns, len(messages))}
+	d.capacity = len(messages)
+	d.origins = d.origins[:0]
+	d.kinds = d.kinds[:0]
 	d.shareVectors()
 	for i := range messages {
 		d.message = &messages[i]
@@ -211,7 +213,9 @@ func project(to, from []table.Vector, indexes []int) []table.Vector {
 
 func (d *Decoder) finish() table.Chunk {
 	c := d.chunk
-	c.Rows, d.chunk, d.message = len(d.kinds), table.Chunk{}, nil
+	c.Rows = len(d.kinds)
+	d.chunk = table.Chunk{}
+	d.message = nil
 	clear(d.key.vectors)
 	clear(d.value.vectors)
 	for i := range c.Columns {

@@ -43,7 +43,8 @@ func (c *jsonCodec) decoder(_ context.Context, all, read []table.Column) (decode
 }
 
 func (c *jsonCodec) encoder(all []table.Column) (encodeFunc, error) {
-	e, rowType := jsonrow.NewEncoder(all), table.RowOf(all...)
+	e := jsonrow.NewEncoder(all)
+	rowType := table.RowOf(all...)
 	if c.key {
 		e = jsonrow.NewKeyEncoder(all)
 	}
@@ -63,7 +64,9 @@ func (c *jsonCodec) encoder(all []table.Column) (encodeFunc, error) {
 
 // rewrite appends a value with the options applied. depth is 0 for the whole message.
 func (c *jsonCodec) rewrite(b []byte, t table.Type, value []byte, depth int) []byte {
-	start, column := len(b)+1, depth == 1 || c.quoteJSON && depth == 2 // Debezium's rows are within an event.
+	// Debezium's rows are within an event.
+	start := len(b) + 1
+	column := depth == 1 || c.quoteJSON && depth == 2
 	separate := func() {
 		if len(b) > start {
 			b = append(b, ',')

@@ -67,7 +67,8 @@ func parseJSONSchema(text string, references []reference) (schema, error) {
 	}
 	s := &jsonSchema{}
 	if t, _ := w.follow("", "#"); t.IsRow() {
-		s.fields, s.omitNulls = t.Shape.Fields, w.omitNulls
+		s.fields = t.Shape.Fields
+		s.omitNulls = w.omitNulls
 	}
 	return s, nil
 }
@@ -123,7 +124,8 @@ func (w *schemaWalker) typeOf(document string, text []byte) (t table.Type, nulla
 		if t, null := w.typeOf(document, branches[i]); t.Kind == 0 {
 			nullable = true
 		} else {
-			choices, nullable = append(choices, t), nullable || null
+			choices = append(choices, t)
+			nullable = nullable || null
 		}
 	}
 	switch {
@@ -178,7 +180,8 @@ func deriveJSONSchema(t table.Type, nullable, closed bool) string {
 	case t.Kind == table.Array:
 		kind, rest = "array", `,"items":`+deriveJSONSchema(t.Item(), true, false)
 	case t.IsMap():
-		kind, rest = "object", `,"additionalProperties":`+deriveJSONSchema(*t.Shape.Value, true, false)
+		kind = "object"
+		rest = `,"additionalProperties":` + deriveJSONSchema(*t.Shape.Value, true, false)
 	case t.IsRow():
 		var properties, required []string
 		for _, f := range t.Shape.Fields {
@@ -188,7 +191,8 @@ func deriveJSONSchema(t table.Type, nullable, closed bool) string {
 				required = append(required, name)
 			}
 		}
-		kind, rest = "object", fmt.Sprintf(`,"properties":{%s},"required":[%s],"additionalProperties":%t`,
+		kind = "object"
+		rest = fmt.Sprintf(`,"properties":{%s},"required":[%s],"additionalProperties":%t`,
 			strings.Join(properties, ","), strings.Join(required, ","), !closed)
 	case t.Kind == table.JSON:
 		return "{}"

@@ -93,7 +93,9 @@ func (m *Mapping) openFormats(d *connector.Definition) error {
 
 func (m *Mapping) readKeyOptions(d *connector.Definition) error {
 	const include = "value.fields-include"
-	m.keyPrefix, m.keyFields, m.exceptKey = d.Option("key.fields-prefix"), m.schema.Key, strings.EqualFold(d.Option(include), "EXCEPT_KEY")
+	m.keyPrefix = d.Option("key.fields-prefix")
+	m.keyFields = m.schema.Key
+	m.exceptKey = strings.EqualFold(d.Option(include), "EXCEPT_KEY")
 	if list := d.Option("key.fields"); list != "" {
 		m.keyFields = strings.Split(list, ";")
 		if m.layout.Upsert {

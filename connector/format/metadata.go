@@ -110,10 +110,12 @@ func envelopeMetadata(kinds []table.Kind, member int) metadata {
 				v.Texts[row], ok = jsonvalue.TextOf(value)
 			}
 		case table.JSON:
-			v.Texts[row], ok = asString(value), !isNull(value)
+			v.Texts[row] = asString(value)
+			ok = !isNull(value)
 		default:
 			millis, err := strconv.ParseInt(asString(value), 10, 53)
-			v.Integers[row], ok = millis*1000/microsPerUnit(t), err == nil
+			v.Integers[row] = millis * 1000 / microsPerUnit(t)
+			ok = err == nil
 		}
 		return ok
 	}}
@@ -151,7 +153,8 @@ func newMetadataWriter(column table.Column, index int, key string) (metadataWrit
 	if key != "timestamp" && key != "headers" {
 		return nil, fmt.Errorf("the metadata %q of the column %q cannot be written: declare the column as VIRTUAL", key, column.Name)
 	}
-	set, one := jsonrow.CastTo(headerType(&column.Type)), jsonrow.Scalar()
+	set := jsonrow.CastTo(headerType(&column.Type))
+	one := jsonrow.Scalar()
 	return func(m *connector.Message, c *table.Chunk, row int) (err error) {
 		add := func(key string, value []byte) {
 			h := connector.Header{Key: key}

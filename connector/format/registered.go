@@ -180,7 +180,8 @@ func (c *registeredCodec) openWriter(ctx context.Context, all []table.Column) (e
 	var s schema
 	var text string
 	if known := c.written.Load(); known != nil {
-		s, id = known.schema, known.id
+		s = known.schema
+		id = known.id
 	} else if !c.writesOwnSchema() {
 		s, id, err = c.stored(ctx)
 	} else if s, text, err = c.schemaOf(all); err == nil {

@@ -44,7 +44,9 @@ func openRegistry(o *options) *registry {
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}}
 	if len(at.URLs) == 0 && o.layout.Registry != nil {
 		at, err = o.layout.Registry()
-		o.err, r.urlOption, r.loginOption = cmp.Or(o.err, err), "address", "credentials"
+		o.err = cmp.Or(o.err, err)
+		r.urlOption = "address"
+		r.loginOption = "credentials"
 	}
 	settings := []sr.ClientOpt{sr.HTTPClient(&http.Client{Transport: at.Transport, Timeout: requestTimeout}), sr.UserAgent("weir"), sr.URLs(at.URLs...)}
 	o.oneOf("basic-auth.credentials-source", "USER_INFO", "URL")
@@ -135,7 +137,8 @@ func request[T any](ctx context.Context, r *registry, doing string, call func() 
 
 func (r *registry) failure(doing string, err error) *flow.Failure {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	f, remedy := &flow.Failure{Domain: flow.DomainExternal, Cause: err, Retryable: !untrusted}, fmt.Sprintf("check '%s'", r.urlOption)
+	f := &flow.Failure{Domain: flow.DomainExternal, Cause: err, Retryable: !untrusted}
+	remedy := fmt.Sprintf("check '%s'", r.urlOption)
 	if untrusted {
 		remedy = fmt.Sprintf("set '%sssl.truststore.location'", strings.TrimSuffix(r.urlOption, "url"))
 	}

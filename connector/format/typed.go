@@ -73,7 +73,8 @@ func read[T, R any](messages operator.Source[connector.Message], o Options, chan
 		return func(from *batch, into *operator.Records[R]) error {
 			c, err := d.Decode(from.Values, ctx.Bad)
 			for row := 0; row < c.Rows && err == nil; row++ {
-				m, n := &from.Values[d.origins[row]], len(into.Values)
+				m := &from.Values[d.origins[row]]
+				n := len(into.Values)
 				into.Append(*new(R), m.Time)
 				if reason := t.get(&c, row, reflect.ValueOf(rowOf(&into.Values[n], d.kinds[row])).Elem()); reason != nil {
 					into.Values, into.Times, err = into.Values[:n], into.Times[:min(n, len(into.Times))], ctx.Bad(badRecord(m, reason))

@@ -146,7 +146,8 @@ func (f *finder) findInPartitions(ctx context.Context, t *metastore.Table, names
 	} else if f.r.latest {
 		all = slices.DeleteFunc(latestOf(all, f.r.order), rulesOut)
 	}
-	index, directories := map[string]int{}, make([]*directory, len(all))
+	index := map[string]int{}
+	directories := make([]*directory, len(all))
 	for i, p := range all {
 		index[strings.Join(p.values, "\x00")] = i
 	}

@@ -204,7 +204,8 @@ func (w *writing) bind(t *metastore.Table) (to *target, err error) {
 
 // add binds a column of the table. One that the rows lack is NULL.
 func (to *target) add(w *writing, c metastore.Column, isKey bool) error {
-	at, typ := w.find(c.Name), metastore.ParseType(c.Type)
+	at := w.find(c.Name)
+	typ := metastore.ParseType(c.Type)
 	switch text := to.storage.Format == "text"; {
 	case at < 0 && isKey:
 		return rejected("the job does not write its partition column %q; add the column to CREATE TABLE", c.Name)

@@ -73,7 +73,10 @@ func (c *committer) open(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, store.Close())
 	}
-	c.to, c.store, c.files, c.pending = to, store, files.(fileCommitter), pending
+	c.to = to
+	c.store = store
+	c.files = files.(fileCommitter)
+	c.pending = pending
 	return nil
 }
 

@@ -93,7 +93,8 @@ func (l *pendingList) read(ctx context.Context, to *target, e lake.Entry) error 
 
 func (l *pendingList) add(name string, now time.Time) {
 	if _, ok := l.since[name]; !ok {
-		l.since[name], l.changed = now.UnixMicro(), true
+		l.since[name] = now.UnixMicro()
+		l.changed = true
 	}
 }
 
@@ -119,6 +120,7 @@ func (l *pendingList) save(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("saving the pending partitions in %s: %w", l.path, err)
 	}
-	l.changed, l.replaced = false, nil
+	l.changed = false
+	l.replaced = nil
 	return nil
 }

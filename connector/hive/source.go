@@ -69,7 +69,8 @@ func readingOf(d *connector.Definition) (r *reading, err error) {
 	check(invalid)
 	interval, invalid := d.Duration(intervalOption, "follow")
 	check(invalid)
-	r.extractor, r.reload = extractor, time.Hour
+	r.extractor = extractor
+	r.reload = time.Hour
 	switch { // The defaults are Flink's.
 	case r.latest:
 		r.reload = cmp.Or(interval, time.Hour)

@@ -225,7 +225,8 @@ func (s *storage) setDelimiters(properties map[string]string) error {
 	if s.Null, ok = properties["serialization.null.format"]; !ok {
 		s.Null = `\N`
 	}
-	s.EscapeLineEnds, s.LastTakesRest = isTrue(properties["serialization.escape.crlf"]), isTrue(properties["serialization.last.column.takes.rest"])
+	s.EscapeLineEnds = isTrue(properties["serialization.escape.crlf"])
+	s.LastTakesRest = isTrue(properties["serialization.last.column.takes.rest"])
 	header, err := strconv.ParseUint(cmp.Or(properties["skip.header.line.count"], "0"), 10, 31)
 	s.HeaderLines = int64(header)
 	if err != nil {

@@ -32,7 +32,8 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	t := &lake.Defined{Of: v.schema, Follow: r.follow != 0, Estimate: func() table.Statistics { return statistics }}
 	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 		r := r
-		r.columns, r.pushed = columns, conditions
+		r.columns = columns
+		r.pushed = conditions
 		files := file.ParquetTable(r.location, t.Of, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
 		return &source[table.Chunk]{Source: files.Source(request), r: &r}
 	}

@@ -144,7 +144,8 @@ func (f *finder) appendedBy(ctx context.Context, c *commit) (files []file.Find, 
 		} else if err != nil {
 			return nil, err
 		}
-		found.Size, found.Modified = e.Size, e.Modified
+		found.Size = e.Size
+		found.Modified = e.Modified
 		if b.previous != "" {
 			if !f.table.config.hasMetaFields() {
 				return nil, f.changed("the commit %s adds rows to an existing file, where they cannot be told from the others "+

@@ -44,7 +44,8 @@ func newSnapshot(t *timeline, commits []*commit, l *listing) (*snapshot, error) 
 	s := &snapshot{latest: map[fileGroup]baseFile{}, replaced: map[fileGroup]bool{}}
 	empty, last := map[instant]bool{}, ""
 	for _, c := range commits {
-		empty[c.instant], last = c.empty, c.instant
+		empty[c.instant] = c.empty
+		last = c.instant
 		for _, g := range c.replaced {
 			s.replaced[g] = true
 		}

@@ -78,7 +78,8 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		}
 		if d.Done {
 			// Only the last phase ends the source. Nothing can be discovered until the splits of this one finish.
-			d.Done, d.After = last, 0
+			d.Done = last
+			d.After = 0
 		}
 		return d, nil
 	}
@@ -118,7 +119,9 @@ func (e *enumerator[T]) enter(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("hybrid: phase %d: %w", e.phase, err), inner.Close())
 		}
 	}
-	e.inner, e.restored, e.backfill = inner, nil, isBackfill(src.Info())
+	e.inner = inner
+	e.restored = nil
+	e.backfill = isBackfill(src.Info())
 	if len(e.early) > 0 {
 		inner.Finished(e.early)
 		e.early = nil
@@ -130,7 +133,9 @@ func (e *enumerator[T]) enter(ctx context.Context) error {
 func (e *enumerator[T]) leave() error {
 	err := e.Close()
 	e.phase++
-	e.all, e.restored, e.early = false, nil, nil
+	e.all = false
+	e.restored = nil
+	e.early = nil
 	e.read, e.reads = e.reads, nil
 	return err
 }
@@ -196,7 +201,11 @@ func (e *enumerator[T]) Restore(data []byte) error {
 	if p.Phase < 0 || p.Phase > e.source.last() {
 		return fmt.Errorf("hybrid: the job was in phase %d, but the phases are 0 to %d; resume with the phases that the job started with", p.Phase, e.source.last())
 	}
-	e.phase, e.all, e.early, e.read, e.reads = p.Phase, p.All, p.Early, p.Read, p.Reads
+	e.phase = p.Phase
+	e.all = p.All
+	e.early = p.Early
+	e.read = p.Read
+	e.reads = p.Reads
 	e.backfill = p.Backfill
 	if e.tail = p.Tail; e.tail != nil && len(e.tail.Times) != len(e.tail.Hashes) {
 		return errors.New("hybrid: restoring the enumerator: the rows of the archive are incomplete")
@@ -204,7 +213,9 @@ func (e *enumerator[T]) Restore(data []byte) error {
 	if e.tail == nil && e.source.overlap != nil && p.Phase == 0 { // The snapshot is from a job without SkipOverlap.
 		e.tail = newTail()
 		if p.Begun {
-			e.tail.Truncated, e.tail.Cut = true, flow.MaxTime // Splits that have finished cannot be examined.
+			// Splits that have finished cannot be examined.
+			e.tail.Truncated = true
+			e.tail.Cut = flow.MaxTime
 		}
 	}
 	for _, id := range p.Unfinished {

@@ -196,7 +196,8 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 	}
 	clear(read.Values[kept:])
 	read.Values = read.Values[:kept]
-	read.Times, read.Hashes = read.Times[:min(kept, len(read.Times))], read.Hashes[:min(kept, len(read.Hashes))]
+	read.Times = read.Times[:min(kept, len(read.Times))]
+	read.Hashes = read.Hashes[:min(kept, len(read.Hashes))]
 	if b.passed || read.Done {
 		b.report(t.log, read.Split, t.Remedy)
 		delete(t.boundaries, read.Split)
@@ -205,7 +206,8 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 }
 
 func (t *trimmer[T]) trimRecord(b *boundary, record *T) (dropped bool, err error) {
-	t.rows, t.archived = t.identify(record, t.rows[:0]), t.archived[:0]
+	t.rows = t.identify(record, t.rows[:0])
+	t.archived = t.archived[:0]
 	for _, row := range t.rows {
 		archived, err := b.archived(row)
 		if err != nil {

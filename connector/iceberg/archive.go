@@ -160,12 +160,14 @@ func (t *lakeTable) evolved(columns []table.Column) (*schema, error) {
 		switch c, want := s.columnFor(columns, col.Name), typeName(archivedType(col.Type)); {
 		case c == nil:
 			last++
-			s.Fields, changed = append(s.Fields, column{ID: last, Name: col.Name, Type: quoted(want), Doc: docOf(col.Type)}), true
+			s.Fields = append(s.Fields, column{ID: last, Name: col.Name, Type: quoted(want), Doc: docOf(col.Type)})
+			changed = true
 		case c.Doc != docOf(col.Type):
 			return nil, illegalChange(t, c, col.Type)
 		case promotes(want, c.simple()):
 		case promotes(c.simple(), want):
-			c.Type, changed = quoted(want), true
+			c.Type = quoted(want)
+			changed = true
 		default:
 			return nil, illegalChange(t, c, col.Type)
 		}
@@ -205,9 +207,12 @@ func (a *Archive) Write(columns []table.Column, c *table.Chunk) error {
 		from[to.ID] = i
 	}
 	for i := range a.open.columns {
-		to, typ, v := &a.open.columns[i], table.Type{}, (*table.Vector)(nil)
+		to := &a.open.columns[i]
+		typ := table.Type{}
+		v := (*table.Vector)(nil)
 		if at, ok := from[to.ID]; ok {
-			typ, v = columns[at].Type, &c.Columns[at]
+			typ = columns[at].Type
+			v = &c.Columns[at]
 		}
 		var err error
 		if to.Fields == nil {
@@ -248,7 +253,8 @@ func (a *Archive) deletedKeys(t *lakeTable, keys map[string]int) (*deletedKeys, 
 	} else if column == nil {
 		return nil, user("the table %s no longer has the column %s; %s", t.name, connector.KeyColumn, anotherLocation)
 	}
-	d, stored := &deletedKeys{ids: []int32{column.ID}, newest: make(map[string]int64, len(keys))}, storage["binary"]
+	d := &deletedKeys{ids: []int32{column.ID}, newest: make(map[string]int64, len(keys))}
+	stored := storage["binary"]
 	for key := range keys {
 		d.newest[string(parquet.AppendKey(nil, &stored, constantColumn(&stored, key), 0))] = t.LastSequence + 1
 	}
@@ -282,7 +288,8 @@ func (a *Archive) Commit(ctx context.Context, serial int64, next map[int32]int64
 		do, err := (&appending{c: a.c, files: a.files, after: after, deletedKeys: keys}).make(ctx, t)
 		if err == nil {
 			do.set = map[string]string{serialProperty: strconv.FormatInt(serial, 10)}
-			offered, a.orphans = do.snapshot, nil
+			offered = do.snapshot
+			a.orphans = nil
 		}
 		return do, err
 	})

@@ -43,7 +43,8 @@ func openArchived(ctx context.Context, of *connector.Archive, columns []table.Co
 	a := &archived{location: of.Location, declared: table.Schema{Columns: columns}, existing: map[string]bool{}}
 	for _, col := range columns {
 		declared := col.Type
-		col.Type, col.Optional = archivedType(col.Type), true
+		col.Type = archivedType(col.Type)
+		col.Optional = true
 		if stored := t.schema().find(col.Name); stored != nil {
 			a.existing[col.Name] = true
 			if stored.Doc != docOf(declared) || !readableAs(stored.simple(), typeName(col.Type)) {
@@ -54,7 +55,8 @@ func openArchived(ctx context.Context, of *connector.Archive, columns []table.Co
 		a.Of.Columns = append(a.Of.Columns, col)
 	}
 	estimate := t.current().totals()
-	a.Estimate, a.Read = func() table.Statistics { return estimate }, a.readStored
+	a.Estimate = func() table.Statistics { return estimate }
+	a.Read = a.readStored
 	return a, t.schema().find(connector.ValueColumn) != nil, nil
 }
 
@@ -123,7 +125,8 @@ func parseArchived(v *table.Vector, t table.Type, of *table.Chunk) error {
 	if !archivedAsJSON(t) || t.Kind == table.JSON {
 		return nil
 	}
-	parsed, set := table.NewVector(t.Kind.Store(), of.Rows), jsonrow.CastTo(t)
+	parsed := table.NewVector(t.Kind.Store(), of.Rows)
+	set := jsonrow.CastTo(t)
 	for i := range of.Len() {
 		if of.Chosen != nil {
 			i = int(of.Chosen[i])

@@ -82,7 +82,8 @@ func (p *plan) changes(ctx context.Context, parent *snapshot) ([]file.Find, erro
 	if err != nil {
 		return nil, err
 	}
-	l, remaining := changeList{s: p.s}, map[string]*scanTask{}
+	l := changeList{s: p.s}
+	remaining := map[string]*scanTask{}
 	for i := range after {
 		remaining[after[i].Find.Path] = &after[i]
 	}
@@ -126,7 +127,8 @@ func (t *lakeTable) changedDeletes(ctx context.Context, parent, s *snapshot) (ad
 		err := t.eachDeleteFile(ctx, of, func(e *entry, spec int) error {
 			key, scope := e.File.Path, deleteScope{partition: t.scope(e, spec)}
 			if e.File.Referenced != nil { // A Puffin file has the deletion vectors of several data files.
-				key, scope = key+" "+*e.File.Referenced, deleteScope{path: *e.File.Referenced}
+				key = key + " " + *e.File.Referenced
+				scope = deleteScope{path: *e.File.Referenced}
 			}
 			files[i][key] = scope
 			return nil

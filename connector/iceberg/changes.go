@@ -28,7 +28,10 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	w := lake.NewChangeWriter[T](ctx, keys)
 	w.Check, w.Encode = to.checkRequired, func(c lake.Changes) ([]byte, error) {
 		p := to.committable
-		p.Data, p.Deletes, p.Changes, p.Complete = c.Data, c.Keys, c.Count, c.Complete
+		p.Data = c.Data
+		p.Deletes = c.Keys
+		p.Changes = c.Count
+		p.Complete = c.Complete
 		return p.encode()
 	}
 	if w.Data, err = fileWriter[T](to, ctx, rows, &w.Generation); err != nil {

@@ -105,7 +105,8 @@ func (all committables) files(t *lakeTable) (files []*newFile, _ error) {
 				next = max(next, f.generation+1)
 			}
 		}
-		files, first = append(files, more...), next
+		files = append(files, more...)
+		first = next
 	}
 	return files, nil
 }
@@ -116,7 +117,8 @@ func (all committables) filesOfEpoch(t *lakeTable) ([]*newFile, error) {
 		for _, p := range all {
 			dir, committable := p.dir(t), p.Data
 			if content == equals {
-				dir, committable = dir+deletesSuffix, p.Deletes
+				dir += deletesSuffix
+				committable = p.Deletes
 			}
 			if committable == nil {
 				continue

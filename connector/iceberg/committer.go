@@ -54,7 +54,9 @@ var (
 
 func newCommitter(ctx *operator.CommitterContext, w *writing) *committer {
 	own := *ctx
-	own.Tell, own.Replace = nil, false // The metadata determines which files belong to a table.
+	// The metadata determines which files belong to a table.
+	own.Tell = nil
+	own.Replace = false
 	own.Log = cmp.Or(ctx.Log, slog.New(slog.DiscardHandler))
 	return &committer{ctx: &own, log: own.Log, w: w, job: jobName(ctx.Job, ctx.Operator),
 		tell: ctx.Tell, replace: ctx.Replace, dirs: map[string]operator.Committer{}, warned: map[string]bool{}}
@@ -76,7 +78,8 @@ func (t *lakeTable) marker(job string) flow.Epoch {
 	text, ok := t.Properties[markerProperty+job]
 	for i := len(t.Snapshots) - 1; i >= 0 && !ok; i-- {
 		if s := t.Snapshots[i].Summary; s[jobSummary] == job {
-			text, ok = s[epochSummary], true
+			text = s[epochSummary]
+			ok = true
 		}
 	}
 	n, _ := strconv.ParseInt(text, 10, 64) // 0 if there is none

@@ -125,7 +125,8 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 	if err := c.update(ctx, plan); err != nil {
 		return err
 	}
-	c.state.Columns, c.state.Altered = ids, altered
+	c.state.Columns = ids
+	c.state.Altered = altered
 	return nil
 }
 

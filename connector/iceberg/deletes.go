@@ -114,7 +114,8 @@ func (d *deletes) apply(ctx context.Context, r *reading, n *note, v *parquet.Vie
 // withConstants adapts a test of equality delete keys to a data file that may lack its identity partition columns. The
 // reader encodes such a column as null, which is replaced by the partition value.
 func (t *lakeTable) withConstants(ids []int32, constants map[int32]string, deleted func(key []byte) bool) func(key []byte) bool {
-	stored, encoded := make([]parquet.Schema, len(ids)), make([][]byte, len(ids))
+	stored := make([]parquet.Schema, len(ids))
+	encoded := make([][]byte, len(ids))
 	needed := 0 // the length of the key's prefix that has partition columns
 	for i, id := range ids {
 		var known bool
@@ -122,7 +123,8 @@ func (t *lakeTable) withConstants(ids []int32, constants map[int32]string, delet
 			break
 		}
 		if value, ok := constants[id]; ok {
-			encoded[i], needed = parquet.AppendKey(nil, &stored[i], constantColumn(&stored[i], value), 0), i+1
+			encoded[i] = parquet.AppendKey(nil, &stored[i], constantColumn(&stored[i], value), 0)
+			needed = i + 1
 		}
 	}
 	if needed == 0 {
@@ -174,7 +176,8 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and %s",
 			ErrConflict, id, t.name, fromScratch)
 	}
-	files, vectors := map[string][]entry{}, map[string]*entry{}
+	files := map[string][]entry{}
+	vectors := map[string]*entry{}
 	err = t.eachDeleteFile(ctx, s, func(e *entry, spec int) error {
 		if strings.EqualFold(e.File.Format, "puffin") {
 			return t.addVector(vectors, e)
@@ -187,7 +190,12 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 		return nil
 	})
 	if err == nil {
-		d.of, d.t, d.files, d.vectors, d.parts, d.bytes = id, t, files, vectors, map[string]*deletedRows{}, 0
+		d.of = id
+		d.t = t
+		d.files = files
+		d.vectors = vectors
+		d.parts = map[string]*deletedRows{}
+		d.bytes = 0
 	}
 	return err
 }
@@ -364,7 +372,9 @@ var errTooMany = fmt.Errorf("%w: it has more deleted rows than fit in %d MB of m
 
 // eachRow reads some columns of a file, which are known by their ids.
 func eachRow(f io.ReaderAt, footer *parquet.Footer, ids []int32, each func(c []*parquet.Schema, v []*parquet.Values, row int) error) error {
-	readers, schemas, values := make([]*parquet.Column, len(ids)), make([]*parquet.Schema, len(ids)), make([]*parquet.Values, len(ids))
+	readers := make([]*parquet.Column, len(ids))
+	schemas := make([]*parquet.Schema, len(ids))
+	values := make([]*parquet.Values, len(ids))
 	for i, id := range ids {
 		at := slices.IndexFunc(footer.Columns, func(s parquet.Schema) bool { return s.ID == id })
 		if at < 0 {

@@ -50,7 +50,8 @@ func Driver() connector.Driver {
 		t := &lake.Defined{Follow: m.Follow != 0}
 		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 			r := of(columns)
-			r.pushed, r.others = conditions, t.Of.Names()
+			r.pushed = conditions
+			r.others = t.Of.Names()
 			return &source[table.Chunk]{r: r, parquet: func(at string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
 				return file.ParquetTable(at, t.Of, opts...).Source(request)
 			}}

@@ -37,7 +37,8 @@ func (m *metadata) expirable(age time.Duration, now time.Time) []int64 {
 		return nil
 	}
 	tableAge, _ := strconv.ParseInt(m.Properties[maxAge], 10, 64) // 0 if it is not set
-	mainAge, keep := tableAge, m.number(minSnapshots, 1)
+	mainAge := tableAge
+	keep := m.number(minSnapshots, 1)
 	if r := m.Refs[mainBranch]; r.MaxAge != nil {
 		mainAge = *r.MaxAge
 	}

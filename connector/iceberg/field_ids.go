@@ -25,7 +25,8 @@ func bind(s *schema, names []string, previous fieldIDs) fieldIDs {
 				continue
 			}
 			if id := choose(name); id != 0 && !taken[id] {
-				ids[name], taken[id] = id, true
+				ids[name] = id
+				taken[id] = true
 			}
 		}
 	}

@@ -46,7 +46,8 @@ func (f *finder) Find(ctx context.Context) (file.Finds, error) {
 	before := f.found
 	files, err := f.poll(ctx)
 	if err != nil {
-		f.found, files = before, nil
+		f.found = before
+		files = nil
 	}
 	return file.Finds{Files: files, After: f.r.follow}, failed(err)
 }

@@ -57,7 +57,8 @@ func (f *folder) open(ctx context.Context) error {
 			f.query = "?" + query.Encode()
 		}
 	}
-	f.store, f.root = s, root
+	f.store = s
+	f.root = root
 	return nil
 }
 
@@ -96,7 +97,8 @@ func (f *folder) load(ctx context.Context) (*lakeTable, error) {
 			if err != nil {
 				return nil, fmt.Errorf("iceberg: looking for a newer version of %s: %w", f.root, err)
 			}
-			version, data = version+1, next
+			version++
+			data = next
 			name = numbered(version)
 		}
 	}
@@ -121,7 +123,8 @@ func (f *folder) newest(ctx context.Context) (name string, data []byte, err erro
 	hinted := 0
 	if name := strings.TrimSpace(string(text)); name != "" {
 		if n, err := strconv.Atoi(name); err == nil {
-			name, hinted = numbered(n), n
+			name = numbered(n)
+			hinted = n
 		} else if !strings.HasSuffix(name, metaFile) {
 			name += metaFile
 		}
@@ -133,14 +136,18 @@ func (f *folder) newest(ctx context.Context) (name string, data []byte, err erro
 	if err != nil {
 		return "", nil, fmt.Errorf("iceberg: listing %s: %w", f.root+"/metadata", err)
 	}
-	best, most, same := "", -1, ""
+	best := ""
+	most := -1
+	same := ""
 	for _, e := range all {
 		switch n, ok := numberOf(e.Name); {
 		case !ok || n < most:
 		case n == most:
 			same = e.Name
 		default:
-			best, most, same = e.Name, n, ""
+			best = e.Name
+			most = n
+			same = ""
 		}
 	}
 	switch {

@@ -35,7 +35,8 @@ func (m *metadata) scopeDeletes(files []*newFile, list []manifest) ([]*newFile, 
 			return nil, errNoUnpartitionedSpec
 		}
 		global := *f
-		global.spec, global.e.partition = unpartitioned.ID, nil
+		global.spec = unpartitioned.ID
+		global.e.partition = nil
 		scoped[i] = &global
 	}
 	return scoped, nil

@@ -238,7 +238,9 @@ func decode[E any](data []byte, begin func(*avro.Schema), each func(*E) error) e
 // parseList reads a manifest list.
 func parseList(data []byte) (all []manifest, err error) {
 	err = decode(data, nil, func(m *manifest) error {
-		m.AddedFiles, m.ExistingFiles, m.DeletedFiles = max(m.AddedFiles, m.OldAdded), max(m.ExistingFiles, m.OldExisting), max(m.DeletedFiles, m.OldDeleted)
+		m.AddedFiles = max(m.AddedFiles, m.OldAdded)
+		m.ExistingFiles = max(m.ExistingFiles, m.OldExisting)
+		m.DeletedFiles = max(m.DeletedFiles, m.OldDeleted)
 		all = append(all, *m)
 		return nil
 	})
@@ -262,7 +264,8 @@ func parseManifest(data []byte, m *manifest, s *spec, types []string, each func(
 		if e.FileSequence == nil {
 			e.FileSequence = &m.Sequence
 		}
-		e.partition, e.types = make(tuple, len(s.Fields)), types
+		e.partition = make(tuple, len(s.Fields))
+		e.types = types
 		for i, name := range names {
 			var err error
 			if e.partition[i], err = fromAvro(types[i], e.File.Partition[name]); err != nil {

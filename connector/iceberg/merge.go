@@ -265,7 +265,8 @@ func (w *manifests) without(of *manifest, replaced func(e *entry, spec int) bool
 		e.Status = existing
 		if replaced(e, int(of.Spec)) {
 			changed = true
-			e.Status, e.Snapshot = deleted, &w.s.ID
+			e.Status = deleted
+			e.Snapshot = &w.s.ID
 			countFile(counts, &e.File, "deleted", "removed")
 		}
 		entries = append(entries, *e)

@@ -34,7 +34,9 @@ func mergeable(columns []column) ([]parquet.Field, error) {
 		default:
 			return nil, fmt.Errorf("%w: compacting files with a column of type %s", ErrUnsupported, c.Type)
 		}
-		f.Name, f.ID, f.Optional = c.Name, c.ID, !c.Required
+		f.Name = c.Name
+		f.ID = c.ID
+		f.Optional = !c.Required
 	}
 	return all, nil
 }
@@ -76,7 +78,8 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 	}
 	var columns []*parquet.Column
 	var ids []int32 // of the columns
-	schemas, nested := map[int32]*parquet.Schema{}, footer.Projector()
+	schemas := map[int32]*parquet.Schema{}
+	nested := footer.Projector()
 	for i := range footer.Columns {
 		s := &footer.Columns[i]
 		at := slices.IndexFunc(m.columns, func(c parquet.Field) bool { return c.ID == s.ID })
@@ -99,7 +102,9 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 			if err != nil {
 				return err
 			}
-			columns, ids, schemas[s.ID] = append(columns, c), append(ids, s.ID), s
+			columns = append(columns, c)
+			ids = append(ids, s.ID)
+			schemas[s.ID] = s
 		}
 	}
 	values := map[int32]*parquet.Values{}
@@ -116,12 +121,14 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 	if len(schemas) == 0 {
 		return errOtherColumns
 	}
-	taken, at := make([]*parquet.Values, len(columns)), int64(0)
+	taken := make([]*parquet.Values, len(columns))
+	at := int64(0)
 	return footer.Scan(columns, taken, func(n int) error {
 		for i, id := range ids {
 			values[id] = taken[i]
 		}
-		keep, live := m.kept(view, schemas, values, at, n), 0
+		keep := m.kept(view, schemas, values, at, n)
+		live := 0
 		at += int64(n)
 		for i := range m.columns {
 			if c := &m.columns[i]; c.Fields == nil || schemas[c.ID] == nil {

@@ -113,7 +113,8 @@ func parseMetadata(data []byte) (*metadata, error) {
 			return nil, err
 		}
 		if len(m.Schemas) == 0 && old.Schema != nil {
-			m.Schemas, m.CurrentSchema = []schema{*old.Schema}, old.Schema.ID
+			m.Schemas = []schema{*old.Schema}
+			m.CurrentSchema = old.Schema.ID
 		}
 		if len(m.Specs) == 0 {
 			m.Specs = []spec{{Fields: old.Spec}}
@@ -228,7 +229,8 @@ func (c *change) newRefs(m *metadata) map[string]ref {
 		return c.refs
 	}
 	main := m.Refs[mainBranch]
-	main.Snapshot, main.Type = c.snapshot.ID, "branch"
+	main.Snapshot = c.snapshot.ID
+	main.Type = "branch"
 	return map[string]ref{mainBranch: main}
 }
 
@@ -250,13 +252,15 @@ func (m *metadata) changed(c *change, now time.Time) *metadata {
 	if s := c.snapshot; s != nil {
 		n.Snapshots = append(slices.Clip(n.Snapshots), *s)
 		n.SnapshotLog = append(slices.Clip(n.SnapshotLog), loggedSnapshot{s.ID, s.Time})
-		n.CurrentSnapshot, n.LastSequence = &s.ID, s.Sequence
+		n.CurrentSnapshot = &s.ID
+		n.LastSequence = s.Sequence
 	}
 	if c.spec != nil {
 		n.Specs = append(slices.Clip(n.Specs), *c.spec)
 	}
 	for _, s := range c.restored {
-		n.Snapshots, n.LastSequence = append(slices.Clip(n.Snapshots), s), s.Sequence
+		n.Snapshots = append(slices.Clip(n.Snapshots), s)
+		n.LastSequence = s.Sequence
 	}
 	n.Refs = map[string]ref{}
 	maps.Copy(n.Refs, m.Refs)

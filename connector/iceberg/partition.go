@@ -153,9 +153,11 @@ func (t transform) span(typ, v string) (least, greatest string, err error) {
 		from, to := time.Unix(3600*n, 0), time.Unix(3600*(n+1), 0)
 		switch kind {
 		case "year":
-			from, to = time.Date(1970+int(n), 1, 1, 0, 0, 0, 0, time.UTC), time.Date(1971+int(n), 1, 1, 0, 0, 0, 0, time.UTC)
+			from = time.Date(1970+int(n), 1, 1, 0, 0, 0, 0, time.UTC)
+			to = time.Date(1971+int(n), 1, 1, 0, 0, 0, 0, time.UTC)
 		case "month":
-			from, to = time.Date(1970, time.Month(1+n), 1, 0, 0, 0, 0, time.UTC), time.Date(1970, time.Month(2+n), 1, 0, 0, 0, 0, time.UTC)
+			from = time.Date(1970, time.Month(1+n), 1, 0, 0, 0, 0, time.UTC)
+			to = time.Date(1970, time.Month(2+n), 1, 0, 0, 0, 0, time.UTC)
 		case "day":
 			from, to = time.Unix(86400*n, 0), time.Unix(86400*(n+1), 0)
 		}
@@ -228,7 +230,8 @@ func (t *lakeTable) parseKey(key string) (sp *spec, types []string, values tuple
 	rest := key[len(number):]
 	for _, typ := range types {
 		if after, null := strings.CutPrefix(rest, "/-"); null {
-			rest, values = after, append(values, nil)
+			rest = after
+			values = append(values, nil)
 			continue
 		}
 		number, rest, _ = strings.Cut(strings.TrimPrefix(rest, "/"), ":")
@@ -244,7 +247,8 @@ func (t *lakeTable) parseKey(key string) (sp *spec, types []string, values tuple
 			}
 			value = decimalValue(typ, n)
 		}
-		rest, values = rest[size:], append(values, &value)
+		rest = rest[size:]
+		values = append(values, &value)
 	}
 	return sp, types, values, nil
 }

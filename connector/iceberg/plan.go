@@ -395,7 +395,8 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (scanTask,
 	n := note{Table: p.t.UUID, Columns: p.columns, Names: p.names, Nested: p.nested}
 	values := map[string]*string{} // A partition value takes precedence over a default, and the file's column over both.
 	for id, value := range p.defaults {
-		values[p.columns[id]], n.Defaulted = value, append(n.Defaulted, p.columns[id])
+		values[p.columns[id]] = value
+		n.Defaulted = append(n.Defaulted, p.columns[id])
 	}
 	if deletes {
 		n.Snapshot, n.Sequence, n.Partition, n.Path = p.s.ID, *e.Sequence, e.partitionKey(sp.ID), f.Path

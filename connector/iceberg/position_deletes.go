@@ -141,7 +141,8 @@ func (d *dataFile) referenced() string {
 
 // read reads delete files until they take a number of bytes, and returns the others.
 func (c *conversion) read(ctx context.Context, files []entry, limit int64) (_ *deletedRows, rest []entry, _ error) {
-	d, found := &deletes{t: c.t}, &deletedRows{positions: map[string][]deletedPositions{}}
+	d := &deletes{t: c.t}
+	found := &deletedRows{positions: map[string][]deletedPositions{}}
 	for ; len(files) > 0 && d.bytes < limit; files = files[1:] {
 		if !strings.EqualFold(files[0].File.Format, "parquet") {
 			return nil, nil, fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, files[0].File.Format)
@@ -278,7 +279,8 @@ func (c *conversion) finish(ctx context.Context, target *conversionTarget, gener
 	}
 	f, err := c.store(ctx, target, positions, w, generation)
 	if err == nil { // Readers match a delete file to its data file by these bounds, which must not be truncated.
-		f.e.File.Least, f.e.File.Greatest = []bound{{pathID, []byte(path)}}, []bound{{pathID, []byte(path)}}
+		f.e.File.Least = []bound{{pathID, []byte(path)}}
+		f.e.File.Greatest = []bound{{pathID, []byte(path)}}
 	}
 	return err
 }

@@ -38,6 +38,7 @@ func (r *reading) onBranch(t *lakeTable) (*lakeTable, error) {
 		return nil, err
 	}
 	branched, m := *t, *t.metadata
-	branched.metadata, m.CurrentSnapshot = &m, &head.ID
+	branched.metadata = &m
+	m.CurrentSnapshot = &head.ID
 	return &branched, nil
 }

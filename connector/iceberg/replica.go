@@ -45,7 +45,8 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 func replicaWriting(d *connector.Definition, prefix string) (*writing, error) {
 	w, err := writingOf(d, len(d.Schema.Key) > 0)
 	if err == nil {
-		w.files, w.exclusive = append(w.files, file.Prefix(prefix)), true
+		w.files = append(w.files, file.Prefix(prefix))
+		w.exclusive = true
 	}
 	return w, err
 }

@@ -95,7 +95,8 @@ func (t *restTable) commit(ctx context.Context, lt *lakeTable, c *change) (*lake
 		return nil, fmt.Errorf("%w: the metadata of %s cannot be read: %w", errUnknown, t.name, err)
 	}
 	next := *lt
-	next.metadata, next.file = m, l.Location
+	next.metadata = m
+	next.file = l.Location
 	return &next, nil
 }
 

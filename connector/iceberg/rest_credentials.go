@@ -21,7 +21,8 @@ func (l *loaded) configFor(location string) map[string]string {
 	for _, c := range l.Credentials {
 		matches := strings.HasPrefix(location+"/", c.Prefix) || strings.HasPrefix(plain(location)+"/", c.Prefix)
 		if matches && len(c.Prefix) > longest {
-			config, longest = map[string]string{}, len(c.Prefix)
+			config = map[string]string{}
+			longest = len(c.Prefix)
 			maps.Copy(config, l.Config)
 			maps.Copy(config, c.Config)
 		}
@@ -36,16 +37,19 @@ func grantIn(config map[string]string, location string) (g object.Grant, ok bool
 	switch scheme, _, _ := strings.Cut(plain(location), "://"); scheme {
 	case "s3":
 		g = object.Grant{Key: config["s3.access-key-id"], Secret: config["s3.secret-access-key"], Token: config["s3.session-token"]}
-		ok, expiry = g.Key != "", config["s3.session-token-expires-at-ms"]
+		ok = g.Key != ""
+		expiry = config["s3.session-token-expires-at-ms"]
 	case "gs":
-		g.Token, expiry = config["gcs.oauth2.token"], config["gcs.oauth2.token-expires-at"]
+		g.Token = config["gcs.oauth2.token"]
+		expiry = config["gcs.oauth2.token-expires-at"]
 		ok = g.Token != ""
 	case "azblob":
 		// The keys end with the host of the storage account, with its name, or with neither.
 		_, host, _ := strings.Cut(storeOf(location), "@")
 		account, _, _ := strings.Cut(host, ".")
 		for _, suffix := range []string{"." + host, "." + strings.Replace(host, ".blob.", ".dfs.", 1), "." + account, ""} {
-			g.Token, expiry = cmp.Or(g.Token, config["adls.sas-token"+suffix]), cmp.Or(expiry, config["adls.sas-token-expires-at-ms"+suffix])
+			g.Token = cmp.Or(g.Token, config["adls.sas-token"+suffix])
+			expiry = cmp.Or(expiry, config["adls.sas-token-expires-at-ms"+suffix])
 		}
 		fields, _ := url.ParseQuery(strings.TrimPrefix(g.Token, "?")) // The store judges an invalid signature.
 		g.Until, _ = time.Parse(time.RFC3339, fields.Get("se"))       // It is absent with a stored access policy.
@@ -74,7 +78,8 @@ func (t *restTable) leaseFor(l *loaded, m *metadata) *object.Lease {
 		return nil
 	}
 	if root := plain(m.Location); t.lease == nil || t.leased != m.UUID || !t.lease.Covers(root) {
-		t.lease, t.leased = object.NewLease(root, t.renewal(m.UUID)), m.UUID
+		t.lease = object.NewLease(root, t.renewal(m.UUID))
+		t.leased = m.UUID
 	}
 	t.lease.Set(g)
 	return t.lease

@@ -106,7 +106,8 @@ func (r *rest) finish() error {
 // restOf returns the catalog of a definition. Its options have the names that Iceberg's own clients use.
 func restOf(url string, d *connector.Definition) (*rest, error) {
 	r := newREST(url)
-	r.warehouse, r.s3 = d.Option("warehouse"), lake.S3Of(d)
+	r.warehouse = d.Option("warehouse")
+	r.s3 = lake.S3Of(d)
 	if err := r.client.Configure(d, r.tokenEndpoint(), ""); err != nil {
 		return nil, err
 	}

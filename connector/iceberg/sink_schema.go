@@ -145,7 +145,8 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 		}
 	}
 	for _, f := range t.spec(t.DefaultSpec).Fields {
-		typ, col := t.typeOf(f.Source), w.columnOf(ids, f.Source)
+		typ := t.typeOf(f.Source)
+		col := w.columnOf(ids, f.Source)
 		supported := avroType(f, f.Transform.result(typ)) != ""
 		if f.Transform != void && col != nil {
 			_, err := f.Transform.of(typ, zeros[typ])

@@ -58,7 +58,8 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 		return nil, err
 	}
 	p := w.to.committable
-	p.Data, p.After = data, w.after.take()
+	p.Data = data
+	p.After = w.after.take()
 	return p.encode()
 }
 
@@ -115,7 +116,8 @@ func (w *writing) target(ctx *operator.WriterContext) (*target, error) {
 		to.deleteParts = to.parts
 	}
 	for i, col := range w.columns.Columns {
-		c, key := t.schema().column(ids[col.Name]), slices.Contains(w.keys, col.Name)
+		c := t.schema().column(ids[col.Name])
+		key := slices.Contains(w.keys, col.Name)
 		if w.row == rowType && (key || c != nil && c.Required) {
 			to.required = append(to.required, requiredColumn{i, key})
 		}
@@ -136,9 +138,14 @@ func (to *target) checkRequired(row unsafe.Pointer, whole bool) error {
 
 // fileWriter creates the writer of the data files or of the equality delete files. For generation, see [lake.ChangeWriter].
 func fileWriter[T any](to *target, ctx *operator.WriterContext, content int32, generation *int) (operator.Writer[T], error) {
-	w, dir, ids, parts := to.w, to.committable.Dir, to.ids, to.parts
+	w := to.w
+	dir := to.committable.Dir
+	ids := to.ids
+	parts := to.parts
 	if content == equals {
-		dir, ids, parts = dir+deletesSuffix, fieldIDs{}, to.deleteParts
+		dir += deletesSuffix
+		ids = fieldIDs{}
+		parts = to.deleteParts
 		for _, k := range w.keys {
 			ids[k] = to.ids[k]
 		}

@@ -242,7 +242,8 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 		if err != nil {
 			return operator.Discovery{}, err
 		}
-		e.in, e.table = in, t
+		e.in = in
+		e.table = t
 	}
 	return e.in.Discover(e.table.with(ctx))
 }

@@ -30,7 +30,8 @@ func storageOf(typ string) (parquet.Schema, bool) {
 	if digits, scale, ok := decimalOf(typ); ok {
 		s := parquet.Schema{Physical: parquet.Int32, Meaning: parquet.Decimal, Digits: digits, Scale: scale}
 		if digits > 18 {
-			s.Physical, s.Length = parquet.Fixed, decimalSize(digits)
+			s.Physical = parquet.Fixed
+			s.Length = decimalSize(digits)
 		} else if digits > 9 {
 			s.Physical = parquet.Int64
 		}
@@ -53,7 +54,8 @@ func constantColumn(s *parquet.Schema, v string) *parquet.Values {
 	n, _ := whole(v)
 	x, _ := double(v)
 	if s.Meaning == parquet.Decimal {
-		n, v = unscaledOf(v).Int64(), twosComplement(unscaledOf(v), s.Length)
+		n = unscaledOf(v).Int64()
+		v = twosComplement(unscaledOf(v), s.Length)
 	}
 	switch s.Physical {
 	case parquet.Bool:

@@ -50,7 +50,8 @@ func (r *reader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
 	if len(positions) == 0 {
 		return operator.BacklogRecords(0), nil
 	}
-	admin, topics := kadm.NewClient(client), topicsOf(positions)
+	admin := kadm.NewClient(client)
+	topics := topicsOf(positions)
 	list := admin.ListCommittedOffsets
 	if r.uncommitted {
 		list = admin.ListEndOffsets

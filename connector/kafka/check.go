@@ -52,7 +52,8 @@ const checkEvery = 250 * time.Millisecond
 // got its name since; and whether the positions are in the log. It waits out an
 // outage, and ends with ctx. A topic is gone when it has been unknown for a while.
 func (r *reader[T]) check(ctx context.Context, ps []position) error {
-	admin, topics := kadm.NewClient(r.client), topicsOf(ps)
+	admin := kadm.NewClient(r.client)
+	topics := topicsOf(ps)
 	var since time.Time // a topic is unknown
 	for {
 		err := r.look(ctx, admin, topics, ps, !since.IsZero() && time.Since(since) >= r.contact())

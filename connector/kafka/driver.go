@@ -19,7 +19,9 @@ func Driver() connector.Driver {
 // key.
 func UpsertDriver() connector.Driver {
 	d := Driver()
-	d.Name, d.Takes, d.Upsert = "upsert-kafka", flow.AllChanges, true
+	d.Name = "upsert-kafka"
+	d.Takes = flow.AllChanges
+	d.Upsert = true
 	return d
 }
 

@@ -112,7 +112,8 @@ func (o *tableOptions) readSecurity() {
 
 func (o *tableOptions) readSourceOptions() {
 	const discovery = "scan.topic-partition-discovery.interval"
-	group, reset := o.Option("properties.group.id"), o.oneOf("properties.auto.offset.reset", "earliest", "latest", "none")
+	group := o.Option("properties.group.id")
+	reset := o.oneOf("properties.auto.offset.reset", "earliest", "latest", "none")
 	if group != "" {
 		o.source = append(o.source, CommitTo(group))
 	}
@@ -167,7 +168,8 @@ func (o *tableOptions) bound(prefix string, otherModes ...string) bound {
 func (o *tableOptions) offsets(option string) map[Partition]int64 {
 	all := map[Partition]int64{}
 	for pair := range strings.SplitSeq(strings.ReplaceAll(o.Option(option), " ", ""), ";") {
-		p, offset := Partition{Topic: singleTopic(o.Definition)}, int64(0)
+		p := Partition{Topic: singleTopic(o.Definition)}
+		offset := int64(0)
 		_, err := fmt.Sscanf(pair+";", "partition:%d,offset:%d;", &p.Partition, &offset)
 		if _, repeated := all[p]; repeated && err == nil {
 			o.fail(option, "lists partition %d twice; remove one of its offsets", p.Partition)

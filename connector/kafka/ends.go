@@ -142,13 +142,18 @@ func (w *endWatch) nothing(ctx context.Context, p position, t kadm.TopicDetail) 
 	leader := w.client.Broker(int(detail.Leader))
 	for size := int32(1); ; size = 1 << 20 { // a whole batch comes in any case (KIP-74)
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.IsolationLevel = size, 1
+		req.MaxBytes = size
+		req.IsolationLevel = 1
 		if w.uncommitted {
 			req.IsolationLevel = 0
 		}
-		topic, at := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-		topic.Topic, topic.TopicID = p.Topic, t.ID
-		at.Partition, at.FetchOffset, at.PartitionMaxBytes = p.Partition, p.Next, size
+		topic := kmsg.NewFetchRequestTopic()
+		at := kmsg.NewFetchRequestTopicPartition()
+		topic.Topic = p.Topic
+		topic.TopicID = t.ID
+		at.Partition = p.Partition
+		at.FetchOffset = p.Next
+		at.PartitionMaxBytes = size
 		topic.Partitions = append(topic.Partitions, at)
 		req.Topics = append(req.Topics, topic)
 		resp, err := req.RequestWith(ctx, leader)

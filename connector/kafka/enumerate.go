@@ -50,7 +50,8 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 	splits, err := e.look(ctx)
 	switch {
 	case err == nil:
-		e.first, e.silent = false, time.Time{}
+		e.first = false
+		e.silent = time.Time{}
 		d.Splits = splits
 		if d.Done {
 			d.After = 0
@@ -113,7 +114,9 @@ func (e *enumerator) look(ctx context.Context) ([]operator.Split, error) {
 	closed := closeWith(ctx, e.client)
 	defer func() {
 		if closed() {
-			e.client, e.admin = nil, nil // the next look makes new ones
+			// the next look makes new ones
+			e.client = nil
+			e.admin = nil
 		}
 	}()
 	return e.splits(ctx)
@@ -292,7 +295,8 @@ func (e *enumerator) others(ctx context.Context) string {
 	}
 	names, more := topics.Names(), ""
 	if len(names) > 10 {
-		names, more = names[:10], ", ..."
+		names = names[:10]
+		more = ", ..."
 	}
 	return " (existing topics: " + strings.Join(names, ", ") + more + ")"
 }

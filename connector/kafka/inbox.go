@@ -208,7 +208,8 @@ func (in *inbox) skip(p Partition, to int64) {
 	var lost gap
 	in.mu.Lock()
 	if q := in.mu.queues[p]; q != nil && q.next < to {
-		lost, q.next = gap{deleted, q.next, to}, to
+		lost = gap{deleted, q.next, to}
+		q.next = to
 	}
 	in.mu.Unlock()
 	in.tell(p, lost)
@@ -244,7 +245,8 @@ func (in *inbox) troubleLocked(p Partition, q *queue, err error) error {
 			again := q.opened
 			again.Earliest = true // where it was read to does not matter
 			again.unknown = true
-			in.mu.fresh, q.since = append(in.mu.fresh, again), time.Time{}
+			in.mu.fresh = append(in.mu.fresh, again)
+			q.since = time.Time{}
 			return nil
 		}
 		return fmt.Errorf("kafka: %s no longer exists on the brokers %q; was the topic deleted, or deleted and recreated? %w", p, in.brokers, f)

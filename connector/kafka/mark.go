@@ -97,7 +97,10 @@ func (s *session) addMark(ctx context.Context, m mark, id int64, epoch int16) er
 		return fmt.Errorf("the producer id was %d with producer epoch %d when the transaction began, and is now %d with producer epoch %d: %w", id, epoch, nowID, nowEpoch, kerr.TransactionAbortable)
 	}
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
-	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = s.group, id, epoch, s.group
+	add.TransactionalID = s.group
+	add.ProducerID = id
+	add.ProducerEpoch = epoch
+	add.Group = s.group
 	err = s.concurrent(ctx, func() error {
 		added, err := add.RequestWith(ctx, s.client)
 		if err != nil {
@@ -109,11 +112,15 @@ func (s *session) addMark(ctx context.Context, m mark, id int64, epoch int16) er
 		return fmt.Errorf("adding the offset of group %q to the transaction: %w", s.group, err)
 	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = s.group, s.group, id, epoch
+	req.TransactionalID = s.group
+	req.Group = s.group
+	req.ProducerID = id
+	req.ProducerEpoch = epoch
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = m.partition, int64(m.epoch), -1, kmsg.StringPtr(m.metadata())
 	t := kmsg.NewTxnOffsetCommitRequestTopic()
-	t.Topic, t.TopicID = m.topic, m.id
+	t.Topic = m.topic
+	t.TopicID = m.id
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	err = s.concurrent(ctx, func() error {

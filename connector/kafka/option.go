@@ -357,7 +357,8 @@ func (o *sinkOptions) producer(watch *outage, more ...kgo.Opt) (*kgo.Client, err
 
 func (o *clientOptions) ensureDefaults(brokers []string) {
 	o.brokers = brokers
-	o.outage, o.buffer = DefaultOutage, DefaultBuffer
+	o.outage = DefaultOutage
+	o.buffer = DefaultBuffer
 	if len(brokers) == 0 {
 		o.refuse(`no broker is specified; give at least one address, such as "host:9092"`)
 	}

@@ -73,7 +73,8 @@ func (o *outage) begin(err error) {
 	o.metrics.Retries.Add(1)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mu.err, o.mu.last = err, time.Now()
+	o.mu.err = err
+	o.mu.last = time.Now()
 	if o.mu.since.IsZero() && !o.mu.closed {
 		o.mu.since = time.Now()
 		o.mu.timer = time.AfterFunc(min(tellAfter, o.limit), o.check)
@@ -87,7 +88,9 @@ func (o *outage) end() {
 		o.mu.Unlock()
 		return
 	}
-	o.mu.since, o.mu.err, o.mu.told = time.Time{}, nil, false
+	o.mu.since = time.Time{}
+	o.mu.err = nil
+	o.mu.told = false
 	o.mu.timer.Stop()
 	o.mu.Unlock()
 	if told {
@@ -107,7 +110,8 @@ func (o *outage) check() {
 	}
 	if time.Since(o.mu.last) > troubleGap {
 		// Nothing has been tried since: a client without work asks nobody.
-		o.mu.since, o.mu.told = time.Time{}, false
+		o.mu.since = time.Time{}
+		o.mu.told = false
 		o.mu.Unlock()
 		return
 	}

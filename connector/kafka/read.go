@@ -113,7 +113,8 @@ func (r *reader[T]) connect(at map[string]map[int32]kgo.Offset) error {
 	}
 	r.client = client
 	ctx, cancel := context.WithCancel(r.ctx.Context)
-	r.cancel, r.running = cancel, ctx
+	r.cancel = cancel
+	r.running = ctx
 	r.poller.Go(func() { r.in.poll(ctx, client, r.check) })
 	if r.bounded() {
 		watch := &endWatch{sourceOptions: &r.sourceOptions, in: r.in, client: client}
@@ -150,7 +151,8 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 			if len(c.records) == 0 && c.ended == endedNot {
 				continue
 			}
-			o.chunk, o.at = c, 0
+			o.chunk = c
+			o.at = 0
 			if c.ended == endedGone {
 				o.End = o.Next
 			}
@@ -169,17 +171,23 @@ func (r *reader[T]) read(o *open, into *operator.Records[T], limit int) error {
 	before := o.Next
 	into.Split = o.id
 	if o.chunk.ended == endedRest {
-		o.Next, o.LeaderEpoch, o.Earliest = o.End, -1, false
+		o.Next = o.End
+		o.LeaderEpoch = -1
+		o.Earliest = false
 	}
 	for ; limit > 0 && o.at < len(o.chunk.records) && !o.done(); limit-- {
 		rec := o.chunk.records[o.at]
 		o.chunk.records[o.at] = nil // its memory is freed with the batch
 		o.at++
 		if o.End >= 0 && rec.Offset >= o.End {
-			o.Next, o.LeaderEpoch = o.End, rec.LeaderEpoch // the records in between are gone, by compaction say
+			// the records in between are gone, by compaction say
+			o.Next = o.End
+			o.LeaderEpoch = rec.LeaderEpoch
 			break
 		}
-		o.Next, o.LeaderEpoch, o.Earliest = rec.Offset+1, rec.LeaderEpoch, false
+		o.Next = rec.Offset + 1
+		o.LeaderEpoch = rec.LeaderEpoch
+		o.Earliest = false
 		if rec.Attrs.IsControl() {
 			continue
 		}
@@ -189,7 +197,8 @@ func (r *reader[T]) read(o *open, into *operator.Records[T], limit int) error {
 	}
 	if o.at == len(o.chunk.records) && o.at > 0 {
 		r.in.done(o.partition(), o.chunk)
-		o.chunk, o.at = chunk{}, 0
+		o.chunk = chunk{}
+		o.at = 0
 	}
 	if o.End >= 0 {
 		into.Progress = max(min(o.Next, o.End)-min(before, o.End), 0) // a log that was cut off is read from before

@@ -28,7 +28,8 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	o := &tableOptions{Definition: d}
 	o.readClientOptions()
 	o.readSinkOptions()
-	partitions, replicas := o.positive("partitions"), o.positive("replication-factor")
+	partitions := o.positive("partitions")
+	replicas := o.positive("replication-factor")
 	if o.err != nil {
 		return nil, o.err
 	}
@@ -78,7 +79,8 @@ func (w *topicWriter) Create(name string, keyed bool) error {
 		configs["cleanup.policy"] = new("compact")
 	}
 	const brokerDefault = -1
-	partitions, replicas := cmp.Or(w.partitions, brokerDefault), cmp.Or(min(w.replicas, math.MaxInt16), brokerDefault)
+	partitions := cmp.Or(w.partitions, brokerDefault)
+	replicas := cmp.Or(min(w.replicas, math.MaxInt16), brokerDefault)
 	_, err = admin.CreateTopic(ctx, int32(partitions), int16(replicas), configs, name)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return w.sink.failure(fmt.Sprintf("creating topic %q", name), err)

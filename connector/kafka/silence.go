@@ -49,7 +49,8 @@ func (in *inbox) ask(interrupt context.CancelFunc) {
 // asked notes that what it gave has been put; all says that it has nothing more.
 func (in *inbox) asked(all bool) {
 	in.mu.Lock()
-	in.mu.since, in.mu.left = (time.Time{}), !all
+	in.mu.since = (time.Time{})
+	in.mu.left = !all
 	if all {
 		in.mu.last = time.Now()
 		in.mu.polls++

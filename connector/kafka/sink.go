@@ -35,7 +35,9 @@ import (
 func Sink[T any](brokers []string, topic string, encode Encoder[T], opts ...SinkOption) operator.Sink[T] {
 	s := &sink[T]{encode: encode}
 	s.ensureDefaults(brokers)
-	s.topic, s.transaction, s.prefix = topic, DefaultTransaction, DefaultPrefix
+	s.topic = topic
+	s.transaction = DefaultTransaction
+	s.prefix = DefaultPrefix
 	for _, o := range opts {
 		o.applySink(&s.sinkOptions)
 	}
@@ -169,7 +171,10 @@ func (w *writer[T]) Write(b *flow.Batch[T]) error {
 			return err
 		}
 		r := &records[i]
-		r.Topic, r.Key, r.Value, r.Headers = m.Topic, m.Key, m.Value, m.Headers
+		r.Topic = m.Topic
+		r.Key = m.Key
+		r.Value = m.Value
+		r.Headers = m.Headers
 		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
 		if err != nil {
 			return err
@@ -188,13 +193,15 @@ func (w *writer[T]) acknowledged(r *kgo.Record, err error) {
 	if err == nil || w.failed.Load() != nil {
 		return
 	}
-	n, limit := batchBytes(&Message{Key: r.Key, Value: r.Value, Headers: r.Headers}), w.topics.limit(r.Topic)
+	n := batchBytes(&Message{Key: r.Key, Value: r.Value, Headers: r.Headers})
+	limit := w.topics.limit(r.Topic)
 	if errors.Is(err, kerr.MessageTooLarge) && n > int64(limit) {
 		err = tooLarge(r.Topic, n, limit)
 	} else {
 		f := &flow.Failure{Domain: flow.DomainExternal, Cause: err, Retryable: mends(err)}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			f.Domain, f.Retryable = flow.DomainUser, false
+			f.Domain = flow.DomainUser
+			f.Retryable = false
 		}
 		err = fmt.Errorf("kafka: writing to topic %q of the brokers %q%s: %w", r.Topic, w.brokers, refusal(err), f)
 	}

@@ -19,7 +19,8 @@ import (
 func Source[T any](brokers, topics []string, decode Decoder[T], opts ...SourceOption) operator.Source[T] {
 	s := &source[T]{decode: decode}
 	s.ensureDefaults(brokers)
-	s.topics, s.discovery = topics, DefaultDiscovery
+	s.topics = topics
+	s.discovery = DefaultDiscovery
 	for _, o := range opts {
 		o.applySource(&s.sourceOptions)
 	}

@@ -163,7 +163,8 @@ func readBlock(in *bufio.Reader) ([]byte, error) {
 		}
 		return nil, cut(err)
 	}
-	packed, plain := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
+	packed := binary.LittleEndian.Uint32(head[:])
+	plain := binary.LittleEndian.Uint32(head[4:])
 	if plain > maxStageBlock || int64(packed) > int64(s2.MaxEncodedLen(int(plain))) {
 		return nil, fmt.Errorf("%w: a block claims to have %d bytes, compressed to %d", errStaged, plain, packed)
 	}
@@ -240,7 +241,8 @@ func (p *parser) message() (m Message, milli int64, timed bool) {
 
 func (p *parser) skip(n int) {
 	if n <= 0 {
-		p.bad, p.b = true, nil
+		p.bad = true
+		p.b = nil
 		return
 	}
 	p.b = p.b[n:]
@@ -257,7 +259,8 @@ func (p *parser) bytes() []byte { return p.take(p.number()) }
 // take returns n bytes; not nil, unless the block is at fault.
 func (p *parser) take(n uint64) []byte {
 	if p.bad || n > uint64(len(p.b)) {
-		p.bad, p.b = true, nil
+		p.bad = true
+		p.b = nil
 		return nil
 	}
 	v := p.b[:n:n]

@@ -101,7 +101,8 @@ func (w *stageWriter[T]) Write(b *flow.Batch[T]) error {
 			if w.file, err = w.task.Staging.Create(w.task.Context, name); err != nil {
 				return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
 			}
-			w.stager, w.inFile = stager{w: w.file, block: w.stager.block[:0], packed: w.stager.packed}, 0
+			w.stager = stager{w: w.file, block: w.stager.block[:0], packed: w.stager.packed}
+			w.inFile = 0
 		}
 		if err := w.stager.add(m.Topic, &m, milli, timed); err != nil {
 			return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
@@ -139,7 +140,8 @@ func (w *stageWriter[T]) enter(topic string) error {
 	if err != nil {
 		return err
 	}
-	w.last, w.wants = topic, wants
+	w.last = topic
+	w.wants = wants
 	at, ok := slices.BinarySearchFunc(w.now.Topics, topic, func(t stagedTopic, name string) int { return strings.Compare(t.Name, name) })
 	if !ok {
 		w.now.Topics = slices.Insert(w.now.Topics, at, stagedTopic{topic, wants.limit})

@@ -40,7 +40,8 @@ func (c *committer) claim(ctx context.Context, restored flow.Epoch) error {
 		c.before = s.mark
 	}
 	if m.topic == "" && s.mark.topic != "" {
-		m.topic, m.partition = s.mark.topic, s.mark.partition
+		m.topic = s.mark.topic
+		m.partition = s.mark.partition
 		if m.id, err = c.topicID(ctx, s.admin, m.topic); err != nil {
 			return err
 		}
@@ -53,7 +54,9 @@ func (c *committer) claim(ctx context.Context, restored flow.Epoch) error {
 	if old := s.mark.topic; old != "" && old != m.topic {
 		// The sink has another topic now. A mark that stays behind could be the newer one.
 		gone := s.mark
-		gone.attempt, gone.epoch, gone.nonce = 0, 0, c.nonce
+		gone.attempt = 0
+		gone.epoch = 0
+		gone.nonce = c.nonce
 		if err := s.putMark(ctx, gone); err != nil {
 			return err
 		}
@@ -84,7 +87,10 @@ func (c *committer) write(ctx context.Context, o origin, at mark, parts []staged
 	if done, err := c.written(s, o, at); done || err != nil {
 		return err
 	}
-	at.nonce, at.topic, at.partition, at.id = s.mark.nonce, s.mark.topic, s.mark.partition, s.mark.id
+	at.nonce = s.mark.nonce
+	at.topic = s.mark.topic
+	at.partition = s.mark.partition
+	at.id = s.mark.id
 	if o == c.own && c.claimed {
 		at.nonce = c.nonce
 	}
@@ -141,7 +147,8 @@ func (c *committer) written(s *session, o origin, at mark) (bool, error) {
 
 // transact writes the staged messages and the mark.
 func (c *committer) transact(ctx context.Context, s *session, at mark, parts []staged) error {
-	limits, stamps := maps.Clone(*s.limits.Load()), map[string]takes{}
+	limits := maps.Clone(*s.limits.Load())
+	stamps := map[string]takes{}
 	for _, p := range parts {
 		for _, t := range p.Topics {
 			limits[t.Name] = t.Limit
@@ -152,7 +159,8 @@ func (c *committer) transact(ctx context.Context, s *session, at mark, parts []s
 			if err != nil {
 				return err
 			}
-			limits[t.Name], stamps[t.Name] = min(t.Limit, wants.limit), wants
+			limits[t.Name] = min(t.Limit, wants.limit)
+			stamps[t.Name] = wants
 		}
 	}
 	s.limits.Store(&limits)

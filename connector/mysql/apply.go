@@ -305,7 +305,9 @@ func (a *applier) deleteAll(ctx context.Context) error {
 		deletions := recordFilter{keys: true, chosen: func(at int, record reflect.Value) bool {
 			return from <= at && at < to && a.pending.has(at) && a.isDeletion(record)
 		}}
-		matched, written := map[int][]string{}, map[string]bool{} // the rows of each run, and whether an upsert matches them
+		// the rows of each run, and whether an upsert matches them
+		matched := map[int][]string{}
+		written := map[string]bool{}
 		if a.shape.collated && a.deletions < a.total {
 			err := a.identify(ctx, deletions, func(first, end int, ids []string) {
 				matched[first] = append(matched[first], ids...)

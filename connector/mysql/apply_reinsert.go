@@ -22,12 +22,15 @@ func (a *applier) reinsert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	table, keys, rows := a.shape.table.String(), quotedAll(a.keys), a.temporary("rows")
+	table := a.shape.table.String()
+	keys := quotedAll(a.keys)
+	rows := a.temporary("rows")
 	if obstacle == "" {
 		err = a.do(ctx, fmt.Sprintf("CREATE TEMPORARY TABLE %s (weir_exists bool DEFAULT false, UNIQUE (%s)) SELECT %s FROM %s LIMIT 0",
 			rows, keys, columns, table))
 		if deniesPrivilege(err) {
-			obstacle, err = a.grantTemporary(), nil
+			obstacle = a.grantTemporary()
+			err = nil
 		}
 	}
 	if err != nil || obstacle != "" {

@@ -86,7 +86,8 @@ func (r rounds) deleteRound(ctx context.Context) error {
 			err = a.settle(ctx, a.deleteAll, a.detachDeletions)
 		}
 		if err == nil && a.stale > 0 {
-			err, a.stale = a.deleteStale(ctx, a.stale), 0
+			err = a.deleteStale(ctx, a.stale)
+			a.stale = 0
 		}
 		return err
 	})

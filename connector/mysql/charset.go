@@ -162,14 +162,17 @@ func codeRanges(name string, maxLength int) [][]byteRange {
 
 // conversionQuery returns the query for the code and the hexadecimal UTF-8 of all well-formed characters in a range.
 func conversionQuery(name string, ranges []byteRange) string {
-	code, rows, lists := "0", 1, make([]string, len(ranges))
+	code := "0"
+	rows := 1
+	lists := make([]string, len(ranges))
 	for i, r := range ranges {
 		lists[i] = fmt.Sprintf("(SELECT %d AS b", r[0])
 		for b := r[0] + 1; b <= r[1]; b++ {
 			lists[i] += " UNION ALL SELECT " + strconv.Itoa(b)
 		}
 		lists[i] += fmt.Sprintf(") AS t%d", i)
-		code, rows = fmt.Sprintf("(%s * 256 + t%d.b)", code, i), rows*(r[1]-r[0]+1)
+		code = fmt.Sprintf("(%s * 256 + t%d.b)", code, i)
+		rows = rows * (r[1] - r[0] + 1)
 	}
 	character := "CHAR(" + code + " USING " + name + ")"
 	// The LIMIT overrides sql_select_limit.

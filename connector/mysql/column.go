@@ -71,7 +71,8 @@ func resultColumn(f *gomysql.Field) column {
 
 // result reads a value, and returns what is behind it.
 func (c *column) result(v *value, b []byte) []byte {
-	v.form, v.scale = c.form, c.scale
+	v.form = c.form
+	v.scale = c.scale
 	switch c.kind {
 	case gomysql.MYSQL_TYPE_TINY:
 		return v.integer(b, 1)
@@ -128,7 +129,9 @@ func (v *value) calendar(b []byte) []byte {
 	n := int(b[0])
 	p, c := b[1:1+n], calendar{}
 	if n >= 4 {
-		c.year, c.month, c.day = int(binary.LittleEndian.Uint16(p)), int(p[2]), int(p[3])
+		c.year = int(binary.LittleEndian.Uint16(p))
+		c.month = int(p[2])
+		c.day = int(p[3])
 	}
 	if n >= 7 {
 		c.hour, c.minute, c.second = int(p[4]), int(p[5]), int(p[6])
@@ -174,7 +177,8 @@ func unfilled(b []byte) []byte {
 // logged reads a value of the log, and returns what is behind it. An error is the value's alone. The forms are those of both servers'
 // source files log_event.cc and field.cc.
 func (c *column) logged(v *value, b []byte) (rest []byte, err error) {
-	v.form, v.scale = c.form, c.scale
+	v.form = c.form
+	v.scale = c.scale
 	switch c.kind {
 	case gomysql.MYSQL_TYPE_TINY, gomysql.MYSQL_TYPE_SHORT, gomysql.MYSQL_TYPE_INT24, gomysql.MYSQL_TYPE_LONG, gomysql.MYSQL_TYPE_LONGLONG:
 		return v.integer(b, c.size), nil
@@ -281,9 +285,11 @@ func (c *column) packed(v *value, b []byte) []byte {
 	whole, zero := 4, uint64(0)
 	switch c.kind {
 	case gomysql.MYSQL_TYPE_DATETIME2:
-		whole, zero = 5, 0x8000000000
+		whole = 5
+		zero = 0x8000000000
 	case gomysql.MYSQL_TYPE_TIME2:
-		whole, zero = 3, 0x800000
+		whole = 3
+		zero = 0x800000
 	}
 	less := (c.scale + 1) / 2 // bytes of the fraction
 	n := whole + less
@@ -338,7 +344,8 @@ func appendDecimal(dst, b []byte, precision, scale int) (number []byte, size int
 			dst = append(dst, 0)
 		}
 		for i := len(dst) - 1; i >= from; i-- {
-			dst[i], x = byte('0'+x%10), x/10
+			dst[i] = byte('0' + x%10)
+			x = x / 10
 		}
 	}
 	from, whole := len(dst), precision-scale

@@ -107,7 +107,8 @@ func (g group) References(ctx context.Context, members []int) (all []commitgroup
 	}
 	// The case of names may differ from the server's; see lower_case_table_names.
 	folded := func(database, table string) name { return name{strings.ToLower(database), strings.ToLower(table)} }
-	sinks, tables := map[name][]int{}, map[string][]string{}
+	sinks := map[name][]int{}
+	tables := map[string][]string{}
 	for i, member := range members {
 		n := g.members[member].transaction.shape.table
 		sinks[folded(n.database, n.table)] = append(sinks[folded(n.database, n.table)], i)

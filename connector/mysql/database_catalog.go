@@ -222,7 +222,8 @@ func readKeys(ctx context.Context, c *session, in string, tables map[string]*fou
 		f, key := tables[first[0]], []string(nil)
 		for ; len(rows) > 0 && rows[0][0] == first[0] && rows[0][1] == first[1]; rows = rows[1:] {
 			column := strings.ToLower(rows[0][2])
-			key, usable = append(key, column), usable && rows[0][3] == "1" && f != nil && f.column(column) != nil
+			key = append(key, column)
+			usable = usable && rows[0][3] == "1" && f != nil && f.column(column) != nil
 		}
 		if usable && f.key == nil {
 			f.key = key

@@ -170,7 +170,8 @@ func (l *databaseLog) event(ctx context.Context, deadline time.Time) (more bool,
 		}
 	}
 	_, err := f.nextEvent(nil)
-	l.silent, l.at.Offset = (time.Time{}), d.end
+	l.silent = (time.Time{})
+	l.at.Offset = d.end
 	if l.at.File != d.file.name { // The event that names a file ends in the previous one.
 		l.at = place{File: d.file.name}
 	}
@@ -230,7 +231,12 @@ func (l *databaseLog) define() error {
 		l.tracker.Listed(func(n replica.Name) bool { return now.tables[n] != nil })
 	}
 	d := l.binlog.log
-	l.ddlRead, l.replaced, l.encoded, d.tables, d.schema.Tables, d.schema.writers = false, nil, "", nil, nil, nil
+	l.ddlRead = false
+	l.replaced = nil
+	l.encoded = ""
+	d.tables = nil
+	d.schema.Tables = nil
+	d.schema.writers = nil
 	clear(d.of)
 	for _, t := range l.sorted() {
 		var err error
@@ -269,7 +275,8 @@ func (l *databaseLog) altered(changes []ddl.ColumnChange) {
 // handleFindings schedules the snapshots that a statement makes necessary.
 func (l *databaseLog) handleFindings(findings []ddl.Finding) error {
 	for _, f := range findings {
-		t, why := l.table(f.Table), "the binlog has a statement whose effect it does not record: "+f.Reason
+		t := l.table(f.Table)
+		why := "the binlog has a statement whose effect it does not record: " + f.Reason
 		switch {
 		case t == nil || l.isCopied(t) && !f.Replaced:
 		case f.Truncated:
@@ -349,7 +356,8 @@ type rowBuffer struct {
 }
 
 func (r *rowBuffer) reset(columns int) {
-	r.values, r.text = append(r.values[:0], make([]replica.Value, columns)...), r.text[:0]
+	r.values = append(r.values[:0], make([]replica.Value, columns)...)
+	r.text = r.text[:0]
 	if cap(r.text) > pageMemory {
 		r.text = nil
 	}

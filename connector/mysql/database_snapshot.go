@@ -30,7 +30,8 @@ func (l *databaseLog) Rest() {
 	if l.chunks != nil {
 		_ = l.chunks.Close()
 	}
-	l.side, l.chunks = nil, nil
+	l.side = nil
+	l.chunks = nil
 }
 
 // Reselect implements [replica.Log]. The binlog omits no values.
@@ -139,7 +140,8 @@ func (l *databaseLog) beginUnlocked(ctx context.Context, begin []string) error {
 		}
 		read = l.lastCommit
 	} else if visible, err = c.position(ctx, about); err == nil {
-		read, err = l.binlog.log.now(), c.do(ctx, begin...)
+		read = l.binlog.log.now()
+		err = c.do(ctx, begin...)
 	}
 	if err != nil {
 		return err
@@ -187,7 +189,8 @@ func keyRange(d *replica.Definition, after []replica.Value, limit int) string {
 		key = append(key, column)
 		if after != nil {
 			value := string(appendValue(nil, d.Columns[at].Type.Kind, after[i]))
-			alternatives, equal = append(alternatives, equal+column+" > "+value), equal+column+" = "+value+" AND "
+			alternatives = append(alternatives, equal+column+" > "+value)
+			equal = equal + column + " = " + value + " AND "
 		}
 	}
 	where := ""

@@ -53,7 +53,9 @@ func newReplicatedTable(f *foundTable) *replicatedTable {
 
 // restore completes a table that was decoded from a position.
 func (t *replicatedTable) restore() {
-	t.Tracked.Name, t.Tracked.AllColumns, t.Tracked.Captured = nameOf(t.Name).qualified(), true, ddl.Captured{}
+	t.Tracked.Name = nameOf(t.Name).qualified()
+	t.Tracked.AllColumns = true
+	t.Tracked.Captured = ddl.Captured{}
 	for name := range t.Tracked.Definition.Columns {
 		t.Tracked.Captured[name] = ddl.Use{}
 	}
@@ -82,7 +84,8 @@ func (t *replicatedTable) apply(c ddl.ColumnChange) {
 func (t *replicatedTable) adopt(f *foundTable) {
 	tracked, definition := *f.tracked, *f.tracked.Definition
 	definition.Columns, definition.Unique = maps.Clone(definition.Columns), maps.Clone(definition.Unique)
-	tracked.Captured, tracked.Definition = maps.Clone(tracked.Captured), &definition
+	tracked.Captured = maps.Clone(tracked.Captured)
+	tracked.Definition = &definition
 	if t.Tracked != nil {
 		tracked.Shadows = t.Tracked.Shadows // Only the binlog shows what has happened to them.
 	}
@@ -95,7 +98,8 @@ func (t *replicatedTable) adopt(f *foundTable) {
 func (t *replicatedTable) define(f *foundTable, now *databaseCatalog) *replica.Definition {
 	d := &replica.Definition{Name: t.Name, Dialect: now.dialect, Server: now.server}
 	if f != nil {
-		d.Problem, d.Rows = f.problem, f.rows
+		d.Problem = f.problem
+		d.Rows = f.rows
 		if d.Problem != nil {
 			return d
 		}
@@ -113,7 +117,8 @@ func (t *replicatedTable) define(f *foundTable, now *databaseCatalog) *replica.D
 	if slices.Contains(d.Key, -1) {
 		d.Key, t.Key = nil, nil
 	}
-	t.definition, t.unfilled = d, nil
+	t.definition = d
+	t.unfilled = nil
 	return d
 }
 
@@ -138,7 +143,8 @@ func (t *replicatedTable) takeTypes(f *foundTable) {
 		case slices.Contains(t.unfilled, lower):
 			t.Columns = append(t.Columns, c)
 		default:
-			t.Columns, t.backfill = append(t.Columns, c), fmt.Sprintf("column %q was added, and may have a default", c.Name)
+			t.Columns = append(t.Columns, c)
+			t.backfill = fmt.Sprintf("column %q was added, and may have a default", c.Name)
 		}
 	}
 	var key []int

@@ -58,7 +58,9 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 		return nil, err
 	}
 	url, _, _ := named(d) // It has succeeded in open.
-	t.Capture, c.Settings, settings["url"] = c, settings, url
+	t.Capture = c
+	c.Settings = settings
+	settings["url"] = url
 	c.Follow = func(tables []dbrow.Captured) operator.Source[flow.Change[dbrow.Held]] {
 		s := newSource(url, false)
 		for _, t := range tables {

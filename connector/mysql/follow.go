@@ -214,6 +214,8 @@ func (s *logStream[T]) Next(ctx context.Context, page *connector.Page[flow.Chang
 	s.log.progress.BeginPage()
 	err := s.read(ctx, &dbrow.Changes[T, place]{Page: page})
 	s.log.progress.EndPage(s.log.time, len(page.Values))
-	page.Next, page.Bytes, page.InTransaction = s.log.now(), s.size, s.log.Read > 0
+	page.Next = s.log.now()
+	page.Bytes = s.size
+	page.InTransaction = s.log.Read > 0
 	return err
 }

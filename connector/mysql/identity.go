@@ -50,7 +50,8 @@ func (s *source) switchServer(ctx context.Context, c *session, from place) (plac
 		return from, gapped(fmt.Sprintf("the job has read the binlog of %s up to %v, but this server is %s and has only %v. "+
 			"If it is a replica that is catching up, wait and start the job again; otherwise it has other data", from.Server, from, at.Server, at))
 	}
-	from.Server, from.Time = s.about.server, 0
+	from.Server = s.about.server
+	from.Time = 0
 	return from, nil
 }
 
@@ -102,7 +103,8 @@ func (d *decoder) verifyFile(event []byte) error {
 	if err == nil && !precede {
 		err = d.gap(binlogReset)
 	}
-	d.file.unverified, d.Time = false, d.file.created
+	d.file.unverified = false
+	d.Time = d.file.created
 	return err
 }
 

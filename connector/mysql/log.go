@@ -73,7 +73,8 @@ func newDecoder(s *source, from place) (*decoder, error) {
 
 // forget is for the beginning of each file of the log. The server numbers tables anew whenever it opens them, and so there would be more and more of them.
 func (d *decoder) forget() {
-	d.of, d.parser = map[uint64]*relation{}, replication.NewBinlogParser()
+	d.of = map[uint64]*relation{}
+	d.parser = replication.NewBinlogParser()
 	flavour := gomysql.MySQLFlavor
 	if d.about.mariadb {
 		flavour = gomysql.MariaDBFlavor
@@ -143,7 +144,8 @@ func undecodable(kind replication.EventType, err error) error {
 }
 
 func (d *decoder) handle(b []byte, to dbrow.To) error {
-	kind, body := replication.EventType(b[4]), b[replication.EventHeaderSize:len(b)-d.sum]
+	kind := replication.EventType(b[4])
+	body := b[replication.EventHeaderSize : len(b)-d.sum]
 	switch kind {
 	case replication.TABLE_MAP_EVENT:
 		return d.table(b, body)
@@ -205,7 +207,9 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		return d.beginFile(int64(at / 1e6))
 	case *replication.RotateEvent:
 		if d.file.name = string(e.NextLogName); d.File != "" && d.file.name != d.File {
-			d.File, d.Offset, d.Read = d.file.name, e.Position, 0
+			d.File = d.file.name
+			d.Offset = e.Position
+			d.Read = 0
 		}
 	case *replication.QueryEvent:
 		return d.query(e)
@@ -230,14 +234,20 @@ const flagPreparedXA = 64
 
 // begin notes the id of the transaction that comes. MySQL says when it was committed to the microsecond.
 func (d *decoder) begin(id replication.Event, at flow.Time, exact time.Time) {
-	d.next, d.time, d.open, d.xa.current, d.position = id, at, false, nil, ""
+	d.next = id
+	d.time = at
+	d.open = false
+	d.xa.current = nil
+	d.position = ""
 	if !exact.IsZero() {
 		d.time = flow.TimeOf(exact)
 	}
 }
 
 func (d *decoder) commit() error {
-	d.open, d.skip, d.position = false, 0, ""
+	d.open = false
+	d.skip = 0
+	d.position = ""
 	return d.through(d.end)
 }
 
@@ -359,7 +369,8 @@ func (d *decoder) decodeRows(r *relation, kind replication.EventType, b []byte, 
 	images := 1
 	switch kind {
 	case replication.UPDATE_ROWS_EVENTv1, replication.UPDATE_ROWS_EVENTv2, replication.PARTIAL_UPDATE_ROWS_EVENT, replication.MARIADB_UPDATE_ROWS_COMPRESSED_EVENT_V1:
-		what, images = flow.UpdatedTo, 2
+		what = flow.UpdatedTo
+		images = 2
 	case replication.DELETE_ROWS_EVENTv1, replication.DELETE_ROWS_EVENTv2, replication.MARIADB_DELETE_ROWS_COMPRESSED_EVENT_V1:
 		what = flow.Deleted
 	}

@@ -18,12 +18,16 @@ type rowPointer = unsafe.Pointer
 // columnsOf describes how the binlog stores the columns of a table. types are the event's original type codes.
 func (d *decoder) columnsOf(t *sourceTable, e *replication.TableMapEvent, types []byte) ([]column, error) {
 	columns, names := make([]column, e.ColumnCount), e.ColumnNameString()
-	natural, collations, ofLabels := e.UnsignedMap(), e.CollationMap(), e.EnumSetCollationMap()
+	natural := e.UnsignedMap()
+	collations := e.CollationMap()
+	ofLabels := e.EnumSetCollationMap()
 	enums, sets := e.EnumStrValueMap(), e.SetStrValueMap()
 	for i := range columns {
 		c, meta := &columns[i], int(e.ColumnMeta[i])
-		c.kind, c.form = e.ColumnType[i], signed
-		c.name, c.compressed = names[i], types[i] == compressedBlob || types[i] == compressedVarchar
+		c.kind = e.ColumnType[i]
+		c.form = signed
+		c.name = names[i]
+		c.compressed = types[i] == compressedBlob || types[i] == compressedVarchar
 		c.unread = !t.reads(c.name)
 		if natural[i] {
 			c.form = unsigned
@@ -49,21 +53,30 @@ func (d *decoder) columnsOf(t *sourceTable, e *replication.TableMapEvent, types 
 		case gomysql.MYSQL_TYPE_DATE:
 			c.form = day
 		case gomysql.MYSQL_TYPE_TIMESTAMP2, gomysql.MYSQL_TYPE_DATETIME2:
-			c.form, c.scale = moment, meta
+			c.form = moment
+			c.scale = meta
 		case gomysql.MYSQL_TYPE_TIME2:
-			c.form, c.scale = span, meta
+			c.form = span
+			c.scale = meta
 		case gomysql.MYSQL_TYPE_NEWDECIMAL:
-			c.form, c.precision, c.scale = decimal, meta>>8, meta&0xff
+			c.form = decimal
+			c.precision = meta >> 8
+			c.scale = meta & 0xff
 		case gomysql.MYSQL_TYPE_BIT:
-			c.form, c.size = bits, (meta>>8*8+meta&0xff+7)/8
+			c.form = bits
+			c.size = (meta>>8*8 + meta&0xff + 7) / 8
 		case gomysql.MYSQL_TYPE_JSON:
-			c.form, c.size = document, meta
+			c.form = document
+			c.size = meta
 		case gomysql.MYSQL_TYPE_GEOMETRY, gomysql.MYSQL_TYPE_VECTOR:
-			c.form, c.size = octets, meta
+			c.form = octets
+			c.size = meta
 		case gomysql.MYSQL_TYPE_BLOB:
-			c.form, c.size = text, meta
+			c.form = text
+			c.size = meta
 		case gomysql.MYSQL_TYPE_VARCHAR, gomysql.MYSQL_TYPE_VAR_STRING:
-			c.form, c.size = text, widthOf(meta)
+			c.form = text
+			c.size = widthOf(meta)
 		case gomysql.MYSQL_TYPE_STRING:
 			collation = c.short(meta, collation, ofLabels[i], enums[i], sets[i])
 		case gomysql.MYSQL_TYPE_TIMESTAMP, gomysql.MYSQL_TYPE_DATETIME, gomysql.MYSQL_TYPE_TIME:
@@ -89,14 +102,21 @@ func (c *column) short(meta int, collation, ofLabels uint64, enum, set []string)
 	kind, length := meta>>8, meta&0xff
 	switch byte(kind) {
 	case gomysql.MYSQL_TYPE_ENUM:
-		c.kind, c.form, c.size, c.labels = byte(kind), text, length, enum
+		c.kind = byte(kind)
+		c.form = text
+		c.size = length
+		c.labels = enum
 		return ofLabels
 	case gomysql.MYSQL_TYPE_SET:
-		c.kind, c.form, c.size, c.labels = byte(kind), text, length, set
+		c.kind = byte(kind)
+		c.form = text
+		c.size = length
+		c.labels = set
 		return ofLabels
 	}
 	length |= (kind&0x30 ^ 0x30) << 4
-	c.form, c.size = text, widthOf(length)
+	c.form = text
+	c.size = widthOf(length)
 	if collation == binaryCharset {
 		c.pad = length
 	}
@@ -131,7 +151,8 @@ func (d *decoder) encoded(c *column, collation uint64) (err error) {
 		text, _ := c.charset.decode(nil, []byte(l))
 		labels[i] = string(text)
 	}
-	c.labels, c.charset = labels, nil
+	c.labels = labels
+	c.charset = nil
 	return nil
 }
 
@@ -148,7 +169,8 @@ func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed b
 	if err != nil {
 		return err
 	}
-	t.there, t.types = map[string]bool{}, map[string]string{}
+	t.there = map[string]bool{}
+	t.types = map[string]string{}
 	for _, r := range rows {
 		name, kind, extra, charset := r[0], r[1], r[2], r[3]
 		t.there[strings.ToLower(name)], t.types[strings.ToLower(name)] = true, kind

@@ -218,7 +218,8 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, correct the name, or GRANT SELECT on it", found.name)
 	}
 	r := rows[0]
-	found.name, found.kind = name{r[0], r[1]}, r[2]
+	found.name = name{r[0], r[1]}
+	found.kind = r[2]
 	found.size, _ = strconv.ParseInt(r[3], 10, 64) // views have none
 	found.rows, _ = strconv.ParseInt(r[6], 10, 64)
 	switch {

@@ -29,7 +29,8 @@ func (s *source) lookupSession(ctx context.Context, log *slog.Logger) (dbrow.Ses
 }
 
 func (l lookupSession) Query(ctx context.Context, where *dbrow.Pushdown) error {
-	l.pushdown, l.at = where, lane{Parts: []part{{}}}
+	l.pushdown = where
+	l.at = lane{Parts: []part{{}}}
 	if err := l.next(ctx); err != nil {
 		return l.failure("reading table "+l.table.name.String(), err)
 	}

@@ -52,7 +52,8 @@ func appendInet6(dst, b []byte) []byte {
 			if i == 0 {
 				dst = append(dst, ':')
 			}
-			dst, i = append(dst, ':'), i+length-1
+			dst = append(dst, ':')
+			i = i + length - 1
 		case i == 6 && gap == 0 && (length == 6 || length == 5 && group(5) == 0xffff):
 			return appendInet4(dst, b[12:])
 		default:

@@ -95,7 +95,8 @@ func (r *reached) through(end uint64) error {
 		if end <= r.Offset { // an event says the end in 32 bits, and a file may be longer: what is behind the old place is counted on
 			return nil
 		}
-		r.Offset, r.Read = end, 0
+		r.Offset = end
+		r.Read = 0
 		return nil
 	}
 	r.Read = 0
@@ -120,7 +121,9 @@ func (r *reached) add(e *replication.GTIDEvent) error {
 	}
 	if r.run.of != of || r.run.tag != e.Tag || r.run.to != e.GNO {
 		r.flush()
-		r.run.of, r.run.tag, r.run.from = of, e.Tag, e.GNO
+		r.run.of = of
+		r.run.tag = e.Tag
+		r.run.from = e.GNO
 	}
 	r.run.to = e.GNO + 1
 	return nil

@@ -218,7 +218,8 @@ const keyCharacters = 736
 // definition returns the definition of a column.
 func (d *replicaDatabase) definition(t *replica.Table, c replica.Column) string {
 	key := slices.ContainsFunc(t.Key, func(i int) bool { return t.Columns[i].ID == c.ID })
-	of, size := declarations[c.Type.Kind], keyCharacters/max(len(t.Key), 1)
+	of := declarations[c.Type.Kind]
+	size := keyCharacters / max(len(t.Key), 1)
 	switch k := c.Type.Kind; {
 	case t.Dialect == d.about.flavour() && c.Native != "" && !(key && (strings.Contains(c.Native, "text") || strings.Contains(c.Native, "blob"))):
 		of = c.Native
@@ -269,7 +270,8 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 // Alter records the token in the table's comment, in the same statement. It does so only if it must, because MySQL rebuilds a
 // table whose comment changes together with its columns.
 func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.Table, a replica.Alteration, token string) error {
-	doing, comment := "altering table "+nameOf(n).String(), "Weir: altered by checkpoint "+token
+	doing := "altering table " + nameOf(n).String()
+	comment := "Weir: altered by checkpoint " + token
 	rows, err := d.ask(ctx, doing, "SELECT TABLE_COMMENT FROM information_schema.TABLES"+d.where(n))
 	if err != nil || len(rows) > 0 && rows[0][0] == comment {
 		return err

@@ -159,7 +159,9 @@ func (d *replicaDatabase) send(ctx context.Context, n replica.Name, rows [][]rep
 
 // Merge implements [replica.Database].
 func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *replica.Table) error {
-	source, target, list := d.qualify(from).String(), d.qualify(to).String(), quotedAll(t.Names(t.All()))
+	source := d.qualify(from).String()
+	target := d.qualify(to).String()
+	list := quotedAll(t.Names(t.All()))
 	remove := "DELETE FROM " + target
 	if len(t.Key) > 0 {
 		same := t.Names(t.Key)

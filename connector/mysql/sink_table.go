@@ -52,7 +52,8 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
-		found.binary[i], found.bits[i] = !found.textual[i] && takesBytes(kind), kind == "bit"
+		found.binary[i] = !found.textual[i] && takesBytes(kind)
+		found.bits[i] = kind == "bit"
 		if !slices.Contains(s.keys, f.Column) {
 			continue
 		}

@@ -355,7 +355,8 @@ func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.
 	if page.Done, err = s.read(ctx, &dbrow.Changes[T, lane]{Page: page}); err == nil {
 		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
 	}
-	page.Next, page.Bytes = s.at, s.size
+	page.Next = s.at
+	page.Bytes = s.size
 	return err
 }
 
@@ -377,6 +378,7 @@ type tableStream[T any] struct{ *copying }
 
 func (s *tableStream[T]) Next(ctx context.Context, page *connector.Page[T, lane]) (err error) {
 	page.Done, err = s.read(ctx, &dbrow.Rows[T, lane]{Page: page})
-	page.Next, page.Bytes = s.at, s.size
+	page.Next = s.at
+	page.Bytes = s.size
 	return err
 }

@@ -143,7 +143,9 @@ func (s *source) info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: s.address + "/" + s.database})
 	}
 	if !s.bounded {
-		info.Changes, info.Transactional, info.Snapshot = flow.AllChanges, true, true
+		info.Changes = flow.AllChanges
+		info.Transactional = true
+		info.Snapshot = true
 	}
 	info.Attrs = append(info.Attrs, dbrow.ReusedKey(s.reusedKey)...)
 	return info

@@ -93,7 +93,8 @@ func sessionSettings(b []byte) (mode ddl.Mode, collation uint64) {
 		case flags2, autoIncrement:
 			b = b[1+4:]
 		case sqlMode:
-			mode, b = ddl.Mode(binary.LittleEndian.Uint64(b[1:])), b[1+8:]
+			mode = ddl.Mode(binary.LittleEndian.Uint64(b[1:]))
+			b = b[1+8:]
 		case catalog:
 			b = b[2+int(b[1]):]
 		case characterSets:

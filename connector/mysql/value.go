@@ -69,7 +69,8 @@ func (v *value) appendTo(dst []byte) []byte {
 	case span:
 		n := v.int
 		if n < 0 {
-			dst, n = append(dst, '-'), -n
+			dst = append(dst, '-')
+			n = -n
 		}
 		seconds := n / 1e6
 		dst = fmt.Appendf(dst, "%02d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)

@@ -176,7 +176,8 @@ func (f *feed) dump(ctx context.Context, from *reached) error {
 		return err
 	}
 	defer f.within(ctx)()
-	order, number := binary.LittleEndian, mathrand.Uint32()|1<<31
+	order := binary.LittleEndian
+	number := mathrand.Uint32() | 1<<31
 	if from.set == nil {
 		b := order.AppendUint32(nil, uint32(from.Offset))
 		b = order.AppendUint32(order.AppendUint16(b, 0), number)

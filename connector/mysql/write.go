@@ -138,7 +138,9 @@ func (t *transaction) rejecting(records reflect.Value, refuse func(int, error) e
 		return refuse
 	}
 	return func(i int, err error) error {
-		record, change, remedy := records.Index(i), "the row ", "change the table so that it accepts the row, and restart the job"
+		record := records.Index(i)
+		change := "the row "
+		remedy := "change the table so that it accepts the row, and restart the job"
 		if t.isDeletion(record) {
 			change = "the deletion of the key "
 		}

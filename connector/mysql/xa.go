@@ -63,7 +63,10 @@ func (x *xaState) release(t *xaTransaction) {
 	t.bytes = 0
 }
 
-func (d *decoder) beginXA() { d.open, d.xa.current = true, &xaTransaction{} }
+func (d *decoder) beginXA() {
+	d.open = true
+	d.xa.current = &xaTransaction{}
+}
 
 // bufferXA keeps a row event of the current XA transaction.
 func (d *decoder) bufferXA(e rowsEvent) {
@@ -73,7 +76,10 @@ func (d *decoder) bufferXA(e rowsEvent) {
 	}
 	if !t.captured {
 		at := d.now()
-		t.captured, t.GTID, t.File, t.Offset = true, at.GTID, at.File, at.Offset
+		t.captured = true
+		t.GTID = at.GTID
+		t.File = at.File
+		t.Offset = at.Offset
 	}
 	const overhead = 64
 	switch size := len(e.body) + overhead; {
@@ -81,7 +87,8 @@ func (d *decoder) bufferXA(e rowsEvent) {
 		t = d.xa.rereading
 	case t.incomplete || d.xa.bytes+size > xaBufferBytes:
 		d.xa.release(t)
-		t.events, t.incomplete = nil, true
+		t.events = nil
+		t.incomplete = true
 		return
 	default:
 		t.bytes += size
@@ -201,7 +208,8 @@ func (f *following) openSecond(ctx context.Context, t *xaTransaction) error {
 	}
 	if err == nil {
 		// The first connection has already classified the statements.
-		second.log.xa.rereading, second.log.schema = t, schema{}
+		second.log.xa.rereading = t
+		second.log.schema = schema{}
 		err = second.dump(ctx, &second.log.reached)
 	}
 	if err != nil {

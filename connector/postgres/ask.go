@@ -91,10 +91,12 @@ func (j *judge) send(ctx context.Context, of []question, columns []column, rows 
 		j.conn = conn
 	}
 	var sql strings.Builder
-	values, types := make([][]byte, len(of)), make([]uint32, len(of))
+	values := make([][]byte, len(of))
+	types := make([]uint32, len(of))
 	for i, q := range of {
 		fmt.Fprintf(&sql, "%s(CAST($%d AS %s) IS NULL)", separator(i, "VALUES ", ", "), i+1, columns[q.column].sql)
-		values[i], types[i] = rows[q.from:q.to], columns[q.column].staged
+		values[i] = rows[q.from:q.to]
+		types[i] = columns[q.column].staged
 	}
 	// The types' binary form is read by the function that COPY calls, too.
 	return j.conn.PgConn().ExecParams(within, sql.String(), values, types, []int16{pgtype.BinaryFormatCode}, nil).Read().Err

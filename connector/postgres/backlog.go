@@ -63,7 +63,9 @@ func (r slotReader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
 	}
 	b, err := r.MeasuredReader.Backlog(ctx)
 	if err == nil {
-		b.Amount, b.Unit, b.Capture.RetainedBytes = lag, obs.BacklogBytes, retained
+		b.Amount = lag
+		b.Unit = obs.BacklogBytes
+		b.Capture.RetainedBytes = retained
 	}
 	return b, err
 }

@@ -73,7 +73,9 @@ func newBaseline(configured string, now *tableState, fields []string) *tableBase
 	for _, c := range now.Columns {
 		column := columnBaseline{Num: c.Num, Name: c.Name, Version: c.Version, Identity: now.Full || slices.Contains(now.Identity, c.Name)}
 		if slices.Contains(fields, c.Name) {
-			column.Use, column.Labels, column.Type = columnRead, c.Labels, c.Type
+			column.Use = columnRead
+			column.Labels = c.Labels
+			column.Type = c.Type
 		}
 		b.Columns = append(b.Columns, column)
 	}
@@ -273,7 +275,9 @@ func (c *columnBaseline) advanceUse(table *tableState, now *columnState, read bo
 		err = p.diverged(alteration, "column %q of table %s has another type, which changes the text of its values without logging them",
 			c.Name, table.Name)
 	}
-	c.Use, c.Labels, c.Type = columnRead, now.Labels, now.Type
+	c.Use = columnRead
+	c.Labels = now.Labels
+	c.Type = now.Type
 	return err
 }
 
@@ -310,7 +314,8 @@ func (b *tableBaseline) advancePartitions(now *tableState, altered string, p *po
 		if known != nil {
 			next = *known
 		}
-		next.Name, next.File = part.Name, part.File
+		next.Name = part.Name
+		next.File = part.File
 		if b.needsProbe(now, part, altered) {
 			if err := next.admit(now, part, known == nil, altered, p); err != nil {
 				return err
@@ -331,7 +336,8 @@ func (b *partitionBaseline) admit(table *tableState, now *partitionState, isNew 
 		b.EmptyAt = now.EmptyAt
 		return nil
 	}
-	b.Written, b.EmptyAt = true, 0
+	b.Written = true
+	b.EmptyAt = 0
 	name := table.describe(now.OID, now.Name)
 	switch {
 	case isNew && !now.Created:

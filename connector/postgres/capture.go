@@ -51,7 +51,8 @@ func (s *source) temporaryPrefix(job flow.JobID, source flow.OperatorID) string 
 // prepare checks the server and the tables, creates the publication, and drops the slot of the job's earlier run. It
 // returns the source with resolved tables.
 func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) {
-	c.source, c.job = c.origin, discovery.From(ctx)
+	c.source = c.origin
+	c.job = discovery.From(ctx)
 	c.temporary = fmt.Sprintf("%s%06x", c.temporaryPrefix(c.job.Job, c.job.Operator), rand.Uint32()&0xffffff)
 	defer c.reportWait(ctx, c.job.Log, conn.PgConn().PID(), "publish "+c.tableNames())()
 	if _, err := conn.Exec(ctx, disableTimeouts(false)+"; SET jit = off"); err != nil {
@@ -205,7 +206,8 @@ func (c *capture) recordBaselines(ctx context.Context, conn *pgx.Conn) error {
 		}
 		baselines[i] = newBaseline(c.tables[i].configured, t, dbrow.Columns(c.tables[i].Fields))
 	}
-	c.start.Tables, c.start.Checked = encodeBaselines(baselines), seen.xmin
+	c.start.Tables = encodeBaselines(baselines)
+	c.start.Checked = seen.xmin
 	return nil
 }
 

@@ -163,7 +163,8 @@ func (c *column) checkNumeric(b []byte) error {
 	if c.digits == 0 {
 		return nil
 	}
-	groups, first := int(binary.BigEndian.Uint16(b)), int(int16(binary.BigEndian.Uint16(b[2:])))
+	groups := int(binary.BigEndian.Uint16(b))
+	first := int(int16(binary.BigEndian.Uint16(b[2:])))
 	digit := func(power int) int { // of 10
 		i := first - power>>2
 		if i < 0 || i >= groups {

@@ -165,7 +165,8 @@ func (g group) deferReferences(ctx context.Context, tx pgx.Tx, members []int) ([
 // RecoverTogether implements [commitgroup.Recoverer]. It checks the tables, and claims the sinks.
 func (*committer) RecoverTogether(ctx context.Context, members []commitgroup.Member, restored flow.Epoch) error {
 	g := groupOf(members)
-	order, before := make([]int, len(g)), make([]claim.Mark, len(g))
+	order := make([]int, len(g))
+	before := make([]claim.Mark, len(g))
 	for i := range order {
 		order[i] = i
 	}

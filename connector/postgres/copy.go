@@ -115,7 +115,8 @@ func createTemporary(ctx context.Context, tx pgx.Tx, name string, columns []stri
 	if err != nil {
 		return nil, err
 	}
-	definitions, settings := make([]string, len(columns)), ""
+	definitions := make([]string, len(columns))
+	settings := ""
 	for i, column := range columns {
 		id := quoted(pgx.Identifier{column})
 		if from[i] == noType { // The type was dropped and created again, as is usual for an enum.

@@ -116,7 +116,8 @@ func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {
 	lsn, err := pglogrepl.ParseLSN(text)
 	s.createdAt.Store(uint64(lsn))
 	for _, t := range c.tables { // The slot has waited for the open transactions.
-		t.Barrier, t.Changed = 0, 0
+		t.Barrier = 0
+		t.Changed = 0
 	}
 	return place{LSN: uint64(lsn), System: found.System}, err
 }

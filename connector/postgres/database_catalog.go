@@ -49,12 +49,16 @@ func (c *databaseCatalog) encode() (string, error) {
 		all = append(all, c.tables[oid])
 	}
 	text, err := json.Marshal(all)
-	c.encoded, c.modified = string(text), false
+	c.encoded = string(text)
+	c.modified = false
 	return c.encoded, err
 }
 
 // checkAgain makes the next check read the catalogs in full.
-func (c *databaseCatalog) checkAgain() { c.states, c.owed = "", max(c.owed, 1) }
+func (c *databaseCatalog) checkAgain() {
+	c.states = ""
+	c.owed = max(c.owed, 1)
+}
 
 // fingerprintQuery selects the current snapshot, and a number that changes with all DDL that concerns the tables $1 or creates
 // one. It is much faster than catalogQuery. The verb stands for the rows of FOR TABLES IN SCHEMA.
@@ -69,7 +73,8 @@ FROM (SELECT oid, xmin FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p'
 	UNION ALL SELECT oid, xmin FROM pg_publication UNION ALL SELECT oid, xmin FROM pg_publication_rel %s) AS versions (id, xmin)`
 
 func (c *databaseCatalog) fingerprint(ctx context.Context) (text string, seen xidSnapshot, err error) {
-	oids, schemas := make([]int64, 0, len(c.tables)), ""
+	oids := make([]int64, 0, len(c.tables))
+	schemas := ""
 	for oid := range c.tables {
 		oids = append(oids, int64(oid))
 	}
@@ -148,7 +153,8 @@ type catalogSnapshot struct {
 }
 
 func (c *databaseCatalog) readTables(ctx context.Context, tx pgx.Tx) (*catalogSnapshot, error) {
-	now, request := &catalogSnapshot{}, catalogRequest{publication: c.source.publication}
+	now := &catalogSnapshot{}
+	request := catalogRequest{publication: c.source.publication}
 	var snapshot, lsn string
 	err := tx.QueryRow(ctx, `SELECT pg_current_snapshot()::text, `+serverIdentity+`, EXISTS (SELECT FROM pg_publication WHERE pubname = $1),
 		CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text`, c.source.publication).
@@ -284,7 +290,9 @@ func (c *databaseCatalog) problem(f *foundTable) error {
 	case f.Filtered:
 		return errors.New("row-level security hides rows from the user, but not from the WAL: give the user BYPASSRLS")
 	case state.Full && key != nil && !slices.ContainsFunc(state.Columns, func(c columnState) bool { return c.Virtual }):
-		state.Full, state.Identity = false, key // Its partitions need to log only the key.
+		// Its partitions need to log only the key.
+		state.Full = false
+		state.Identity = key
 	}
 	if err := cmp.Or(state.checkStorage(), state.checkIdentity(false)); err != nil {
 		return err

@@ -115,7 +115,8 @@ func (l *databaseLog) Reached() bool                    { return l.at.LSN >= l.m
 func (l *databaseLog) Position() ([]byte, error) {
 	for _, t := range l.catalog.tables {
 		if len(t.Former) > 0 && t.Former[len(t.Former)-1].Until <= l.at.LSN {
-			t.Former, l.catalog.modified = nil, true
+			t.Former = nil
+			l.catalog.modified = true
 		}
 	}
 	return l.catalog.position(l.at)
@@ -193,7 +194,8 @@ func (l *databaseLog) beginHeld(ctx context.Context) error {
 	if err := l.checked(w.cover(ctx, t)); err != nil {
 		return err
 	}
-	l.held, w.owed = nil, max(w.owed, 1)
+	l.held = nil
+	w.owed = max(w.owed, 1)
 	if !w.covers(t) {
 		l.unseen = append(l.unseen, t)
 	}
@@ -202,7 +204,9 @@ func (l *databaseLog) beginHeld(ctx context.Context) error {
 }
 
 func (l *databaseLog) begin(t transaction, message []byte) {
-	l.open, l.current, l.time = true, t, flow.Time(int64(binary.BigEndian.Uint64(message[9:]))+y2k)
+	l.open = true
+	l.current = t
+	l.time = flow.Time(int64(binary.BigEndian.Uint64(message[9:])) + y2k)
 	l.catalog.commit, l.catalog.checked = t.commit, l.catalog.covers(t)
 }
 
@@ -210,7 +214,8 @@ func (l *databaseLog) begin(t transaction, message []byte) {
 func (l *databaseLog) handle(b []byte) (err error) {
 	if len(b) >= 18 && b[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		if end := binary.BigEndian.Uint64(b[1:]); !l.open && end > l.at.LSN {
-			l.at.LSN, l.catalog.owed = end, 2
+			l.at.LSN = end
+			l.catalog.owed = 2
 		}
 		if b[17] != 0 {
 			return l.confirm(false)
@@ -236,7 +241,8 @@ func (l *databaseLog) handle(b []byte) (err error) {
 			l.held = b[:21] // It stays valid until the next receive.
 		}
 	case 'C':
-		l.open, l.at.LSN = false, binary.BigEndian.Uint64(b[10:])
+		l.open = false
+		l.at.LSN = binary.BigEndian.Uint64(b[10:])
 	case 'R':
 		l.describe(b[1:])
 	case 'I', 'U', 'D':
@@ -257,15 +263,19 @@ func (l *databaseLog) describe(b []byte) {
 	r := &loggedRelation{relation: relation{oid: binary.BigEndian.Uint32(b)}}
 	schema, b := zeroEnded(b[4:])
 	name, b := zeroEnded(b)
-	r.title, r.columns = quoted(pgx.Identifier{schema, name}), make([]loggedColumn, binary.BigEndian.Uint16(b[1:]))
+	r.title = quoted(pgx.Identifier{schema, name})
+	r.columns = make([]loggedColumn, binary.BigEndian.Uint16(b[1:]))
 	b = b[3:]
 	for i := range r.columns {
 		c := &r.columns[i]
 		r.key = append(r.key, b[0]&1 != 0)
 		c.name, b = zeroEnded(b[1:])
-		c.typ, c.modifier, b = binary.BigEndian.Uint32(b), int32(binary.BigEndian.Uint32(b[4:])), b[8:]
+		c.typ = binary.BigEndian.Uint32(b)
+		c.modifier = int32(binary.BigEndian.Uint32(b[4:]))
+		b = b[8:]
 	}
-	l.relations[r.oid], l.catalog.described = r, &r.relation
+	l.relations[r.oid] = r
+	l.catalog.described = &r.relation
 }
 
 // table returns a replicated table, unless its snapshot has the current transaction.

@@ -99,7 +99,8 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 		return nil, err
 	}
 	c := &databaseChunk{log: l, feed: l.chunks, name: t.Baseline.Name, whole: len(d.Key) == 0, row: make([]replica.Value, len(d.Columns))}
-	query, parameters := selectColumns(d, c.name), make([][]byte, len(after))
+	query := selectColumns(d, c.name)
+	parameters := make([][]byte, len(after))
 	if c.whole {
 		t.copied = s
 	} else {
@@ -149,7 +150,8 @@ const versionsQuery = `SELECT pg_current_snapshot(), attrelid, string_agg(attnum
 // beginChunk begins the transaction of a chunk, and sets the mark. The lock precedes the snapshot, to which a table that is
 // rewritten later would appear empty.
 func (l *databaseLog) beginChunk(ctx context.Context, t *replicatedTable) (*chunkSnapshot, error) {
-	s, name := &chunkSnapshot{standby: l.catalog.standby}, t.Baseline.Name
+	s := &chunkSnapshot{standby: l.catalog.standby}
+	name := t.Baseline.Name
 	if s.standby {
 		if err := l.Mark(ctx); err != nil {
 			return nil, err
@@ -173,7 +175,8 @@ func (l *databaseLog) beginChunk(ctx context.Context, t *replicatedTable) (*chun
 			return nil, replica.Unready(fmt.Sprintf("transaction %d began before the table was published, and is still open "+
 				"(see backend_xid in pg_stat_activity)", s.seen.xmin))
 		}
-		t.Barrier, l.catalog.modified = 0, true
+		t.Barrier = 0
+		l.catalog.modified = true
 	}
 	err = l.Mark(ctx)
 	s.after = l.mark
@@ -250,7 +253,8 @@ func (l *databaseLog) Reselect(ctx context.Context, d *replica.Definition, keys 
 		return replica.Unready("the table was dropped")
 	}
 	key, list := keyComparison(d)
-	query, batch := fmt.Sprintf("%s WHERE (%s) = (%s)", selectColumns(d, t.Baseline.Name), key, list), &pgconn.Batch{}
+	query := fmt.Sprintf("%s WHERE (%s) = (%s)", selectColumns(d, t.Baseline.Name), key, list)
+	batch := &pgconn.Batch{}
 	batch.ExecParams("SET LOCAL lock_timeout = 1000", nil, nil, nil, nil)
 	for _, values := range keys {
 		parameters := make([][]byte, len(values))
@@ -259,7 +263,8 @@ func (l *databaseLog) Reselect(ctx context.Context, d *replica.Definition, keys 
 		}
 		batch.ExecParams(query, parameters, nil, nil, nil)
 	}
-	results, row := l.catalog.conn.PgConn().ExecBatch(ctx, batch), make([]replica.Value, len(d.Columns))
+	results := l.catalog.conn.PgConn().ExecBatch(ctx, batch)
+	row := make([]replica.Value, len(d.Columns))
 	for i := -1; results.NextResult(); i++ {
 		rows := results.ResultReader()
 		for rows.NextRow() {

@@ -88,7 +88,8 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 		if a.Num > t.LastNum {
 			unseen--
 		}
-		versions, t.LastNum = append(versions, strconv.Itoa(a.Num)+":"+state.Version), max(t.LastNum, a.Num)
+		versions = append(versions, strconv.Itoa(a.Num)+":"+state.Version)
+		t.LastNum = max(t.LastNum, a.Num)
 		if a.Generated {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("the generated column %q of table %s is not replicated, because the WAL omits it", a.Name, t.Name))
 			continue
@@ -96,9 +97,11 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 		c := replicatedColumn{Num: a.Num, Name: a.Name, Type: a.Type, Modifier: a.Modifier, SQL: a.SQL, Version: state.Version, Labels: state.Labels}
 		why := t.identify(&c, state, isKey, &e)
 		if why != "" {
-			e.backfill, e.inKey = why, e.inKey || isKey
+			e.backfill = why
+			e.inKey = e.inKey || isKey
 		}
-		columns, d.Columns = append(columns, c), append(d.Columns, a.column(c.ID))
+		columns = append(columns, c)
+		d.Columns = append(d.Columns, a.column(c.ID))
 	}
 	t.LastNum = max(t.LastNum, f.LastNum)
 	if unseen > 0 && t.Columns != nil && e.backfill == "" {
@@ -115,7 +118,10 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 		t.Former = append(t.Former[max(len(t.Former)+1-maxFormer, 0):], formerColumns{t.Columns, uint64(now.lsn)})
 		t.Changed = uint64(now.lsn)
 	}
-	t.Columns, t.definition, t.versions, t.published = columns, d, strings.Join(versions, ","), f.state.Published.Included
+	t.Columns = columns
+	t.definition = d
+	t.versions = strings.Join(versions, ",")
+	t.published = f.state.Published.Included
 	return e
 }
 
@@ -124,7 +130,8 @@ func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKe
 	at := slices.IndexFunc(t.Columns, func(known replicatedColumn) bool { return known.Num == c.Num })
 	if at < 0 {
 		t.LastID++
-		c.ID, e.added = t.LastID, true
+		c.ID = t.LastID
+		e.added = true
 		if state.Filled || c.Num < t.LastNum {
 			return fmt.Sprintf("column %q was added with a default", c.Name)
 		}
@@ -133,7 +140,8 @@ func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKe
 	known := &t.Columns[at]
 	c.ID = known.ID
 	if known.Version != c.Version {
-		e.altered, e.keyAltered = c.Name, e.keyAltered || isKey
+		e.altered = c.Name
+		e.keyAltered = e.keyAltered || isKey
 	}
 	switch {
 	case (known.Type != c.Type || known.Modifier != c.Modifier) && !widensType(known.SQL, c.SQL):
@@ -150,7 +158,8 @@ func (a *attribute) column(id int) replica.Column {
 	c := replica.Column{ID: id, Name: a.Name, Type: table.Text.Of()}
 	switch {
 	case a.BuiltIn:
-		c.Type, c.Native = typeNamed(a.SQL), a.SQL
+		c.Type = typeNamed(a.SQL)
+		c.Native = a.SQL
 	case a.Array:
 		c.Type = table.ArrayOf(c.Type)
 	}
@@ -248,7 +257,8 @@ func (t *replicatedTable) match(logged []loggedColumn, commit uint64) (to []int,
 	if len(exact) > 0 {
 		versions = exact
 	}
-	to, sure = make([]int, len(logged)), true
+	to = make([]int, len(logged))
+	sure = true
 	last := 0
 	for i, l := range logged {
 		var found *replicatedColumn
@@ -265,7 +275,9 @@ func (t *replicatedTable) match(logged []loggedColumn, commit uint64) (to []int,
 			sure = false
 			continue
 		}
-		sure, last = sure && found.Num > last, found.Num // The server sends the columns in the order of their numbers.
+		// The server sends the columns in the order of their numbers.
+		sure = sure && found.Num > last
+		last = found.Num
 		to[i] = slices.IndexFunc(t.Columns, func(c replicatedColumn) bool { return c.ID == found.ID })
 	}
 	return to, sure

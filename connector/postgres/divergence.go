@@ -34,7 +34,8 @@ func (p *policy) skips(o operation) bool {
 // diverged returns the error for an operation after which the job's rows may differ from the table's. If the user has
 // chosen to skip such operations, it logs a warning and returns nil.
 func (p *policy) diverged(o operation, format string, args ...any) error {
-	cause, option := fmt.Sprintf(format, args...), [...]string{"postgres.SkipTruncate", "postgres.SkipAlter"}[o]
+	cause := fmt.Sprintf(format, args...)
+	option := [...]string{"postgres.SkipTruncate", "postgres.SkipAlter"}[o]
 	if p.resync != nil {
 		p.resync(o, cause)
 		return nil

@@ -143,7 +143,9 @@ func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], e
 	}
 	shape := dbrow.ShapeOf(d.Schema.Columns, "pg")
 	s := newSink[flow.Change[connector.Row]](url, name, shape.Row, []int{0}, opts)
-	s.changes, s.record, s.sqlSink = len(s.keys) > 0, shape.Record, true
+	s.changes = len(s.keys) > 0
+	s.record = shape.Record
+	s.sqlSink = true
 	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
 		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
 	}

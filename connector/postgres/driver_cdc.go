@@ -70,7 +70,9 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 		s := newSource(url, false)
 		for i, t := range tables {
 			s.add(t.Name, t.Table)
-			s.tables[i].whole, s.tables[i].upsertKey, s.tables[i].trim = t.Key == nil, t.Key, trim
+			s.tables[i].whole = t.Key == nil
+			s.tables[i].upsertKey = t.Key
+			s.tables[i].trim = trim
 			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
 		}
 		return follow[dbrow.Held](s.with(opts))

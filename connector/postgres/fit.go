@@ -61,7 +61,8 @@ func columnOf(d pgconn.FieldDescription, in catalogued, types *pgtype.Map, t ref
 	}
 	element := c.oid
 	if a, ok := known.Codec.(*pgtype.ArrayCodec); ok {
-		c.array, element = true, a.ElementType.OID
+		c.array = true
+		element = a.ElementType.OID
 	}
 	c.kind = kinds[element]
 	modifier := int(d.TypeModifier)
@@ -69,7 +70,8 @@ func columnOf(d pgconn.FieldDescription, in catalogued, types *pgtype.Map, t ref
 	case pgtype.VarcharOID, pgtype.BPCharOID:
 		c.longest = max(modifier-ofModifier, 0)
 	case pgtype.BitOID, pgtype.VarbitOID:
-		c.longest, c.exact = max(modifier, 0), element == pgtype.BitOID
+		c.longest = max(modifier, 0)
+		c.exact = element == pgtype.BitOID
 	case pgtype.NumericOID:
 		if m := modifier - ofModifier; m >= 0 {
 			c.digits, c.scale = m>>16, (m&0x7ff^0x400)-0x400 // 11 bits with a sign
@@ -101,7 +103,8 @@ func (c *column) stranger(in catalogued, types *pgtype.Map, field, t reflect.Typ
 	switch {
 	case slices.Contains([]string{"textrecv", "varcharrecv", "bpcharrecv", "citextrecv", "enum_recv"}, in.Receive) &&
 		(t.Kind() == reflect.String || t.Kind() == reflect.Interface):
-		c.kind, c.labels = text, in.Labels
+		c.kind = text
+		c.labels = in.Labels
 	case in.Receive == "hstore_recv" && t.Kind() == reflect.Map && encodesBy(pgtype.HstoreCodec{}, t):
 		types.RegisterType(&pgtype.Type{Name: "hstore", OID: c.oid, Codec: pgtype.HstoreCodec{}})
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8: // is the type's own binary form
@@ -143,7 +146,9 @@ func (c *column) in(encoding string) {
 
 // cast has values staged as of another type than the column's.
 func (c *column) cast(from uint32) {
-	c.staged, c.kind, c.array = from, asked, false
+	c.staged = from
+	c.kind = asked
+	c.array = false
 	c.longest, c.digits, c.scale = 0, 0, 0
 }
 

@@ -44,7 +44,8 @@ type following struct {
 func (s *source) follow(ctx context.Context, from place, c *committed, task *operator.ReaderContext) (_ *following, err error) {
 	if from.Temporary != "" {
 		temporary := *s
-		temporary.publication, temporary.temporarySlot = from.Publication, true
+		temporary.publication = from.Publication
+		temporary.temporarySlot = true
 		s = &temporary
 	}
 	w, err := s.newWatcher(from, task.Log)
@@ -163,7 +164,8 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 	if err := f.checkCatalogs(ctx); err != nil {
 		return f.failure("checking the tables", err)
 	}
-	deadline, idle := time.Now().Add(silence), f.watcher.owed > 0 && !f.open && f.held == nil
+	deadline := time.Now().Add(silence)
+	idle := f.watcher.owed > 0 && !f.open && f.held == nil
 	if idle {
 		deadline = f.watcher.idleDeadline()
 	}
@@ -206,7 +208,8 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			}
 		case len(b) >= 18 && b[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 			if end := binary.BigEndian.Uint64(b[1:]); !f.open && end > f.at.LSN {
-				f.at.LSN, f.watcher.owed = end, 2
+				f.at.LSN = end
+				f.watcher.owed = 2
 			}
 			if b[17] != 0 {
 				if err := f.confirm(false); err != nil {
@@ -243,7 +246,8 @@ func (f *following) checkCatalogs(ctx context.Context) (err error) {
 	if t, ok := parseBegin(f.held); ok {
 		err = w.cover(ctx, t)
 		// One more check follows, for DDL that was not visible yet.
-		w.checked, w.owed = w.covers(t), max(w.owed, 1)
+		w.checked = w.covers(t)
+		w.owed = max(w.owed, 1)
 	} else if w.owed > 0 && !time.Now().Before(w.idleDeadline()) {
 		err = w.check(ctx)
 	}
@@ -312,6 +316,8 @@ func (s *logStream[T]) Next(ctx context.Context, page *connector.Page[flow.Chang
 	s.progress.BeginPage()
 	err := s.read(ctx, &dbrow.Changes[T, place]{Page: page})
 	s.progress.EndPage(s.time, len(page.Values))
-	page.Next, page.Bytes, page.InTransaction = s.at, s.size, s.at.Read > 0
+	page.Next = s.at
+	page.Bytes = s.size
+	page.InTransaction = s.at.Read > 0
 	return err
 }

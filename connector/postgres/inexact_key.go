@@ -73,7 +73,8 @@ func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ err
 	if err := row.Scan(&c.Name, &c.Native, &isString, &isArray); err != nil {
 		return c, err
 	}
-	c.Type, c.TimeDigits = typeNamed(c.Native), 6
+	c.Type = typeNamed(c.Native)
+	c.TimeDigits = 6
 	_, modifiers, _ := strings.Cut(c.Native, "(")
 	switch { // A type without modifiers keeps the defaults, so Sscanf may fail.
 	case c.Type.Kind == table.Decimal: // The scale may be negative.
@@ -90,7 +91,8 @@ func (u *upsert) scanKeyColumn(row pgx.CollectableRow) (c dbrow.KeyColumn, _ err
 		c.Native, c.Type = c.Native+"[]", table.ArrayOf(c.Type)
 	}
 	if collate, ok := u.target.collated[c.Name]; ok {
-		c.Native, c.ExactString = c.Native+collate, "text with a deterministic collation"
+		c.Native += collate
+		c.ExactString = "text with a deterministic collation"
 	}
 	return c, nil
 }

@@ -40,7 +40,8 @@ func (c *column) checkJSON(b []byte, binary bool) (ask bool, err error) {
 			if err != nil {
 				return false, err
 			}
-			i, ask = end, ask || foreign && binary && !c.utf8
+			i = end
+			ask = ask || foreign && binary && !c.utf8
 		case x == '[' || x == '{':
 			depth++
 			ask = ask || depth > deepJSON

@@ -114,7 +114,8 @@ var errShort = errors.New("a replication message is truncated")
 // transaction is decoded from its beginning after a restart.
 func (d *decoder) saveBaselines() {
 	if d.guard.modified {
-		d.at.Tables, d.guard.modified = encodeBaselines(d.guard.baselines), false
+		d.at.Tables = encodeBaselines(d.guard.baselines)
+		d.guard.modified = false
 	}
 }
 
@@ -130,14 +131,17 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	}()
 	switch b[0] {
 	case 'B':
-		d.open, d.skip, d.position = true, d.at.Read, ""
+		d.open = true
+		d.skip = d.at.Read
+		d.position = ""
 		d.beginHolding()
 		d.guard.commit = pglogrepl.LSN(binary.BigEndian.Uint64(b[1:]))
 		d.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
 	case 'C':
 		d.release(to)
 		d.open, d.at.Holding = false, false
-		d.at.LSN, d.at.Read = binary.BigEndian.Uint64(b[10:]), 0
+		d.at.LSN = binary.BigEndian.Uint64(b[10:])
+		d.at.Read = 0
 		d.saveBaselines()
 	case 'Y':
 		d.typeMessage(b[1:])
@@ -189,7 +193,8 @@ func (d *decoder) relation(b []byte) error {
 		key := b[0]&1 != 0
 		var column string
 		column, b = zeroEnded(b[1:])
-		types[i], b = binary.BigEndian.Uint32(b), b[8:]
+		types[i] = binary.BigEndian.Uint32(b)
+		b = b[8:]
 		r.names, r.key = append(r.names, column), append(r.key, key)
 	}
 	d.of[r.oid], d.guard.described = r, r
@@ -197,7 +202,8 @@ func (d *decoder) relation(b []byte) error {
 	if at < 0 {
 		return nil
 	}
-	r.sourceTable, r.baseline = d.tables[at], d.guard.baselines[at]
+	r.sourceTable = d.tables[at]
+	r.baseline = d.guard.baselines[at]
 	if err := d.guard.matchColumns(r); err != nil {
 		return err
 	}
@@ -207,7 +213,8 @@ func (d *decoder) relation(b []byte) error {
 			r.reads = append(r.reads, nil)
 			continue
 		}
-		f, described := r.Fields[field], d.column(types[i])
+		f := r.Fields[field]
+		described := d.column(types[i])
 		read, err := r.readingOf(f, described, d.values)
 		if err == nil && (types[i] == pgtype.Float8OID || types[i] == pgtype.NumericOID) {
 			err = r.CheckPrecision(f)

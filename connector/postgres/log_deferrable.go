@@ -128,7 +128,8 @@ func (h *heldRows) add(r *relation, row []value) {
 func (h *heldRows) drop(identity []byte) bool {
 	at := h.index[string(identity)]
 	if len(at) > 0 {
-		h.rows[at[0]], h.index[string(identity)] = heldRow{}, at[1:]
+		h.rows[at[0]] = heldRow{}
+		h.index[string(identity)] = at[1:]
 	}
 	return len(at) > 0
 }

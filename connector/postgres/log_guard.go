@@ -52,7 +52,9 @@ func (b *tableBaseline) logged(name string, all []string) *columnBaseline {
 
 // matchColumns sets the present names of a captured relation's columns, and checks that it has all that the job reads.
 func (g *guard) matchColumns(r *relation) error {
-	b, last, suspect := r.baseline, 0, ""
+	b := r.baseline
+	last := 0
+	suspect := ""
 	names := slices.Clone(r.names)
 	for i, name := range names {
 		c := b.logged(name, names)
@@ -62,7 +64,9 @@ func (g *guard) matchColumns(r *relation) error {
 			}
 			continue
 		}
-		r.names[i], g.modified, c.Pending = c.Name, g.modified || c.Pending, false
+		r.names[i] = c.Name
+		g.modified = g.modified || c.Pending
+		c.Pending = false
 		switch c.Use {
 		case columnNull:
 			r.nullSoFar = append(r.nullSoFar, i)
@@ -91,7 +95,8 @@ func (g *guard) admit(r *relation) error {
 	if g.described != nil {
 		from = g.described
 	}
-	g.described, r.admitted = nil, true
+	g.described = nil
+	r.admitted = true
 	if r.baseline == nil {
 		if from.baseline != nil {
 			return userFailure("the publication has sent changes of table %s as changes of its parent %s: remove the parent from the "+
@@ -133,7 +138,9 @@ func (g *guard) admitPartition(b *tableBaseline, from *relation) error {
 		return nil
 	}
 	emptied := uint64(g.commit) < p.EmptyAt
-	p.Written, p.EmptyAt, g.modified = true, 0, true
+	p.Written = true
+	p.EmptyAt = 0
+	g.modified = true
 	if emptied {
 		return g.diverged(truncation, "%s was truncated, rewritten or attached while its rows were changing, and the WAL does not identify "+
 			"the affected rows", from.title)
@@ -166,7 +173,8 @@ func (g *guard) inspect(r *relation, what byte, old, updated []value) error {
 			return false
 		}
 		if c := r.baseline.logged(r.names[i], nil); c != nil && c.Use == columnNull {
-			c.Use, g.modified = columnIgnored, true
+			c.Use = columnIgnored
+			g.modified = true
 		}
 		return true
 	})

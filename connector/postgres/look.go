@@ -87,7 +87,8 @@ func (t *sourceTable) try(ctx context.Context, conn *pgx.Conn, followed bool) er
 func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 	found := *t
 	t = &found
-	t.catalogue, t.name = *c, pgx.Identifier{c.Schema, c.Name}
+	t.catalogue = *c
+	t.name = pgx.Identifier{c.Schema, c.Name}
 	switch {
 	case !followed:
 	case c.Kind != "r" && c.Kind != "p":

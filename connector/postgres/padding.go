@@ -49,7 +49,8 @@ func (s *source) keepPaddingOf(from place, log *slog.Logger) {
 			continue
 		}
 		t.trim = from.Trimmed
-		how, value := "with its trailing spaces, which count in comparisons and joins", "keep"
+		how := "with its trailing spaces, which count in comparisons and joins"
+		value := "keep"
 		if t.trim {
 			how, value = "without its trailing spaces", "trim"
 		}

@@ -174,7 +174,8 @@ func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) 
 		}
 		if c.first {
 			// The signature, flags, and the length of an extension.
-			b, c.first = b[len(copyHeader)+int(binary.BigEndian.Uint32(b[len(copyHeader)-4:])):], false
+			b = b[len(copyHeader)+int(binary.BigEndian.Uint32(b[len(copyHeader)-4:])):]
+			c.first = false
 		}
 		if len(b) < 2 || int16(binary.BigEndian.Uint16(b)) < 0 {
 			continue // the end's mark

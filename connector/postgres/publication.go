@@ -16,7 +16,8 @@ func (s *source) checkPublication(tables []*tableState) error {
 	name := quoted(pgx.Identifier{s.publication})
 	other := "name another publication with " + s.optionName("postgres.Publication", "publication")
 	for i, t := range tables {
-		p, fields := &t.Published, dbrow.Columns(s.tables[i].Fields)
+		p := &t.Published
+		fields := dbrow.Columns(s.tables[i].Fields)
 		omitted := func(c columnState) bool { return slices.Contains(fields, c.Name) && !slices.Contains(p.Columns, c.Num) }
 		add := s.addTable(t)
 		replace := fmt.Sprintf("ALTER PUBLICATION %s DROP TABLE %s; %s", name, t.Name, add)

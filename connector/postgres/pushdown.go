@@ -30,7 +30,8 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 	column := s.table.columns[slices.IndexFunc(s.table.columns, func(col sourceColumn) bool { return col.Name == name })]
 	typ := operandType(declared, column)
 	if declared.Kind == table.Text && column.Send == "uuid_send" && dbrow.IsEquality(c) {
-		typ, c = "uuid", asUUIDs(c)
+		typ = "uuid"
+		c = asUUIDs(c)
 	}
 	if declared.Kind == table.Text && column.padded() && dbrow.IsEquality(c) && (s.utf8 || dbrow.IsASCII(c)) {
 		typ = "bpchar" // The server also returns the rows that differ in trailing spaces.

@@ -254,8 +254,10 @@ func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) err
 	if err := d.Drop(ctx, to); err != nil {
 		return err
 	}
-	doing, index := "publishing table "+qualified(to), replica.Name{Schema: to.Schema, Table: to.Table + "_pkey"}
-	statements, taken := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quoted(pgx.Identifier{to.Table})}, false
+	doing := "publishing table " + qualified(to)
+	index := replica.Name{Schema: to.Schema, Table: to.Table + "_pkey"}
+	statements := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quoted(pgx.Identifier{to.Table})}
+	taken := false
 	err := d.run(ctx, doing, func() error {
 		return d.tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", qualified(index)).Scan(&taken)
 	})

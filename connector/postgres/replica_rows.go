@@ -98,7 +98,9 @@ func upsertInto(n replica.Name, t *replica.Table, rows string) string {
 
 // arrays returns each column of a batch as text[], in the binary format.
 func (d *replicaDatabase) arrays(b *replica.Batch) [][]byte {
-	order, buf, ends := binary.BigEndian, d.buffer[:0], make([]int, len(b.Columns))
+	order := binary.BigEndian
+	buf := d.buffer[:0]
+	ends := make([]int, len(b.Columns))
 	for i, column := range b.Columns {
 		for _, n := range []int{1, 1, pgtype.TextOID, len(b.Rows), 1} { // dimensions, has nulls, type, length, lower bound
 			buf = order.AppendUint32(buf, uint32(n))
@@ -114,7 +116,8 @@ func (d *replicaDatabase) arrays(b *replica.Batch) [][]byte {
 	}
 	arrays, start := make([][]byte, len(ends)), 0
 	for i, end := range ends {
-		arrays[i], start = buf[start:end], end
+		arrays[i] = buf[start:end]
+		start = end
 	}
 	d.buffer = buf
 	return arrays
@@ -125,10 +128,12 @@ func (d *replicaDatabase) tryCopy(ctx context.Context, n replica.Name, t *replic
 	if _, err := d.tx.Exec(ctx, "SAVEPOINT weir"); err != nil {
 		return false, err
 	}
-	err, end := d.copyRows(ctx, n, t, b), "RELEASE weir"
+	err := d.copyRows(ctx, n, t, b)
+	end := "RELEASE weir"
 	done = err == nil
 	if hasCode(err, "23505") {
-		err, end = nil, undoSavepoint
+		err = nil
+		end = undoSavepoint
 	}
 	if err == nil {
 		_, err = d.tx.Exec(ctx, end)
@@ -149,7 +154,8 @@ func (d *replicaDatabase) copyRows(ctx context.Context, n replica.Name, t *repli
 			start := 0
 			for i, c := range v.Text {
 				if letter := copyEscapes[c]; letter != 0 {
-					buf, start = append(append(buf, v.Text[start:i]...), '\\', letter), i+1
+					buf = append(append(buf, v.Text[start:i]...), '\\', letter)
+					start = i + 1
 				}
 			}
 			buf = append(append(buf, v.Text[start:]...), '\t')
@@ -177,7 +183,9 @@ func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *r
 		if staged[c.Name] != wanted[c.Name] {
 			cast = "::text::" + cmp.Or(wanted[c.Name], "text")
 		}
-		values, old, updated = append(values, id+cast+" AS "+id), append(old, "it."+id), append(updated, "excluded."+id)
+		values = append(values, id+cast+" AS "+id)
+		old = append(old, "it."+id)
+		updated = append(updated, "excluded."+id)
 	}
 	rows, doing := "SELECT "+strings.Join(values, ", ")+" FROM "+qualified(from), "publishing the snapshot of table "+qualified(to)
 	if len(t.Key) == 0 {

@@ -60,7 +60,8 @@ func parseHistory(text string, current int32) (h history, _ error) {
 		if err := errors.Join(invalidID, invalidEnd); err != nil {
 			return nil, fmt.Errorf("parsing the history of timeline %d: %w", current, err)
 		}
-		h, begin = append(h, timeline{int32(id), begin, end}), end
+		h = append(h, timeline{int32(id), begin, end})
+		begin = end
 	}
 	return append(h, timeline{current, begin, math.MaxUint64}), nil
 }

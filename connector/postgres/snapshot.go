@@ -150,7 +150,9 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 	}
 	now := flow.TimeOf(time.Now())
 	for i := range pieces {
-		pieces[i].Snapshot, pieces[i].Time, pieces[i].LockAll = name, now, relations <= maxReaderLocks
+		pieces[i].Snapshot = name
+		pieces[i].Time = now
+		pieces[i].LockAll = relations <= maxReaderLocks
 		pieces[i].Estimate = estimate
 	}
 	if e.capture != nil {
@@ -193,7 +195,8 @@ type snapshotSource[T any] struct {
 
 func (s snapshotSource[T]) Info() operator.SourceInfo {
 	info := s.info()
-	info.Unbounded, info.Assign = false, operator.AssignOnDemand
+	info.Unbounded = false
+	info.Assign = operator.AssignOnDemand
 	return info
 }
 
@@ -217,7 +220,8 @@ func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.
 	if page.Done, err = s.read(ctx, &dbrow.Changes[T, piece]{Page: page}); err == nil {
 		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
 	}
-	page.Next, page.Bytes = s.at, s.size
+	page.Next = s.at
+	page.Bytes = s.size
 	return err
 }
 
@@ -240,6 +244,7 @@ type tableStream[T any] struct{ *copying }
 
 func (s *tableStream[T]) Next(ctx context.Context, page *connector.Page[T, piece]) (err error) {
 	page.Done, err = s.read(ctx, &dbrow.Rows[T, piece]{Page: page})
-	page.Next, page.Bytes = s.at, s.size
+	page.Next = s.at
+	page.Bytes = s.size
 	return err
 }

@@ -165,7 +165,8 @@ func newSource(url string, bounded bool) *source {
 	if err != nil {
 		s.refuse("the URL cannot be parsed: %w", err)
 	}
-	s.url, s.config = url, config
+	s.url = url
+	s.config = config
 	return s
 }
 
@@ -227,7 +228,9 @@ func (s *source) info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)})
 	}
 	if !s.bounded {
-		info.Assign, info.Changes, info.Transactional = operator.AssignSpread, flow.AllChanges, true
+		info.Assign = operator.AssignSpread
+		info.Changes = flow.AllChanges
+		info.Transactional = true
 		info.Snapshot = true
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "slot", Value: s.slot})
 	}

@@ -184,7 +184,9 @@ func appendNumeric(dst, b []byte) ([]byte, error) {
 	if len(b) < 8 || len(b) != 8+2*int(binary.BigEndian.Uint16(b)) {
 		return dst, errFormat
 	}
-	weight, scale, groups := int(int16(binary.BigEndian.Uint16(b[2:]))), int(binary.BigEndian.Uint16(b[6:])), b[8:]
+	weight := int(int16(binary.BigEndian.Uint16(b[2:])))
+	scale := int(binary.BigEndian.Uint16(b[6:]))
+	groups := b[8:]
 	switch binary.BigEndian.Uint16(b[4:]) {
 	case 0xc000:
 		return append(dst, "NaN"...), nil

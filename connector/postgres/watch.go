@@ -92,7 +92,8 @@ func (w *watcher) connect(ctx context.Context) error {
 		err = conn.QueryRow(within, serverStart).Scan(&server)
 	}
 	if w.server == "" {
-		w.server, w.standby = server, isStandby(conn.PgConn())
+		w.server = server
+		w.standby = isStandby(conn.PgConn())
 	}
 	if err == nil && server != w.server {
 		return errOtherServer
@@ -122,7 +123,8 @@ func (w *watcher) open(ctx context.Context) error {
 			at = slices.IndexFunc(stored, func(b *tableBaseline) bool { return b.OID == named[i].OID })
 		}
 		if at >= 0 {
-			w.baselines[i], stored[at].Configured = stored[at], t.configured
+			w.baselines[i] = stored[at]
+			stored[at].Configured = t.configured
 			continue
 		}
 		if named[i].OID == 0 {
@@ -186,7 +188,8 @@ func (w *watcher) check(ctx context.Context) error {
 	w.pause = max(minCheckPause, min(checkPauseFactor*time.Since(start), 2*w.pause, idleCheckPause))
 	w.owed = max(w.owed-1, 0)
 	if text != w.states {
-		w.states, w.modified = text, true
+		w.states = text
+		w.modified = true
 		if err := w.handleChange(ctx); err != nil {
 			return err
 		}

@@ -216,7 +216,8 @@ func (w *writer[T]) add(v reflect.Value) (int, error) {
 	err := w.append(v)
 	if err != nil {
 		// Somebody may have changed the column since, or added the label to its enum.
-		w.buf, w.asks = w.buf[:before], w.asks[:asks]
+		w.buf = w.buf[:before]
+		w.asks = w.asks[:asks]
 		if w.skipped > 0 && time.Since(w.looked) < time.Second {
 			return 0, err // there may be many
 		}
@@ -227,7 +228,8 @@ func (w *writer[T]) add(v reflect.Value) (int, error) {
 		err = w.append(v)
 	}
 	if err != nil {
-		w.buf, w.asks = w.buf[:before], w.asks[:asks]
+		w.buf = w.buf[:before]
+		w.asks = w.asks[:asks]
 		return 0, err
 	}
 	w.rows++
@@ -247,7 +249,11 @@ func (w *writer[T]) begin() (err error) {
 	if w.file, err = w.task.Staging.Create(w.task.Context, name); err != nil {
 		return fmt.Errorf("postgres: staging for table %s: %w", quoted(w.table), err)
 	}
-	w.buf, w.size, w.rows, w.gone, w.replaced = append(w.buf[:0], copyHeader...), 0, 0, 0, 0
+	w.buf = append(w.buf[:0], copyHeader...)
+	w.size = 0
+	w.rows = 0
+	w.gone = 0
+	w.replaced = 0
 	return nil
 }
 
@@ -276,7 +282,8 @@ func (w *writer[T]) lookAgain() error {
 func (w *writer[T]) append(v reflect.Value) error {
 	gone, n := false, len(w.fields)
 	if w.changes {
-		gone, n = !kindOf(v).There(), n+1
+		gone = !kindOf(v).There()
+		n++
 	}
 	start := len(w.buf)
 	w.buf = binary.BigEndian.AppendUint16(w.buf, uint16(n))
@@ -388,7 +395,8 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("postgres: preparing %s: %w", b, err)
 	}
-	w.ready, w.complete = nil, 0
+	w.ready = nil
+	w.complete = 0
 	return data, nil
 }
 

@@ -193,7 +193,8 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 		}
 		o.Next += n
 		if n > 0 {
-			r.where, r.at = o.id, o.Next-1
+			r.where = o.id
+			r.at = o.Next - 1
 		}
 		into.Progress = int64(n)
 		if o.Next == values.Len() && !r.source.unbounded {

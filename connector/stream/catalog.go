@@ -34,7 +34,8 @@ func (v driver) registry(d *connector.Definition) (r connector.Registry, err err
 func (s *session) registry() (r connector.Registry) {
 	for _, server := range s.servers {
 		urls, transport := server.SchemaRegistry()
-		r.URLs, r.Transport = append(r.URLs, urls...), transport
+		r.URLs = append(r.URLs, urls...)
+		r.Transport = transport
 	}
 	return r
 }
@@ -117,7 +118,8 @@ func (v driver) archive(ctx context.Context, d *connector.Definition) (*connecto
 	})
 	a := &connector.Archive{Location: info.Config["iceberg.location"], Source: info.ID, After: func(read table.Version) operator.Source[connector.Message] {
 		tail := Source(o.name, messages(o.name, d.Headers), o.source).(*source[connector.Message])
-		tail.after, tail.afterID = read.After, info.ID
+		tail.after = read.After
+		tail.afterID = info.ID
 		return tail
 	}}
 	switch from := o.source; {

@@ -138,7 +138,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 		if c.job.Anew && w.Expected.Checkpoint > 0 && c.job.Tell != nil {
 			c.job.Tell(fmt.Sprintf("stream %q has records of an earlier run of this job; they remain before the new records", w.Stream))
 		}
-		c.Claimed, c.marker, c.state = true, w.Next, committerState{w.Stream, w.ID, w.Sink, min(c.state.Committed, w.Next.Checkpoint)}
+		c.Claimed = true
+		c.marker = w.Next
+		c.state = committerState{w.Stream, w.ID, w.Sink, min(c.state.Committed, w.Next.Checkpoint)}
 		return nil
 	})
 }
@@ -148,7 +150,9 @@ func (c *committer) End(ctx context.Context, finished bool) error {
 	w := streams.Write{Stream: c.state.Stream, ID: c.state.ID, Sink: c.state.Sink, Expected: c.marker, Next: c.marker}
 	c.finished = finished
 	if finished && c.Claimed && !c.marker.Expendable {
-		w.Next.Expendable, c.marker, c.state.Committed = true, streams.Marker{}, 0
+		w.Next.Expendable = true
+		c.marker = streams.Marker{}
+		c.state.Committed = 0
 		_ = c.try(ctx, firstContactLimit, func(ctx context.Context, server *client.Client) error {
 			return c.send(ctx, server, []streams.Write{w}, nil)
 		})
@@ -170,7 +174,9 @@ const slowestCommit = 1 << 20
 
 // CommitTogether gives all markers the same checkpoint, so that it names a version of each stream.
 func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Member) error {
-	outputs, checkpoint, size := make([][]prepared, len(members)), flow.Epoch(0), int64(0)
+	outputs := make([][]prepared, len(members))
+	checkpoint := flow.Epoch(0)
+	size := int64(0)
 	for i, m := range members {
 		for _, committable := range m.Committables {
 			checkpoint = max(checkpoint, committable.Epoch)
@@ -179,7 +185,8 @@ func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Me
 				if err != nil {
 					return err
 				}
-				outputs[i], size = append(outputs[i], p), size+p.Bytes
+				outputs[i] = append(outputs[i], p)
+				size += p.Bytes
 			}
 		}
 	}
@@ -194,7 +201,8 @@ func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Me
 			}
 			planned[i] = w
 			if w.Next != w.Expected {
-				writes, parts = append(writes, w), append(parts, outputs[i]...)
+				writes = append(writes, w)
+				parts = append(parts, outputs[i]...)
 			}
 		}
 		err := c.send(ctx, server, writes, parts)
@@ -217,7 +225,8 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 	if c.Claimed {
 		from.ID = c.state.ID // the stream may have been replaced before the writer looked it up
 	}
-	origin, at := claim.Origin{Job: from.Job, Operator: from.Operator}, claim.Mark{Attempt: from.Attempt, Epoch: checkpoint}
+	origin := claim.Origin{Job: from.Job, Operator: from.Operator}
+	at := claim.Mark{Attempt: from.Attempt, Epoch: checkpoint}
 	w, err := c.readMarker(ctx, server, from.Stream, from.ID, origin)
 	if err != nil {
 		return w, err
@@ -246,7 +255,8 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 func (c *committer) settle(w streams.Write, err error) {
 	c.marker = (streams.Marker{})
 	if err == nil && c.Claimed {
-		c.marker, c.state.Committed = w.Next, w.Next.Checkpoint
+		c.marker = w.Next
+		c.state.Committed = w.Next.Checkpoint
 	}
 }
 

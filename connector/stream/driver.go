@@ -26,7 +26,10 @@ func Driver(defaults func() (Connection, error)) connector.Driver {
 // deleted key.
 func UpsertDriver(defaults func() (Connection, error)) connector.Driver {
 	d := Driver(defaults)
-	d.Name, d.Takes, d.Upsert, d.Lookup = "upsert-stream", flow.AllChanges, true, nil
+	d.Name = "upsert-stream"
+	d.Takes = flow.AllChanges
+	d.Upsert = true
+	d.Lookup = nil
 	return d
 }
 
@@ -103,7 +106,8 @@ func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
 		return o, wrong(historyOption, "must be true or false")
 	}
 	partitions, err := positive(d, "partitions", math.MaxInt32)
-	o.source.Connection, o.sink = c, SinkOptions{c, int32(partitions)}
+	o.source.Connection = c
+	o.sink = SinkOptions{c, int32(partitions)}
 	return o, cmp.Or(err, parseStart(d, &o.source), parseEnd(d, &o.source))
 }
 
@@ -148,8 +152,12 @@ func parseStart(d *connector.Definition, o *SourceOptions) (err error) {
 func parseEnd(d *connector.Definition, o *SourceOptions) error {
 	const modeOption, orderedOption = "scan.bounded.mode", "scan.bounded.ordered"
 	checkpoint, err := positive(d, "checkpoint", math.MaxInt64)
-	mode, ordered, at := d.Option(modeOption), d.Option(orderedOption), d.Option("at")
-	o.Bounded, o.Unordered, o.AsOf = mode == "latest-offset", ordered == "false", Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
+	mode := d.Option(modeOption)
+	ordered := d.Option(orderedOption)
+	at := d.Option("at")
+	o.Bounded = mode == "latest-offset"
+	o.Unordered = ordered == "false"
+	o.AsOf = Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
 	t, isTime := timetext.Parse(at)
 	switch {
 	case err != nil:

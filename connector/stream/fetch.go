@@ -111,7 +111,8 @@ func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, spli
 			wait = min(wait, shortPoll)
 		}
 		request.ID, request.Pin = s.ID, s.Pin
-		request.Splits, splits = append(request.Splits, s.unfetched()), append(splits, s)
+		request.Splits = append(request.Splits, s.unfetched())
+		splits = append(splits, s)
 	}
 	request.WaitMillis = int(wait.Milliseconds())
 	if buffered >= prefetchBytes {
@@ -174,9 +175,12 @@ func parseFrames(frames []byte, splits []streams.Split) (map[int][]batch.Batch, 
 			if err != nil || b.Offset() > next || b.End() <= next {
 				return nil, errors.Join(fmt.Errorf("the response lacks offset %d of partition %d", next, splits[index].Partition), err)
 			}
-			batches, data, next = append(batches, b), rest, b.End()
+			batches = append(batches, b)
+			data = rest
+			next = b.End()
 		}
-		all[int(index)], frames = batches, frames[streams.FrameHeaderSize+size:]
+		all[int(index)] = batches
+		frames = frames[streams.FrameHeaderSize+size:]
 	}
 	if len(frames) > 0 {
 		return nil, errors.New("the response has an invalid frame")
@@ -191,7 +195,8 @@ func (f *fetcher) store(splits []*split, request streams.Read, batches map[int][
 	now, served := time.Now(), map[*split]bool{}
 	for i, s := range splits {
 		received, hasRecords := batches[i]
-		s.polled, s.checked = false, (time.Time{})
+		s.polled = false
+		s.checked = (time.Time{})
 		if batches == nil || s.fetched != request.Splits[i].Start {
 			continue
 		}
@@ -222,7 +227,10 @@ func (f *fetcher) shelveLocked(s *split) {
 		}
 	}
 	if total > pausedBytes {
-		s.batches, s.bytes, s.fetched, s.checked = nil, 0, s.Start, time.Time{}
+		s.batches = nil
+		s.bytes = 0
+		s.fetched = s.Start
+		s.checked = time.Time{}
 	}
 	for i, b := range s.batches {
 		if cap(b) > len(b) {

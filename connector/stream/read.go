@@ -40,7 +40,10 @@ func newReader(config *sourceConfig, task *operator.ReaderContext) (_ *reader, e
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(task.Context)
-	r.task, r.wake, r.stop, r.mu.interrupt = task, make(chan struct{}, 1), stop, func() {}
+	r.task = task
+	r.wake = make(chan struct{}, 1)
+	r.stop = stop
+	r.mu.interrupt = func() {}
 	r.reached.Store(true) // the enumerator has reached the cluster before
 	r.fetching.Go(func() { r.run(ctx) })
 	return r, nil
@@ -61,7 +64,8 @@ func (r *reader) Add(assigned operator.Split) error {
 	if s.Stream != r.stream { // see enumerator.Restore
 		s.End = s.Start
 	}
-	r.splits, r.byID[s.id] = append(r.splits, s), s
+	r.splits = append(r.splits, s)
+	r.byID[s.id] = s
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.order = append(r.mu.order, s)
@@ -187,8 +191,10 @@ func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 		if s.Start = s.batches[0].End(); s.reaches(s.Start) {
 			s.Start = s.End
 		}
-		size, s.batches[0] = len(s.batches[0]), nil
-		s.batches, s.bytes = s.batches[1:], s.bytes-size
+		size = len(s.batches[0])
+		s.batches[0] = nil
+		s.batches = s.batches[1:]
+		s.bytes -= size
 	}
 	return records, size, nil
 }
@@ -238,7 +244,8 @@ func (r *decodingReader[T]) Read(into *operator.Records[T], limit int) (operator
 		if len(records) == 0 && size == 0 {
 			break
 		}
-		into.Bytes, limit = into.Bytes+int64(size), limit-len(records)
+		into.Bytes += int64(size)
+		limit -= len(records)
 	}
 	if r.current.End >= 0 {
 		into.Progress += r.current.Start - r.first

@@ -41,7 +41,8 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 	if err != nil {
 		return nil, err
 	}
-	o, encoding := SinkOptions{c, int32(partitions)}, topicformat.Of(d)
+	o := SinkOptions{c, int32(partitions)}
+	encoding := topicformat.Of(d)
 	encoding.Registry = func() (connector.Registry, error) {
 		s, err := c.open()
 		if err != nil {
@@ -151,7 +152,8 @@ func (c *streamsCommitter) Commit(ctx context.Context, epoch flow.Epoch, data []
 
 // CommitAll implements [operator.AtomicCommitter].
 func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committable) error {
-	byStream, size := map[string][]prepared{}, int64(0)
+	byStream := map[string][]prepared{}
+	size := int64(0)
 	for _, committable := range all {
 		for _, data := range committable.Prepared {
 			var parts [][]byte
@@ -163,11 +165,13 @@ func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committ
 				if err != nil {
 					return err
 				}
-				byStream[p.Stream], size = append(byStream[p.Stream], p), size+p.Bytes
+				byStream[p.Stream] = append(byStream[p.Stream], p)
+				size += p.Bytes
 			}
 		}
 	}
-	s, checkpoint := c.sender, uint64(all[len(all)-1].Epoch)
+	s := c.sender
+	checkpoint := uint64(all[len(all)-1].Epoch)
 	return s.retry(ctx, s.job.Log, requestTimeout+time.Duration(size/slowestCommit)*time.Second, func(ctx context.Context, server *client.Client) error {
 		var writes []streams.Write
 		var parts []prepared
@@ -184,7 +188,8 @@ func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committ
 			for _, p := range byStream[name] {
 				w.Bytes += p.Bytes
 			}
-			writes, parts = append(writes, w), append(parts, byStream[name]...)
+			writes = append(writes, w)
+			parts = append(parts, byStream[name]...)
 		}
 		if len(writes) == 0 {
 			return nil

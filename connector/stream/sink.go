@@ -127,7 +127,8 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 	if w.maxBatch, err = strconv.Atoi(info.Config["max.message.bytes"]); err != nil {
 		w.maxBatch = defaultMaxBatch
 	}
-	w.batchSize, w.sticky = min(batchBytes, writerBytes/len(w.builders), w.maxBatch), task.Subtask%len(w.builders)
+	w.batchSize = min(batchBytes, writerBytes/len(w.builders), w.maxBatch)
+	w.sticky = task.Subtask % len(w.builders)
 	return w, nil
 }
 
@@ -190,9 +191,13 @@ func (w *writer) Prepare(flow.Barrier) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.File, w.file = &file, nil
+		p.File = &file
+		w.file = nil
 	}
-	w.next.Records, w.next.Bytes, w.next.Frames, w.sticky = 0, 0, w.next.Frames[:0], (w.sticky+1)%len(w.builders)
+	w.next.Records = 0
+	w.next.Bytes = 0
+	w.next.Frames = w.next.Frames[:0]
+	w.sticky = (w.sticky + 1) % len(w.builders)
 	return msgpack.Marshal(&p)
 }
 

@@ -170,7 +170,8 @@ func (e *enumerator) Discover(ctx context.Context) (d operator.Discovery, err er
 			return err
 		})
 	}
-	d.Done, d.After = e.config.Bounded, discoveryInterval
+	d.Done = e.config.Bounded
+	d.After = discoveryInterval
 	return d, err
 }
 
@@ -218,7 +219,8 @@ func (e *enumerator) firstSplits(ctx context.Context, c *client.Client) (splits 
 		}
 	}
 	if !e.config.Bounded {
-		ranges, version.Pin = unboundedRanges(info, ranges, starts), ""
+		ranges = unboundedRanges(info, ranges, starts)
+		version.Pin = ""
 	}
 	for _, s := range ranges {
 		splits = append(splits, e.split(s, version.Pin))
@@ -231,7 +233,8 @@ func unboundedRanges(info streams.Info, history []streams.Split, starts map[int3
 	for _, r := range info.Ranges {
 		s := streams.Split{Partition: r.Partition, Start: max(r.End-r.Unstable, starts[r.Partition]), End: -1}
 		if len(history) > 0 && history[0].Partition == r.Partition {
-			s.Start, history = history[0].Start, history[1:]
+			s.Start = history[0].Start
+			history = history[1:]
 		}
 		all = append(all, s)
 	}

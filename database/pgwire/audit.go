@@ -15,7 +15,8 @@ func (c *conn) definitions(text string, n int) []string {
 	}
 	commands, _ := parse.ParseCommands(text, func(p parse.Parameter) parse.Expr { return &parse.Null{Place: p.Place} })
 	starts := make([]int, len(commands))
-	previous, offset := parse.Place{Line: 1, Column: 1}, 0
+	previous := parse.Place{Line: 1, Column: 1}
+	offset := 0
 	for i, command := range commands {
 		relative := command.At()
 		if relative.Line == previous.Line {
@@ -23,7 +24,8 @@ func (c *conn) definitions(text string, n int) []string {
 		}
 		relative.Line -= previous.Line - 1
 		offset += relative.In(text[offset:])
-		previous, starts[i] = command.At(), offset
+		previous = command.At()
+		starts[i] = offset
 	}
 	for i, command := range slices.Backward(commands) {
 		own := text[starts[i]:]

@@ -130,7 +130,9 @@ func (r *copyReader) next() (*table.Chunk, error) {
 	if !r.started {
 		r.started, err = true, start()
 	}
-	r.data, r.fields, r.lines = r.data[:0], r.fields[:0], r.lines[:0]
+	r.data = r.data[:0]
+	r.fields = r.fields[:0]
+	r.lines = r.lines[:0]
 	for err == nil && !r.done && len(r.lines) < copyChunkRows && len(r.fields) < copyChunkFields && len(r.data) < copyChunkBytes {
 		if err = readRow(); err == nil && !r.done {
 			r.lines = append(r.lines, r.line)
@@ -158,10 +160,14 @@ func (r *copyReader) convert() (*table.Chunk, error) {
 		chunk.Columns[i] = table.NewVector(column.Type.Kind.Store(), n)
 		wire[i], _ = pgcatalog.Lookup(pgcatalog.OIDOf(column.Type))
 	}
-	data, fields, start := string(r.data), r.fields, 0
+	data := string(r.data)
+	fields := r.fields
+	start := 0
 	for row, line := range r.lines {
 		for i := range r.columns {
-			f, v, column := fields[i], &chunk.Columns[i], &r.columns[i]
+			f := fields[i]
+			v := &chunk.Columns[i]
+			column := &r.columns[i]
 			s := data[start:f.end]
 			var err error
 			start = f.end

@@ -58,7 +58,8 @@ func (r *copyReader) checkHeader() error {
 	if n := r.split(); n != len(r.columns) && r.matchHeader {
 		return r.explainWidth(badCopyData("wrong number of fields in header line: expected %d", len(r.columns)))
 	}
-	start, schema := 0, table.Schema{Columns: r.columns}
+	start := 0
+	schema := table.Schema{Columns: r.columns}
 	for i, f := range r.fields {
 		name, want := string(r.data[start:f.end]), r.columns[i].Name
 		start = f.end
@@ -106,7 +107,8 @@ func (r *copyReader) explainWidth(e *database.Error) error {
 
 // scanRow reads the next row into r.row, or sets r.done.
 func (r *copyReader) scanRow() error {
-	r.row, r.line = r.row[:0], r.breaks+1
+	r.row = r.row[:0]
+	r.line = r.breaks + 1
 	quoted, escaped := false, false
 	for {
 		if _, err := r.in.Peek(1); err != nil {

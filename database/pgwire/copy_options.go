@@ -46,7 +46,10 @@ func parseCopyOptions(given map[string]string, columns []table.Column, in bool) 
 	o := &copyOptions{delimiter: '\t', null: `\N`, forceQuote: make([]bool, n), forceNull: make([]bool, n), forceNotNull: make([]bool, n)}
 	switch format, ok := given["format"]; strings.ToLower(format) {
 	case "csv":
-		o.csv, o.delimiter, o.quote, o.null = true, ',', '"', ""
+		o.csv = true
+		o.delimiter = ','
+		o.quote = '"'
+		o.null = ""
 	case "binary":
 		o.binary = true
 	case "text":

@@ -83,7 +83,8 @@ func (w *copyWriter) appendNames(b []byte) ([]byte, error) {
 
 func (w *copyWriter) appendRow(b []byte, chunk *table.Chunk, row int) (_ []byte, err error) {
 	if w.binary {
-		b, w.prefix = append(b, w.prefix...), ""
+		b = append(b, w.prefix...)
+		w.prefix = ""
 		return w.appendTuple(b, w.columns, allBinary, chunk, row)
 	}
 	start := len(b)

@@ -236,7 +236,8 @@ func setBinaryArray(v *table.Vector, t *table.Type, wire *pgcatalog.Type, i int,
 		if bound := uint32At(s[4:]); bound > 1 {
 			return database.Errorf("0A000", "the lower bound of an array must be 1, not %d", int32(bound))
 		}
-		n, s = uint32At(s), s[dimension:]
+		n = uint32At(s)
+		s = s[dimension:]
 	}
 	if int64(n) > int64(len(s)/4) {
 		return errBinaryFormat

@@ -232,7 +232,8 @@ func appendTime(b []byte, t time.Time, kind table.Kind) []byte {
 	year, month, day := t.Date()
 	era := ""
 	if year <= 0 {
-		year, era = 1-year, " BC"
+		year = 1 - year
+		era = " BC"
 	}
 	b = appendTwo(appendTwo(b, uint64(year/100)), uint64(year%100))
 	b = appendTwo(append(b, '-'), uint64(month))
@@ -283,7 +284,8 @@ func appendInterval(b []byte, s table.Span) []byte {
 		if n != 1 {
 			b = append(b, 's')
 		}
-		b, negative = append(b, ' '), n < 0
+		b = append(b, ' ')
+		negative = n < 0
 	}
 	switch {
 	case s.Micros == 0 && len(b) > start:

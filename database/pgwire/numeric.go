@@ -90,7 +90,10 @@ func numericText(s string) (string, error) {
 	if len(s) < numericHeader || len(s) != numericHeader+2*int(uint16At(s)) {
 		return "", errBinaryFormat
 	}
-	weight, sign, scale, digits := int(int16(uint16At(s[2:]))), uint16At(s[4:]), int(uint16At(s[6:])), s[numericHeader:]
+	weight := int(int16(uint16At(s[2:])))
+	sign := uint16At(s[4:])
+	scale := int(uint16At(s[6:]))
+	digits := s[numericHeader:]
 	const maxWeight, maxScale = 250, 1000 // Larger ones cannot fit, and would make eight bytes a long text.
 	switch {
 	case sign >= numericSpecial:

@@ -63,7 +63,8 @@ func (p *portal) close() {
 	if p.result != nil && p.result.Rows != nil && !p.finished {
 		p.result.Rows.Close()
 	}
-	p.chunk, p.finished = nil, true
+	p.chunk = nil
+	p.finished = true
 }
 
 func (c *conn) addPortal(name string, p *portal) error {

@@ -96,7 +96,8 @@ func (r *reader) reserve(total int64) bool {
 
 func (r *reader) release() {
 	r.budget.used.Add(-r.reserved)
-	r.body, r.reserved = nil, 0
+	r.body = nil
+	r.reserved = 0
 }
 
 // skip discards n bytes and returns why.

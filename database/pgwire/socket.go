@@ -104,7 +104,8 @@ func (s *socket) watch() {
 func (s *socket) stopWatching() {
 	s.mu.Lock()
 	done := s.mu.watcher
-	s.mu.busy, s.mu.watcher = false, nil
+	s.mu.busy = false
+	s.mu.watcher = nil
 	s.mu.Unlock()
 	if done != nil {
 		s.conn.SetReadDeadline(longAgo)

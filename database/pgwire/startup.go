@@ -67,7 +67,9 @@ func (c *conn) start() error {
 		keySize = 32
 	}
 	c.send(&pgproto3.AuthenticationOk{})
-	c.database, options.Notice, options.Interrupt = options.Database, c.notice, c.interrupt
+	c.database = options.Database
+	options.Notice = c.notice
+	options.Interrupt = c.interrupt
 	if c.db, err = s.options.Server.Connect(options); err != nil {
 		return err
 	} else if err := s.register(c, keySize); err != nil {

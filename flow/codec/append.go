@@ -174,7 +174,8 @@ func (n *node) appendStruct(dst []byte, p unsafe.Pointer, w walk) []byte {
 			i += putScalar(b, f.op, q)
 		default:
 			dst = f.node.append(buf[:i], q, w)
-			buf, i = room(dst, n.reserve), len(dst)
+			buf = room(dst, n.reserve)
+			i = len(dst)
 			base = unsafe.Pointer(unsafe.SliceData(buf))
 		}
 	}
@@ -191,7 +192,8 @@ func (n *node) appendOmitting(dst []byte, p unsafe.Pointer, w walk) []byte {
 	}
 	dst = appendMapHead(dst, count)
 	for k := range n.fields {
-		f, q := &n.fields[k], unsafe.Add(p, n.fields[k].off)
+		f := &n.fields[k]
+		q := unsafe.Add(p, n.fields[k].off)
 		if n.names[k].omitEmpty && f.node.isEmpty(q) {
 			continue
 		}

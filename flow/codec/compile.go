@@ -51,7 +51,8 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 		return nil, c.refuse(path, t, reason)
 	}
 	if cust != nil {
-		n.op, n.custom = opCustom, cust
+		n.op = opCustom
+		n.custom = cust
 		if !n.pointerless {
 			n.extra = customExtra
 		}

@@ -137,7 +137,8 @@ func parseTag(s string) (t tag, reason string) {
 		case "alias":
 			t.alias = val
 		case "default":
-			t.preset, t.hasPreset = val, true
+			t.preset = val
+			t.hasPreset = true
 		case "", "inline", "as_array", "asArray":
 			// The first two say what is done anyway; both forms are read anyway.
 		default:

@@ -220,7 +220,8 @@ func readTime(src []byte, i int) (time.Time, int) {
 		v := binary.BigEndian.Uint64(src[lo:])
 		sec, nsec = v&(1<<34-1), v>>34
 	case 12:
-		nsec, sec = uint64(binary.BigEndian.Uint32(src[lo:])), binary.BigEndian.Uint64(src[lo+4:])
+		nsec = uint64(binary.BigEndian.Uint32(src[lo:]))
+		sec = binary.BigEndian.Uint64(src[lo+4:])
 	default:
 		return time.Time{}, -1
 	}

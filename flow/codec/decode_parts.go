@@ -50,7 +50,8 @@ func (n *node) decodeSlice(r *reader, i int, p unsafe.Pointer) int {
 		grown := n.makeElems(more)
 		n.copyElems(grown, data, got)
 		next = e.decodeAll(r, next, at(grown, got, e.size), more-got)
-		data, got = grown, more
+		data = grown
+		got = more
 	}
 	*(*layout.Slice)(p) = layout.Slice{Data: data, Len: got, Cap: got}
 	r.depth--

@@ -91,7 +91,8 @@ func newJSONNode(s *Schema, form JSONForm, around []*jsonNode, path []byte) (*js
 			return nil, err
 		}
 	case KindStruct:
-		n.fields, n.byName = make([]jsonField, len(s.Fields)), map[string]*jsonField{}
+		n.fields = make([]jsonField, len(s.Fields))
+		n.byName = map[string]*jsonField{}
 		for i := range s.Fields {
 			f := &s.Fields[i]
 			c, err := newJSONNode(&f.Type, form, around, append(append(path, '.'), f.Name...))

@@ -31,7 +31,8 @@ func (n *node) makeElems(count int) unsafe.Pointer {
 // copyElems copies the first count elements of one array of a slice of n's type
 // to another.
 func (n *node) copyElems(dst, src unsafe.Pointer, count int) {
-	to, from := &layout.Slice{Data: dst, Len: count, Cap: count}, &layout.Slice{Data: src, Len: count, Cap: count}
+	to := &layout.Slice{Data: dst, Len: count, Cap: count}
+	from := &layout.Slice{Data: src, Len: count, Cap: count}
 	reflect.Copy(reflect.NewAt(n.typ, unsafe.Pointer(to)).Elem(), reflect.NewAt(n.typ, unsafe.Pointer(from)).Elem())
 }
 

@@ -50,7 +50,8 @@ func (a *adapter) adapt(n *node, s *Schema, around []*Schema, path string) (*nod
 				s.Up, path, len(around))
 		}
 		at := len(around) - s.Up
-		s, around = around[at], around[:at]
+		s = around[at]
+		around = around[:at]
 	}
 	key := adapted{n, s, a.inKey}
 	if m := a.made[key]; m != nil {
@@ -99,7 +100,8 @@ func (a *adapter) adaptStruct(m *node, s *Schema, around []*Schema, path string)
 		f := &s.Fields[i]
 		k, ok := m.byName[f.Name]
 		if !ok {
-			order, same = append(order, -1), false
+			order = append(order, -1)
+			same = false
 			continue
 		}
 		at := f.Name
@@ -115,7 +117,8 @@ func (a *adapter) adaptStruct(m *node, s *Schema, around []*Schema, path string)
 			return err
 		}
 		m.fields[k].node = elem
-		order, same = append(order, k), same && k == i
+		order = append(order, k)
+		same = same && k == i
 	}
 	if same {
 		return nil

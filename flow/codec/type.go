@@ -74,7 +74,8 @@ func (t *Type) TryAppend(dst []byte, v unsafe.Pointer) (out []byte, err error) {
 				// Not one of ours: a user's marshaler has panicked.
 				panic(r)
 			}
-			out, err = dst, e
+			out = dst
+			err = e
 		}
 	}()
 	return t.Append(dst, v), nil

@@ -84,7 +84,8 @@ type compiler map[reflect.Type]*fields
 func (c compiler) node(t reflect.Type) node {
 	n := node{typ: t}
 	if t.Kind() == reflect.Pointer && t.Name() == "" {
-		n.pointer, n.typ = true, t.Elem()
+		n.pointer = true
+		n.typ = t.Elem()
 	}
 	n.op, n.size = opOf(n.typ), n.typ.Size()
 	switch n.op {

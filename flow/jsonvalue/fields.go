@@ -37,7 +37,8 @@ func (l *look) begin(t reflect.Type, root *node) {
 	case root != nil:
 		l.fields = root.fields
 	case opOf(t) == opStruct:
-		l.shallow, l.fields = true, &fields{}
+		l.shallow = true
+		l.fields = &fields{}
 		l.fields.name(t, map[reflect.Type]bool{})
 	}
 }

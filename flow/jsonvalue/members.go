@@ -52,7 +52,8 @@ func (m *Members) Find(data []byte, values [][]byte) bool {
 		case !m.fold:
 			values[k.name] = value
 		case !k.folded || !m.exact[k.name]:
-			values[k.name], m.exact[k.name] = value, !k.folded
+			values[k.name] = value
+			m.exact[k.name] = !k.folded
 		}
 		position = min(position+1, maxKnown-1) // Bounds the cache if objects have very many keys.
 	})
@@ -132,7 +133,9 @@ func TextOf(value []byte) (text string, ok bool) {
 }
 
 func (r *reader) members(data []byte, f func(key, value []byte)) bool {
-	r.data, r.at, r.spare = data, 0, r.spare[:0]
+	r.data = data
+	r.at = 0
+	r.spare = r.spare[:0]
 	defer func() { r.data = nil }()
 	r.space()
 	if r.next() != '{' {

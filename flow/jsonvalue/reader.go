@@ -32,7 +32,11 @@ type reader struct {
 }
 
 func (r *reader) read(n *node, data []byte, p unsafe.Pointer) bool {
-	r.data, r.at, r.size, r.spare, r.apart = data, 0, 0, r.spare[:0], 0
+	r.data = data
+	r.at = 0
+	r.size = 0
+	r.spare = r.spare[:0]
+	r.apart = 0
 	r.space()
 	ok := r.value(n, p)
 	r.space()
@@ -41,7 +45,8 @@ func (r *reader) read(n *node, data []byte, p unsafe.Pointer) bool {
 		r.keep()
 	}
 	clear(r.texts)
-	r.data, r.texts = nil, r.texts[:0]
+	r.data = nil
+	r.texts = r.texts[:0]
 	return ok
 }
 
@@ -259,7 +264,8 @@ func (r *reader) key(s *fields, i int) (f *field, ok bool) {
 	if k == nil {
 		k = &key{text: `"` + string(name) + `":`}
 		if n := len(k.text); n <= 8 {
-			k.word, k.bits = octets.Word(append([]byte(k.text), make([]byte, 8)...), 0), 1<<(8*n)-1
+			k.word = octets.Word(append([]byte(k.text), make([]byte, 8)...), 0)
+			k.bits = 1<<(8*n) - 1
 		}
 		if k.field = s.find(k.text[1 : len(k.text)-2]); k.field != nil {
 			k.field.had = true

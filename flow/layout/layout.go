@@ -204,7 +204,8 @@ func (l *Type) grow(s *Slice, n int) {
 	if s.Len > 0 {
 		l.Copy(data, s.Data, s.Len)
 	}
-	s.Data, s.Cap = data, room
+	s.Data = data
+	s.Cap = room
 }
 
 // wide is from how many values on a slice grows by less than the double.

@@ -18,11 +18,11 @@ var genericLimits = map[string]int{
 	"flow/codec":       50,
 	"flow/keyhash":     50,
 	"operator":         1290, // keyed operators look for the entries of many records together
-	"operator/async":   580,
+	"operator/async":   585,
 	"operator/batch":   1620,
-	"operator/join":    680, // a table's rows are looked up by their keys
+	"operator/join":    685, // a table's rows are looked up by their keys
 	"operator/window":  220,
-	"sdk":              645,
+	"sdk":              655,
 	"shuffle":          60,
 	"shuffle/local":    0,
 	"shuffle/spill":    0,

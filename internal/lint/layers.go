@@ -88,7 +88,8 @@ func memberIn(lines [][]string, dir string) (member string, layer int) {
 	for i, line := range lines {
 		for _, m := range line {
 			if within(dir, m) && len(m) > len(member) {
-				member, layer = m, i+1
+				member = m
+				layer = i + 1
 			}
 		}
 	}

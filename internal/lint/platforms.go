@@ -50,7 +50,9 @@ func Platforms(t *Tree) (violations []string) {
 // platform tells the files that are compiled for a system.
 func (t *Tree) platform(system string) func(*File) bool {
 	c := build.Default
-	c.GOOS, c.GOARCH, c.CgoEnabled = system, "arm64", false
+	c.GOOS = system
+	c.GOARCH = "arm64"
+	c.CgoEnabled = false
 	c.JoinPath = path.Join
 	c.OpenFile = func(name string) (io.ReadCloser, error) { return t.root.Open(name) }
 	return func(f *File) bool {

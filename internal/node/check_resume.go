@@ -19,7 +19,8 @@ import (
 // CheckResume reports the checkpoint from which a job would resume with a plan, or why it could not. It changes nothing,
 // and may be called while the job runs elsewhere.
 func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Trial, err error) {
-	t.Looked, t.Pipeline = true, plan.Graph.Name
+	t.Looked = true
+	t.Pipeline = plan.Graph.Name
 	if !opt.State.durable() {
 		return t, nil
 	}
@@ -49,12 +50,14 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 		t.Others = t.Others && !fresh
 		return t, err
 	}
-	t.Epoch, t.Written = m.Epoch, m.Created
+	t.Epoch = m.Epoch
+	t.Written = m.Created
 	if t.Finished {
 		return t, nil // nothing of it will be restored
 	}
 	sql := cmp.Or(plan.Graph.SQL, &graph.SQL{})
-	t.Notes, err = sql.Notes, sql.Rejected
+	t.Notes = sql.Notes
+	err = sql.Rejected
 	if err == nil {
 		err = errors.Join(scheduler.CheckResume(plan, m, opt.State.AllowDropped), worker.CheckStates(ctx, plan, m))
 	}

@@ -73,7 +73,8 @@ func distributed(plan *graph.Plan, opt Options, m *Member) (_ Options, err error
 	if soon {
 		opt.Restart = restartSoon(opt.Seed, opt.Now)
 	}
-	opt.State.Work, opt.State.Files = workDirOf(m), m.Files
+	opt.State.Work = workDirOf(m)
+	opt.State.Files = m.Files
 	return opt, opt.State.Validate()
 }
 

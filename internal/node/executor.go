@@ -66,7 +66,8 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 		if at.Control == "" {
 			select {
 			case a := <-coordinators:
-				at, wait = newer(at, a), firstDial
+				at = newer(at, a)
+				wait = firstDial
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
@@ -86,7 +87,8 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 		case errors.Is(err, rpc.ErrRefused), errors.Is(err, errLoad):
 			return err
 		case next != at:
-			at, wait = next, firstDial
+			at = next
+			wait = firstDial
 			continue
 		case errors.Is(err, rpc.ErrTerm):
 			// There is another one, or will be: somebody says where.
@@ -101,7 +103,8 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 			wait = min(2*wait, lastDial)
 		case a := <-coordinators:
 			if n := newer(at, a); n != at {
-				at, wait = n, firstDial
+				at = n
+				wait = firstDial
 			}
 		case <-ctx.Done():
 		}
@@ -165,7 +168,8 @@ func (e *Executor) load(ctx context.Context, d *durable, at Address, h api.Hello
 	case err != nil:
 		return fmt.Errorf("%w: %w", errLoad, err)
 	}
-	e.plan, e.loaded = plan, shipped
+	e.plan = plan
+	e.loaded = shipped
 	d.opt.inBatch(plan, h.Slots)
 	if e.opt.Planned != nil {
 		e.opt.Planned(plan)

@@ -60,7 +60,8 @@ func (m *Member) Trust(ca, cert, key []byte) error {
 	}
 	m.id = id
 	m.AgentTLS = id.ClientConfig(certs.Agent, certs.Server)
-	m.ServerTLS, m.ClientTLS = id.ServerConfig(certs.Executor, certs.Agent, certs.Server), id.ClientConfig(certs.Executor, certs.Agent)
+	m.ServerTLS = id.ServerConfig(certs.Executor, certs.Agent, certs.Server)
+	m.ClientTLS = id.ClientConfig(certs.Executor, certs.Agent)
 	return nil
 }
 

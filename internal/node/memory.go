@@ -24,7 +24,8 @@ const collectAt = 300
 // collector, and sizes the memory pool. Only the owner of the process should call it. A lower GOMEMLIMIT and any GOGC in
 // the environment take precedence.
 func LimitMemory(process int64) (restore func()) {
-	limit, pool := debug.SetMemoryLimit(-1), mempool.Process().SetLimit(StateMemory(process))
+	limit := debug.SetMemoryLimit(-1)
+	pool := mempool.Process().SetLimit(StateMemory(process))
 	debug.SetMemoryLimit(min(limit, process))
 	percent, setPercent := 0, os.Getenv("GOGC") == ""
 	if setPercent {

@@ -50,7 +50,8 @@ func (r *reporter) update(change func()) {
 	now.Status = jobStatus[r.mu.state]
 	now.Reason = cmp.Or(r.mu.cause, r.mu.before)
 	if r.mu.rescales && (r.mu.state == job.Cancelling || r.mu.state == job.Stopped || r.mu.state == job.Cancelled) {
-		now.Status, now.Reason = api.JobStarting, "rescaling"
+		now.Status = api.JobStarting
+		now.Reason = "rescaling"
 	}
 	if r.mu.waiting != "" && !r.mu.state.Terminal() {
 		now.Reason = r.mu.waiting
@@ -83,7 +84,8 @@ const (
 // tasks adds the reporter to what is told of tasks in batch mode. Of those that run for the
 // first time one for each chain is told, of those that run again all are.
 func (r *reporter) tasks(next func(scheduler.TaskEvent)) func(scheduler.TaskEvent) {
-	ran, seen := map[flow.TaskID]bool{}, map[flow.ChainID]bool{}
+	ran := map[flow.TaskID]bool{}
+	seen := map[flow.ChainID]bool{}
 	return func(e scheduler.TaskEvent) {
 		text := e.Message
 		switch e.Kind {
@@ -132,7 +134,9 @@ func (r *reporter) between(yes bool) { r.update(func() { r.mu.rescales = yes }) 
 // scaled tells how many slots the next scheduler wants.
 func (r *reporter) scaled(slots int) {
 	r.update(func() {
-		r.mu.rescales, r.mu.state, r.mu.now.Slots = false, job.Created, slots
+		r.mu.rescales = false
+		r.mu.state = job.Created
+		r.mu.now.Slots = slots
 	})
 }
 

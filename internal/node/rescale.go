@@ -106,7 +106,8 @@ func (c *Coordinator) follows(ctx context.Context, s *scheduler.Scheduler, err e
 	defer r.mu.Unlock()
 	next := r.mu.next
 	told := r.mu.of == s
-	r.mu.next, r.mu.of = nil, nil
+	r.mu.next = nil
+	r.mu.of = nil
 	ended := c.opt.State.durable() && errors.Is(err, scheduler.ErrStopped) && s.Suspended() ||
 		!c.opt.State.durable() && errors.Is(err, scheduler.ErrCancelled) && !c.cancelled.Load()
 	if !told || !ended || ctx.Err() != nil || c.suspended.Load() {

@@ -131,7 +131,9 @@ func (e *Steering) save(ctx context.Context, dest string, do func(steered, conte
 	var asked steered
 	for {
 		e.mu.Lock()
-		s, changed, over := e.mu.scheduler, e.mu.changed, e.mu.over
+		s := e.mu.scheduler
+		changed := e.mu.changed
+		over := e.mu.over
 		e.mu.Unlock()
 		if s != nil && s != asked {
 			asked = s

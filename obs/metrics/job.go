@@ -126,7 +126,9 @@ func (j *Job) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(userCounter, prometheus.CounterValue, float64(n), name)
 	}
 	j.mu.Lock()
-	told, state, attempt := j.mu.told, j.mu.state, j.mu.attempt
+	told := j.mu.told
+	state := j.mu.state
+	attempt := j.mu.attempt
 	j.mu.Unlock()
 	if !told {
 		return
@@ -149,7 +151,8 @@ func (j *Job) Collect(to chan<- prometheus.Metric) {
 func (j *Job) State(state string, starting, running, failing bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.mu.told, j.mu.state = true, state
+	j.mu.told = true
+	j.mu.state = state
 	now := j.now()
 	switch {
 	case failing:
@@ -175,7 +178,8 @@ func (j *Job) State(state string, starting, running, failing bool) {
 func (j *Job) Restored(attempt, epoch uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.mu.told, j.mu.attempt = true, attempt
+	j.mu.told = true
+	j.mu.attempt = attempt
 	if epoch > 0 {
 		j.epoch.Set(float64(epoch))
 	}
@@ -207,7 +211,8 @@ func (j *Job) Acknowledged(number uint64, s Snapshot) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if e, ok := j.mu.open[number]; ok {
-		e.gathered, e.snapshot = j.now(), s
+		e.gathered = j.now()
+		e.snapshot = s
 		j.mu.open[number] = e
 	}
 }

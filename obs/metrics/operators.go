@@ -85,7 +85,8 @@ func (f *figures) add(o *obs.Operator, now time.Time) {
 	f.times.Idle += t.Idle
 	f.times.Backpressured += t.Backpressured
 	if w := o.Watermark.Load(); f.subtasks == 1 || w < f.watermark {
-		f.watermark, f.slowest = w, o.Subtask
+		f.watermark = w
+		f.slowest = o.Subtask
 	}
 	for _, in := range o.Task.Inputs() {
 		if in.Operator != o.ID {

@@ -94,7 +94,8 @@ func Unpack(text string, labels ...Label) ([]*dto.MetricFamily, error) {
 		return nil, fmt.Errorf("metrics: the executor's response is damaged: %w", err)
 	}
 	// The decoder of package expfmt makes room for whatever size a family says it has.
-	each, from := protodelim.UnmarshalOptions{MaxSize: maxUnpacked}, bytes.NewReader(plain)
+	each := protodelim.UnmarshalOptions{MaxSize: maxUnpacked}
+	from := bytes.NewReader(plain)
 	var all []*dto.MetricFamily
 	series := 0
 	for {

@@ -60,9 +60,11 @@ func Write(ctx context.Context, w io.Writer, kind string, over time.Duration) (i
 	var stop func()
 	switch kind {
 	case "cpu":
-		start, stop = pprof.StartCPUProfile, pprof.StopCPUProfile
+		start = pprof.StartCPUProfile
+		stop = pprof.StopCPUProfile
 	case "trace":
-		start, stop = trace.Start, trace.Stop
+		start = trace.Start
+		stop = trace.Stop
 	default:
 		err := pprof.Lookup(kind).WriteTo(to, 0)
 		return to.size, errors.Join(err, to.err)

@@ -349,7 +349,8 @@ func (o *caller[In, Q, R, Out]) refuse(e *entry[In, Out]) error {
 	// What comes by mail does not come through the chain, so that nobody but us
 	// knows which operator it is.
 	f := *flow.FailureOf(err)
-	f.Operator, f.Name = o.Operator, o.Name
+	f.Operator = o.Operator
+	f.Name = o.Name
 	return &f
 }
 

@@ -55,7 +55,9 @@ func (c *cache[K, V]) put(k K, v V, now flow.Time) {
 		c.unlink(i)
 		delete(c.index, c.nodes[i].k)
 	}
-	c.nodes[i].k, c.nodes[i].v, c.nodes[i].until = k, v, until
+	c.nodes[i].k = k
+	c.nodes[i].v = v
+	c.nodes[i].until = until
 	c.index[k] = i
 	c.link(i)
 }

@@ -63,14 +63,16 @@ func (c *call[Q, R, E]) attempt(ctx context.Context, o *Options, ask func(contex
 	c.err = errGone // unless we get to a better end
 	defer func() {
 		if p := recover(); p != nil {
-			c.err, again = &panicked{p, string(debug.Stack())}, false
+			c.err = &panicked{p, string(debug.Stack())}
+			again = false
 		}
 	}()
 	limited, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	answer, err := ask(limited, c.question)
 	if err == nil {
-		c.answer, c.err = answer, nil
+		c.answer = answer
+		c.err = nil
 		return false
 	}
 	if limited.Err() != nil && ctx.Err() == nil {
@@ -92,7 +94,8 @@ func failure(o *Options, err error, attempts int, doing string) *flow.Failure {
 	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err}
 	if !o.Retry.retryable(err) {
 		// The user says that asking again is no use: it is the record that is wrong.
-		f.Domain, f.Retryable = flow.DomainUser, false
+		f.Domain = flow.DomainUser
+		f.Retryable = false
 	}
 	f.Message = fmt.Sprintf("%s; at %s (to continue past such records, choose skip or dead-letter)", reason(err, attempts), doing)
 	return f

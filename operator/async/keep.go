@@ -55,7 +55,8 @@ func (o *caller[In, Q, R, Out]) encode(k *kept[In]) (b []byte, ok bool) {
 			if _, is := p.(*codec.EncodeError); !is {
 				panic(p) // the user's marshaler
 			}
-			b, ok = nil, false
+			b = nil
+			ok = false
 		}
 	}()
 	return o.item.AppendNamed(nil, k), true

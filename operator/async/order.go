@@ -43,11 +43,13 @@ func (q *fifo[T]) pop() (v T) {
 	v, q.items[q.head] = q.items[q.head], zero
 	q.head++
 	if q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
+		q.items = q.items[:0]
+		q.head = 0
 	} else if q.head >= 64 && q.head > len(q.items)/2 {
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
+		q.items = q.items[:n]
+		q.head = 0
 	}
 	return v
 }
@@ -110,7 +112,8 @@ func (o *unordered[E]) mark(at flow.Time) {
 		o.q.push(&segment[E]{})
 	}
 	s := *o.q.last()
-	s.at, s.marked = at, true
+	s.at = at
+	s.marked = true
 }
 
 func (o *unordered[E]) finish(t *ticket[E]) {

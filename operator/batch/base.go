@@ -23,7 +23,8 @@ type base[In, Out any] struct {
 }
 
 func (b *base[In, Out]) open(ctx *operator.Context, finish func() error) {
-	b.Context, b.finish = ctx, finish
+	b.Context = ctx
+	b.finish = finish
 	b.out.Metrics = ctx.Metrics
 }
 

@@ -71,7 +71,8 @@ func (t *flat[K, A]) find(mark uint64, key K) *slot[K, A] {
 
 // take gives a free slot to a key.
 func (t *flat[K, A]) take(s *slot[K, A], mark uint64, key K) {
-	s.mark, s.key = mark, key
+	s.mark = mark
+	s.key = key
 	t.n++
 	if !t.keys.Pointerless() {
 		t.beside += t.keys.MemSize(unsafe.Slice(&s.key, 1)) - int(unsafe.Sizeof(key))

@@ -122,7 +122,8 @@ func newGrouper[K comparable, A any](opt GrouperOptions[A], depth int) (*Grouper
 	}
 	// An eighth is for what is being written.
 	g := &Grouper[K, A]{opt: opt, codec: c, depth: depth, limit: opt.Memory / 8 * 7, mem: newChunks(keys, accs, opt.Memory), check: minCheck}
-	g.stats.Depth, g.file.Dir = depth, spillfile.Dir{FS: opt.FS, Path: opt.Dir}
+	g.stats.Depth = depth
+	g.file.Dir = spillfile.Dir{FS: opt.FS, Path: opt.Dir}
 	for p := range g.parts {
 		g.parts[p] = table[K, A]{mem: g.mem}
 	}
@@ -299,7 +300,8 @@ func (g *Grouper[K, A]) evict(ctx context.Context, p int) error {
 		}
 	}
 	t, to := &g.parts[p], g.senders[p]
-	b, bytes := flow.BatchOf[operator.KeyValue[K, A]](to.Buffer()), 0
+	b := flow.BatchOf[operator.KeyValue[K, A]](to.Buffer())
+	bytes := 0
 	for _, c := range t.chunks {
 		for i := range c.Values {
 			b.Values = append(b.Values, c.Values[i])

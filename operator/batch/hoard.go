@@ -62,7 +62,8 @@ func (h *hoard) add(b *flow.Rows, hashes []flow.Hash, bytes int) {
 
 // sort ends the input.
 func (h *hoard) sort() {
-	h.refs, h.next = slices.Grow(h.refs[:0], h.n), 0
+	h.refs = slices.Grow(h.refs[:0], h.n)
+	h.next = 0
 	for i, c := range h.chunks[:h.used] {
 		for j, hash := range c.Hashes {
 			h.refs = append(h.refs, extsort.Ref{Prefix: uint64(hash), At: uint64(i)<<32 | uint64(j)})
@@ -100,5 +101,9 @@ func (h *hoard) empty() {
 	for _, c := range h.chunks[:h.used] {
 		c.Reset(h.typ.Layout())
 	}
-	h.used, h.n, h.bytes, h.next, h.refs = 0, 0, 0, 0, h.refs[:0]
+	h.used = 0
+	h.n = 0
+	h.bytes = 0
+	h.next = 0
+	h.refs = h.refs[:0]
 }

@@ -75,7 +75,8 @@ func (p *pace) grow(t filling) (slots int, ok bool) {
 	if t.size+max(slots-t.slots, 0)*t.slotBytes <= p.limit {
 		return slots, true
 	}
-	keys, beside := keysOf(p.round-1, int64(t.groups)), float64(t.size-t.slots*t.slotBytes)/float64(t.groups)
+	keys := keysOf(p.round-1, int64(t.groups))
+	beside := float64(t.size-t.slots*t.slotBytes) / float64(t.groups)
 	all := keys*(2*float64(t.slotBytes)+beside) < 0.8*float64(p.memory-t.size)
 	if all && t.full {
 		slots = max(t.slots*3/2, int(2*keys))

@@ -180,7 +180,8 @@ func (t *table[K, A]) emit(f func(b *flow.Batch[group[K, A]]) error) error {
 			if err := f(&chunk[K, A]{Values: c.Values[:n:n], Hashes: c.Hashes[:n:n]}); err != nil {
 				return err
 			}
-			c.Values, c.Hashes = c.Values[n:], c.Hashes[n:]
+			c.Values = c.Values[n:]
+			c.Hashes = c.Hashes[n:]
 		}
 	}
 	return nil

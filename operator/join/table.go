@@ -55,7 +55,8 @@ func (o *tabled[K, L, R, Out]) Failing() string                      { return o.
 
 // Open reads the table, or waits for the subtask that does.
 func (o *tabled[K, L, R, Out]) Open(ctx *operator.Context) error {
-	o.Context, o.output.Metrics = ctx, ctx.Metrics
+	o.Context = ctx
+	o.output.Metrics = ctx.Metrics
 	o.out.Bind(&o.output, max(1, ctx.BatchSize))
 	return o.table.load(ctx, &o.cursor)
 }

@@ -114,14 +114,18 @@ func (l *rowList) sort(keys int) {
 		l.from[i+1] += l.from[i]
 	}
 	if !slices.IsSorted(l.keys) {
-		sorted, next := l.row.Make(l.all.Len), slices.Clone(l.from)
+		sorted := l.row.Make(l.all.Len)
+		next := slices.Clone(l.from)
 		for i, number := range l.keys {
 			l.row.Set(l.row.At(sorted, int(next[number])), l.row.At(l.all.Data, i))
 			next[number]++
 		}
-		l.all.Data, l.all.Cap = sorted, l.all.Len
+		l.all.Data = sorted
+		l.all.Cap = l.all.Len
 	}
-	l.filter, l.keys, l.hashes = filterOf(l.hashes), nil, nil
+	l.filter = filterOf(l.hashes)
+	l.keys = nil
+	l.hashes = nil
 }
 
 // longText is the length from which on a text is left where it is.

@@ -136,10 +136,12 @@ func (h *half[K, L, R, T]) Receive(b *flow.Batch[T]) error {
 	for _, v := range b.Values {
 		h.both.Values = append(h.both.Values, h.wrap(v))
 	}
-	h.both.Times, h.both.Hashes = b.Times, hashes
+	h.both.Times = b.Times
+	h.both.Hashes = hashes
 	err := h.join.in.Receive(&h.both)
 	clear(h.both.Values)
-	h.both.Times, h.both.Hashes = nil, nil
+	h.both.Times = nil
+	h.both.Hashes = nil
 	return err
 }
 

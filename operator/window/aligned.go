@@ -87,7 +87,8 @@ func (o *aligned) tailOf(c unsafe.Pointer) *cellTail { return (*cellTail)(unsafe
 // enter goes over to the window that t is in.
 func (o *aligned) enter(i int, t flow.Time) error {
 	if o.grid.kind == KindGlobal {
-		o.j, o.span = 0, All
+		o.j = 0
+		o.span = All
 	} else {
 		if !timeOK(t) {
 			return o.badTime(i, t)

@@ -85,7 +85,8 @@ func (c *core) open(ctx *operator.Context) error {
 	if err != nil {
 		return err
 	}
-	c.marks, c.clock = marks, clock
+	c.marks = marks
+	c.clock = clock
 	c.forms, err = openForms(ctx, c.state("form"), c.spec.form())
 	return err
 }
@@ -168,7 +169,8 @@ func (c *core) moveTo(t flow.Time) {
 func (c *core) begin(b *flow.Rows, hashes []flow.Hash) error {
 	n := b.Values.Len
 	c.Metrics.RecordsIn.Add(int64(n))
-	c.hashes, c.times = hashes, b.Times
+	c.hashes = hashes
+	c.times = b.Times
 	switch timed := c.spec.Assigner.timed(); {
 	case c.processing:
 		now := c.Task.Now()
@@ -255,7 +257,8 @@ func (c *core) tooLate(i int) {
 
 // result sends one result.
 func (c *core) result(k unsafe.Pointer, w Window, p Pane, acc unsafe.Pointer) {
-	c.noteKey, c.noteWin = k, w
+	c.noteKey = k
+	c.noteWin = w
 	c.give(k, w, p, w.Last(), acc)
 }
 

@@ -91,7 +91,8 @@ func (c *crowd) add(h flow.Hash, k unsafe.Pointer, j int64, at flow.Time) {
 // see sees to a timer at at for p.
 func (c *crowd) see(p part, at flow.Time) {
 	if p.window != c.currentJ || at != c.currentAt {
-		c.currentJ, c.currentAt = p.window, at
+		c.currentJ = p.window
+		c.currentAt = at
 		clear(c.current)
 	}
 	g := flow.KeyGroupOf(p.hash, len(c.delegates))

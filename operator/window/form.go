@@ -24,7 +24,8 @@ func openForms(ctx *operator.Context, d state.Descriptor, form string) (f forms,
 	}
 	was := form
 	f.cells.Each(func(_ flow.Hash, _ uint64, _ struct{}, at *string) bool {
-		was, f.saved = *at, true
+		was = *at
+		f.saved = true
 		return was == form
 	})
 	if was != form {

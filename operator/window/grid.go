@@ -44,17 +44,21 @@ func gridOf(a Assigner) grid {
 	g := grid{kind: a.Kind, size: flow.Span(a.Size), slide: flow.Span(a.Slide), offset: flow.Span(a.Offset)}
 	switch a.Kind {
 	case KindTumbling:
-		g.slide, g.n = g.size, 1
+		g.slide = g.size
+		g.n = 1
 		return g
 	case KindGlobal:
 		return g
 	case KindCount:
-		g.size, g.slide, g.kind = flow.Time(a.N), flow.Time(a.Every), KindSliding
+		g.size = flow.Time(a.N)
+		g.slide = flow.Time(a.Every)
+		g.kind = KindSliding
 		// Record 1 has number 0; windows end after every a.Every records.
 		g.offset = -g.size
 	}
 	g.offset %= g.slide * max(1, g.perRun())
-	g.rest, g.n = g.size%g.slide, int64(g.size/g.slide)
+	g.rest = g.size % g.slide
+	g.n = int64(g.size / g.slide)
 	return g
 }
 

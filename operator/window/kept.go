@@ -135,7 +135,8 @@ type results struct {
 
 // resultsOf makes the outlet of results R, and the emitter that leads there.
 func resultsOf[R any]() (results, *operator.Emitter[R]) {
-	out, emit := &operator.Output[R]{}, &operator.Emitter[R]{}
+	out := &operator.Output[R]{}
+	emit := &operator.Emitter[R]{}
 	return results{outlet: out, flush: emit.Flush, open: func(ctx *operator.Context, size int) {
 		out.Metrics = ctx.Metrics
 		emit.Bind(out, size)
@@ -145,7 +146,9 @@ func resultsOf[R any]() (results, *operator.Emitter[R]) {
 // receiveAligned is the loop over the records of tumbling and global windows.
 func receiveAligned[K comparable, In, Acc any](o *aligned, in *inlet[K, In], fold func(*Acc, In)) func(*flow.Batch[In]) error {
 	return func(b *flow.Batch[In]) error {
-		vals, hashes, times := b.Values, o.hashes[:len(b.Values)], o.times[:len(b.Values)]
+		vals := b.Values
+		hashes := o.hashes[:len(b.Values)]
+		times := o.times[:len(b.Values)]
 		for i := range vals {
 			o.cursor.I = i
 			if t := times[i]; t < o.span.Start || t >= o.span.End {
@@ -181,7 +184,9 @@ func receiveAligned[K comparable, In, Acc any](o *aligned, in *inlet[K, In], fol
 // receivePaned is the loop over the records of sliding and cumulative windows.
 func receivePaned[K comparable, In, Acc any](o *paned, in *inlet[K, In], fold func(*Acc, In)) func(*flow.Batch[In]) error {
 	return func(b *flow.Batch[In]) error {
-		vals, hashes, times := b.Values, o.hashes[:len(b.Values)], o.times[:len(b.Values)]
+		vals := b.Values
+		hashes := o.hashes[:len(b.Values)]
+		times := o.times[:len(b.Values)]
 		for i := range vals {
 			o.cursor.I = i
 			if t := times[i]; t < o.span.Start || t >= o.span.End {

@@ -26,7 +26,8 @@ func delegatesOf(n int) ([]delegate, error) {
 	for k, left := uint64(0), n; left > 0; k++ {
 		h := hash(k)
 		if g := flow.KeyGroupOf(h, n); !seen[g] {
-			all[g], seen[g] = delegate{k, h}, true
+			all[g] = delegate{k, h}
+			seen[g] = true
 			left--
 		}
 	}
@@ -57,7 +58,8 @@ func OpenMarks(ctx *operator.Context, name string) (*Marks, flow.Time, error) {
 	clock, first := flow.MinTime, true
 	m.cells.Each(func(_ flow.Hash, _ uint64, _ struct{}, at *flow.Time) bool {
 		if first || *at < clock {
-			clock, first = *at, false
+			clock = *at
+			first = false
 		}
 		return true
 	})

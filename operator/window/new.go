@@ -119,7 +119,8 @@ type each interface{ each(n int) error }
 func choose(c core) (operator.Operator, *core) {
 	a := c.spec.Assigner
 	if (a.Kind == KindSliding || a.Kind == KindCumulative) && a.Size == a.Slide {
-		a.Kind, a.Slide = KindTumbling, 0
+		a.Kind = KindTumbling
+		a.Slide = 0
 		c.spec.Assigner = a
 	}
 	switch {

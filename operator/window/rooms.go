@@ -62,7 +62,9 @@ func (o *aligned) roomOf(j int64, span Window) (*room, error) {
 	}
 	free := r.made[r.used]
 	copy(r.made[at+1:r.used+1], r.made[at:r.used])
-	r.made[at], free.window, free.span = free, j, span
+	r.made[at] = free
+	free.window = j
+	free.span = span
 	r.used++
 	return free, nil
 }

@@ -293,7 +293,8 @@ func (o *sessions) fire() {
 		if !ok {
 			return
 		}
-		p, left := (*layout.Slice)(o.cells.Held(h, k, nil)), 0
+		p := (*layout.Slice)(o.cells.Held(h, k, nil))
+		left := 0
 		if p == nil {
 			continue
 		}
@@ -387,7 +388,9 @@ func (o *sessions) fireAt(h flow.Hash, k, s unsafe.Pointer, at flow.Time) {
 }
 
 func (o *sessions) prepare(s unsafe.Pointer, t flow.Time) *Call {
-	o.call.Window, o.call.Time, o.call.Watermark = *windowOf(s), t, o.clock
+	o.call.Window = *windowOf(s)
+	o.call.Time = t
+	o.call.Watermark = o.clock
 	return &o.call
 }
 

@@ -234,5 +234,6 @@ func (l *keys) each(f func(h flow.Hash, k unsafe.Pointer)) {
 	for i, h := range l.hashes {
 		f(h, l.of.At(l.list.Data, i))
 	}
-	l.hashes, l.list = nil, layout.Slice{}
+	l.hashes = nil
+	l.list = layout.Slice{}
 }

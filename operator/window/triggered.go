@@ -114,7 +114,9 @@ func (o *triggered) add(h flow.Hash, k unsafe.Pointer, j int64, record int, t fl
 }
 
 func (o *triggered) prepare(w Window, t flow.Time) *Call {
-	o.call.Window, o.call.Time, o.call.Watermark = w, t, o.clock
+	o.call.Window = w
+	o.call.Time = t
+	o.call.Watermark = o.clock
 	return &o.call
 }
 

@@ -134,8 +134,10 @@ func Open(o Options) (*Store, error) {
 	}
 	o.EnsureDefaults()
 	s := &Store{o: o, slots: make(chan struct{}, o.Parallel)}
-	s.mu.entries, s.mu.pins = map[Hash]*entry{}, map[Hash]int{}
-	s.mu.wanted, s.mu.flights = map[Hash]bool{}, map[flightKey]*flight{}
+	s.mu.entries = map[Hash]*entry{}
+	s.mu.pins = map[Hash]int{}
+	s.mu.wanted = map[Hash]bool{}
+	s.mu.flights = map[flightKey]*flight{}
 	if err := o.FS.MkdirAll(o.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("artifact: make the directory: %w", err)
 	}

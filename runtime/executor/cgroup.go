@@ -97,7 +97,8 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 		return nil, fmt.Errorf("executor: list cgroup controllers: %w", err)
 	}
 	controllers := strings.Fields(string(has))
-	c.memory, c.cpu = slices.Contains(controllers, "memory"), slices.Contains(controllers, "cpu")
+	c.memory = slices.Contains(controllers, "memory")
+	c.cpu = slices.Contains(controllers, "cpu")
 	most := "max"
 	if memory > 0 {
 		most = strconv.FormatInt(memory, 10)

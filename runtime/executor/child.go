@@ -89,7 +89,8 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 		attr.Sys.Credential = m.o.User.Credential()
 		m.spawner.Do(func() { l.p, err = m.o.testing.start(c.Path, c.Args, attr) })
 		if into && refusesCgroup(err) { // it is put there a moment later
-			into, attr.Sys = false, in.attributes(false)
+			into = false
+			attr.Sys = in.attributes(false)
 			continue
 		}
 		if !errors.Is(err, syscall.ETXTBSY) || try == 50 {

@@ -36,7 +36,8 @@ func (w *lastOutput) say(line []byte) {
 	defer w.mu.Unlock()
 	switch {
 	case strings.HasPrefix(text, "panic: ") || strings.HasPrefix(text, "fatal error: "):
-		w.mu.head, w.mu.headAt = []string{text}, w.mu.n
+		w.mu.head = []string{text}
+		w.mu.headAt = w.mu.n
 	case len(w.mu.head) > 0 && len(w.mu.head) < headLines:
 		w.mu.head = append(w.mu.head, text)
 	}

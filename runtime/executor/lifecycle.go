@@ -134,7 +134,9 @@ func (l *lifecycle) flush() {
 }
 
 func (l *lifecycle) report() {
-	l.dirty, l.spoke, l.spoken = false, true, l.now
+	l.dirty = false
+	l.spoke = true
+	l.spoken = l.now
 	l.do(action{verb: doReport, status: l.status})
 }
 
@@ -144,10 +146,12 @@ func (l *lifecycle) next() (at time.Duration, ok bool) {
 		return 0, false
 	}
 	if l.due > 0 {
-		at, ok = l.due, true
+		at = l.due
+		ok = true
 	}
 	if s := l.spoken + l.o.report; l.dirty && (!ok || s < at) {
-		at, ok = s, true
+		at = s
+		ok = true
 	}
 	return at, ok
 }
@@ -164,10 +168,12 @@ func (l *lifecycle) tick(now time.Duration) {
 	case l.phase == preparing: // whoever prepares sees that it is given up
 		l.due = 0
 	case l.stage == asked:
-		l.stage, l.due = terminated, l.now+l.o.term
+		l.stage = terminated
+		l.due = l.now + l.o.term
 		l.do(action{verb: doTerm})
 	default:
-		l.stage, l.due = killed, l.now+l.o.term
+		l.stage = killed
+		l.due = l.now + l.o.term
 		l.do(action{verb: doKill})
 	}
 }
@@ -180,10 +186,15 @@ func (l *lifecycle) want(now time.Duration, a api.Assignment) {
 		return
 	}
 	if term(a) < term(l.a) { // of an older coordinator
-		a.Coordinator, a.Term = l.a.Coordinator, l.a.Term
+		a.Coordinator = l.a.Coordinator
+		a.Term = l.a.Term
 	}
-	l.a.Coordinator, l.a.Term = a.Coordinator, a.Term
-	l.a.Wish, l.a.Savepoint, l.a.Save, l.a.Job.Parallelism = a.Wish, a.Savepoint, a.Save, a.Job.Parallelism
+	l.a.Coordinator = a.Coordinator
+	l.a.Term = a.Term
+	l.a.Wish = a.Wish
+	l.a.Savepoint = a.Savepoint
+	l.a.Save = a.Save
+	l.a.Job.Parallelism = a.Job.Parallelism
 	l.say()
 }
 
@@ -270,8 +281,10 @@ func (l *lifecycle) say() {
 	// A coordinator hears of those that come after it only: then its own term is over.
 	if t := term(l.a); l.a.Coordinator != "" && (l.a.Coordinator != l.told.coordinator || t != l.told.term) &&
 		(!l.a.Alloc.Coordinator || t > l.told.term) {
-		c.Coordinator, c.Term = l.a.Coordinator, t
-		l.told.coordinator, l.told.term = c.Coordinator, t
+		c.Coordinator = l.a.Coordinator
+		c.Term = t
+		l.told.coordinator = c.Coordinator
+		l.told.term = t
 	}
 	if p := l.a.Job.Parallelism; l.a.Alloc.Coordinator && p != l.told.parallelism {
 		c.Parallelism, l.told.parallelism = p, p
@@ -280,8 +293,10 @@ func (l *lifecycle) say() {
 	next := slices.IndexFunc(l.pending, func(r api.Request) bool { return r.Ask != "" || w == api.WishRun })
 	switch {
 	case w != l.told.wish || w == api.WishSave && l.a.Savepoint != l.told.savepoint:
-		c.Wish, c.Savepoint = w, l.a.Savepoint
-		l.told.wish, l.told.savepoint = w, l.a.Savepoint
+		c.Wish = w
+		c.Savepoint = l.a.Savepoint
+		l.told.wish = w
+		l.told.savepoint = l.a.Savepoint
 		if w == api.WishSave && l.a.Save != 0 && number(l.waiting, l.a.Save) < 0 && (len(l.pending)+len(l.waiting) < maxRequests || l.giveUp()) {
 			c.Request = l.a.Save
 			l.waiting = append(l.waiting, api.Request{ID: l.a.Save, Alloc: l.a.Alloc.ID, Savepoint: l.a.Savepoint})
@@ -290,9 +305,11 @@ func (l *lifecycle) say() {
 		r := l.pending[next]
 		l.pending = slices.Delete(l.pending, next, next+1)
 		l.waiting = append(l.waiting, r)
-		c.Request, c.Ask = r.ID, r.Ask
+		c.Request = r.ID
+		c.Ask = r.Ask
 		if r.Ask == "" {
-			c.Wish, c.Savepoint = w, r.Savepoint
+			c.Wish = w
+			c.Savepoint = r.Savepoint
 		}
 	}
 	if c != (api.ExecutorCommand{}) {
@@ -314,9 +331,12 @@ func (l *lifecycle) sent(now time.Duration, ok bool) {
 // spawned says that the process lives.
 func (l *lifecycle) spawned(now time.Duration, pid int) {
 	l.now = max(l.now, now)
-	l.phase, l.status.PID, l.dirty = living, pid, true
+	l.phase = living
+	l.status.PID = pid
+	l.dirty = true
 	if l.stage != wanted { // it was given up too late, and has done nothing yet
-		l.stage, l.due = killed, l.now+l.o.term
+		l.stage = killed
+		l.due = l.now + l.o.term
 		l.do(action{verb: doClose})
 		l.do(action{verb: doKill})
 		return
@@ -351,7 +371,10 @@ func (l *lifecycle) stop(now time.Duration, why string) {
 
 // end asks the executor to end.
 func (l *lifecycle) end(why string, fault bool) {
-	l.why, l.fault, l.stage, l.due = why, fault, asked, l.now+l.o.stop
+	l.why = why
+	l.fault = fault
+	l.stage = asked
+	l.due = l.now + l.o.stop
 	l.do(action{verb: doNote, note: "being stopped: " + why})
 	if l.phase == preparing {
 		l.do(action{verb: doGiveUp})
@@ -372,7 +395,8 @@ func (l *lifecycle) kill(now time.Duration, why string) {
 	if l.stage == wanted {
 		l.end(why, false)
 	}
-	l.stage, l.due = killed, l.now+l.o.term
+	l.stage = killed
+	l.due = l.now + l.o.term
 }
 
 // event takes what the executor says.
@@ -385,7 +409,9 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 		if err := addresses(*e.Ready); err != nil {
 			l.do(action{verb: doNote, note: "reported that it is ready, but " + err.Error()})
 		} else {
-			l.status.State, l.status.Data, l.status.Control = api.AllocRunning, e.Ready.Data, e.Ready.Control
+			l.status.State = api.AllocRunning
+			l.status.Data = e.Ready.Data
+			l.status.Control = e.Ready.Control
 			if l.stage == wanted {
 				l.due = 0
 			}
@@ -403,7 +429,8 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 			j.Result = ""
 		}
 		if was == nil || *was != j {
-			l.status.Job, l.dirty = &j, true
+			l.status.Job = &j
+			l.dirty = true
 		}
 	}
 	if e.Summary != "" && len(e.Summary) <= api.MaxSummary {
@@ -479,8 +506,12 @@ func (l *lifecycle) exited(now time.Duration, e exit) {
 
 // over ends the life. What was asked is answered.
 func (l *lifecycle) over(state api.AllocState, code int, how string, lines []string) {
-	l.phase, l.due = ended, 0
-	l.status.State, l.status.ExitCode, l.status.Exit, l.status.Lines = state, code, clip(how), lines
+	l.phase = ended
+	l.due = 0
+	l.status.State = state
+	l.status.ExitCode = code
+	l.status.Exit = clip(how)
+	l.status.Lines = lines
 	l.status.Summary = l.summary
 	l.do(action{verb: doNote, note: "ended: " + clip(how)})
 	for _, r := range append(l.waiting, l.pending...) {

@@ -112,7 +112,9 @@ func (l *outputLog) rotateLocked() error {
 	if l.mu.f != nil {
 		_ = l.mu.f.Close() // what was written counts, and nothing is buffered
 	}
-	l.mu.f, l.mu.seq, l.mu.size = f, seq, 0
+	l.mu.f = f
+	l.mu.seq = seq
+	l.mu.size = 0
 	if old := seq - l.o.files; old > 0 {
 		_ = os.Remove(filepath.Join(l.dir, logName(old))) // the budget of all logs finds it
 	}
@@ -193,7 +195,8 @@ func (l *outputLog) note(text string) {
 func (l *outputLog) publish(seq int, size int64) {
 	l.end.Lock()
 	defer l.end.Unlock()
-	l.end.seq, l.end.size = seq, size
+	l.end.seq = seq
+	l.end.size = size
 	close(l.end.changed)
 	l.end.changed = make(chan struct{})
 }

@@ -129,7 +129,8 @@ func (r *logReader) begin(tail int, marks string) error {
 		r.mu.seq = last + 1
 		return nil
 	case tail < 0:
-		r.mu.seq, r.mu.off = last, size
+		r.mu.seq = last
+		r.mu.off = size
 		return nil
 	}
 	for i := len(seqs) - 1; i >= 0; i-- {
@@ -147,7 +148,8 @@ func (r *logReader) begin(tail int, marks string) error {
 		if err != nil {
 			return fmt.Errorf("executor: read a log: %w", err)
 		}
-		r.mu.seq, r.mu.off = seqs[i], off
+		r.mu.seq = seqs[i]
+		r.mu.off = off
 		tail -= lines
 		if tail == 0 {
 			return nil
@@ -276,7 +278,8 @@ func (r *logReader) read(p []byte) (int, <-chan struct{}, error) {
 
 func (r *logReader) nextLocked() {
 	_ = r.mu.f.Close() // it was read only
-	r.mu.f, r.mu.off = nil, 0
+	r.mu.f = nil
+	r.mu.off = 0
 	r.mu.seq++
 }
 
@@ -295,7 +298,8 @@ func (r *logReader) openLocked() error {
 				if s == r.mu.seq {
 					r.mu.note = nil // it came meanwhile
 				}
-				r.mu.seq, r.mu.off = s, 0
+				r.mu.seq = s
+				r.mu.off = 0
 				return nil
 			}
 		}

@@ -190,7 +190,9 @@ func isDocument(path string) (bool, error) {
 
 // attend starts the goroutines that end with the process.
 func (x *alloc) attend(p *process) {
-	log, last, printed := x.log.Load(), &lastOutput{}, &lastOutput{}
+	log := x.log.Load()
+	last := &lastOutput{}
+	printed := &lastOutput{}
 	x.m.wg.Go(func() {
 		for b := range p.lines {
 			_, err := p.Input.Write(b)
@@ -262,7 +264,9 @@ const (
 // hear reads events until their end. What is none is passed over.
 func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 	in := bufio.NewReaderSize(r, 4<<10)
-	bad, burst, since := 0, 0, time.Now()
+	bad := 0
+	burst := 0
+	since := time.Now()
 	note := func(format string, args ...any) {
 		bad++
 		if bad <= maxBad {
@@ -290,7 +294,8 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 		burst++
 		if burst >= eventBurst {
 			time.Sleep(time.Until(since.Add(eventWindow)))
-			burst, since = 0, time.Now()
+			burst = 0
+			since = time.Now()
 		}
 	}
 	if bad > maxBad {

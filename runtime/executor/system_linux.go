@@ -19,7 +19,8 @@ import (
 func (c *cgroup) attributes(into bool) *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if into {
-		a.UseCgroupFD, a.CgroupFD = true, int(c.dir.Fd())
+		a.UseCgroupFD = true
+		a.CgroupFD = int(c.dir.Fd())
 	}
 	return a
 }

@@ -50,7 +50,9 @@ func LookupUser(name string) (*User, error) {
 		}
 		numbers = append(numbers, uint32(n))
 	}
-	u.UID, u.GID, u.Groups = numbers[0], numbers[1], numbers[2:]
+	u.UID = numbers[0]
+	u.GID = numbers[1]
+	u.Groups = numbers[2:]
 	return u, nil
 }
 

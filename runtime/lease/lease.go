@@ -110,7 +110,8 @@ func (l *Lease) end() time.Duration { return l.until - l.o.Margin }
 
 // lose ends the tenure. What was sent in it renews nothing.
 func (l *Lease) lose(reason string) {
-	l.state, l.reason = Over, reason
+	l.state = Over
+	l.reason = reason
 	l.stopSaid, l.alive = false, true
 	l.sent = l.sent[:0]
 	l.next = l.now
@@ -146,7 +147,9 @@ func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 		return false
 	}
 	if l.state != Held {
-		l.state, l.tenure, l.until = Held, l.tenure+1, until
+		l.state = Held
+		l.tenure++
+		l.until = until
 	}
 	l.until = max(l.until, until)
 	return true
@@ -177,7 +180,8 @@ func (l *Lease) Poll(now time.Duration) Action {
 	a := Action{Report: l.now >= l.next}
 	if l.state == Over && !l.stopSaid {
 		l.stopSaid = true
-		a.Stop, a.Reason = true, l.reason
+		a.Stop = true
+		a.Reason = l.reason
 	}
 	return a
 }

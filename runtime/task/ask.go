@@ -221,7 +221,9 @@ func (v *epochViews) newestLocked() int {
 
 // dropLocked closes those before the newest committed one that nobody holds.
 func (v *epochViews) dropLocked() {
-	newest, now, held := v.newestLocked(), time.Now(), 0
+	newest := v.newestLocked()
+	now := time.Now()
+	held := 0
 	if !v.wanted() && v.mu.committed > v.mu.restored {
 		newest = len(v.mu.all) // nobody asks
 	}

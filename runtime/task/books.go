@@ -15,7 +15,8 @@ func (t *Task) books() []checkpoint.Entry {
 	for i, n := range t.nodes {
 		e := checkpoint.Entry{Operator: string(n.spec.ID), Consumer: own}
 		add := func(a checkpoint.Account, records int64) {
-			e.Account, e.Records = a, records
+			e.Account = a
+			e.Records = records
 			all = append(all, e)
 		}
 		if i == 0 && t.source != nil {

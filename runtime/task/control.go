@@ -24,7 +24,8 @@ func (t *Task) stepSource() (bool, error) {
 	if err != nil {
 		return true, t.failure(head, err)
 	}
-	t.pull.waiting, t.pull.until = p.Wait, p.Until
+	t.pull.waiting = p.Wait
+	t.pull.until = p.Until
 	if p.Ended {
 		p.Watermark = flow.MaxTime
 	}

@@ -49,7 +49,8 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 		t.cfg.Listener.Ack(b.Epoch, prepared, nil)
 		return nil
 	}
-	s.prepared, s.overtaken = prepared, f
+	s.prepared = prepared
+	s.overtaken = f
 	s.result.Books = t.books()
 	s.result.Pause = time.Since(began).Microseconds()
 	if s.frozen != nil {
@@ -240,7 +241,8 @@ func (t *Task) keyedFailure(err error) error {
 	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: "keyed state: " + err.Error(), Cause: err}
 	switch {
 	case errors.Is(err, state.ErrIncompatible):
-		f.Domain, f.Retryable = flow.DomainUser, false
+		f.Domain = flow.DomainUser
+		f.Retryable = false
 	case errors.Is(err, state.ErrCorrupt):
 		f.Retryable = false
 	}

@@ -34,12 +34,15 @@ func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 		f.Domain = flow.DomainInternal
 		f.Message = fmt.Sprintf("panic outside user code: %v", p)
 		if t.current != nil {
-			f.Operator, f.Name = t.current.spec.ID, t.current.spec.Name
+			f.Operator = t.current.spec.ID
+			f.Name = t.current.spec.Name
 			f.Message = fmt.Sprintf("panic: %v", p)
 		}
 		return f
 	}
-	f.Operator, f.Name, f.Domain = n.spec.ID, n.spec.Name, flow.DomainUser
+	f.Operator = n.spec.ID
+	f.Name = n.spec.Name
+	f.Domain = flow.DomainUser
 	f.Message = fmt.Sprintf("panic: %v; at %s", p, doing)
 	f.Record, f.Position = operator.InHand(doing), t.position(n, doing)
 	// The function may have met something that passes. If it has not, the same record
@@ -167,7 +170,8 @@ func (t *Task) asFailure(n *node, err error) *flow.Failure {
 	}
 	f.Task = t.cfg.ID
 	if n != nil && f.Operator == "" {
-		f.Operator, f.Name = n.spec.ID, n.spec.Name
+		f.Operator = n.spec.ID
+		f.Name = n.spec.Name
 	}
 	return f
 }

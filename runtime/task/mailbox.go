@@ -45,7 +45,8 @@ func (m *mailbox) take() func() error {
 	m.mu.queue[m.mu.next] = nil
 	m.mu.next++
 	if m.mu.next == len(m.mu.queue) {
-		m.mu.queue, m.mu.next = m.mu.queue[:0], 0
+		m.mu.queue = m.mu.queue[:0]
+		m.mu.next = 0
 	}
 	m.count.Store(int32(len(m.mu.queue) - m.mu.next))
 	return f
@@ -57,7 +58,8 @@ func (m *mailbox) close() []func() error {
 	defer m.mu.Unlock()
 	left := m.mu.queue[m.mu.next:]
 	m.mu.closed = true
-	m.mu.queue, m.mu.next = nil, 0
+	m.mu.queue = nil
+	m.mu.next = 0
 	m.count.Store(0)
 	return left
 }

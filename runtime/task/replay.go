@@ -67,7 +67,8 @@ func (t *Task) openReplay(in *checkpoint.InFlight, files map[string][]byte) (*re
 	}
 	var keep func(flow.Hash) bool
 	if in.Filter {
-		groups, of := t.nodes[0].ctx.KeyGroups, t.cfg.MaxParallelism
+		groups := t.nodes[0].ctx.KeyGroups
+		of := t.cfg.MaxParallelism
 		keep = func(h flow.Hash) bool { return groups.Contains(flow.KeyGroupOf(h, of)) }
 	}
 	return t.replayTo(in.Channel, data[at:at+n:at+n], keep)

@@ -42,7 +42,8 @@ func (t *Task) sample(ctx context.Context, q obs.Sampling) (obs.Sampled, error) 
 		defer timer.Stop()
 		period = timer.C
 	}
-	before, steps := t.times.Times(time.Now()), t.times.Steps()
+	before := t.times.Times(time.Now())
+	steps := t.times.Steps()
 	for waiting := true; waiting; {
 		waiting = false
 		select {
@@ -141,7 +142,8 @@ func (s *sampler) end(err error) {
 
 func (s *sampler) endLocked(err error) {
 	if !s.mu.ended {
-		s.mu.ended, s.mu.err = true, err
+		s.mu.ended = true
+		s.mu.err = err
 		close(s.full)
 	}
 }
@@ -201,7 +203,8 @@ func (s *sampler) seen() (all obs.Sampled, err error) {
 	if s.mu.err != nil || s.mu.of == nil {
 		return all, s.mu.err
 	}
-	all.Type, all.Passed = s.mu.of.Go().String(), s.mu.passed
+	all.Type = s.mu.of.Go().String()
+	all.Passed = s.mu.passed
 	form, err := codec.NewJSON(s.mu.of.Schema(), codec.JSONPlain)
 	if err != nil {
 		return all, fmt.Errorf("records of type %s: %w", all.Type, err)

@@ -134,7 +134,8 @@ func (v *snapshotWriter) save(s *snapshot) {
 	gaveUp := s.ctx.Err() != nil
 	s.cancel(nil)
 	v.mu.Lock()
-	v.mu.keyed, v.mu.stored = s.result.Keyed, err == nil && s.barrier.Kind != flow.BarrierSavepoint
+	v.mu.keyed = s.result.Keyed
+	v.mu.stored = err == nil && s.barrier.Kind != flow.BarrierSavepoint
 	v.mu.Unlock()
 	switch {
 	case err == nil:
@@ -208,7 +209,8 @@ func (v *snapshotWriter) write(s *snapshot) error {
 	s.result.Bytes = bytes
 	if len(s.result.Channels) > 0 {
 		last := len(all) - 1
-		s.result.InFlight, all = &all[last], all[:last:last]
+		s.result.InFlight = &all[last]
+		all = all[:last:last]
 	}
 	if s.result.Keyed != nil {
 		s.result.Keyed.Files = all

@@ -146,10 +146,12 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 		AlignTimeout: w.opt.AlignTimeout, Transactional: transactional(w.opt.Plan), Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
 	}
 	if b.unit == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.
-		cfg.Stuck, cfg.CancelTimeout = w.opt.Stuck, w.opt.CancelTimeout
+		cfg.Stuck = w.opt.Stuck
+		cfg.CancelTimeout = w.opt.CancelTimeout
 	}
 	if b.unit != nil {
-		cfg.Listener, cfg.Run = b.unit.listener(), b.attempt>>api.BatchAttemptBits
+		cfg.Listener = b.unit.listener()
+		cfg.Run = b.attempt >> api.BatchAttemptBits
 	} else if w.opt.Storage != nil {
 		cfg.Files = func(files []checkpoint.File) state.SavedFiles { return keyed.read.from(w.opt.Storage.Files(files)) }
 		cfg.Snapshots = w.opt.Storage.Snapshots(id, b.attempt, keyed.base)
@@ -255,7 +257,9 @@ func (b *builder) writer(ctx context.Context, out graph.ChainOutput, subtask int
 	if err != nil {
 		return nil, err
 	}
-	first, after, producer := 0, b.w.opt.Plan.Chain(out.ToChain).Parallelism, subtask
+	first := 0
+	after := b.w.opt.Plan.Chain(out.ToChain).Parallelism
+	producer := subtask
 	if out.Exchange.Kind == graph.Forward {
 		first, after, producer = subtask, subtask+1, 0
 	}

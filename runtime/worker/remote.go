@@ -25,7 +25,8 @@ func (r *remote) places(d *api.Deploy) {
 	if len(d.Places) == 0 {
 		return
 	}
-	r.local, r.at = map[flow.TaskID]bool{}, map[flow.TaskID]string{}
+	r.local = map[flow.TaskID]bool{}
+	r.at = map[flow.TaskID]string{}
 	for _, t := range d.Tasks {
 		r.local[taskID(t)] = true
 	}

@@ -147,7 +147,8 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 		w.opt.Log.Warn("the alignment timeout is ignored: checkpoints stay aligned so that they contain whole source transactions")
 	}
 	w.mu.attempt, w.mu.tasks, w.mu.order = b.attempt, map[flow.TaskID]*task.Task{}, b.tasks
-	w.mu.living, w.mu.remote = len(b.tasks), b.remote
+	w.mu.living = len(b.tasks)
+	w.mu.remote = b.remote
 	w.mu.running = &queryable.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]queryable.Task{}, Places: b.remote.at}
 	for _, t := range b.tasks {
 		w.mu.tasks[t.ID()], w.mu.running.Tasks[t.ID()] = t, t

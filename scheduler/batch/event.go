@@ -96,7 +96,11 @@ func (m *Machine) Done(at flow.Attempt, bytes int64, written ...Written) []Actio
 		return m.take()
 	}
 	u.to(finished)
-	u.node, u.bytes, u.lost, u.dropped, u.failures = "", bytes, false, false, 0
+	u.node = ""
+	u.bytes = bytes
+	u.lost = false
+	u.dropped = false
+	u.failures = 0
 	u.written = u.unsized(written)
 	if len(u.of.consumers) > 0 {
 		u.node = a.on.node
@@ -255,7 +259,8 @@ func (m *Machine) fail(f *flow.Failure, why string) {
 		g.Message = f.Text() + "; " + why
 		f = &g
 	}
-	m.phase, m.cause = ending, f
+	m.phase = ending
+	m.cause = f
 	for _, c := range m.chains {
 		for _, u := range c.units {
 			if u.state != running {

@@ -83,7 +83,9 @@ func (m *Machine) Resume(journal []Entry, there map[Node][]Source) error {
 				c.inputs[i].each(u.id.Subtask, func(p *unit) {
 					if u.state == finished && (p.state != finished || p.attempt > u.attempt) {
 						u.to(waiting)
-						u.node, u.lost, u.written = "", false, nil
+						u.node = ""
+						u.lost = false
+						u.written = nil
 					}
 				})
 			}
@@ -108,7 +110,9 @@ func (m *Machine) replay(e *Entry) error {
 			return nil
 		}
 		u.to(finished)
-		u.attempt, u.node, u.bytes = f.Attempt, f.Node, f.Bytes
+		u.attempt = f.Attempt
+		u.node = f.Node
+		u.bytes = f.Bytes
 		u.lost = len(u.of.consumers) > 0 // until somebody says that it is there
 		u.written = u.unsized(f.Written)
 	case e.Again != nil:
@@ -118,7 +122,10 @@ func (m *Machine) replay(e *Entry) error {
 		}
 		if u.attempt <= e.Again.Attempt {
 			u.to(waiting)
-			u.attempt, u.node, u.lost, u.written = e.Again.Attempt, "", false, nil
+			u.attempt = e.Again.Attempt
+			u.node = ""
+			u.lost = false
+			u.written = nil
 		}
 	case e.Sized != nil:
 		return m.replaySized(e.Sized)
@@ -211,7 +218,8 @@ func (m *Machine) holds(node Node, outputs []Source) {
 				whole = whole && there[made{k.edge, u.id.Subtask, u.attempt}]
 			}
 			if whole {
-				u.node, u.lost = node, false
+				u.node = node
+				u.lost = false
 				m.act(Found{u.id, u.attempt, node})
 			}
 		}

@@ -101,7 +101,10 @@ func (m *Machine) rerun(u *unit, why string) {
 	case waiting, delayed:
 	}
 	u.to(waiting)
-	u.node, u.lost, u.dropped, u.written = "", false, false, nil
+	u.node = ""
+	u.lost = false
+	u.dropped = false
+	u.written = nil
 }
 
 // drop removes what an attempt has written.
@@ -225,7 +228,9 @@ func (m *Machine) place(local map[Node]int64, total int64) *executor {
 			q = math.Round(4 * float64(local[e.node]) / float64(total))
 		}
 		if best == nil || q > quarters || q == quarters && l < load {
-			best, quarters, load = e, q, l
+			best = e
+			quarters = q
+			load = l
 		}
 	}
 	if best == nil {

@@ -85,7 +85,8 @@ func (s *Splits) Resume(all []string, own map[int][]string) error {
 			return fmt.Errorf("there is no subtask %d", subtask)
 		}
 		r := &s.reader[subtask]
-		r.own, r.closed = ids, true
+		r.own = ids
+		r.closed = true
 		for _, id := range ids {
 			if !known[id] || s.seen[id] {
 				return fmt.Errorf("subtask %d has read the split %.100q, which does not exist or was read by another subtask", subtask, id)
@@ -140,7 +141,10 @@ func (s *Splits) Stop() []Assignment {
 // Begin says that an attempt of a subtask runs. It starts at the beginning.
 func (s *Splits) Begin(subtask int) []Assignment {
 	r := &s.reader[subtask]
-	r.given, r.live, r.asking, r.ended = 0, true, false, false
+	r.given = 0
+	r.live = true
+	r.asking = false
+	r.ended = false
 	return s.deal()
 }
 

@@ -143,7 +143,8 @@ func (c *Cluster) applyNode(n NodeChange) {
 }
 
 func (a *Alloc) lose(now int64, n NodeChange) {
-	a.Status.State, a.Since = api.AllocLost, now
+	a.Status.State = api.AllocLost
+	a.Since = now
 	a.Status.Exit = fmt.Sprintf("node %s is %s", n.Node, n.Status)
 }
 
@@ -157,8 +158,13 @@ func (c *Cluster) applyJob(ch *JobChange) {
 		for _, j := range c.Jobs {
 			if j.Spec.Name == ch.Job {
 				j.Spec, j.Spec.Version = *ch.Back, ch.From+1
-				j.Before, j.Wants, j.Restarts = nil, 0, 0
-				j.Status, j.Reason, j.Since, j.WishAt = api.JobPending, "", c.Now, c.Now
+				j.Before = nil
+				j.Wants = 0
+				j.Restarts = 0
+				j.Status = api.JobPending
+				j.Reason = ""
+				j.Since = c.Now
+				j.WishAt = c.Now
 			}
 		}
 		return
@@ -180,7 +186,8 @@ func (c *Cluster) applyJob(ch *JobChange) {
 			if j.Status != ch.Status {
 				j.Since = c.Now
 			}
-			j.Status, j.Reason = ch.Status, ch.Reason
+			j.Status = ch.Status
+			j.Reason = ch.Reason
 		}
 	}
 }

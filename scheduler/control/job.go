@@ -71,7 +71,8 @@ func (r *round) back(j *Job, ch *JobChange) bool {
 	} else if reason == "" {
 		return false
 	}
-	ch.Back, ch.From = j.Before, j.Spec.Version
+	ch.Back = j.Before
+	ch.From = j.Spec.Version
 	ch.Reason = fmt.Sprintf("version %d could not start, and version %d was restored: %s", j.Spec.Version, j.Before.Version, reason)
 	return true
 }
@@ -140,7 +141,8 @@ func (r *round) wants(j *Job, here []*Alloc, f *failures) place.Job {
 		w.Now = append(w.Now, place.Executor{Alloc: a.ID, Node: a.Node, Slots: a.Slots, Coordinator: a == co})
 	}
 	if f != nil {
-		w.Was, w.Avoid = f.was, f.avoid
+		w.Was = f.was
+		w.Avoid = f.avoid
 	}
 	return w
 }
@@ -289,7 +291,8 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 	times := map[api.NodeID]int{}
 	for _, a := range failed {
 		if f.last != nil && a.Since-f.last.Since >= r.o.Quiet.Microseconds() {
-			f.tries, f.avoid = 1, nil
+			f.tries = 1
+			f.avoid = nil
 			clear(times)
 		} else {
 			f.tries = max(f.tries, a.Try+1)
@@ -301,7 +304,9 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 		}
 	}
 	if f.last != nil && r.since(f.last.Since) >= r.o.Quiet {
-		f.tries, f.last, f.avoid = 0, nil, nil
+		f.tries = 0
+		f.last = nil
+		f.avoid = nil
 	}
 	if f.last != nil {
 		f.replaced = slices.ContainsFunc(all, func(a *Alloc) bool {

@@ -237,6 +237,8 @@ func (r *round) status(j *Job, ch *JobChange, status api.JobStatus, reason strin
 	if ch.Minor = j.Status == status && (ch.Status == "" || ch.Minor); !ch.Minor {
 		j.Since = r.c.Now
 	}
-	j.Status, j.Reason = status, reason
-	ch.Status, ch.Reason = status, reason
+	j.Status = status
+	j.Reason = reason
+	ch.Status = status
+	ch.Reason = reason
 }

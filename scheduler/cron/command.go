@@ -27,7 +27,8 @@ func Decide(v *registry.View, now time.Time) (due []*registry.RunSchedule, next 
 		}
 		c := &registry.RunSchedule{Name: x.Name(), At: v.Index()}
 		if !d.Run.IsZero() {
-			c.Time, c.Local = d.Run.UnixMicro(), d.Run.Format(time.RFC3339)
+			c.Time = d.Run.UnixMicro()
+			c.Local = d.Run.Format(time.RFC3339)
 		}
 		if d.Missed > 0 {
 			c.Missed = registry.Times{Count: d.Missed, First: d.FirstMissed.UnixMicro(), Last: d.LastMissed.UnixMicro()}

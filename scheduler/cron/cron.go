@@ -99,7 +99,8 @@ func (s *Schedule) Next(t time.Time) time.Time {
 // instant converts a wall clock time, given as UTC, to an instant. A time that occurs twice maps to its first
 // occurrence. A time that does not occur is shifted forward by the length of the gap.
 func (s *Schedule) instant(wall time.Time) time.Time {
-	before, after := s.offset(wall.Add(-24*time.Hour)), s.offset(wall.Add(24*time.Hour))
+	before := s.offset(wall.Add(-24 * time.Hour))
+	after := s.offset(wall.Add(24 * time.Hour))
 	if t := wall.Add(-after); s.offset(wall.Add(-before)) != before && s.offset(t) == after {
 		return t
 	}

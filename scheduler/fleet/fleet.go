@@ -45,7 +45,9 @@ func New(opt Options) *Fleet {
 		opt.Log = slog.New(slog.DiscardHandler)
 	}
 	f := &Fleet{opt: opt}
-	f.mu.workers, f.mu.names, f.mu.change = map[ID]api.Worker{}, map[ID]string{}, make(chan struct{})
+	f.mu.workers = map[ID]api.Worker{}
+	f.mu.names = map[ID]string{}
+	f.mu.change = make(chan struct{})
 	return f
 }
 

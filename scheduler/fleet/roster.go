@@ -106,7 +106,9 @@ func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 		return nil, fmt.Errorf("%w: the deployment needs %d, and there are %d on %d executors", ErrSlots, need, have, len(r.here))
 	}
 	slots := r.seat(m.Tasks, need)
-	r.attempt, r.owner, r.known = m.Attempt, map[api.Task]ID{}, map[api.Task]bool{}
+	r.attempt = m.Attempt
+	r.owner = map[api.Task]ID{}
+	r.known = map[api.Task]bool{}
 	places := make([]api.Place, len(m.Tasks))
 	parts := map[ID]*api.Deploy{}
 	for i, t := range m.Tasks {
@@ -121,7 +123,8 @@ func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 		if len(m.Restore) > 0 {
 			p.Restore = append(p.Restore, m.Restore[i])
 		}
-		r.owner[t], r.known[t] = at.id, true
+		r.owner[t] = at.id
+		r.known[t] = true
 	}
 	r.remember(m.Tasks, slots)
 	out := make([]Part, 0, len(parts))
@@ -221,7 +224,8 @@ func (r *Roster) seat(tasks []api.Task, need int) []member {
 
 // claimed are the executors that slots find for their subtasks, -1 for those that find none.
 func (r *Roster) claimed(tasks []api.Task, need int, order []member) []int {
-	votes, hosts := make([][]place.Preference, need), make([]place.Host, len(order))
+	votes := make([][]place.Preference, need)
+	hosts := make([]place.Host, len(order))
 	for i, m := range order {
 		hosts[i] = place.Host{Alloc: m.hello.Alloc, Node: m.hello.Node, Slots: m.hello.Slots}
 	}

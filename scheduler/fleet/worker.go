@@ -33,7 +33,10 @@ func (f *Fleet) Deploy(m *api.Deploy) error {
 func Refused(s api.Scheduler, m *api.Deploy, err error) {
 	failure := &api.Failure{Domain: uint8(flow.DomainUser), Message: err.Error(), Cause: err}
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
-		failure.Operator, failure.Name, failure.Domain, failure.Retryable = string(f.Operator), f.Name, uint8(f.Domain), f.Retryable
+		failure.Operator = string(f.Operator)
+		failure.Name = f.Name
+		failure.Domain = uint8(f.Domain)
+		failure.Retryable = f.Retryable
 	}
 	for _, t := range m.Tasks {
 		s.TaskState(&api.TaskState{Attempt: m.Attempt, Task: t, State: api.Failed, Failure: failure})

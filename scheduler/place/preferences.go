@@ -39,7 +39,8 @@ func Claim(votes [][]Preference, hosts []Host) []int {
 	for r := range at {
 		at[r] = -1
 	}
-	byAlloc, byNode := map[api.AllocID][]int{}, map[api.NodeID][]int{}
+	byAlloc := map[api.AllocID][]int{}
+	byNode := map[api.NodeID][]int{}
 	for i, h := range hosts {
 		left[i] = max(0, h.Slots)
 		byAlloc[h.Alloc] = append(byAlloc[h.Alloc], i)

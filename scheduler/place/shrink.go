@@ -28,9 +28,13 @@ func (f *Fleet) shrink(now []Executor, want int) (keep, shed []Executor) {
 	if left == 0 {
 		return keep, shed
 	}
-	keep, shed, left = nil, nil, want
+	keep = nil
+	shed = nil
+	left = want
 	if order[0].Coordinator && order[0].Slots <= left {
-		keep, left, order = order[:1:1], left-order[0].Slots, order[1:]
+		keep = order[:1:1]
+		left = left - order[0].Slots
+		order = order[1:]
 	}
 	// reach[i] has bit n where some of order[i:] have n slots together.
 	reach := make([]*big.Int, len(order)+1)

@@ -224,7 +224,8 @@ func measure(s *Sample, o *Options) need {
 			line, doing(p), rate(l.In/busy), rate(l.In*f), wants, 100*o.Utilisation))
 		// What has fewer subtasks than the job has them for another reason.
 		if (l.Subtasks == 0 || l.Subtasks >= s.Parallelism) && wants > n.subtasks {
-			n.subtasks, n.load = wants, l.ID
+			n.subtasks = wants
+			n.load = l.ID
 		}
 	}
 	return n

@@ -89,7 +89,8 @@ func (s *Scaler) changed(sample *Sample) {
 	if s.parallelism > 0 {
 		s.count(sample)
 		if sample.Parallelism < s.parallelism {
-			s.downAt, s.before = sample.At, step{}
+			s.downAt = sample.At
+			s.before = step{}
 		} else if s.downAt > 0 {
 			// Up again. If that is soon, down was wrong.
 			if soon := 2 * s.downAfter.Microseconds(); sample.At-s.downAt < soon {
@@ -103,7 +104,8 @@ func (s *Scaler) changed(sample *Sample) {
 			s.before = step{} // somebody else's
 		}
 	}
-	s.parallelism, s.since = sample.Parallelism, sample.At
+	s.parallelism = sample.Parallelism
+	s.since = sample.At
 	s.window = s.window[:0]
 }
 
@@ -178,7 +180,8 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 		to := max(p+worth, up[len(up)/2])
 		why := fmt.Sprintf("%s has needed %s or more for %s", n.load, subtasks(up[0]), s.o.UpAfter)
 		if more := p + (p+3)/4; s.ups >= 2 && more > to {
-			to, why = more, why+", and the load is still growing"
+			to = more
+			why = why + ", and the load is still growing"
 		}
 		if to > s.o.Max {
 			why += fmt.Sprintf("; the maximum is %d", s.o.Max)
@@ -209,7 +212,9 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 
 // change decides for a change.
 func (s *Scaler) change(d Decision, n need, to int, why string) Decision {
-	d.Change, d.Parallelism, d.Reason = true, to, why
+	d.Change = true
+	d.Parallelism = to
+	d.Reason = why
 	if to > s.parallelism {
 		s.before = step{s.parallelism, to, n.rate}
 	}

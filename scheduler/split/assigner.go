@@ -163,7 +163,8 @@ func (a *Assigner) Finished(subtask int, id ID) []Action {
 	if s == nil || s.owner == nobody || s.owner != subtask {
 		return nil
 	}
-	s.owner, s.done = nobody, true
+	s.owner = nobody
+	s.done = true
 	a.open--
 	t := &a.subtasks[subtask]
 	t.owned = slices.DeleteFunc(t.owned, func(o *split) bool { return o == s })

@@ -89,7 +89,8 @@ type program struct {
 }
 
 func (m *program) run() int {
-	m.screen, m.restore = newScreen(os.Stderr), func() {}
+	m.screen = newScreen(os.Stderr)
+	m.restore = func() {}
 	if protocol, ok := m.lookup(api.ExecutorEnv); ok && protocol != "" {
 		return m.executor(protocol)
 	}
@@ -297,7 +298,8 @@ func restoredLine(job string, r scheduler.Restored) string {
 
 // heed follows the signals until the function that it returns is called.
 func (m *program) heed(cancel context.CancelFunc) (done func()) {
-	signals, ended := make(chan os.Signal, 3), make(chan struct{})
+	signals := make(chan os.Signal, 3)
+	ended := make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		for n := 1; ; n++ {
@@ -405,11 +407,15 @@ func (m *program) conclude(v view, err error) int {
 	case err == nil:
 		v.State = "finished"
 	case errors.Is(err, ErrStopped):
-		v.State, code = "stopped", ExitStopped
+		v.State = "stopped"
+		code = ExitStopped
 	case m.cancelled.Load() && errors.Is(err, context.Canceled):
-		v.State, code = "cancelled", ExitStopped
+		v.State = "cancelled"
+		code = ExitStopped
 	default:
-		v.State, code, cause = "failed", ExitFailed, err
+		v.State = "failed"
+		code = ExitFailed
+		cause = err
 	}
 	switch {
 	case m.flags.JSON:

@@ -182,7 +182,8 @@ func (m *meter) take(now time.Time, final bool) view {
 		Epoch: m.epoch.Load(), Restored: m.restored.Load(), Savepoint: m.savepoint.Load(), Restarts: m.restarts.Load()}
 	for _, p := range m.ports {
 		p.Records, p.Bytes, p.Bad, p.Done = 0, 0, 0, 0
-		p.Watermark, p.Lag = flow.MaxTime, 0
+		p.Watermark = flow.MaxTime
+		p.Lag = 0
 	}
 	v.Notes = m.notes.all()
 	told := map[*obs.Remarks]bool{}
@@ -249,8 +250,13 @@ func (p *metered) rate(now, started time.Time, final bool) {
 	mix(&p.recordRate, p.Records, p.records)
 	mix(&p.byteRate, p.Bytes, p.bytes)
 	mix(&p.speed, p.Done, p.done)
-	p.at, p.records, p.bytes, p.done = now, p.Records, p.Bytes, p.Done
-	p.RecordRate, p.ByteRate, p.ETA = p.recordRate, p.byteRate, 0
+	p.at = now
+	p.records = p.Records
+	p.bytes = p.Bytes
+	p.done = p.Done
+	p.RecordRate = p.recordRate
+	p.ByteRate = p.byteRate
+	p.ETA = 0
 	if p.Bounded && p.speed > 0 && p.Done < p.Total {
 		// A stalled source has no known end; more than a few days is as good as none.
 		if s := float64(p.Total-p.Done) / p.speed; s < (99 * time.Hour).Seconds() {

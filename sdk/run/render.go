@@ -232,7 +232,8 @@ func prefixed(f float64, units ...string) string {
 func elapsed(d time.Duration) string {
 	sign := ""
 	if d < 0 {
-		sign, d = "-", -d
+		sign = "-"
+		d = -d
 	}
 	switch {
 	case 0 < d && d < 10*time.Millisecond:

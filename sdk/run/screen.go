@@ -51,7 +51,8 @@ func (s *screen) drawLocked(b *bytes.Buffer, now time.Time) {
 	for _, l := range s.mu.lines {
 		b.WriteString(l + "\n")
 	}
-	s.mu.shown, s.mu.at = len(s.mu.lines), now
+	s.mu.shown = len(s.mu.lines)
+	s.mu.at = now
 }
 
 // draw replaces the block. No lines take it away.
@@ -69,7 +70,8 @@ func (s *screen) draw(lines []string) {
 func (s *screen) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.lines, s.mu.shown = nil, 0
+	s.mu.lines = nil
+	s.mu.shown = 0
 }
 
 // Write prints above the block. p is whole lines, or is made so. The lock is held

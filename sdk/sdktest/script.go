@@ -106,7 +106,8 @@ func (r *scriptReader[T]) Add(s operator.Split) error {
 	if n <= 0 || m <= 0 || next > uint64(len(r.s.steps)) {
 		return fmt.Errorf("sdktest: %x is not a valid position in a script of %d steps", s.Data, len(r.s.steps))
 	}
-	r.at, r.next = flow.Time(begun), int(next)
+	r.at = flow.Time(begun)
+	r.next = int(next)
 	for i := range r.next {
 		r.s.pass(i)
 	}

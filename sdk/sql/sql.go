@@ -168,7 +168,8 @@ func compileQuery(g *graph.Graph, edges [][]graph.Edge, text string, opts []Opti
 	for _, o := range opts {
 		var own []graph.Edge
 		if o.stream != nil {
-			own, edges = edges[0], edges[1:]
+			own = edges[0]
+			edges = edges[1:]
 		}
 		if o.add != nil {
 			if err := o.add(n, g, own); err != nil {
@@ -195,7 +196,8 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 			}
 			kinds |= 1 << flow.Deleted
 			if len(r.schema.Key) > 0 {
-				inserted, kinds = flow.UpdatedTo, flow.AllChanges
+				inserted = flow.UpdatedTo
+				kinds = flow.AllChanges
 			}
 		}
 		last, err := session.Into(g, r.query, func(c *table.Chunk, i int, to *T) error {

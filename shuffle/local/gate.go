@@ -94,7 +94,8 @@ func (g *Gate) Attach(receiver any) error {
 	if receive == nil {
 		return fmt.Errorf("shuffle/local: gate of %s cannot feed %T", g.typ.Go(), receiver)
 	}
-	g.receiver, g.receive = receiver, receive
+	g.receiver = receiver
+	g.receive = receive
 	return nil
 }
 
@@ -130,7 +131,10 @@ func (g *Gate) Next() (shuffle.Event, bool, error) {
 	}
 	switch {
 	case it.batch != nil:
-		g.taken, g.takenFrom, g.takenSize, g.takenLent = it.batch, c, it.bytes, it.lent
+		g.taken = it.batch
+		g.takenFrom = c
+		g.takenSize = it.bytes
+		g.takenLent = it.lent
 		if it.lent {
 			g.lent.Add(-int64(it.bytes))
 		}
@@ -218,7 +222,8 @@ func (g *Gate) giveBackLocked() (notify func()) {
 	if len(c.free)*g.takenSize <= g.opt.Credit {
 		c.free = append(c.free, g.taken)
 	}
-	g.taken, g.takenFrom = nil, nil
+	g.taken = nil
+	g.takenFrom = nil
 	if g.takenLent {
 		return nil
 	}
@@ -291,11 +296,13 @@ func (g *Gate) Close() {
 			notify = append(notify, c.notify)
 		}
 	}
-	g.mu.ready, g.mu.arrived = nil, nil
+	g.mu.ready = nil
+	g.mu.arrived = nil
 	g.readable.Store(0)
 	g.arrived.Store(0)
 	g.lent.Store(0)
-	g.taken, g.takenFrom = nil, nil
+	g.taken = nil
+	g.takenFrom = nil
 	g.mu.Unlock()
 	for _, f := range notify {
 		f()

@@ -17,7 +17,8 @@ func (q *queue) push(it item) {
 		for i := range q.count {
 			ring[i] = q.ring[(q.head+i)%len(q.ring)]
 		}
-		q.ring, q.head = ring, 0
+		q.ring = ring
+		q.head = 0
 	}
 	q.ring[(q.head+q.count)%len(q.ring)] = it
 	q.count++

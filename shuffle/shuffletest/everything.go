@@ -77,7 +77,8 @@ func scramble(t *testing.T, make Transport, seed uint64) {
 			g.Block(e.Channel, true)
 			waiting++
 			if waiting == n {
-				aligned, waiting = aligned+1, 0
+				aligned++
+				waiting = 0
 				for i := range n {
 					g.Block(i, false)
 				}

@@ -400,7 +400,8 @@ func leap(t *testing.T, make Transport, seed uint64) (overtook int) {
 	take := func(channel int) {
 		delete(logging, channel)
 		x := &cuts[logged][channel]
-		x.kept, x.done = takeSeqs(t, g, channel, logged), true
+		x.kept = takeSeqs(t, g, channel, logged)
+		x.done = true
 	}
 	unblock := func() {
 		for i := range n {

@@ -338,7 +338,8 @@ func recycled(t *testing.T, make Transport) {
 	var kept []Record
 	var times []flow.Time
 	c.batch = func(_ int, b *flow.Batch[Record]) error {
-		kept, times = b.Values, b.Times
+		kept = b.Values
+		times = b.Times
 		return nil
 	}
 	for i := range 50 {

@@ -174,7 +174,8 @@ func (r *BlockReader) Next() (body []byte, records int64, err error) {
 	if err := r.read(head[:]); err != nil {
 		return nil, 0, err
 	}
-	n, sum := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
+	n := binary.LittleEndian.Uint32(head[:])
+	sum := binary.LittleEndian.Uint32(head[4:])
 	if n > MaxBlock {
 		return nil, 0, r.corrupt("a block of %d bytes", n)
 	}

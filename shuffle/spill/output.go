@@ -278,7 +278,8 @@ func (o *Output) flush() error {
 			q.chunks[i] = nil
 		}
 		o.index.parts[p].Bytes += int64(q.bytes)
-		q.chunks, q.bytes = q.chunks[:0], 0
+		q.chunks = q.chunks[:0]
+		q.bytes = 0
 	}
 	o.used = 0
 	// A batch may have been larger than the budget: its memory is not kept.

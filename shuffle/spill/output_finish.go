@@ -91,7 +91,10 @@ func (o *Output) Abort() {
 }
 
 func (o *Output) release() {
-	o.free, o.spare, o.frame, o.block = nil, nil, nil, nil
+	o.free = nil
+	o.spare = nil
+	o.frame = nil
+	o.block = nil
 	for i := range o.parts {
 		o.parts[i].chunks = nil
 	}

@@ -11,7 +11,8 @@ func Split(sizes []int64, target int64, maxParallelism int) []Range {
 	if len(sizes) == 0 {
 		return nil
 	}
-	target, maxParallelism = max(target, 1), max(maxParallelism, 1)
+	target = max(target, 1)
+	maxParallelism = max(maxParallelism, 1)
 	var total, largest int64
 	for _, n := range sizes {
 		total += max(n, 0)
@@ -44,7 +45,8 @@ func fill(sizes []int64, capacity int64, n int) (out []Range) {
 			if len(out) > n {
 				return out
 			}
-			r, used = Range{First: i}, 0
+			r = Range{First: i}
+			used = 0
 		}
 		used += size
 		r.End = i + 1

@@ -58,7 +58,9 @@ type Store struct {
 // read: see Cleaned and Broken.
 func Open(fs vfs.FS, dir string, opt StoreOptions) (*Store, error) {
 	s := &Store{fs: fs, dir: dir, opt: opt}
-	s.mu.done, s.mu.writing, s.mu.newest = map[ID]Summary{}, map[ID]int64{}, map[ID]flow.Attempt{}
+	s.mu.done = map[ID]Summary{}
+	s.mu.writing = map[ID]int64{}
+	s.mu.newest = map[ID]flow.Attempt{}
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("shuffle/spill: making the directory %s: %w", dir, err)
 	}

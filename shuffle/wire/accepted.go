@@ -230,7 +230,8 @@ func (a *accepted) open(number uint32, body []byte) error {
 		return protocol("more than %d partitions are open", len(a.parts))
 	}
 	in := &inbound{conn: a, number: number, id: o.id(), schema: o.Schema}
-	a.last, a.parts[number] = number, in
+	a.last = number
+	a.parts[number] = in
 	a.e.opened(in)
 	return nil
 }

@@ -70,7 +70,8 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 				panic(r) // Not one of ours: a user's marshaler has panicked.
 			}
 			e.Release()
-			e, err = nil, fmt.Errorf("shuffle/wire: a record: %w", bad)
+			e = nil
+			err = fmt.Errorf("shuffle/wire: a record: %w", bad)
 		}
 	}()
 	columns := byte(0)
@@ -83,7 +84,8 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 	data := c.AppendValues(append(e.data[:0], columns), b.Values.Data, b.Values.Len)
 	data = appendColumn(data, b.Times)
 	data = appendColumn(data, b.Hashes)
-	e.data, e.flags = data, uint8(None)
+	e.data = data
+	e.flags = uint8(None)
 	if len(data) > limit {
 		n := len(data)
 		e.Release()
@@ -98,7 +100,9 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 		small := bodies.Get().(*encoded)
 		if out, ok := z.compress(small.data[:0], data); ok {
 			small.shares.Store(1)
-			small.data, small.flags, small.charge = out, uint8(z), e.charge
+			small.data = out
+			small.flags = uint8(z)
+			small.charge = e.charge
 			e.Release()
 			e = small
 		} else {

@@ -110,7 +110,8 @@ func (x *decompressor) expand(c Compression, body []byte) ([]byte, error) {
 	if len(body) < 4 {
 		return nil, protocol("a compressed body of %d bytes", len(body))
 	}
-	n, block := uint64(binary.LittleEndian.Uint32(body)), body[4:]
+	n := uint64(binary.LittleEndian.Uint32(body))
+	block := body[4:]
 	if n > uint64(x.limit) {
 		return nil, protocol("a body of %d bytes, compressed, is larger than the limit of %d", n, x.limit)
 	}

@@ -148,7 +148,8 @@ func (f *frames) next() (h header, body []byte, err error) {
 		if b, err = f.r.Peek(n); err != nil {
 			return h, nil, cut(err)
 		}
-		body, f.pass = b[headSize:], n
+		body = b[headSize:]
+		f.pass = n
 	} else if body, err = f.read(int(h.size)); err != nil {
 		return h, nil, cut(err)
 	}
@@ -165,7 +166,8 @@ func (f *frames) read(n int) ([]byte, error) {
 	}
 	f.long = f.long[:0]
 	for len(f.long) < n {
-		at, more := len(f.long), min(n-len(f.long), max(growth, cap(f.long)-len(f.long)))
+		at := len(f.long)
+		more := min(n-len(f.long), max(growth, cap(f.long)-len(f.long)))
 		if cap(f.long) < at+more {
 			f.long = append(make([]byte, 0, min(n, max(at+more, 2*at))), f.long...)
 		}

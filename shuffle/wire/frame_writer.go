@@ -21,7 +21,8 @@ type piece struct {
 }
 
 func (w *frameWriter) reset() {
-	w.heads, w.pieces = w.heads[:0], w.pieces[:0]
+	w.heads = w.heads[:0]
+	w.pieces = w.pieces[:0]
 }
 
 // small adds a frame as it is.

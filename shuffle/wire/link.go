@@ -180,7 +180,8 @@ func (l *link) fail(err error) {
 			notify = append(notify, f)
 		}
 	}
-	l.mu.senders, l.mu.dirty = nil, nil
+	l.mu.senders = nil
+	l.mu.dirty = nil
 	l.mu.wake.Broadcast()
 	l.mu.Unlock()
 	for _, f := range notify {

@@ -214,7 +214,8 @@ func (o *outbound) Close() {
 	if o.done {
 		return
 	}
-	o.done, o.notify = true, nil
+	o.done = true
+	o.notify = nil
 	if !o.granted || o.ended != nil {
 		o.dropLocked() // there is nobody who takes it
 	}

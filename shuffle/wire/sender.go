@@ -150,6 +150,7 @@ func (s *Sender) Shares(o shuffle.Sender) bool {
 
 // init fills what an outbound needs of its link.
 func (o *outbound) init(l *link, id PartitionID) {
-	o.link, o.id = l, id
+	o.link = l
+	o.id = id
 	o.wait = sync.NewCond(&l.mu.Mutex)
 }

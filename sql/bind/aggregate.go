@@ -12,7 +12,8 @@ import (
 
 // packArguments gives an aggregate one argument that holds several values. That argument is never NULL.
 func packArguments(a *logical.AggregateCall, all ...logical.Expr) *logical.AggregateCall {
-	a.Arg, a.ArgTypes = &logical.Call{Name: "pack", Args: all, DataType: table.Bytes.Of()}, nil
+	a.Arg = &logical.Call{Name: "pack", Args: all, DataType: table.Bytes.Of()}
+	a.ArgTypes = nil
 	for _, e := range all {
 		a.ArgTypes = append(a.ArgTypes, e.Type())
 	}
@@ -184,7 +185,8 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		if x = typedAsText(x); lacksOrder(x.Type()) {
 			return noOrder(o.At(), parse.Print(o.Expr), x.Type())
 		}
-		keys, a.OrderBy = append(keys, x), append(a.OrderBy, sortKey(i, o))
+		keys = append(keys, x)
+		a.OrderBy = append(a.OrderBy, sortKey(i, o))
 	}
 	if observesOrder(e) && in.windows == nil { // The rows of a window are in its order.
 		keys, a.OrderBy = slices.Clone(in.order.by), slices.Clone(in.order.keys)
@@ -205,13 +207,15 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 			}
 		}
 	case "array_agg":
-		a.DataType, values = table.ListOf(args[0].Type()), []logical.Expr{asElement(args[0])}
+		a.DataType = table.ListOf(args[0].Type())
+		values = []logical.Expr{asElement(args[0])}
 	case "corr", "covar_samp", "covar_pop":
 		if !isNumber(args[0].Type()) || !isNumber(args[1].Type()) {
 			return parse.Errorf(e.Place, e.Name, "needs numbers, not the types %s", describeTypes(args)).Instead("cast them to double precision").
 				WithState(parse.UndefinedFunction)
 		}
-		a.DataType, a.OrderBy = table.Float64.Of(), nil
+		a.DataType = table.Float64.Of()
+		a.OrderBy = nil
 		x, y, err := convertBoth(args[0], args[1], a.DataType)
 		values, keys = []logical.Expr{x, y}, nil
 		if err != nil {
@@ -245,14 +249,17 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc").
 					WithState(parse.UndefinedFunction)
 			}
-			keys[0], a.DataType = x, table.Float64.Of()
+			keys[0] = x
+			a.DataType = table.Float64.Of()
 		}
 	case "mode":
 		a.DataType = keys[0].Type()
 	default:
-		a.DataType, values = args[0].Type(), args[:1]
+		a.DataType = args[0].Type()
+		values = args[:1]
 		if len(args) == 2 {
-			keys, a.OrderBy = args[1:], []logical.SortKey{{Descending: a.Name == "arg_max"}}
+			keys = args[1:]
+			a.OrderBy = []logical.SortKey{{Descending: a.Name == "arg_max"}}
 		}
 	}
 	if a.Distinct {
@@ -283,7 +290,8 @@ func typeAggregate(a *logical.AggregateCall) error {
 		return nil
 	case "min", "max":
 		if t.Kind != table.Bool && !lacksOrder(t) && t.Kind != table.UUID && t.Kind.Store() != 0 {
-			a.DataType, a.Distinct = t, false
+			a.DataType = t
+			a.Distinct = false
 			return nil
 		}
 		if hasShape(t) {
@@ -291,7 +299,8 @@ func typeAggregate(a *logical.AggregateCall) error {
 		}
 	case "bool_and", "bool_or":
 		if t.Kind == table.Bool {
-			a.DataType, a.Distinct = t, false
+			a.DataType = t
+			a.Distinct = false
 			return nil
 		}
 	case "sum":
@@ -319,7 +328,8 @@ func typeAggregate(a *logical.AggregateCall) error {
 	case "stddev_samp", "stddev_pop", "var_samp", "var_pop":
 		if isNumber(t) {
 			x, err := convert(a.Arg, table.Float64.Of())
-			a.Arg, a.DataType = x, table.Float64.Of()
+			a.Arg = x
+			a.DataType = table.Float64.Of()
 			return err
 		}
 	}

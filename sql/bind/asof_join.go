@@ -34,7 +34,8 @@ func (p *binder) joinNearest(f *parse.Join, left, right logical.Node, ls, rs *sc
 	if len(j.LeftKeys) == 0 {
 		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
 	}
-	own, next := logical.Shift(columns[len(columns)-2].Expr, width), logical.Shift(columns[len(columns)-1].Expr, width)
+	own := logical.Shift(columns[len(columns)-2].Expr, width)
+	next := logical.Shift(columns[len(columns)-1].Expr, width)
 	op := map[bool]string{true: ">", false: "<"}[q.Upper] + map[bool]string{true: "", false: "="}[q.Strict]
 	nextMatches := &logical.Call{Place: f.Place, Name: "coalesce", DataType: table.Bool.Of(), Args: []logical.Expr{
 		logical.BoolCall(f.Place, op, q.Left, next), &logical.Const{Value: table.Vector{Bools: []bool{false}}, DataType: table.Bool.Of()}}}
@@ -81,7 +82,8 @@ func withIntervals(at parse.Place, right logical.Node, keys []logical.Expr, q lo
 		}
 	}
 	for _, e := range append(slices.Clone(keys), q.Right) {
-		first.Partition, p.Items = append(first.Partition, len(p.Items)), append(p.Items, logical.Item{Expr: e, Name: "key"})
+		first.Partition = append(first.Partition, len(p.Items))
+		p.Items = append(p.Items, logical.Item{Expr: e, Name: "key"})
 	}
 	value := len(p.Items) - 1
 	adjacent := &logical.WindowFunction{Place: at, Name: map[bool]string{true: "lag", false: "lead"}[q.Upper], Args: []int{value}, DataType: q.Right.Type(),

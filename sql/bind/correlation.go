@@ -28,8 +28,12 @@ func (p *binder) open(s *scope) *scope {
 // inner binds a subquery that may refer to columns of s. The order of its rows is ignored.
 func (p *binder) inner(s *scope, q *parse.Query) (logical.Node, error) {
 	around, level := p.parent, p.level
-	defer func() { p.parent, p.level = around, level }()
-	p.parent, p.level = s, s.level+1
+	defer func() {
+		p.parent = around
+		p.level = level
+	}()
+	p.parent = s
+	p.level = s.level + 1
 	return p.unsorted(q)
 }
 

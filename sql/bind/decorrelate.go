@@ -144,7 +144,9 @@ func (l *decorrelator) onlyEqualities(n logical.Node) bool {
 		})
 		if keys != nil {
 			ok = ok && l.at == nil
-			l.at, l.keys, l.own = f, keys, own
+			l.at = f
+			l.keys = keys
+			l.own = own
 		}
 		for _, in := range n.Children() {
 			visit(*in)
@@ -251,11 +253,13 @@ func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
 		return l.group(n, in, width)
 	case *logical.Rank:
 		r := *n
-		r.Input, r.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		r.Input = in
+		r.Partition = append(append([]int(nil), n.Partition...), values...)
 		out = &r
 	case *logical.Over:
 		o := *n
-		o.Input, o.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		o.Input = in
+		o.Partition = append(append([]int(nil), n.Partition...), values...)
 		out = &o
 	case *logical.TimeWindow:
 		w := *n
@@ -263,14 +267,16 @@ func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
 		out = &w
 	case *logical.Expand:
 		s := *n
-		s.Input, s.Keys = in, nil
+		s.Input = in
+		s.Keys = nil
 		for _, k := range n.Keys {
 			s.Keys = append(s.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
 		}
 		out = &s
 	case *logical.ProjectSet:
 		e := *n
-		e.Input, e.Functions = in, nil
+		e.Input = in
+		e.Functions = nil
 		for _, s := range n.Functions {
 			c := *s
 			c.Args = nil
@@ -359,7 +365,9 @@ func (l *decorrelator) project(p *logical.Project, in logical.Node, width int) l
 // group lifts an aggregation, by also grouping by the correlated values.
 func (l *decorrelator) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
 	g := *n
-	g.Input, g.Keys, g.Aggregates = in, nil, nil
+	g.Input = in
+	g.Keys = nil
+	g.Aggregates = nil
 	for _, k := range n.Keys {
 		g.Keys = append(g.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
 	}
@@ -387,7 +395,8 @@ func (l *decorrelator) group(n *logical.Aggregate, in logical.Node, width int) (
 		return out, nil
 	}
 	j := &logical.Join{Kind: logical.Left, Left: l.domain, Right: out}
-	values, found := logical.Identity(l.domain.Columns()), logical.Identity(out.Columns())
+	values := logical.Identity(l.domain.Columns())
+	found := logical.Identity(out.Columns())
 	for i := range values {
 		j.AddNullSafeKey(values[i].Expr, found[len(empty)+i].Expr)
 	}

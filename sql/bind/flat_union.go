@@ -47,7 +47,8 @@ func (p *binder) flatUnion(c *parse.Combined) (logical.Node, error) {
 	for i, item := range branches[0].Items {
 		column := make([]*logical.Expr, len(branches))
 		for j, b := range branches {
-			b.Items[i].Expr, b.Items[i].Name = untyped(b.Items[i].Expr), item.Name
+			b.Items[i].Expr = untyped(b.Items[i].Expr)
+			b.Items[i].Name = item.Name
 			column[j] = &b.Items[i].Expr
 		}
 		t, err := p.castToCommonType("UNION", column)

@@ -202,10 +202,16 @@ func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope
 
 // viewOrCTE binds a view or a CTE, in the scope in which it was defined.
 func (p *binder) viewOrCTE(t *parse.Table, q *parse.Query, in *cte, a parse.Alias) (logical.Node, *scope, error) {
-	with, around, level := p.with, p.parent, p.level
-	p.with, p.parent, p.level = in.with, in.parent, in.level
+	with := p.with
+	around := p.parent
+	level := p.level
+	p.with = in.with
+	p.parent = in.parent
+	p.level = in.level
 	n, err := p.unsorted(q)
-	p.with, p.parent, p.level = with, around, level
+	p.with = with
+	p.parent = around
+	p.level = level
 	if err != nil {
 		return nil, nil, err
 	}

@@ -93,7 +93,8 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 	var forms []string
 	for _, macro := range f.Macros {
 		parameters, body, _ := strings.Cut(macro, ":")
-		names, within := strings.Fields(parameters), &scope{p: s.p, clause: e.Name}
+		names := strings.Fields(parameters)
+		within := &scope{p: s.p, clause: e.Name}
 		forms = append(forms, e.Name+"("+strings.Join(names, ", ")+")")
 		if len(names) == len(args) {
 			for i, name := range names {
@@ -135,11 +136,13 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if f == nil {
 		return nil, unknownFunction(e)
 	}
-	best, least := function.Signature{}, noMatchingOverload
+	best := function.Signature{}
+	least := noMatchingOverload
 	var known []string
 	for _, s := range f.Overloads() {
 		if n := castsNeeded(s, args); n < least {
-			best, least = s, n
+			best = s
+			least = n
 		}
 		known = append(known, e.Name+s.String())
 	}

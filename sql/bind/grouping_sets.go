@@ -24,8 +24,10 @@ func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, ag
 		return g
 	}
 	s := &logical.Expand{Place: at, Input: n, Keys: canonicalItems(keys), Sets: sets}
-	columns, width := logical.Identity(s.Columns()), len(n.Columns())
-	g.Input, g.Keys = s, columns[width:width+len(keys)+1]
+	columns := logical.Identity(s.Columns())
+	width := len(n.Columns())
+	g.Input = s
+	g.Keys = columns[width : width+len(keys)+1]
 	if s.Total() {
 		there := columns[len(columns)-1].Expr
 		for i, a := range aggregates {
@@ -203,12 +205,15 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	name, result := nameOf(e), ok
 	switch {
 	case ok:
-		x, name = items[i].Expr, items[i].Name
+		x = items[i].Expr
+		name = items[i].Name
 	default:
 		x, err = s.bind(e)
 		if _, theirs := x.(*correlated); err != nil || theirs {
 			if at := aliasIndex(items, e); at >= 0 {
-				x, err, result = items[at].Expr, nil, true
+				x = items[at].Expr
+				err = nil
+				result = true
 			}
 		}
 	}

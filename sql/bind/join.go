@@ -128,9 +128,12 @@ func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []u
 // usingFirst puts each USING column first, once. The original columns are then found only by their qualified names.
 func (p *binder) usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.JoinKind, width int) (logical.Node, *scope) {
 	all := logical.Identity(n.Columns())
-	project, out := &logical.Project{Input: n}, &scope{}
+	project := &logical.Project{Input: n}
+	out := &scope{}
 	for _, u := range using {
-		x, l, r := all[u.left], all[u.left].Expr, all[u.right].Expr
+		x := all[u.left]
+		l := all[u.left].Expr
+		r := all[u.right].Expr
 		t, _ := p.resultType(l.Type(), r.Type())   // The join has compared them.
 		if kind == logical.Full || !isInteger(t) { // The width of an integer changes no result.
 			l, r, _ = convertBoth(l, r, t)
@@ -149,7 +152,8 @@ func (p *binder) usingFirst(n logical.Node, s *scope, using []usingColumn, kind 
 	}
 	for i, c := range s.names {
 		c.hidden = c.hidden || slices.ContainsFunc(using, func(u usingColumn) bool { return u.left == i || u.right == i })
-		project.Items, out.names = append(project.Items, all[i]), append(out.names, c)
+		project.Items = append(project.Items, all[i])
+		out.names = append(out.names, c)
 	}
 	return project, out
 }
@@ -198,9 +202,11 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 	}
 	around, level := p.parent, p.level
 	p.open(ls)
-	p.parent, p.level = ls, ls.level+1
+	p.parent = ls
+	p.level = ls.level + 1
 	right, rs, err := p.relation(f.Right)
-	p.parent, p.level = around, level
+	p.parent = around
+	p.level = level
 	if err != nil {
 		return nil, nil, err
 	}
@@ -228,7 +234,8 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 	if e, ok := right.(*logical.ProjectSet); ok && joinKinds[f.Kind] == logical.Inner {
 		if v, ok := e.Input.(*logical.Values); ok && len(v.Schema) == 0 && len(v.Rows) == 1 {
 			over := *e
-			over.Input, over.Functions = left, nil
+			over.Input = left
+			over.Functions = nil
 			for _, series := range e.Functions {
 				c := *series
 				c.Args = nil
@@ -340,7 +347,8 @@ func (p *binder) tables(
 		parts = append(parts, logical.JoinInput{Node: n, From: len(whole.names), To: len(whole.names) + len(t.names)})
 		whole.names = append(whole.names, t.names...)
 	}
-	equalities, taken := map[int]*logical.Call{}, map[int]bool{}
+	equalities := map[int]*logical.Call{}
+	taken := map[int]bool{}
 	for i, c := range conditions {
 		if b, ok := c.(*parse.Binary); ok && b.Op == "=" && !parse.HasQuery(c) {
 			if x, err := whole.condition(c, "WHERE"); err == nil { // an error is reported later, when all tables are in scope
@@ -393,7 +401,8 @@ func (p *binder) tables(
 		for c := t.From; c < t.To; c++ {
 			places[c] = width + c - t.From
 		}
-		n, left = j, slices.Delete(slices.Clone(left), next, next+1)
+		n = j
+		left = slices.Delete(slices.Clone(left), next, next+1)
 	}
 	var rest []parse.Expr
 	for i, c := range conditions {

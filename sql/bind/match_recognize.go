@@ -51,7 +51,8 @@ func (m *matchBinder) order(f *parse.MatchRecognize, in logical.Node) (names []s
 	for _, key := range f.PartitionBy {
 		names = append(names, nameOf(key))
 	}
-	n, keys := m.node, &logical.Project{Input: in, Items: logical.Identity(in.Columns())}
+	n := m.node
+	keys := &logical.Project{Input: in, Items: logical.Identity(in.Columns())}
 	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
 	n.Input = keys
 	n.Partition, n.Keys, err = spec.order(func(e logical.Expr) (int, error) { return projectColumn(keys, e, same) })
@@ -106,7 +107,8 @@ func (m *matchBinder) time(at parse.Place, word string) (logical.Expr, error) {
 
 // expressions binds DEFINE and MEASURES.
 func (m *matchBinder) expressions(f *parse.MatchRecognize) error {
-	s, defined := &scope{clause: "MATCH_RECOGNIZE", p: m.input.p, intercept: m.value}, map[int]bool{}
+	s := &scope{clause: "MATCH_RECOGNIZE", p: m.input.p, intercept: m.value}
+	defined := map[int]bool{}
 	for _, d := range f.Define {
 		v := m.variable(d.Name)
 		if v < 0 {
@@ -118,7 +120,8 @@ func (m *matchBinder) expressions(f *parse.MatchRecognize) error {
 		if err != nil {
 			return err
 		}
-		m.node.Variables[v].Expr, defined[v] = logical.ReplaceNow(x, processingTime), true
+		m.node.Variables[v].Expr = logical.ReplaceNow(x, processingTime)
+		defined[v] = true
 	}
 	for _, measure := range f.Measures {
 		x, err := s.bind(measure.Expr)

@@ -72,7 +72,8 @@ func navigationArguments(c *parse.Call, offset int) (parse.Expr, int, error) {
 	valid := len(c.Args) == 1
 	if len(c.Args) == 2 {
 		n, err := strconv.Atoi(parse.Print(c.Args[1]))
-		offset, valid = n, err == nil && n <= logical.MaxNavigation
+		offset = n
+		valid = err == nil && n <= logical.MaxNavigation
 	}
 	if !valid || c.Distinct || c.IgnoreNulls || c.Filter != nil || c.OrderBy != nil || c.Within != nil {
 		return nil, 0, parse.Errorf(c.Place, c.Name, "takes an expression and a constant offset from 0 to %d", logical.MaxNavigation).
@@ -95,7 +96,8 @@ func (m *matchBinder) rowTime(c *parse.Call, v *logical.MatchValue) (err error) 
 func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 	if len(c.Args) == 1 {
 		if star, ok := c.Args[0].(*parse.Star); ok { // count(A.*)
-			v.Variable, c.Star = m.variable(qualifiedName(star.Table)), true
+			v.Variable = m.variable(qualifiedName(star.Table))
+			c.Star = true
 			if v.Variable < 0 {
 				return unknownVariable(star.Place, qualifiedName(star.Table))
 			}
@@ -105,7 +107,8 @@ func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 	if err != nil {
 		return err
 	}
-	v.Aggregate, a.Filter = a, filter
+	v.Aggregate = a
+	a.Filter = filter
 	if a.Distinct || c.IgnoreNulls {
 		return parse.Errorf(c.Place, c.Name, "does not support DISTINCT or IGNORE NULLS in MATCH_RECOGNIZE").
 			Instead("collect the values with array_agg, and process the array").WithState(parse.FeatureNotSupported)
@@ -115,7 +118,8 @@ func (m *matchBinder) aggregate(c parse.Call, v *logical.MatchValue) error {
 
 // rowScope returns the scope of an expression over one row. The qualifier of its columns becomes the variable of v.
 func (m *matchBinder) rowScope(v *logical.MatchValue) *scope {
-	s, known := *m.input, v.Variable != logical.AnyVariable
+	s := *m.input
+	known := v.Variable != logical.AnyVariable
 	s.intercept = func(e parse.Expr) (none logical.Expr, _ error) {
 		if c := navigationCall(e, "first", "last", "prev"); c != nil {
 			return nil, parse.Errorf(c.Place, c.Name, "cannot be nested here").Instead("nest only FIRST or LAST, directly in PREV")
@@ -126,13 +130,15 @@ func (m *matchBinder) rowScope(v *logical.MatchValue) *scope {
 		}
 		variable := logical.AnyVariable
 		if i := m.variable(name.Parts[0]); i >= 0 && len(name.Parts) > 1 {
-			variable, name = i, &parse.Name{Place: name.Place, Parts: name.Parts[1:]}
+			variable = i
+			name = &parse.Name{Place: name.Place, Parts: name.Parts[1:]}
 		}
 		if known && variable != v.Variable {
 			return nil, parse.Errorf(e.At(), parse.Print(e), "has another pattern variable than the rest of the argument").
 				Instead("qualify all columns of a navigation or an aggregate with the same variable")
 		}
-		v.Variable, known = variable, true
+		v.Variable = variable
+		known = true
 		x, err := m.input.find(name)
 		if err != nil && variable == logical.AnyVariable && len(name.Parts) > 1 && !m.knows(name.Parts[0]) {
 			err = unknownVariable(name.Place, name.Parts[0])

@@ -76,10 +76,12 @@ func member(at parse.Place, x, key logical.Expr, identifier bool) (_ logical.Exp
 		}
 		return call(function.MapValue, *t.Shape.Value, x, asText(key), textConstant(at, pathOf(x)), key), nil
 	case t.IsRow():
-		fields, i := table.Schema{Columns: t.Shape.Fields}, -1
+		fields := table.Schema{Columns: t.Shape.Fields}
+		i := -1
 		written := key.String()
 		if isConst && name.DataType.Kind == table.Text && !name.Null() {
-			i, written = fields.Find(name.Value.Texts[0]), strconv.Quote(name.Value.Texts[0])
+			i = fields.Find(name.Value.Texts[0])
+			written = strconv.Quote(name.Value.Texts[0])
 		}
 		if i < 0 {
 			return nil, parse.Errorf(at, "", "the row has no field %s", written).Instead("its fields are %s", strings.Join(fields.Names(), ", ")).
@@ -228,8 +230,10 @@ func fieldNames(at parse.Place, from, to table.Type, stored bool) (r *function.R
 }
 
 func rowFieldNames(at parse.Place, from, to table.Type, stored bool) (*function.Renaming, error) {
-	given, wanted := table.Schema{Columns: from.Shape.Fields}, table.Schema{Columns: to.Shape.Fields}
-	r, byName := &function.Renaming{Names: wanted.Names()}, !isAnonymous(from) && sharesName(from, to)
+	given := table.Schema{Columns: from.Shape.Fields}
+	wanted := table.Schema{Columns: to.Shape.Fields}
+	r := &function.Renaming{Names: wanted.Names()}
+	byName := !isAnonymous(from) && sharesName(from, to)
 	switch {
 	case byName:
 		r.From = r.Names
@@ -259,7 +263,8 @@ func rowFieldNames(at parse.Place, from, to table.Type, stored bool) (*function.
 		if err != nil {
 			return nil, err
 		}
-		r.Fields[i], renames = inner, renames || inner != nil
+		r.Fields[i] = inner
+		renames = renames || inner != nil
 	}
 	if !renames {
 		r = nil
@@ -353,7 +358,8 @@ func commonRow(a, b table.Type) table.Type {
 	if isAnonymous(a) && !isAnonymous(b) {
 		a, b = b, a
 	}
-	fields, others := slices.Clone(a.Shape.Fields), table.Schema{Columns: b.Shape.Fields}
+	fields := slices.Clone(a.Shape.Fields)
+	others := table.Schema{Columns: b.Shape.Fields}
 	literal := isAnonymous(b) && !isAnonymous(a)
 	byName := !literal && sharesName(a, b)
 	switch {

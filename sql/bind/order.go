@@ -91,7 +91,8 @@ func (p *binder) carryOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys 
 	}
 	wider := carry(n, func(n logical.Node) logical.Node {
 		if subquery, ok := n.(*logical.Project); ok && p.sorted[subquery] != nil {
-			items, input := slices.Clone(subquery.Items), logical.Identity(subquery.Input.Columns())
+			items := slices.Clone(subquery.Items)
+			input := logical.Identity(subquery.Input.Columns())
 			keys = slices.Clone(p.sorted[subquery])
 			for _, k := range keys {
 				items = append(items, input[k.Column])

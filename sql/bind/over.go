@@ -108,7 +108,9 @@ func (s *scope) mergeNamedWindow(o *parse.Window) (*parse.Window, error) {
 			out.OrderBy = o.OrderBy
 		}
 		if o.Frame != "" {
-			out.Frame, out.From, out.To = o.Frame, o.From, o.To
+			out.Frame = o.Frame
+			out.From = o.From
+			out.To = o.To
 		}
 		return &out, nil
 	}
@@ -135,7 +137,8 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 		r.by, r.keys = append(r.by, typedAsText(x)), append(r.keys, sortKey(0, o))
 	}
 	if observesOrder(e) {
-		r.by, r.keys = slices.Clone(s.order.by), slices.Clone(s.order.keys)
+		r.by = slices.Clone(s.order.by)
+		r.keys = slices.Clone(s.order.keys)
 	}
 	for _, x := range append(slices.Clone(r.partition), r.by...) {
 		if x.Type().Kind == table.JSON {

@@ -116,7 +116,8 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 		rank := &logical.Rank{Place: q.Place, Input: n, Name: "rank", Keys: slices.Clone(sort.Keys)}
 		last := logical.Bigint(q.Place, min(sort.Limit, 1)*(sort.Offset+sort.Limit))
 		within := logical.BoolCall(q.Place, "<=", logical.Identity(rank.Columns())[len(n.Columns())].Expr, last)
-		sort.Input, sort.Limit = &logical.Filter{Input: rank, Predicate: within}, -1
+		sort.Input = &logical.Filter{Input: rank, Predicate: within}
+		sort.Limit = -1
 	}
 	return sort, nil
 }

@@ -117,7 +117,8 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	r, working := &Recursion{Place: w.Place, Name: w.Name, Distinct: !union.All}, &workingTable{}
+	r := &Recursion{Place: w.Place, Name: w.Name, Distinct: !union.All}
+	working := &workingTable{}
 	for _, c := range names.names {
 		r.Schema.Columns = append(r.Schema.Columns, table.Column{Name: c.Name, Type: c.Type, Optional: true})
 	}
@@ -131,7 +132,8 @@ func (p *binder) recurse(w *cte) (none *workingTable, _ error) {
 	inner.with[w.Name] = &cte{With: w.With, rows: working}
 	step := func(previous logical.Table) (logical.Node, error) {
 		defer func(selects int) { p.selects = selects }(p.selects)
-		working.Table, working.references = previous, 0
+		working.Table = previous
+		working.references = 0
 		n, _, err := part(union.Right, inner)
 		if err == nil && working.keys != nil {
 			n, _ = liftEqualities(n, w.level-1)

@@ -127,10 +127,12 @@ func (s *scope) searchOutwards(n *parse.Name, search func(*scope, *parse.Name) (
 
 // findLoosely resolves a name whose qualifier differs in case from that of its table, or is the source of its column.
 func (s *scope) findLoosely(n *parse.Name) (*logical.Column, error) {
-	loose, from := scope{names: slices.Clone(s.names)}, n.Parts[0]
+	loose := scope{names: slices.Clone(s.names)}
+	from := n.Parts[0]
 	for i := range loose.names {
 		if c := &loose.names[i]; from == groupWindow && c.source == from {
-			c.table, c.shadowed = from, false
+			c.table = from
+			c.shadowed = false
 		} else if c.hasQualifier(from) {
 			c.table = from
 		}
@@ -192,7 +194,9 @@ func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
 
 // findInTable finds a column of the table from, or of any table if from is empty.
 func (s *scope) findInTable(n *parse.Name, from, name string) (*logical.Column, error) {
-	word, found, field := strings.Join(n.Parts, "."), -1, strings.Contains(name, Within)
+	word := strings.Join(n.Parts, ".")
+	found := -1
+	field := strings.Contains(name, Within)
 	for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
 		for i := range s.names {
 			c := &s.names[i]

@@ -35,7 +35,8 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	}
 	sel := &selection{Select: q}
 	sel.grouping.inner = s
-	s.clause, s.subqueries = "an aggregate", &sel.inner
+	s.clause = "an aggregate"
+	s.subqueries = &sel.inner
 	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series,
 		subqueries: &sel.subqueries, named: q.Windows})
 	n = p.offerOrder(n, q, by, s, outer)
@@ -77,7 +78,8 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 		return nil, o, err
 	}
 	if last := len(sel.items) - 1; q.Qualify != nil {
-		n, sel.items = &logical.Filter{Input: n, Predicate: sel.items[last].Expr}, sel.items[:last]
+		n = &logical.Filter{Input: n, Predicate: sel.items[last].Expr}
+		sel.items = sel.items[:last]
 	}
 	n = &logical.Project{Input: n, Items: sel.items}
 	switch {
@@ -139,7 +141,9 @@ func (sel *selection) addGrouping(
 	var having logical.Expr
 	var err error
 	if sel.Having != nil {
-		outer.ranks, outer.windows, outer.series = nil, nil, nil
+		outer.ranks = nil
+		outer.windows = nil
+		outer.series = nil
 		if having, err = outer.condition(sel.Having, "HAVING"); err == nil {
 			err = checkEvaluatedBefore(sel.Having.At(), "having", having) // through an alias
 		}
@@ -359,8 +363,12 @@ func (s *scope) arrayOfColumn(at parse.Place, n logical.Node) (logical.Expr, err
 // withOrdinals binds a subquery, and appends the position of each row in the subquery's order.
 func (p *binder) withOrdinals(s *scope, q *parse.Query) (logical.Node, error) {
 	around, level := p.parent, p.level
-	defer func() { p.parent, p.level = around, level }()
-	p.parent, p.level = s, s.level+1
+	defer func() {
+		p.parent = around
+		p.level = level
+	}()
+	p.parent = s
+	p.level = s.level + 1
 	n, err := p.inOrder(q, true)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,8 @@ func rewriteGroupWindow(q *parse.Select) (*parse.Select, error) {
 		if at >= 0 {
 			return nil, parse.Errorf(c.Place, c.Name, "is a second window in the same GROUP BY").Instead("group by one window")
 		}
-		at, call = i, c
+		at = i
+		call = c
 	}
 	if at < 0 {
 		return q, nil
@@ -53,7 +54,9 @@ func rewriteGroupWindow(q *parse.Select) (*parse.Select, error) {
 		f.Args = append(f.Args, parse.Arg{Expr: a})
 	}
 	out := *q
-	out.From, out.Where, out.GroupBy = []parse.From{f}, nil, slices.Clone(q.GroupBy)
+	out.From = []parse.From{f}
+	out.Where = nil
+	out.GroupBy = slices.Clone(q.GroupBy)
 	if call.Name == "session" {
 		var by []string
 		for i, g := range q.GroupBy {

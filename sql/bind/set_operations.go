@@ -117,7 +117,8 @@ func typeLiterals(n logical.Node, own, other []table.Column) {
 				bare.Value.SetNull(0, 1)
 			}
 			if x, err := castTo(&bare, other[i].Type); err == nil {
-				p.Items[i].Expr, own[i].Type = x, other[i].Type
+				p.Items[i].Expr = x
+				own[i].Type = other[i].Type
 			}
 		}
 	}
@@ -151,7 +152,8 @@ func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.No
 	mine, theirs := countOf(c.Place, nil), countOf(c.Place, nil)
 	mine.Filter, theirs.Filter = left, logical.BoolCall(c.Place, "not", left)
 	g.Aggregates = []*logical.AggregateCall{mine, theirs}
-	counts, op := logical.Identity(g.Columns())[len(g.Keys):], ">"
+	counts := logical.Identity(g.Columns())[len(g.Keys):]
+	op := ">"
 	if c.Kind == "except" {
 		op = "="
 	}

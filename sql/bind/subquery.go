@@ -281,12 +281,14 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, y := e.Place, logical.Identity(n.Columns())[0].Expr
+	at := e.Place
+	y := logical.Identity(n.Columns())[0].Expr
 	if len(xs) != 1 {
 		return nil, parse.Errorf(at, e.Op, "is not supported for several columns").Instead("write conditions with AND and OR").
 			WithState(parse.FeatureNotSupported)
 	}
-	least, greatest := &logical.AggregateCall{Place: at, Name: "min", Arg: y}, &logical.AggregateCall{Place: at, Name: "max", Arg: y}
+	least := &logical.AggregateCall{Place: at, Name: "min", Arg: y}
+	greatest := &logical.AggregateCall{Place: at, Name: "max", Arg: y}
 	for _, a := range []*logical.AggregateCall{least, greatest} {
 		if err := typeAggregate(a); err != nil {
 			return nil, err

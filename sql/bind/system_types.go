@@ -125,10 +125,12 @@ func systemArrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 
 // printable converts the result columns that have system types, and completes the plan of a query.
 func (p *binder) printable(n logical.Node) (logical.Node, error) {
-	items, converted := logical.Identity(n.Columns()), false
+	items := logical.Identity(n.Columns())
+	converted := false
 	for i, item := range items {
 		if t := logical.OutputType(item.Type()); !t.Equal(item.Type()) {
-			items[i].Expr, converted = &logical.Call{Name: "cast", Args: []logical.Expr{item.Expr}, DataType: t}, true
+			items[i].Expr = &logical.Call{Name: "cast", Args: []logical.Expr{item.Expr}, DataType: t}
+			converted = true
 		}
 	}
 	if sort, ok := n.(*logical.Sort); ok && converted { // The rows are sorted by the original values.

@@ -182,9 +182,11 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		called, values = "unnest", []logical.Expr{x}
+		called = "unnest"
+		values = []logical.Expr{x}
 	case udf == nil && called == expandArray && len(values) == 1 && !f.Numbered:
-		called, e.Ordinality = "unnest", true
+		called = "unnest"
+		e.Ordinality = true
 		if name.Columns == nil {
 			name.Columns = []string{"x", "n"}
 		}

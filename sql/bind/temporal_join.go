@@ -28,7 +28,8 @@ func (p *binder) versionsOf(t *parse.Table, n logical.Node) *versions {
 	var s table.Schema
 	c, timed := p.catalog.(Versioned)
 	if v := p.catalog.View(t.Name); v != nil && timed && c.Watermark(v) != nil {
-		s.Key, s.Time = c.Key(v), c.Watermark(v).Column
+		s.Key = c.Key(v)
+		s.Time = c.Watermark(v).Column
 	}
 	below := n
 	if w, ok := n.(*logical.Watermark); ok {
@@ -87,7 +88,8 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	if err != nil {
 		return nil, nil, err
 	}
-	v, now := p.versionsOf(t, right), isProcessingTime(at, left)
+	v := p.versionsOf(t, right)
+	now := isProcessingTime(at, left)
 	if now && logical.HasUnboundedInput(left) && p.isLookupTable(t, right) {
 		return p.joinLookup(f, left, right, ls, rs)
 	}
@@ -143,7 +145,8 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	}
 	width := len(ls.names)
 	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
-	j, missing := &logical.Join{Place: f.Place}, slices.Clone(v.key)
+	j := &logical.Join{Place: f.Place}
+	missing := slices.Clone(v.key)
 	var rest []logical.Expr
 	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
@@ -179,7 +182,9 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	}
 	items := logical.Identity(n.Columns())
 	if upserts := upsertsOf(n.Right); upserts != nil {
-		n.Right, n.Upserts, n.ChangeTime = upserts, true, len(rs.names)+1
+		n.Right = upserts
+		n.Upserts = true
+		n.ChangeTime = len(rs.names) + 1
 		rest = slices.Insert(rest, 0, logical.BoolCall(f.Place, "not", logical.Identity(n.Columns())[len(items)].Expr))
 		if !n.Outer {
 			return &logical.Project{Input: logical.WithFilter(n, rest), Items: items}, s, nil

@@ -89,7 +89,8 @@ func (p *binder) applyHints(n logical.Node) (out *ttlHint) {
 	fields := logical.TTLHints(n)
 	for i, in := range slices.Backward(n.Children()) {
 		if out = p.applyHints(*in); out != nil && fields != nil {
-			*fields[i], out.used = out.ttl, true
+			*fields[i] = out.ttl
+			out.used = true
 		}
 	}
 	if j, ok := n.(*logical.Join); ok && j.Kind != logical.Semi && j.Kind != logical.Anti {

@@ -49,7 +49,8 @@ func (s *scope) convertArguments(f *logical.Function, e *parse.Call, args []logi
 			accepted.Args = append(accepted.Args, c.Type)
 		}
 		if n := castsNeeded(accepted, args); n < least {
-			best, least = overload, n
+			best = overload
+			least = n
 		}
 		known = append(known, e.Name+declared.String())
 	}
@@ -138,7 +139,9 @@ func (s *scope) bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse
 	if _, err := s.convertArguments(f, e, args); err != nil {
 		return err
 	}
-	a.Name, a.DataType, a.UDF = f.PlanName(), f.Result.Type, f
+	a.Name = f.PlanName()
+	a.DataType = f.Result.Type
+	a.UDF = f
 	packArguments(a, args...)
 	return nil
 }
@@ -147,7 +150,8 @@ func (s *scope) bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse
 // column without a name matches the only column of n.
 func Fit(n logical.Node, to []table.Column) (logical.Node, error) {
 	have := table.Schema{Columns: n.Columns()}
-	all, fitted := logical.Identity(have.Columns), &logical.Project{Input: n}
+	all := logical.Identity(have.Columns)
+	fitted := &logical.Project{Input: n}
 	for _, c := range to {
 		at := have.Find(c.Name)
 		if c.Name == "" && len(all) == 1 {

@@ -16,7 +16,8 @@ func (p *binder) where(n logical.Node, s *scope, conditions []parse.Expr) (logic
 			if !ok || u.Op != "not" {
 				break
 			}
-			what, not = u.X, !not
+			what = u.X
+			not = !not
 		}
 		var err error
 		var joined logical.Node

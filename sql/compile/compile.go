@@ -58,7 +58,8 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 		o.Rules.Now = time.Now()
 	}
 	for i, s := range statements {
-		o.Rules.SinkKey, o.Rules.SinkRetracts = s.Sink.Key, s.Retracts
+		o.Rules.SinkKey = s.Sink.Key
+		o.Rules.SinkRetracts = s.Retracts
 		o.Rules.EmitOnClose = s.Sink.Table != "" && s.Query != nil && s.Query.EmitOnClose
 		o.Rules.SinkAppends = s.AppendOnly || o.Rules.EmitOnClose || s.Sink.Table != "" && !s.Retracts
 		n, err := s.bind(ctx, c)

@@ -63,10 +63,13 @@ func (p *Partial) Append(b []byte) []byte {
 // reused.
 func (p *Partial) Read(s string) string {
 	has := rowenc.Varint(&s)
-	p.Rows, p.Number, p.Float = has>>fieldBits, table.Number{}, 0
+	p.Rows = has >> fieldBits
+	p.Number = table.Number{}
+	p.Float = 0
 	if p.Text != "" || len(p.Values) > 0 {
 		clear(p.Values)
-		p.Text, p.Values = "", p.Values[:0]
+		p.Text = ""
+		p.Values = p.Values[:0]
 	}
 	if has&hasNumber != 0 {
 		p.Number, s = rowenc.CutNumber(s)
@@ -195,13 +198,16 @@ func (a *AggregateFunction) AddToOne(p *Partial, v *table.Vector, rows []int32) 
 		}
 		p.Float = total
 	case sum:
-		low, high, values := p.Number.Low, p.Number.High, v.Integers
+		low := p.Number.Low
+		high := p.Number.High
+		values := v.Integers
 		for _, i := range rows {
 			var carry uint64
 			low, carry = bits.Add64(low, uint64(values[i]), 0)
 			high += values[i]>>63 + int64(carry)
 		}
-		p.Number.Low, p.Number.High = low, high
+		p.Number.Low = low
+		p.Number.High = high
 	default:
 		least, greatest := v.Integers[rows[0]], v.Integers[rows[0]]
 		if p.Rows > 0 {
@@ -227,7 +233,8 @@ func (a *AggregateFunction) withoutNulls(at []*Partial, v *table.Vector, rows []
 	a.someAt, a.someRows = Sized(a.someAt, len(at)), Sized(a.someRows, len(at))
 	n := 0
 	for i, p := range at {
-		a.someAt[n], a.someRows[n] = p, rows[i]
+		a.someAt[n] = p
+		a.someRows[n] = rows[i]
 		n += function.Bit(!v.Nulls[rows[i]])
 	}
 	return a.someAt[:n], a.someRows[:n]

@@ -133,7 +133,8 @@ func (p *argumentDecoder) read(all ...string) table.Chunk {
 
 // extremeRow stores the first or the last row in an order. The result is that row's first value.
 func extremeRow(a *logical.AggregateCall) *ownKernel {
-	p, last := newArgumentDecoder(a), a.Name == "last_value"
+	p := newArgumentDecoder(a)
+	last := a.Name == "last_value"
 	add := func(to *Partial, row string, rows int64) error {
 		c := p.read(row)
 		if (a.Name == "any_value" || a.Name == "arg_min" || a.Name == "arg_max") &&
@@ -299,7 +300,8 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 				end++
 			}
 			if end-j > most {
-				best, most = rows[j], end-j
+				best = rows[j]
+				most = end - j
 			}
 			j = end
 		}

@@ -30,14 +30,16 @@ func addMoments(p *Partial, other moments, rows int64) {
 	if rows == 0 {
 		return
 	}
-	m, share := momentsOf(p), float64(rows)/float64(p.Rows+rows)
+	m := momentsOf(p)
+	share := float64(rows) / float64(p.Rows+rows)
 	dx, dy, weight := other.x-m.x, other.y-m.y, float64(p.Rows)*share
 	m = moments{m.x + dx*share, m.y + dy*share, m.xx + other.xx + weight*dx*dx, m.yy + other.yy + weight*dy*dy, m.xy + other.xy + weight*dx*dy}
 	b := make([]byte, 0, unsafe.Sizeof(m))
 	for _, f := range m.fields() {
 		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(*f))
 	}
-	p.Rows, p.Text = p.Rows+rows, string(b)
+	p.Rows += rows
+	p.Text = string(b)
 }
 
 // covariance implements corr, covar_samp and covar_pop, whose argument packs two doubles.

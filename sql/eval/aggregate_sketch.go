@@ -58,7 +58,8 @@ func sketch(a *logical.AggregateCall) *ownKernel {
 				b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, math.Float64bits(all[i].value)), uint64(all[i].count))
 			}
 		}
-		p.Text, p.Values = string(b), nil
+		p.Text = string(b)
+		p.Values = nil
 	}
 	return &ownKernel{
 		Collects: true,
@@ -82,12 +83,14 @@ func sketch(a *logical.AggregateCall) *ownKernel {
 				to.SetNull(i, i+1)
 				return nil
 			}
-			all, rank := buckets(p), int64(math.Ceil(a.DirectArg.Value.Floats[0]*float64(p.Rows)))
+			all := buckets(p)
+			rank := int64(math.Ceil(a.DirectArg.Value.Floats[0] * float64(p.Rows)))
 			if a.OrderBy[0].Descending {
 				slices.Reverse(all)
 			}
 			for _, b := range all {
-				to.Floats[i], rank = b.value, rank-b.count
+				to.Floats[i] = b.value
+				rank -= b.count
 				if rank <= 0 {
 					break
 				}

@@ -31,7 +31,8 @@ func call(e *logical.Call, retained bool) (Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, described := function.Lookup(e.Name), e.Described()
+	f := function.Lookup(e.Name)
+	described := e.Described()
 	var kernel function.Kernel
 	if f != nil {
 		if kernel, err = f.KernelFor(described); err != nil {
@@ -41,7 +42,8 @@ func call(e *logical.Call, retained bool) (Program, error) {
 	if kernel == nil {
 		return nil, fmt.Errorf("%s: the plan calls %q, which this release does not implement", e.At(), e.Name)
 	}
-	loop, strict := function.LoopOf(described), !f.CalledOnNull
+	loop := function.LoopOf(described)
+	strict := !f.CalledOnNull
 	out := output{store: e.DataType.Kind.Store(), retained: retained}
 	vectors := make([]*table.Vector, len(args))
 	var nulls []bool

@@ -75,7 +75,8 @@ func distinct(e *logical.Call, retained bool) (Program, error) {
 		return nil, err
 	}
 	compare := function.ComparatorOf(e.Args[0].Type())
-	out, same := output{store: table.InBools, retained: retained}, e.Name == "is not distinct from"
+	out := output{store: table.InBools, retained: retained}
+	same := e.Name == "is not distinct from"
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		a, err := args[0](c, rows)
 		if err != nil {

@@ -48,7 +48,8 @@ func (s *ExactSum) add(x float64) {
 	}
 	s.terms = growExpansion(s.terms, x)
 	if last := len(s.terms) - 1; last >= 0 && math.Abs(s.terms[last]) >= hugeUnit {
-		x, s.terms = s.terms[last], s.terms[:last]
+		x = s.terms[last]
+		s.terms = s.terms[:last]
 		s.add(x)
 	}
 }

@@ -96,7 +96,8 @@ type output struct {
 // of returns a vector of at least n rows, without NULLs.
 func (r *output) of(n int) *table.Vector {
 	if r.retained || r.capacity < n {
-		r.v, r.capacity = table.NewVector(r.store, n), n
+		r.v = table.NewVector(r.store, n)
+		r.capacity = n
 	}
 	r.v.Nulls = nil
 	return &r.v

@@ -22,7 +22,9 @@ func selectNth(rows []int32, n int, compare func(a, b int32) int) {
 	for budget := 2 * bits.Len(uint(len(rows))); len(rows) > 12 && budget > 0; budget-- {
 		samples := [3]int32{rows[0], rows[len(rows)/2], rows[len(rows)-1]}
 		slices.SortFunc(samples[:], compare)
-		pivot, low, high := samples[1], 0, len(rows)-1
+		pivot := samples[1]
+		low := 0
+		high := len(rows) - 1
 		for low <= high {
 			for compare(rows[low], pivot) < 0 {
 				low++
@@ -39,7 +41,8 @@ func selectNth(rows []int32, n int, compare func(a, b int32) int) {
 		case n <= high:
 			rows = rows[:high+1]
 		case n >= low:
-			rows, n = rows[low:], n-low
+			rows = rows[low:]
+			n -= low
 		default: // The rows between the two parts equal the pivot.
 			return
 		}

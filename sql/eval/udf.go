@@ -79,7 +79,8 @@ func userCall(e *logical.Call, retained bool) (Program, error) {
 		return nil, err
 	}
 	f := e.UDF
-	row, out := f.Impl.(func() userFunc)(), output{store: e.DataType.Kind.Store(), retained: retained}
+	row := f.Impl.(func() userFunc)()
+	out := output{store: e.DataType.Kind.Store(), retained: retained}
 	vectors := make([]*table.Vector, len(args))
 	return func(c *table.Chunk, rows []int32) (_ *table.Vector, err error) {
 		for i, a := range args {
@@ -165,7 +166,8 @@ func (u *userAggregate[In, Acc, Out]) addAll(at []*Partial, v *table.Vector, row
 		b.Read(v.Texts[row], 0, len(u.types))
 		b.Rows++
 	}
-	args, argument := b.Take(), reflect.ValueOf(&u.arg).Elem()
+	args := b.Take()
+	argument := reflect.ValueOf(&u.arg).Elem()
 	clear(u.open)
 	u.accs = u.accs[:0]
 	for i, p := range at {
@@ -194,7 +196,8 @@ func (u *userAggregate[In, Acc, Out]) addAll(at []*Partial, v *table.Vector, row
 
 func (u *userAggregate[In, Acc, Out]) merge(p, other *Partial) error {
 	if p.Rows == 0 {
-		p.Text, p.Rows = other.Text, other.Rows
+		p.Text = other.Text
+		p.Rows = other.Rows
 		return nil
 	}
 	u.accs = u.accs[:0]

@@ -72,7 +72,8 @@ func (c columns) call(e *logical.Call) hash {
 		// Earlier releases compiled them to two calls, which have the same value. The other arguments do not identify it.
 		if len(args) > 2 {
 			member := hashOf("call", map[string]string{function.RowField: "field", function.MapValue: "->"}[name], table.JSON.Of().String(), 0, args[:2])
-			name, args = "from json", []hash{member, hashOf("constant", table.Text.Of().String(), typ)}
+			name = "from json"
+			args = []hash{member, hashOf("constant", table.Text.Of().String(), typ)}
 		}
 	case "cast":
 		if e.Args[0].Type().String() == typ {

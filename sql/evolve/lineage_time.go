@@ -22,7 +22,8 @@ func timeOver(o *physical.Operator, n *logical.Over, in relation) relation {
 func matched(o *physical.Operator, n *logical.MatchRecognize, in relation) relation {
 	c := in.columns
 	values := columns(mapped(n.Values, func(v logical.MatchValue) hash { return c.rest(&v) }))
-	keys, conditions := mapped(n.Partition, c.at), mapped(n.Variables, func(v logical.Item) hash { return values.expr(v.Expr) })
+	keys := mapped(n.Partition, c.at)
+	conditions := mapped(n.Variables, func(v logical.Item) hash { return values.expr(v.Expr) })
 	rows := hashOf(o.Kind, in.rows, sorted(keys), c.sortKeys(n.Keys), conditions,
 		c.rest(n, "Partition", "Keys", "Values", "Variables", "Measures"))
 	return relation{rows, append(keys, mapped(n.Measures, func(m logical.Item) hash { return hashOf(rows, values.expr(m.Expr)) })...)}

@@ -50,15 +50,19 @@ func (r *rewriter) vertex(v *vertex) *physical.Operator {
 		edges := v.inputs[i]
 		o.Inputs[i].From = r.stateless(o.Inputs[i].From, &edges)
 	}
-	o.Generation, o.Previous = 0, nil
+	o.Generation = 0
+	o.Previous = nil
 	switch {
 	case v.stored != nil && isSink(v.op): // External systems know a sink by its id.
 		o.StateID = v.stored.StateID
 	case v.stored != nil && o.Kind == physical.UpsertMaterialize:
-		o.StateID, o.Generation, o.Previous = v.stored.StateID, v.stored.Generation, v.stored.Previous
+		o.StateID = v.stored.StateID
+		o.Generation = v.stored.Generation
+		o.Previous = v.stored.Previous
 		o.StateTTL = v.ttl()
 		if v.restart {
-			o.Generation, o.Previous = r.Generation, v.stored.Columns()
+			o.Generation = r.Generation
+			o.Previous = v.stored.Columns()
 		}
 	case v.restart, v.inserted:
 		o.StateID = r.newID(v.op)
@@ -126,7 +130,8 @@ func (r *rewriter) project(from *physical.Operator, picked []int, like *physical
 		if picked[i] >= 0 {
 			item = logical.Item{Expr: all[picked[i]].Expr, Name: c.Name}
 		}
-		node.Items, unchanged = append(node.Items, item), unchanged && picked[i] == i
+		node.Items = append(node.Items, item)
+		unchanged = unchanged && picked[i] == i
 	}
 	if unchanged && slices.EqualFunc(schema, node.Columns(), func(a, b table.Column) bool { return a.Name == b.Name }) &&
 		slices.Equal(from.Watermarks, like.Watermarks) {

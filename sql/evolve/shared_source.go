@@ -51,6 +51,7 @@ func (r *rewriter) keepSharedSources(vertices []*vertex) {
 				other.StateID = scans[0].StateID
 			}
 		}
-		scans[0].StateID, r.ids[id] = id, true
+		scans[0].StateID = id
+		r.ids[id] = true
 	}
 }

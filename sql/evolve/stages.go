@@ -9,7 +9,8 @@ import "github.com/weirflow/weir/sql/physical"
 // stagedComponents maps each operator that is connected to a build stage, other than a sink, to a representative of its
 // connected component.
 func stagedComponents(p *physical.Plan) map[*physical.Operator]*physical.Operator {
-	parent, stages := map[*physical.Operator]*physical.Operator{}, map[int]*physical.Operator{}
+	parent := map[*physical.Operator]*physical.Operator{}
+	stages := map[int]*physical.Operator{}
 	find := func(o *physical.Operator) *physical.Operator {
 		for parent[o] != nil {
 			o = parent[o]
@@ -32,7 +33,8 @@ func stagedComponents(p *physical.Plan) map[*physical.Operator]*physical.Operato
 			stages[o.Stage()] = o
 		}
 	}
-	staged, components := map[*physical.Operator]bool{}, map[*physical.Operator]*physical.Operator{}
+	staged := map[*physical.Operator]bool{}
+	components := map[*physical.Operator]*physical.Operator{}
 	for _, o := range stages {
 		staged[find(o)] = true
 	}
@@ -47,8 +49,10 @@ func stagedComponents(p *physical.Plan) map[*physical.Operator]*physical.Operato
 // stageSignatures returns a hash for each operator in a component with stages. It covers the position of the operator
 // and the whole component, so that two signatures are equal only if the components differ in nothing but names.
 func stageSignatures(p *physical.Plan, l lineage) map[*physical.Operator]hash {
-	components, sizes := stagedComponents(p), map[*physical.Operator]int{}
-	position, shapes := map[*physical.Operator]int{}, map[*physical.Operator]hash{}
+	components := stagedComponents(p)
+	sizes := map[*physical.Operator]int{}
+	position := map[*physical.Operator]int{}
+	shapes := map[*physical.Operator]hash{}
 	for _, o := range p.Operators {
 		root := components[o]
 		if root == nil {

@@ -41,9 +41,14 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 		return fmt.Errorf("exec: the plan has %d sinks, but there are %d targets", sinks, len(env.Targets))
 	}
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
-	b.upsertSinks, b.reusedKeys = map[*physical.Operator]*upsertSink{}, map[*physical.Operator][]string{}
-	b.Identified, b.Added, b.deferErrors, b.ReadAtBarriers = env.Identified, env.Added, env.DeferErrors, env.DeferErrors
-	b.shared, b.sharedScans = p.SharedSources(), map[*physical.Operator]*sharedScan{}
+	b.upsertSinks = map[*physical.Operator]*upsertSink{}
+	b.reusedKeys = map[*physical.Operator][]string{}
+	b.Identified = env.Identified
+	b.Added = env.Added
+	b.deferErrors = env.DeferErrors
+	b.ReadAtBarriers = env.DeferErrors
+	b.shared = p.SharedSources()
+	b.sharedScans = map[*physical.Operator]*sharedScan{}
 	err := b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()
 		if err == nil && env.Added != nil && len(b.Op.Inputs) == 0 { // The metrics of a source count chunks.

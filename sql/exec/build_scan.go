@@ -97,7 +97,8 @@ func (b *build) timing(n *logical.Scan) (*sourceEventTime, error) {
 
 // source adds the source operator of b.Op, which emits nothing before the stages in await are complete.
 func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad operator.BadPolicy, await []int) []graph.Edge {
-	info, whole := src.Info(), b.Unbounded && !b.Op.Unbounded
+	info := src.Info()
+	whole := b.Unbounded && !b.Op.Unbounded
 	var gate func(operator.Operator) operator.Operator
 	b.gates = append(b.gates, func() (err error) {
 		gate, err = b.stages.Gate(await, whole)

@@ -17,7 +17,8 @@ import (
 )
 
 func (b *build) changelogNormalize(n *logical.ChangelogNormalize) ([]graph.Edge, error) {
-	bounded, types := !b.Op.Unbounded, logical.ColumnTypes(n.Columns())
+	bounded := !b.Op.Unbounded
+	types := logical.ColumnTypes(n.Columns())
 	wanted := make([]bool, len(types))
 	wanted[n.Deleted] = true
 	return opgraph.PartitionedOperator(b.Builder, "upserts", func() (*changelogNormalize, error) {
@@ -54,7 +55,8 @@ func (c *changelogNormalize) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		c.flags.ReadSome(in.Row, c.wanted)
 		c.flags.Rows++
 	}
-	hashes, deleted := operator.HashesOf(b, base.HashRecords, c.hashes[:0]), c.flags.Lend().Columns[c.node.Deleted].Bools
+	hashes := operator.HashesOf(b, base.HashRecords, c.hashes[:0])
+	deleted := c.flags.Lend().Columns[c.node.Deleted].Bools
 	for i, in := range b.Values {
 		row, fresh := c.current.Ref(hashes[i], in.Key, struct{}{})
 		if !fresh && c.supersedes(*row, in.Row) {

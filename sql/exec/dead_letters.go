@@ -52,8 +52,14 @@ func (b *build) deadLetters(n *logical.Scan, source *graph.Operator, bad *BadRec
 				Instead("use any of source text, location text, reason text, raw bytea (or text), at timestamptz")
 		}
 	}
-	scan, identified, added := b.Op, b.Identified, b.Added
-	defer func() { b.Op, b.Identified, b.Added = scan, identified, added }()
+	scan := b.Op
+	identified := b.Identified
+	added := b.Added
+	defer func() {
+		b.Op = scan
+		b.Identified = identified
+		b.Added = added
+	}()
 	b.Op = &physical.Operator{Kind: physical.SinkKind, Sink: &physical.Sink{Table: bad.Table}, Inputs: []physical.Input{{From: scan}}}
 	b.Identified, b.Added = nil, nil
 	if scan.StateID != "" {

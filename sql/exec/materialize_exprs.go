@@ -32,7 +32,8 @@ type materializeExprs struct {
 }
 
 func newMaterializeExprs(n *logical.MaterializeExprs) (*materializeExprs, error) {
-	types, width := logical.ColumnTypes(n.Columns()), len(n.Input.Columns())
+	types := logical.ColumnTypes(n.Columns())
+	width := len(n.Input.Columns())
 	m := &materializeExprs{input: base.NewChangeBuilder(types[:width]), values: rowenc.NewBuilder(types[width:])}
 	for _, item := range n.Items {
 		p, err := eval.Compile(item.Expr, false)
@@ -131,7 +132,8 @@ var _ base.Replayer = (*materializeExprs)(nil)
 
 // Replay emits the current rows as insertions, with their stored values.
 func (m *materializeExprs) Replay() (err error) {
-	output, width := rowenc.NewBuilder(slices.Concat(m.input.Types, m.values.Types)), len(m.input.Types)
+	output := rowenc.NewBuilder(slices.Concat(m.input.Types, m.values.Types))
+	width := len(m.input.Types)
 	m.stored.EachKey(func(h flow.Hash, key string) bool {
 		m.stored.Each(h, key, func(name, values string) bool {
 			if copyNumber := output.Read(strings.Clone(name), 0, width); copyNumber == "" {

@@ -62,7 +62,8 @@ func (s *Stored) columnStatistics(column int) (all table.ColumnStatistics) {
 	}
 	all.NullsKnown = true
 	if least <= greatest {
-		bounds, t := table.Vector{Integers: []int64{least, greatest}}, s.Of.Columns[column].Type
+		bounds := table.Vector{Integers: []int64{least, greatest}}
+		t := s.Of.Columns[column].Type
 		all.Min, all.Max = bounds.Value(t, 0), bounds.Value(t, 1)
 	}
 	return all
@@ -121,7 +122,9 @@ func (r *storedReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	if len(r.splits) == 0 {
 		return operator.WaitForWake, nil
 	}
-	into.Split, into.Done, into.Progress = r.splits[0].ID, true, 1
+	into.Split = r.splits[0].ID
+	into.Done = true
+	into.Progress = 1
 	r.splits = slices.Delete(r.splits, 0, 1)
 	i, err := strconv.Atoi(into.Split)
 	if err != nil {

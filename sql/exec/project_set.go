@@ -89,7 +89,9 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 	}
 	for number := int64(1); ; number++ {
 		// Values that were appended for a row that does not exist are removed again.
-		b, some, at := e.output, false, len(e.input)
+		b := e.output
+		some := false
+		at := len(e.input)
 		for j, s := range e.node.Functions {
 			columns := b.Columns[at : at+len(s.Columns)]
 			for k := range columns {
@@ -269,7 +271,9 @@ func seriesOf(s *logical.TableFunction) setFunction {
 		}
 	case table.Timestamp, table.Instant:
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
-			n, last, step := a[0].Integers[i], a[1].Integers[i], a[2].Intervals[i]
+			n := a[0].Integers[i]
+			last := a[1].Integers[i]
+			step := a[2].Intervals[i]
 			order := step.Order()
 			if order == 0 {
 				return nil, errStep
@@ -292,7 +296,10 @@ func seriesOf(s *logical.TableFunction) setFunction {
 		}
 	}
 	return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
-		n, last, step, over := a[0].Integers[i], a[1].Integers[i], int64(1), false
+		n := a[0].Integers[i]
+		last := a[1].Integers[i]
+		step := int64(1)
+		over := false
 		if len(a) > 2 {
 			step = a[2].Integers[i]
 		}
@@ -305,7 +312,8 @@ func seriesOf(s *logical.TableFunction) setFunction {
 			}
 			to[0].Integers[at] = n
 			next, ok, _ := function.IntegerOf("+", n, step)
-			n, over = next, !ok
+			n = next
+			over = !ok
 			return true, nil
 		}, nil
 	}

@@ -49,7 +49,9 @@ func (r *Result) Target() Target {
 func (r *Result) add(c *table.Chunk) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	rows, width, complete := eval.Selection(c), len(c.Columns), false
+	rows := eval.Selection(c)
+	width := len(c.Columns)
+	complete := false
 	if l := r.limit; l != nil {
 		position := func(row int64) int64 { return min(max(row-r.mu.received, 0), int64(c.Len())) }
 		width = l.Visible

@@ -139,7 +139,8 @@ func (m *upsertMaterializer) retractByKey(h flow.Hash, key string) bool {
 func (m *upsertMaterializer) update(k *upsertKey) error {
 	sent, hasSent := "", false
 	if p := m.sent.Find(k.hash, k.key, struct{}{}); p != nil && (!k.stale || m.sameLayout) {
-		sent, hasSent = *p, true
+		sent = *p
+		hasSent = true
 	}
 	row, found := m.current(k, sent)
 	switch {
@@ -171,7 +172,8 @@ func (m *upsertMaterializer) current(k *upsertKey, sent string) (row string, fou
 	}
 	m.rows.Each(k.hash, k.key, func(other string, times int64) bool {
 		if times > 0 && (!found || other > row) {
-			row, found = other, true
+			row = other
+			found = true
 		}
 		return true
 	})

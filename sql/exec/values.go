@@ -61,7 +61,9 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	if r.split == nil {
 		return operator.WaitForWake, nil
 	}
-	into.Split, into.Done, into.Progress = onlySplit, true, 1
+	into.Split = onlySplit
+	into.Done = true
+	into.Progress = 1
 	r.split = nil
 	rows, err := EvaluateValues(r.node)
 	into.Values = append(into.Values, rows)
@@ -71,7 +73,8 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 // EvaluateValues returns the rows of a VALUES list.
 func EvaluateValues(n *logical.Values) (table.Chunk, error) {
 	types := logical.ColumnTypes(n.Schema)
-	b, one := rowenc.NewBuilder(types), table.Chunk{Rows: 1}
+	b := rowenc.NewBuilder(types)
+	one := table.Chunk{Rows: 1}
 	for _, row := range n.Rows {
 		for i, e := range row {
 			p, err := eval.Compile(e, false)

@@ -222,9 +222,11 @@ func editArray(e *Call) (Kernel, error) {
 		array := arrays[0]
 		switch e.Name {
 		case "array_append":
-			array, null = append(array, elements[0]), false
+			array = append(array, elements[0])
+			null = false
 		case "array_prepend":
-			array, null = append(elements, array...), false
+			array = append(elements, array...)
+			null = false
 		case "array_cat":
 			array = append(array, arrays[1]...)
 		case "array_remove":

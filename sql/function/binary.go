@@ -117,9 +117,13 @@ func toHex(e *Call) (Kernel, error) {
 func bytesAt(bit, sets bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		b, at := []byte(a[0].Texts[i]), a[1].Integers[i]
-		size, shift, mask := int64(len(b)), 0, byte(0xff)
+		size := int64(len(b))
+		shift := 0
+		mask := byte(0xff)
 		if bit {
-			size, shift, mask = size*8, int(at&7), 1
+			size = size * 8
+			shift = int(at & 7)
+			mask = 1
 		}
 		if at < 0 || at >= size {
 			return fmt.Errorf("index %d is out of the valid range, 0 to %d", at, size-1)
@@ -161,7 +165,8 @@ func decodeEscapes(s string) (out []byte, err error) {
 			out = append(out, s[i])
 			continue
 		case strings.HasPrefix(s[i+1:], `\`):
-			out, i = append(out, '\\'), i+1
+			out = append(out, '\\')
+			i++
 			continue
 		case i+3 < len(s):
 			for _, c := range []byte(s[i+1 : i+4]) {
@@ -176,7 +181,8 @@ func decodeEscapes(s string) (out []byte, err error) {
 		if n > 255 {
 			return nil, fmt.Errorf("%.40q has a backslash that is not followed by three octal digits", s)
 		}
-		out, i = append(out, byte(n)), i+3
+		out = append(out, byte(n))
+		i += 3
 	}
 	return out, nil
 }

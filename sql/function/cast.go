@@ -94,7 +94,8 @@ func castLoop(from, to table.Kind) Loop {
 
 // castElements casts an array whose elements cannot be converted by way of their text, because they must be rounded.
 func castElements(from, to table.Type) Kernel {
-	cast, one := castKernel(from, to), []*table.Vector{new(jsonrow.Scalar())}
+	cast := castKernel(from, to)
+	one := []*table.Vector{new(jsonrow.Scalar())}
 	return func(a []*table.Vector, out *table.Vector, i int) error {
 		all, err := table.Elements(a[0].Texts[i])
 		for j := 0; j < len(all) && err == nil; j++ {
@@ -131,7 +132,8 @@ func toInteger(from table.Type, to table.Kind) Kernel {
 			n = a[0].Integers[i]
 		case table.InFloats:
 			f := math.RoundToEven(a[0].Floats[i])
-			n, ok = int64(f), f >= -1<<63 && f < 1<<63
+			n = int64(f)
+			ok = f >= -1<<63 && f < 1<<63
 		case table.InNumbers:
 			n, ok = a[0].Numbers[i].Integer()
 		}

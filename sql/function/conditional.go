@@ -60,7 +60,8 @@ func ErrMultipleRows(at parse.Place) error {
 		Instead("select an aggregate such as max(column), or add LIMIT 1").WithState(parse.CardinalityViolation)
 }
 func nullif(e *Call) (Kernel, error) {
-	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()
+	compare := ComparatorOf(e.DataType)
+	store := e.DataType.Kind.Store()
 	return func(all []*table.Vector, to *table.Vector, i int) error {
 		if all[0].Null(i) || !all[1].Null(i) && compare(all[0], i, all[1], i) == 0 {
 			setNull(to, i)

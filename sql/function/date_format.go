@@ -36,7 +36,8 @@ func parseJavaPattern(c Argument) (parts []datePart, _ error) {
 		rest = rest[len(word):]
 		switch layout, number := javaLayouts[word], javaNumbers[word]; {
 		case word[0] == '\'': // Two quotes stand for one.
-			quoted, word = quoted != (len(word)%2 == 1), word[:len(word)/2]
+			quoted = quoted != (len(word)%2 == 1)
+			word = word[:len(word)/2]
 			fallthrough
 		case quoted || word[0]|0x20 < 'a' || word[0]|0x20 > 'z':
 			parts = append(parts, func(b []byte, _ time.Time) []byte { return append(b, word...) })
@@ -67,7 +68,8 @@ func dateFormat(e *Call) (Kernel, error) {
 			for _, part := range parts {
 				b = part(b, time.UnixMicro(a[0].Integers[i]).UTC())
 			}
-			last, lastAt = string(b), at
+			last = string(b)
+			lastAt = at
 		}
 		to.Texts[i] = last
 		return nil

@@ -122,7 +122,10 @@ func monthNumber(micros int64) int64 {
 
 // wholeUnits returns the number of complete units between two times, as Flink's TIMESTAMPDIFF does.
 func wholeUnits(a []*table.Vector, to *table.Vector, i int) error {
-	unit, from, until, sign := SpanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i], int64(1)
+	unit := SpanUnit(a[0].Texts[i])
+	from := a[1].Integers[i]
+	until := a[2].Integers[i]
+	sign := int64(1)
 	if unit.Months == 0 {
 		to.Integers[i] = (until - from) / unit.Micros
 		return nil
@@ -141,7 +144,9 @@ func wholeUnits(a []*table.Vector, to *table.Vector, i int) error {
 // crossedBoundaries returns the number of unit boundaries between two times, as DuckDB's date_diff does. Like DuckDB, it
 // counts weeks as seven days.
 func crossedBoundaries(a []*table.Vector, to *table.Vector, i int) error {
-	unit, from, until := SpanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i]
+	unit := SpanUnit(a[0].Texts[i])
+	from := a[1].Integers[i]
+	until := a[2].Integers[i]
 	if size := int64(unit.Months); size > 0 {
 		to.Integers[i] = FloorDiv(monthNumber(until), size) - FloorDiv(monthNumber(from), size)
 		return nil
@@ -152,7 +157,8 @@ func crossedBoundaries(a []*table.Vector, to *table.Vector, i int) error {
 }
 
 func addUnits(a []*table.Vector, to *table.Vector, i int) error {
-	unit, n := SpanUnit(a[0].Texts[i]), a[1].Integers[i]
+	unit := SpanUnit(a[0].Texts[i])
+	n := a[1].Integers[i]
 	at, ok := table.Span{Months: unit.Months * int32(n), Micros: unit.Micros * n}.Add(a[2].Integers[i])
 	to.Integers[i] = at
 	if !ok || math.Abs(float64(unit.Order())*float64(n)) > 1<<62 {
@@ -217,7 +223,8 @@ func jsonValue(e *Call) (Kernel, error) {
 
 // jsonStep returns a function that selects an index or, if that is empty, a key.
 func jsonStep(key, index string) func(value []byte) []byte {
-	members, found := jsonvalue.MembersOf(key), make([][]byte, 1)
+	members := jsonvalue.MembersOf(key)
+	found := make([][]byte, 1)
 	want, _ := strconv.Atoi(index) // The pattern has checked it.
 	return func(value []byte) []byte {
 		at := 0

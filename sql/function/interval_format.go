@@ -32,7 +32,9 @@ func intervalToChar(pattern Argument) (Kernel, error) {
 // the width of some fields.
 func (f *formatElement) formatInterval(s table.Span) (text string, ok bool) {
 	signed := func(n, of int64, digits int) (string, bool) { return f.number(n, digits+Bit(of < 0)), true }
-	hours, minutes, seconds := s.Micros/(3600*second), s.Micros/(60*second)%60, s.Micros/second%60
+	hours := s.Micros / (3600 * second)
+	minutes := s.Micros / (60 * second) % 60
+	seconds := s.Micros / second % 60
 	years, months := int64(s.Months/12), int64(s.Months%12)
 	switch f.word {
 	case "", "AM", "PM", "A.M.", "P.M.":

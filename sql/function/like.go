@@ -72,7 +72,8 @@ func LikeParts(pattern string, escape rune, fold bool) ([][]rune, error) {
 		last := &all[len(all)-1]
 		switch {
 		case taken:
-			*last, taken = append(*last, r), false
+			*last = append(*last, r)
+			taken = false
 		case r == escape:
 			taken = true
 		case r == '%':

@@ -130,10 +130,12 @@ func toDigits(e *Call) (Kernel, error) {
 	}
 	cut, exact := math.Round, table.Number.Round
 	if e.Name == "trunc" {
-		cut, exact = math.Trunc, table.Number.Truncate
+		cut = math.Trunc
+		exact = table.Number.Truncate
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		x, digits := a[0].Floats[i], min(max(a[1].Integers[i], -400), 400)
+		x := a[0].Floats[i]
+		digits := min(max(a[1].Integers[i], -400), 400)
 		scale := math.Pow10(int(digits))
 		const margin = 1e-3 // It exceeds the error of the product.
 		if y := x * scale; digits >= 0 && digits < 20 && math.Abs(y) < 1e12 && cut(y-margin) == cut(y+margin) {

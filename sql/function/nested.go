@@ -27,7 +27,8 @@ func field(e *Call) (Kernel, error) {
 	if e.Args[1].Value == nil {
 		return nil, parse.Errorf(e.Place, "", "the name of a field must be a constant")
 	}
-	members, found := jsonvalue.FoldedMembersOf(e.Args[1].Value.Texts[0]), make([][]byte, 1)
+	members := jsonvalue.FoldedMembersOf(e.Args[1].Value.Texts[0])
+	found := make([][]byte, 1)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		members.Find(bytesOf(a[0].Texts[i]), found)
 		if found[0] == nil {
@@ -56,7 +57,8 @@ func canonical(e *Call) (Kernel, error) {
 	if shape := e.Args[1].Value; shape == nil || json.Unmarshal([]byte(shape.Texts[0]), &t) != nil {
 		return nil, parse.Errorf(e.Place, "", "the plan has an invalid comparison of nested values")
 	}
-	rewrite, set := jsonrow.Canonical(t), jsonrow.CastTo(t)
+	rewrite := jsonrow.Canonical(t)
+	set := jsonrow.CastTo(t)
 	var given, rewritten []byte
 	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
 		if given, err = a[0].AppendJSON(given[:0], t, i); err != nil {
@@ -164,7 +166,8 @@ func (r *Renaming) apply(value []byte) string {
 		inner := r.Each
 		for i := range min(len(r.Names), len(r.Fields)) {
 			if key == AnonymousField(i) {
-				key, inner = r.Names[i], r.Fields[i]
+				key = r.Names[i]
+				inner = r.Fields[i]
 				break
 			}
 		}
@@ -218,7 +221,8 @@ func stringToMap(e *Call) (_ Kernel, err error) {
 			if pair == "" {
 				continue
 			}
-			parts, value := delimiters[1].Split(pair, 2), []byte("null")
+			parts := delimiters[1].Split(pair, 2)
+			value := []byte("null")
 			if len(parts) == 2 {
 				value = jsonrow.AppendString(nil, parts[1])
 			}

@@ -89,7 +89,9 @@ func rowField(e *Call) (Kernel, error) {
 		other, _ := e.constantText(j)
 		names = append(names, other)
 	}
-	members, found, set := jsonvalue.FoldedMembersOf(names...), make([][]byte, len(names)), jsonrow.CastTo(e.DataType)
+	members := jsonvalue.FoldedMembersOf(names...)
+	found := make([][]byte, len(names))
+	set := jsonrow.CastTo(e.DataType)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		if !members.Find(bytesOf(a[0].Texts[i]), found) {
 			setNull(to, i)
@@ -108,7 +110,9 @@ func mapValue(e *Call) (Kernel, error) {
 	if !ok {
 		return nil, parse.Errorf(e.Place, "", "the plan has an invalid access to a map")
 	}
-	set, keyType, one := jsonrow.CastTo(e.DataType), table.Text.Of(), jsonrow.Scalar()
+	set := jsonrow.CastTo(e.DataType)
+	keyType := table.Text.Of()
+	one := jsonrow.Scalar()
 	if len(e.Args) > 3 {
 		keyType = e.Args[3].DataType
 	}

@@ -24,13 +24,17 @@ func parseNumberFormat(pattern string) (*numberFormat, error) {
 	for s := strings.ToUpper(pattern); s != ""; {
 		switch {
 		case strings.HasPrefix(s, "FM"):
-			f.fillMode, s = true, s[2:]
+			f.fillMode = true
+			s = s[2:]
 			continue
 		case strings.HasPrefix(s, "MI"), strings.HasPrefix(s, "PL"), strings.HasPrefix(s, "SG"):
-			f.sign, f.trailingSign, s = s[:2], len(f.integerDigits) > 0, s[2:]
+			f.sign = s[:2]
+			f.trailingSign = len(f.integerDigits) > 0
+			s = s[2:]
 			continue
 		case s[0] == 'S':
-			f.sign, f.trailingSign = "S", len(f.integerDigits) > 0
+			f.sign = "S"
+			f.trailingSign = len(f.integerDigits) > 0
 		case s[0] == '.' || s[0] == 'D':
 			if f.point {
 				return nil, fmt.Errorf("has two decimal points")
@@ -68,7 +72,8 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 		whole = ""
 	}
 	var out []byte // from right to left
-	digits, zeros := whole, slices.Index(f.integerDigits, '0')
+	digits := whole
+	zeros := slices.Index(f.integerDigits, '0')
 	for i := len(f.integerDigits) - 1; i >= 0; i-- {
 		switch c := f.integerDigits[i]; {
 		case c == ',':

@@ -59,7 +59,8 @@ func operators() (all []Function) {
 }
 
 func comparison(e *Call) Kernel {
-	compare, is := ComparatorOf(e.Args[0].Type()), Meets[e.Name]
+	compare := ComparatorOf(e.Args[0].Type())
+	is := Meets[e.Name]
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		to.Bools[i] = is(compare(a[0], i, a[1], i))
 		return nil

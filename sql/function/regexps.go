@@ -54,7 +54,9 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 	if greedy {
 		re.Longest()
 	}
-	p.text, p.flags, p.re = text, flags, re
+	p.text = text
+	p.flags = flags
+	p.re = re
 	return re, nil
 }
 
@@ -175,13 +177,16 @@ func regexpKernel(e *Call) (Kernel, error) {
 		flags := flagsAt(a, 3, i)
 		most := 1
 		if strings.Contains(flags, "g") {
-			most, flags = -1, strings.ReplaceAll(flags, "g", "")
+			most = -1
+			flags = strings.ReplaceAll(flags, "g", "")
 		}
 		re, err := p.Compile(a[1].Texts[i], flags)
 		if err != nil {
 			return err
 		}
-		s, by, from := a[0].Texts[i], a[2].Texts[i], 0
+		s := a[0].Texts[i]
+		by := a[2].Texts[i]
+		from := 0
 		var b strings.Builder
 		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
 			b.WriteString(s[from:m[0]])
@@ -231,7 +236,8 @@ func SplitBy(re *regexp.Regexp, s string) []string {
 		if m[1] == 0 || m[0] == len(s) && m[0] == m[1] {
 			continue
 		}
-		parts, from = append(parts, s[from:m[0]]), m[1]
+		parts = append(parts, s[from:m[0]])
+		from = m[1]
 	}
 	return append(parts, s[from:])
 }

@@ -92,7 +92,9 @@ var stringFunctions = []Function{
 		}, a[0].Texts[i])
 	})},
 	{Name: "overlay", Signatures: "text text integer ?integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		s, by, from := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
+		s := a[0].Texts[i]
+		by := a[1].Texts[i]
+		from := a[2].Integers[i]
 		length := int64(utf8.RuneCountInString(by))
 		if len(a) > 3 {
 			length = a[3].Integers[i]
@@ -115,7 +117,9 @@ var stringFunctions = []Function{
 		return nil
 	}},
 	{Name: "split_part", Signatures: "text text integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
+		s := a[0].Texts[i]
+		by := a[1].Texts[i]
+		n := a[2].Integers[i]
 		if n == 0 {
 			return errors.New("the field number of split_part must not be 0: count from 1, or from -1 at the end")
 		}
@@ -134,7 +138,9 @@ var stringFunctions = []Function{
 	}},
 	{Name: "split_index", Signatures: "text text integer → text", Result: Nullable,
 		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-			s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
+			s := a[0].Texts[i]
+			by := a[1].Texts[i]
+			n := a[2].Integers[i]
 			for ; n > 0 && by != ""; n-- {
 				_, rest, found := strings.Cut(s, by)
 				s = rest
@@ -241,7 +247,8 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 			digits++
 		}
 		if digits > 0 && digits < len(s) && s[digits] == '$' {
-			s, next = s[digits+1:], at
+			s = s[digits+1:]
+			next = at
 		}
 		if s == "" {
 			return errors.New("the format string ends with %: write %% for a percent sign")
@@ -349,7 +356,9 @@ func initcap(s string) string {
 // pad returns the kernel of lpad or rpad, which pad or truncate a string to a length.
 func pad(left bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		s, n, fill := a[0].Texts[i], max(a[1].Integers[i], 0), " "
+		s := a[0].Texts[i]
+		n := max(a[1].Integers[i], 0)
+		fill := " "
 		if len(a) > 2 {
 			fill = a[2].Texts[i]
 		}

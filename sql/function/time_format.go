@@ -67,7 +67,8 @@ func parseTimeFormat(pattern string) []formatElement {
 			continue
 		}
 		f := formatElement{word: best, written: pattern[:len(best)], fillMode: plain}
-		pattern, plain = pattern[len(best):], false
+		pattern = pattern[len(best):]
+		plain = false
 		if len(pattern) > 1 && strings.EqualFold(pattern[:2], "th") && !strings.HasPrefix(best, "TZ") {
 			f.ordinal = true
 			f.text = pattern[:2]
@@ -268,7 +269,15 @@ func fromChar(e *Call) Kernel {
 // separator in s.
 func parseByFormat(forms []formatElement, s string) (int64, error) {
 	whole := s
-	year, month, dayOf, yearDay, hour, minute, sec, micros, offset := 1, 1, 1, 0, 0, 0, 0, 0, 0
+	year := 1
+	month := 1
+	dayOf := 1
+	yearDay := 0
+	hour := 0
+	minute := 0
+	sec := 0
+	micros := 0
+	offset := 0
 	afternoon, half := false, false
 	s = strings.TrimLeft(s, " ")
 	for _, f := range forms {
@@ -373,7 +382,8 @@ func parseByFormat(forms []formatElement, s string) (int64, error) {
 			if offset < 0 {
 				minutes = -minutes
 			}
-			offset, err = offset+minutes, mErr
+			offset += minutes
+			err = mErr
 		default:
 			err = fmt.Errorf("the pattern %s is not supported for parsing", f.written)
 		}

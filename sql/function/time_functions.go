@@ -26,7 +26,9 @@ var timeFunctions = []Function{
 		Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_bin", Signatures: "interval timestamp timestamp → timestamp; interval timestamptz timestamptz → timestamptz",
 		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-			s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
+			s := a[0].Intervals[i]
+			at := a[1].Integers[i]
+			from := a[2].Integers[i]
 			size := int64(s.Days)*day + s.Micros
 			if s.Months != 0 || size <= 0 {
 				return errors.New("the stride of date_bin must be greater than zero, and must not contain months")
@@ -128,7 +130,8 @@ func checkUnit(e *Call) error {
 	case e.Name == "date_trunc":
 		units = truncUnits
 	case e.Args[1].Type().Kind == table.Interval:
-		units, of = intervalFields, "an interval"
+		units = intervalFields
+		of = "an interval"
 	}
 	u := e.Args[0]
 	if u.Value == nil || u.Null() {

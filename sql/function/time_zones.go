@@ -39,7 +39,8 @@ func age(at, from int64) table.Span {
 	days := a.Day() - f.Day()
 	micros := (at - FloorDiv(at, day)*day) - (from - FloorDiv(from, day)*day)
 	if micros < 0 {
-		micros, days = micros+day, days-1
+		micros += day
+		days--
 	}
 	if days < 0 { // borrow the length of the first month
 		days += time.Date(f.Year(), f.Month()+1, 0, 0, 0, 0, 0, time.UTC).Day()
@@ -53,7 +54,8 @@ func justifyKernel(hours, days bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s := a[0].Intervals[i]
 		if hours {
-			s.Days, s.Micros = s.Days+int32(s.Micros/day), s.Micros%day
+			s.Days = s.Days + int32(s.Micros/day)
+			s.Micros = s.Micros % day
 		}
 		if days {
 			s.Months, s.Days = s.Months+s.Days/30, s.Days%30
@@ -65,9 +67,11 @@ func justifyKernel(hours, days bool) Kernel {
 			s.Months, s.Days = s.Months+1, s.Days-30
 		}
 		if hours && s.Days > 0 && s.Micros < 0 {
-			s.Days, s.Micros = s.Days-1, s.Micros+day
+			s.Days--
+			s.Micros += day
 		} else if hours && s.Days < 0 && s.Micros > 0 {
-			s.Days, s.Micros = s.Days+1, s.Micros-day
+			s.Days++
+			s.Micros -= day
 		}
 		to.Intervals[i] = s
 		return nil
@@ -109,7 +113,8 @@ func (z zones) find(name string) (*time.Location, error) {
 		if signed[0] == '+' { // PostgreSQL follows POSIX, where west is positive
 			offset = -offset
 		}
-		l, err = time.FixedZone(name, offset), hErr
+		l = time.FixedZone(name, offset)
+		err = hErr
 	}
 	if err != nil || name == "" || strings.EqualFold(name, "local") {
 		return nil, fmt.Errorf("%q is not a known time zone: use a name such as 'Europe/Berlin' or 'UTC'", name)

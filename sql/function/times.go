@@ -79,7 +79,8 @@ func timeArithmetic(e *Call) Kernel {
 
 // AddIntervals returns x + y, or x - y if sign is -1.
 func AddIntervals(x, y table.Span, sign int64) (table.Span, error) {
-	months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
+	months := int64(x.Months) + sign*int64(y.Months)
+	days := int64(x.Days) + sign*int64(y.Days)
 	if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
 		return x, OutOfRange(table.Interval)
 	}
@@ -158,15 +159,23 @@ func truncateTime(unit string, at int64) int64 {
 	case "month":
 		today = 1
 	case "quarter":
-		month, today = (month-1)/3*3+1, 1
+		month = (month-1)/3*3 + 1
+		today = 1
 	case "decade":
-		year, month, today = year-(year%10+10)%10, 1, 1
+		year = year - (year%10+10)%10
+		month = 1
+		today = 1
 	case "century", "centurie":
-		year, month, today = (year-1)/100*100+1, 1, 1
+		year = (year-1)/100*100 + 1
+		month = 1
+		today = 1
 	case "millennium":
-		year, month, today = (year-1)/1000*1000+1, 1, 1
+		year = (year-1)/1000*1000 + 1
+		month = 1
+		today = 1
 	default:
-		month, today = 1, 1
+		month = 1
+		today = 1
 	}
 	return time.Date(year, month, today, 0, 0, 0, 0, time.UTC).UnixMicro()
 }

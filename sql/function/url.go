@@ -16,7 +16,8 @@ var urlParts = regexp.MustCompile(`(?s)^(?P<PROTOCOL>[A-Za-z][A-Za-z0-9+.-]*):` 
 // parseURL implements Flink's PARSE_URL. The result is NULL if the URL is invalid or lacks the part.
 func parseURL(a []*table.Vector, to *table.Vector, i int) error {
 	address, part := a[0].Texts[i], a[1].Texts[i]
-	match, group := urlParts.FindStringSubmatchIndex(address), urlParts.SubexpIndex(part)
+	match := urlParts.FindStringSubmatchIndex(address)
+	group := urlParts.SubexpIndex(part)
 	if match == nil || group < 0 || match[2*group] < 0 {
 		setNull(to, i)
 		return nil

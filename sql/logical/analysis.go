@@ -38,7 +38,8 @@ func (a *Analysis) add(n Node) (out Properties, err error) {
 		if err != nil {
 			return in, err
 		}
-		inputs, unbounded = append(inputs, in), unbounded || in.Unbounded
+		inputs = append(inputs, in)
+		unbounded = unbounded || in.Unbounded
 	}
 	if scan, ok := n.(*Scan); ok {
 		p := scan.Properties()

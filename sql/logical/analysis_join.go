@@ -21,7 +21,8 @@ func (a *Analysis) JoinStrategy(n *Join) JoinStrategy {
 	s := JoinStrategy{BuildSide: -1}
 	switch {
 	case n.Lookup:
-		s.BuildSide, s.Lookup = 1, true
+		s.BuildSide = 1
+		s.Lookup = true
 	case !right.Unbounded && (n.Kind == Inner || n.Kind == Left || n.Kind == Semi || n.Kind == Anti):
 		s.BuildSide = 1
 	case !left.Unbounded && (n.Kind == Inner || n.Kind == Right):
@@ -35,7 +36,8 @@ func (a *Analysis) JoinStrategy(n *Join) JoinStrategy {
 }
 
 func (a *Analysis) join(n *Join, in []Properties) (Properties, error) {
-	s, width := a.JoinStrategy(n), len(n.Left.Columns())
+	s := a.JoinStrategy(n)
+	width := len(n.Left.Columns())
 	out := Properties{Retracting: in[0].Retracting || in[1].Retracting, watermarks: watermarkColumns{}}
 	// set describes an output column of one side. A column that an outer join pads with NULL cannot close.
 	set := func(side, column int, w watermarkColumn) {

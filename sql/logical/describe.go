@@ -40,7 +40,8 @@ func durationArgument(name string, microseconds int64) string {
 }
 
 func orderArgument(input Node, keys []SortKey) string {
-	columns, parts := input.Columns(), make([]string, len(keys))
+	columns := input.Columns()
+	parts := make([]string, len(keys))
 	for i, k := range keys {
 		parts[i] = ColumnNames(columns, []int{k.Column})
 		if k.Descending {

@@ -24,7 +24,8 @@ func intervalBoundsOf(n *Join, left, right Properties) *IntervalBounds {
 	if n.Residual == nil || !left.Unbounded || !right.Unbounded || left.Retracting || right.Retracting {
 		return nil
 	}
-	width, parts := len(n.Left.Columns()), Conjuncts(n.Residual)
+	width := len(n.Left.Columns())
+	parts := Conjuncts(n.Residual)
 	for _, first := range parts {
 		bounds := &IntervalBounds{Lower: -NoBound, Upper: NoBound}
 		var ok bool
@@ -42,7 +43,8 @@ func intervalBoundsOf(n *Join, left, right Properties) *IntervalBounds {
 		l, lok := left.WatermarkLag(bounds.Columns[0])
 		r, rok := right.WatermarkLag(bounds.Columns[1])
 		if lok && rok && bounds.Lower > -NoBound && bounds.Upper < NoBound {
-			bounds.Lag, bounds.Residual = [2]int64{l, r}, And(rest)
+			bounds.Lag = [2]int64{l, r}
+			bounds.Residual = And(rest)
 			return bounds
 		}
 	}
@@ -56,13 +58,17 @@ func DifferenceBounds(e Expr, width int) (columns [2]int, lower, upper int64, ok
 	if !isCall || len(c.Args) != 2 {
 		return columns, 0, 0, false
 	}
-	x, y, offset := c.Args[0], c.Args[1], int64(0)
+	x := c.Args[0]
+	y := c.Args[1]
+	offset := int64(0)
 	if d, isCall := x.(*Call); isCall && d.Name == "-" && d.DataType.Kind == table.Interval && len(d.Args) == 2 { // x - y < INTERVAL …
 		length, isConst := y.(*Const)
 		if !isConst || length.DataType.Kind != table.Interval || length.Null() {
 			return columns, 0, 0, false
 		}
-		x, y, offset = d.Args[0], d.Args[1], length.Value.Intervals[0].Order()
+		x = d.Args[0]
+		y = d.Args[1]
+		offset = length.Value.Intervals[0].Order()
 	}
 	l, leftOffset, lok := ColumnOffset(x)
 	r, rightOffset, rok := ColumnOffset(y)

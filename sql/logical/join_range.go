@@ -31,7 +31,9 @@ func (n *Join) Operands(c *Call) (left, right Expr, swapped, ok bool) {
 	if c.UDF != nil || Volatile(c) || len(BuildsOf(c)) > 0 {
 		return nil, nil, false, false
 	}
-	width, left, right := len(n.Left.Columns()), c.Args[0], c.Args[1]
+	width := len(n.Left.Columns())
+	left = c.Args[0]
+	right = c.Args[1]
 	if swapped = Within(right, 0, width); swapped {
 		left, right = right, left
 	}

@@ -105,7 +105,8 @@ func matchProperties(n *MatchRecognize, in Properties) (Properties, error) {
 	if n.Order == NoTimeOrder {
 		return in, errNoTimeOrder(n.Place, "match_recognize", in)
 	}
-	out, time := Properties{watermarks: watermarkColumns{}}, n.Keys[0].Column
+	out := Properties{watermarks: watermarkColumns{}}
+	time := n.Keys[0].Column
 	for i, m := range n.Measures {
 		c, ok := m.Expr.(*Column)
 		if !ok || n.Order != EventTime {

@@ -15,7 +15,8 @@ func (a *Analysis) chooseTimeOrder(n *Over) {
 		return
 	}
 	if functions, err := a.streamingFunctions(n); err == nil {
-		n.Order, n.Functions = a.TimeOrderOf(n.Input, n.Keys), functions
+		n.Order = a.TimeOrderOf(n.Input, n.Keys)
+		n.Functions = functions
 	}
 }
 

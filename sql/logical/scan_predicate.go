@@ -23,7 +23,8 @@ type ScanPredicate struct {
 func NewScanPredicate(e Expr, columns []table.Column) (p ScanPredicate) {
 	indexes := map[int]int{}
 	for i, c := range ColumnsOf(e) {
-		indexes[c], p.Columns = i, append(p.Columns, columns[c])
+		indexes[c] = i
+		p.Columns = append(p.Columns, columns[c])
 	}
 	p.Expr = Remap(e, indexes)
 	return p

@@ -114,7 +114,9 @@ func (s *estimator) compute(n logical.Node) (e estimate) {
 	}
 	for _, child := range n.Children() {
 		in := s.of(*child)
-		e.rows, e.unfiltered, e.peak = e.rows+in.rows, e.unfiltered+in.unfiltered, max(e.peak, in.peak)
+		e.rows += in.rows
+		e.unfiltered += in.unfiltered
+		e.peak = max(e.peak, in.peak)
 	}
 	return e
 }

@@ -22,7 +22,8 @@ func resolveWatermarks(n logical.Node, o *Options) (_ logical.Node, err error) {
 	if calls == nil || !logical.HasUnboundedInput(n) {
 		return n, nil
 	}
-	in, columns := *n.Children()[0], map[string]logical.Expr{}
+	in := *n.Children()[0]
+	columns := map[string]logical.Expr{}
 	width := len(in.Columns())
 	for _, c := range calls {
 		if columns[c.String()] != nil {

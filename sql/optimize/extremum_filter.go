@@ -76,7 +76,8 @@ func extremumFilterFor(j *logical.Join, side int, conditions []logical.Expr) *lo
 	filter := &logical.ExtremumFilter{Input: rows}
 	for i, a := range c.group.Aggregates {
 		if sign := map[string]string{"max": ">=", "min": "<="}[a.Name]; sign != "" && a.Filter == nil && filter.Value == nil {
-			filter.Value, filter.Minimum = c.compared(len(c.group.Keys)+i, a.Arg, sign), a.Name == "min"
+			filter.Value = c.compared(len(c.group.Keys)+i, a.Arg, sign)
+			filter.Minimum = a.Name == "min"
 		}
 	}
 	if filter.Value == nil {
@@ -165,7 +166,10 @@ func (c *extremumJoin) window(filter *logical.ExtremumFilter) (columns []string)
 	for _, column := range o.columns[len(w.Input.Columns()):] {
 		columns = append(columns, column.Expr.String())
 	}
-	at, lower, upper := 0, int64(-logical.NoBound), int64(logical.NoBound) // relative to the window's start
+	// relative to the window's start
+	at := 0
+	lower := int64(-logical.NoBound)
+	upper := int64(logical.NoBound)
 	for _, e := range c.conditions {
 		of, from, to, ok := logical.DifferenceBounds(e, c.width)
 		if !ok || c.rows.columns[of[c.side]].Expr.String() != o.columns[w.Column].Expr.String() {
@@ -180,12 +184,15 @@ func (c *extremumJoin) window(filter *logical.ExtremumFilter) (columns []string)
 		}
 		if i := slices.Index(columns, c.members.of(c.group.Keys[key].Expr).String()); i >= 0 {
 			by += []int64{0, w.Size, w.Size - 1000}[i]
-			at, lower, upper = of[c.side], max(lower, from+by), min(upper, to+by)
+			at = of[c.side]
+			lower = max(lower, from+by)
+			upper = min(upper, to+by)
 		}
 	}
 	if lower < 0 || upper > w.Size {
 		return nil
 	}
-	filter.Size, filter.Time = w.Size, at
+	filter.Size = w.Size
+	filter.Time = at
 	return columns
 }

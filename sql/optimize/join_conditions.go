@@ -50,7 +50,8 @@ func rewriteFilter(n *logical.Filter, rewrite joinRewrite) logical.Node {
 	if !ok || join.Kind != logical.Inner {
 		return n
 	}
-	j, conditions := *join, logical.Conjuncts(predicate)
+	j := *join
+	conditions := logical.Conjuncts(predicate)
 	rest := rewrite(&j, conditions)
 	if len(rest) == len(conditions) {
 		return n

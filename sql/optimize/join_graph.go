@@ -212,7 +212,10 @@ func (g *joinGraph) arrange() []*joinInput {
 			})
 		})
 		if next < 0 { // a cross join
-			next, rest[0].parent, rest[0].key, rest[0].parentKey = 0, root, logical.ConstantKey(), logical.ConstantKey()
+			next = 0
+			rest[0].parent = root
+			rest[0].key = logical.ConstantKey()
+			rest[0].parentKey = logical.ConstantKey()
 		}
 		order = append(order, rest[next])
 		rest = slices.Delete(rest, next, next+1)
@@ -377,5 +380,6 @@ func (j *partialJoin) applyPredicates(g *joinGraph) {
 			now = append(now, e)
 		}
 	}
-	j.Node, g.pending = logical.WithFilter(j.Node, j.remap(now)), later
+	j.Node = logical.WithFilter(j.Node, j.remap(now))
+	g.pending = later
 }

@@ -40,7 +40,8 @@ func lineageOf(n logical.Node) (o lineage, ok bool) {
 	case *logical.Project:
 		o.columns = o.all(n.Items)
 	case *logical.TimeWindow:
-		kind, at := windowLineage(n), o.columns[n.Column].Expr
+		kind := windowLineage(n)
+		at := o.columns[n.Column].Expr
 		if n.Kind != logical.Tumble { // a tumbling window does not duplicate rows
 			o.derive(kind + at.String())
 		}
@@ -70,7 +71,8 @@ func windowLineage(n *logical.TimeWindow) string {
 
 // derive records an operation that produces different rows from the current ones.
 func (o *lineage) derive(how string) {
-	o.rows, o.conditions = fmt.Sprintf("%q %q %q", o.rows, o.conditions, how), nil
+	o.rows = fmt.Sprintf("%q %q %q", o.rows, o.conditions, how)
+	o.conditions = nil
 }
 
 // of returns the lineage of an expression, which may be nil. Two readings of the clock are never equivalent.

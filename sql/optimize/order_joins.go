@@ -173,7 +173,9 @@ func (p *joinPlanner) reducesRight(j *logical.Join) bool {
 
 // asLeftJoin rewrites a right join.
 func asLeftJoin(n *logical.Join) logical.Node {
-	at, left, right := map[int]int{}, len(n.Left.Columns()), len(n.Right.Columns())
+	at := map[int]int{}
+	left := len(n.Left.Columns())
+	right := len(n.Right.Columns())
 	for c := range left + right {
 		at[c] = (c + right) % (left + right)
 	}

@@ -32,7 +32,8 @@ func preaggregateSets(n logical.Node) logical.Node {
 	}
 	expand := *sets
 	expand.Input, expand.Keys = finest, logical.Identity(finest.Columns())[:len(sets.Keys)]
-	columns, width := logical.Identity(expand.Columns()), len(finest.Columns())
+	columns := logical.Identity(expand.Columns())
+	width := len(finest.Columns())
 	final := &logical.Aggregate{Place: a.Place, Input: &expand, Keys: columns[width : width+len(a.Keys)]}
 	for i, part := range finest.Aggregates { // The seed row of an empty set has only NULLs, which all of these ignore.
 		merge := &logical.AggregateCall{Place: part.Place, Name: part.Name, Arg: columns[len(sets.Keys)+i].Expr, DataType: part.DataType}
@@ -52,7 +53,8 @@ func preaggregateSets(n logical.Node) logical.Node {
 			result = &logical.Call{Name: "coalesce", Args: []logical.Expr{result, logical.Bigint(call.Place, 0)}, DataType: call.DataType}
 		case "avg":
 			rows := &logical.Call{Name: "cast", Args: []logical.Expr{merged[0].Expr}, DataType: call.DataType}
-			result, merged = &logical.Call{Place: call.Place, Name: "/", Args: []logical.Expr{result, rows}, DataType: call.DataType}, merged[1:]
+			result = &logical.Call{Place: call.Place, Name: "/", Args: []logical.Expr{result, rows}, DataType: call.DataType}
+			merged = merged[1:]
 		}
 		out.Items = append(out.Items, logical.Item{Expr: result, Name: call.Name})
 	}

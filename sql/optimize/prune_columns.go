@@ -56,18 +56,23 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 		return pruneTableLookup(n, wanted)
 	case *logical.ChangelogNormalize:
 		c, at := pruneAppending(n, wanted, append([]int{n.Deleted, n.Partition, n.Time}, n.Key...))
-		c.Key, c.Deleted, c.Partition, c.Time = remapped(n.Key, at), at[n.Deleted], at[n.Partition], at[n.Time]
+		c.Key = remapped(n.Key, at)
+		c.Deleted = at[n.Deleted]
+		c.Partition = at[n.Partition]
+		c.Time = at[n.Time]
 		return c, at
 	case *logical.Rank:
 		r, at := pruneAppending(n, wanted, append(sortColumns(n.Keys), n.Partition...))
 		r.Unnumbered = !slices.Contains(wanted, len(n.Input.Columns()))
-		r.Partition, r.Keys = remapped(n.Partition, at), remappedOrder(n.Keys, at)
+		r.Partition = remapped(n.Partition, at)
+		r.Keys = remappedOrder(n.Keys, at)
 		return r, at
 	case *logical.Over:
 		return pruneOver(n, wanted)
 	case *logical.MatchRecognize:
 		m, at := pruneInput(n, logical.UnionOf(ownColumns(n), append(sortColumns(n.Keys), n.Partition...)))
-		m.Partition, m.Keys = remapped(n.Partition, at), remappedOrder(n.Keys, at)
+		m.Partition = remapped(n.Partition, at)
+		m.Keys = remappedOrder(n.Keys, at)
 		return m, compacted(logical.AllColumns(n))
 	case *logical.TimeWindow:
 		w, at := pruneAppending(n, wanted, []int{n.Column})
@@ -186,7 +191,8 @@ func pruneAggregate(n *logical.Aggregate, wanted []int) (logical.Node, map[int]i
 
 func pruneJoin(n *logical.Join, wanted []int) (*logical.Join, map[int]int) {
 	j, width := *n, len(n.Left.Columns())
-	left, right := logical.ColumnsUsed(n.LeftKeys...), logical.ColumnsUsed(n.RightKeys...)
+	left := logical.ColumnsUsed(n.LeftKeys...)
+	right := logical.ColumnsUsed(n.RightKeys...)
 	for _, c := range logical.UnionOf(wanted, logical.ColumnsUsed(n.Residual)) {
 		if c < width {
 			left = append(left, c)
@@ -204,7 +210,8 @@ func pruneJoin(n *logical.Join, wanted []int) (*logical.Join, map[int]int) {
 	for i := range j.LeftKeys {
 		j.LeftKeys[i], j.RightKeys[i] = logical.Remap(j.LeftKeys[i], l), logical.Remap(j.RightKeys[i], r)
 	}
-	at, narrowed := maps.Clone(l), len(j.Left.Columns())
+	at := maps.Clone(l)
+	narrowed := len(j.Left.Columns())
 	for from, to := range r {
 		at[width+from] = narrowed + to
 	}
@@ -221,7 +228,10 @@ func pruneTemporalJoin(n *logical.TemporalJoin, wanted []int) (logical.Node, map
 	}
 	j, at := pruneJoin(n.Join(), logical.UnionOf(wanted, times))
 	t := *n
-	t.Left, t.Right, t.LeftKeys, t.RightKeys = j.Left, j.Right, j.LeftKeys, j.RightKeys
+	t.Left = j.Left
+	t.Right = j.Right
+	t.LeftKeys = j.LeftKeys
+	t.RightKeys = j.RightKeys
 	t.Times = [2]int{at[times[0]], at[times[1]] - len(j.Left.Columns())}
 	if n.Upserts {
 		t.ChangeTime = at[times[2]] - len(j.Left.Columns())
@@ -233,7 +243,9 @@ func pruneTableLookup(n *logical.TableLookup, wanted []int) (logical.Node, map[i
 	j, at := pruneJoin(n.Join(), wanted)
 	t, right := *n, j.Right.(*logical.Project)
 	t.Input, t.Table, t.Items = j.Left, right.Input.(*logical.Scan), right.Items
-	t.LeftKeys, t.RightKeys, t.Residual = j.LeftKeys, j.RightKeys, j.Residual
+	t.LeftKeys = j.LeftKeys
+	t.RightKeys = j.RightKeys
+	t.Residual = j.Residual
 	return &t, at
 }
 
@@ -258,10 +270,13 @@ func pruneOver(n *logical.Over, wanted []int) (logical.Node, map[int]int) {
 	if passed == len(wanted) {
 		return o.Input, at
 	}
-	o.Partition, o.Keys, o.Functions = remapped(n.Partition, at), remappedOrder(n.Keys, at), nil
+	o.Partition = remapped(n.Partition, at)
+	o.Keys = remappedOrder(n.Keys, at)
+	o.Functions = nil
 	narrowed := len(o.Input.Columns())
 	for i, c := range wanted[passed:] {
-		o.Functions, at[c] = append(o.Functions, remappedWindowFunction(*n.Functions[c-width], at)), narrowed+i
+		o.Functions = append(o.Functions, remappedWindowFunction(*n.Functions[c-width], at))
+		at[c] = narrowed + i
 	}
 	return o, at
 }

@@ -30,7 +30,8 @@ func addRangeJoins(n logical.Node) logical.Node {
 			default: // The earlier conditions may guard it against an error.
 				moved, rest = slices.Clone(conditions[:i]), nil
 			}
-			moved, inequalities = append(moved, e), inequalities+1
+			moved = append(moved, e)
+			inequalities++
 		}
 		if inequalities == 0 || inequalities == 1 && !isCrossJoin(j.LeftKeys) {
 			return conditions

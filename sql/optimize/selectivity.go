@@ -122,7 +122,8 @@ func rangeOf(in estimate, predicate logical.Expr) (valueRange, bool) {
 	}
 	bound, below := c.Args[1], c.Name[0] == '<'
 	if logical.IsConst(c.Args[0]) {
-		bound, below = c.Args[0], !below
+		bound = c.Args[0]
+		below = !below
 	}
 	column := comparedColumn(in, c)
 	constant, ok := bound.(*logical.Const)

@@ -19,7 +19,8 @@ func (n *sharedResult) Children() []*logical.Node { return []*logical.Node{&n.No
 var columnIndex = regexp.MustCompile(`#\d+`)
 
 func markSharedResults(n logical.Node) logical.Node {
-	byPlace, occurrences := map[string][]*logical.Node{}, map[string][]*logical.Node{}
+	byPlace := map[string][]*logical.Node{}
+	occurrences := map[string][]*logical.Node{}
 	var visit func(n *logical.Node)
 	visit = func(n *logical.Node) {
 		for _, in := range (*n).Children() {

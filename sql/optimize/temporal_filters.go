@@ -58,7 +58,9 @@ func (s *filterSplit) add(e, unless logical.Expr) bool {
 	case c.Name == "<>" || c.Name != "or" && mirroredComparisons[c.Name] == "":
 		return false
 	}
-	op, row, clock := c.Name, c.Args[0], c.Args[1]
+	op := c.Name
+	row := c.Args[0]
+	clock := c.Args[1]
 	if usesNow(row) {
 		op, row, clock = mirroredComparisons[op], clock, row
 	}
@@ -135,7 +137,8 @@ func moveUnits(at parse.Place, op string, d *logical.Call, count logical.Expr) l
 	}
 	n := c.Value.Integers[0] // The condition becomes "< n" or ">= n".
 	if op == "<=" || op == ">" {
-		n, op = n+1, map[string]string{"<=": "<", ">": ">="}[op]
+		n++
+		op = map[string]string{"<=": "<", ">": ">="}[op]
 	}
 	least := table.Span{Micros: n * unit} // the shortest difference that has n units
 	if n <= 0 {
@@ -197,7 +200,8 @@ func belowJoin(f *logical.TemporalFilter) logical.Node {
 			return nil
 		}
 	case *logical.Join:
-		width, used := len(n.Left.Columns()), or(f.Unless, f.Value)
+		width := len(n.Left.Columns())
+		used := or(f.Unless, f.Value)
 		if !logical.Within(used, 0, width) {
 			side = 1
 		}

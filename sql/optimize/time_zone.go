@@ -56,7 +56,8 @@ func (z *sessionZone) node(n logical.Node) logical.Node {
 
 // series makes each generate_series over a timestamptz count its days and months in local time.
 func (z *sessionZone) series(n *logical.ProjectSet) logical.Node {
-	items, column := logical.Identity(n.Columns()), len(n.Input.Columns())
+	items := logical.Identity(n.Columns())
+	column := len(n.Input.Columns())
 	for _, f := range n.Functions {
 		if len(f.Args) == 3 && isInstant(f.Args[0]) && hasSpan(f.Args[2], func(s table.Span) bool { return s.Months != 0 || s.Days != 0 }) {
 			f.Args, f.Columns = []logical.Expr{z.convert(f.Args[0]), z.convert(f.Args[1]), f.Args[2]}, slices.Clone(f.Columns)
@@ -70,7 +71,8 @@ func (z *sessionZone) series(n *logical.ProjectSet) logical.Node {
 
 // checkWindow rejects windows over a timestamptz whose bounds would differ between UTC and local time.
 func (z *sessionZone) checkWindow(n *logical.TimeWindow) error {
-	column, period := n.Input.Columns()[n.Column], n.Step
+	column := n.Input.Columns()[n.Column]
+	period := n.Step
 	if n.Kind == logical.Cumulate {
 		period = n.Size
 	}
@@ -130,7 +132,8 @@ func (z *sessionZone) expr(e logical.Expr) logical.Expr {
 func (z *sessionZone) call(c logical.Call) logical.Expr {
 	switch isCast := c.Name == "cast" || c.Name == "try cast"; {
 	case isCast && (c.DataType.Kind == table.Text || c.Args[0].Type().Kind == table.Text):
-		c.Name, c.Args = c.Name+" in zone", []logical.Expr{c.Args[0], z.name}
+		c.Name = c.Name + " in zone"
+		c.Args = []logical.Expr{c.Args[0], z.name}
 	case c.Name == "to_char", c.Name == "make_timestamptz" && len(c.Args) == 6:
 		c.Args = append(slices.Clip(c.Args), z.name)
 	case c.Name == "date_trunc" && constantWord(c.Args[0]) == "hour": // A local hour may occur twice.

@@ -179,7 +179,9 @@ func (p page) slice(from, to int) page {
 // divide returns the entries before and from an index as two pages, and the separator between them. The right page of
 // an appending split is expected to grow as large as the left one, so it takes over the memory of p.
 func (p page) divide(at int, appending bool) (left, right page, separator string) {
-	left, right, separator = p.slice(0, at), p.slice(at, p.len()), p.separatorAt(at)
+	left = p.slice(0, at)
+	right = p.slice(at, p.len())
+	separator = p.separatorAt(at)
 	if appending {
 		separator = strings.Clone(separator)
 		right = append(p[:0], right...)
@@ -192,7 +194,9 @@ func (p page) separatorAt(i int) string {
 	if p.level() > 0 {
 		return p.separator(i)
 	}
-	left, right, n := p.value(i-1), p.value(i), 0
+	left := p.value(i - 1)
+	right := p.value(i)
+	n := 0
 	for n < len(left) && left[n] == right[n] {
 		n++
 	}

@@ -120,13 +120,15 @@ func (s *Set) reserve(number int64, leaf page, size int) page {
 // descend marks the pages on the path to a value as modified, records the path, and adds n to the counts along it. It
 // returns the leaf, and whether that is the last one.
 func (s *Set) descend(value string, n int64) (number int64, stored *page, last bool) {
-	s.m.path, last = s.m.path[:0], true
+	s.m.path = s.m.path[:0]
+	last = true
 	for stored = s.modify(rootNumber); stored.level() > 0; stored = s.modify(number) {
 		p := *stored
 		i := p.route(value)
 		p.addCount(i, n)
 		s.m.path = append(s.m.path, pathEntry{number, p, i})
-		number, last = p.child(i), last && i == p.len()-1
+		number = p.child(i)
+		last = last && i == p.len()-1
 	}
 	return number, stored, last
 }

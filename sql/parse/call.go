@@ -18,7 +18,8 @@ func (p *parser) call() Expr {
 	case "position":
 		part := p.exprAbove(bindsIn)
 		if p.take("in") {
-			c.Name, c.Args = "strpos", []Expr{p.exprAbove(bindsIn), part}
+			c.Name = "strpos"
+			c.Args = []Expr{p.exprAbove(bindsIn), part}
 		} else {
 			p.unexpected("IN")
 		}

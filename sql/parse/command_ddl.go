@@ -25,7 +25,8 @@ func (p *parser) definitionCommand(at Place) Command {
 	case p.take("drop"):
 		d := &DropObjects{Place: at, Kind: p.objectKind()}
 		p.take("concurrently")
-		d.IfExists, d.Names = p.takeAll("if", "exists"), list(p, func() []string { return p.path("a name") })
+		d.IfExists = p.takeAll("if", "exists")
+		d.Names = list(p, func() []string { return p.path("a name") })
 		d.Cascade = !p.take("restrict") && p.take("cascade")
 		return d
 	case p.take("alter"):
@@ -40,7 +41,8 @@ func (p *parser) definitionCommand(at Place) Command {
 	case p.take("refresh"):
 		r := &Refresh{Place: at, Kind: p.objectKind()}
 		p.take("concurrently")
-		r.Name, r.Full = p.path("a name"), p.take("full")
+		r.Name = p.path("a name")
+		r.Full = p.take("full")
 		p.withData()
 		return r
 	case p.take("verify"):
@@ -210,7 +212,8 @@ func (p *parser) alter(at Place) Command {
 			break
 		}
 		p.take("column")
-		a.Action, a.IfNotExists = "add column", p.ifNotExists()
+		a.Action = "add column"
+		a.IfNotExists = p.ifNotExists()
 		t, first := &CreateTable{}, p.tok
 		p.tableElement(t)
 		if len(t.Columns) == 0 || t.Key != nil || t.Columns[0].Like != nil {

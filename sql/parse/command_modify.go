@@ -50,7 +50,8 @@ func (p *parser) insertRows(m *Modify) {
 	}
 	switch at := p.position(); {
 	case p.takeAll("default", "values"):
-		m.Columns, m.Rows = []string{}, [][]Expr{{}}
+		m.Columns = []string{}
+		m.Rows = [][]Expr{{}}
 	case p.take("values"):
 		m.Rows = list(p, func() []Expr {
 			p.terms = 0 // The rows are evaluated separately, so their number needs no limit.

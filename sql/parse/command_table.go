@@ -41,7 +41,8 @@ func (p *parser) addConstraint(a *Alter) {
 	} else if p.tok.is("using") {
 		p.failAt(p.tok, "list the columns", "is not supported for a primary key")
 	}
-	a.Action, a.Key = "add primary key", p.names("the name of a column")
+	a.Action = "add primary key"
+	a.Key = p.names("the name of a column")
 	if p.take("with") {
 		a.Options = p.utilityOptions()
 	}
@@ -53,7 +54,8 @@ func (p *parser) alterColumn(a *Alter) {
 	a.ColumnName = p.name("the name of a column")
 	switch {
 	case p.takeAll("set", "default"):
-		a.Action, a.Value = "set default", p.expr()
+		a.Action = "set default"
+		a.Value = p.expr()
 	case p.takeAll("drop", "default"):
 		a.Action = "set default"
 	case p.take("restart"):

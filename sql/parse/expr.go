@@ -165,7 +165,9 @@ func (p *parser) subscript(x Expr) Expr {
 		return &Call{Place: name.Place, Name: "map", Args: append([]Expr{i.I}, list(p, p.expr)...)}
 	}
 	if p.take(":") {
-		i.Slice, i.From, i.I = true, i.I, nil
+		i.Slice = true
+		i.From = i.I
+		i.I = nil
 		if !p.tok.is("]") {
 			i.To = p.expr()
 		}
@@ -207,7 +209,8 @@ func (p *parser) inBetweenOrLike(x Expr) Expr {
 		if symmetric {
 			p.terms += p.terms - terms // The tree has both bounds twice.
 			ends := []Expr{b.From, b.To}
-			b.From, b.To = &Call{Place: at, Name: "least", Args: ends}, &Call{Place: at, Name: "greatest", Args: ends}
+			b.From = &Call{Place: at, Name: "least", Args: ends}
+			b.To = &Call{Place: at, Name: "greatest", Args: ends}
 		}
 		return b
 	case "in":

@@ -115,7 +115,8 @@ func (l *lexer) next() (token, *Error) {
 	}
 	start := l.at
 	t := token{Place: l.position(start), offset: start, hints: l.hints, options: l.options}
-	l.hints, l.options = nil, nil
+	l.hints = nil
+	l.options = nil
 	if start == len(l.text) {
 		return t, nil
 	}
@@ -146,12 +147,14 @@ func (l *lexer) next() (token, *Error) {
 		for l.at++; l.at < len(l.text) && digit(l.text[l.at]); {
 			l.at++
 		}
-		t.kind, t.value = parameter, l.text[start+1:l.at]
+		t.kind = parameter
+		t.value = l.text[start+1 : l.at]
 	case letter(c):
 		for l.at < len(l.text) && (letter(l.text[l.at]) || digit(l.text[l.at]) || l.text[l.at] == '$') {
 			l.at++
 		}
-		t.kind, t.value = word, lower(l.text[start:l.at])
+		t.kind = word
+		t.value = lower(l.text[start:l.at])
 	case digit(c) || c == '.' && start+1 < len(l.text) && digit(l.text[start+1]):
 		t.kind = number
 		t.value, err = l.number()

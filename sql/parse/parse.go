@@ -186,7 +186,9 @@ func (p *parser) advance() {
 // fail records the first error, and ends the input.
 func (p *parser) fail(err *Error) {
 	if p.failed == nil {
-		p.failed, p.tok, p.ahead = err, token{}, token{}
+		p.failed = err
+		p.tok = token{}
+		p.ahead = token{}
 	}
 }
 

@@ -265,7 +265,8 @@ func (p *parser) group() Group {
 		if p.tok.is("(") && p.ahead.is(")") {
 			p.advance()
 			p.advance()
-			g.Kind, g.Sets = "grouping sets", [][]Expr{nil}
+			g.Kind = "grouping sets"
+			g.Sets = [][]Expr{nil}
 			return g
 		}
 		g.Sets = [][]Expr{{p.expr()}}

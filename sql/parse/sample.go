@@ -12,7 +12,8 @@ func (p *parser) sample(from From) From {
 	percent := p.take("bernoulli") || p.take("system")
 	p.take("reservoir")
 	enclosed := p.take("(")
-	size, sizeToken := &Number{p.tok.Place, p.tok.value}, p.tok
+	size := &Number{p.tok.Place, p.tok.value}
+	sizeToken := p.tok
 	if p.tok.kind != number {
 		p.unexpected("the size of the sample, such as 10 PERCENT or 100 ROWS")
 	}
@@ -27,21 +28,24 @@ func (p *parser) sample(from From) From {
 	if p.tok.is("repeatable") {
 		p.failAt(p.tok, "filter by a hash of a key instead, such as md5(id::text) < '2'", "is not supported")
 	}
-	d, random := &Derived{Place: at, Query: SelectAll(from)}, &Call{Place: at, Name: "random"}
+	d := &Derived{Place: at, Query: SelectAll(from)}
+	random := &Call{Place: at, Name: "random"}
 	switch from := from.(type) {
 	case *Table:
 		if d.Name = from.Alias.Name; d.Name == "" && from.Name != nil {
 			d.Name = from.Name[len(from.Name)-1]
 		}
 	case *Derived:
-		d.Name, d.Lateral = from.Name, from.Lateral
+		d.Name = from.Name
+		d.Lateral = from.Lateral
 	case *Function:
 		d.Name = cmp.Or(from.Alias.Name, from.Name)
 	}
 	if percent {
 		d.Query.Body.(*Select).Where = &Binary{at, "<", &Binary{at, "*", random, &Number{at, "100"}}, size}
 	} else {
-		d.Query.OrderBy, d.Query.Limit = []Order{{Expr: random}}, size
+		d.Query.OrderBy = []Order{{Expr: random}}
+		d.Query.Limit = size
 	}
 	return d
 }

@@ -149,7 +149,8 @@ func (p *parser) tableDefinition(t *CreateTable) *CreateTable {
 		return t // a table in memory
 	}
 	if p.tok.is("like") { // The options are not nil, because the table has a connector.
-		t.Options, t.Like = []Option{}, p.tableLike()
+		t.Options = []Option{}
+		t.Like = p.tableLike()
 		return t
 	}
 	if !p.tok.is("with") {

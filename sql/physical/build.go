@@ -106,7 +106,8 @@ func (b *builder) root(n logical.Node) (*Operator, error) {
 	if len(s.Keys) == 0 {
 		o.Kind = Limit
 	} else {
-		o.Parallelism, o.Transient = 1, b.transient()
+		o.Parallelism = 1
+		o.Transient = b.transient()
 	}
 	return b.add(o, n), nil
 }
@@ -207,7 +208,8 @@ func (b *builder) operator(kind Kind, n logical.Node, x Exchange) (*Operator, er
 		if err != nil {
 			return nil, err
 		}
-		o.Inputs, rows = append(o.Inputs, Input{in, x}), append(rows, &Row{in.Columns()})
+		o.Inputs = append(o.Inputs, Input{in, x})
+		rows = append(rows, &Row{in.Columns()})
 	}
 	o.Node = withChildren(n, rows)
 	return o, nil

@@ -49,7 +49,8 @@ func (b *builder) timeSort(n *logical.TimeSort) (*Operator, error) {
 
 func (o *Operator) partitionByColumns(columns []int) {
 	all := logical.Identity(o.Inputs[0].From.Columns())
-	o.PartitionBy, o.Inputs[0].Exchange = nil, exchangeBy(len(columns))
+	o.PartitionBy = nil
+	o.Inputs[0].Exchange = exchangeBy(len(columns))
 	for _, c := range columns {
 		o.PartitionBy = append(o.PartitionBy, all[c].Expr)
 	}
@@ -108,7 +109,8 @@ func (o *Operator) timeKey() (column, unit string) {
 		unit = "SECOND"
 		if c, ok := key.(*logical.Call); ok && c.Name == "date_trunc" {
 			if name, ok := c.Args[0].(*logical.Const); ok && name.DataType.Kind == table.Text && !name.Null() {
-				key, unit = c.Args[1], strings.TrimSuffix(strings.ToUpper(name.Value.Texts[0]), "S")
+				key = c.Args[1]
+				unit = strings.TrimSuffix(strings.ToUpper(name.Value.Texts[0]), "S")
 			}
 		}
 		c, _, ok := logical.ColumnOffset(key)

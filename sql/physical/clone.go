@@ -4,7 +4,8 @@ import "slices"
 
 // Clone returns a copy of the plan whose operators can be modified. It shares their specifications.
 func (p *Plan) Clone() *Plan {
-	out, copies := *p, make(map[*Operator]*Operator, len(p.Operators))
+	out := *p
+	copies := make(map[*Operator]*Operator, len(p.Operators))
 	out.Operators = nil
 	for _, o := range p.Operators {
 		c := *o

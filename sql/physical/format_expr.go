@@ -120,7 +120,8 @@ func (c *coder) assemble(terms []term) logical.Expr {
 				e.Else = operands[0]
 			}
 		}
-		stack, depths = append(stack[:first], t.expr), append(depths[:first], depth)
+		stack = append(stack[:first], t.expr)
+		depths = append(depths[:first], depth)
 	}
 	c.require(len(stack) <= 1, "an expression has surplus operands")
 	if c.err != nil || len(stack) == 0 {

@@ -23,7 +23,8 @@ type legacyAggregate struct {
 
 func newLegacySharing(root logical.Node) *legacySharing {
 	l := &legacySharing{columns: map[string][]int{}, sources: map[string]*Operator{}, aggregates: map[legacyAggregate]*Operator{}}
-	scans, timed := map[string]int{}, map[string]bool{}
+	scans := map[string]int{}
+	timed := map[string]bool{}
 	logical.Walk(root, func(n logical.Node) {
 		switch n := n.(type) {
 		case *logical.Watermark:
@@ -53,7 +54,8 @@ func appendNew(list, more []int) []int {
 	}
 	for _, v := range more {
 		if !has[v] {
-			list, has[v] = append(list, v), true
+			list = append(list, v)
+			has[v] = true
 		}
 	}
 	return list

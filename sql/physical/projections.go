@@ -10,7 +10,8 @@ import (
 // removeProjections removes what the views of tables, watermarks and shared sub-plans leave behind. A projection that
 // only selects columns is merged with a projection below it, and is dropped if it changes nothing.
 func (p *Plan) removeProjections() {
-	consumers, last := map[*Operator]int{}, map[*Operator]bool{}
+	consumers := map[*Operator]int{}
+	last := map[*Operator]bool{}
 	for _, o := range p.Operators {
 		for _, in := range o.Inputs {
 			consumers[in.From]++
@@ -35,7 +36,8 @@ func (p *Plan) removeProjections() {
 		}
 		// The last projection stays, because the metrics of sources and sinks count chunks instead of rows.
 		if in := o.Inputs[0].From; isIdentity(project) && !last[o] {
-			replaced[o], consumers[in] = in, consumers[in]+consumers[o]-1
+			replaced[o] = in
+			consumers[in] = consumers[in] + consumers[o] - 1
 			in.addWatermarks(o.Watermarks)
 		}
 	}
@@ -44,13 +46,15 @@ func (p *Plan) removeProjections() {
 
 // mergeProjections returns one projection for two, or nil unless the upper one only selects distinct columns.
 func mergeProjections(upper, lower *logical.Project) *logical.Project {
-	merged, used := &logical.Project{Input: lower.Input}, make([]bool, len(lower.Items))
+	merged := &logical.Project{Input: lower.Input}
+	used := make([]bool, len(lower.Items))
 	for _, item := range upper.Items {
 		c, ok := item.Expr.(*logical.Column)
 		if !ok || used[c.Index] {
 			return nil
 		}
-		merged.Items, used[c.Index] = append(merged.Items, logical.Item{Expr: lower.Items[c.Index].Expr, Name: item.Name}), true
+		merged.Items = append(merged.Items, logical.Item{Expr: lower.Items[c.Index].Expr, Name: item.Name})
+		used[c.Index] = true
 	}
 	if !sameColumns(merged, upper) {
 		return nil

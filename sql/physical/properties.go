@@ -95,7 +95,9 @@ func (o *Operator) RetractionCause() (what string, at parse.Place) {
 
 // setStreamProperties copies the result of the stream analysis.
 func (o *Operator) setStreamProperties(p logical.Properties) {
-	o.Unbounded, o.Changelog, o.Watermarks = p.Unbounded, Append, nil
+	o.Unbounded = p.Unbounded
+	o.Changelog = Append
+	o.Watermarks = nil
 	if p.Retracting {
 		o.Changelog = Retract
 	}

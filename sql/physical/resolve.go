@@ -80,7 +80,9 @@ func (o *Operator) resolveTable(scan *logical.Scan, r Resolver) error {
 	if inferred, ok := t.(InferredTable); ok {
 		t = inferred.Pin(read)
 	}
-	name, schema, projection := scan.TableName(), t.Schema(), make([]int, len(read))
+	name := scan.TableName()
+	schema := t.Schema()
+	projection := make([]int, len(read))
 	for i, was := range read {
 		at := schema.Find(was.Name)
 		switch {
@@ -107,7 +109,8 @@ func (o *Operator) resolveTable(scan *logical.Scan, r Resolver) error {
 	case now.Retracting && !o.Retracting():
 		return fmt.Errorf("table %s was append-only, and has updates now", name)
 	}
-	scan.Table, scan.Projection = t, projection[:len(stored.columns)]
+	scan.Table = t
+	scan.Projection = projection[:len(stored.columns)]
 	return nil
 }
 

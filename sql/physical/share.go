@@ -139,11 +139,14 @@ func (s *sharer) reference(n logical.Node) *reference {
 		if projection {
 			r.core = c.core
 		} else {
-			c.core.parent, c.core.position = r, i
+			c.core.parent = r
+			c.core.position = i
 		}
-		r.children, r.unbounded = append(r.children, c), r.unbounded || c.unbounded
+		r.children = append(r.children, c)
+		r.unbounded = r.unbounded || c.unbounded
 		r.reduced = r.reduced || c.reduced && i == 0
-		classes, inputs = append(classes, c.class), append(inputs, &c.relation)
+		classes = append(classes, c.class)
+		inputs = append(inputs, &c.relation)
 	}
 	if _, ok := n.(*logical.Aggregate); ok {
 		r.reduced = true
@@ -275,7 +278,8 @@ func (s *sharer) merged(g *group) *relation {
 		return g.merged
 	}
 	first := g.members[0]
-	inputs, children := make([]*relation, len(first.children)), make([]logical.Node, len(first.children))
+	inputs := make([]*relation, len(first.children))
+	children := make([]logical.Node, len(first.children))
 	for i := range inputs {
 		var references []*reference
 		for _, r := range g.members {

@@ -36,7 +36,8 @@ func (s *sharer) withCommonExpressions(g *group) *relation {
 	if len(g.members) == 1 {
 		return merged
 	}
-	first, common := map[int]consumer{}, map[int]bool{}
+	first := map[int]consumer{}
+	common := map[int]bool{}
 	s.eachComputed(g, func(r, _ *reference, _ logical.Expr, value int, _ bool) bool {
 		if c, seen := first[value]; !seen {
 			first[value] = r.consumer()
@@ -45,7 +46,8 @@ func (s *sharer) withCommonExpressions(g *group) *relation {
 		}
 		return true
 	})
-	items, added := logical.Identity(merged.columns), map[int]bool{}
+	items := logical.Identity(merged.columns)
+	added := map[int]bool{}
 	s.eachComputed(g, func(r, input *reference, e logical.Expr, value int, always bool) bool {
 		if added[value] || !common[value] {
 			return !added[value]

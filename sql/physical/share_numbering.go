@@ -97,8 +97,11 @@ func (v *numbering) grouping(n *logical.Aggregate, values []int) *logical.Aggreg
 	for i, k := range n.Keys {
 		numbers[i] = v.expr(k.Expr, values)
 	}
-	out, sorted := *n, slices.Sorted(slices.Values(numbers))
-	out.Aggregates, out.Keys, out.WindowKeys = nil, nil, nil
+	out := *n
+	sorted := slices.Sorted(slices.Values(numbers))
+	out.Aggregates = nil
+	out.Keys = nil
+	out.WindowKeys = nil
 	for _, number := range sorted {
 		out.Keys = append(out.Keys, n.Keys[slices.Index(numbers, number)])
 	}

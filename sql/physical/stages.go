@@ -162,7 +162,8 @@ func (s *stageScheduler) sort() {
 
 // hasValidStages checks the references to build stages in a decoded plan. Each must be to an earlier operator.
 func (p *Plan) hasValidStages() bool {
-	stages, valid := map[int]*logical.HashBuild{}, true
+	stages := map[int]*logical.HashBuild{}
+	valid := true
 	for _, o := range p.Operators {
 		for _, number := range o.Await {
 			valid = valid && stages[number] != nil
@@ -202,7 +203,8 @@ func fitsStage(c *logical.Call, build *logical.HashBuild) bool {
 	if !ok || len(index.Value.Integers) == 0 {
 		return false
 	}
-	columns, i := build.Columns(), index.Value.Integers[0]
+	columns := build.Columns()
+	i := index.Value.Integers[0]
 	return i >= 0 && i < int64(len(columns)) && storeOf(columns[i].Type) == storeOf(c.DataType)
 }
 

@@ -247,7 +247,8 @@ func (b *Builder) Read(packed string, at, columns int) (rest string) {
 			v.Integers = append(v.Integers, Varint(&packed))
 		case s == table.InTexts:
 			n := Uvarint(&packed)
-			v.Texts, packed = append(v.Texts, packed[:n]), packed[n:]
+			v.Texts = append(v.Texts, packed[:n])
+			packed = packed[n:]
 		default:
 			packed = ReadValue(packed, s, v, v.Grow(s))
 		}
@@ -266,7 +267,8 @@ func (b *Builder) Nulls(at, columns int) {
 func ReadValue(packed string, s table.Store, v *table.Vector, i int) string {
 	switch s {
 	case table.InBools:
-		v.Bools[i], packed = packed[0] == 1, packed[1:]
+		v.Bools[i] = packed[0] == 1
+		packed = packed[1:]
 	case table.InIntegers:
 		v.Integers[i] = Varint(&packed)
 	case table.InFloats:

@@ -227,9 +227,12 @@ func (a *archivedTable) takeUndecoded(c *table.Chunk, at []int) (messages []conn
 		}
 		m := connector.Message{Value: append([]byte{}, values.Texts[row]...), Time: flow.MinTime}
 		if len(at) > 1 {
-			m.Topic, m.Partition, m.Offset = a.archive.Location, int32(c.Columns[at[1]].Integers[row]), c.Columns[at[2]].Integers[row]
+			m.Topic = a.archive.Location
+			m.Partition = int32(c.Columns[at[1]].Integers[row])
+			m.Offset = c.Columns[at[2]].Integers[row]
 		}
-		messages, rows = append(messages, m), append(rows, int32(row))
+		messages = append(messages, m)
+		rows = append(rows, int32(row))
 	}
 	c.Chosen = decoded
 	return messages, rows

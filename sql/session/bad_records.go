@@ -58,8 +58,10 @@ func newBadRecordHandling(options *connector.Definition, skip string) (*badRecor
 		return nil, invalidOption(badRecordOptions[i], "applies only to tables over files, topics and streams; remove it")
 	}
 	mode, err := badRecordMode(options)
-	p, target := operator.BadPolicy{Mode: mode}, options.Option(badRecordsTable)
-	count, share := options.Option(badRecordsMaxCount), options.Option(badRecordsMaxShare)
+	p := operator.BadPolicy{Mode: mode}
+	target := options.Option(badRecordsTable)
+	count := options.Option(badRecordsMaxCount)
+	share := options.Option(badRecordsMaxShare)
 	p.MaxCount, _ = strconv.ParseInt(count, 10, 64) // An invalid number is 0.
 	p.MaxShare, _ = strconv.ParseFloat(share, 64)
 	switch {

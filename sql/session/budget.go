@@ -89,7 +89,9 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 		if !errors.Is(err, mempool.ErrExhausted) || o.State.Backend != host.Memory || !usesState(job.Graph) || hasWritten(o.Registry) {
 			return statementError(err)
 		}
-		o.State.Backend, o.Job, *o.Registry = host.LSM, o.Job+"-on-disk", obs.Registry{}
+		o.State.Backend = host.LSM
+		o.Job = o.Job + "-on-disk"
+		*o.Registry = obs.Registry{}
 	}
 }
 

@@ -75,7 +75,8 @@ func splitJobScript(text string) (before []parse.Statement, job jobStatement, er
 		case jobOf(s).exists():
 			job = jobOf(s)
 		case filledTable(s) != nil:
-			before, job.inserts = append(before, s), insertOf(filledTable(s))
+			before = append(before, s)
+			job.inserts = insertOf(filledTable(s))
 		case writtenQuery(s) != nil:
 			return nil, job, parse.Errorf(s.At(), "", "a job on a cluster cannot COPY to a single file").
 				Instead("end the path with a slash to write files into a directory")

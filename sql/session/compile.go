@@ -15,9 +15,11 @@ import (
 
 // compile is the session's only call of the compiler.
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
-	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
+	o.Rules.RequiredOnly = n.testing.plain
+	o.Rules.Now = n.Now
 	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())
-	o.StateTTL, o.Rules.TimeZone = n.stateTTL, n.timeZone
+	o.StateTTL = n.stateTTL
+	o.Rules.TimeZone = n.timeZone
 	defer func(outer *compile.Options) { n.compiling = outer }(n.compiling)
 	n.compiling = &o
 	p, err := compile.Compile(ctx, n, statements, o)

@@ -146,7 +146,8 @@ func (n *Session) CompileMaterializations(ctx context.Context, all []Materialize
 }
 
 func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuery) jobSQL {
-	statements, texts := make([]compile.Statement, len(all)), make([]string, len(all))
+	statements := make([]compile.Statement, len(all))
+	texts := make([]string, len(all))
 	for i, m := range all {
 		statements[i] = compile.Statement{Query: m.Query, Unordered: true, Retracts: true, Columns: m.Columns,
 			Sink: physical.Sink{Table: relationSink + m.Name}}

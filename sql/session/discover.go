@@ -71,7 +71,9 @@ func (n *Session) defineDiscovered(ctx context.Context, t *parse.CreateTable, op
 		{connector.TimestampColumn, "timestamptz"}} {
 		c := parse.ColumnDefinition{Place: t.Place, Name: m[0], Type: &parse.Type{Place: t.Place, Name: m[1]}, From: m[0][1:], Virtual: true}
 		if driver.Upsert && c.Name == connector.KeyColumn {
-			c.From, c.Virtual, t.Key = "", false, []string{c.Name}
+			c.From = ""
+			c.Virtual = false
+			t.Key = []string{c.Name}
 		}
 		if !slices.ContainsFunc(t.Columns, func(own parse.ColumnDefinition) bool { return own.Name == c.Name }) {
 			t.Columns = append(t.Columns, c)

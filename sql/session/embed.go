@@ -47,8 +47,11 @@ const unpinnedOutput = "sink-rows"
 // build adds a plan of the query to g. With pinned, the operators that read the program's streams and the one that emits
 // the result have their state ids, so that an edit does not change the derived ids of the program's operators.
 func (e *Embedded) build(g *graph.Graph, p *physical.Plan, pinned bool, edges func(*exec.Feed) []graph.Edge) (*embeddedPart, error) {
-	part, before := &embeddedPart{implements: map[*physical.Operator]*graph.Operator{}}, len(g.Operators)
-	built, original, streams := p.Clone(), map[*physical.Operator]*physical.Operator{}, e.streams()
+	part := &embeddedPart{implements: map[*physical.Operator]*graph.Operator{}}
+	before := len(g.Operators)
+	built := p.Clone()
+	original := map[*physical.Operator]*physical.Operator{}
+	streams := e.streams()
 	for i, o := range built.Operators {
 		original[o] = p.Operators[i]
 		if !pinned && streams[o.Identity] != nil || o.StateID == unpinnedOutput {

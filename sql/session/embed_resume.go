@@ -19,7 +19,8 @@ import (
 
 // reconcileProgram implements [graph.SQL.Reconcile].
 func reconcileProgram(g, last *graph.Graph, allowDropped bool) (*graph.Graph, error) {
-	ctx, queries := context.Background(), g.SQL.Impl.([]*Embedded)
+	ctx := context.Background()
+	queries := g.SQL.Impl.([]*Embedded)
 	stored, err := storedProgram(g, last, queries)
 	if err != nil {
 		return withRejection(g, fmt.Errorf("the job cannot resume: %w", err)), nil
@@ -28,7 +29,8 @@ func reconcileProgram(g, last *graph.Graph, allowDropped bool) (*graph.Graph, er
 	for _, v := range stored {
 		generation = max(generation, v.Generation+1)
 	}
-	versions, results := make([]*version, len(queries)), make([]*evolve.Result, len(queries))
+	versions := make([]*version, len(queries))
+	results := make([]*evolve.Result, len(queries))
 	try := func(i int, from *version) (*version, *evolve.Result, error) {
 		e := queries[i]
 		return e.sql.continueFrom(ctx, e.withCurrentStreams(from, g, last), evolve.Options{Generation: generation,
@@ -50,7 +52,9 @@ func reconcileProgram(g, last *graph.Graph, allowDropped bool) (*graph.Graph, er
 					return nil, err
 				}
 				if !needs.fit || r.Losses() == 0 {
-					versions[i], results[i], stored = v, r, slices.Delete(stored, k, k+1)
+					versions[i] = v
+					results[i] = r
+					stored = slices.Delete(stored, k, k+1)
 				}
 			}
 		}
@@ -127,7 +131,8 @@ func storedProgram(g, last *graph.Graph, queries []*Embedded) ([]*version, error
 
 // reassemble returns a copy of g in which the queries have other plans.
 func reassemble(g *graph.Graph, queries []*Embedded, versions []*version, pinned bool) (*graph.Graph, []*embeddedPart, error) {
-	out, parts := *g, make([]*embeddedPart, len(queries))
+	out := *g
+	parts := make([]*embeddedPart, len(queries))
 	out.Operators = nil
 	// The operators are added in their original order, on which derived ids depend.
 	renamed := map[flow.OperatorID]flow.OperatorID{}
@@ -240,7 +245,8 @@ func (e *Embedded) hasStreamsOf(stored *version, last *graph.Graph) bool {
 // withCurrentStreams returns a stored version in which each stream has the identity that it has now. A stream is the
 // same if it comes from the same operators, or else if it has the same name and one of the same sources.
 func (e *Embedded) withCurrentStreams(stored *version, g, last *graph.Graph) *version {
-	out, streams := &version{stored.Query, stored.plan.Clone()}, e.streams()
+	out := &version{stored.Query, stored.plan.Clone()}
+	streams := e.streams()
 	for _, o := range out.plan.Operators {
 		edges := storedEdges(o, last)
 		if edges == nil {

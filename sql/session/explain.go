@@ -67,7 +67,8 @@ func (n *Session) analyze(ctx context.Context, e *parse.Explain) (string, error)
 		return "", parse.Errorf(q.Place, "", "EXPLAIN ANALYZE waits for the end of the query, but the query reads an unbounded table").
 			Instead("use EXPLAIN without ANALYZE, and look at the metrics of the running job")
 	}
-	compiled, measured := time.Now(), &profile{operators: map[*physical.Operator][]*graph.Operator{}}
+	compiled := time.Now()
+	measured := &profile{operators: map[*physical.Operator][]*graph.Operator{}}
 	if err := n.runQuery(ctx, p, measured, measured); err != nil {
 		return "", err
 	}
@@ -103,7 +104,8 @@ func (p *profile) annotations() func(*physical.Operator) string {
 	return func(o *physical.Operator) string {
 		emitted, spent := p.rows, time.Duration(0)
 		for _, g := range p.operators[o] {
-			emitted, spent = rows[string(g.ID)], spent+times[string(g.ID)]
+			emitted = rows[string(g.ID)]
+			spent = spent + times[string(g.ID)]
 		}
 		if o.Kind == physical.SinkKind {
 			emitted = p.rows

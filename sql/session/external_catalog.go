@@ -53,7 +53,8 @@ func (n *Session) withCatalogOptions(t *parse.CreateTable) (*parse.CreateTable, 
 		return nil, parse.Errorf(t.Place, catalog.Name(t.Name), "is in a catalog, but has no WITH clause").
 			Instead("add WITH (connector = '%s') before AS", optionMap(c.Options)["connector"])
 	}
-	inherited, parts := slices.Clone(c.Options), t.Name[1:]
+	inherited := slices.Clone(c.Options)
+	parts := t.Name[1:]
 	if at := slices.IndexFunc(inherited, func(o parse.Option) bool { return o.Key == "path" }); at < 0 {
 		inherited = append(inherited, parse.Option{Place: t.Place, Key: "table", Value: catalog.Name(parts)})
 	} else {

@@ -47,7 +47,9 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	connector.TableProvider, error,
 ) {
 	h := &historyTable{TableProvider: connector.ProviderOf(stream)}
-	path, until, overlap := options.Option("history"), options.Option(historyUntil), options.Option(historyOverlap)
+	path := options.Option("history")
+	until := options.Option(historyUntil)
+	overlap := options.Option(historyOverlap)
 	switch {
 	case path == "" && until+overlap != "":
 		return nil, invalidOption("history",
@@ -91,7 +93,8 @@ func (h *historyTable) openFiles(ctx context.Context, n *Session, at parse.Place
 	if err != nil {
 		return invalidOption("history", "cannot be read: %v", err)
 	}
-	h.files, h.casts = files, &logical.Project{}
+	h.files = files
+	h.casts = &logical.Project{}
 	stored := files.Schema()
 	for _, c := range schema.Columns {
 		i := stored.Find(c.Name)
@@ -119,7 +122,8 @@ func (h *historyTable) findEventTime(ctx context.Context, n *Session, t *parse.C
 	columns := h.Schema().Columns
 	isTimestamp := func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }
 	if i := slices.IndexFunc(columns, isTimestamp); i >= 0 {
-		h.eventTime, h.outOfOrder = logical.Identity(columns)[i].Expr, unknownDisorder
+		h.eventTime = logical.Identity(columns)[i].Expr
+		h.outOfOrder = unknownDisorder
 	}
 	if t.Watermark == nil {
 		return nil
@@ -133,7 +137,8 @@ func (h *historyTable) findEventTime(ctx context.Context, n *Session, t *parse.C
 	logical.Walk(view, func(node logical.Node) {
 		if w, ok := node.(*logical.Watermark); ok {
 			if scan, e := w.Source(); scan != nil && !logical.Volatile(e) {
-				h.eventTime, h.outOfOrder = e, time.Duration(w.Delay)*time.Microsecond
+				h.eventTime = e
+				h.outOfOrder = time.Duration(w.Delay) * time.Microsecond
 			}
 		}
 	})
@@ -165,7 +170,8 @@ func (h *historyTable) Source(r table.ScanRequest) operator.Source[table.Chunk] 
 	if h.skipOverlap {
 		return h.withoutOverlap(r.Columns)
 	}
-	before, after := table.ScanRequest{Columns: r.Columns}, table.ScanRequest{Columns: r.Columns}
+	before := table.ScanRequest{Columns: r.Columns}
+	after := table.ScanRequest{Columns: r.Columns}
 	if h.until != nil {
 		before.Predicates = []table.Predicate{h.timePredicate(func(t flow.Time) bool { return t < *h.until })}
 		after.Predicates = []table.Predicate{h.timePredicate(func(t flow.Time) bool { return t >= *h.until })}

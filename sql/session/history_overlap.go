@@ -227,7 +227,8 @@ func (b *historyBatch) allRows(d *format.Decoder) table.Chunk {
 		return b.chunk
 	}
 	c, err := d.Decode(b.messages, func(operator.BadRecord) error { return nil })
-	b.identified, b.err = append(b.identified, d.Origins()[:c.Rows]...), err
+	b.identified = append(b.identified, d.Origins()[:c.Rows]...)
+	b.err = err
 	return c
 }
 

@@ -76,7 +76,8 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 	l := location{connector: cmp.Or(strings.Replace(given["connector"], "filesystem", "file", 1), "file"),
 		place: map[string]string{}, selection: map[string]string{}}
 	if namedByDefault[l.connector] == "stream" { // Only for these connectors, so that the stored identities of others stay the same.
-		l.servers, l.place["stream"] = serverAddresses(given["address"]), cmp.Or(given["stream"], given["topic"])
+		l.servers = serverAddresses(given["address"])
+		l.place["stream"] = cmp.Or(given["stream"], given["topic"])
 		l.selection["checkpoint"], l.selection["checkpoint.job"] = given["checkpoint"], given["checkpoint.job"]
 		l.selection[archiveOption] = strings.TrimSuffix(given[archiveOption], "false")
 		delete(given, "topic")
@@ -150,7 +151,8 @@ func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []
 	case from == nil:
 		return "", nil
 	case from.Path != "":
-		identity, options := fmt.Sprintf("file path='%s'", cleanPath(from.Path)), optionMap(from.Options)
+		identity := fmt.Sprintf("file path='%s'", cleanPath(from.Path))
+		options := optionMap(from.Options)
 		for _, key := range slices.Sorted(maps.Keys(options)) {
 			if !slices.Contains(toleranceOptions, key) && !slices.Contains(badRecordOptions, key) && !strings.HasPrefix(key, lookupPrefix) {
 				identity += fmt.Sprintf(" %s='%s'", key, options[key])

@@ -143,7 +143,10 @@ func (n *Session) jobOptions(name string, at parse.Place) (host.Options, error) 
 		return o, parse.Errorf(at, "", "an earlier job has started from the savepoint %s, which holds the state of one job", n.From).
 			Instead("run each job in a script of its own")
 	}
-	o.State.Location, o.State.From, o.State.Fresh, o.State.AllowDropped = n.State, n.From, n.Fresh, n.AllowDroppedState
+	o.State.Location = n.State
+	o.State.From = n.From
+	o.State.Fresh = n.Fresh
+	o.State.AllowDropped = n.AllowDroppedState
 	return o, nil
 }
 

@@ -32,7 +32,8 @@ func (n *Session) prepareOwn(ctx context.Context, s jobStatement, o host.Options
 		return job, err
 	}
 	empty := o
-	empty.State.Fresh, empty.State.From = true, ""
+	empty.State.Fresh = true
+	empty.State.From = ""
 	fresh, failed := n.prepare(ctx, inserts, empty)
 	if failed != nil {
 		return nil, err

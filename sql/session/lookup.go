@@ -124,14 +124,17 @@ func parseLookupOptions(d *connector.Definition) (_ *lookup.Options, err error) 
 	var ttl []string
 	switch mode := strings.ToUpper(d.Option(lookupCache)); {
 	case mode == "FULL":
-		o.Full, ttl = true, []string{lookupReload, lookupJoinTTL}
+		o.Full = true
+		ttl = []string{lookupReload, lookupJoinTTL}
 	case mode == "PARTIAL", mode == "" && d.Option("lookup.cache.ttl") != "":
 		if o.CacheMissing, err = strconv.ParseBool(cmp.Or(d.Option(lookupMissing), "true")); err != nil {
 			return nil, invalidOption(lookupMissing, "must be true or false")
 		}
-		o.MaxRows, ttl = number(math.MaxInt64, lookupMaxRows, "lookup.cache.max-rows"), []string{lookupTTL, "lookup.cache.ttl"}
+		o.MaxRows = number(math.MaxInt64, lookupMaxRows, "lookup.cache.max-rows")
+		ttl = []string{lookupTTL, "lookup.cache.ttl"}
 		if o.MaxRows < math.MaxInt64 && d.Option(ttl...) == "" { // As in Flink, rows then stay until they are evicted.
-			o.TTL, ttl = math.MaxInt64, nil
+			o.TTL = math.MaxInt64
+			ttl = nil
 		}
 	case mode != "NONE":
 		return nil, invalidOption(lookupCache, "must be NONE, PARTIAL or FULL")

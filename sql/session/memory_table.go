@@ -27,7 +27,8 @@ func (n *Session) newMemoryTable(ctx context.Context, t *parse.CreateTable) (*me
 		if err != nil {
 			return nil, err
 		}
-		k.Chunks, k.bytes = rows.chunks, rows.bytes
+		k.Chunks = rows.chunks
+		k.bytes = rows.bytes
 		if k.Of.Columns, err = n.columns(ctx, t.Query); err != nil { // Unlike those of a plan, they have their shapes.
 			return nil, err
 		}
@@ -91,7 +92,8 @@ func (n *Session) insertIntoMemory(ctx context.Context, s *parse.Insert, k *memo
 			}
 		}
 	}
-	k.Chunks, k.bytes = append(k.Chunks, more.chunks...), k.bytes+more.bytes
+	k.Chunks = append(k.Chunks, more.chunks...)
+	k.bytes += more.bytes
 	return nil
 }
 

@@ -53,7 +53,8 @@ func openFormats(t *parse.CreateTable, driver *connector.Driver, d *connector.De
 	}
 	for _, c := range t.Columns {
 		if i := d.Schema.Find(c.Name); c.From != "" && i >= 0 {
-			l.Metadata[d.Schema.Columns[i].Name], d.Headers = c.From, d.Headers || c.From == "headers"
+			l.Metadata[d.Schema.Columns[i].Name] = c.From
+			d.Headers = d.Headers || c.From == "headers"
 		} else if c.As == nil {
 			addPrecisions(l.Precisions, c.Name, c.Type)
 		}
@@ -95,7 +96,8 @@ func (n *Session) withSchemaColumns(ctx context.Context, t *parse.CreateTable) (
 		return nil, err
 	}
 	derived := *t
-	derived.Columns, derived.Options = append(columns, t.Columns...), slices.Clip(t.Options)
+	derived.Columns = append(columns, t.Columns...)
+	derived.Options = slices.Clip(t.Options)
 	var pinned []parse.Option
 	for _, key := range slices.Sorted(maps.Keys(pin)) {
 		if optionMap(t.Options)[archiveOption] != "true" || !strings.HasSuffix(key, ".schema-id") { // An archive has no reader schema.

@@ -50,7 +50,8 @@ func (n *Session) Preview(ctx context.Context, text string) (p Preview, err erro
 		}
 	}
 	inserts := jobInserts(all[len(all)-1])
-	p.Tables, p.Inserts = n.describeTables(ctx, text), inserts != nil
+	p.Tables = n.describeTables(ctx, text)
+	p.Inserts = inserts != nil
 	if p.Result != nil && p.Inserts {
 		p.Result = inserts[0].Query
 	}

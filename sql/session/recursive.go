@@ -94,7 +94,9 @@ func (o *distinctOutput) Rows(c *table.Chunk) error {
 			}
 		}
 		if _, ok := o.seen[string(key)]; !ok {
-			o.seen[string(key)], fresh, o.bytes = struct{}{}, append(fresh, int32(row)), o.bytes+int64(len(key))+entryBytes
+			o.seen[string(key)] = struct{}{}
+			fresh = append(fresh, int32(row))
+			o.bytes = o.bytes + int64(len(key)) + entryBytes
 		}
 	}
 	if fresh == nil {

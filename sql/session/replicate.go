@@ -110,7 +110,9 @@ func overriding(defaults, options []parse.Option) []parse.Option {
 }
 
 func replicationGraph[T any](from operator.Source[T], to operator.Sink[T]) *graph.Graph {
-	source, sink, record := from.Info(), to.Info(), reflect.TypeFor[T]().String()
+	source := from.Info()
+	sink := to.Info()
+	record := reflect.TypeFor[T]().String()
 	const sourceID, sinkID = "replication-source", "replication-sink"
 	return &graph.Graph{Name: "replicate " + source.Kind + " to " + sink.Kind, Operators: []*graph.Operator{
 		{ID: sourceID, UserID: true, Name: source.Kind, Kind: graph.KindSource, Attrs: source.Attrs, Unbounded: true, Parallelism: 1,

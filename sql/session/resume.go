@@ -130,7 +130,8 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	}
 	if stored.Version1 && !result.Identical {
 		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
-			result, v.Version1 = older, true
+			result = older
+			v.Version1 = true
 		}
 	}
 	v.plan, err = q.session.reopen(ctx, result.Plan)
@@ -213,7 +214,8 @@ func (n *Session) resume(ctx context.Context, inserts []*parse.Insert, o host.Op
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the checkpoints at %s: %w", o.State.Location, err)
 	}
-	v, result := &version{Query: evolve.Query{Digest: q.digest}}, &evolve.Result{}
+	v := &version{Query: evolve.Query{Digest: q.digest}}
+	result := &evolve.Result{}
 	if last == nil {
 		v.plan, err = q.plan(compile.Options{})
 	} else {

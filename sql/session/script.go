@@ -96,7 +96,8 @@ func endsAtLimit(s parse.Statement) bool {
 	q, ok := s.(*parse.Query)
 	switch s := s.(type) {
 	case *parse.CreateTable:
-		q, ok = s.Query, s.Query != nil && s.Options == nil
+		q = s.Query
+		ok = s.Query != nil && s.Options == nil
 	case *parse.Copy:
 		q, ok = s.Query, !writesDirectory(s)
 	case *parse.Explain:

@@ -37,7 +37,8 @@ func (n *Session) query(ctx context.Context, q *parse.Query, to Output, zone str
 // runQuery runs the plan of a SELECT as a job without checkpoints. profile, unless nil, measures its operators.
 func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, profile *profile) error {
 	sink := p.Sinks()[0]
-	result, o := exec.ResultOf(sink, to.Rows), host.Options{Job: host.NewRun("sql")}
+	result := exec.ResultOf(sink, to.Rows)
+	o := host.Options{Job: host.NewRun("sql")}
 	if profile != nil {
 		o.Registry = &profile.registry
 	}

@@ -56,7 +56,8 @@ func (n *Session) ShipJob(job *Job) ([]byte, error) {
 	for _, scan := range job.physical.Scans() {
 		name := strings.Join(scan.From.Name, ".")
 		if t := n.catalog.MemoryTable(name); t != nil {
-			s.Tables[name], at = &t.Stored, scan.Place
+			s.Tables[name] = &t.Stored
+			at = scan.Place
 		}
 	}
 	data, err := msgpack.Marshal(&s)

@@ -31,7 +31,8 @@ func (n *Session) sinkDriver(t *parse.CreateTable) (*connector.Driver, error) {
 	case driver.Write != nil && format.IsChangelog(formatName(t)):
 		changelog := *driver
 		// Only a message key keeps the changes of a row in one partition, and so in order.
-		changelog.Takes, changelog.ByKey = flow.AllChanges, driver.ByKey || driver.Topic != nil && !hasOption(t.Options, "key.fields")
+		changelog.Takes = flow.AllChanges
+		changelog.ByKey = driver.ByKey || driver.Topic != nil && !hasOption(t.Options, "key.fields")
 		return &changelog, nil
 	}
 	return driver, nil
@@ -57,7 +58,8 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 		s.Key = append(s.Key, i)
 	}
 	// Two subtasks that write one key in the same transaction would each keep their row, or deadlock.
-	s.Table, s.Partitioned = strings.Join(t.Name, "."), driver.Into != nil && s.Key != nil
+	s.Table = strings.Join(t.Name, ".")
+	s.Partitioned = driver.Into != nil && s.Key != nil
 	// Only after an exchange do all subtasks have the watermark, including those whose source is idle.
 	s.Partitioned = s.Partitioned || optionMap(t.Options)["sink.partition-commit.trigger"] == "partition-time"
 	s.UpdateBefore = driver.Write != nil && format.IsChangelog(formatName(t))
@@ -104,7 +106,8 @@ func (n *Session) insertGraph(p *physical.Plan, inserts []*parse.Insert) (*graph
 		if err != nil {
 			return nil, err
 		}
-		env.Targets, names = append(env.Targets, target), append(names, strings.Join(s.Table, "."))
+		env.Targets = append(env.Targets, target)
+		names = append(names, strings.Join(s.Table, "."))
 	}
 	if err := n.openDeadLetters(p); err != nil {
 		return nil, err

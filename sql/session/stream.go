@@ -41,7 +41,8 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 	for _, o := range t.Options {
 		switch o.Key {
 		case "connector":
-			name, at = o.Value, o
+			name = o.Value
+			at = o
 		case "follow", "source.monitor-interval":
 			follows = true
 		}

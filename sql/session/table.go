@@ -173,7 +173,8 @@ func (n *Session) useViews(as catalog.ViewOptions) (restore func()) {
 		}
 		return v
 	})
-	n.views, n.legacy = as, as.Inferred
+	n.views = as
+	n.legacy = as.Inferred
 	return func() { n.catalog, n.views, n.legacy = current, catalog.ViewOptions{}, false }
 }
 

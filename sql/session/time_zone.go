@@ -44,7 +44,8 @@ func (z *zonedOutput) Begin(columns []table.Column) error {
 	columns = slices.Clone(columns)
 	for i, c := range columns {
 		if c.Type.Kind == table.Instant {
-			z.instants, columns[i].Type = append(z.instants, i), table.Text.Of()
+			z.instants = append(z.instants, i)
+			columns[i].Type = table.Text.Of()
 		}
 	}
 	return z.Output.Begin(columns)

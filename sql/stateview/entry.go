@@ -127,7 +127,9 @@ func (l *Layout) decodePage(page string) (json.RawMessage, error) {
 		total += count
 		if leaf {
 			row, err := l.decodeRow(l.unwrap(value))
-			rows, errs = append(rows, counted{row, max(count, -count)}), append(errs, err) // Joins mark matched rows by the sign.
+			// Joins mark matched rows by the sign.
+			rows = append(rows, counted{row, max(count, -count)})
+			errs = append(errs, err)
 		}
 	})
 	if err := errors.Join(errs...); err != nil {

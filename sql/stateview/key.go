@@ -25,7 +25,8 @@ func (l *Layout) EncodeKey(text string) ([]byte, error) {
 		key = append(key, 1)
 	}
 	for i, c := range l.Keys {
-		t, literal := c.Type.resolve(), string(bytes.TrimSpace(values[i]))
+		t := c.Type.resolve()
+		literal := string(bytes.TrimSpace(values[i]))
 		if literal == "null" {
 			key = append(key, 0)
 			continue

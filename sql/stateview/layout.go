@@ -95,7 +95,8 @@ func (t *Type) resolve() table.Type {
 
 // ColumnsOf converts columns. A name that occurs again gets a suffix, so that it can be the key of a JSON object.
 func ColumnsOf(columns []table.Column) []Column {
-	out, taken := make([]Column, len(columns)), map[string]int{}
+	out := make([]Column, len(columns))
+	taken := map[string]int{}
 	for i, c := range columns {
 		name := c.Name
 		for taken[name] > 0 {

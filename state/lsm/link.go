@@ -45,7 +45,8 @@ func (s *Store) link(ctx context.Context, all []*source) ([]*source, error) {
 			return nil, err
 		}
 		if n, ok := s.reduce(src); ok && u.add(src, s.taken(src)) {
-			linked, size = append(linked, src), size+n
+			linked = append(linked, src)
+			size += n
 		}
 	}
 	if len(linked) == 0 || int64(size) < s.env.opts.LinkFrom {
@@ -61,7 +62,8 @@ func (s *Store) link(ctx context.Context, all []*source) ([]*source, error) {
 	if err := s.openFetched(); err != nil {
 		return nil, err
 	}
-	s.states, s.nextID = u.states, u.nextID
+	s.states = u.states
+	s.nextID = u.nextID
 	return linked, s.cutOff(ctx, linked)
 }
 

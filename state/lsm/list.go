@@ -137,7 +137,8 @@ func (l *list) table(f *fields, tag uint64) {
 		case fieldCreated:
 			t.created, _ = binary.Uvarint(f.bytes())
 		case fieldPiece:
-			t.piece, t.file = true, f.number()
+			t.piece = true
+			t.file = f.number()
 		default:
 			f.fail(fmt.Errorf("field %d of a table", field))
 		}

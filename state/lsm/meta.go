@@ -116,7 +116,8 @@ func decodeMeta(b []byte) (*meta, error) {
 		return nil, corrupt("%d trailing bytes", len(rest))
 	}
 	m := &meta{MaxParallelism: s.MaxParallelism, KeyGroups: flow.KeyGroupRange{First: flow.KeyGroup(s.First), End: flow.KeyGroup(s.End)}, NextID: s.NextID, Files: s.Files}
-	ids, names := map[uint16]bool{}, map[[2]string]bool{}
+	ids := map[uint16]bool{}
+	names := map[[2]string]bool{}
 	for _, st := range s.States {
 		d := state.Descriptor{Operator: flow.OperatorID(st.Operator), Name: st.Name, Kind: state.Kind(st.Kind)}
 		if name := [2]string{st.Operator, st.Name}; ids[st.ID] || names[name] || st.ID >= s.NextID || st.Entries < 0 {

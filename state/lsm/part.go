@@ -129,7 +129,9 @@ func (p *part) reset() {
 	if p.came != nil {
 		p.refs, p.came = p.came, nil
 	}
-	p.slabs, p.refs, p.size = nil, p.refs[:0], 0
+	p.slabs = nil
+	p.refs = p.refs[:0]
+	p.size = 0
 }
 
 // appendPrefix is the beginning of all keys of a state in a key group.

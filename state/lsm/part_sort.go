@@ -69,7 +69,8 @@ func sortByHead(refs, scratch []ref) {
 	var ids uint16
 	var heads uint64
 	for _, r := range refs {
-		ids, heads = ids|(r.id^refs[0].id), heads|(r.head^refs[0].head)
+		ids = ids | (r.id ^ refs[0].id)
+		heads = heads | (r.head ^ refs[0].head)
 	}
 	differing := heads
 	if ids != 0 {
@@ -79,7 +80,8 @@ func sortByHead(refs, scratch []ref) {
 		return
 	}
 	width := min(bits.Len(uint(len(refs)))-1, radixBits, bits.Len64(differing))
-	shift, mask := uint(bits.Len64(differing)-width), uint64(1)<<width-1
+	shift := uint(bits.Len64(differing) - width)
+	mask := uint64(1)<<width - 1
 	digit := func(r ref) uint64 {
 		if ids != 0 {
 			return uint64(r.id) >> (shift & 63) & mask
@@ -132,7 +134,8 @@ func (p *part) loadHeads(refs []ref, from int) bool {
 		}
 		key, _ := p.entry(refs[i])
 		if len(key) > from {
-			refs[i].head, longer = headOf(key[from:]), true
+			refs[i].head = headOf(key[from:])
+			longer = true
 		} else {
 			refs[i].head = 0
 		}

@@ -89,7 +89,8 @@ func (r *pointReader) refresh() {
 	for _, t := range r.tables {
 		previous[t.info.FileNum] = t
 	}
-	r.tables, r.size = nil, 0
+	r.tables = nil
+	r.size = 0
 	for level, infos := range levels {
 		if level == 0 {
 			slices.Reverse(infos)
@@ -100,7 +101,8 @@ func (r *pointReader) refresh() {
 			if t == nil {
 				t = &pointTable{info: info}
 			}
-			r.tables, r.size = append(r.tables, t), r.size+info.Size
+			r.tables = append(r.tables, t)
+			r.size += info.Size
 		}
 	}
 	for _, t := range previous {
@@ -132,7 +134,8 @@ func (r *pointReader) open(t *pointTable) bool {
 	if memory > env.filterBudget() || files > int64(env.opts.OpenFiles) {
 		// A part of the filters is of no use, because a lookup may need each of them.
 		r.close()
-		r.limit, r.listed = max(r.size/4*3, 1), false
+		r.limit = max(r.size/4*3, 1)
+		r.listed = false
 	}
 	return r.listed
 }

@@ -75,7 +75,8 @@ func (t *pointTable) open(s *Store) error {
 		return err
 	}
 	t.options = s.dbOpts.MakeReaderOptions()
-	t.options.CacheOpts.CacheHandle, t.options.CacheOpts.FileNum = s.env.blocks.NewHandle(), t.info.BackingSSTNum
+	t.options.CacheOpts.CacheHandle = s.env.blocks.NewHandle()
+	t.options.CacheOpts.FileNum = t.info.BackingSSTNum
 	readable, err := sstable.NewSimpleReadable(f)
 	if err == nil {
 		t.reader, err = sstable.NewReader(ctx, readable, t.options)
@@ -113,7 +114,8 @@ func (t *pointTable) iterator(state uint16) (_ *pointIterator, err error) {
 		}
 	}
 	it := &t.iters[t.oldest]
-	it.state, t.oldest = state, (t.oldest+1)%pointIterators
+	it.state = state
+	t.oldest = (t.oldest + 1) % pointIterators
 	if it.Iterator == nil {
 		it.Iterator, err = t.reader.NewPointIter(context.Background(), sstable.IterOptions{
 			FilterBlockSizeLimit: sstable.NeverUseFilterBlock,
@@ -181,5 +183,8 @@ func (t *pointTable) close() {
 		cached.CacheHandle.EvictFile(cached.FileNum)
 		cached.CacheHandle.Close()
 	}
-	t.options, t.reader, t.iters, t.filter = sstable.ReaderOptions{}, nil, [pointIterators]pointIterator{}, nil
+	t.options = sstable.ReaderOptions{}
+	t.reader = nil
+	t.iters = [pointIterators]pointIterator{}
+	t.filter = nil
 }

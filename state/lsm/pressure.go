@@ -44,7 +44,8 @@ func (p *pressure) observe(s heapSample) int64 {
 		return p.withheld
 	}
 	p.last = s
-	excess, slack := s.live-s.goal/100*crowdedPercent, s.goal/100*roomyPercent-s.live
+	excess := s.live - s.goal/100*crowdedPercent
+	slack := s.goal/100*roomyPercent - s.live
 	switch {
 	case !s.limited:
 		p.withheld /= 2

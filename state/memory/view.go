@@ -111,5 +111,7 @@ func (v *view) Each(d state.Descriptor, g flow.KeyGroup, prefix, from []byte, f 
 func (v *view) Close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.closed, v.data, v.of = true, nil, nil
+	v.closed = true
+	v.data = nil
+	v.of = nil
 }

@@ -69,7 +69,8 @@ func stored(h *Header) *header {
 // header refuses states that are there twice.
 func (s *header) header() (*Header, error) {
 	h := &Header{MaxParallelism: s.MaxParallelism, KeyGroups: flow.KeyGroupRange{First: flow.KeyGroup(s.First), End: flow.KeyGroup(s.End)}}
-	ids, names := map[uint16]bool{}, map[[2]string]bool{}
+	ids := map[uint16]bool{}
+	names := map[[2]string]bool{}
 	for _, st := range s.States {
 		d := state.Descriptor{Operator: flow.OperatorID(st.Operator), Name: st.Name, Kind: state.Kind(st.Kind)}
 		name := [2]string{st.Operator, st.Name}

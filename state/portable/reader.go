@@ -76,7 +76,8 @@ func (r *Reader) Next() (e Entry, err error) {
 		}
 		switch kind {
 		case sectionEntries:
-			r.rest, r.first = payload, true
+			r.rest = payload
+			r.first = true
 		case sectionEnd:
 			if len(payload) != 8 || binary.BigEndian.Uint64(payload) != r.entries {
 				return e, corrupt("its trailer does not match the %d entries that were read", r.entries)
@@ -101,7 +102,9 @@ func (r *Reader) Next() (e Entry, err error) {
 	if !r.ids[e.ID] {
 		return e, corrupt("an entry of state %d, which the header does not name", e.ID)
 	}
-	r.rest, r.first, r.group = rest, false, e.Group
+	r.rest = rest
+	r.first = false
+	r.group = e.Group
 	r.entries++
 	return e, nil
 }

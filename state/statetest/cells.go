@@ -76,7 +76,8 @@ func (s *cellsSubject[K, N, V]) call(t *rapid.T) {
 	want, had := s.m[kn[K, N]{k, n}]
 	call := rapid.SampledFrom([]string{"batch", "put", "ref", "find", "delete"}).Draw(t, "call")
 	if call == "batch" { // with k first
-		s.batch, s.at = append(s.batch[:0], h), map[kn[K, N]]int{{k, n}: 0}
+		s.batch = append(s.batch[:0], h)
+		s.at = map[kn[K, N]]int{{k, n}: 0}
 		for i := range rapid.SampledFrom([]int{0, 5, state.AtOnce - 1, 3 * state.AtOnce}).Draw(t, "more") {
 			next := s.keys.Draw(t, "next")
 			s.batch = append(s.batch, hashOf(next))

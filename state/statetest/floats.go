@@ -24,7 +24,8 @@ func (s spot) String() string { return fmt.Sprint(s.X+0, s.Y+0) } // -0 + 0 is 0
 // from snapshots: all NaNs are one key, and so are the zeros, whatever their bits.
 func testFloats(t *testing.T, open Open) {
 	xs := []float64{math.NaN(), math.Float64frombits(0xfff8000000000123), 0, math.Copysign(0, -1), 1.5}
-	hash, r := hashOf[spot], rand.New(rand.NewPCG(1, 1))
+	hash := hashOf[spot]
+	r := rand.New(rand.NewPCG(1, 1))
 	pick := func() spot { return spot{xs[r.IntN(len(xs))], float32(xs[r.IntN(len(xs))])} }
 	type states struct {
 		cells  *state.Cells[spot, float64, int]
@@ -38,7 +39,9 @@ func testFloats(t *testing.T, open Open) {
 	}
 	s := open(t, 7, all(7))
 	have := declare(s)
-	cells, lists, timers := map[string]int{}, map[string]int{}, map[string]bool{}
+	cells := map[string]int{}
+	lists := map[string]int{}
+	timers := map[string]bool{}
 	for round := range 4 {
 		for range 300 {
 			k, n := pick(), pick().X

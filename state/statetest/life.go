@@ -13,7 +13,8 @@ import (
 func testLife(t *testing.T, open Open) {
 	clock := flow.Time(1000)
 	var cur state.Current[string]
-	cur.Key, cur.Hash = "k", hashOf[string]("k")
+	cur.Key = "k"
+	cur.Hash = hashOf[string]("k")
 	declare := func(s state.Store, after time.Duration) (state.Value[int], state.Map[int, int]) {
 		o := state.Options[int]{TTL: state.TTL{After: after * time.Microsecond}, Clock: func() flow.Time { return clock }}
 		return must(state.NewValue(s, desc("value"), &cur, o)), must(state.NewMap[string, int](s, desc("map"), &cur, o))

@@ -72,8 +72,11 @@ func lookedUpIn(s state.Store) *lookedUp {
 }
 
 func (a *lookedUp) call(t *rapid.T) {
-	n, part, v := rapid.IntRange(0, 9).Draw(t, "key"), rapid.IntRange(0, 3).Draw(t, "part"), rapid.Int64Range(1, 1000).Draw(t, "value")
-	k, w := fmt.Sprint("k", n), window{flow.Time(part), flow.Time(part + 10)}
+	n := rapid.IntRange(0, 9).Draw(t, "key")
+	part := rapid.IntRange(0, 3).Draw(t, "part")
+	v := rapid.Int64Range(1, 1000).Draw(t, "value")
+	k := fmt.Sprint("k", n)
+	w := window{flow.Time(part), flow.Time(part + 10)}
 	put := rapid.Bool().Draw(t, "put")
 	note := func(state string, key, part, v any) {
 		if at := fmt.Sprint(state, key, part); put {
@@ -105,7 +108,8 @@ func (a *lookedUp) call(t *rapid.T) {
 		}
 		note(state, k, int32(part), []int64{v})
 	case "expiring":
-		a.cur.Hash, a.cur.Key = hashOf(k), k
+		a.cur.Hash = hashOf(k)
+		a.cur.Key = k
 		if put {
 			a.expiring.Set(fmt.Sprint(v))
 		} else {
@@ -137,7 +141,9 @@ func (a *lookedUp) check(t *rapid.T, v state.View, want map[string]any) {
 
 // lookUp adds to got what a state has for all keys there can be, each with all its parts or one after the other.
 func lookUp[K, N comparable, V any](t *rapid.T, r state.Resident, v state.View, got map[string]any, byPart bool) {
-	keys, parts, values := must(codec.For[K]()), must(codec.For[N]()), must(codec.For[V]())
+	keys := must(codec.For[K]())
+	parts := must(codec.For[N]())
+	values := must(codec.For[V]())
 	type asked struct{ key, part []byte }
 	var all []asked
 	for n := range 10 {

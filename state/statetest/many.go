@@ -28,7 +28,8 @@ func testMany(t *testing.T, open Open) {
 	r := rand.New(rand.NewPCG(7, 7))
 	small := s.Bytes()
 	for i := range 3 * keys {
-		k, w := r.Uint64N(keys), window{flow.Time(r.IntN(2)), 5}
+		k := r.Uint64N(keys)
+		w := window{flow.Time(r.IntN(2)), 5}
 		if r.IntN(5) == 0 {
 			_, had := model[kn[uint64, window]{k, w}]
 			if got := c.Delete(hash(k), k, w); got != had {

@@ -22,7 +22,8 @@ type untypedSubject[K, N comparable] struct {
 }
 
 func testUntyped(t *testing.T, open Open) {
-	numbers, none := rapid.Uint64Range(0, 20), rapid.Just(struct{}{})
+	numbers := rapid.Uint64Range(0, 20)
+	none := rapid.Just(struct{}{})
 	words := rapid.SampledFrom([]string{"", "a", "b", "a longer one"})
 	t.Run("number", func(t *testing.T) { testUntypedOf(t, open, numbers, none) })
 	t.Run("window", func(t *testing.T) { testUntypedOf(t, open, numbers, rapid.Int64Range(-2, 2)) })

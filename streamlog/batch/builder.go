@@ -30,7 +30,9 @@ func (b *Builder) Skip(n int32) { b.offsets += int64(n) }
 // Add copies a record, and ignores its offset.
 func (b *Builder) Add(r *Record) {
 	if b.count == 0 {
-		b.data, b.base, b.latest = append(b.data, make([]byte, headerSize)...), r.Timestamp, r.Timestamp
+		b.data = append(b.data, make([]byte, headerSize)...)
+		b.base = r.Timestamp
+		b.latest = r.Timestamp
 	}
 	var headers int64
 	for range r.Headers.All {
@@ -41,7 +43,8 @@ func (b *Builder) Add(r *Record) {
 	data := append(binary.AppendVarint(b.data, int64(size)), 0) // no attributes
 	data = binary.AppendVarint(binary.AppendVarint(data, delta), b.offsets)
 	data = appendBytes(appendBytes(data, r.Key), r.Value)
-	b.data, b.latest = append(binary.AppendVarint(data, headers), r.Headers...), max(b.latest, r.Timestamp)
+	b.data = append(binary.AppendVarint(data, headers), r.Headers...)
+	b.latest = max(b.latest, r.Timestamp)
 	b.count, b.offsets = b.count+1, b.offsets+1
 }
 
@@ -60,7 +63,9 @@ func (b *Builder) Finish(p Producer) Batch {
 	be.PutUint32(out[atSequence:], uint32(p.Sequence))
 	be.PutUint32(out[atCount:], uint32(b.count))
 	out.updateChecksum()
-	b.data, b.count, b.offsets = b.data[:0], 0, 0
+	b.data = b.data[:0]
+	b.count = 0
+	b.offsets = 0
 	return out
 }
 

@@ -84,13 +84,16 @@ const MaxSparseOffsets = 1 << 20
 
 // ValidateSparse is like Validate for a batch of a mirror, which has no producer, and may lack some or all of its records.
 func (d *Decoder) ValidateSparse(b Batch) (maxTimestamp int64, err error) {
-	next, ordered := b.Offset(), b.Offset() >= 0 && b.End() > b.Offset() && b.End()-b.Offset() <= MaxSparseOffsets && b.Count() >= 0
+	next := b.Offset()
+	ordered := b.Offset() >= 0 && b.End() > b.Offset() && b.End()-b.Offset() <= MaxSparseOffsets && b.Count() >= 0
 	if b.attributes()&^codecMask != 0 || b.Producer().ID >= 0 {
 		return 0, fmt.Errorf("%w: it has a producer, or attributes that only a broker may set", ErrInvalid)
 	}
 	maxTimestamp = math.MinInt64
 	err = d.Records(b, func(r Record) {
-		ordered, next, maxTimestamp = ordered && r.Offset >= next && r.Offset < b.End(), r.Offset+1, max(maxTimestamp, r.Timestamp)
+		ordered = ordered && r.Offset >= next && r.Offset < b.End()
+		next = r.Offset + 1
+		maxTimestamp = max(maxTimestamp, r.Timestamp)
 	})
 	if err == nil && !ordered {
 		err = fmt.Errorf("%w: its offsets are not ascending, or span more than %d", ErrInvalid, MaxSparseOffsets)

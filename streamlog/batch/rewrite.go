@@ -38,14 +38,17 @@ func (w *Rewriter) Filter(b Batch, keep func([]Record) uint64) (_ Batch, maxTime
 		return nil, 0, err
 	}
 	rest, count := cursor{data: data}, int32(0)
-	w.kept, maxTimestamp = w.kept[:0], math.MinInt64
+	w.kept = w.kept[:0]
+	maxTimestamp = math.MinInt64
 	filterGroup := func() {
 		bits := keep(w.group)
 		for i := range w.group {
 			from := rest.data
 			rest.take(rest.varint())
 			if bits&(1<<i) != 0 {
-				w.kept, count, maxTimestamp = append(w.kept, from[:len(from)-len(rest.data)]...), count+1, max(maxTimestamp, w.group[i].Timestamp)
+				w.kept = append(w.kept, from[:len(from)-len(rest.data)]...)
+				count++
+				maxTimestamp = max(maxTimestamp, w.group[i].Timestamp)
 			}
 		}
 		w.group = w.group[:0]

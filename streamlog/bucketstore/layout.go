@@ -72,13 +72,15 @@ func (f *file) size() int64 {
 // resolve decides which objects make up the files: those that the latest manifest names, and those that its leader
 // wrote. Any other was written by a leader after its replacement, and so was never acknowledged.
 func resolve(objects map[string]int64, manifest []string, epoch uint64) (files map[string]*file, garbage []string) {
-	adopted, exists := slices.Clone(manifest), map[string]bool{}
+	adopted := slices.Clone(manifest)
+	exists := map[string]bool{}
 	for name := range objects {
 		p, ok := parsePart(name)
 		switch _, listed := slices.BinarySearch(manifest, name); {
 		case !ok:
 		case listed || p.epoch == epoch:
-			adopted, exists[p.generation] = append(adopted, name), true
+			adopted = append(adopted, name)
+			exists[p.generation] = true
 		default:
 			garbage = append(garbage, name)
 		}
@@ -92,7 +94,8 @@ func resolve(objects map[string]int64, manifest []string, epoch uint64) (files m
 		}
 		f := files[p.file]
 		if f != nil && f.parts[0].generation != p.generation {
-			garbage, f = append(garbage, f.names()...), nil
+			garbage = append(garbage, f.names()...)
+			f = nil
 		}
 		if f == nil {
 			f = new(file)

@@ -42,7 +42,8 @@ func (s *Store) recover() error {
 		return cmp.Or(s.each(s.Confirm), fmt.Errorf("%w: objects have been deleted from the journal in streams.bucket; "+
 			"restore them, or choose another directory to start without streams", journal.ErrCorrupt))
 	}
-	s.mu.files, manifest = files, nil
+	s.mu.files = files
+	manifest = nil
 	for _, f := range files {
 		manifest = append(manifest, f.names()...)
 	}

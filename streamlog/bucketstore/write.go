@@ -71,7 +71,8 @@ func (a *appender) register() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.files[a.next.file], a.registered = new(file), true
+	s.mu.files[a.next.file] = new(file)
+	a.registered = true
 	return nil
 }
 
@@ -90,7 +91,8 @@ func (a *appender) upload() error {
 		a.pending = slices.Clone(a.pending) // the request may still be reading it
 		return err
 	}
-	a.next.position, a.pending = a.next.position+a.next.size, a.pending[:0]
+	a.next.position += a.next.size
+	a.pending = a.pending[:0]
 	return nil
 }
 

@@ -63,7 +63,8 @@ type worker struct {
 func (e *Exporter) supervise(ctx context.Context) {
 	workers := map[[16]byte]worker{}
 	for ctx.Err() == nil {
-		changed, wanted := e.log.Redefined(), map[[16]byte]streamlog.Stream{}
+		changed := e.log.Redefined()
+		wanted := map[[16]byte]streamlog.Stream{}
 		for _, st := range e.log.Streams() {
 			if st.Config[streamlog.IcebergLocation] != "" {
 				wanted[st.ID] = st

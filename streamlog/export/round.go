@@ -38,7 +38,8 @@ func (x *export) close() {
 	if x.archive != nil {
 		_ = x.archive.Close() // Whatever was not committed is exported again.
 	}
-	x.archive, x.schemas = nil, nil
+	x.archive = nil
+	x.schemas = nil
 }
 
 func (x *export) keyed() bool { return x.stream.Config.HasPolicy("compact") }

@@ -221,7 +221,8 @@ func (x *export) layout() format.Layout {
 
 // describe returns the columns of a schema. header may be nil.
 func (x *export) describe(ctx context.Context, typ sr.SchemaType, id int, header []byte) ([]table.Column, error) {
-	l, options := x.layout(), map[string]string{"format": formatOf(typ), formatOf(typ) + ".schema-id": strconv.Itoa(id)}
+	l := x.layout()
+	options := map[string]string{"format": formatOf(typ), formatOf(typ) + ".schema-id": strconv.Itoa(id)}
 	l.Sample = header
 	if header == nil && typ == sr.TypeProtobuf {
 		options[formatOf(typ)+".message"] = "*"

@@ -208,7 +208,8 @@ func (g *assignedGroup) join(h *Heartbeat) (*assignedMember, error) {
 	m := cmp.Or(g.static(h.Instance), g.members[h.Member])
 	switch {
 	case m == nil:
-		m, g.changed = &assignedMember{target: partitionSet{}, assigned: partitionSet{}, revoking: partitionSet{}}, true
+		m = &assignedMember{target: partitionSet{}, assigned: partitionSet{}, revoking: partitionSet{}}
+		g.changed = true
 	case m.Member != h.Member && (m.epoch != staticLeaveEpoch || g.members[h.Member] != nil):
 		return nil, kerr.UnreleasedInstanceID
 	default: // A member that joins consumes nothing.
@@ -224,7 +225,8 @@ func (g *assignedGroup) detach(m *assignedMember) {
 	g.release(m.revoking)
 	delete(g.members, m.Member)
 	if g.typ == Consumer {
-		g.departed, m.digest = append(g.departed, m.Member), [sha256.Size]byte{}
+		g.departed = append(g.departed, m.Member)
+		m.digest = [sha256.Size]byte{}
 	}
 }
 
@@ -239,14 +241,16 @@ func (g *assignedGroup) update(m *assignedMember, h *Heartbeat, compiled *regexp
 		m.rebalanceTimeout = h.RebalanceTimeout
 	}
 	if h.Assignor != nil && *h.Assignor != m.assignor {
-		m.assignor, g.changed = *h.Assignor, true
+		m.assignor = *h.Assignor
+		g.changed = true
 	}
 	names, pattern := m.names, m.pattern
 	if h.Names != nil || h.Epoch == JoinEpoch {
 		m.names = slices.Compact(slices.Sorted(slices.Values(h.Names)))
 	}
 	if h.Pattern != nil || h.Epoch == JoinEpoch {
-		m.pattern, m.compiled = *cmp.Or(h.Pattern, new("")), compiled
+		m.pattern = *cmp.Or(h.Pattern, new(""))
+		m.compiled = compiled
 	}
 	if !slices.Equal(names, m.names) || pattern != m.pattern {
 		g.changed = true
@@ -290,7 +294,8 @@ func (c *Coordinator) settleAssigned(name string, g *assignedGroup) {
 	if !g.changed {
 		return
 	}
-	g.changed, g.epoch = false, g.epoch+1
+	g.changed = false
+	g.epoch++
 	if g.typ == Consumer {
 		assignors[g.assignor()](g.sortedMembers())
 	}
@@ -298,7 +303,8 @@ func (c *Coordinator) settleAssigned(name string, g *assignedGroup) {
 	for _, m := range g.members {
 		g.bytes += m.size()
 	}
-	c.assigned[name], c.bytes = g, c.bytes+g.bytes
+	c.assigned[name] = g
+	c.bytes += g.bytes
 	if len(g.members) == 0 {
 		delete(c.assigned, name)
 	}

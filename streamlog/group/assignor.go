@@ -62,7 +62,9 @@ func assignRanges(members []*assignedMember) {
 
 // assignUniformly moves few partitions, until none could go to a member that has at least two fewer.
 func assignUniformly(members []*assignedMember) {
-	holders, topics, total := map[topicPartition]*assignedMember{}, subscribedTopics(members), 0
+	holders := map[topicPartition]*assignedMember{}
+	topics := subscribedTopics(members)
+	total := 0
 	for _, m := range members {
 		maps.DeleteFunc(m.target, func(p topicPartition, _ bool) bool { return p.index >= m.topics[p.topic] })
 		for p := range m.target {
@@ -91,7 +93,9 @@ func balance(topics []subscribedTopic, holders map[topicPartition]*assignedMembe
 			} else if from != nil {
 				delete(from.target, p)
 			}
-			holders[p], to.target[p], moved = to, true, true
+			holders[p] = to
+			to.target[p] = true
+			moved = true
 			to = slices.MinFunc(t.members, byLoad)
 		}
 	}

@@ -14,7 +14,8 @@ func (c *Coordinator) Type(name string) Type {
 
 // DescribeAssigned describes a consumer group or a share group. Any other group is empty.
 func (c *Coordinator) DescribeAssigned(name string) kmsg.ConsumerGroupDescribeResponseGroup {
-	out, g := kmsg.NewConsumerGroupDescribeResponseGroup(), c.assigned[name]
+	out := kmsg.NewConsumerGroupDescribeResponseGroup()
+	g := c.assigned[name]
 	out.Group, out.State = name, string(Empty)
 	if g == nil {
 		return out
@@ -73,7 +74,8 @@ func (c *Coordinator) Describe(name string) kmsg.DescribeGroupsResponseGroup {
 	for _, m := range g.members {
 		d := kmsg.DescribeGroupsResponseGroupMember{MemberID: m.Member, InstanceID: m.Instance, ClientID: m.client.ID, ClientHost: m.client.Host}
 		if g.state == Stable {
-			out.Protocol, d.MemberAssignment = g.protocol, m.assignment
+			out.Protocol = g.protocol
+			d.MemberAssignment = m.assignment
 			d.ProtocolMetadata, _ = metadataOf(m.protocols, g.protocol)
 		}
 		out.Members = append(out.Members, d)

@@ -98,11 +98,13 @@ func (m *member) waiting() bool { return m.joining != nil || m.syncing != nil }
 func (m *member) reject(err *kerr.Error, now time.Time) {
 	if m.joining != nil {
 		m.joining(JoinError(err.Code, m.Member))
-		m.joining, m.seen = nil, now
+		m.joining = nil
+		m.seen = now
 	}
 	if m.syncing != nil {
 		m.syncing(&kmsg.SyncGroupResponse{ErrorCode: err.Code})
-		m.syncing, m.seen = nil, now
+		m.syncing = nil
+		m.seen = now
 	}
 }
 
@@ -128,7 +130,8 @@ func (g *group) enter(state State, now time.Time) {
 	for _, m := range g.members {
 		timeout = max(timeout, m.rebalanceTimeout)
 	}
-	g.state, g.deadline = state, now.Add(timeout)
+	g.state = state
+	g.deadline = now.Add(timeout)
 }
 
 func (g *group) rebalancing() bool { return g.state == Preparing || g.state == Completing }

@@ -119,7 +119,9 @@ func (g *group) supported(protocols []protocol, except *member) (names []string)
 // replace puts m in the place of old. It returns the response if no rebalance is needed.
 func (g *group) replace(old, m *member, version int16, now time.Time) *kmsg.JoinGroupResponse {
 	at := slices.Index(g.members, old)
-	g.members[at], m.assignment, g.replaced = m, old.assignment, true
+	g.members[at] = m
+	m.assignment = old.assignment
+	g.replaced = true
 	if old.Member == m.Member {
 		old.reject(kerr.RebalanceInProgress, now)
 		same := slices.EqualFunc(old.protocols, m.protocols, func(a, b protocol) bool {
@@ -141,7 +143,9 @@ func (g *group) replace(old, m *member, version int16, now time.Time) *kmsg.Join
 	resp := g.joined(m)
 	resp.SkipAssignment = at == 0
 	if at == 0 && version < 9 {
-		resp.LeaderID, resp.Members = old.Member, nil // an older client assigns partitions whenever it is the leader
+		// an older client assigns partitions whenever it is the leader
+		resp.LeaderID = old.Member
+		resp.Members = nil
 	}
 	return resp
 }
@@ -160,7 +164,9 @@ func (g *group) completeJoin(now time.Time) {
 	g.enter(Completing, now)
 	for _, m := range g.members {
 		m.joining(g.joined(m))
-		m.joining, m.assignment, m.seen = nil, nil, now
+		m.joining = nil
+		m.assignment = nil
+		m.seen = now
 	}
 }
 

@@ -86,7 +86,8 @@ func (g *assignedGroup) advance(m *assignedMember, h *Heartbeat, now time.Time) 
 	if m.epoch == g.epoch && len(m.assigned) < len(m.target) {
 		for p := range m.target {
 			if g.owners[p] == nil {
-				g.owners[p], m.assigned[p] = m, true
+				g.owners[p] = m
+				m.assigned[p] = true
 			}
 		}
 	}

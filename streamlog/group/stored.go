@@ -104,7 +104,8 @@ func (c *Coordinator) Changes() map[string][]byte {
 // storeClassic keeps a group stored while it is stable. During a rebalance its members must join again in any case.
 func (c *Coordinator) storeClassic(g *group) {
 	if g.state != Stable && g.stored {
-		c.changes[classicKey+g.name], g.stored = nil, false
+		c.changes[classicKey+g.name] = nil
+		g.stored = false
 	}
 	if g.state != Stable || g.stored && !g.replaced {
 		return
@@ -117,7 +118,9 @@ func (c *Coordinator) storeClassic(g *group) {
 		}
 		record.Members = append(record.Members, s)
 	}
-	c.changes[classicKey+g.name], g.stored, g.replaced = encode(record), true, false
+	c.changes[classicKey+g.name] = encode(record)
+	g.stored = true
+	g.replaced = false
 }
 
 func consumerKeyOf(group, member string) string { return consumerKey + strconv.Quote(group) + member }
@@ -192,7 +195,9 @@ func (c *Coordinator) restoreConsumer(now time.Time, value []byte) error {
 	m.Identity, m.client, m.sessionTimeout, m.rebalanceTimeout = s.Client.fields()
 	m.assigned, m.revoking = g.own(m, s.Assigned), g.own(m, s.Revoking)
 	m.target, m.expires, m.revokeBy = maps.Clone(m.assigned), now.Add(m.sessionTimeout), now.Add(m.rebalanceTimeout)
-	g.members[m.Member], g.epoch, g.changed = m, max(g.epoch, m.epoch, m.previousEpoch, m.revokedIn), true
+	g.members[m.Member] = m
+	g.epoch = max(g.epoch, m.epoch, m.previousEpoch, m.revokedIn)
+	g.changed = true
 	c.wakeBy(m.deadline())
 	return nil
 }
@@ -202,7 +207,8 @@ func (g *assignedGroup) own(m *assignedMember, topics []storedTopic) partitionSe
 	s := partitionSet{}
 	for _, t := range topics {
 		for _, i := range t.Partitions {
-			s[topicPartition{t.ID, i}], g.owners[topicPartition{t.ID, i}] = true, m
+			s[topicPartition{t.ID, i}] = true
+			g.owners[topicPartition{t.ID, i}] = m
 		}
 	}
 	return s

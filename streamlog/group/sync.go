@@ -13,7 +13,8 @@ func (c *Coordinator) Sync(now time.Time, req *kmsg.SyncGroupRequest, reply func
 	g, m, code := c.find(req.Group, Identity{req.MemberID, req.InstanceID}, req.Generation)
 	assignments, size := map[string][]byte{}, 0
 	for _, a := range req.GroupAssignment {
-		assignments[a.MemberID], size = a.MemberAssignment, size+len(a.MemberAssignment)
+		assignments[a.MemberID] = a.MemberAssignment
+		size += len(a.MemberAssignment)
 	}
 	switch {
 	case code != 0:
@@ -40,7 +41,8 @@ func (c *Coordinator) Sync(now time.Time, req *kmsg.SyncGroupRequest, reply func
 	for _, m := range g.members {
 		if g.state == Stable && m.syncing != nil {
 			m.syncing(&kmsg.SyncGroupResponse{ProtocolType: new(g.protocolType), Protocol: new(g.protocol), MemberAssignment: m.assignment})
-			m.syncing, m.seen = nil, now
+			m.syncing = nil
+			m.seen = now
 		}
 	}
 }

@@ -62,7 +62,8 @@ func (c copier) part(position int64, size, checksum uint32) error {
 		if err != nil {
 			return err
 		}
-		sum, left = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b), left-len(b)
+		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b)
+		left -= len(b)
 		if _, err := c.out.Write(b); err != nil {
 			return err
 		}

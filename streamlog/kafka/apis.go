@@ -103,7 +103,8 @@ var features = map[string]int16{"transaction.version": 2, "group.version": 1, "s
 
 func supportedVersions(code int16) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode, resp.FinalizedFeaturesEpoch = code, 1
+	resp.ErrorCode = code
+	resp.FinalizedFeaturesEpoch = 1
 	for _, name := range slices.Sorted(maps.Keys(features)) {
 		level := features[name]
 		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: name, MinVersion: 1, MaxVersion: level})

@@ -77,7 +77,8 @@ func (c *connection) checkLogin(key kmsg.Key) error {
 		if !ok {
 			return fmt.Errorf("the token %q has expired or was revoked", c.login.principal.Name)
 		}
-		c.login.principal, c.login.checked = principal, time.Now()
+		c.login.principal = principal
+		c.login.checked = time.Now()
 	}
 	return nil
 }
@@ -86,7 +87,8 @@ func (r *request) saslHandshake(req *kmsg.SASLHandshakeRequest) kmsg.Response {
 	resp := &kmsg.SASLHandshakeResponse{SupportedMechanisms: []string{mechanism}}
 	switch {
 	case r.loggedIn():
-		resp.ErrorCode, resp.SupportedMechanisms = kerr.IllegalSaslState.Code, nil
+		resp.ErrorCode = kerr.IllegalSaslState.Code
+		resp.SupportedMechanisms = nil
 	case req.Mechanism != mechanism:
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 	case req.Version == 0:

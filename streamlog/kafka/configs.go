@@ -80,7 +80,8 @@ func (r *request) configsOf(kind kmsg.ConfigResourceType, name string) ([]config
 }
 
 func (r *request) describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrDescribeConfigsResponse(), seen{}
+	resp := kmsg.NewPtrDescribeConfigsResponse()
+	named := seen{}
 	for _, in := range req.Resources {
 		if named.again([2]any{in.ResourceType, in.ResourceName}) {
 			continue

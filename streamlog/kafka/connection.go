@@ -72,7 +72,8 @@ func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	if s.o.TLS != nil {
 		c.socket = tls.Server(socket, s.o.TLS)
 	}
-	c.in, c.login.deadline = bufio.NewReader(c.socket), time.Now().Add(loginTimeout)
+	c.in = bufio.NewReader(c.socket)
+	c.login.deadline = time.Now().Add(loginTimeout)
 	_ = socket.SetWriteDeadline(c.login.deadline) // for the TLS handshake; if the socket is closed, reading fails too
 	c.hangUp = sync.OnceFunc(func() {
 		resetOnClose(socket, serving.Err() != nil || errors.Is(context.Cause(ctx), journal.ErrUnreachable))
@@ -126,7 +127,8 @@ func (c *connection) serveRequest(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	size, key := int(int32(binary.BigEndian.Uint32(head))), kmsg.Key(binary.BigEndian.Uint16(head[4:]))
+	size := int(int32(binary.BigEndian.Uint32(head)))
+	key := kmsg.Key(binary.BigEndian.Uint16(head[4:]))
 	if err := c.admit(size, key); err != nil {
 		return err
 	}
@@ -186,8 +188,10 @@ func (c *connection) admit(size int, key kmsg.Key) error {
 
 func (r *request) execute(frame []byte) error {
 	header := kbin.Reader{Src: frame}
-	key, version := kmsg.Key(header.Int16()), header.Int16()
-	r.correlation, r.body = header.Int32(), key.Request()
+	key := kmsg.Key(header.Int16())
+	version := header.Int16()
+	r.correlation = header.Int32()
+	r.body = key.Request()
 	if id := header.NullableString(); id != nil {
 		r.clientID = *id
 	}

@@ -131,7 +131,8 @@ func (r *request) awaitRecords(f *fetch, req *kmsg.FetchRequest, limit int) {
 // the limits, so that the consumer makes progress (KIP-74).
 func (f *fetch) measure(limit int) {
 	defer f.reader.Close()
-	f.bytes, f.urgent = 0, false
+	f.bytes = 0
+	f.urgent = false
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.err == nil {
@@ -151,25 +152,32 @@ func (r *request) readRecords(f *fetch, req *kmsg.FetchRequest, records []byte) 
 	for _, t := range req.Topics {
 		topic := kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))}
 		for i := range t.Partitions {
-			p, out, start := &parts[i], &topic.Partitions[i], len(records)
+			p := &parts[i]
+			out := &topic.Partitions[i]
+			start := len(records)
 			if p.extract.Bytes > 0 {
 				records, p.extract, p.err = f.reader.Read(records, p.name, p.offset, p.extract.Bytes)
 			}
 			if p.err != nil && !errors.Is(p.err, streamlog.ErrOutOfRange) {
-				p.extract.Range, p.extract.Stable = streamlog.Range{Start: -1, End: -1}, -1
+				p.extract.Range = streamlog.Range{Start: -1, End: -1}
+				p.extract.Stable = -1
 				r.warn("cannot serve a fetch", "client", r.socket.RemoteAddr(), "err", p.err) // the response has no message
 			}
 			out.Default()
 			out.Partition, out.ErrorCode, out.RecordBatches = p.name.Index, code(p.err), records[start:]
-			out.LogStartOffset, out.HighWatermark, out.LastStableOffset = p.extract.Start, p.extract.End, p.extract.Stable
+			out.LogStartOffset = p.extract.Start
+			out.HighWatermark = p.extract.End
+			out.LastStableOffset = p.extract.Stable
 			if f.reader.Committed {
 				out.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, len(p.extract.Aborted))
 			}
 			for j, a := range p.extract.Aborted {
-				out.AbortedTransactions[j].ProducerID, out.AbortedTransactions[j].FirstOffset = a.Producer, a.First
+				out.AbortedTransactions[j].ProducerID = a.Producer
+				out.AbortedTransactions[j].FirstOffset = a.First
 			}
 		}
-		resp.Topics, parts = append(resp.Topics, topic), parts[len(t.Partitions):]
+		resp.Topics = append(resp.Topics, topic)
+		parts = parts[len(t.Partitions):]
 	}
 	resp.ThrottleMillis = r.throttle(consumerRate, len(records))
 	return resp

@@ -46,7 +46,8 @@ func (s *Server) DescribeGroup(name string) (d kmsg.DescribeGroupsResponseGroup)
 }
 
 func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrDescribeGroupsResponse(), seen{}
+	resp := kmsg.NewPtrDescribeGroupsResponse()
+	named := seen{}
 	for _, name := range req.Groups {
 		if named.again(name) {
 			continue
@@ -61,7 +62,9 @@ func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest) kmsg.Response 
 }
 
 func (r *request) listGroups(req *kmsg.ListGroupsRequest) kmsg.Response {
-	resp, hasState, hasType := kmsg.NewPtrListGroupsResponse(), matcher(req.StatesFilter), matcher(req.TypesFilter)
+	resp := kmsg.NewPtrListGroupsResponse()
+	hasState := matcher(req.StatesFilter)
+	hasType := matcher(req.TypesFilter)
 	for _, name := range r.Groups() {
 		d, typ := r.DescribeGroup(name), r.groupType(name)
 		if typ == group.Share {

@@ -25,7 +25,8 @@ func (r *request) reconcile(h group.Heartbeat) (reply group.HeartbeatReply, inte
 		}
 	}
 	h.Client, h.SessionTimeout = r.client(), r.groupDuration(h.Group, string(h.Type)+".session.timeout.ms")
-	catalog, interval := r.log.Catalog(), min(r.groupDuration(h.Group, string(h.Type)+".heartbeat.interval.ms"), h.SessionTimeout/3)
+	catalog := r.log.Catalog()
+	interval := min(r.groupDuration(h.Group, string(h.Type)+".heartbeat.interval.ms"), h.SessionTimeout/3)
 	r.groups.with(func(c *group.Coordinator, now time.Time) { reply, err = c.Reconcile(now, catalog, h) })
 	if reply.Waiting {
 		interval = min(interval, waitingInterval)

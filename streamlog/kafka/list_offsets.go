@@ -24,9 +24,12 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 		for _, p := range t.Partitions {
 			found, err := r.findOffset(reader, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Timestamp)
 			out := kmsg.NewListOffsetsResponseTopicPartition()
-			out.Partition, out.ErrorCode = p.Partition, code(err)
+			out.Partition = p.Partition
+			out.ErrorCode = code(err)
 			if err == nil && found.Offset >= 0 {
-				out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, streamlog.LeaderEpoch
+				out.Offset = found.Offset
+				out.Timestamp = found.Timestamp
+				out.LeaderEpoch = streamlog.LeaderEpoch
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
@@ -61,7 +64,8 @@ func (r *request) offsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) km
 			offsets, err := r.log.Range(streamlog.Partition{Stream: t.Topic, Index: p.Partition})
 			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err), LeaderEpoch: -1, EndOffset: -1}
 			if err == nil && p.LeaderEpoch == streamlog.LeaderEpoch {
-				out.LeaderEpoch, out.EndOffset = streamlog.LeaderEpoch, offsets.End
+				out.LeaderEpoch = streamlog.LeaderEpoch
+				out.EndOffset = offsets.End
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}

@@ -23,7 +23,9 @@ const maxMembersChange = 4 << 20
 
 // restoreMembers loads the stored members, and finds the groups whose members may be missing.
 func (s *Server) restoreMembers() (err error) {
-	catalog, values, names := s.log.Catalog(), s.log.Values(groupMembers), s.log.Groups()
+	catalog := s.log.Catalog()
+	values := s.log.Values(groupMembers)
+	names := s.log.Groups()
 	s.groups.with(func(c *group.Coordinator, now time.Time) {
 		err = c.Restore(now, catalog, values)
 		s.earlierGroups = slices.DeleteFunc(names, c.HasMembers)
@@ -71,7 +73,8 @@ func (s *Server) queueMembers(ctx context.Context) (*streamlog.Commit, error) {
 		commit, err = s.putMembers(ctx, q.unqueued)
 	}
 	if err == nil {
-		q.unqueued, q.last = map[string][]byte{}, commit
+		q.unqueued = map[string][]byte{}
+		q.last = commit
 	}
 	return commit, err
 }

@@ -27,7 +27,8 @@ func (s *Server) brokers() []kmsg.MetadataResponseBroker {
 func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.Brokers = r.brokers()
-	resp.ClusterID, resp.ControllerID = &r.clusterID, r.o.BrokerID
+	resp.ClusterID = &r.clusterID
+	resp.ControllerID = r.o.BrokerID
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, st := range r.log.Streams() {
 			resp.Topics = append(resp.Topics, r.topicMetadata(st, nil))
@@ -61,8 +62,11 @@ func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
 }
 
 func (r *request) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
-	t, replicas := kmsg.NewMetadataResponseTopic(), r.replicas()
-	t.ErrorCode, t.Topic, t.TopicID = code(err), &st.Name, st.ID
+	t := kmsg.NewMetadataResponseTopic()
+	replicas := r.replicas()
+	t.ErrorCode = code(err)
+	t.Topic = &st.Name
+	t.TopicID = st.ID
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
 	for i := range st.Partitions {
 		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
@@ -93,7 +97,8 @@ func (r *request) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Respons
 	if req.EndpointType != resp.EndpointType { // the default, brokers
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
 	}
-	resp.ClusterID, resp.ControllerID = r.clusterID, r.o.BrokerID
+	resp.ClusterID = r.clusterID
+	resp.ControllerID = r.o.BrokerID
 	for _, b := range r.brokers() {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
 	}

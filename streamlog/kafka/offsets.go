@@ -91,7 +91,8 @@ func (r *request) offsetCommit(req *kmsg.OffsetCommitRequest) kmsg.Response {
 }
 
 func (r *request) offsetFetch(req *kmsg.OffsetFetchRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrOffsetFetchResponse(), seen{}
+	resp := kmsg.NewPtrOffsetFetchResponse()
+	named := seen{}
 	for _, g := range req.Groups {
 		if named.again(g.Group) {
 			continue
@@ -157,7 +158,8 @@ func (r *request) committed(name string, wanted map[string][]int32, all, stable 
 
 func (r *request) offsetDelete(req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	var subscribed map[string]bool
-	resp, stored := kmsg.NewPtrOffsetDeleteResponse(), len(r.log.Offsets(req.Group)) > 0
+	resp := kmsg.NewPtrOffsetDeleteResponse()
+	stored := len(r.log.Offsets(req.Group)) > 0
 	resp.ErrorCode = r.inGroup(req.Group, func(c *group.Coordinator, _ time.Time) int16 {
 		subscribed = c.Subscriptions(req.Group)
 		if !stored && !c.HasMembers(req.Group) {

@@ -30,7 +30,8 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	timeout := max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout)
 	p := &produced{resp: kmsg.NewPtrProduceResponse(), deadline: time.Now().Add(timeout)}
 	var failure, denied error
-	by, bytes := streamlog.TxnProducer{Version2: req.Version >= 12}, 0
+	by := streamlog.TxnProducer{Version2: req.Version >= 12}
+	bytes := 0
 	if req.TransactionID != nil {
 		by.Name, denied = *req.TransactionID, r.authorise(Transact, *req.TransactionID)
 	}
@@ -42,7 +43,8 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))}
 		for i, in := range t.Partitions {
 			var a streamlog.Appended
-			name, err := streamlog.Partition{Stream: t.Topic, Index: in.Partition}, topicErr
+			name := streamlog.Partition{Stream: t.Topic, Index: in.Partition}
+			err := topicErr
 			bytes += len(in.Records)
 			if err == nil {
 				a, err = r.appendBatch(by, name, in.Records)
@@ -51,14 +53,20 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 			out.Default()
 			out.Partition = in.Partition
 			if err != nil {
-				out.BaseOffset, out.ErrorCode, out.ErrorMessage, failure = -1, code(err), message(err), err
+				out.BaseOffset = -1
+				out.ErrorCode = code(err)
+				out.ErrorMessage = message(err)
+				failure = err
 				if bad, ok := errors.AsType[*batch.RecordError](err); ok {
 					out.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{{RelativeOffset: bad.Index, ErrorMessage: message(bad.Reason)}}
 				}
 				r.warn("rejecting records of a Kafka client", "client", r.socket.RemoteAddr(), "to", name, "err", err)
 				continue
 			}
-			out.BaseOffset, out.LogAppendTime, out.LogStartOffset, p.commit = a.Offset, a.AppendTime, a.Start, a.Commit
+			out.BaseOffset = a.Offset
+			out.LogAppendTime = a.AppendTime
+			out.LogStartOffset = a.Start
+			p.commit = a.Commit
 		}
 		p.resp.Topics = append(p.resp.Topics, topic)
 	}
@@ -118,7 +126,9 @@ func (p *produced) acknowledge() {
 		for _, t := range p.resp.Topics {
 			for i := range t.Partitions {
 				if out := &t.Partitions[i]; out.ErrorCode == 0 {
-					out.BaseOffset, out.ErrorCode, out.ErrorMessage = -1, kerr.RequestTimedOut.Code, message(err)
+					out.BaseOffset = -1
+					out.ErrorCode = kerr.RequestTimedOut.Code
+					out.ErrorMessage = message(err)
 				}
 			}
 		}

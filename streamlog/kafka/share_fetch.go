@@ -103,7 +103,9 @@ func (f *shareFetch) await(patience time.Duration) error {
 
 func (f *shareFetch) fail(id sharePartitionID, err error) {
 	out := f.result(id)
-	out.ErrorCode, out.ErrorMessage, f.done = code(err), message(err), true
+	out.ErrorCode = code(err)
+	out.ErrorMessage = message(err)
+	f.done = true
 }
 
 // findSources returns the session's partitions, those that have available records, and a channel that reports released ones.
@@ -207,14 +209,17 @@ func (f *shareFetch) acquire(s shareSource, data []byte) {
 			f.wanted = 0
 		}
 		if n > 0 {
-			deliveries, kept, f.done = append(deliveries, acquired...), append(kept, b...), true
+			deliveries = append(deliveries, acquired...)
+			kept = append(kept, b...)
+			f.done = true
 		}
 	}
 	if len(deliveries) == 0 {
 		return
 	}
 	out := f.result(s.id)
-	out.Records, f.used = slices.Clip(kept), min(f.used+len(kept), f.maxBytes)
+	out.Records = slices.Clip(kept)
+	f.used = min(f.used+len(kept), f.maxBytes)
 	for i, d := range deliveries {
 		if i == 0 || deliveries[i-1].End != d.Start || deliveries[i-1].Count != d.Count {
 			out.AcquiredRecords = append(out.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: d.Start, DeliveryCount: d.Count})

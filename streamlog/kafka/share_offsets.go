@@ -39,7 +39,8 @@ func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[s
 	} else if err := cmp.Or(checkGroupName(name), s.checkGroupType(name, group.Share)); err != nil {
 		return err
 	}
-	catalog, starts := s.log.Catalog(), map[sharePartitionID]int64{}
+	catalog := s.log.Catalog()
+	starts := map[sharePartitionID]int64{}
 	for in, offset := range offsets {
 		if r, err := s.log.Range(in); err != nil {
 			return err
@@ -59,7 +60,8 @@ func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[s
 
 // deleteSharePositions deletes the positions of a share group in the topics that a function selects.
 func (s *Server) deleteSharePositions(ctx context.Context, name string, selected func(topic string) bool) error {
-	progress, deleted := s.ShareProgress(name), map[streamlog.Partition]int64{}
+	progress := s.ShareProgress(name)
+	deleted := map[streamlog.Partition]int64{}
 	if len(progress) == 0 {
 		return kerr.GroupIDNotFound
 	}
@@ -72,7 +74,8 @@ func (s *Server) deleteSharePositions(ctx context.Context, name string, selected
 }
 
 func (r *request) describeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), seen{}
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	named := seen{}
 	for _, g := range req.Groups {
 		if named.again(g.GroupID) {
 			continue
@@ -103,7 +106,8 @@ func (r *request) describeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsR
 }
 
 func (r *request) alterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
-	resp, offsets := kmsg.NewPtrAlterShareGroupOffsetsResponse(), map[streamlog.Partition]int64{}
+	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	offsets := map[streamlog.Partition]int64{}
 	for _, t := range req.Topics {
 		topic := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: r.log.Catalog().ByName[t.Topic].ID}
 		for _, p := range t.Partitions {
@@ -124,11 +128,13 @@ func (r *request) alterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest
 }
 
 func (r *request) deleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
-	resp, selected := kmsg.NewPtrDeleteShareGroupOffsetsResponse(), map[string]bool{}
+	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	selected := map[string]bool{}
 	for _, t := range req.Topics {
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: r.log.Catalog().ByName[t.Topic].ID,
 			ErrorCode: r.checkPartition(Consume, streamlog.Partition{Stream: t.Topic})}
-		resp.Topics, selected[t.Topic] = append(resp.Topics, out), out.ErrorCode == 0
+		resp.Topics = append(resp.Topics, out)
+		selected[t.Topic] = out.ErrorCode == 0
 	}
 	if err := r.administer(UseGroup, req.GroupID, fmt.Sprintf("%d topics", len(selected)), false, func() error {
 		return r.deleteSharePositions(r.ctx, req.GroupID, func(topic string) bool { return selected[topic] })

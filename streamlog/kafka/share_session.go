@@ -98,8 +98,11 @@ func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			id := sharePartitionID{t.TopicID, p.Partition}
-			out, err := r.result(id), r.acknowledgeLocked(id, p.AcknowledgementBatches)
-			named, out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = append(named, id), code(err), message(err)
+			out := r.result(id)
+			err := r.acknowledgeLocked(id, p.AcknowledgementBatches)
+			named = append(named, id)
+			out.AcknowledgeErrorCode = code(err)
+			out.AcknowledgeErrorMessage = message(err)
 		}
 	}
 	r.commit, err = r.shares.storeLocked(r.ctx, r.group, named)
@@ -143,7 +146,8 @@ func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, 
 		if len(all) >= maxShareSessions {
 			return nil, kerr.ShareSessionLimitReached
 		}
-		session, r.hasShareSession = &shareSession{owner: r.connection}, true
+		session = &shareSession{owner: r.connection}
+		r.hasShareSession = true
 		all[r.shareMember] = session
 	case session == nil:
 		return nil, kerr.ShareSessionNotFound
@@ -156,7 +160,8 @@ func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, 
 
 // closeSessionLocked ends a member's session, if it has one, and releases its records.
 func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
-	session, g := s.shares.mu.sessions[of], s.shares.mu.groups[of.group]
+	session := s.shares.mu.sessions[of]
+	g := s.shares.mu.groups[of.group]
 	if session == nil {
 		return
 	}
@@ -165,7 +170,8 @@ func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
 	if g == nil {
 		return
 	}
-	ids, limit := make([]sharePartitionID, 0, len(g.partitions)), s.deliveryLimitOf(of.group)
+	ids := make([]sharePartitionID, 0, len(g.partitions))
+	limit := s.deliveryLimitOf(of.group)
 	for id, p := range g.partitions {
 		p.Release(of.member, time.Now(), limit)
 		ids = append(ids, id)

@@ -60,7 +60,8 @@ type shares struct {
 
 func loadShares(log *streamlog.Log, warn func(string, ...any)) (*shares, error) {
 	s := &shares{log: log, warn: warn}
-	s.mu.groups, s.mu.sessions = map[string]*shareGroup{}, map[shareMember]*shareSession{}
+	s.mu.groups = map[string]*shareGroup{}
+	s.mu.sessions = map[shareMember]*shareSession{}
 	for key, value := range log.Values(shareStates) {
 		topic, rest, _ := strings.Cut(key, "/")
 		number, group, _ := strings.Cut(rest, "/")
@@ -100,7 +101,8 @@ func (s *shares) partitionLocked(group string, id sharePartitionID) *sharePartit
 
 // resetLocked sets the start offsets of a group, and forgets its deliveries. A negative offset deletes the position.
 func (s *shares) resetLocked(ctx context.Context, group string, starts map[sharePartitionID]int64) (*streamlog.Commit, error) {
-	put, states := map[string][]byte{}, map[sharePartitionID]*share.Partition{}
+	put := map[string][]byte{}
+	states := map[sharePartitionID]*share.Partition{}
 	for id, start := range starts {
 		put[id.key(group)], states[id] = nil, nil
 		if start >= 0 {
@@ -166,7 +168,8 @@ func (s *shares) beginLocked(ctx context.Context, group string, st streamlog.Str
 
 // storeLocked queues those of some partitions that have changed. The commit is nil if there are none.
 func (s *shares) storeLocked(ctx context.Context, group string, ids []sharePartitionID) (commit *streamlog.Commit, err error) {
-	put, changed := map[string][]byte{}, []*sharePartition(nil)
+	put := map[string][]byte{}
+	changed := []*sharePartition(nil)
 	for _, id := range ids {
 		if p := s.partitionLocked(group, id); p != nil && p.Changed {
 			put[id.key(group)], changed = p.Encode(), append(changed, p)

@@ -20,9 +20,13 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 			st, err = r.create(st, req.ValidateOnly)
 		}
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code(err), message(err)
+		out.Topic = t.Topic
+		out.ErrorCode = code(err)
+		out.ErrorMessage = message(err)
 		if err == nil {
-			out.TopicID, out.NumPartitions, out.ReplicationFactor = st.ID, st.Partitions, 1
+			out.TopicID = st.ID
+			out.NumPartitions = st.Partitions
+			out.ReplicationFactor = 1
 			for _, c := range configEntries(streamlog.Settings, st.Config) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
 			}
@@ -109,7 +113,8 @@ func (r *request) alter(name, detail string, dryRun bool, change func(*streamlog
 func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	for _, t := range req.Topics {
-		topic, before := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}, map[streamlog.Partition]int64{}
+		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		before := map[streamlog.Partition]int64{}
 		var records int64
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
@@ -130,7 +135,8 @@ func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		detail := fmt.Sprintf("%d records in %d partitions", records, len(before))
 		if err := r.administer(Manage, t.Topic, detail, false, func() error { return r.truncate(t.Topic, before) }); err != nil {
 			for i := range topic.Partitions {
-				topic.Partitions[i].LowWatermark, topic.Partitions[i].ErrorCode = -1, code(err)
+				topic.Partitions[i].LowWatermark = -1
+				topic.Partitions[i].ErrorCode = code(err)
 			}
 		}
 		resp.Topics = append(resp.Topics, topic)

@@ -59,7 +59,8 @@ func (r *request) initProducerID(req *kmsg.InitProducerIDRequest) kmsg.Response 
 	if req.TransactionalID == nil {
 		return &kmsg.InitProducerIDResponse{ProducerID: rand.Int64()}
 	}
-	owner, timeout := streamlog.NoEpoch, time.Duration(req.TransactionTimeoutMillis)*time.Millisecond
+	owner := streamlog.NoEpoch
+	timeout := time.Duration(req.TransactionTimeoutMillis) * time.Millisecond
 	result := r.inTxn(*req.TransactionalID, req.Version >= 4, func() (err error) {
 		if timeout <= 0 || timeout > streamlog.MaxTxnTimeout {
 			return errorf(kerr.InvalidTransactionTimeout, "set transaction.timeout.ms to at most %d", streamlog.MaxTxnTimeout.Milliseconds())
@@ -80,7 +81,8 @@ func (r *request) addPartitionsToTxn(req *kmsg.AddPartitionsToTxnRequest) kmsg.R
 		for _, i := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: i}
 			out := kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: i, ErrorCode: r.checkPartition(Produce, name)}
-			names, topic.Partitions = append(names, name), append(topic.Partitions, out)
+			names = append(names, name)
+			topic.Partitions = append(topic.Partitions, out)
 			if out.ErrorCode != 0 {
 				result = kerr.OperationNotAttempted.Code
 			}
@@ -131,7 +133,8 @@ func (r *request) txnOffsetCommit(req *kmsg.TxnOffsetCommitRequest) kmsg.Respons
 }
 
 func (r *request) endTxn(req *kmsg.EndTxnRequest) kmsg.Response {
-	next, outcome := streamlog.NoEpoch, streamlog.TxnAborted
+	next := streamlog.NoEpoch
+	outcome := streamlog.TxnAborted
 	if req.Commit {
 		outcome = streamlog.TxnCommitted
 	}

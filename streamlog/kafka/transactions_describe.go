@@ -12,7 +12,9 @@ import (
 )
 
 func (r *request) listTransactions(req *kmsg.ListTransactionsRequest) kmsg.Response {
-	resp, all, hasState := kmsg.NewPtrListTransactionsResponse(), r.log.Txns(), matcher(req.StateFilters)
+	resp := kmsg.NewPtrListTransactionsResponse()
+	all := r.log.Txns()
+	hasState := matcher(req.StateFilters)
 	slices.Sort(req.ProducerIDFilters)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t := all[name]
@@ -27,7 +29,8 @@ func (r *request) listTransactions(req *kmsg.ListTransactionsRequest) kmsg.Respo
 }
 
 func (r *request) describeTransactions(req *kmsg.DescribeTransactionsRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrDescribeTransactionsResponse(), seen{}
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	named := seen{}
 	for _, name := range req.TransactionalIDs {
 		if named.again(name) {
 			continue
@@ -54,7 +57,8 @@ func (r *request) describeTransactions(req *kmsg.DescribeTransactionsRequest) km
 }
 
 func (r *request) describeProducers(req *kmsg.DescribeProducersRequest) kmsg.Response {
-	resp, named := kmsg.NewPtrDescribeProducersResponse(), seen{}
+	resp := kmsg.NewPtrDescribeProducersResponse()
+	named := seen{}
 	for _, t := range req.Topics {
 		topic := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
 		for _, i := range t.Partitions {

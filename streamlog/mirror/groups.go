@@ -69,7 +69,8 @@ func (m *mirror) copyGroup(ctx context.Context, name string, offsets kadm.Offset
 			} else if committed.At < 0 || int(i) >= len(t.partitions) {
 				continue
 			}
-			key, p := groupPartition{name, t.name, i}, t.partitions[i]
+			key := groupPartition{name, t.name, i}
+			p := t.partitions[i]
 			want := min(max(committed.At, p.start), p.next)
 			has, exists := current[key]
 			if !exists || want > has || want < has && committed.At < m.groupOffsets[key] {

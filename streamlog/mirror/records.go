@@ -37,7 +37,9 @@ func (m *mirror) copyRecords(ctx context.Context) error {
 		for i, p := range t.partitions {
 			if m.Follow || p.next < p.stable {
 				from := kmsg.NewFetchRequestTopicPartition()
-				from.Partition, from.FetchOffset, from.PartitionMaxBytes = int32(i), p.next, partitionBytes
+				from.Partition = int32(i)
+				from.FetchOffset = p.next
+				from.PartitionMaxBytes = partitionBytes
 				byLeader[p.leader] = append(byLeader[p.leader], from)
 			}
 		}
@@ -51,12 +53,16 @@ func (m *mirror) copyRecords(ctx context.Context) error {
 				kmsg.FetchRequestTopic{Topic: t.name, TopicID: t.id, Partitions: rotated(partitions, m.rotation/len(m.topics))})
 		}
 	}
-	wait, before := int32(idleMillis/len(requests)), m.records
+	wait := int32(idleMillis / len(requests))
+	before := m.records
 	if m.busy {
 		wait = 0
 	}
 	for leader, r := range requests {
-		r.IsolationLevel, r.MaxBytes, r.MinBytes, r.MaxWaitMillis = 1, fetchBytes, 1, wait
+		r.IsolationLevel = 1
+		r.MaxBytes = fetchBytes
+		r.MinBytes = 1
+		r.MaxWaitMillis = wait
 		response, err := r.RequestWith(ctx, m.Kafka.Broker(int(leader)))
 		if err == nil {
 			err = kerr.ErrorForCode(response.ErrorCode)
@@ -140,7 +146,9 @@ func (w *writer) add(ctx context.Context, partition int32, records []*kgo.Record
 		if err := w.queue(ctx, partition, b); err != nil {
 			return err
 		}
-		w.count, end, records = w.count+int64(n), b.End(), records[n:]
+		w.count += int64(n)
+		end = b.End()
+		records = records[n:]
 	}
 	if next > end {
 		return w.queue(ctx, partition, batch.AppendEmpty(nil, next-1, 1))
@@ -183,9 +191,12 @@ func (w *writer) queue(ctx context.Context, partition int32, b batch.Batch) erro
 		}
 	}
 	if w.batches == nil {
-		w.batches, w.ends = map[int32][]byte{}, map[int32]int64{}
+		w.batches = map[int32][]byte{}
+		w.ends = map[int32]int64{}
 	}
-	w.batches[partition], w.ends[partition], w.size = append(w.batches[partition], b...), b.End(), w.size+len(b)
+	w.batches[partition] = append(w.batches[partition], b...)
+	w.ends[partition] = b.End()
+	w.size += len(b)
 	return nil
 }
 
@@ -193,7 +204,8 @@ func (w *writer) flush(ctx context.Context) error {
 	if w.size == 0 {
 		return nil
 	}
-	request, frames := streams.Mirror{ID: w.to.streamID}, make([]byte, 0, w.size+len(w.batches)*streams.FrameHeaderSize)
+	request := streams.Mirror{ID: w.to.streamID}
+	frames := make([]byte, 0, w.size+len(w.batches)*streams.FrameHeaderSize)
 	for _, i := range slices.Sorted(maps.Keys(w.batches)) {
 		request.Ends = append(request.Ends, streams.Position{Partition: i, Offset: w.to.partitions[i].next})
 		frames = append(streams.AppendFrameHeader(frames, int(i), len(w.batches[i])), w.batches[i]...)
@@ -207,6 +219,8 @@ func (w *writer) flush(ctx context.Context) error {
 		w.to.partitions[i].next = end
 	}
 	w.records += w.count
-	w.batches, w.size, w.count = nil, 0, 0
+	w.batches = nil
+	w.size = 0
+	w.count = 0
 	return nil
 }

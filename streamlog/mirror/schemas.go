@@ -60,7 +60,8 @@ func (s *schemas) syncFor(ctx context.Context, records []*kgo.Record) error {
 	}
 	for id := range unknown {
 		if !s.checked[id] {
-			s.checked[id], s.missing = true, s.missing+1
+			s.checked[id] = true
+			s.missing++
 		}
 	}
 	return nil
@@ -123,7 +124,9 @@ func (s *schemas) sync(ctx context.Context) error {
 		if err := s.copy(ctx, v); err != nil {
 			return fmt.Errorf("copying version %d of subject %q, which has the id %d: %w", v.Version, v.Subject, v.ID, err)
 		}
-		s.copied[version{v.Subject, v.Version}], s.checked[v.ID], fresh = false, true, slices.Delete(fresh, at, at+1)
+		s.copied[version{v.Subject, v.Version}] = false
+		s.checked[v.ID] = true
+		fresh = slices.Delete(fresh, at, at+1)
 	}
 	return s.softDelete(ctx, deleted)
 }
@@ -150,7 +153,8 @@ func (s *schemas) copy(ctx context.Context, v sr.SubjectSchema) error {
 // softDelete repeats while it makes progress, because a version can be deleted only after those that reference it.
 func (s *schemas) softDelete(ctx context.Context, deleted map[version]bool) (failure error) {
 	for progress := true; progress; {
-		progress, failure = false, nil
+		progress = false
+		failure = nil
 		for v, is := range deleted {
 			if !is || s.copied[v] {
 				continue

@@ -74,7 +74,8 @@ func (m *mirror) discover(ctx context.Context) error {
 	stable, err := listed(m.admin.ListCommittedOffsets(ctx, m.names()...))
 	for _, t := range topics {
 		for i := range t.partitions {
-			t.partitions[i].start, t.partitions[i].stable = starts[t.name][int32(i)].Offset, stable[t.name][int32(i)].Offset
+			t.partitions[i].start = starts[t.name][int32(i)].Offset
+			t.partitions[i].stable = stable[t.name][int32(i)].Offset
 		}
 	}
 	return err
@@ -84,7 +85,8 @@ func (m *mirror) attach(ctx context.Context, cluster string, from kadm.TopicDeta
 	if from.Err != nil {
 		return nil, from.Err
 	}
-	source, partitions := cluster+"/"+from.ID.String(), int32(len(from.Partitions))
+	source := cluster + "/" + from.ID.String()
+	partitions := int32(len(from.Partitions))
 	info, err := m.Weir.Stream(ctx, from.Topic)
 	if hasCode(err, api.CodeNotFound) {
 		info, err = m.create(ctx, from.Topic, source, partitions)
@@ -146,7 +148,8 @@ func (m *mirror) create(ctx context.Context, name, source string, partitions int
 
 // followStart gives a stream the start offsets of its topic.
 func (m *mirror) followStart(ctx context.Context, t *topic) error {
-	w, before := &writer{mirror: m, to: t}, streams.Positions{ID: t.streamID}
+	w := &writer{mirror: m, to: t}
+	before := streams.Positions{ID: t.streamID}
 	for i, p := range t.partitions {
 		if p.next > 0 && p.next < p.start {
 			m.Say(fmt.Sprintf("partition %d of topic %q: Kafka deleted the offsets %d to %d before they were copied", i, t.name, p.next, p.start-1))

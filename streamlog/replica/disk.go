@@ -75,7 +75,8 @@ func (d *Disk) loadEpoch() error {
 		return fmt.Errorf("reading %s: %w; if the other agents are healthy, move the directory away, and the leader restores its replicas",
 			epochFile, cmp.Or(err, journal.ErrCorrupt))
 	}
-	d.fence.epoch, d.fence.catalog = le.Uint64(data), string(data[8:])
+	d.fence.epoch = le.Uint64(data)
+	d.fence.catalog = string(data[8:])
 	return nil
 }
 
@@ -142,7 +143,8 @@ func (d *Disk) adoptEpoch(r *request) error {
 	if r.Epoch > d.fence.epoch {
 		d.repairs.sequence = 0
 	}
-	d.fence.epoch, d.fence.catalog = r.Epoch, r.Catalog
+	d.fence.epoch = r.Epoch
+	d.fence.catalog = r.Catalog
 	return nil
 }
 
@@ -191,7 +193,8 @@ func (d *Disk) write(r *request) error {
 }
 
 func (d *Disk) read(r *request, out *reply) error {
-	out.End, out.Condition = r.Position, damaged
+	out.End = r.Position
+	out.Condition = damaged
 	handle, err := d.dir.FS.Open(d.path(r))
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && (r.Op == opVerify || r.Op == opInspect):

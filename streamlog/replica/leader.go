@@ -88,8 +88,13 @@ type leader struct {
 }
 
 func (l *leader) load(c Contents) error {
-	l.catalog, l.epoch, l.mu.last = c.ID, c.Epoch, c.Last
-	l.mu.nodes, l.mu.fragments, l.mu.files, l.mu.held = map[string]*nodeState{}, map[uint64]*tracked{}, map[string][]*tracked{}, map[uint64]int{}
+	l.catalog = c.ID
+	l.epoch = c.Epoch
+	l.mu.last = c.Last
+	l.mu.nodes = map[string]*nodeState{}
+	l.mu.fragments = map[uint64]*tracked{}
+	l.mu.files = map[string][]*tracked{}
+	l.mu.held = map[uint64]int{}
 	for _, id := range slices.Sorted(maps.Keys(c.Fragments)) { // the ids of a file's fragments increase
 		f := fragment{id: id}
 		if err := json.Unmarshal(c.Fragments[id], &f); err != nil {
@@ -129,7 +134,8 @@ func (l *leader) setNodes(nodes []Node) (changed bool) {
 	for _, n := range nodes {
 		known := l.nodeLocked(n.ID)
 		changed = changed || known.Node != n
-		known.Node, listed[n.ID] = n, true
+		known.Node = n
+		listed[n.ID] = true
 	}
 	for id, n := range l.mu.nodes {
 		if !listed[id] && !n.Down {
@@ -192,7 +198,8 @@ type edit struct {
 
 // closing returns the edit that closes a fragment at a position.
 func closing(f fragment, end int64) edit {
-	f.End, f.Open = end, false
+	f.End = end
+	f.Open = false
 	if end == f.Start {
 		return edit{delete: []uint64{f.id}}
 	}
@@ -202,7 +209,10 @@ func closing(f fragment, end int64) edit {
 // commit changes the catalog and the leader's copy of it. Any error ends the epoch, because the outcome is unknown.
 func (l *leader) commit(p port, e edit) (err error) {
 	c := Change{Epoch: l.epoch, Add: encodeFragments(e.add), Replace: encodeFragments(e.replace), Delete: e.delete}
-	l.locked(func() { c.Last, err = l.mu.last, l.mu.failure })
+	l.locked(func() {
+		c.Last = l.mu.last
+		err = l.mu.failure
+	})
 	if err != nil {
 		return err
 	}
@@ -269,7 +279,8 @@ func (l *leader) observe(r reply) reply {
 	case r.err == nil && (r.request.Op == opList || r.request.Op == opCreate):
 		l.locked(func() {
 			n := l.nodeLocked(r.request.Node)
-			n.failure, n.free = nil, r.Free
+			n.failure = nil
+			n.free = r.Free
 		})
 	}
 	return r
@@ -279,7 +290,8 @@ func (l *leader) avoid(node string, why error) {
 	var before nodeState
 	l.locked(func() {
 		n := l.nodeLocked(node)
-		before, n.failure = *n, why
+		before = *n
+		n.failure = why
 	})
 	if before.failure == nil {
 		l.o.Log.Warn("a stream replica has failed", "node", before.Name, "err", why)

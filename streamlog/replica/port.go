@@ -36,7 +36,8 @@ func (p *networkPort) send(r *request) {
 		go func() { p.deliver(p.call(r)) }()
 		return
 	}
-	previous, this := p.appends[r.Node], &pendingAppend{fragment: r.Fragment, done: make(chan struct{})}
+	previous := p.appends[r.Node]
+	this := &pendingAppend{fragment: r.Fragment, done: make(chan struct{})}
 	p.appends[r.Node] = this
 	go func() {
 		defer close(this.done)

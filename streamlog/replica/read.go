@@ -29,7 +29,8 @@ func (l *leader) readOrder(nodes []string) []string {
 
 // readAny tries a request on each of some nodes, until accept returns true.
 func (l *leader) readAny(p port, f fragment, nodes []string, r request, accept func(reply) bool) error {
-	r.Fragment, r.Start = f.id, f.Start
+	r.Fragment = f.id
+	r.Start = f.Start
 	allAnswered, bypassed := true, false
 	for _, r.Node = range l.readOrder(nodes) {
 		answer := l.call(p, new(r))
@@ -156,7 +157,8 @@ func (r *reader) Reject() bool {
 		return false
 	}
 	r.suspect(r.used.fragment)
-	r.rejected, r.used = append(r.rejected, r.used), replicaID{}
+	r.rejected = append(r.rejected, r.used)
+	r.used = replicaID{}
 	return true
 }
 
@@ -186,7 +188,8 @@ func (s *scanner) Read(b []byte) (n int, err error) {
 		if s.entries, err = s.file.entriesAt(s.position, s.entries); err != nil {
 			return 0, err
 		}
-		s.unread, s.position = s.entries, s.position+int64(len(s.entries))
+		s.unread = s.entries
+		s.position = s.position + int64(len(s.entries))
 	}
 	n = copy(b, s.unread)
 	s.unread = s.unread[n:]

@@ -32,7 +32,8 @@ func (l *leader) survey(p port, patience time.Duration) (inventory, error) {
 			}
 		}
 	})
-	replies, found := l.gather(p, requests, patience, hasQuorum), inventory{}
+	replies := l.gather(p, requests, patience, hasQuorum)
+	found := inventory{}
 	var last uint64
 	l.locked(func() { last = l.mu.last })
 	for _, r := range replies {
@@ -90,7 +91,8 @@ func (r *repairer) round(now time.Time) (repaired bool, err error) {
 		}
 		worked, failure := r.repair(f, found)
 		if worked && failure == nil { // fragments that cannot be repaired must not use up the round
-			budget, repaired = budget-(f.End-f.Start), true
+			budget = budget - (f.End - f.Start)
+			repaired = true
 		}
 		if failure != nil {
 			err = cmp.Or(err, fmt.Errorf("repairing %s: %w", f, failure))
@@ -133,7 +135,8 @@ func (r *repairer) chooseScrub(all []tracked, now time.Time) {
 
 // repair completes the replicas of a fragment, verifies them if it is suspect, and improves its placement by one step.
 func (r *repairer) repair(f tracked, found inventory) (worked bool, err error) {
-	complete, allAnswered := found.complete(f.fragment), true
+	complete := found.complete(f.fragment)
+	allAnswered := true
 	var targets []string
 	r.locked(func() {
 		for _, node := range f.Nodes {
@@ -156,7 +159,8 @@ func (r *repairer) repair(f tracked, found inventory) (worked bool, err error) {
 	}
 	if f.suspect && len(targets) > 0 {
 		r.update(f.id, func(t *tracked) {
-			t.suspect, t.scrubbed = err != nil, (time.Time{})
+			t.suspect = err != nil
+			t.scrubbed = (time.Time{})
 			if allAnswered {
 				t.scrubbed = r.mu.now
 			}
@@ -195,7 +199,10 @@ func (l *leader) restore(p port, f fragment, node string, source fragment) (err 
 			return err
 		}
 		write := f.request(opCopy, node)
-		write.Position, write.data, copiedAt, copied = position, entries, position, copied+len(entries)
+		write.Position = position
+		write.data = entries
+		copiedAt = position
+		copied += len(entries)
 		if err := l.call(p, write).err; err != nil {
 			return fmt.Errorf("agent %s: %w", node, err)
 		}

@@ -26,7 +26,9 @@ type NodeStatus struct {
 }
 
 func (l *leader) status(all []tracked, found inventory) Status {
-	s, replicas, sizes := Status{Fragments: len(all)}, map[string]int{}, map[string]int64{}
+	s := Status{Fragments: len(all)}
+	replicas := map[string]int{}
+	sizes := map[string]int64{}
 	for _, f := range all {
 		complete := len(found.complete(f.fragment))
 		if complete < Factor || f.Open && f.degraded {

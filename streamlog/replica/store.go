@@ -138,7 +138,10 @@ func (s *Store) closeDegraded() {
 // List implements [journal.Store].
 func (s *Store) List() (names []string, err error) {
 	l := s.leader
-	l.locked(func() { names, err = slices.Collect(maps.Keys(l.mu.files)), l.mu.failure })
+	l.locked(func() {
+		names = slices.Collect(maps.Keys(l.mu.files))
+		err = l.mu.failure
+	})
 	return names, err
 }
 

@@ -60,9 +60,11 @@ func (w *writer) openFragment() error {
 	if len(requests) < quorum {
 		return nil
 	}
-	w.synced, w.window = map[string]int64{}, nil
+	w.synced = map[string]int64{}
+	w.window = nil
 	for _, r := range w.gather(w.port, requests, grace, hasQuorum) {
-		f.Nodes, w.synced[r.request.Node] = append(f.Nodes, r.request.Node), f.Start
+		f.Nodes = append(f.Nodes, r.request.Node)
+		w.synced[r.request.Node] = f.Start
 	}
 	if len(f.Nodes) < quorum {
 		return nil
@@ -78,12 +80,15 @@ func (w *writer) openFragment() error {
 func (w *writer) replicate(entry []byte) bool {
 	w.trimWindow()
 	f := &w.current
-	sent, end := sentEntry{f.End, append(w.spare[:0], entry...)}, f.End+int64(len(entry))
-	w.window, w.spare = append(w.window, sent), nil
+	sent := sentEntry{f.End, append(w.spare[:0], entry...)}
+	end := f.End + int64(len(entry))
+	w.window = append(w.window, sent)
+	w.spare = nil
 	for _, node := range f.Nodes {
 		if _, ok := w.synced[node]; ok {
 			r := f.request(opAppend, node)
-			r.Position, r.data = sent.position, sent.data
+			r.Position = sent.position
+			r.data = sent.data
 			w.port.send(w.stamp(r))
 		}
 	}

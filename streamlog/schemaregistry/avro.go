@@ -41,7 +41,8 @@ func (s *avroSchema) validator() func([]byte) error {
 	if string(s.parsed.Canonical()) == `"bytes"` { // Confluent's serializers write such a value without its length.
 		return func([]byte) error { return nil }
 	}
-	decoder, row := s.rows.NewDecoder(s.rows.Columns()), oneRow(s.rows.Columns())
+	decoder := s.rows.NewDecoder(s.rows.Columns())
+	row := oneRow(s.rows.Columns())
 	return func(data []byte) error {
 		rest, err := decoder.Decode(data, row, 0)
 		if err == nil && len(rest) > 0 {

@@ -40,7 +40,8 @@ func (l referenceLoader) Load(location string) (any, error) {
 }
 
 func compileJSON(text string, references []reference) (schema, error) {
-	s, compiler := &jsonSchema{text: text}, jsonschema.NewCompiler()
+	s := &jsonSchema{text: text}
+	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft7)
 	compiler.UseLoader(referenceLoader(references))
 	compiler.UseRegexpEngine(regexpEngine(func(source string) {

@@ -276,7 +276,9 @@ func (c *inclusion) checkProperties(path string, w, r *jsonschema.Schema) (err e
 			}
 		}
 	}
-	writerPatterns, readerPatterns, others := patternsOf(w), patternsOf(r), subschema(w.AdditionalProperties)
+	writerPatterns := patternsOf(w)
+	readerPatterns := patternsOf(r)
+	others := subschema(w.AdditionalProperties)
 	for pattern, p := range readerPatterns {
 		err = cmp.Or(err, c.check(path+"/patternProperties/"+pattern, cmp.Or(writerPatterns[pattern], others), p))
 	}

@@ -108,7 +108,8 @@ func (s *protobufSchema) validator() func([]byte) error {
 			} else if len(decoders) == maxNesting {
 				clear(decoders)
 			}
-			decoder, row := m.NewDecoder(nil, m.Columns()), oneRow(m.Columns())
+			decoder := m.NewDecoder(nil, m.Columns())
+			row := oneRow(m.Columns())
 			decoders[string(indexes)] = func(data []byte) error { return decoder.Decode(data, row, 0) }
 		}
 		return decoders[string(indexes)](rest)

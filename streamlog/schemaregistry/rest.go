@@ -168,7 +168,8 @@ func (reg *Registry) RoundTrip(from *http.Request) (*http.Response, error) {
 	status := http.StatusOK
 	response, err := reg.ServeRegistry(from.Context(), from, from.URL.EscapedPath(), func(string, string) error { return errors.ErrUnsupported })
 	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
-		status, response = e.StatusCode, e
+		status = e.StatusCode
+		response = e
 	} else if err != nil {
 		return nil, err
 	}

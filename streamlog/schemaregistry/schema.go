@@ -118,7 +118,8 @@ func (c *catalog) cached(id int) (*cached, error) {
 	defer c.cache.Unlock()
 	c.cache.bytes += len(d.Schema)
 	if c.cache.schemas == nil || c.cache.bytes > maxCachedBytes {
-		c.cache.schemas, c.cache.bytes = map[int]*cached{}, len(d.Schema)
+		c.cache.schemas = map[int]*cached{}
+		c.cache.bytes = len(d.Schema)
 	}
 	c.cache.schemas[id] = known
 	return known, nil

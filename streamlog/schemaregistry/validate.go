@@ -38,7 +38,8 @@ func (r *Registry) recordCheck(subject string) (check func(data []byte) error, d
 			if from, err = r.schemaIn(subject, id); err != nil {
 				return err
 			}
-			current, validate = id, from.validators.Get().(func([]byte) error)
+			current = id
+			validate = from.validators.Get().(func([]byte) error)
 		}
 		if err := validate(data[HeaderSize:]); err != nil {
 			return fmt.Errorf("it does not match schema %d of subject %q: %w", id, subject, err)

@@ -41,7 +41,8 @@ func (s *Service) Groups() streams.GroupList {
 
 // Group returns a consumer group with its progress in each partition.
 func (s *Service) Group(name string) (streams.Group, error) {
-	d, committed := s.Coordinator.DescribeGroup(name), s.Log.Offsets(name)
+	d := s.Coordinator.DescribeGroup(name)
+	committed := s.Log.Offsets(name)
 	shared := s.Coordinator.ShareProgress(name)
 	for p, progress := range shared {
 		committed[p] = streamlog.Offset{Offset: progress.Start}

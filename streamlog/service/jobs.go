@@ -97,7 +97,8 @@ func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io
 		if w.Sink == "" || w.Next.Run == "" || len(w.Sink)+len(w.Next.Run) > maxSinkName || w.Bytes < 0 || w.Bytes > maxCommit {
 			return api.Errorf(api.CodeInvalid, "a write needs a sink and a run of up to %d bytes together, and a valid size", maxSinkName)
 		}
-		writes, size = append(writes, streamlog.Write{Stream: st, Sink: w.Sink, Expected: streamlog.Marker(w.Expected), Next: streamlog.Marker(w.Next)}), size+w.Bytes
+		writes = append(writes, streamlog.Write{Stream: st, Sink: w.Sink, Expected: streamlog.Marker(w.Expected), Next: streamlog.Marker(w.Next)})
+		size += w.Bytes
 	}
 	t, err := s.Log.Begin(writes, size)
 	if err != nil {

@@ -29,8 +29,11 @@ func (s *Service) Produce(ctx context.Context, name string, request streams.Prod
 		return streams.Positions{}, err
 	}
 	out := streams.Positions{ID: idOf(st), Items: make([]streams.Position, len(request.Records))}
-	byPartition, now, elements := map[int32][]batch.Record{}, time.Now().UnixMilli(), 0
-	partitioner, keyed := kgo.StickyKeyPartitioner(nil).ForTopic(name), new(kgo.Record)
+	byPartition := map[int32][]batch.Record{}
+	now := time.Now().UnixMilli()
+	elements := 0
+	partitioner := kgo.StickyKeyPartitioner(nil).ForTopic(name)
+	keyed := new(kgo.Record)
 	for i := range request.Records {
 		from := &request.Records[i]
 		elements += 1 + len(from.Headers)
@@ -67,7 +70,8 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 	if err != nil {
 		return err
 	}
-	watcher, reader := s.Log.Watch(slices.Collect(maps.Keys(offsets))), s.Log.NewReader()
+	watcher := s.Log.Watch(slices.Collect(maps.Keys(offsets)))
+	reader := s.Log.NewReader()
 	defer watcher.Close()
 	defer reader.Close()
 	for _, at := range request.From {
@@ -103,7 +107,10 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 	}
 	reader := s.Log.NewReader()
 	defer reader.Close()
-	next, reached, size, elements := slices.Clone(request.From), 0, 0, 0
+	next := slices.Clone(request.From)
+	reached := 0
+	size := 0
+	elements := 0
 	room := func() bool {
 		return len(out.Records) < request.Limit && size < fetchBytes && elements < streams.MaxRecords
 	}
@@ -138,7 +145,9 @@ func encodeRecord(partition int32, r batch.Record) (out streams.Record, ok bool)
 	if r.Size() > maxRecordBytes {
 		return out, false
 	}
-	out.Partition, out.Offset, out.Timestamp = &partition, new(r.Offset), new(r.Timestamp)
+	out.Partition = &partition
+	out.Offset = new(r.Offset)
+	out.Timestamp = new(r.Timestamp)
 	out.Key, out.KeyBase64 = streams.Encode(r.Key)
 	out.Value, out.ValueBase64 = streams.Encode(r.Value)
 	for key, value := range r.Headers.All {

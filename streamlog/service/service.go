@@ -91,7 +91,9 @@ func (s *Service) describe(st streamlog.Stream) streams.Info {
 		stable, _ := s.Log.StableRange(p)
 		offsets, _ := s.Log.Range(p) // empty if the stream has just been deleted
 		r := streams.Range{Partition: i, Start: offsets.Start, End: offsets.End, Bytes: s.Log.Size(p), Unstable: max(offsets.End-stable.End, 0)}
-		info.Ranges, info.Records, info.Bytes = append(info.Ranges, r), info.Records+r.End-r.Start, info.Bytes+r.Bytes
+		info.Ranges = append(info.Ranges, r)
+		info.Records = info.Records + r.End - r.Start
+		info.Bytes += r.Bytes
 	}
 	return info
 }
@@ -123,7 +125,8 @@ func (s *Service) Describe(name string) (streams.Info, error) {
 	if st.Config[streamlog.IcebergLocation] != "" && s.ExportError != nil {
 		info.Export = &streams.Export{Lag: s.Log.ExportLag(st)}
 		if err := s.ExportError(st); err != nil {
-			info.Export.Error, info.Export.Diverged = err.Error(), errors.Is(err, streamlog.ErrConflict)
+			info.Export.Error = err.Error()
+			info.Export.Diverged = errors.Is(err, streamlog.ErrConflict)
 		}
 	}
 	return info, err

@@ -26,7 +26,9 @@ func (s *Service) Status(ctx context.Context) (streams.Status, error) {
 		return out, nil
 	}
 	status, err := s.Replicas.Status()
-	out.Fragments, out.UnderReplicated, out.Unavailable = status.Fragments, status.UnderReplicated, status.Unavailable
+	out.Fragments = status.Fragments
+	out.UnderReplicated = status.UnderReplicated
+	out.Unavailable = status.Unavailable
 	for _, n := range status.Nodes {
 		out.Nodes = append(out.Nodes, streams.Node{
 			Name: n.Name, Zone: n.Zone, Draining: n.Draining, Problem: textOf(n.Problem), Replicas: n.Replicas, Bytes: n.Bytes, FreeBytes: n.Free,

@@ -157,7 +157,8 @@ func (p *Partition) Acquire(l Lease, start, end, limit int64, empty bool) (out [
 			break
 		}
 		p.split(first + size)
-		p.runs[i].state, n = state{deliveries: r.deliveries + 1, member: l.Member, deadline: l.Until.UnixMilli()}, n+size
+		p.runs[i].state = state{deliveries: r.deliveries + 1, member: l.Member, deadline: l.Until.UnixMilli()}
+		n += size
 		out = append(out, Delivery{first, first + size, r.deliveries + 1})
 	}
 	return out, n, alone
@@ -170,7 +171,8 @@ func (p *Partition) Skip(start, end int64) {
 	}
 	for i, last := p.split(start), p.split(end); i < last; i++ {
 		if p.runs[i].available() {
-			p.runs[i].state, p.Changed = state{done: true}, true
+			p.runs[i].state = state{done: true}
+			p.Changed = true
 		}
 	}
 	p.merge()
@@ -188,7 +190,8 @@ func (p *Partition) Release(member string, now time.Time, deliveryLimit int16) {
 
 func (p *Partition) release(i int, deliveryLimit int16) {
 	r := &p.runs[i]
-	r.state, p.Changed = (state{deliveries: r.deliveries}), true
+	r.state = (state{deliveries: r.deliveries})
+	p.Changed = true
 	if r.deliveries >= deliveryLimit {
 		r.state, p.Exhausted = state{done: true}, p.Exhausted+r.end-p.startOf(i)
 	}
@@ -232,7 +235,8 @@ func (p *Partition) Acknowledge(l Lease, acks []Ack) error {
 			case Renew:
 				p.runs[i].deadline = l.Until.UnixMilli()
 			case Gap, Accept, Reject:
-				p.runs[i].state, p.Changed = state{done: true}, true
+				p.runs[i].state = state{done: true}
+				p.Changed = true
 			}
 		}
 	}

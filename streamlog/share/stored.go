@@ -30,7 +30,8 @@ func Decode(b []byte) (*Partition, error) {
 		if n <= 0 {
 			return nil, errStored
 		}
-		numbers, b = append(numbers, v), b[n:]
+		numbers = append(numbers, v)
+		b = b[n:]
 	}
 	if len(numbers)%2 == 0 {
 		return nil, errStored

@@ -270,7 +270,8 @@ func Open(file string, now func() time.Time, told func(error)) (*Set, error) {
 	defer s.mu.Unlock()
 	s.mu.looked = now()
 	if info, err := os.Stat(file); err == nil {
-		s.mu.mod, s.mu.size = info.ModTime(), info.Size()
+		s.mu.mod = info.ModTime()
+		s.mu.size = info.Size()
 	}
 	return s, s.readLocked()
 }
@@ -305,7 +306,8 @@ func (s *Set) current() []hashed {
 		return s.mu.entries
 	}
 	if err == nil {
-		s.mu.mod, s.mu.size = info.ModTime(), info.Size()
+		s.mu.mod = info.ModTime()
+		s.mu.size = info.Size()
 	}
 	before := s.mu.err
 	if err := s.readLocked(); (err == nil) != (before == nil) {
@@ -316,7 +318,8 @@ func (s *Set) current() []hashed {
 
 func (s *Set) readLocked() error {
 	c, err := read(s.file)
-	s.mu.err, s.mu.entries = err, nil
+	s.mu.err = err
+	s.mu.entries = nil
 	for _, e := range c.Tokens {
 		h := hashed{Entry: e}
 		if err == nil {

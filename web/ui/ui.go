@@ -71,7 +71,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			http.NotFound(w, r)
 			return
 		}
-		name, f = "index.html", h.files["index.html"]
+		name = "index.html"
+		f = h.files["index.html"]
 	}
 	header := w.Header()
 	header.Set("Content-Type", f.kind)

@@ -70,7 +70,8 @@ func (c *Cluster) Submit(ctx context.Context, spec *api.JobSpec, _ string, dry b
 }
 
 func (j *Job) event(s *State, e api.JobEvent) {
-	e.Seq, e.Time = uint64(len(j.Events)+1), s.Time
+	e.Seq = uint64(len(j.Events) + 1)
+	e.Time = s.Time
 	j.Events = append(j.Events, e)
 }
 
@@ -94,7 +95,8 @@ func (c *Cluster) act(ctx context.Context, name string, do func(s *State, j *Job
 
 // end gives a job its last status.
 func (j *Job) end(s *State, wish api.Wish, status api.JobStatus, by string) {
-	j.Info.Wish, j.Info.Status = wish, status
+	j.Info.Wish = wish
+	j.Info.Status = status
 	for i := range j.Info.Allocs {
 		j.Info.Allocs[i].Status.State = api.AllocEnded
 	}
@@ -216,7 +218,8 @@ func (c *Cluster) mark(id api.NodeID, status api.NodeStatus, message string) (d 
 			err = noNode(id)
 			return
 		}
-		n.Status, n.Index = status, index
+		n.Status = status
+		n.Index = index
 		d = api.Done{Message: message, Index: index}
 	})
 	return d, err

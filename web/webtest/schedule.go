@@ -46,7 +46,8 @@ func (c *Cluster) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		if s.Schedules == nil {
 			s.Schedules = map[string]api.ScheduleInfo{}
 		}
-		s.Schedules[spec.Job.Name], done.Index = i, index
+		s.Schedules[spec.Job.Name] = i
+		done.Index = index
 	})
 	return done, nil
 }

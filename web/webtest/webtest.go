@@ -69,7 +69,8 @@ var _ web.Backend = (*Cluster)(nil)
 // New is a cluster of two agents, of which n1 is the server that leads.
 func New() *Cluster {
 	c := &Cluster{}
-	c.mu.index, c.mu.changed = 1, make(chan struct{})
+	c.mu.index = 1
+	c.mu.changed = make(chan struct{})
 	c.mu.State = State{
 		Self: api.LeaderInfo{ID: "n1", HTTP: "http://127.0.0.1:7470", Self: true}, Leads: true, Status: "ok", Time: 1_767_323_045_000_000,
 		Jobs: map[string]*Job{}, Nodes: map[api.NodeID]*api.NodeInfo{}, Artifacts: map[string][]byte{},

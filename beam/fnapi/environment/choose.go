@@ -47,7 +47,8 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 		if err := read(&p); err != nil {
 			return r, err
 		}
-		r.endpoint, r.params = p.GetEndpoint().GetUrl(), p.GetParams()
+		r.endpoint = p.GetEndpoint().GetUrl()
+		r.params = p.GetParams()
 		if r.endpoint == "" {
 			return r, fmt.Errorf("environment: %s names no worker pool; give its host:port as --environment_config", urn.EnvExternal)
 		}
@@ -64,7 +65,8 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 		if err != nil {
 			return r, fmt.Errorf("environment: the command of %s must exist on each host that runs workers: %w", urn.EnvProcess, err)
 		}
-		r.command, r.env = []string{path}, p.GetEnv()
+		r.command = []string{path}
+		r.env = p.GetEnv()
 	case urn.EnvDocker:
 		var p pipepb.DockerPayload
 		if err := read(&p); err != nil {

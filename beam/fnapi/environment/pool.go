@@ -208,7 +208,8 @@ func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
 			continue // its slot will notice
 		}
 		if n, _ := w.Bundles(); best == nil || n < fewest {
-			best, fewest = w, n
+			best = w
+			fewest = n
 		}
 	}
 	return best, p.mu.changed, nil

@@ -90,7 +90,8 @@ func measured(s Section, m Machine, runs []Run) string {
 
 // table has a line for each row: its metrics for all sides, and how often Weir's is the best peer's.
 func table(b *strings.Builder, s Section, runs []Run) {
-	head, metrics := []string{""}, slices.DeleteFunc(slices.Clone(s.Metrics), func(m Metric) bool { return m.PlotOnly })
+	head := []string{""}
+	metrics := slices.DeleteFunc(slices.Clone(s.Metrics), func(m Metric) bool { return m.PlotOnly })
 	for _, m := range metrics {
 		for i, one := range s.Rows[0].Sides {
 			if i == 0 {

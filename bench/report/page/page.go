@@ -133,7 +133,8 @@ func best(sides []side, m Metric) (peer int, times float64) {
 	of := 0.0
 	for i, s := range sides[1:] {
 		if v := s.median(m.Of); v > 0 && (of == 0 || m.Less == (v < of)) {
-			peer, of = i+1, v
+			peer = i + 1
+			of = v
 		}
 	}
 	if ours := sides[0].median(m.Of); peer > 0 && ours > 0 {

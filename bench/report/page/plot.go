@@ -37,7 +37,9 @@ func plot(s Section, m Metric, runs []Run) (svg string, ok bool) {
 		values []float64
 	}
 	var points []point
-	least, most, left := math.Inf(1), 0.0, plotLeft
+	least := math.Inf(1)
+	most := 0.0
+	left := plotLeft
 	for _, r := range s.Rows {
 		p := point{name: r.Name}
 		left = max(left, 20+nameLetter*len(r.Name))

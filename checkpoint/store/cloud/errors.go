@@ -37,7 +37,8 @@ func (b *Bucket) wrap(ctx context.Context, op, key string, err error) error {
 		err = told{m.text, err}
 	}
 	if b.leased != nil && rejectsCredentials(err) {
-		m.kind, m.advice = object.ErrCredentials, "check the privileges that the catalog grants on the table"
+		m.kind = object.ErrCredentials
+		m.advice = "check the privileges that the catalog grants on the table"
 	}
 	if m.advice != "" {
 		m.advice = "; " + m.advice

@@ -30,7 +30,8 @@ type leasedTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *leasedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	authorised, token := r.Clone(r.Context()), t.lease.Current().Token
+	authorised := r.Clone(r.Context())
+	token := t.lease.Current().Token
 	if t.azure {
 		authorised.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+strings.TrimPrefix(token, "?"), "&")
 	} else {

@@ -158,7 +158,8 @@ func absentOnly() *azb.AccessConditions {
 func (a *azureObjects) Put(ctx context.Context, name string, data []byte, absent bool) error {
 	o, op := &blockblob.UploadOptions{}, "put"
 	if absent {
-		o.AccessConditions, op = absentOnly(), putIfAbsent
+		o.AccessConditions = absentOnly()
+		op = putIfAbsent
 	}
 	_, err := a.container.NewBlockBlobClient(name).Upload(once(ctx), streaming.NopCloser(bytes.NewReader(data)), o)
 	return a.wrap(ctx, op, name, err)

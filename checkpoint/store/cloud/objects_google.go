@@ -114,7 +114,8 @@ func (g *googleObjects) Read(ctx context.Context, name, version string, p []byte
 func (g *googleObjects) Put(ctx context.Context, name string, data []byte, absent bool) error {
 	o, op := g.bucket.Object(name), "put"
 	if absent {
-		o, op = o.If(storage.Conditions{DoesNotExist: true}), putIfAbsent
+		o = o.If(storage.Conditions{DoesNotExist: true})
+		op = putIfAbsent
 	}
 	return g.put(ctx, op, o, data)
 }
@@ -123,7 +124,9 @@ func (g *googleObjects) put(ctx context.Context, op string, o *storage.ObjectHan
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	w := o.NewWriter(ctx)
-	w.ContentType, w.ChunkSize = "application/octet-stream", 0 // In one request.
+	// In one request.
+	w.ContentType = "application/octet-stream"
+	w.ChunkSize = 0
 	if _, err := w.Write(data); err != nil {
 		cancel()
 		return g.wrap(ctx, op, o.ObjectName(), errors.Join(err, w.Close()))

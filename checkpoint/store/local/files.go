@@ -86,7 +86,8 @@ func (f *Files) Stats() Stats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.mu.stats
-	s.Bytes, s.Kept = f.mu.books.bytes, len(f.mu.books.entries)
+	s.Bytes = f.mu.books.bytes
+	s.Kept = len(f.mu.books.entries)
 	return s
 }
 

@@ -28,7 +28,8 @@ type entry struct {
 }
 
 func (b *references) init() {
-	b.entries, b.epochs = map[key]*entry{}, map[flow.Epoch][]key{}
+	b.entries = map[key]*entry{}
+	b.epochs = map[flow.Epoch][]key{}
 }
 
 func (b *references) has(k key) bool { return b.entries[k] != nil }

@@ -80,12 +80,15 @@ func (f *File) Expect(ranges ...Range) {
 	if f.Info.Size <= small {
 		return
 	}
-	f.expected, f.pieces, f.held = nil, nil, 0
+	f.expected = nil
+	f.pieces = nil
+	f.held = 0
 	slices.SortFunc(ranges, func(a, b Range) int { return int(min(max(a.From-b.From, -1), 1)) })
 	for _, r := range ranges {
 		if n := len(f.expected); n > 0 {
 			if last := f.expected[n-1]; r.Later == last.later && r.From-last.end <= near && max(r.To, last.end)-last.next <= small {
-				last.end, last.keep = max(r.To, last.end), true
+				last.end = max(r.To, last.end)
+				last.keep = true
 				continue
 			}
 		}
@@ -198,7 +201,8 @@ func (f *File) ReadAt(p []byte, at int64) (int, error) {
 			return n, piece.err
 		}
 		k := copy(p[n:], piece.data[at-piece.From:])
-		n, at = n+k, at+int64(k)
+		n += k
+		at += int64(k)
 		if at == piece.To && f.Info.Size > small {
 			f.spend(piece)
 		}
@@ -248,6 +252,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 func (f *File) Close() error {
 	f.cancel()
 	f.group.Wait()
-	f.pieces, f.expected = nil, nil
+	f.pieces = nil
+	f.expected = nil
 	return nil
 }

@@ -62,7 +62,9 @@ func (l *Lease) Set(g Grant) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.grant, l.mu.due, l.mu.rejected = g, time.Now().Add(wait), false
+	l.mu.grant = g
+	l.mu.due = time.Now().Add(wait)
+	l.mu.rejected = false
 	l.mu.generation++
 }
 

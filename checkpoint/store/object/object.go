@@ -191,7 +191,8 @@ func Open(ctx context.Context, location string) (b Bucket, root string, err erro
 	}
 	lease := Leased(ctx)
 	if lease != nil && !lease.Covers(root) {
-		lease, ctx = nil, WithGrant(ctx, nil)
+		lease = nil
+		ctx = WithGrant(ctx, nil)
 	}
 	scheme, host, _ := strings.Cut(root, "://")
 	if b, err = open(ctx, &url.URL{Scheme: scheme, Host: host, RawQuery: query.Encode()}); err != nil {

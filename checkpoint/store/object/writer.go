@@ -70,7 +70,8 @@ func (w *Writer) add(data []byte) error {
 	}
 	part, err := w.b.Add(w.ctx, &w.u, data)
 	if err == nil {
-		w.u.Parts, w.u.Size = append(w.u.Parts, part), w.u.Size+int64(len(data))
+		w.u.Parts = append(w.u.Parts, part)
+		w.u.Size = w.u.Size + int64(len(data))
 	}
 	return err
 }
@@ -90,7 +91,9 @@ func (w *Writer) Finish() (*Upload, error) {
 		w.send()
 	}
 	w.wait()
-	w.part, w.spare, w.finished = nil, nil, true
+	w.part = nil
+	w.spare = nil
+	w.finished = true
 	return &w.u, w.err
 }
 
@@ -100,7 +103,9 @@ const abortTime = 5 * time.Second
 // Abort discards the uploaded parts, even if the context of Create has been cancelled.
 func (w *Writer) Abort() error {
 	w.wait()
-	w.part, w.spare, w.finished = nil, nil, true
+	w.part = nil
+	w.spare = nil
+	w.finished = true
 	if w.parts == 0 {
 		return nil
 	}

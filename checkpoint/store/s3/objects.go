@@ -113,7 +113,8 @@ func (p *pageOrder) add(info object.Info) bool {
 
 func (p *pageOrder) flush() bool {
 	held := p.held
-	p.held, p.folders = nil, false
+	p.held = nil
+	p.folders = false
 	slices.SortFunc(held, func(a, b object.Info) int { return strings.Compare(a.Name, b.Name) })
 	return p.tell(held)
 }

@@ -62,7 +62,8 @@ func options(u *url.URL) (Options, error) {
 		}
 	}
 	if host, ok := strings.CutPrefix(o.Endpoint, "http://"); ok {
-		o.Endpoint, o.Secure = host, false
+		o.Endpoint = host
+		o.Secure = false
 	}
 	o.Endpoint = strings.TrimSuffix(strings.TrimPrefix(o.Endpoint, "https://"), "/")
 	return o, nil
@@ -142,7 +143,8 @@ func Open(o Options) (*Bucket, error) {
 			return nil, fmt.Errorf("s3: %w", err)
 		}
 		t.ResponseHeaderTimeout = time.Minute
-		o.Transport, b.idle = t, t.CloseIdleConnections
+		o.Transport = t
+		b.idle = t.CloseIdleConnections
 	}
 	client, err := minio.New(o.Endpoint, &minio.Options{Creds: o.Credentials, Secure: o.Secure, Region: o.Region,
 		Transport: o.Transport, MaxRetries: 1})
@@ -162,7 +164,9 @@ func (b *Bucket) Put(ctx context.Context, key string, r io.Reader, size int64) e
 	var o minio.PutObjectOptions
 	o.PartSize = wholeUpTo
 	if _, ok := r.(io.ReaderAt); !ok && size > wholeUpTo {
-		o.PartSize, o.NumThreads = 64<<20, 1 // The client keeps parts in memory then.
+		// The client keeps parts in memory then.
+		o.PartSize = 64 << 20
+		o.NumThreads = 1
 	}
 	return b.put(ctx, key, r, size, o)
 }

@@ -33,10 +33,13 @@ type Clouds struct {
 // searches for others.
 func NewClouds(t testing.TB) *Clouds {
 	c := &Clouds{S3: NewS3()}
-	c.mu.writes, c.mu.objects, c.mu.blocks = map[string]bool{}, map[string]stored{}, map[string][]byte{}
+	c.mu.writes = map[string]bool{}
+	c.mu.objects = map[string]stored{}
+	c.mu.blocks = map[string][]byte{}
 	c.S3.Page(1000)
 	c.S3.Refuse(c.checkS3)
-	azure, google := httptest.NewServer(http.HandlerFunc(c.serveAzure)), httptest.NewServer(http.HandlerFunc(c.serveGoogle))
+	azure := httptest.NewServer(http.HandlerFunc(c.serveAzure))
+	google := httptest.NewServer(http.HandlerFunc(c.serveGoogle))
 	for _, s := range []*httptest.Server{c.S3.Server, azure, google} {
 		t.Cleanup(s.Close)
 	}

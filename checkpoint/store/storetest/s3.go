@@ -54,7 +54,8 @@ func newObject(data []byte, h http.Header) stored {
 // NewS3 starts a server, on which every bucket exists.
 func NewS3() *S3 {
 	s := &S3{}
-	s.mu.objects, s.mu.uploads = map[string]stored{}, map[string]*upload{}
+	s.mu.objects = map[string]stored{}
+	s.mu.uploads = map[string]*upload{}
 	s.mu.page = 3 // Small, so that listings have pages.
 	s.Server = httptest.NewServer(s)
 	return s
@@ -225,7 +226,8 @@ func (s *S3) list(w http.ResponseWriter, r *http.Request, bucket string) {
 	keys = slices.Compact(keys)
 	if len(keys) > s.mu.page {
 		keys = keys[:s.mu.page]
-		result.IsTruncated, result.NextContinuationToken = true, keys[len(keys)-1]
+		result.IsTruncated = true
+		result.NextContinuationToken = keys[len(keys)-1]
 	}
 	for _, k := range keys {
 		o, whole := s.mu.objects[k]

@@ -62,7 +62,9 @@ func (s *S3) get(w http.ResponseWriter, r *http.Request, key string) {
 		fail(w, http.StatusPreconditionFailed, "PreconditionFailed")
 		return
 	}
-	h, data, status := w.Header(), o.data, http.StatusOK
+	h := w.Header()
+	data := o.data
+	status := http.StatusOK
 	if from, to, ok := strings.Cut(strings.TrimPrefix(r.Header.Get("Range"), "bytes="), "-"); ok {
 		a, _ := strconv.Atoi(from)
 		b, err := strconv.Atoi(to)
@@ -75,7 +77,8 @@ func (s *S3) get(w http.ResponseWriter, r *http.Request, key string) {
 			return
 		}
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", a, b, len(data)))
-		data, status = data[a:b+1], http.StatusPartialContent
+		data = data[a : b+1]
+		status = http.StatusPartialContent
 	}
 	h.Set("ETag", `"`+o.etag+`"`)
 	h.Set("Last-Modified", o.modified.UTC().Format(http.TimeFormat))

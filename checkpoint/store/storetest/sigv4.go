@@ -34,7 +34,9 @@ func VerifySigV4(r *http.Request, secret func(key string) string) (Signature, er
 	if m == nil {
 		return Signature{}, errors.New("the request has no signature")
 	}
-	s, scope, date := Signature{Key: m[1], Region: m[4], Service: m[5], Headers: strings.Split(m[6], ";")}, m[2], r.Header.Get("X-Amz-Date")
+	s := Signature{Key: m[1], Region: m[4], Service: m[5], Headers: strings.Split(m[6], ";")}
+	scope := m[2]
+	date := r.Header.Get("X-Amz-Date")
 	if !strings.HasPrefix(date, m[3]) || !slices.Contains(s.Headers, "host") || !slices.IsSorted(s.Headers) {
 		return s, errors.New("the date or the list of signed headers is invalid")
 	}
@@ -44,7 +46,8 @@ func VerifySigV4(r *http.Request, secret func(key string) string) (Signature, er
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	path, query, _ := strings.Cut(r.RequestURI, "?")
-	payload, declared := fmt.Sprintf("%x", sha256.Sum256(body)), r.Header.Get("X-Amz-Content-Sha256")
+	payload := fmt.Sprintf("%x", sha256.Sum256(body))
+	declared := r.Header.Get("X-Amz-Content-Sha256")
 	if s.Service == "s3" { // Only S3 encodes the path once, and accepts payloads without a hash.
 		path = r.URL.Path
 		if declared == "UNSIGNED-PAYLOAD" || strings.HasPrefix(declared, "STREAMING-") {

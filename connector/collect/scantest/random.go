@@ -30,10 +30,12 @@ func (c *checker) request() (r table.ScanRequest) {
 		p := c.predicate(c.condition())
 		switch c.rand.IntN(10) {
 		case 0: // The predicate has only a row filter.
-			p.Conditions, p.Equivalent = nil, false
+			p.Conditions = nil
+			p.Equivalent = false
 		case 1: // Its condition is weaker than its row filter.
 			if w := p.Conditions[0]; w.Relation != table.IsNull {
-				p.Conditions, p.Equivalent = []table.Condition{table.NotNull(w.Column)}, false
+				p.Conditions = []table.Condition{table.NotNull(w.Column)}
+				p.Equivalent = false
 			}
 		}
 		r.Predicates = append(r.Predicates, p)

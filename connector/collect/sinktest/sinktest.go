@@ -134,7 +134,8 @@ func (j *Job[T]) End(ctx context.Context) (bool, error) {
 		}
 		j.Total = total
 	}
-	j.Epoch, j.Prepared = e, prepared
+	j.Epoch = e
+	j.Prepared = prepared
 	if len(prepared) == 0 {
 		return true, nil
 	}
@@ -159,7 +160,8 @@ func (j *Job[T]) Stop() {
 	if j.Committer != nil {
 		_ = j.Committer.Close()
 	}
-	j.writers, j.Committer = nil, nil
+	j.writers = nil
+	j.Committer = nil
 }
 
 // Staging is an operator.Staging in memory.

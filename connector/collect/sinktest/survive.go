@@ -179,10 +179,12 @@ func (s *survivor[T]) back(from int) error {
 	}
 	for k := s.ends[i]; k < from; k++ {
 		if f := &s.fates[k]; f.most > 0 {
-			f.least, f.how = 0, how+" of a checkpoint before the record"
+			f.least = 0
+			f.how = how + " of a checkpoint before the record"
 		}
 	}
-	s.saved, s.ends = s.saved[:i+1], s.ends[:i+1]
+	s.saved = s.saved[:i+1]
+	s.ends = s.ends[:i+1]
 	return nil
 }
 

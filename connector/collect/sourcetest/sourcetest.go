@@ -353,7 +353,8 @@ func (j *Job[T]) read(r *reader[T]) (int, error) {
 		j.enumerator.Finished([]string{into.Split})
 		j.finished = true
 	}
-	r.waiting, r.until = st.Wait, st.Until
+	r.waiting = st.Wait
+	r.until = st.Until
 	return n, nil
 }
 

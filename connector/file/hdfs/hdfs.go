@@ -50,7 +50,9 @@ func open(_ context.Context, u *url.URL) (object.Bucket, error) {
 	}
 	o := hdfs.ClientOptionsFromConf(conf)
 	o.Addresses = strings.Split(u.Host, ",")
-	o.DatanodeRecovery, o.NamenodeReadTimeout, o.NamenodeWriteTimeout = true, patience, patience
+	o.DatanodeRecovery = true
+	o.NamenodeReadTimeout = patience
+	o.NamenodeWriteTimeout = patience
 	if o.User = os.Getenv("HADOOP_USER_NAME"); o.User == "" {
 		me, err := user.Current()
 		if err != nil {

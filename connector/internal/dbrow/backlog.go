@@ -37,7 +37,9 @@ func (p *Progress) ReadSnapshot(rows, estimate int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.snapshot, p.mu.rows, p.mu.estimate = true, p.mu.rows+rows, estimate
+	p.mu.snapshot = true
+	p.mu.rows += rows
+	p.mu.estimate = estimate
 }
 
 func (p *Progress) endSnapshot() {
@@ -53,7 +55,8 @@ func (p *Progress) BeginPage() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.reading, p.mu.since = true, time.Now()
+	p.mu.reading = true
+	p.mu.since = time.Now()
 }
 
 // EndPage is called after each page of the log. commit is the commit time of the latest transaction, or 0 if the
@@ -73,16 +76,20 @@ func (p *Progress) EndPage(commit flow.Time, changes int) {
 			m.lag = 0
 		}
 	}
-	m.reading, m.since = false, now
+	m.reading = false
+	m.since = now
 }
 
 // capture returns the subtask's report on a source with the given number of tables.
 func (p *Progress) capture(tables int64) *obs.Capture {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m, c := &p.mu, &obs.Capture{RetainedBytes: -1, Tables: tables}
+	m := &p.mu
+	c := &obs.Capture{RetainedBytes: -1, Tables: tables}
 	if m.snapshot {
-		c.SnapshotTables, c.SnapshotRows, c.SnapshotRowsEstimate = tables, m.rows, m.estimate
+		c.SnapshotTables = tables
+		c.SnapshotRows = m.rows
+		c.SnapshotRowsEstimate = m.estimate
 	}
 	switch elapsed := time.Since(m.since); {
 	case m.since.IsZero():

@@ -189,7 +189,8 @@ func (p *Provider) describe() string {
 
 // follow returns the source of some scans. tables has the indexes of the scans that read each table.
 func follow(tables [][]int, scans []*scan) operator.Source[table.Chunk] {
-	layouts, captured := make([]*changeLayout, len(tables)), make([]Captured, len(tables))
+	layouts := make([]*changeLayout, len(tables))
+	captured := make([]Captured, len(tables))
 	for i, members := range tables {
 		layouts[i] = newChangeLayout(members, scans)
 		p := layouts[i].provider
@@ -220,7 +221,8 @@ type scanOutput struct {
 }
 
 func newChangeLayout(members []int, scans []*scan) *changeLayout {
-	p, l := scans[members[0]].provider, &changeLayout{}
+	p := scans[members[0]].provider
+	l := &changeLayout{}
 	var stored []string
 	for _, m := range members {
 		for _, name := range scans[m].columns {

@@ -123,6 +123,7 @@ func (p *Provider) shape(emitted []string) *Shape {
 		columns = p.Of.Columns[:1]
 	}
 	s := ShapeOf(columns, p.Tag)
-	s.provider, s.emitted = p, len(emitted)
+	s.provider = p
+	s.emitted = len(emitted)
 	return s
 }

@@ -50,7 +50,8 @@ func (p *Pushdown) Clauses(split string, translate Translator) string {
 			}
 			limited = limited && exact && sql != ""
 			if sql != "" {
-				conditions, operands = append(conditions, sql), operands+len(c.Values)
+				conditions = append(conditions, sql)
+				operands += len(c.Values)
 			} else if p.unsent != nil {
 				p.unsent(c)
 			}

@@ -57,7 +57,8 @@ func (t *tableReader) completeUnchanged(c *table.Chunk) error {
 			incomplete = map[string][]int{}
 		}
 		key := t.keyText(c, row)
-		incomplete[key], c.Gone[row] = append(incomplete[key], row), true
+		incomplete[key] = append(incomplete[key], row)
+		c.Gone[row] = true
 	}
 	if incomplete == nil {
 		return nil

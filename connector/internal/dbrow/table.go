@@ -79,7 +79,8 @@ func Tables(record reflect.Type, tag string) (names []string, tables []Table, er
 			return nil, nil, err
 		}
 		t.At = int(f.Offset)
-		names, tables = append(names, cmp.Or(f.Tag.Get(tag), table.ColumnName(f.Name))), append(tables, t)
+		names = append(names, cmp.Or(f.Tag.Get(tag), table.ColumnName(f.Name)))
+		tables = append(tables, t)
 	}
 	return names, tables, nil
 }

@@ -24,7 +24,8 @@ func URLOf(d *connector.Definition) (string, error) {
 	}
 	parameters := u.Query()
 	own, _ := u.User.Password()
-	user, password = cmp.Or(user, parameters.Get("user"), u.User.Username()), cmp.Or(password, parameters.Get("password"), own)
+	user = cmp.Or(user, parameters.Get("user"), u.User.Username())
+	password = cmp.Or(password, parameters.Get("password"), own)
 	if password != "" {
 		u.User = url.UserPassword(user, password)
 	} else if user != "" {
@@ -36,6 +37,7 @@ func URLOf(d *connector.Definition) (string, error) {
 	for _, name := range []string{"user", "password", "currentSchema"} {
 		parameters.Del(name)
 	}
-	u.Scheme, u.RawQuery = strings.Replace(u.Scheme, "mariadb", "mysql", 1), parameters.Encode()
+	u.Scheme = strings.Replace(u.Scheme, "mariadb", "mysql", 1)
+	u.RawQuery = parameters.Encode()
 	return u.String(), nil
 }

@@ -66,7 +66,9 @@ func (l Lookup) store(prefix string, inline ...string) (all []byte, _ error) {
 			all = append(all, text+"\n"...)
 		}
 	}
-	path, password, keyPassword := l.value(prefix+"location"), l.value(prefix+"password"), l.value("ssl.key.password")
+	path := l.value(prefix + "location")
+	password := l.value(prefix + "password")
+	keyPassword := l.value("ssl.key.password")
 	if path == "" {
 		return all, nil
 	}
@@ -122,7 +124,8 @@ func fromPKCS12(data []byte, password string) (all []byte, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		all, certificates = block("PRIVATE KEY", der), slices.Insert(chain, 0, leaf)
+		all = block("PRIVATE KEY", der)
+		certificates = slices.Insert(chain, 0, leaf)
 	}
 	for _, c := range certificates {
 		all = append(all, block("CERTIFICATE", c.Raw)...)

@@ -12,7 +12,8 @@ func Bounds(f *parquet.Footer, column int) (nulls int64, all parquet.Slices) {
 	unknown := false
 	for g := range f.Groups {
 		b := f.Bounds(g, column)
-		nulls, unknown = nulls+max(b.Nulls, 0), unknown || b.Nulls < 0
+		nulls = nulls + max(b.Nulls, 0)
+		unknown = unknown || b.Nulls < 0
 		all.Int32s = append(all.Int32s, b.Int32s...)
 		all.Int64s = append(all.Int64s, b.Int64s...)
 		all.Floats = append(all.Floats, b.Floats...)

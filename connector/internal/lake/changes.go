@@ -90,7 +90,8 @@ func (w *ChangeWriter[T]) keep(row *T, there bool) {
 		w.bytes += int(unsafe.Sizeof(*row))
 	}
 	if at, ok := w.at[string(w.key)]; ok {
-		w.rows[at], w.there[at] = *row, there
+		w.rows[at] = *row
+		w.there[at] = there
 		return
 	}
 	w.bytes += len(w.key) + 64
@@ -117,7 +118,9 @@ func (w *ChangeWriter[T]) flush() error {
 	}
 	clear(w.rows)
 	clear(w.at)
-	w.rows, w.there, w.bytes = w.rows[:0], w.there[:0], 0
+	w.rows = w.rows[:0]
+	w.there = w.there[:0]
+	w.bytes = 0
 	return nil
 }
 
@@ -130,7 +133,8 @@ func (w *ChangeWriter[T]) Prepare(b flow.Barrier) (_ []byte, err error) {
 		return nil, err
 	}
 	c := Changes{Count: w.next.Count, Complete: w.next.Complete.At(b)}
-	w.next, w.Generation = Changes{}, 0
+	w.next = Changes{}
+	w.Generation = 0
 	if c.Data, err = w.Data.Prepare(b); err != nil {
 		return nil, err
 	}

@@ -68,16 +68,20 @@ func DecodeVector(data []byte, cardinality int64) (positions []int64, err error)
 	// The library may panic on an inconsistent bitmap. Its own validation also rejects valid bitmaps that are not minimal.
 	defer func() {
 		if cause := recover(); cause != nil {
-			positions, err = nil, damagedVector("its bitmap is inconsistent (%v)", cause)
+			positions = nil
+			err = damagedVector("its bitmap is inconsistent (%v)", cause)
 		}
 	}()
 	positions = make([]int64, 0, max(cardinality, 0))
-	buckets, data, last := binary.LittleEndian.Uint64(data[4:]), data[12:], int64(-1)
+	buckets := binary.LittleEndian.Uint64(data[4:])
+	data = data[12:]
+	last := int64(-1)
 	for range buckets {
 		if len(data) < 4 {
 			return nil, damagedVector("it is truncated")
 		}
-		high, low := int64(binary.LittleEndian.Uint32(data))<<32, roaring.New()
+		high := int64(binary.LittleEndian.Uint32(data)) << 32
+		low := roaring.New()
 		n, err := low.ReadFrom(bytes.NewReader(data[4:]))
 		if err != nil {
 			return nil, damagedVector("%v", err)
@@ -88,7 +92,8 @@ func DecodeVector(data []byte, cardinality int64) (positions []int64, err error)
 			if position <= last || int64(len(positions)) >= cardinality {
 				return nil, damagedVector("its rows are out of order, or more than the %d that the table records", cardinality)
 			}
-			positions, last = append(positions, position), position
+			positions = append(positions, position)
+			last = position
 		}
 	}
 	if int64(len(positions)) != cardinality {

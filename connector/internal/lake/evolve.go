@@ -49,7 +49,8 @@ const AlteredProperty = "weir.altered"
 // A list that has been applied is recognised by its result. That is not enough for a list that gives a column's name to another
 // column, because the table may have the same names before and after it; the property decides then.
 func Alter(kind, name string, columns Columns, changes []evolve.Change, last string) (altered string, _ error) {
-	sum, count := xxh3.HashString(fmt.Sprint(changes)), 0
+	sum := xxh3.HashString(fmt.Sprint(changes))
+	count := 0
 	var lastSum uint64
 	_, _ = fmt.Sscanf(last, "%x %d", &lastSum, &count) // They are 0 without the property.
 	if holds, reuses := resultHolds(columns, changes); holds && (!reuses || sum == lastSum) {
@@ -91,14 +92,16 @@ func resultHolds(columns Columns, changes []evolve.Change) (holds, reuses bool) 
 		case evolve.DropColumn:
 			next = outcome{}
 		case evolve.RenameColumn:
-			next.typ, names[c.From] = names[c.From].typ, outcome{}
+			next.typ = names[c.From].typ
+			names[c.From] = outcome{}
 		case evolve.Truncate:
 			continue
 		default:
 			return false, false
 		}
 		was, mentioned := names[c.Column.Name]
-		names[c.Column.Name], reuses = next, reuses || mentioned && !was.exists && next.exists
+		names[c.Column.Name] = next
+		reuses = reuses || mentioned && !was.exists && next.exists
 	}
 	for name, o := range names {
 		if found := columns.Find(name); (found != "") != o.exists || o.typ != nil && !columns.Holds(found, *o.typ) {

@@ -71,7 +71,8 @@ func (c *Captured) emitDefinition(op Op) {
 
 // adopt makes a table the target's definition.
 func (c *Captured) adopt(next *Table) {
-	c.Table, c.tracker.encoded = next, ""
+	c.Table = next
+	c.tracker.encoded = ""
 	c.bind()
 	c.emitDefinition(define)
 }
@@ -110,7 +111,10 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 	return nil
 }
 
-func (c *Captured) mute() { c.Muted, c.tracker.encoded = true, "" }
+func (c *Captured) mute() {
+	c.Muted = true
+	c.tracker.encoded = ""
+}
 
 func (c *Captured) setUrgent(urgent bool) {
 	if c.urgent && !urgent {
@@ -145,7 +149,12 @@ func (c *Captured) Resync(kind Snapshot, why string) {
 }
 
 func (c *Captured) schedule(kind Snapshot) {
-	c.Pending, c.Running, c.Cursor, c.Rows, c.Untouched, c.tracker.encoded = kind, false, nil, 0, false, ""
+	c.Pending = kind
+	c.Running = false
+	c.Cursor = nil
+	c.Rows = 0
+	c.Untouched = false
+	c.tracker.encoded = ""
 }
 
 // RowsRemoved handles an operation that may have removed rows, which the log does not identify.
@@ -159,7 +168,8 @@ func (c *Captured) RowsRemoved(why string) {
 
 // Truncate handles TRUNCATE.
 func (c *Captured) Truncate() error {
-	t, skip := c.tracker, "'skip-truncate' = 'true' among the options of the source"
+	t := c.tracker
+	skip := "'skip-truncate' = 'true' among the options of the source"
 	if !t.SQL {
 		skip = "the source option SkipTruncate"
 	}
@@ -285,7 +295,8 @@ func (c *Captured) emitKey(row []Value) {
 func (c *Captured) emitEncoded(op Op, b []byte) {
 	t := c.tracker
 	if c.Untouched && op != CopyNew {
-		c.Untouched, t.encoded = false, ""
+		c.Untouched = false
+		t.encoded = ""
 	}
 	t.scratch = b
 	t.emit(c.ID, op, b)

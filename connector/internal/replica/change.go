@@ -96,7 +96,8 @@ func (j *Job) newChangeSet(parts []*prepared) (*changeSet, error) {
 			}
 			c.after = after
 			if staged.Truncate {
-				c.truncate, c.runs = true, nil
+				c.truncate = true
+				c.runs = nil
 			}
 			for _, r := range staged.Runs {
 				c.runs = append(c.runs, &loadedRun{run: r, part: p, table: versions[r.Version]})

@@ -125,7 +125,8 @@ var collation = regexp.MustCompile(` \w+_\w+$`)
 
 // holdsExactly reports whether a column of one type either stores or rejects each value of another. A collation matters only in a key.
 func holdsExactly(has, needs string) bool {
-	has, needs = collation.ReplaceAllString(has, ""), collation.ReplaceAllString(needs, "")
+	has = collation.ReplaceAllString(has, "")
+	needs = collation.ReplaceAllString(needs, "")
 	return has == needs || has == "text" || has == "longtext" || integerType.MatchString(has) && integerType.MatchString(needs)
 }
 

@@ -155,7 +155,8 @@ func (t *lakeTarget) steps(before, after *Table) []evolve.Change {
 	a := alteration(before, after)
 	for i, m := range a.Modify {
 		if t.TypeName(m.From.Type) == t.TypeName(m.To.Type) {
-			a.Modify[i].From.Type, a.Modify[i].From.Native = m.To.Type, m.To.Native
+			a.Modify[i].From.Type = m.To.Type
+			a.Modify[i].From.Native = m.To.Native
 		}
 	}
 	return keepingOneColumn(a.Steps(), len(a.Drop) == len(before.Columns)+len(before.Retired))

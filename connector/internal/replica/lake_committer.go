@@ -73,7 +73,8 @@ func (c *lakeCommitter) Resume(total []byte) error {
 
 // Recover does not touch the tables. Each is checked when it first changes.
 func (c *lakeCommitter) Recover(_ context.Context, restored flow.Epoch) error {
-	c.restored, c.recovered = restored, true
+	c.restored = restored
+	c.recovered = true
 	return nil
 }
 
@@ -176,7 +177,8 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 
 // open creates or alters the table, and opens its sink.
 func (p *lakePlan) open(ctx context.Context) error {
-	t, own := p.after, claim.Origin{Job: string(p.context.Job), Operator: string(p.context.Operator)}
+	t := p.after
+	own := claim.Origin{Job: string(p.context.Job), Operator: string(p.context.Operator)}
 	removes, keyed := p.begins() || p.truncate, len(t.Key) > 0
 	if p.replaces = removes && keyed; p.sink != nil && !p.begins() && p.before.sameColumns(t) && removes == p.replaces {
 		return nil
@@ -186,14 +188,16 @@ func (p *lakePlan) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d, opened := p.target.define(t), p.opened[t.Target]
+	d := p.target.define(t)
+	opened := p.opened[t.Target]
 	existing, err := p.target.Inspect(ctx, d, own)
 	var steps []evolve.Change
 	switch {
 	case err != nil:
 		return err
 	case existing == nil && p.begins():
-		err, removes = p.target.Create(ctx, d), false
+		err = p.target.Create(ctx, d)
+		removes = false
 	case existing == nil:
 		return p.job.missing(t, t.Target)
 	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
@@ -240,7 +244,8 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 	}
 	restored, state := p.epoch-1, p.states[p.after.Target.String()]
 	if p.begins() || p.truncate {
-		restored, state = 0, nil
+		restored = 0
+		state = nil
 	}
 	if err := s.committer.(operator.Totaler).Resume(state); err != nil {
 		return err

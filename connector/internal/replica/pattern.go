@@ -16,7 +16,9 @@ type pattern struct {
 }
 
 func parsePattern(text, defaultSchema string) (pattern, error) {
-	p, parts, quoted := pattern{text: text, literal: true}, []string{""}, false
+	p := pattern{text: text, literal: true}
+	parts := []string{""}
+	quoted := false
 	for i, r := range text {
 		last := &parts[len(parts)-1]
 		switch {
@@ -27,9 +29,11 @@ func parsePattern(text, defaultSchema string) (pattern, error) {
 		case !quoted && r == '.':
 			parts = append(parts, "")
 		case !quoted && r == '*':
-			*last, p.literal = *last+".*", false
+			*last = *last + ".*"
+			p.literal = false
 		case !quoted && r == '?':
-			*last, p.literal = *last+".", false
+			*last = *last + "."
+			p.literal = false
 		default:
 			*last += regexp.QuoteMeta(string(r))
 		}

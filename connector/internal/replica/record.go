@@ -92,10 +92,12 @@ func decodeRow(row []Value, b []byte) ([]byte, error) {
 		case n <= 0 || tag > uint64(len(b)-n)+uint64(Present):
 			return nil, errTruncatedRow
 		case tag < uint64(Present):
-			row[i], b = Value{State: State(tag)}, b[n:]
+			row[i] = Value{State: State(tag)}
+			b = b[n:]
 		default:
 			end := n + int(tag) - int(Present)
-			row[i], b = Value{Present, b[n:end:end]}, b[end:]
+			row[i] = Value{Present, b[n:end:end]}
+			b = b[end:]
 		}
 	}
 	return b, nil

@@ -67,7 +67,8 @@ func (d *reducer) reduce(data []byte, r *loadedRun, to *Table, write func(*Batch
 				if err := write(&d.batch); err != nil {
 					return err
 				}
-				d.batch.Rows, d.values = d.batch.Rows[:0], d.values[:0]
+				d.batch.Rows = d.batch.Rows[:0]
+				d.values = d.values[:0]
 			}
 		}
 		if len(d.batch.Rows) == 0 {
@@ -99,7 +100,8 @@ func (d *reducer) collect(data []byte, r *loadedRun) error {
 	if d.byKey == nil {
 		d.byKey = map[string]int{}
 	}
-	row, earlier := make([]Value, len(r.table.Columns)), make([]Value, len(r.table.Columns))
+	row := make([]Value, len(r.table.Columns))
+	earlier := make([]Value, len(r.table.Columns))
 	for len(data) > 0 {
 		rest, err := decodeRow(row, data[1:])
 		c := reduced{Op(data[0]), data[1 : len(data)-len(rest)]}
@@ -150,7 +152,8 @@ func (d *reducer) collect(data []byte, r *loadedRun) error {
 
 // partialUpdates groups the changes with [Unchanged] values by a mask, which is 1 for the columns of those.
 func (d *reducer) partialUpdates(row []Value, from []int) map[string][]reduced {
-	groups, mask := map[string][]reduced{}, make([]byte, len(from))
+	groups := map[string][]reduced{}
+	mask := make([]byte, len(from))
 	for _, c := range d.changes {
 		if c.op != Update {
 			continue

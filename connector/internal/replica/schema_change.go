@@ -17,7 +17,11 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 		old = &Table{Source: d.Name, Target: j.targetName(d.Name)}
 	}
 	t := *old
-	t.Dialect, t.Server, t.Columns, t.Key, t.Retired = d.Dialect, d.Server, nil, nil, slices.Clone(old.Retired)
+	t.Dialect = d.Dialect
+	t.Server = d.Server
+	t.Columns = nil
+	t.Key = nil
+	t.Retired = slices.Clone(old.Retired)
 	stored := func(c Column) Column {
 		return Column{Name: c.Name, Type: j.Target.Type(d.Dialect, c), Native: c.Native, From: c.ID}
 	}

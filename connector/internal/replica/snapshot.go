@@ -81,7 +81,10 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 	case Backfill:
 		c.emitDefinition(define) // It ends the writer's run, in which a snapshot must not repeat a key.
 	}
-	c.Pending, c.Running, c.unready, t.encoded = 0, true, time.Time{}, ""
+	c.Pending = 0
+	c.Running = true
+	c.unready = time.Time{}
+	t.encoded = ""
 	return &chunkCopy{Captured: c, limit: limit}
 }
 
@@ -112,7 +115,10 @@ func (c *chunkCopy) end() {
 		c.chunkRows = min(max(chunkBytes/(c.bytes/c.rows+1), 1), maxChunkRows)
 		return
 	}
-	c.Running, c.Cursor, c.Rows, c.Untouched = false, nil, 0, false
+	c.Running = false
+	c.Cursor = nil
+	c.Rows = 0
+	c.Untouched = false
 	if c.Table.Loading {
 		next := *c.Table
 		next.Loading = false
@@ -166,7 +172,9 @@ func (t *Tracker) complete(query reselect) error {
 			for i, at := range r.definition.Key {
 				key[i] = row[slices.Index(r.from, at)]
 			}
-			records, rows, keys = append(records, r.record), append(rows, row), append(keys, key)
+			records = append(records, r.record)
+			rows = append(rows, row)
+			keys = append(keys, key)
 		}
 		t.incomplete = slices.DeleteFunc(t.incomplete, func(r incompleteRow) bool { return r.definition == first.definition })
 		ok, err := query(first.definition, keys, func(i int, present []Value) {

@@ -35,7 +35,11 @@ type source struct{ job *Job }
 
 func (s source) Info() operator.SourceInfo {
 	info := s.job.Source.Info
-	info.Unbounded, info.Transactional, info.Assign, info.Changes, info.Snapshot = true, true, operator.AssignSpread, 0, false
+	info.Unbounded = true
+	info.Transactional = true
+	info.Assign = operator.AssignSpread
+	info.Changes = 0
+	info.Snapshot = false
 	tables := s.job.Tables
 	if len(tables) == 0 {
 		tables = []string{s.job.Source.All}

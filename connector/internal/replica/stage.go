@@ -105,9 +105,11 @@ func (w *stageWriter) Write(b *flow.Batch[Record]) error {
 			t.control(r)
 			continue
 		}
-		version, snapshot := len(t.Versions)-1, r.Op >= Copy
+		version := len(t.Versions) - 1
+		snapshot := r.Op >= Copy
 		if n := len(t.open); n == 0 || t.open[n-1].Version != version || t.open[n-1].Snapshot != snapshot {
-			t.open, t.changed = append(t.open, run{Version: version, Snapshot: snapshot, Offset: len(t.rows)}), true
+			t.open = append(t.open, run{Version: version, Snapshot: snapshot, Offset: len(t.rows)})
+			t.changed = true
 		}
 		t.rows = append(append(t.rows, byte(r.Op)), r.Data...)
 		t.open[len(t.open)-1].Size += 1 + len(r.Data)
@@ -124,9 +126,14 @@ func (w *stageWriter) Write(b *flow.Batch[Record]) error {
 func (t *tableBuffer) control(r *Record) {
 	switch r.Op {
 	case truncate:
-		t.Truncate, t.changed, t.Runs, t.open, t.rows = true, true, nil, t.open[:0], t.rows[:0]
+		t.Truncate = true
+		t.changed = true
+		t.Runs = nil
+		t.open = t.open[:0]
+		t.rows = t.rows[:0]
 	case define:
-		t.Versions, t.changed = append(t.Versions, slices.Clone(r.Data)), true
+		t.Versions = append(t.Versions, slices.Clone(r.Data))
+		t.changed = true
 	case declare:
 		if len(t.Versions) == 0 { // Otherwise the source has reconnected.
 			t.Versions = [][]byte{slices.Clone(r.Data)}
@@ -147,12 +154,14 @@ func (w *stageWriter) flush(last bool) error {
 			r.Segment, r.Offset, r.Size = len(w.segments), len(data), len(s2.Encode(data[len(data):cap(data)], rows))
 			data, t.Runs = data[:r.Offset+r.Size], append(t.Runs, r)
 		}
-		t.open, t.rows = t.open[:0], t.rows[:0]
+		t.open = t.open[:0]
+		t.rows = t.rows[:0]
 		if cap(t.rows) > keptBytes {
 			t.rows = nil
 		}
 	}
-	w.buffered, w.packed = 0, data
+	w.buffered = 0
+	w.packed = data
 	if last || cap(data) > 2*segmentBytes {
 		w.packed = nil
 	}
@@ -196,13 +205,15 @@ func (w *stageWriter) Prepare(flow.Barrier) ([]byte, error) {
 		t := w.tables[id]
 		if t.changed {
 			p.Tables = append(p.Tables, t.stagedTable)
-			t.changed, t.stagedTable = false, stagedTable{ID: id, Versions: t.Versions[len(t.Versions)-1:]}
+			t.changed = false
+			t.stagedTable = stagedTable{ID: id, Versions: t.Versions[len(t.Versions)-1:]}
 		}
 		if t.forgotten {
 			delete(w.tables, id)
 		}
 	}
-	w.records, w.segments = 0, nil
+	w.records = 0
+	w.segments = nil
 	return msgpack.Marshal(&p)
 }
 

@@ -85,7 +85,9 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	}
 	s.at.Bytes += int64(bytes)
 	s.unsealed.Add(int64(bytes))
-	page.Next, page.Bytes, page.InTransaction = s.at, bytes, s.at.Inside
+	page.Next = s.at
+	page.Bytes = bytes
+	page.InTransaction = s.at.Inside
 	if s.at.Inside {
 		page.Next = position{Bytes: s.at.Bytes, Inside: true}
 	} else {
@@ -144,7 +146,8 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 	case s.marked || s.tracker.urgent > 0:
 		return nil
 	case time.Since(s.markedAt) > recentMark && s.marks < maxMarks:
-		s.marked, s.markedAt = true, time.Now()
+		s.marked = true
+		s.markedAt = time.Now()
 		s.marks++
 		return s.Mark(ctx)
 	}
@@ -162,8 +165,12 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 	if chunk.Whole() {
 		limit = 0
 	}
-	s.chunk, s.copy = chunk, c.beginChunk(limit)
-	s.marked, s.window, s.markedAt, s.marks = true, true, time.Now(), 0
+	s.chunk = chunk
+	s.copy = c.beginChunk(limit)
+	s.marked = true
+	s.window = true
+	s.markedAt = time.Now()
+	s.marks = 0
 	return nil
 }
 
@@ -190,7 +197,8 @@ func (s *stream) readChunk(ctx context.Context) error {
 		}
 		if row == nil {
 			s.copy.end()
-			s.chunk, s.copy = nil, nil
+			s.chunk = nil
+			s.copy = nil
 			break
 		}
 		s.copy.add(row)
@@ -205,7 +213,8 @@ func (s *stream) readLog(ctx context.Context, wait time.Duration) error {
 		return nil
 	}
 	defer s.Watch(ctx)()
-	last, deadline := s.CommitTime(), time.Now().Add(wait)
+	last := s.CommitTime()
+	deadline := time.Now().Add(wait)
 	defer func() {
 		if s.CommitTime() != last {
 			s.lag = max(time.Since(s.CommitTime().Std()), 0)

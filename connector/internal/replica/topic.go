@@ -135,7 +135,8 @@ func (w *topicWriter) flush() error {
 		if err != nil {
 			return err
 		}
-		c.Gone, w.messages = t.deleted, w.messages[:0]
+		c.Gone = t.deleted
+		w.messages = w.messages[:0]
 		for i := range c.Rows {
 			m, err := t.encoder.Encode(c, i)
 			if err != nil {
@@ -146,7 +147,9 @@ func (w *topicWriter) flush() error {
 		if err := w.Topics.Write(t.table.Target.String(), w.messages); err != nil {
 			return w.job.explain(t.table, err)
 		}
-		t.rows, t.deleted, t.values = nil, nil, nil
+		t.rows = nil
+		t.deleted = nil
+		t.values = nil
 	}
 	w.pending = w.pending[:0]
 	return nil

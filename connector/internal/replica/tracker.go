@@ -164,7 +164,8 @@ func (t *Tracker) Forget(n Name, why string) {
 		t.emit(c.ID, forget, nil)
 	}
 	c.setUrgent(false)
-	c.Muted, t.encoded = true, ""
+	c.Muted = true
+	t.encoded = ""
 	delete(t.tables, n)
 }
 
@@ -183,7 +184,8 @@ func (t *Tracker) Replace(n Name) error {
 	}
 	c.setUrgent(false)
 	t.state.LastID++
-	c.Muted, t.encoded = true, ""
+	c.Muted = true
+	t.encoded = ""
 	t.tables[n] = &Captured{tracker: t, ID: t.state.LastID, Name: n, Pending: Reload, Muted: true}
 	return nil
 }
@@ -213,7 +215,8 @@ func (t *Tracker) Define(d *Definition) (*Captured, error) {
 	if c == nil {
 		t.state.LastID++
 		c = &Captured{tracker: t, ID: t.state.LastID, Name: d.Name, Pending: Reload, Muted: true}
-		t.tables[d.Name], t.encoded = c, ""
+		t.tables[d.Name] = c
+		t.encoded = ""
 	}
 	for _, text := range d.Warnings {
 		if !t.starting && (c.definition == nil || !slices.Contains(c.definition.Warnings, text)) {
@@ -297,7 +300,8 @@ func (t *Tracker) emit(id int32, op Op, data []byte) {
 // take returns the records since the last call, which are valid until the next one is emitted, and their size.
 func (t *Tracker) take() ([]Record, int) {
 	records, bytes := t.records, t.bytes
-	t.records, t.bytes = records[:0], 0
+	t.records = records[:0]
+	t.bytes = 0
 	if cap(t.scratch) > pageBytes {
 		t.scratch = nil
 	}

@@ -51,7 +51,8 @@ func (c *Client) token(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("logging in at %s: %w", Redacted(l.server), err)
 	}
-	l.mu.token, l.mu.until = token, time.Now().Add(life*4/5)
+	l.mu.token = token
+	l.mu.until = time.Now().Add(life * 4 / 5)
 	return token, nil
 }
 

@@ -11,7 +11,8 @@ import (
 // server and scope are the defaults of a login.
 func (c *Client) Configure(d *connector.Definition, server, scope string) error {
 	c.Token = d.Option("token")
-	server, scope = cmp.Or(d.Option("oauth2-server-uri"), server), cmp.Or(d.Option("scope"), scope)
+	server = cmp.Or(d.Option("oauth2-server-uri"), server)
+	scope = cmp.Or(d.Option("scope"), scope)
 	if credential := d.Option("credential"); credential != "" {
 		id, secret, ok := strings.Cut(credential, ":")
 		if !ok {

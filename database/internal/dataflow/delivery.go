@@ -78,8 +78,10 @@ func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []
 	if err := unpack.Unmarshal(data, &c); err != nil {
 		return fmt.Errorf("decoding the changes in a checkpoint: %w", err)
 	}
-	d.Watermark, d.Complete = max(d.Watermark, flow.Time(c.Watermark)), d.Complete || c.Complete
-	from, size := io.NopCloser(bytes.NewReader(c.Inline)), int64(len(c.Inline))
+	d.Watermark = max(d.Watermark, flow.Time(c.Watermark))
+	d.Complete = d.Complete || c.Complete
+	from := io.NopCloser(bytes.NewReader(c.Inline))
+	size := int64(len(c.Inline))
 	if c.File != nil {
 		if from, err = staging.Open(ctx, *c.File); err != nil {
 			return err

@@ -118,7 +118,8 @@ type feedEnumerator struct{ found bool }
 func (e *feedEnumerator) Discover(context.Context) (d operator.Discovery, _ error) {
 	d.Done = true
 	if !e.found {
-		e.found, d.Splits = true, []operator.Split{{ID: feedSplit}}
+		e.found = true
+		d.Splits = []operator.Split{{ID: feedSplit}}
 	}
 	return d, nil
 }
@@ -150,7 +151,9 @@ func (r *feedReader) Add(s operator.Split) error {
 		}
 		f.position.Store(position)
 	}
-	r.owner, f.wake, r.current.watermark = true, r.wake, flow.MinTime
+	r.owner = true
+	f.wake = r.wake
+	r.current.watermark = flow.MinTime
 	close(f.assigned)
 	return nil
 }

@@ -133,11 +133,13 @@ func (c *ingestCommitter) CommitTogether(ctx context.Context, members []commitgr
 	in := c.sink.ingest
 	in.committing.Lock()
 	defer in.committing.Unlock()
-	all, checkpoint := make([]Delivery, len(in.sinks)), flow.Epoch(0)
+	all := make([]Delivery, len(in.sinks))
+	checkpoint := flow.Epoch(0)
 	for _, m := range members {
 		member := m.Committer.(*ingestCommitter)
 		d := &all[member.sink.index]
-		d.Changes, d.Watermark = zset.NewChanges(in.Dir), flow.MinTime
+		d.Changes = zset.NewChanges(in.Dir)
+		d.Watermark = flow.MinTime
 		for _, prepared := range m.Committables {
 			checkpoint = max(checkpoint, prepared.Epoch)
 			if err := d.decode(ctx, member.staging, prepared.Prepared[0]); err != nil {

@@ -159,9 +159,11 @@ func prettySize(bytes int64) string {
 	if bytes > -limit && bytes < limit {
 		return fmt.Sprint(bytes, " bytes")
 	}
-	halves, units := bytes/512, []string{"kB", "MB", "GB", "TB", "PB"}
+	halves := bytes / 512
+	units := []string{"kB", "MB", "GB", "TB", "PB"}
 	for len(units) > 1 && max(halves, -halves) >= 2*limit-1 {
-		halves, units = halves/1024, units[1:]
+		halves = halves / 1024
+		units = units[1:]
 	}
 	return fmt.Sprint((halves+choose[int64](halves < 0, -1, 1))/2, " ", units[0])
 }

@@ -239,7 +239,8 @@ func (m *model) addObject(o *metadata.Object) {
 	r := &relation{oid: int64(o.ID), schema: m.schemaOf(int64(o.Schema)), name: o.Name, kind: "r", method: heapOID, columns: o.Columns, object: o}
 	switch o.Kind {
 	case metadata.View:
-		r.kind, r.method = "v", 0
+		r.kind = "v"
+		r.method = 0
 	case metadata.MaterializedView:
 		r.kind = "m"
 	case metadata.Source:
@@ -252,7 +253,10 @@ func (m *model) addObject(o *metadata.Object) {
 
 // addIndex adds an index on the key columns of v.
 func (m *model) addIndex(index, on *relation, v *metadata.Version) {
-	index.schema, index.kind, index.method, index.on = on.schema, "i", btreeOID, on
+	index.schema = on.schema
+	index.kind = "i"
+	index.method = btreeOID
+	index.on = on
 	for _, k := range v.Key {
 		c := v.Columns[k]
 		index.columns, index.key = append(index.columns, metadata.Column{Name: c.Name, Type: c.Type}), append(index.key, k+1)

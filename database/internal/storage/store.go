@@ -188,7 +188,8 @@ func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
 	var size uint64
 	for _, t := range largest {
 		if key := t.Smallest.UserKey; size >= bytes && string(key) > string(from) && string(key) < string(to) {
-			keys, size = append(keys, key), 0
+			keys = append(keys, key)
+			size = 0
 		}
 		size += t.Size
 		if len(t.GetBlobReferenceFiles()) > 0 { // Its values count towards the size at which a table ends.

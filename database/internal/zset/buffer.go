@@ -31,7 +31,8 @@ type Buffer struct {
 // NewBuffer returns an empty buffer that spills to a directory.
 func NewBuffer(l *Layout, dir string) *Buffer {
 	b := &Buffer{layout: l, dir: dir}
-	b.sorter.Dir.Path, b.sorter.Reserve = dir, func(size int64) bool { return size <= sortBytes }
+	b.sorter.Dir.Path = dir
+	b.sorter.Reserve = func(size int64) bool { return size <= sortBytes }
 	return b
 }
 
@@ -134,7 +135,8 @@ func (b *Buffer) Seal(ctx context.Context) (_ *Changes, err error) {
 // Close discards the changes.
 func (b *Buffer) Close() {
 	b.appended.Close()
-	b.appended, b.bytes = nil, 0
+	b.appended = nil
+	b.bytes = 0
 	_ = b.sorter.Close() // Its contents are no longer needed.
 }
 
@@ -165,7 +167,8 @@ func (c *consolidator) add(e *extsort.Entry) error {
 		}
 		c.current.entry = append(c.current.entry[:0], e.Key...)
 	}
-	c.current.key, c.current.weight = int(rowenc.Uvarint(&value)), c.current.weight+weight
+	c.current.key = int(rowenc.Uvarint(&value))
+	c.current.weight += weight
 	return nil
 }
 

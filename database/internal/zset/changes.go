@@ -62,7 +62,8 @@ func (c *Changes) Finish() error {
 		return nil
 	}
 	block := c.open
-	c.open, c.Bytes = c.open[:0], c.Bytes+int64(len(block))
+	c.open = c.open[:0]
+	c.Bytes = c.Bytes + int64(len(block))
 	if c.Bytes <= residentBytes {
 		c.resident = append(c.resident, string(block))
 		return nil

@@ -128,12 +128,14 @@ type Decoder struct {
 
 // NewDecoder returns a decoder of some distinct columns, in the given order.
 func NewDecoder(types []table.Type, columns []int) *Decoder {
-	d, wanted := &Decoder{}, make([]table.Type, len(columns))
+	d := &Decoder{}
+	wanted := make([]table.Type, len(columns))
 	for i, c := range columns {
 		for len(d.target) <= c {
 			d.stores, d.target = append(d.stores, types[len(d.target)].Kind.Store()), append(d.target, -1)
 		}
-		d.target[c], wanted[i] = i, types[c]
+		d.target[c] = i
+		wanted[i] = types[c]
 		d.HasText = d.HasText || d.stores[c] == table.InTexts
 	}
 	d.builder = rowenc.NewBuilder(wanted)

@@ -95,7 +95,8 @@ func (u *Update) Write(to Writer) error {
 		if retracted.Key != e.Key {
 			deleteRetracted()
 		}
-		retracted, key = Entry{}, u.layout.AppendStoredKey(append(key[:0], u.prefix...), e)
+		retracted = Entry{}
+		key = u.layout.AppendStoredKey(append(key[:0], u.prefix...), e)
 		switch {
 		case u.layout.Unique && e.Weight < 0:
 			retracted = e

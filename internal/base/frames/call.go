@@ -164,7 +164,8 @@ func (p *Caller) read(in *bufio.Reader) {
 	}
 	p.mu.Lock()
 	left := p.mu.waiting
-	p.mu.waiting, p.mu.ended = nil, true
+	p.mu.waiting = nil
+	p.mu.ended = true
 	p.mu.Unlock()
 	for _, w := range left {
 		<-p.places

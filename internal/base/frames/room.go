@@ -106,7 +106,8 @@ func (s *share) give() {
 	if s.held > 0 {
 		s.room.give(s.held)
 	}
-	s.held, s.over = 0, true
+	s.held = 0
+	s.over = true
 }
 
 // Hold tells that the reply which ctx is for grows by n bytes. False says that its connection has no room for them, and that whoever

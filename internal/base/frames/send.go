@@ -118,7 +118,8 @@ func (s *sender) take() []outgoing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.mu.queue
-	s.mu.queue, s.mu.large = s.spare[:0], false
+	s.mu.queue = s.spare[:0]
+	s.mu.large = false
 	return all
 }
 

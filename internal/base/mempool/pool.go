@@ -198,7 +198,8 @@ func (r *Reservation) freeLocked() {
 
 func (r *Reservation) setLocked(size int64, k kind) {
 	r.countLocked(-1)
-	r.size, r.kind = size, k
+	r.size = size
+	r.kind = k
 	r.countLocked(1)
 	a := r.account
 	a.open[r] = struct{}{}

@@ -31,7 +31,8 @@ func Parse(text string, thousand int64) (int64, error) {
 	}
 	unit := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(v[end:])), "b")
 	if u, ok := strings.CutSuffix(unit, "i"); ok && u != "" {
-		unit, thousand = u, Binary
+		unit = u
+		thousand = Binary
 	}
 	power := strings.Index(" kmgt", unit)
 	if unit == "" {

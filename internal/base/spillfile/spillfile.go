@@ -148,7 +148,8 @@ func (f *File) Close() (err error) {
 			err = fmt.Errorf("closing a spill file in %s: %w", f.Dir.path(), err)
 		}
 	}
-	f.file, f.size = nil, 0
+	f.file = nil
+	f.size = 0
 	return errors.Join(err, f.removeLeftover())
 }
 

@@ -82,16 +82,20 @@ func offsetAt(t time.Time) int {
 // clockOf reads a time of day. rest is what follows it, without a blank between.
 func clockOf(s string) (hour, minute, second, nanos int, rest string, ok bool) {
 	if len(s) > 1 && s[1] == ':' {
-		hour, s = int(s[0])-'0', s[1:]
+		hour = int(s[0]) - '0'
+		s = s[1:]
 	} else if len(s) > 2 {
-		hour, s = two(s), s[2:]
+		hour = two(s)
+		s = s[2:]
 	}
 	if len(s) < len(":04") || s[0] != ':' {
 		return 0, 0, 0, 0, "", false
 	}
-	minute, s = two(s[1:]), s[3:]
+	minute = two(s[1:])
+	s = s[3:]
 	if len(s) >= len(":05") && s[0] == ':' {
-		second, s = two(s[1:]), s[3:]
+		second = two(s[1:])
+		s = s[3:]
 		if len(s) > 1 && (s[0] == '.' || s[0] == ',') {
 			n, scale := 1, 100_000_000
 			for ; n < len(s) && '0' <= s[n] && s[n] <= '9'; n++ {

@@ -83,7 +83,10 @@ func (l Limits) head(data []byte) (size int, inner uint64, err error) {
 		return 0, 0, errTruncated
 	}
 	c := data[0]
-	n, width, per := uint64(0), 0, uint64(0) // payload bytes, bytes of the length field, values per element
+	// payload bytes, bytes of the length field, values per element
+	n := uint64(0)
+	width := 0
+	per := uint64(0)
 	switch {
 	case c <= 0x7f || c >= 0xe0 || c == 0xc0 || c == 0xc2 || c == 0xc3:
 	case c <= 0x8f:
@@ -95,7 +98,8 @@ func (l Limits) head(data []byte) (size int, inner uint64, err error) {
 	case c >= 0xc4 && c <= 0xc6:
 		width = 1 << (c - 0xc4)
 	case c >= 0xc7 && c <= 0xc9 && l.Extensions:
-		width, n = 1<<(c-0xc7), 1
+		width = 1 << (c - 0xc7)
+		n = 1
 	case c == 0xca:
 		n = 4
 	case c == 0xcb:
@@ -109,9 +113,11 @@ func (l Limits) head(data []byte) (size int, inner uint64, err error) {
 	case c >= 0xd9 && c <= 0xdb:
 		width = 1 << (c - 0xd9)
 	case c == 0xdc || c == 0xdd:
-		width, per = 2<<(c-0xdc), 1
+		width = 2 << (c - 0xdc)
+		per = 1
 	case c == 0xde || c == 0xdf:
-		width, per = 2<<(c-0xde), 2
+		width = 2 << (c - 0xde)
+		per = 2
 	default:
 		return 0, 0, fmt.Errorf("the byte %#x is not a valid type code", c)
 	}

@@ -20,7 +20,8 @@ type Turn struct {
 // Write calls write once for each of n sinks: parents before their children, and otherwise in the order of the indexes.
 // A cycle is broken at a deferrable key if it has one. The error is an [Error] with the index of the sink that failed.
 func Write(n int, references []Reference, write func(Turn) error) error {
-	turns, parents := make([]Turn, n), make([][]int, n)
+	turns := make([]Turn, n)
+	parents := make([][]int, n)
 	for _, deferrable := range []bool{false, true} {
 		for _, r := range references {
 			if r.Deferrable != deferrable || r.Child == r.Parent {
@@ -43,7 +44,9 @@ func Write(n int, references []Reference, write func(Turn) error) error {
 	rest = func() error {
 		for len(order) > 0 {
 			t := turns[order[0]]
-			t.Index, t.Rest, order = order[0], rest, order[1:]
+			t.Index = order[0]
+			t.Rest = rest
+			order = order[1:]
 			if err := write(t); err != nil {
 				return Attribute(t.Index, err)
 			}

@@ -62,7 +62,8 @@ func (b *Buffer) Add(key, value []byte) {
 			b.chunks, b.free = append(b.chunks, b.free[last]), b.free[:last]
 		} else {
 			size := b.nextChunk(n)
-			b.chunks, b.bytes = append(b.chunks, make([]byte, 0, size)), b.bytes+int64(size)
+			b.chunks = append(b.chunks, make([]byte, 0, size))
+			b.bytes += int64(size)
 		}
 	}
 	if len(b.refs) == cap(b.refs) {
@@ -92,7 +93,8 @@ func (b *Buffer) Reset() {
 		b.free = append(b.free, c[:0])
 	}
 	clear(b.chunks)
-	b.chunks, b.refs = b.chunks[:0], b.refs[:0]
+	b.chunks = b.chunks[:0]
+	b.refs = b.refs[:0]
 }
 
 // Sort returns the entries in order. The buffer must not be modified while they are read, and must be reset before it

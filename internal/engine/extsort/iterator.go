@@ -41,7 +41,9 @@ func (it *Iterator) less(i, j int) bool {
 func (it *Iterator) advance(i int) error {
 	more, err := it.sources[i].next(&it.heads[i])
 	if !more {
-		it.ended[i], it.heads[i], it.sources[i] = true, Entry{prefix: ^uint64(0)}, nil
+		it.ended[i] = true
+		it.heads[i] = Entry{prefix: ^uint64(0)}
+		it.sources[i] = nil
 	}
 	return err
 }

@@ -75,8 +75,10 @@ func (r *Runs) Begin() *Run {
 // Append adds a block to a run, in memory. It takes ownership of data.
 func (r *Runs) Append(run *Run, data []byte) {
 	b := &block{data: data}
-	run.blocks, run.bytes = append(run.blocks, b), run.bytes+int64(len(data))
-	r.inMemory, r.resident = append(r.inMemory, b), r.resident+int64(cap(data))
+	run.blocks = append(run.blocks, b)
+	run.bytes = run.bytes + int64(len(data))
+	r.inMemory = append(r.inMemory, b)
+	r.resident = r.resident + int64(cap(data))
 	r.largestBlock = max(r.largestBlock, len(data))
 }
 
@@ -97,7 +99,8 @@ func (r *Runs) Spill() error {
 		if err := r.write(b, b.data); err != nil {
 			return err
 		}
-		r.resident, b.data = r.resident-int64(cap(b.data)), nil
+		r.resident = r.resident - int64(cap(b.data))
+		b.data = nil
 	}
 	r.inMemory = nil
 	return nil
@@ -138,7 +141,8 @@ func (r *Runs) writeRun(ctx context.Context, run *Run, entries *Iterator) error 
 			return err
 		}
 		b := &block{}
-		run.blocks, run.bytes = append(run.blocks, b), run.bytes+int64(len(data))
+		run.blocks = append(run.blocks, b)
+		run.bytes = run.bytes + int64(len(data))
 		return r.write(b, data)
 	})
 }
@@ -174,7 +178,8 @@ func (r *Runs) reduce(ctx context.Context, fanIn int) error {
 				size -= r.runs[i-n].bytes
 			}
 			if i == n-1 || i >= n && size < smallest {
-				first, smallest = i-n+1, size
+				first = i - n + 1
+				smallest = size
 			}
 		}
 		r.nextFile()

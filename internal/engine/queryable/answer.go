@@ -167,7 +167,8 @@ func (j *Job) Page(ctx context.Context, name string, keys api.KeyRange, limit in
 	}
 	a = j.head(found)
 	a.Next = next
-	now, kept := flow.TimeOf(time.Now()), found.Entries[0][:0]
+	now := flow.TimeOf(time.Now())
+	kept := found.Entries[0][:0]
 	_, expires := k.Types.Plain()
 	for _, e := range found.Entries[0] {
 		if expires {
@@ -175,7 +176,8 @@ func (j *Job) Page(ctx context.Context, name string, keys api.KeyRange, limit in
 			if err != nil {
 				return a, fmt.Errorf("state %s: a value: %w", k.id(), err)
 			}
-			e.Expires, e.Value = int64(at), value
+			e.Expires = int64(at)
+			e.Value = value
 			if at <= now {
 				continue
 			}

@@ -160,14 +160,16 @@ func (j *Job) table(ctx context.Context) (*Table, error) {
 	}
 	f, mine := j.mu.fetching, false
 	if f == nil {
-		f, mine = &fetch{done: make(chan struct{})}, true
+		f = &fetch{done: make(chan struct{})}
+		mine = true
 		j.mu.fetching = f
 	}
 	j.mu.Unlock()
 	if mine {
 		f.table, f.err = j.ask(ctx)
 		j.mu.Lock()
-		j.mu.table, j.mu.fetching = f.table, nil
+		j.mu.table = f.table
+		j.mu.fetching = nil
 		j.mu.Unlock()
 		close(f.done)
 	}
@@ -214,7 +216,8 @@ func (j *Job) ask(ctx context.Context) (*Table, error) {
 	var plans []*Plan
 	for i, r := range replies {
 		if r != nil && r.Plan != nil && r.Attempt == newest {
-			at, plans = append(at, all[i]), append(plans, r.Plan)
+			at = append(at, all[i])
+			plans = append(plans, r.Plan)
 		}
 	}
 	if len(plans) == 0 {

@@ -125,7 +125,8 @@ func problem(q *Request, err error) *Reply {
 	case errors.Is(err, ErrStalled):
 		r.Problem = Stalled
 	case errors.Is(err, context.DeadlineExceeded):
-		r.Problem, r.Text = Busy, errNoAnswer.Error()
+		r.Problem = Busy
+		r.Text = errNoAnswer.Error()
 	case errors.Is(err, ErrBusy), errors.Is(err, frames.ErrFull):
 		r.Problem = Busy
 	case errors.Is(err, ErrNoEpoch), errors.Is(err, state.ErrViewClosed):
@@ -335,7 +336,8 @@ func collect(all []*asked, r *Reply) error {
 	now := flow.TimeOf(time.Now())
 	for i, a := range all {
 		if i == 0 {
-			r.Epoch, r.Time = uint64(a.epoch), a.at
+			r.Epoch = uint64(a.epoch)
+			r.Time = a.at
 		} else {
 			r.Time = min(r.Time, a.at)
 			if r.Epoch != uint64(a.epoch) {

@@ -47,7 +47,8 @@ func scan(ctx context.Context, run *Running, q *Request, r *Reply) error {
 		after = nil
 	}
 	for g := max(groups.First, flow.KeyGroup(s.Group)); g < groups.End && !r.More; g++ {
-		p.group, p.after = int(g), after
+		p.group = int(g)
+		p.after = after
 		err := v.Each(state.Descriptor{Operator: flow.OperatorID(s.Operator), Name: s.Name}, g, nil, after, p.take)
 		if err = errors.Join(err, p.err); err != nil {
 			return err
@@ -83,7 +84,8 @@ func (p *page) take(key, value []byte) bool {
 	}
 	p.looked++
 	if p.r.More = len(p.r.Entries) == p.limit || p.size > maxPage || p.looked%1024 == 0 && time.Now().After(p.until); p.r.More {
-		p.r.Group, p.r.After = p.group, p.after
+		p.r.Group = p.group
+		p.r.After = p.after
 		return false
 	}
 	if p.keys != nil {

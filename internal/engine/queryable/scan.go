@@ -105,9 +105,12 @@ func (j *Job) page(ctx context.Context, t *Table, k *Known, keys api.KeyRange, l
 		for i := range r.Entries {
 			size += len(r.Entries[i].Stored) + len(r.Entries[i].Value)
 		}
-		at.Group, at.After = r.Group, r.After
+		at.Group = r.Group
+		at.After = r.After
 		if !r.More {
-			at.Subtask, at.Group, at.After = at.Subtask+1, 0, nil
+			at.Subtask++
+			at.Group = 0
+			at.After = nil
 		}
 		if full := len(found.Entries[0]) >= limit || size > maxPage || time.Since(began) > oneTry/2; full && at.Subtask < len(k.places) {
 			return found, at.String(), nil

@@ -95,7 +95,8 @@ func known(s State, c *Chain, at string) (*Known, error) {
 	if k.Types.Parted() {
 		var perr error
 		k.parts, perr = codec.NewJSON(k.Types.Namespace, codec.JSONPlain)
-		k.part, err = newKeyType(k.Types.Namespace), errors.Join(err, perr)
+		k.part = newKeyType(k.Types.Namespace)
+		err = errors.Join(err, perr)
 	}
 	if err == nil {
 		plain, _ := k.Types.Plain()
@@ -185,7 +186,8 @@ func Choose(all []Name, name string) (int, error) {
 		at := 0
 		for i, n := range all {
 			if has(n) {
-				found, at = append(found, n), i
+				found = append(found, n)
+				at = i
 			}
 		}
 		switch {

@@ -45,7 +45,8 @@ type openRun struct {
 
 // Open prepares the merger. If checkpointed is true, the operator must have declared [State].
 func (m *Merger) Open(ctx *operator.Context, checkpointed bool) (err error) {
-	m.ctx, m.open = ctx, map[uint64]*openRun{}
+	m.ctx = ctx
+	m.open = map[uint64]*openRun{}
 	m.memory = mempool.Reserve(ctx.Task.Context(), ctx.Name, "")
 	m.runs.Dir = spillfile.Dir{FS: ctx.Batch.FS, Path: ctx.Batch.Dir}
 	if !checkpointed || state.IsTransient(ctx.State) {

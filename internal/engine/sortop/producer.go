@@ -76,7 +76,9 @@ type Producer struct {
 
 // Open prepares the producer.
 func (p *Producer) Open(ctx *operator.Context) {
-	p.task, p.Out.Metrics, p.maxRun = ctx.Task, ctx.Metrics, maxRun
+	p.task = ctx.Task
+	p.Out.Metrics = ctx.Metrics
+	p.maxRun = maxRun
 	if ctx.Batch.Memory > 0 { // In batch mode, the head of the chain has the same budget.
 		p.maxRun = min(maxRun, int64(ctx.Batch.Memory)/2)
 	}

@@ -43,7 +43,8 @@ type typedPorts[T any] struct {
 }
 
 func (p *typedPorts[T]) inlet(receive func(*flow.Rows) error, cursor *operator.Cursor) any {
-	p.receive, p.cursor = receive, cursor
+	p.receive = receive
+	p.cursor = cursor
 	return p
 }
 
@@ -167,7 +168,8 @@ func (o *recordMerger) add(e *extsort.Entry) error {
 	layout, b := o.sort.Type.Layout(), &o.batch
 	t, value := flow.MinTime, e.Value[1:]
 	if e.Value[0] == 1 {
-		t, value = flow.Time(binary.LittleEndian.Uint64(value)), value[8:]
+		t = flow.Time(binary.LittleEndian.Uint64(value))
+		value = value[8:]
 	}
 	if t != flow.MinTime || len(b.Times) > 0 {
 		for len(b.Times) < b.Values.Len {

@@ -166,7 +166,8 @@ func (d *Decoder) readElements(n *node, t *table.Type) (ok bool) {
 		return false
 	}
 	items := d.items
-	d.elements, ok = d.elements[:0], true
+	d.elements = d.elements[:0]
+	ok = true
 	d.members(n, func(_ string, e *node) {
 		switch e = d.branch(e); {
 		case e.wire == null:

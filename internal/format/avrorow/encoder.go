@@ -269,7 +269,8 @@ func appendPrimitive(b []byte, n *node, v *table.Vector, row int) ([]byte, error
 	case n.decimal:
 		return appendDecimal(b, n, v, row)
 	case n.typ.Kind == table.Interval:
-		s, word := v.Intervals[row], binary.LittleEndian.AppendUint32
+		s := v.Intervals[row]
+		word := binary.LittleEndian.AppendUint32
 		if s.Months < 0 || s.Days < 0 || s.Micros < 0 || s.Micros/1000 > math.MaxUint32 {
 			return nil, fmt.Errorf("%s is out of range for an Avro duration", s)
 		}

@@ -56,7 +56,8 @@ func withoutInvalidDefaults(text string, valid func(string) bool) string {
 		encoded, _ := json.Marshal(document) // It was decoded from JSON.
 		return string(encoded)
 	}
-	removed, attempts := removeDefaults(nil, document), 0
+	removed := removeDefaults(nil, document)
+	attempts := 0
 	var restore func(some []fieldDefault)
 	restore = func(some []fieldDefault) {
 		attempts++

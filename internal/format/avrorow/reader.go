@@ -34,11 +34,17 @@ type reader struct {
 
 func newReader() reader { return reader{one: jsonrow.Scalar()} }
 
-func (r *reader) reset(data []byte) { r.data, r.err, r.depth, r.items = data, nil, 0, 0 }
+func (r *reader) reset(data []byte) {
+	r.data = data
+	r.err = nil
+	r.depth = 0
+	r.items = 0
+}
 
 func (r *reader) fail(err error) {
 	if r.err == nil && err != nil {
-		r.err, r.data = err, nil
+		r.err = err
+		r.data = nil
 	}
 }
 
@@ -214,9 +220,13 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 		b, _ = r.one.AppendJSON(b, n.typ, 0) // Only arrays and JSON can fail.
 		return b
 	}
-	brackets, field, keys, defaults := "{}", 0, n.keys, ""
+	brackets := "{}"
+	field := 0
+	keys := n.keys
+	defaults := ""
 	if changed := r.resolved[n]; changed != nil {
-		keys, defaults = changed.keys, changed.defaults
+		keys = changed.keys
+		defaults = changed.defaults
 	}
 	if n.wire == array {
 		brackets = "[]"
@@ -229,7 +239,8 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 		}
 		switch n.wire {
 		case record:
-			b, field = append(b, keys[field]...), field+1
+			b = append(b, keys[field]...)
+			field++
 		case mapping:
 			b = append(jsonrow.AppendString(b, name), ':')
 		default: // The elements of an array have no names.

@@ -125,7 +125,8 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 	}
 	n.weight = 1
 	if primitive {
-		n.names, n.size = s.Symbols, s.Size
+		n.names = s.Symbols
+		n.size = s.Size
 		n.annotate(s)
 		return &n, nil
 	}
@@ -134,7 +135,8 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 		if err != nil {
 			return nil, err
 		}
-		n.children, n.weight = append(n.children, child), n.weight+child.weight
+		n.children = append(n.children, child)
+		n.weight += child.weight
 		if n.weight > maxWeight {
 			return nil, fmt.Errorf("it has more than %d fields", maxWeight)
 		}
@@ -156,7 +158,8 @@ func (n *node) innerSchemas(s *avro.SchemaNode) (all []avro.SchemaNode) {
 	}
 	n.fields = s.Fields
 	for _, f := range s.Fields {
-		all, n.names = append(all, f.Type), append(n.names, f.Name)
+		all = append(all, f.Type)
+		n.names = append(n.names, f.Name)
 		n.keys = append(n.keys, string(jsonrow.AppendString(nil, f.Name))+":")
 	}
 	return all
@@ -206,9 +209,12 @@ func (n *node) annotate(s *avro.SchemaNode) {
 	connect, _ := s.Props["connect.name"].(string)
 	switch t, isTime := times[cmp.Or(s.LogicalType, connect)]; {
 	case isTime && n.wire == long:
-		n.typ, n.perSecond = t.kind.Of(), t.perSecond
+		n.typ = t.kind.Of()
+		n.perSecond = t.perSecond
 	case s.LogicalType == "decimal" && n.typ.Kind == table.Bytes && s.Precision > 0 && s.Scale >= 0 && s.Scale <= min(s.Precision, unscaled.Max):
-		n.decimal, n.scale, n.typ = true, s.Scale, table.Type{Kind: table.Decimal, Digits: s.Precision, Scale: s.Scale}
+		n.decimal = true
+		n.scale = s.Scale
+		n.typ = table.Type{Kind: table.Decimal, Digits: s.Precision, Scale: s.Scale}
 		if s.Precision > table.MaxDigits {
 			n.typ = table.Text.Of()
 		}

@@ -24,9 +24,11 @@ func Canonical(t table.Type) Rewriter {
 	case t.IsMap():
 		rewrite = canonicalMap(*t.Shape.Key, Canonical(*t.Shape.Value))
 	case t.Kind == table.Array:
-		rewrite, opening = canonicalArray(Canonical(t.Item())), '['
+		rewrite = canonicalArray(Canonical(t.Item()))
+		opening = '['
 	default:
-		rewrite, opening = canonicalScalar(t), 0
+		rewrite = canonicalScalar(t)
+		opening = 0
 	}
 	return func(b, value []byte) ([]byte, error) {
 		if len(value) == 0 || value[0] == 'n' {
@@ -47,10 +49,13 @@ func closeList(b []byte, closing byte) []byte {
 }
 
 func canonicalRow(fields []table.Column) Rewriter {
-	members, values := jsonvalue.FoldedMembersOf((&table.Schema{Columns: fields}).Names()...), make([][]byte, len(fields))
-	keys, rewriters := make([][]byte, len(fields)), make([]Rewriter, len(fields))
+	members := jsonvalue.FoldedMembersOf((&table.Schema{Columns: fields}).Names()...)
+	values := make([][]byte, len(fields))
+	keys := make([][]byte, len(fields))
+	rewriters := make([]Rewriter, len(fields))
 	for i, f := range fields {
-		keys[i], rewriters[i] = append(AppendString(nil, f.Name), ':'), Canonical(f.Type)
+		keys[i] = append(AppendString(nil, f.Name), ':')
+		rewriters[i] = Canonical(f.Type)
 	}
 	return func(b, value []byte) (_ []byte, err error) {
 		members.Find(value, values)

@@ -43,7 +43,8 @@ func checker(t table.Type, asText bool) func(value []byte) error {
 	var err error
 	switch {
 	case t.IsRow():
-		members, values := jsonvalue.FoldedMembersOf((&table.Schema{Columns: t.Shape.Fields}).Names()...), make([][]byte, len(t.Shape.Fields))
+		members := jsonvalue.FoldedMembersOf((&table.Schema{Columns: t.Shape.Fields}).Names()...)
+		values := make([][]byte, len(t.Shape.Fields))
 		var fields []func([]byte) error
 		for _, f := range t.Shape.Fields {
 			fields = append(fields, checker(f.Type, asText))
@@ -58,7 +59,8 @@ func checker(t table.Type, asText bool) func(value []byte) error {
 			return valid
 		}
 	case t.IsMap():
-		check, one := checker(*t.Shape.Value, false), Scalar()
+		check := checker(*t.Shape.Value, false)
+		one := Scalar()
 		each = func(value []byte) bool {
 			return jsonvalue.EachMember(value, func(key string, v []byte) { err = cmp.Or(err, one.SetText(*t.Shape.Key, 0, key), check(v)) })
 		}

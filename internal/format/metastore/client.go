@@ -74,7 +74,8 @@ func (c *Client) Close() error {
 		return nil
 	}
 	conn := c.conn
-	c.conn, c.missing = nil, nil
+	c.conn = nil
+	c.missing = nil
 	return conn.Close()
 }
 
@@ -183,7 +184,8 @@ func (c *Client) connect(ctx context.Context) error {
 			failures = append(failures, err)
 			continue
 		}
-		c.in, c.missing = bufio.NewReader(c.conn), map[string]bool{}
+		c.in = bufio.NewReader(c.conn)
+		c.missing = map[string]bool{}
 		c.protocol = Protocol(thrift.NewStreamTransport(c.in, c.conn), c.Framed)
 		// Like Hive's own client, it continues if the server does not accept the user.
 		_, err = c.exchange(ctx, setUser, Struct{1: User(), 2: ListOf[string]()})

@@ -26,7 +26,8 @@ func ParseType(text string) table.Type { return parseType(text, 0) }
 func parseType(text string, depth int) table.Type {
 	text = strings.TrimSpace(text)
 	at := strings.IndexAny(text+"(", "<(")
-	name, arguments := strings.ToLower(strings.TrimSpace(text[:at])), splitArguments(text[at:])
+	name := strings.ToLower(strings.TrimSpace(text[:at]))
+	arguments := splitArguments(text[at:])
 	switch {
 	case depth > maxDepth:
 		return table.Type{}
@@ -73,7 +74,8 @@ func splitArguments(text string) (all []string) {
 			}
 		case ',':
 			if depth == 1 {
-				all, from = append(all, text[from:i]), i+1
+				all = append(all, text[from:i])
+				from = i + 1
 			}
 		}
 	}

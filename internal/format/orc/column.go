@@ -53,7 +53,10 @@ func (c *Column) reset() {
 	c.row = -1
 	for _, n := range c.nodes {
 		c.r.held -= n.held
-		n.held, n.dictionary, n.index, n.indexed = 0, nil, nil, false
+		n.held = 0
+		n.dictionary = nil
+		n.index = nil
+		n.indexed = false
 	}
 }
 
@@ -171,7 +174,8 @@ func (n *node) indexEntry(group int64) (statistics []byte, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		n.index, n.indexed = p.messages(message), true
+		n.index = p.messages(message)
+		n.indexed = true
 		if err := n.hold(int64(cap(message)) + 24*int64(cap(n.index))); err != nil {
 			return nil, err
 		}

@@ -112,7 +112,8 @@ func rescale(d table.Number, scale int32) (table.Number, bool) {
 		}
 	}
 	const limitHigh, limitLow = 0x4b3b4ca85a86c47a, 0x098a224000000000 // 10³⁸
-	d.High, d.Low = int64(high), low
+	d.High = int64(high)
+	d.Low = low
 	if negative {
 		d = d.Negative()
 	}

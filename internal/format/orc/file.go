@@ -214,7 +214,8 @@ func (f *File) parseStripes(messages [][]byte) error {
 		if s.Rows > 0 && s.To > f.stripeStats.From {
 			return corrupt("stripe %d ends at byte %d, beyond the file's data", i, s.To)
 		}
-		f.Stripes, rows = append(f.Stripes, s), rows+s.Rows
+		f.Stripes = append(f.Stripes, s)
+		rows += s.Rows
 		if rows > 1<<56 {
 			return corrupt("stripe %d has %d rows", i, s.Rows)
 		}

@@ -39,11 +39,13 @@ var literalEntries, distanceEntries = func() (literals [288]uint32, distances [3
 	literals[256], literals[285] = isEnd, 258<<16|isBase
 	for i, base := 0, 3; i < 28; i++ {
 		extra := max(i/4-1, 0)
-		literals[257+i], base = uint32(base<<16|isBase|extra<<4), base+1<<extra
+		literals[257+i] = uint32(base<<16 | isBase | extra<<4)
+		base = base + 1<<extra
 	}
 	for i, base := 0, 1; i < 30; i++ {
 		extra := max(i/2-1, 0)
-		distances[i], base = uint32(base<<16|isBase|extra<<4), base+1<<extra
+		distances[i] = uint32(base<<16 | isBase | extra<<4)
+		base = base + 1<<extra
 	}
 	return literals, distances
 }()
@@ -88,7 +90,9 @@ func (h *huffman) build(lengths []byte, entries []uint32) bool {
 // search returns the entry of a code of any length.
 func (h *huffman) search(input uint64) uint32 {
 	for length, code, index := 1, 0, 0; length <= maxCode; length++ {
-		code, input = code<<1|int(input&1), input>>1 // It counts from the first code of this length.
+		// It counts from the first code of this length.
+		code = code<<1 | int(input&1)
+		input = input >> 1
 		if code < h.counts[length] {
 			return h.sorted[index+code]
 		}
@@ -104,13 +108,17 @@ func (z *inflater) take(n uint) int {
 		z.at++
 	}
 	value := int(z.bits & (1<<n - 1))
-	z.bits, z.count = z.bits>>n, z.count-n
+	z.bits = z.bits >> n
+	z.count -= n
 	return value
 }
 
 // inflate returns the number of bytes in dst. src must have the capacity for inflatePadding.
 func (z *inflater) inflate(dst, src []byte) (n int, err error) {
-	z.src, z.at, z.bits, z.count = src[:len(src)+inflatePadding], 0, 0, 0
+	z.src = src[:len(src)+inflatePadding]
+	z.at = 0
+	z.bits = 0
+	z.count = 0
 	for last := false; !last && err == nil; {
 		last = z.take(1) == 1
 		switch kind := z.take(2); {
@@ -129,7 +137,9 @@ func (z *inflater) inflate(dst, src []byte) (n int, err error) {
 }
 
 func (z *inflater) stored(dst []byte, n int) (int, error) {
-	z.at, z.bits, z.count = z.at-int(z.count/8), 0, 0
+	z.at = z.at - int(z.count/8)
+	z.bits = 0
+	z.count = 0
 	size := z.take(16)
 	switch {
 	case size^z.take(16) != 0xffff || z.at+size > len(z.src):
@@ -166,17 +176,21 @@ func (z *inflater) dynamicCodes() bool {
 		ahead := uint64(z.take(7))
 		entry := h.table[ahead]
 		unused := 7 - uint(entry&15)
-		z.bits, z.count = z.bits<<unused|ahead>>(entry&15), z.count+unused
+		z.bits = z.bits<<unused | ahead>>(entry&15)
+		z.count += unused
 		length, repeat := byte(entry>>16), 1
 		switch {
 		case entry == 0, length == 16 && i == 0:
 			return false
 		case length == 16:
-			length, repeat = lengths[i-1], 3+z.take(2)
+			length = lengths[i-1]
+			repeat = 3 + z.take(2)
 		case length == 17:
-			length, repeat = 0, 3+z.take(3)
+			length = 0
+			repeat = 3 + z.take(3)
 		case length == 18:
-			length, repeat = 0, 11+z.take(7)
+			length = 0
+			repeat = 11 + z.take(7)
 		}
 		if repeat > len(lengths)-i {
 			return false
@@ -190,16 +204,21 @@ func (z *inflater) dynamicCodes() bool {
 // block decodes a compressed block behind the first n bytes of dst.
 func (z *inflater) block(dst []byte, n int) (int, error) {
 	const mask = 1<<tableBits - 1
-	src, at, input, count := z.src, z.at, z.bits, z.count
+	src := z.src
+	at := z.at
+	input := z.bits
+	count := z.count
 	for at+8 <= len(src) && n < len(dst)-2 {
 		// At least 56 bits are loaded, and a match takes at most 48. Those above count are loaded again unchanged.
 		input |= binary.LittleEndian.Uint64(src[at:at+8]) << (count & 63)
-		at, count = at+int(63-count)>>3, count|56
+		at = at + int(63-count)>>3
+		count = count | 56
 		entry := z.literals.table[input&mask]
 		if entry == 0 {
 			entry = z.literals.search(input)
 		}
-		input, count = input>>(entry&15), count-uint(entry&15)
+		input = input >> (entry & 15)
+		count = count - uint(entry&15)
 		if entry&isLiteral != 0 {
 			dst[n] = byte(entry >> 16)
 			n++
@@ -207,13 +226,17 @@ func (z *inflater) block(dst []byte, n int) (int, error) {
 				if entry = z.literals.table[input&mask]; entry&isLiteral == 0 {
 					break
 				}
-				dst[n], input, count = byte(entry>>16), input>>(entry&15), count-uint(entry&15)
+				dst[n] = byte(entry >> 16)
+				input = input >> (entry & 15)
+				count = count - uint(entry&15)
 				n++
 			}
 			continue
 		}
 		if entry&isBase == 0 {
-			z.at, z.bits, z.count = at, input&(1<<count-1), count
+			z.at = at
+			z.bits = input & (1<<count - 1)
+			z.count = count
 			if entry&isEnd == 0 {
 				return n, errDeflate
 			}
@@ -221,13 +244,16 @@ func (z *inflater) block(dst []byte, n int) (int, error) {
 		}
 		extra := entry >> 4 & 15
 		end := n + int(entry>>16) + int(input&(1<<extra-1))
-		input, count = input>>extra, count-uint(extra)
+		input = input >> extra
+		count -= uint(extra)
 		if entry = z.distances.table[input&mask]; entry == 0 {
 			entry = z.distances.search(input)
 		}
-		input, extra = input>>(entry&15), entry>>4&15
+		input = input >> (entry & 15)
+		extra = entry >> 4 & 15
 		from := n - int(entry>>16) - int(input&(1<<extra-1))
-		input, count = input>>extra, count-uint(entry&15+extra)
+		input = input >> extra
+		count = count - uint(entry&15+extra)
 		switch {
 		case entry&isBase == 0 || from < 0:
 			return n, errDeflate

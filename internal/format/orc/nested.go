@@ -35,10 +35,13 @@ func (c *Column) readNested(v *table.Vector, rows int) error {
 		}
 		c.ends = append(c.ends, len(b))
 	}
-	v.Texts, v.Nulls = sized(v.Texts, rows), append([]bool(nil), n.vector.Nulls...)
-	all, from := unsafe.String(unsafe.SliceData(b), len(b)), 0
+	v.Texts = sized(v.Texts, rows)
+	v.Nulls = append([]bool(nil), n.vector.Nulls...)
+	all := unsafe.String(unsafe.SliceData(b), len(b))
+	from := 0
 	for i, end := range c.ends {
-		v.Texts[i], from = all[from:end], end
+		v.Texts[i] = all[from:end]
+		from = end
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ func (n *node) open() (err error) {
 	n.present.open(n.r, at.streams[presentStream])
 	n.data.open(n.r, at.streams[dataStream])
 	n.second.open(n.r, at.streams[second])
-	n.nullBits, n.bytes = bitDecoder{bytes: byteDecoder{in: &n.present}}, byteDecoder{in: &n.data}
+	n.nullBits = bitDecoder{bytes: byteDecoder{in: &n.present}}
+	n.bytes = byteDecoder{in: &n.data}
 	n.bits = bitDecoder{bytes: n.bytes}
 	n.ints.open(&n.data, !isString, v2 || n.isDecimal64())
 	n.seconds.open(&n.second, n.kind == decimalKind, v2)
@@ -234,7 +235,8 @@ func (n *node) readFloats(dst []float64) error {
 				some[i] = math.Float64frombits(binary.LittleEndian.Uint64(b[8*i : 8*i+8]))
 			}
 		}
-		dst, n.data.buf = dst[len(some):], b[len(some)*size:]
+		dst = dst[len(some):]
+		n.data.buf = b[len(some)*size:]
 	}
 	return nil
 }

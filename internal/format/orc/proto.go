@@ -63,7 +63,8 @@ func (p *parser) appendList(to []uint64, f field) []uint64 {
 			p.err = corrupt("a list in the metadata cannot be parsed")
 			break
 		}
-		to, b = append(to, value), b[n:]
+		to = append(to, value)
+		b = b[n:]
 	}
 	return to
 }

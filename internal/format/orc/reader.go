@@ -111,7 +111,9 @@ func (r *Reader) parseStripeFooter(message []byte) error {
 	var p parser
 	r.locations = sized(r.locations, len(r.file.types))
 	clear(r.locations)
-	at, encodings, zoneName := r.stripe.From, 0, ""
+	at := r.stripe.From
+	encodings := 0
+	zoneName := ""
 	for x := range p.fields(message) {
 		var n [4]int64 // the fields of a stream or of an encoding, by number
 		if x.number <= 2 {
@@ -133,7 +135,8 @@ func (r *Reader) parseStripeFooter(message []byte) error {
 			at += length
 		case 2:
 			if encodings < len(r.locations) {
-				r.locations[encodings].encoding, r.locations[encodings].dictionarySize = uint64(n[1]), n[2]
+				r.locations[encodings].encoding = uint64(n[1])
+				r.locations[encodings].dictionarySize = n[2]
 			}
 			encodings++
 		case 3:
@@ -144,7 +147,8 @@ func (r *Reader) parseStripeFooter(message []byte) error {
 		return corrupt("it has %d encodings for %d columns", encodings, len(r.locations))
 	}
 	if zoneName != r.zoneName {
-		r.zoneName, r.zone = zoneName, nil
+		r.zoneName = zoneName
+		r.zone = nil
 	}
 	return p.err
 }

@@ -15,9 +15,14 @@ func (d *byteDecoder) read(dst []byte) error {
 				return err
 			}
 			if header := int(d.in.buf[0]); header < 128 {
-				d.left, d.repeats, d.value, d.in.buf = header+3, true, d.in.buf[1], d.in.buf[2:]
+				d.left = header + 3
+				d.repeats = true
+				d.value = d.in.buf[1]
+				d.in.buf = d.in.buf[2:]
 			} else {
-				d.left, d.repeats, d.in.buf = 256-header, false, d.in.buf[1:]
+				d.left = 256 - header
+				d.repeats = false
+				d.in.buf = d.in.buf[1:]
 			}
 		}
 		n := min(d.left, len(dst))
@@ -26,7 +31,8 @@ func (d *byteDecoder) read(dst []byte) error {
 		} else if err := d.in.read(dst[:n]); err != nil {
 			return err
 		}
-		dst, d.left = dst[n:], d.left-n
+		dst = dst[n:]
+		d.left -= n
 	}
 	return nil
 }
@@ -71,7 +77,8 @@ func (d *bitDecoder) read(dst []bool, flip byte) error {
 			if err := d.bytes.read(buffer[:1]); err != nil {
 				return err
 			}
-			d.current, d.left = buffer[0], 8
+			d.current = buffer[0]
+			d.left = 8
 		default:
 			if err := d.bytes.read(whole); err != nil {
 				return err

@@ -86,7 +86,8 @@ func (d *intDecoder) value(stored uint64) int64 {
 }
 
 func (d *intDecoder) decodeV1(run []int64) error {
-	header, step := d.in.buf[0], int64(int8(d.in.buf[1]))
+	header := d.in.buf[0]
+	step := int64(int8(d.in.buf[1]))
 	if header < 128 {
 		d.in.buf = d.in.buf[2:]
 		first, err := d.in.uvarint()
@@ -148,7 +149,9 @@ func (d *intDecoder) unpack(dst []int64, width uint) error {
 		return err
 	}
 	// A value and the bits before it in its first byte fit into one word: a width above 32 is a multiple of 8.
-	b, drop, bit := b[:len(b)+8], (64-width)&63, uint(0)
+	b = b[:len(b)+8]
+	drop := (64 - width) & 63
+	bit := uint(0)
 	if width <= 16 && width&(width-1) == 0 { // The values of one word.
 		for perWord := int(64 / width); len(dst) >= perWord; dst, b = dst[perWord:], b[8:] {
 			word := binary.BigEndian.Uint64(b)
@@ -183,7 +186,8 @@ func (d *intDecoder) decodeDelta(run []int64, code byte) error {
 		return corrupt("a run of deltas has only one value")
 	}
 	run[0], run[1] = value, value+step
-	value, run = run[1], run[2:]
+	value = run[1]
+	run = run[2:]
 	err = d.unpack(run, widths[code])
 	sign := step>>63 | 1
 	for i, magnitude := range run {
@@ -199,7 +203,10 @@ func (d *intDecoder) decodePatched(run []int64, width uint) error {
 		return err
 	}
 	var memory [31]int64
-	baseBits, patchWidth, gapWidth, patches := 8*(uint(b[0]>>5)+1), widths[b[0]&31], uint(b[1]>>5)+1, memory[:b[1]&31]
+	baseBits := 8 * (uint(b[0]>>5) + 1)
+	patchWidth := widths[b[0]&31]
+	gapWidth := uint(b[1]>>5) + 1
+	patches := memory[:b[1]&31]
 	if patchWidth+gapWidth > 64 {
 		return corrupt("the patches of a run have %d bits", patchWidth+gapWidth)
 	}

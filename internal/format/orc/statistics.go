@@ -87,7 +87,8 @@ func (f *File) parseStatistics(message []byte, id int, rows int64, inUTC bool) (
 		return s
 	}
 	if hasNull == (values < rows) { // Not all writers set the flag, so only the two together are reliable.
-		s.Nulls, s.NullsKnown = rows-values, true
+		s.Nulls = rows - values
+		s.NullsKnown = true
 	}
 	if values > 0 {
 		s.Min, s.Max = f.bounds(t, typed, values, inUTC)

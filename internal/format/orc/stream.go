@@ -59,14 +59,18 @@ func (s *stream) take(n int) ([]byte, error) {
 
 // load appends the next chunk to buf.
 func (s *stream) load() error {
-	at, length, original := s.next, min(s.To-s.next, plainRead), true
+	at := s.next
+	length := min(s.To-s.next, plainRead)
+	original := true
 	if s.r.file.codec != uncompressed {
 		header := s.r.header[:]
 		if err := readAt(s.r.source, header, at); err != nil {
 			return err
 		}
 		word := int64(header[0]) | int64(header[1])<<8 | int64(header[2])<<16
-		at, length, original = at+3, word>>1, word&1 != 0
+		at += 3
+		length = word >> 1
+		original = word&1 != 0
 		if length > s.To-at {
 			return corrupt("the compression chunk at byte %d exceeds its stream", s.next)
 		}
@@ -81,7 +85,10 @@ func (s *stream) load() error {
 	if err != nil {
 		return err
 	}
-	s.buf, s.chunk, s.chunkAt, s.next = s.memory[:len(s.buf)+len(chunk)], chunk, s.next, at+length
+	s.buf = s.memory[:len(s.buf)+len(chunk)]
+	s.chunk = chunk
+	s.chunkAt = s.next
+	s.next = at + length
 	return nil
 }
 
@@ -145,7 +152,8 @@ func (s *stream) read(dst []byte) error {
 
 func (s *stream) skip(n int64) error {
 	for n > int64(len(s.buf)) {
-		n, s.buf = n-int64(len(s.buf)), nil
+		n = n - int64(len(s.buf))
+		s.buf = nil
 		if err := s.need(1); err != nil {
 			return err
 		}
@@ -197,7 +205,9 @@ func (s *stream) seek(position []uint64) error {
 	}
 	s.buf = s.chunk
 	if at != s.chunkAt {
-		s.buf, s.next, s.chunkAt = nil, at, -1
+		s.buf = nil
+		s.next = at
+		s.chunkAt = -1
 	}
 	return s.skip(int64(within))
 }

@@ -95,7 +95,8 @@ func (f *File) parseTypes(messages [][]byte) error {
 	}
 	root := &f.types[0]
 	if root.kind != structKind {
-		f.Columns, f.roots = []table.Column{{Name: "value", Type: root.sql, Optional: true}}, []int{0}
+		f.Columns = []table.Column{{Name: "value", Type: root.sql, Optional: true}}
+		f.roots = []int{0}
 		return nil
 	}
 	for i, id := range root.children {
@@ -119,7 +120,8 @@ func (f *File) resolve(id, depth int) error {
 		if err := f.resolve(t.end, depth+1); err != nil {
 			return err
 		}
-		fields, t.end = append(fields, table.Column{Type: f.types[child].sql, Optional: true}), f.types[child].end
+		fields = append(fields, table.Column{Type: f.types[child].sql, Optional: true})
+		t.end = f.types[child].end
 	}
 	switch scalar, n := scalarKinds[t.kind], len(fields); {
 	case t.kind == structKind:

@@ -69,9 +69,18 @@ func (c *Column) Open(group int) error {
 	case k.elsewhere != "":
 		return fmt.Errorf("%w: the column %q is in another file, %q", ErrUnsupported, c.schema.Name, k.elsewhere)
 	}
-	c.codec, c.at, c.end, c.buf = Codec(k.codec), k.start, k.start+k.size, nil
-	c.rows, c.left, c.ahead, c.dictionary, c.entries = k.values, 0, false, nil, 0
-	c.chunk, c.pages, c.count = k, nil, 0
+	c.codec = Codec(k.codec)
+	c.at = k.start
+	c.end = k.start + k.size
+	c.buf = nil
+	c.rows = k.values
+	c.left = 0
+	c.ahead = false
+	c.dictionary = nil
+	c.entries = 0
+	c.chunk = k
+	c.pages = nil
+	c.count = 0
 	return nil
 }
 
@@ -169,7 +178,10 @@ func (c *Column) Take(n int) (*Values, error) {
 
 func (c *Column) take(n int) error {
 	v := &c.values
-	v.Nulls, v.At, v.Entries, v.ASCII = nil, nil, nil, c.ascii
+	v.Nulls = nil
+	v.At = nil
+	v.Entries = nil
+	v.ASCII = c.ascii
 	some := n
 	if c.schema.Optional && !c.levels.same(n, 1) {
 		c.nulls = sized(c.nulls, n)
@@ -214,7 +226,9 @@ func (c *Column) find(v *Values, n, some int) error {
 		c.dictionary = &Slices{}
 		c.dictionary.size(c.schema.Physical, 1)
 	}
-	v.At, v.Slices, v.Entries = c.numbers, *c.dictionary, c.dictionary
+	v.At = c.numbers
+	v.Slices = *c.dictionary
+	v.Entries = c.dictionary
 	return nil
 }
 

@@ -52,7 +52,9 @@ func copiedFields(fields []Field) []Field {
 		f.leaf, f.Fields = 0, copiedFields(f.Fields)
 		switch {
 		case f.Physical == Int96, f.Meaning == Timestamp:
-			f.Physical, f.Meaning, f.Unit = Int64, Timestamp, Micros
+			f.Physical = Int64
+			f.Meaning = Timestamp
+			f.Unit = Micros
 		case f.Meaning == Map && f.isCollection(): // Older writers annotate the entry too.
 			f.Fields[0].Meaning = Plain
 		}
@@ -80,7 +82,8 @@ func (c *Copier) Copy(to *Writer, keep []bool) error {
 				return err
 			}
 		}
-		keep, c.left = keep[n:], c.left-n
+		keep = keep[n:]
+		c.left -= n
 	}
 	return nil
 }

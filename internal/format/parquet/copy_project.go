@@ -39,7 +39,8 @@ const nullInRequired = -1
 // within extends the path by a field.
 func (m levelMap) within(from, to *Field) levelMap {
 	last := len(m.definitions) - 1
-	present, nullable := m.definitions[last], to.Optional || to.Repeated
+	present := m.definitions[last]
+	nullable := to.Optional || to.Repeated
 	if nullable {
 		present++
 	}

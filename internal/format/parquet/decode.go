@@ -297,7 +297,8 @@ func (p *prefixes) decode(v *Slices, n int) (err error) {
 	if err := p.rest.decode(v, n); err != nil {
 		return err
 	}
-	p.joined, p.ends = p.joined[:0], p.ends[:0]
+	p.joined = p.joined[:0]
+	p.ends = p.ends[:0]
 	last := p.last
 	for i, same := range p.sizes {
 		if same < 0 || same > int64(len(last)) {

@@ -30,7 +30,8 @@ const maxMinis = 1 << 16
 func newDelta(b []byte, values int) (*delta, error) {
 	d := &delta{b: b}
 	size, minis, n := d.uvarint(), d.uvarint(), d.uvarint()
-	d.value, d.first = d.varint(), true
+	d.value = d.varint()
+	d.first = true
 	if d.at < 0 || minis == 0 || minis > maxMinis || size%minis != 0 || size/minis%8 != 0 || size == 0 || size > 1<<30 {
 		return nil, fmt.Errorf("%w: blocks of %d deltas in %d miniblocks", ErrDamaged, size, minis)
 	}
@@ -72,7 +73,8 @@ func (d *delta) mini() error {
 		d.widths = d.b[d.at : d.at+d.minis]
 		d.at += d.minis
 	}
-	d.width, d.widths = uint(d.widths[0]), d.widths[1:]
+	d.width = uint(d.widths[0])
+	d.widths = d.widths[1:]
 	if d.width > 64 {
 		return fmt.Errorf("%w: deltas of %d bits", ErrDamaged, d.width)
 	}
@@ -91,7 +93,8 @@ func (d *delta) read(dst []int64) error {
 		return fmt.Errorf("%w: a page has fewer numbers than its header declares", ErrDamaged)
 	}
 	if len(dst) > 0 && d.first {
-		dst[0], d.first = d.value, false
+		dst[0] = d.value
+		d.first = false
 		dst = dst[1:]
 		d.left--
 	}
@@ -112,7 +115,9 @@ func (d *delta) read(dst []int64) error {
 
 // sum adds up differences of one miniblock.
 func (d *delta) sum(dst []int64) {
-	v, at, width := d.value, d.bit, d.width
+	v := d.value
+	at := d.bit
+	width := d.width
 	mask := ^uint64(0) >> (64 - width)
 	if width == 0 {
 		mask = 0
@@ -134,7 +139,8 @@ func (d *delta) sum(dst []int64) {
 		dst[i] = v
 		at += int(width)
 	}
-	d.value, d.bit = v, at
+	d.value = v
+	d.bit = at
 }
 
 // end is where the bytes behind the numbers begin. It reads no numbers.

@@ -21,9 +21,12 @@ type dictionary struct {
 const leastSlots = 256
 
 func (d *dictionary) reset() {
-	d.n, d.bytes, d.starts = 0, d.bytes[:0], d.starts[:0]
+	d.n = 0
+	d.bytes = d.bytes[:0]
+	d.starts = d.starts[:0]
 	if d.slots == nil {
-		d.slots, d.seed = make([]uint32, leastSlots), maphash.MakeSeed()
+		d.slots = make([]uint32, leastSlots)
+		d.seed = maphash.MakeSeed()
 	}
 	clear(d.slots)
 }

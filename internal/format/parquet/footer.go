@@ -213,7 +213,8 @@ func parseFooter(b []byte, size int64) (*Footer, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	f.size, f.elements = size, tree
+	f.size = size
+	f.elements = tree
 	if err := f.arrange(tree); err != nil {
 		return nil, err
 	}
@@ -246,7 +247,8 @@ func (f *Footer) arrange(tree []element) error {
 		}
 		e := &tree[at]
 		c := e.Schema
-		c.leaf, c.Flat = leaf, e.physical && e.children == 0 && !e.repeated
+		c.leaf = leaf
+		c.Flat = e.physical && e.children == 0 && !e.repeated
 		f.Columns = append(f.Columns, c)
 		for open := 1; open > 0; at++ {
 			if at >= len(tree) || tree[at].children < 0 {
@@ -314,7 +316,8 @@ func parseElement(r *thriftReader, typ byte) (e element) {
 	r.fields(typ, func(id int16, typ byte) {
 		switch id {
 		case 1:
-			e.Physical, e.physical = Physical(r.int32(typ)), true
+			e.Physical = Physical(r.int32(typ))
+			e.physical = true
 		case 2:
 			e.Length = int(r.int32(typ))
 		case 3:

@@ -74,7 +74,8 @@ func (a *assembler) prepare() {
 	separator := '{'
 	for _, m := range a.Members {
 		name, _ := json.Marshal(m.Name) // A string cannot fail.
-		a.keys, separator = append(a.keys, fmt.Appendf(nil, "%c%s:", separator, name)), ','
+		a.keys = append(a.keys, fmt.Appendf(nil, "%c%s:", separator, name))
+		separator = ','
 	}
 }
 

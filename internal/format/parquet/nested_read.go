@@ -235,7 +235,8 @@ func (l *leafReader) open(group int) error {
 			return err
 		}
 	}
-	l.definitions, l.entry = l.definitions[:0], 0
+	l.definitions = l.definitions[:0]
+	l.entry = 0
 	return l.Open(group)
 }
 
@@ -286,7 +287,8 @@ func (l *leafReader) decodeEntries(n int) error {
 	if repetition > l.highest.repetition || definition > l.highest.definition {
 		return fmt.Errorf("%w: a level is higher than the schema allows", ErrDamaged)
 	}
-	l.present, l.formatted = 0, false
+	l.present = 0
+	l.formatted = false
 	for _, d := range l.definitions {
 		if d == l.highest.definition {
 			l.present++
@@ -345,6 +347,7 @@ func (l *leafReader) value(b []byte) ([]byte, error) {
 			return b, err
 		}
 	}
-	l.taken, l.formatted = l.taken+1, true
+	l.taken++
+	l.formatted = true
 	return l.format(b, &l.values, l.taken-1, l.present)
 }

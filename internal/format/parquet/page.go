@@ -168,7 +168,8 @@ func (c *Column) begin() error {
 	if err != nil {
 		return err
 	}
-	c.buf, c.ahead = c.buf[len(body):], false
+	c.buf = c.buf[len(body):]
+	c.ahead = false
 	var repetitions, levels []byte
 	if h.kind == dataPage2 {
 		n := int64(h.repetition) + int64(h.definition)
@@ -192,7 +193,8 @@ func (c *Column) begin() error {
 	// Lengths between plain texts are no letters, but look like some where no text has 128 bytes.
 	c.ascii = c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && octets.ASCII(text(body))
 	if h.indexed() {
-		c.decode, c.places = nil, hybrid{}
+		c.decode = nil
+		c.places = hybrid{}
 		if len(body) > 0 { // else no row has a value
 			c.places, err = newHybrid(body[1:], uint(body[0]))
 		}
@@ -280,7 +282,8 @@ func (c *Column) readDictionary(h *pageHeader, body []byte) error {
 		c.book = append(c.book[:0], body...)
 		body = c.book
 	}
-	c.entries, c.dictionary = int(h.values), &Slices{}
+	c.entries = int(h.values)
+	c.dictionary = &Slices{}
 	c.dictionary.size(c.schema.Physical, c.entries+1)
 	p := &plain{b: body, schema: c.schema}
 	return p.decode(c.dictionary, c.entries)

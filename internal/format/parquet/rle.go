@@ -45,7 +45,8 @@ func (h *hybrid) run() error {
 		h.left, h.bit = int(min(v>>1, 1<<28))*8, h.at*8
 		return nil
 	}
-	h.left, h.value = int(min(v>>1, 1<<31)), 0
+	h.left = int(min(v>>1, 1<<31))
+	h.value = 0
 	for i := range int(h.width+7) / 8 {
 		if h.at == len(h.b) {
 			return fmt.Errorf("%w: an RLE run is truncated", ErrDamaged)

@@ -140,13 +140,17 @@ func (s *Schema) convert(c int32) {
 	case 6:
 		s.Meaning = Date
 	case 7, 8:
-		s.Meaning, s.Unit = TimeOfDay, [2]Unit{Millis, Micros}[c-7]
+		s.Meaning = TimeOfDay
+		s.Unit = [2]Unit{Millis, Micros}[c-7]
 	case 9, 10:
-		s.Meaning, s.Unit = Timestamp, [2]Unit{Millis, Micros}[c-9]
+		s.Meaning = Timestamp
+		s.Unit = [2]Unit{Millis, Micros}[c-9]
 	case 11, 12, 13, 14:
-		s.Meaning, s.Bits = Unsigned, 8<<(c-11)
+		s.Meaning = Unsigned
+		s.Bits = 8 << (c - 11)
 	case 15, 16, 17, 18:
-		s.Meaning, s.Bits = Signed, 8<<(c-15)
+		s.Meaning = Signed
+		s.Bits = 8 << (c - 15)
 	case 21:
 		s.Meaning = Interval
 	}
@@ -167,7 +171,8 @@ func (f *Footer) Span(column int) *Schema {
 		return s
 	}
 	span := *s
-	span.Meaning, span.Unit = Span, unit
+	span.Meaning = Span
+	span.Unit = unit
 	return &span
 }
 

@@ -29,7 +29,9 @@ type Values struct {
 // Only sets into to some of the rows, which are named in their order.
 func (v *Values) Only(rows []uint32, into *Values) {
 	at, nulls := into.At[:0], into.Nulls[:0]
-	into.Slices, into.ASCII, into.Entries = v.Slices, v.ASCII, v.Entries
+	into.Slices = v.Slices
+	into.ASCII = v.ASCII
+	into.Entries = v.Entries
 	if v.At == nil {
 		at = append(at, rows...)
 	} else {
@@ -38,7 +40,8 @@ func (v *Values) Only(rows []uint32, into *Values) {
 			at[i] = v.At[row]
 		}
 	}
-	into.At, into.Nulls = at, nil
+	into.At = at
+	into.Nulls = nil
 	if v.Nulls != nil {
 		nulls = sized(nulls, len(rows))
 		for i, row := range rows {

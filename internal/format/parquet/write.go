@@ -72,7 +72,9 @@ func (f *Writer) addColumns(fields []Field, path []string, parent levels) (_ []F
 	for i := range fields {
 		field := &fields[i]
 		f.elements++
-		path, highest, s := append(slices.Clip(path), field.Name), parent.within(field), field.Schema
+		path := append(slices.Clip(path), field.Name)
+		highest := parent.within(field)
+		s := field.Schema
 		if field.Fields != nil {
 			if field.Fields, err = f.addColumns(field.Fields, path, highest); err != nil {
 				return nil, err

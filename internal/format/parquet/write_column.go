@@ -72,7 +72,11 @@ func newColumnWriter(s Schema, codec Codec) *ColumnWriter {
 }
 
 func (c *ColumnWriter) reset() {
-	c.rows, c.out, c.pages, c.chunk, c.bounds = 0, c.out[:0], c.pages[:0], writtenChunk{}, bounds{}
+	c.rows = 0
+	c.out = c.out[:0]
+	c.pages = c.pages[:0]
+	c.chunk = writtenChunk{}
+	c.bounds = bounds{}
 	c.direct = c.schema.Physical == Bool || c.untried > 0
 	c.untried = max(c.untried-1, 0)
 	c.entries.reset()
@@ -213,7 +217,8 @@ func (c *ColumnWriter) page(rows int) error {
 		for _, i := range c.indexes {
 			c.values = append(c.values, c.entries.entry(i)...)
 		}
-		c.indexes, c.direct = c.indexes[:0], true
+		c.indexes = c.indexes[:0]
+		c.direct = true
 		c.useless = min(c.useless+1, 8)
 		c.untried = c.useless
 	}
@@ -227,7 +232,8 @@ func (c *ColumnWriter) page(rows int) error {
 	encoding := int32(encPlain)
 	if len(c.indexes) > 0 {
 		encoding = encDictionary
-		c.chunk.dictionary, c.useless = true, 0
+		c.chunk.dictionary = true
+		c.useless = 0
 		width := uint(max(bits.Len32(uint32(c.entries.n-1)), 1))
 		b = append(b, byte(width))
 		b = appendHybrid(b, c.indexes, width)
@@ -252,7 +258,11 @@ func (c *ColumnWriter) page(rows int) error {
 	if err != nil {
 		return err
 	}
-	c.levels, c.indexes, c.values, c.filled, c.truths = c.levels[:0], c.indexes[:0], c.values[:0], 0, 0
+	c.levels = c.levels[:0]
+	c.indexes = c.indexes[:0]
+	c.values = c.values[:0]
+	c.filled = 0
+	c.truths = 0
 	c.direct = c.direct || len(c.entries.bytes) >= maxDictionary
 	return nil
 }
@@ -353,10 +363,12 @@ func (b *bounds) text(v string) {
 		}
 	}
 	if !b.some || v < b.leastText {
-		b.leastText, b.first = strings.Clone(v), beginning(v)
+		b.leastText = strings.Clone(v)
+		b.first = beginning(v)
 	}
 	if !b.some || v > b.great {
-		b.great, b.last = strings.Clone(v), beginning(v)
+		b.great = strings.Clone(v)
+		b.last = beginning(v)
 	}
 	b.some = true
 }

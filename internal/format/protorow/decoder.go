@@ -89,7 +89,8 @@ func (m *Message) named(column string) *field {
 
 // Decode reads a message into a row of vectors whose Nulls are allocated. Strings share memory with data.
 func (d *Decoder) Decode(data []byte, into []table.Vector, row int) error {
-	d.slots, d.values = d.slots[:0], d.values[:1]
+	d.slots = d.slots[:0]
+	d.values = d.values[:1]
 	slots := d.push(d.root)
 	if err := d.scan(d.root, slots, data); err != nil {
 		return err
@@ -218,7 +219,8 @@ func (d *Decoder) within(m *Message, s slot, read func([]slot) error) (err error
 	if err == nil {
 		err = read(slots)
 	}
-	d.slots, d.values = d.slots[:outerSlots], d.values[:outerValues]
+	d.slots = d.slots[:outerSlots]
+	d.values = d.values[:outerValues]
 	return err
 }
 

@@ -33,11 +33,13 @@ func deriveMessage(name string, columns []table.Column) (string, error) {
 		case !protoreflect.Name(c.Name).IsValid():
 			return "", fmt.Errorf("%q is not a valid name of a Protobuf field: use only letters, digits and _", c.Name)
 		case t.Kind == table.Array:
-			t, form = t.Item(), "repeated %s"
+			t = t.Item()
+			form = "repeated %s"
 		case t.IsMap() && t.Shape.Key.Kind <= table.Int64:
 			t, form = *t.Shape.Value, "map<"+derivedTypes[t.Shape.Key.Kind]+", %s>"
 		case t.IsMap():
-			t, form = *t.Shape.Value, "map<string, %s>"
+			t = *t.Shape.Value
+			form = "map<string, %s>"
 		case c.Optional:
 			form = "optional %s"
 		}

@@ -48,7 +48,8 @@ func (m *Message) names() []string { return (&table.Schema{Columns: m.Columns()}
 func (e *Encoder) Append(b []byte, from []table.Vector, row int) ([]byte, error) {
 	isSet := func(i int) bool { return e.sources[i] >= 0 && !from[e.sources[i]].Null(row) }
 	err := e.root.eachSet(isSet, func(f *field) (err error) {
-		v, t := &from[e.sources[f.index]], &e.columns[e.sources[f.index]].Type
+		v := &from[e.sources[f.index]]
+		t := &e.columns[e.sources[f.index]].Type
 		if !f.repeated && f.isScalar() && jsonrow.Holds(&f.item, t) {
 			b, err = appendScalar(b, f, v, row)
 		} else if e.scratch, err = v.AppendJSON(e.scratch[:0], *t, row); err == nil {
@@ -164,7 +165,9 @@ func (e *Encoder) appendValue(b []byte, f *field, value []byte, depth int) ([]by
 }
 
 func (e *Encoder) appendMessage(b []byte, f *field, value []byte, depth int) ([]byte, error) {
-	m, outer, start := f.message, len(e.stack), len(b)
+	m := f.message
+	outer := len(e.stack)
+	start := len(b)
 	if e.members[m] == nil {
 		e.members[m] = jsonvalue.FoldedMembersOf(m.names()...)
 	}

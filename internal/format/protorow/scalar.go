@@ -32,7 +32,8 @@ func (o *occurrence) consume(number protowire.Number, wire protowire.Type, data 
 		o.bits, n = protowire.ConsumeFixed64(data)
 	case protowire.Fixed32Type:
 		bits, size := protowire.ConsumeFixed32(data)
-		o.bits, n = uint64(bits), size
+		o.bits = uint64(bits)
+		n = size
 	case protowire.StartGroupType:
 		o.data, n = protowire.ConsumeGroup(number, data)
 	default:

@@ -78,7 +78,8 @@ func (f *File) Path(name string) ([]int, error) {
 	var search func(all protoreflect.MessageDescriptors, parent []int) []int
 	search = func(all protoreflect.MessageDescriptors, parent []int) (nested []int) {
 		for i := range all.Len() {
-			m, path := all.Get(i), append(slices.Clip(parent), i)
+			m := all.Get(i)
+			path := append(slices.Clip(parent), i)
 			if name == "." || strings.HasSuffix("."+string(m.FullName()), strings.ReplaceAll(name, "$", ".")) {
 				return path
 			}
@@ -97,7 +98,8 @@ func (f *File) Path(name string) ([]int, error) {
 
 // Roots returns the names of the top-level messages that no other message of the file has as a field.
 func (f *File) Roots() (names []string) {
-	top, used := f.descriptor.Messages(), map[protoreflect.FullName]bool{}
+	top := f.descriptor.Messages()
+	used := map[protoreflect.FullName]bool{}
 	var visit func(m, within protoreflect.MessageDescriptor)
 	visit = func(m, within protoreflect.MessageDescriptor) {
 		for i := range m.Fields().Len() {
@@ -231,7 +233,8 @@ func (known messages) compile(d protoreflect.MessageDescriptor) *Message {
 			weight += f.message.weight
 		}
 	}
-	m.typ, m.weight = table.RowOf(m.Columns()...), min(weight, maxWeight+1)
+	m.typ = table.RowOf(m.Columns()...)
+	m.weight = min(weight, maxWeight+1)
 	if m.scalar = wellKnownOf(m); m.scalar != nil {
 		m.typ = m.scalar.typ
 	}
@@ -254,7 +257,8 @@ func (known messages) field(d protoreflect.FieldDescriptor) *field {
 	if o := d.ContainingOneof(); o != nil {
 		for i := range o.Fields().Len() {
 			if other := o.Fields().Get(i).Index(); other != f.index {
-				f.oneof, f.nullable = append(f.oneof, other), true
+				f.oneof = append(f.oneof, other)
+				f.nullable = true
 			}
 		}
 	}

@@ -100,7 +100,8 @@ func (r *Rows) Next() (number int, cells []Cell, err error) {
 		r.limited.N = maxRowBytes
 		token, err = r.decoder.Token()
 		if start, ok := token.(xml.StartElement); ok && start.Name.Local == "row" {
-			found, err = true, r.decoder.DecodeElement(&row, &start)
+			found = true
+			err = r.decoder.DecodeElement(&row, &start)
 		}
 	}
 	switch r.number = max(row.Number, r.number+1); {

@@ -75,7 +75,8 @@ func Open(r io.ReaderAt, size int64) (*Workbook, error) {
 	for _, visible := range []bool{true, false} {
 		for _, s := range book.Sheets {
 			if worksheets[s.ID] != "" && visible == (s.State == "" || s.State == "visible") {
-				w.Sheets, w.sheets[s.Name] = append(w.Sheets, s.Name), worksheets[s.ID]
+				w.Sheets = append(w.Sheets, s.Name)
+				w.sheets[s.Name] = worksheets[s.ID]
 			}
 		}
 	}

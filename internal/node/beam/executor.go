@@ -128,7 +128,9 @@ func (p *part) open(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	p.record, p.pipeline, p.raw = &from.Record, new(pipepb.Pipeline), new(structpb.Struct)
+	p.record = &from.Record
+	p.pipeline = new(pipepb.Pipeline)
+	p.raw = new(structpb.Struct)
 	if err := proto.Unmarshal(p.record.Pipeline, p.pipeline); err != nil {
 		return fmt.Errorf("the pipeline of the job's file: %w", err)
 	}
@@ -183,7 +185,8 @@ func (p *part) engine() node.Options {
 		State:  node.State{Location: p.spec.State, From: p.spec.From},
 		Result: func() string { return metric.Results{Committed: p.tally.Committed()}.Pack(api.MaxResult) }}
 	if p.spec.Memory > 0 {
-		o.State.Memory, o.State.Backend = node.StateMemory(p.spec.Memory), node.LSM
+		o.State.Memory = node.StateMemory(p.spec.Memory)
+		o.State.Backend = node.LSM
 		node.LimitMemory(p.spec.Memory) // for good: the process is the job's
 	}
 	return o

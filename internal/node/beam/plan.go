@@ -80,7 +80,9 @@ func checkEnvironments(plan *translate.Plan, c environment.Config) error {
 		}
 		id := s.Stage.Environment
 		seen[id] = true
-		c.Job, c.ID, c.Environment = "check", id, plan.Environments[id]
+		c.Job = "check"
+		c.ID = id
+		c.Environment = plan.Environments[id]
 		if _, err := environment.New(c); err != nil {
 			return err
 		}

@@ -104,7 +104,8 @@ func (j *running) run() jobservice.End {
 			j.sink.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING, errClosed.Error())
 		}
 	default:
-		end.State, end.Cause = jobpb.JobState_FAILED, cause(err)
+		end.State = jobpb.JobState_FAILED
+		end.Cause = cause(err)
 	}
 	j.log.Info("a Beam job has ended", "state", end.State, "after", time.Since(began).Round(time.Millisecond), "cause", end.Cause)
 	return end

@@ -140,7 +140,8 @@ const shortest = time.Second / 2
 // take reads all counters of the newest attempt, which is least or a later one, by operator.
 func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorStats, uint64) {
 	all, least := f.registry.Newest(least) // others' subtasks run elsewhere, or nowhere, now
-	of, is := map[string]*api.OperatorStats{}, read(all, now)
+	of := map[string]*api.OperatorStats{}
+	is := read(all, now)
 	long := f.long.advance(now, is)
 	for _, o := range all {
 		n := is[o]
@@ -177,13 +178,17 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 	}
 	for _, s := range of {
 		n := float64(s.Parallelism)
-		s.Busy, s.Idle, s.Backpressured, s.SelfBusy = s.Busy/n, s.Idle/n, s.Backpressured/n, s.SelfBusy/n
+		s.Busy = s.Busy / n
+		s.Idle = s.Idle / n
+		s.Backpressured = s.Backpressured / n
+		s.SelfBusy = s.SelfBusy / n
 		if *s.Watermark == math.MinInt64 {
 			s.Watermark = nil
 		}
 	}
 	if now.Sub(f.at) >= shortest {
-		f.at, f.was = now, is
+		f.at = now
+		f.was = is
 	}
 	return of, least
 }

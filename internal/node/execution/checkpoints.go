@@ -121,9 +121,11 @@ func (l *checkpointLog) ended(id flow.Epoch, status, reason string, now time.Tim
 
 func (l *checkpointLog) endLocked(e *checkpointEntry, status, reason string, now time.Time) {
 	e.Status, e.Reason, e.Duration, e.chains = status, api.Shorten(reason, maxReason), now.Sub(e.triggered).Microseconds(), nil
-	count, kept := &l.mu.completed, int64(keptCompleted)
+	count := &l.mu.completed
+	kept := int64(keptCompleted)
 	if status == api.CheckpointAborted {
-		count, kept = &l.mu.aborted, keptAborted
+		count = &l.mu.aborted
+		kept = keptAborted
 	}
 	*count++
 	if *count > kept {
@@ -151,7 +153,8 @@ func (l *checkpointLog) history(job string, now time.Time) *api.CheckpointHistor
 	for i, e := range l.mu.entries {
 		h.Items[i] = e.CheckpointStats
 		if e.Status == api.CheckpointPending { // Only a pending entry still changes.
-			h.Items[i].Duration, h.Items[i].Chains = max(0, now.Sub(e.triggered).Microseconds()), slices.Clone(e.Chains)
+			h.Items[i].Duration = max(0, now.Sub(e.triggered).Microseconds())
+			h.Items[i].Chains = slices.Clone(e.Chains)
 		}
 	}
 	l.mu.Unlock()

@@ -50,7 +50,8 @@ type Execution struct {
 // Heed is a context that ends with ErrToldToEnd when a signal says so, until stop is called.
 func Heed() (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	signals, over := make(chan os.Signal, 1), make(chan struct{})
+	signals := make(chan os.Signal, 1)
+	over := make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		defer close(over)
@@ -115,7 +116,8 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 		n.Registry = &obs.Registry{}
 	}
 	n.Metrics = node.Metrics(n.Registry)
-	n.Check, n.Planned = node.CheckTypes, func(p *graph.Plan) { x.asked.plan.Store(p) }
+	n.Check = node.CheckTypes
+	n.Planned = func(p *graph.Plan) { x.asked.plan.Store(p) }
 	var secrets []string // Traces do not pass through the agent, which masks everything else.
 	for variable := range spec.Secrets {
 		secrets = append(secrets, os.Getenv(variable))
@@ -252,7 +254,8 @@ func (x *Execution) ask(ctx context.Context, c api.ExecutorCommand) {
 	text, err := x.asked.answer(c.Ask, time.Now())
 	ev := api.ExecutorEvent{Request: c.Request, Answer: text}
 	if line, jerr := json.Marshal(&ev); err == nil && (jerr != nil || len(line) >= api.MaxExecutorEvent) {
-		text, err = "", fmt.Errorf("the response to %s is too long: %d bytes, and the limit is %d", c.Ask, len(line), api.MaxExecutorEvent)
+		text = ""
+		err = fmt.Errorf("the response to %s is too long: %d bytes, and the limit is %d", c.Ask, len(line), api.MaxExecutorEvent)
 	}
 	x.answer(c.Request, text, err)
 }

@@ -22,7 +22,9 @@ type window struct {
 // since.
 func (w *window) advance(now time.Time, is map[*obs.Operator]figure) map[*obs.Operator]figure {
 	if now.Sub(w.at) >= longWindow {
-		w.at, w.older, w.newer = now, w.newer, is
+		w.at = now
+		w.older = w.newer
+		w.newer = is
 	}
 	return w.older
 }

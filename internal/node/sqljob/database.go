@@ -64,7 +64,11 @@ func runInDatabase(ctx context.Context, o remote.Options, script string, v *view
 	}
 	defer s.Close()
 	err = s.Run(ctx, script, func() session.Output {
-		v.update(func(to *api.SQLView) { to.Rows, to.Count, to.Live = nil, 0, false })
+		v.update(func(to *api.SQLView) {
+			to.Rows = nil
+			to.Count = 0
+			to.Live = false
+		})
 		return v
 	}, note)
 	if err == nil && s.InTransaction() {

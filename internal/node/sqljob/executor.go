@@ -124,7 +124,8 @@ func (e *executor) coordinate(ctx context.Context, x *execution.Execution, event
 func nodeOptions(job *session.Job) node.Options {
 	o := local.NodeOptions(job.Options)
 	if o.State.Location == "" && o.Interval == 0 && node.Bounded(job.Plan.Graph) {
-		o.Interval, o.Restart = local.Never, node.DefaultRestart(0, node.Clock())
+		o.Interval = local.Never
+		o.Restart = node.DefaultRestart(0, node.Clock())
 	}
 	return o
 }

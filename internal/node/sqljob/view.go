@@ -59,7 +59,10 @@ func runView(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewe
 	o.Say = func(text string) { v.update(func(to *api.SQLView) { to.Notes = append(to.Notes, text) }) }
 	s := &session.Session{Options: o}
 	p, err := s.Preview(ctx, r.Text)
-	v.update(func(to *api.SQLView) { to.Tables, to.Inserts = p.Tables, p.Inserts })
+	v.update(func(to *api.SQLView) {
+		to.Tables = p.Tables
+		to.Inserts = p.Inserts
+	})
 	switch {
 	case err != nil:
 	case r.Job:

@@ -93,7 +93,8 @@ func (v *viewer) answer() string {
 		for _, row := range rows {
 			truncateCells(row)
 		}
-		view.Rows, view.Count = rows, int64(all)
+		view.Rows = rows
+		view.Count = int64(all)
 	}
 	for {
 		shown := view

@@ -38,7 +38,8 @@ func NewSnapshot(order []host.SortKey) *Snapshot {
 func (s *Snapshot) Apply(columns []table.Column, c *table.Chunk) error {
 	s.columns = columns
 	for i := range c.Rows {
-		row, by := strings.Join(MarkedCells(columns, c, i), separator), 1
+		row := strings.Join(MarkedCells(columns, c, i), separator)
+		by := 1
 		if c.Back(i) {
 			by = -1
 		}
@@ -75,7 +76,8 @@ func Unmark(marked [][]string) (rows [][]string, nulls [][]int) {
 		row = slices.Clone(row)
 		for j := range row {
 			if row[j] == nullCell {
-				row[j], nulls = "NULL", append(nulls, []int{i, j})
+				row[j] = "NULL"
+				nulls = append(nulls, []int{i, j})
 			}
 		}
 		rows = append(rows, row)

@@ -30,7 +30,10 @@ func (c *Cluster) writeClients() error {
 		all.HTTP, all.Kafka, all.Postgres = append(all.HTTP, n.HTTP), append(all.Kafka, n.Kafka), append(all.Postgres, n.Postgres)
 	}
 	if f := c.Files("user"); c.o.Secure {
-		all.CA, all.Cert, all.Key, all.TokenFile = f.CA, f.Cert, f.Key, c.TokenFile(token.Submit)
+		all.CA = f.CA
+		all.Cert = f.Cert
+		all.Key = f.Key
+		all.TokenFile = c.TokenFile(token.Submit)
 	}
 	text, err := json.Marshal(&all)
 	if err != nil {

@@ -93,7 +93,9 @@ func (n *Node) Start(ctx context.Context) error {
 		argv = append(n.c.o.Wrap(n.index), argv...)
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = n.dir, log, log
+	cmd.Dir = n.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = append(n.c.environment(), n.c.o.Env...)
 	cmd.SysProcAttr = attributes()
 	l := &life{cmd: cmd, began: time.Now(), ended: make(chan struct{})}

@@ -113,7 +113,8 @@ func (f *Frame) add(stack []string, cpu, waiting int64) {
 
 // Merge adds another graph to f, with its off-CPU time multiplied by scale.
 func (f *Frame) Merge(other *Frame, scale float64) {
-	f.Value, f.Waiting = f.Value+other.Value, f.Waiting+int64(scale*float64(other.Waiting))
+	f.Value += other.Value
+	f.Waiting = f.Waiting + int64(scale*float64(other.Waiting))
 	for _, b := range other.Below {
 		f.below(b.Name).Merge(b, scale)
 	}

@@ -177,7 +177,8 @@ const groupsPerAllocation = 128
 func (c *combiner) addGroups() {
 	n := len(c.aggregates)
 	for _, key := range c.index.Keys()[len(c.groups):] {
-		piece, at := len(c.groups)/groupsPerAllocation, len(c.groups)%groupsPerAllocation*n
+		piece := len(c.groups) / groupsPerAllocation
+		at := len(c.groups) % groupsPerAllocation * n
 		if piece == len(c.parts) {
 			c.parts = append(c.parts, make([]eval.Partial, groupsPerAllocation*n))
 		}
@@ -204,7 +205,9 @@ func (c *combiner) reset() {
 	}
 	clear(c.groups)
 	c.index.Reset()
-	c.groups, c.values, c.retainedBytes = c.groups[:0], 0, 0
+	c.groups = c.groups[:0]
+	c.values = 0
+	c.retainedBytes = 0
 }
 
 // combinerOutput emits the groups of a combiner as records. A record's row is the length-prefixed DisplayKey, then the
@@ -247,7 +250,8 @@ type recordOutput struct {
 // sendRecords emits the collected records.
 func (o *recordOutput) sendRecords() error {
 	o.batch.Values = rowenc.SplitRecords(o.batch.Values[:0], o.buf, o.ends)
-	o.buf, o.ends = o.buf[:0], o.ends[:0]
+	o.buf = o.buf[:0]
+	o.ends = o.ends[:0]
 	if len(o.batch.Values) == 0 {
 		return nil
 	}

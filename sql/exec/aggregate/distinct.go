@@ -69,7 +69,8 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	d.rows, d.groups.Integers = d.rows[:0], eval.Sized(d.groups.Integers, chunk.Rows)
 	for i, row := range rows {
 		if d.rowBits[row] != 0 {
-			d.rows, d.groups.Integers[row] = append(d.rows, row), int64(ids[i])
+			d.rows = append(d.rows, row)
+			d.groups.Integers[row] = int64(ids[i])
 		}
 	}
 	if len(d.rows) == 0 {
@@ -87,7 +88,8 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 		d.bypass -= len(d.rows)
 		return len(d.rows), nil
 	}
-	d.ids, d.indexed = d.index.Find([]*table.Vector{&d.groups, v}, d.rows, d.ids), d.indexed+len(d.rows)
+	d.ids = d.index.Find([]*table.Vector{&d.groups, v}, d.rows, d.ids)
+	d.indexed += len(d.rows)
 	more := len(d.index.Keys()) - len(d.bits)
 	d.bits = append(d.bits, make([]uint64, more)...)
 	for i, id := range d.ids {
@@ -125,7 +127,8 @@ func (d *distinctValues) moveTo(groups []partialGroup) {
 		d.bypass = bypassRows
 	}
 	d.index.Reset()
-	d.bits, d.indexed = d.bits[:0], 0
+	d.bits = d.bits[:0]
+	d.indexed = 0
 }
 
 // distinctDecoder adds shared DISTINCT values to the aggregates of a group.

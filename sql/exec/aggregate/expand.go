@@ -80,9 +80,11 @@ func (e *expand) addedColumns(keys []*table.Vector, set, rows int, input bool) [
 			columns[i] = eval.NullVector(k.Type(), rows)
 		}
 	}
-	numbers, flags := table.NewVector(table.InIntegers, rows), table.NewVector(table.InBools, rows)
+	numbers := table.NewVector(table.InIntegers, rows)
+	flags := table.NewVector(table.InBools, rows)
 	for i := range rows {
-		numbers.Integers[i], flags.Bools[i] = int64(set), input
+		numbers.Integers[i] = int64(set)
+		flags.Bools[i] = input
 	}
 	return append(columns, numbers, flags)
 }

@@ -92,7 +92,8 @@ func (o *streamAggregate) migrateExtremes(set *ordered.Set, j int) {
 	o.values.Each(h, key, func(name string, count int64) bool {
 		if name[0] == byte(j) && name[1] == byte(j>>8) {
 			set.Add(o.extremeEntry(j, name[2:]), count)
-			names, rows = append(names, name), rows+count
+			names = append(names, name)
+			rows += count
 		}
 		return true
 	})

@@ -88,7 +88,10 @@ func (f *extremumFilter) filter(c *table.Chunk) error {
 			f.bypass = bypassRows
 		}
 		f.index.Reset()
-		f.best, f.stringBytes, f.seen, f.passed = table.Vector{}, 0, 0, 0
+		f.best = table.Vector{}
+		f.stringBytes = 0
+		f.seen = 0
+		f.passed = 0
 	}
 	return nil
 }

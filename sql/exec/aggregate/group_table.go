@@ -107,7 +107,9 @@ func (t *groupTable) load(id, j int) *eval.Partial {
 		return p
 	}
 	n := t.number(id, j)
-	p.Rows, p.Number, p.Float = n.rows, n.number, n.float
+	p.Rows = n.rows
+	p.Number = n.number
+	p.Float = n.float
 	if t.texts != nil {
 		p.Text = t.texts[block][at]
 	}
@@ -119,7 +121,9 @@ func (t *groupTable) load(id, j int) *eval.Partial {
 
 // store writes back the accumulator that load has returned.
 func (t *groupTable) store(id, j int) {
-	block, at, p := id/groupsPerBlock, id%groupsPerBlock*len(t.aggregates)+j, &t.sum
+	block := id / groupsPerBlock
+	at := id%groupsPerBlock*len(t.aggregates) + j
+	p := &t.sum
 	if isCount(t.aggregates[j]) {
 		*t.count(id, j) = p.Rows
 		return
@@ -135,7 +139,8 @@ func (t *groupTable) store(id, j int) {
 		if *text == "" {
 			t.accumulatorBytes += 16
 		}
-		t.accumulatorBytes, *text = t.accumulatorBytes+int64(len(p.Text)-len(*text)), p.Text
+		t.accumulatorBytes = t.accumulatorBytes + int64(len(p.Text)-len(*text))
+		*text = p.Text
 	}
 	if t.values != nil {
 		values := &t.values[block][at]

@@ -48,7 +48,8 @@ func newHashAggregate(n *logical.Aggregate, checkpoints bool) *hashAggregate {
 	for _, call := range n.Aggregates {
 		a.aggregates = append(a.aggregates, eval.AggregateOf(call))
 	}
-	a.groups, a.distinct.sets = newGroupTable(a.aggregates), distinctSets(n.Aggregates)
+	a.groups = newGroupTable(a.aggregates)
+	a.distinct.sets = distinctSets(n.Aggregates)
 	return a
 }
 
@@ -165,13 +166,16 @@ func (a *hashAggregate) export(to func([]rowenc.Encoded) error) error {
 	var ends []int
 	var records []rowenc.Encoded
 	for i, total := 0, a.groups.len()+a.distinct.seen.len(); i < total; i++ {
-		id, name, bits := i, "", uint64(0)
+		id := i
+		name := ""
+		bits := uint64(0)
 		if i >= a.groups.len() {
 			id, name, bits = a.distinct.entry(i - a.groups.len())
 		}
 		key, spelling := a.groups.get(id)
 		buf = append(buf, key...)
-		ends, buf = append(ends, len(buf)), rowenc.AppendText(buf, spelling)
+		ends = append(ends, len(buf))
+		buf = rowenc.AppendText(buf, spelling)
 		if name != "" {
 			buf = appendCounted(buf, len(a.aggregates), name, bits)
 		} else {
@@ -187,7 +191,8 @@ func (a *hashAggregate) export(to func([]rowenc.Encoded) error) error {
 		if err := to(records); err != nil {
 			return err
 		}
-		buf, ends = buf[:0], ends[:0]
+		buf = buf[:0]
+		ends = ends[:0]
 	}
 	return nil
 }

@@ -51,7 +51,9 @@ func (d *distinctSet) trim() error {
 
 func (d *distinctSet) clear() {
 	d.overflow.Close()
-	d.seen, d.bits, d.overflow = keyTable{}, nil, nil
+	d.seen = keyTable{}
+	d.bits = nil
+	d.overflow = nil
 }
 
 func (d *distinctSet) entry(i int) (group int, name string, bits uint64) {
@@ -66,7 +68,8 @@ func appendCounted(b []byte, aggregates int, name string, bits uint64) []byte {
 	for j := range aggregates {
 		var p eval.Partial
 		if j == owner {
-			p.Rows, p.Values = countedValue, []string{string(binary.AppendUvarint(nil, bits)) + name}
+			p.Rows = countedValue
+			p.Values = []string{string(binary.AppendUvarint(nil, bits)) + name}
 		}
 		b = p.Append(b)
 	}
@@ -77,7 +80,9 @@ func appendCounted(b []byte, aggregates int, name string, bits uint64) []byte {
 func (a *hashAggregate) addDistinct(id, j int, p *eval.Partial) error {
 	d := &a.distinct
 	for _, value := range p.Values {
-		name, bits, candidate := value, uint64(0), ""
+		name := value
+		bits := uint64(0)
+		candidate := ""
 		if p.Rows == countedValue {
 			bits = rowenc.Uvarint(&name)
 		} else {
@@ -106,7 +111,9 @@ func (a *hashAggregate) countPending() (err error) {
 		start = v.keyEnd
 	}
 	clear(d.pending)
-	d.pending, d.hashes, d.keys = d.pending[:0], d.hashes[:0], d.keys[:0]
+	d.pending = d.pending[:0]
+	d.hashes = d.hashes[:0]
+	d.keys = d.keys[:0]
 	return err
 }
 
@@ -166,7 +173,9 @@ func (a *hashAggregate) finishDistinct() error {
 		err := overflow.Read(a.Task.Context(), i, func(records []rowenc.Encoded) error {
 			for _, r := range records {
 				name, candidate := r.Key, r.Row
-				id, bits, j := int(rowenc.Uvarint(&name)), rowenc.Uvarint(&candidate), int(rowenc.Uvarint(&candidate))
+				id := int(rowenc.Uvarint(&name))
+				bits := rowenc.Uvarint(&candidate)
+				j := int(rowenc.Uvarint(&candidate))
 				h := flow.Hash(hashkey.HashString(r.Key))
 				if err := a.countOnce(h, r.Key, id, j, bits, candidate, full, overflow.Depth()+1); err != nil {
 					return err

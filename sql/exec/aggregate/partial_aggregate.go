@@ -110,7 +110,8 @@ func (p *partialAggregate) sendRows(chunk *table.Chunk) error {
 	for _, row := range eval.Selection(chunk) {
 		i := int(row)
 		p.buf = rowenc.AppendKeys(p.buf, c.types, keys, i)
-		p.ends, p.key = append(p.ends, len(p.buf)), p.key[:0]
+		p.ends = append(p.ends, len(p.buf))
+		p.key = p.key[:0]
 		if c.hasDisplayKey {
 			p.key = rowenc.AppendRow(p.key, c.types, keys, i)
 		}

@@ -178,7 +178,9 @@ func (o *streamAggregate) rowsIn(partials string) int64 {
 func (o *streamAggregate) load(g *runningGroup) {
 	o.group = g
 	if g.Packed == "" {
-		o.displayKey, o.emitted, g.Own = "", "", make([]eval.Partial, o.owned)
+		o.displayKey = ""
+		o.emitted = ""
+		g.Own = make([]eval.Partial, o.owned)
 		clear(o.accumulators)
 		return
 	}

@@ -50,7 +50,8 @@ func newStreamAggregateSpec(n *logical.Aggregate, op *physical.Operator) *stream
 	if len(s.windowKeys) > 0 {
 		s.watermarkKeys = s.windowKeys
 		if s.rowCount < 0 {
-			s.partials, s.rowCount = slices.Concat(s.calls, countRows), len(s.calls)
+			s.partials = slices.Concat(s.calls, countRows)
+			s.rowCount = len(s.calls)
 		}
 	}
 	return s
@@ -130,7 +131,8 @@ func (p *streamPreaggregate) addChanges(chunk *table.Chunk) error {
 		if err != nil {
 			return err
 		}
-		storesValues, sumsExactly := p.spec.storesValues(a.AggregateCall), p.spec.sumsExactly(a.AggregateCall)
+		storesValues := p.spec.storesValues(a.AggregateCall)
+		sumsExactly := p.spec.sumsExactly(a.AggregateCall)
 		if groups := len(p.combiner.groups); sumsExactly && !storesValues {
 			p.sums[j] = slices.Grow(p.sums[j], groups-len(p.sums[j]))[:groups] // Earlier sums are empty, and keep their memory.
 		}
@@ -139,7 +141,8 @@ func (p *streamPreaggregate) addChanges(chunk *table.Chunk) error {
 			if v != nil && v.Null(row) {
 				continue
 			}
-			partial, retracted := &p.combiner.groups[ids[i]].Parts[j], chunk.Back(row)
+			partial := &p.combiner.groups[ids[i]].Parts[j]
+			retracted := chunk.Back(row)
 			switch sign := 1 - 2*int64(function.Bit(retracted)); {
 			case storesValues: // Each value follows a byte that is 1 for a retraction.
 				partial.Values = append(partial.Values,
@@ -166,7 +169,9 @@ func (p *streamPreaggregate) Idle() error {
 	if !p.Holding() {
 		return nil
 	}
-	p.inspected, p.earliest, p.sumBytes = 0, flow.MaxTime, p.sumBytes[:0]
+	p.inspected = 0
+	p.earliest = flow.MaxTime
+	p.sumBytes = p.sumBytes[:0]
 	for j, sums := range p.sums {
 		for id := range sums {
 			p.sumBytes = sums[id].Store(&p.combiner.groups[id].Parts[j], p.sumBytes)

@@ -32,7 +32,8 @@ func (o *streamAggregate) addDistinct(h flow.Hash, key string, j int, values []s
 func (o *streamAggregate) changeValues(h flow.Hash, key string, j int, values []string) (err error) {
 	a, p, stale := o.aggregates[j], o.accumulator(j), false
 	for _, encoded := range values {
-		sign, encoded := 1-2*int64(encoded[0]), encoded[1:]
+		sign := 1 - 2*int64(encoded[0])
+		encoded := encoded[1:]
 		v := o.decodeValue(j, encoded)
 		o.buf = append(o.buf[:0], byte(j), byte(j>>8))
 		if a.Distinct {

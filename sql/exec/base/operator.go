@@ -43,7 +43,8 @@ func (s *Operator[Out]) Open(ctx *operator.Context) error {
 	if _, chunks := any(&s.Out).(*operator.Output[table.Chunk]); !chunks { // For chunks, Send counts the rows.
 		s.Out.Metrics = ctx.Metrics
 	}
-	s.first, s.ctx = ctx.First, ctx
+	s.first = ctx.First
+	s.ctx = ctx
 	s.schedule(ctx.Task)
 	return s.Base.Open(ctx)
 }

@@ -80,7 +80,8 @@ func (t wrappedTask) Advance(_ operator.Operator, to flow.Time) error {
 func (s *sortedInput) Open(ctx *operator.Context) error {
 	s.ctx, s.memory = ctx, mempool.Reserve(ctx.Task.Context(), "the sorted input of "+ctx.Name, "")
 	s.store, _ = ctx.State.(diskStore)
-	s.sorter.Dir.FS, s.sorter.Dir.Path = ctx.Batch.FS, ctx.Batch.Dir
+	s.sorter.Dir.FS = ctx.Batch.FS
+	s.sorter.Dir.Path = ctx.Batch.Dir
 	s.sorter.Reserve = func(size int64) bool { return size <= minSortBytes || size <= maxSortBytes && s.memory.TryResize(size) }
 	inner := *ctx
 	inner.Task = wrappedTask{ctx.Task, s}
@@ -113,7 +114,8 @@ func (in *sortedInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		in.key = binary.BigEndian.AppendUint16(in.key[:0], uint16(flow.KeyGroupOf(hashes[i], in.ctx.MaxParallelism)))
 		in.key = binary.BigEndian.AppendUint64(rowenc.AppendText(append(in.key, byte(in.port)), r.Key), in.records)
 		key := len(in.key)
-		in.key, in.records = append(in.key, r.Row...), in.records+1
+		in.key = append(in.key, r.Row...)
+		in.records++
 		if err := in.sorter.Add(in.ctx.Task.Context(), in.key[:key], in.key[key:]); err != nil {
 			return err
 		}
@@ -171,10 +173,12 @@ func (s *sortedInput) replay() error {
 			s.batch.Hashes = HashRecords(s.batch.Values, s.batch.Hashes[:0])
 			err = s.inlets[port].Receive(&s.batch)
 			clear(s.batch.Values)
-			s.batch.Values, unstepped = s.batch.Values[:0], unstepped+n
+			s.batch.Values = s.batch.Values[:0]
+			unstepped += n
 			if err == nil && unstepped >= eval.RowsPerChunk {
 				s.ctx.State.Step() // It keeps the state within its memory, which the task does between batches.
-				unstepped, err = 0, errors.Join(s.ctx.State.Err(), s.ctx.Task.Context().Err())
+				unstepped = 0
+				err = errors.Join(s.ctx.State.Err(), s.ctx.Task.Context().Err())
 			}
 		}
 		if e == nil || err != nil {

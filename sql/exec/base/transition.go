@@ -27,7 +27,8 @@ type Replayer interface {
 func (t *transition) Edited() bool { return t.restored != t.generation }
 
 func (t *transition) setTransition(generation int, action func() error) {
-	t.generation, t.action = generation, action
+	t.generation = generation
+	t.action = action
 }
 
 // WithTransition gives the instances of an operator their generation.

@@ -50,7 +50,8 @@ func (x *Index) Reset() {
 		clear(v.Texts)
 		rowenc.Empty(v)
 	}
-	x.integers.used, x.keys = 0, x.keys[:0]
+	x.integers.used = 0
+	x.keys = x.keys[:0]
 }
 
 // Find returns the group of each selected row, and reuses ids.

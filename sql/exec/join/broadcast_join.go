@@ -43,7 +43,8 @@ func (j *broadcastJoin) Open(ctx *operator.Context) error {
 		return err
 	}
 	j.reader.open(nil)
-	j.probe.ctx, j.probe.emit = ctx.Task.Context(), j.Send
+	j.probe.ctx = ctx.Task.Context()
+	j.probe.emit = j.Send
 	return j.postponed.open(ctx, j.checkpoints, "the hash join")
 }
 

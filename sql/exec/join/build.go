@@ -64,7 +64,8 @@ func buildIntervalJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error
 
 // BuildTemporal builds a TemporalJoin.
 func BuildTemporal(b *opgraph.Builder, n *logical.TemporalJoin) ([]graph.Edge, error) {
-	rowLag, lag := b.Op.Inputs[0].From.WatermarkDelay(n.Times[0]), b.Op.WatermarkDelay(n.Times[0])
+	rowLag := b.Op.Inputs[0].From.WatermarkDelay(n.Times[0])
+	lag := b.Op.WatermarkDelay(n.Times[0])
 	return buildPartitioned(b, n.Join(), timedJoinStates(), func() operator.Operator { return newTemporalJoin(n, rowLag, lag) })
 }
 

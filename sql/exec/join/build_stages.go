@@ -14,7 +14,8 @@ const buildMessageType = "exec.BuildMessage"
 
 // BuildStage adds the two operators of a build stage. They have no output.
 func BuildStage(b *opgraph.Builder, stages Stages, n *logical.HashBuild) error {
-	stage, checkpoints := &buildStage{node: n}, b.Checkpoints
+	stage := &buildStage{node: n}
+	checkpoints := b.Checkpoints
 	stages[n.Number] = stage
 	sender, err := opgraph.Chained(b, "broadcast", "", b.Input(0),
 		func() (*buildSender, error) { return newBuildSender(n, checkpoints), nil })
@@ -24,7 +25,8 @@ func BuildStage(b *opgraph.Builder, stages Stages, n *logical.HashBuild) error {
 	sender.States = b.BatchStates(recordstore.InputLogState)
 	sender.Outputs = []graph.Output{{Type: buildMessageType, Impl: operator.EdgeOf[buildMessage]()}}
 	in := b.Stateful(sender, nil)
-	sender.Name, in[0].Exchange.Kind = "Exchange", graph.Broadcast
+	sender.Name = "Exchange"
+	in[0].Exchange.Kind = graph.Broadcast
 	b.Add(b.Describe(&graph.Operator{IDName: "build", Kind: "build", Inputs: []graph.Input{{Name: "in", Type: buildMessageType, Edges: in}},
 		Impl: &operator.Impl{New: func() operator.Operator { return &buildReceiver{stage: stage} }}}), nil)
 	return nil
@@ -66,17 +68,20 @@ func BuildStageReader(b *opgraph.Builder, stages Stages, kind string) ([]graph.E
 
 // BuildBuffer builds a Buffer, which holds its input back until some stages are complete.
 func BuildBuffer(b *opgraph.Builder, stages Stages) ([]graph.Edge, error) {
-	types, checkpoints := logical.ColumnTypes(b.Op.Columns()), b.Checkpoints
+	types := logical.ColumnTypes(b.Op.Columns())
+	checkpoints := b.Checkpoints
 	o, err := reading(b, stages, "buffer", b.Op.Await, func() (*rowBuffer, error) { return newRowBuffer(types, checkpoints), nil })
 	if err != nil {
 		return nil, err
 	}
-	o.NoChain, o.States = true, b.BatchStates(recordstore.InputLogState)
+	o.NoChain = true
+	o.States = b.BatchStates(recordstore.InputLogState)
 	return b.Stateful(o, opgraph.ChunkEdge), nil
 }
 
 func buildBroadcastJoin(b *opgraph.Builder, stages Stages, n *logical.Join) ([]graph.Edge, error) {
-	used, checkpoints := columnsUsed(b, b.Op), b.Checkpoints
+	used := columnsUsed(b, b.Op)
+	checkpoints := b.Checkpoints
 	o, err := reading(b, stages, "lookup", []int{b.Op.Inputs[1].From.Stage()}, func() (*broadcastJoin, error) {
 		return newBroadcastJoin(n, used, checkpoints)
 	})

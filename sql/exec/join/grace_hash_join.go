@@ -115,11 +115,15 @@ func (g *graceJoin) probeAll(left *recordstore.Partitions, from, to int) error {
 func (g *graceJoin) joinInBlocks(sides [2]*recordstore.Partitions, from, to int) error {
 	g.blocks = &blockMatches{}
 	defer func() { g.blocks = nil }()
-	h, rows, size := g.newTable(), rowenc.NewBuilder(g.stored[1]), int64(0)
+	h := g.newTable()
+	rows := rowenc.NewBuilder(g.stored[1])
+	size := int64(0)
 	joinBlock := func(last bool) error {
-		g.blocks.next, g.blocks.last = 0, last
+		g.blocks.next = 0
+		g.blocks.last = last
 		g.finishTable(h)
-		h, size = g.newTable(), 0
+		h = g.newTable()
+		size = 0
 		return g.probeAll(sides[0], from, to)
 	}
 	for i := from; i < to; i++ {
@@ -158,7 +162,8 @@ func (b *blockMatches) merge(matched []bool) {
 		b.bits = append(b.bits, make([]uint64, words-len(b.bits))...)
 	}
 	for i := range matched {
-		word, bit := &b.bits[b.next/64], uint64(1)<<(b.next%64)
+		word := &b.bits[b.next/64]
+		bit := uint64(1) << (b.next % 64)
 		if matched[i] = matched[i] || *word&bit != 0; matched[i] {
 			*word |= bit
 		}
@@ -201,7 +206,9 @@ func (g *graceJoin) finishTable(h *hashTable) {
 
 // build loads some partitions into a hash table.
 func (g *graceJoin) build(right *recordstore.Partitions, from, to int) error {
-	h, rows, seen := g.newTable(), rowenc.NewBuilder(g.stored[1]), map[string]struct{}{}
+	h := g.newTable()
+	rows := rowenc.NewBuilder(g.stored[1])
+	seen := map[string]struct{}{}
 	for i := from; i < to; i++ {
 		err := right.Read(g.ctx, i, func(records []rowenc.Encoded) error {
 			if g.keysOnly() && right.Depth()+1 == recordstore.MaxPartitionDepth { // The partition is large because of duplicates.
@@ -222,7 +229,8 @@ func distinctKeys(records []rowenc.Encoded, seen map[string]struct{}) (fresh []r
 	for _, r := range records {
 		if _, ok := seen[r.Key]; !ok {
 			key := strings.Clone(r.Key)
-			seen[key], fresh = struct{}{}, append(fresh, rowenc.Encoded{Key: key})
+			seen[key] = struct{}{}
+			fresh = append(fresh, rowenc.Encoded{Key: key})
 		}
 	}
 	return fresh

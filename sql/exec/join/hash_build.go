@@ -153,13 +153,15 @@ type buildReceiver struct {
 }
 
 func (r *buildReceiver) Open(ctx *operator.Context) error {
-	r.Context, r.entered = ctx, true
+	r.Context = ctx
+	r.entered = true
 	r.stage.enter(nil)
 	if !r.stage.claim() {
 		return nil
 	}
 	_, types, key := buildLayout(r.stage.node)
-	r.key, r.result = key, &buildResult{table: &hashTable{types: types},
+	r.key = key
+	r.result = &buildResult{table: &hashTable{types: types},
 		memory: mempool.Reserve(ctx.Task.Context(), "the hash table of a join", "")}
 	keyTypes := make([]table.Type, len(key))
 	for i, c := range key {

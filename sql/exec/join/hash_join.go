@@ -43,7 +43,8 @@ func (j *hashJoin) Open(ctx *operator.Context) (err error) {
 	if err := j.Operator.Open(ctx); err != nil {
 		return err
 	}
-	j.probe.ctx, j.probe.emit = ctx.Task.Context(), j.Send
+	j.probe.ctx = ctx.Task.Context()
+	j.probe.emit = j.Send
 	j.grace = newGraceJoin(ctx, j.probe)
 	if err := j.input.open(ctx, j.checkpoints, "the hash join"); err != nil || j.input.log == nil {
 		return err

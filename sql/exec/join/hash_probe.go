@@ -269,7 +269,8 @@ func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
 	if p.joinedBefore[0] != nil {
 		lefts, rights = p.newPairs(lefts, rights)
 	}
-	out, shared := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}, 0
+	out := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}
+	shared := 0
 	if distinct && len(lefts) == c.Rows {
 		shared = copy(out.Columns, c.Columns)
 	}
@@ -314,7 +315,11 @@ func (p *hashProbe) column(c *table.Chunk, j int, lefts, rights []int32) table.V
 
 // end emits the unmatched rows of the table if the join is a right or full join, and releases the table.
 func (p *hashProbe) end() error {
-	defer func() { p.release(); p.matched[1], p.joinedBefore = nil, [2][]bool{} }()
+	defer func() {
+		p.release()
+		p.matched[1] = nil
+		p.joinedBefore = [2][]bool{}
+	}()
 	var rows []int32
 	for row, matched := range p.matched[1] {
 		if !matched {

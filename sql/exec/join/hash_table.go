@@ -56,7 +56,8 @@ func (h *hashTable) add(c *table.Chunk) {
 		}
 	}
 	h.chunks = append(h.chunks, table.Chunk{Rows: c.Rows, Columns: slices.Clone(c.Columns)})
-	h.rows, h.bytes = h.rows+c.Rows, h.bytes+int64(size)
+	h.rows += c.Rows
+	h.bytes += int64(size)
 }
 
 // index builds the index after the last call of add. Rows with NULL in their key are never found.
@@ -113,7 +114,8 @@ func (h *hashTable) choosePositions(rows []int32) uint64 {
 			low, high = min(low, h.key[0].Integers[i]), max(high, h.key[0].Integers[i])
 		}
 		if span := uint64(high - low); span < max(1<<23, 64*uint64(len(rows))) {
-			h.dense, h.minimum = true, low
+			h.dense = true
+			h.minimum = low
 			return span
 		}
 	}
@@ -158,7 +160,8 @@ func (h *hashTable) insert(rows []int32, positions []uint64) {
 		h.bitmap[i].before = n
 		n += int32(bits.OnesCount64(h.bitmap[i].bits))
 	}
-	h.first, h.unique = make([]int32, n), true
+	h.first = make([]int32, n)
+	h.unique = true
 	if int(n) < len(rows) {
 		h.next = make([]int32, h.rows)
 	}
@@ -211,9 +214,12 @@ func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) 
 		rows = eval.NonNull(v, rows, f.found)
 	}
 	f.probePositions = f.positions(f.keyHasher, key, rows, f.probePositions)
-	found, positions, n := f.found, f.probePositions, 0
+	found = f.found
+	positions := f.probePositions
+	n := 0
 	for i, p := range positions {
-		found[n], positions[n] = rows[i], p
+		found[n] = rows[i]
+		positions[n] = p
 		n += f.bit(p)
 	}
 	found = found[:n]

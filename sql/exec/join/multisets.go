@@ -30,7 +30,9 @@ func (m *multisets) open(ctx *operator.Context, name string, convert func(legacy
 		return err
 	}
 	if legacy.Resident().Entries() > 0 {
-		m.legacy, m.convert, m.store = legacy, convert, ctx.State
+		m.legacy = legacy
+		m.convert = convert
+		m.store = ctx.State
 	}
 	m.Multisets, err = ordered.Open(ctx.State, ctx.Operator, name)
 	return err

@@ -80,7 +80,9 @@ func newRangeIndex(n *logical.Join) (*rangeIndex, error) {
 
 // reset releases the index of a table.
 func (x *rangeIndex) reset() {
-	x.rows, x.spans, x.tree = nil, nil, nil
+	x.rows = nil
+	x.spans = nil
+	x.tree = nil
 	for _, b := range x.bounds {
 		b.values = table.Vector{}
 	}
@@ -145,7 +147,8 @@ func (b *rangeBound) evaluate(h *hashTable) error {
 		b.values = h.columns[c.Index]
 		return nil
 	}
-	results, used := &hashTable{}, logical.ColumnsOf(b.Right)
+	results := &hashTable{}
+	used := logical.ColumnsOf(b.Right)
 	for rows := range slices.Chunk(eval.AllRows(h.rows), eval.RowsPerChunk) {
 		c := table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(h.columns))}
 		for _, j := range used {

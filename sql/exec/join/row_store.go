@@ -19,7 +19,8 @@ type rowStore struct {
 // open prepares the store. name describes the operator in memory reports.
 func (s *rowStore) open(ctx *operator.Context, checkpoints bool, name string) (err error) {
 	for port := range s.ports {
-		s.ports[port], s.memory[port] = recordstore.NewPartitions(ctx, 0), mempool.Reserve(ctx.Task.Context(), name, "")
+		s.ports[port] = recordstore.NewPartitions(ctx, 0)
+		s.memory[port] = mempool.Reserve(ctx.Task.Context(), name, "")
 	}
 	s.log, err = recordstore.OpenInputLog(ctx, checkpoints)
 	return err

@@ -119,7 +119,8 @@ func (s *logSide) add(h flow.Hash, key, row string, _ int64) bool {
 	b, _ := s.last.Ref(h, key, struct{}{})
 	if len(b.Rows) > 0 && len(b.Rows)+len(row) > blockBytes {
 		s.full.Put(h, key, b.Number, b.Rows)
-		b.Rows, b.Number = nil, b.Number+1
+		b.Rows = nil
+		b.Number++
 	}
 	if need := len(b.Rows) + binary.MaxVarintLen32 + len(row); need > cap(b.Rows) {
 		b.Rows = append(make([]byte, 0, max(need, min(2*len(b.Rows), blockBytes))), b.Rows...)

@@ -219,7 +219,12 @@ func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error
 		return nil // see firstMatchEffect
 	}
 	p := &s.probe
-	p.side, p.hash, p.key, p.row, p.count, p.matches = side, h, key, row, n, 0
+	p.side = side
+	p.hash = h
+	p.key = key
+	p.row = row
+	p.count = n
+	p.matches = 0
 	s.sides[1-side].each(h, key, p.visit)
 	p.key, p.row = "", ""
 	if p.err != nil {

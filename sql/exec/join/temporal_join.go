@@ -31,7 +31,8 @@ func (j *temporalJoin) process(side int, h flow.Hash, key, row string) error {
 	at, ok := j.rowTime(side, row)
 	upsert := side == 1 && j.node.Upserts
 	if upsert && !ok {
-		at, ok = j.CurrentWatermark, true
+		at = j.CurrentWatermark
+		ok = true
 		if written, known := rowenc.IntegerIn(row, j.types[1], j.node.ChangeTime); known {
 			at = flow.Time(written)
 		}
@@ -84,7 +85,8 @@ func (j *temporalJoin) joinKey(h flow.Hash, key string) error {
 	r, joined := rows.Seek(""), false
 	for ; due(&r); r.Next() {
 		for joined = true; next.Valid() && timeAt(&next) <= timeAt(&r); next.Next() {
-			current, passed = next, passed+1
+			current = next
+			passed++
 		}
 		version := noRow
 		if passed > 0 {
@@ -97,7 +99,8 @@ func (j *temporalJoin) joinKey(h flow.Hash, key string) error {
 		}
 	}
 	for ; due(&next); next.Next() {
-		current, passed = next, passed+1
+		current = next
+		passed++
 	}
 	if passed > 1 {
 		j.deleteBefore(&versions, &current)

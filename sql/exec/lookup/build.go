@@ -49,7 +49,8 @@ func Build(b *opgraph.Builder, n *logical.TableLookup) ([]graph.Edge, error) {
 		return nil, parse.Errorf(n.Place, n.Table.TableName(), "no longer has the option 'lookup.cache'").
 			Instead("restore the option, or start the job with --fresh")
 	}
-	options, columns := t.LookupOptions(), keyColumns(n)
+	options := t.LookupOptions()
+	columns := keyColumns(n)
 	if !options.Full && slices.Max(columns) == "" {
 		return nil, parse.Errorf(n.Place, n.Table.TableName(), "is read by key, which needs an equality between one of its columns and a value of that type").
 			Instead("add one to ON, or set 'lookup.cache' = 'FULL'")

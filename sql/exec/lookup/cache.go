@@ -40,5 +40,7 @@ func (c *cache) put(key string, e *entry) {
 	if c.young == nil || c.rows+rows > c.maxRows/2 || c.bytes+bytes > c.maxBytes/2 {
 		c.young, c.old, c.rows, c.bytes = map[string]*entry{}, c.young, 0, 0
 	}
-	c.young[key], c.rows, c.bytes = e, c.rows+rows, c.bytes+bytes
+	c.young[key] = e
+	c.rows += rows
+	c.bytes += bytes
 }

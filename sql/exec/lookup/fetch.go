@@ -31,7 +31,8 @@ func (j *join) fetch(conditions []table.Condition, into map[string]*entry) error
 			return fmt.Errorf("looking up rows of table %s: %w", j.node.Table.TableName(), err)
 		}
 		for _, e := range into {
-			e.rows, e.count = nil, 0
+			e.rows = nil
+			e.count = 0
 		}
 		select {
 		case <-time.After(time.Duration(min(attempt, 10)) * time.Second): // The first failure is usually an idle connection that was closed.
@@ -74,11 +75,14 @@ func (j *join) query(ctx context.Context, conditions []table.Condition, into map
 		for _, r := range j.encoder.Encode(&c, key) {
 			e := into[r.Key]
 			if e == nil && j.options.Full {
-				e, bytes = &entry{}, bytes+int64(len(r.Key)+entryOverhead)
+				e = &entry{}
+				bytes = bytes + int64(len(r.Key)+entryOverhead)
 				into[strings.Clone(r.Key)] = e
 			}
 			if e != nil {
-				e.rows, e.count, bytes = append(e.rows, r.Row...), e.count+1, bytes+int64(len(r.Row))
+				e.rows = append(e.rows, r.Row...)
+				e.count++
+				bytes = bytes + int64(len(r.Row))
 			}
 		}
 		if bytes > j.options.MaxBytes {

@@ -46,7 +46,8 @@ type join struct {
 }
 
 func newJoin(n *logical.TableLookup, options *Options, keyColumns []string) (*join, error) {
-	types, keyTypes := logical.ColumnTypes(n.Join().Right.Columns()), logical.ExprTypes(n.LeftKeys)
+	types := logical.ColumnTypes(n.Join().Right.Columns())
+	keyTypes := logical.ExprTypes(n.LeftKeys)
 	j := &join{node: n, options: options, keyColumns: keyColumns, keyTypes: keyTypes, right: rowenc.NewBuilder(types),
 		encoder: base.NewRecordEncoder(types, keyTypes, base.DropNullKey), partial: cache{maxRows: options.MaxRows, maxBytes: options.MaxBytes}}
 	var errs [4]error
@@ -55,7 +56,8 @@ func newJoin(n *logical.TableLookup, options *Options, keyColumns []string) (*jo
 	j.project, errs[2] = eval.CompileProjection(n.Items)
 	if n.Residual != nil {
 		p, err := eval.CompilePredicate(n.Residual)
-		j.residual, errs[3] = eval.Filter(p), err
+		j.residual = eval.Filter(p)
+		errs[3] = err
 	}
 	return j, cmp.Or(errs[:]...)
 }
@@ -107,7 +109,8 @@ func (j *join) find(key []*table.Vector, rows []int32) error {
 		}
 		j.fullExpires = j.expiry(j.Task.Now())
 	}
-	missing, missingRows := map[string]*entry{}, []int(nil)
+	missing := map[string]*entry{}
+	missingRows := []int(nil)
 	for _, row := range rows {
 		var e *entry
 		j.key = rowenc.AppendKeys(append(j.key[:0], base.MatchingKey), j.keyTypes, key, int(row))
@@ -117,7 +120,8 @@ func (j *join) find(key []*table.Vector, rows []int32) error {
 			e = j.full[string(j.key)]
 		default:
 			if e = cmp.Or(j.partial.get(j.key, now), missing[string(j.key)]); e == nil {
-				e, missingRows = &entry{expires: j.expiry(now)}, append(missingRows, int(row))
+				e = &entry{expires: j.expiry(now)}
+				missingRows = append(missingRows, int(row))
 				missing[string(j.key)] = e
 			}
 		}
@@ -195,7 +199,8 @@ func (j *join) flush(c *table.Chunk) (err error) {
 			return err
 		}
 	}
-	j.left, j.padded = j.left[:0], j.padded[:0]
+	j.left = j.left[:0]
+	j.padded = j.padded[:0]
 	return j.Send(out)
 }
 

@@ -42,8 +42,10 @@ func (r *rescan) Read(ctx context.Context, _ []table.Condition, emit func(*table
 	if err != nil {
 		return err
 	}
-	s, task := &scan{ctx: ctx, emit: emit, woken: make(chan struct{}, 1)}, r.task
-	task.Context, task.Wake = ctx, s.wake
+	s := &scan{ctx: ctx, emit: emit, woken: make(chan struct{}, 1)}
+	task := r.task
+	task.Context = ctx
+	task.Wake = s.wake
 	if s.reader, err = source.Reader(&task); err != nil {
 		return err
 	}

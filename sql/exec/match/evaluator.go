@@ -70,7 +70,8 @@ func (e *evaluator) addCondition(variable int, definition logical.Expr) (err err
 	c := condition{reads: logical.ColumnsOf(definition)}
 	for _, i := range c.reads {
 		if !e.node.Values[i].IsLatest(variable) {
-			c.contextual, e.layout = true, logical.UnionOf(e.layout, []int{i})
+			c.contextual = true
+			e.layout = logical.UnionOf(e.layout, []int{i})
 		}
 	}
 	c.program, err = eval.Compile(definition, false)

@@ -65,7 +65,9 @@ func (r *recognizer) locate(err error) error {
 }
 
 func (r *recognizer) Clear() {
-	r.matcher.Rows, r.matcher.Partials, r.rows.encoded = 0, r.matcher.Partials[:0], r.rows.encoded[:0]
+	r.matcher.Rows = 0
+	r.matcher.Partials = r.matcher.Partials[:0]
+	r.rows.encoded = r.rows.encoded[:0]
 }
 
 func (r *recognizer) Load(_ flow.Hash, _, stored string) {
@@ -91,7 +93,8 @@ func (r *recognizer) Load(_ flow.Hash, _, stored string) {
 func (r *recognizer) Store(b []byte) ([]byte, flow.Time) {
 	wake, keep := timeorder.NoWake, r.history
 	if deadline, ok := r.matcher.Deadline(); ok {
-		wake, keep = flow.Time(deadline), max(keep, 1)
+		wake = flow.Time(deadline)
+		keep = max(keep, 1)
 	}
 	rows := r.rows.encoded[max(len(r.rows.encoded)-keep, 0):]
 	if len(rows) == 0 {
@@ -121,7 +124,8 @@ type recentRows struct {
 
 func (r *recentRows) push(row string, history int) {
 	r.encoded = append(slices.Delete(r.encoded, 0, max(len(r.encoded)-history, 0)), row)
-	r.version, r.decoded = r.version+1, -1
+	r.version++
+	r.decoded = -1
 }
 
 // back returns the row that is n before the current one, or nil. The chunk is valid until the next call.
@@ -133,7 +137,8 @@ func (r *recentRows) back(n int) *table.Chunk {
 	if i != r.decoded {
 		r.decoder.Read(r.encoded[i], 0, len(r.decoder.Types))
 		r.decoder.Rows++
-		r.chunk, r.decoded = r.decoder.Lend(), i
+		r.chunk = r.decoder.Lend()
+		r.decoded = i
 	}
 	return &r.chunk
 }

@@ -28,9 +28,11 @@ type register struct {
 }
 
 func newRegister(v logical.MatchValue, rows *recentRows) (r *register, err error) {
-	r, arg := &register{MatchValue: v, rows: rows}, v.Arg
+	r = &register{MatchValue: v, rows: rows}
+	arg := v.Arg
 	if a := v.Aggregate; a != nil {
-		r.aggregate, arg = eval.AggregateOf(a), a.Arg
+		r.aggregate = eval.AggregateOf(a)
+		arg = a.Arg
 		if a.Filter != nil {
 			r.filter, err = eval.Compile(a.Filter, false)
 		}
@@ -53,7 +55,8 @@ func (r *register) update(contents string, variable int) (_ string, err error) {
 	}
 	count, values := 0, ""
 	if contents != "" {
-		count, values = int(contents[0]), contents[1:]
+		count = int(contents[0])
+		values = contents[1:]
 	}
 	if count > r.Offset {
 		if r.First {

@@ -151,7 +151,8 @@ func (b *Builder) Pinned(o *graph.Operator, out operator.Edge) []graph.Edge {
 	if b.Op.StateID == "" {
 		return b.Add(o, out)
 	}
-	o.ID, o.UserID = flow.OperatorID(b.Op.StateID), true
+	o.ID = flow.OperatorID(b.Op.StateID)
+	o.UserID = true
 	for n := 2; b.byID[o.ID] != nil; n++ {
 		o.ID = flow.OperatorID(fmt.Sprintf("%s-%d", idSuffix.ReplaceAllString(b.Op.StateID, ""), n))
 	}
@@ -175,7 +176,8 @@ func (b *Builder) Add(o *graph.Operator, out operator.Edge) []graph.Edge {
 	if impl, ok := o.Impl.(*operator.Impl); ok && b.Unbounded {
 		base.ReadToEnd(impl)
 	}
-	b.g.Operators, b.byID[o.ID] = append(b.g.Operators, o), o
+	b.g.Operators = append(b.g.Operators, o)
+	b.byID[o.ID] = o
 	if b.Added != nil {
 		b.Added(b.Op, o)
 	}

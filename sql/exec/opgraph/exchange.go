@@ -22,7 +22,8 @@ func (b *Builder) ByKey(o *graph.Operator) []graph.Edge {
 // Exchange adds the operator that encodes the rows of an input of b.Op, and returns the hash exchange that follows it.
 // nullKeys specifies what happens to a row with NULL in its key: see [base.MatchingKey].
 func (b *Builder) Exchange(input int, nullKeys byte) ([]graph.Edge, error) {
-	columns, keys := b.Op.Inputs[input].From.Columns(), b.Op.ExchangeKeys(input)
+	columns := b.Op.Inputs[input].From.Columns()
+	keys := b.Op.ExchangeKeys(input)
 	o, err := Chained(b, "pack", "Exchange", b.Input(input),
 		func() (*exchangeEncoder, error) { return newExchangeEncoder(columns, keys, nullKeys) })
 	if err != nil {

@@ -56,13 +56,16 @@ func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
 func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) {
 	if n, ok := op.Node.(*logical.Aggregate); ok {
 		if s.Name == "running" {
-			l.Form, l.Columns = stateview.Group, aggregateColumns(n)
+			l.Form = stateview.Group
+			l.Columns = aggregateColumns(n)
 		}
 		return
 	}
-	input, name := 0, strings.TrimPrefix(s.Name, "left ")
+	input := 0
+	name := strings.TrimPrefix(s.Name, "left ")
 	if rest, ok := strings.CutPrefix(name, "right "); ok {
-		input, name = 1, rest
+		input = 1
+		name = rest
 	}
 	switch name {
 	case "rows":
@@ -71,11 +74,13 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 			l.Form = stateview.Counted
 		}
 	case "waiting":
-		l.Form, input = stateview.Rows, 1-op.Join.BuildSide
+		l.Form = stateview.Rows
+		input = 1 - op.Join.BuildSide
 	case "rows roots", "rows pages":
 		l.Form = stateview.Page
 	case "ranking roots", "ranking pages":
-		l.Form, l.Order = stateview.Page, stateview.ByRank
+		l.Form = stateview.Page
+		l.Order = stateview.ByRank
 	case "last", "full":
 		l.Form = stateview.Block
 	case "sent", "current":

@@ -185,12 +185,14 @@ func (b Bag) Expect(t testing.TB, want Bag, when string) {
 func EncodeValues(values ...any) string {
 	var b []byte
 	for _, value := range values {
-		t, v := table.Int64.Of(), table.Vector{Integers: []int64{0}, Nulls: []bool{true}}
+		t := table.Int64.Of()
+		v := table.Vector{Integers: []int64{0}, Nulls: []bool{true}}
 		switch value := value.(type) {
 		case int64:
 			v = table.Vector{Integers: []int64{value}}
 		case string:
-			t, v = table.Text.Of(), table.Vector{Texts: []string{value}}
+			t = table.Text.Of()
+			v = table.Vector{Texts: []string{value}}
 		}
 		b = rowenc.AppendRow(b, []table.Type{t}, []*table.Vector{&v}, 0)
 	}

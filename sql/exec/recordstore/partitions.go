@@ -81,7 +81,8 @@ func (p *Partitions) Add(h flow.Hash, r *rowenc.Encoded) {
 	to.bytes, to.records = to.bytes+int64(len(to.tail)-length), to.records+1
 	p.buffered += int64(cap(to.tail) - capacity)
 	if len(to.tail) >= blockBytes {
-		to.full, to.tail = append(to.full, to.tail), nil
+		to.full = append(to.full, to.tail)
+		to.tail = nil
 	}
 }
 
@@ -115,7 +116,8 @@ func (p *Partitions) Trim(memory *mempool.Reservation) error {
 			}
 			part.spilled = append(part.spilled, block)
 		}
-		part.full, part.tail = nil, nil
+		part.full = nil
+		part.tail = nil
 	}
 	p.buffered = 0
 	return nil
@@ -165,6 +167,7 @@ func (p *Partitions) Drop(index int) {
 func (p *Partitions) Close() {
 	if p != nil {
 		_ = p.file.Close() // The data is no longer needed.
-		p.parts, p.buffered = [PartitionCount]partition{}, 0
+		p.parts = [PartitionCount]partition{}
+		p.buffered = 0
 	}
 }

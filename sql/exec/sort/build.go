@@ -21,7 +21,8 @@ func Build(b *opgraph.Builder) ([]graph.Edge, error) {
 		}
 		return b.Keyed("rank", in, nil, func() operator.Operator { return newSortedRank(n) }), nil
 	}
-	spec, checkpointed := sortSpecOf(b.Op.Node), !b.Op.Transient
+	spec := sortSpecOf(b.Op.Node)
+	checkpointed := !b.Op.Transient
 	partial, err := opgraph.Chained(b, "presort", "PartialSort", b.Input(0),
 		func() (*partialSort, error) { return &partialSort{spec: spec}, nil })
 	if err != nil {

@@ -50,7 +50,8 @@ func NewPartitionSorter(input []table.Column, keys []logical.SortKey) *Partition
 // Open prepares the sorter for a task.
 func (s *PartitionSorter) Open(ctx *operator.Context) {
 	s.ctx, s.memory = ctx.Task.Context(), mempool.Reserve(ctx.Task.Context(), ctx.Name, "")
-	s.sorter.Reserve, s.sorter.Dir = s.memory.TryResize, spillfile.Dir{FS: ctx.Batch.FS, Path: ctx.Batch.Dir}
+	s.sorter.Reserve = s.memory.TryResize
+	s.sorter.Dir = spillfile.Dir{FS: ctx.Batch.FS, Path: ctx.Batch.Dir}
 }
 
 // Add adds the records of a batch, whose keys are those of their partitions.
@@ -116,7 +117,8 @@ func (s *PartitionSorter) Drain(f func(first bool, sortKey, row []byte) error) e
 		}
 		partitionLen, n := binary.Uvarint(e.Value)
 		keyLen, m := binary.Uvarint(e.Value[n:])
-		row, first := e.Value[n+m:], string(e.Key[:partitionLen]) != string(partition)
+		row := e.Value[n+m:]
+		first := string(e.Key[:partitionLen]) != string(partition)
 		if s.deterministic {
 			row = e.Key[keyLen:]
 		}

@@ -43,7 +43,8 @@ func newSortedRank(n *logical.Rank) *sortedRank {
 	o := &sortedRank{node: n, input: NewPartitionSorter(n.Input.Columns(), n.Keys)}
 	o.input.deterministic = true
 	if 0 < n.Limit && n.Limit <= maxBestRows {
-		o.best, o.input.intercept = map[string]*[]keyedRow{}, o.offer
+		o.best = map[string]*[]keyedRow{}
+		o.input.intercept = o.offer
 	}
 	return o
 }
@@ -67,7 +68,10 @@ func (o *sortedRank) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		return err
 	}
 	if o.offered >= sampledOffers && o.offered < 2*o.missed {
-		defer func() { o.best, o.input.intercept = nil, nil }()
+		defer func() {
+			o.best = nil
+			o.input.intercept = nil
+		}()
 	} else if o.memory.TryResize(int64(o.bestBytes)) {
 		return nil
 	}
@@ -91,7 +95,8 @@ func (o *sortedRank) flushBest() error {
 
 // offer drops a row, retains it in best, or passes it to the sorter. The last is always correct.
 func (o *sortedRank) offer(r keyedRow) error {
-	best, hasRoom := o.best[string(r.data[:r.partitionEnd])], o.bestBytes+len(r.data) < maxBestBytes
+	best := o.best[string(r.data[:r.partitionEnd])]
+	hasRoom := o.bestBytes+len(r.data) < maxBestBytes
 	if !hasRoom {
 		o.offered++
 	}
@@ -101,10 +106,12 @@ func (o *sortedRank) offer(r keyedRow) error {
 			return o.input.put(r)
 		}
 		best = new([]keyedRow)
-		o.best[string(r.data[:r.partitionEnd])], o.bestBytes = best, o.bestBytes+r.partitionEnd+bestPartitionBytes
+		o.best[string(r.data[:r.partitionEnd])] = best
+		o.bestBytes = o.bestBytes + r.partitionEnd + bestPartitionBytes
 	}
 	rows := *best
-	last, full := len(rows)-1, int64(len(rows)) == o.node.Limit
+	last := len(rows) - 1
+	full := int64(len(rows)) == o.node.Limit
 	if full && bytes.Compare(r.data, rows[last].data) >= 0 {
 		return o.putIfTied(r, rows[last])
 	}

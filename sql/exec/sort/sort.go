@@ -34,12 +34,16 @@ func sortSpecOf(n logical.Node) *sortSpec {
 	s := &sortSpec{limit: -1}
 	switch n := n.(type) {
 	case *logical.Sort:
-		s.keys, s.types, s.offset = sortColumnsOf(n.Keys, n.Input.Columns()), logical.ColumnTypes(n.Columns()), n.Offset
+		s.keys = sortColumnsOf(n.Keys, n.Input.Columns())
+		s.types = logical.ColumnTypes(n.Columns())
+		s.offset = n.Offset
 		if n.Limit >= 0 {
 			s.limit = n.Limit + n.Offset
 		}
 	case *logical.Rank:
-		s.keys, s.types, s.ranking = sortColumnsOf(n.Keys, n.Input.Columns()), logical.ColumnTypes(n.Input.Columns()), n.Name
+		s.keys = sortColumnsOf(n.Keys, n.Input.Columns())
+		s.types = logical.ColumnTypes(n.Input.Columns())
+		s.ranking = n.Name
 		if n.Limit > 0 {
 			s.limit = n.Limit
 		}

@@ -44,7 +44,9 @@ func (s *sequencer) bufferAll(records []rowenc.Encoded, hashes []flow.Hash) erro
 
 // insert buffers a row whose sort key is in s.scratch.
 func (s *sequencer) insert(h flow.Hash, in rowenc.Encoded, time flow.Time) {
-	rows, sortKey, peers := s.buffer.Of(h, in.Key), rowenc.Lent(s.scratch), int64(0)
+	rows := s.buffer.Of(h, in.Key)
+	sortKey := rowenc.Lent(s.scratch)
+	peers := int64(0)
 	if c := rows.Seek(sortKey); c.Valid() && strings.HasPrefix(c.Value(), sortKey) {
 		peers = rows.Rank(rowenc.Lent(append(s.scratch, 0xff))) - rows.Rank(sortKey)
 	} else if first, ok := rows.Select(0); !ok || sortKey < first {
@@ -74,7 +76,8 @@ func (s *sequencer) release(h flow.Hash, key string, complete flow.Time) (more b
 		time, _ := s.timeOf(row)
 		if time > complete || released >= eval.RowsPerChunk {
 			s.Timers.Add(h, key, struct{}{}, time)
-			more, complete = time <= complete, min(complete, time-1)
+			more = time <= complete
+			complete = min(complete, time-1)
 			break
 		}
 		for s.peers = s.peers[:0]; c.Valid() && strings.HasPrefix(c.Value(), sortKey[:len(sortKey)-arrivalBytes]); c.Next() {

@@ -111,7 +111,9 @@ func (s *sequencer) load(h flow.Hash, key string) {
 	stored := ""
 	s.current = partition{Latest: flow.MinTime, Wake: NoWake}
 	if p := s.partitions.Find(h, key, struct{}{}); p != nil {
-		stored, s.current.Latest, s.current.Wake = s.output.Retain(rowenc.Lent(p.State)), p.Latest, p.Wake
+		stored = s.output.Retain(rowenc.Lent(p.State))
+		s.current.Latest = p.Latest
+		s.current.Wake = p.Wake
 	}
 	s.processor.Load(h, key, stored)
 }

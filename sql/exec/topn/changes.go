@@ -69,7 +69,8 @@ func (t *topN) emitChanges(changes []rankChange) ([]rankChange, error) {
 			if err := t.replace(c.row, rank, before, rank+shift, after); err != nil {
 				return nil, err
 			}
-			from, added = t.concat(c.entry, ordered.Successor), added+after-before
+			from = t.concat(c.entry, ordered.Successor)
+			added = added + after - before
 		}
 		if r.ties {
 			end := t.concat(key, afterPeers)

@@ -41,7 +41,8 @@ func (d *deduplicate) Inlet(flow.Port) any { return d }
 func (d *deduplicate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	d.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	d.hashes = d.hashes[:0]
-	hashes, width := operator.HashesOf(b, base.HashRecords, d.hashes), len(d.output.Types)-1
+	hashes := operator.HashesOf(b, base.HashRecords, d.hashes)
+	width := len(d.output.Types) - 1
 	for i, in := range b.Values {
 		count, _ := d.counts.Next(i, hashes, in.Key, struct{}{})
 		if d.limit > 0 && *count >= d.limit {

@@ -51,14 +51,16 @@ func (r *rankSorted) Inlet(flow.Port) any { return r }
 
 func (r *rankSorted) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	r.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	rows, width := r.input.Decode(b.Values), len(r.input.Types)
+	rows := r.input.Decode(b.Values)
+	width := len(r.input.Types)
 	hashes := operator.HashesOf(b, base.HashRecords, r.hashes[:0])
 	for i, in := range b.Values {
 		last, _ := r.last.Next(i, hashes, in.Key, struct{}{})
 		r.key = sortkey.Append(r.key[:0], r.order, &rows, i)
 		last.Rows++
 		if !bytes.Equal(r.key, last.Key) {
-			last.Key, last.Rank = append(last.Key[:0], r.key...), last.Rank+1
+			last.Key = append(last.Key[:0], r.key...)
+			last.Rank++
 			if r.node.Name == "rank" {
 				last.Rank = last.Rows
 			}

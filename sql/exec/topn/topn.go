@@ -164,7 +164,8 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	t.partitions.group(b)
 	t.rows.Prefetch(t.partitions.hashes)
 	for p, first := range t.partitions.first {
-		h, key := t.partitions.hashes[p], b.Values[first].Key
+		h := t.partitions.hashes[p]
+		key := b.Values[first].Key
 		if t.Timers != nil && !t.scheduleClose(h, key, first) {
 			continue
 		}
@@ -272,7 +273,8 @@ func (t *topN) update(records []rowenc.Encoded, sortValues *table.Chunk, first i
 			t.current.add(entry, n)
 			modified = true
 		default:
-			t.changes, modified = append(t.changes, rankChange{entry, row, n}), true
+			t.changes = append(t.changes, rankChange{entry, row, n})
+			modified = true
 			continue
 		}
 		t.scratch = t.scratch[:start]
@@ -300,7 +302,8 @@ func (t *topN) update(records []rowenc.Encoded, sortValues *table.Chunk, first i
 
 // emitPartition emits the result for the rows of one partition.
 func (t *topN) emitPartition(rows *ordered.Set) error {
-	c, limit := t.current.scan(rows, "", 1, 0), t.spec.limit()
+	c := t.current.scan(rows, "", 1, 0)
+	limit := t.spec.limit()
 	for ; c.Valid() && c.rank <= limit; c.next() {
 		first, end := t.current.ranks(c.rank, c.Count(), limit)
 		row := t.rowOf(c.Value())

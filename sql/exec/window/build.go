@@ -18,7 +18,8 @@ func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	op, states := b.Op, []graph.State{opgraph.ValueState("rows", "[]string")}
+	op := b.Op
+	states := []graph.State{opgraph.ValueState("rows", "[]string")}
 	if op.Transient {
 		return b.Keyed("over", in, nil, func() operator.Operator { return newSortedOver(n) }), nil
 	}

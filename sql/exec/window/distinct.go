@@ -27,14 +27,16 @@ func (p *windowPartition) distinctAggregate(f *logical.WindowFunction, a *eval.A
 		for ; first < min(from, next) && !stale; first++ {
 			copies[values[first]]--
 			if values[first] > 0 && copies[values[first]] == 0 {
-				sum.Rows, stale = sum.Rows-1, a.Name != "count"
+				sum.Rows--
+				stale = a.Name != "count"
 			}
 		}
 		if stale {
 			for _, value := range values[first:next] {
 				copies[value] = 0
 			}
-			sum, next = eval.Partial{}, from
+			sum = eval.Partial{}
+			next = from
 		}
 		for first, next = from, max(next, from); next < end; next++ {
 			copies[values[next]]++
@@ -53,7 +55,9 @@ func (p *windowPartition) distinctAggregate(f *logical.WindowFunction, a *eval.A
 
 // numberValues numbers the distinct arguments of an aggregate from 1. A row that the aggregate skips has 0.
 func (p *windowPartition) numberValues(a *eval.AggregateFunction) (values []int32, count int) {
-	values, numbers, key := make([]int32, p.Rows), map[string]int32{}, []byte(nil)
+	values = make([]int32, p.Rows)
+	numbers := map[string]int32{}
+	key := []byte(nil)
 	for i := range values {
 		if skips(a, p.Chunk, i) {
 			continue
@@ -70,18 +74,21 @@ func (p *windowPartition) numberValues(a *eval.AggregateFunction) (values []int3
 // The partial of each entry is followed by the key of its value.
 func (a *slidingAggregate) slideDistinct(at position) error {
 	if !a.from.Unbounded {
-		stale, leaving := false, min(a.merged, a.entries.Rank(a.bound(at, a.from.Offset)))
+		stale := false
+		leaving := min(a.merged, a.entries.Rank(a.bound(at, a.from.Offset)))
 		a.merged -= leaving
 		for c := a.entries.Seek(""); c.Valid() && leaving > 0; leaving-- {
 			if a.copies.Add(a.one.Read(c.Value()[entryKeyBytes:]), -1) == 1 {
-				a.back.Rows, stale = a.back.Rows-1, a.fn.Name != "count"
+				a.back.Rows--
+				stale = a.fn.Name != "count"
 			}
 			c.Next()
 		}
 		a.evict(at)
 		if stale {
 			a.copies.Clear()
-			a.merged, a.back = 0, eval.Partial{}
+			a.merged = 0
+			a.back = eval.Partial{}
 		}
 	}
 	end := a.end(at)

@@ -61,7 +61,8 @@ func (w *windowFunctions) open(ctx *operator.Context) {
 
 func (w *windowFunctions) close() {
 	w.memory.Free()
-	w.reserved, w.current = 0, windowPartition{}
+	w.reserved = 0
+	w.current = windowPartition{}
 	clear(w.results)
 }
 
@@ -98,7 +99,9 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 			c.Columns[i] = c.Columns[i].Pick(order)
 		}
 	}
-	p.windowFunctions, p.Chunk, p.bytes = w, c, bytes
+	p.windowFunctions = w
+	p.Chunk = c
+	p.bytes = bytes
 	if w.usesPeers {
 		p.findPeers()
 	}
@@ -209,9 +212,11 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 			if f.Name == "lag" {
 				by = -by
 			}
-			from, v := counted.offset(i, int(by)), &p.Columns[f.Args[0]]
+			from := counted.offset(i, int(by))
+			v := &p.Columns[f.Args[0]]
 			if (from < 0 || from >= n) && len(f.Args) > 2 {
-				from, v = i, &p.Columns[f.Args[2]]
+				from = i
+				v = &p.Columns[f.Args[2]]
 			}
 			take(i, from, v)
 		case "first_value", "last_value", "nth_value":
@@ -280,7 +285,8 @@ func (p *windowPartition) edge(kind string, e logical.FrameBound, i, last int) i
 	if key.Null(i) || bound.Null(i) { // The frame of a NULL is its peer group.
 		return p.first[p.peers[i]+last]
 	}
-	compare, nullFirst := function.ComparatorOf(p.types[k.Column]), k.NullsFirst
+	compare := function.ComparatorOf(p.types[k.Column])
+	nullFirst := k.NullsFirst
 	return sort.Search(p.Rows, func(j int) bool {
 		if key.Null(j) {
 			return !nullFirst
@@ -338,7 +344,10 @@ func (p *windowPartition) slide(f *logical.WindowFunction, a *eval.AggregateFunc
 	for i := range p.Rows {
 		from, end := p.frame(f, i)
 		if from < first || from > middle || end < done {
-			first, middle, done, tail = from, end, end, eval.Partial{}
+			first = from
+			middle = end
+			done = end
+			tail = eval.Partial{}
 			if err := p.aggregateSuffixes(a, from, end); err != nil {
 				return err
 			}

@@ -39,7 +39,8 @@ func (o *sortedOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	if len(o.functions.node.Partition) == 0 { // If the partition cannot fit, fail before the whole input is sorted.
 		for i := range b.Values {
-			o.rows, o.bytes = o.rows+1, o.bytes+int64(len(b.Values[i].Row))
+			o.rows++
+			o.bytes = o.bytes + int64(len(b.Values[i].Row))
 		}
 		if err := o.functions.reserve(o.rows, o.bytes); err != nil {
 			return err
@@ -69,9 +70,11 @@ func (o *sortedOver) emitResult() error {
 			if err := o.functions.evaluate(partition, true); err != nil {
 				return err
 			}
-			partition, bytes = partition[:0], 0
+			partition = partition[:0]
+			bytes = 0
 		}
-		partition, bytes = append(partition, arena.Copy(row)), bytes+int64(len(row))
+		partition = append(partition, arena.Copy(row))
+		bytes = bytes + int64(len(row))
 		return o.functions.reserve(len(partition), bytes)
 	})
 	if err == nil && len(partition) > 0 {

@@ -56,7 +56,8 @@ func (p *position) append(b []byte) []byte {
 
 func (p *position) read(s string) (rest string) {
 	for i := range p {
-		p[i], s = flow.Time(binary.BigEndian.Uint64([]byte(s[:8]))^1<<63), s[8:]
+		p[i] = flow.Time(binary.BigEndian.Uint64([]byte(s[:8])) ^ 1<<63)
+		s = s[8:]
 	}
 	return s
 }
@@ -104,7 +105,8 @@ func (o *timeOver) Open(ctx *operator.Context, out *timeorder.Output) (err error
 }
 
 func (o *timeOver) Load(h flow.Hash, key, stored string) {
-	o.rows, o.latest = o.waiting.Of(h, key), (position{})
+	o.rows = o.waiting.Of(h, key)
+	o.latest = (position{})
 	if stored != "" {
 		stored = o.latest.read(stored)
 	}

@@ -64,7 +64,8 @@ func (s *sessionWindow) lastTime(current *session) flow.Time {
 // add adds a row to its session, which may merge two sessions. Each session has a timer at or before its end.
 func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 	open, _ := s.open.Ref(h, key, struct{}{})
-	current, rest := session{First: at, Last: at}, (*open)[:0]
+	current := session{First: at, Last: at}
+	rest := (*open)[:0]
 	for _, other := range *open {
 		if at-s.node.Gap >= other.Last || at+s.node.Gap <= other.First {
 			rest = append(rest, other)
@@ -73,7 +74,8 @@ func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 		if len(other.Rows) > len(current.Rows) {
 			other.Rows, current.Rows = current.Rows, other.Rows
 		}
-		current.First, current.Last = min(current.First, other.First), max(current.Last, other.Last)
+		current.First = min(current.First, other.First)
+		current.Last = max(current.Last, other.Last)
 		current.Rows = append(current.Rows, other.Rows...)
 	}
 	if current.Rows == nil {

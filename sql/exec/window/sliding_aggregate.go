@@ -42,7 +42,9 @@ func newSlidingAggregate(f *slidingFrame, delayed bool) *slidingAggregate {
 // load reads what store has written, or resets the aggregate if stored is empty.
 func (a *slidingAggregate) load(stored string) (rest string) {
 	if stored == "" {
-		a.front, a.merged, a.back = 0, 0, eval.Partial{}
+		a.front = 0
+		a.merged = 0
+		a.back = eval.Partial{}
 		return ""
 	}
 	a.front, a.merged = rowenc.Varint(&stored), rowenc.Varint(&stored)
@@ -85,7 +87,8 @@ func (a *slidingAggregate) appendResult(c *table.Chunk, i int, at position) (err
 		a.entries.DeleteBefore(a.bound(at, a.to.Offset+1))
 	case a.rescans:
 		a.evict(at)
-		result, a.sum = &a.sum, eval.Partial{}
+		result = &a.sum
+		a.sum = eval.Partial{}
 		err = a.merge(result, 0, a.end(at))
 	default:
 		result, err = &a.sum, a.slide(at)
@@ -155,6 +158,9 @@ func (a *slidingAggregate) flip(at position, end int64) error {
 		a.entries.Add(entry, 1)
 	}
 	clear(entries)
-	a.front, a.merged, a.back, a.flipped = end, 0, eval.Partial{}, entries
+	a.front = end
+	a.merged = 0
+	a.back = eval.Partial{}
+	a.flipped = entries
 	return nil
 }

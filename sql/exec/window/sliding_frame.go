@@ -41,11 +41,18 @@ func newSlidingFrame(w *logical.WindowFunction, column int, delayed bool) *slidi
 	f := &slidingFrame{function: w, column: column, from: w.Frame.From, to: w.Frame.To, nth: w.Distance, skipsNulls: w.IgnoreNulls}
 	switch distance, unbounded := max(w.Distance, -w.Distance), (logical.FrameBound{Unbounded: true}); {
 	case w.IsOffset() && distance == 0:
-		f.from, f.to, f.nth, f.skipsNulls = logical.FrameBound{}, logical.FrameBound{}, 1, false
+		f.from = logical.FrameBound{}
+		f.to = logical.FrameBound{}
+		f.nth = 1
+		f.skipsNulls = false
 	case w.IsOffset() && w.LooksAhead():
-		f.from, f.to, f.nth = logical.FrameBound{Offset: 1}, unbounded, distance
+		f.from = logical.FrameBound{Offset: 1}
+		f.to = unbounded
+		f.nth = distance
 	case w.IsOffset():
-		f.from, f.to, f.nth = unbounded, logical.FrameBound{Offset: -1}, -distance
+		f.from = unbounded
+		f.to = logical.FrameBound{Offset: -1}
+		f.nth = -distance
 	case w.Frame.Kind == "rows":
 	case f.from.Column >= 0 || f.to.Column >= 0:
 		f.unit = byTime

@@ -79,7 +79,9 @@ func run(t *testing.T, seed uint64, scenario func(*testing.T, *Scheduler)) uint6
 	s.Go(func() { scenario(t, s) })
 	for len(s.events) > 0 {
 		e := s.events[len(s.events)-1]
-		s.events, s.Now, s.Digest = s.events[:len(s.events)-1], e.at, s.Digest*31+uint64(e.at)
+		s.events = s.events[:len(s.events)-1]
+		s.Now = e.at
+		s.Digest = s.Digest*31 + uint64(e.at)
 		e.run()
 	}
 	return s.Digest

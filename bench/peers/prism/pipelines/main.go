@@ -138,7 +138,8 @@ func (r *result) run(ctx context.Context, name string, z sizes) error {
 	if _, err := beam.Run(ctx, "universal", p); err != nil {
 		return err
 	}
-	r.WallS, r.WorkerCPUS = time.Since(began).Seconds(), (processCPU() - before).Seconds()
+	r.WallS = time.Since(began).Seconds()
+	r.WorkerCPUS = (processCPU() - before).Seconds()
 	r.EventsPerS = float64(z.n) / r.WallS
 	if n := seen.elements.Load(); elements >= 0 && n != int64(elements) {
 		return fmt.Errorf("%d elements came out, want %d", n, elements)

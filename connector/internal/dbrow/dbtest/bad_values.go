@@ -183,7 +183,8 @@ func (b *badTable) checkScans() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		column.Type, r.Predicates = table.Text.Of(), []table.Predicate{only}
+		column.Type = table.Text.Of()
+		r.Predicates = []table.Predicate{only}
 		expect(scan("", table.Schema{Columns: []table.Column{id, column}}, r), fmt.Sprintf("+%d|%s", i, v.Bad))
 	}
 }

@@ -69,7 +69,8 @@ func (e *Evolution) Open(columns ...string) {
 	for _, c := range columns {
 		e.schema.Columns = append(e.schema.Columns, Column(c))
 	}
-	e.schema.Key, e.schema.Columns[0].Optional = []string{e.schema.Columns[0].Name}, false
+	e.schema.Key = []string{e.schema.Columns[0].Name}
+	e.schema.Columns[0].Optional = false
 	sink, err := e.Driver.Into(connector.Define("t", e.schema, e.Options))
 	e.must(err)
 	e.job.Name = "job"
@@ -83,7 +84,8 @@ func (e *Evolution) Commit(rows ...string) {
 	for _, text := range rows {
 		c := flow.Change[connector.Row]{Kind: flow.UpdatedTo, Row: slices.Repeat(connector.Row{{Null: true}}, len(e.schema.Columns))}
 		if text[0] == '-' {
-			c.Kind, text = flow.Deleted, text[1:]
+			c.Kind = flow.Deleted
+			text = text[1:]
 		}
 		for i, value := range strings.Split(text, "|") {
 			n, _ := strconv.ParseInt(value, 10, 64) // The kind of the column selects the field.

@@ -49,7 +49,9 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 	for _, t := range e.Tables {
 		a := alteration{parser: e.parser, Definition: t.Definition, captured: t.Captured, all: t.AllColumns}
 		if !e.same(name, t.Name) {
-			a.Definition, a.shadow, a.all = e.shadowOf(t, name), true, false
+			a.Definition = e.shadowOf(t, name)
+			a.shadow = true
+			a.all = false
 			if a.Definition == nil {
 				continue
 			}
@@ -94,7 +96,9 @@ func splitClauses(p tokens) (clauses []tokens) {
 
 func (a *alteration) apply(clauses []tokens) {
 	// The new default character set applies to all column definitions, and a conversion follows them.
-	engine, cascade, converted := a.Engine, a.Cascade, false
+	engine := a.Engine
+	cascade := a.Cascade
+	converted := false
 	var others []tokens
 	for _, c := range clauses {
 		if c.accept("CONVERT", "TO") {

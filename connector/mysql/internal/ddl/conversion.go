@@ -37,7 +37,9 @@ func (c conversion) hazard() string {
 
 // Widens reports whether a column's type holds all values of another's.
 func Widens(from, to Column) bool {
-	to.Generated, to.AutoIncrement, to.NotNull = "", false, false
+	to.Generated = ""
+	to.AutoIncrement = false
+	to.NotNull = false
 	return conversion{from: from, to: to}.hazard() == ""
 }
 

@@ -26,7 +26,8 @@ type Definition struct {
 
 func (d *Definition) clone() *Definition {
 	c := *d
-	c.Columns, c.Unique = maps.Clone(d.Columns), maps.Clone(d.Unique)
+	c.Columns = maps.Clone(d.Columns)
+	c.Unique = maps.Clone(d.Unique)
 	return &c
 }
 
@@ -135,7 +136,8 @@ func (d *Definition) addConstraint(p tokens) (primaryKey []string) {
 	var parts []string
 	for _, part := range p.group().list() {
 		if primary {
-			name, primaryKey = "primary", append(primaryKey, strings.ToLower(part.peek().text))
+			name = "primary"
+			primaryKey = append(primaryKey, strings.ToLower(part.peek().text))
 		}
 		part = part.until("ASC")
 		parts = append(parts, part.until("DESC").canonical())
@@ -220,7 +222,8 @@ func (t *Table) Complete(catalog *Table) {
 
 func (d *Definition) complete(from *Definition) {
 	if d.Engine == "" || len(d.Columns) == 0 {
-		d.Engine, d.Unique = from.Engine, from.Unique
+		d.Engine = from.Engine
+		d.Unique = from.Unique
 	}
 	if d.Charset == "" {
 		d.Charset, d.Collation = from.Charset, from.Collation

@@ -95,7 +95,9 @@ func (e *execution) renameTable(p tokens) {
 func (e *execution) rename(renames []rename) {
 	for _, t := range e.Tables {
 		// origin is the previous name of the table that now has the captured name; destination is the converse.
-		origin, destination, vacant := t.Name, t.Name, false
+		origin := t.Name
+		destination := t.Name
+		vacant := false
 		for _, r := range slices.Backward(renames) {
 			if e.same(r.to, origin) {
 				origin = r.from
@@ -148,5 +150,6 @@ func (e *execution) cutOver(t *Table, shadow *Definition, name Name) {
 		e.report(t, f.Effect, fmt.Sprintf("it completed an online schema change with the copy %v, and %s", name, f.Reason))
 	}
 	e.report(t, CutOver, fmt.Sprintf("an online schema change replaced the table with its copy %v", name))
-	t.Definition, shadow.Hazards = shadow, nil
+	t.Definition = shadow
+	shadow.Hazards = nil
 }

@@ -52,14 +52,16 @@ func tokenize(sql string, mode Mode, mariadb bool) (all tokens, complete bool) {
 		n := 1
 		switch b := sql[0]; {
 		case strings.HasPrefix(sql, "/*!"), mariadb && strings.HasPrefix(sql, "/*M!"):
-			executable, n = true, strings.IndexByte(sql, '!')+1
+			executable = true
+			n = strings.IndexByte(sql, '!') + 1
 			if digits := len(sql[n:]) - len(strings.TrimLeft(sql[n:], "0123456789")); digits >= 5 { // a server version
 				n += min(digits, 6)
 			}
 		case strings.HasPrefix(sql, "/*"):
 			n = 2 + lengthThrough(sql[2:], "*/")
 		case executable && strings.HasPrefix(sql, "*/"):
-			executable, n = false, 2
+			executable = false
+			n = 2
 		case b == '#', strings.HasPrefix(sql, "--") && (len(sql) == 2 || sql[2] <= ' '):
 			n = lengthThrough(sql, "\n")
 		case b == '`' || b == '"' || b == '\'':

@@ -100,12 +100,14 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 		if err != nil {
 			return
 		}
-		kind, result := thrift.EXCEPTION, ms.Struct{1: "Invalid method name: '" + method + "'", 2: int32(thrift.UNKNOWN_METHOD)}
+		kind := thrift.EXCEPTION
+		result := ms.Struct{1: "Invalid method name: '" + method + "'", 2: int32(thrift.UNKNOWN_METHOD)}
 		handle := func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if !slices.Contains(s.options.Without, method) {
-				kind, result = thrift.REPLY, s.handleLocked(method, args)
+				kind = thrift.REPLY
+				result = s.handleLocked(method, args)
 			}
 		}
 		s.mu.Lock()

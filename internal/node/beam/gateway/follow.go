@@ -85,7 +85,8 @@ func (g *Gateway) watch(ctx context.Context) {
 		}
 		rest := restBetween
 		if missing {
-			rest, index = lookAgain, 0
+			rest = lookAgain
+			index = 0
 		}
 		t := time.NewTimer(rest)
 		select {

@@ -71,7 +71,8 @@ func New(c Cluster, o Options) (*Gateway, error) {
 		return nil, fmt.Errorf("gateway: remove files left by an earlier process: %w", err)
 	}
 	g := &Gateway{o: o, c: c, dir: o.Dir, wake: make(chan struct{}, 1)}
-	g.mu.followed, g.mu.taken = map[string]*followed{}, map[string]bool{}
+	g.mu.followed = map[string]*followed{}
+	g.mu.taken = map[string]bool{}
 	var err error
 	if g.blobs, err = artifact.OpenDir(filepath.Join(g.dir, "artifacts")); err != nil {
 		return nil, err

@@ -108,7 +108,9 @@ func (g *Gateway) record(ctx context.Context, j *api.JobInfo) (_ *jobservice.Rec
 	// It may have been submitted under another name, from its file.
 	r.ID, r.Token, r.Savepoint = j.Spec.Name, "", j.Spec.From
 	now := stateOf(j)
-	r.State, r.Cause, r.Changed = now.state, now.cause, now.since
+	r.State = now.state
+	r.Cause = now.cause
+	r.Changed = now.since
 	if now.over {
 		m, err := g.left(ctx, r.ID)
 		if err != nil {

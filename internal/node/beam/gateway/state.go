@@ -42,7 +42,8 @@ func stateOf(j *api.JobInfo) standing {
 	case api.JobCancelled:
 		s.state = jobpb.JobState_CANCELLED
 	case api.JobFailed:
-		s.state, s.cause = failed, j.Reason
+		s.state = failed
+		s.cause = j.Reason
 		if s.cause == "" {
 			s.cause = "the job failed, and the cluster reported no cause"
 		}

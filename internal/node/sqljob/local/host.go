@@ -29,7 +29,9 @@ func NewHost(stateMemory int64) (*Host, error) {
 // NewJob implements [host.Host].
 func (h *Host) NewJob(p *graph.Plan, o host.Options) (host.Job, error) {
 	options := NodeOptions(o)
-	options.Interval, options.Restart, options.State.Shared = cmp.Or(o.Interval, Never), job.NoRestart{}, h.state
+	options.Interval = cmp.Or(o.Interval, Never)
+	options.Restart = job.NoRestart{}
+	options.State.Shared = h.state
 	options.State.Retain = 1
 	return node.NewEmbedded(p, options)
 }

@@ -54,7 +54,11 @@ func Connect(ctx context.Context, o Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Database, c.Password, c.Fallbacks, c.ValidateConnect, c.RuntimeParams = o.Database, o.Password, nil, nil, map[string]string{}
+	c.Database = o.Database
+	c.Password = o.Password
+	c.Fallbacks = nil
+	c.ValidateConnect = nil
+	c.RuntimeParams = map[string]string{}
 	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	c.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := o.Dial(ctx)

@@ -64,7 +64,8 @@ func Main(drivers Drivers) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	// Nothing is awaited after the agent has died, because its next child will use the same directory.
-	accepted, ended := make(chan net.Conn), make(chan error, 2)
+	accepted := make(chan net.Conn)
+	ended := make(chan error, 2)
 	go func() { ended <- c.receiveClients(unix, accepted) }()
 	go func() { ended <- c.run(ctx, drivers, accepted) }()
 	if <-ended != nil {
@@ -232,7 +233,8 @@ func (c *child) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.tls.certificate, c.tls.fetched = &pair, time.Now()
+		c.tls.certificate = &pair
+		c.tls.fetched = time.Now()
 	}
 	return c.tls.certificate, nil
 }

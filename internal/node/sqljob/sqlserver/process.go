@@ -61,7 +61,9 @@ func Start(c Command) (*Process, error) {
 	}
 	defer theirRequests.Close()
 	cmd := exec.Command(c.Program, "sql-server") // The argument is for people who list processes.
-	cmd.Dir, cmd.Stderr, cmd.ExtraFiles = c.Dir, os.Stderr, []*os.File{theirClients, theirRequests}
+	cmd.Dir = c.Dir
+	cmd.Stderr = os.Stderr
+	cmd.ExtraFiles = []*os.File{theirClients, theirRequests}
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return !slices.ContainsFunc(inherited, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 	}), Env+"=1", "TMPDIR="+c.Dir)
@@ -166,7 +168,8 @@ func answer(c channel, config Config, a Agent, ready func()) (failure string) {
 			r.Client, err = a.Authenticate(q.Event.From, q.Text)
 		case askCertificate:
 			cert, key, certErr := a.Certificate()
-			r.Values, err = []string{string(cert), string(key)}, certErr
+			r.Values = []string{string(cert), string(key)}
+			err = certErr
 		case askSecret:
 			r.Values = []string{""}
 			r.Values[0], err = a.Secret(q.Text)

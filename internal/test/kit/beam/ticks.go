@@ -46,7 +46,8 @@ type tickReader struct {
 }
 
 func (r *tickReader) Add(s operator.Split) (err error) {
-	r.split, r.next = s.ID, 0
+	r.split = s.ID
+	r.next = 0
 	if len(s.Data) > 0 {
 		r.next, err = strconv.Atoi(string(s.Data))
 	}
@@ -59,7 +60,8 @@ func (r *tickReader) Read(into *operator.Records[stage.Chunk], _ int) (operator.
 	}
 	into.Split = r.split
 	if r.next == r.n {
-		into.Done, r.split = true, ""
+		into.Done = true
+		r.split = ""
 		return operator.More, nil
 	}
 	now, err := r.before(r.next)

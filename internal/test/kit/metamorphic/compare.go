@@ -57,7 +57,8 @@ func settle(chunks []*chunk) []*chunk {
 		for _, r := range c.records {
 			n := 1
 			if r.Ord == retracted {
-				r.Ord, n = 0, -1
+				r.Ord = 0
+				n = -1
 			}
 			counts[r] += n
 		}
@@ -65,7 +66,9 @@ func settle(chunks []*chunk) []*chunk {
 	rest := &chunk{}
 	for r, n := range counts {
 		if n < 0 {
-			r.Ord, n = retracted, -n // taken back and never given
+			// taken back and never given
+			r.Ord = retracted
+			n = -n
 		}
 		for range n {
 			rest.records = append(rest.records, r)

@@ -306,7 +306,8 @@ var temporalJoinOp = &op{
 			best, ok := int64(0), false
 			for _, t := range versions[joinKey(n, l)] {
 				if t <= l.Time && (!ok || t > best) {
-					best, ok = t, true
+					best = t
+					ok = true
 				}
 			}
 			if ok || temporalKind(n) == sdk.LeftJoin {

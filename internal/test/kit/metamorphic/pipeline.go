@@ -112,7 +112,8 @@ func (p *Pipeline) draw(t *rapid.T, o *op) {
 	}
 	n.par = p.Nodes[n.in[0].node].par
 	if o.keyed {
-		n.par, n.mixed = drawParallelism(t), false
+		n.par = drawParallelism(t)
+		n.mixed = false
 	}
 	if o.draw != nil {
 		o.draw(t, n)

@@ -70,4 +70,8 @@ func (r Record) keyed(k laneKey) Record {
 }
 
 // unordered is r where order is no longer promised.
-func (r Record) unordered() Record { r.Lane, r.Ord = 0, 0; return r }
+func (r Record) unordered() Record {
+	r.Lane = 0
+	r.Ord = 0
+	return r
+}

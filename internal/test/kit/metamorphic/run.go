@@ -84,7 +84,9 @@ func Run(ctx context.Context, p *Pipeline, in *Input, c Config, patience time.Du
 	}
 	mode := graph.Streaming
 	if c.Batch {
-		mode, o.unaligned = graph.Batch, true // there is one epoch
+		// there is one epoch
+		mode = graph.Batch
+		o.unaligned = true
 	}
 	plan, err := graph.Build(g, graph.PlanOptions{Parallelism: c.Parallelism, Chaining: c.Chaining, Mode: mode})
 	if err != nil {
@@ -192,7 +194,8 @@ func await(done <-chan error, stop *stopper, patience time.Duration) error {
 		}
 		_, now := progress(reg)
 		if now != last {
-			last, still = now, 0
+			last = now
+			still = 0
 			continue
 		}
 		still++

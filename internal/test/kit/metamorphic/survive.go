@@ -92,7 +92,10 @@ func DrawFaults(t *rapid.T, p *Pipeline, in *Input, c Config, large bool) Faults
 	for i := range lives {
 		l := Life{Config: c}
 		d := DrawConfig(t, p, in, large)
-		l.Parallelism, l.Chaining, l.BatchSize, l.Credit = d.Parallelism, d.Chaining, d.BatchSize, d.Credit
+		l.Parallelism = d.Parallelism
+		l.Chaining = d.Chaining
+		l.BatchSize = d.BatchSize
+		l.Credit = d.Credit
 		l.Interval = rapid.SampledFrom([]time.Duration{time.Millisecond, 3 * time.Millisecond, 20 * time.Millisecond}).Draw(t, "interval")
 		l.Yield = d.Yield
 		if p.Waits() {

@@ -64,7 +64,8 @@ func Open(prefix string, n int, seed uint64) (_ *Net, err error) {
 		return nil, err
 	}
 	pid := os.Getpid()
-	name, subnet := fmt.Sprintf("%s%d", prefix, pid), byte(64+pid%128)
+	name := fmt.Sprintf("%s%d", prefix, pid)
+	subnet := byte(64 + pid%128)
 	t := &Net{}
 	t.mu.rnd = rand.New(rand.NewPCG(seed, 0x7e7))
 	defer func() {

@@ -129,7 +129,8 @@ func parse(b []byte) (to netip.Addr, source, dest uint16, ok bool) {
 	header := int(b[0]&0xf) * 4
 	first := binary.BigEndian.Uint16(b[6:])&0x1fff == 0 // of the fragments, which has the ports
 	if proto := b[9]; (proto == protoTCP || proto == protoUDP) && first && header >= minHeader && len(b) >= header+4 {
-		source, dest = binary.BigEndian.Uint16(b[header:]), binary.BigEndian.Uint16(b[header+2:])
+		source = binary.BigEndian.Uint16(b[header:])
+		dest = binary.BigEndian.Uint16(b[header+2:])
 	}
 	return to, source, dest, true
 }

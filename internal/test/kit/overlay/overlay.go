@@ -28,7 +28,8 @@ func Write(t *testing.T, source string, edits []string, more string) string {
 		patched = strings.ReplaceAll(patched, pair[0], pair[1])
 	}
 	dir := t.TempDir()
-	file, overlay := filepath.Join(dir, "planted.go"), filepath.Join(dir, "overlay.json")
+	file := filepath.Join(dir, "planted.go")
+	overlay := filepath.Join(dir, "overlay.json")
 	replace, err := json.Marshal(map[string]map[string]string{"Replace": {original: file}})
 	if err := errors.Join(err, os.WriteFile(file, []byte(patched+more), 0o600), os.WriteFile(overlay, replace, 0o600)); err != nil {
 		t.Fatal(err)

@@ -62,7 +62,8 @@ func New(t *testing.T, url string) *Cluster {
 
 func (c *Cluster) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.SysProcAttr = c.home, &syscall.SysProcAttr{Credential: c.owner}
+	cmd.Dir = c.home
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: c.owner}
 	return cmd
 }
 
@@ -107,7 +108,8 @@ func (c *Cluster) start(t *testing.T, data string, settings []string) *Server {
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
-	cmd, ended := c.command(filepath.Join(c.bin, "postgres"), args...), make(chan struct{})
+	cmd := c.command(filepath.Join(c.bin, "postgres"), args...)
+	ended := make(chan struct{})
 	cmd.Stderr = log
 	must(t, errors.Join(cmd.Start(), log.Close()))
 	go func() { _ = cmd.Wait(); close(ended) }()

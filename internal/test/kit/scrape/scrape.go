@@ -148,7 +148,8 @@ series:
 		if err != nil {
 			return 0, err
 		}
-		sum, found = sum+v, true
+		sum += v
+		found = true
 	}
 	if !found {
 		return 0, fmt.Errorf("there is no series %s%s", metric, labels)

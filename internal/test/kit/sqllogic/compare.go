@@ -69,7 +69,8 @@ func (r *Record) alikeIn(got [][]string, sorted bool) bool {
 
 // same compares two rows word by word: numbers by their value, and times and booleans as either engine writes them.
 func same(want, got string) bool {
-	w, g := strings.Fields(want), strings.Fields(strings.ReplaceAll(got, "\x00", " "))
+	w := strings.Fields(want)
+	g := strings.Fields(strings.ReplaceAll(got, "\x00", " "))
 	if len(w) != len(g) {
 		return false
 	}

@@ -56,7 +56,8 @@ func Read(dir string, include bool) ([]*Script, error) {
 			return err
 		}
 		err = s.read(dir, s.Path, include, nil)
-		scripts, included = append(scripts, s), append(included, s.Includes...)
+		scripts = append(scripts, s)
+		included = append(included, s.Includes...)
 		return err
 	})
 	return slices.DeleteFunc(scripts, func(s *Script) bool { return slices.Contains(included, s.Path) }), err
@@ -76,7 +77,9 @@ func (s *Script) read(dir, path string, include bool, parents []string) error {
 		if r != nil && r.Text != "" && !skip {
 			s.Records = append(s.Records, r)
 		}
-		r, skip, inResult = nil, false, false
+		r = nil
+		skip = false
+		inResult = false
 	}
 	for n, line := range strings.Split(string(data), "\n") {
 		line = strings.TrimRight(line, " \r")

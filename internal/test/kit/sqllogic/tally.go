@@ -55,7 +55,8 @@ func (y *Tally) Add(r *Record, rows [][]string, err error) {
 	case wantsError:
 		o.kind = "an error is expected, and there is none"
 	case r.word(0) == "query" && !r.alike(rows):
-		o.kind, o.detail = "other rows", fmt.Sprintf("%q, want %q", rows[:min(len(rows), 4)], r.Want[:min(len(r.Want), 4)])
+		o.kind = "other rows"
+		o.detail = fmt.Sprintf("%q, want %q", rows[:min(len(rows), 4)], r.Want[:min(len(r.Want), 4)])
 	}
 }
 
@@ -85,7 +86,8 @@ func (y *Tally) Report(t testing.TB) {
 	}
 	var total, queries, runs count
 	rejected := 0
-	files, kinds := map[string]count{}, map[string][]*outcome{}
+	files := map[string]count{}
+	kinds := map[string][]*outcome{}
 	for _, o := range y.outcomes {
 		passed := o.kind == ""
 		if passed && o.rejected {

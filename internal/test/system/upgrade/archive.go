@@ -37,7 +37,9 @@ func Pack(name, dir string, folders ...string) (err error) {
 			}
 			h := &tar.Header{Name: filepath.ToSlash(rel), Mode: 0o755, ModTime: info.ModTime(), Typeflag: tar.TypeDir}
 			if d.Type().IsRegular() {
-				h.Typeflag, h.Mode, h.Size = tar.TypeReg, 0o644, info.Size()
+				h.Typeflag = tar.TypeReg
+				h.Mode = 0o644
+				h.Size = info.Size()
 			}
 			if err := t.WriteHeader(h); err != nil || h.Typeflag == tar.TypeDir {
 				return err

@@ -33,7 +33,10 @@ func main() {
 	die := flag.Bool("die", false, "read a part of the events, and die between a checkpoint and its commit to the tables")
 	run.Main("tables", func(p *sdk.Pipeline) error {
 		if *die {
-			c.Rest, c.Most, c.Fuse, c.FuseEpoch = 100*time.Millisecond, 200, 320, 3
+			c.Rest = 100 * time.Millisecond
+			c.Most = 200
+			c.Fuse = 320
+			c.FuseEpoch = 3
 		}
 		build(p, c)
 		return nil

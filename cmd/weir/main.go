@@ -1,4 +1,4 @@
-// Command weir builds, runs, explains and measures pipelines.
+// Command weir runs SQL and pipelines, runs the agents of a cluster, and manages their jobs, streams and views.
 //
 // A pipeline is a Go program whose main function is run.Main. weir run builds it
 // and becomes it; weir graph asks it for its graph. Both talk to it through the

@@ -42,12 +42,15 @@ func newRootCmd() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
 		Short: "One engine for stream and batch processing",
-		Long: `Weir runs pipelines over bounded and unbounded data. A pipeline is a Go program whose
-main function calls run.Main; the weir command builds, runs and monitors it.`,
-		Example: `  weir run ./examples/wordcount -- --input ./texts --output ./counts
-  weir run ./examples/wordcount --parallelism 1 -o json -- --input ./texts --output ./counts
-  weir graph ./examples/wordcount
-  weir graph ./examples/wordcount -o dot | dot -Tsvg > wordcount.svg`,
+		Long: `Weir stores streams, computes over them, and serves the results. A job is a SQL script or a Go
+program, over bounded or unbounded data, and runs in this process or on a cluster. The agents of a cluster
+also store streams for Kafka clients, and serve materialized views to PostgreSQL clients.`,
+		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
+  weir agent --dev --listen-kafka 127.0.0.1:9092 --listen-postgres 127.0.0.1:5432
+  weir stream produce clicks clicks.jsonl
+  weir sql --database weir -e "CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM orders"
+  weir run ./examples/wordcount -- --input ./texts --output ./counts
+  weir graph ./examples/wordcount`,
 		DisableFlagsInUseLine: true,
 
 		SilenceErrors: true, // main prints them

@@ -12,24 +12,19 @@ import (
 	"github.com/weirflow/weir/sdk/run"
 )
 
-// TestGuides keeps the files that the guides show equal to those that are compiled and run here.
-func TestGuides(t *testing.T) {
-	for guide, files := range map[string][]string{
-		"module.md":       {"main.go", "main_test.go", "testdata/rides.jsonl"},
-		"small-tables.md": {"stations.go", "testdata/stations.csv"},
-	} {
-		text, err := os.ReadFile("../../docs/guide/" + guide)
+// TestGuide keeps the files that the guide shows equal to those that are compiled and run here.
+func TestGuide(t *testing.T) {
+	text, err := os.ReadFile("../../docs/guide/module.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"main.go", "main_test.go", "stations.go", "testdata/rides.jsonl", "testdata/stations.csv"} {
+		data, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range files {
-			data, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !strings.Contains(string(text), "\n"+string(data)+"```\n") {
-				t.Errorf("docs/guide/%s does not show %s as it is", guide, name)
-			}
+		if !strings.Contains(string(text), "\n"+string(data)+"```\n") {
+			t.Errorf("docs/guide/module.md does not show %s as it is", name)
 		}
 	}
 }

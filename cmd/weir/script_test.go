@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/weirflow/weir/api"
+	testprogram "github.com/weirflow/weir/internal/test/program"
 )
 
 func TestMain(m *testing.M) {
@@ -106,7 +107,7 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 
 // goEnv is what the go command needs in an environment where it finds no home.
 func goEnv(t *testing.T) []string {
-	out, err := exec.Command("go", "env", "-json", "GOCACHE", "GOMODCACHE", "GOFLAGS", "CGO_ENABLED").Output()
+	out, err := testprogram.Go(t.Context(), "env", "-json", "GOCACHE", "GOMODCACHE", "GOFLAGS", "CGO_ENABLED").Output()
 	if err != nil {
 		t.Skipf("the scripts build programs, and there is no go command: %v", err)
 	}

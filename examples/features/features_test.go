@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/internal/test/ports"
 	"github.com/weirflow/weir/sdk"
 )
 
@@ -46,14 +46,7 @@ func TestHour(t *testing.T) {
 
 // TestBoth runs the stream and the service for as long as it takes to judge some payments.
 func TestBoth(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	address := ports.Address(t)
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	out := &lines{stop: stop}

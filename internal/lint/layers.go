@@ -13,7 +13,7 @@ import (
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
-		"internal/base/unscaled", "internal/base/retry", "internal/test/program", "internal/base/properties"},
+		"internal/base/unscaled", "internal/base/retry", "internal/test/program", "internal/test/ports", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",
 		"internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort"},
 	{"operator", "internal/engine/queryable", "internal/engine/sortop", "internal/engine/commitgroup", "internal/engine/sharedsource",
@@ -69,7 +69,7 @@ var inTests = map[string][]string{"sql/session": {"internal/node"}, // a runner 
 	"streamlog/export": {"internal/node"}, "internal/test/kit/metamorphic": {"sdk/sql"}}
 
 // forTests are the members that any test file may import: they exist for that.
-var forTests = []string{"internal/test/program", "internal/test/kit", "internal/test/localcluster", "bench/text"}
+var forTests = []string{"internal/test/program", "internal/test/ports", "internal/test/kit", "internal/test/localcluster", "bench/text"}
 
 // asUser is what the tests of a member may import in addition, if they are in an
 // external test package: the member's examples are programs as users write them.

@@ -50,6 +50,8 @@ var rules = []struct {
 	{"package names", plain(PackageNames)},
 	{"package docs", plain(PackageDocs)},
 	{"calls", plain(Calls)},
+	{"initializers", plain(Initializers)},
+	{"builds", plain(Builds)},
 	{"file lengths", func(t *Tree) ([]string, []string, error) {
 		violations, long := FileLengths(t)
 		return violations, long, nil

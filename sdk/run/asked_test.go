@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -268,8 +269,8 @@ func served(t *testing.T, j *queryable.Job) *client.Client {
 // answer with what that epoch, or that moment, allows.
 func TestAsked(t *testing.T) {
 	t.Setenv(askedEnv, "1")
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed, _ := strconv.ParseUint(os.Getenv("WEIR_SEED"), 10, 64) // make properties draws a new one.
+	t.Logf("WEIR_SEED=%d", seed)
 	ps := newProcesses(t, 0, 2)
 	ps.spec.Args = []string{"--epoch=50ms"}
 	at := &reached{at: map[string]string{}, peers: map[string]*queryable.Peer{}}

@@ -2,17 +2,18 @@ package run
 
 import (
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+
+	testprogram "github.com/weirflow/weir/internal/test/program"
 )
 
 // TestDependencies: whoever writes a pipeline compiles and links all that is imported here. A new library has to be worth
 // that to each of them.
 func TestDependencies(t *testing.T) {
 	const list = "testdata/modules.txt"
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", ".", "../../connector/file")
+	cmd := testprogram.Go(t.Context(), "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", ".", "../../connector/file")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
 	out, err := cmd.Output()
 	if err != nil {

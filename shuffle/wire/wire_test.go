@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/test/ports"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/local"
 	"github.com/weirflow/weir/shuffle/shuffletest"
@@ -325,14 +326,12 @@ func TestEndIsNoFault(t *testing.T) {
 // TestNobodyThere: a peer that is not there fails what is sent to it, and the next attempt
 // dials again.
 func TestNobodyThere(t *testing.T) {
-	l := listen(t)
-	peer := l.Addr().String()
-	_ = l.Close()
+	peer := ports.Address(t)
 	from := endpoint(t, wire.Options{})
 	external(t, send(t.Context(), newSender(t, from, peer, partition(1, 0, 0)), 1), peer)
 	again, err := net.Listen("tcp", peer)
 	if err != nil {
-		t.Skip(err) // somebody else has got the port
+		t.Fatal(err)
 	}
 	at := endpoint(t, wire.Options{Listener: again})
 	c := newConsumer(t, 100)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -93,7 +92,7 @@ type Cluster struct {
 	nodes   []*Node
 	servers int
 	tokens  map[token.Role]string
-	held    []net.Listener // a port of each node's
+	held    []io.Closer // the reservations of the nodes' ports
 	spawner *spawn.Thread
 
 	mu struct {

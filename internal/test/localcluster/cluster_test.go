@@ -7,13 +7,13 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -21,19 +21,7 @@ func TestMain(m *testing.M) {
 	if text := os.Getenv(clientEnv); text != "" {
 		os.Exit(beamClient(text))
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		if err := os.RemoveAll(built.dir); err != nil {
-			code = 1
-		}
-		os.Exit(code)
-	}))
-}
-
-// built is weir, for all tests.
-var built struct {
-	sync.Once
-	dir, path string
-	err       error
+	goleak.VerifyTestMain(m)
 }
 
 func binary(t *testing.T) string {
@@ -41,16 +29,7 @@ func binary(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("it starts real clusters")
 	}
-	built.Do(func() {
-		// It outlives the test that builds it.
-		if built.dir, built.err = os.MkdirTemp("", "rig-"); built.err == nil { //nolint:usetesting // see above
-			built.path, built.err = Build(context.WithoutCancel(t.Context()), built.dir, "cmd/weir")
-		}
-	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
-	return built.path
+	return program.Path(t, "cmd/weir")
 }
 
 // TestLife kills a worker and the leader of a secured cluster, and wants them back.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/internal/test/ports"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -71,15 +71,6 @@ func writeKey(file string) error {
 // Ports of a node that is alone on its address: those of every agent.
 const ownPort = 7470
 
-// Ports of nodes that share one come from here: below those that systems give to outgoing
-// connections, so that none is taken while a node is down.
-const (
-	firstPort, lastPort = 10_000, 32_000
-	// perNode is the ports of a node: one that only this process holds, HTTP, gossip, RPC, raft, Beam, Kafka, PostgreSQL.
-	perNode = 8
-	tries   = 1000
-)
-
 // place gives the node its addresses.
 func (n *Node) place() error {
 	n.Host = "127.0.0.1"
@@ -87,10 +78,12 @@ func (n *Node) place() error {
 	if n.c.o.Host != nil {
 		n.Host = n.c.o.Host(n.index)
 	} else {
-		var err error
-		if port, err = n.c.freePorts(n.Host); err != nil {
+		first, reservation, err := ports.Reserve(n.Host)
+		if err != nil {
 			return err
 		}
+		port = first
+		n.c.held = append(n.c.held, reservation)
 	}
 	at := func(i int) string { return net.JoinHostPort(n.Host, strconv.Itoa(port+i)) }
 	n.HTTP, n.Gossip, n.RPC = "http://"+at(0), at(1), at(2)
@@ -107,46 +100,6 @@ func (n *Node) place() error {
 		}
 		if !n.c.o.Secure { // who comes there has neither certificate nor token
 			n.Beam = at(4)
-		}
-	}
-	return nil
-}
-
-// freePorts finds ports in a row, and holds the one before them as long as the cluster lives.
-func (c *Cluster) freePorts(host string) (int, error) {
-	at := func(port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-	var last error
-	for range tries {
-		first := firstPort + perNode*rand.IntN((lastPort-firstPort)/perNode)
-		held, err := net.Listen("tcp", at(first))
-		if err != nil {
-			last = err
-			continue
-		}
-		if last = free(at, first+1, perNode-1); last == nil {
-			c.held = append(c.held, held)
-			return first + 1, nil
-		}
-		if err := held.Close(); err != nil {
-			return 0, fmt.Errorf("localcluster: %w", err)
-		}
-	}
-	return 0, fmt.Errorf("localcluster: there are no free ports on %s: %w", host, last)
-}
-
-// free says whether nobody has these ports, for TCP and UDP.
-func free(at func(int) string, first, count int) error {
-	for port := first; port < first+count; port++ {
-		l, err := net.Listen("tcp", at(port))
-		if err != nil {
-			return err
-		}
-		u, err := net.ListenPacket("udp", at(port))
-		if err == nil {
-			err = u.Close()
-		}
-		if err := errors.Join(err, l.Close()); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -26,6 +26,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -66,7 +67,7 @@ type siege struct {
 // has gone on, and a user who comes is served.
 func TestPorts(t *testing.T) {
 	bin := binary(t)
-	job, err := Build(t.Context(), t.TempDir(), "examples/clickstream") // a cold build must not count towards the deadline
+	job, err := program.Build(t.Context(), t.TempDir(), "examples/clickstream") // a cold build must not count towards the deadline
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,8 +96,8 @@ func TestPorts(t *testing.T) {
 	for _, n := range c.Nodes() {
 		pids[n.Name] = n.PID()
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d, for %s", seed, within)
+	seed, _ := strconv.ParseUint(os.Getenv("WEIR_SEED"), 10, 64) // make fuzz-ports draws a new one.
+	t.Logf("WEIR_SEED=%d, for %s", seed, within)
 	s.attack(ctx, seed, within)
 	t.Logf("%d connections and packets", s.sent.Load())
 

@@ -2,12 +2,12 @@ package simulation
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/weirflow/weir/internal/test/kit/overlay"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 var plants = []struct{ name, file, old, new string }{
@@ -61,7 +61,7 @@ func TestPlantedBugs(t *testing.T) {
 			if os.Getenv("WEIR_STREAM_PLANTS") == "" {
 				return
 			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", patch, "-run", "^TestSimulation$", filepath.Dir(file))
+			cmd := program.Go(t.Context(), "test", "-vet=off", "-overlay", patch, "-run", "^TestSimulation$", filepath.Dir(file))
 			cmd.Env = append([]string{"WEIR_STREAM_SCHEDULES=10000"}, os.Environ()...)
 			out, _ := cmd.CombinedOutput()
 			found := regexp.MustCompile(`(seed=\d+).*\n.*VIOLATION`).FindSubmatch(out)

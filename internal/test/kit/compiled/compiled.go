@@ -4,6 +4,7 @@ package compiled
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,8 @@ import (
 	"go/types"
 	"io"
 	"os"
-	"os/exec"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // Packages imports the packages that were asked for, and what they import.
@@ -24,7 +26,7 @@ type Packages struct {
 
 // List asks the go command for packages: patterns as it takes them in dir, compiled if they are not yet.
 func List(fset *token.FileSet, dir string, patterns ...string) (*Packages, error) {
-	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Export,DepOnly"}, patterns...)...)
+	cmd := program.Go(context.Background(), append([]string{"list", "-export", "-deps", "-json=ImportPath,Export,DepOnly"}, patterns...)...)
 	cmd.Dir = dir
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/test/kit/overlay"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // plant is a bug: text of a file that is replaced.
@@ -155,7 +156,7 @@ func TestPlantedBugs(t *testing.T) {
 				return
 			}
 			start := time.Now()
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-count=1", "-v",
+			cmd := program.Go(t.Context(), "test", "-overlay", overlay, "-count=1", "-v",
 				"-run", "^"+cmp.Or(p.by, "TestSameResult")+"$", ".", "-rapid.shrinktime=1s")
 			cmd.Env = append(os.Environ(), "WEIR_CHAOS_SEEDS=200")
 			out, err := cmd.CombinedOutput()

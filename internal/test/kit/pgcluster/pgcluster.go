@@ -5,7 +5,6 @@ package pgcluster
 
 import (
 	"errors"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/weirflow/weir/internal/test/ports"
 )
 
 // Cluster is a directory with the data of some servers.
@@ -98,10 +99,7 @@ func (c *Cluster) Standby(t *testing.T, name string, settings ...string) *Server
 
 func (c *Cluster) start(t *testing.T, data string, settings []string) *Server {
 	t.Helper()
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t, err)
-	s := &Server{Address: l.Addr().String()}
-	must(t, l.Close())
+	s := &Server{Address: ports.Address(t)}
 	args := []string{"-D", data, "-p", s.Address[len("127.0.0.1:"):]}
 	for _, setting := range settings {
 		args = append(args, "-c", setting)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/test/kit/overlay"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // plant is a bug: text of a file that is replaced.
@@ -59,7 +60,7 @@ func TestPlantedBugs(t *testing.T) {
 				return
 			}
 			began := time.Now()
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-count=1", "-v", "-timeout", "15m", "-run", "^TestSim$", ".", "-first")
+			cmd := program.Go(t.Context(), "test", "-overlay", overlay, "-count=1", "-v", "-timeout", "15m", "-run", "^TestSim$", ".", "-first")
 			cmd.Env = append(os.Environ(), "SIM_SEEDS=600")
 			out, err := cmd.CombinedOutput()
 			var exit *exec.ExitError

@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -70,11 +71,11 @@ func (s *soak) input() string { return filepath.Join(s.dir, "clicks") }
 func (s *soak) state() string { return filepath.Join(s.dir, "state") }
 
 func (s *soak) run(ctx context.Context, lasts time.Duration) (rows []Row, err error) {
-	weir, err := localcluster.Build(ctx, s.dir, "cmd/weir")
+	weir, err := program.Build(ctx, s.dir, "cmd/weir")
 	if err != nil {
 		return nil, err
 	}
-	example, err := localcluster.Build(ctx, s.dir, "examples/clickstream")
+	example, err := program.Build(ctx, s.dir, "examples/clickstream")
 	if err != nil {
 		return nil, err
 	}

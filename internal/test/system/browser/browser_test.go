@@ -6,7 +6,6 @@ package browser_test
 import (
 	"bytes"
 	"context"
-	"net"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/ports"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 	"github.com/weirflow/weir/web/ui"
 )
@@ -80,9 +81,9 @@ func withDatabase(ctx context.Context, t *testing.T, weir, dir string) *localclu
 	return c
 }
 
-func build(t *testing.T, dir, program string) string {
+func build(t *testing.T, dir, pkg string) string {
 	t.Helper()
-	file, err := localcluster.Build(t.Context(), dir, program)
+	file, err := program.Build(t.Context(), dir, pkg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,14 +103,7 @@ func link(t *testing.T, c *client.Client) string {
 // alone runs a job in one process, with more than 1,000 tasks, until the test ends.
 func alone(t *testing.T, program string) *client.Client {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	at := ports.Address(t)
 	cmd := exec.CommandContext(t.Context(), program, "--parallelism", "9", "--metrics", at)
 	var said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &said, &said

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // destination is the target of a REPLICATE.
@@ -67,17 +69,14 @@ func (s *server) destination(t *testing.T) destination {
 // lakeDestination returns a directory, whose tables are read in a schema, which may be "".
 func lakeDestination(t *testing.T, format, schema string) destination {
 	dir := t.TempDir()
+	weir := program.Path(t, "cmd/weir")
 	return destination{options: fmt.Sprintf("connector = '%s', path = '%s'", format, dir), dir: dir, read: func(table string) ([]string, error) {
-		return queryRows(fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, filepath.Join(dir, schema, table)))
+		return queryRows(weir, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, filepath.Join(dir, schema, table)))
 	}}
 }
 
 // queryRows runs a query in Weir, and returns its result as by rowTexts.
-func queryRows(sql string) ([]string, error) {
-	binary, err := weirBinary()
-	if err != nil {
-		return nil, err
-	}
+func queryRows(binary, sql string) ([]string, error) {
 	var messages strings.Builder
 	cmd := exec.Command(binary, "sql", "-o", "csv", "-e", sql)
 	cmd.Stderr = &messages

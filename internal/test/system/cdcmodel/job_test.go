@@ -3,40 +3,15 @@
 package cdcmodel
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
-
-var binaryDir string
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if binaryDir != "" {
-		_ = os.RemoveAll(binaryDir)
-	}
-	os.Exit(code)
-}
-
-// weirBinary returns the path of the command under test.
-var weirBinary = sync.OnceValues(func() (path string, err error) {
-	if path = os.Getenv("WEIR_BINARY"); path != "" {
-		return path, nil
-	}
-	if binaryDir, err = os.MkdirTemp("", "cdcmodel"); err != nil {
-		return "", err
-	}
-	path = filepath.Join(binaryDir, "weir")
-	if out, err := exec.Command("go", "build", "-o", path, "github.com/weirflow/weir/cmd/weir").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building cmd/weir: %w\n%s", err, out)
-	}
-	return path, nil
-})
 
 // job is a SQL job with a state directory, which a sequence of processes runs.
 type job struct {
@@ -60,10 +35,7 @@ func (j *job) start(parallelism int, flags ...string) {
 	if j.process != nil {
 		return
 	}
-	binary, err := weirBinary()
-	if err != nil {
-		j.t.Fatal(err)
-	}
+	binary := program.Path(j.t, "cmd/weir")
 	out, err := os.Create(filepath.Join(j.dir, "output"))
 	if err != nil {
 		j.t.Fatal(err)

@@ -4,31 +4,21 @@ package cdcmodel
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
-)
 
-func freeAddress(t *testing.T) string {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
+	"github.com/weirflow/weir/internal/test/ports"
+	"github.com/weirflow/weir/internal/test/program"
+)
 
 // startAgent starts an agent with stream storage, and returns the option that names it.
 func startAgent(t *testing.T) string {
-	binary, err := weirBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := freeAddress(t)
-	cmd := exec.CommandContext(t.Context(), binary, "agent", "--dev", "--data-dir", t.TempDir(), "--listen-http", address, "--listen-kafka", freeAddress(t))
+	binary := program.Path(t, "cmd/weir")
+	address := ports.Address(t)
+	cmd := exec.CommandContext(t.Context(), binary, "agent", "--dev", "--data-dir", t.TempDir(), "--listen-http", address, "--listen-kafka", ports.Address(t))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -43,6 +33,7 @@ func startAgent(t *testing.T) string {
 
 func TestReplicationToTopics(t *testing.T) {
 	servers := findServers(t)
+	weir := program.Path(t, "cmd/weir")
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +46,7 @@ func TestReplicationToTopics(t *testing.T) {
 				if table == "log" {
 					columns, connector = "v int", kind
 				}
-				return queryRows(fmt.Sprintf("CREATE TABLE t (%s) WITH (connector = '%s', %s, %s = '%s', format = 'json', "+
+				return queryRows(weir, fmt.Sprintf("CREATE TABLE t (%s) WITH (connector = '%s', %s, %s = '%s', format = 'json', "+
 					"'scan.bounded.mode' = 'latest-offset'); SELECT * FROM t", columns, connector, location,
 					map[string]string{"kafka": "topic", "stream": "stream"}[kind], table))
 			}}

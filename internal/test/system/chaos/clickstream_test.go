@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // TestClickstream runs the example by `weir run`, kills it at ten random times, and wants
@@ -19,7 +21,7 @@ func TestClickstream(t *testing.T) {
 	if !whole() {
 		kills, clicks = 3, 30_000
 	}
-	weir, dir, in := program(t, "cmd/weir"), t.TempDir(), t.TempDir()
+	weir, dir, in := program.Path(t, "cmd/weir"), t.TempDir(), t.TempDir()
 	writeClicks(t, in, clicks)
 	example := "github.com/weirflow/weir/examples/clickstream"
 	args := func(output string, more ...string) []string {

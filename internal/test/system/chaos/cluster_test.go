@@ -22,6 +22,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/test/kit/netns"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -43,7 +44,7 @@ func TestClusters(t *testing.T) {
 	if os.Getenv("WEIR_CHAOS_CLUSTERS") == "" && os.Getenv("WEIR_CHAOS_SEED") != "" {
 		n = 1
 	}
-	job, weir := program(t, "internal/test/system/chaos/job"), program(t, "cmd/weir")
+	job, weir := program.Path(t, "internal/test/system/chaos/job"), program.Path(t, "cmd/weir")
 	sum := summary{faults: map[kind]int{}, skipped: map[string]int{}}
 	defer func() { t.Log(sum.String()) }()
 	for seed := first; seed < first+n; seed++ {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // topics are those of one job.
@@ -107,7 +109,7 @@ func TestRealKills(t *testing.T) {
 	if brokers == "" {
 		t.Skip("WEIR_KAFKA is not set; start a broker by scripts/kafka/broker and set it to the address")
 	}
-	job, weir := program(t, "internal/test/system/chaos/job"), program(t, "cmd/weir")
+	job, weir := program.Path(t, "internal/test/system/chaos/job"), program.Path(t, "cmd/weir")
 	seeds := uint64(1)
 	if whole() {
 		seeds = 3

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // whole says whether all is to be run, and not a part that fits beside other tests.
@@ -30,7 +31,7 @@ func TestKills(t *testing.T) {
 		}
 		first, n = seed, 1
 	}
-	job, weir := program(t, "internal/test/system/chaos/job"), program(t, "cmd/weir")
+	job, weir := program.Path(t, "internal/test/system/chaos/job"), program.Path(t, "cmd/weir")
 	for seed := first; seed < first+n; seed++ {
 		s := drawSchedule(seed)
 		ok := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

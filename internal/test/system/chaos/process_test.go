@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,55 +22,6 @@ import (
 
 // patience is how long a process may take: far more than any needs.
 const patience = 2 * time.Minute
-
-// built are the programs under test, built once.
-var built struct {
-	sync.Mutex
-	dir  string
-	kept bool
-	done map[string]bool
-}
-
-// program builds a main package of the tree and returns its path. The environment's
-// GOFLAGS hold for it too: that is how bugs are planted. WEIR_CHAOS_BIN names a directory
-// that keeps the programs from one run of the tests to the next.
-func program(t *testing.T, pkg string) string {
-	t.Helper()
-	built.Lock()
-	defer built.Unlock()
-	if keep := os.Getenv("WEIR_CHAOS_BIN"); keep != "" {
-		built.dir, built.kept = keep, true
-	}
-	if built.dir == "" {
-		// It outlives the test that builds first.
-		dir, err := os.MkdirTemp("", "chaos-") //nolint:usetesting // for all tests of the package
-		if err != nil {
-			t.Fatal(err)
-		}
-		built.dir = dir
-	}
-	path := filepath.Join(built.dir, filepath.Base(pkg))
-	if built.done[path] {
-		return path
-	}
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", path, "github.com/weirflow/weir/"+pkg)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", pkg, err, out)
-	}
-	if built.done == nil {
-		built.done = map[string]bool{}
-	}
-	built.done[path] = true
-	return path
-}
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if !built.kept {
-		os.RemoveAll(built.dir)
-	}
-	os.Exit(code)
-}
 
 // process is one that runs.
 type process struct {

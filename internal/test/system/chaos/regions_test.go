@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/scheduler/batch"
 	"github.com/weirflow/weir/web/token"
 )
@@ -28,7 +29,7 @@ import (
 // regions in batch mode. What runs again is what was lost, with those that have read it: the
 // job's events say so.
 func TestRegions(t *testing.T) {
-	job, weir := program(t, "internal/test/system/chaos/job"), program(t, "cmd/weir")
+	job, weir := program.Path(t, "internal/test/system/chaos/job"), program.Path(t, "cmd/weir")
 	var input []event
 	for i := range 4000 {
 		input = append(input, event{ID: int64(i), Key: int64(i*7) % 41, Time: int64(i), Value: int64(i*13) % 97})

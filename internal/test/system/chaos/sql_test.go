@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // sqlScript joins two streams, and writes the joined rows to files and their running totals to an Iceberg table. The
@@ -59,7 +61,7 @@ type sqlJob struct {
 const ordersPerRound = 500
 
 func newSQLJob(t *testing.T, seed uint64) *sqlJob {
-	j := &sqlJob{t: t, weir: program(t, "cmd/weir"), dir: t.TempDir(), random: rand.New(rand.NewPCG(seed, 0)), customers: map[int]int{}}
+	j := &sqlJob{t: t, weir: program.Path(t, "cmd/weir"), dir: t.TempDir(), random: rand.New(rand.NewPCG(seed, 0)), customers: map[int]int{}}
 	j.paid.root = filepath.Join(j.dir, "paid")
 	j.write("job.sql", strings.ReplaceAll(sqlScript, "DIR", j.dir))
 	j.feed()

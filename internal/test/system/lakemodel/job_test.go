@@ -32,19 +32,6 @@ func poll(first, longest time.Duration, condition func() bool) bool {
 	return true
 }
 
-// weirBinary returns the path of the command under test.
-func weirBinary(t *testing.T) string {
-	if path := os.Getenv("WEIR_BINARY"); path != "" {
-		return path
-	}
-	path := filepath.Join(t.TempDir(), "weir")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", path, "github.com/weirflow/weir/cmd/weir")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building cmd/weir: %v\n%s", err, out)
-	}
-	return path
-}
-
 // job is a SQL job with a state directory, which a sequence of processes runs.
 type job struct {
 	t                 *testing.T

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/table"
 )
 
@@ -86,7 +87,7 @@ func envNumber(t *testing.T, name, fallback string) uint64 {
 
 func TestModel(t *testing.T) {
 	first, seeds := envNumber(t, "WEIR_LAKE_SEED", "1"), envNumber(t, "WEIR_LAKE_SEEDS", "5")
-	e, binary, catalog := startEngine(t), weirBinary(t), requireEnv(t, "WEIR_CATALOG")
+	e, binary, catalog := startEngine(t), program.Path(t, "cmd/weir"), requireEnv(t, "WEIR_CATALOG")
 	var mu sync.Mutex
 	equal, stopped, executed := 0, 0, map[string]int{}
 	t.Run("seed", func(t *testing.T) {

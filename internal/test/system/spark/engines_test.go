@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // engines has the Spark session and the command weir. Their tables are below dir.
@@ -42,7 +44,7 @@ func start(t *testing.T) engines {
 	if jars == "" {
 		t.Fatal("WEIR_SPARK is not set; make integration sets it")
 	}
-	e := engines{t: t, dir: t.TempDir(), binary: os.Getenv("WEIR_BINARY")}
+	e := engines{t: t, dir: t.TempDir(), binary: program.Path(t, "cmd/weir")}
 	var log bytes.Buffer
 	cmd := exec.Command("../../../../scripts/spark/sql", "run", jars, e.dir)
 	cmd.Stderr = &log
@@ -55,12 +57,6 @@ func start(t *testing.T) engines {
 		}
 	})
 	e.requests, e.responses = json.NewEncoder(in), json.NewDecoder(out)
-	if e.binary == "" {
-		e.binary = filepath.Join(t.TempDir(), "weir")
-		if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", e.binary, "github.com/weirflow/weir/cmd/weir").CombinedOutput(); err != nil {
-			t.Fatalf("building cmd/weir: %v\n%s", err, out)
-		}
-	}
 	return e
 }
 

@@ -7,34 +7,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
-
-var binaryDir string
-
-func TestMain(m *testing.M) {
-	defer func() { os.RemoveAll(binaryDir) }()
-	m.Run()
-}
-
-var binary = sync.OnceValues(func() (path string, err error) {
-	if path = os.Getenv("WEIR_BINARY"); path != "" {
-		return path, nil
-	}
-	if binaryDir, err = os.MkdirTemp("", "streams"); err != nil {
-		return "", err
-	}
-	return localcluster.Build(context.Background(), binaryDir, "cmd/weir")
-})
 
 // agent is a cluster whose streams have three partitions by default. kafka is the address of its first server.
 type agent struct {
@@ -56,8 +38,7 @@ func startCluster(t *testing.T, o localcluster.Options) *agent {
 	o.Streams["partitions"], o.Streams["min_free"] = 3, "16MiB"
 	a := &agent{t: t}
 	var err error
-	a.weir, err = binary()
-	a.must(err)
+	a.weir = program.Path(t, "cmd/weir")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
 	a.ctx, a.cancel, o.Binary, o.Dir = ctx, cancel, a.weir, cmp.Or(o.Dir, t.TempDir())

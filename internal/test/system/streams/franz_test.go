@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 const (
@@ -81,9 +83,14 @@ func (a *agent) raiseDeliveryLimits() {
 
 // TestFranzGo runs franz-go's own broker tests, at the version in go.mod.
 func TestFranzGo(t *testing.T) {
-	a, program := start(t, false), filepath.Join(t.TempDir(), "kgo.test")
-	a.run("", "go", "test", "-c", "-vet=off", "-o", program, franzPackage)
-	dir := strings.TrimSpace(a.run("", "go", "list", "-f", "{{.Dir}}", franzPackage))
+	a := start(t, false)
+	tests := filepath.Join(t.TempDir(), "kgo.test")
+	if output, err := program.Go(a.ctx, "test", "-c", "-vet=off", "-o", tests, franzPackage).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	listed, err := program.Go(a.ctx, "list", "-f", "{{.Dir}}", franzPackage).Output()
+	a.must(err)
+	dir := strings.TrimSpace(string(listed))
 	all := a.franzBrokerTests(dir)
 	for name := range franzExcluded {
 		if !slices.Contains(all, name) {
@@ -92,7 +99,7 @@ func TestFranzGo(t *testing.T) {
 	}
 	names := slices.DeleteFunc(all, func(name string) bool { return franzExcluded[name] != "" })
 	a.raiseDeliveryLimits()
-	cmd := exec.CommandContext(a.ctx, program, "-test.v", "-test.parallel=16", "-test.timeout=8m", "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd := exec.CommandContext(a.ctx, tests, "-test.v", "-test.parallel=16", "-test.timeout=8m", "-test.run=^("+strings.Join(names, "|")+")$")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+a.kafka, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=5000", "KGO_LOG_LEVEL=none")
 	output, err := cmd.CombinedOutput()

@@ -21,6 +21,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -41,7 +42,7 @@ type suite struct {
 // TestCluster runs TPC-H on three agents. WEIR_TPCH may name a folder that keeps the data, and WEIR_BINARY a weir to use.
 func TestCluster(t *testing.T) {
 	s := load(t, "0.02")
-	binary := weirBinary(t)
+	binary := program.Path(t, "cmd/weir")
 	var err error
 	if s.cluster, err = localcluster.Start(t.Context(), localcluster.Options{Binary: binary, Dir: t.TempDir(), Servers: 3, Slots: 2}); err != nil {
 		t.Fatal(err)
@@ -94,23 +95,12 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-func weirBinary(t *testing.T) string {
-	if binary := os.Getenv("WEIR_BINARY"); binary != "" {
-		return binary
-	}
-	binary, err := localcluster.Build(t.Context(), t.TempDir(), "cmd/weir")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
 func python(t *testing.T, args ...string) *exec.Cmd {
-	program := os.Getenv("WEIR_LAKE")
-	if program == "" {
+	interpreter := os.Getenv("WEIR_LAKE")
+	if interpreter == "" {
 		t.Fatal("WEIR_LAKE must name the Python that scripts/lake/python prints; make integration sets it")
 	}
-	return exec.CommandContext(t.Context(), program, args...)
+	return exec.CommandContext(t.Context(), interpreter, args...)
 }
 
 var tables = []string{"customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier"}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/weirflow/weir/internal/test/ports"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 func must(t *testing.T, err error) {
@@ -69,7 +71,7 @@ type devAgent struct {
 }
 
 func startAgent(t *testing.T) *devAgent {
-	a := &devAgent{t: t, binary: weirBinary(t), dir: t.TempDir()}
+	a := &devAgent{t: t, binary: program.Path(t, "cmd/weir"), dir: t.TempDir()}
 	a.start()
 	t.Cleanup(func() {
 		_ = a.cmd.Process.Signal(os.Interrupt) // It may have been killed.
@@ -82,10 +84,7 @@ func startAgent(t *testing.T) *devAgent {
 }
 
 func (a *devAgent) start() {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(a.t, err)
-	a.address = l.Addr().String()
-	must(a.t, l.Close())
+	a.address = ports.Address(a.t)
 	log, err := os.OpenFile(filepath.Join(a.dir, "agent.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(a.t, err)
 	defer log.Close()

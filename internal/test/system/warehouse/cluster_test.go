@@ -17,29 +17,16 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
-// The programs, which TestMain builds.
-var weir, demo string
-
+// The tests start real clusters, so they have no short form.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() {
-		return
+	if !testing.Short() {
+		m.Run()
 	}
-	dir, err := os.MkdirTemp("", "weir-warehouse-test-")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		weir, err = localcluster.Build(context.Background(), dir, "cmd/weir")
-	}
-	if err == nil {
-		demo, err = localcluster.Build(context.Background(), dir, "examples/warehouse")
-	}
-	if err != nil {
-		panic(err)
-	}
-	m.Run()
 }
 
 // cluster is the cluster of a test. Its methods fail the test.
@@ -53,7 +40,7 @@ func start(t *testing.T, o localcluster.Options) *cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	o.Binary, o.Dir, o.Database = weir, t.TempDir(), map[string]any{}
+	o.Binary, o.Dir, o.Database = program.Path(t, "cmd/weir"), t.TempDir(), map[string]any{}
 	started, err := localcluster.Start(ctx, o)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -46,7 +47,7 @@ func (c *cluster) generate(conn *pgx.Conn, secret string) (rows int64, err error
 }
 
 func TestDemo(t *testing.T) {
-	output, err := exec.CommandContext(t.Context(), demo, "--weir", weir, "--duration", "2s").CombinedOutput()
+	output, err := exec.CommandContext(t.Context(), program.Path(t, "examples/warehouse"), "--weir", program.Path(t, "cmd/weir"), "--duration", "2s").CombinedOutput()
 	checkTotals(t, string(output), err)
 }
 
@@ -54,7 +55,7 @@ func TestDemoWhileTheLeaderIsKilled(t *testing.T) {
 	c := start(t, localcluster.Options{Servers: 3, Workers: 1, Secure: true, Streams: map[string]any{"storage": "replicated"},
 		Configure: func(_ int, c map[string]any) { c["sql"] = map[string]any{"locations": []string{"*"}} }})
 	var output bytes.Buffer
-	cmd := exec.CommandContext(c.ctx, demo, "--cluster", c.Dir(), "--rate", "500")
+	cmd := exec.CommandContext(c.ctx, program.Path(t, "examples/warehouse"), "--cluster", c.Dir(), "--rate", "500")
 	cmd.Stdout, cmd.Stderr = &output, &output
 	c.must(cmd.Start())
 	worker := c.Workers()[0]

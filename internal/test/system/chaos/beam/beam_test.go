@@ -3,35 +3,17 @@
 package beam
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 )
-
-// built are the programs, for all tests.
-var built struct {
-	sync.Once
-	dir, weir, job string
-	err            error
-}
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if err := os.RemoveAll(built.dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
 
 // number is that of a variable, or the default.
 func number(t *testing.T, name string, otherwise uint64) uint64 {
@@ -50,20 +32,8 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 // has it: as many as there are wanted, and most at most.
 func each(t *testing.T, most uint64, draw func(seed uint64) schedule) {
 	first, n := number(t, "WEIR_CHAOS_SEED", 1), min(most, number(t, "WEIR_CHAOS_BEAM", 1))
-	built.Do(func() {
-		// It outlives the test that builds it.
-		if built.dir, built.err = os.MkdirTemp("", "chaos-beam-"); built.err != nil { //nolint:usetesting // see above
-			return
-		}
-		ctx := context.WithoutCancel(t.Context())
-		if built.weir, built.err = localcluster.Build(ctx, built.dir, "cmd/weir"); built.err == nil {
-			built.job, built.err = localcluster.Build(ctx, built.dir, "internal/test/system/chaos/beam/job")
-		}
-	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
-	all := []sdk{inGo(built.job)}
+	weir := program.Path(t, "cmd/weir")
+	all := []sdk{inGo(program.Path(t, "internal/test/system/chaos/beam/job"))}
 	if python := os.Getenv("WEIR_BEAM_PYTHON"); python != "" {
 		all = append(all, inPython(t, python))
 	}
@@ -79,7 +49,7 @@ func each(t *testing.T, most uint64, draw func(seed uint64) schedule) {
 				if (len(r.Lies) > 0 || r.Large > 0) && s.name != "go" {
 					t.Skip("only the program in Go can do that")
 				}
-				r.test(t, built.weir)
+				r.test(t, weir)
 			})
 		}
 	}

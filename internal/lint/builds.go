@@ -1,0 +1,60 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"slices"
+	"strings"
+)
+
+const programPackage = "internal/test/program"
+
+// goCommands are the subcommands that read sources.
+var goCommands = []string{"build", "install", "list", "run", "test", "vet"}
+
+// Builds rejects tests that could pass from Go's test cache after a program that they build has changed. Such tests
+// must use internal/test/program, which adds the sources to the cache key.
+func Builds(t *Tree) (violations []string) {
+	for _, f := range t.Files {
+		if !f.Test && !within(f.Dir(), "internal/test") || f.Dir() == programPackage {
+			continue
+		}
+		names := importNames(f)
+		for _, decl := range f.Syntax.Decls {
+			function, _ := decl.(*ast.FuncDecl)
+			early := function != nil && (function.Name.Name == "TestMain" || function.Name.Name == "init")
+			for n := range ast.Preorder(decl) {
+				call, ok := n.(*ast.CallExpr)
+				if !ok {
+					continue
+				}
+				switch name := callee(call, names); {
+				case early && strings.HasPrefix(name, Module+"/"+programPackage+"."):
+					violations = append(violations, fmt.Sprintf("%s: builds before the tests start, when Go does not record the sources; build in a test", f.at(call)))
+				case runsGo(call, name):
+					violations = append(violations, fmt.Sprintf("%s: runs the go command, whose inputs the test cache does not see; use %s", f.at(call), programPackage))
+				}
+			}
+		}
+	}
+	return violations
+}
+
+// runsGo reports whether a call starts the go command: directly, or through a helper that receives its words.
+func runsGo(call *ast.CallExpr, name string) bool {
+	var words []string
+	for _, arg := range call.Args {
+		if literal, ok := arg.(*ast.BasicLit); ok {
+			words = append(words, strings.Fields(strings.Trim(literal.Value, "\"`"))...)
+		}
+	}
+	at := slices.Index(words, "go")
+	if at < 0 || strings.HasPrefix(name, "os/exec.Command") {
+		return at >= 0
+	}
+	literal := func(e ast.Expr) bool {
+		l, ok := e.(*ast.BasicLit)
+		return ok && l.Value == `"go"`
+	}
+	return slices.ContainsFunc(call.Args, literal) && at+1 < len(words) && slices.Contains(goCommands, words[at+1])
+}

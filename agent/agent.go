@@ -31,19 +31,18 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// Options are those of an agent.
+// Options configure an agent.
 type Options struct {
-	// Config is what it is told. It has been checked.
+	// Config must have passed [config.Config.Check].
 	Config config.Config
 	// Version is the release, "0.2.0".
 	Version string
-	// Program is the path of weir, for jobs that name no program of their own.
+	// Program is the path of the weir binary, which runs jobs that have no program of their own.
 	Program string
 	Log     *slog.Logger // default: nothing is logged
-	// Audit gets a line for each request that changes something, beside the audit log in the data
-	// directory. Default: nobody.
+	// Audit, if set, gets a copy of each entry of the audit log in the data directory.
 	Audit *slog.Logger
-	// Host is what is around the agent. Default: this machine.
+	// Host provides the network, clocks and processes. Default: this machine.
 	Host Host
 }
 
@@ -52,41 +51,41 @@ type Agent struct {
 	o            Options
 	log          *slog.Logger
 	node         api.Node
-	life         uint64          // counts starts with this directory
+	life         uint64          // the incarnation number: counts starts with this data directory
 	id           *certs.Identity // nil: no TLS
-	certsChanged atomic.Bool     // id has other files, of which executors don't know yet
+	certsChanged atomic.Bool     // id has been reloaded, and the executors' certificates are not renewed yet
 
 	artifacts *artifact.Store
 	executors *executor.Manager
-	user      *executor.User // that executors run as; nil: the agent's own
-	trials    trials
+	user      *executor.User // the user that executors run as; nil: the agent's own
+	validator validator
 	queries   queries
 	outputs   *outputs
 	gossip    atomic.Pointer[gossip.Gossip] // nil until it is open
-	raft      *raft.Node                    // nil: no server
-	leader    *leader                       // nil: no server
-	scaler    *autoscaler                   // nil: no server
-	history   *historian                    // as the scaler
+	raft      *raft.Node                    // nil unless this is a server
+	leader    *leader                       // nil unless this is a server
+	scaler    *autoscaler                   // nil unless this is a server
+	history   *metricsHistory               // nil unless this is a server
 	link      *link
 	rpc       *rpc.NodeServer
 	listener  net.Listener
-	http      net.Listener // nil: an agent that is no server found its address taken
-	audit     *auditLog    // nil where http is
+	http      net.Listener // nil if the address is in use and this is not a server
+	audit     *auditLog    // nil if http is nil
 	tokens    *token.Set   // nil: no authentication
 	streams   *streams     // nil: no stream storage
 	database  *sqlServer   // nil: no listen.postgres
-	asked     asked
-	callers   callers
+	requests  pendingRequests
+	conns     connPool
 	states    keyedStates
 	scrapes   *scrapes
-	beam      *beamEndpoint  // nil: no server, or it takes none of Beam's jobs
-	traces    *traces.Tracer // nil: nobody wants them
+	beam      *beamEndpoint  // nil unless this is a server that accepts Beam jobs
+	traces    *traces.Tracer // nil: no tracing
 
-	side  sync.WaitGroup
-	ended []func() error // what Close does, the last first
+	wg      sync.WaitGroup
+	closers []func() error // Close calls them in reverse order
 }
 
-// Open starts to listen, and takes the data directory. Run follows, or Close.
+// Open opens the listeners and locks the data directory. The caller must then call Run or Close.
 func Open(o Options) (_ *Agent, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -94,7 +93,7 @@ func Open(o Options) (_ *Agent, err error) {
 	a := &Agent{o: o, log: o.Log}
 	a.scrapes = newScrapes(a)
 	a.states.a = a
-	a.callers.dial = a.dialNode
+	a.conns.dial = a.dialNode
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, a.Close())
@@ -109,10 +108,10 @@ func Open(o Options) (_ *Agent, err error) {
 	return a, nil
 }
 
-// Node is what the agent tells of itself.
+// Node returns the description that the agent advertises.
 func (a *Agent) Node() api.Node { return a.node }
 
-// Registry is what was decided, as far as this server knows; nil on an agent that is none.
+// Registry returns this server's replica of the cluster state, or nil if the agent is not a server.
 func (a *Agent) Registry() *registry.Registry {
 	if a.raft == nil {
 		return nil
@@ -120,7 +119,7 @@ func (a *Agent) Registry() *registry.Registry {
 	return a.raft.Registry()
 }
 
-// Decide puts a command into the log, by whom it may say. Only the leader can.
+// Decide commits a command to the Raft log, with by as its optional author. It fails unless this server leads.
 func (a *Agent) Decide(ctx context.Context, c registry.Command, by string) (registry.Result, error) {
 	if a.raft == nil {
 		return registry.Result{}, errors.New("agent: this agent is not a server")
@@ -128,7 +127,7 @@ func (a *Agent) Decide(ctx context.Context, c registry.Command, by string) (regi
 	return a.raft.Apply(ctx, c, by)
 }
 
-// Leads reports whether this server decides, as far as it knows.
+// Leads reports whether this server believes that it is the leader.
 func (a *Agent) Leads() bool {
 	if a.raft == nil {
 		return false
@@ -137,20 +136,20 @@ func (a *Agent) Leads() bool {
 	return ok
 }
 
-func (a *Agent) onClose(f func() error) { a.ended = append(a.ended, f) }
+func (a *Agent) onClose(f func() error) { a.closers = append(a.closers, f) }
 
-// Close ends what Open has started, in an order in which nothing misses the other.
+// Close releases the agent's components in reverse order of opening, so that each outlives its users.
 func (a *Agent) Close() error {
 	var errs []error
-	for i := len(a.ended) - 1; i >= 0; i-- {
-		errs = append(errs, a.ended[i]())
+	for i := len(a.closers) - 1; i >= 0; i-- {
+		errs = append(errs, a.closers[i]())
 	}
-	a.ended = nil
+	a.closers = nil
 	return errors.Join(errs...)
 }
 
-// closes has Close close a listener, if its server has not done so.
-func (a *Agent) closes(l net.Listener) {
+// closeListener makes Close close a listener, unless its server has already done so.
+func (a *Agent) closeListener(l net.Listener) {
 	a.onClose(func() error {
 		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
 			return err
@@ -161,8 +160,7 @@ func (a *Agent) closes(l net.Listener) {
 
 func (a *Agent) dir(name string) string { return filepath.Join(a.o.Config.DataDir, name) }
 
-// openIdentity finds who the agent is for others, by its certificate. Its number in the cluster is
-// in its directory: see openExecutors.
+// openIdentity loads the agent's certificate. The node ID is read later, by openExecutors.
 func (a *Agent) openIdentity() error {
 	c := &a.o.Config
 	var err error
@@ -174,28 +172,28 @@ func (a *Agent) openIdentity() error {
 	}
 	a.node = api.Node{Name: c.Name, Zone: c.Zone, Server: c.Server.Enabled, Slots: c.Slots, Version: a.o.Version, Tags: c.Tags}
 	if f := c.TLS.Files(); f.Given() {
-		if a.id, err = certs.Load(f, certs.Options{Reloaded: a.reloaded()}); err != nil {
+		if a.id, err = certs.Load(f, certs.Options{Reloaded: a.onCertsReloaded()}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// openTraces tells a collector what takes how long, where one is named.
+// openTraces starts to export traces, if a collector is configured.
 func (a *Agent) openTraces() (err error) {
 	c := &a.o.Config
 	a.traces, err = traces.Open(context.Background(), traces.Options{Endpoint: c.Traces.Endpoint, Service: "weir-agent", Instance: c.Name,
 		Lookup: os.LookupEnv, Log: a.log})
 	a.onClose(func() error {
 		if err := a.traces.Close(); err != nil {
-			a.log.Warn("cannot export traces", "err", err) // which is no failure of the agent
+			a.log.Warn("cannot export traces", "err", err) // not a failure of the agent
 		}
 		return nil
 	})
 	return err
 }
 
-// serverTLS and clientTLS are nil where there is no TLS.
+// serverTLS and clientTLS return nil if TLS is not configured.
 func (a *Agent) serverTLS(allowed ...certs.Role) *tls.Config {
 	if a.id == nil {
 		return nil
@@ -210,7 +208,7 @@ func (a *Agent) clientTLS(allowed ...certs.Role) *tls.Config {
 	return a.id.ClientConfig(allowed...)
 }
 
-// advertised is the address under which others reach a listener.
+// advertised returns the address at which other hosts reach a listener.
 func (a *Agent) advertised(l net.Listener) string {
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	host, _, _ := net.SplitHostPort(l.Addr().String())
@@ -223,7 +221,7 @@ func (a *Agent) openListener() error {
 		return fmt.Errorf("listen.rpc: %w", err)
 	}
 	a.listener = l
-	a.closes(l)
+	a.closeListener(l)
 	a.node.RPC = a.advertised(l)
 	return nil
 }
@@ -249,21 +247,21 @@ func (a *Agent) openExecutors() (err error) {
 	o.Dir = a.dir("queries")
 	a.queries.open(o)
 	o.Dir = a.dir("trials")
-	a.trials.open(o)
-	a.onClose(a.trials.close)
+	a.validator.open(o)
+	a.onClose(a.validator.close)
 	o.Dir = a.dir("executors")
 	o.KeepFiles = keepFiles
 	o.FilesBudget = int64(c.Limits.LocalFiles)
 	o.Answer = a.answer
 	o.Report = func(x api.AllocStatus) {
-		a.scrapes.told(x)
-		a.link.news()
+		a.scrapes.statusChanged(x)
+		a.link.reportSoon()
 	}
 	if a.executors, err = executor.New(o); err != nil {
 		return err
 	}
 	a.onClose(a.executors.Close)
-	// The directory is ours now.
+	// The executor manager has locked its directory, so no other agent uses these files.
 	if a.node.ID, err = nodeID(a.dir("node-id"), c.Name); err != nil {
 		return err
 	}
@@ -271,14 +269,14 @@ func (a *Agent) openExecutors() (err error) {
 	return err
 }
 
-// logFiles is how many files the log of an executor has: the oldest goes when there is one more.
+// logFiles is the number of files through which an executor's log rotates.
 const logFiles = 4
 
-// keepFiles is how long files of checkpoints stay after the executor that has kept them: a
-// task that comes back does so within seconds, or when somebody has made room for it.
+// keepFiles is how long local copies of checkpoint files outlive their executor. A task usually restarts within
+// seconds, but may have to wait for a free slot.
 const keepFiles = 10 * time.Minute
 
-// configure completes what an executor is started with.
+// configure adds the agent's addresses and a certificate to an executor's configuration.
 func (a *Agent) configure(x *api.ExecutorConfig) error {
 	x.Node = a.node
 	x.Listen = a.o.Config.Listen.Executors
@@ -287,12 +285,12 @@ func (a *Agent) configure(x *api.ExecutorConfig) error {
 	if a.id == nil {
 		return nil
 	}
-	ca, pair, err := a.id.Executor(x.Job.Name, string(x.Alloc.ID), executorCert)
+	ca, pair, err := a.id.Executor(x.Job.Name, string(x.Alloc.ID), executorCertTTL)
 	x.CA, x.Cert, x.Key = ca, pair.Cert, pair.Key
 	return err
 }
 
-// sources are where programs may be fetched from: all servers.
+// sources returns the other servers, from which programs can be fetched.
 func (a *Agent) sources(api.JobSpec) (all []artifact.Source) {
 	for _, addr := range a.servers() {
 		if addr != a.node.RPC {
@@ -315,7 +313,7 @@ func (a *Agent) openRaft() error {
 	if err != nil {
 		return fmt.Errorf("raft, one port above listen.rpc: %w", err)
 	}
-	var alone time.Duration // until others are there: see raft.Options
+	var alone time.Duration // the Raft timeout while there is only one server; see raft.Options
 	if c.Server.BootstrapExpect == 1 {
 		alone = 50 * time.Millisecond
 	}
@@ -356,31 +354,31 @@ func (a *Agent) openRaft() error {
 		return m.Node.RPC
 	}
 	a.scaler = newAutoscaler(a.raft.Registry(), &backend{a}, a.log)
-	a.history = newHistorian(a.raft.Registry(), &backend{a}, a.log)
+	a.history = newMetricsHistory(a.raft.Registry(), &backend{a}, a.log)
 	close(ready)
 	return nil
 }
 
-// lead does what the leader does besides answering, until ctx ends.
+// lead runs the scheduler and the leader's background services until ctx ends.
 func (a *Agent) lead(ctx context.Context, term uint64) {
-	var side sync.WaitGroup
-	defer side.Wait()
-	side.Go(func() { a.scaler.run(ctx) })
-	side.Go(func() { a.history.run(ctx) })
-	side.Go(func() { a.collectPrograms(ctx) })
-	side.Go(func() { a.leadStreams(ctx) })
-	side.Go(func() { a.leadDatabase(ctx) })
-	side.Go(func() { a.runSchedules(ctx) })
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { a.scaler.run(ctx) })
+	wg.Go(func() { a.history.run(ctx) })
+	wg.Go(func() { a.collectPrograms(ctx) })
+	wg.Go(func() { a.leadStreams(ctx) })
+	wg.Go(func() { a.leadDatabase(ctx) })
+	wg.Go(func() { a.runSchedules(ctx) })
 	a.leader.lead(ctx, term)
 }
 
-// portAbove is the address one port above that of a listener; any port where that was any.
-func portAbove(addr, asked string) (string, error) {
+// portAbove returns addr with the next higher port, or with port 0 if the configured address has port 0.
+func portAbove(addr, configured string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", err
 	}
-	if _, p, err := net.SplitHostPort(asked); err == nil && p == "0" {
+	if _, p, err := net.SplitHostPort(configured); err == nil && p == "0" {
 		return net.JoinHostPort(host, "0"), nil
 	}
 	n, err := strconv.Atoi(port)
@@ -425,14 +423,14 @@ func (a *Agent) openGossip() (err error) {
 }
 
 func (a *Agent) openLink() (err error) {
-	a.link, err = newLink(linkOptions{Node: a.node, Life: a.life, Runs: a.executors, Servers: a.servers, TLS: a.clientTLS(certs.Server), Dial: a.o.Host.Dial, Log: a.log,
+	a.link, err = newLink(linkOptions{Node: a.node, Life: a.life, Executors: a.executors, Servers: a.servers, TLS: a.clientTLS(certs.Server), Dial: a.o.Host.Dial, Log: a.log,
 		Clock:   a.o.Host.Clock,
 		Lease:   lease.Options{Every: time.Duration(a.o.Config.Heartbeat)},
-		Outputs: a.kept, Wanted: a.wanted, Reported: a.scrapes.reported})
+		Outputs: a.jobsWithFiles, Applied: a.ordersApplied, Reported: a.scrapes.reported})
 	if err != nil {
 		return err
 	}
-	var answers rpc.Node = reader{a}
+	var answers rpc.Node = nonServer{a}
 	if a.leader != nil {
 		answers = a.leader
 	}
@@ -440,22 +438,21 @@ func (a *Agent) openLink() (err error) {
 	return nil
 }
 
-// kept are the jobs that have left files here, which go when the job is over: outputs, and
-// files of checkpoints.
-func (a *Agent) kept() []string {
+// jobsWithFiles returns the jobs that have shuffle outputs or local checkpoint files on this agent.
+func (a *Agent) jobsWithFiles() []string {
 	all := append(a.outputs.jobs(), a.executors.KeptJobs()...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// wanted keeps the programs of all jobs that run here.
-func (a *Agent) wanted(o *api.Orders) {
-	if len(o.Clear) > 0 { // beside the link, which must not wait for a disk
+// ordersApplied deletes the files of ended jobs, and protects the programs of local jobs from collection.
+func (a *Agent) ordersApplied(o *api.Orders) {
+	if len(o.Clear) > 0 { // in the background, because the link must not wait for the disk
 		a.executors.Forget(o.Clear)
-		a.side.Go(func() { a.outputs.clear(o.Clear, a.log) })
+		a.wg.Go(func() { a.outputs.clear(o.Clear, a.log) })
 	}
 	if a.raft != nil {
-		return // a server keeps all
+		return // a server retains all programs
 	}
 	var all []artifact.Hash
 	for _, as := range o.Allocs {

@@ -172,13 +172,13 @@ func (g *rig) start(id api.NodeID) *rigAgent {
 	if a.port, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		g.t.Fatal(err)
 	}
-	a.link, err = newLink(linkOptions{Node: api.Node{ID: id, Name: string(id), Slots: 2, Version: "0.1.0", RPC: a.port.Addr().String()}, Runs: a.runs,
+	a.link, err = newLink(linkOptions{Node: api.Node{ID: id, Name: string(id), Slots: 2, Version: "0.1.0", RPC: a.port.Addr().String()}, Executors: a.runs,
 		Lease:   lease.Options{Every: 50 * time.Millisecond, Margin: 200 * time.Millisecond},
 		Servers: func() []string { return []string{a.way.l.Addr().String()} }})
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	a.runs.changed = a.link.news
+	a.runs.changed = a.link.reportSoon
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel = cancel
 	go func() { defer close(a.over); a.link.run(ctx) }()
@@ -375,7 +375,7 @@ func TestOrders(t *testing.T) {
 		}
 	}
 	left.runs.mu.Unlock()
-	left.link.news()
+	left.link.reportSoon()
 	g.until("nothing of the job runs", func(v *registry.View) bool {
 		return v.Job("clicks").Status == api.JobCancelled &&
 			!slices.ContainsFunc(v.AllocsOf("clicks"), func(a *registry.Alloc) bool { return a.Live() })

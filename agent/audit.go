@@ -27,26 +27,26 @@ import (
 // caller who may only read, or nothing at all, cannot displace the entries about changes.
 type auditLog struct {
 	slog.Handler
-	done, access, refused *rotating
+	done, access, refused *rotatingFile
 }
 
-// openAudit opens the log in a directory, of at most so many bytes.
-func openAudit(dir string, most int64, server string) (_ *auditLog, err error) {
+// openAudit opens the audit log in dir. Its files total at most limit bytes.
+func openAudit(dir string, limit int64, server string) (_ *auditLog, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("the audit log: %w", err)
 	}
 	l := &auditLog{}
-	if l.done, err = openRotating(filepath.Join(dir, "done.log"), most/2); err != nil {
+	if l.done, err = openRotating(filepath.Join(dir, "done.log"), limit/2); err != nil {
 		return nil, fmt.Errorf("the audit log: %w", err)
 	}
-	if l.refused, err = openRotating(filepath.Join(dir, "refused.log"), most/4); err != nil {
+	if l.refused, err = openRotating(filepath.Join(dir, "refused.log"), limit/4); err != nil {
 		return nil, errors.Join(fmt.Errorf("the audit log: %w", err), l.done.Close())
 	}
-	if l.access, err = openRotating(filepath.Join(dir, "access.log"), most/4); err != nil {
+	if l.access, err = openRotating(filepath.Join(dir, "access.log"), limit/4); err != nil {
 		return nil, errors.Join(fmt.Errorf("the audit log: %w", err), l.done.Close(), l.refused.Close())
 	}
 	with := []slog.Attr{slog.String("server", server)}
-	into := func(r *rotating) slog.Handler { return slog.NewJSONHandler(r, nil).WithAttrs(with) }
+	into := func(r *rotatingFile) slog.Handler { return slog.NewJSONHandler(r, nil).WithAttrs(with) }
 	l.Handler = &splitHandler{into(l.done), into(l.access), into(l.refused)}
 	return l, nil
 }
@@ -55,7 +55,7 @@ func (l *auditLog) Close() error {
 	return errors.Join(l.done.Close(), l.access.Close(), l.refused.Close())
 }
 
-// splitHandler puts lines where they belong.
+// splitHandler routes each entry to the file of its category.
 type splitHandler struct{ done, access, refused slog.Handler }
 
 func (s *splitHandler) Enabled(ctx context.Context, level slog.Level) bool {
@@ -85,11 +85,10 @@ func (s *splitHandler) WithGroup(name string) slog.Handler {
 	return &splitHandler{s.done.WithGroup(name), s.access.WithGroup(name), s.refused.WithGroup(name)}
 }
 
-// rotating is a file of lines that is bounded: when it is half full it becomes the older one,
-// and the one that was older goes.
-type rotating struct {
-	path string
-	most int64
+// rotatingFile is a log of bounded size in two files. At half the limit, the current file replaces the older one.
+type rotatingFile struct {
+	path  string
+	limit int64
 
 	mu struct {
 		sync.Mutex
@@ -98,16 +97,16 @@ type rotating struct {
 	}
 }
 
-func openRotating(path string, most int64) (*rotating, error) {
-	r := &rotating{path: path, most: most}
+func openRotating(path string, limit int64) (*rotatingFile, error) {
+	r := &rotatingFile{path: path, limit: limit}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r, r.openLocked()
 }
 
-func (r *rotating) older() string { return r.path + ".1" }
+func (r *rotatingFile) older() string { return r.path + ".1" }
 
-func (r *rotating) openLocked() error {
+func (r *rotatingFile) openLocked() error {
 	f, err := os.OpenFile(r.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -122,17 +121,17 @@ func (r *rotating) openLocked() error {
 }
 
 // Write writes one line.
-func (r *rotating) Write(line []byte) (int, error) {
+func (r *rotatingFile) Write(line []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.f != nil && r.mu.size > 0 && r.mu.size+int64(len(line)) > r.most/2 {
+	if r.mu.f != nil && r.mu.size > 0 && r.mu.size+int64(len(line)) > r.limit/2 {
 		err := errors.Join(r.mu.f.Close(), os.Rename(r.path, r.older()))
 		r.mu.f = nil
 		if err != nil {
 			return 0, err
 		}
 	}
-	if r.mu.f == nil { // a disk that was full may have room again
+	if r.mu.f == nil { // retry, because a full disk may have free space again
 		if err := r.openLocked(); err != nil {
 			return 0, err
 		}
@@ -142,7 +141,7 @@ func (r *rotating) Write(line []byte) (int, error) {
 	return n, err
 }
 
-func (r *rotating) Close() error {
+func (r *rotatingFile) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mu.f == nil {
@@ -153,10 +152,10 @@ func (r *rotating) Close() error {
 	return err
 }
 
-// tail is the newest lines, oldest first.
-func (r *rotating) tail(lines int) (all [][]byte, err error) {
+// tail returns the last lines, oldest first.
+func (r *rotatingFile) tail(lines int) (all [][]byte, err error) {
 	r.mu.Lock()
-	defer r.mu.Unlock() // else a file would be renamed between the two
+	defer r.mu.Unlock() // prevents a rotation between the two reads
 	for _, name := range []string{r.older(), r.path} {
 		f, err := os.Open(name)
 		if errors.Is(err, os.ErrNotExist) {
@@ -165,7 +164,7 @@ func (r *rotating) tail(lines int) (all [][]byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		s := bufio.NewScanner(io.LimitReader(f, r.most))
+		s := bufio.NewScanner(io.LimitReader(f, r.limit))
 		s.Buffer(nil, maxAuditLine)
 		for s.Scan() {
 			all = append(all, bytes.Clone(s.Bytes()))
@@ -180,16 +179,16 @@ func (r *rotating) tail(lines int) (all [][]byte, err error) {
 	return all[max(0, len(all)-lines):], nil
 }
 
-// Bounds of what is read: names, addresses and messages are short.
+// Read limits. Entries are short: they hold only names, addresses and messages.
 const (
 	maxAuditLine = 64 << 10
 	maxAudit     = 1000
 )
 
-// read gives the newest entries as lines of JSON.
+// read returns the latest entries as JSON lines.
 func (l *auditLog) read(lines int) (io.ReadCloser, error) {
 	var out bytes.Buffer
-	for _, of := range []*rotating{l.done, l.access, l.refused} {
+	for _, of := range []*rotatingFile{l.done, l.access, l.refused} {
 		all, err := of.tail(min(lines, maxAudit))
 		if err != nil {
 			return nil, fmt.Errorf("the audit log: %w", err)
@@ -208,8 +207,8 @@ type auditLine struct {
 	api.AuditEntry
 }
 
-// entries reads lines of JSON. One that was cut off by a crash is left out.
-func entries(r io.Reader) (all []api.AuditEntry, err error) {
+// parseAuditEntries parses JSON lines. It skips a line that a crash has truncated.
+func parseAuditEntries(r io.Reader) (all []api.AuditEntry, err error) {
 	s := bufio.NewScanner(r)
 	s.Buffer(nil, maxAuditLine)
 	for s.Scan() {
@@ -223,7 +222,7 @@ func entries(r io.Reader) (all []api.AuditEntry, err error) {
 	return all, s.Err()
 }
 
-// Audit asks all servers for what they have written down: each request is where it came in.
+// Audit merges the audit logs of all servers, because each server logs only the requests that it has received.
 func (b *backend) Audit(ctx context.Context, limit int) (l api.AuditList, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -234,15 +233,15 @@ func (b *backend) Audit(ctx context.Context, limit int) (l api.AuditList, err er
 		if err != nil {
 			return nil, err
 		}
-		all, err := entries(r)
+		all, err := parseAuditEntries(r)
 		return all, errors.Join(err, r.Close())
 	}) {
 		if a.err != nil {
 			l.Missing = append(l.Missing, a.name)
 			b.a.log.Debug("cannot read a server's audit log", "server", a.name, "err", a.err)
 		}
-		for _, e := range a.of {
-			// The server that it was sent on to has written more about it.
+		for _, e := range a.value {
+			// Skip a forwarded request: the server that executed it has a more detailed entry.
 			if e.ForwardedTo == "" || e.Result != "ok" && e.Result != string(api.CodeInternal) {
 				l.Items = append(l.Items, e)
 			}

@@ -14,22 +14,21 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// jobScaler is what an autoscaler needs of the server that leads: what users may ask, and no more.
+// jobScaler is the autoscaler's interface to the leader. It offers no more than the user API does.
 type jobScaler interface {
-	jobFigures
+	jobMetrics
 	Rescale(ctx context.Context, job string, r api.RescaleRequest) (api.Done, error)
-	// note leaves an event about a job's parallelism behind.
-	note(ctx context.Context, job, text string) error
+	// addScaleEvent records an event about a job's parallelism.
+	addScaleEvent(ctx context.Context, job, text string) error
 }
 
-// autoscaler gives jobs that have asked for it the parallelism that they need. It runs where the
-// leader is. What it has measured is not told to the next leader, which measures again: a change
-// comes later then, never twice.
+// autoscaler adjusts the parallelism of jobs that have autoscaling enabled. It runs on the leader. Its measurements are
+// not replicated, so a new leader measures again: a failover can delay a rescaling, but never repeats one.
 //
 //	executors ─ stats ─► sample ─► rescale.Scaler ─► what `weir job rescale` does
 type autoscaler struct {
 	registry *registry.Registry
-	of       jobScaler
+	backend  jobScaler
 	now      func() time.Time
 	log      *slog.Logger
 
@@ -38,26 +37,26 @@ type autoscaler struct {
 }
 
 func newAutoscaler(r *registry.Registry, of jobScaler, log *slog.Logger) *autoscaler {
-	return &autoscaler{registry: r, of: of, now: time.Now, log: log, last: map[string]api.AutoscaleInfo{}}
+	return &autoscaler{registry: r, backend: of, now: time.Now, log: log, last: map[string]api.AutoscaleInfo{}}
 }
 
 const (
-	// autoscaler is by whom events and versions are.
+	// byAutoscaler is the author of the autoscaler's events and job versions.
 	byAutoscaler = "autoscaler"
-	// lookAtJobs is how often at most the list of jobs is gone through.
-	lookAtJobs = 500 * time.Millisecond
-	// A job is measured three times while it is made sure that more is wanted, within these.
-	soonestSample, latestSample = 500 * time.Millisecond, 5 * time.Second
-	// tellAgain is when a dry run says the same again.
-	tellAgain = 10 * time.Minute
+	// jobScanInterval is the minimum time between two scans of the job list.
+	jobScanInterval = 500 * time.Millisecond
+	// A job is sampled three times during its scale-up delay, with an interval between these bounds.
+	minSampleInterval, maxSampleInterval = 500 * time.Millisecond, 5 * time.Second
+	// dryRunRepeat is the time after which a dry run records the same recommendation again.
+	dryRunRepeat = 10 * time.Minute
 )
 
-// run follows all jobs that want it until ctx ends, and waits for what it has started.
+// run monitors all autoscaled jobs until ctx ends, and waits for its goroutines.
 func (s *autoscaler) run(ctx context.Context) {
 	ctx = web.WithCaller(ctx, byAutoscaler)
 	followed := map[string]context.CancelFunc{}
-	var side sync.WaitGroup
-	defer side.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer func() {
 		for _, stop := range followed {
 			stop()
@@ -77,34 +76,34 @@ func (s *autoscaler) run(ctx context.Context) {
 		v := s.registry.View()
 		changed := s.registry.Watch(v.Index())
 		for name, stop := range followed {
-			if j := v.Job(name); j == nil || !scaled(j) {
+			if j := v.Job(name); j == nil || !autoscaled(j) {
 				stop()
 				delete(followed, name)
 				s.forget(name)
 			}
 		}
 		for _, j := range v.Jobs() {
-			if name := j.Name; scaled(j) && followed[name] == nil {
+			if name := j.Name; autoscaled(j) && followed[name] == nil {
 				job, stop := context.WithCancel(ctx)
 				followed[name] = stop
-				side.Go(func() { s.follow(job, name) })
+				wg.Go(func() { s.monitor(job, name) })
 			}
 		}
 		select {
 		case <-changed:
-			pause.Reset(lookAtJobs)
+			pause.Reset(jobScanInterval)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func scaled(j *registry.Job) bool { return j.Spec().Autoscale != nil && !j.Status.Ended() }
+func autoscaled(j *registry.Job) bool { return j.Spec().Autoscale != nil && !j.Status.Ended() }
 
-// follow measures one job until ctx ends.
-func (s *autoscaler) follow(ctx context.Context, name string) {
+// monitor samples one job until ctx ends.
+func (s *autoscaler) monitor(ctx context.Context, name string) {
 	f := &scaledJob{s: s, name: name}
-	t := time.NewTimer(soonestSample)
+	t := time.NewTimer(minSampleInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -113,7 +112,7 @@ func (s *autoscaler) follow(ctx context.Context, name string) {
 			s.forget(name)
 			return
 		}
-		f.look(ctx)
+		f.evaluate(ctx)
 		t.Reset(f.every)
 	}
 }
@@ -124,15 +123,15 @@ func (s *autoscaler) forget(name string) {
 	delete(s.last, name)
 }
 
-func (s *autoscaler) say(name string, i api.AutoscaleInfo) {
+func (s *autoscaler) setDecision(name string, i api.AutoscaleInfo) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last[name] = i
 }
 
-// told is what was decided last about a job: by this server, or, where it does not lead, as the
-// newest event of it says. Nil: nothing yet.
-func (s *autoscaler) told(j *registry.Job) *api.AutoscaleInfo {
+// lastDecision returns the latest decision about a job, or nil if there is none. A follower reads it from the job's
+// events.
+func (s *autoscaler) lastDecision(j *registry.Job) *api.AutoscaleInfo {
 	if j.Spec().Autoscale == nil {
 		return nil
 	}
@@ -150,40 +149,40 @@ func (s *autoscaler) told(j *registry.Job) *api.AutoscaleInfo {
 	return nil
 }
 
-// scaledJob is one job as an autoscaler knows it. It belongs to one goroutine.
+// scaledJob is the autoscaler's state for one job. It belongs to one goroutine.
 type scaledJob struct {
-	s      *autoscaler
-	name   string
-	wish   api.Autoscale // what scaler was made of
-	scaler *rescale.Scaler
-	every  time.Duration
+	s        *autoscaler
+	name     string
+	settings api.Autoscale // the settings from which scaler was created
+	scaler   *rescale.Scaler
+	every    time.Duration
 
-	lastReported   string // the change that was told last
+	lastReported   string // the last change that a dry run has recorded
 	lastReportedAt time.Time
 }
 
-// look measures the job once, and changes it if it is time.
-func (f *scaledJob) look(ctx context.Context) {
-	f.every = latestSample
+// evaluate samples the job once, and rescales it if that is due.
+func (f *scaledJob) evaluate(ctx context.Context) {
+	f.every = maxSampleInterval
 	v := f.s.registry.View()
 	j := v.Job(f.name)
-	if j == nil || !scaled(j) {
+	if j == nil || !autoscaled(j) {
 		return
 	}
-	if w := *j.Spec().Autoscale; f.scaler == nil || w != f.wish {
+	if w := *j.Spec().Autoscale; f.scaler == nil || w != f.settings {
 		o := rescale.Options{Min: w.Min, Max: w.Max, Utilisation: w.Utilization, UpAfter: micros(w.UpAfter), DownAfter: micros(w.DownAfter),
 			Settle: micros(w.Settle), DryRun: w.DryRun}
 		scaler, err := rescale.New(o)
 		if err != nil {
-			f.say("stay: "+err.Error(), nil)
+			f.setDecision("stay: "+err.Error(), nil)
 			return
 		}
-		f.wish = w
+		f.settings = w
 		f.scaler = scaler
 		f.lastReported = ""
 	}
-	if up := micros(f.wish.UpAfter); up > 0 {
-		f.every = min(max(up/3, soonestSample), latestSample)
+	if up := micros(f.settings.UpAfter); up > 0 {
+		f.every = min(max(up/3, minSampleInterval), maxSampleInterval)
 	}
 	if j.Status != api.JobRunning || j.Wish != api.WishRun {
 		return
@@ -191,15 +190,15 @@ func (f *scaledJob) look(ctx context.Context) {
 	sample, err := f.measure(ctx, j)
 	if err != nil {
 		if ctx.Err() == nil {
-			f.say("no change: cannot measure the job: "+err.Error(), nil)
+			f.setDecision("no change: cannot measure the job: "+err.Error(), nil)
 		}
 		return
 	}
 	d := f.scaler.Observe(sample)
 	if d.Change && !d.DryRun {
-		bounded(&d, &sample, freeSlots(v, j.Spec().Zone))
+		capToFreeSlots(&d, &sample, freeSlots(v, j.Spec().Zone))
 	}
-	f.say(d.String(), d.Lines)
+	f.setDecision(d.String(), d.Lines)
 	if d.Change {
 		f.change(ctx, &sample, &d)
 	}
@@ -207,24 +206,24 @@ func (f *scaledJob) look(ctx context.Context) {
 
 func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
 
-func (f *scaledJob) say(decision string, figures []string) {
-	f.s.say(f.name, api.AutoscaleInfo{Time: f.s.now().UnixMicro(), Decision: decision, Figures: figures})
+func (f *scaledJob) setDecision(decision string, figures []string) {
+	f.s.setDecision(f.name, api.AutoscaleInfo{Time: f.s.now().UnixMicro(), Decision: decision, Figures: figures})
 }
 
-// measure asks the job's executors.
+// measure collects the metrics of the job's executors.
 func (f *scaledJob) measure(ctx context.Context, j *registry.Job) (rescale.Sample, error) {
-	g, err := f.s.of.Graph(ctx, f.name)
+	g, err := f.s.backend.Graph(ctx, f.name)
 	if err != nil {
 		return rescale.Sample{}, err
 	}
-	stats, err := f.s.of.Stats(ctx, f.name)
+	stats, err := f.s.backend.Stats(ctx, f.name)
 	if err != nil {
 		return rescale.Sample{}, err
 	}
 	return sampleOf(parallelism(j), f.s.now(), &g, &stats)
 }
 
-// change does what was decided, or tells of it.
+// change applies a decision, or only records it in a dry run.
 func (f *scaledJob) change(ctx context.Context, sample *rescale.Sample, d *rescale.Decision) {
 	text := fmt.Sprintf("from %d to %d: %s", sample.Parallelism, d.Parallelism, d.Reason)
 	if len(d.Lines) > 0 {
@@ -233,10 +232,10 @@ func (f *scaledJob) change(ctx context.Context, sample *rescale.Sample, d *resca
 	now := f.s.now()
 	if d.DryRun {
 		to := fmt.Sprint(sample.Parallelism, d.Parallelism)
-		if to == f.lastReported && now.Sub(f.lastReportedAt) < tellAgain {
+		if to == f.lastReported && now.Sub(f.lastReportedAt) < dryRunRepeat {
 			return
 		}
-		if err := f.s.of.note(ctx, f.name, "would rescale "+text); err != nil {
+		if err := f.s.backend.addScaleEvent(ctx, f.name, "would rescale "+text); err != nil {
 			f.s.log.Warn("cannot record an autoscaler event", "job", f.name, "err", err)
 			return
 		}
@@ -245,12 +244,12 @@ func (f *scaledJob) change(ctx context.Context, sample *rescale.Sample, d *resca
 		return
 	}
 	f.s.log.Info("autoscaler rescaled a job", "job", f.name, "from", sample.Parallelism, "to", d.Parallelism, "why", d.Reason)
-	if _, err := f.s.of.Rescale(ctx, f.name, api.RescaleRequest{Parallelism: d.Parallelism}); err != nil {
+	if _, err := f.s.backend.Rescale(ctx, f.name, api.RescaleRequest{Parallelism: d.Parallelism}); err != nil {
 		f.s.log.Warn("autoscaler cannot rescale a job", "job", f.name, "to", d.Parallelism, "err", err)
-		f.say(fmt.Sprintf("%s; the request was rejected: %v", d, err), d.Lines)
+		f.setDecision(fmt.Sprintf("%s; the request was rejected: %v", d, err), d.Lines)
 		return
 	}
-	if err := f.s.of.note(ctx, f.name, "rescales "+text); err != nil {
+	if err := f.s.backend.addScaleEvent(ctx, f.name, "rescales "+text); err != nil {
 		f.s.log.Warn("cannot record an autoscaler event", "job", f.name, "err", err)
 	}
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/weirflow/weir/scheduler/rescale"
 )
 
-// parallelism is what a job has been given.
+// parallelism returns the job's current parallelism.
 func parallelism(j *registry.Job) int { return cmp.Or(j.Scale.Parallelism, j.Spec().Parallelism) }
 
-// sampleOf makes a sample of what a job's executors have told. It is refused unless all subtasks
-// are in it: what is not counted would look like a source that has less to read.
+// sampleOf converts a job's metrics to a sample. It fails unless all subtasks have reported, because a missing subtask
+// would look like a drop in load.
 func sampleOf(parallelism int, now time.Time, g *api.JobGraph, stats *api.JobStats) (rescale.Sample, error) {
 	of := make(map[string]*api.OperatorStats, len(stats.Operators))
 	for i := range stats.Operators {
 		of[stats.Operators[i].ID] = &stats.Operators[i]
 	}
 	s := rescale.Sample{At: now.UnixMicro(), Parallelism: parallelism}
-	names := labels(g)
+	names := chainLabels(g)
 	for _, c := range upstreamFirst(g) {
 		if len(c.Operators) == 0 {
 			return s, fmt.Errorf("chain %s has no operators", c.ID)
@@ -58,9 +58,8 @@ func sampleOf(parallelism int, now time.Time, g *api.JobGraph, stats *api.JobSta
 	return s, nil
 }
 
-// labels are what people know chains by: the name of the first operator, with the id where that
-// is another's too.
-func labels(g *api.JobGraph) map[string]string {
+// chainLabels returns a display name for each chain: the name of its first operator, plus the ID if that is ambiguous.
+func chainLabels(g *api.JobGraph) map[string]string {
 	count := map[string]int{}
 	for _, c := range g.Chains {
 		if len(c.Operators) > 0 {
@@ -81,8 +80,7 @@ func labels(g *api.JobGraph) map[string]string {
 	return all
 }
 
-// upstreamFirst are the chains of a graph, each behind those that feed it. A graph has no
-// cycles; if one had, what is in it would come last.
+// upstreamFirst returns the chains in topological order. Job graphs are acyclic; chains in a cycle would come last.
 func upstreamFirst(g *api.JobGraph) (all []*api.GraphChain) {
 	done := make(map[string]bool, len(g.Chains))
 	for len(all) < len(g.Chains) {
@@ -107,7 +105,7 @@ func upstreamFirst(g *api.JobGraph) (all []*api.GraphChain) {
 	return all
 }
 
-// freeSlots is how many slots there are for more subtasks of a job, which may want a zone.
+// freeSlots returns the number of free slots in a zone, or in the whole cluster if zone is empty.
 func freeSlots(v *registry.View, zone string) (free int) {
 	for _, n := range v.Nodes() {
 		if n.Usable() && (zone == "" || zone == n.Info.Zone) {
@@ -117,9 +115,8 @@ func freeSlots(v *registry.View, zone string) (free int) {
 	return free
 }
 
-// bounded takes back of a decision what there are no slots for: a job that waited for them
-// would do nothing at all.
-func bounded(d *rescale.Decision, s *rescale.Sample, free int) {
+// capToFreeSlots limits a scale-up to the free slots, because a job that waits for slots makes no progress.
+func capToFreeSlots(d *rescale.Decision, s *rescale.Sample, free int) {
 	if d.Parallelism <= s.Parallelism+free {
 		return
 	}

@@ -85,7 +85,7 @@ func TestBounded(t *testing.T) {
 		change         bool
 	}{{8, 6, 8, true}, {8, 3, 5, true}, {8, 0, 2, false}, {1, 0, 1, true}} {
 		d := rescale.Decision{Parallelism: c.want, Change: true, Reason: "why"}
-		bounded(&d, &rescale.Sample{Parallelism: 2}, c.free)
+		capToFreeSlots(&d, &rescale.Sample{Parallelism: 2}, c.free)
 		if d.Parallelism != c.to || d.Change != c.change || strings.Contains(d.Reason, "slots") != (c.to != c.want) {
 			t.Errorf("from 2 to %d with %d free slots: %+v", c.want, c.free, d)
 		}
@@ -155,7 +155,7 @@ func (w *world) Rescale(_ context.Context, _ string, r api.RescaleRequest) (api.
 	return api.Done{}, nil
 }
 
-func (w *world) note(_ context.Context, job, text string) error {
+func (w *world) addScaleEvent(_ context.Context, job, text string) error {
 	w.apply(&registry.AddEvent{Job: job, Kind: registry.EventScale, Text: text})
 	return nil
 }
@@ -193,7 +193,7 @@ func pass(d time.Duration) {
 func TestAutoscaleFollowsTheLoad(t *testing.T) {
 	inWorld(t, api.Autoscale{Min: 1, Max: 8}, func(w *world, s *autoscaler) {
 		pass(2 * time.Minute)
-		if i := s.told(w.job()); i == nil || i.Decision != "stay at 1: the parallelism matches the load" || len(i.Figures) != 2 {
+		if i := s.lastDecision(w.job()); i == nil || i.Decision != "stay at 1: the parallelism matches the load" || len(i.Figures) != 2 {
 			t.Errorf("told %+v", i)
 		}
 		w.offer(2500)
@@ -222,7 +222,7 @@ func TestAutoscaleFollowsTheLoad(t *testing.T) {
 		w.offered, w.broken = 9000, errors.New("nobody answers")
 		w.mu.Unlock()
 		pass(5 * time.Minute)
-		if i := s.told(w.job()); len(w.steps) != before || i == nil || !strings.Contains(i.Decision, "cannot measure the job: nobody answers") {
+		if i := s.lastDecision(w.job()); len(w.steps) != before || i == nil || !strings.Contains(i.Decision, "cannot measure the job: nobody answers") {
 			t.Errorf("told %+v, steps %v", i, w.steps)
 		}
 	})
@@ -235,7 +235,7 @@ func TestAutoscaleDryRun(t *testing.T) {
 		if n := w.notes(); len(w.steps) != 0 || len(n) != 1 || !strings.HasPrefix(n[0], "would rescale from 1 to 4: sum has needed") {
 			t.Errorf("went %v, events %q", w.steps, n)
 		}
-		if i := s.told(w.job()); i == nil || !strings.HasPrefix(i.Decision, "would rescale to 4") {
+		if i := s.lastDecision(w.job()); i == nil || !strings.HasPrefix(i.Decision, "would rescale to 4") {
 			t.Errorf("told %+v", i)
 		}
 		pass(15 * time.Minute)
@@ -245,7 +245,7 @@ func TestAutoscaleDryRun(t *testing.T) {
 		// Somebody submits it without.
 		w.submit(api.JobSpec{Name: "clicks", Parallelism: 1})
 		pass(time.Minute)
-		if i := s.told(w.job()); i != nil {
+		if i := s.lastDecision(w.job()); i != nil {
 			t.Errorf("told %+v", i)
 		}
 	})
@@ -258,12 +258,12 @@ func TestAutoscaleWaitsForSlots(t *testing.T) {
 		w.apply(&registry.PutAllocs{Job: "other", At: w.r.Index(), Place: []api.Alloc{place}})
 		w.offer(2500)
 		pass(3 * time.Minute)
-		if i := s.told(w.job()); len(w.steps) != 0 || i == nil || !strings.Contains(i.Decision, "the available slots allow 1") {
+		if i := s.lastDecision(w.job()); len(w.steps) != 0 || i == nil || !strings.Contains(i.Decision, "the available slots allow 1") {
 			t.Errorf("went %v, told %+v", w.steps, i)
 		}
 		// Another server knows what the newest event says.
 		w.apply(&registry.AddEvent{Job: "clicks", Kind: registry.EventScale, Text: "rescales"})
-		if i := newAutoscaler(w.r, w, s.log).told(w.job()); i == nil || i.Decision != "rescales" {
+		if i := newAutoscaler(w.r, w, s.log).lastDecision(w.job()); i == nil || i.Decision != "rescales" {
 			t.Errorf("another server tells %+v", i)
 		}
 	})

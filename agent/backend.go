@@ -17,8 +17,8 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// backend is a server as the HTTP API asks it. What it reads is what this server knows; the
-// API sends what changes something to the leader.
+// backend implements the HTTP API on a server. Reads use the local replica of the registry; the API forwards writes to
+// the leader.
 type backend struct{ a *Agent }
 
 var _ web.Backend = (*backend)(nil)
@@ -40,7 +40,7 @@ func (b *backend) Health() api.Health {
 	return h
 }
 
-// Leader is who leads, with the URL that its agent tells.
+// Leader returns the leader and its advertised URL.
 func (b *backend) Leader() (api.LeaderInfo, bool) {
 	id, _ := b.a.raft.Leader()
 	if id == "" {
@@ -52,12 +52,12 @@ func (b *backend) Leader() (api.LeaderInfo, bool) {
 		l.HTTP = m.Node.HTTP
 		return l, ok
 	}
-	// It answers once it has caught up.
+	// A new leader serves requests only after it has caught up with the log.
 	_, ok := b.a.raft.Leading()
 	return l, ok
 }
 
-// Index is that of the registry.
+// Index returns the registry's applied index.
 func (b *backend) Index() uint64 { return b.a.raft.Registry().Index() }
 
 // Wait waits for a change of the registry.
@@ -70,7 +70,7 @@ func (b *backend) Wait(ctx context.Context, after uint64) error {
 	}
 }
 
-// Members are all that gossip knows.
+// Members lists the gossip members.
 func (b *backend) Members(_ context.Context, p web.Page) (l api.MemberList, err error) {
 	leader, _ := b.a.raft.Leader()
 	var all []api.Member
@@ -78,13 +78,13 @@ func (b *backend) Members(_ context.Context, p web.Page) (l api.MemberList, err 
 		all = append(all, api.Member{ID: m.Node.ID, Name: m.Node.Name, Address: m.Addr, Status: string(m.Status), Server: m.Node.Server,
 			Leader: string(m.Node.ID) == leader && m.Status == gossip.Alive, Version: m.Node.Version, Zone: m.Node.Zone, Tags: m.Node.Tags})
 	}
-	key := func(m *api.Member) string { return m.Name + " " + string(m.ID) } // which sorts as names do
+	key := func(m *api.Member) string { return m.Name + " " + string(m.ID) } // sorts by name first
 	slices.SortFunc(all, func(x, y api.Member) int { return strings.Compare(key(&x), key(&y)) })
 	l.Items, l.Next = web.PageOf(all, key, p)
 	return l, nil
 }
 
-// Nodes are the agents that have registered.
+// Nodes lists the registered agents.
 func (b *backend) Nodes(_ context.Context, p web.Page) (l api.NodeList, err error) {
 	v := b.view()
 	var all []api.NodeInfo
@@ -97,16 +97,16 @@ func (b *backend) Nodes(_ context.Context, p web.Page) (l api.NodeList, err erro
 	return l, nil
 }
 
-// Node is one of them, by its id or its name.
+// Node returns an agent by ID or name.
 func (b *backend) Node(_ context.Context, id api.NodeID) (api.NodeInfo, error) {
 	v := b.view()
-	if n := find(v, id); n != nil {
+	if n := findNode(v, id); n != nil {
 		return b.node(v, n), nil
 	}
 	return api.NodeInfo{}, noNode(id)
 }
 
-func find(v *registry.View, id api.NodeID) *registry.Node {
+func findNode(v *registry.View, id api.NodeID) *registry.Node {
 	if n := v.Node(id); n != nil {
 		return n
 	}
@@ -127,13 +127,13 @@ func (b *backend) node(v *registry.View, n *registry.Node) api.NodeInfo {
 	leader, _ := b.a.raft.Leader()
 	i := api.NodeInfo{Node: n.Info, Status: n.Status, Leader: string(n.Info.ID) == leader, SlotsUsed: v.Used(n.Info.ID),
 		Allocs: len(v.AllocsOn(n.Info.ID)), Index: n.Index, Seen: n.Since}
-	if at := b.a.leader.seen(n.Info.ID); at != 0 {
+	if at := b.a.leader.lastSeen(n.Info.ID); at != 0 {
 		i.Seen = at
 	}
 	return i
 }
 
-// Drain has an agent take nothing new, and empties it.
+// Drain stops scheduling on an agent, and moves its executors away.
 func (b *backend) Drain(ctx context.Context, id api.NodeID, within time.Duration) (api.Done, error) {
 	if within <= 0 {
 		return b.setNode(ctx, id, api.NodeDraining, 0, "draining: no new executors are scheduled on it")
@@ -143,17 +143,17 @@ func (b *backend) Drain(ctx context.Context, id api.NodeID, within time.Duration
 		fmt.Sprintf("draining: no new executors are scheduled on it; executors that cannot be moved are stopped at %s", by.UTC().Format(time.RFC3339)))
 }
 
-// Undrain takes that back.
+// Undrain enables scheduling on an agent again.
 func (b *backend) Undrain(ctx context.Context, id api.NodeID) (api.Done, error) {
 	return b.setNode(ctx, id, api.NodeReady, 0, "scheduling is enabled again")
 }
 
 func (b *backend) setNode(ctx context.Context, id api.NodeID, to api.NodeStatus, by int64, message string) (api.Done, error) {
-	n := find(b.view(), id)
+	n := findNode(b.view(), id)
 	if n == nil {
 		return api.Done{}, noNode(id)
 	}
-	r, err := b.decide(ctx, &registry.SetNodeStatus{Node: n.Info.ID, Status: to, DrainBy: by, Reason: requestedBy(ctx)})
+	r, err := b.commit(ctx, &registry.SetNodeStatus{Node: n.Info.ID, Status: to, DrainBy: by, Reason: requestedBy(ctx)})
 	return api.Done{Message: message, Index: r.Index}, err
 }
 
@@ -169,13 +169,12 @@ func requestedBy(ctx context.Context) string {
 	}
 }
 
-// decide puts a command into the log, and turns what is refused into what a caller can be
-// told.
-func (b *backend) decide(ctx context.Context, c registry.Command) (registry.Result, error) {
+// commit commits a command to the Raft log, through the leader if necessary, and converts a rejection to an API error.
+func (b *backend) commit(ctx context.Context, c registry.Command) (registry.Result, error) {
 	r, err := b.a.raft.Apply(ctx, c, web.Caller(ctx))
 	var other *raft.NotLeader
 	if errors.As(err, &other) && other.ID != "" {
-		r, err = b.a.passOn(ctx, c, other.ID)
+		r, err = b.a.forwardCommand(ctx, c, other.ID)
 	}
 	switch {
 	case err == nil:
@@ -198,7 +197,7 @@ func (b *backend) decide(ctx context.Context, c registry.Command) (registry.Resu
 	return r, err
 }
 
-// plain is what was refused, without the words that programs go by.
+// plain returns the message of a registry error without its prefix and error class.
 func plain(err error) string {
 	_, text, ok := strings.Cut(err.Error(), "registry: ")
 	if !ok {
@@ -210,10 +209,10 @@ func plain(err error) string {
 	return text
 }
 
-// sequence numbers an event: those of one index follow each other.
+// sequence returns the sequence number of the nth event at a log index.
 func sequence(index uint64, nth int) uint64 { return index<<8 | uint64(min(nth, 255)) }
 
-// Events are those that the registry remembers of a job.
+// Events lists the events that the registry retains for a job.
 func (b *backend) Events(_ context.Context, name string, p web.Page) (l api.JobEventList, err error) {
 	j := b.view().Job(name)
 	if j == nil {

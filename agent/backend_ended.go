@@ -69,6 +69,6 @@ func (b *backend) DeleteJob(ctx context.Context, name string) (api.Done, error) 
 	if b.view().Schedule(name) != nil {
 		message += "; its schedule remains until weir schedule delete " + name
 	}
-	r, err := b.decide(ctx, &registry.ForgetJob{Job: name})
+	r, err := b.commit(ctx, &registry.ForgetJob{Job: name})
 	return api.Done{Message: message, Index: r.Index}, err
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// Jobs are all that the registry remembers.
+// Jobs lists the jobs in the registry.
 func (b *backend) Jobs(_ context.Context, p web.Page) (l api.JobList, err error) {
 	var all []api.JobInfo
 	v := b.view()
@@ -40,10 +40,10 @@ func (b *backend) Jobs(_ context.Context, p web.Page) (l api.JobList, err error)
 
 func (b *backend) info(v *registry.View, j *registry.Job) api.JobInfo {
 	i := info(j)
-	r := b.a.leader.reported(v, j)
+	r := b.a.leader.latestReport(v, j)
 	i.Attempt, i.Epoch = r.Attempt, r.Epoch
 	i.Restarts = j.Restarts(r)
-	i.Newest, i.Findings = b.a.history.newest(j)
+	i.Newest, i.Findings = b.a.history.latest(j)
 	return i
 }
 
@@ -54,7 +54,7 @@ func info(j *registry.Job) api.JobInfo {
 	return i
 }
 
-// Job is one with its executors.
+// Job returns a job with its executors.
 func (b *backend) Job(_ context.Context, name string) (api.JobInfo, error) {
 	v := b.view()
 	j := v.Job(name)
@@ -62,7 +62,7 @@ func (b *backend) Job(_ context.Context, name string) (api.JobInfo, error) {
 		return api.JobInfo{}, web.NoJob(name)
 	}
 	i := b.info(v, j)
-	i.Autoscale = b.a.scaler.told(j)
+	i.Autoscale = b.a.scaler.lastDecision(j)
 	i.Result = j.Report.Result
 	for _, of := range j.Versions {
 		i.Versions = append(i.Versions, api.JobVersion{Spec: of.Spec, Ran: of.Ran})
@@ -77,7 +77,7 @@ func (b *backend) Job(_ context.Context, name string) (api.JobInfo, error) {
 	return i, nil
 }
 
-// nodeName is what people call the agent of an executor.
+// nodeName returns the display name of an executor's agent.
 func nodeName(v *registry.View, a *registry.Alloc) string {
 	if n := v.Node(a.Alloc.Node); n != nil {
 		return n.Info.Name
@@ -85,8 +85,8 @@ func nodeName(v *registry.View, a *registry.Alloc) string {
 	return string(a.Alloc.Node)
 }
 
-// live are the executors of a job that run, its coordinator first.
-func live(v *registry.View, name string) (all []*registry.Alloc, err error) {
+// liveExecutors returns the running executors of a job, with the coordinator first.
+func liveExecutors(v *registry.View, name string) (all []*registry.Alloc, err error) {
 	j := v.Job(name)
 	if j == nil {
 		return nil, web.NoJob(name)
@@ -114,7 +114,7 @@ func (b *backend) Graph(ctx context.Context, name string) (g api.JobGraph, err e
 		return *s.Graph, nil
 	}
 	v := b.view()
-	all, err := live(v, name)
+	all, err := liveExecutors(v, name)
 	if err != nil {
 		return g, err
 	}
@@ -126,10 +126,10 @@ func (b *backend) Graph(ctx context.Context, name string) (g api.JobGraph, err e
 	return g, unreachable(err)
 }
 
-// asksAtOnce bounds the executors of a job that are asked at one time.
-const asksAtOnce = 16
+// maxParallelAsks bounds the concurrent requests to the executors of one job.
+const maxParallelAsks = 16
 
-// Stats asks all of the job's executors, up to one that does not answer.
+// Stats merges the metrics of all of the job's executors. It fails as soon as one does not respond.
 func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) {
 	if j, s, err := b.final(ctx, name); err != nil {
 		return api.JobStats{}, err
@@ -137,13 +137,13 @@ func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) 
 		return finalStats(j, s), nil
 	}
 	v := b.view()
-	all, err := live(v, name)
+	all, err := liveExecutors(v, name)
 	if err != nil {
 		return api.JobStats{}, err
 	}
 	parts := make([]api.JobStats, len(all))
 	g, asking := errgroup.WithContext(ctx)
-	g.SetLimit(asksAtOnce)
+	g.SetLimit(maxParallelAsks)
 	for i, a := range all {
 		g.Go(func() error {
 			if asking.Err() != nil {
@@ -160,7 +160,7 @@ func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) 
 		return api.JobStats{}, unreachable(err)
 	}
 	s := api.MergeStats(parts)
-	r := b.a.leader.reported(v, v.Job(name))
+	r := b.a.leader.latestReport(v, v.Job(name))
 	s.Job = name
 	s.Time = time.Now().UnixMicro()
 	s.Attempt = r.Attempt
@@ -168,10 +168,10 @@ func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) 
 	return s, nil
 }
 
-// Profile has an executor take a profile, where it is.
+// Profile asks an executor for a profile, and streams it from the executor's agent.
 func (b *backend) Profile(ctx context.Context, name string, q web.ProfileQuery) (io.ReadCloser, error) {
 	v := b.view()
-	all, err := live(v, name)
+	all, err := liveExecutors(v, name)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +187,7 @@ func (b *backend) Profile(ctx context.Context, name string, q web.ProfileQuery) 
 	if err != nil {
 		return nil, unreachable(err)
 	}
-	// What an agent has to say against it comes with the first bytes.
+	// The agent's error, if any, surfaces at the first read.
 	first := make([]byte, 1)
 	switch _, err := io.ReadFull(r, first); {
 	case errors.Is(err, io.EOF):
@@ -198,13 +198,13 @@ func (b *backend) Profile(ctx context.Context, name string, q web.ProfileQuery) 
 	return &peekedReader{io.MultiReader(bytes.NewReader(first), r), r}, nil
 }
 
-// peekedReader is a reader of which something was read already.
+// peekedReader is a stream whose first bytes were read and pushed back.
 type peekedReader struct {
 	io.Reader
 	io.Closer
 }
 
-// unreachable is the error of an agent or executor that could not be asked.
+// unreachable converts the error of a request to an agent or executor to an API error.
 func unreachable(err error) error {
 	if err == nil {
 		return nil
@@ -212,8 +212,8 @@ func unreachable(err error) error {
 	return api.Errorf(api.CodeUnavailable, "%v", err)
 }
 
-// traced tells of a version of a job that was decided.
-func (b *backend) traced(what string, s *api.JobSpec, r registry.Result, err error) {
+// traceVersion records a span for a job version, if its submission was committed.
+func (b *backend) traceVersion(what string, s *api.JobSpec, r registry.Result, err error) {
 	if err == nil {
 		set := *s
 		set.Version = r.Version
@@ -221,7 +221,7 @@ func (b *backend) traced(what string, s *api.JobSpec, r registry.Result, err err
 	}
 }
 
-// versionOf is what its trace is known by.
+// versionOf returns the identity of a job version's trace.
 func versionOf(s *api.JobSpec) traces.Version {
 	return traces.Version{Job: s.Name, Number: s.Version, Submitted: s.Submitted}
 }
@@ -238,33 +238,33 @@ func (b *backend) running(name string) (*registry.Job, error) {
 	return j, nil
 }
 
-func (b *backend) wish(ctx context.Context, w *registry.SetWish, message string) (api.Done, error) {
+func (b *backend) setWish(ctx context.Context, w *registry.SetWish, message string) (api.Done, error) {
 	if _, err := b.running(w.Job); err != nil {
 		return api.Done{}, err
 	}
-	r, err := b.decide(ctx, w)
+	r, err := b.commit(ctx, w)
 	return api.Done{Message: message, Index: r.Index}, err
 }
 
-// Stop has sources end.
+// Stop ends the job's sources, and lets the job drain.
 func (b *backend) Stop(ctx context.Context, name string) (api.Done, error) {
-	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishStop}, "stopping: the sources end, and the records already read are processed")
+	return b.setWish(ctx, &registry.SetWish{Job: name, Wish: api.WishStop}, "stopping: the sources end, and the records already read are processed")
 }
 
-// Cancel ends the job as it is.
+// Cancel ends the job immediately.
 func (b *backend) Cancel(ctx context.Context, name string) (api.Done, error) {
-	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishCancel}, "cancelling")
+	return b.setWish(ctx, &registry.SetWish{Job: name, Wish: api.WishCancel}, "cancelling")
 }
 
-// begins says from where a job goes on.
-func begins(s *api.JobSpec) string {
+// restorePoint describes where a job resumes after a restart.
+func restorePoint(s *api.JobSpec) string {
 	if s.State == "" {
 		return "from the beginning, because it has no checkpoint location"
 	}
 	return "from its latest checkpoint"
 }
 
-// Rescale gives the job another parallelism.
+// Rescale changes the job's parallelism.
 func (b *backend) Rescale(ctx context.Context, name string, r api.RescaleRequest) (api.Done, error) {
 	j, err := b.running(name)
 	switch {
@@ -277,29 +277,29 @@ func (b *backend) Rescale(ctx context.Context, name string, r api.RescaleRequest
 		return api.Done{}, api.Errorf(api.CodeConflict, "parallelism %d is outside the job's autoscaling range of %d to %d", r.Parallelism, s.Min, s.Max).
 			WithHint("submit the job with other bounds, or without --autoscale")
 	}
-	if err := b.keyGroups(ctx, name, r.Parallelism); err != nil {
+	if err := b.checkMaxParallelism(ctx, name, r.Parallelism); err != nil {
 		return api.Done{}, err
 	}
 	was := cmp.Or(j.Scale.Parallelism, j.Spec().Parallelism)
-	message := fmt.Sprintf("from %d to %d slots, %s", was, r.Parallelism, begins(j.Spec()))
+	message := fmt.Sprintf("from %d to %d slots, %s", was, r.Parallelism, restorePoint(j.Spec()))
 	if r.DryRun {
 		return api.Done{Message: "would rescale " + message, Index: b.Index()}, nil
 	}
 	began := time.Now()
 	set := &registry.SetScale{Job: name, Scale: j.Scale, Reason: requestedBy(ctx)}
 	set.Scale.Parallelism = r.Parallelism
-	done, err := b.decide(ctx, set)
+	done, err := b.commit(ctx, set)
 	if err == nil {
 		b.a.traces.Rescaled(versionOf(j.Spec()), began, web.Caller(ctx), r.Parallelism)
 	}
 	return api.Done{Message: "goes " + message, Index: done.Index}, err
 }
 
-// keyGroups refuses a parallelism for which a job that runs has too few key groups: its program would end
-// at once, and the job with it.
-func (b *backend) keyGroups(ctx context.Context, name string, parallelism int) error {
-	if _, err := live(b.view(), name); err != nil {
-		return nil // nobody can say how many there are
+// checkMaxParallelism rejects a parallelism above a running job's number of key groups, at which its program would exit
+// immediately and fail the job.
+func (b *backend) checkMaxParallelism(ctx context.Context, name string, parallelism int) error {
+	if _, err := liveExecutors(b.view(), name); err != nil {
+		return nil // only a running executor knows the number of key groups
 	}
 	g, err := b.Graph(ctx, name)
 	if err != nil {
@@ -312,13 +312,13 @@ func (b *backend) keyGroups(ctx context.Context, name string, parallelism int) e
 	return nil
 }
 
-// note leaves an event about a job's parallelism behind.
-func (b *backend) note(ctx context.Context, name, text string) error {
-	_, err := b.decide(ctx, &registry.AddEvent{Job: name, Kind: registry.EventScale, Text: text})
+// addScaleEvent records an event about a job's parallelism.
+func (b *backend) addScaleEvent(ctx context.Context, name, text string) error {
+	_, err := b.commit(ctx, &registry.AddEvent{Job: name, Kind: registry.EventScale, Text: text})
 	return err
 }
 
-// Checkpoints are those in the job's storage.
+// Checkpoints lists the checkpoints in the job's storage.
 func (b *backend) Checkpoints(ctx context.Context, name string, p web.Page) (l api.CheckpointList, err error) {
 	j := b.view().Job(name)
 	switch {
@@ -363,12 +363,12 @@ func checkpointInfo(m *checkpoint.Manifest) api.CheckpointInfo {
 		c.AddedBytes += t.Bytes
 		c.Took, c.Pause = max(c.Took, t.Took), max(c.Pause, t.Pause)
 	}
-	i.Parts.Books = booksOf(m)
+	i.Parts.Books = recordCounts(m)
 	return i
 }
 
-// booksOf is the job's books by operator. Those of exchanges are left out: with the others they say nothing more.
-func booksOf(m *checkpoint.Manifest) (all []api.CheckpointBook) {
+// recordCounts sums a checkpoint's record counts by operator. It omits the counts of exchanges, which are redundant.
+func recordCounts(m *checkpoint.Manifest) (all []api.CheckpointBook) {
 	for _, e := range m.Totals {
 		at := slices.IndexFunc(all, func(b api.CheckpointBook) bool { return b.Operator == e.Operator })
 		if at < 0 {
@@ -392,7 +392,7 @@ func booksOf(m *checkpoint.Manifest) (all []api.CheckpointBook) {
 	return all
 }
 
-// Savepoints are those that the registry knows of.
+// Savepoints lists the savepoints that the registry has recorded.
 func (b *backend) Savepoints(_ context.Context, name string, p web.Page) (l api.CheckpointList, err error) {
 	j := b.view().Job(name)
 	if j == nil {
@@ -402,13 +402,13 @@ func (b *backend) Savepoints(_ context.Context, name string, p web.Page) (l api.
 	for _, s := range j.Savepoints {
 		all = append(all, api.CheckpointInfo{Job: name, Epoch: s.Epoch, Kind: "savepoint", Attempt: s.Attempt, Created: s.Time, Location: s.Where})
 	}
-	made := func(c *api.CheckpointInfo) string { return fmt.Sprintf("%020d %020d", c.Created, c.Epoch) } // epochs may begin anew
+	made := func(c *api.CheckpointInfo) string { return fmt.Sprintf("%020d %020d", c.Created, c.Epoch) } // epoch numbers can restart
 	slices.SortFunc(all, func(x, y api.CheckpointInfo) int { return strings.Compare(made(&x), made(&y)) })
 	l.Items, l.Next = web.PageOf(all, made, p)
 	return l, nil
 }
 
-// Artifact looks for a program.
+// Artifact looks up an uploaded program.
 func (b *backend) Artifact(_ context.Context, hash string) (api.ArtifactInfo, error) {
 	h, err := artifact.ParseHash(hash)
 	if err != nil {
@@ -420,8 +420,7 @@ func (b *backend) Artifact(_ context.Context, hash string) (api.ArtifactInfo, er
 	return api.ArtifactInfo{}, api.Errorf(api.CodeNotFound, "there is no program %s", hash)
 }
 
-// PutArtifact takes a program, and has the other servers fetch it: those that are here have it
-// when it is answered, unless they are slow.
+// PutArtifact stores a program and replicates it. Live servers have it when the call returns, unless they are slow.
 func (b *backend) PutArtifact(ctx context.Context, hash string, size int64, r io.Reader) (i api.ArtifactInfo, err error) {
 	h, err := artifact.ParseHash(hash)
 	if err != nil {
@@ -436,8 +435,8 @@ func (b *backend) PutArtifact(ctx context.Context, hash string, size int64, r io
 	case got != h || n != size:
 		return i, errors.Join(api.Errorf(api.CodeInvalid, "the uploaded program has hash %s and %d bytes; expected %s and %d", got, n, hash, size), b.a.artifacts.Delete(got))
 	}
-	if _, err = b.decide(ctx, &registry.PutArtifact{Hash: hash, Size: size}); err == nil {
-		b.a.spread(ctx, h)
+	if _, err = b.commit(ctx, &registry.PutArtifact{Hash: hash, Size: size}); err == nil {
+		b.a.replicateProgram(ctx, h)
 	}
 	return api.ArtifactInfo{Hash: hash, Size: size}, err
 }

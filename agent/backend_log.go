@@ -18,17 +18,17 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// maxLogs is how many logs of a job are read, those of its newest executors.
+// maxLogs limits a request to the logs of the job's most recent executors.
 const maxLogs = 64
 
-// Logs reads the logs of the job's executors, each where it is: one after the other, or, where it
-// follows them, side by side, with those of executors that come, until the job has ended.
+// Logs reads the logs of the job's executors from their agents, one after another. In follow mode it reads them
+// concurrently, and adds new executors until the job ends.
 func (b *backend) Logs(ctx context.Context, name string, q web.LogQuery, emit func(api.LogLine) error) error {
 	l := &jobLogs{b: b, job: name, q: q, lines: make(chan api.LogLine)}
 	switch v := b.view(); {
 	case v.Job(name) == nil:
 		return web.NoJob(name)
-	case q.Alloc != "" && len(l.of(v)) == 0:
+	case q.Alloc != "" && len(l.selected(v)) == 0:
 		return api.Errorf(api.CodeNotFound, "job %q has no executor %q", name, q.Alloc).WithHint("weir job status %s lists them", name)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -54,7 +54,7 @@ func (b *backend) Logs(ctx context.Context, name string, q web.LogQuery, emit fu
 	return ctx.Err()
 }
 
-// jobLogs reads what executors of a job have printed into lines.
+// jobLogs sends the output of a job's executors to lines.
 type jobLogs struct {
 	b     *backend
 	job   string
@@ -62,13 +62,13 @@ type jobLogs struct {
 	lines chan api.LogLine
 	mu    struct {
 		sync.Mutex
-		read int   // logs, to their ends
-		err  error // the newest of one that could not be read
+		read int   // the number of logs that were read completely
+		err  error // the last read error
 	}
 }
 
-// of are the executors whose logs are wanted, as far as they are known.
-func (l *jobLogs) of(v *registry.View) []*registry.Alloc {
+// selected returns the known executors that the query selects.
+func (l *jobLogs) selected(v *registry.View) []*registry.Alloc {
 	all := slices.DeleteFunc(v.AllocsOf(l.job), func(a *registry.Alloc) bool { return l.q.Alloc != "" && a.Alloc.ID != l.q.Alloc })
 	return all[max(0, len(all)-maxLogs):]
 }
@@ -76,39 +76,40 @@ func (l *jobLogs) of(v *registry.View) []*registry.Alloc {
 func (l *jobLogs) readAll(ctx context.Context) {
 	tail := l.q.Tail
 	if tail == 0 {
-		tail = -1 // for an agent 0 is all there is
+		tail = -1 // an agent treats 0 as the whole log
 	}
 	if !l.q.Follow {
 		v := l.b.view()
 		var errs []error
-		for _, a := range l.of(v) {
+		for _, a := range l.selected(v) {
 			_, err := l.read(ctx, v, a, tail)
 			errs = append(errs, err)
 		}
-		l.note(ctx, errs...)
+		l.recordResults(ctx, errs...)
 		return
 	}
-	var side sync.WaitGroup
-	defer side.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	known := map[api.AllocID]bool{}
 	for {
 		v := l.b.view()
-		for _, a := range l.of(v) {
+		for _, a := range l.selected(v) {
 			if id, tail := a.Alloc.ID, tail; !known[id] {
 				known[id] = true
-				side.Go(func() { l.note(ctx, l.follow(ctx, id, tail)) })
+				wg.Go(func() { l.recordResults(ctx, l.follow(ctx, id, tail)) })
 			}
 		}
-		tail = 0 // of who comes later nothing was printed before
+		tail = 0 // executors that start later are read from the beginning
 		if j := v.Job(l.job); j == nil || j.Status.Ended() || l.q.Alloc != "" || l.b.Wait(ctx, v.Index()) != nil {
 			return
 		}
 	}
 }
 
-// note counts logs that were read, and tells of others in lines between theirs, whatever stream is wanted: nobody
-// is to take a part for all. Where none was read that is an error, unless more may come.
-func (l *jobLogs) note(ctx context.Context, errs ...error) {
+// recordResults counts the logs that were read. It reports failures as log lines, whichever stream was requested, so
+// that partial output does not look complete. If no log was read, Logs returns the error instead, except in follow
+// mode.
+func (l *jobLogs) recordResults(ctx context.Context, errs ...error) {
 	l.mu.Lock()
 	for _, err := range errs {
 		if err == nil {
@@ -121,7 +122,7 @@ func (l *jobLogs) note(ctx context.Context, errs ...error) {
 	l.mu.Unlock()
 	for _, err := range errs {
 		if err != nil && ctx.Err() == nil && (read > 0 || l.q.Follow) {
-			_ = l.emit(ctx, api.LogLine{Stream: "stderr", Time: time.Now().UnixMicro(), Text: err.Error()}) // ctx has ended
+			_ = l.emit(ctx, api.LogLine{Stream: "stderr", Time: time.Now().UnixMicro(), Text: err.Error()}) // fails only if ctx has ended
 		}
 	}
 }
@@ -135,7 +136,7 @@ func (l *jobLogs) emit(ctx context.Context, line api.LogLine) error {
 	}
 }
 
-// follow reads the log of an executor to its end. One that was just placed has none yet.
+// follow reads an executor's log to its end. It retries while a newly placed executor has no log yet.
 func (l *jobLogs) follow(ctx context.Context, id api.AllocID, tail int) error {
 	for {
 		v := l.b.view()
@@ -153,7 +154,7 @@ func (l *jobLogs) follow(ctx context.Context, id api.AllocID, tail int) error {
 	}
 }
 
-// read reads a log from so many lines before its end. It reports whether there were any.
+// read reads the last tail lines of a log, and reports whether there were any.
 func (l *jobLogs) read(ctx context.Context, v *registry.View, a *registry.Alloc, tail int) (begun bool, err error) {
 	defer func() {
 		if err != nil {
@@ -165,7 +166,7 @@ func (l *jobLogs) read(ctx context.Context, v *registry.View, a *registry.Alloc,
 		return false, err
 	}
 	defer r.Close()
-	err = scan(r, func(line api.LogLine) error {
+	err = scanLog(r, func(line api.LogLine) error {
 		begun = true
 		line.Alloc = a.Alloc.ID
 		if l.q.Stream != "" && line.Stream != l.q.Stream {
@@ -176,8 +177,8 @@ func (l *jobLogs) read(ctx context.Context, v *registry.View, a *registry.Alloc,
 	return begun, err
 }
 
-// scan reads lines as executor.Manager gives them: time, stream, text.
-func scan(r io.Reader, f func(api.LogLine) error) error {
+// scanLog parses the log format of executor.Manager: time, stream, text.
+func scanLog(r io.Reader, f func(api.LogLine) error) error {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 64<<10), 1<<20)
 	for s.Scan() {
@@ -197,7 +198,7 @@ func scan(r io.Reader, f func(api.LogLine) error) error {
 	return s.Err()
 }
 
-// openAt reads something of an allocation at its agent.
+// openAt sends a read request to the agent of an allocation.
 func (a *Agent) openAt(ctx context.Context, v *registry.View, x *registry.Alloc, q *rpc.Read) (io.ReadCloser, error) {
 	n := v.Node(x.Alloc.Node)
 	if n == nil {
@@ -206,7 +207,7 @@ func (a *Agent) openAt(ctx context.Context, v *registry.View, x *registry.Alloc,
 	return a.openNode(ctx, n.Info.ID, n.Info.RPC, q)
 }
 
-// openNode reads something of an agent, at its address.
+// openNode sends a read request to an agent, which may be this one.
 func (a *Agent) openNode(ctx context.Context, id api.NodeID, addr string, q *rpc.Read) (io.ReadCloser, error) {
 	if id == a.node.ID {
 		return a.read(ctx, q)
@@ -219,7 +220,7 @@ func (a *Agent) openNode(ctx context.Context, id api.NodeID, addr string, q *rpc
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	return &fetched{r, c}, nil
+	return &clientStream{r, c}, nil
 }
 
 func (a *Agent) dialNode(addr string) (*rpc.NodeClient, error) {
@@ -229,13 +230,13 @@ func (a *Agent) dialNode(addr string) (*rpc.NodeClient, error) {
 // askTimeout is how long an executor may take to answer.
 const askTimeout = 5 * time.Second
 
-// askAt asks an executor something that takes it so long, at its agent.
+// askAt sends a request to an executor through its agent. over is the time that the request is expected to take.
 func (a *Agent) askAt(ctx context.Context, v *registry.View, x *registry.Alloc, what string, over time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, over+askTimeout)
 	defer cancel()
 	q := &rpc.Read{Ask: what, Of: x.Alloc.ID}
 	if n := v.Node(x.Alloc.Node); n != nil && n.Info.ID != a.node.ID {
-		return a.callers.ask(ctx, n.Info.RPC, q)
+		return a.conns.ask(ctx, n.Info.RPC, q)
 	}
 	r, err := a.openAt(ctx, v, x, q)
 	if err != nil {
@@ -244,31 +245,31 @@ func (a *Agent) askAt(ctx context.Context, v *registry.View, x *registry.Alloc, 
 	return readAnswer(r)
 }
 
-// asked are questions of this agent that wait for an answer. Their numbers have the highest
-// bit, which those that servers decide have not.
-type asked struct {
+// pendingRequests are this agent's unanswered requests to its executors. Their IDs have the bit localRequest set, which
+// distinguishes them from the leader's requests.
+type pendingRequests struct {
 	mu   sync.Mutex
 	last uint64
 	wait map[uint64]chan api.Answer
 }
 
-const own = 1 << 63
+const localRequest = 1 << 63
 
-// ask asks an executor of this agent. It returns the number of the question with the answer.
+// ask sends a request to a local executor, and returns the request ID and the answer.
 func (a *Agent) ask(ctx context.Context, id api.AllocID, what string, within time.Duration) (uint64, string, error) {
 	c := make(chan api.Answer, 1)
-	a.asked.mu.Lock()
-	a.asked.last++
-	number := a.asked.last | own
-	if a.asked.wait == nil {
-		a.asked.wait = map[uint64]chan api.Answer{}
+	a.requests.mu.Lock()
+	a.requests.last++
+	number := a.requests.last | localRequest
+	if a.requests.wait == nil {
+		a.requests.wait = map[uint64]chan api.Answer{}
 	}
-	a.asked.wait[number] = c
-	a.asked.mu.Unlock()
+	a.requests.wait[number] = c
+	a.requests.mu.Unlock()
 	defer func() {
-		a.asked.mu.Lock()
-		delete(a.asked.wait, number)
-		a.asked.mu.Unlock()
+		a.requests.mu.Lock()
+		delete(a.requests.wait, number)
+		a.requests.mu.Unlock()
 	}()
 	a.executors.Ask(api.Request{ID: number, Alloc: id, Ask: what})
 	timer := time.NewTimer(within)
@@ -286,15 +287,15 @@ func (a *Agent) ask(ctx context.Context, id api.AllocID, what string, within tim
 	}
 }
 
-// answer takes what an executor has answered, to whoever asked.
+// answer routes an executor's answer to the local caller or to the leader.
 func (a *Agent) answer(x api.Answer) {
-	if x.ID&own == 0 {
+	if x.ID&localRequest == 0 {
 		a.link.answered(x)
 		return
 	}
-	a.asked.mu.Lock()
-	c := a.asked.wait[x.ID]
-	a.asked.mu.Unlock()
+	a.requests.mu.Lock()
+	c := a.requests.wait[x.ID]
+	a.requests.mu.Unlock()
 	if c != nil {
 		select {
 		case c <- x:

@@ -11,9 +11,9 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// Save takes a savepoint, and returns when it is there. One of a job is made after the other.
+// Save takes a savepoint, and returns when it is complete. A job's savepoints are taken one at a time.
 func (b *backend) Save(ctx context.Context, name string, r api.SaveRequest) (d api.Done, err error) {
-	j, err := b.idle(ctx, name)
+	j, err := b.awaitNoSavepoint(ctx, name)
 	if err != nil {
 		return d, err
 	}
@@ -28,17 +28,16 @@ func (b *backend) Save(ctx context.Context, name string, r api.SaveRequest) (d a
 	if r.Stop {
 		w.Wish = api.WishSave
 	}
-	asked, err := b.decide(ctx, w)
+	asked, err := b.commit(ctx, w)
 	if err != nil {
 		return d, err
 	}
 	d.Index = asked.Index
-	return d, b.saved(ctx, name, asked, &d.Location)
+	return d, b.awaitSavepoint(ctx, name, asked, &d.Location)
 }
 
-// idle finds a job of which no savepoint is being made, or waits until that is so. One that ends
-// with a savepoint is none to wait for.
-func (b *backend) idle(ctx context.Context, name string) (*registry.Job, error) {
+// awaitNoSavepoint returns the job once it has no savepoint in progress. It does not wait for a stop with savepoint.
+func (b *backend) awaitNoSavepoint(ctx context.Context, name string) (*registry.Job, error) {
 	for {
 		at := b.Index()
 		j, err := b.running(name)
@@ -51,9 +50,8 @@ func (b *backend) idle(ctx context.Context, name string) (*registry.Job, error) 
 	}
 }
 
-// saved waits for what comes of a savepoint that was asked for. Its place is that of who has asked
-// first.
-func (b *backend) saved(ctx context.Context, name string, asked registry.Result, where *string) error {
+// awaitSavepoint waits for the result of a savepoint request. Of concurrent requests, the first decides the location.
+func (b *backend) awaitSavepoint(ctx context.Context, name string, asked registry.Result, where *string) error {
 	for {
 		v := b.view()
 		j := v.Job(name)
@@ -61,7 +59,7 @@ func (b *backend) saved(ctx context.Context, name string, asked registry.Result,
 			return web.NoJob(name)
 		}
 		if j.Save.Request != asked.Request {
-			return outcome(j, asked.Index)
+			return savepointOutcome(j, asked.Index)
 		}
 		*where = j.Save.Where
 		if err := b.Wait(ctx, v.Index()); err != nil {
@@ -70,8 +68,8 @@ func (b *backend) saved(ctx context.Context, name string, asked registry.Result,
 	}
 }
 
-// outcome is what was told first of a savepoint since the index.
-func outcome(j *registry.Job, since uint64) error {
+// savepointOutcome returns the result in the first savepoint event after the index.
+func savepointOutcome(j *registry.Job, since uint64) error {
 	for _, e := range j.Events {
 		if e.Kind != registry.EventSavepoint || e.Index <= since {
 			continue

@@ -87,36 +87,36 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, fmt.Sprintf("the first run discards the checkpoints of the existing job %q", name))
 	}
 	cmd := &registry.PutSchedule{Spec: *spec}
-	// they apply to this request only
+	// These flags apply to this request only.
 	cmd.Spec.Job.Fresh = false
 	cmd.Spec.Job.Unchecked = false
 	cmd.Spec.Job.Replace = false
-	here := spec.Job.Artifact == "" || v.Artifact(spec.Job.Artifact) != nil
+	stored := spec.Job.Artifact == "" || v.Artifact(spec.Job.Artifact) != nil
 	switch {
-	case !here && !dry:
+	case !stored && !dry:
 		return s, api.Errorf(api.CodeConflict, "the cluster does not have the program %s", spec.Job.Artifact).WithHint("upload it first")
-	case !here:
+	case !stored:
 		s.Notes = append(s.Notes, "the program was not checked, because the cluster does not have it")
 	case spec.Job.Unchecked:
 		var notes []string
 		cmd.Version, notes = storedVersion(ctx, &spec.Job)
 		s.Notes = append(s.Notes, notes...)
 	default:
-		trial := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
-		trial.Version = 1
-		trial.By = web.Caller(ctx)
-		trial.Replace = spec.Job.Replace
+		candidate := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
+		candidate.Version = 1
+		candidate.By = web.Caller(ctx)
+		candidate.Replace = spec.Job.Replace
 		if j := v.Job(name); j != nil {
-			trial.Version = j.Spec().Version + 1
+			candidate.Version = j.Spec().Version + 1
 		}
 		if old != nil {
-			trial.Version = old.Version + 1
+			candidate.Version = old.Version + 1
 		}
-		if trial.State == "" {
-			_, err = b.try(ctx, v, &trial, nil)
+		if candidate.State == "" {
+			_, err = b.validate(ctx, v, &candidate, nil)
 		} else {
-			_, err = b.tryFresh(ctx, v, &trial, nil)
-			cmd.Version = max(trial.FreshSince(), 1) - 1
+			_, err = b.validateFresh(ctx, v, &candidate, nil)
+			cmd.Version = max(candidate.FreshSince(), 1) - 1
 		}
 		if err != nil {
 			return s, err
@@ -125,7 +125,7 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 	if dry {
 		return s, nil
 	}
-	r, err := b.decide(ctx, cmd)
+	r, err := b.commit(ctx, cmd)
 	s.Index = r.Index
 	return s, err
 }
@@ -160,7 +160,7 @@ func (b *backend) changeSchedule(ctx context.Context, name string, c registry.Co
 	if b.view().Schedule(name) == nil {
 		return api.Done{}, web.NoSchedule(name)
 	}
-	r, err := b.decide(ctx, c)
+	r, err := b.commit(ctx, c)
 	return api.Done{Message: message, Version: r.Version, Index: r.Index}, err
 }
 
@@ -195,13 +195,13 @@ func (b *backend) RunSchedule(ctx context.Context, name string, r api.RunRequest
 	if len(s.Spec.Job.Secrets) > 0 && s.Spec.Job.By != web.Caller(ctx) {
 		// The run belongs to the caller, who may not be allowed to use its secrets. Such a run would be retried for
 		// minutes, during which the scheduled runs are skipped.
-		trial := withEnv(s.Spec.Job, api.ScheduledTimeEnv, c.Local)
-		trial.Version = s.Version + 1
-		trial.By = web.Caller(ctx)
-		if trial.State != "" {
-			trial = withEnv(trial, api.FreshEnv, strconv.FormatUint(trial.Version, 10))
+		candidate := withEnv(s.Spec.Job, api.ScheduledTimeEnv, c.Local)
+		candidate.Version = s.Version + 1
+		candidate.By = web.Caller(ctx)
+		if candidate.State != "" {
+			candidate = withEnv(candidate, api.FreshEnv, strconv.FormatUint(candidate.Version, 10))
 		}
-		if _, err := b.try(ctx, v, &trial, nil); err != nil {
+		if _, err := b.validate(ctx, v, &candidate, nil); err != nil {
 			return api.Done{}, err
 		}
 	}

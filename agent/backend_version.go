@@ -18,28 +18,28 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// Submit takes a job, or says what would come of it. Its program is started beside what runs
-// before: what can't run doesn't take the place of what does.
+// Submit submits a job, or reports what a submission would do. The program is first validated while the current version
+// still runs, so that a version that cannot start does not replace a working one.
 func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string, dry bool) (s api.Submitted, err error) {
 	v := b.view()
 	set := *spec
 	set.Submitted = time.Now().UnixMicro()
 	set.By = web.Caller(ctx)
 	s = api.Submitted{Job: set.Name, Version: 1, DryRun: dry, Index: v.Index()}
-	old, again := v.Job(set.Name), false
-	var fresh uint64 // of the first try of a repeated request
+	old, retried := v.Job(set.Name), false
+	var fresh uint64 // from the first attempt, if the request is a retry
 	if old != nil {
 		s.Version = old.Spec().Version + 1
 		s.Notes = append(s.Notes, fmt.Sprintf("replaces version %d, which is %s", old.Spec().Version, old.Status))
 		for _, o := range old.Versions {
-			if again = request != "" && o.Request == request; again {
+			if retried = request != "" && o.Request == request; retried {
 				s.Version = o.Spec.Version
 				fresh = cmp.Or(o.Spec.FreshSince(), s.Version)
 				break
 			}
 		}
 	}
-	if !again {
+	if !retried {
 		if err := checkRelated(v, spec); err != nil {
 			return s, err
 		}
@@ -48,34 +48,34 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	if set.State == "" {
 		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch, and repeats any output that it has committed by then")
 	}
-	set.Fresh, set.Unchecked, set.Replace = false, false, false // they are about the submission
+	set.Fresh, set.Unchecked, set.Replace = false, false, false // they apply to this request only
 	if spec.Fresh {
 		set = withEnv(set, api.FreshEnv, strconv.FormatUint(cmp.Or(fresh, s.Version), 10))
 	}
-	here := set.Artifact == "" || v.Artifact(set.Artifact) != nil
+	stored := set.Artifact == "" || v.Artifact(set.Artifact) != nil
 	switch {
-	case !here && !dry:
+	case !stored && !dry:
 		return s, api.Errorf(api.CodeConflict, "the program %s has not been uploaded", set.Artifact).WithHint("upload it first")
-	case !here:
+	case !stored:
 		s.Notes = append(s.Notes, "the program has not been uploaded, so it was not validated")
-	case !again && !spec.Unchecked:
-		tried := set
-		tried.Version = s.Version
-		tried.Replace = spec.Replace
+	case !retried && !spec.Unchecked:
+		candidate := set
+		candidate.Version = s.Version
+		candidate.Replace = spec.Replace
 		var notes []string
 		if spec.Fresh {
-			notes, err = b.tryFresh(ctx, v, &tried, old)
+			notes, err = b.validateFresh(ctx, v, &candidate, old)
 		} else {
-			t, failed := b.tryAnywhere(ctx, v, &tried)
-			notes, err = judge(ctx, &tried, old, t, failed)
+			t, failed := b.validateOnAnyAgent(ctx, v, &candidate)
+			notes, err = validationNotes(ctx, &candidate, old, t, failed)
 			s.Finished = t.Finished
 		}
 		if err != nil {
 			return s, err
 		}
-		set.Env = tried.Env
+		set.Env = candidate.Env
 		s.Notes = append(s.Notes, notes...)
-	case !again && spec.Fresh:
+	case !retried && spec.Fresh:
 		notes, err := checkFresh(ctx, &set)
 		if err != nil {
 			return s, err
@@ -87,34 +87,34 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	}
 	cmd := &registry.SubmitJob{Spec: set, Request: request}
 	if spec.Fresh && old != nil {
-		cmd.If = old.Spec().Version // the number in its environment is that of the next one
+		cmd.If = old.Spec().Version // api.FreshEnv assumes the next version number
 	}
-	if _, isSQL := set.SQL(); isSQL && !again && !spec.Replace {
+	if _, isSQL := set.SQL(); isSQL && !retried && !spec.Replace {
 		// checkRelated must have seen the job that is replaced.
 		cmd.New = old == nil
 		if old != nil {
 			cmd.If = old.Spec().Version
 		}
 	}
-	r, err := b.decide(ctx, cmd)
+	r, err := b.commit(ctx, cmd)
 	if r.Repeat {
-		s.Notes = nil // they are about what came of it
+		s.Notes = nil // they describe the state after the first attempt
 	} else {
-		b.traced("submit", &set, r, err)
+		b.traceVersion("submit", &set, r, err)
 	}
 	s.Version, s.Index = cmp.Or(r.Version, s.Version), r.Index
 	return s, err
 }
 
-// try has an agent start the program of a job, and refuses one that can't run. Notes say what was
-// found. old is the job as it is, nil if there is none.
-func (b *backend) try(ctx context.Context, v *registry.View, spec *api.JobSpec, old *registry.Job) (notes []string, err error) {
-	t, err := b.tryAnywhere(ctx, v, spec)
-	return judge(ctx, spec, old, t, err)
+// validate has an agent start a job's program, and rejects a program that cannot run. It returns its findings as notes.
+// old is the existing job, or nil.
+func (b *backend) validate(ctx context.Context, v *registry.View, spec *api.JobSpec, old *registry.Job) (notes []string, err error) {
+	t, err := b.validateOnAnyAgent(ctx, v, spec)
+	return validationNotes(ctx, spec, old, t, err)
 }
 
-// judge turns the result of a trial, or the error that prevented it, into notes or a rejection.
-func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Trial, err error) ([]string, error) {
+// validationNotes converts the result of a validation run, or the error that prevented it, to notes or a rejection.
+func validationNotes(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Trial, err error) ([]string, error) {
 	if ctx.Err() != nil {
 		return nil, api.Errorf(api.CodeTimeout, "validation of the program of job %q did not finish, and nothing was changed", spec.Name)
 	}
@@ -136,7 +136,7 @@ func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Tria
 		return []string{"the program starts, but it was built with an older release, so it is unknown whether it can restore the job's checkpoints; " +
 			"files that it writes to relative paths are lost when it exits"}, nil
 	case t.Finished:
-		return []string{fmt.Sprintf("the job already finished with checkpoint %d at %s: there is nothing to do; submit it with --fresh to run it again from scratch", t.Epoch, moment(t.Written))}, nil
+		return []string{fmt.Sprintf("the job already finished with checkpoint %d at %s: there is nothing to do; submit it with --fresh to run it again from scratch", t.Epoch, formatMicros(t.Written))}, nil
 	case t.Others:
 		return []string{fmt.Sprintf("job %q has no checkpoints, but %q does, which is its name under `weir run`: submit it with --job %s to resume from them", spec.Name, t.Pipeline, t.Pipeline)}, nil
 	case t.Epoch > 0:
@@ -145,9 +145,9 @@ func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Tria
 	return t.Notes, nil
 }
 
-func moment(at int64) string { return time.UnixMicro(at).UTC().Format(time.RFC3339) }
+func formatMicros(at int64) string { return time.UnixMicro(at).UTC().Format(time.RFC3339) }
 
-// refusal is why a program can't run, with what it has printed last if that is more than a line.
+// refusal returns the reason why a program cannot run, with its last output if that has several lines.
 func refusal(t *api.Trial) string {
 	lines := t.Lines[max(0, len(t.Lines)-maxLines):]
 	if len(lines) < 2 {
@@ -156,23 +156,22 @@ func refusal(t *api.Trial) string {
 	return t.Refused + "; its output: " + strings.Join(lines, " / ")
 }
 
-// maxLines is how many lines of a program that can't run are told.
+// maxLines is the number of output lines in a refusal.
 const maxLines = 5
 
-// maxTries is how many agents are asked to start a program, where the first can't: those of older releases know nothing of it.
+// maxTries is the number of agents on which validation is attempted. Agents of older releases do not support it.
 const maxTries = 8
 
-// An agent that has just started is known a moment later: agentWait is how long one is waited for, and
-// agentLook how often it is looked for.
+// An agent registers a moment after it starts. Validation polls for one every agentPoll, for up to agentWait.
 const (
 	agentWait = 5 * time.Second
-	agentLook = 50 * time.Millisecond
+	agentPoll = 50 * time.Millisecond
 )
 
-// anywhere lists the agents that could run a program. It waits a while for the first.
-func (b *backend) anywhere(ctx context.Context, v *registry.View, spec *api.JobSpec) (*registry.View, []*registry.Node) {
-	look := time.NewTicker(agentLook)
-	defer look.Stop()
+// awaitEligibleAgents returns the agents that could run a job. It waits up to agentWait for the first.
+func (b *backend) awaitEligibleAgents(ctx context.Context, v *registry.View, spec *api.JobSpec) (*registry.View, []*registry.Node) {
+	tick := time.NewTicker(agentPoll)
+	defer tick.Stop()
 	ctx, cancel := context.WithTimeout(ctx, agentWait)
 	defer cancel()
 	for {
@@ -183,7 +182,7 @@ func (b *backend) anywhere(ctx context.Context, v *registry.View, spec *api.JobS
 			return v, all
 		}
 		select {
-		case <-look.C:
+		case <-tick.C:
 			v = b.view()
 		case <-ctx.Done():
 			return v, nil
@@ -191,19 +190,19 @@ func (b *backend) anywhere(ctx context.Context, v *registry.View, spec *api.JobS
 	}
 }
 
-// tryAnywhere has the agent with the most room start a program. An error says why nobody has.
-func (b *backend) tryAnywhere(ctx context.Context, v *registry.View, spec *api.JobSpec) (t api.Trial, err error) {
-	v, all := b.anywhere(ctx, v, spec)
+// validateOnAnyAgent runs the validation on the agent with the most free slots. An error means that no agent ran it.
+func (b *backend) validateOnAnyAgent(ctx context.Context, v *registry.View, spec *api.JobSpec) (t api.Trial, err error) {
+	v, all := b.awaitEligibleAgents(ctx, v, spec)
 	if len(all) == 0 {
 		return t, errors.New("no agent is available to run it")
 	}
 	if _, isSQL := spec.SQL(); isSQL {
 		all = onNewestRelease(all)
 	}
-	room := func(n *registry.Node) int { return n.Info.Slots - v.Used(n.Info.ID) }
-	slices.SortStableFunc(all, func(x, y *registry.Node) int { return cmp.Compare(room(y), room(x)) })
+	free := func(n *registry.Node) int { return n.Info.Slots - v.Used(n.Info.ID) }
+	slices.SortStableFunc(all, func(x, y *registry.Node) int { return cmp.Compare(free(y), free(x)) })
 	for _, n := range all[:min(len(all), maxTries)] {
-		if t, err = b.tryAt(ctx, n, spec); err == nil || ctx.Err() != nil {
+		if t, err = b.validateOn(ctx, n, spec); err == nil || ctx.Err() != nil {
 			return t, err
 		}
 		err = fmt.Errorf("agent %s: %w", n.Info.Name, err)
@@ -211,7 +210,7 @@ func (b *backend) tryAnywhere(ctx context.Context, v *registry.View, spec *api.J
 	return t, err
 }
 
-func (b *backend) tryAt(ctx context.Context, n *registry.Node, spec *api.JobSpec) (t api.Trial, err error) {
+func (b *backend) validateOn(ctx context.Context, n *registry.Node, spec *api.JobSpec) (t api.Trial, err error) {
 	r, err := b.a.openNode(ctx, n.Info.ID, n.Info.RPC, &rpc.Read{Try: spec})
 	if err != nil {
 		return t, err
@@ -220,8 +219,7 @@ func (b *backend) tryAt(ctx context.Context, n *registry.Node, spec *api.JobSpec
 	return t, errors.Join(err, r.Close())
 }
 
-// Restart starts the job again from its newest checkpoint: it submits it anew, as it is. One that has
-// failed is tried before.
+// Restart resubmits the job unchanged, so that it restores its latest checkpoint. A failed job is validated first.
 func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 	v := b.view()
 	j := v.Job(name)
@@ -233,19 +231,19 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 	if newest.Ran {
 		set = set.Again()
 	}
-	message := "restarting " + begins(&set)
+	message := "restarting " + restorePoint(&set)
 	if len(set.Secrets) > 0 && j.Spec().By != web.Caller(ctx) {
 		// The new version belongs to the caller, who may not be allowed to use its secrets. Find that out while the
 		// current version still runs.
-		tried := *j.Spec()
-		tried.By = web.Caller(ctx)
-		if _, err := b.try(ctx, v, &tried, j); err != nil {
+		candidate := *j.Spec()
+		candidate.By = web.Caller(ctx)
+		if _, err := b.validate(ctx, v, &candidate, j); err != nil {
 			return api.Done{}, err
 		}
 	}
-	if before := differs(j, 0); j.Status == api.JobFailed && before != nil && sameRun(&before.Spec, j.Spec()) {
+	if before := rollbackTarget(j, 0); j.Status == api.JobFailed && before != nil && sameRun(&before.Spec, j.Spec()) {
 		hint := fmt.Sprintf("weir job rollback %s restores version %d", name, before.Spec.Version)
-		if _, err := b.try(ctx, v, j.Spec(), j); err != nil {
+		if _, err := b.validate(ctx, v, j.Spec(), j); err != nil {
 			if e, ok := errors.AsType[*api.Error](err); ok {
 				return api.Done{}, e.WithHint("%s", hint)
 			}
@@ -255,14 +253,14 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 	}
 	set.Submitted = time.Now().UnixMicro()
 	set.By = web.Caller(ctx)
-	r, err := b.decide(ctx, &registry.SubmitJob{Spec: set, If: j.Spec().Version})
-	b.traced("restart", &set, r, err)
+	r, err := b.commit(ctx, &registry.SubmitJob{Spec: set, If: j.Spec().Version})
+	b.traceVersion("restart", &set, r, err)
 	return api.Done{Message: message, Version: r.Version, Index: r.Index}, err
 }
 
-// differs is the newest version before the one that there is which runs something else, and has run, as far as that is
-// known; nil where none is remembered. With a number it is that version.
-func differs(j *registry.Job, number uint64) *registry.Version {
+// rollbackTarget returns the version with the given number. For 0, it returns the latest earlier version that differs
+// from the current one, and prefers one that is known to have run. It returns nil if no such version is retained.
+func rollbackTarget(j *registry.Job, number uint64) *registry.Version {
 	last := len(j.Versions) - 1
 	before := j.Versions[:last]
 	now := &j.Versions[last]
@@ -297,7 +295,7 @@ func sameRun(x, y *api.JobSpec) bool {
 	return a.Equal(b)
 }
 
-// Rollback submits an earlier version once more, if it can go on from the newest checkpoint.
+// Rollback resubmits an earlier version, if that version can restore the latest checkpoint.
 func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackRequest) (api.Done, error) {
 	v := b.view()
 	j := v.Job(name)
@@ -305,7 +303,7 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 		return api.Done{}, web.NoJob(name)
 	}
 	now := j.Spec().Version
-	to := differs(j, r.Version)
+	to := rollbackTarget(j, r.Version)
 	if to == nil {
 		e := api.Errorf(api.CodeConflict, "job %q has no version before %d that differs from it", name, now)
 		if r.Version != 0 {
@@ -321,18 +319,18 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	set := to.Spec.Again()
 	set.Version = to.Spec.Version
 	set.By = web.Caller(ctx)
-	tried := set
-	tried.Replace = true // Both are versions of one job.
-	notes, err := b.try(ctx, v, &tried, j)
+	candidate := set
+	candidate.Replace = true // Both are versions of one job.
+	notes, err := b.validate(ctx, v, &candidate, j)
 	if err != nil {
 		if e, ok := errors.AsType[*api.Error](err); ok {
-			if s := savedBy(j, to.Spec.Version); s != "" {
+			if s := latestSavepoint(j, to.Spec.Version); s != "" {
 				return api.Done{}, e.WithHint("to restore it from its savepoint, submit it under another name with --from %s; input since the savepoint is then processed again", s)
 			}
 		}
 		return api.Done{}, err
 	}
-	message := fmt.Sprintf("version %d replaces version %d, which is %s, and starts %s", set.Version, now, j.Status, begins(&set))
+	message := fmt.Sprintf("version %d replaces version %d, which is %s, and starts %s", set.Version, now, j.Status, restorePoint(&set))
 	if len(notes) > 0 {
 		message += "; " + strings.Join(notes, "; ")
 	}
@@ -341,13 +339,13 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	}
 	set.Submitted = time.Now().UnixMicro()
 	set.By = web.Caller(ctx)
-	done, err := b.decide(ctx, &registry.SubmitJob{Spec: set, If: now})
-	b.traced("rollback", &set, done, err)
+	done, err := b.commit(ctx, &registry.SubmitJob{Spec: set, If: now})
+	b.traceVersion("rollback", &set, done, err)
 	return api.Done{Message: fmt.Sprintf("%s, as version %d", message, done.Version), Version: done.Version, Index: done.Index}, err
 }
 
-// savedBy is the newest savepoint that a version has left, or one before it.
-func savedBy(j *registry.Job, version uint64) string {
+// latestSavepoint returns the location of the latest savepoint of the given or an earlier version.
+func latestSavepoint(j *registry.Job, version uint64) string {
 	for _, s := range slices.Backward(j.Savepoints) {
 		if s.Version <= version {
 			return s.Where

@@ -16,7 +16,7 @@ func TestRollbackSkipsRestartedFreshVersion(t *testing.T) {
 	bad := withEnv(good, api.FreshEnv, "2")
 	bad.Args = []string{"bad"}
 	applyAll(t, r, &registry.SubmitJob{Spec: good}, &registry.SubmitJob{Spec: bad}, &registry.SubmitJob{Spec: bad.Again()})
-	if to := differs(r.View().Job("j"), 0); to == nil || to.Spec.Version != 1 {
+	if to := rollbackTarget(r.View().Job("j"), 0); to == nil || to.Spec.Version != 1 {
 		t.Errorf("the rollback goes to %+v, want version 1", to)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// beamEndpoint is where a server takes the jobs of Beam's clients.
+// beamEndpoint is the listener at which a server accepts jobs from Beam clients.
 type beamEndpoint struct {
 	*gateway.Gateway
 	lis net.Listener
@@ -26,8 +26,8 @@ type beamEndpoint struct {
 
 func (b *beamEndpoint) serve(ctx context.Context) error { return b.Serve(ctx, b.lis) }
 
-// openBeam listens for Beam's clients. A server whose address is taken although nobody has
-// chosen it, by another one on this host say, does its work without.
+// openBeam listens for Beam clients. If the default address is in use, for example by another server on this host, the
+// server runs without the endpoint.
 func (a *Agent) openBeam() error {
 	c := &a.o.Config
 	if a.raft == nil || c.Listen.Beam == "" {
@@ -46,25 +46,24 @@ func (a *Agent) openBeam() error {
 		return errors.Join(err, l.Close())
 	}
 	a.beam = &beamEndpoint{g, l}
-	a.closes(l)
+	a.closeListener(l)
 	for _, text := range c.Warnings() {
 		a.log.Warn(text)
 	}
 	return nil
 }
 
-// beamCluster is the cluster as a gateway of Beam's sees it. What it wants decided goes to the
-// leader.
+// beamCluster is the Beam gateway's interface to the cluster. It forwards writes to the leader.
 type beamCluster struct{ backend }
 
-// beamCaller is by whom jobs are submitted of which nobody knows whose they are.
+// beamCaller is the author of Beam jobs, whose clients are anonymous.
 const beamCaller = "beam"
 
 func asBeam(ctx context.Context) context.Context { return web.WithCaller(ctx, beamCaller) }
 
-// Jobs waits for news. A server that has just started does not know yet what there is.
+// Jobs waits for a change after the index, and lists the jobs. A server that has just started catches up first.
 func (c *beamCluster) Jobs(ctx context.Context, after uint64) (l api.JobList, err error) {
-	if err := c.led(ctx); err != nil {
+	if err := c.awaitCaughtUp(ctx); err != nil {
 		return l, err
 	}
 	if err := c.Wait(ctx, after); err != nil {
@@ -78,8 +77,8 @@ func (c *beamCluster) Jobs(ctx context.Context, after uint64) (l api.JobList, er
 	return l, nil
 }
 
-// led waits until this server has caught up with a leader. Its registry may be out of date before that.
-func (c *beamCluster) led(ctx context.Context) error {
+// awaitCaughtUp waits until this server has caught up with a leader. Until then its registry may be stale.
+func (c *beamCluster) awaitCaughtUp(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -94,30 +93,30 @@ func (c *beamCluster) led(ctx context.Context) error {
 	}
 }
 
-// Ask asks all executors of a job that run, the coordinator first.
+// Ask sends a request to all running executors of a job. The first answer is the coordinator's.
 func (c *beamCluster) Ask(ctx context.Context, job, what string) ([]string, error) {
 	v := c.view()
-	all, err := live(v, job)
+	all, err := liveExecutors(v, job)
 	if err != nil {
 		return nil, err
 	}
 	answers := make([]string, len(all))
 	errs := make([]error, len(all))
-	var side sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, x := range all {
-		side.Go(func() { answers[i], errs[i] = c.a.askAt(ctx, v, x, what, 0) })
+		wg.Go(func() { answers[i], errs[i] = c.a.askAt(ctx, v, x, what, 0) })
 	}
-	side.Wait()
+	wg.Wait()
 	return answers, errors.Join(errs...)
 }
 
-// Upload stores a program here, and has the other servers fetch it.
+// Upload stores a program, and replicates it to the other servers.
 func (c *beamCluster) Upload(ctx context.Context, hash string, size int64, open func() (io.ReadCloser, error)) error {
 	if _, err := c.Artifact(ctx, hash); err == nil {
 		return nil
 	}
-	if most := int64(c.a.o.Config.Limits.Artifact); size > most {
-		return api.Errorf(api.CodeTooLarge, "the pipeline and its artifacts have %d bytes; the limit is %d", size, most).
+	if limit := int64(c.a.o.Config.Limits.Artifact); size > limit {
+		return api.Errorf(api.CodeTooLarge, "the pipeline and its artifacts have %d bytes; the limit is %d", size, limit).
 			WithHint("limits.artifact sets the limit")
 	}
 	r, err := open()
@@ -128,7 +127,7 @@ func (c *beamCluster) Upload(ctx context.Context, hash string, size int64, open 
 	return errors.Join(err, r.Close())
 }
 
-// Program opens one that has come to this server.
+// Program opens a program that this server stores.
 func (c *beamCluster) Program(ctx context.Context, hash string) (gateway.Program, error) {
 	h, err := artifact.ParseHash(hash)
 	if err != nil {
@@ -158,7 +157,7 @@ type uploaded struct {
 
 func (u *uploaded) Size() int64 { return u.size }
 
-// Submit decides that a job is to run. A repeat changes nothing.
+// Submit submits a job. It is idempotent.
 func (c *beamCluster) Submit(ctx context.Context, spec *api.JobSpec) error {
 	if err := web.CheckSpec(spec, c.a.o.Config.Locations); err != nil {
 		return err
@@ -166,18 +165,18 @@ func (c *beamCluster) Submit(ctx context.Context, spec *api.JobSpec) error {
 	set := *spec
 	set.Submitted = time.Now().UnixMicro()
 	set.By = beamCaller
-	r, err := c.decide(asBeam(ctx), &registry.SubmitJob{Spec: set, Request: spec.Name, New: true})
-	c.traced("submit", &set, r, err)
+	r, err := c.commit(asBeam(ctx), &registry.SubmitJob{Spec: set, Request: spec.Name, New: true})
+	c.traceVersion("submit", &set, r, err)
 	return err
 }
 
-// Stop has sources end.
+// Stop ends the job's sources, and lets the job drain.
 func (c *beamCluster) Stop(ctx context.Context, name string) error {
 	_, err := c.backend.Stop(asBeam(ctx), name)
 	return err
 }
 
-// Cancel ends the job as it is.
+// Cancel ends the job immediately.
 func (c *beamCluster) Cancel(ctx context.Context, name string) error {
 	_, err := c.backend.Cancel(asBeam(ctx), name)
 	return err
@@ -189,7 +188,7 @@ func (c *beamCluster) Save(ctx context.Context, name string) (string, error) {
 	return d.Location, err
 }
 
-// allLines is more than a log has.
+// allLines exceeds the number of lines in any log.
 const allLines = 1_000_000
 
 // Log reads the log of an executor to its end.

@@ -5,39 +5,38 @@ import (
 	"time"
 )
 
-// executorCert is how long the certificate of an executor is good for, if the agent's own does not
-// end before. Those that run get another one each renewEvery, and when the agent's files change.
+// executorCertTTL is the lifetime of an executor's certificate, unless the agent's own expires earlier. Running
+// executors get a new certificate every renewEvery, and whenever the agent's certificate files change.
 const (
-	executorCert = 365 * 24 * time.Hour
-	renewEvery   = 24 * time.Hour
+	executorCertTTL = 365 * 24 * time.Hour
+	renewEvery      = 24 * time.Hour
 )
 
-// reloaded is told when the agent's certificates were read again, one call at a time.
-func (a *Agent) reloaded() func(error) {
-	said := "" // files that are of no use are read again each second
+// onCertsReloaded returns the callback for reloads of the agent's certificates. Its calls are serialized.
+func (a *Agent) onCertsReloaded() func(error) {
+	logged := "" // invalid files are read again every second, but each error is logged once
 	return func(err error) {
 		switch {
 		case err == nil:
-			said = ""
+			logged = ""
 			a.certsChanged.Store(true)
-		case err.Error() != said:
-			said = err.Error()
+		case err.Error() != logged:
+			logged = err.Error()
 			a.log.Error("the certificate files changed, and the new ones are invalid", "err", err)
 		}
 	}
 }
 
-// renew hands executors new certificates until ctx ends. With those that they were started with they
-// would refuse, and be refused by, each one that is started after a change of the CA, or after the
-// end of the agent's old certificate.
-func (a *Agent) renew(ctx context.Context) {
-	look, due := time.NewTicker(lookEvery), time.NewTicker(renewEvery)
-	defer look.Stop()
+// renewExecutorCerts issues new certificates to the executors until ctx ends. Otherwise running executors could not
+// authenticate with new ones after a change of the CA, or after the agent's old certificate has expired.
+func (a *Agent) renewExecutorCerts(ctx context.Context) {
+	check, due := time.NewTicker(reconcileEvery), time.NewTicker(renewEvery)
+	defer check.Stop()
 	defer due.Stop()
 	for {
 		select {
-		case <-look.C:
-			a.id.Role() // looks at the files, as each handshake does; there may be none for long
+		case <-check.C:
+			a.id.Role() // checks the files for changes; a handshake does too, but may not happen for a long time
 			if a.certsChanged.Swap(false) {
 				a.executors.Renew()
 			}

@@ -10,17 +10,16 @@ import (
 )
 
 const (
-	// tidyEvery is how often the leader looks for programs that nobody needs.
-	tidyEvery = time.Minute
-	// freshFor is how long a program stays that no job has named yet: its submission follows. Jobs
-	// that have ended are there for people as long at least.
-	freshFor = time.Hour
+	// programGCInterval is how often the leader looks for unused programs.
+	programGCInterval = time.Minute
+	// programGCGrace protects an uploaded program until its job is submitted. Ended jobs stay listed at least as long.
+	programGCGrace = time.Hour
 )
 
-// collectPrograms makes room for programs while this server leads. Each job of Beam's has one of its own, so
-// that there would be too many in the end.
+// collectPrograms deletes unused programs while this server leads. Each Beam job has its own program, so the limits
+// would otherwise be reached eventually.
 func (a *Agent) collectPrograms(ctx context.Context) {
-	tick := time.NewTicker(tidyEvery)
+	tick := time.NewTicker(programGCInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -29,7 +28,7 @@ func (a *Agent) collectPrograms(ctx context.Context) {
 			return
 		}
 		for _, c := range surplusPrograms(a.raft.Registry().View(), a.leader.wall(), int64(a.o.Config.Limits.Artifacts)) {
-			// One that was refused has been named meanwhile.
+			// The registry rejects the deletion if a job has referenced the program in the meantime.
 			if _, err := a.raft.Apply(ctx, c, "the leader, to free space"); err != nil && ctx.Err() == nil {
 				a.log.Debug("cannot delete an unused program", "err", err)
 			}
@@ -37,11 +36,10 @@ func (a *Agent) collectPrograms(ctx context.Context) {
 	}
 }
 
-// surplusPrograms is what has to go so that programs take three quarters of what they may, by number and by
-// bytes: programs that no job names, the oldest first, and where that is not enough, jobs that have
-// ended, with theirs.
+// surplusPrograms returns the commands that reduce the programs to three quarters of their limits on count and size. It
+// deletes unreferenced programs, oldest first, and then, if necessary, ended jobs together with their programs.
 func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []registry.Command) {
-	old := now.Add(-freshFor).UnixMicro()
+	old := now.Add(-programGCGrace).UnixMicro()
 	programs := map[string]*registry.Artifact{}
 	var free []*registry.Artifact
 	var bytes int64
@@ -89,7 +87,7 @@ func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []regi
 		ended = ended[1:]
 		hashes := programsOf(j)
 		if len(hashes) == 0 {
-			continue // it takes no room
+			continue // deleting the job would free nothing
 		}
 		todo = append(todo, &registry.ForgetJob{Job: j.Name})
 		for _, hash := range hashes {
@@ -102,7 +100,7 @@ func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []regi
 	return todo
 }
 
-// programsOf are the programs that a job's versions name, each once.
+// programsOf returns the distinct programs of a job's versions.
 func programsOf(j *registry.Job) (all []string) {
 	for i := range j.Versions {
 		if hash := j.Versions[i].Spec.Artifact; hash != "" && !slices.Contains(all, hash) {

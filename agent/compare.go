@@ -9,11 +9,11 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// same reports that two descriptions of a node are one.
-func same(a, b *api.Node) bool { return reflect.DeepEqual(a, b) }
+// sameNode reports whether two node descriptions are equal.
+func sameNode(a, b *api.Node) bool { return reflect.DeepEqual(a, b) }
 
-// sameStatus reports that nothing is new in a status. Epochs come by the second, and nobody
-// decides anything by them.
+// sameStatus reports whether two statuses are equal, ignoring the epoch: it changes every second, and does not affect
+// scheduling.
 func sameStatus(a, b *api.AllocStatus) bool {
 	return a.Alloc == b.Alloc && a.State == b.State && a.PID == b.PID && a.Data == b.Data && a.Control == b.Control &&
 		a.Exit == b.Exit && a.ExitCode == b.ExitCode && slices.Equal(a.Lines, b.Lines) && a.Summary == b.Summary &&
@@ -29,7 +29,7 @@ func sameReport(a, b *api.JobReport) bool {
 	return x == *b
 }
 
-// epochOf is the epoch that a status tells of, 0 for none.
+// epochOf returns the epoch in a status, or 0.
 func epochOf(s *api.AllocStatus) uint64 {
 	if s.Job == nil {
 		return 0
@@ -37,8 +37,8 @@ func epochOf(s *api.AllocStatus) uint64 {
 	return s.Job.Epoch
 }
 
-// sum tells orders from others. It is not 0.
-func sum(o api.Orders) uint64 {
+// ordersChecksum hashes the content of orders. It never returns 0.
+func ordersChecksum(o api.Orders) uint64 {
 	o.Seq = 0
 	o.Leader = ""
 	o.Lease = 0

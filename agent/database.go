@@ -77,7 +77,7 @@ func (a *Agent) openDatabase() (err error) {
 	if s.clients, err = a.o.Host.At(c.Listen.Postgres); err != nil {
 		return fmt.Errorf("listen.postgres: %w", err)
 	}
-	a.closes(s.clients)
+	a.closeListener(s.clients)
 	a.database, s.tls = s, a.serverTLS()
 	if s.tls != nil {
 		s.tls.ClientAuth = tls.NoClientCert
@@ -94,7 +94,7 @@ func (a *Agent) openDatabase() (err error) {
 	if s.relayListener, err = a.o.Host.At(net.JoinHostPort(host, strconv.Itoa(c.Database.RelayPort))); err != nil {
 		return fmt.Errorf("database.relay_port: %w", err)
 	}
-	a.closes(s.relayListener)
+	a.closeListener(s.relayListener)
 	s.meta.Relay = a.advertised(s.relayListener)
 	if a.id != nil {
 		s.relayListener = tls.NewListener(s.relayListener, a.serverTLS(certs.Server, certs.Agent))
@@ -111,7 +111,7 @@ func (s *sqlServer) openStorage() (err error) {
 	}
 	c.Storage = cmp.Or(c.Storage, own)
 	dir, local := c.Directory()
-	if files, _ := os.ReadDir(own); len(files) > 1 && filepath.Clean(dir) != own { // more than its id
+	if files, _ := os.ReadDir(own); len(files) > 1 && filepath.Clean(dir) != own { // more than storageIDFile
 		return fmt.Errorf("database.storage is set, but this agent has databases in %s, which it would no longer find; "+
 			"move that directory's contents to the new location, or remove the key", own)
 	}

@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// startupWithin is how long a client may take to start its session.
-	startupWithin = 10 * time.Second
-	// takeoverWithin is how long a client waits for the SQL server to start, or to move to another agent.
-	takeoverWithin = 15 * time.Second
+	// startupTimeout is how long a client may take to start its session.
+	startupTimeout = 10 * time.Second
+	// takeoverTimeout is how long a client waits for the SQL server to start, or to move to another agent.
+	takeoverTimeout = 15 * time.Second
 )
 
 // serve starts the listeners, each of which sends its outcome.
 func (s *sqlServer) serve(ctx context.Context, served chan<- error) {
-	s.agent.side.Go(func() { served <- s.accept(ctx, s.clients, s.serveClient) })
+	s.agent.wg.Go(func() { served <- s.accept(ctx, s.clients, s.serveClient) })
 	if s.relayListener != nil {
-		s.agent.side.Go(func() { served <- s.accept(ctx, s.relayListener, s.serveRelay) })
+		s.agent.wg.Go(func() { served <- s.accept(ctx, s.relayListener, s.serveRelay) })
 	}
 }
 
@@ -93,7 +93,7 @@ func (s *sqlServer) serveClient(ctx context.Context, conn net.Conn) {
 
 // awaitSQLServer repeats an attempt to reach the SQL server.
 func awaitSQLServer(ctx context.Context, try func() error) error {
-	deadline := time.Now().Add(takeoverWithin)
+	deadline := time.Now().Add(takeoverTimeout)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		err := try()
 		if err == nil {
@@ -130,7 +130,7 @@ func (c peekedConn) Read(p []byte) (int, error) { return c.input.Read(p) }
 // negotiate starts TLS if the client asks for it, and returns the connection at its startup message or cancel request.
 // The client checks the certificate against the address that it has dialled, so this cannot be left to the leader.
 func (s *sqlServer) negotiate(conn net.Conn) (c peekedConn, err error) {
-	if err := conn.SetDeadline(time.Now().Add(startupWithin)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(startupTimeout)); err != nil {
 		return c, err
 	}
 	c = peek(conn)
@@ -165,7 +165,7 @@ func (s *sqlServer) negotiate(conn net.Conn) (c peekedConn, err error) {
 // refuse answers the startup message with an error. It reads the message first, because closing a socket with unread
 // input could discard the answer. A client that has left needs none.
 func (c peekedConn) refuse(code, message string) {
-	_ = c.SetDeadline(time.Now().Add(startupWithin))
+	_ = c.SetDeadline(time.Now().Add(startupTimeout))
 	if header, err := c.input.Peek(4); err == nil {
 		_, _ = c.input.Discard(int(min(binary.BigEndian.Uint32(header), maxStartup)))
 	}

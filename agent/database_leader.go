@@ -23,15 +23,20 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// The pause before a restart doubles with each failure, and starts again after a child has run for stableAfter.
+// The restart backoff is reset after a child has run for stableAfter.
 const (
 	firstRestartPause = 100 * time.Millisecond
 	maxRestartPause   = 10 * time.Second
 	stableAfter       = 30 * time.Second
 )
 
-// leadDatabase runs the SQL server while this server is the leader of the cluster. The storage fences the child of a
-// former leader.
+// leadDatabase runs the SQL server as a child process while this server is the Raft leader, and restarts it with
+// backoff.
+//
+// Raft leadership only selects the server; it does not guarantee a single writer, because a deposed leader may be
+// frozen or partitioned. The storage guarantees that: a new child fences its predecessor, which can then commit nothing
+// more. Every server must therefore use the same storage and key, so runChild refuses to start if their checksums
+// differ.
 func (a *Agent) leadDatabase(ctx context.Context) {
 	s := a.database
 	if s == nil {

@@ -22,7 +22,7 @@ import (
 // line and the PostgreSQL protocol follows, or with the reason why it cannot serve the client. Relays grant nothing:
 // the child authenticates each client.
 const (
-	relayWithin  = 2 * time.Second
+	relayTimeout = 2 * time.Second
 	maxRelayLine = 4 << 10
 	notLeader    = "the cluster has no leader with listen.postgres"
 )
@@ -103,7 +103,7 @@ func (s *sqlServer) possibleLeaders() []gossip.Member {
 
 func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string) (net.Conn, error) {
 	a := s.agent
-	ctx, cancel := context.WithTimeout(ctx, relayWithin)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	dial := a.o.Host.Dial
 	if dial == nil {
@@ -119,7 +119,7 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 		conn = tls.Client(conn, a.clientTLS(certs.Server))
 	}
 	var reason []byte
-	if err = conn.SetDeadline(time.Now().Add(relayWithin)); err == nil {
+	if err = conn.SetDeadline(time.Now().Add(relayTimeout)); err == nil {
 		_, err = fmt.Fprintln(conn, from)
 	}
 	if err == nil { // Nothing follows the line until the client speaks.
@@ -143,7 +143,7 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 
 // serveRelay connects another agent's client to the child.
 func (s *sqlServer) serveRelay(ctx context.Context, conn net.Conn) {
-	if conn.SetDeadline(time.Now().Add(relayWithin)) != nil {
+	if conn.SetDeadline(time.Now().Add(relayTimeout)) != nil {
 		return
 	}
 	peer := peek(conn)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// diskUse is what a directory's files come to. What goes away meanwhile counts nothing.
+// diskUse returns the total size of the files below dir. It ignores files that are deleted during the walk.
 func diskUse(dir string) (n int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {

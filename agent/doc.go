@@ -1,29 +1,27 @@
-// Package agent is the daemon of a cluster: it puts together what finds other agents
-// (cluster/gossip), what decides (cluster/raft, scheduler/control) and what runs executors
-// (runtime/executor).
+// Package agent is the cluster daemon. It combines membership (cluster/gossip), consensus and scheduling (cluster/raft,
+// scheduler/control) and the supervision of executors (runtime/executor).
 //
 //	           orders, lease                      assignments
 //	leader ◄────────────────► link ──────────────────────────► executor.Manager ── processes
 //	  │ scheduler/control        reports: statuses, answers         │
 //	  └─ raft: registry                    ▲────────────────────────┘
 //
-// Its words: a link is an agent's side of what it says to the leader; orders are all that
-// an agent is to have, and a lease is for how long it may go on without a word.
+// The link is an agent's connection to the leader. A heartbeat (api.Report) carries the statuses of the agent's
+// executors. The response (api.Orders) carries their complete desired state, and a lease: the time for which the agent
+// may run them without another response.
 //
 // Invariants:
 //
-//  1. An agent starts nothing without a lease, and its executors are dead before the lease ends.
-//  2. Orders that are older than what it has are not obeyed.
-//  3. The leader remembers nothing that another would need: what counts is in the registry, and
-//     agents tell the rest again.
-//  4. What a leader decides is decided on one view of the registry; a part that is refused is
-//     decided anew.
+//  1. An agent starts no executor without a lease, and its executors are dead before the lease expires.
+//  2. An agent ignores orders that are older than those it has applied.
+//  3. The leader has only soft state: durable state is in the registry, and heartbeats repeat the rest.
+//  4. Each scheduling decision is based on one view of the registry. If the registry rejects a command, the leader
+//     decides again on a new view.
 //
-// Where what lies: the agent starts in agent.go and works in run.go. What users ask of a server is in
-// backend*.go, what a leader does in leader.go, status.go, lost_agent.go, autoscale*.go and
-// collect_programs.go, and an agent's side of it in link.go. What agents ask each other is in
-// members.go, forward.go, programs.go and gossip_keys.go. Stream storage is in streams*.go, and the
-// SQL server in database*.go.
+// agent.go starts the agent, and run.go runs it. backend*.go implements the HTTP API of a server. The leader is in
+// leader.go, status.go, lost_agent.go, autoscale*.go and collect_programs.go, and the agent's side of the heartbeat
+// protocol is in link.go. Requests between agents are in members.go, forward.go, programs.go and gossip_keys.go. Stream
+// storage is in streams*.go, and the SQL server in database*.go.
 //
-// Leader and link have goroutines of their own; their methods may be called from any.
+// The leader and the link run their own goroutines; their methods may be called from any goroutine.
 package agent

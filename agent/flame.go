@@ -37,7 +37,7 @@ func (b *backend) Flame(ctx context.Context, name, operator string, over time.Du
 	for _, o := range chain.Operators {
 		f.Operators = append(f.Operators, o.Name)
 	}
-	all, err := live(b.view(), name)
+	all, err := liveExecutors(b.view(), name)
 	if err != nil {
 		return f, err
 	}
@@ -46,9 +46,9 @@ func (b *backend) Flame(ctx context.Context, name, operator string, over time.Du
 	var root flame.Frame
 	var mu sync.Mutex
 	var errs []error
-	var side sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, a := range all {
-		side.Go(func() {
+		wg.Go(func() {
 			part, scale, err := b.flameOf(ctx, name, a.Alloc.ID, labels, over)
 			mu.Lock()
 			defer mu.Unlock()
@@ -60,9 +60,9 @@ func (b *backend) Flame(ctx context.Context, name, operator string, over time.Du
 			root.Merge(part, scale)
 		})
 	}
-	side.Wait()
+	wg.Wait()
 	if len(errs) == len(all) {
-		return f, errs[0] // as good as any
+		return f, errs[0] // any of the errors will do
 	}
 	root.Prune(tooSmall)
 	f.Frames = framesOf(root.Below)

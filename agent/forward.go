@@ -15,8 +15,8 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// passOn has the leader decide a command, and returns when this server knows what came of it.
-func (a *Agent) passOn(ctx context.Context, c registry.Command, leader string) (r registry.Result, err error) {
+// forwardCommand has the leader commit a command, and returns when this server has applied it.
+func (a *Agent) forwardCommand(ctx context.Context, c registry.Command, leader string) (r registry.Result, err error) {
 	m, ok := a.member(leader)
 	if !ok {
 		return r, &raft.NotLeader{}
@@ -39,8 +39,8 @@ func (a *Agent) passOn(ctx context.Context, c registry.Command, leader string) (
 	return r, a.raft.Registry().Reach(ctx, r.Index)
 }
 
-// decideFor decides what another server passes on. What is refused is an answer, too.
-func (a *Agent) decideFor(ctx context.Context, d *rpc.Decision) (io.ReadCloser, error) {
+// commitForwarded commits a command that another server has forwarded. A rejection is returned in the result.
+func (a *Agent) commitForwarded(ctx context.Context, d *rpc.Decision) (io.ReadCloser, error) {
 	if a.raft == nil {
 		return nil, errors.New("this agent is not a server")
 	}

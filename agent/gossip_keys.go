@@ -22,10 +22,10 @@ import (
 	"github.com/weirflow/weir/cluster/gossip"
 )
 
-// fromServer refuses what only servers may ask of an agent.
-func (a *Agent) fromServer(ctx context.Context) error {
+// requireServerPeer returns an error unless the caller is a server.
+func (a *Agent) requireServerPeer(ctx context.Context) error {
 	if a.id == nil {
-		return nil // loopback
+		return nil // without TLS, the agent listens only on loopback
 	}
 	if p, ok := peer.FromContext(ctx); ok {
 		if t, ok := p.AuthInfo.(credentials.TLSInfo); ok {
@@ -37,8 +37,8 @@ func (a *Agent) fromServer(ctx context.Context) error {
 	return errors.New("only servers may make this request")
 }
 
-// changeKeys does to the keys of gossip what a server wants, and answers with their names, the
-// one in use first. The file is changed with them, so that the agent starts with what it has.
+// changeKeys applies a server's change to the gossip keyring, and returns the key names, primary key first. It also
+// rewrites the key file, so that the change survives a restart.
 func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 	ring := a.gossip.Load().Keys()
 	if ring == nil && c.Do != rpc.KeysList {
@@ -52,7 +52,7 @@ func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 	case rpc.KeysUse, rpc.KeysRemove:
 		key, ok := ring.Find(c.Name)
 		switch {
-		case !ok && c.Do == rpc.KeysRemove: // as it was before, perhaps
+		case !ok && c.Do == rpc.KeysRemove: // possibly a retry
 		case !ok:
 			err = fmt.Errorf("this agent has no key %q", c.Name)
 		case c.Do == rpc.KeysUse:
@@ -75,7 +75,7 @@ func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(string(data))), err
 }
 
-// writeKeys puts the keys into the place of the file that they came from.
+// writeKeys atomically replaces the key file with the keyring.
 func (a *Agent) writeKeys(ring *gossip.Keys) (err error) {
 	name := a.o.Config.Gossip.KeyFile
 	f, err := os.CreateTemp(filepath.Dir(name), ".gossip-") // mode 0600
@@ -98,46 +98,46 @@ func (a *Agent) writeKeys(ring *gossip.Keys) (err error) {
 	return os.Rename(f.Name(), name)
 }
 
-// GossipKeys lists the keys of all agents that are here.
+// GossipKeys lists the keys of all live agents.
 func (b *backend) GossipKeys(ctx context.Context) (api.GossipKeyList, error) {
-	return b.onAll(ctx, &rpc.KeyChange{Do: rpc.KeysList}), nil
+	return b.broadcastKeyChange(ctx, &rpc.KeyChange{Do: rpc.KeysList}), nil
 }
 
-// AddGossipKey has all agents open what is sealed with the key.
+// AddGossipKey installs a key on all agents, so that they can decrypt with it.
 func (b *backend) AddGossipKey(ctx context.Context, key []byte) (api.GossipKeyList, error) {
 	if len(key) != gossip.KeySize {
 		return api.GossipKeyList{}, api.Errorf(api.CodeInvalid, "a gossip key must have %d bytes, not %d", gossip.KeySize, len(key)).WithHint("weir gossip keys create generates one")
 	}
-	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysAdd, Key: key})
+	return b.changeGossipKeys(ctx, &rpc.KeyChange{Do: rpc.KeysAdd, Key: key})
 }
 
-// UseGossipKey has all agents seal with the key, if all have it.
+// UseGossipKey makes all agents encrypt with a key, provided that all have it.
 func (b *backend) UseGossipKey(ctx context.Context, name string) (api.GossipKeyList, error) {
-	now, k, err := b.key(ctx, name)
+	now, k, err := b.findGossipKey(ctx, name)
 	if err != nil {
 		return now, err
 	}
-	if lacking := len(b.here()) - len(k.Agents); lacking > 0 {
+	if lacking := len(b.liveMembers()) - len(k.Agents); lacking > 0 {
 		return now, api.Errorf(api.CodeConflict, "%d agents do not have the key %s, and could not decrypt gossip", lacking, name).WithHint("add the key first; weir gossip keys list -o wide shows which agents have it")
 	}
-	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysUse, Name: name})
+	return b.changeGossipKeys(ctx, &rpc.KeyChange{Do: rpc.KeysUse, Name: name})
 }
 
-// RemoveGossipKey has all agents forget a key that none uses.
+// RemoveGossipKey removes a key that no agent encrypts with.
 func (b *backend) RemoveGossipKey(ctx context.Context, name string) (api.GossipKeyList, error) {
-	now, k, err := b.key(ctx, name)
+	now, k, err := b.findGossipKey(ctx, name)
 	if err != nil {
 		return now, err
 	}
 	if len(k.Users) > 0 {
 		return now, api.Errorf(api.CodeConflict, "the key %s is in use by %s", name, strings.Join(k.Users, ", ")).WithHint("switch to another key first")
 	}
-	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysRemove, Name: name})
+	return b.changeGossipKeys(ctx, &rpc.KeyChange{Do: rpc.KeysRemove, Name: name})
 }
 
-// key finds one. All agents must have answered: one that is not heard may need it.
-func (b *backend) key(ctx context.Context, name string) (now api.GossipKeyList, k api.GossipKey, err error) {
-	now = b.onAll(ctx, &rpc.KeyChange{Do: rpc.KeysList})
+// findGossipKey looks up a key. All agents must respond, because an unreachable agent may depend on the key.
+func (b *backend) findGossipKey(ctx context.Context, name string) (now api.GossipKeyList, k api.GossipKey, err error) {
+	now = b.broadcastKeyChange(ctx, &rpc.KeyChange{Do: rpc.KeysList})
 	if len(now.Problems) > 0 {
 		p := now.Problems[0]
 		return now, k, api.Errorf(api.CodeUnavailable, "cannot list the keys of %s: %s", p.Agent, p.Error)
@@ -149,25 +149,25 @@ func (b *backend) key(ctx context.Context, name string) (now api.GossipKeyList, 
 	return now, now.Items[i], nil
 }
 
-// changed changes the keys of all agents, and says how they are then.
-func (b *backend) changed(ctx context.Context, c *rpc.KeyChange) (api.GossipKeyList, error) {
-	done := b.onAll(ctx, c)
-	now := b.onAll(ctx, &rpc.KeyChange{Do: rpc.KeysList})
+// changeGossipKeys applies a change on all agents, and returns the resulting keys.
+func (b *backend) changeGossipKeys(ctx context.Context, c *rpc.KeyChange) (api.GossipKeyList, error) {
+	done := b.broadcastKeyChange(ctx, c)
+	now := b.broadcastKeyChange(ctx, &rpc.KeyChange{Do: rpc.KeysList})
 	now.Problems = done.Problems
 	return now, nil
 }
 
-// here are the members that may be asked.
-func (b *backend) here() []gossip.Member {
+// liveMembers returns the members that gossip considers alive.
+func (b *backend) liveMembers() []gossip.Member {
 	return slices.DeleteFunc(b.a.members(), func(m gossip.Member) bool { return m.Status != gossip.Alive })
 }
 
-// onAll asks all agents that are here, side by side.
-func (b *backend) onAll(ctx context.Context, c *rpc.KeyChange) api.GossipKeyList {
+// broadcastKeyChange sends a request to all live agents concurrently, and merges their key lists.
+func (b *backend) broadcastKeyChange(ctx context.Context, c *rpc.KeyChange) api.GossipKeyList {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	l := api.GossipKeyList{Items: []api.GossipKey{}}
-	for _, a := range askEach(b.here(), func(m gossip.Member) (names []string, err error) {
+	for _, a := range askEach(b.liveMembers(), func(m gossip.Member) (names []string, err error) {
 		r, err := b.a.openNode(ctx, m.Node.ID, m.Node.RPC, &rpc.Read{Keys: c})
 		if err != nil {
 			return nil, err
@@ -178,7 +178,7 @@ func (b *backend) onAll(ctx context.Context, c *rpc.KeyChange) api.GossipKeyList
 		if a.err != nil {
 			l.Problems = append(l.Problems, api.AgentProblem{Agent: a.name, Error: a.err.Error()})
 		}
-		for i, name := range a.of {
+		for i, name := range a.value {
 			at := slices.IndexFunc(l.Items, func(k api.GossipKey) bool { return k.Name == name })
 			if at < 0 {
 				at = len(l.Items)

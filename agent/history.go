@@ -11,28 +11,27 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// jobFigures is what a job tells of itself.
-type jobFigures interface {
+// jobMetrics provides the metrics and the graph of a running job.
+type jobMetrics interface {
 	Stats(ctx context.Context, job string) (api.JobStats, error)
 	Graph(ctx context.Context, job string) (api.JobGraph, error)
 }
 
-// historian remembers for an hour what jobs have done. It runs where the leader is; a new leader
-// begins anew.
-type historian struct {
+// metricsHistory retains one hour of metrics for each job. It runs on the leader; a new leader starts with no history.
+type metricsHistory struct {
 	registry *registry.Registry
-	of       jobFigures
+	metrics  jobMetrics
 	log      interface{ Debug(string, ...any) }
 
 	mu   sync.Mutex
-	jobs map[string]*past
+	jobs map[string]*jobHistory
 }
 
-// past is what one job has done. Its points and findings belong to the historian's lock, the rest to the goroutine that looks.
-type past struct {
+// jobHistory is the history of one job. metricsHistory.mu guards points and findings; the sampler owns the rest.
+type jobHistory struct {
 	points   []api.JobPoint
 	findings []api.Finding
-	graph    *api.JobGraph // of the attempt of last
+	graph    *api.JobGraph // belongs to the same attempt as last
 	last     *api.JobStats
 	version  uint64
 }
@@ -41,18 +40,18 @@ const (
 	// historyEvery is the time between two points of a job's history, and historyPoints how many are kept: an hour.
 	historyEvery  = 10 * time.Second
 	historyPoints = 360
-	// historyJobs is how many jobs have one: 360 points take 40 KB.
+	// historyJobs bounds the jobs that have a history: 360 points take 40 KB.
 	historyJobs = 500
-	// looksAtOnce bounds the jobs that are asked at one time.
-	looksAtOnce = 8
+	// maxParallelSamples bounds the jobs that are sampled concurrently.
+	maxParallelSamples = 8
 )
 
-func newHistorian(r *registry.Registry, of jobFigures, log interface{ Debug(string, ...any) }) *historian {
-	return &historian{registry: r, of: of, log: log, jobs: map[string]*past{}}
+func newMetricsHistory(r *registry.Registry, of jobMetrics, log interface{ Debug(string, ...any) }) *metricsHistory {
+	return &metricsHistory{registry: r, metrics: of, log: log, jobs: map[string]*jobHistory{}}
 }
 
-// run looks at all jobs until ctx ends, and forgets them then.
-func (h *historian) run(ctx context.Context) {
+// run samples all jobs until ctx ends, and then discards their history.
+func (h *metricsHistory) run(ctx context.Context) {
 	defer func() {
 		h.mu.Lock()
 		clear(h.jobs)
@@ -61,7 +60,7 @@ func (h *historian) run(ctx context.Context) {
 	t := time.NewTicker(historyEvery)
 	defer t.Stop()
 	for {
-		h.look(ctx)
+		h.sample(ctx)
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -70,8 +69,8 @@ func (h *historian) run(ctx context.Context) {
 	}
 }
 
-// look adds a point to the history of each job that runs.
-func (h *historian) look(ctx context.Context) {
+// sample adds a point to the history of each running job.
+func (h *metricsHistory) sample(ctx context.Context) {
 	v := h.registry.View()
 	h.mu.Lock()
 	for name := range h.jobs {
@@ -80,20 +79,20 @@ func (h *historian) look(ctx context.Context) {
 		}
 	}
 	h.mu.Unlock()
-	places := make(chan struct{}, looksAtOnce)
-	var side sync.WaitGroup
+	slots := make(chan struct{}, maxParallelSamples)
+	var wg sync.WaitGroup
 	for _, j := range v.Jobs() {
 		if j.Status != api.JobRunning {
 			continue
 		}
-		p := h.past(j)
+		p := h.historyOf(j)
 		if p == nil {
 			break
 		}
-		places <- struct{}{}
-		side.Go(func() {
-			defer func() { <-places }()
-			// One that does not answer keeps the others waiting only so long.
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			// An unresponsive job must not delay the others for long.
 			ctx, stop := context.WithTimeout(ctx, historyEvery/2)
 			defer stop()
 			if err := h.add(ctx, j, p); err != nil && ctx.Err() == nil {
@@ -101,16 +100,16 @@ func (h *historian) look(ctx context.Context) {
 			}
 		})
 	}
-	side.Wait()
+	wg.Wait()
 }
 
-// past is the history of a job, nil if there are too many. A new version of a job begins with a new graph.
-func (h *historian) past(j *registry.Job) *past {
+// historyOf returns a job's history, or nil if too many jobs have one. A new version invalidates the cached graph.
+func (h *metricsHistory) historyOf(j *registry.Job) *jobHistory {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.jobs[j.Name]
 	if p == nil && len(h.jobs) < historyJobs {
-		p = &past{}
+		p = &jobHistory{}
 		h.jobs[j.Name] = p
 	}
 	if p != nil && p.version != j.Spec().Version {
@@ -121,14 +120,14 @@ func (h *historian) past(j *registry.Job) *past {
 	return p
 }
 
-func (h *historian) add(ctx context.Context, j *registry.Job, p *past) error {
+func (h *metricsHistory) add(ctx context.Context, j *registry.Job, p *jobHistory) error {
 	name := j.Name
-	s, err := h.of.Stats(ctx, name)
+	s, err := h.metrics.Stats(ctx, name)
 	if err != nil {
 		return err
 	}
 	if p.graph == nil || p.last == nil || p.last.Attempt != s.Attempt {
-		g, err := h.of.Graph(ctx, name)
+		g, err := h.metrics.Graph(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -148,8 +147,8 @@ func (h *historian) add(ctx context.Context, j *registry.Job, p *past) error {
 	return nil
 }
 
-// told is what is remembered of a job.
-func (h *historian) told(name string) []api.JobPoint {
+// pointsOf returns a copy of a job's history.
+func (h *metricsHistory) pointsOf(name string) []api.JobPoint {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.jobs[name]; p != nil {
@@ -158,8 +157,8 @@ func (h *historian) told(name string) []api.JobPoint {
 	return nil
 }
 
-// newest is the last point of a job that runs, nil if there is none, and what was wrong then.
-func (h *historian) newest(j *registry.Job) (*api.JobPoint, []api.Finding) {
+// latest returns the last point of a running job, or nil, and the findings at that time.
+func (h *metricsHistory) latest(j *registry.Job) (*api.JobPoint, []api.Finding) {
 	if j.Status != api.JobRunning {
 		return nil, nil
 	}
@@ -173,12 +172,12 @@ func (h *historian) newest(j *registry.Job) (*api.JobPoint, []api.Finding) {
 	return &last, p.findings
 }
 
-// History is what the leader has seen of a job.
+// History returns the metrics that the leader has sampled for a job.
 func (b *backend) History(_ context.Context, name string) (api.JobHistory, error) {
 	if b.view().Job(name) == nil {
 		return api.JobHistory{}, web.NoJob(name)
 	}
-	points := b.a.history.told(name)
+	points := b.a.history.pointsOf(name)
 	if points == nil {
 		points = []api.JobPoint{}
 	}

@@ -10,15 +10,14 @@ import (
 	"github.com/weirflow/weir/runtime/executor"
 )
 
-// Host is what an agent has around it. The zero value is the machine that it is on; a
-// simulation has others.
+// Host is the agent's environment. The zero value is the real machine; simulations substitute their own.
 type Host struct {
 	node.Network
-	// Gossip is there instead of the sockets at listen.gossip. It is the agent's.
+	// Gossip replaces the sockets at listen.gossip. The agent takes ownership of it.
 	Gossip memberlist.Transport
-	// Clock is that of leases. It never goes back.
+	// Clock is the monotonic clock for leases.
 	Clock func() time.Duration
-	// Wall is what others are told that time it is. It may be set.
+	// Wall is the wall clock for timestamps. It may jump.
 	Wall func() time.Time
 	// Start starts executors.
 	Start func(context.Context, executor.Command) (*executor.Child, error)

@@ -14,8 +14,8 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// openHTTP listens for users, and for who watches the agent. Only a server has users: another
-// agent whose address is taken, by a server on the same host say, does its work without.
+// openHTTP opens the listener for the API and the metrics. Only a server serves the API, so any other agent runs
+// without the listener if its address is in use, for example by a server on the same host.
 func (a *Agent) openHTTP() error {
 	c := &a.o.Config
 	if err := web.Exposure(web.Listen{Address: c.Listen.HTTP, TLS: a.id != nil, Tokens: c.TokenFile != ""}); err != nil {
@@ -34,7 +34,7 @@ func (a *Agent) openHTTP() error {
 		return errors.Join(err, l.Close())
 	}
 	a.onClose(a.audit.Close)
-	a.closes(l)
+	a.closeListener(l)
 	scheme := "http://"
 	if a.id != nil {
 		scheme = "https://"
@@ -56,7 +56,7 @@ func (a *Agent) openTokens() (err error) {
 	return err
 }
 
-// serveHTTP answers users until ctx ends.
+// serveHTTP serves HTTP requests until ctx ends.
 func (a *Agent) serveHTTP(ctx context.Context) error {
 	c := &a.o.Config
 	o := web.Options{TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.requestLog(),
@@ -77,7 +77,7 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	return web.New(&backend{a}, o).Serve(ctx, a.http)
 }
 
-// requestLog is where requests are written down: in the audit log, and where else it is wanted.
+// requestLog returns a logger that writes to the audit log and to Options.Audit.
 func (a *Agent) requestLog() *slog.Logger {
 	if a.o.Audit == nil {
 		return slog.New(a.audit)
@@ -85,7 +85,7 @@ func (a *Agent) requestLog() *slog.Logger {
 	return slog.New(slog.NewMultiHandler(a.o.Audit.Handler(), a.audit))
 }
 
-// logAddresses tells people where the agent is.
+// logAddresses logs the agent's identity and addresses.
 func (a *Agent) logAddresses() {
 	attrs := []any{"name", a.node.Name, "id", string(a.node.ID), "rpc", a.node.RPC, "slots", a.node.Slots}
 	if a.node.HTTP != "" {

@@ -40,7 +40,7 @@ func (b *backend) Subtasks(ctx context.Context, name, operator string) (l api.Su
 	}
 	parts := make([]api.SubtaskList, len(all))
 	asks, asking := errgroup.WithContext(ctx)
-	asks.SetLimit(asksAtOnce)
+	asks.SetLimit(maxParallelAsks)
 	for i, a := range all {
 		asks.Go(func() error { return b.askJSON(asking, v, a, api.AskSubtasks(operator), &parts[i]) })
 	}
@@ -63,12 +63,12 @@ func (b *backend) Subtasks(ctx context.Context, name, operator string) (l api.Su
 	return l, nil
 }
 
-// runningExecutors is live, except that its error for a job that has ended is not retryable.
+// runningExecutors is liveExecutors, except that its error for a job that has ended is not retryable.
 func runningExecutors(v *registry.View, name string) ([]*registry.Alloc, error) {
 	if j := v.Job(name); j != nil && j.Status.Ended() {
 		return nil, api.Errorf(api.CodeConflict, "job %q is %s, and only a running job reports this", name, j.Status)
 	}
-	return live(v, name)
+	return liveExecutors(v, name)
 }
 
 // askJSON sends a request to an executor and decodes the answer.

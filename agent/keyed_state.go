@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// keyedStates asks the executors of running jobs for their keyed state, straight: each server knows from the registry
-// where they are, and keeps a connection to those that it has asked.
+// keyedStates serves queryable state. Each server finds a job's executors in the registry, queries them directly, and
+// caches the connections.
 type keyedStates struct {
 	a  *Agent
 	mu struct {
@@ -28,14 +28,14 @@ type keyedStates struct {
 	}
 }
 
-// statePeer is a connection that is made once.
+// statePeer is a connection to an executor, which concurrent callers dial only once.
 type statePeer struct {
-	made chan struct{} // closed when it is, or could not be
+	dialled chan struct{} // closed when the dial has succeeded or failed
 	*queryable.Peer
 	err error
 }
 
-// KeyedState is what answers for a job.
+// KeyedState returns the client for a job's queryable state.
 func (b *backend) KeyedState(name string) (web.KeyedState, error) {
 	k := &b.a.states
 	switch j := b.view().Job(name); {
@@ -66,15 +66,15 @@ func (k *keyedStates) forget(name string) {
 	delete(k.mu.jobs, name)
 }
 
-// stateExecutors are those of one job.
+// stateExecutors provides the executors of one job.
 type stateExecutors struct {
 	k    *keyedStates
 	name string
 }
 
-// List is the addresses of those that run.
+// List returns the addresses of the running executors.
 func (e *stateExecutors) List() ([]string, error) {
-	all, err := live((&backend{e.k.a}).view(), e.name)
+	all, err := liveExecutors((&backend{e.k.a}).view(), e.name)
 	if err != nil {
 		return nil, err
 	}
@@ -87,15 +87,15 @@ func (e *stateExecutors) List() ([]string, error) {
 	return at, nil
 }
 
-// reachWithin is how long it may take to reach an executor.
-const reachWithin = 2 * time.Second
+// stateDialTimeout bounds the dial and the handshake with an executor.
+const stateDialTimeout = 2 * time.Second
 
-// At is the connection to an executor, made by the first who wants it.
+// At returns the connection to an executor. The first caller dials it.
 func (e *stateExecutors) At(ctx context.Context, addr string) (queryable.Executor, error) {
 	k := e.k
 	k.mu.Lock()
 	p := k.mu.peers[addr]
-	if p != nil && p.gone() {
+	if p != nil && p.broken() {
 		p = nil
 	}
 	if p == nil {
@@ -103,17 +103,17 @@ func (e *stateExecutors) At(ctx context.Context, addr string) (queryable.Executo
 			k.mu.Unlock()
 			return nil, net.ErrClosed
 		}
-		maps.DeleteFunc(k.mu.peers, func(_ string, p *statePeer) bool { return p.gone() })
-		p = &statePeer{made: make(chan struct{})}
+		maps.DeleteFunc(k.mu.peers, func(_ string, p *statePeer) bool { return p.broken() })
+		p = &statePeer{dialled: make(chan struct{})}
 		k.mu.peers[addr] = p
-		k.a.side.Go(func() {
-			defer close(p.made)
+		k.a.wg.Go(func() {
+			defer close(p.dialled)
 			p.Peer, p.err = k.dial(addr)
 		})
 	}
 	k.mu.Unlock()
 	select {
-	case <-p.made:
+	case <-p.dialled:
 		if p.err != nil {
 			return nil, p.err
 		}
@@ -123,26 +123,26 @@ func (e *stateExecutors) At(ctx context.Context, addr string) (queryable.Executo
 	}
 }
 
-// Ready is the connection to an executor if it is made.
+// Ready returns the connection to an executor if it is already established, and nil otherwise.
 func (e *stateExecutors) Ready(addr string) queryable.Beginner {
 	e.k.mu.Lock()
 	defer e.k.mu.Unlock()
 	p := e.k.mu.peers[addr]
-	if p == nil || p.gone() {
+	if p == nil || p.broken() {
 		return nil
 	}
 	select {
-	case <-p.made:
+	case <-p.dialled:
 		return p.Peer
 	default:
 		return nil
 	}
 }
 
-// gone reports that a connection was made and is of no use any more.
-func (p *statePeer) gone() bool {
+// broken reports whether the dial has failed or the connection has ended.
+func (p *statePeer) broken() bool {
 	select {
-	case <-p.made:
+	case <-p.dialled:
 	default:
 		return false
 	}
@@ -158,7 +158,7 @@ func (p *statePeer) gone() bool {
 }
 
 func (k *keyedStates) dial(addr string) (*queryable.Peer, error) {
-	ctx, stop := context.WithTimeout(context.Background(), reachWithin)
+	ctx, stop := context.WithTimeout(context.Background(), stateDialTimeout)
 	defer stop()
 	dial := k.a.o.Host.Dial
 	if dial == nil {
@@ -173,7 +173,7 @@ func (k *keyedStates) dial(addr string) (*queryable.Peer, error) {
 	if config := k.a.clientTLS(certs.Executor); config != nil {
 		t := tls.Client(c, config)
 		if err := t.HandshakeContext(ctx); err != nil {
-			_ = c.Close() // the other error is the reason
+			_ = c.Close() // the handshake error is the cause
 			return nil, fmt.Errorf("an executor at %s: %w", addr, err)
 		}
 		c = t
@@ -185,15 +185,15 @@ func (k *keyedStates) dial(addr string) (*queryable.Peer, error) {
 	return p, nil
 }
 
-// close ends all connections.
+// close closes all connections.
 func (k *keyedStates) close() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.mu.closed = true
 	for _, p := range k.mu.peers {
-		<-p.made
+		<-p.dialled
 		if p.err == nil {
-			_ = p.Close() // nobody asks any more
+			_ = p.Close() // no more queries are served
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/weirflow/weir/scheduler/control"
 )
 
-// raftNode is what the leader needs of raft.
+// raftNode is the part of raft.Node that the leader uses.
 type raftNode interface {
 	Apply(ctx context.Context, c registry.Command, by string) (registry.Result, error)
 	Registry() *registry.Registry
@@ -27,47 +27,53 @@ type raftNode interface {
 	Leader() (id, addr string)
 }
 
-// leader is a server's part in deciding: it hears agents, and while it leads it carries
-// out what scheduler/control says. It implements rpc.Node.
+// leader receives the agents' heartbeats and, while this server leads, commits the decisions of scheduler/control. It
+// implements rpc.Node.
+//
+// It guarantees that an agent is not declared lost while a lease may still let its executors run. A heartbeat is timed
+// on arrival, whereas the agent counts its lease from sending. A new leader does not know the leases of its
+// predecessor, so it counts every agent as heard at the start of its term. It grants a lease only if it still leads
+// when it responds.
+//
+// Orders are derived from committed registry state only, so a failover cannot undo an order that an agent has received.
 type leader struct {
 	raft  raftNode
 	opt   control.Options
 	lease time.Duration
-	// version is this release; empty lets agents of all releases have work.
+	// version is this server's release. If it is empty, agents of any release are schedulable.
 	version string
-	// now has a monotonic reading, by which time that passes is measured. wall is what is written:
-	// it may be set while now goes on.
+	// now is monotonic, and measures elapsed time. wall provides timestamps, and may jump.
 	now, wall func() time.Time
 	log       *slog.Logger
-	// rpc finds where another server is dialled.
+	// rpc returns the RPC address of another server.
 	rpc func(id string) string
 	// dial connects to an agent.
 	dial func(ctx context.Context, addr string) (net.Conn, error)
-	// open answers what agents read here.
+	// open serves the agents' read requests.
 	open func(context.Context, *rpc.Read) (io.ReadCloser, error)
 
-	wake chan struct{} // 1: something was heard that may change a decision
-	side sync.WaitGroup
+	wake chan struct{} // capacity 1; a heartbeat may have changed a scheduling decision
+	wg   sync.WaitGroup
 	mu   struct {
 		sync.Mutex
-		term  uint64
-		since time.Time // when this server came to lead
-		heard map[api.NodeID]*contact
-		// looking are agents whose connections have ended; nil while this server does not lead.
-		looking map[api.NodeID]bool
-		ctx     context.Context // of looking
+		term     uint64
+		since    time.Time // when this server became the leader
+		contacts map[api.NodeID]*contact
+		// probing has the agents that are being probed; see Lost. It is nil unless this server leads.
+		probing map[api.NodeID]bool
+		ctx     context.Context // ends with the leadership
 	}
 }
 
-// contact is what the leader remembers of an agent's reports.
+// contact is the leader's soft state about one agent.
 type contact struct {
 	at           time.Time
 	dead, leaves bool
-	registered   []api.AllocStatus // the newest that are in the registry
-	decided      time.Time         // when they came there
-	newest       []api.AllocStatus
-	pending      *pendingStatus // under way
-	orders       *cachedOrders  // the newest orders; nil: none yet
+	committed    []api.AllocStatus // the last statuses that were committed to the registry
+	committedAt  time.Time         // when they were committed
+	latest       []api.AllocStatus
+	pending      *pendingStatus // the commit in progress, or nil
+	orders       *cachedOrders  // the latest orders, or nil
 }
 
 func newLeader(r raftNode, o control.Options) *leader {
@@ -78,34 +84,34 @@ func newLeader(r raftNode, o control.Options) *leader {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", addr)
 		}}
-	l.mu.heard = map[api.NodeID]*contact{}
+	l.mu.contacts = map[api.NodeID]*contact{}
 	return l
 }
 
-// lead decides until ctx ends, which is when this server no longer leads.
+// lead runs the scheduling loop until ctx ends, which is when this server loses leadership.
 func (l *leader) lead(ctx context.Context, term uint64) {
 	l.mu.Lock()
 	l.mu.term, l.mu.since = term, l.now()
-	// What was told to another leader is not known here to be decided.
-	l.mu.heard = map[api.NodeID]*contact{}
+	// Forget the heartbeats of earlier terms: their statuses may not have been committed.
+	l.mu.contacts = map[api.NodeID]*contact{}
 	l.mu.Unlock()
-	defer l.looks(ctx)()
+	defer l.beginTerm(ctx)()
 	l.log.Info("leading", "term", term)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var reasons time.Time // when those that are nothing but reasons were decided last
-	var told map[control.Note]bool
+	var reasons time.Time // when changes that only update a job's reason were last committed
+	var recorded map[control.Note]bool
 	for ctx.Err() == nil {
 		v := l.raft.Registry().View()
 		changed := l.raft.Registry().Watch(v.Index())
 		now, wall := l.now(), l.wall()
-		d := control.Decide(control.From(v, l.heardOf(v, now, wall), wall.UnixMicro(), l.version), l.opt)
+		d := control.Decide(control.From(v, l.lastHeard(v, now, wall), wall.UnixMicro(), l.version), l.opt)
 		due := now.Sub(reasons) >= reasonsEvery
-		err := l.carryOut(ctx, &d, v.Index(), due)
+		err := l.commitDecision(ctx, &d, v.Index(), due)
 		if err != nil && ctx.Err() == nil {
 			l.log.Debug("a scheduling decision was not applied", "err", err)
 		}
-		told = l.tellWaits(ctx, d.Notes, told)
+		recorded = l.recordWaits(ctx, d.Notes, recorded)
 		wait := time.Minute
 		if d.Next > 0 {
 			wait = time.Duration(d.Next-l.wall().UnixMicro()) * time.Microsecond
@@ -130,21 +136,21 @@ func (l *leader) lead(ctx context.Context, term uint64) {
 }
 
 const (
-	// reasonsEvery is how often reasons alone are put into the log.
+	// reasonsEvery rate-limits log entries that only update a job's reason.
 	reasonsEvery = 2 * time.Second
-	// retryEvery is how soon a decision is made again of which a command was refused.
+	// retryEvery is the delay before the leader decides again after a rejected command.
 	retryEvery = 100 * time.Millisecond
 )
 
-// tellWaits leaves an event about what waits while its job runs, and returns what is told of. Each is told
-// once for as long as it waits, though what it waits for may change.
-func (l *leader) tellWaits(ctx context.Context, notes []control.Note, told map[control.Note]bool) map[control.Note]bool {
+// recordWaits adds an event for each change that is blocked while its job runs, and returns the recorded set for the
+// next call. Each blocked change gets one event, even if the cause of the wait changes.
+func (l *leader) recordWaits(ctx context.Context, notes []control.Note, recorded map[control.Note]bool) map[control.Note]bool {
 	now := map[control.Note]bool{}
 	for _, n := range notes {
 		about := control.Note{Node: n.Node, Job: n.Job}
-		if !told[about] {
+		if !recorded[about] {
 			if _, err := l.raft.Apply(ctx, &registry.AddEvent{Job: n.Job, Node: n.Node, Kind: registry.EventPlaced, Text: n.Text}, ""); err != nil {
-				continue // it is told with the next decision
+				continue // retried after the next decision
 			}
 		}
 		now[about] = true
@@ -152,16 +158,15 @@ func (l *leader) tellWaits(ctx context.Context, notes []control.Note, told map[c
 	return now
 }
 
-// heardOf is what is known of agents beside the registry: all are heard of since this server
-// leads. Times are taken by the monotonic clock: when somebody sets the other one, nobody was
-// silent for longer.
-func (l *leader) heardOf(v *registry.View, now, wall time.Time) map[api.NodeID]control.Heard {
+// lastHeard returns the liveness of each agent. Every agent counts as heard at the start of the term. Ages are measured
+// on the monotonic clock, so a jump of the wall clock cannot expire a lease.
+func (l *leader) lastHeard(v *registry.View, now, wall time.Time) map[api.NodeID]control.Heard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := map[api.NodeID]control.Heard{}
 	for _, n := range v.Nodes() {
 		h, at := control.Heard{}, l.mu.since
-		if c := l.mu.heard[n.Info.ID]; c != nil {
+		if c := l.mu.contacts[n.Info.ID]; c != nil {
 			h.Dead, h.Leaves = c.dead, c.leaves
 			if c.at.After(at) {
 				at = c.at
@@ -173,9 +178,9 @@ func (l *leader) heardOf(v *registry.View, now, wall time.Time) map[api.NodeID]c
 	return all
 }
 
-// carryOut puts a decision into the log, command by command. One that is refused is left out:
-// it is decided again on what there is then, and others need not wait for it.
-func (l *leader) carryOut(ctx context.Context, d *control.Decision, at uint64, reasons bool) error {
+// commitDecision commits the commands of a decision one by one. A rejected command does not block the others; the
+// leader decides it again on a newer view.
+func (l *leader) commitDecision(ctx context.Context, d *control.Decision, at uint64, reasons bool) error {
 	var refused error
 	for _, c := range d.Commands(at, reasons) {
 		switch _, err := l.raft.Apply(ctx, c, ""); {
@@ -189,7 +194,7 @@ func (l *leader) carryOut(ctx context.Context, d *control.Decision, at uint64, r
 	return refused
 }
 
-// Report takes what an agent tells, and answers with what it is to have.
+// Report handles a heartbeat, and responds with the agent's orders and a lease.
 func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error) {
 	if r.Node.ID == "" {
 		return nil, errors.New("the agent's report has no id")
@@ -205,13 +210,13 @@ func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error)
 		}
 		return &api.Orders{Seq: r.Seq, Leader: l.rpc(id)}, nil
 	}
-	if err := l.take(ctx, r); err != nil {
+	if err := l.recordHeartbeat(ctx, r); err != nil {
 		return nil, err
 	}
-	o := l.next(ctx, r)
-	// Whoever leads no longer gives no lease.
+	o := l.awaitOrders(ctx, r)
+	// A deposed leader must not grant a lease.
 	if now, ok := l.raft.Leading(); !ok || now != term {
-		return nil, errLeadsNoMore
+		return nil, errLeadershipLost
 	}
 	o.Seq = r.Seq
 	o.Lease = l.lease.Microseconds()
@@ -222,48 +227,48 @@ func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error)
 	return &o, nil
 }
 
-// take notes that an agent was heard, and decides what it tells that is new.
-func (l *leader) take(ctx context.Context, r *api.Report) error {
+// recordHeartbeat notes the time of a heartbeat, and commits the registration, answers and statuses that are new.
+func (l *leader) recordHeartbeat(ctx context.Context, r *api.Report) error {
 	now := l.now()
 	n := l.raft.Registry().View().Node(r.Node.ID)
-	// An agent that does not count its lives says by its first report that it has begun one, if
-	// that comes to whoever leads.
+	// An agent without an incarnation number signals a restart by its first heartbeat, provided that this heartbeat
+	// reaches the leader.
 	fresh := r.Life == 0 && r.Seq == 1
-	if n == nil || fresh || r.Life != 0 && r.Life != n.Life || n.Gone() || !same(&n.Info, &r.Node) {
+	if n == nil || fresh || r.Life != 0 && r.Life != n.Life || n.Gone() || !sameNode(&n.Info, &r.Node) {
 		if _, err := l.raft.Apply(ctx, &registry.RegisterNode{Node: r.Node, Fresh: fresh, Life: r.Life}, string(r.Node.ID)); err != nil {
 			return err
 		}
 	}
 	l.mu.Lock()
-	c := l.mu.heard[r.Node.ID]
+	c := l.mu.contacts[r.Node.ID]
 	if c == nil {
 		c = &contact{}
-		l.mu.heard[r.Node.ID] = c
+		l.mu.contacts[r.Node.ID] = c
 	}
-	news := c.at.IsZero() || c.dead || c.leaves != r.Leaving
+	changed := c.at.IsZero() || c.dead || c.leaves != r.Leaving
 	c.at = now
 	c.dead = false
 	c.leaves = r.Leaving
-	c.newest = r.Allocs
-	told := c.knows(r.Allocs, now)
+	c.latest = r.Allocs
+	committed := c.isCommitted(r.Allocs, now)
 	l.mu.Unlock()
-	// What was asked of a job that has ended meanwhile is answered by what it said before.
-	if err := l.answers(ctx, r); err != nil {
+	// Commit the answers before the statuses, because a job may have completed a savepoint just before it ended.
+	if err := l.recordSavepoints(ctx, r); err != nil {
 		return err
 	}
-	if !told {
+	if !committed {
 		if err := l.recordStatus(ctx, r.Node.ID, c); err != nil {
 			return err
 		}
 	}
-	if news {
+	if changed {
 		l.nudge()
 	}
 	return nil
 }
 
-// answers decides what came of savepoints that were asked for.
-func (l *leader) answers(ctx context.Context, r *api.Report) error {
+// recordSavepoints commits the results of savepoint requests.
+func (l *leader) recordSavepoints(ctx context.Context, r *api.Report) error {
 	if len(r.Answers) == 0 {
 		return nil
 	}
@@ -274,7 +279,7 @@ func (l *leader) answers(ctx context.Context, r *api.Report) error {
 			}
 			epoch, where := j.Report.Epoch, ""
 			if _, err := fmt.Sscanf(a.Answer, api.SavepointAnswer, &epoch, &where); err != nil {
-				epoch = j.Report.Epoch // one that says it in other words
+				epoch = j.Report.Epoch // the answer has another format
 			}
 			c := &registry.AddSavepoint{Job: j.Name, Request: a.ID, Error: a.Error,
 				Savepoint: registry.Savepoint{Where: cmp.Or(j.Save.Where, a.Answer), Time: l.wall().UnixMicro(), Version: j.Spec().Version,
@@ -287,8 +292,8 @@ func (l *leader) answers(ctx context.Context, r *api.Report) error {
 	return nil
 }
 
-// next waits for other orders than the agent has, as long as it lets.
-func (l *leader) next(ctx context.Context, r *api.Report) api.Orders {
+// awaitOrders long-polls for orders that differ from the agent's current ones, for as long as the heartbeat allows.
+func (l *leader) awaitOrders(ctx context.Context, r *api.Report) api.Orders {
 	o := l.orders(r)
 	if o.Sum != r.Have || r.Wait <= 0 {
 		return o
@@ -308,26 +313,26 @@ func (l *leader) next(ctx context.Context, r *api.Report) api.Orders {
 	return o
 }
 
-// orders are what the agent is to have, as it is decided. All agents ask after each change, of
-// which most concern few: what was made is kept for as long as it holds.
+// orders derives an agent's orders from the registry. Every change wakes all long polls but affects few agents, so the
+// orders are cached until a change invalidates them.
 func (l *leader) orders(r *api.Report) api.Orders {
 	v := l.raft.Registry().View()
 	l.mu.Lock()
-	c := l.mu.heard[r.Node.ID]
-	var kept *cachedOrders
+	c := l.mu.contacts[r.Node.ID]
+	var cached *cachedOrders
 	if c != nil {
-		kept = c.orders
+		cached = c.orders
 	}
 	l.mu.Unlock()
-	if kept == nil || !v.Still(kept.mark) {
-		kept = makeOrders(v, r.Node.ID)
+	if cached == nil || !v.Still(cached.mark) {
+		cached = makeOrders(v, r.Node.ID)
 		if c != nil {
 			l.mu.Lock()
-			c.orders = kept
+			c.orders = cached
 			l.mu.Unlock()
 		}
 	}
-	o := kept.orders
+	o := cached.orders
 	o.Index = v.Index()
 	for _, s := range r.Allocs {
 		if !s.State.Ended() {
@@ -343,12 +348,12 @@ func (l *leader) orders(r *api.Report) api.Orders {
 		}
 	}
 	if len(o.Known) > 0 || len(o.Clear) > 0 {
-		o.Sum = sum(o)
+		o.Sum = ordersChecksum(o)
 	}
 	return o
 }
 
-// cachedOrders are orders without Known and Clear, for as long as the mark holds. They are not changed.
+// cachedOrders are immutable orders without Known and Clear. They are valid for as long as the mark is.
 type cachedOrders struct {
 	mark   *registry.Mark
 	orders api.Orders
@@ -366,7 +371,7 @@ func makeOrders(v *registry.View, id api.NodeID) *cachedOrders {
 			}
 			jobs[j.Name] = j
 		}
-		as := api.Assignment{Alloc: a.Alloc, Job: specNow(j, a.Alloc.Version), Wish: j.Wish, Savepoint: j.Save.Where, Term: j.Term}
+		as := api.Assignment{Alloc: a.Alloc, Job: scaledSpec(j, a.Alloc.Version), Wish: j.Wish, Savepoint: j.Save.Where, Term: j.Term}
 		as.Coordinator = coordinatorOf(v, j)
 		o.Allocs = append(o.Allocs, as)
 		if a.Alloc.Coordinator && a.Alloc.Term == j.Term && j.Save.Request != 0 {
@@ -378,11 +383,11 @@ func makeOrders(v *registry.View, id api.NodeID) *cachedOrders {
 			}
 		}
 	}
-	o.Sum = sum(*o)
+	o.Sum = ordersChecksum(*o)
 	return m
 }
 
-// specOf is the job's specification in a version; the newest where that is forgotten.
+// specOf returns the specification of a job version, or the latest one if that version is no longer retained.
 func specOf(j *registry.Job, version uint64) *api.JobSpec {
 	for i := range j.Versions {
 		if s := &j.Versions[i].Spec; s.Version == version {
@@ -392,9 +397,8 @@ func specOf(j *registry.Job, version uint64) *api.JobSpec {
 	return j.Spec()
 }
 
-// specNow is the job's specification in a version, with the parallelism that is wanted of it
-// now.
-func specNow(j *registry.Job, version uint64) api.JobSpec {
+// scaledSpec is specOf with the job's current parallelism.
+func scaledSpec(j *registry.Job, version uint64) api.JobSpec {
 	s := *specOf(j, version)
 	if p := j.Scale.Parallelism; p > 0 && version == j.Spec().Version {
 		s.Parallelism = p
@@ -402,11 +406,10 @@ func specNow(j *registry.Job, version uint64) api.JobSpec {
 	return s
 }
 
-// coordinatorOf is where the job's newest coordinator is dialled, empty while it does not
-// listen.
+// coordinatorOf returns the address of the job's latest coordinator, or "" if it is not listening.
 func coordinatorOf(v *registry.View, j *registry.Job) string { return v.Control(j.Name) }
 
-// Open reads a program from this server.
+// Open serves a read request, such as one for a program.
 func (l *leader) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	if l.open == nil || *q == (rpc.Read{}) {
 		return nil, errors.New("there is nothing to read")
@@ -414,18 +417,18 @@ func (l *leader) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	return l.open(ctx, q)
 }
 
-// reported is what a job's coordinator has said last, if this server leads and it is newer than
-// what was decided of it: epochs alone are not.
-func (l *leader) reported(v *registry.View, j *registry.Job) api.JobReport {
+// latestReport returns the coordinator's latest report. A new epoch alone is not committed immediately, so the leader
+// may have a newer report than the registry.
+func (l *leader) latestReport(v *registry.View, j *registry.Job) api.JobReport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, a := range v.AllocsOf(j.Name) {
-		c := l.mu.heard[a.Alloc.Node]
+		c := l.mu.contacts[a.Alloc.Node]
 		if c == nil || !a.Alloc.Coordinator || a.Alloc.Term != j.Term {
 			continue
 		}
-		for i := range c.newest {
-			if r := c.newest[i].Job; r != nil && c.newest[i].Alloc == a.Alloc.ID && r.Attempt >= j.Report.Attempt && r.Epoch > j.Report.Epoch {
+		for i := range c.latest {
+			if r := c.latest[i].Job; r != nil && c.latest[i].Alloc == a.Alloc.ID && r.Attempt >= j.Report.Attempt && r.Epoch > j.Report.Epoch {
 				return *r
 			}
 		}
@@ -433,16 +436,16 @@ func (l *leader) reported(v *registry.View, j *registry.Job) api.JobReport {
 	return j.Report
 }
 
-// seen is when an agent was heard of last, in microseconds since 1970; 0 where this server
-// does not know: it does not lead, or has not heard of it.
-func (l *leader) seen(id api.NodeID) int64 {
+// lastSeen returns the time of an agent's last heartbeat in Unix microseconds. It returns 0 if this server does not
+// lead, or has had no heartbeat from the agent.
+func (l *leader) lastSeen(id api.NodeID) int64 {
 	term, ok := l.raft.Leading()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !ok || l.mu.term != term {
-		return 0 // what it has heard is of a term that is over
+		return 0 // the heartbeats belong to an earlier term
 	}
-	if c := l.mu.heard[id]; c != nil {
+	if c := l.mu.contacts[id]; c != nil {
 		return c.at.UnixMicro()
 	}
 	return 0

@@ -26,7 +26,7 @@ func TestSeen(t *testing.T) {
 	r := &led{term: 2, ok: true}
 	l := newLeader(r, control.Options{})
 	l.mu.term = 2
-	l.mu.heard["a"] = &contact{at: time.UnixMicro(7)}
+	l.mu.contacts["a"] = &contact{at: time.UnixMicro(7)}
 	for _, c := range []struct {
 		term uint64
 		ok   bool
@@ -34,7 +34,7 @@ func TestSeen(t *testing.T) {
 		want int64
 	}{{2, true, "a", 7}, {2, true, "b", 0}, {2, false, "a", 0}, {3, true, "a", 0}} {
 		r.term, r.ok = c.term, c.ok
-		if got := l.seen(c.id); got != c.want {
+		if got := l.lastSeen(c.id); got != c.want {
 			t.Errorf("term %d, leading %t: agent %s was heard of at %d, want %d", c.term, c.ok, c.id, got, c.want)
 		}
 	}
@@ -73,7 +73,7 @@ func TestSlowDisk(t *testing.T) {
 		r := &slowDisk{led: led{term: 1, ok: true}, registry: registry.New(), takes: 5 * time.Second}
 		l := newLeader(r, control.Options{})
 		l.mu.term = 1
-		end := l.looks(t.Context())
+		end := l.beginTerm(t.Context())
 		status := func(s api.AllocState) []api.AllocStatus { return []api.AllocStatus{{Alloc: "j.1", State: s}} }
 		for i, s := range []api.AllocState{api.AllocPending, api.AllocRunning, api.AllocRunning} {
 			began := time.Now()
@@ -96,7 +96,7 @@ func TestSlowDisk(t *testing.T) {
 		if len(told) != 2 || told[0] != api.AllocPending || told[1] != api.AllocRunning {
 			t.Errorf("what came into the log: %v", told)
 		}
-		if err := l.recordStatus(t.Context(), "a", l.mu.heard["a"]); err != errLeadsNoMore {
+		if err := l.recordStatus(t.Context(), "a", l.mu.contacts["a"]); err != errLeadershipLost {
 			t.Errorf("told to who leads no more: %v", err)
 		}
 	})
@@ -128,7 +128,7 @@ func TestBrief(t *testing.T) {
 	}
 	l := newLeader(r, control.Options{})
 	l.mu.term = 1
-	defer l.looks(t.Context())()
+	defer l.beginTerm(t.Context())()
 	sum := l.orders(&api.Report{Node: node}).Sum
 	for _, c := range []struct {
 		brief bool

@@ -106,11 +106,11 @@ func TestLeave(t *testing.T) {
 	first := v.AllocsOf("clicks")[0].Alloc.ID
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	a.link.obeyNoMore(ctx)
+	a.link.stopApplyingOrders(ctx)
 	if err := a.runs.Kill(ctx, "test"); err != nil {
 		t.Fatal(err)
 	}
-	a.link.news()
+	a.link.reportSoon()
 	g.until("another is placed", func(v *registry.View) bool {
 		return slices.ContainsFunc(v.AllocsOf("clicks"), func(x *registry.Alloc) bool { return x.Alloc.ID != first && x.Live() })
 	})

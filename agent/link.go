@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/runtime/lease"
 )
 
-// executorManager is what a link needs of executor.Manager.
+// executorManager is the part of executor.Manager that the link uses.
 type executorManager interface {
 	Apply([]api.Assignment) error
 	Ask(api.Request)
@@ -27,70 +27,77 @@ type executorManager interface {
 // linkOptions configure a link.
 type linkOptions struct {
 	Node api.Node
-	// Life counts the agent's starts.
-	Life  uint64
-	Lease lease.Options
-	Runs  executorManager
-	// Servers are where servers may be asked; they may change.
+	// Life is the agent's incarnation number.
+	Life      uint64
+	Lease     lease.Options
+	Executors executorManager
+	// Servers returns the current RPC addresses of the servers.
 	Servers func() []string
 	TLS     *tls.Config
 	// Dial connects to a server. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	Log  *slog.Logger
-	// Outputs are the jobs that have outputs here. Default: none.
+	// Outputs returns the jobs that have files on this agent. Default: none.
 	Outputs func() []string
-	// Wanted is told of the orders that are obeyed.
-	Wanted func(*api.Orders)
-	// Reported is told of each report how long it took. Default: nobody.
+	// Applied, if set, is called after orders have been applied.
+	Applied func(*api.Orders)
+	// Reported, if set, is called with the round-trip time and the result of each heartbeat.
 	Reported func(took time.Duration, err error)
-	// Clock never goes back. Default: lease.Clock.
+	// Clock is monotonic. Default: lease.Clock.
 	Clock func() time.Duration
 }
 
-// link tells the leader what this agent has, and obeys it. run is its goroutine.
+// link sends the agent's heartbeats to the leader, and applies the orders in the responses.
+//
+// It guarantees that executors run only under a lease. It applies orders only while the lease is held, and kills all
+// executors before the lease expires, so the leader can reschedule the work of a silent agent without running it twice.
+//
+// Heartbeats and orders carry complete state, so a lost or repeated message is harmless. Responses can arrive out of
+// order, so orders with a lower registry index than the applied ones are ignored. The loop in run never waits for the
+// network or for a kill, because it must meet the lease's deadline.
 type link struct {
 	opt      linkOptions
-	kick     chan struct{} // 1: there is news
+	kick     chan struct{} // capacity 1; requests an immediate heartbeat
 	results  chan reportResult
-	ended    chan struct{} // closed when no executor lives, after a kill
-	quit     chan struct{} // no more orders are to be obeyed
-	left     chan struct{} // closed when the leader has heard that this agent leaves
+	killed   chan struct{} // closed when a kill has ended all executors
+	quit     chan struct{} // tells run to ignore further orders
+	left     chan struct{} // closed when the leader has acknowledged that this agent is leaving
 	once     sync.Once
-	side     sync.WaitGroup
-	hasLease atomic.Bool // that there is a lease, for who watches
+	wg       sync.WaitGroup
+	hasLease atomic.Bool // for health checks and metrics
 
 	mu struct {
 		sync.Mutex
-		answers []api.Answer // not told yet
+		answers []api.Answer // not yet acknowledged by the leader
 		leaving bool
 	}
 
-	// of run:
-	deaf     bool // orders are not obeyed
-	lease    *lease.Lease
-	seq      uint64
-	have     uint64 // Sum of the orders that are obeyed
-	index    uint64 // and their Index
-	tenure   uint64
-	client   *rpc.NodeClient
-	addr     string
-	tried    int
-	underWay int
+	// The remaining fields belong to the goroutine of run.
+	ignoreOrders bool // set when the agent leaves
+	lease        *lease.Lease
+	seq          uint64
+	have         uint64 // the Sum of the applied orders
+	index        uint64 // the Index of the applied orders
+	tenure       uint64
+	client       *rpc.NodeClient
+	addr         string
+	dials        int
+	inFlight     int
 }
 
-// reportResult is what came of one report.
+// reportResult is the outcome of one heartbeat.
 type reportResult struct {
-	seq    uint64
-	had    uint64 // the report's Have
-	told   []api.Answer
-	left   bool // the report has said so
-	orders *api.Orders
-	from   string
-	err    error
+	seq     uint64
+	had     uint64 // the heartbeat's Have
+	answers []api.Answer
+	leaving bool // the heartbeat's Leaving
+	orders  *api.Orders
+	from    string
+	err     error
 }
 
-// outstanding is how many reports may be under way: one that waits, and news.
-const outstanding = 3
+// maxInFlight bounds the concurrent heartbeats: one long poll, and others that report changes.
+const maxInFlight = 3
 
 func newLink(o linkOptions) (*link, error) {
 	o.Lease.EnsureDefaults()
@@ -110,51 +117,51 @@ func newLink(o linkOptions) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &link{opt: o, kick: make(chan struct{}, 1), quit: make(chan struct{}), left: make(chan struct{}), results: make(chan reportResult, outstanding), lease: held}, nil
+	return &link{opt: o, kick: make(chan struct{}, 1), quit: make(chan struct{}), left: make(chan struct{}), results: make(chan reportResult, maxInFlight), lease: held}, nil
 }
 
-// holds reports whether there is a lease.
-func (l *link) holds() bool { return l.hasLease.Load() }
+// holdsLease reports whether the agent holds a lease.
+func (l *link) holdsLease() bool { return l.hasLease.Load() }
 
-// news has a report sent soon: something has changed.
-func (l *link) news() {
+// reportSoon requests an immediate heartbeat, because something has changed.
+func (l *link) reportSoon() {
 	select {
 	case l.kick <- struct{}{}:
 	default:
 	}
 }
 
-// answered keeps what came of a request until the leader knows it.
+// answered queues an executor's answer until the leader acknowledges it.
 func (l *link) answered(a api.Answer) {
 	l.mu.Lock()
 	l.mu.answers = append(l.mu.answers, a)
 	l.mu.Unlock()
-	l.news()
+	l.reportSoon()
 }
 
-// run reports and obeys until ctx ends. It returns when all that it has started is gone.
+// run sends heartbeats and applies orders until ctx ends. It returns when all its goroutines have exited.
 func (l *link) run(ctx context.Context) {
 	calls, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		l.side.Wait()
-		l.forget()
+		l.wg.Wait()
+		l.disconnect()
 	}()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		news := false
+		kicked := false
 		select {
 		case <-timer.C:
 		case <-l.kick:
-			news = true
+			kicked = true
 		case a := <-l.results:
-			l.underWay--
-			l.take(a)
+			l.inFlight--
+			l.handleResult(a)
 		case <-l.quit:
-			l.deaf = true
-		case <-l.ended:
-			l.ended = nil
+			l.ignoreOrders = true
+		case <-l.killed:
+			l.killed = nil
 			l.lease.Stopped(l.opt.Clock())
 		case <-ctx.Done():
 		}
@@ -163,45 +170,44 @@ func (l *link) run(ctx context.Context) {
 			l.kill(calls, act.Reason)
 		}
 		l.hasLease.Store(l.lease.State(l.opt.Clock()) == lease.Held)
-		if act.Report || news {
+		if act.Report || kicked {
 			l.report(calls)
 		}
 		timer.Reset(max(l.lease.Next()-l.opt.Clock(), time.Millisecond))
 	}
 }
 
-// obeyNoMore has no more orders obeyed, once it has returned. The leader, who does not know yet
-// that this agent leaves, would have it start others for executors that are ended.
-func (l *link) obeyNoMore(ctx context.Context) {
+// stopApplyingOrders guarantees that no orders are applied after it returns. The leader does not know yet that this
+// agent is leaving, and would order replacements for the executors that the agent kills.
+func (l *link) stopApplyingOrders(ctx context.Context) {
 	select {
 	case l.quit <- struct{}{}:
 	case <-ctx.Done():
 	}
 }
 
-// leave tells the leader that this agent ends on purpose. It returns when that was heard, or
-// with ctx.
+// leave announces a graceful shutdown, and returns when the leader has acknowledged it or ctx ends.
 func (l *link) leave(ctx context.Context) {
 	l.mu.Lock()
 	l.mu.leaving = true
 	l.mu.Unlock()
-	l.news()
+	l.reportSoon()
 	select {
 	case <-l.left:
 	case <-ctx.Done():
 	}
 }
 
-// kill ends all executors, beside the loop.
+// kill kills all executors in the background.
 func (l *link) kill(ctx context.Context, why string) {
 	l.opt.Log.Warn("stopping all executors", "why", why)
 	l.have, l.index = 0, 0
 	done := make(chan struct{})
-	l.ended = done
-	l.side.Go(func() {
+	l.killed = done
+	l.wg.Go(func() {
 		defer close(done)
-		// Without an end the lease stays over: nothing is started while something may live.
-		for l.opt.Runs.Kill(ctx, why) != nil && ctx.Err() == nil {
+		// The lease stays expired until the kill succeeds, so no executor starts while an old one may be alive.
+		for l.opt.Executors.Kill(ctx, why) != nil && ctx.Err() == nil {
 			select {
 			case <-time.After(50 * time.Millisecond):
 			case <-ctx.Done():
@@ -210,9 +216,9 @@ func (l *link) kill(ctx context.Context, why string) {
 	})
 }
 
-// report sends one to the server that answered last, or to the next.
+// report sends a heartbeat to the server that responded last, or else to the next one.
 func (l *link) report(ctx context.Context) {
-	if l.underWay >= outstanding {
+	if l.inFlight >= maxInFlight {
 		return
 	}
 	if l.client == nil && !l.dial() {
@@ -225,13 +231,13 @@ func (l *link) report(ctx context.Context) {
 	leaving := l.mu.leaving
 	l.mu.Unlock()
 	l.seq++
-	r := &api.Report{Seq: l.seq, Life: l.opt.Life, Node: l.opt.Node, Leaving: leaving, Allocs: l.opt.Runs.Statuses(), Answers: answers, Outputs: l.opt.Outputs(),
+	r := &api.Report{Seq: l.seq, Life: l.opt.Life, Node: l.opt.Node, Leaving: leaving, Allocs: l.opt.Executors.Statuses(), Answers: answers, Outputs: l.opt.Outputs(),
 		Have: l.have, Wait: l.opt.Lease.Every.Microseconds(), Brief: true}
 	l.lease.Sent(l.opt.Clock(), l.seq)
 	client, from := l.client, l.addr
-	l.underWay++
-	l.side.Go(func() {
-		// The next report goes out meanwhile; one that takes longer gives no lease.
+	l.inFlight++
+	l.wg.Go(func() {
+		// Later heartbeats do not wait for this one. A response after the timeout grants no lease.
 		ctx, cancel := context.WithTimeout(ctx, l.opt.Lease.Every+2*l.opt.Lease.Margin)
 		defer cancel()
 		sent := time.Now()
@@ -241,19 +247,19 @@ func (l *link) report(ctx context.Context) {
 	})
 }
 
-// dial takes the next server.
+// dial connects to the next server, round robin.
 func (l *link) dial() bool {
 	all := l.opt.Servers()
 	if len(all) == 0 {
 		return false
 	}
-	addr := all[l.tried%len(all)]
-	l.tried++
+	addr := all[l.dials%len(all)]
+	l.dials++
 	return l.connect(addr)
 }
 
 func (l *link) connect(addr string) bool {
-	l.forget()
+	l.disconnect()
 	c, err := rpc.NewNodeClient(addr, l.opt.TLS, rpc.Options{Dial: l.opt.Dial})
 	if err != nil {
 		l.opt.Log.Warn("cannot connect to a server", "server", addr, "err", err)
@@ -264,26 +270,26 @@ func (l *link) connect(addr string) bool {
 	return true
 }
 
-func (l *link) forget() {
+func (l *link) disconnect() {
 	if l.client != nil {
-		_ = l.client.Close() // calls that are under way end with an error, which is heard
+		_ = l.client.Close() // calls in flight fail, and run receives their errors
 		l.client = nil
 	}
 }
 
-// take obeys what came of a report.
-func (l *link) take(a reportResult) {
+// handleResult follows a redirect to the leader, or renews the lease and applies the orders.
+func (l *link) handleResult(a reportResult) {
 	now := l.opt.Clock()
 	switch {
 	case a.err != nil:
 		l.opt.Log.Debug("heartbeat failed", "server", a.from, "err", a.err)
 		if a.from == l.addr {
-			l.forget() // the next report goes to another
+			l.disconnect() // the next heartbeat goes to another server
 		}
 		return
 	case a.orders.Leader != "":
 		if a.from == l.addr && a.orders.Leader != a.from && l.connect(a.orders.Leader) {
-			l.news()
+			l.reportSoon()
 		}
 		return
 	case !l.lease.Answered(now, a.seq, time.Duration(a.orders.Lease)*time.Microsecond):
@@ -292,33 +298,33 @@ func (l *link) take(a reportResult) {
 	if t := l.lease.Tenure(); t != l.tenure {
 		l.tenure, l.have, l.index = t, 0, 0
 	}
-	l.told(a.told)
-	if a.left {
+	l.dropAcknowledged(a.answers)
+	if a.leaving {
 		l.once.Do(func() { close(l.left) })
 	}
-	l.opt.Runs.Known(a.orders.Known)
-	if l.deaf || a.orders.Index < l.index || a.orders.Sum == l.have || l.lease.State(now) != lease.Held {
+	l.opt.Executors.Known(a.orders.Known)
+	if l.ignoreOrders || a.orders.Index < l.index || a.orders.Sum == l.have || l.lease.State(now) != lease.Held {
 		return
 	}
 	if a.orders.Sum == a.had {
-		l.news() // The answer leaves out orders that this agent lacks; the next report asks for them.
+		l.reportSoon() // The response omits orders that this agent lacks; the next heartbeat asks for them.
 		return
 	}
-	if err := l.opt.Runs.Apply(a.orders.Allocs); err != nil {
+	if err := l.opt.Executors.Apply(a.orders.Allocs); err != nil {
 		l.opt.Log.Error("cannot apply the leader's instructions", "err", err)
 		return
 	}
 	l.have, l.index = a.orders.Sum, a.orders.Index
 	for _, r := range a.orders.Requests {
-		l.opt.Runs.Ask(r)
+		l.opt.Executors.Ask(r)
 	}
-	if l.opt.Wanted != nil {
-		l.opt.Wanted(a.orders)
+	if l.opt.Applied != nil {
+		l.opt.Applied(a.orders)
 	}
 }
 
-// told forgets answers that the leader has.
-func (l *link) told(answers []api.Answer) {
+// dropAcknowledged removes the answers that the leader has received.
+func (l *link) dropAcknowledged(answers []api.Answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.answers = slices.DeleteFunc(l.mu.answers, func(a api.Answer) bool { return slices.Contains(answers, a) })

@@ -25,7 +25,7 @@ func (o *obedient) Apply(allocs []api.Assignment) error {
 // second briefly, as the earlier ones hold again. To obey that answer would end all executors.
 func TestLinkAsksForOrdersThatWereLeftOut(t *testing.T) {
 	runs := &obedient{}
-	l, err := newLink(linkOptions{Runs: runs, Clock: func() time.Duration { return time.Second }})
+	l, err := newLink(linkOptions{Executors: runs, Clock: func() time.Duration { return time.Second }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestLinkAsksForOrdersThatWereLeftOut(t *testing.T) {
 	}{{0, one, 1, false}, {one, two, 2, false}, {one, one, 0, true}, {two, one, 1, false}, {one, one, 0, false}} {
 		seq := uint64(i + 1)
 		l.lease.Sent(time.Second, seq)
-		l.take(reportResult{seq: seq, had: step.had, orders: &api.Orders{
+		l.handleResult(reportResult{seq: seq, had: step.had, orders: &api.Orders{
 			Seq: seq, Index: seq, Sum: step.sum, Lease: time.Minute.Microseconds(), Allocs: make([]api.Assignment, step.allocs),
 		}})
 		asks := len(l.kick) > 0

@@ -9,25 +9,24 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// maxSuspects bounds the agents that are looked for at a time. Of those beyond it the leases
-// tell.
+// maxSuspects bounds the agents that are probed concurrently. Further failures are detected by lease expiry.
 const maxSuspects = 256
 
-// suspectFor are the waits between looking for an agent whose connection has ended. An agent
-// that lives reports within them; a process that ends closes connections a moment before or after
-// its listener, and a host that starts again refuses what it does not listen for.
-var suspectFor = []time.Duration{0, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, time.Second}
+// probeDelays are the delays before the probes of an agent whose connection has ended. A live agent sends a heartbeat
+// within that time. One probe is not enough: an exiting process may close its listener just after its connections, and
+// a host refuses connections only once it has rebooted.
+var probeDelays = []time.Duration{0, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, time.Second}
 
-// dialWithin is how long an agent's host may take to answer. One that is silent has its lease.
-const dialWithin = time.Second
+// probeTimeout bounds one probe. A host that does not respond is left to lease expiry.
+const probeTimeout = time.Second
 
-// Lost hears that the connection of an agent's reports has ended. It is looked whether the
-// process is there: if its address refuses connections it has ended, and its executors, whose
-// standard input has closed, have ended with it. So their slots need not wait for the lease.
+// Lost is called when an agent's heartbeat connection has ended. It probes the agent's address. A refused connection
+// shows that the process has exited, and its executors with it, because their standard input has closed. The leader can
+// then reschedule them without waiting for the lease to expire.
 func (l *leader) Lost(id api.NodeID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.looking == nil || len(l.mu.looking) >= maxSuspects || l.mu.looking[id] {
+	if l.mu.probing == nil || len(l.mu.probing) >= maxSuspects || l.mu.probing[id] {
 		return
 	}
 	v := l.raft.Registry().View()
@@ -35,17 +34,17 @@ func (l *leader) Lost(id api.NodeID) {
 	if n == nil || n.Gone() || n.Info.RPC == "" {
 		return
 	}
-	if l.mu.heard[id] == nil { // The connection ended while the agent's registration was being committed.
-		l.mu.heard[id] = &contact{at: l.mu.since}
+	if l.mu.contacts[id] == nil { // The connection ended while the agent's registration was being committed.
+		l.mu.contacts[id] = &contact{at: l.mu.since}
 	}
-	l.mu.looking[id] = true
-	ctx, since := l.mu.ctx, l.mu.heard[id].at
-	l.side.Go(func() {
-		dead := l.ended(ctx, n.Info.RPC, func() bool { return l.heardSince(id, since) })
+	l.mu.probing[id] = true
+	ctx, since := l.mu.ctx, l.mu.contacts[id].at
+	l.wg.Go(func() {
+		dead := l.probeExited(ctx, n.Info.RPC, func() bool { return l.heardSince(id, since) })
 		l.mu.Lock()
-		delete(l.mu.looking, id)
+		delete(l.mu.probing, id)
 		// The result is out of date if the agent has reported meanwhile.
-		c := l.mu.heard[id]
+		c := l.mu.contacts[id]
 		if dead = dead && ctx.Err() == nil && c != nil && !c.at.After(since); dead {
 			c.dead = true
 		}
@@ -57,17 +56,17 @@ func (l *leader) Lost(id api.NodeID) {
 	})
 }
 
-// heardSince reports whether an agent has reported after a time.
+// heardSince reports whether an agent has sent a heartbeat after the given time.
 func (l *leader) heardSince(id api.NodeID, at time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := l.mu.heard[id]
+	c := l.mu.contacts[id]
 	return c != nil && c.at.After(at)
 }
 
-// ended dials an address until it refuses, which is true, or until it is of no use to go on.
-func (l *leader) ended(ctx context.Context, addr string, heard func() bool) bool {
-	for _, wait := range suspectFor {
+// probeExited reports whether addr refuses connections. It gives up after a heartbeat, or after the last probe.
+func (l *leader) probeExited(ctx context.Context, addr string, heard func() bool) bool {
+	for _, wait := range probeDelays {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -76,12 +75,12 @@ func (l *leader) ended(ctx context.Context, addr string, heard func() bool) bool
 		if heard() {
 			return false
 		}
-		dctx, cancel := context.WithTimeout(ctx, dialWithin)
+		dctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		c, err := l.dial(dctx, addr)
 		cancel()
 		switch {
 		case err == nil:
-			_ = c.Close() // nothing was said
+			_ = c.Close() // nothing was sent
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return true
 		}
@@ -89,23 +88,23 @@ func (l *leader) ended(ctx context.Context, addr string, heard func() bool) bool
 	return false
 }
 
-// looks begins, and the returned function ends, looking for agents: while this server leads.
-func (l *leader) looks(ctx context.Context) (end func()) {
+// beginTerm enables the background work of a term: probes and status commits. end cancels that work and waits for it.
+func (l *leader) beginTerm(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	l.mu.Lock()
 	l.mu.ctx = ctx
-	l.mu.looking = map[api.NodeID]bool{}
+	l.mu.probing = map[api.NodeID]bool{}
 	l.mu.Unlock()
 	return func() {
 		l.mu.Lock()
-		l.mu.looking = nil
+		l.mu.probing = nil
 		l.mu.Unlock()
 		cancel()
-		l.side.Wait()
+		l.wg.Wait()
 	}
 }
 
-// nudge has a decision made soon.
+// nudge wakes the scheduling loop.
 func (l *leader) nudge() {
 	select {
 	case l.wake <- struct{}{}:

@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/cluster/raft"
 )
 
-// members are those that gossip knows; none while it is not open.
+// members returns the gossip members, or nil before gossip has started.
 func (a *Agent) members() []gossip.Member {
 	if g := a.gossip.Load(); g != nil {
 		return g.Members()
@@ -28,7 +28,7 @@ func (a *Agent) member(id string) (gossip.Member, bool) {
 	return gossip.Member{}, false
 }
 
-// servers are where servers that are here may be asked, this one first.
+// servers returns the RPC addresses of the live servers, starting with this one.
 func (a *Agent) servers() (all []string) {
 	if a.raft != nil {
 		all = append(all, a.node.RPC)
@@ -52,8 +52,8 @@ func (a *Agent) executorEnv() map[string]string {
 	return map[string]string{apistreams.AddressEnv: strings.Join(slices.Compact(urls), ",")}
 }
 
-// seen are the servers among the members.
-func (a *Agent) seen() (all []raft.Seen) {
+// raftPeers returns the servers among the gossip members.
+func (a *Agent) raftPeers() (all []raft.Seen) {
 	for _, m := range a.members() {
 		if !m.Node.Server {
 			continue
@@ -70,23 +70,23 @@ func (a *Agent) seen() (all []raft.Seen) {
 	return all
 }
 
-// memberAnswer is what a member has answered.
+// memberAnswer is one member's response.
 type memberAnswer[T any] struct {
-	name string // the member's
-	of   T
-	err  error
+	name  string // the member's name
+	value T
+	err   error
 }
 
-// askEach asks members side by side, and returns when all have answered.
+// askEach calls ask for all members concurrently, and waits for the results.
 func askEach[T any](all []gossip.Member, ask func(gossip.Member) (T, error)) []memberAnswer[T] {
 	answers := make([]memberAnswer[T], len(all))
-	var side sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range all {
-		side.Go(func() {
+		wg.Go(func() {
 			of, err := ask(m)
 			answers[i] = memberAnswer[T]{m.Node.Name, of, err}
 		})
 	}
-	side.Wait()
+	wg.Wait()
 	return answers
 }

@@ -57,8 +57,8 @@ func (s *agentMetrics) answered(route string, code int, took time.Duration) {
 	s.requests.WithLabelValues(route, strconv.Itoa(code)).Observe(took.Seconds())
 }
 
-// told counts executors that have ended.
-func (s *agentMetrics) told(x api.AllocStatus) {
+// statusChanged counts executors that have ended.
+func (s *agentMetrics) statusChanged(x api.AllocStatus) {
 	if x.State.Ended() {
 		s.ended.WithLabelValues(string(x.State)).Inc()
 	}
@@ -130,7 +130,7 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 	for s, n := range states {
 		gauge(agentExecutors, float64(n), string(s))
 	}
-	truth(agentLease, a.link.holds())
+	truth(agentLease, a.link.holdsLease())
 	var programs int64
 	for _, p := range a.artifacts.List() {
 		programs += p.Size
@@ -203,8 +203,8 @@ func (c agentCollector) jobs(to chan<- prometheus.Metric) {
 	v := c.a.raft.Registry().View()
 	for _, j := range v.Jobs() {
 		to <- prometheus.MustNewConstMetric(jobStatus, prometheus.GaugeValue, 1, j.Name, string(j.Status))
-		to <- prometheus.MustNewConstMetric(jobRestarts, prometheus.CounterValue, float64(j.Restarts(c.a.leader.reported(v, j))), j.Name)
-		_, findings := c.a.history.newest(j)
+		to <- prometheus.MustNewConstMetric(jobRestarts, prometheus.CounterValue, float64(j.Restarts(c.a.leader.latestReport(v, j))), j.Name)
+		_, findings := c.a.history.latest(j)
 		seen := map[[2]string]bool{}
 		for _, f := range findings {
 			if key := [2]string{f.Kind, f.Operator}; !seen[key] {

@@ -17,7 +17,7 @@ func TestFindingsAreExported(t *testing.T) {
 	spec := api.JobSpec{Name: "clicks", Parallelism: 1, Args: []string{t.TempDir()}, Submitted: time.Now().UnixMicro()}
 	decide(t, &registry.SubmitJob{Spec: spec, Request: "1"}, a)
 	v := await(t, a, "the job runs", func(v *registry.View) bool { return running(v, "clicks") })
-	p := a.history.past(v.Job("clicks"))
+	p := a.history.historyOf(v.Job("clicks"))
 	a.history.mu.Lock()
 	p.points = []api.JobPoint{{}}
 	p.findings = []api.Finding{{Kind: "slow", Operator: "enrich", Text: "one"}, {Kind: "slow", Operator: "enrich", Text: "two"}, {Kind: "unsaved"}}

@@ -25,7 +25,7 @@ func nodeID(file, name string) (api.NodeID, error) {
 	return api.NodeID(id), writeLine(file, id)
 }
 
-// nextLife counts a start of the agent, durably: the leader must know one from the other.
+// nextLife durably increments the agent's incarnation number, by which the leader detects a restart.
 func nextLife(file string) (uint64, error) {
 	var was uint64
 	b, err := os.ReadFile(file)
@@ -38,7 +38,7 @@ func nextLife(file string) (uint64, error) {
 	return was + 1, writeLine(file, strconv.FormatUint(was+1, 10))
 }
 
-// writeLine replaces what a file holds, durably. After an error the file is as it was: the disk may be full.
+// writeLine replaces a file's content atomically and durably, so a full disk leaves the old content intact.
 func writeLine(file, line string) error {
 	f, err := os.OpenFile(file+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

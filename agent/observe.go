@@ -17,27 +17,27 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// observer shows what goes on in the agent. It implements web.Observer.
+// observer serves the agent's health, profiles and metrics. It implements web.Observer.
 type observer struct{ a *Agent }
 
 var _ web.Observer = observer{}
 
-// Health says whether the agent can do its work: one that is no server can, while it has a lease.
+// Health reports whether the agent is operational. An agent that is not a server is healthy while it holds a lease.
 func (o observer) Health() api.Health {
 	if o.a.raft != nil {
 		return (&backend{o.a}).Health()
 	}
 	h := api.Health{Status: "ok", Version: o.a.o.Version}
-	if !o.a.link.holds() {
+	if !o.a.link.holdsLease() {
 		h.Status = "no_leader"
 	}
 	return h
 }
 
-// Kinds are the profiles that there are.
+// Kinds lists the supported kinds of profile.
 func (observer) Kinds() []string { return profile.Kinds }
 
-// CheckProfile refuses one that there is not.
+// CheckProfile rejects an unsupported profile request.
 func (observer) CheckProfile(kind string, over time.Duration) error { return profile.Check(kind, over) }
 
 // Profile writes a profile of the agent.
@@ -49,7 +49,7 @@ func (observer) Profile(ctx context.Context, w io.Writer, kind string, over time
 	return nil
 }
 
-// profileOf has an executor of this agent take a profile into its directory, and opens it.
+// profileOf has a local executor write a profile to its directory, and opens the file.
 func (a *Agent) profileOf(ctx context.Context, id api.AllocID, kind string, over time.Duration) (io.ReadCloser, error) {
 	if err := profile.Check(kind, over); err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func (a *Agent) profileOf(ctx context.Context, id api.AllocID, kind string, over
 	return a.executors.Fetch(id, api.ProfileFile+strconv.FormatUint(number, 10), profile.Most)
 }
 
-// scrapes are what the agent shows to Prometheus. Executors are asked at most once in a
-// second, however many ask the agent.
+// scrapes holds the agent's Prometheus metrics. It caches the output, so that executors are queried at most once a
+// second, however often the agent is scraped.
 type scrapes struct {
 	own *prometheus.Registry
 	agentMetrics
@@ -101,7 +101,7 @@ func (o observer) Metrics(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// scrapeExecutors asks all executors that run here, side by side.
+// scrapeExecutors collects the metrics of all local executors concurrently.
 func (a *Agent) scrapeExecutors(ctx context.Context) []prometheus.Gatherer {
 	jobs := a.executors.Jobs()
 	parts := make([]prometheus.Gatherer, 0, len(jobs)+1)

@@ -19,8 +19,8 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// outputs is what executors have written to blocking exchanges: it lies in the agent's
-// directory and is read from here, so that it outlives them.
+// outputs stores and serves the partitions that executors write to blocking exchanges. The agent owns them, like an
+// external shuffle service, so that they outlive the executors.
 type outputs struct {
 	addr     string
 	listener net.Listener
@@ -29,10 +29,9 @@ type outputs struct {
 	once     sync.Once
 }
 
-// openOutputs listens at a port that the system chooses, beside those of executors, or at that
-// of the agent before this one. What that has left stays, where it can be read: consumers find
-// it at the old address, or their job's coordinator at the new one. What is of jobs that are
-// over goes when a server says so.
+// openOutputs starts the output server on the host of listen.executors, if possible on the port of the previous agent
+// process. That process's readable outputs are retained: consumers find them at the old address, or the job's
+// coordinator finds them at the new one. The outputs of ended jobs are deleted when the leader orders it.
 func (a *Agent) openOutputs() error {
 	c := &a.o.Config
 	store, err := spill.Open(vfs.Default, a.dir("outputs"), spill.StoreOptions{Budget: int64(c.Limits.Spill)})
@@ -53,7 +52,7 @@ func (a *Agent) openOutputs() error {
 	}
 	o.addr = a.advertised(l)
 	o.listener = l
-	o.server = rpc.NewOutputServer(node.Serve(store), a.serverTLS(certs.Executor), ofJob, rpc.Options{Log: a.log})
+	o.server = rpc.NewOutputServer(node.Serve(store), a.serverTLS(certs.Executor), authorizeJob, rpc.Options{Log: a.log})
 	a.outputs = o
 	a.onClose(func() error {
 		o.close()
@@ -62,8 +61,7 @@ func (a *Agent) openOutputs() error {
 	return nil
 }
 
-// listen takes the port that is in the file, if nobody else has it, and notes the one that it
-// has got.
+// listen listens on the port in the file, or on any port if that one is in use, and writes the port to the file.
 func (o *outputs) listen(at func(string) (net.Listener, error), host, file string) (net.Listener, error) {
 	var l net.Listener
 	err := errors.New("no port")
@@ -92,12 +90,12 @@ func (o *outputs) serve() error { return o.server.Serve(o.listener) }
 func (o *outputs) close() {
 	o.once.Do(func() {
 		o.server.Close()
-		_ = o.listener.Close() // the server has closed it, if it had begun
+		_ = o.listener.Close() // already closed if the server had started
 	})
 }
 
-// ofJob lets an executor touch what is its job's.
-func ofJob(cs *tls.ConnectionState, job string) error {
+// authorizeJob restricts an executor to the outputs of its own job.
+func authorizeJob(cs *tls.ConnectionState, job string) error {
 	of, err := certs.JobOf(cs)
 	if err == nil && (of == "" || of != job) {
 		err = fmt.Errorf("an executor of job %q may not access the shuffle outputs of %q", of, job)
@@ -105,7 +103,7 @@ func ofJob(cs *tls.ConnectionState, job string) error {
 	return err
 }
 
-// jobs are those that have something here, in order.
+// jobs returns the sorted names of the jobs that have outputs on this agent.
 func (o *outputs) jobs() (all []string) {
 	for _, job := range o.store.Jobs() {
 		all = append(all, string(job))
@@ -113,7 +111,7 @@ func (o *outputs) jobs() (all []string) {
 	return all
 }
 
-// clear removes what jobs that are over have here.
+// clear deletes the outputs of ended jobs.
 func (o *outputs) clear(jobs []string, log *slog.Logger) {
 	for _, job := range jobs {
 		if err := o.store.RemoveJob(flow.JobID(job)); err != nil {

@@ -63,7 +63,7 @@ func TestOutputsOfAnother(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := rpc.NewOutputServer(node.Serve(store), id.ServerConfig(certs.Executor), ofJob, rpc.Options{})
+	s := rpc.NewOutputServer(node.Serve(store), id.ServerConfig(certs.Executor), authorizeJob, rpc.Options{})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	defer func() {

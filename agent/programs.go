@@ -15,14 +15,12 @@ import (
 	"github.com/weirflow/weir/runtime/artifact"
 )
 
-// spreadWithin is how long an upload waits for other servers to have the program. Those that are
-// slower fetch it later, as those do that were not here.
-const spreadWithin = 15 * time.Second
+// replicationTimeout is how long an upload waits for replication. Slow or absent servers fetch the program later.
+const replicationTimeout = 15 * time.Second
 
-// spread has the other servers that are here fetch a program, so that it is not lost with this
-// one.
-func (a *Agent) spread(ctx context.Context, h artifact.Hash) {
-	ctx, cancel := context.WithTimeout(ctx, spreadWithin)
+// replicateProgram has the other live servers fetch a program, so that it survives the loss of this server.
+func (a *Agent) replicateProgram(ctx context.Context, h artifact.Hash) {
+	ctx, cancel := context.WithTimeout(ctx, replicationTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, m := range a.members() {
@@ -31,7 +29,7 @@ func (a *Agent) spread(ctx context.Context, h artifact.Hash) {
 		}
 		all.Go(func() {
 			e := &remoteServer{addr: m.Node.RPC, tls: a.clientTLS(certs.Server), dial: a.o.Host.Dial}
-			if err := e.keep(ctx, h); err != nil {
+			if err := e.requestReplica(ctx, h); err != nil {
 				a.log.Warn("cannot replicate a program to a server yet", "server", m.Node.Name, "hash", h, "err", err)
 			}
 		})
@@ -39,8 +37,8 @@ func (a *Agent) spread(ctx context.Context, h artifact.Hash) {
 	all.Wait()
 }
 
-// keep asks the server to have a program.
-func (e *remoteServer) keep(ctx context.Context, h artifact.Hash) (err error) {
+// requestReplica asks the server to fetch and store a program.
+func (e *remoteServer) requestReplica(ctx context.Context, h artifact.Hash) (err error) {
 	c, err := rpc.NewNodeClient(e.addr, e.tls, rpc.Options{Dial: e.dial})
 	if err != nil {
 		return err
@@ -54,15 +52,15 @@ func (e *remoteServer) keep(ctx context.Context, h artifact.Hash) (err error) {
 	return errors.Join(err, r.Close())
 }
 
-// keep fetches a program that servers know of, if it is not here.
-func (a *Agent) keep(ctx context.Context, h artifact.Hash) error {
+// storeReplica fetches a program from the other servers, unless this server has it.
+func (a *Agent) storeReplica(ctx context.Context, h artifact.Hash) error {
 	switch {
 	case a.raft == nil:
 		return errors.New("this agent is not a server")
 	case a.artifacts.Has(h):
 		return nil
 	}
-	// It may not be decided here yet that there is one: who asks has it, and may ask.
+	// The local registry may not list the program yet, so this trusts the caller, who has it and is authorized.
 	if err := a.artifacts.Fetch(ctx, h, a.sources(api.JobSpec{})...); err != nil {
 		return fmt.Errorf("fetching %s: %w", h, err)
 	}

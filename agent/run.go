@@ -20,38 +20,37 @@ import (
 	"github.com/weirflow/weir/runtime/executor"
 )
 
-// lookEvery is how often what gossip sees is compared with who takes part in raft.
-const lookEvery = time.Second
+// reconcileEvery is how often the Raft configuration is reconciled with the gossip members.
+const reconcileEvery = time.Second
 
-// Run does an agent's work until ctx ends, and then leaves: executors are ended, others
-// are told. It closes the agent.
+// Run runs the agent until ctx ends. It then kills the executors, leaves the cluster and closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
 	served := make(chan error, 8)
-	a.side.Go(func() { served <- a.outputs.serve() })
-	a.side.Go(func() { served <- a.rpc.Serve(a.listener) })
-	answering, quiet := context.WithCancel(context.WithoutCancel(ctx))
+	a.wg.Go(func() { served <- a.outputs.serve() })
+	a.wg.Go(func() { served <- a.rpc.Serve(a.listener) })
+	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	if a.http != nil {
-		a.side.Go(func() { served <- a.serveHTTP(answering) })
+		a.wg.Go(func() { served <- a.serveHTTP(serving) })
 	}
 	if a.beam != nil {
-		a.side.Go(func() { served <- a.beam.serve(answering) })
+		a.wg.Go(func() { served <- a.beam.serve(serving) })
 	}
 	linked, unlink := context.WithCancel(context.WithoutCancel(ctx))
 	if a.streams != nil {
-		a.streams.serve(answering, linked, served)
+		a.streams.serve(serving, linked, served)
 	}
 	if a.database != nil {
-		a.database.serve(answering, served)
+		a.database.serve(serving, served)
 	}
-	a.side.Go(func() { a.link.run(linked) })
+	a.wg.Go(func() { a.link.run(linked) })
 	watching, stop := context.WithCancel(ctx)
-	a.side.Go(func() { a.watch(watching) })
+	a.wg.Go(func() { a.reconcile(watching) })
 	if a.id != nil {
-		a.side.Go(func() { a.renew(watching) })
+		a.wg.Go(func() { a.renewExecutorCerts(watching) })
 	}
 	if os.Getpid() == 1 {
-		a.side.Go(func() { executor.WaitForOrphans(watching) })
+		a.wg.Go(func() { executor.WaitForOrphans(watching) })
 	}
 	var err error
 	select {
@@ -59,33 +58,32 @@ func (a *Agent) Run(ctx context.Context) error {
 	case err = <-served:
 	}
 	stop()
-	quiet()
+	stopServing()
 	a.leave(context.WithoutCancel(ctx))
 	unlink()
 	a.rpc.Close()
 	a.outputs.close()
 	a.states.close()
-	a.callers.close()
-	a.side.Wait()
+	a.conns.close()
+	a.wg.Wait()
 	return errors.Join(err, a.Close())
 }
 
-// leaveWithin is how long an agent takes to end its executors and to say goodbye.
-const leaveWithin = 10 * time.Second
+// leaveTimeout bounds a graceful shutdown.
+const leaveTimeout = 10 * time.Second
 
-// heardWithin is for how long it waits for a leader to hear that. Of servers that are all stopped the last ones have none.
-const heardWithin = 3 * time.Second
+// leaveAckTimeout bounds the wait for the leader's acknowledgement. If all servers stop, the last ones have no leader.
+const leaveAckTimeout = 3 * time.Second
 
-// leave ends executors in order, tells the leader that nothing is left, and others that this
-// agent goes.
+// leave kills the executors, reports that to the leader, and then leaves Raft and gossip.
 func (a *Agent) leave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	a.link.obeyNoMore(ctx)
+	a.link.stopApplyingOrders(ctx)
 	if err := a.executors.Kill(ctx, "the agent is leaving the cluster"); err != nil {
 		a.log.Error("cannot stop the executors", "err", err)
 	}
-	hctx, heard := context.WithTimeout(ctx, heardWithin)
+	hctx, heard := context.WithTimeout(ctx, leaveAckTimeout)
 	a.link.leave(hctx)
 	heard()
 	if a.raft != nil {
@@ -98,17 +96,17 @@ func (a *Agent) leave(ctx context.Context) {
 	}
 }
 
-// watch makes of what gossip sees what raft needs: a first configuration, and changes of it.
-func (a *Agent) watch(ctx context.Context) {
-	tick := time.NewTicker(lookEvery)
+// reconcile bootstraps Raft, and keeps its configuration in line with the gossip members.
+func (a *Agent) reconcile(ctx context.Context) {
+	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
 	events := a.gossip.Load().Events()
 	asked := a.gossip.Load().Asked()
 	started, lowered := false, uint64(0)
 	for {
 		if a.raft != nil {
-			seen := a.seen()
-			if err := a.begin(ctx, seen); err != nil && ctx.Err() == nil {
+			seen := a.raftPeers()
+			if err := a.bootstrap(ctx, seen); err != nil && ctx.Err() == nil {
 				a.log.Warn("cannot bootstrap the cluster", "err", err)
 			}
 			if _, leads := a.raft.Leading(); leads {
@@ -116,11 +114,11 @@ func (a *Agent) watch(ctx context.Context) {
 					a.log.Warn("cannot change the Raft membership", "err", err)
 				}
 			}
-			a.replicate(ctx)
+			a.fetchMissingPrograms(ctx)
 			lowered = a.snapshotIfLowered(ctx, lowered)
 			if now := a.raft.Started(); now != started {
 				started = now
-				a.tell(ctx)
+				a.announceStarted(ctx)
 			}
 		}
 		if a.database != nil {
@@ -140,9 +138,10 @@ func (a *Agent) watch(ctx context.Context) {
 	}
 }
 
-// begin makes the first configuration, where that is for this server to do. Others may have a cluster
-// already, so seeds are asked before; that none answers stops nobody, as the first server has none.
-func (a *Agent) begin(ctx context.Context, seen []raft.Seen) error {
+// bootstrap creates the first Raft configuration, if that is this server's task. It waits until the seeds have been
+// contacted, because they may already have a cluster. They need not respond, because the first server has no live
+// seeds.
+func (a *Agent) bootstrap(ctx context.Context, seen []raft.Seen) error {
 	if a.o.Config.Server.BootstrapExpect == 0 {
 		return nil
 	}
@@ -154,8 +153,8 @@ func (a *Agent) begin(ctx context.Context, seen []raft.Seen) error {
 	}
 }
 
-// replicate fetches programs that servers know of and this one does not have.
-func (a *Agent) replicate(ctx context.Context) {
+// fetchMissingPrograms fetches the programs that the registry lists and this server lacks.
+func (a *Agent) fetchMissingPrograms(ctx context.Context) {
 	var want []artifact.Hash
 	for _, p := range a.raft.Registry().View().Artifacts() {
 		h, err := artifact.ParseHash(p.Hash)
@@ -173,8 +172,8 @@ func (a *Agent) replicate(ctx context.Context) {
 	a.artifacts.Want(want)
 }
 
-// tell has others know that this server is part of a cluster.
-func (a *Agent) tell(ctx context.Context) {
+// announceStarted gossips that this server is part of a cluster.
+func (a *Agent) announceStarted(ctx context.Context) {
 	for _, m := range a.members() {
 		if m.Node.ID == a.node.ID {
 			m.Started = a.raft.Started()
@@ -185,7 +184,7 @@ func (a *Agent) tell(ctx context.Context) {
 	}
 }
 
-// read opens what another agent asks for.
+// read dispatches a read request.
 func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	if kind, over, ok := api.AsksProfile(q.Ask); ok {
 		return a.profileOf(ctx, q.Of, kind, over)
@@ -201,9 +200,9 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	case q.Keys != nil:
 		return a.changeKeys(q.Keys)
 	case q.Decide != nil:
-		return a.decideFor(ctx, q.Decide)
+		return a.commitForwarded(ctx, q.Decide)
 	case q.Try != nil:
-		return a.trials.answer(ctx, q.Try)
+		return a.validator.answer(ctx, q.Try)
 	case q.Audit > 0 && a.audit == nil:
 		return nil, errors.New("this agent does not accept requests")
 	case q.Audit > 0:
@@ -216,26 +215,26 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 		return nil, err
 	}
 	if q.Keep {
-		return http.NoBody, a.keep(ctx, h)
+		return http.NoBody, a.storeReplica(ctx, h)
 	}
 	return a.artifacts.Get(ctx, h)
 }
 
-// reader is what an agent answers that is no server.
-type reader struct{ a *Agent }
+// nonServer implements rpc.Node for an agent that is not a server.
+type nonServer struct{ a *Agent }
 
-func (reader) Report(context.Context, *api.Report) (*api.Orders, error) {
+func (nonServer) Report(context.Context, *api.Report) (*api.Orders, error) {
 	return nil, errors.New("this agent is not a server")
 }
 
-func (r reader) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
+func (r nonServer) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	return r.a.serve(ctx, q)
 }
 
-// serve is read for others.
+// serve authorizes and dispatches a read request from another agent.
 func (a *Agent) serve(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	if q.Keys != nil || q.Audit != 0 || q.Decide != nil || q.Try != nil {
-		if err := a.fromServer(ctx); err != nil {
+		if err := a.requireServerPeer(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -258,16 +257,16 @@ func (e *remoteServer) Get(ctx context.Context, h artifact.Hash) (io.ReadCloser,
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("fetch %s from %s: %w", h, e.addr, err), c.Close())
 	}
-	return &fetched{r, c}, nil
+	return &clientStream{r, c}, nil
 }
 
-// fetched ends the connection with what is read over it.
-type fetched struct {
+// clientStream is a response stream that closes its connection when it is closed.
+type clientStream struct {
 	io.ReadCloser
 	c *rpc.NodeClient
 }
 
-func (f *fetched) Close() error { return errors.Join(f.ReadCloser.Close(), f.c.Close()) }
+func (f *clientStream) Close() error { return errors.Join(f.ReadCloser.Close(), f.c.Close()) }
 
-// randomText is ten letters and digits that nobody else has.
+// randomText returns ten random letters and digits, for unique names.
 func randomText() string { return strings.ToLower(rand.Text()[:10]) }

@@ -224,14 +224,14 @@ func TestBegin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := a.begin(t.Context(), a.seen()); err != nil || a.raft.Started() {
+		if err := a.bootstrap(t.Context(), a.raftPeers()); err != nil || a.raft.Started() {
 			t.Errorf("%d expected: it has begun before its seed was asked: %v", expect, err)
 		}
 		if err := silent.Close(); err != nil {
 			t.Error(err)
 		}
 		<-a.gossip.Load().Asked()
-		if err := a.begin(t.Context(), a.seen()); err != nil || a.raft.Started() != (expect == 1) {
+		if err := a.bootstrap(t.Context(), a.raftPeers()); err != nil || a.raft.Started() != (expect == 1) {
 			t.Errorf("%d expected: it has begun: %t, %v", expect, a.raft.Started(), err)
 		}
 		if err := a.Close(); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Sample has all executors of a job look at what their tasks send on an edge.
+// Sample asks all executors of a job to sample the records on an edge.
 func (b *backend) Sample(ctx context.Context, name string, q api.SampleQuery) (s api.Sample, err error) {
 	g, err := b.Graph(ctx, name)
 	if err != nil {
@@ -22,16 +22,16 @@ func (b *backend) Sample(ctx context.Context, name string, q api.SampleQuery) (s
 	}
 	s = api.Sample{Job: name, Edge: q.Edge, From: edges[i].From, To: edges[i].To, Records: []api.SampleRecord{}}
 	v := b.view()
-	all, err := live(v, name)
+	all, err := liveExecutors(v, name)
 	if err != nil {
 		return s, err
 	}
 	var mu sync.Mutex
 	var failed error
 	answered := 0
-	var side sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, a := range all {
-		side.Go(func() {
+		wg.Go(func() {
 			var part api.Sample
 			text, err := b.a.askAt(ctx, v, a, api.AskSample(q.Edge, q.Records, q.Over), q.Over+api.SampleGrace)
 			if err == nil {
@@ -47,13 +47,13 @@ func (b *backend) Sample(ctx context.Context, name string, q api.SampleQuery) (s
 			s.Add(&part)
 		})
 	}
-	side.Wait()
+	wg.Wait()
 	if failed != nil && (answered == 0 || len(s.Records) == 0) {
-		return s, unreachable(failed) // of several as good as any
+		return s, unreachable(failed) // any of the errors will do
 	}
 	s.Keep(q.Records, sampleBytes)
 	return s, nil
 }
 
-// sampleBytes bounds the records of an answer.
+// sampleBytes bounds the total size of the records in a response.
 const sampleBytes = 1 << 20

@@ -95,10 +95,10 @@ func (*attempts) Graph(context.Context, string) (api.JobGraph, error) { return a
 // TestOnlyFailuresCountAsRestarts checks that upgrades raise no warning, and that as many failures do.
 func TestOnlyFailuresCountAsRestarts(t *testing.T) {
 	r := registry.New()
-	h := newHistorian(r, &attempts{}, slog.New(slog.DiscardHandler))
+	h := newMetricsHistory(r, &attempts{}, slog.New(slog.DiscardHandler))
 	warned := func() bool {
-		h.look(t.Context())
-		point, findings := h.newest(r.View().Job("j"))
+		h.sample(t.Context())
+		point, findings := h.latest(r.View().Job("j"))
 		if point == nil {
 			t.Fatal("the job was not sampled")
 		}

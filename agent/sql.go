@@ -16,23 +16,23 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// queries runs the SQL of the page. Each text is an executor that no leader knows of, for as long as its request lasts: it may do what a job may,
-// and a server does not die of it.
+// queries runs the SQL scripts of the web UI. Each script runs in an unscheduled executor for the duration of its
+// request, so it has the permissions of a job, and cannot crash the server.
 type queries struct {
 	options executor.Options
-	free    chan int // the numbers of their directories
+	free    chan int // the numbers of the unused directories
 }
 
 const (
-	// maxQueries is how many run at a time, and queryMemory what each may take.
+	// maxQueries bounds the concurrent queries, and queryMemory the memory of each.
 	maxQueries  = 4
 	queryMemory = 1 << 30
-	// A query is asked for its result soon, and then less and less often.
+	// The interval at which a query's result is polled doubles from firstView to viewEvery.
 	firstView, viewEvery = 20 * time.Millisecond, 250 * time.Millisecond
 )
 
 func (qs *queries) open(o executor.Options) {
-	// They take no slots, and speak to nobody.
+	// Queries use no slots, and do not connect to other executors.
 	o.Memory = 0
 	o.Configure = nil
 	qs.options = o
@@ -42,7 +42,7 @@ func (qs *queries) open(o executor.Options) {
 	}
 }
 
-// RunSQL is of web.SQL.
+// RunSQL implements web.SQL.
 func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api.SQLView) error) (err error) {
 	o := qs.options
 	select {
@@ -52,28 +52,28 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 	default:
 		return api.Errorf(api.CodeTooMany, "%d queries are already running on this server", maxQueries).WithHint("stop a query, or submit this one as a job")
 	}
-	q := &viewed{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
+	q := &queryExecutor{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
 	o.Answer = func(a api.Answer) { offer(q.answers, a) }
 	o.Report = func(s api.AllocStatus) {
 		if s.State.Ended() {
 			offer(q.ended, s)
 		}
 	}
-	if q.runs, err = executor.New(o); err != nil {
+	if q.manager, err = executor.New(o); err != nil {
 		return fmt.Errorf("creating a directory for a query: %w", err)
 	}
-	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
+	defer func() { err = errors.Join(err, q.manager.Close(), os.RemoveAll(o.Dir)) }()
 	job := sqljob.ViewSpec(r)
 	job.Memory = queryMemory
 	job.By = web.Caller(ctx)
 	q.id = api.AllocID(job.Name + "." + randomText())
-	if err := q.runs.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {
+	if err := q.manager.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {
 		return err
 	}
 	return q.follow(ctx, show)
 }
 
-// offer leaves a value where there is room for it.
+// offer sends v unless the channel is full.
 func offer[T any](to chan T, v T) {
 	select {
 	case to <- v:
@@ -81,16 +81,16 @@ func offer[T any](to chan T, v T) {
 	}
 }
 
-// viewed is the executor of a query. It has one question at a time.
-type viewed struct {
-	runs    *executor.Manager
+// queryExecutor is the executor of one query. It has at most one pending request.
+type queryExecutor struct {
+	manager *executor.Manager
 	id      api.AllocID
 	answers chan api.Answer
 	ended   chan api.AllocStatus
 }
 
-// follow shows each view that is not the one before.
-func (q *viewed) follow(ctx context.Context, show func(*api.SQLView) error) error {
+// follow polls the query's result, and shows it whenever it has changed.
+func (q *queryExecutor) follow(ctx context.Context, show func(*api.SQLView) error) error {
 	next := time.NewTimer(0)
 	defer next.Stop()
 	last := ""
@@ -101,14 +101,14 @@ func (q *viewed) follow(ctx context.Context, show func(*api.SQLView) error) erro
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case s := <-q.ended:
-			return api.Errorf(api.CodeInvalid, "the query's process exited: %s", refused(&s, true).Refused)
+			return api.Errorf(api.CodeInvalid, "the query's process exited: %s", exitVerdict(&s, true).Refused)
 		case <-next.C:
 			asked++
-			q.runs.Ask(api.Request{ID: asked, Alloc: q.id, Ask: api.AskView})
+			q.manager.Ask(api.Request{ID: asked, Alloc: q.id, Ask: api.AskView})
 		case a := <-q.answers:
 			next.Reset(pause)
 			pause = min(2*pause, viewEvery)
-			if a.Error != "" || a.Answer == last { // Why it has ended comes next.
+			if a.Error != "" || a.Answer == last { // After an error, the exit status follows with the cause.
 				continue
 			}
 			last = a.Answer

@@ -10,47 +10,46 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// epochsEvery is how often epochs alone are put into the log, for servers that do not lead.
+// epochsEvery rate-limits log entries that only update an epoch. Followers need them to show progress.
 const epochsEvery = 10 * time.Second
 
-// tellWithin is how long a report waits for what it tells to be decided. Mostly that is done
-// by then, and the answer has what follows from it. But a disk may take seconds to write
-// the log, and an agent that got its lease only then would have lost it.
-const tellWithin = 100 * time.Millisecond
+// statusCommitWait bounds how long a heartbeat waits for its statuses to be committed. That is usually enough, and the
+// response then reflects them. But a log write can take seconds on a slow disk, and the agent's lease would expire.
+const statusCommitWait = 100 * time.Millisecond
 
-// pendingStatus is a status of an agent on its way into the log.
+// pendingStatus is a commit of an agent's statuses that is in progress.
 type pendingStatus struct {
 	done chan struct{}
-	err  error // when done
+	err  error // valid once done is closed
 }
 
-var errLeadsNoMore = errors.New("this server is no longer the leader")
+var errLeadershipLost = errors.New("this server is no longer the leader")
 
-// knows reports whether the registry has these statuses, but for what can wait.
-func (c *contact) knows(all []api.AllocStatus, now time.Time) bool {
-	lately := now.Sub(c.decided) < epochsEvery
-	return slices.EqualFunc(c.registered, all, func(a, b api.AllocStatus) bool {
+// isCommitted reports whether the registry has these statuses, apart from epochs that are not due yet.
+func (c *contact) isCommitted(all []api.AllocStatus, now time.Time) bool {
+	lately := now.Sub(c.committedAt) < epochsEvery
+	return slices.EqualFunc(c.committed, all, func(a, b api.AllocStatus) bool {
 		return sameStatus(&a, &b) && (lately || epochOf(&a) == epochOf(&b))
 	})
 }
 
-// recordStatus puts an agent's newest statuses into the log, one after the other, and waits for
-// that, but not for long. An error says what was decided against it, or that ctx has ended.
+// recordStatus starts to commit an agent's latest statuses, unless a commit is in progress, and waits for up to
+// statusCommitWait. It returns an error if the commit fails within that time, or if ctx ends.
 func (l *leader) recordStatus(ctx context.Context, id api.NodeID, c *contact) error {
 	l.mu.Lock()
-	if l.mu.looking == nil {
+	if l.mu.probing == nil {
 		l.mu.Unlock()
-		return errLeadsNoMore
+		return errLeadershipLost
 	}
 	t := c.pending
 	if t == nil {
 		t = &pendingStatus{done: make(chan struct{})}
 		c.pending = t
 		leading := l.mu.ctx
-		l.side.Go(func() { l.recordStatuses(leading, id, c, t) })
+		l.wg.Go(func() { l.recordStatuses(leading, id, c, t) })
 	}
 	l.mu.Unlock()
-	timer := time.NewTimer(tellWithin)
+	timer := time.NewTimer(statusCommitWait)
 	defer timer.Stop()
 	select {
 	case <-t.done:
@@ -97,14 +96,14 @@ func (l *leader) updateAllocs(ctx context.Context, id api.NodeID, all []api.Allo
 	return l.updateAllocs(ctx, id, all[len(all)/2:])
 }
 
-// recordStatuses goes on until the registry has the newest that was reported.
+// recordStatuses commits statuses until the registry has the latest ones.
 func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, t *pendingStatus) {
 	defer close(t.done)
 	for {
 		l.mu.Lock()
 		now := l.now()
-		all := c.newest
-		if t.err != nil || c.knows(all, now) {
+		all := c.latest
+		if t.err != nil || c.isCommitted(all, now) {
 			c.pending = nil
 			l.mu.Unlock()
 			return
@@ -114,8 +113,8 @@ func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, 
 		l.mu.Lock()
 		t.err = err
 		if err == nil {
-			c.registered = all
-			c.decided = now
+			c.committed = all
+			c.committedAt = now
 		}
 		l.mu.Unlock()
 	}

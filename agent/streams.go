@@ -116,7 +116,7 @@ func (s *streams) openDisk() (err error) {
 	if s.replicaListener, err = a.o.Host.At(net.JoinHostPort(host, strconv.Itoa(s.config.ReplicaPort))); err != nil {
 		return fmt.Errorf("streams.replica_port: %w", err)
 	}
-	a.closes(s.replicaListener)
+	a.closeListener(s.replicaListener)
 	s.meta.Replica = a.advertised(s.replicaListener)
 	if a.id != nil {
 		s.replicaListener = tls.NewListener(s.replicaListener, a.serverTLS(certs.Server))
@@ -187,12 +187,12 @@ func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openSt
 func (s *streams) serve(clients, peers context.Context, served chan<- error) {
 	a := s.agent
 	if s.disk != nil {
-		a.side.Go(func() { served <- s.disk.Serve(peers, s.replicaListener, a.log) })
+		a.wg.Go(func() { served <- s.disk.Serve(peers, s.replicaListener, a.log) })
 	}
 	if s.router != nil {
-		a.side.Go(func() { served <- s.router.Serve(clients, s.kafkaListener) })
+		a.wg.Go(func() { served <- s.router.Serve(clients, s.kafkaListener) })
 	} else if open := s.open.Load(); open != nil {
-		a.side.Go(func() { served <- open.server.Serve(clients, s.kafkaListener) })
+		a.wg.Go(func() { served <- open.server.Serve(clients, s.kafkaListener) })
 	}
 }
 

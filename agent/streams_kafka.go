@@ -20,7 +20,7 @@ func (s *streams) listenKafka() (err error) {
 	if s.kafkaListener, err = a.o.Host.At(a.o.Config.Listen.Kafka); err != nil {
 		return fmt.Errorf("listen.kafka: %w", err)
 	}
-	a.closes(s.kafkaListener)
+	a.closeListener(s.kafkaListener)
 	address := s.kafkaListener.Addr().String()
 	if config.AllAddresses(address) {
 		address = a.advertised(s.kafkaListener)

@@ -21,7 +21,11 @@ import (
 // uncleanDelay gives the agents time to start before an unclean recovery gives up on their replicas.
 const uncleanDelay = 30 * time.Second
 
-// leadStreams serves shared streams while this server is the leader of the cluster. Each attempt has its own epoch.
+// leadStreams serves replicated or bucket streams while this server is the Raft leader, and retries after failures.
+//
+// Each attempt claims a new epoch of the store, which fences all earlier ones: a deposed leader that is still running
+// can acknowledge no more writes. The log is recovered before clients are served, so every acknowledged record survives
+// a takeover. The exception is streams.unclean_recovery, which applies after attempts have failed for uncleanDelay.
 func (a *Agent) leadStreams(ctx context.Context) {
 	s := a.streams
 	if s == nil || s.router == nil {

@@ -169,8 +169,7 @@ func Default() Config {
 	}
 }
 
-// Names go into the cluster's state, and to the HTTP API's paths. An agent's number is longer by some
-// letters.
+// Names appear in the cluster state and in URL paths. The length limit allows for the suffix of the node ID.
 var nameForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,79}$`) })
 
 // Check returns an error with one line per invalid setting. Each line names the key.
@@ -243,7 +242,7 @@ func (c *Config) Check() error {
 	return errors.Join(all...)
 }
 
-// checkTrust looks at who could reach the agent.
+// checkTrust rejects listeners that would allow unauthenticated remote access.
 func (c *Config) checkTrust(wrong func(key, format string, args ...any)) {
 	if err := c.TLS.Files().Check(); err != nil {
 		wrong("tls", "%w", err)

@@ -9,8 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// yaml reads a file's content. It walks the nodes itself: the library's own strictness knows
-// neither the line of a value nor the key that was meant.
+// yaml parses a configuration file. It walks the nodes itself, because the library's strict mode reports neither the
+// line of a value nor a suggestion for a misspelt key.
 func (l *Loaded) yaml(file string, data []byte) (wrong []error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal(data, &document); err != nil {
@@ -21,17 +21,17 @@ func (l *Loaded) yaml(file string, data []byte) (wrong []error) {
 	}
 	w := &walk{Loaded: l, file: file}
 	w.mapping(document.Content[0], "")
-	return w.wrong
+	return w.errs
 }
 
 type walk struct {
 	*Loaded
-	file  string
-	wrong []error
+	file string
+	errs []error
 }
 
-func (w *walk) at(n *yaml.Node, format string, args ...any) {
-	w.wrong = append(w.wrong, fmt.Errorf("%s:%d: %w", w.file, n.Line, fmt.Errorf(format, args...)))
+func (w *walk) errorAt(n *yaml.Node, format string, args ...any) {
+	w.errs = append(w.errs, fmt.Errorf("%s:%d: %w", w.file, n.Line, fmt.Errorf(format, args...)))
 }
 
 // mapping reads the keys below prefix.
@@ -40,7 +40,7 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 		return // a section without keys
 	}
 	if n.Kind != yaml.MappingNode {
-		w.at(n, "%s must be a mapping of keys to values", either(strings.TrimSuffix(prefix, "."), "the file"))
+		w.errorAt(n, "%s must be a mapping of keys to values", either(strings.TrimSuffix(prefix, "."), "the file"))
 		return
 	}
 	lines := map[string]int{}
@@ -48,17 +48,17 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 		k, v := n.Content[i], n.Content[i+1]
 		name := prefix + k.Value
 		if line, twice := lines[k.Value]; twice {
-			w.at(k, "%s is already set on line %d", name, line)
+			w.errorAt(k, "%s is already set on line %d", name, line)
 			continue
 		}
 		lines[k.Value] = k.Line
 		switch at := slices.IndexFunc(keys, func(one key) bool { return one.name == name }); {
 		case at >= 0:
-			w.one(keys[at], v)
+			w.setValue(keys[at], v)
 		case slices.ContainsFunc(keys, func(one key) bool { return strings.HasPrefix(one.name, name+".") }):
 			w.mapping(v, name+".")
 		default:
-			w.at(k, "there is no key %q%s", name, meantKey(prefix, k.Value))
+			w.errorAt(k, "there is no key %q%s", name, suggestKey(prefix, k.Value))
 		}
 	}
 }
@@ -70,20 +70,20 @@ func either(s, otherwise string) string {
 	return s
 }
 
-// one reads a value.
-func (w *walk) one(k key, n *yaml.Node) {
+// setValue parses the value of a key.
+func (w *walk) setValue(k key, n *yaml.Node) {
 	from := Source{Kind: "file", File: w.file, Line: n.Line}
 	v := w.value(k)
 	switch v.Interface().(type) {
 	case []string:
 		if n.Kind != yaml.SequenceNode {
-			w.at(n, "%s must be a list", k.name)
+			w.errorAt(n, "%s must be a list", k.name)
 			return
 		}
 		var list []string
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode {
-				w.at(item, "%s must be a list of strings", k.name)
+				w.errorAt(item, "%s must be a list of strings", k.name)
 				return
 			}
 			list = append(list, item.Value)
@@ -91,13 +91,13 @@ func (w *walk) one(k key, n *yaml.Node) {
 		v.Set(reflect.ValueOf(list))
 	case map[string]string:
 		if n.Kind != yaml.MappingNode {
-			w.at(n, "%s must be a mapping of names to values", k.name)
+			w.errorAt(n, "%s must be a mapping of names to values", k.name)
 			return
 		}
 		tags := map[string]string{}
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			if n.Content[i].Kind != yaml.ScalarNode || n.Content[i+1].Kind != yaml.ScalarNode {
-				w.at(n.Content[i], "%s must be a mapping of names to values", k.name)
+				w.errorAt(n.Content[i], "%s must be a mapping of names to values", k.name)
 				return
 			}
 			tags[n.Content[i].Value] = n.Content[i+1].Value
@@ -105,19 +105,19 @@ func (w *walk) one(k key, n *yaml.Node) {
 		v.Set(reflect.ValueOf(tags))
 	default:
 		if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
-			w.at(n, "%s must be one value", k.name)
+			w.errorAt(n, "%s must be one value", k.name)
 			return
 		}
 		if err := scalar(v, n.Value); err != nil {
-			w.at(n, "%s: %w", k.name, err)
+			w.errorAt(n, "%s: %w", k.name, err)
 			return
 		}
 	}
 	w.sources[k.name] = from
 }
 
-// meantKey is the nearest key of the section; or, if there is none, of another one.
-func meantKey(prefix, name string) string {
+// suggestKey suggests the most similar key, preferably in the same section.
+func suggestKey(prefix, name string) string {
 	var here, all []string
 	for _, k := range keys {
 		if rest, ok := strings.CutPrefix(k.name, prefix); ok {
@@ -125,19 +125,19 @@ func meantKey(prefix, name string) string {
 			here = append(here, prefix+first)
 		}
 		all = append(all, k.name)
-		// One that was written outside of its section.
+		// The key is in the wrong section.
 		if last := k.name[strings.LastIndex(k.name, ".")+1:]; last == name {
 			return fmt.Sprintf(": did you mean %q?", k.name)
 		}
 	}
-	if m := meant(prefix+name, here); m != "" {
+	if m := suggest(prefix+name, here); m != "" {
 		return m
 	}
-	return meant(prefix+name, all)
+	return suggest(prefix+name, all)
 }
 
-// meant is a question that names the nearest word, if one is near.
-func meant(word string, all []string) string {
+// suggest returns a "did you mean" hint with the most similar word, or "" if none is similar.
+func suggest(word string, all []string) string {
 	best, least := "", len(word)/3+2
 	for _, a := range all {
 		d := distance(word, a, least)
@@ -155,8 +155,7 @@ func meant(word string, all []string) string {
 	return fmt.Sprintf(": did you mean %q?", best)
 }
 
-// distance counts the letters to insert, remove or replace between two words; it is at most
-// limit.
+// distance returns the Levenshtein distance between two words, capped at limit.
 func distance(a, b string, limit int) int {
 	if len(a) > len(b)+limit || len(b) > len(a)+limit {
 		return limit

@@ -13,16 +13,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// envPrefix is what variables of an agent begin with.
+// envPrefix is the prefix of the agent's environment variables.
 const envPrefix = "WEIR_AGENT_"
 
 // Source is where a value came from.
 type Source struct {
 	Kind string `json:"kind"` // default, file, env, flag
-	// File and Line are those of Kind file.
+	// File and Line are set if Kind is file.
 	File string `json:"file,omitempty"`
 	Line int    `json:"line,omitempty"`
-	// Name is that of a variable or flag.
+	// Name is the name of the variable or flag.
 	Name string `json:"name,omitempty"`
 }
 
@@ -37,13 +37,13 @@ func (s Source) String() string {
 	return s.Kind
 }
 
-// Inputs are what Load reads.
+// Inputs are the sources that Load reads.
 type Inputs struct {
 	// File is the YAML file; empty for none.
 	File string
 	// Environ is the environment, such as os.Environ().
 	Environ []string
-	// Flags are those that Register has added to; nil for none.
+	// Flags is a set that was passed to Register, or nil.
 	Flags *pflag.FlagSet
 }
 
@@ -56,8 +56,7 @@ type Loaded struct {
 // maxFile is the largest file that is read.
 const maxFile = 1 << 20
 
-// Load reads all inputs. An error has a line for each mistake in form; whether the values make
-// sense is for Check.
+// Load reads all inputs. Its error has one line for each syntax error; Check validates the values.
 func Load(in Inputs) (*Loaded, error) {
 	l := &Loaded{Config: Default(), sources: map[string]Source{}}
 	var wrong []error
@@ -105,7 +104,7 @@ func (l *Loaded) Source(key string) Source {
 	return Source{Kind: "default"}
 }
 
-// key is one that has a value.
+// key is a leaf of the configuration.
 type key struct {
 	name  string // with dots
 	about string
@@ -121,7 +120,7 @@ func (k key) flag() string {
 	return strings.NewReplacer(".", "-", "_", "-").Replace(k.name)
 }
 
-// keys are all there are, in the order of the struct.
+// keys lists all keys, in the order of the struct's fields.
 var keys = keysOf(reflect.TypeFor[Config](), "", nil)
 
 func keysOf(t reflect.Type, prefix string, index []int) (all []key) {
@@ -142,8 +141,7 @@ func (l *Loaded) value(k key) reflect.Value {
 	return reflect.ValueOf(&l.Config).Elem().FieldByIndex(k.index)
 }
 
-// set reads a value from text, as environment and flags have it: lists with commas, tags as
-// name=value.
+// set parses the value of a variable or flag. Lists are comma-separated, and tags have the form name=value.
 func (l *Loaded) set(k key, text string, from Source) error {
 	v := l.value(k)
 	switch v.Interface().(type) {
@@ -221,7 +219,7 @@ func (l *Loaded) environment(environ []string) (wrong []error) {
 			for _, k := range keys {
 				all = append(all, k.env())
 			}
-			wrong = append(wrong, fmt.Errorf("environment: there is no variable %s%s", name, meant(name, all)))
+			wrong = append(wrong, fmt.Errorf("environment: there is no variable %s%s", name, suggest(name, all)))
 			continue
 		}
 		if err := l.set(keys[i], text, Source{Kind: "env", Name: name}); err != nil {
@@ -235,24 +233,24 @@ func (l *Loaded) environment(environ []string) (wrong []error) {
 func Register(fs *pflag.FlagSet) {
 	for _, k := range keys {
 		about := k.about + " (" + k.env() + ")"
-		f := fs.VarPF(&given{kind: k.kind}, k.flag(), "", about)
+		f := fs.VarPF(&flagValue{kind: k.kind}, k.flag(), "", about)
 		if k.kind.Kind() == reflect.Bool {
 			f.NoOptDefVal = "true"
 		}
 	}
 }
 
-// given is a flag's text; what is wrong with it is told by Load, together with all else.
-type given struct {
+// flagValue is the unparsed value of a flag. Load parses it, and reports all errors together.
+type flagValue struct {
 	text string
 	kind reflect.Type
 }
 
-func (g *given) String() string     { return g.text }
-func (g *given) Set(s string) error { g.text = s; return nil }
+func (g *flagValue) String() string     { return g.text }
+func (g *flagValue) Set(s string) error { g.text = s; return nil }
 
-// Type is for help.
-func (g *given) Type() string {
+// Type returns the placeholder for the help text.
+func (g *flagValue) Type() string {
 	switch g.kind {
 	case reflect.TypeFor[Size]():
 		return "SIZE"

@@ -17,7 +17,7 @@ type Effective struct {
 	Source Source `json:"source"`
 }
 
-// Effective are all keys with what holds for them. Sizes and times are text with units.
+// Effective returns all keys with their effective values. Sizes and durations are strings with units.
 func (l *Loaded) Effective() []Effective {
 	all := make([]Effective, 0, len(keys))
 	for _, k := range keys {
@@ -30,7 +30,7 @@ func (l *Loaded) Effective() []Effective {
 	return all
 }
 
-// WriteJSON writes them for programs.
+// WriteJSON writes the effective configuration as JSON.
 func (l *Loaded) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
@@ -38,7 +38,7 @@ func (l *Loaded) WriteJSON(w io.Writer) error {
 	return e.Encode(l.Effective())
 }
 
-// WriteYAML writes them as a file that Load reads, with the source of each as a comment.
+// WriteYAML writes the effective configuration as a file that Load can read, with each value's source as a comment.
 func (l *Loaded) WriteYAML(w io.Writer) error {
 	var b strings.Builder
 	section := ""
@@ -59,29 +59,29 @@ func (l *Loaded) WriteYAML(w io.Writer) error {
 	return err
 }
 
-// flowOf is a value on one line.
+// flowOf formats a value in YAML's flow style.
 func flowOf(v any) string {
 	switch v := v.(type) {
 	case string:
-		return word(v)
+		return yamlString(v)
 	case []string:
 		quoted := make([]string, len(v))
 		for i, s := range v {
-			quoted[i] = word(s)
+			quoted[i] = yamlString(s)
 		}
 		return "[" + strings.Join(quoted, ", ") + "]"
 	case map[string]string:
 		var pairs []string
 		for _, k := range slices.Sorted(maps.Keys(v)) {
-			pairs = append(pairs, word(k)+": "+word(v[k]))
+			pairs = append(pairs, yamlString(k)+": "+yamlString(v[k]))
 		}
 		return "{" + strings.Join(pairs, ", ") + "}"
 	}
 	return fmt.Sprint(v)
 }
 
-// word quotes what YAML could take for something else. JSON's quoted strings are YAML's too.
-func word(s string) string {
+// yamlString quotes a string that YAML could parse as another type. A JSON string is valid YAML.
+func yamlString(s string) string {
 	plain := s != "" && !strings.ContainsFunc(s, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("./_-", r))
 	})

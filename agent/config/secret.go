@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/cluster/certs"
 )
 
-// Bounds of a file with keys.
+// Limits of a key file.
 const (
 	gossipKeySize = 32
 	maxGossipKeys = 2
 )
 
-// GossipKeys reads the file of gossip.key_file: a key on each line, in base64; empty lines
-// and those that begin with # are left out. The first one is for sending.
+// GossipKeys reads the file of gossip.key_file, which has one base64 key per line. Empty lines and lines that begin
+// with # are skipped. The first key encrypts outgoing messages.
 func GossipKeys(file string) ([][]byte, error) {
 	return readKeys("gossip.key_file", file, maxGossipKeys)
 }

@@ -39,7 +39,7 @@ const (
 
 const minBucketCache Size = 16 << 20
 
-// minStreamBuffers leaves room for a request with a batch of the maximum size.
+// minStreamBuffers is enough for a request with a batch of the maximum size.
 const minStreamBuffers Size = 4 * streamlog.MaxBatch
 
 func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {

@@ -12,7 +12,7 @@ import (
 // Size is a number of bytes, written with a unit: 64MB and 64MiB are the same, 2^26.
 type Size int64
 
-// ParseSize reads one. A number alone may have been meant in other units than bytes, and is refused.
+// ParseSize parses a size. It rejects a number without a unit, other than 0, because that is ambiguous.
 func ParseSize(s string) (Size, error) {
 	text := strings.TrimSpace(s)
 	if n, err := size.Parse(text, size.Binary); err == nil && (text == "0" || !strings.ContainsAny(text[len(text)-1:], "0123456789.")) {
@@ -21,7 +21,7 @@ func ParseSize(s string) (Size, error) {
 	return 0, fmt.Errorf("%q must be a size with its unit, such as 512MiB or 2GiB", s)
 }
 
-// String is what ParseSize reads.
+// String formats the size for ParseSize.
 func (s Size) String() string {
 	if s == 0 {
 		return "0"
@@ -34,10 +34,10 @@ func (s Size) String() string {
 	return strconv.FormatInt(n, 10) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[unit]
 }
 
-// Duration is a time, written with a unit: 150ms, 3s.
+// Duration is a length of time, written with a unit: 150ms, 3s.
 type Duration time.Duration
 
-// ParseDuration reads one.
+// ParseDuration parses a duration.
 func ParseDuration(s string) (Duration, error) {
 	d, err := time.ParseDuration(strings.TrimSpace(s))
 	if err != nil {
@@ -46,5 +46,5 @@ func ParseDuration(s string) (Duration, error) {
 	return Duration(d), nil
 }
 
-// String is what ParseDuration reads.
+// String formats the duration for ParseDuration.
 func (d Duration) String() string { return time.Duration(d).String() }

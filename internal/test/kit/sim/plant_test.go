@@ -25,7 +25,7 @@ type plant struct {
 
 var plants = []plant{
 	{"executors outlive their agent's lease", "agent/link.go", []string{"if act.Stop {", "if act.Stop && l.seq == 0 {"}},
-	{"an agent that leaves obeys orders", "agent/link.go", []string{"l.deaf = true", "l.deaf = false"}},
+	{"an agent that leaves obeys orders", "agent/link.go", []string{"l.ignoreOrders = true", "l.ignoreOrders = false"}},
 	{"the leader measures leases by the wall clock", "agent/leader.go", []string{"h.At = wall.Add(-now.Sub(at)).UnixMicro()", "h.At = at.UnixMicro()"}},
 	{"processing time goes back with the wall clock", "internal/node/clock.go", []string{"if now <= was {", "if now == was {"}},
 }

@@ -18,15 +18,15 @@ import (
 )
 
 // echo is an agent that answers with the question.
-type echo struct{ reader }
+type echo struct{ nonServer }
 
 func (echo) Open(_ context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(q.Ask)), nil
 }
 
-// TestCallers: questions share a connection for as long as they keep coming, and an agent that
+// TestConnPool: questions share a connection for as long as they keep coming, and an agent that
 // could not be reached is asked again at once.
-func TestCallers(t *testing.T) {
+func TestConnPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, server := bufconn.Listen(1<<20), rpc.NewNodeServer(echo{}, nil, rpc.Options{})
 		var side sync.WaitGroup
@@ -35,7 +35,7 @@ func TestCallers(t *testing.T) {
 		defer server.Close()
 		var dialled atomic.Int64
 		var away atomic.Bool
-		k := &callers{dial: func(addr string) (*rpc.NodeClient, error) {
+		k := &connPool{dial: func(addr string) (*rpc.NodeClient, error) {
 			return rpc.NewNodeClient(addr, nil, rpc.Options{Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 				if away.Load() {
 					return nil, errors.New("nobody listens")
@@ -64,7 +64,7 @@ func TestCallers(t *testing.T) {
 			round(1)
 			time.Sleep(historyEvery)
 		}
-		time.Sleep(keptFor)
+		time.Sleep(connIdleTimeout)
 		away.Store(true)
 		if _, err := k.ask(t.Context(), "a:1", &rpc.Read{Ask: "stats"}); err == nil || !strings.Contains(err.Error(), "nobody listens") {
 			t.Errorf("an agent that is away: %v", err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Delete removes a program. One that is pinned stays, with ErrInUse.
+// Delete removes a program. It fails with ErrInUse if the program is pinned.
 func (s *Store) Delete(h Hash) error {
 	if err := s.remove(h, func(*entry) bool { return s.mu.pins[h] == 0 }); err != nil {
 		return fmt.Errorf("artifact: delete %v: %w", h, err)
@@ -15,8 +15,7 @@ func (s *Store) Delete(h Hash) error {
 	return nil
 }
 
-// GC removes the programs that were not used for the longest time until the rest fits
-// the budget, and returns what it removed.
+// GC removes the least recently used programs until the rest fit into the budget, and returns their hashes.
 func (s *Store) GC() ([]Hash, error) {
 	removed, err := s.collect(Hash{}, 0)
 	if err != nil {
@@ -25,15 +24,14 @@ func (s *Store) GC() ([]Hash, error) {
 	return removed, nil
 }
 
-// makeRoom collects until size more bytes fit, which are to be those of h, and keeps
-// their room until leave is called.
-func (s *Store) makeRoom(h Hash, size int64) (leave func(), err error) {
+// reserve evicts programs until size bytes for h fit into the budget, and reserves them until release is called.
+func (s *Store) reserve(h Hash, size int64) (release func(), err error) {
 	if _, err := s.collect(h, size); err != nil {
 		return nil, fmt.Errorf("free space: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	others := s.mu.total + s.mu.coming
+	others := s.mu.total + s.mu.reserved
 	if e := s.mu.entries[h]; e != nil {
 		others -= e.size
 	}
@@ -41,29 +39,29 @@ func (s *Store) makeRoom(h Hash, size int64) (leave func(), err error) {
 		return nil, fmt.Errorf("%w: %d bytes, plus %d that are in use, needed by a job or newer than %v, exceed the budget of %d bytes",
 			ErrNoRoom, size, others, s.o.Keep, s.o.Budget)
 	}
-	s.mu.coming += size
+	s.mu.reserved += size
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.mu.coming -= size
+		s.mu.reserved -= size
 	}, nil
 }
 
-// collectableLocked reports whether a program is neither pinned, nor wanted, nor young.
+// collectableLocked reports whether a program is neither pinned, nor wanted, nor recent.
 func (s *Store) collectableLocked(h Hash, e *entry) bool {
 	return s.mu.pins[h] == 0 && !s.mu.wanted[h] && s.o.testing.now().Sub(e.used) > s.o.Keep
 }
 
-func (s *Store) collect(but Hash, more int64) (removed []Hash, err error) {
+func (s *Store) collect(except Hash, more int64) (removed []Hash, err error) {
 	s.mu.Lock()
-	excess := s.mu.total + s.mu.coming + more - s.o.Budget
-	if e := s.mu.entries[but]; e != nil {
+	excess := s.mu.total + s.mu.reserved + more - s.o.Budget
+	if e := s.mu.entries[except]; e != nil {
 		excess -= e.size
 	}
 	var old []Hash
 	if excess > 0 {
 		for h, e := range s.mu.entries {
-			if h != but && s.collectableLocked(h, e) {
+			if h != except && s.collectableLocked(h, e) {
 				old = append(old, h)
 			}
 		}
@@ -93,7 +91,7 @@ func (s *Store) collect(but Hash, more int64) (removed []Hash, err error) {
 	return removed, nil
 }
 
-// remove takes a program away if may, which is asked under the lock, allows it.
+// remove deletes a program if may, which is called under the lock, allows it.
 func (s *Store) remove(h Hash, may func(*entry) bool) error {
 	s.files.Lock()
 	defer s.files.Unlock()

@@ -12,8 +12,7 @@ type Hash [sha256.Size]byte
 
 const prefix = "sha256:"
 
-// ParseHash reads the form that String writes: "sha256:" and 64 digits 0-9a-f. There is no
-// other form, so that equal programs have equal names.
+// ParseHash parses "sha256:" and 64 lower-case hex digits. It accepts no other form, so each program has one name.
 func ParseHash(s string) (Hash, error) {
 	digits, ok := strings.CutPrefix(s, prefix)
 	if !ok {
@@ -26,10 +25,10 @@ func ParseHash(s string) (Hash, error) {
 	return h, nil
 }
 
-// String is the form that ParseHash reads.
+// String formats the hash for ParseHash.
 func (h Hash) String() string { return prefix + h.name() }
 
-// name is that of the file.
+// name returns the program's file name.
 func (h Hash) name() string { return hex.EncodeToString(h[:]) }
 
 func parseName(digits string) (h Hash, err error) {

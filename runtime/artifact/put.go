@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Put stores what r gives until its end, and returns its name and size. Above limit bytes it
-// gives up with ErrTooLarge. A reader that blocks is the caller's to end; ctx is looked at
-// between reads. A program that is here already is stored again, which mends it.
+// Put stores the content of r, and returns its hash and size. It fails with ErrTooLarge after limit bytes. ctx is
+// checked only between reads, so the caller must interrupt a reader that blocks. An existing copy is overwritten, which
+// repairs corruption.
 func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (Hash, int64, error) {
 	h, size, err := s.put(ctx, r, limit, nil)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (Hash, int64,
 	return h, size, nil
 }
 
-// put stores r, if its hash is want or nothing is wanted.
+// put stores the content of r, provided that want is nil or matches its hash.
 func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (h Hash, size int64, err error) {
 	s.mu.Lock()
 	s.mu.temp++
@@ -45,24 +45,24 @@ func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (
 	}()
 	h, size, err = s.write(ctx, temp, r, limit)
 	if err != nil {
-		return h, 0, noRoom(err, s.o.Dir)
+		return h, 0, wrapDiskFull(err, s.o.Dir)
 	}
 	if want != nil && h != *want {
 		return h, 0, fmt.Errorf("%w: the contents have the hash %v", ErrCorrupt, h)
 	}
-	leave, err := s.makeRoom(h, size)
+	release, err := s.reserve(h, size)
 	if err != nil {
 		return h, 0, err
 	}
-	defer leave()
+	defer release()
 	s.files.Lock()
 	if err = s.o.FS.Rename(temp, s.path(h)); err == nil {
 		done = true
-		s.note(h, size)
+		s.register(h, size)
 	}
 	s.files.Unlock()
 	if err != nil {
-		return h, 0, noRoom(err, s.o.Dir)
+		return h, 0, wrapDiskFull(err, s.o.Dir)
 	}
 	if err := s.syncDir(); err != nil {
 		return h, 0, err
@@ -70,7 +70,7 @@ func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (
 	return h, size, nil
 }
 
-// write is the file under its first name: complete, on the disk, and not writable.
+// write copies r to a temporary file, syncs it, and makes it read-only and executable.
 func (s *Store) write(ctx context.Context, temp string, r io.Reader, limit int64) (h Hash, size int64, err error) {
 	f, err := s.o.FS.Create(temp, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -108,18 +108,18 @@ func (s *Store) write(ctx context.Context, temp string, r io.Reader, limit int64
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && s.real() {
+	if err == nil && s.onOSFilesystem() {
 		err = os.Chmod(temp, 0o555)
 	}
 	sum.Sum(h[:0])
 	return h, size, err
 }
 
-// real reports whether there are modes and times to set.
-func (s *Store) real() bool { return s.o.FS == vfs.Default }
+// onOSFilesystem reports whether the files have modes and times that can be set.
+func (s *Store) onOSFilesystem() bool { return s.o.FS == vfs.Default }
 
-// note enters a program whose bytes were just hashed.
-func (s *Store) note(h Hash, size int64) {
+// register adds a program whose content has just been hashed.
+func (s *Store) register(h Hash, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.mu.entries[h]
@@ -146,8 +146,8 @@ func (s *Store) syncDir() error {
 	return nil
 }
 
-// noRoom says what to do about a disk that is full.
-func noRoom(err error, dir string) error {
+// wrapDiskFull adds ErrNoRoom and a remedy to the error of a full disk.
+func wrapDiskFull(err error, dir string) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: free space on the disk of %s, or lower the storage budget for programs: %w", ErrNoRoom, dir, err)
 	}

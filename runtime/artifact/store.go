@@ -16,34 +16,34 @@ import (
 )
 
 var (
-	// ErrNotFound is for programs that are not here; errors.Is finds it.
+	// ErrNotFound means that the store does not have the program. Test for these errors with errors.Is.
 	ErrNotFound = errors.New("not found")
-	// ErrInUse is for programs that are pinned.
+	// ErrInUse means that the program is pinned.
 	ErrInUse = errors.New("in use")
-	// ErrTooLarge is for programs above the limit.
+	// ErrTooLarge means that the program exceeds the size limit.
 	ErrTooLarge = errors.New("too large")
-	// ErrNoRoom is for programs that neither the budget nor the disk has room for.
+	// ErrNoRoom means that the program does not fit into the budget or on the disk.
 	ErrNoRoom = errors.New("out of space")
-	// ErrCorrupt is for bytes that are not those of the hash.
+	// ErrCorrupt means that the content does not match the hash.
 	ErrCorrupt = errors.New("corrupt")
-	// ErrClosed is for all that is asked after Close.
+	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("artifact: closed")
 )
 
-// Options of a Store.
+// Options configure a Store.
 type Options struct {
-	// Dir is the directory, of this Store alone.
+	// Dir is the directory, which the Store must not share.
 	Dir string
-	// Budget is how much the programs may take, in bytes. Default: 4 GiB.
+	// Budget bounds the total size of the programs, in bytes. Default: 4 GiB.
 	Budget int64
-	// MaxSize is that of one program which is fetched, in bytes. Default: 1 GiB.
+	// MaxSize bounds the size of a fetched program, in bytes. Default: 1 GiB.
 	MaxSize int64
 	// Keep is how long a program is kept after it was last used, whatever the budget.
 	// Default: 10 minutes.
 	Keep time.Duration
-	// Parallel is how many are fetched at a time. Default: 2.
+	// Parallel bounds the concurrent fetches. Default: 2.
 	Parallel int
-	// FS is where Dir is. Default: the system's.
+	// FS is the file system of Dir. Default: the operating system's.
 	FS vfs.FS
 
 	testing struct {
@@ -73,7 +73,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what cannot work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	switch {
 	case o.Dir == "":
@@ -85,36 +85,38 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// Info is what is known of a stored program.
+// Info describes a stored program.
 type Info struct {
 	Hash   Hash
 	Size   int64
-	Used   time.Time // last
+	Used   time.Time // the last use
 	Pinned bool
 	Wanted bool
 }
 
-// Store holds programs.
+// Store holds programs. It guarantees that a path from Use has been verified against its hash, and stays valid until it
+// is released. Sources therefore need not be trusted, and garbage collection cannot delete the program of a running
+// executor.
 type Store struct {
 	o      Options
-	slots  chan struct{} // of fetches
+	slots  chan struct{} // a semaphore for fetches
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// files is held while a name appears or goes, so that a program which is removed and
-	// stored again at one time is there afterwards. It is taken before mu.
+	// files is held while a file is renamed or removed, so that a removal cannot delete a program that is being stored
+	// again. It is locked before mu.
 	files sync.Mutex
 	mu    struct {
 		sync.Mutex
-		entries map[Hash]*entry
-		total   int64        // of entries
-		coming  int64        // of what is about to become one
-		pins    map[Hash]int // by hash: a program that is on its way can be pinned too
-		wanted  map[Hash]bool
-		flights map[flightKey]*flight
-		temp    uint64
-		closed  bool
+		entries  map[Hash]*entry
+		total    int64        // the size of all entries
+		reserved int64        // bytes reserved for programs that are about to be added
+		pins     map[Hash]int // separate from entries, so that a program can be pinned during its fetch
+		wanted   map[Hash]bool
+		flights  map[flightKey]*flight
+		temp     uint64
+		closed   bool
 	}
 }
 
@@ -126,8 +128,7 @@ type entry struct {
 
 const tempPrefix = "tmp-"
 
-// Open reads the directory, which it makes if there is none, and removes what a process that
-// ended early has left. It starts no goroutine.
+// Open creates or scans the directory, and removes the temporary files of an earlier process. It starts no goroutine.
 func Open(o Options) (*Store, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -155,7 +156,7 @@ func Open(o Options) (*Store, error) {
 		}
 		h, err := parseName(name)
 		if err != nil {
-			continue // not ours; nothing looks at it
+			continue // not a file of the store
 		}
 		info, err := o.FS.Stat(path)
 		if err != nil {
@@ -168,7 +169,7 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Close ends fetches and waits for them. Programs that are pinned stay where they are.
+// Close cancels the fetches and waits for them. The files of pinned programs remain.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	s.mu.closed = true
@@ -180,14 +181,14 @@ func (s *Store) Close() error {
 
 func (s *Store) path(h Hash) string { return filepath.Join(s.o.Dir, h.name()) }
 
-// Has reports whether the program is here, as far as its name tells.
+// Has reports whether the store has the program, without verifying its content.
 func (s *Store) Has(h Hash) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.entries[h] != nil
 }
 
-// List is all programs, by hash.
+// List returns all programs, sorted by hash.
 func (s *Store) List() []Info {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,8 +200,7 @@ func (s *Store) List() []Info {
 	return infos
 }
 
-// Get opens the program's bytes, so that a Store is a Source for others. Who reads them
-// checks them.
+// Get opens a program, which makes a Store a Source. The reader must verify the content.
 func (s *Store) Get(_ context.Context, h Hash) (io.ReadCloser, error) {
 	s.mu.Lock()
 	e := s.mu.entries[h]
@@ -221,7 +221,7 @@ func (s *Store) Get(_ context.Context, h Hash) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// Want says which programs jobs name: they are not collected. It replaces what was said before.
+// Want replaces the set of programs that jobs reference. They are not collected.
 func (s *Store) Want(hashes []Hash) {
 	wanted := make(map[Hash]bool, len(hashes))
 	for _, h := range hashes {

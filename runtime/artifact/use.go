@@ -10,27 +10,25 @@ import (
 	"sync"
 )
 
-// Source has programs: another agent, a server. What it gives is checked. The reader ends
-// when ctx does, or when it is closed.
+// Source provides programs, such as from a server. The Store verifies the content. A read must end when ctx ends or the
+// reader is closed.
 type Source interface {
 	Get(context.Context, Hash) (io.ReadCloser, error)
 }
 
-// Use returns the path of the program's file, pinned until release is called. A program that is
-// not here is fetched from the sources, in their order; one whose bytes have changed on
-// the disk is removed, and fetched anew. Where it was used before in this process, nothing
-// is read.
+// Use returns the path of a program's file, and pins it until release is called. A missing program is fetched from the
+// sources, in order; a corrupt one is removed and fetched again. The content is verified only once in each process.
 func (s *Store) Use(ctx context.Context, h Hash, from ...Source) (path string, release func(), err error) {
 	s.mu.Lock()
-	s.mu.pins[h]++ // before there is anything to pin: nothing is collected in between
+	s.mu.pins[h]++ // before the fetch, so that the program cannot be collected in between
 	s.mu.Unlock()
 	release = sync.OnceFunc(func() { s.unpin(h) })
-	for range 2 { // it may be corrupt once
+	for range 2 { // retry once if the local copy is corrupt
 		if err = s.Fetch(ctx, h, from...); err != nil {
 			break
 		}
 		if err = s.verify(ctx, h); err == nil {
-			s.used(h)
+			s.touch(h)
 			return s.path(h), release, nil
 		}
 		if !errors.Is(err, ErrCorrupt) || len(from) == 0 {
@@ -53,23 +51,22 @@ func (s *Store) unpin(h Hash) {
 	}
 }
 
-// used notes a use, on the disk too, so that the order of uses outlives the process.
-func (s *Store) used(h Hash) {
+// touch records a use, also in the file's modification time, so that the LRU order survives a restart.
+func (s *Store) touch(h Hash) {
 	now := s.o.testing.now()
 	s.mu.Lock()
 	if e := s.mu.entries[h]; e != nil {
 		e.used = now
 	}
 	s.mu.Unlock()
-	if s.real() {
-		// The time is a hint about what to collect first: without it the program is
-		// collected too early at worst, and fetched again.
+	if s.onOSFilesystem() {
+		// The time is only a hint: at worst, the program is collected too early and fetched again.
 		_ = os.Chtimes(s.path(h), now, now)
 	}
 }
 
-// verify reads the program once in each process. One that is not what its name says is
-// removed, also where it is pinned: nobody was given its path.
+// verify hashes a program once in each process. It removes a corrupt one even if it is pinned, because no caller has
+// received its path yet.
 func (s *Store) verify(ctx context.Context, h Hash) error {
 	s.mu.Lock()
 	e := s.mu.entries[h]
@@ -78,7 +75,7 @@ func (s *Store) verify(ctx context.Context, h Hash) error {
 	if known {
 		return nil
 	}
-	return s.single(ctx, flightKey{h, true}, func(ctx context.Context) error {
+	return s.singleFlight(ctx, flightKey{h, true}, func(ctx context.Context) error {
 		s.mu.Lock()
 		e := s.mu.entries[h]
 		known := e != nil && e.verified
@@ -95,7 +92,7 @@ func (s *Store) verify(ctx context.Context, h Hash) error {
 			return fmt.Errorf("artifact: verify %v: %w", h, err)
 		}
 		sum := sha256.New()
-		n, err := io.Copy(sum, &ender{ctx, f})
+		n, err := io.Copy(sum, &contextReader{ctx, f})
 		if cerr := f.Close(); err == nil {
 			err = cerr
 		}
@@ -115,7 +112,7 @@ func (s *Store) verify(ctx context.Context, h Hash) error {
 	})
 }
 
-// drop removes a bad file, unless it was replaced meanwhile.
+// drop removes a corrupt file, unless it has been replaced in the meantime.
 func (s *Store) drop(h Hash, bad *entry) {
 	s.files.Lock()
 	defer s.files.Unlock()
@@ -128,26 +125,26 @@ func (s *Store) drop(h Hash, bad *entry) {
 	}
 	s.mu.Unlock()
 	if drop {
-		// The entry is gone: if the file stays, it is verified by the next process.
+		// The entry is gone. If the file remains, the next process verifies it.
 		_ = s.o.FS.Remove(s.path(h))
 	}
 }
 
-// ender ends reading when ctx ends.
-type ender struct {
+// contextReader fails once ctx has ended.
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
-func (e *ender) Read(p []byte) (int, error) {
+func (e *contextReader) Read(p []byte) (int, error) {
 	if e.ctx.Err() != nil {
 		return 0, context.Cause(e.ctx)
 	}
 	return e.r.Read(p)
 }
 
-// Fetch gets the program if it is not here. All who ask for it at one time wait for one
-// transfer, from the sources of the one who came first.
+// Fetch fetches a program unless the store has it. Concurrent callers share one transfer, which uses the sources of the
+// first.
 func (s *Store) Fetch(ctx context.Context, h Hash, from ...Source) error {
 	if s.Has(h) {
 		return nil
@@ -155,7 +152,7 @@ func (s *Store) Fetch(ctx context.Context, h Hash, from ...Source) error {
 	if len(from) == 0 {
 		return fmt.Errorf("artifact: %v: %w here, and there is no server to fetch it from", h, ErrNotFound)
 	}
-	return s.single(ctx, flightKey{h, false}, func(ctx context.Context) error {
+	return s.singleFlight(ctx, flightKey{h, false}, func(ctx context.Context) error {
 		if s.Has(h) {
 			return nil
 		}
@@ -186,7 +183,7 @@ func (s *Store) fetch(ctx context.Context, h Hash, src Source) error {
 		return err
 	}
 	closer := sync.OnceValue(r.Close)
-	stop := context.AfterFunc(ctx, func() { _ = closer() }) // a Read that hangs ends too
+	stop := context.AfterFunc(ctx, func() { _ = closer() }) // interrupts a blocked Read
 	defer stop()
 	_, _, err = s.put(ctx, r, s.o.MaxSize, &h)
 	if cerr := closer(); err == nil && cerr != nil {
@@ -200,17 +197,17 @@ type flightKey struct {
 	verify bool
 }
 
-// flight is work that several wait for.
+// flight is an operation that concurrent callers share.
 type flight struct {
 	done    chan struct{}
-	err     error // once done is closed
+	err     error // valid once done is closed
 	cancel  context.CancelFunc
 	waiters int // guarded by the Store's mu
 }
 
-// single runs do on a goroutine of the Store, once for all who ask at one time, until it
-// ends or none of them waits any more.
-func (s *Store) single(ctx context.Context, key flightKey, do func(context.Context) error) error {
+// singleFlight runs do on a goroutine of the Store, once for all concurrent callers with the same key. It cancels do
+// when the last caller stops waiting.
+func (s *Store) singleFlight(ctx context.Context, key flightKey, do func(context.Context) error) error {
 	s.mu.Lock()
 	if s.mu.closed {
 		s.mu.Unlock()
@@ -247,7 +244,7 @@ func (s *Store) single(ctx context.Context, key flightKey, do func(context.Conte
 	if f.waiters == 0 {
 		f.cancel()
 		if s.mu.flights[key] == f {
-			delete(s.mu.flights, key) // who comes now does not get its end
+			delete(s.mu.flights, key) // a later caller must not join a cancelled flight
 		}
 	}
 	return context.Cause(ctx)

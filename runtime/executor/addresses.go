@@ -7,8 +7,8 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// addresses refuses what nobody can dial.
-func addresses(r api.ExecutorReady) error {
+// checkAddresses rejects addresses that cannot be dialled.
+func checkAddresses(r api.ExecutorReady) error {
 	for _, a := range []string{r.Data, r.Control} {
 		if a == "" {
 			continue

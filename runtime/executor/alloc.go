@@ -10,43 +10,42 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// alloc is the shell of one life: it does what the life says, and tells it what happened. All
-// of it belongs to the goroutine in run, but for what says otherwise.
+// alloc drives one lifecycle: it performs the lifecycle's actions, and feeds it the resulting events. Its fields belong
+// to the goroutine of run, unless a comment says otherwise.
 type alloc struct {
 	m      *Manager
 	id     api.AllocID
 	first  api.Assignment
-	status atomic.Pointer[api.AllocStatus] // read by anyone
-	log    atomic.Pointer[outputLog]       // once there is one; read by anyone
-	wake   chan struct{}                   // there is mail
-	gone   chan struct{}                   // closed when no process lives
+	status atomic.Pointer[api.AllocStatus] // read by any goroutine
+	log    atomic.Pointer[outputLog]       // nil until the log is created; read by any goroutine
+	wake   chan struct{}                   // signals new mail
+	gone   chan struct{}                   // closed when all its processes have exited
 
 	mu struct {
 		sync.Mutex
-		mail requests
-		over bool // nothing is read any more
+		mail   requests
+		closed bool // no more mail is accepted
 	}
 
-	events  chan api.ExecutorEvent
-	started chan startResult
-	sent    chan bool
-	exited  chan exit
-	giveUp  context.CancelFunc
-	process *process // once it lives
-	release func()   // of the program
+	events      chan api.ExecutorEvent
+	started     chan startResult
+	sent        chan bool
+	exited      chan exit
+	cancelSpawn context.CancelFunc
+	process     *process // nil until it has started
+	release     func()   // unpins the program
 }
 
-// requests is what others want of an executor. Only the newest counts, so that there is never
-// much of it.
+// requests is an allocation's mailbox. Newer requests replace older ones, so its size is bounded.
 type requests struct {
-	want  *api.Assignment
-	stop  bool
-	kill  string
-	renew bool          // its certificates
-	asks  []api.Request // at most maxRequests
+	assignment *api.Assignment
+	stop       bool
+	kill       string
+	renew      bool          // renew the certificates
+	asks       []api.Request // at most maxRequests
 }
 
-// startResult is what came of a start.
+// startResult is the outcome of spawn.
 type startResult struct {
 	p   *process
 	err error
@@ -63,20 +62,20 @@ func newAlloc(m *Manager, a api.Assignment) *alloc {
 	return x
 }
 
-// lostAlloc is one that has ended before it could begin.
+// lostAlloc returns an allocation in the state lost, which never had a process under this Manager.
 func lostAlloc(m *Manager, id api.AllocID, why string) *alloc {
 	x := &alloc{m: m, id: id, gone: make(chan struct{})}
-	x.mu.over = true
+	x.mu.closed = true
 	close(x.gone)
 	x.status.Store(&api.AllocStatus{Alloc: id, State: api.AllocLost, Exit: why})
 	return x
 }
 
-// post puts mail into the box, from any goroutine. It returns false where nobody reads it.
+// post updates the mailbox from any goroutine. It returns false if the allocation has ended.
 func (x *alloc) post(put func(*requests)) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.mu.over {
+	if x.mu.closed {
 		return false
 	}
 	put(&x.mu.mail)
@@ -87,15 +86,15 @@ func (x *alloc) post(put func(*requests)) bool {
 	return true
 }
 
-// open gives the life its mail.
-func (x *alloc) open(l *lifecycle) {
+// deliverMail passes the pending requests to the lifecycle.
+func (x *alloc) deliverMail(l *lifecycle) {
 	x.mu.Lock()
 	m := x.mu.mail
 	x.mu.mail = requests{}
 	x.mu.Unlock()
 	now := x.m.now()
-	if m.want != nil {
-		l.want(now, *m.want)
+	if m.assignment != nil {
+		l.assign(now, *m.assignment)
 	}
 	if m.stop {
 		l.stop(now, "stopped by the scheduler")
@@ -111,9 +110,9 @@ func (x *alloc) open(l *lifecycle) {
 	}
 }
 
-// run lives the life and clears up behind it.
+// run drives the lifecycle to its end, and cleans up.
 func (x *alloc) run() {
-	l := newLife(x.m.o.limits(), x.m.now(), x.first)
+	l := newLifecycle(x.m.o.limits(), x.m.now(), x.first)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -128,16 +127,16 @@ func (x *alloc) run() {
 		}
 		select {
 		case <-x.wake:
-			x.open(l)
+			x.deliverMail(l)
 		case e := <-x.events:
 			l.event(x.m.now(), e)
 		case s := <-x.started:
 			if s.err != nil {
-				l.unspawned(x.m.now(), s.err)
+				l.spawnFailed(x.m.now(), s.err)
 				break
 			}
 			x.process = s.p
-			x.attend(s.p) // now, so that its end can't be heard before its start
+			x.supervise(s.p) // started here, so that the exit cannot be seen before the start
 			l.spawned(x.m.now(), s.p.PID)
 		case ok := <-x.sent:
 			l.sent(x.m.now(), ok)
@@ -147,17 +146,17 @@ func (x *alloc) run() {
 			l.tick(x.m.now())
 		}
 	}
-	x.end(l)
+	x.cleanUp(l)
 }
 
-// end clears up: nothing of this life goes on behind it.
-func (x *alloc) end(l *lifecycle) {
+// cleanUp releases the allocation's processes, program, log and directories.
+func (x *alloc) cleanUp(l *lifecycle) {
 	x.mu.Lock()
-	x.mu.over = true
+	x.mu.closed = true
 	x.mu.Unlock()
-	x.open(l) // requests get an answer
+	x.deliverMail(l) // answers the remaining requests
 	x.perform(l.take())
-	x.giveUp()
+	x.cancelSpawn()
 	if x.release != nil {
 		x.release()
 	}
@@ -170,7 +169,7 @@ func (x *alloc) end(l *lifecycle) {
 	if x.process != nil {
 		x.process.closeInput()
 		dir = x.process.dir
-		if n := endProcesses(dir); n > 0 {
+		if n := killProcessesIn(dir); n > 0 {
 			x.m.o.Log.Warn("killed processes left by an executor", "alloc", x.id, "processes", n)
 		}
 		x.process.cgroup.remove()
@@ -183,7 +182,7 @@ func (x *alloc) end(l *lifecycle) {
 	}
 	k := x.m.keep(x.first.Alloc)
 	close(x.gone)
-	if err := logsBudget(x.m.logRoot(), x.m.o.LogBudget, x.m.logLives); err != nil {
+	if err := trimLogs(x.m.logRoot(), x.m.o.LogBudget, x.m.logInUse); err != nil {
 		x.m.o.Log.Warn("cannot remove old logs", "error", err)
 	}
 	if k != nil {
@@ -191,37 +190,37 @@ func (x *alloc) end(l *lifecycle) {
 	}
 }
 
-// logLives reports whether a log is being written.
-func (m *Manager) logLives(name string) bool {
+// logInUse reports whether a log is still being written.
+func (m *Manager) logInUse(name string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	x := m.mu.allocs[api.AllocID(name)]
 	return x != nil && !x.status.Load().State.Ended()
 }
 
-// perform does what the life says.
+// perform executes the lifecycle's actions.
 func (x *alloc) perform(todo []action) {
 	for _, a := range todo {
 		switch a.verb {
 		case doSpawn:
 			var ctx context.Context
-			ctx, x.giveUp = context.WithCancel(context.Background())
+			ctx, x.cancelSpawn = context.WithCancel(context.Background())
 			x.m.wg.Go(func() {
 				p, err := x.spawn(ctx)
 				x.started <- startResult{p, err}
 			})
-		case doGiveUp:
-			x.giveUp()
+		case doCancelSpawn:
+			x.cancelSpawn()
 		case doConfig:
 			c := a.config
 			c.Dir = x.process.dir
 			x.m.configureFiles(&c)
 			err := x.m.o.Configure(&c)
-			x.line(c, err)
+			x.sendLine(c, err)
 		case doCommand:
-			x.line(a.command, nil)
-		case doTrust:
-			x.trust()
+			x.sendLine(a.command, nil)
+		case doCertificates:
+			x.sendCertificates()
 		case doClose:
 			x.process.closeInput()
 		case doTerm:
@@ -242,20 +241,19 @@ func (x *alloc) perform(todo []action) {
 	}
 }
 
-// trust sends new certificates. Where there are none the executor goes on with what it has.
-func (x *alloc) trust() {
+// sendCertificates sends new certificates. If they cannot be issued, the executor keeps its current ones.
+func (x *alloc) sendCertificates() {
 	c := api.ExecutorConfig{Alloc: x.first.Alloc, Job: x.first.Job}
 	if err := x.m.o.Configure(&c); err != nil {
 		x.m.o.Log.Error("cannot renew an executor's certificates", "alloc", x.id, "error", err)
-		x.sent <- true // has room, as below
+		x.sent <- true // never blocks: only one line is in flight
 		return
 	}
-	x.line(api.ExecutorCommand{Trust: &c.ExecutorTrust}, nil)
+	x.sendLine(api.ExecutorCommand{Trust: &c.ExecutorTrust}, nil)
 }
 
-// line sends v as a line of JSON. What cannot be sent ends the executor's input, and so
-// the executor.
-func (x *alloc) line(v any, err error) {
+// sendLine sends v as a line of JSON. After an error, it closes the executor's input, which stops the executor.
+func (x *alloc) sendLine(v any, err error) {
 	var b []byte
 	if err == nil {
 		b, err = json.Marshal(v)
@@ -269,5 +267,5 @@ func (x *alloc) line(v any, err error) {
 		x.sent <- false
 		return
 	}
-	x.process.lines <- append(b, '\n') // has room: the life waits for sent
+	x.process.lines <- append(b, '\n') // never blocks: the lifecycle waits for sent before the next line
 }

@@ -14,34 +14,33 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// cgroups is where those of executors are made: root/weir/AGENT. Nothing runs in AGENT
-// itself, since a cgroup that gives controllers to others may have no processes. Where
-// nothing can be limited, they still tell which processes are to be ended. A nil cgroups
-// makes none.
+// cgroups is the parent of the executors' cgroups: root/weir/AGENT. No process runs in AGENT itself, because a cgroup
+// that enables controllers for its children must have none. Even without controllers, cgroups identify the processes to
+// kill. A nil cgroups creates no cgroups.
 type cgroups struct {
 	parent      string
-	memory, cpu bool // are there to limit
+	memory, cpu bool // whether the controller is available
 }
 
-// cgroup is that of one executor. All methods take a nil one.
+// cgroup is the cgroup of one executor. It is nil if there are no cgroups.
 type cgroup struct {
 	path string
 	dir  *os.File
 }
 
-// cgroupPeriod is that of cpu.max, in microseconds.
+// cgroupPeriod is the period of cpu.max, in microseconds.
 const cgroupPeriod = 100_000
 
-// ownCgroup is the cgroup that a process is in, as its file in /proc says (cgroups(7)), below where they are mounted: who starts
-// and limits the agent, such as systemd or Kubernetes, then does so with its executors too. It is the place of the mount where that
-// doesn't show the cgroup, as in some containers.
+// ownCgroup returns the path of this process's cgroup below mount, according to its file in /proc (cgroups(7)).
+// Executors are placed below it, so that the agent's supervisor, such as systemd or Kubernetes, stops and limits them
+// too. It returns mount if the cgroup is not visible there, as in some containers.
 func ownCgroup(mount, file string) string {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return mount
 	}
 	for line := range strings.Lines(string(b)) {
-		path, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "0::") // that of version 2
+		path, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "0::") // the entry of cgroup v2
 		if !ok || strings.HasPrefix(path, "/..") {
 			continue
 		}
@@ -50,16 +49,16 @@ func ownCgroup(mount, file string) string {
 			return mount
 		}
 		if up := filepath.Dir(own); own != mount && !delegated(own) && delegated(up) {
-			return up // it was moved by leaveRoot, or by systemd with DelegateSubgroup=
+			return up // leaveRoot, or systemd with DelegateSubgroup=, has moved this process down
 		}
 		return own
 	}
 	return mount
 }
 
-// leaveRoot moves the processes of a cgroup, of which this one is, to one below it: one with processes of its own can't
-// limit others (Linux, Documentation/admin-guide/cgroup-v2.rst: No Internal Process Constraint). Only who was given the cgroup may
-// do so (systemd, docs/CGROUP_DELEGATION.md).
+// leaveRoot moves the processes of root, including this one, to a child cgroup, because a cgroup with processes cannot
+// limit its children (Linux, Documentation/admin-guide/cgroup-v2.rst: No Internal Process Constraint). This is allowed
+// only in a delegated cgroup (systemd, docs/CGROUP_DELEGATION.md).
 func leaveRoot(root string) error {
 	agent := &cgroup{path: filepath.Join(root, "agent")}
 	if err := os.MkdirAll(agent.path, 0o755); err != nil {
@@ -71,14 +70,14 @@ func leaveRoot(root string) error {
 	}
 	for _, text := range strings.Fields(string(b)) {
 		if pid, err := strconv.Atoi(text); err == nil {
-			_ = agent.add(pid) // it may have ended; controllers are looked for anyway
+			_ = agent.add(pid) // it may have exited; openCgroups checks the controllers anyway
 		}
 	}
 	return nil
 }
 
-// openCgroups makes the parent below root, which must be of version 2, and removes what an earlier agent in the same directory has
-// left in it. All together may use so many bytes of memory, 0 being no limit.
+// openCgroups creates the parent below root, which must be a cgroup v2, and removes the cgroups of an earlier agent
+// with the same directory. memory limits all executors together, in bytes; 0 means no limit.
 func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	sum := sha256.Sum256([]byte(dir))
 	weir := filepath.Join(root, "weir")
@@ -88,7 +87,7 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	}
 	for _, up := range []string{root, weir, c.parent} {
 		for _, controller := range []string{"memory", "cpu"} {
-			// Where it cannot be had, the next level does not have it, which is looked at below.
+			// A controller that is unavailable is missing at the next level too, which is checked below.
 			_ = os.WriteFile(filepath.Join(up, "cgroup.subtree_control"), []byte("+"+controller), 0o644)
 		}
 	}
@@ -99,11 +98,11 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	controllers := strings.Fields(string(has))
 	c.memory = slices.Contains(controllers, "memory")
 	c.cpu = slices.Contains(controllers, "cpu")
-	most := "max"
+	limit := "max"
 	if memory > 0 {
-		most = strconv.FormatInt(memory, 10)
+		limit = strconv.FormatInt(memory, 10)
 	}
-	if err := os.WriteFile(filepath.Join(c.parent, "memory.max"), []byte(most), 0o644); err != nil && c.memory {
+	if err := os.WriteFile(filepath.Join(c.parent, "memory.max"), []byte(limit), 0o644); err != nil && c.memory {
 		return nil, fmt.Errorf("executor: limit the memory of all executors: %w", err)
 	}
 	left, err := os.ReadDir(c.parent)
@@ -119,15 +118,15 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	return c, nil
 }
 
-// close removes the parent, and the one of all agents if it was the last.
+// close removes the parent, and the cgroup that all agents share if it is now empty.
 func (c *cgroups) close() {
 	if c != nil {
-		_ = os.Remove(c.parent) // an empty one that stays does no harm
+		_ = os.Remove(c.parent) // a leftover empty cgroup is harmless
 		_ = os.Remove(filepath.Dir(c.parent))
 	}
 }
 
-// create makes the cgroup of an executor, with the limits of its job.
+// create creates the cgroup of an executor, with the limits of its job.
 func (c *cgroups) create(a api.Assignment) (*cgroup, error) {
 	if c == nil {
 		return nil, nil
@@ -142,7 +141,7 @@ func (c *cgroups) create(a api.Assignment) (*cgroup, error) {
 	}
 	if c.memory && a.Job.Memory > 0 {
 		set("memory.max", strconv.FormatInt(a.Job.Memory, 10))
-		set("memory.oom.group", "1") // an executor without its children, or they without it, is of no use
+		set("memory.oom.group", "1") // an executor and its children are useless without each other
 	}
 	if c.cpu && a.Job.CPUs > 0 {
 		set("cpu.max", fmt.Sprintf("%d %d", a.Job.CPUs*cgroupPeriod, cgroupPeriod))
@@ -158,19 +157,19 @@ func (c *cgroups) create(a api.Assignment) (*cgroup, error) {
 	return g, nil
 }
 
-// add moves a process here.
+// add moves a process into the cgroup.
 func (g *cgroup) add(pid int) error {
 	return os.WriteFile(filepath.Join(g.path, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0o644)
 }
 
-// kill ends all processes in it.
+// kill kills all processes in the cgroup.
 func (g *cgroup) kill() {
 	if g != nil {
-		_ = os.WriteFile(filepath.Join(g.path, "cgroup.kill"), []byte("1"), 0o644) // kernels before 5.14 have none
+		_ = os.WriteFile(filepath.Join(g.path, "cgroup.kill"), []byte("1"), 0o644) // requires Linux 5.14
 	}
 }
 
-// outOfMemory reports whether the kernel has killed a process for want of memory.
+// outOfMemory reports whether the OOM killer has killed a process in the cgroup.
 func (g *cgroup) outOfMemory() bool {
 	if g == nil {
 		return false
@@ -187,7 +186,7 @@ func (g *cgroup) outOfMemory() bool {
 	return false
 }
 
-// remove ends what is in it and removes it. What was killed is in it for a moment more.
+// remove kills the cgroup's processes and removes it. It retries, because killed processes take a moment to exit.
 func (g *cgroup) remove() {
 	if g == nil {
 		return

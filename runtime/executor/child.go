@@ -12,48 +12,47 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Command is an executor that is to be started.
+// Command describes how to start an executor.
 type Command struct {
 	Alloc api.Alloc
 	Path  string
 	Args  []string // the program's name first
 	Env   []string
-	Dir   string // where it works
+	Dir   string // the working directory
 }
 
-// Child is an executor that lives.
+// Child is a running executor process.
 type Child struct {
 	PID int
-	// Input is what it is told by. It may be closed while it is written to, which ends the write.
+	// Input is its standard input. Closing it interrupts a blocked write.
 	Input io.WriteCloser
-	// Out, Err and Events are what it says. They are read until their end, or for a little
-	// while after its own.
+	// Out, Err and Events are its output streams. They are read until EOF, or until shortly after its exit.
 	Out, Err, Events Output
-	// Term asks it to end, and Kill ends it. They do not block, and may come after its end.
+	// Term asks it to exit, and Kill kills it. They do not block, and may be called after the exit.
 	Term, Kill func()
-	// Wait returns when nothing of it is left, and says how it has ended. It is called once.
+	// Wait returns the exit status when the child and its process group are gone. It is called once.
 	Wait func() Ended
 }
 
-// Output is what a child says: a pipe, or something like it.
+// Output is an output stream of a child, such as a pipe.
 type Output interface {
 	io.ReadCloser
 	SetReadDeadline(time.Time) error
 }
 
-// Ended says how a child has ended.
+// Ended is a child's exit status.
 type Ended struct {
 	Code   int
-	Signal string // that has ended it; empty where it has ended by itself
-	Err    error  // nobody knows how
+	Signal string // the signal that killed it, or empty
+	Err    error  // set if the exit status is unknown
 }
 
-// local is a child that is a process of this machine.
-type local struct {
+// localProcess is a child that is a process on this machine.
+type localProcess struct {
 	p  *os.Process
 	mu struct {
 		sync.Mutex
-		reaped bool // the process id may be another's
+		reaped bool // the PID may have been reused
 	}
 }
 
@@ -63,10 +62,10 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 	defer func() {
 		for i := range child {
 			if child[i] != nil {
-				_ = child[i].Close() // the child has its own
+				_ = child[i].Close() // the child has its own copy
 			}
 			if err != nil && ours[i] != nil {
-				_ = ours[i].Close() // nobody was at the other end
+				_ = ours[i].Close() // the child did not start
 			}
 		}
 	}()
@@ -80,15 +79,15 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 			child[i], ours[i] = r, w
 		}
 	}
-	l := &local{}
+	l := &localProcess{}
 	into := in != nil && !m.noCgroupStart.Load()
 	attr := &os.ProcAttr{Dir: c.Dir, Env: c.Env, Files: child[:], Sys: in.attributes(into)}
-	// A program that was written a moment ago may be busy: a process that is being forked
-	// elsewhere in this one holds the file until it has become another program.
+	// A program that was just written can fail with ETXTBSY: a concurrent fork in this process holds the file open until
+	// it calls exec.
 	for try := 0; ; try++ {
 		attr.Sys.Credential = m.o.User.Credential()
 		m.spawner.Do(func() { l.p, err = m.o.testing.start(c.Path, c.Args, attr) })
-		if into && refusesCgroup(err) { // it is put there a moment later
+		if into && refusesCgroup(err) { // move the process into the cgroup after its start instead
 			into = false
 			attr.Sys = in.attributes(false)
 			continue
@@ -112,23 +111,23 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 		}
 	}
 	noCoreDumps(l.p.Pid)
-	return &Child{PID: l.p.Pid, Input: ours[0], Out: ours[1], Err: ours[2], Events: ours[3], Term: l.term, Kill: l.kill, Wait: l.ended}, nil
+	return &Child{PID: l.p.Pid, Input: ours[0], Out: ours[1], Err: ours[2], Events: ours[3], Term: l.term, Kill: l.kill, Wait: l.exitStatus}, nil
 }
 
-// term asks the process, and not what it has started, which it may want to end in order.
-func (l *local) term() { _ = l.p.Signal(syscall.SIGTERM) } // it may have ended meanwhile
+// term signals only the process, so that it can shut down its own children gracefully.
+func (l *localProcess) term() { _ = l.p.Signal(syscall.SIGTERM) } // it may have exited
 
-// kill ends the process and its group.
-func (l *local) kill() {
+// kill kills the process and its group.
+func (l *localProcess) kill() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.mu.reaped {
 		killGroup(l.p.Pid)
-		_ = l.p.Kill() // as above
+		_ = l.p.Kill() // it may have exited
 	}
 }
 
-func (l *local) ended() Ended {
+func (l *localProcess) exitStatus() Ended {
 	state, err := l.wait()
 	if err != nil {
 		return Ended{Code: -1, Err: err}

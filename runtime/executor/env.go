@@ -12,19 +12,18 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// DirEnv is the variable that tells an executor, and all that it starts, in whose directory
-// they work. By it the agent finds what is left of an executor that has ended.
+// DirEnv is the variable that holds an executor's directory. Its descendants inherit it, which lets the agent find them
+// after the executor has exited.
 const DirEnv = "WEIR_EXECUTOR_DIR"
 
-// maxEnv is the size of the largest environment, in bytes.
+// maxEnv bounds the size of an executor's environment, in bytes.
 const maxEnv = 256 << 10
 
-// inherited are the variables that executors have from their agent.
+// inherited are the variables that executors inherit from their agent.
 var inherited = []string{"PATH", "HOME", "TZ", "LANG"}
 
-// heapShare is the part of a job's memory that the Go runtime is told to stay below. The
-// rest is for what it does not count: stacks of the system, mapped files, pages that are
-// not given back yet.
+// heapShare is the share of a job's memory limit that becomes GOMEMLIMIT. The rest is for memory that the Go runtime
+// does not count: system stacks, mapped files, and pages that are not yet returned.
 const heapShare = 0.9
 
 var (
@@ -32,7 +31,7 @@ var (
 	variableForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`) })
 )
 
-// checkName refuses what must not be part of a path.
+// checkName rejects a name that is unsafe in a path.
 func checkName(what, name string) error {
 	if !nameForm().MatchString(name) {
 		return fmt.Errorf("executor: %.80q is not a valid %s name: use at most 128 letters, digits, dashes, dots and underscores, with no leading dot", name, what)
@@ -40,7 +39,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// environment is that of an executor: what stands here, and nothing else of the agent's.
+// environment builds an executor's environment. It inherits only the listed variables from the agent.
 func environment(job api.JobSpec, dir string, agent func(string) (string, bool), secret func(string) (string, error)) ([]string, error) {
 	vars := map[string]string{}
 	for _, k := range inherited {
@@ -50,7 +49,7 @@ func environment(job api.JobSpec, dir string, agent func(string) (string, bool),
 	}
 	if job.Memory > 0 {
 		vars["GOMEMLIMIT"] = strconv.FormatInt(int64(float64(job.Memory)*heapShare), 10)
-		vars["GOGC"] = "300" // as a job with a limit sets it, but before its packages start: so they don't wait for garbage to be collected
+		vars["GOGC"] = "300" // the value that the job sets itself, but in time to spare package initialization its GC cycles
 	}
 	if job.CPUs > 0 {
 		vars["GOMAXPROCS"] = strconv.Itoa(job.CPUs)

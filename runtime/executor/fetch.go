@@ -10,9 +10,8 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Fetch opens a file that an executor has left in its directory, of at most limit bytes. The file
-// is gone when the reader is closed. The name is the caller's: executors, whose code is not the
-// agent's, choose nothing of it, and links of theirs lead nowhere else.
+// Fetch opens a file of at most limit bytes in an executor's directory. Closing the reader removes the file. Executors
+// run untrusted code, so the caller chooses the name, and symbolic links cannot lead out of the directory.
 func (m *Manager) Fetch(id api.AllocID, name string, limit int64) (_ io.ReadCloser, err error) {
 	if err := errors.Join(checkName("allocation", string(id)), checkName("file", name)); err != nil {
 		return nil, err
@@ -27,13 +26,13 @@ func (m *Manager) Fetch(id api.AllocID, name string, limit int64) (_ io.ReadClos
 	if err != nil {
 		return nil, fmt.Errorf("executor: open the directory of %s: %w", id, err)
 	}
-	f := &fetched{root: root, name: name}
+	f := &fetchedFile{root: root, name: name}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	// A pipe would hold up whoever opens it otherwise.
+	// Without O_NONBLOCK, opening a named pipe would block.
 	if f.file, err = root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0); err != nil {
 		return nil, fmt.Errorf("executor: open %s of %s: %w", name, id, err)
 	}
@@ -48,8 +47,8 @@ func (m *Manager) Fetch(id api.AllocID, name string, limit int64) (_ io.ReadClos
 	return f, nil
 }
 
-// fetched is a file that goes when it was read.
-type fetched struct {
+// fetchedFile is a file that is removed when it is closed.
+type fetchedFile struct {
 	io.Reader
 	root *os.Root
 	file *os.File // nil while it is not open
@@ -57,7 +56,7 @@ type fetched struct {
 }
 
 // Close removes the file.
-func (f *fetched) Close() error {
+func (f *fetchedFile) Close() error {
 	var err error
 	if f.file != nil {
 		err = f.file.Close()
@@ -68,7 +67,7 @@ func (f *fetched) Close() error {
 	return errors.Join(err, f.root.Close())
 }
 
-// Jobs are the jobs of all executors that run.
+// Jobs returns the job name of each running executor.
 func (m *Manager) Jobs() map[api.AllocID]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

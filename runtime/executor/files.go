@@ -11,19 +11,19 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// keptFiles are the files of checkpoints that an executor has left, for others of its job.
+// keptFiles are the local checkpoint files of an ended executor, retained for its job's local recovery.
 type keptFiles struct {
 	job   string
 	dir   string
 	bytes int64
-	free  chan struct{} // closed, once, when nobody wants them any more: see freeLocked
+	free  chan struct{} // closed by freeLocked when the files may be deleted
 }
 
 func (m *Manager) filesRoot() string           { return filepath.Join(m.o.Dir, "files") }
 func (m *Manager) filesDir(a api.Alloc) string { return filepath.Join(m.filesRoot(), a.Job) }
 
-// filesBudget is the part of the budget that is an executor's. All that live have half of it,
-// by their slots; the other half is for files of those that have ended.
+// filesBudget returns an executor's share of Options.FilesBudget. Running executors share half of it in proportion to
+// their slots; the other half is for the files of ended executors.
 func (m *Manager) filesBudget(a api.Alloc) int64 {
 	half := m.o.FilesBudget / 2
 	if m.o.Slots < 1 || a.Slots >= m.o.Slots {
@@ -32,15 +32,15 @@ func (m *Manager) filesBudget(a api.Alloc) int64 {
 	return half / int64(m.o.Slots) * int64(max(1, a.Slots))
 }
 
-// configureFiles says where an executor keeps files of checkpoints.
+// configureFiles sets the directory and the budget of an executor's local checkpoint files.
 func (m *Manager) configureFiles(c *api.ExecutorConfig) {
 	if m.o.KeepFiles > 0 && m.o.FilesBudget > 0 {
 		c.Files, c.FilesBudget = m.filesDir(c.Alloc), m.filesBudget(c.Alloc)
 	}
 }
 
-// keep holds the files of an executor that has ended, in the place of the oldest of others
-// if they are too many; nil where it has left none.
+// keep retains the files of an ended executor, and evicts the oldest retained files if they exceed the limits. It
+// returns nil if the executor has left no files.
 func (m *Manager) keep(a api.Alloc) *keptFiles {
 	if checkName("job", a.Job) != nil || checkName("allocation", string(a.ID)) != nil {
 		return nil // it was never started
@@ -69,10 +69,10 @@ func (m *Manager) keep(a api.Alloc) *keptFiles {
 	return k
 }
 
-// maxKept bounds of how many ended executors files are kept, however small.
+// maxKept bounds the number of ended executors whose files are retained.
 const maxKept = 256
 
-// freeLocked lets go of files.
+// freeLocked releases the selected files for deletion.
 func (m *Manager) freeLocked(which func(*keptFiles) bool) {
 	var left []*keptFiles
 	for _, k := range m.mu.kept {
@@ -85,7 +85,7 @@ func (m *Manager) freeLocked(which func(*keptFiles) bool) {
 	m.mu.kept = left
 }
 
-// discard removes files when nobody has wanted them for a while.
+// discard deletes retained files when they are released, or after Options.KeepFiles.
 func (m *Manager) discard(k *keptFiles) {
 	timer := time.NewTimer(m.o.KeepFiles)
 	select {
@@ -99,17 +99,17 @@ func (m *Manager) discard(k *keptFiles) {
 	m.removeDir(k.dir)
 }
 
-// removeDir removes a directory of an executor's, and its job's if it was the last there.
+// removeDir removes an executor's directory, and the job's directory if that is then empty.
 func (m *Manager) removeDir(dir string) {
 	if err := os.RemoveAll(dir); err != nil {
 		m.o.Log.Warn("cannot remove an executor's directory until the next start", "dir", dir, "error", err)
 	}
 	m.dirs.Lock()
-	_ = os.Remove(filepath.Dir(dir)) // others are there, most often
+	_ = os.Remove(filepath.Dir(dir)) // fails if the job has other executors
 	m.dirs.Unlock()
 }
 
-// makeDir makes the directory of a new executor.
+// makeDir creates the directory of a new executor.
 func (m *Manager) makeDir(dir string) error {
 	m.dirs.Lock()
 	defer m.dirs.Unlock()
@@ -119,8 +119,8 @@ func (m *Manager) makeDir(dir string) error {
 	return nil
 }
 
-// sizeOf sums what is in a directory, links like any other file: nobody knows who else has
-// them.
+// sizeOf returns the total size of the files below dir. Hard links count in full, because their other owners are
+// unknown.
 func sizeOf(dir string) (sum int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
@@ -128,12 +128,12 @@ func sizeOf(dir string) (sum int64) {
 				sum += info.Size()
 			}
 		}
-		return nil // what cannot be read is not counted
+		return nil // unreadable files are not counted
 	})
 	return sum
 }
 
-// KeptJobs are those of which ended executors have left files of checkpoints here.
+// KeptJobs returns the jobs whose ended executors have left local checkpoint files.
 func (m *Manager) KeptJobs() (jobs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -144,7 +144,7 @@ func (m *Manager) KeptJobs() (jobs []string) {
 	return slices.Compact(jobs)
 }
 
-// Forget lets go of the files of jobs that are over.
+// Forget releases the retained files of ended jobs.
 func (m *Manager) Forget(jobs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

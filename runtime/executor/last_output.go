@@ -6,27 +6,27 @@ import (
 	"sync"
 )
 
-// Lines of standard error, or of standard output where there are none, that are told with the end of an executor: the first of a panic and
-// the last of all.
+// An executor's final status includes the first lines of a panic and the last lines of its standard error, or of its
+// standard output if it wrote no errors.
 const (
 	headLines   = 12
 	lastLines   = 20
-	lastLineMax = 500 // bytes of each
+	lastLineMax = 500 // bytes per line
 )
 
-// lastOutput keeps these lines, in bounded memory.
+// lastOutput retains those lines in bounded memory.
 type lastOutput struct {
 	mu struct {
 		sync.Mutex
 		n      int // lines so far
 		ring   [lastLines]string
 		head   []string
-		headAt int // the number of head[0]
+		headAt int // the line number of head[0]
 	}
 }
 
-// say takes a line.
-func (w *lastOutput) say(line []byte) {
+// add records a line.
+func (w *lastOutput) add(line []byte) {
 	text := string(line[:min(len(line), lastLineMax)])
 	if len(line) > lastLineMax {
 		text += " ..."
@@ -45,11 +45,11 @@ func (w *lastOutput) say(line []byte) {
 	w.mu.n++
 }
 
-// lines is what to tell, and the one line that says most.
+// lines returns the retained lines, and the most informative one: the start of a panic, or else the last line.
 func (w *lastOutput) lines() (lines []string, head string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	first := max(0, w.mu.n-lastLines) // of the ring
+	first := max(0, w.mu.n-lastLines) // the oldest line in the ring
 	if len(w.mu.head) > 0 {
 		head = w.mu.head[0]
 		end := min(w.mu.headAt+len(w.mu.head), first)

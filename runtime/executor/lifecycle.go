@@ -8,69 +8,74 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Limits of what one executor may say.
+// Limits on the messages of one executor.
 const (
-	maxRequests = 16       // that wait for an answer, and answers that are remembered
-	maxReason   = 16 << 10 // bytes of a reason or of what is said of a savepoint
+	maxRequests = 16       // unanswered requests, and cached answers
+	maxReason   = 16 << 10 // bytes of a reason, or of a savepoint's result
 	maxAddress  = 256
 )
 
-// phase is how far an executor's process is.
+// phase is the state of an executor's process.
 type phase uint8
 
 const (
-	preparing phase = iota // the program is looked for and started
-	living
+	preparing phase = iota // the program is being fetched and started
+	started
 	ended
 )
 
-// stage is how far its end is.
-type stage uint8
+// stopStage is how far the shutdown of an executor has escalated.
+type stopStage uint8
 
 const (
-	wanted stage = iota
-	asked        // its input is closed
+	notStopping stopStage = iota
+	inputClosed
 	terminated
 	killed
 )
 
-// limits are the times of a life.
+// limits are the timeouts of a lifecycle.
 type limits struct {
-	start  time.Duration // until it must be ready
-	stop   time.Duration // from the end of its input to SIGTERM
-	term   time.Duration // from there to SIGKILL, and from one SIGKILL to the next
-	report time.Duration // between two reports, but for those of a new state
+	start  time.Duration // from the start until the executor must be ready
+	stop   time.Duration // from closing its input to SIGTERM
+	term   time.Duration // from SIGTERM to SIGKILL, and between two SIGKILLs
+	report time.Duration // the minimum time between two reports, unless the state changes
 }
 
-// lifecycle decides what to do about one executor, from its start to its end. It is told what has
-// happened; what is to be done is taken from it afterwards.
+// lifecycle is the state machine of one executor, from its start to its exit. It has no goroutine, clock or I/O: alloc
+// passes in events with their times, and then takes the resulting actions.
+//
+// It guarantees that an executor cannot resist being stopped: a stop request or a missed start timeout escalates on
+// deadlines to SIGKILL, which is repeated until the process exits. The final status is reported once, after the exit,
+// so the leader never reuses the slots of a live process. Every pending request is answered by then. At most one line
+// is in flight to the executor, so one that does not read its input cannot block the agent.
 type lifecycle struct {
 	summary string // reported with the final status
 
 	o     limits
-	a     api.Assignment // as it was wanted last
+	a     api.Assignment // the latest assignment
 	now   time.Duration
 	phase phase
-	stage stage
-	due   time.Duration // of the next stage, or of being ready; 0: nothing
-	why   string        // it is being ended
-	fault bool          // why is a failure, whatever the exit code
+	stage stopStage
+	due   time.Duration // the deadline of the next stage, or of becoming ready; 0: none
+	why   string        // the reason for stopping it
+	fault bool          // the stop counts as a failure, whatever the exit code
 
-	status  api.AllocStatus
-	dirty   bool // status was not reported
-	spoke   bool // anything was reported
-	spoken  time.Duration
-	told    executorStatus
-	writing bool // a line is on its way
-	renewal bool // it is to get new certificates
-	pending []api.Request
-	waiting []api.Request // that were sent
-	answers []api.Answer
-	todo    []action
+	status     api.AllocStatus
+	dirty      bool // status has unreported changes
+	reported   bool // a status has been reported
+	reportedAt time.Duration
+	lastSent   sentState
+	writing    bool // a line is in flight
+	renewal    bool // new certificates are due
+	pending    []api.Request
+	waiting    []api.Request // sent, but not yet answered
+	answers    []api.Answer
+	todo       []action
 }
 
-// executorStatus is what the executor knows.
-type executorStatus struct {
+// sentState is the part of the assignment that has been sent to the executor.
+type sentState struct {
 	coordinator string
 	term        uint64
 	wish        api.Wish
@@ -78,35 +83,35 @@ type executorStatus struct {
 	parallelism int
 }
 
-// actionKind is what the shell does.
+// actionKind is an operation that alloc performs for the lifecycle.
 type actionKind string
 
 const (
-	doSpawn   actionKind = "spawn"        // prepare the program and start it
-	doGiveUp  actionKind = "give up"      // the preparation, which then fails
-	doConfig  actionKind = "send config"  // the first line
-	doCommand actionKind = "send command" // a line
-	doTrust   actionKind = "send certificates"
-	doClose   actionKind = "close input"
-	doTerm    actionKind = "SIGTERM"
-	doKill    actionKind = "SIGKILL" // the process group
-	doReport  actionKind = "report"
-	doAnswer  actionKind = "answer"
-	doNote    actionKind = "note" // into the log
+	doSpawn        actionKind = "spawn"        // fetch the program and start it
+	doCancelSpawn  actionKind = "give up"      // cancel doSpawn, which then fails
+	doConfig       actionKind = "send config"  // the first line
+	doCommand      actionKind = "send command" // any later line
+	doCertificates actionKind = "send certificates"
+	doClose        actionKind = "close input"
+	doTerm         actionKind = "SIGTERM"
+	doKill         actionKind = "SIGKILL" // the process group
+	doReport       actionKind = "report"
+	doAnswer       actionKind = "answer"
+	doNote         actionKind = "note" // write a line to the executor's log
 )
 
-// action is one of them.
+// action is an operation with its argument.
 type action struct {
 	verb    actionKind
-	config  api.ExecutorConfig // what the assignment says of it
+	config  api.ExecutorConfig // only the fields that come from the assignment
 	command api.ExecutorCommand
 	status  api.AllocStatus
 	answer  api.Answer
 	note    string
 }
 
-// newLife begins with the wish to spawn.
-func newLife(o limits, now time.Duration, a api.Assignment) *lifecycle {
+// newLifecycle returns a lifecycle whose first action is to spawn the process.
+func newLifecycle(o limits, now time.Duration, a api.Assignment) *lifecycle {
 	l := &lifecycle{o: o, a: a, now: now}
 	l.status = api.AllocStatus{Alloc: a.Alloc.ID, State: api.AllocPending}
 	l.dirty = true
@@ -117,7 +122,7 @@ func newLife(o limits, now time.Duration, a api.Assignment) *lifecycle {
 
 func (l *lifecycle) do(a action) { l.todo = append(l.todo, a) }
 
-// take is what is to be done, in this order.
+// take returns the pending actions in order, and clears them.
 func (l *lifecycle) take() []action {
 	l.flush()
 	todo := l.todo
@@ -125,21 +130,21 @@ func (l *lifecycle) take() []action {
 	return todo
 }
 
-// flush reports what is new, if it is time.
+// flush reports a changed status, subject to the rate limit.
 func (l *lifecycle) flush() {
-	if l.dirty && (!l.spoke || l.now-l.spoken >= l.o.report) {
+	if l.dirty && (!l.reported || l.now-l.reportedAt >= l.o.report) {
 		l.report()
 	}
 }
 
 func (l *lifecycle) report() {
 	l.dirty = false
-	l.spoke = true
-	l.spoken = l.now
+	l.reported = true
+	l.reportedAt = l.now
 	l.do(action{verb: doReport, status: l.status})
 }
 
-// next is when tick is wanted, if nothing happens before.
+// next returns when tick must be called, unless an event comes first.
 func (l *lifecycle) next() (at time.Duration, ok bool) {
 	if l.phase == ended {
 		return 0, false
@@ -148,25 +153,25 @@ func (l *lifecycle) next() (at time.Duration, ok bool) {
 		at = l.due
 		ok = true
 	}
-	if s := l.spoken + l.o.report; l.dirty && (!ok || s < at) {
+	if s := l.reportedAt + l.o.report; l.dirty && (!ok || s < at) {
 		at = s
 		ok = true
 	}
 	return at, ok
 }
 
-// tick lets time pass.
+// tick advances the time, and escalates if a deadline has passed.
 func (l *lifecycle) tick(now time.Duration) {
 	l.now = max(l.now, now)
 	if l.phase == ended || l.due == 0 || l.now < l.due {
 		return
 	}
 	switch {
-	case l.stage == wanted:
-		l.end(fmt.Sprintf("it did not become ready within %v", l.o.start), true)
-	case l.phase == preparing: // whoever prepares sees that it is given up
+	case l.stage == notStopping:
+		l.beginStop(fmt.Sprintf("it did not become ready within %v", l.o.start), true)
+	case l.phase == preparing: // the spawn is already cancelled, and will report back
 		l.due = 0
-	case l.stage == asked:
+	case l.stage == inputClosed:
 		l.stage = terminated
 		l.due = l.now + l.o.term
 		l.do(action{verb: doTerm})
@@ -177,14 +182,14 @@ func (l *lifecycle) tick(now time.Duration) {
 	}
 }
 
-// want takes a newer assignment. One that is not to run any more is stopped.
-func (l *lifecycle) want(now time.Duration, a api.Assignment) {
+// assign applies a newer assignment, which may ask for the executor to stop.
+func (l *lifecycle) assign(now time.Duration, a api.Assignment) {
 	l.tick(now)
 	if a.Alloc.Stop {
 		l.stop(now, "stopped by the scheduler")
 		return
 	}
-	if term(a) < term(l.a) { // of an older coordinator
+	if term(a) < term(l.a) { // the assignment names an older coordinator
 		a.Coordinator = l.a.Coordinator
 		a.Term = l.a.Term
 	}
@@ -194,10 +199,10 @@ func (l *lifecycle) want(now time.Duration, a api.Assignment) {
 	l.a.Savepoint = a.Savepoint
 	l.a.Save = a.Save
 	l.a.Job.Parallelism = a.Job.Parallelism
-	l.say()
+	l.sendNext()
 }
 
-// term is that of the coordinator that a names.
+// term returns the term of the assignment's coordinator.
 func term(a api.Assignment) uint64 {
 	if a.Term == 0 {
 		return a.Alloc.Term
@@ -205,7 +210,7 @@ func term(a api.Assignment) uint64 {
 	return a.Term
 }
 
-// wish is what an assignment wants of its job.
+// wish returns the desired state of the assignment's job.
 func wish(a api.Assignment) api.Wish {
 	if a.Wish == "" {
 		return api.WishRun
@@ -213,12 +218,12 @@ func wish(a api.Assignment) api.Wish {
 	return a.Wish
 }
 
-// ask takes a request. A repeat of one that was answered gets the same answer, if that is
-// remembered. Savepoints are taken of jobs that are to go on; other things may be asked for as
-// long as the executor hears.
+// ask queues a request. A repeated request gets the cached answer, if there still is one. Savepoint requests are
+// accepted only while the job is meant to keep running; other requests are accepted until the executor is being
+// stopped.
 func (l *lifecycle) ask(now time.Duration, r api.Request) {
 	l.tick(now)
-	if number(l.waiting, r.ID) >= 0 || number(l.pending, r.ID) >= 0 {
+	if indexOfRequest(l.waiting, r.ID) >= 0 || indexOfRequest(l.pending, r.ID) >= 0 {
 		return
 	}
 	refuse := ""
@@ -226,10 +231,10 @@ func (l *lifecycle) ask(now time.Duration, r api.Request) {
 	case i >= 0:
 		l.do(action{verb: doAnswer, answer: l.answers[i]})
 		return
-	case l.phase == ended || l.stage != wanted || r.Ask == "" && wish(l.a) != api.WishRun:
+	case l.phase == ended || l.stage != notStopping || r.Ask == "" && wish(l.a) != api.WishRun:
 		refuse = "the executor is shutting down"
 	case len(l.pending)+len(l.waiting) < maxRequests:
-	case !l.giveUp():
+	case !l.evictRequest():
 		refuse = fmt.Sprintf("%d requests are already waiting for a response", maxRequests)
 	}
 	if refuse != "" {
@@ -237,17 +242,17 @@ func (l *lifecycle) ask(now time.Duration, r api.Request) {
 		return
 	}
 	l.pending = append(l.pending, r)
-	l.say()
+	l.sendNext()
 }
 
-// number is where in rs the request is, -1 if it is not.
-func number(rs []api.Request, id uint64) int {
+// indexOfRequest returns the index of a request in rs, or -1.
+func indexOfRequest(rs []api.Request, id uint64) int {
 	return slices.IndexFunc(rs, func(r api.Request) bool { return r.ID == id })
 }
 
-// giveUp makes room for a request, by one that is not for a savepoint, if there is such a one.
-// Those are answered at once, but by programs of a release that does not know what is asked.
-func (l *lifecycle) giveUp() bool {
+// evictRequest fails the oldest request that is not for a savepoint, and reports whether there was one. Such requests
+// are answered immediately, except by programs of a release that does not know them.
+func (l *lifecycle) evictRequest() bool {
 	for _, rs := range []*[]api.Request{&l.waiting, &l.pending} {
 		if i := slices.IndexFunc(*rs, func(r api.Request) bool { return r.Ask != "" }); i >= 0 {
 			r := (*rs)[i]
@@ -259,44 +264,44 @@ func (l *lifecycle) giveUp() bool {
 	return false
 }
 
-// renew has the executor get new certificates.
+// renew schedules new certificates for the executor.
 func (l *lifecycle) renew(now time.Duration) {
 	l.tick(now)
 	l.renewal = true
-	l.say()
+	l.sendNext()
 }
 
-// say sends the next line, if there is something new and the last one is written.
-func (l *lifecycle) say() {
-	if l.phase != living || l.stage != wanted || l.writing {
+// sendNext sends the next line, if there is a change to send and no line is in flight.
+func (l *lifecycle) sendNext() {
+	if l.phase != started || l.stage != notStopping || l.writing {
 		return
 	}
 	if l.renewal {
 		l.renewal, l.writing = false, true
-		l.do(action{verb: doTrust})
+		l.do(action{verb: doCertificates})
 		return
 	}
 	var c api.ExecutorCommand
-	// A coordinator hears of those that come after it only: then its own term is over.
-	if t := term(l.a); l.a.Coordinator != "" && (l.a.Coordinator != l.told.coordinator || t != l.told.term) &&
-		(!l.a.Alloc.Coordinator || t > l.told.term) {
+	// A coordinator is told only about a successor, which ends its own term.
+	if t := term(l.a); l.a.Coordinator != "" && (l.a.Coordinator != l.lastSent.coordinator || t != l.lastSent.term) &&
+		(!l.a.Alloc.Coordinator || t > l.lastSent.term) {
 		c.Coordinator = l.a.Coordinator
 		c.Term = t
-		l.told.coordinator = c.Coordinator
-		l.told.term = t
+		l.lastSent.coordinator = c.Coordinator
+		l.lastSent.term = t
 	}
-	if p := l.a.Job.Parallelism; l.a.Alloc.Coordinator && p != l.told.parallelism {
-		c.Parallelism, l.told.parallelism = p, p
+	if p := l.a.Job.Parallelism; l.a.Alloc.Coordinator && p != l.lastSent.parallelism {
+		c.Parallelism, l.lastSent.parallelism = p, p
 	}
 	w := wish(l.a)
 	next := slices.IndexFunc(l.pending, func(r api.Request) bool { return r.Ask != "" || w == api.WishRun })
 	switch {
-	case w != l.told.wish || w == api.WishSave && l.a.Savepoint != l.told.savepoint:
+	case w != l.lastSent.wish || w == api.WishSave && l.a.Savepoint != l.lastSent.savepoint:
 		c.Wish = w
 		c.Savepoint = l.a.Savepoint
-		l.told.wish = w
-		l.told.savepoint = l.a.Savepoint
-		if w == api.WishSave && l.a.Save != 0 && number(l.waiting, l.a.Save) < 0 && (len(l.pending)+len(l.waiting) < maxRequests || l.giveUp()) {
+		l.lastSent.wish = w
+		l.lastSent.savepoint = l.a.Savepoint
+		if w == api.WishSave && l.a.Save != 0 && indexOfRequest(l.waiting, l.a.Save) < 0 && (len(l.pending)+len(l.waiting) < maxRequests || l.evictRequest()) {
 			c.Request = l.a.Save
 			l.waiting = append(l.waiting, api.Request{ID: l.a.Save, Alloc: l.a.Alloc.ID, Savepoint: l.a.Savepoint})
 		}
@@ -317,23 +322,23 @@ func (l *lifecycle) say() {
 	}
 }
 
-// sent says that a line was written, or that it could not be: then the process ends, or
-// has closed its input, and hears nothing more.
+// sent records the result of writing a line. After a failure, the process is exiting or has closed its input, so
+// nothing more is sent.
 func (l *lifecycle) sent(now time.Duration, ok bool) {
 	l.tick(now)
 	l.writing = !ok
 	if ok {
-		l.say()
+		l.sendNext()
 	}
 }
 
-// spawned says that the process lives.
+// spawned records that the process has started.
 func (l *lifecycle) spawned(now time.Duration, pid int) {
 	l.now = max(l.now, now)
-	l.phase = living
+	l.phase = started
 	l.status.PID = pid
 	l.dirty = true
-	if l.stage != wanted { // it was given up too late, and has done nothing yet
+	if l.stage != notStopping { // the spawn was cancelled too late; the process has done no work yet
 		l.stage = killed
 		l.due = l.now + l.o.term
 		l.do(action{verb: doClose})
@@ -341,58 +346,58 @@ func (l *lifecycle) spawned(now time.Duration, pid int) {
 		return
 	}
 	l.due = l.now + l.o.start
-	l.told = executorStatus{coordinator: l.a.Coordinator, term: l.a.Alloc.Term, wish: api.WishRun, parallelism: l.a.Job.Parallelism}
+	l.lastSent = sentState{coordinator: l.a.Coordinator, term: l.a.Alloc.Term, wish: api.WishRun, parallelism: l.a.Job.Parallelism}
 	c := api.ExecutorConfig{Alloc: l.a.Alloc, Job: l.a.Job}
 	if !l.a.Alloc.Coordinator {
 		c.Coordinator = l.a.Coordinator
 	}
-	l.writing, l.renewal = true, false // the config has new ones
+	l.writing, l.renewal = true, false // the configuration has new certificates
 	l.do(action{verb: doConfig, config: c})
 }
 
-// unspawned says that there will be no process.
-func (l *lifecycle) unspawned(now time.Duration, err error) {
+// spawnFailed records that the process could not be started.
+func (l *lifecycle) spawnFailed(now time.Duration, err error) {
 	l.now = max(l.now, now)
 	how := "not started: " + err.Error()
-	if l.stage != wanted {
+	if l.stage != notStopping {
 		how = "not started: " + l.why
 	}
-	l.over(api.AllocFailed, -1, how, nil)
+	l.finish(api.AllocFailed, -1, how, nil)
 }
 
-// stop ends the executor with its graces.
+// stop stops the executor gracefully.
 func (l *lifecycle) stop(now time.Duration, why string) {
 	l.tick(now)
-	if l.stage == wanted && l.phase != ended {
-		l.end(why, false)
+	if l.stage == notStopping && l.phase != ended {
+		l.beginStop(why, false)
 	}
 }
 
-// end asks the executor to end.
-func (l *lifecycle) end(why string, fault bool) {
+// beginStop closes the executor's input, or cancels its spawn.
+func (l *lifecycle) beginStop(why string, fault bool) {
 	l.why = why
 	l.fault = fault
-	l.stage = asked
+	l.stage = inputClosed
 	l.due = l.now + l.o.stop
 	l.do(action{verb: doNote, note: "being stopped: " + why})
 	if l.phase == preparing {
-		l.do(action{verb: doGiveUp})
+		l.do(action{verb: doCancelSpawn})
 		return
 	}
 	l.do(action{verb: doClose})
 }
 
-// kill ends the executor immediately.
+// kill kills the executor immediately.
 func (l *lifecycle) kill(now time.Duration, why string) {
 	l.tick(now)
 	if l.phase == ended || l.stage == killed {
 		return
 	}
-	if l.phase == living { // first: an executor that sees its input close may exit normally before the signal arrives
+	if l.phase == started { // first: an executor that sees its input close may exit normally before the signal arrives
 		l.do(action{verb: doKill})
 	}
-	if l.stage == wanted {
-		l.end(why, false)
+	if l.stage == notStopping {
+		l.beginStop(why, false)
 	}
 	l.stage = killed
 	l.due = l.now + l.o.term

@@ -9,20 +9,20 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// event takes what the executor says.
+// event handles an event from the executor.
 func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 	l.tick(now)
-	if l.phase != living {
+	if l.phase != started {
 		return
 	}
 	if e.Ready != nil && l.status.State == api.AllocPending {
-		if err := addresses(*e.Ready); err != nil {
+		if err := checkAddresses(*e.Ready); err != nil {
 			l.do(action{verb: doNote, note: "reported that it is ready, but " + err.Error()})
 		} else {
 			l.status.State = api.AllocRunning
 			l.status.Data = e.Ready.Data
 			l.status.Control = e.Ready.Control
-			if l.stage == wanted {
+			if l.stage == notStopping {
 				l.due = 0
 			}
 			l.report()
@@ -33,7 +33,7 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 		j := *e.Job
 		j.Reason = clip(j.Reason)
 		if len(j.Notes) > maxNotes {
-			j.Notes = "" // nothing of ours is as long
+			j.Notes = "" // Weir's own notes are never that long
 		}
 		if len(j.Result) > api.MaxResult {
 			j.Result = ""
@@ -46,12 +46,12 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 	if e.Summary != "" && len(e.Summary) <= api.MaxSummary {
 		l.summary = e.Summary
 	}
-	if i := number(l.waiting, e.Request); e.Request != 0 && i >= 0 {
+	if i := indexOfRequest(l.waiting, e.Request); e.Request != 0 && i >= 0 {
 		a := api.Answer{ID: e.Request, Answer: e.Answer, Error: clip(e.Error)}
 		switch {
 		case l.waiting[i].Ask == "":
 			a.Answer = clip(e.Answer)
-		case len(e.Answer) > api.MaxExecutorEvent: // a part of it says nothing
+		case len(e.Answer) > api.MaxExecutorEvent: // a truncated answer would be useless
 			a.Answer, a.Error = "", fmt.Sprintf("the response has %d bytes, and the limit is %d", len(e.Answer), api.MaxExecutorEvent)
 		}
 		l.waiting = slices.Delete(l.waiting, i, i+1)
@@ -59,11 +59,10 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 	}
 }
 
-// maxNotes is how many bytes a report's notes may have.
+// maxNotes bounds the notes of a report, in bytes.
 const maxNotes = 16 << 10
 
-// answer gives one, and remembers it for a repeat of the request, as far as what is
-// remembered does not become too much.
+// answer delivers an answer, and adds it to a bounded cache for repeated requests.
 func (l *lifecycle) answer(a api.Answer) {
 	l.answers = append(l.answers, a)
 	size := 0
@@ -84,13 +83,13 @@ func clip(s string) string {
 // exit is how a process ended.
 type exit struct {
 	code   int
-	signal string // its name, empty where the process ended by itself
-	oom    bool   // above its memory limit
+	signal string // the name of the signal that killed it, or empty
+	oom    bool   // it exceeded its memory limit
 	lines  []string
-	head   string // the line that says most, may be empty
+	head   string // the most informative line, or empty
 }
 
-// exited says that the process is gone.
+// exited records that the process has exited.
 func (l *lifecycle) exited(now time.Duration, e exit) {
 	l.now = max(l.now, now)
 	how := fmt.Sprintf("exit code %d", e.code)
@@ -104,18 +103,18 @@ func (l *lifecycle) exited(now time.Duration, e exit) {
 	}
 	if l.why != "" {
 		how = l.why + ": " + how
-	} else if e.head != "" && e.signal != "SIGKILL" && (e.code != 0 || e.signal != "") { // of that it can have written nothing
+	} else if e.head != "" && e.signal != "SIGKILL" && (e.code != 0 || e.signal != "") { // its output cannot explain a SIGKILL
 		how += ": " + e.head
 	}
 	state := api.AllocFailed
 	if e.code == 0 && e.signal == "" && !l.fault {
 		state = api.AllocEnded
 	}
-	l.over(state, e.code, how, e.lines)
+	l.finish(state, e.code, how, e.lines)
 }
 
-// over ends the life. What was asked is answered.
-func (l *lifecycle) over(state api.AllocState, code int, how string, lines []string) {
+// finish fails the pending requests, and reports the final status.
+func (l *lifecycle) finish(state api.AllocState, code int, how string, lines []string) {
 	l.phase = ended
 	l.due = 0
 	l.status.State = state

@@ -27,7 +27,7 @@ func TestLife(t *testing.T) {
 			for line := range strings.Lines(d.Input) {
 				f := strings.Fields(line)
 				if d.Cmd == "new" {
-					l = newLife(testLimits, 0, parseAssignment(t, d, f))
+					l = newLifecycle(testLimits, 0, parseAssignment(t, d, f))
 				} else {
 					lifeStep(t, d, l, f)
 				}
@@ -95,7 +95,7 @@ func lifeStep(t *testing.T, d *datadriven.TestData, l *lifecycle, f []string) {
 	case "tick":
 		l.tick(now)
 	case "want":
-		l.want(now, parseAssignment(t, d, f[2:]))
+		l.assign(now, parseAssignment(t, d, f[2:]))
 	case "ask":
 		l.ask(now, api.Request{ID: uint64(number(2)), Savepoint: f[3]})
 	case "ask-for":
@@ -109,7 +109,7 @@ func lifeStep(t *testing.T, d *datadriven.TestData, l *lifecycle, f []string) {
 	case "spawned":
 		l.spawned(now, number(2))
 	case "unspawned":
-		l.unspawned(now, errors.New(rest))
+		l.spawnFailed(now, errors.New(rest))
 	case "sent":
 		l.sent(now, rest != "not")
 	case "event":
@@ -163,7 +163,7 @@ func describeAction(a action) string {
 // request, and a signal at the latest two graces after it was stopped.
 func TestLifeAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := newLife(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
+		l := newLifecycle(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
 		var now time.Duration
 		lastReport := -time.Hour
 		spawned, dead, closed, writing := false, false, false, false
@@ -173,7 +173,7 @@ func TestLifeAnyOrder(t *testing.T) {
 		perform := func() {
 			for _, a := range l.take() {
 				switch a.verb {
-				case doConfig, doCommand, doTrust:
+				case doConfig, doCommand, doCertificates:
 					if closed || writing || !spawned {
 						t.Fatalf("%s: closed %v, writing %v, spawned %v", describeAction(a), closed, writing, spawned)
 					}
@@ -225,7 +225,7 @@ func TestLifeAnyOrder(t *testing.T) {
 			case 1:
 				if !spawned && !dead {
 					dead = true
-					l.unspawned(now, errors.New("no program"))
+					l.spawnFailed(now, errors.New("no program"))
 				}
 			case 2:
 				if spawned && !dead && rapid.IntRange(0, 3).Draw(t, "dies") == 0 {
@@ -241,7 +241,7 @@ func TestLifeAnyOrder(t *testing.T) {
 				a := l.a
 				a.Coordinator, a.Term = fmt.Sprint("h:", step), uint64(rapid.IntRange(0, 4).Draw(t, "term"))
 				a.Wish = rapid.SampledFrom([]api.Wish{api.WishRun, api.WishRun, api.WishSave}).Draw(t, "wish")
-				l.want(now, a)
+				l.assign(now, a)
 			case 5:
 				id := uint64(step + 1)
 				asks[id] = true
@@ -272,7 +272,7 @@ func TestLifeAnyOrder(t *testing.T) {
 		}
 		if !dead {
 			if !spawned {
-				l.unspawned(now, errors.New("end of test"))
+				l.spawnFailed(now, errors.New("end of test"))
 			} else {
 				l.exited(now, exit{})
 			}
@@ -291,7 +291,7 @@ func TestLifeAnyOrder(t *testing.T) {
 
 // TestLifeAsks asks much of an executor, and hears much.
 func TestLifeAsks(t *testing.T) {
-	l := newLife(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
+	l := newLifecycle(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
 	answers := map[uint64][]api.Answer{}
 	perform := func() {
 		for _, a := range l.take() {

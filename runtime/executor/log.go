@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Streams of a log, as they stand in its lines.
+// The stream markers in log lines.
 const (
 	streamOut  = 'O'
 	streamErr  = 'E'
-	streamNote = 'A' // of the agent
+	streamNote = 'A' // written by the agent
 )
 
-// logTime is how a line begins. All have the same length, so that lines sort by time.
+// logTime is the format of a line's timestamp. It has a fixed width, so lines sort by time.
 const logTime = "2006-01-02T15:04:05.000000Z"
 
 // logOptions bound a log.
@@ -30,18 +30,16 @@ type logOptions struct {
 	maxLine int
 }
 
-// outputLog is what one executor prints, in numbered files of a directory: see docs/format.
+// outputLog stores one executor's output in the numbered files of a directory; see docs/format.
 //
-// The obvious way is one file that readers watch. Here the writer tells readers itself
-// how much is there, so that they see whole lines only, and never hold up the writer:
-// they share nothing with it but a few numbers.
+// Readers do not watch the files. The writer publishes how far they may read, so they see only whole lines, and never
+// block the writer: they share only that position with it.
 type outputLog struct {
 	dir string
 	o   logOptions
 	now func() time.Time
 
-	// mu is held while a chunk is written: the two streams take turns. That is the one
-	// place where this package does I/O under a lock.
+	// mu serializes the writes of the two streams. It is the only lock under which this package writes output.
 	mu struct {
 		sync.Mutex
 		f      *os.File
@@ -50,7 +48,7 @@ type outputLog struct {
 		missed int64 // lines that could not be written
 		buf    []byte
 	}
-	// end is what readers see.
+	// end is the position up to which readers may read.
 	end struct {
 		sync.Mutex
 		seq     int
@@ -60,7 +58,7 @@ type outputLog struct {
 	}
 }
 
-// newLog makes the directory and its next file: an earlier agent may have begun the log.
+// newLog creates the directory and the next log file. An earlier agent may have started the log.
 func newLog(dir string, o logOptions, now func() time.Time) (*outputLog, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("executor: make the directory of a log: %w", err)
@@ -85,7 +83,7 @@ func newLog(dir string, o logOptions, now func() time.Time) (*outputLog, error) 
 
 func logName(seq int) string { return fmt.Sprintf("%06d.log", seq) }
 
-// logFiles are the numbers of a log's files, in order.
+// logFiles returns the sequence numbers of a log's files, in order.
 func logFiles(dir string) ([]int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -102,7 +100,7 @@ func logFiles(dir string) ([]int, error) {
 	return seqs, nil
 }
 
-// rotateLocked begins the next file and removes the oldest.
+// rotateLocked starts the next file, and removes the oldest.
 func (l *outputLog) rotateLocked() error {
 	seq := l.mu.seq + 1
 	f, err := os.OpenFile(filepath.Join(l.dir, logName(seq)), os.O_CREATE|os.O_WRONLY|os.O_APPEND|os.O_EXCL, 0o640)
@@ -110,19 +108,19 @@ func (l *outputLog) rotateLocked() error {
 		return fmt.Errorf("executor: create a log file: %w", err)
 	}
 	if l.mu.f != nil {
-		_ = l.mu.f.Close() // what was written counts, and nothing is buffered
+		_ = l.mu.f.Close() // nothing is buffered
 	}
 	l.mu.f = f
 	l.mu.seq = seq
 	l.mu.size = 0
 	if old := seq - l.o.files; old > 0 {
-		_ = os.Remove(filepath.Join(l.dir, logName(old))) // the budget of all logs finds it
+		_ = os.Remove(filepath.Join(l.dir, logName(old))) // trimLogs removes a leftover later
 	}
 	return nil
 }
 
-// line appends one line to b, in pieces if it is long. Those that go on in the next one are
-// marked by a lower-case stream, as is the last if the line is open.
+// line appends one line to b, and splits a long one. A lower-case stream marker means that the line continues, which
+// also applies to the last piece if open is set.
 func (l *outputLog) line(b []byte, at string, stream byte, open bool, text []byte) []byte {
 	for {
 		piece := text[:min(len(text), l.o.maxLine)]
@@ -139,9 +137,8 @@ func (l *outputLog) line(b []byte, at string, stream byte, open bool, text []byt
 	}
 }
 
-// write takes lines without their ends; the last is open if its end did not come yet. It never
-// blocks on readers. Lines that the disk does not
-// take are counted, and told of when it takes some again.
+// write appends lines, which have no line endings; open means that the last one is incomplete. It never blocks on
+// readers. Lines that cannot be written are counted, and the next successful write records the gap.
 func (l *outputLog) write(stream byte, open bool, lines ...[]byte) {
 	if len(lines) == 0 {
 		return
@@ -170,10 +167,10 @@ func (l *outputLog) write(stream byte, open bool, lines ...[]byte) {
 		}
 	}
 	n, err := l.mu.f.Write(b)
-	if err != nil && n > 0 { // no half lines
+	if err != nil && n > 0 { // remove the partial line
 		n = 0
 		if err := l.mu.f.Truncate(l.mu.size); err != nil {
-			l.mu.size = l.o.maxFile // the rest goes into another file
+			l.mu.size = l.o.maxFile // forces a rotation
 			l.mu.missed += int64(len(lines))
 			return
 		}
@@ -187,7 +184,7 @@ func (l *outputLog) write(stream byte, open bool, lines ...[]byte) {
 	l.publish(l.mu.seq, l.mu.size)
 }
 
-// note writes a line of the agent's own.
+// note writes a line from the agent.
 func (l *outputLog) note(text string) {
 	l.write(streamNote, false, []byte(strings.ReplaceAll(clip(text), "\n", " ")))
 }
@@ -201,7 +198,7 @@ func (l *outputLog) publish(seq int, size int64) {
 	l.end.changed = make(chan struct{})
 }
 
-// close ends the log; readers that follow come to its end.
+// close closes the log. Readers in follow mode then reach EOF.
 func (l *outputLog) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,23 +218,22 @@ func (l *outputLog) close() error {
 	return nil
 }
 
-// snapshot is what a reader may read now, and what tells of more.
+// snapshot returns the readable end of the log, and a channel that is closed when that changes.
 func (l *outputLog) snapshot() (seq int, size int64, changed <-chan struct{}, closed bool) {
 	l.end.Lock()
 	defer l.end.Unlock()
 	return l.end.seq, l.end.size, l.end.changed, l.end.closed
 }
 
-// lineSplitter makes lines of what one stream gives, in bounded memory. It belongs to the
-// stream's goroutine.
+// lineSplitter splits one stream into lines, in bounded memory. It belongs to the stream's goroutine.
 type lineSplitter struct {
 	max  int
-	part []byte // a line whose end has not come
+	part []byte // an incomplete line
 	out  [][]byte
 }
 
-// split returns the lines that end in p. They are valid until the next call, and share p.
-// A line without an end in sight is cut at max: it is the last then, and open.
+// split returns the lines that end in p. They alias p, and are valid until the next call. An incomplete line that
+// exceeds max is returned as the last line, with open set.
 func (s *lineSplitter) split(p []byte) (lines [][]byte, open bool) {
 	s.out = s.out[:0]
 	for len(p) > 0 {
@@ -254,7 +250,7 @@ func (s *lineSplitter) split(p []byte) (lines [][]byte, open bool) {
 		text := p[:i]
 		if len(s.part) > 0 {
 			text = append(s.part, text...)
-			s.part = nil // text is handed out
+			s.part = nil // the caller now has this buffer
 		}
 		s.out = append(s.out, text)
 		p = p[i+1:]
@@ -262,7 +258,7 @@ func (s *lineSplitter) split(p []byte) (lines [][]byte, open bool) {
 	return s.out, false
 }
 
-// rest is the line that had no end.
+// rest returns the incomplete last line, if any.
 func (s *lineSplitter) rest() [][]byte {
 	if len(s.part) == 0 {
 		return nil
@@ -270,9 +266,9 @@ func (s *lineSplitter) rest() [][]byte {
 	return [][]byte{s.part}
 }
 
-// logsBudget removes the logs of executors that have ended, the oldest first, until all
-// take at most budget bytes. Those for which live returns true stay.
-func logsBudget(root string, budget int64, live func(name string) bool) error {
+// trimLogs removes the logs of ended executors, oldest first, until all logs fit into budget bytes. It skips the logs
+// for which live returns true.
+func trimLogs(root string, budget int64, live func(name string) bool) error {
 	entries, err := os.ReadDir(root)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -291,7 +287,7 @@ func logsBudget(root string, budget int64, live func(name string) bool) error {
 		f := found{path: filepath.Join(root, e.Name())}
 		files, err := os.ReadDir(f.path)
 		if err != nil {
-			continue // no directory: not ours
+			continue // not a log directory
 		}
 		for _, file := range files {
 			if info, err := file.Info(); err == nil {
@@ -319,5 +315,5 @@ func logsBudget(root string, budget int64, live func(name string) bool) error {
 	return nil
 }
 
-// maxLogs bounds how many logs of ended executors are kept, however small.
+// maxLogs bounds the number of retained logs of ended executors.
 const maxLogs = 1000

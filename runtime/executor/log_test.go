@@ -348,7 +348,7 @@ func TestLogsBudget(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := logsBudget(root, 350, func(name string) bool { return name == "a0" }); err != nil {
+	if err := trimLogs(root, 350, func(name string) bool { return name == "a0" }); err != nil {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(filepath.Join(root, "*"))
@@ -367,7 +367,7 @@ func TestLastWords(t *testing.T) {
 	say := func(lines ...string) ([]string, string) {
 		w := &lastOutput{}
 		for _, l := range lines {
-			w.say([]byte(l))
+			w.add([]byte(l))
 		}
 		return w.lines()
 	}
@@ -457,11 +457,11 @@ func FuzzEvents(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := newLife(testLimits, 0, api.Assignment{})
+		l := newLifecycle(testLimits, 0, api.Assignment{})
 		l.spawned(0, 1)
 		l.take()
 		var wg sync.WaitGroup
-		wg.Go(func() { x.hear(log, r, nil); close(x.events) })
+		wg.Go(func() { x.readEvents(log, r, nil); close(x.events) })
 		wg.Go(func() {
 			_, _ = w.Write(b)
 			_ = w.Close()
@@ -474,7 +474,7 @@ func FuzzEvents(f *testing.F) {
 		if err := errors.Join(r.Close(), log.close()); err != nil {
 			t.Fatal(err)
 		}
-		if l.phase != living {
+		if l.phase != started {
 			t.Fatal("an event has ended it")
 		}
 	})

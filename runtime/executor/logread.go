@@ -14,27 +14,27 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// ErrNoLog is for allocations of which there is no log; errors.Is finds it.
+// ErrNoLog means that an allocation has no log. Test for it with errors.Is.
 var ErrNoLog = errors.New("executor: no log")
 
-// LogOptions say what of a log to read.
+// LogOptions select the part of a log to read.
 type LogOptions struct {
-	// Tail begins that many lines before the end; 0 begins at the beginning, -1 at the end.
+	// Tail starts that many lines before the end; 0 starts at the beginning, and -1 at the end.
 	Tail int
-	// Stream is whose lines Tail counts: stdout, stderr with what the agent notes, or empty for all.
-	// What is between them is read as well.
+	// Stream selects the lines that Tail counts: stdout, stderr (with the agent's notes), or empty for all. The lines of
+	// other streams in between are returned too.
 	Stream string
 	// Follow waits for more at the end, until the executor's log is closed.
 	Follow bool
 }
 
-// maxTail bounds how far back a tail looks.
+// maxTail bounds LogOptions.Tail.
 const maxTail = 1_000_000
 
-// Logs reads what an executor printed, also one of an earlier Manager. Each line is a time in UTC,
-// a stream (O: standard output, E: standard error, A: the agent; in lower case: the line goes
-// on in the next) and the text. Read waits, if it follows, until there is more, ctx
-// ends, or the reader is closed; it never holds up the executor.
+// Logs reads an executor's log, which may be from an earlier Manager. Each line has a UTC time, a stream marker and the
+// text. The markers are O for standard output, E for standard error and A for the agent; lower case means that the line
+// continues. In follow mode, Read blocks until there is more, ctx ends, or the reader is closed. A reader never blocks
+// the executor.
 func (m *Manager) Logs(ctx context.Context, id api.AllocID, o LogOptions) (io.ReadCloser, error) {
 	if err := checkName("allocation", string(id)); err != nil {
 		return nil, err
@@ -58,13 +58,13 @@ func (m *Manager) Logs(ctx context.Context, id api.AllocID, o LogOptions) (io.Re
 	return r, nil
 }
 
-// marksOf are the marks of a stream's lines; none are all.
+// marksOf maps a stream's name to its markers. No markers means all lines.
 var marksOf = map[string]string{"": "", "stdout": "Oo", "stderr": "EeAa"}
 
-// markAt is where a line has its mark.
+// markAt is the offset of the stream marker in a line.
 const markAt = len(logTime) + 1
 
-// ofStream reports whether the line that b begins with has one of the marks.
+// ofStream reports whether the line at the start of b has one of the markers.
 func ofStream(b []byte, marks string) bool {
 	return marks == "" || len(b) > markAt && strings.IndexByte(marks, b[markAt]) >= 0 && bytes.IndexByte(b[:markAt], '\n') < 0
 }
@@ -73,23 +73,23 @@ func ofStream(b []byte, marks string) bool {
 type logReader struct {
 	ctx    context.Context
 	dir    string
-	live   *outputLog // nil: nobody writes it any more
+	live   *outputLog // nil if the log has no writer
 	follow bool
 	once   sync.Once
 	done   chan struct{}
 
-	mu struct { // Read and Close may meet
+	mu struct { // Read and Close may be concurrent
 		sync.Mutex
 		f      *os.File
 		seq    int
 		off    int64
-		note   []byte // to be read first
+		note   []byte // returned before the file's content
 		closed bool
 	}
 }
 
-// extent is how far the log goes, and what tells of more; nil: there will be none. A
-// size of -1 is all that the file has.
+// extent returns the end of the log, and a channel that signals more data, or nil if none will follow. A size of -1
+// means the whole file.
 func (r *logReader) extent() (seq int, size int64, more <-chan struct{}, err error) {
 	if r.live != nil {
 		seq, size, changed, closed := r.live.snapshot()
@@ -108,7 +108,7 @@ func (r *logReader) extent() (seq int, size int64, more <-chan struct{}, err err
 	return seqs[len(seqs)-1], -1, nil, nil
 }
 
-// begin finds where the last tail lines with one of the marks begin.
+// begin seeks to the start of the last tail lines that have one of the markers.
 func (r *logReader) begin(tail int, marks string) error {
 	last, size, _, err := r.extent()
 	if err != nil {
@@ -125,7 +125,7 @@ func (r *logReader) begin(tail int, marks string) error {
 	switch {
 	case tail == 0:
 		return nil
-	case tail < 0 && size < 0: // nobody writes any more
+	case tail < 0 && size < 0: // the log has no writer
 		r.mu.seq = last + 1
 		return nil
 	case tail < 0:
@@ -143,7 +143,7 @@ func (r *logReader) begin(tail int, marks string) error {
 		}
 		off, lines, err := tailOf(filepath.Join(r.dir, logName(seqs[i])), end, tail, marks)
 		if errors.Is(err, os.ErrNotExist) {
-			return nil // rotated away meanwhile: what is newer is read
+			return nil // rotated away in the meantime; start at the newer files
 		}
 		if err != nil {
 			return fmt.Errorf("executor: read a log: %w", err)
@@ -158,8 +158,8 @@ func (r *logReader) begin(tail int, marks string) error {
 	return nil
 }
 
-// tailOf is where the last n lines with one of the marks begin in a file's first end bytes (-1: all
-// of it), and how many there are.
+// tailOf returns the offset of the last n lines with one of the markers within a file's first end bytes (-1: the whole
+// file), and how many such lines it found.
 func tailOf(path string, end int64, n int, marks string) (off int64, lines int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -173,7 +173,7 @@ func tailOf(path string, end int64, n int, marks string) (off int64, lines int, 
 		}
 		end = info.Size()
 	}
-	const piece, ahead = int64(64 << 10), int64(markAt + 1) // a line's mark may be in the piece behind
+	const piece, ahead = int64(64 << 10), int64(markAt + 1) // a line's marker may be in the following piece
 	buf := make([]byte, piece+ahead)
 	for at := end; at > 0; {
 		upto := at
@@ -188,7 +188,7 @@ func tailOf(path string, end int64, n int, marks string) (off int64, lines int, 
 				break
 			}
 			if at+int64(i)+1 == end || !ofStream(p[i+1:], marks) {
-				continue // what is behind the last line, or another's
+				continue // the end of the last line, or a line of another stream
 			}
 			lines++
 			if lines == n {
@@ -196,13 +196,13 @@ func tailOf(path string, end int64, n int, marks string) (off int64, lines int, 
 			}
 		}
 		if at == 0 && ofStream(p, marks) {
-			lines++ // the first, which has no end before it
+			lines++ // the first line, which follows no newline
 		}
 	}
 	return 0, lines, nil
 }
 
-// Read gives what is there, and waits where the reader follows.
+// Read returns the available data, and blocks for more in follow mode.
 func (r *logReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -222,7 +222,7 @@ func (r *logReader) Read(p []byte) (int, error) {
 	}
 }
 
-// read gives what is there, or what to wait for.
+// read returns the available data, or a channel to wait on.
 func (r *logReader) read(p []byte) (int, <-chan struct{}, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -277,13 +277,13 @@ func (r *logReader) read(p []byte) (int, <-chan struct{}, error) {
 }
 
 func (r *logReader) nextLocked() {
-	_ = r.mu.f.Close() // it was read only
+	_ = r.mu.f.Close() // opened read-only
 	r.mu.f = nil
 	r.mu.off = 0
 	r.mu.seq++
 }
 
-// openLocked opens the file that is next, or the oldest that is left.
+// openLocked opens the next file, or the oldest remaining one if that has been removed.
 func (r *logReader) openLocked() error {
 	f, err := os.Open(filepath.Join(r.dir, logName(r.mu.seq)))
 	if errors.Is(err, os.ErrNotExist) {
@@ -296,7 +296,7 @@ func (r *logReader) openLocked() error {
 				r.mu.note = fmt.Appendf(nil, "%s %c files %d to %d of this log were removed before they were read\n",
 					"0000-00-00T00:00:00.000000Z", streamNote, r.mu.seq, s-1)
 				if s == r.mu.seq {
-					r.mu.note = nil // it came meanwhile
+					r.mu.note = nil // it was created in the meantime
 				}
 				r.mu.seq = s
 				r.mu.off = 0
@@ -311,7 +311,7 @@ func (r *logReader) openLocked() error {
 	return nil
 }
 
-// Close ends a Read that waits.
+// Close interrupts a blocked Read.
 func (r *logReader) Close() error {
 	r.once.Do(func() { close(r.done) })
 	r.mu.Lock()

@@ -19,38 +19,37 @@ import (
 	"github.com/weirflow/weir/runtime/executor/spawn"
 )
 
-// ErrClosed is for what is asked after Close.
+// ErrClosed is returned after Close.
 var ErrClosed = errors.New("executor: closed")
 
-// maxEnded bounds the allocations that have ended and are remembered until the leader knows.
+// maxEnded bounds the ended allocations that are remembered until the leader acknowledges them.
 const maxEnded = 1024
 
 // Manager runs the executors of an agent.
 type Manager struct {
-	dirs    sync.Mutex // of who makes a directory in a job's, and who removes an empty one
+	dirs    sync.Mutex // serializes creating a directory in a job's directory with removing the latter
 	o       Options
 	started time.Time
 	lock    io.Closer
 	spawner *spawn.Thread
-	cgroups *cgroups // nil: there are none
-	// noCgroupStart says that no process can begin in a cgroup here.
+	cgroups *cgroups // nil if cgroups are unavailable
+	// noCgroupStart is set once starting a process directly in a cgroup has failed.
 	noCgroupStart atomic.Bool
 	wg            sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
 		allocs map[api.AllocID]*alloc
-		ended  []api.AllocID // those of allocs that have ended, in order
-		kept   []*keptFiles  // the oldest first
+		ended  []api.AllocID // the ended allocations in allocs, oldest first
+		kept   []*keptFiles  // oldest first
 		closed bool
 	}
 }
 
-// New takes the directory, and ends and removes what an agent that was killed has left in it:
-// its allocations are in Statuses, as lost. It starts a goroutine, which ends with
-// Close.
+// New locks the directory, and removes the processes and files that a killed agent has left there. Statuses reports
+// that agent's allocations as lost. New starts a goroutine, which Close ends.
 func New(o Options) (*Manager, error) {
-	if err := errors.Join(o.Validate(), o.checkPlaces()); err != nil {
+	if err := errors.Join(o.Validate(), o.makePathsAbsolute()); err != nil {
 		return nil, err
 	}
 	o.EnsureDefaults()
@@ -73,7 +72,7 @@ func New(o Options) (*Manager, error) {
 	return m, nil
 }
 
-// findCgroups looks whether there are any, and says what they cannot do.
+// findCgroups sets up cgroups if possible. Its error says which limits are unavailable.
 func (m *Manager) findCgroups() (err error) {
 	if m.o.Cgroup == "none" {
 		return errors.New("cgroups are disabled")
@@ -99,7 +98,7 @@ func (m *Manager) findCgroups() (err error) {
 	return nil
 }
 
-// takeOver clears the directory of what was left.
+// takeOver cleans up after the previous agent process.
 func (m *Manager) takeOver() error {
 	local := m.localRoot()
 	jobs, err := os.ReadDir(local)
@@ -109,14 +108,14 @@ func (m *Manager) takeOver() error {
 	for _, job := range jobs {
 		allocs, err := os.ReadDir(filepath.Join(local, job.Name()))
 		if err != nil {
-			continue // no directory: it goes with the rest
+			continue // not a directory; it is removed below
 		}
 		for _, a := range allocs {
 			m.mu.allocs[api.AllocID(a.Name())] = lostAlloc(m, api.AllocID(a.Name()), "its agent was killed")
 			m.mu.ended = append(m.mu.ended, api.AllocID(a.Name()))
 		}
 	}
-	if n := endProcesses(local); n > 0 {
+	if n := killProcessesIn(local); n > 0 {
 		m.o.Log.Warn("killed processes left by a previous agent process", "processes", n)
 	}
 	if err := errors.Join(os.RemoveAll(local), os.RemoveAll(m.filesRoot())); err != nil {
@@ -125,7 +124,7 @@ func (m *Manager) takeOver() error {
 	if err := os.MkdirAll(local, 0o750); err != nil {
 		return fmt.Errorf("executor: make the directory of executors: %w", err)
 	}
-	return logsBudget(m.logRoot(), m.o.LogBudget, func(string) bool { return false })
+	return trimLogs(m.logRoot(), m.o.LogBudget, func(string) bool { return false })
 }
 
 func (m *Manager) localRoot() string { return filepath.Join(m.o.Dir, "local") }
@@ -136,13 +135,12 @@ func (m *Manager) localDir(a api.Alloc) string {
 }
 func (m *Manager) logDir(id api.AllocID) string { return filepath.Join(m.logRoot(), string(id)) }
 
-// now is the clock of lives. It never goes back.
+// now is the monotonic clock of the lifecycles.
 func (m *Manager) now() time.Duration { return time.Since(m.started) }
 
-// Apply takes all allocations that are wanted of this agent: starts what is new, tells
-// executors what is new for them, stops what is not among them. It returns at once;
-// what becomes of each is in its status. An allocation that has ended is not started again, one
-// that is to be stopped and is not here is told as lost.
+// Apply reconciles the executors with the complete desired state: it starts new allocations, updates existing ones, and
+// stops those that are not listed. It does not block; the results appear in the statuses. An ended allocation is not
+// restarted. An unknown allocation that is to be stopped is reported as lost.
 func (m *Manager) Apply(wanted []api.Assignment) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -159,7 +157,7 @@ func (m *Manager) Apply(wanted []api.Assignment) error {
 		seen[id] = true
 		switch x := m.mu.allocs[id]; {
 		case x != nil:
-			x.post(func(b *requests) { b.want = &a })
+			x.post(func(b *requests) { b.assignment = &a })
 		case a.Alloc.Stop:
 			m.lostLocked(id, "it does not run on this agent")
 		case live >= m.o.MaxExecutors:
@@ -177,7 +175,7 @@ func (m *Manager) Apply(wanted []api.Assignment) error {
 	return nil
 }
 
-// startLocked begins a life.
+// startLocked starts an allocation's goroutine.
 func (m *Manager) startLocked(a api.Assignment) {
 	if a.Job.Memory == 0 {
 		a.Job.Memory = m.o.Memory / int64(max(m.o.Slots, a.Alloc.Slots, 1)) * int64(max(a.Alloc.Slots, 1))
@@ -187,7 +185,7 @@ func (m *Manager) startLocked(a api.Assignment) {
 	m.wg.Go(x.run)
 }
 
-// lostLocked notes an allocation that has no life here, and tells of it.
+// lostLocked records and reports an allocation that does not run on this agent.
 func (m *Manager) lostLocked(id api.AllocID, why string) {
 	x := lostAlloc(m, id, why)
 	m.mu.allocs[id] = x
@@ -196,7 +194,7 @@ func (m *Manager) lostLocked(id api.AllocID, why string) {
 	m.wg.Go(func() { m.o.Report(status) }) // not under the lock
 }
 
-// endedLocked notes that an allocation has ended, and forgets the oldest of too many.
+// endedLocked records that an allocation has ended, and forgets the oldest one beyond maxEnded.
 func (m *Manager) endedLocked(id api.AllocID) {
 	if m.mu.ended = append(m.mu.ended, id); len(m.mu.ended) > maxEnded {
 		delete(m.mu.allocs, m.mu.ended[0])
@@ -213,7 +211,7 @@ func (m *Manager) Renew() {
 	}
 }
 
-// Ask hands a request to an executor. Its answer comes by Options.Answer; a repeat does no harm.
+// Ask sends a request to an executor. Options.Answer receives the answer. Requests may be repeated.
 func (m *Manager) Ask(r api.Request) {
 	m.mu.Lock()
 	x := m.mu.allocs[r.Alloc]
@@ -235,8 +233,7 @@ func (m *Manager) Ask(r api.Request) {
 	m.o.Answer(api.Answer{ID: r.ID, Error: refuse})
 }
 
-// Statuses are those of all executors, and of those that have ended of which nobody has said yet
-// that it is Known; by allocation.
+// Statuses returns the statuses of all executors, sorted by allocation. It includes ended ones until Known is called.
 func (m *Manager) Statuses() []api.AllocStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -248,7 +245,7 @@ func (m *Manager) Statuses() []api.AllocStatus {
 	return all
 }
 
-// Known forgets allocations that have ended: the leader knows.
+// Known forgets the ended allocations that the leader has acknowledged.
 func (m *Manager) Known(ids []api.AllocID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -260,8 +257,8 @@ func (m *Manager) Known(ids []api.AllocID) {
 	}
 }
 
-// Kill ends all executors at once, without grace, as an agent must whose lease is over. It
-// returns when no process lives any more, or with ctx. What is applied later is started.
+// Kill kills all executors without a grace period, as an agent must when it loses its lease. It returns when all
+// processes have exited, or ctx ends. A later Apply can start new executors.
 func (m *Manager) Kill(ctx context.Context, why string) error {
 	m.mu.Lock()
 	all := make([]*alloc, 0, len(m.mu.allocs))
@@ -280,12 +277,12 @@ func (m *Manager) Kill(ctx context.Context, why string) error {
 	return nil
 }
 
-// closePatience is how long Close waits for processes that were killed. The kernel cannot end one
-// that waits for a disk which has gone.
-const closePatience = 30 * time.Second
+// closeTimeout is how long Close waits for killed processes. The kernel cannot kill a process that is blocked on a
+// failed disk.
+const closeTimeout = 30 * time.Second
 
-// Close kills what lives and waits for it; an error says what does not die. Logs stay. Who wants executors to end in order
-// applies an empty set before, and waits for their statuses.
+// Close kills all executors and waits for them; its error names one that did not exit. Logs remain. For a graceful
+// shutdown, first apply an empty set and wait for the final statuses.
 func (m *Manager) Close() error {
 	m.mu.Lock()
 	was := m.mu.closed
@@ -295,7 +292,7 @@ func (m *Manager) Close() error {
 	if was {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), closePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := m.Kill(ctx, "the agent is shutting down"); err != nil {
 		return fmt.Errorf("executor: close: %w", err)

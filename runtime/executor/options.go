@@ -13,15 +13,15 @@ import (
 	"github.com/weirflow/weir/runtime/artifact"
 )
 
-// Options of a Manager.
+// Options configure a Manager.
 type Options struct {
-	// Dir is where executors have their directories and logs; it is this Manager's alone.
+	// Dir holds the executors' directories and logs. The Manager must not share it.
 	Dir string
 	// Program is the path of the program for jobs that name no artifact: weir itself.
 	Program string
-	// Artifacts has the programs of the others; nil: there are none.
+	// Artifacts stores the programs of all other jobs. It may be nil.
 	Artifacts *artifact.Store
-	// Sources is where to fetch a job's program from, if it is not here; nil: nowhere.
+	// Sources returns where to fetch a job's program from, if it is missing. It may be nil.
 	Sources func(api.JobSpec) []artifact.Source
 	// Secrets is a directory with a file for each secret. Empty: there are none.
 	Secrets string
@@ -32,60 +32,57 @@ type Options struct {
 	Env func() map[string]string
 	// User is the account that executors run as, which requires this process to be root. Nil: this process's own.
 	User *User
-	// Start starts an executor. Nil: it is a process of this machine.
+	// Start starts an executor. Nil: start a process on this machine.
 	Start func(context.Context, Command) (*Child, error)
-	// Configure completes what an executor is started with: its node, where to listen,
-	// certificates. Renew asks it again for those. Nil: nothing is added.
+	// Configure adds the node, listen address and certificates to an executor's configuration. Renew calls it again for
+	// new certificates. Nil: nothing is added.
 	Configure func(*api.ExecutorConfig) error
 	// Report is called with each new status of an allocation. It must not block.
 	Report func(api.AllocStatus)
-	// Answer is called with what came of a request. It must not block.
+	// Answer is called with the result of each request. It must not block.
 	Answer func(api.Answer)
-	// Log tells what happens. Default: nobody.
+	// Log is the Manager's own log. Default: nothing is logged.
 	Log *slog.Logger
 
-	// StartTimeout is how long an executor may take from its start until it says that it
-	// listens. Default: 30 s.
+	// StartTimeout is how long an executor may take to become ready. Default: 30 s.
 	StartTimeout time.Duration
 	// StopGrace is the time from the end of an executor's input to SIGTERM. Default: 5 s.
 	StopGrace time.Duration
 	// TermGrace is the time from SIGTERM to SIGKILL. Default: 3 s.
 	TermGrace time.Duration
-	// ReportEvery is the time between two reports of one allocation, where only its
-	// job's figures are new. Default: 100 ms.
+	// ReportEvery is the minimum time between two reports of one allocation, unless its state changes. Default: 100 ms.
 	ReportEvery time.Duration
-	// KeepFiles is how long the files of checkpoints that an executor has kept stay after its
-	// end, for others of its job. Default: 0, none are kept.
+	// KeepFiles is how long an executor's local checkpoint files are retained after its exit, for the local recovery of
+	// its job. Default: 0, none are retained.
 	KeepFiles time.Duration
-	// FilesBudget is how many bytes of them there may be. Default: 0, none.
+	// FilesBudget bounds the total size of those files, in bytes. Default: 0, none are retained.
 	FilesBudget int64
-	// Memory is what all executors may use together, in bytes. Those of jobs that set no limit get
-	// the part of their slots. Default: 0, no limit.
+	// Memory limits all executors together, in bytes. An executor whose job sets no limit gets a share in proportion to
+	// its slots. Default: 0, no limit.
 	Memory int64
-	// Slots is how many executors may have together; budgets are dealt out by them.
-	// Default: 0, each may have all.
+	// Slots is the agent's total number of slots, by which budgets are divided. Default: 0, each executor gets the whole
+	// budget.
 	Slots int
-	// MaxExecutors is how many may live at a time. Default: 256.
+	// MaxExecutors bounds the concurrent executors. Default: 256.
 	MaxExecutors int
 
-	// LogFile is the size of one file of a log in bytes, LogFiles how many of them one log
-	// has. Defaults: 8 MiB, 4.
+	// LogFile is the size of one log file in bytes, and LogFiles the number of files per log. Defaults: 8 MiB, 4.
 	LogFile  int64
 	LogFiles int
-	// LogLine is where a line of a log is broken, in bytes. Default: 16 KiB.
+	// LogLine is the length at which log lines are split, in bytes. Default: 16 KiB.
 	LogLine int
-	// LogBudget is what the logs of executors that have ended may take with those that
-	// live, in bytes. Default: 512 MiB.
+	// LogBudget is the total size of all logs above which those of ended executors are deleted, in bytes. Default: 512
+	// MiB.
 	LogBudget int64
-	// MaxEvent is the longest event that is read, in bytes. Default: api.MaxExecutorEvent.
+	// MaxEvent bounds the size of an event, in bytes. Default: api.MaxExecutorEvent.
 	MaxEvent int
 
-	// Cgroup is where cgroups are made if version 2 is mounted there and may be written to.
-	// Default: the cgroup that this process is in; "none": nowhere.
+	// Cgroup is the parent of the executors' cgroups, if it is a writable cgroup v2. Default: this process's cgroup;
+	// "none" disables cgroups.
 	Cgroup string
 
 	testing struct {
-		now   func() time.Time // of logs
+		now   func() time.Time // for log timestamps
 		start func(path string, args []string, attr *os.ProcAttr) (*os.Process, error)
 	}
 }
@@ -139,7 +136,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what cannot work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	switch {
 	case o.Dir == "":
@@ -160,8 +157,8 @@ func (o *Options) logOptions() logOptions {
 	return logOptions{maxFile: o.LogFile, files: o.LogFiles, maxLine: o.LogLine}
 }
 
-// checkPlaces makes relative directories absolute: executors work in others.
-func (o *Options) checkPlaces() error {
+// makePathsAbsolute resolves relative paths, because executors have other working directories.
+func (o *Options) makePathsAbsolute() error {
 	for _, p := range []*string{&o.Dir, &o.Program, &o.Secrets} {
 		if *p == "" {
 			continue

@@ -11,13 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// orphansEvery is how often it is looked for them. Who has started a process waits for it at once: one that is there, dead,
-// at two looks is nobody's.
+// orphansEvery is the interval between scans for zombies. The code that starts a process reaps it immediately, so a
+// zombie that two scans have seen is an orphan.
 const orphansEvery = 10 * time.Second
 
-// WaitForOrphans waits for the dead processes that nobody else does until ctx ends. It is for the process 1 of a container: it
-// becomes the parent of all whose own one has ended (pid_namespaces(7)), such as what executors have started, and each that
-// nobody waits for keeps its number for good.
+// WaitForOrphans reaps orphaned zombies until ctx ends. PID 1 of a container must do that: it inherits every process
+// whose parent has exited (pid_namespaces(7)), such as the children of executors, and a zombie holds its PID forever.
 func WaitForOrphans(ctx context.Context) {
 	tick := time.NewTicker(orphansEvery)
 	defer tick.Stop()
@@ -25,26 +24,26 @@ func WaitForOrphans(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			o.look()
+			o.reap()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// orphans are the dead children that were there at the last look, by number and start.
-type orphans map[deadChild]bool
+// orphans are the zombie children of the last scan, identified by PID and start time.
+type orphans map[zombie]bool
 
-type deadChild struct {
+type zombie struct {
 	pid   int
-	start string // in ticks since the host was started
+	start string // in clock ticks since boot
 }
 
-// look waits for those that were there before, and returns how many these are.
-func (o *orphans) look() (n int) {
+// reap reaps the zombies that the previous scan has also seen, and returns their number.
+func (o *orphans) reap() (n int) {
 	dead := orphans{}
 	for _, pid := range processes() {
-		c, ok := deadChildOf(os.Getpid(), pid)
+		c, ok := zombieOf(os.Getpid(), pid)
 		switch {
 		case !ok:
 		case (*o)[c]:
@@ -59,16 +58,16 @@ func (o *orphans) look() (n int) {
 	return n
 }
 
-// deadChildOf reports whether a process has ended and waits for its parent to look (proc_pid_stat(5)).
-func deadChildOf(parent, pid int) (c deadChild, ok bool) {
+// zombieOf reports whether a process is a zombie child of parent (proc_pid_stat(5)).
+func zombieOf(parent, pid int) (c zombie, ok bool) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return c, false // it is gone
 	}
-	// Its name, in brackets, may have anything in it.
+	// The command name, in parentheses, may contain any character.
 	f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(f) < 20 || string(f[0]) != "Z" || string(f[1]) != strconv.Itoa(parent) {
 		return c, false
 	}
-	return deadChild{pid, string(f[19])}, true
+	return zombie{pid, string(f[19])}, true
 }

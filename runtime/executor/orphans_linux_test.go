@@ -30,7 +30,7 @@ func TestOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	for late := time.After(20 * time.Second); ; {
-		if _, dead := deadChildOf(os.Getpid(), pid); dead {
+		if _, dead := zombieOf(os.Getpid(), pid); dead {
 			break
 		}
 		select {
@@ -40,13 +40,13 @@ func TestOrphans(t *testing.T) {
 		}
 	}
 	var o orphans
-	if n := o.look(); n != 0 {
+	if n := o.reap(); n != 0 {
 		t.Errorf("%d were taken at the first look: they may be somebody's", n)
 	}
-	if n := o.look(); n == 0 {
+	if n := o.reap(); n == 0 {
 		t.Error("it was left")
 	}
-	if _, dead := deadChildOf(os.Getpid(), pid); dead {
+	if _, dead := zombieOf(os.Getpid(), pid); dead {
 		t.Error("it is still there")
 	}
 }

@@ -21,36 +21,36 @@ import (
 	"github.com/weirflow/weir/runtime/artifact"
 )
 
-// drainTime is how long the output of a process is read after its end: what it wrote is there
-// at once, and who else holds the pipes is about to be killed.
+// drainTime is how long a process's output is read after its exit. Its own output is available immediately, and any
+// other process that holds the pipes is about to be killed.
 const drainTime = 200 * time.Millisecond
 
-// process is an executor that lives.
+// process is a running executor.
 type process struct {
 	*Child
 	dir    string
-	lines  chan []byte // to its input, one at a time
+	lines  chan []byte // lines for its input, one at a time
 	once   sync.Once
 	cgroup *cgroup // may be nil
 	// secrets are the values in its environment that must not appear in its log, status or errors.
 	secrets *mask.Set
 }
 
-// closeInput ends what it is told, and a write that waits.
+// closeInput closes the executor's input, and interrupts a blocked write.
 func (p *process) closeInput() {
 	p.once.Do(func() {
-		_ = p.Input.Close() // there is nothing to lose
+		_ = p.Input.Close() // nothing is buffered
 		close(p.lines)
 	})
 }
 
-// kill ends the process, its group and its cgroup.
+// kill kills the process, its group and its cgroup.
 func (p *process) kill() {
 	p.cgroup.kill()
 	p.Kill()
 }
 
-// spawn finds the program and starts it. It may take long, until ctx ends.
+// spawn fetches the program and starts it. That can be slow; ctx cancels it.
 func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 	m, a := x.m, x.first
 	for what, name := range map[string]string{"allocation": string(a.Alloc.ID), "job": a.Alloc.Job} {
@@ -136,7 +136,7 @@ func (m *Manager) inherit(name string) (string, bool) {
 	return os.LookupEnv(name)
 }
 
-// program is the path of the job's program, with what goes before the job's arguments.
+// program returns the path of the job's program, and the arguments that precede the job's own.
 func (x *alloc) program(ctx context.Context) ([]string, error) {
 	o, job := &x.m.o, x.first.Job
 	own := func(more ...string) ([]string, error) {
@@ -171,7 +171,7 @@ func (x *alloc) program(ctx context.Context) ([]string, error) {
 	return own(path)
 }
 
-// isDocument reports whether a program is one that weir itself runs.
+// isDocument reports whether an artifact is a document that the weir binary runs, rather than an executable.
 func isDocument(path string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -180,7 +180,7 @@ func isDocument(path string) (bool, error) {
 	b := make([]byte, len(api.DocumentMagic))
 	n, err := io.ReadFull(f, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = nil // a program that is shorter is none
+		err = nil // too short to be a document
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return false, fmt.Errorf("executor: inspect the program: %w", err)
@@ -188,41 +188,41 @@ func isDocument(path string) (bool, error) {
 	return string(b[:n]) == api.DocumentMagic, nil
 }
 
-// attend starts the goroutines that end with the process.
-func (x *alloc) attend(p *process) {
+// supervise starts the goroutines that write to the process, read from it, and wait for its exit.
+func (x *alloc) supervise(p *process) {
 	log := x.log.Load()
-	last := &lastOutput{}
-	printed := &lastOutput{}
+	stderr := &lastOutput{}
+	stdout := &lastOutput{}
 	x.m.wg.Go(func() {
 		for b := range p.lines {
 			_, err := p.Input.Write(b)
-			x.sent <- err == nil // has room: one line is on its way
+			x.sent <- err == nil // never blocks: only one line is in flight
 		}
 	})
 	var readers sync.WaitGroup
-	readers.Go(func() { x.capture(log, streamOut, p.secrets.Reader(p.Out), printed.say) })
-	readers.Go(func() { x.capture(log, streamErr, p.secrets.Reader(p.Err), last.say) })
-	readers.Go(func() { x.hear(log, p.Events, p.secrets) })
+	readers.Go(func() { x.capture(log, streamOut, p.secrets.Reader(p.Out), stdout.add) })
+	readers.Go(func() { x.capture(log, streamErr, p.secrets.Reader(p.Err), stderr.add) })
+	readers.Go(func() { x.readEvents(log, p.Events, p.secrets) })
 	x.m.wg.Go(func() {
 		how := p.Wait()
 		until := time.Now().Add(drainTime)
-		said := []Output{p.Out, p.Err, p.Events}
-		for _, o := range said {
+		outputs := []Output{p.Out, p.Err, p.Events}
+		for _, o := range outputs {
 			_ = o.SetReadDeadline(until) // pipes have deadlines
 		}
 		readers.Wait()
-		for _, o := range said {
-			_ = o.Close() // they were read only
+		for _, o := range outputs {
+			_ = o.Close() // opened read-only
 		}
-		x.exited <- exitOf(how, p.cgroup, last, printed)
+		x.exited <- exitOf(how, p.cgroup, stderr, stdout)
 	})
 }
 
-// exitOf says how a process ended.
-func exitOf(how Ended, c *cgroup, last, printed *lastOutput) exit {
+// exitOf describes a process's exit.
+func exitOf(how Ended, c *cgroup, stderr, stdout *lastOutput) exit {
 	e := exit{code: how.Code, signal: how.Signal}
-	if e.lines, e.head = last.lines(); len(e.lines) == 0 {
-		e.lines, e.head = printed.lines()
+	if e.lines, e.head = stderr.lines(); len(e.lines) == 0 {
+		e.lines, e.head = stdout.lines()
 	}
 	if how.Err != nil {
 		e.head = "exit status unknown: " + how.Err.Error()
@@ -231,38 +231,38 @@ func exitOf(how Ended, c *cgroup, last, printed *lastOutput) exit {
 	return e
 }
 
-// capture writes a stream into the log until its end.
-func (x *alloc) capture(log *outputLog, stream byte, r io.Reader, say func([]byte)) {
+// capture copies a stream to the log until EOF.
+func (x *alloc) capture(log *outputLog, stream byte, r io.Reader, onLine func([]byte)) {
 	s := lineSplitter{max: x.m.o.LogLine}
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := r.Read(buf)
 		lines, open := s.split(buf[:n])
 		for _, text := range lines {
-			say(text)
+			onLine(text)
 		}
 		log.write(stream, open, lines...)
-		if err != nil { // the end, or nothing more within the drain time
+		if err != nil { // EOF, or the drain time has passed
 			break
 		}
 	}
 	for _, text := range s.rest() {
-		say(text)
+		onLine(text)
 		log.write(stream, false, text)
 	}
 }
 
-// maxBad is how many bad events are noted in the log; further ones are counted.
+// maxBad is the number of invalid events that are logged; further ones are only counted.
 const maxBad = 5
 
-// Events are read at this rate at most. An executor that says more waits.
+// The rate limit for events. An executor that exceeds it is blocked.
 const (
 	eventBurst  = 200
 	eventWindow = 100 * time.Millisecond
 )
 
-// hear reads events until their end. What is none is passed over.
-func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
+// readEvents reads events until EOF, and skips invalid ones.
+func (x *alloc) readEvents(log *outputLog, r io.Reader, secrets *mask.Set) {
 	in := bufio.NewReaderSize(r, 4<<10)
 	bad := 0
 	burst := 0
@@ -303,8 +303,7 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 	}
 }
 
-// readLine reads a line of any size and keeps at most limit bytes of it. The bytes are the
-// caller's.
+// readLine reads a line of any size, and returns at most limit bytes of it. The caller owns the bytes.
 func readLine(in *bufio.Reader, limit int) (line []byte, size int, err error) {
 	for {
 		part, err := in.ReadSlice('\n')

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes make a process the leader of its own group that dies with its agent. With into it is in its
-// cgroup from its first instruction on.
+// attributes make a process a group leader that dies with its agent. If into is set, it starts inside the cgroup.
 func (c *cgroup) attributes(into bool) *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if into {
@@ -25,20 +24,19 @@ func (c *cgroup) attributes(into bool) *syscall.SysProcAttr {
 	return a
 }
 
-// refusesCgroup reports whether a process may not have started because it was to begin in a cgroup. That takes the call clone3, for
-// which containers with a filter of system calls answer ENOSYS or EPERM (moby, profiles/seccomp/default.json), and Linux 5.7 (clone(2),
-// CLONE_INTO_CGROUP).
+// refusesCgroup reports whether err may be due to starting a process inside a cgroup. That requires Linux 5.7
+// (clone(2), CLONE_INTO_CGROUP) and clone3, which the seccomp filters of containers reject with ENOSYS or EPERM (moby,
+// profiles/seccomp/default.json).
 func refusesCgroup(err error) bool {
 	return errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.E2BIG)
 }
 
-// wait waits for the end of the process, and ends its group while the process id is still its
-// own: nobody can have it before the process was waited for.
-func (l *local) wait() (*os.ProcessState, error) {
+// wait waits for the process to exit, and kills its group before reaping it, while its PID cannot have been reused.
+func (l *localProcess) wait() (*os.ProcessState, error) {
 	for {
 		err := unix.Waitid(unix.P_PID, l.p.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
 		if !errors.Is(err, unix.EINTR) {
-			break // any other error comes again below
+			break // Wait below reports any other error
 		}
 	}
 	l.mu.Lock()
@@ -51,8 +49,8 @@ func (l *local) wait() (*os.ProcessState, error) {
 // killGroup kills a process group, which may have no members.
 func killGroup(pid int) { _ = unix.Kill(-pid, unix.SIGKILL) }
 
-// noCoreDumps keeps a process that crashes from filling the disk with what it had in memory,
-// secrets among it. If it has ended already, there is nothing to limit.
+// noCoreDumps disables core dumps, which could fill the disk and expose secrets. It fails harmlessly if the process has
+// already exited.
 func noCoreDumps(pid int) { _ = unix.Prlimit(pid, unix.RLIMIT_CORE, &unix.Rlimit{}, nil) }
 
 func signalName(s syscall.Signal) string {
@@ -62,14 +60,13 @@ func signalName(s syscall.Signal) string {
 	return "signal " + strconv.Itoa(int(s))
 }
 
-// sweeps bounds how often endProcesses looks again: processes start others until they die.
+// sweeps bounds the scans of killProcessesIn. One is not enough, because processes can fork until they are killed.
 const sweeps = 100
 
-// endProcesses kills all processes that were started as executors in dir or below it,
-// or by such ones, and returns how many it found. They are known by their environment,
-// so that one that has left its process group is found too. Who may not be looked at
-// is nobody's that this agent has started.
-func endProcesses(dir string) (found int) {
+// killProcessesIn kills the executors whose directory is dir or below it, and their descendants, and returns how many
+// it found. It identifies them by their environment, so it also finds processes that have left their process group. A
+// process whose environment is unreadable was not started by this agent.
+func killProcessesIn(dir string) (found int) {
 	mark := []byte(DirEnv + "=" + dir)
 	seen := map[int]bool{}
 	for range sweeps {
@@ -78,21 +75,21 @@ func endProcesses(dir string) (found int) {
 			if pid == os.Getpid() || !marked(pid, mark) {
 				continue
 			}
-			p, err := os.FindProcess(pid) // from here on the same process, or none
+			p, err := os.FindProcess(pid) // the handle is safe against PID reuse, so check the mark again
 			if err != nil {
 				continue
 			}
 			if marked(pid, mark) {
 				left = true
 				seen[pid] = true
-				_ = p.Kill() // it may have ended meanwhile
+				_ = p.Kill() // it may have exited
 			}
 			_ = p.Release() // it is not our child
 		}
 		if !left {
 			break
 		}
-		time.Sleep(5 * time.Millisecond) // until they are gone
+		time.Sleep(5 * time.Millisecond) // let them exit
 	}
 	return len(seen)
 }
@@ -115,8 +112,8 @@ func processes() (pids []int) {
 	return pids
 }
 
-// marked reports whether a process has the mark in its environment, alone or with a path
-// below it. One that has ended has no environment.
+// marked reports whether a process's environment has the mark, possibly followed by a subdirectory. A process that has
+// exited has no environment.
 func marked(pid int, mark []byte) bool {
 	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
 	if err != nil {
@@ -130,8 +127,8 @@ func marked(pid int, mark []byte) bool {
 	return false
 }
 
-// delegated reports whether systemd has left a cgroup to the service that runs in it, by Delegate= (systemd,
-// src/core/cgroup.c: cgroup_delegate_xattr_apply).
+// delegated reports whether systemd has delegated a cgroup to its service with Delegate= (systemd, src/core/cgroup.c:
+// cgroup_delegate_xattr_apply).
 func delegated(dir string) bool {
 	b := make([]byte, 8)
 	for _, name := range []string{"user.delegate", "trusted.delegate"} {
@@ -142,7 +139,7 @@ func delegated(dir string) bool {
 	return false
 }
 
-// checkCgroup2 wants root to be of cgroup version 2.
+// checkCgroup2 returns an error unless root is on a cgroup v2 file system.
 func checkCgroup2(root string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(root, &fs); err != nil {

@@ -12,15 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes make a process the leader of its own group. That its agent ends it learns from
-// the end of its input.
+// attributes make a process a group leader. It detects the exit of its agent by the end of its input.
 func (c *cgroup) attributes(bool) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// refusesCgroup is of Linux.
+// refusesCgroup applies only to Linux.
 func refusesCgroup(error) bool { return false }
 
-// wait waits for the end of the process, and ends its group.
-func (l *local) wait() (*os.ProcessState, error) {
+// wait waits for the process to exit, and kills its group.
+func (l *localProcess) wait() (*os.ProcessState, error) {
 	state, err := l.p.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,13 +39,13 @@ func signalName(s syscall.Signal) string {
 	return "signal " + strconv.Itoa(int(s))
 }
 
-// endProcesses finds nothing: here processes cannot be looked at by their environment. What
-// has not left its process group was ended with it.
-func endProcesses(string) int { return 0 }
+// killProcessesIn does nothing, because this system does not expose the environment of processes. Descendants that
+// stayed in the executor's process group were killed with it.
+func killProcessesIn(string) int { return 0 }
 
 func checkCgroup2(string) error { return errors.New("executor: cgroups require Linux") }
 
 func delegated(string) bool { return false }
 
-// WaitForOrphans does nothing: agents are process 1 in containers of Linux.
+// WaitForOrphans does nothing: an agent is PID 1 only in Linux containers.
 func WaitForOrphans(context.Context) {}

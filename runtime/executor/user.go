@@ -89,7 +89,6 @@ func (u *User) permitted(info fs.FileInfo) bool {
 	return info.Mode()&need != 0
 }
 
-// credential returns what a process is started with: nil for the agent's own user.
 // Credential returns what a process needs to start as the user. It is nil for a nil user.
 func (u *User) Credential() *syscall.Credential {
 	if u == nil {

@@ -4,8 +4,8 @@ package lease
 
 import "time"
 
-// Clock is the time since the process was started. On systems other than Linux it may
-// stand still while the machine is suspended.
+// Clock returns the time since the process started. On systems other than Linux, it may stop while the machine is
+// suspended.
 func Clock() time.Duration { return time.Since(started) }
 
 var started = time.Now()

@@ -1,29 +1,26 @@
-// Package lease decides how long an agent may go on without the leader's word.
+// Package lease decides how long an agent may run executors without a response from the leader.
 //
-// The leader gives the slots of an agent to others when the agent's lease has ended. So
-// an agent must have ended its executors before that, by its own clock and without being
-// told, since what cuts it off cuts off the word too.
+// The leader reschedules an agent's executors when its lease expires. The agent must have killed them by then, by its
+// own clock, because the partition that stops its heartbeats (reports) also stops any order from the leader.
 //
 //	report 7 sent ────────────────► leader
 //	   │                              │  "for 3 s from when you sent 7"
-//	   ├──────────── 3 s ─────────────┼────────────┤ the leader counts from when 7 came:
-//	   │                 │◄─ margin ─►│            │ later, so its 3 s end later
+//	   ├──────────── 3 s ─────────────┼────────────┤ the leader counts from the arrival of 7,
+//	   │                 │◄─ margin ─►│            │ so its 3 s end later
 //	   └ held ───────────┴ executors are killed
 //
-// Words: a lease is held from the first answer on, until its end less the margin; the
-// margin is what it takes to kill executors. From then on it is over, until the shell
-// has said that no executor lives and an answer has come to a report that was sent after
-// that. Each time that it is held again counts as a new tenure.
+// A lease is held from the first response until its expiry minus the margin, which is the time needed to kill the
+// executors. It is then over until the caller has confirmed that they are dead, and the leader has answered a heartbeat
+// that was sent after that. Each period in which the lease is held is a tenure.
 //
 // Invariants:
 //
-//  1. Time counts from when a report was sent, never from when its answer came.
-//  2. Whatever is told or asked, what time has done comes first: an agent that was
-//     suspended finds its lease over before it believes an answer, however fresh.
-//  3. An answer to a report of an earlier tenure renews nothing.
-//  4. Stop is said once for each tenure.
-//  5. A lease that is held never gets shorter by an answer, but by a refusal.
+//  1. A lease counts from when its heartbeat was sent, never from when the response arrived.
+//  2. Every call checks for expiry first, so an agent that was suspended loses its lease before it accepts a response.
+//  3. A response to a heartbeat of an earlier tenure renews nothing.
+//  4. Poll returns Stop once for each tenure.
+//  5. A response never shortens a held lease; only a revocation does.
 //
-// Here is no goroutine, clock or I/O, but for [Clock], which is the clock to use. A
-// Lease has no lock and belongs to the goroutine that drives it.
+// The package has no goroutines and no I/O. Callers pass in the time, which they should take from [Clock]. A Lease has
+// no lock, and belongs to one goroutine.
 package lease

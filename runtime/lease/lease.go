@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// Options of a Lease.
+// Options configure a Lease.
 type Options struct {
-	// Margin is how long before its end a lease is over for its holder: what it takes to
-	// kill executors. A lease that is not longer than it is none. Default: 500 ms.
+	// Margin is how long before its expiry the holder gives up a lease: the time needed to kill the executors. A lease
+	// that is not longer than the margin is never held. Default: 500 ms.
 	Margin time.Duration
-	// Every is the time between two reports. Default: 200 ms.
+	// Every is the heartbeat interval. Default: 200 ms.
 	Every time.Duration
 }
 
@@ -25,7 +25,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what cannot work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	if o.Margin < 0 || o.Every < 0 {
 		return fmt.Errorf("lease: the margin %v and the heartbeat interval %v must be positive", o.Margin, o.Every)
@@ -33,7 +33,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// State is what an agent may do.
+// State determines whether an agent may run executors.
 type State uint8
 
 const (
@@ -48,34 +48,37 @@ const (
 // String names the state.
 func (s State) String() string { return [...]string{"none", "held", "over"}[s] }
 
-// Action is what the shell has to do now.
+// Action is what the caller must do now.
 type Action struct {
-	// Report: send one, and say so with Sent.
+	// Report means: send a heartbeat, and call Sent.
 	Report bool
-	// Stop: kill all executors at once, without grace, and say so with Stopped when they
-	// are gone.
+	// Stop means: kill all executors without a grace period, and call Stopped when they have exited.
 	Stop bool
 	// Reason says why they are killed.
 	Reason string
 }
 
-// outstanding bounds the reports that wait for an answer. An answer names the newest
-// report that was read, so that older ones do not matter.
-const outstanding = 64
+// maxOutstanding bounds the unanswered heartbeats that are tracked. A response names the latest heartbeat that the
+// leader has read, so the oldest can be forgotten.
+const maxOutstanding = 64
 
-// Lease is an agent's. Times are given by the caller, from a clock that never goes
-// back and that goes on while the process or the machine is suspended: see Clock.
+// Lease is the state machine of an agent's lease. It guarantees that the agent gives the lease up at least Margin
+// before the leader considers it expired: the agent counts from sending a heartbeat, and the leader from receiving it.
+// That needs clocks with about the same rate, but not synchronized ones.
+//
+// The caller passes in times from a monotonic clock that advances while the process or the machine is suspended; see
+// Clock.
 type Lease struct {
-	o        Options
-	state    State
-	tenure   uint64
-	until    time.Duration // its end as the leader has it, or earlier; for Held
-	now      time.Duration // the newest time that was told
-	sent     []report      // by sequence
-	next     time.Duration // of the report to come
-	stopSaid bool          // Stop, in this tenure
-	alive    bool          // executors may be: from Stop until Stopped
-	reason   string
+	o          Options
+	state      State
+	tenure     uint64
+	until      time.Duration // the expiry, no later than the leader's; valid while Held
+	now        time.Duration // the latest time that was passed in
+	sent       []report      // in sequence order
+	next       time.Duration // when the next heartbeat is due
+	stopIssued bool          // Poll has returned Stop for this tenure
+	alive      bool          // executors may be alive: from the loss of the lease until Stopped
+	reason     string
 }
 
 type report struct {
@@ -83,7 +86,7 @@ type report struct {
 	at  time.Duration
 }
 
-// New is a Lease that nobody has given yet.
+// New returns a Lease in the state None.
 func New(o Options) (*Lease, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -92,8 +95,7 @@ func New(o Options) (*Lease, error) {
 	return &Lease{o: o}, nil
 }
 
-// advance lets time do what it does, before anything else is looked at. A clock that
-// goes back stands still instead.
+// advance moves to the given time, and checks for expiry. It ignores a clock that goes back.
 func (l *Lease) advance(now time.Duration) {
 	l.now = max(l.now, now)
 	if l.state == Held && l.now >= l.end() {
@@ -105,35 +107,34 @@ func (l *Lease) advance(now time.Duration) {
 	}
 }
 
-// end is when the lease is over for its holder.
+// end returns when the holder must give up the lease.
 func (l *Lease) end() time.Duration { return l.until - l.o.Margin }
 
-// lose ends the tenure. What was sent in it renews nothing.
+// lose ends the tenure, and forgets its heartbeats, so that their responses renew nothing.
 func (l *Lease) lose(reason string) {
 	l.state = Over
 	l.reason = reason
-	l.stopSaid, l.alive = false, true
+	l.stopIssued, l.alive = false, true
 	l.sent = l.sent[:0]
 	l.next = l.now
 }
 
-// Sent says that a report is on its way. Now must be read before it is handed to the
-// network.
+// Sent records a heartbeat. The caller must read now before it sends the heartbeat.
 func (l *Lease) Sent(now time.Duration, seq uint64) {
 	l.advance(now)
 	if n := len(l.sent); n > 0 && l.sent[n-1].seq >= seq {
 		return
 	}
-	if len(l.sent) == outstanding {
+	if len(l.sent) == maxOutstanding {
 		l.sent = slices.Delete(l.sent, 0, 1)
 	}
 	l.sent = append(l.sent, report{seq, l.now})
 	l.next = l.now + l.o.Every
 }
 
-// Answered takes the leader's answer: the agent may go on for d from when it sent the
-// report seq. It returns false where the answer renews nothing: the report is not
-// known or is from an earlier tenure, or executors that had to end are not gone yet.
+// Answered records the leader's response, which grants d from when heartbeat seq was sent. It returns false if that
+// renews nothing: the heartbeat is unknown or belongs to an earlier tenure, the grant has already run out, or the
+// executors of a lost lease have not exited yet.
 func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 	l.advance(now)
 	i := slices.IndexFunc(l.sent, func(r report) bool { return r.seq == seq })
@@ -141,8 +142,8 @@ func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 		return false
 	}
 	at := l.sent[i].at
-	l.sent = slices.Delete(l.sent, 0, i) // an older answer says less
-	until := at + min(d, time.Hour)      // no leader means more, and nothing overflows
+	l.sent = slices.Delete(l.sent, 0, i) // responses to older heartbeats would grant less
+	until := at + min(d, time.Hour)      // no leader grants more, and the cap prevents overflow
 	if l.now >= until-l.o.Margin {
 		return false
 	}
@@ -155,8 +156,7 @@ func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 	return true
 }
 
-// Refused takes the leader's word that the agent has no lease: it was declared lost, or
-// removed.
+// Refused records that the leader has revoked the lease, because the agent was declared lost or removed.
 func (l *Lease) Refused(now time.Duration, reason string) {
 	l.advance(now)
 	if l.state == Held {
@@ -164,31 +164,31 @@ func (l *Lease) Refused(now time.Duration, reason string) {
 	}
 }
 
-// Stopped says that no executor lives any more.
+// Stopped records that all executors have exited.
 func (l *Lease) Stopped(now time.Duration) {
 	l.advance(now)
-	if l.state == Over && l.stopSaid && l.alive {
+	if l.state == Over && l.stopIssued && l.alive {
 		l.alive = false
-		l.sent = l.sent[:0] // what was sent with executors alive told of them
+		l.sent = l.sent[:0] // those heartbeats still reported the executors as running
 		l.next = l.now
 	}
 }
 
-// Poll says what to do now.
+// Poll returns the action that is due.
 func (l *Lease) Poll(now time.Duration) Action {
 	l.advance(now)
 	a := Action{Report: l.now >= l.next}
-	if l.state == Over && !l.stopSaid {
-		l.stopSaid = true
+	if l.state == Over && !l.stopIssued {
+		l.stopIssued = true
 		a.Stop = true
 		a.Reason = l.reason
 	}
 	return a
 }
 
-// Next is when to Poll again, if nothing happens before.
+// Next returns the time of the next Poll, unless an event comes first.
 func (l *Lease) Next() time.Duration {
-	if l.state == Over && !l.stopSaid {
+	if l.state == Over && !l.stopIssued {
 		return l.now
 	}
 	if l.state == Held {
@@ -197,18 +197,16 @@ func (l *Lease) Next() time.Duration {
 	return l.next
 }
 
-// State is what the agent may do now. Whoever starts an executor asks for it right
-// before.
+// State returns the current state. Call it immediately before starting an executor.
 func (l *Lease) State(now time.Duration) State {
 	l.advance(now)
 	return l.state
 }
 
-// Tenure counts how many times the lease was held anew. What was ordered in an earlier
-// one does not hold any more.
+// Tenure counts how often the lease was acquired. Orders from an earlier tenure are no longer valid.
 func (l *Lease) Tenure() uint64 { return l.tenure }
 
-// Left is how long the agent may go on, 0 if it may not.
+// Left returns how much longer the lease is held, or 0.
 func (l *Lease) Left(now time.Duration) time.Duration {
 	if l.State(now) != Held {
 		return 0
@@ -216,7 +214,7 @@ func (l *Lease) Left(now time.Duration) time.Duration {
 	return l.end() - l.now
 }
 
-// Describe is the state on one line, for logs and scripts.
+// Describe formats the state on one line, for logs and test scripts.
 func (l *Lease) Describe() string {
 	s := fmt.Sprintf("%v: %v, tenure %d", l.now, l.state, l.tenure)
 	switch {

@@ -7,73 +7,73 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// clock is the job's processing time as a task has it: that of the machine, unless a source
-// drives it. Then it stands, and moves where a barrier says so: what comes before the barrier
-// comes before that time in all tasks alike, wherever they run.
+// clock is a task's processing time. It follows the machine's clock unless a source drives it. It is then frozen and
+// advances only at barriers, so all tasks on all hosts agree on which records precede a given time.
 //
-// Only the task's goroutine moves it; any may read it.
+// Only the task's goroutine sets it; any goroutine may read it.
 type clock struct {
-	machine func() flow.Time
-	stands  atomic.Int64 // 0 while time passes
-	ahead   atomic.Int64 // of the machine, where time passes that has stood
+	machine  func() flow.Time
+	frozenAt atomic.Int64 // 0 while the clock runs
+	ahead    atomic.Int64 // the offset from the machine's clock after a freeze
 }
 
 func (c *clock) now() flow.Time {
-	if at := c.stands.Load(); at != 0 {
+	if at := c.frozenAt.Load(); at != 0 {
 		return flow.Time(at)
 	}
 	return c.machine() + flow.Time(c.ahead.Load())
 }
 
-// set makes the clock stand at a time, or pass again from where it stands: it does not go back.
+// set freezes the clock at a time. With 0, it lets the clock run again without going back.
 func (c *clock) set(at flow.Time) {
-	if was := c.stands.Load(); at == 0 && was != 0 {
+	if was := c.frozenAt.Load(); at == 0 && was != 0 {
 		c.ahead.Store(max(0, was-int64(c.machine())))
 	}
-	c.stands.Store(int64(at))
+	c.frozenAt.Store(int64(at))
 }
 
-// wake is when it will be a time, by the machine: MinTime if it is, MaxTime if nobody knows.
-func (c *clock) wake(at flow.Time) flow.Time {
-	switch stands := flow.Time(c.stands.Load()); {
+// machineTimeOf returns the machine time at which the clock reaches at. For a frozen clock, it returns MinTime if that
+// has happened, and otherwise MaxTime.
+func (c *clock) machineTimeOf(at flow.Time) flow.Time {
+	switch frozenAt := flow.Time(c.frozenAt.Load()); {
 	case at == flow.MaxTime:
-	case stands == 0:
+	case frozenAt == 0:
 		return at.Plus(-flow.Time(c.ahead.Load()))
-	case at <= stands:
+	case at <= frozenAt:
 		return flow.MinTime
 	}
 	return flow.MaxTime
 }
 
-// settling is a source that waits until all that it has read has gone through the job.
+// settling is the state of a source that pauses until the whole job has processed its records.
 type settling struct {
 	on    bool
 	clock flow.Time
-	// epoch is the first behind what was read in which the clock has stood there all the
-	// time, 0 until its barrier has come.
+	// epoch is the first checkpoint after those records during which the job's clock was frozen at clock throughout. It is
+	// 0 until that barrier arrives.
 	epoch flow.Epoch
 }
 
-// settle has the source wait.
+// settle pauses the source.
 func (t *Task) settle(clock flow.Time) {
 	t.pull.settling = settling{on: true, clock: clock}
 	t.cfg.Listener.Settle(clock)
 }
 
-// moveClock moves the clock at a barrier that has gone through the task.
+// moveClock advances the clock after a barrier has passed through the task.
 func (t *Task) moveClock(b flow.Barrier) {
 	if s := &t.pull.settling; s.on && s.epoch == 0 && b.Clock == s.clock {
-		if flow.Time(t.clock.stands.Load()) == s.clock {
+		if flow.Time(t.clock.frozenAt.Load()) == s.clock {
 			s.epoch = b.Epoch
 		} else {
-			// What is due by the new time comes behind this barrier, and before the next.
+			// Timers that are due at the new time fire after this barrier, so another checkpoint is needed.
 			t.cfg.Listener.Settle(s.clock)
 		}
 	}
 	t.clock.set(b.Clock)
 }
 
-// resumeSource lets the source read again, if that was the epoch it waits for.
+// resumeSource resumes a settling source once its checkpoint is committed.
 func (t *Task) resumeSource(e flow.Epoch) {
 	if s := &t.pull.settling; s.on && s.epoch != 0 && s.epoch <= e {
 		*s = settling{}
@@ -81,10 +81,10 @@ func (t *Task) resumeSource(e flow.Epoch) {
 	}
 }
 
-// finishPending has an operator do all that it would do if the barrier that has come had not, and the
-// time stayed what it is: who stands behind the clock wants to know that it is done.
+// finishPending runs an operator's pending output and due timers before a barrier, while the clock is frozen. The
+// source that drives the clock relies on the checkpoint to include that work.
 func (t *Task) finishPending(n *node) error {
-	if t.ended || t.clock.stands.Load() == 0 {
+	if t.ended || t.clock.frozenAt.Load() == 0 {
 		return nil
 	}
 	for {

@@ -15,50 +15,46 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Config is all that a task is made from.
+// Config configures a task.
 type Config struct {
 	Job     flow.JobID
 	Attempt flow.Attempt
-	// Run is the attempt under which the task's figures count, those of the whole job.
-	// Default: Attempt.
+	// Run is the job-wide attempt under which the task's metrics are reported. Default: Attempt.
 	Run            flow.Attempt
 	ID             flow.TaskID
 	Chain          *graph.Chain
 	MaxParallelism int
 	BatchSize      int
-	// Credit is the bytes that each partition of Inputs may hold, for those who watch. Default:
-	// shuffle.CreditOf the partitions of a gate.
+	// Credit is the buffer size of each input partition in bytes, for metrics. Default: shuffle.CreditOf the number of
+	// partitions of the gate.
 	Credit  int
 	Inputs  []Input
 	Outputs []Output
-	// State opens the task's keyed state, restored. Run calls it, on the task's
-	// goroutine, so that the tasks of a job restore side by side, and closes the store.
+	// State opens and restores the task's keyed state. Run calls it on the task's goroutine, so that a job's tasks restore
+	// in parallel. Run also closes the store.
 	State    func(context.Context) (state.Store, error)
 	Registry *obs.Registry
 	Log      *slog.Logger
-	// Now is the time of the machine.
+	// Now is the machine's clock.
 	Now func() flow.Time
-	// Clock is the processing time at which the job's clock stands, 0 where it is Now.
+	// Clock is the time at which the job's clock is frozen, or 0 if it follows Now.
 	Clock flow.Time
-	// Listener is told what happens; its functions are called on the task's
-	// goroutine, and must not block.
+	// Listener receives the task's events. Its functions are called on the task's goroutine, and must not block.
 	Listener Listener
-	// Restored is the epoch that the job was restored from, 0 where it starts anew.
-	// Restore is what the task starts from, nil where there is nothing; its keyed state
-	// is the business of State.
+	// Restored is the checkpoint that the job was restored from, or 0. Restore is the task's part of it, or nil; State
+	// restores the keyed state.
 	Restored flow.Epoch
 	Restore  *checkpoint.TaskRestore
-	// Resync is that of [operator.Barriers].
+	// Resync is passed to [operator.Barriers].
 	Resync []flow.OperatorID
-	// Snapshots keeps the task's snapshots. Where it is nil nothing is saved, and
-	// epochs only commit sinks.
+	// Snapshots stores the task's snapshots. If it is nil, nothing is saved, and checkpoints only commit sinks.
 	Snapshots Snapshots
-	// Staging keeps files of sinks.
+	// Staging stores the uncommitted files of sinks.
 	Staging operator.Staging
-	// Files reads files of former snapshots.
+	// Files reads the files of earlier snapshots.
 	Files func([]checkpoint.File) state.SavedFiles
-	// AlignTimeout is how long barriers are aligned before the epoch overtakes what
-	// is under way; 0 is for ever. Without Snapshots it is for ever too.
+	// AlignTimeout is how long barrier alignment may take before the checkpoint becomes unaligned. If it is 0, or
+	// Snapshots is nil, checkpoints stay aligned.
 	AlignTimeout time.Duration
 	// Transactional is true if the job has a transactional source. AlignTimeout then has no effect.
 	Transactional bool
@@ -66,30 +62,29 @@ type Config struct {
 	// cancelled. The default is DefaultCancelTimeout.
 	Stuck         func(error)
 	CancelTimeout time.Duration
-	// Hashes makes the books keep sums of hashes beside counts.
+	// Hashes adds checksums to the record counts.
 	Hashes bool
-	// Rand, where set, makes the order in which gates are read random.
+	// Rand, if set, randomizes the order in which gates are read.
 	Rand *rand.Rand
-	// Batch is what operators of batch mode work with.
+	// Batch holds the resources of operators in batch mode.
 	Batch operator.Batch
 }
 
-// Snapshots is where a task's snapshots go.
+// Snapshots stores a task's snapshots.
 type Snapshots interface {
-	// Begin starts the files of one epoch. What is under way ends with ctx.
+	// Begin starts the snapshot of one checkpoint. ctx cancels its writes.
 	Begin(ctx context.Context, e flow.Epoch) SnapshotFiles
 	// Reuse records that a checkpoint has the files of the task's last snapshot.
 	Reuse(e flow.Epoch, files []checkpoint.File)
 }
 
-// SnapshotFiles takes the files of one epoch of one task. Its methods are called by
-// one goroutine.
+// SnapshotFiles receives the files of one snapshot. Its methods are called by one goroutine.
 type SnapshotFiles interface {
 	state.Files
-	// Done waits until all files are safe and returns them in the order in which they
-	// were created or linked, and how many bytes were added to storage for them.
+	// Done waits until all files are durable. It returns them in the order in which they were created or linked, and the
+	// number of bytes that they added to storage.
 	Done() ([]checkpoint.File, int64, error)
-	// Abort says that the epoch will not be acknowledged.
+	// Abort discards a snapshot that will not be acknowledged.
 	Abort()
 }
 
@@ -97,22 +92,19 @@ type SnapshotFiles interface {
 type Input struct {
 	Port flow.Port
 	Edge flow.EdgeID
-	// Forward says that the gate's one channel is of the producer with the task's own
-	// subtask number; of others channel n is of subtask n.
+	// Forward means that the gate's only channel comes from the producer with this task's subtask index. Otherwise channel
+	// n comes from subtask n.
 	Forward bool
 	// Exchange is the edge's kind, for snapshots.
 	Exchange graph.ExchangeKind
-	// InLine says that no epoch overtakes records of this edge. A broadcast is read in
-	// line: its records are the same for all consumers, and what they make of them is
-	// taken from one of them when the parallelism changes, so that all must have
-	// handled the same of them. So is a forward edge: a restart may give a split to
-	// another subtask than the one to which its records were under way, and they
-	// would be overtaken by those that follow.
+	// InLine means that barriers never overtake this edge's records. On a broadcast edge, all consumers must have
+	// processed the same records, because a rescaling copies the broadcast state of one of them. On a forward edge, a
+	// restart may assign a split to another subtask than the one that has its in-flight records, which later records would
+	// then overtake.
 	InLine bool
 	Gate   shuffle.Gate
-	// Group is the number of the group of inputs whose producers hear of the same, 0 where it
-	// is in none; After are the groups after which it wakes, its own among them where all its
-	// members wake together. See flow.Frontier.
+	// Group identifies the inputs whose producers depend on the same sources, or is 0. After lists the groups after which
+	// this group becomes active, including itself if all its members become active together. See flow.Frontier.
 	Group int
 	After []int
 }
@@ -122,33 +114,32 @@ type Output struct {
 	From   flow.OperatorID
 	Outlet flow.Outlet
 	Edge   flow.EdgeID
-	// Forward says that the one partition is to the consumer with the task's own
-	// subtask number; of others partition n is to subtask n.
+	// Forward means that the only partition goes to the consumer with this task's subtask index. Otherwise partition n
+	// goes to subtask n.
 	Forward bool
-	// Open makes the writer. Its blocking calls end with ctx, which is the task's.
+	// Open creates the writer. ctx is the task's context, and cancels the writer's blocking calls.
 	Open func(ctx context.Context) (shuffle.Writer, error)
 }
 
-// Listener is what a task tells its worker.
+// Listener receives a task's events on behalf of its worker.
 type Listener struct {
-	// Running: the operators are open.
+	// Running reports that the operators are open.
 	Running func()
-	// Drained: all input has ended and its end was handled.
+	// Drained reports that all input has ended and has been processed.
 	Drained func()
-	// Ack: the barrier of the epoch was handled and the snapshot is safe; prepared is
-	// what sinks have prepared and was not yet told to be committed. It is called on a
-	// goroutine of the task's snapshots where there are any.
+	// Ack reports that the task's snapshot of a checkpoint is durable. prepared holds the sinks' committables that are not
+	// yet known to be committed. If the snapshot was written asynchronously, the writing goroutine calls Ack.
 	Ack func(e flow.Epoch, prepared []checkpoint.Committable, s *checkpoint.TaskSnapshot)
-	// Decline: the epoch can no longer be aligned here.
+	// Decline reports that this task cannot complete the checkpoint.
 	Decline func(e flow.Epoch, reason string)
 	// Defer reports that a source is still reading the transaction that the checkpoint's barrier waits for. It is
 	// repeated for as long as the source makes progress.
 	Defer func(e flow.Epoch)
-	// RequestSplit, FinishedSplit and SourceWatermark are from sources.
+	// Sources call RequestSplit, FinishedSplit and SourceWatermark.
 	RequestSplit    func(op flow.OperatorID)
 	FinishedSplit   func(op flow.OperatorID, split string)
 	SourceWatermark func(op flow.OperatorID, group string, t flow.Time)
-	// Settle: the source waits until an epoch behind what it has read is committed, in which
-	// the job's clock has stood at clock all the time.
+	// Settle reports that the source has paused until a checkpoint is committed that follows its records, and during which
+	// the job's clock was frozen at clock throughout.
 	Settle func(clock flow.Time)
 }

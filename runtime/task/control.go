@@ -40,8 +40,7 @@ func (t *Task) stepSource() (bool, error) {
 		}
 		return true, t.endInput()
 	}
-	// A record or watermark makes an input behind active, so that idleness is told
-	// behind them.
+	// A record or watermark reactivates the downstream input, so the idle marker must be sent again after it.
 	if p.Idle && !t.idle || p.Idle && (moved || p.Worked) || !p.Idle && t.idle {
 		if err := t.sendIdle(p.Idle); err != nil {
 			return true, err
@@ -73,12 +72,12 @@ func (t *Task) control(g *gate, channel int, c flow.Control) error {
 		t.frontierOf(g).SetIdle(i)
 		return t.gateMoved(g)
 	case flow.ControlBarrier:
-		if c == cutShort {
-			return t.tellStop()
+		if c == stopMarker {
+			return t.notifyStop()
 		}
 		if c.Barrier.Kind == flow.BarrierFinal && t.ending > 0 && !t.ended {
-			// Where input lies on disk it stands right behind its end. It is for what
-			// operators have yet to send, too.
+			// In a blocking exchange, the final barrier directly follows the end of input. It must wait, because it also covers
+			// the output that operators have yet to emit.
 			t.finalBarriers = append(t.finalBarriers, finalBarrier{i, c.Barrier})
 			return nil
 		}
@@ -117,8 +116,7 @@ func (t *Task) portEnded(p flow.Port) bool {
 	return true
 }
 
-// frontierMoved hands the merged watermark, if it advanced, or the idleness, if it
-// changed, along the chain.
+// frontierMoved propagates an advance of the merged watermark, or a change of idleness, along the chain.
 func (t *Task) frontierMoved() error {
 	head := t.nodes[0]
 	w := t.frontier.Time()
@@ -135,19 +133,18 @@ func (t *Task) frontierMoved() error {
 			return err
 		}
 	}
-	// A watermark makes an input behind active, so that idleness is told behind it.
+	// A watermark reactivates the downstream input, so the idle marker must be sent again after it.
 	if idle := t.frontier.Idle(); idle != t.idle || idle && moved {
 		return t.sendIdle(idle)
 	}
 	return nil
 }
 
-// sendIdle tells all that is behind the task that it is idle, or active again. Its
-// records do not tell that: they may have been filtered out, and of a hash exchange
-// they reach some partitions only. Those that did not hear of it would go on without
-// us in event time, and find our next records late.
+// sendIdle tells all downstream tasks that this task is idle, or active again. Records cannot signal activity: they may
+// be filtered out, and a hash exchange sends them to only some partitions. The other consumers would advance their
+// watermarks without this task, and treat its next records as late.
 //
-// Idleness is put off while an operator holds records that will leave later.
+// The idle marker is postponed while an operator has pending output.
 func (t *Task) sendIdle(idle bool) error {
 	t.idle = idle
 	t.idlePending = idle && t.holding()
@@ -160,9 +157,9 @@ func (t *Task) sendIdle(idle bool) error {
 	return t.broadcast(flow.Control{Kind: flow.ControlWatermark})
 }
 
-func (t *Task) holding() bool { return slices.ContainsFunc(t.nodes, holds) }
+func (t *Task) holding() bool { return slices.ContainsFunc(t.nodes, hasPendingOutput) }
 
-func holds(n *node) bool {
+func hasPendingOutput(n *node) bool {
 	if h, ok := n.op.(operator.Holder); ok && h.Holding() {
 		return true
 	}
@@ -170,7 +167,7 @@ func holds(n *node) bool {
 	return ok && p.Plans()
 }
 
-// advance sets n's output watermark and hands it to all that is behind n.
+// advance sets n's output watermark, and propagates it downstream.
 func (t *Task) advance(n *node, w flow.Time) error {
 	if w <= n.out {
 		return nil
@@ -199,8 +196,7 @@ func (t *Task) advance(n *node, w flow.Time) error {
 	return nil
 }
 
-// broadcast sends a control record on all writers; a watermark is that of the
-// writer's own operator.
+// broadcast sends a control record on all writers. For a watermark, each writer sends that of its own operator.
 func (t *Task) broadcast(c flow.Control) error {
 	for _, n := range t.nodes {
 		for _, w := range n.writers {
@@ -216,17 +212,16 @@ func (t *Task) broadcast(c flow.Control) error {
 	return nil
 }
 
-// endInput begins the end of all input, of which the head knows.
+// endInput starts to propagate the end of input, which the head has already seen.
 func (t *Task) endInput() error {
 	t.ending = 1
 	return t.endOperators()
 }
 
-// endOperators tells the operators behind the head in order of the end, so that each sees what
-// the ones before it emit at their end: one that still holds something lets those behind
-// it wait. When none does, the end is sent on.
+// endOperators signals the end of input to the operators after the head, in order, so that each receives the final
+// output of its predecessors. It pauses at an operator with pending output, and finally ends the task's output.
 func (t *Task) endOperators() error {
-	for ; !holds(t.nodes[t.ending-1]); t.ending++ {
+	for ; !hasPendingOutput(t.nodes[t.ending-1]); t.ending++ {
 		if t.ending == len(t.nodes) {
 			return t.endOutput()
 		}
@@ -242,8 +237,8 @@ func (t *Task) endOperators() error {
 // endOutput ends the task's output.
 func (t *Task) endOutput() error {
 	t.ended = true
-	if t.told {
-		if err := t.broadcast(cutShort); err != nil {
+	if t.stopping {
+		if err := t.broadcast(stopMarker); err != nil {
 			return err
 		}
 	}
@@ -263,7 +258,7 @@ func (t *Task) endOutput() error {
 	return nil
 }
 
-// finalBarrier is a final barrier that came on a channel before the task was at its end.
+// finalBarrier is a final barrier that arrived before the task had ended its output.
 type finalBarrier struct {
 	channel int
 	barrier flow.Barrier
@@ -294,11 +289,10 @@ func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) func() error
 	}
 }
 
-// AddSplits gives the task's source splits; it reads nothing between two of them. A
-// source that was stopped gets them too: it reads none, but they must not be missing
-// from the epochs that are still to come.
+// AddSplits assigns splits to the task's source, which does not read until it has all of them. A stopped source accepts
+// splits too: it does not read them, but later checkpoints must include them.
 //
-// Without splits it tells the source that it may get one.
+// An empty list tells the source that a split may follow.
 func (t *Task) AddSplits(splits []operator.Split) {
 	t.afterBarriers(t.toSourceAlways(func(r operator.SplitReceiver) error {
 		if w, ok := r.(operator.SplitWaiter); ok && len(splits) == 0 {
@@ -316,8 +310,8 @@ func (t *Task) AddSplits(splits []operator.Split) {
 // NoMoreSplits tells the task's source that it gets no more splits.
 func (t *Task) NoMoreSplits() { t.afterBarriers(t.toSource(operator.SplitReceiver.NoMoreSplits)) }
 
-// NoSplitYet tells the task's source that there is no split for it now, and what it had reached
-// in event time before a restart, 0 for nothing.
+// NoSplitYet tells the task's source that no split is available now. reached is the event time that the source had
+// reached before a restart, or 0.
 func (t *Task) NoSplitYet(reached flow.Time) {
 	t.afterBarriers(t.toSource(func(r operator.SplitReceiver) error {
 		if w, ok := r.(operator.SplitWaiter); ok && reached != 0 {
@@ -329,32 +323,32 @@ func (t *Task) NoSplitYet(reached flow.Time) {
 	}))
 }
 
-// Align tells the task's source the least watermark of a group.
+// Align gives the task's source the minimum watermark of an alignment group.
 func (t *Task) Align(group string, at flow.Time) {
 	t.command(t.toSource(func(r operator.SplitReceiver) error { return r.Align(group, at) }))
 }
 
-// cutShort comes before the end of an input where the job was stopped before. It is a barrier of no epoch, which tasks
-// of releases that don't know it take for a late one.
-var cutShort = flow.BarrierControl(flow.Barrier{})
+// stopMarker precedes the end of an input if the job was stopped early. It is a barrier with epoch 0, which tasks of
+// older releases ignore as a late barrier.
+var stopMarker = flow.BarrierControl(flow.Barrier{})
 
 // StopSource ends the task's source at the next transaction boundary, and stops the operators that produce records on
 // their own. They are notified first, because the source's end of input may follow immediately.
 func (t *Task) StopSource() {
-	t.command(t.tellStop)
+	t.command(t.notifyStop)
 	t.atBoundary(0, t.toSource(func(r operator.SplitReceiver) error {
 		t.pull.settling = settling{}
 		return r.Stop()
 	}))
 }
 
-// tellStop tells all operators but the source that the job is to end. The worker says it to each task, and so do the
-// tasks before it where their end is quicker.
-func (t *Task) tellStop() error {
-	if t.told || t.ended {
+// notifyStop tells all operators except the source that the job is stopping. The request comes from the worker, or from
+// an upstream stopMarker if that arrives first.
+func (t *Task) notifyStop() error {
+	if t.stopping || t.ended {
 		return nil
 	}
-	t.told = true
+	t.stopping = true
 	for _, n := range t.nodes {
 		s, ok := n.op.(operator.Stopper)
 		if !ok || t.source != nil && n == t.nodes[0] {

@@ -198,7 +198,7 @@ func TestStopIsToldBeforeEnd(t *testing.T) {
 		r.take()
 		r.control(0, 0, end)
 		r.want("")
-		r.control(0, 1, cutShort, end)
+		r.control(0, 1, stopMarker, end)
 		r.want("b stop; a end 0; b end 0; out checkpoint 0; out end; drained")
 		r.StopSource()
 		r.want("")

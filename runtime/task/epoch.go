@@ -11,11 +11,10 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// epoch ends an epoch: every operator handles the barrier, what they hold is frozen,
-// the barrier goes on behind all that they sent. What was frozen is written beside
-// the task, and then acknowledged. f is to be filled with the records that the epoch has
-// overtaken, nil where it was aligned.
-func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
+// takeCheckpoint runs the synchronous phase of a checkpoint: every operator handles the barrier, the state is frozen,
+// and the barrier is forwarded after the operators' output. The snapshot is then written and acknowledged
+// asynchronously. f collects the in-flight records of an unaligned checkpoint, and is nil for an aligned one.
+func (t *Task) takeCheckpoint(b flow.Barrier, f *inFlight) error {
 	began := time.Now()
 	if err := t.prepare(b); err != nil {
 		return err
@@ -50,8 +49,8 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 		return nil
 	}
 	s.prepared = prepared
-	s.overtaken = f
-	s.result.Books = t.books()
+	s.inFlight = f
+	s.result.Books = t.recordCounts()
 	s.result.Pause = time.Since(began).Microseconds()
 	if s.frozen != nil {
 		t.snapshots.add(s)
@@ -68,7 +67,7 @@ func (t *Task) epoch(b flow.Barrier, f *inFlight) error {
 	return nil
 }
 
-// prepare tells all operators of the barrier, and keeps what sinks prepare.
+// prepare passes the barrier to all operators, and collects the sinks' committables.
 func (t *Task) prepare(b flow.Barrier) error {
 	for _, n := range t.nodes {
 		if err := t.finishPending(n); err != nil {
@@ -92,9 +91,8 @@ func (t *Task) prepare(b flow.Barrier) error {
 	return nil
 }
 
-// freeze takes what the task holds between two records: all but the keyed state is
-// small and is copied, the keyed state is marked and written later. If the keyed state is unchanged, the
-// snapshot references the files of the last one, and has nothing frozen.
+// freeze captures the task's state between two records. Operator state is small, and is copied; keyed state is frozen,
+// and written later. If the keyed state is unchanged, the snapshot references the files of the last one instead.
 func (t *Task) freeze(b flow.Barrier, began time.Time, aligned bool) (*snapshot, error) {
 	groups := t.nodes[0].ctx.KeyGroups
 	s := &snapshot{barrier: b, began: began, result: checkpoint.TaskSnapshot{
@@ -103,11 +101,11 @@ func (t *Task) freeze(b flow.Barrier, began time.Time, aligned bool) (*snapshot,
 	}}
 	for _, n := range t.nodes {
 		t.enter(n)
-		kept, err := t.snapshotOperator(n)
+		states, err := t.snapshotOperator(n)
 		if err != nil {
 			return nil, t.failure(n, err)
 		}
-		s.result.Operators = append(s.result.Operators, kept...)
+		s.result.Operators = append(s.result.Operators, states...)
 	}
 	t.enter(nil)
 	form := state.FormLSM
@@ -132,13 +130,12 @@ func (t *Task) unchanged() bool {
 	return ok && s.Unchanged()
 }
 
-// snapshotOperator asks an operator for what it keeps beside keyed state: a source for its splits,
-// any other for what it says.
+// snapshotOperator returns an operator's non-keyed state, including the splits of a source.
 func (t *Task) snapshotOperator(n *node) ([]checkpoint.OperatorState, error) {
-	var kept []checkpoint.OperatorState
+	var states []checkpoint.OperatorState
 	if k, ok := n.op.(operator.Keeper); ok {
 		var err error
-		if kept, err = k.Keep(); err != nil {
+		if states, err = k.Keep(); err != nil {
 			return nil, err
 		}
 	}
@@ -151,19 +148,19 @@ func (t *Task) snapshotOperator(n *node) ([]checkpoint.OperatorState, error) {
 		for _, sp := range splits {
 			o.Items = append(o.Items, checkpoint.AppendSplit(nil, &checkpoint.SavedSplit{ID: sp.ID, Data: sp.Data, Size: sp.Size, Reached: int64(sp.Reached)}))
 		}
-		kept = append(kept, o)
+		states = append(states, o)
 	}
-	for i := range kept {
-		kept[i].Operator = string(n.spec.ID)
+	for i := range states {
+		states[i].Operator = string(n.spec.ID)
 	}
-	return kept, nil
+	return states, nil
 }
 
-// restoreOperators hands the operators what was kept, as it was dealt out anew. Splits of
-// sources are not among it: they come from the job's side.
+// restoreOperators gives the operators their redistributed operator state. That excludes splits, which the coordinator
+// assigns.
 //
-// Then all operators are called as if they had asked for this moment: when they had
-// asked to be called is not part of a snapshot.
+// It also schedules an immediate processing-time callback for every operator, because wake-up times are not
+// checkpointed.
 func (t *Task) restoreOperators() error {
 	if t.cfg.Restored != 0 {
 		t.nextWake = t.clock.now()
@@ -197,11 +194,9 @@ func (t *Task) restoreOperators() error {
 	return nil
 }
 
-// stepStore lets the store do some of what it has put off, or keep its memory within
-// bounds. While the task is busy, and there is much to do, the store gets a share of the
-// time, and one step at least: by steps alone it would wait for the slowest of
-// operators, by time alone a batch would wait for it. When the task has nothing to do
-// it is one step, and then another look at the inputs.
+// stepStore lets the state backend do deferred work, or keep its memory within bounds. A busy task gives the backend at
+// least one step, and a share of the time: a fixed number of steps would tie the backend to the slowest operator, and
+// time alone would delay batches. An idle task runs one step, and then checks its inputs again.
 func (t *Task) stepStore(busy bool) error {
 	if t.storePending.Load() {
 		t.storePending.Store(false)
@@ -209,7 +204,7 @@ func (t *Task) stepStore(busy bool) error {
 	more := t.store.Step()
 	if more && busy {
 		now := time.Now()
-		until := now.Add(min(now.Sub(t.storeStepped)/storeShare, storeMost))
+		until := now.Add(min(now.Sub(t.storeStepped)/storeShare, maxStoreTime))
 		for more && now.Before(until) {
 			more = t.store.Step()
 			now = time.Now()
@@ -226,16 +221,15 @@ func (t *Task) stepStore(busy bool) error {
 }
 
 const (
-	// storeShare of the time that batches take is given to the store on top.
+	// The backend gets 1/storeShare of the time that batches take, in addition to that time.
 	storeShare = 4
-	// storeMost is how long the store gets at most between two batches.
-	storeMost = time.Millisecond
+	// maxStoreTime bounds the backend's time between two batches.
+	maxStoreTime = time.Millisecond
 )
 
-// keyedFailure is the failure of keyed state that could not be read or written. One
-// that the program's types do not fit is the program's.
+// keyedFailure converts an error of the state backend to a task failure. Incompatible state is a user error.
 func (t *Task) keyedFailure(err error) error {
-	if isEnd(err) {
+	if isCancellation(err) {
 		return err
 	}
 	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: "keyed state: " + err.Error(), Cause: err}
@@ -249,7 +243,7 @@ func (t *Task) keyedFailure(err error) error {
 	return t.failed(f)
 }
 
-// stateErr is the first error that the state met.
+// stateErr returns the state backend's first error as a task failure.
 func (t *Task) stateErr() error {
 	if err := t.store.Err(); err != nil {
 		return t.keyedFailure(err)
@@ -275,7 +269,7 @@ func (t *Task) unblock() {
 	}
 }
 
-// InjectBarrier starts an epoch at a source task, at the next transaction boundary.
+// InjectBarrier starts a checkpoint at a source task, at the next transaction boundary.
 func (t *Task) InjectBarrier(b flow.Barrier) { t.inject(b, false) }
 
 func (t *Task) inject(b flow.Barrier, hold bool) {
@@ -287,13 +281,12 @@ func (t *Task) inject(b flow.Barrier, hold bool) {
 	})
 }
 
-// Hold starts an epoch at a source task, which then reads nothing more: the job is to end with
-// the epoch, and what came behind it would be read again by whoever goes on.
+// Hold is InjectBarrier, but the source then stops reading. The job is about to end at this checkpoint, so its
+// successor would read any later records again.
 func (t *Task) Hold(b flow.Barrier) { t.inject(b, true) }
 
-// AbortEpoch makes the task go on without the epoch: it is not aligned, or not
-// written, any further. What sinks have prepared for it stays for the next. A source that
-// was held by it reads again.
+// AbortEpoch abandons the alignment or the snapshot of a checkpoint. The sinks' committables carry over to the next
+// checkpoint. A source that Hold has stopped for this checkpoint resumes.
 func (t *Task) AbortEpoch(e flow.Epoch) {
 	t.command(func() error {
 		if t.holdEpoch == e {
@@ -303,13 +296,13 @@ func (t *Task) AbortEpoch(e flow.Epoch) {
 		if d := t.aligner.Abort(e); d.Unblock {
 			t.unblock()
 		}
-		t.dropOvertaken(e, errAborted)
+		t.dropInFlight(e, errAborted)
 		t.snapshots.drop(e, errAborted)
 		return nil
 	})
 }
 
-// Committed tells the operators that an epoch is committed.
+// Committed notifies the operators that a checkpoint is committed.
 func (t *Task) Committed(e flow.Epoch) {
 	t.command(func() error {
 		t.prepared.Committed(e)

@@ -24,8 +24,8 @@ func (t *Task) guard(f func() error) (err error) {
 	return f()
 }
 
-// panicked makes the failure of a panic. The operator to blame is the last one
-// of the chain that had a record or timer in hand: calls go down the chain.
+// panicked converts a panic to a failure. Calls nest down the chain, so it blames the last operator that was processing
+// a record or timer.
 func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 	f := &flow.Failure{Task: t.cfg.ID, Stack: string(stack)}
 	f.Cause, _ = p.(error)
@@ -45,8 +45,7 @@ func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 	f.Domain = flow.DomainUser
 	f.Message = fmt.Sprintf("panic: %v; at %s", p, doing)
 	f.Record, f.Position = operator.InHand(doing), t.position(n, doing)
-	// The function may have met something that passes. If it has not, the same record
-	// will fail again, and will be known by its text.
+	// The cause may be transient. If it is not, the same record fails again, and is recognized by its description.
 	f.Retryable = true
 	if f.Position != "" {
 		f.Message += "; source at " + f.Position
@@ -54,8 +53,8 @@ func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 	return f
 }
 
-// culprit is the last operator of the chain with something in hand, or with an
-// exchange behind it whose key function is at work.
+// culprit returns the last operator of the chain that is processing a record or timer, or whose output exchange is
+// running its key function. It also returns a description of that work.
 func (t *Task) culprit() (*node, string) {
 	for i := len(t.nodes) - 1; i >= 0; i-- {
 		for _, w := range t.nodes[i].writers {
@@ -74,8 +73,8 @@ func (t *Task) culprit() (*node, string) {
 	return nil, ""
 }
 
-// describe calls f, which is of an operator that has failed and may be in any
-// state: a panic here must not hide the first one, nor end the process.
+// describe calls a method of a failed operator, which may be in any state. A second panic must neither hide the first
+// nor end the process.
 func describe(f func() string) (s string) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -85,7 +84,7 @@ func describe(f func() string) (s string) {
 	return f()
 }
 
-// position is where the task's source has read what n was doing something with; nil is the source itself, which reads.
+// position returns the source position of the record that n is processing. A nil n stands for the source itself.
 func (t *Task) position(n *node, doing string) string {
 	if w, ok := t.nodes[0].op.(operator.RecordPositioner); ok && n != nil {
 		if at := describe(func() string { return w.WhereRecord(t.recordNumber(n, doing)) }); at != "" {
@@ -98,11 +97,11 @@ func (t *Task) position(n *node, doing string) string {
 	return ""
 }
 
-// oneToOne are the operators that send one record for each that they get.
+// oneToOne are the kinds of operator that emit exactly one record for each input record.
 var oneToOne = map[string]bool{"map": true, "update": true, "assign-time": true}
 
-// recordNumber is the number of the record in hand of n among those that the source has sent, 0 where operators
-// between them may have left out or added some.
+// recordNumber returns the ordinal of n's current record in the source's output, or 0 if an operator in between may
+// have dropped or added records.
 func (t *Task) recordNumber(n *node, doing string) int64 {
 	head := t.nodes[0].spec.ID
 	for at := n.spec.ID; at != head; {
@@ -120,19 +119,18 @@ func (t *Task) recordNumber(n *node, doing string) int64 {
 	return operator.Number(doing)
 }
 
-// failed makes the failure of an error that nobody in particular returned.
+// failed converts an error that no particular operator returned to a failure.
 func (t *Task) failed(err error) error { return t.failure(nil, err) }
 
-// failure makes the failure of an error that a call to n returned. An error comes
-// up through the chain from where it arose: that is the operator that still has a
-// record or timer in hand, and n only where there is none. What is a failure
-// already, or the task's own end, stays what it is.
+// failure converts an error from a call to n to a failure. Errors propagate up the chain, so it blames the operator
+// that is still processing a record or timer, and n only if there is none. A cancellation, or a failure of this task,
+// is returned unchanged.
 func (t *Task) failure(n *node, err error) error {
-	if isEnd(err) {
+	if isCancellation(err) {
 		return err
 	}
 	if f := (*flow.Failure)(nil); errors.As(err, &f) && f.Task == t.cfg.ID {
-		return f // made here already
+		return f // already converted
 	}
 	c, doing := t.culprit()
 	if c != nil {
@@ -160,7 +158,7 @@ func (t *Task) asFailure(n *node, err error) *flow.Failure {
 		if f.Task != (flow.TaskID{}) {
 			return f
 		}
-		c := *flow.FailureOf(err) // what others have said around it stays
+		c := *flow.FailureOf(err) // preserves the text of the wrapping errors
 		f = &c
 	} else {
 		f = &flow.Failure{Cause: err, Message: err.Error()}
@@ -176,8 +174,7 @@ func (t *Task) asFailure(n *node, err error) *flow.Failure {
 	return f
 }
 
-// isEnd reports whether err is a task's cancellation, its own or that of the one
-// it sends to, rather than a fault.
-func isEnd(err error) bool {
+// isCancellation reports whether err is the cancellation of this task or of a consumer, rather than a fault.
+func isCancellation(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, shuffle.ErrClosed)
 }

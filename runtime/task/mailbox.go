@@ -12,7 +12,7 @@ type mailbox struct {
 	mu    struct {
 		sync.Mutex
 		queue  []func() error
-		next   int // queue[:next] is taken
+		next   int // queue[:next] has been dequeued
 		closed bool
 	}
 }
@@ -34,7 +34,7 @@ func (m *mailbox) put(f func() error) bool {
 	return true
 }
 
-// take takes out the oldest, nil if there is none.
+// take dequeues the oldest function, or returns nil.
 func (m *mailbox) take() func() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,7 +52,7 @@ func (m *mailbox) take() func() error {
 	return f
 }
 
-// close returns what was not taken.
+// close rejects further mail, and returns the functions that are still queued.
 func (m *mailbox) close() []func() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,7 +21,7 @@ func (t *Task) Labels() pprof.LabelSet {
 	return pprof.Labels("job", string(t.cfg.Job), "chain", string(t.cfg.ID.Chain), "operator", strings.Join(names, " > "), "subtask", strconv.Itoa(t.cfg.ID.Subtask))
 }
 
-// inputs are the task's exchanges, for whoever watches it.
+// inputs describes the task's input exchanges, for metrics.
 func (t *Task) inputs() (all []obs.Input) {
 	head := t.nodes[0].spec
 	for i := range t.gates {
@@ -32,8 +32,8 @@ func (t *Task) inputs() (all []obs.Input) {
 	return all
 }
 
-// sampleState notes what keyed state takes, by operator. It is called at the start and at
-// barriers, when records wait anyhow.
+// sampleState updates each operator's state size metrics. It runs at the start and at barriers, when processing is
+// paused anyway.
 func (t *Task) sampleState() {
 	s, ok := t.store.(state.Sized)
 	if !ok {
@@ -47,8 +47,8 @@ func (t *Task) sampleState() {
 	}
 }
 
-// warnLate tells of operators for which many records come too late. It is called at barriers and at the end; how many they
-// are by then is counted with them.
+// warnLate warns about operators that drop many late records. It runs at barriers and at the end. The operator's
+// metrics have the count.
 func (t *Task) warnLate() {
 	const few, text = 10, "more than a tenth of the records are late and are dropped: increase the watermark delay (sdk.OutOfOrder) or the allowed lateness (sdk.AllowedLateness)"
 	for _, n := range t.nodes {

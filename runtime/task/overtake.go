@@ -10,37 +10,36 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// inFlight is the records that an epoch has overtaken, on their way into its snapshot.
-// The task fills it; when done is closed it belongs to the goroutine that writes.
+// inFlight holds the in-flight records of an unaligned checkpoint: those that its barrier has overtaken. The task fills
+// it; once done is closed, it belongs to the snapshot writer.
 type inFlight struct {
 	epoch    flow.Epoch
 	channels []checkpoint.Channel
-	sections [][]byte // of the channels
+	sections [][]byte // one for each channel
 	size     int
-	books    []checkpoint.Entry
-	pause    time.Duration // that it took to copy what was queued
+	counts   []checkpoint.Entry
+	pause    time.Duration // the time spent copying queued records
 	done     chan struct{}
 }
 
-// maxOvertaken bounds what one epoch may overtake, in bytes. One that would take more is
-// given up: it would be the job's queues, many times over.
-const maxOvertaken = 128 << 20
+// maxInFlightBytes bounds the in-flight records of one checkpoint. It is many times the size of the job's buffers, so a
+// checkpoint that exceeds it is declined.
+const maxInFlightBytes = 128 << 20
 
-// errLost is why the snapshot of an epoch is given up of which a channel will not
-// bring the barrier.
-var errLost = errors.New("task: a newer barrier arrived before the barrier of this checkpoint")
+// errSuperseded aborts an unaligned snapshot whose barrier will never arrive on some channel.
+var errSuperseded = errors.New("task: a newer barrier arrived before the barrier of this checkpoint")
 
-// overtakes reports whether epochs may overtake here.
-func (t *Task) overtakes() bool {
+// allowsUnaligned reports whether this task may take unaligned checkpoints.
+func (t *Task) allowsUnaligned() bool {
 	return t.cfg.AlignTimeout > 0 && !t.cfg.Transactional && t.cfg.Snapshots != nil && len(t.gates) > 0
 }
 
-// setOvertaking tells the aligner of it.
-func (t *Task) setOvertaking() {
-	if !t.overtakes() {
+// configureUnaligned enables unaligned checkpoints in the aligner, if they are allowed.
+func (t *Task) configureUnaligned() {
+	if !t.allowsUnaligned() {
 		return
 	}
-	t.overtaking = true
+	t.unaligned = true
 	t.aligner.OvertakeAfter(t.cfg.AlignTimeout)
 	for _, g := range t.gates {
 		for c := range g.Gate.Channels() {
@@ -51,8 +50,8 @@ func (t *Task) setOvertaking() {
 	}
 }
 
-// pollBarriers tells the aligner of barriers that are queued, and lets an epoch overtake when
-// it is time. It is done also when there is no credit and nothing can be read.
+// pollBarriers announces queued barriers to the aligner, and switches to an unaligned checkpoint after the timeout. It
+// also runs under backpressure, when the task reads no input.
 func (t *Task) pollBarriers() error {
 	for i := range t.gates {
 		g := &t.gates[i]
@@ -75,10 +74,9 @@ func (t *Task) pollBarriers() error {
 	return nil
 }
 
-// barriersPending reports whether pollBarriers has something to do, and when it will have if nothing
-// happens: MaxTime if never.
+// barriersPending reports whether pollBarriers has work now, and otherwise its next deadline, or MaxTime.
 func (t *Task) barriersPending() (now bool, at flow.Time) {
-	if !t.overtaking || len(t.replays) > 0 {
+	if !t.unaligned || len(t.replays) > 0 {
 		return false, flow.MaxTime
 	}
 	for i := range t.gates {
@@ -92,9 +90,9 @@ func (t *Task) barriersPending() (now bool, at flow.Time) {
 	return false, flow.MaxTime
 }
 
-// barrier tells the aligner of a barrier that was read.
+// barrier passes a barrier that was read from a channel to the aligner.
 func (t *Task) barrier(channel int, b flow.Barrier) error {
-	if t.overtaking {
+	if t.unaligned {
 		if err := t.apply(channel, t.aligner.Announce(channel, b, t.cfg.Now())); err != nil {
 			return err
 		}
@@ -102,7 +100,7 @@ func (t *Task) barrier(channel int, b flow.Barrier) error {
 	return t.apply(channel, t.aligner.Barrier(channel, b))
 }
 
-// apply does what the aligner has decided.
+// apply executes a decision of the aligner.
 func (t *Task) apply(channel int, d checkpoint.Decision) error {
 	for _, e := range []flow.Epoch{d.Aborted, d.Dropped} {
 		if e != 0 {
@@ -110,7 +108,7 @@ func (t *Task) apply(channel int, d checkpoint.Decision) error {
 		}
 	}
 	if d.Dropped != 0 {
-		t.dropOvertaken(d.Dropped, errLost)
+		t.dropInFlight(d.Dropped, errSuperseded)
 	}
 	if d.Unblock {
 		t.unblock()
@@ -119,19 +117,19 @@ func (t *Task) apply(channel int, d checkpoint.Decision) error {
 	case checkpoint.Wait:
 		t.setBlocked(channel, true)
 		if d.Barrier.Unaligned {
-			// Its producer went ahead of records that have to come here first. Whoever brings
-			// them may wait for credit of that producer.
+			// The producer has overtaken records that must reach this task first. Their sender may be waiting for credit from
+			// that producer, so extra credit avoids a deadlock.
 			g := t.gateOf(channel)
 			g.Gate.Lend(channel - g.first)
 		}
 	case checkpoint.Aligned:
-		if err := t.epoch(d.Barrier, nil); err != nil {
+		if err := t.takeCheckpoint(d.Barrier, nil); err != nil {
 			return err
 		}
 		t.moveClock(d.Barrier)
 	case checkpoint.Overtake:
-		t.overtaken = &inFlight{epoch: d.Barrier.Epoch, done: make(chan struct{})}
-		if err := t.epoch(d.Barrier, t.overtaken); err != nil {
+		t.inFlight = &inFlight{epoch: d.Barrier.Epoch, done: make(chan struct{})}
+		if err := t.takeCheckpoint(d.Barrier, t.inFlight); err != nil {
 			return err
 		}
 		t.moveClock(d.Barrier)
@@ -139,10 +137,10 @@ func (t *Task) apply(channel int, d checkpoint.Decision) error {
 	return t.capture(d)
 }
 
-// capture logs and takes what the epoch has overtaken. Where that fails the epoch is
-// given up, not the task.
+// capture logs and collects the in-flight records. If collecting fails, it declines the checkpoint, and the task
+// continues.
 func (t *Task) capture(d checkpoint.Decision) error {
-	f := t.overtaken
+	f := t.inFlight
 	if f == nil || len(d.Log)+len(d.Take) == 0 {
 		return nil
 	}
@@ -161,15 +159,15 @@ func (t *Task) capture(d checkpoint.Decision) error {
 	}
 	f.pause += time.Since(began)
 	if d.Complete {
-		t.overtaken = nil
+		t.inFlight = nil
 		close(f.done)
 		return nil
 	}
-	t.boundOvertaken()
+	t.limitInFlight()
 	return nil
 }
 
-// takeRecords puts the records of a channel into f.
+// takeRecords adds a channel's in-flight records to f.
 func (t *Task) takeRecords(f *inFlight, channel int) error {
 	g := t.gateOf(channel)
 	c := channel - g.first
@@ -188,44 +186,44 @@ func (t *Task) takeRecords(f *inFlight, channel int) error {
 		Exchange: uint8(g.Exchange), Producer: producer, Records: in.Records, Offset: int64(f.size), Length: int64(len(in.Data))})
 	f.sections = append(f.sections, in.Data)
 	f.size += len(in.Data)
-	f.books = append(f.books, checkpoint.Entry{Account: checkpoint.AccountQueued, Operator: string(g.Edge.To), Port: int(g.Edge.Port),
+	f.counts = append(f.counts, checkpoint.Entry{Account: checkpoint.AccountQueued, Operator: string(g.Edge.To), Port: int(g.Edge.Port),
 		Index: g.Edge.Index, Producer: producer, Consumer: t.cfg.ID.Subtask, Records: in.Records, Sum: checkpoint.Sum(in.Sum)})
 	return nil
 }
 
-// boundOvertaken gives up the epoch whose records become too many.
-func (t *Task) boundOvertaken() {
-	n := t.overtaken.size
+// limitInFlight declines a checkpoint whose in-flight records exceed maxInFlightBytes.
+func (t *Task) limitInFlight() {
+	n := t.inFlight.size
 	for i := range t.gates {
 		n += t.gates[i].Gate.Logged()
 	}
-	if n > maxOvertaken {
-		t.decline(t.overtaken.epoch, fmt.Errorf("the unaligned checkpoint has more than %d MB of in-flight records and is still growing: "+
-			"the task has a large backlog, or a barrier is missing", maxOvertaken>>20))
+	if n > maxInFlightBytes {
+		t.decline(t.inFlight.epoch, fmt.Errorf("the unaligned checkpoint has more than %d MB of in-flight records and is still growing: "+
+			"the task has a large backlog, or a barrier is missing", maxInFlightBytes>>20))
 	}
 }
 
-// decline declines an epoch that has overtaken records and cannot be completed.
+// decline declines an unaligned checkpoint that cannot be completed.
 func (t *Task) decline(e flow.Epoch, why error) {
 	t.aligner.Abort(e)
-	t.dropOvertaken(e, why)
+	t.dropInFlight(e, why)
 	t.cfg.Log.Warn("checkpoint declined", "epoch", uint64(e), "err", why)
 	t.cfg.Listener.Decline(e, fmt.Sprintf("task %s: %v", t.cfg.ID, why))
 }
 
-// dropOvertaken forgets what was logged for an epoch, and its snapshot.
-func (t *Task) dropOvertaken(e flow.Epoch, why error) {
-	if t.overtaken == nil || t.overtaken.epoch != e {
+// dropInFlight discards the logged records and the snapshot of an unaligned checkpoint.
+func (t *Task) dropInFlight(e flow.Epoch, why error) {
+	if t.inFlight == nil || t.inFlight.epoch != e {
 		return
 	}
-	t.overtaken = nil
+	t.inFlight = nil
 	for i := range t.gates {
 		t.gates[i].Gate.Unlog()
 	}
 	t.snapshots.drop(e, why)
 }
 
-// gateOf is the gate of one of the task's channels.
+// gateOf returns the gate that a channel belongs to.
 func (t *Task) gateOf(channel int) *gate {
 	i, found := slices.BinarySearchFunc(t.gates, channel, func(g gate, c int) int { return g.first - c })
 	if !found {

@@ -294,7 +294,7 @@ func TestOvertakenEpochIsGivenUp(t *testing.T) {
 		overtake(1)
 		l.AbortEpoch(1)
 		l.want("")
-		if l.overtaken != nil || l.gates[0].Gate.Logged() != 0 {
+		if l.inFlight != nil || l.gates[0].Gate.Logged() != 0 {
 			t.Error("it is logged on")
 		}
 		l.control(0, 1, barrier(1))
@@ -303,7 +303,7 @@ func TestOvertakenEpochIsGivenUp(t *testing.T) {
 		overtake(2)
 		l.control(0, 1, barrier(3))
 		l.want("decline 2: a newer barrier superseded it")
-		if l.overtaken != nil || l.gates[0].Gate.Logged() != 0 {
+		if l.inFlight != nil || l.gates[0].Gate.Logged() != 0 {
 			t.Error("it is logged on")
 		}
 		l.control(0, 0, barrier(3))

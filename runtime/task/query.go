@@ -14,14 +14,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// maxAsks is how many may wait for one task.
-const maxAsks = 1024
+// maxQueries bounds the state queries that wait for one task.
+const maxQueries = 1024
 
-// Ask calls f with the task's keyed state, between two batches, and returns when f has. f must not
-// change the state. If ctx ends before, f may still be under way.
+// Ask calls f with the task's keyed state between two batches, and waits for it. f must not change the state. If ctx
+// ends first, f may still be running when Ask returns.
 func (t *Task) Ask(ctx context.Context, f func(state.Store) error) error {
 	done := make(chan error, 1)
-	var wanted atomic.Pointer[func(state.Store) error] // nil when nobody waits any more
+	var wanted atomic.Pointer[func(state.Store) error] // nil once the caller has given up
 	wanted.Store(&f)
 	err := t.Post(func(s state.Store) error {
 		f := wanted.Swap(nil)
@@ -44,27 +44,29 @@ func (t *Task) Ask(ctx context.Context, f func(state.Store) error) error {
 	}
 }
 
-// Post has f called as Ask does, then done with its error, and flush when others who ask were answered as well, all on the task's goroutine: none
-// may wait. Where the task ends before, f is not called. Without a flush somebody waits on a goroutine, who is to go on. While the task sleeps f and
-// done are called at once, and flush is not.
+// Post is the asynchronous form of Ask. The task's goroutine calls f, then done with f's error, and flush after a round
+// of queries; none of them may block. If the task ends first, f is not called. A nil flush means that a goroutine waits
+// for done, so the task yields the processor to it.
+//
+// If the task is parked, f and done run immediately on the caller's goroutine, and flush is not called.
 func (t *Task) Post(f func(state.Store) error, done func(error), flush func()) error {
 	if t.loan.CompareAndSwap(asleep, lent) {
 		err := t.answer(f)
-		t.giveBack()
+		t.returnLoan()
 		done(err)
 		return nil
 	}
 	if err := t.stalled(); err != nil {
 		return err
 	}
-	// Who gives up still counts until the task gets there: a task that is held up would collect questions otherwise.
-	if t.asks.Add(1) > maxAsks {
-		t.asks.Add(-1)
+	// An abandoned query counts until the task dequeues it; otherwise a stalled task would accumulate queries.
+	if t.queuedQueries.Add(1) > maxQueries {
+		t.queuedQueries.Add(-1)
 		return queryable.ErrBusy
 	}
-	// It is not mail: an operator that yields is in the middle of using the state.
-	if !t.questions.put(func() error {
-		t.asks.Add(-1)
+	// Queries are not mail, because mail also runs while an operator yields in the middle of a state update.
+	if !t.queries.put(func() error {
+		t.queuedQueries.Add(-1)
 		done(t.answer(f))
 		if flush == nil {
 			t.awaited = true
@@ -73,57 +75,57 @@ func (t *Task) Post(f func(state.Store) error, done func(error), flush func()) e
 		}
 		return nil
 	}) {
-		t.asks.Add(-1)
+		t.queuedQueries.Add(-1)
 		return queryable.ErrEnded
 	}
 	t.signal()
 	return nil
 }
 
-// A task that sleeps lends its state to who asks for it. To wake it would take longer than all the rest: on a busy machine its thread
-// waits for a processor.
+// The states of Task.loan. A parked task lends its state to a query, because waking the task would take longer than the
+// query itself: on a busy machine, its thread has to wait for a CPU.
 const (
 	awake  = int32(iota)
-	asleep // the state can be had
+	asleep // the state may be borrowed
 	lent
-	wanted // lent, and the task waits for it
+	recalled // lent, and the task is waiting to get it back
 )
 
-// lend is called before the task sleeps, and recall after.
+// lend is called before the task parks, and recall after it wakes.
 func (t *Task) lend() { t.loan.Store(asleep) }
 
 func (t *Task) recall() {
 	for !t.loan.CompareAndSwap(asleep, awake) {
-		if t.loan.CompareAndSwap(lent, wanted) {
-			<-t.back
+		if t.loan.CompareAndSwap(lent, recalled) {
+			<-t.loanReturned
 			return
 		}
 	}
 }
 
-func (t *Task) giveBack() {
+func (t *Task) returnLoan() {
 	if !t.loan.CompareAndSwap(lent, asleep) {
 		t.loan.Store(awake)
-		t.back <- struct{}{}
+		t.loanReturned <- struct{}{}
 	}
 }
 
-// answering is for how long a task answers before it works on: however many ask, records go on.
-const answering = 500 * time.Microsecond
+// queryTimeSlice bounds one round of queries, so that queries cannot starve record processing.
+const queryTimeSlice = 500 * time.Microsecond
 
-// answerQuestions answers those who ask, for a while.
-func (t *Task) answerQuestions() {
+// answerQueries answers queued state queries for up to queryTimeSlice.
+func (t *Task) answerQueries() {
 	t.enter(nil)
 	began := time.Now()
-	for f := t.questions.take(); f != nil; f = t.questions.take() {
-		_ = f() // there is no error but the one that is answered
-		if time.Since(began) > answering {
+	for f := t.queries.take(); f != nil; f = t.queries.take() {
+		_ = f() // errors go to the query's caller
+		if time.Since(began) > queryTimeSlice {
 			break
 		}
 	}
 	t.flushAnswers()
 	if t.awaited {
-		// Who has asked goes on here, at once. While tasks have all processors it would wait for one of them to stop otherwise.
+		// Let the caller run now. If tasks occupy all processors, it would otherwise wait until one of them parks.
 		t.awaited = false
 		runtime.Gosched()
 	}
@@ -137,9 +139,9 @@ func (t *Task) flushAnswers() {
 	t.flushes = t.flushes[:0]
 }
 
-// answer calls f. A value of the user's that can't be encoded is no failure of the task here.
+// answer calls f. A panic, such as from a user value that cannot be encoded, fails the query but not the task.
 func (t *Task) answer(f func(state.Store) error) (err error) {
-	if t.deaf {
+	if t.queriesClosed {
 		return queryable.ErrEnded
 	}
 	defer func() {
@@ -150,16 +152,16 @@ func (t *Task) answer(f func(state.Store) error) (err error) {
 	return f(t.store)
 }
 
-// epochViews are what the task's keyed state was at its newest epochs: the last one that is committed, and those
-// behind it, since others may hear of a commit before this task does. They cost memory, and the disk keeps old values
-// for them, so there are some only while somebody asks; the first who does waits for the next epoch.
+// epochViews are read-only views of the task's keyed state at the latest committed checkpoint and at later ones,
+// because a client may learn of a commit before this task does. Views cost memory and retain old values on disk, so
+// they are taken only while there are queries; the first query has to wait for the next checkpoint.
 type epochViews struct {
-	asked atomic.Int64 // when somebody has last, in nanoseconds since 1970
-	mu    struct {
+	lastQuery atomic.Int64 // the time of the last query, in Unix nanoseconds
+	mu        struct {
 		sync.Mutex
-		all       []epochView // by epoch
+		all       []epochView // sorted by epoch
 		committed flow.Epoch
-		restored  flow.Epoch // the one that the task began with
+		restored  flow.Epoch // the checkpoint that the task was restored from
 		closed    bool
 	}
 }
@@ -167,18 +169,20 @@ type epochViews struct {
 type epochView struct {
 	epoch flow.Epoch
 	state.View
-	held time.Time // it stays until then
+	heldUntil time.Time // the view is retained until this time
 }
 
-// forgotten is after how long without a question no views are taken any more.
-const forgotten = 10 * time.Minute
+// viewIdleTimeout is the time after the last query at which the task stops taking views.
+const viewIdleTimeout = 10 * time.Minute
 
-func (v *epochViews) wanted() bool { return time.Since(time.Unix(0, v.asked.Load())) < forgotten }
+func (v *epochViews) wanted() bool {
+	return time.Since(time.Unix(0, v.lastQuery.Load())) < viewIdleTimeout
+}
 
-// maxHeld is how many views stay for those who asked for that.
+// maxHeld bounds the superseded views that are retained at a client's request.
 const maxHeld = 4
 
-// add takes a view that can be read.
+// add takes ownership of a readable view.
 func (v *epochViews) add(e flow.Epoch, view state.View) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -190,14 +194,14 @@ func (v *epochViews) add(e flow.Epoch, view state.View) {
 	v.dropLocked()
 }
 
-// viewRestored has the epoch that the task starts from readable until the next one is committed.
+// viewRestored makes the restored checkpoint queryable until the next one is committed.
 func (t *Task) viewRestored() {
 	s, ok := t.store.(state.RestoredViewer)
 	if !ok || t.cfg.Restored == 0 || t.cfg.Snapshots == nil {
 		return
 	}
 	if v := s.RestoredView(); v != nil {
-		t.views.mu.restored = t.cfg.Restored // nobody knows the task yet
+		t.views.mu.restored = t.cfg.Restored // no lock: the task has not reported that it is running
 		t.views.commit(t.cfg.Restored)
 		t.views.add(t.cfg.Restored, v)
 	}
@@ -210,7 +214,7 @@ func (v *epochViews) commit(e flow.Epoch) {
 	v.dropLocked()
 }
 
-// newestLocked is the place of the newest committed one, -1 if there is none.
+// newestLocked returns the index of the latest committed view, or -1.
 func (v *epochViews) newestLocked() int {
 	i := len(v.mu.all) - 1
 	for i >= 0 && v.mu.all[i].epoch > v.mu.committed {
@@ -219,19 +223,19 @@ func (v *epochViews) newestLocked() int {
 	return i
 }
 
-// dropLocked closes those before the newest committed one that nobody holds.
+// dropLocked closes the views before the latest committed one, unless a client holds them.
 func (v *epochViews) dropLocked() {
 	newest := v.newestLocked()
 	now := time.Now()
 	held := 0
 	if !v.wanted() && v.mu.committed > v.mu.restored {
-		newest = len(v.mu.all) // nobody asks
+		newest = len(v.mu.all) // there are no queries
 	}
 	var kept []epochView
 	for i, one := range slices.Backward(v.mu.all) {
 		if i < newest {
 			held++
-			if held > maxHeld || !now.Before(one.held) {
+			if held > maxHeld || !now.Before(one.heldUntil) {
 				one.Close()
 				continue
 			}
@@ -252,14 +256,14 @@ func (v *epochViews) close() {
 	v.mu.all = nil
 }
 
-// View is the task's keyed state at an epoch, at the newest committed one with 0. It stays for as long as hold says, or
-// until a newer epoch is committed: then reads end with state.ErrViewClosed.
+// View returns the task's keyed state at checkpoint e, or at the latest committed checkpoint if e is 0. The view is
+// closed when a later checkpoint is committed and hold has elapsed; reads then fail with state.ErrViewClosed.
 func (t *Task) View(e flow.Epoch, hold time.Duration) (flow.Epoch, state.View, error) {
 	if t.cfg.Snapshots == nil {
 		return 0, nil, queryable.ErrNoEpochs
 	}
 	v := &t.views
-	v.asked.Store(time.Now().UnixNano())
+	v.lastQuery.Store(time.Now().UnixNano())
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	i := v.newestLocked()
@@ -274,7 +278,7 @@ func (t *Task) View(e flow.Epoch, hold time.Duration) (flow.Epoch, state.View, e
 	}
 	one := &v.mu.all[i]
 	if hold > 0 {
-		one.held = time.Now().Add(hold)
+		one.heldUntil = time.Now().Add(hold)
 	}
 	return one.epoch, one.View, nil
 }

@@ -27,25 +27,25 @@ func TestAskInVain(t *testing.T) {
 	stop()
 	called := 0
 	var err error
-	for range 2 * maxAsks {
+	for range 2 * maxQueries {
 		err = task.Ask(gone, func(state.Store) error { called++; return nil })
 	}
-	if n := task.questions.count.Load(); n != maxAsks || !errors.Is(err, queryable.ErrBusy) {
+	if n := task.queries.count.Load(); n != maxQueries || !errors.Is(err, queryable.ErrBusy) {
 		t.Errorf("%d questions wait, and the last one was told %v", n, err)
 	}
-	for task.questions.pending() {
-		task.answerQuestions()
+	for task.queries.pending() {
+		task.answerQueries()
 	}
-	if called > 0 || task.asks.Load() != 0 {
-		t.Errorf("%d were answered whom nobody waits for, %d are counted", called, task.asks.Load())
+	if called > 0 || task.queuedQueries.Load() != 0 {
+		t.Errorf("%d were answered whom nobody waits for, %d are counted", called, task.queuedQueries.Load())
 	}
 }
 
 // TestAskTooLate: a task that has ended says so to all who ask.
 func TestAskTooLate(t *testing.T) {
 	task := bareTask(t)
-	task.questions.close()
-	for range 2 * maxAsks {
+	task.queries.close()
+	for range 2 * maxQueries {
 		if err := task.Ask(t.Context(), nil); !errors.Is(err, queryable.ErrEnded) {
 			t.Fatal(err)
 		}
@@ -60,13 +60,13 @@ func TestAskMuch(t *testing.T) {
 		answers := make(chan error, asked)
 		for range asked {
 			go func() {
-				answers <- task.Ask(t.Context(), func(state.Store) error { time.Sleep(answering / 4); return nil })
+				answers <- task.Ask(t.Context(), func(state.Store) error { time.Sleep(queryTimeSlice / 4); return nil })
 			}()
 		}
 		synctest.Wait()
 		turns := 0
-		for ; task.questions.pending(); turns++ {
-			task.answerQuestions()
+		for ; task.queries.pending(); turns++ {
+			task.answerQueries()
 		}
 		if turns < asked/5 {
 			t.Errorf("%d questions took the task %d times", asked, turns)
@@ -82,7 +82,7 @@ func TestAskMuch(t *testing.T) {
 // TestLend has many ask for the state of a task that falls asleep and wakes up all the time: it is used by one at a time.
 func TestLend(t *testing.T) {
 	task := bareTask(t)
-	task.wake, task.back = make(chan struct{}, 1), make(chan struct{})
+	task.wake, task.loanReturned = make(chan struct{}, 1), make(chan struct{})
 	const askers, questions = 8, 2000
 	used, answered := 0, 0 // guarded by nothing but the task
 	var all sync.WaitGroup
@@ -101,8 +101,8 @@ func TestLend(t *testing.T) {
 	turns := 0
 	for over := false; !over; turns++ {
 		used++
-		if task.questions.pending() {
-			task.answerQuestions()
+		if task.queries.pending() {
+			task.answerQueries()
 		}
 		task.lend()
 		select {

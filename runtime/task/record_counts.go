@@ -7,9 +7,9 @@ import (
 	"github.com/weirflow/weir/shuffle"
 )
 
-// books are the counts of the task from its start to the barrier that it has just sent
-// on: what it has taken in by then it has also handled and sent.
-func (t *Task) books() []checkpoint.Entry {
+// recordCounts returns the task's record counts from its start to the barrier that it has just forwarded. At that
+// point, every record that it has received has been processed and its output sent.
+func (t *Task) recordCounts() []checkpoint.Entry {
 	all := slices.Clone(t.replayed)
 	own := t.cfg.ID.Subtask
 	for i, n := range t.nodes {

@@ -13,20 +13,20 @@ import (
 	"github.com/weirflow/weir/shuffle"
 )
 
-// replay is records that were under way on a channel when the snapshot was taken.
+// replay holds the restored in-flight records of one channel.
 type replay struct {
 	from checkpoint.Channel
-	node *node // whose records they are
+	node *node // the operator that receives them
 	shuffle.Replayer
 }
 
-// openReplays reads the records that are to be taken in first, and sees that they can
-// be read as what they are now, before the task runs.
+// openReplays loads the restored in-flight records, which precede all other input. It checks that they can be decoded
+// as the current record type before the task starts.
 func (t *Task) openReplays() error {
 	if t.cfg.Restore == nil {
 		return nil
 	}
-	files := map[string][]byte{} // by blob: many channels are in one
+	files := map[string][]byte{} // by blob, because many channels share a file
 	for i := range t.cfg.Restore.Channels {
 		in := &t.cfg.Restore.Channels[i]
 		if in.Channel.Records == 0 {
@@ -34,10 +34,10 @@ func (t *Task) openReplays() error {
 		}
 		r, err := t.openReplay(in, files)
 		if err != nil {
-			if isEnd(err) {
+			if isCancellation(err) {
 				return err
 			}
-			domain := flow.DomainUser // the type has changed too much
+			domain := flow.DomainUser // the record type has changed incompatibly
 			if errors.Is(err, shuffle.ErrCorrupt) || errors.Is(err, errNoRecords) {
 				domain = flow.DomainExternal
 			}
@@ -49,7 +49,7 @@ func (t *Task) openReplays() error {
 	return nil
 }
 
-// errNoRecords says that storage did not give what it holds.
+// errNoRecords marks a storage error while reading in-flight records.
 var errNoRecords = errors.New("they cannot be read from storage")
 
 func (t *Task) openReplay(in *checkpoint.InFlight, files map[string][]byte) (*replay, error) {
@@ -74,8 +74,8 @@ func (t *Task) openReplay(in *checkpoint.InFlight, files map[string][]byte) (*re
 	return t.replayTo(in.Channel, data[at:at+n:at+n], keep)
 }
 
-// replayTo finds who takes the records: a gate hands them to the head; an operator that
-// is in one chain with its producer by now gets them as if they came from there.
+// replayTo finds the receiver of in-flight records. A gate delivers them to the head. An operator that is now chained
+// to its producer receives them as if that producer had emitted them.
 func (t *Task) replayTo(c checkpoint.Channel, data []byte, keep func(flow.Hash) bool) (*replay, error) {
 	for _, n := range t.nodes {
 		if string(n.spec.ID) != c.To {
@@ -104,8 +104,7 @@ func (t *Task) replayTo(c checkpoint.Channel, data []byte, keep func(flow.Hash) 
 	return nil, fmt.Errorf("the operator has no input port %d here", c.Port)
 }
 
-// gateFor is the gate of a channel's edge, or of another edge at its port where the
-// program has changed.
+// gateFor returns the gate of a channel's edge or, if the program has changed, another gate of the same port.
 func (t *Task) gateFor(c *checkpoint.Channel) (other *gate) {
 	for i := range t.gates {
 		g := &t.gates[i]
@@ -135,7 +134,7 @@ func (t *Task) readFile(f checkpoint.File) ([]byte, error) {
 	return data, nil
 }
 
-// stepReplay takes in the next records that were under way.
+// stepReplay processes the next batch of restored in-flight records.
 func (t *Task) stepReplay() (bool, error) {
 	r := t.replays[0]
 	t.enter(r.node)
@@ -154,7 +153,7 @@ func (t *Task) stepReplay() (bool, error) {
 	return true, t.runDeferred()
 }
 
-// write puts the records into a file of the snapshot.
+// write writes the records to a file of the snapshot.
 func (f *inFlight) write(ctx context.Context, to SnapshotFiles) error {
 	w, err := to.Create(inFlightFile)
 	if err != nil {
@@ -174,5 +173,5 @@ func (f *inFlight) write(ctx context.Context, to SnapshotFiles) error {
 	return nil
 }
 
-// inFlightFile is the name of the file among those of the snapshot.
+// inFlightFile is the name of that file within the snapshot.
 const inFlightFile = "inflight"

@@ -8,8 +8,8 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// dropStates removes from the keyed state what is not to be kept: a later program that has a state
-// of the name again would go on from what was there long ago.
+// dropStates deletes the restored keyed states that the user has chosen to drop. Otherwise a later program that
+// declares a state of the same name would resume from stale data.
 func (t *Task) dropStates() error {
 	for _, d := range t.store.Unclaimed() {
 		drops, can := t.store.(state.Dropper)

@@ -17,24 +17,24 @@ import (
 	"github.com/weirflow/weir/shuffle"
 )
 
-// What people are shown of records.
+// Size limits of sampled records, in bytes.
 const (
-	// longestRecord is the JSON of a record that is shown as a whole, in bytes; of longer ones it is startOfRecord.
+	// A record whose JSON exceeds longestRecord is truncated to startOfRecord.
 	longestRecord = 4 << 10
 	startOfRecord = 512
-	// largestRecord is what a record may take in memory to be encoded at all.
+	// A record that exceeds largestRecord in memory is not encoded at all.
 	largestRecord = 256 << 10
 )
 
-// sample looks at what an operator sends. For as long as that takes, the task has a sampler among the receivers of the
-// operator's output; before and after there is nothing that a batch would have to pass.
+// sample samples an operator's output. It attaches a sampler to the output only for the duration of the call, so
+// sampling costs nothing at other times.
 func (t *Task) sample(ctx context.Context, q obs.Sampling) (obs.Sampled, error) {
-	s := &sampler{most: q, full: make(chan struct{})}
+	s := &sampler{request: q, full: make(chan struct{})}
 	t.command(func() error {
 		if err := s.attach(t.outlet(q)); err != nil {
 			s.end(err)
 		}
-		return nil // whatever comes of it: the task goes on
+		return nil // a sampling error must not fail the task
 	})
 	var period <-chan time.Time
 	if q.Over > 0 {
@@ -62,7 +62,7 @@ func (t *Task) sample(ctx context.Context, q obs.Sampling) (obs.Sampled, error) 
 		}
 		return nil
 	})
-	return s.seen()
+	return s.result()
 }
 
 // fewSteps is the number of batches in a sampling period below which a task that was never idle counts as held up. A
@@ -79,11 +79,11 @@ type tappable interface {
 func (s *sampler) awaitBatch() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.lastBatch = len(s.mu.kept) == 0
+	s.mu.lastBatch = len(s.mu.records) == 0
 	return s.mu.lastBatch
 }
 
-// outlet is nil where the task has no such operator or output.
+// outlet returns the output to sample, or nil if the task has no such operator or output.
 func (t *Task) outlet(q obs.Sampling) operator.Attacher {
 	i := slices.IndexFunc(t.nodes, func(n *node) bool { return string(n.spec.ID) == q.Operator })
 	if i < 0 {
@@ -92,48 +92,48 @@ func (t *Task) outlet(q obs.Sampling) operator.Attacher {
 	return t.nodes[i].op.Outlet(flow.Outlet(q.Output))
 }
 
-// sampler keeps some of the records of the batches that it is lent. The task's goroutine encodes them, since they may be
-// changed or gone afterwards; who has asked turns that into JSON.
+// sampler copies some records of each batch. The task's goroutine encodes them, because the batch is reused afterwards;
+// the requesting goroutine converts them to JSON.
 type sampler struct {
-	most obs.Sampling
-	full chan struct{} // closed when it takes no more
+	request obs.Sampling
+	full    chan struct{} // closed when sampling has ended
 
 	mu struct {
 		sync.Mutex
-		ended     bool
-		lastBatch bool
-		err       error
-		of        *codec.Type
-		passed    int64
-		data      []byte
-		kept      []keptRecord
+		ended      bool
+		lastBatch  bool
+		err        error
+		recordType *codec.Type
+		passed     int64
+		data       []byte
+		records    []sampledRecord
 	}
 }
 
-// keptRecord is a record in the sampler's data up to end; one that was too large is not there.
-type keptRecord struct {
+// sampledRecord locates a record in the sampler's data by its end offset. An oversized record has no data.
+type sampledRecord struct {
 	time flow.Time
 	end  int
-	size int // in memory, where it is too large
+	size int // the size in memory, if the record is oversized
 }
 
 func (s *sampler) attach(out operator.Attacher) error {
 	tap, ok := out.(tappable)
 	if !ok {
-		return fmt.Errorf("output %d of operator %s cannot be sampled", s.most.Output, s.most.Operator)
+		return fmt.Errorf("output %d of operator %s cannot be sampled", s.request.Output, s.request.Operator)
 	}
 	if err := tap.Tap(s); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.mu.err != nil {
-			return s.mu.err // which says why
+			return s.mu.err // more specific than err
 		}
 		return err
 	}
 	return nil
 }
 
-// end has the sampler take no more.
+// end stops the sampling.
 func (s *sampler) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,16 +148,16 @@ func (s *sampler) endLocked(err error) {
 	}
 }
 
-// Takes reports whether records of the type can be shown.
+// Takes reports whether records of the type can be sampled.
 func (s *sampler) Takes(t reflect.Type) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.of, s.mu.err = codec.Of(t)
+	s.mu.recordType, s.mu.err = codec.Of(t)
 	return s.mu.err == nil
 }
 
-// Take keeps a few records of a batch, so that those of a busy edge are not all of one moment. A sampler is no reason for
-// a task to fail: not even with a type of a user's whose encoding panics.
+// Take copies only a few records of a batch, so that the sample of a busy edge spans several batches. Sampling must
+// never fail the task, even if the encoding of a user's type panics.
 func (s *sampler) Take(b *flow.Rows) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,51 +166,51 @@ func (s *sampler) Take(b *flow.Rows) error {
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			s.endLocked(fmt.Errorf("a record of type %s cannot be encoded: %v", s.mu.of.Go(), r))
+			s.endLocked(fmt.Errorf("a record of type %s cannot be encoded: %v", s.mu.recordType.Go(), r))
 		}
 	}()
 	n := b.Values.Len
 	s.mu.passed += int64(n)
-	few := min(n, (s.most.Records+3)/4, s.most.Records-len(s.mu.kept))
+	few := min(n, (s.request.Records+3)/4, s.request.Records-len(s.mu.records))
 	if s.mu.lastBatch {
-		few = min(n, s.most.Records)
+		few = min(n, s.request.Records)
 	}
 	for k := range few {
 		i := k * n / few
-		v := s.mu.of.Layout().At(b.Values.Data, i)
-		one := keptRecord{time: b.Time(i)}
-		if size := s.mu.of.MemSize(v, 1); size > largestRecord {
+		v := s.mu.recordType.Layout().At(b.Values.Data, i)
+		one := sampledRecord{time: b.Time(i)}
+		if size := s.mu.recordType.MemSize(v, 1); size > largestRecord {
 			one.size = size
 		} else {
-			s.mu.data = s.mu.of.Append(s.mu.data, v)
+			s.mu.data = s.mu.recordType.Append(s.mu.data, v)
 		}
 		one.end = len(s.mu.data)
-		s.mu.kept = append(s.mu.kept, one)
-		if len(s.mu.data) >= s.most.Bytes {
+		s.mu.records = append(s.mu.records, one)
+		if len(s.mu.data) >= s.request.Bytes {
 			break
 		}
 	}
-	if s.mu.lastBatch && n > 0 || len(s.mu.kept) == s.most.Records || len(s.mu.data) >= s.most.Bytes {
+	if s.mu.lastBatch && n > 0 || len(s.mu.records) == s.request.Records || len(s.mu.data) >= s.request.Bytes {
 		s.endLocked(nil)
 	}
 	return nil
 }
 
-// seen is what it has kept. The sampler has ended.
-func (s *sampler) seen() (all obs.Sampled, err error) {
+// result returns the sampled records. The sampler must have ended.
+func (s *sampler) result() (all obs.Sampled, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.err != nil || s.mu.of == nil {
+	if s.mu.err != nil || s.mu.recordType == nil {
 		return all, s.mu.err
 	}
-	all.Type = s.mu.of.Go().String()
+	all.Type = s.mu.recordType.Go().String()
 	all.Passed = s.mu.passed
-	form, err := codec.NewJSON(s.mu.of.Schema(), codec.JSONPlain)
+	form, err := codec.NewJSON(s.mu.recordType.Schema(), codec.JSONPlain)
 	if err != nil {
 		return all, fmt.Errorf("records of type %s: %w", all.Type, err)
 	}
-	from, left := 0, s.most.Bytes
-	for _, k := range s.mu.kept {
+	from, left := 0, s.request.Bytes
+	for _, k := range s.mu.records {
 		r := obs.Record{Time: int64(k.time), Bytes: k.size}
 		if k.size == 0 {
 			text, _, err := form.Append(nil, s.mu.data[from:k.end])
@@ -233,7 +233,7 @@ func (s *sampler) seen() (all obs.Sampled, err error) {
 	return all, nil
 }
 
-// startOf is the start of a long text, without a part of a letter.
+// startOf truncates a long string at a rune boundary.
 func startOf(text []byte) string {
 	end := startOfRecord
 	for end > 0 && !utf8.RuneStart(text[end]) {

@@ -77,7 +77,7 @@ func TestSample(t *testing.T) {
 			out  operator.Attacher
 			want string
 		}{{&operator.Output[func()]{}, "func()"}, {nil, "cannot be sampled"}} {
-			s := &sampler{most: obs.Sampling{Records: 1, Bytes: 1}, full: make(chan struct{})}
+			s := &sampler{request: obs.Sampling{Records: 1, Bytes: 1}, full: make(chan struct{})}
 			if err := s.attach(c.out); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%T: %v", c.out, err)
 			}
@@ -93,7 +93,7 @@ func (*broken) UnmarshalText([]byte) error  { return nil }
 // TestSampler has records that are long, or can't be encoded.
 func TestSampler(t *testing.T) {
 	see := func(vals any) (obs.Sampled, error) {
-		s := &sampler{most: obs.Sampling{Records: 10, Bytes: 8000}, full: make(chan struct{})}
+		s := &sampler{request: obs.Sampling{Records: 10, Bytes: 8000}, full: make(chan struct{})}
 		var err error
 		switch vals := vals.(type) {
 		case []string:
@@ -115,7 +115,7 @@ func TestSampler(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.end(nil)
-		return s.seen()
+		return s.result()
 	}
 	seen, err := see([]string{"<b>short</b>", strings.Repeat("ä", 3000), strings.Repeat("x", 1<<20), "\xff"})
 	if err != nil || len(seen.Records) != 4 {

@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// These methods are operator.Task: what a task offers to its operators.
+// The exported methods in this file implement operator.Task, the task's interface for its operators.
 
 // Context ends when the task is cancelled.
 func (t *Task) Context() context.Context { return t.ctx }
@@ -25,15 +25,13 @@ func (t *Task) Mail(f func() error) bool {
 	return true
 }
 
-// Wake makes the loop look at its inputs again. Gates and writers call it, and
-// sources by their readers.
+// Wake makes the loop poll its inputs again. Gates, writers and source readers call it.
 func (t *Task) Wake() {
 	t.pull.woken.Store(true)
 	t.signal()
 }
 
-// signal ends the task's sleep, if it sleeps. Whoever calls it has changed before
-// what the loop looks at before it parks.
+// signal unparks the task. The caller must first change the state that the loop checks before it parks.
 func (t *Task) signal() {
 	if t.parked.CompareAndSwap(true, false) {
 		select {
@@ -60,7 +58,7 @@ func (t *Task) Advance(op operator.Operator, at flow.Time) error {
 
 // Yield runs mail until done returns true.
 func (t *Task) Yield(done func() bool) error {
-	// Mail and flushes call other operators, but the waiting is that of the caller.
+	// Mail and flushes call other operators, but the wait is charged to the caller.
 	caller := t.times.Current()
 	defer caller.Enter()
 	for !done() {
@@ -73,12 +71,12 @@ func (t *Task) Yield(done func() bool) error {
 			}
 			continue
 		}
-		// What was emitted before must not wait for what is waited for here.
+		// Flush first, so that earlier output is not delayed by this wait.
 		if err := t.flush(); err != nil {
 			return err
 		}
 		t.parked.Store(true)
-		// An operator that flushes may have yielded itself, and run the mail that this is about.
+		// During the flush, another operator may have yielded and run the mail that this call waits for.
 		if done() || t.mail.pending() || t.stopped.Load() {
 			t.parked.Store(false)
 			continue
@@ -92,12 +90,12 @@ func (t *Task) Yield(done func() bool) error {
 // RequestSplit asks for one more split.
 func (t *Task) RequestSplit(op flow.OperatorID) { t.cfg.Listener.RequestSplit(op) }
 
-// FinishedSplit tells that a split was read to its end.
+// FinishedSplit reports that a split was read to its end.
 func (t *Task) FinishedSplit(op flow.OperatorID, split string) {
 	t.cfg.Listener.FinishedSplit(op, split)
 }
 
-// ReportWatermark tells how far a source in an alignment group has come.
+// ReportWatermark reports the watermark of a source in an alignment group.
 func (t *Task) ReportWatermark(op flow.OperatorID, group string, at flow.Time) {
 	t.cfg.Listener.SourceWatermark(op, group, at)
 }
@@ -111,16 +109,15 @@ func (t *Task) node(op operator.Operator) *node {
 	panic("task: an operator of another chain")
 }
 
-// command is Mail for the worker. Commands are apart from mail because an operator that
-// yields in the middle of a barrier must not be given the next barrier.
+// command is Mail for the worker. Commands have their own queue, because an operator that yields while it handles a
+// barrier must not receive the next barrier.
 func (t *Task) command(f func() error) {
 	if t.commands.put(f) {
 		t.signal()
 	}
 }
 
-// run runs what is in the box. It takes out one at a time: if it yields, what came
-// behind it is run there, and may be what it waits for.
+// run drains a mailbox. It dequeues one function at a time, because a function that yields may wait for later mail.
 func (t *Task) run(m *mailbox) error {
 	for f := m.take(); f != nil; f = m.take() {
 		t.enter(nil)
@@ -131,8 +128,7 @@ func (t *Task) run(m *mailbox) error {
 	return nil
 }
 
-// fireTimers calls the operators whose time has come. After the end of input
-// nothing may come from them any more.
+// fireTimers calls the operators whose processing-time timers are due. No timer fires after the output has ended.
 func (t *Task) fireTimers() error {
 	if t.ended {
 		t.nextWake = flow.MaxTime
@@ -149,7 +145,7 @@ func (t *Task) fireTimers() error {
 			if err := n.op.ProcessingTime(now); err != nil {
 				return t.failure(n, err)
 			}
-			// What it sent made the inputs behind active, which the task is not.
+			// The timer's output reactivates downstream inputs, although this task is still idle.
 			t.idlePending = t.idlePending || t.idle
 		}
 	}
@@ -160,12 +156,11 @@ func (t *Task) fireTimers() error {
 	return t.stateErr()
 }
 
-// park sleeps until something happens. Whatever happens between the look and the
-// sleep is not missed: it finds parked set, and leaves a token in wake.
-// stepped tells whether the task has looked at its inputs before.
+// park blocks until there is work. No wake-up is lost between the check and the sleep: signal finds parked set, and
+// leaves a token in wake. stepped reports whether this iteration of the loop has polled the inputs.
 func (t *Task) park(stepped bool) {
 	t.parked.Store(true)
-	if t.somethingToDo(stepped) {
+	if t.hasWork(stepped) {
 		t.parked.Store(false)
 		return
 	}
@@ -173,7 +168,7 @@ func (t *Task) park(stepped bool) {
 	if t.source != nil && t.ending == 0 && t.holdEpoch == 0 && t.pull.waiting && t.pull.until != 0 && t.writable() {
 		until = min(until, t.pull.until)
 	}
-	until = t.clock.wake(until)
+	until = t.clock.machineTimeOf(until)
 	_, at := t.barriersPending()
 	if until = min(until, at); until == flow.MaxTime {
 		t.beginSleep()
@@ -191,7 +186,7 @@ func (t *Task) park(stepped bool) {
 	}
 	t.beginSleep()
 	defer t.endSleep()
-	// Times far away do not fit into a Duration; it may well wake up in between.
+	// A distant time would overflow a Duration, and waking early is harmless.
 	if sleep := time.Duration(min(left, flow.Span(longestSleep))) * time.Microsecond; t.alarm == nil {
 		t.alarm = time.NewTimer(sleep)
 	} else {
@@ -207,17 +202,16 @@ func (t *Task) park(stepped bool) {
 	}
 }
 
-// beginSleep and endSleep are around each sleep of the loop, the only places where its time is
-// measured. What an operator waits for in Yield, and a writer that runs out of credit in the
-// middle of a batch, are part of the work on the records that want it.
+// beginSleep and endSleep bracket each sleep of the loop, and are the only places that measure its time. A wait in
+// Yield, or for credit in the middle of a batch, counts as busy time.
 func (t *Task) beginSleep() { t.times.Wait(time.Now(), !t.writable()) }
 func (t *Task) endSleep()   { t.times.Work(time.Now()) }
 
-// longestSleep is after how long a task that waits for a time looks at the clock.
+// longestSleep bounds one timed sleep.
 const longestSleep = 24 * time.Hour
 
-func (t *Task) somethingToDo(stepped bool) bool {
-	if t.stopped.Load() || t.mail.pending() || t.commands.pending() || t.questions.pending() || t.finished || t.storePending.Load() {
+func (t *Task) hasWork(stepped bool) bool {
+	if t.stopped.Load() || t.mail.pending() || t.commands.pending() || t.queries.pending() || t.finished || t.storePending.Load() {
 		return true
 	}
 	if now, _ := t.barriersPending(); now {
@@ -227,9 +221,8 @@ func (t *Task) somethingToDo(stepped bool) bool {
 		return false
 	}
 	if !stepped {
-		// Credit came back in the meantime. A gate may look empty because it still
-		// holds the credit of the batch that it gave last: its producer waits for the
-		// next look at it.
+		// Credit has returned in the meantime. A gate may look empty only because it still holds the credit of its last
+		// batch: the producer is blocked until the gate is polled again.
 		return true
 	}
 	if t.source != nil {

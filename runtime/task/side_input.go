@@ -5,15 +5,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// sideInput is a port of the head that is read beside its input, see operator.Sided.
+// sideInput is a side input port of the head operator; see operator.Sided.
 type sideInput struct {
 	port     flow.Port
 	frontier *flow.Frontier
-	time     flow.Time // that the operator was told
+	time     flow.Time // the last watermark that the operator has received
 }
 
-// initSideInputs gives side inputs frontiers of their own. In each frontier the
-// channels of the others have ended.
+// initSideInputs gives each side input its own frontier, in which the channels of all other inputs count as ended.
 func (t *Task) initSideInputs() {
 	s, ok := t.nodes[0].op.(operator.Sided)
 	if !ok {
@@ -49,13 +48,13 @@ func (t *Task) initSideInputs() {
 	}
 }
 
-// endChannel has a frontier not wait for an input.
+// endChannel makes a frontier ignore a channel.
 func endChannel(f *flow.Frontier, i int) {
 	f.Watermark(i, flow.MaxTime)
 	f.End(i)
 }
 
-// newFrontier makes a frontier of all channels.
+// newFrontier creates a frontier over all channels.
 func (t *Task) newFrontier() *flow.Frontier {
 	f := flow.NewFrontier(t.open)
 	for i, g := range t.gates {
@@ -71,7 +70,7 @@ func (t *Task) newFrontier() *flow.Frontier {
 	return f
 }
 
-// frontierOf is the frontier that a gate's channels are part of.
+// frontierOf returns the frontier that tracks a gate's channels.
 func (t *Task) frontierOf(g *gate) *flow.Frontier {
 	if g.sideInput != nil {
 		return g.sideInput.frontier
@@ -79,7 +78,7 @@ func (t *Task) frontierOf(g *gate) *flow.Frontier {
 	return t.frontier
 }
 
-// gateMoved hands on what has changed in the frontier of a gate.
+// gateMoved propagates a change of a gate's frontier.
 func (t *Task) gateMoved(g *gate) error {
 	a := g.sideInput
 	if a == nil {
@@ -97,5 +96,5 @@ func (t *Task) gateMoved(g *gate) error {
 	return nil
 }
 
-// mustWait reports whether a gate is not to be read yet: other ports come first.
+// mustWait reports whether a gate is blocked until the side inputs have ended.
 func (t *Task) mustWait(g *gate) bool { return t.sideFirst && t.sideOpen > 0 && g.sideInput == nil }

@@ -15,21 +15,21 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// snapshot is an epoch's snapshot on its way to storage.
+// snapshot is the task's part of a checkpoint, while it is being written.
 type snapshot struct {
-	barrier   flow.Barrier
-	began     time.Time
-	prepared  []checkpoint.Committable
-	result    checkpoint.TaskSnapshot
-	frozen    state.Snapshot // nil if the keyed state is that of the last snapshot
-	overtaken *inFlight      // nil where the epoch was aligned
+	barrier  flow.Barrier
+	began    time.Time
+	prepared []checkpoint.Committable
+	result   checkpoint.TaskSnapshot
+	frozen   state.Snapshot // nil if the keyed state is that of the last snapshot
+	inFlight *inFlight      // nil for an aligned checkpoint
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	closed sync.Once
 }
 
-// drop ends the writing, wherever it is: a write under way ends with an error.
+// drop cancels the snapshot. A write in progress fails.
 func (s *snapshot) drop(why error) {
 	if s.cancel != nil {
 		s.cancel(why)
@@ -37,11 +37,11 @@ func (s *snapshot) drop(why error) {
 	s.closed.Do(s.frozen.Close)
 }
 
-// errAborted is why the writing of a snapshot ends whose epoch was given up.
+// errAborted cancels the snapshot of an aborted checkpoint.
 var errAborted = errors.New("task: the checkpoint was aborted")
 
-// snapshotWriter writes the task's snapshots, one after the other and in order, on a goroutine
-// that lives while there is one to write.
+// snapshotWriter runs the asynchronous phase of checkpoints. It writes snapshots one at a time, so they are
+// acknowledged in order, and only once they are durable. Its goroutine runs only while the queue is not empty.
 type snapshotWriter struct {
 	t       *Task
 	running sync.WaitGroup
@@ -54,7 +54,7 @@ type snapshotWriter struct {
 	}
 }
 
-// add takes a snapshot to write.
+// add queues a snapshot.
 func (v *snapshotWriter) add(s *snapshot) {
 	s.ctx, s.cancel = context.WithCancelCause(v.t.ctx)
 	v.mu.Lock()
@@ -72,8 +72,8 @@ func (v *snapshotWriter) reusable() (*checkpoint.Keyed, bool) {
 	return v.mu.keyed, v.mu.stored && len(v.mu.queue) == 0
 }
 
-// drop gives up an epoch that has not been acknowledged. A write that has come to its
-// end in this moment is acknowledged all the same: the coordinator ignores that.
+// drop cancels an unacknowledged snapshot. A write that has just completed is still acknowledged; the coordinator
+// ignores that.
 func (v *snapshotWriter) drop(e flow.Epoch, why error) {
 	v.mu.Lock()
 	var s *snapshot
@@ -88,8 +88,7 @@ func (v *snapshotWriter) drop(e flow.Epoch, why error) {
 	}
 }
 
-// close gives up what is not written and waits for the goroutine to end. Nothing may
-// be added any more.
+// close cancels the queued snapshots, and waits for the goroutine. add must not be called afterwards.
 func (v *snapshotWriter) close() {
 	v.mu.Lock()
 	queue := slices.Clone(v.mu.queue)
@@ -124,14 +123,13 @@ func (v *snapshotWriter) next() *snapshot {
 	return v.mu.queue[0]
 }
 
-// save writes a snapshot and tells the coordinator. An epoch that could not be written
-// is declined: the job can do without it, for some time. Where the store itself is
-// broken the task has failed.
+// save writes a snapshot and acknowledges it. If the write fails, it declines the checkpoint, because a job tolerates
+// some failed checkpoints. An error of the state backend itself fails the task.
 func (v *snapshotWriter) save(s *snapshot) {
 	t := v.t
 	err := v.guard(s)
 	s.closed.Do(s.frozen.Close)
-	gaveUp := s.ctx.Err() != nil
+	cancelled := s.ctx.Err() != nil
 	s.cancel(nil)
 	v.mu.Lock()
 	v.mu.keyed = s.result.Keyed
@@ -141,8 +139,8 @@ func (v *snapshotWriter) save(s *snapshot) {
 	case err == nil:
 		s.result.Took = time.Since(s.began).Microseconds()
 		t.cfg.Listener.Ack(s.barrier.Epoch, s.prepared, &s.result)
-	case gaveUp:
-		// Whoever aborted the epoch or ended the task knows.
+	case cancelled:
+		// The checkpoint was aborted or the task has ended, so there is nothing to report.
 	default:
 		t.command(func() error {
 			if err := t.stateErr(); err != nil {
@@ -170,13 +168,13 @@ func (v *snapshotWriter) guard(s *snapshot) (err error) {
 	return v.write(s)
 }
 
-// write puts the files of a snapshot into storage and notes them in it.
+// write writes a snapshot's files to storage, and records them in its result.
 func (v *snapshotWriter) write(s *snapshot) error {
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
 	states := s.frozen.States()
-	if len(states) == 0 && s.overtaken == nil {
+	if len(states) == 0 && s.inFlight == nil {
 		return nil
 	}
 	files := v.t.cfg.Snapshots.Begin(s.ctx, s.barrier.Epoch)
@@ -191,8 +189,8 @@ func (v *snapshotWriter) write(s *snapshot) error {
 			return err
 		}
 	}
-	if s.overtaken != nil {
-		// What is frozen need not be held while records are still coming.
+	if s.inFlight != nil {
+		// Release the frozen state before waiting for the in-flight records.
 		s.closed.Do(s.frozen.Close)
 		if err := s.writeInFlight(files); err != nil {
 			return err
@@ -218,7 +216,7 @@ func (v *snapshotWriter) write(s *snapshot) error {
 	return nil
 }
 
-// writeKeyed writes the keyed state, and keeps it for those who ask for the epoch.
+// writeKeyed writes the keyed state, and retains a view of it if there are state queries.
 func (s *snapshot) writeKeyed(states []state.Stored, to SnapshotFiles, views *epochViews) error {
 	keyed := &checkpoint.Keyed{Form: uint8(s.frozen.Form())}
 	for _, st := range states {
@@ -245,17 +243,16 @@ func (s *snapshot) writeKeyed(states []state.Stored, to SnapshotFiles, views *ep
 	return err
 }
 
-// writeInFlight waits for the records that the epoch has overtaken, and writes them
-// behind all other files.
+// writeInFlight waits until all in-flight records are captured, and writes them as the snapshot's last file.
 func (s *snapshot) writeInFlight(to SnapshotFiles) error {
-	f := s.overtaken
+	f := s.inFlight
 	select {
 	case <-f.done:
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	}
 	s.result.Pause += f.pause.Microseconds()
-	s.result.Books = append(s.result.Books, f.books...)
+	s.result.Books = append(s.result.Books, f.counts...)
 	s.result.Channels = f.channels
 	if len(f.channels) == 0 {
 		return nil

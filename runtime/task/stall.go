@@ -22,7 +22,7 @@ func (t *Task) enter(n *node) {
 // stalledAfter is how long an operator may take for one batch before state lookups fail instead of waiting for it.
 const stalledAfter = 5 * time.Second
 
-// stalled returns an error that wraps serve.ErrStalled if the task has been in one call of an operator for too long.
+// stalled returns an error that wraps queryable.ErrStalled if one call of an operator has taken too long.
 func (t *Task) stalled() error {
 	if o, d := t.times.Call(time.Now()); d >= stalledAfter {
 		return fmt.Errorf("%w: operator %q (subtask %d) has been processing one batch for %s", queryable.ErrStalled, o.Name, o.Subtask, d.Round(time.Second))

@@ -19,78 +19,82 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Task is one running subtask. Make it with [New], run it with Run; the other
-// exported methods may be called from any goroutine at any time.
+// Task is one running subtask. Create it with [New] and run it with Run; the other exported methods may be called from
+// any goroutine at any time.
+//
+// It guarantees that a snapshot is a consistent cut: it reflects exactly the input before the checkpoint's barriers,
+// and all output from that input precedes the forwarded barrier. This holds without locks because one goroutine
+// processes both records and barriers. An unaligned checkpoint also stores the records that it has overtaken.
 type Task struct {
 	cfg    Config
 	times  *obs.Task
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	nodes   []*node // topological; the head first
+	nodes   []*node // in topological order, starting with the head
 	source  operator.SplitReceiver
 	gates   []gate
 	writers []shuffle.Writer // of all nodes
 
-	channels      int // of all gates
+	channels      int // the total over all gates
 	frontier      *flow.Frontier
 	aligner       *checkpoint.Aligner
 	open          int  // channels that have not ended
-	idle          bool // the idleness that was told to the writers
-	idlePending   bool // idleness is yet to be told, or to be told again
-	ending        int  // operators that were told of the end of all input
-	ended         bool // the end of all input was handled
+	idle          bool // the idleness that was last signalled downstream
+	idlePending   bool // the idle marker must be sent, or sent again
+	ending        int  // the number of operators that have seen the end of input
+	ended         bool // the task has ended its output
 	finalBarriers []finalBarrier
 
-	sided     operator.Sided // the head, where it has side inputs
-	sideFirst bool           // they are read first
-	sideOpen  int            // channels of theirs that have not ended
+	sided     operator.Sided // the head, if it has side inputs
+	sideFirst bool           // side inputs are read to their end first
+	sideOpen  int            // side input channels that have not ended
 
 	pull struct {
 		waiting bool
-		until   flow.Time // 0: only by wake
+		until   flow.Time // 0: until Wake
 		woken   atomic.Bool
 		settling
 	}
 	clock    clock
 	current  *node              // the operator that was called last, for panics
-	ownClock *obs.OperatorClock // of work that belongs to no operator
+	ownClock *obs.OperatorClock // times the work that belongs to no operator
 	nextWake flow.Time          // the earliest request of WakeAt, MaxTime if none
-	finished bool               // told to finish
+	finished bool               // Finish was called
 	prepared checkpoint.Prepared
 
-	store        state.Store // open while Run works
-	storePending atomic.Bool // the store has work to do; see stepStore
-	storeStepped time.Time   // when it last did some
-	stateMemory  stateMemory
-	snapshots    snapshotWriter
-	views        epochViews
-	asks         atomic.Int32 // questions that wait
+	store         state.Store // open during Run
+	storePending  atomic.Bool // the store has work to do; see stepStore
+	storeStepped  time.Time   // when the store last ran a step
+	stateMemory   stateMemory
+	snapshots     snapshotWriter
+	views         epochViews
+	queuedQueries atomic.Int32 // the number of queued state queries
 
-	overtaking bool      // epochs may overtake
-	overtaken  *inFlight // of the epoch that has overtaken records which still come
-	arrivals   []shuffle.Arrival
-	replays    []*replay // records of the snapshot that are to be taken in first
-	replayed   []checkpoint.Entry
+	unaligned bool      // checkpoints may become unaligned
+	inFlight  *inFlight // of the unaligned checkpoint that is still capturing records
+	arrivals  []shuffle.Arrival
+	replays   []*replay // restored in-flight records, which precede all other input
+	replayed  []checkpoint.Entry
 
-	deferral  deferral     // of barriers at a source
-	holdEpoch flow.Epoch   // behind which a source reads nothing; 0: none
-	mail      mailbox      // from operators: what Yield runs
-	commands  mailbox      // from the worker
-	questions mailbox      // about the keyed state
-	deaf      bool         // they are not answered any more
-	awaited   bool         // one of those that were answered since the last flush has a goroutine that waits
-	flushes   []func()     // of the others
-	loan      atomic.Int32 // of the state; see lend
-	back      chan struct{}
-	told      bool        // that the job is to end before its input does
-	stopped   atomic.Bool // the context has ended
-	parked    atomic.Bool
-	wake      chan struct{}
-	alarm     *time.Timer // of park; nil until it has waited for a time
+	deferral      deferral     // of barriers at a source
+	holdEpoch     flow.Epoch   // the checkpoint after which the source stops reading, or 0
+	mail          mailbox      // from operators; Yield runs it too
+	commands      mailbox      // from the worker
+	queries       mailbox      // state queries
+	queriesClosed bool         // the task has ended, so queries fail
+	awaited       bool         // a goroutine waits for a query of the current round
+	flushes       []func()     // the flush callbacks of the other queries in the round
+	loan          atomic.Int32 // who may access the state; see lend
+	loanReturned  chan struct{}
+	stopping      bool        // the job is stopping before the end of its input
+	stopped       atomic.Bool // the context has ended
+	parked        atomic.Bool
+	wake          chan struct{}
+	alarm         *time.Timer // used by park; nil until the first timed sleep
 }
 
-// node is one operator of the chain with what hangs on it.
+// node is one operator of the chain, with its outputs.
 type node struct {
 	op       operator.Operator
 	spec     *graph.Operator
@@ -98,23 +102,22 @@ type node struct {
 	writers  []shuffle.Writer
 	in, out  flow.Time // watermarks
 	wakeAt   flow.Time // MaxTime if none
-	prepared int64     // records in all that it has prepared
+	prepared int64     // the total number of records that the sink has pre-committed
 	ctx      *operator.Context
 	clock    *obs.OperatorClock
 }
 
-// gate is an input with the numbers of its channels among all channels of the
-// task.
+// gate is an input gate. first is the index of its first channel among all channels of the task.
 type gate struct {
 	Input
 	first     int
 	open      int        // channels that have not ended
-	sideInput *sideInput // nil where time goes by the gate
+	sideInput *sideInput // nil for a main input
 }
 
 // New builds the chain. It starts nothing and opens nothing.
 func New(ctx context.Context, cfg Config) (*Task, error) {
-	t := &Task{cfg: cfg, times: &obs.Task{Attempt: uint64(cmp.Or(cfg.Run, cfg.Attempt))}, wake: make(chan struct{}, 1), back: make(chan struct{}), nextWake: flow.MaxTime}
+	t := &Task{cfg: cfg, times: &obs.Task{Attempt: uint64(cmp.Or(cfg.Run, cfg.Attempt))}, wake: make(chan struct{}, 1), loanReturned: make(chan struct{}), nextWake: flow.MaxTime}
 	t.clock.machine = cfg.Now
 	t.clock.set(cfg.Clock)
 	t.snapshots.t = t
@@ -184,7 +187,7 @@ func (t *Task) build() error {
 	t.frontier = t.newFrontier()
 	t.initSideInputs()
 	t.aligner = checkpoint.NewAligner(t.open)
-	t.setOvertaking()
+	t.configureUnaligned()
 	return nil
 }
 
@@ -228,12 +231,11 @@ func (t *Task) context(n *node) *operator.Context {
 	}
 }
 
-// ID is the task's identity.
+// ID returns the task's ID.
 func (t *Task) ID() flow.TaskID { return t.cfg.ID }
 
-// Run opens the keyed state and the operators, restores them, works until the task is
-// finished or cancelled, and closes all. It returns nil when the task was told to finish, the context's error
-// when it was cancelled, and a *flow.Failure otherwise.
+// Run restores and opens the state and the operators, processes input until the task ends, and closes everything. It
+// returns nil after Finish, the context's error after a cancellation, and otherwise a *flow.Failure.
 func (t *Task) Run() (err error) {
 	defer t.cancel(nil)
 	stop := context.AfterFunc(t.ctx, func() {
@@ -276,17 +278,15 @@ func (t *Task) Run() (err error) {
 	}
 	returned()
 	if errors.Is(err, shuffle.ErrClosed) {
-		// A consumer has failed. Its failure is the cause, and is told by its own
-		// task; this one will be cancelled because of it.
-		<-t.ctx.Done()
+		<-t.ctx.Done() // A consumer has failed, and reports the root cause itself. Wait for the resulting cancellation.
 		err = context.Cause(t.ctx)
 	}
 	t.cancel(err)
 	t.mail.close()
 	t.commands.close()
-	t.deaf = true
-	for _, f := range t.questions.close() {
-		_ = f() // it is told that the task has ended
+	t.queriesClosed = true
+	for _, f := range t.queries.close() {
+		_ = f() // fails the query with queryable.ErrEnded
 	}
 	t.flushAnswers()
 	t.snapshots.close()
@@ -317,7 +317,7 @@ func (t *Task) Run() (err error) {
 	return err
 }
 
-// openStore opens the keyed state, with what was restored of it.
+// openStore opens and restores the keyed state.
 func (t *Task) openStore() error {
 	store, err := t.cfg.State(t.ctx)
 	if err != nil {
@@ -331,7 +331,7 @@ func (t *Task) openStore() error {
 	return nil
 }
 
-// loop is the task's life between open and close.
+// loop is the task's main loop.
 func (t *Task) loop() error {
 	for {
 		if t.stopped.Load() {
@@ -350,8 +350,8 @@ func (t *Task) loop() error {
 			return nil
 		}
 		frames.Poll()
-		if t.questions.pending() {
-			t.answerQuestions()
+		if t.queries.pending() {
+			t.answerQueries()
 		}
 		if t.ending > 0 && !t.ended {
 			if err := t.endOperators(); err != nil {
@@ -363,7 +363,7 @@ func (t *Task) loop() error {
 				return err
 			}
 			// A timer may have released the operator that held up the end, and nothing else would wake the task.
-			if t.ending > 0 && !t.ended && !holds(t.nodes[t.ending-1]) {
+			if t.ending > 0 && !t.ended && !hasPendingOutput(t.nodes[t.ending-1]) {
 				continue
 			}
 		}
@@ -399,7 +399,7 @@ func (t *Task) loop() error {
 	}
 }
 
-// step takes one thing from the inputs.
+// step processes the next batch or control record of the inputs.
 func (t *Task) step() (worked bool, err error) {
 	if len(t.replays) > 0 {
 		return t.stepReplay()
@@ -410,7 +410,7 @@ func (t *Task) step() (worked bool, err error) {
 	if len(t.gates) == 1 {
 		return t.stepGate(0)
 	}
-	// With several gates each gets its turn, so that none starves.
+	// Poll the gates in turn, so that none starves.
 	first := 0
 	if t.cfg.Rand != nil {
 		first = t.cfg.Rand.IntN(len(t.gates))
@@ -445,8 +445,8 @@ func (t *Task) stepGate(i int) (bool, error) {
 		return false, nil
 	}
 	if e.Records > 0 {
-		if t.overtaken != nil {
-			t.boundOvertaken()
+		if t.inFlight != nil {
+			t.limitInFlight()
 		}
 		t.frontierOf(g).SetActive(g.first + e.Channel)
 		if t.idle || g.sideInput != nil {
@@ -469,7 +469,7 @@ func (t *Task) writable() bool {
 	return true
 }
 
-// flush sends what is collected, since there is nothing else to do.
+// flush sends all buffered output. It is called when the task has nothing else to do.
 func (t *Task) flush() error {
 	for _, n := range t.nodes {
 		if idler, ok := n.op.(operator.Idler); ok {
@@ -492,8 +492,8 @@ func (t *Task) flush() error {
 	return nil
 }
 
-// Finish makes Run return when the mail before it was handled.
+// Finish makes Run return after the mail that is already queued.
 func (t *Task) Finish() { t.command(func() error { t.finished = true; return nil }) }
 
-// Cancel ends the task at once.
+// Cancel ends the task immediately.
 func (t *Task) Cancel() { t.cancel(context.Canceled) }

@@ -14,19 +14,19 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// build makes the task with its ends of blocking exchanges.
-func (u *unit) build() (*task.Task, error) {
+// build creates the task with its blocking exchanges.
+func (u *batchTask) build() (*task.Task, error) {
 	w := u.b.w
 	c := w.opt.Plan.Chain(u.id.Chain)
 	if c == nil {
 		return nil, fmt.Errorf("the plan has no chain %q: was it built from another program?", u.id.Chain)
 	}
 	c = u.chain(c)
-	b := &builder{w: w, job: flow.JobID(u.m.Job), attempt: u.attempt, ends: map[endID]end{}, unit: u}
-	u.at = map[spill.ID]storedInput{}
+	b := &builder{w: w, job: flow.JobID(u.m.Job), attempt: u.attempt, ends: map[endID]consumerEnd{}, batchTask: u}
+	u.inputs = map[spill.ID]storedInput{}
 	left := u.m.Inputs
 	for _, in := range c.Inputs {
-		// How many producers there are the scheduler knows: it may have chosen their number.
+		// Count the producers in the deployment, because the scheduler may have changed their parallelism.
 		producers := 0
 		for producers < len(left) && left[producers].Edge == apiEdge(in.Edge) {
 			producers++
@@ -45,8 +45,8 @@ func (u *unit) build() (*task.Task, error) {
 	return b.tasks[0], nil
 }
 
-// chain is the task's chain as wide as the scheduler has made it.
-func (u *unit) chain(c *graph.Chain) *graph.Chain {
+// chain returns the task's chain with the parallelism that the scheduler has chosen.
+func (u *batchTask) chain(c *graph.Chain) *graph.Chain {
 	if u.m.Width == 0 || u.m.Width == c.Parallelism {
 		return c
 	}
@@ -55,8 +55,8 @@ func (u *unit) chain(c *graph.Chain) *graph.Chain {
 	return &own
 }
 
-// gate makes the consuming end of an exchange.
-func (u *unit) gate(b *builder, in graph.ChainInput, producers int, from []api.Output) error {
+// gate creates the consuming end of an exchange.
+func (u *batchTask) gate(b *builder, in graph.ChainInput, producers int, from []api.Output) error {
 	e, err := b.edgeOf(in.From, in.Output)
 	if err != nil {
 		return err
@@ -65,30 +65,30 @@ func (u *unit) gate(b *builder, in graph.ChainInput, producers int, from []api.O
 	ids := make([]spill.ID, producers)
 	for i, o := range from {
 		ids[i] = spill.ID{Job: w.opt.Outputs.Job, Exchange: in.Edge, Producer: o.Producer, Attempt: flow.Attempt(o.Attempt)}
-		u.at[ids[i]] = storedInput{w.opt.Outputs.Opener(o.Node), o}
+		u.inputs[ids[i]] = storedInput{w.opt.Outputs.Opener(o.Node), o}
 	}
 	opt := spill.ReaderOptions{Gate: local.Options{Credit: w.opt.Credit, Hashes: w.opt.Hashes, Rand: w.rand(u.id.Subtask)}}
 	if c := b.w.opt.Plan.Chain(u.id.Chain); in.Exchange.Kind == graph.Hash && len(c.Inputs) == 1 && operator.TakesSteps(c.Head()) {
-		opt.Steps = stepsOfUnit
+		opt.Steps = keyGroupPasses
 	}
-	feed, err := e.NewFeed(u, ids, u.part(in, from[0]), opt)
+	feed, err := e.NewFeed(u, ids, u.subPartitions(in, from[0]), opt)
 	if err != nil {
 		return err
 	}
 	u.feeds = append(u.feeds, feed)
-	b.ends[endID{in.Edge, u.id.Subtask}] = end{gate: feed.Gate()}
+	b.ends[endID{in.Edge, u.id.Subtask}] = consumerEnd{gate: feed.Gate()}
 	return nil
 }
 
-// stepsOfUnit is in how many steps a unit reads its key groups, where it has one input: with a part of the
-// keys at a time it needs as much less memory, and finds more of it in the processor's caches.
-const stepsOfUnit = 32
+// keyGroupPasses is the number of passes in which a task with one input reads its key groups. Processing a fraction of
+// the keys at a time needs proportionally less memory, and makes better use of the CPU caches.
+const keyGroupPasses = 32
 
-// maxSubPartitions is the largest number of sub-partitions that an output is given for consumers to
-// come. With more key groups it has one for each consumer.
+// maxSubPartitions bounds the outputs that have one sub-partition per key group, which lets the scheduler choose the
+// consumers later. With more key groups, an output has one sub-partition per planned consumer.
 const maxSubPartitions = 256
 
-// partitions is how many sub-partitions an output has.
+// partitions returns the number of sub-partitions of an output.
 func (b *builder) partitions(x graph.Exchange, consumers int) int {
 	switch groups := b.w.opt.Plan.MaxParallelism; {
 	case x.Kind == graph.Forward || x.Kind == graph.Broadcast:
@@ -100,8 +100,8 @@ func (b *builder) partitions(x graph.Exchange, consumers int) int {
 	}
 }
 
-// part is what the unit reads of the outputs of an exchange, of which o is one.
-func (u *unit) part(in graph.ChainInput, o api.Output) spill.Range {
+// subPartitions returns the range that the task reads from each output of an exchange. o is any of those outputs.
+func (u *batchTask) subPartitions(in graph.ChainInput, o api.Output) spill.Range {
 	if o.End > 0 {
 		return spill.Range{First: o.First, End: o.End}
 	}
@@ -118,9 +118,9 @@ func (u *unit) part(in graph.ChainInput, o api.Output) spill.Range {
 	}
 }
 
-// groups are the key groups of a unit whose part of hash exchanges the scheduler has chosen;
-// ok is false where the plan says it.
-func (u *unit) groups(c *graph.Chain) (r flow.KeyGroupRange, ok bool) {
+// groups returns the task's key groups if the scheduler has chosen its range of the hash exchanges. Otherwise ok is
+// false, and the plan determines them.
+func (u *batchTask) groups(c *graph.Chain) (r flow.KeyGroupRange, ok bool) {
 	p := u.b.w.opt.Plan
 	left := u.m.Inputs
 	for _, in := range c.Inputs {
@@ -141,8 +141,8 @@ func (u *unit) groups(c *graph.Chain) (r flow.KeyGroupRange, ok bool) {
 	return r, false
 }
 
-// writer makes the producing end of an exchange.
-func (u *unit) writer(ctx context.Context, b *builder, out graph.ChainOutput) (shuffle.Writer, error) {
+// writer creates the producing end of an exchange.
+func (u *batchTask) writer(ctx context.Context, b *builder, out graph.ChainOutput) (shuffle.Writer, error) {
 	e, err := b.edgeOf(out.From, out.Output)
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (u *unit) writer(ctx context.Context, b *builder, out graph.ChainOutput) (s
 	}
 	u.outputs = append(u.outputs, output{out.Edge, o})
 	if x.Kind == graph.Broadcast {
-		x.Kind = graph.Forward // all consumers read the same
+		x.Kind = graph.Forward // all consumers read the same sub-partition
 	}
 	eo := b.options(u.id.Subtask)
 	eo.BatchBytes = opt.BatchBytes()

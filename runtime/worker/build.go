@@ -16,30 +16,29 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// builder makes the tasks of one deployment: first the consuming ends of all
-// exchanges, then the tasks with their writers.
+// builder creates the tasks of one deployment: first the consuming ends of all exchanges, then the tasks with their
+// writers.
 type builder struct {
-	w        *Worker
-	job      flow.JobID
-	attempt  flow.Attempt
-	restored flow.Epoch
-	resync   []flow.OperatorID
-	clock    flow.Time
-	ends     map[endID]end
-	tasks    []*task.Task
-	remote   remote
-	unit     *unit // that is built, in batch mode
+	w         *Worker
+	job       flow.JobID
+	attempt   flow.Attempt
+	restored  flow.Epoch
+	resync    []flow.OperatorID
+	clock     flow.Time
+	ends      map[endID]consumerEnd
+	tasks     []*task.Task
+	remote    remote
+	batchTask *batchTask // the task that is being built, in batch mode
 }
 
-// endID is the consuming end of an edge at one subtask.
+// endID identifies the consuming end of an edge at one subtask.
 type endID struct {
 	edge    flow.EdgeID
 	subtask int
 }
 
-// end is a gate with the senders that feed it: one for each producing subtask, or
-// the one producer of a forward exchange.
-type end struct {
+// consumerEnd is a gate with its senders: one for each producing subtask, or only one for a forward exchange.
+type consumerEnd struct {
 	gate    shuffle.Gate
 	senders []shuffle.Sender
 }
@@ -48,7 +47,7 @@ func (b *builder) build(d *api.Deploy) error {
 	if n := len(d.Restore); n > 0 && n != len(d.Tasks) {
 		return fmt.Errorf("cannot restore %d tasks from %d snapshots", len(d.Tasks), n)
 	}
-	b.remote.places(d)
+	b.remote.setPlacement(d)
 	chains := make([]*graph.Chain, len(d.Tasks))
 	for i, m := range d.Tasks {
 		c := b.w.opt.Plan.Chain(flow.ChainID(m.Chain))
@@ -57,7 +56,7 @@ func (b *builder) build(d *api.Deploy) error {
 		}
 		chains[i] = c
 		for _, in := range c.Inputs {
-			if err := b.end(in, m.Subtask, i); err != nil {
+			if err := b.addGate(in, m.Subtask, i); err != nil {
 				return fmt.Errorf("task %s: %w", taskID(m), err)
 			}
 		}
@@ -77,7 +76,7 @@ func (b *builder) build(d *api.Deploy) error {
 	return nil
 }
 
-// edgeOf is the typed handle of an operator's output.
+// edgeOf returns the typed handle of an operator's output.
 func (b *builder) edgeOf(from flow.OperatorID, out flow.Outlet) (operator.Edge, error) {
 	o := b.w.opt.Plan.Graph.Operator(from)
 	e, ok := o.Outputs[out].Impl.(operator.Edge)
@@ -87,7 +86,7 @@ func (b *builder) edgeOf(from flow.OperatorID, out flow.Outlet) (operator.Edge, 
 	return e, nil
 }
 
-func (b *builder) end(in graph.ChainInput, subtask, n int) error {
+func (b *builder) addGate(in graph.ChainInput, subtask, n int) error {
 	e, err := b.edgeOf(in.From, in.Output)
 	if err != nil {
 		return err
@@ -102,7 +101,7 @@ func (b *builder) end(in graph.ChainInput, subtask, n int) error {
 	if err != nil {
 		return err
 	}
-	b.ends[endID{in.Edge, subtask}] = end{g, senders}
+	b.ends[endID{in.Edge, subtask}] = consumerEnd{g, senders}
 	return b.attach(e, in, subtask, senders, opt)
 }
 
@@ -111,9 +110,9 @@ func (b *builder) options(subtask int) operator.EdgeOptions {
 		MaxParallelism: b.w.opt.Plan.MaxParallelism, Subtask: subtask, Hashes: b.w.opt.Hashes}
 }
 
-// shared is what each operator of a chain may use in batch mode that sorts or groups: the head,
-// where it does not read a source, and those that combine in front of exchanges.
-func shared(all operator.Batch, c *graph.Chain) operator.Batch {
+// divideMemory splits the batch memory budget among a chain's operators that sort or group: the head, unless it is a
+// source, and the combiners before exchanges.
+func divideMemory(all operator.Batch, c *graph.Chain) operator.Batch {
 	users := min(len(c.Inputs), 1)
 	for _, o := range c.Operators[1:] {
 		if o.Kind == "combine" {
@@ -143,14 +142,14 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 		BatchSize: w.opt.BatchSize, Credit: w.opt.Credit, State: keyed.open, Registry: w.opt.Registry, Log: w.opt.Log.With("task", id.String(), "attempt", uint64(b.attempt)), Now: w.opt.Now,
 		Listener: w.listener(uint64(b.attempt), id, keyed.read), Rand: w.rand(n), Restored: b.restored, Restore: r, Clock: b.clock,
 		Resync:       b.resync,
-		AlignTimeout: w.opt.AlignTimeout, Transactional: transactional(w.opt.Plan), Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
+		AlignTimeout: w.opt.AlignTimeout, Transactional: transactional(w.opt.Plan), Hashes: w.opt.Hashes, Batch: divideMemory(w.opt.Batch, c),
 	}
-	if b.unit == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.
+	if b.batchTask == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.
 		cfg.Stuck = w.opt.Stuck
 		cfg.CancelTimeout = w.opt.CancelTimeout
 	}
-	if b.unit != nil {
-		cfg.Listener = b.unit.listener()
+	if b.batchTask != nil {
+		cfg.Listener = b.batchTask.listener()
 		cfg.Run = b.attempt >> api.BatchAttemptBits
 	} else if w.opt.Storage != nil {
 		cfg.Files = func(files []checkpoint.File) state.SavedFiles { return keyed.read.from(w.opt.Storage.Files(files)) }
@@ -168,8 +167,8 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 	for _, out := range c.Outputs {
 		cfg.Outputs = append(cfg.Outputs, task.Output{From: out.From, Outlet: out.Output, Edge: out.Edge, Forward: out.Exchange.Kind == graph.Forward,
 			Open: func(ctx context.Context) (shuffle.Writer, error) {
-				if b.unit != nil {
-					return b.unit.writer(ctx, b, out)
+				if b.batchTask != nil {
+					return b.batchTask.writer(ctx, b, out)
 				}
 				return b.writer(ctx, out, subtask)
 			}})
@@ -182,20 +181,20 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 	return nil
 }
 
-// group is what inputs hear of; see flow.Frontier.
-type group struct {
-	number  int
-	sources []string // the sources that every subtask hears of, nil where they hear of different things
-	behind  []string // the sources that the records come from
-	after   []int
+// inputGroup describes the sources that an input depends on for its idleness; see flow.Frontier.
+type inputGroup struct {
+	number   int
+	sources  []string // see commonSources
+	upstream []string // see upstreamSources
+	after    []int
 }
 
-// groups puts the inputs of a chain into groups, and says which wake after which.
-func (b *builder) groups(c *graph.Chain) []group {
-	groups := make([]group, len(c.Inputs))
+// groups assigns a chain's inputs to groups, and computes which groups become active after which.
+func (b *builder) groups(c *graph.Chain) []inputGroup {
+	groups := make([]inputGroup, len(c.Inputs))
 	numbers := map[string]int{}
 	for i, in := range c.Inputs {
-		g := group{sources: b.heard(in.FromChain), behind: b.behind(in.FromChain)}
+		g := inputGroup{sources: b.commonSources(in.FromChain), upstream: b.upstreamSources(in.FromChain)}
 		key := "of " + string(in.FromChain)
 		if len(g.sources) > 0 {
 			key = strings.Join(g.sources, "\x00")
@@ -209,8 +208,8 @@ func (b *builder) groups(c *graph.Chain) []group {
 	for i := range groups {
 		g := &groups[i]
 		for _, other := range groups {
-			unheard := func(source string) bool { return !slices.Contains(g.sources, source) }
-			if !slices.Contains(g.after, other.number) && !slices.ContainsFunc(other.behind, unheard) {
+			notCommon := func(source string) bool { return !slices.Contains(g.sources, source) }
+			if !slices.Contains(g.after, other.number) && !slices.ContainsFunc(other.upstream, notCommon) {
 				g.after = append(g.after, other.number)
 			}
 		}
@@ -218,20 +217,19 @@ func (b *builder) groups(c *graph.Chain) []group {
 	return groups
 }
 
-// heard lists the sources that every subtask of a chain hears of: all of them fall
-// idle and wake together, and so do all subtasks of other chains that hear of the same
-// sources. It is empty where subtasks hear of different things: those of a source
-// itself, and those that are joined to one by forward exchanges.
-func (b *builder) heard(id flow.ChainID) []string {
+// commonSources returns the sources that reach every subtask of a chain. Those subtasks become idle and active
+// together, as do the subtasks of other chains with the same common sources. The result is empty if the subtasks depend
+// on different source subtasks: in a source chain, and in chains that forward exchanges connect to one.
+func (b *builder) commonSources(id flow.ChainID) []string {
 	var sources []string
 	for _, in := range b.w.opt.Plan.Chain(id).Inputs {
-		of := b.heard(in.FromChain)
+		of := b.commonSources(in.FromChain)
 		switch {
 		case len(of) > 0:
 		case in.Exchange.Kind == graph.Forward:
 			return nil
 		default:
-			of = b.behind(in.FromChain)
+			of = b.upstreamSources(in.FromChain)
 		}
 		sources = append(sources, of...)
 	}
@@ -239,15 +237,15 @@ func (b *builder) heard(id flow.ChainID) []string {
 	return slices.Compact(sources)
 }
 
-// behind lists the sources that a chain's records come from.
-func (b *builder) behind(id flow.ChainID) []string {
+// upstreamSources returns the sources that a chain's records come from.
+func (b *builder) upstreamSources(id flow.ChainID) []string {
 	c := b.w.opt.Plan.Chain(id)
 	if len(c.Inputs) == 0 {
 		return []string{string(id)}
 	}
 	var sources []string
 	for _, in := range c.Inputs {
-		sources = append(sources, b.behind(in.FromChain)...)
+		sources = append(sources, b.upstreamSources(in.FromChain)...)
 	}
 	return sources
 }
@@ -266,7 +264,7 @@ func (b *builder) writer(ctx context.Context, out graph.ChainOutput, subtask int
 	var senders []shuffle.Sender
 	for s := first; s < after; s++ {
 		to := flow.TaskID{Chain: out.ToChain, Subtask: s}
-		if b.remote.here(to) {
+		if b.remote.isLocal(to) {
 			senders = append(senders, b.ends[endID{out.Edge, s}].senders[producer])
 			continue
 		}
@@ -279,7 +277,7 @@ func (b *builder) writer(ctx context.Context, out graph.ChainOutput, subtask int
 	return e.NewWriter(ctx, out.Exchange, senders, b.options(subtask))
 }
 
-// abandon frees what was made for a deployment that did not come about.
+// abandon releases the resources of a deployment that has failed.
 func (b *builder) abandon() {
 	for _, t := range b.tasks {
 		t.Cancel()
@@ -287,5 +285,5 @@ func (b *builder) abandon() {
 	for _, e := range b.ends {
 		e.gate.Close()
 	}
-	b.remote.end()
+	b.remote.close()
 }

@@ -15,11 +15,10 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// CheckStates refuses a plan whose keyed states can't take over what a manifest holds of them. It opens
-// one instance of each operator that has some, as a task would, but without records, and lets its
-// states say what they think of the types that were written.
+// CheckStates rejects a plan whose keyed states cannot restore a checkpoint. It opens one instance of each stateful
+// operator as a task would, but without records, and lets each state check the schema that was saved.
 //
-// What an operator does not get here is no reason to refuse it: only what is wrong with its types is.
+// It reports only incompatible types. An operator may fail to open in this minimal environment, which is not an error.
 func CheckStates(ctx context.Context, plan *graph.Plan, m *checkpoint.Manifest) error {
 	saved := map[flow.OperatorID]map[string]state.Schema{}
 	for i := range m.Tasks {
@@ -47,7 +46,7 @@ func CheckStates(ctx context.Context, plan *graph.Plan, m *checkpoint.Manifest) 
 			if !ok || len(saved[o.ID]) == 0 || o.Kind == graph.KindSource || o.Kind == graph.KindSink {
 				continue
 			}
-			if err := tryOn(ctx, plan, c, o, impl, saved[o.ID]); err != nil {
+			if err := checkOperator(ctx, plan, c, o, impl, saved[o.ID]); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", o, err))
 			}
 		}
@@ -55,12 +54,12 @@ func CheckStates(ctx context.Context, plan *graph.Plan, m *checkpoint.Manifest) 
 	return errors.Join(errs...)
 }
 
-// tryOn opens an operator with states that compare themselves with what was written.
-func tryOn(ctx context.Context, plan *graph.Plan, c *graph.Chain, o *graph.Operator, impl *operator.Impl, saved map[string]state.Schema) (err error) {
+// checkOperator opens an operator on a store that compares its states with the saved schemas.
+func checkOperator(ctx context.Context, plan *graph.Plan, c *graph.Chain, o *graph.Operator, impl *operator.Impl, saved map[string]state.Schema) (err error) {
 	f := &schemaCheck{max: plan.MaxParallelism, saved: saved}
 	op := impl.New()
 	defer func() {
-		_ = recover() // it wanted more than there is here
+		_ = recover() // the operator needs more than this environment provides
 		err = errors.Join(f.errs...)
 	}()
 	id := flow.TaskID{Chain: c.ID}
@@ -72,12 +71,11 @@ func tryOn(ctx context.Context, plan *graph.Plan, c *graph.Chain, o *graph.Opera
 	if errors.Is(openErr, state.ErrIncompatible) && len(f.errs) == 0 {
 		f.errs = append(f.errs, openErr)
 	}
-	_ = op.Close() // it has done nothing
+	_ = op.Close() // the operator has processed nothing
 	return nil
 }
 
-// schemaCheck is a store that keeps nothing: states that are registered are compared with what was
-// written of them.
+// schemaCheck is an empty store that compares each registered state with its saved schema.
 type schemaCheck struct {
 	max   int
 	saved map[string]state.Schema
@@ -112,7 +110,7 @@ func (*schemaCheck) Bytes() int64                  { return 0 }
 func (*schemaCheck) Err() error                    { return nil }
 func (*schemaCheck) Close() error                  { return nil }
 
-// idleTask is a task in which nothing happens.
+// idleTask is an operator.Task that does nothing.
 type idleTask struct{ ctx context.Context }
 
 func (t idleTask) Context() context.Context          { return t.ctx }

@@ -12,37 +12,37 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// keyed opens the keyed state of one task.
-type keyed struct {
+// keyedState opens the keyed state of one task.
+type keyedState struct {
 	w      *Worker
 	id     flow.TaskID
 	groups flow.KeyGroupRange
-	from   *checkpoint.TaskRestore // nil: from nothing
-	linked []checkpoint.File       // what the store goes on with
-	read   *restored
+	from   *checkpoint.TaskRestore // nil: start with empty state
+	linked []checkpoint.File       // the restored files that the store reuses
+	read   *restoreStats
 }
 
-func (b *builder) keyed(id flow.TaskID, c *graph.Chain, r *checkpoint.TaskRestore) *keyed {
+func (b *builder) keyed(id flow.TaskID, c *graph.Chain, r *checkpoint.TaskRestore) *keyedState {
 	groups := flow.RangeOf(b.w.opt.Plan.MaxParallelism, c.Parallelism, id.Subtask)
-	if b.unit != nil {
-		if chosen, ok := b.unit.groups(c); ok {
+	if b.batchTask != nil {
+		if chosen, ok := b.batchTask.groups(c); ok {
 			groups = chosen
 		}
 	}
-	return &keyed{w: b.w, id: id, groups: groups, from: r, read: &restored{}}
+	return &keyedState{w: b.w, id: id, groups: groups, from: r, read: &restoreStats{}}
 }
 
-// restored notes where the bytes came from that a task was restored from. It belongs to the
-// task's goroutine.
-type restored struct{ files []state.SavedFiles }
+// restoreStats tracks whether a task's state was restored from local copies or from storage. It belongs to the task's
+// goroutine.
+type restoreStats struct{ files []state.SavedFiles }
 
-func (r *restored) from(f state.SavedFiles) state.SavedFiles {
+func (r *restoreStats) from(f state.SavedFiles) state.SavedFiles {
 	r.files = append(r.files, f)
 	return f
 }
 
-// bytes are nil where nothing was restored.
-func (r *restored) bytes() *api.RestoredBytes {
+// bytes returns the totals, or nil if nothing was restored.
+func (r *restoreStats) bytes() *api.RestoredBytes {
 	var sum api.RestoredBytes
 	for _, f := range r.files {
 		if c, ok := f.(interface{ Read() (near, far int64) }); ok {
@@ -57,12 +57,11 @@ func (r *restored) bytes() *api.RestoredBytes {
 	return &sum
 }
 
-// base is the stored files that the state goes on with, once it is open: they need not be
-// stored again.
-func (k *keyed) base() []checkpoint.File { return k.linked }
+// base returns the restored files that the open store reuses. Incremental snapshots need not upload them again.
+func (k *keyedState) base() []checkpoint.File { return k.linked }
 
-// goesOn notes which those are.
-func (k *keyed) goesOn(store state.Store) error {
+// recordLinked records which restored files the store reuses.
+func (k *keyedState) recordLinked(store state.Store) error {
 	l, ok := store.(state.Linker)
 	if !ok {
 		return nil
@@ -85,8 +84,8 @@ func (k *keyed) goesOn(store state.Store) error {
 	return nil
 }
 
-// open makes the store and restores it.
-func (k *keyed) open(ctx context.Context) (state.Store, error) {
+// open creates the store and restores it.
+func (k *keyedState) open(ctx context.Context) (state.Store, error) {
 	store, err := k.w.opt.State(k.id, k.w.opt.Plan.MaxParallelism, k.groups)
 	if err != nil {
 		return nil, err
@@ -97,7 +96,7 @@ func (k *keyed) open(ctx context.Context) (state.Store, error) {
 	return store, nil
 }
 
-func (k *keyed) restore(ctx context.Context, store state.Store) error {
+func (k *keyedState) restore(ctx context.Context, store state.Store) error {
 	if k.from == nil || len(k.from.Keyed) == 0 {
 		return nil
 	}
@@ -119,5 +118,5 @@ func (k *keyed) restore(ctx context.Context, store state.Store) error {
 	if err := store.Restore(ctx, saved); err != nil {
 		return fmt.Errorf("restoring it from checkpoint %d: %w", k.from.Epoch, err)
 	}
-	return k.goesOn(store)
+	return k.recordLinked(store)
 }

@@ -11,42 +11,41 @@ import (
 	"github.com/weirflow/weir/shuffle/wire"
 )
 
-// remote is the part of an attempt's exchanges that has its other ends in other
-// processes. The zero value is an attempt that runs here as a whole.
+// remote holds the connections of an attempt's exchanges to other processes. The zero value is for an attempt that runs
+// entirely in this process.
 type remote struct {
-	local map[flow.TaskID]bool   // nil: all
-	at    map[flow.TaskID]string // the addresses of all tasks
-	ends  []func()               // what is to be called when the attempt is over
+	local     map[flow.TaskID]bool   // nil: all tasks are local
+	addresses map[flow.TaskID]string // the addresses of all tasks
+	closers   []func()               // called when the attempt ends
 }
 
-// places takes in where the tasks of an attempt run. Those that are to be deployed here are
-// here, whatever their address is.
-func (r *remote) places(d *api.Deploy) {
+// setPlacement records where an attempt's tasks run. The tasks of this deployment are local, whatever their address.
+func (r *remote) setPlacement(d *api.Deploy) {
 	if len(d.Places) == 0 {
 		return
 	}
 	r.local = map[flow.TaskID]bool{}
-	r.at = map[flow.TaskID]string{}
+	r.addresses = map[flow.TaskID]string{}
 	for _, t := range d.Tasks {
 		r.local[taskID(t)] = true
 	}
 	for _, p := range d.Places {
-		r.at[taskID(p.Task)] = p.Data
+		r.addresses[taskID(p.Task)] = p.Data
 	}
 }
 
-// here reports whether a task is one of this process.
-func (r *remote) here(id flow.TaskID) bool { return r.local == nil || r.local[id] }
+// isLocal reports whether a task runs in this process.
+func (r *remote) isLocal(id flow.TaskID) bool { return r.local == nil || r.local[id] }
 
-// end gives up all remote ends.
-func (r *remote) end() {
-	for _, f := range r.ends {
+// close closes all remote ends.
+func (r *remote) close() {
+	for _, f := range r.closers {
 		f()
 	}
-	r.ends = nil
+	r.closers = nil
 }
 
-// endpoint is what remote partitions go over.
+// endpoint returns the transport for remote partitions.
 func (b *builder) endpoint() (*wire.Endpoint, error) {
 	if e := b.w.opt.Endpoint; e != nil {
 		return e, nil
@@ -58,15 +57,14 @@ func (b *builder) partition(edge flow.EdgeID, from, to int) wire.PartitionID {
 	return wire.PartitionID{Job: string(b.job), Attempt: uint64(b.attempt), Edge: edge, From: from, To: to}
 }
 
-// attach makes a gate take what producers in other processes send. senders are what feeds
-// it, one for each producer.
+// attach connects a gate to its producers in other processes. senders has one entry for each producer.
 func (b *builder) attach(e operator.Edge, in graph.ChainInput, subtask int, senders []shuffle.Sender, opt operator.EdgeOptions) error {
 	for i, s := range senders {
 		from := flow.TaskID{Chain: in.FromChain, Subtask: i}
 		if in.Exchange.Kind == graph.Forward {
 			from.Subtask = subtask
 		}
-		if b.remote.here(from) {
+		if b.remote.isLocal(from) {
 			continue
 		}
 		at, err := b.endpoint()
@@ -77,18 +75,18 @@ func (b *builder) attach(e operator.Edge, in graph.ChainInput, subtask int, send
 		if err != nil {
 			return fmt.Errorf("input from task %s: %w", from, err)
 		}
-		b.remote.ends = append(b.remote.ends, detach)
+		b.remote.closers = append(b.remote.closers, detach)
 	}
 	return nil
 }
 
-// remoteSender makes the sender of a local task for a consumer in another process.
+// remoteSender creates a local task's sender to a consumer in another process.
 func (b *builder) remoteSender(e operator.Edge, out graph.ChainOutput, subtask int, to flow.TaskID) (shuffle.Sender, error) {
 	at, err := b.endpoint()
 	if err != nil {
 		return nil, fmt.Errorf("output to task %s: %w", to, err)
 	}
-	peer := b.remote.at[to]
+	peer := b.remote.addresses[to]
 	if peer == "" {
 		return nil, fmt.Errorf("output to task %s: the deployment has no address for it", to)
 	}
@@ -96,6 +94,6 @@ func (b *builder) remoteSender(e operator.Edge, out graph.ChainOutput, subtask i
 	if err != nil {
 		return nil, fmt.Errorf("output to task %s: %w", to, err)
 	}
-	b.remote.ends = append(b.remote.ends, s.Close)
+	b.remote.closers = append(b.remote.closers, s.Close)
 	return s, nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Stored is the Storage of a job whose checkpoints are kept by j.
+// Stored returns the Storage for a job whose checkpoints are in j.
 func Stored(j *store.Job) Storage { return stored{j} }
 
 type stored struct{ j *store.Job }
@@ -26,7 +26,7 @@ func (s stored) Files(files []checkpoint.File) state.SavedFiles { return s.j.Fil
 
 func (s stored) Committed(e flow.Epoch) { s.j.Committed(e) }
 
-// storedTask begins with the first snapshot: the task's state is open by then.
+// storedTask is initialized at the first snapshot, when the task's state is open.
 type storedTask struct{ t func() *store.Task }
 
 func (s storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles {
@@ -35,8 +35,8 @@ func (s storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles 
 
 func (s storedTask) Reuse(e flow.Epoch, files []checkpoint.File) { s.t().Reuse(e, files) }
 
-// Staged makes the operator.Staging of each attempt of a job whose checkpoints are
-// kept by j. It is for committers as well as for tasks.
+// Staged returns the operator.Staging of each attempt of a job whose checkpoints are in j. Both committers and tasks
+// use it.
 func Staged(j *store.Job) func(flow.Attempt) operator.Staging {
 	return func(at flow.Attempt) operator.Staging { return staging{j.Staging(at)} }
 }

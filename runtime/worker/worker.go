@@ -1,16 +1,15 @@
-// Package worker runs the tasks that a scheduler gives it: it joins them by
-// exchanges, starts a goroutine for each, and passes messages on in both
-// directions.
+// Package worker runs the tasks that a scheduler deploys: it connects them with exchanges, starts a goroutine for each,
+// and relays messages in both directions.
 //
-// A Worker is made for one plan. In an executor the plan is the one that the
-// user's program has built there; messages name chains and operators by id.
+// A Worker serves one plan. In an executor, the user's program builds that plan locally; messages refer to chains and
+// operators by ID.
 //
 // Invariants:
 //
-//  1. A message of another attempt than the deployed one does nothing.
-//  2. The tasks of one attempt have ended before those of the next are made.
-//  3. Every task that was started ends with one TaskState that is Finished, Failed
-//     or Cancelled, and Run returns after the last of them.
+//  1. A message for any attempt other than the deployed one is ignored.
+//  2. The tasks of one attempt have ended before those of the next are created.
+//  3. Every started task reports exactly one final TaskState: Finished, Failed or Cancelled. Wait returns after the
+//     last of these reports.
 package worker
 
 import (
@@ -39,42 +38,42 @@ import (
 type Options struct {
 	Plan      *graph.Plan
 	Scheduler api.Scheduler
-	// State makes the empty store of one task, which the worker restores. It is called
-	// on the task's goroutine; maxParallelism and the key groups are the task's.
+	// State creates the empty store of one task, which the worker then restores. It is called on the task's goroutine.
 	State func(id flow.TaskID, maxParallelism int, groups flow.KeyGroupRange) (state.Store, error)
-	// Storage keeps the snapshots of tasks. Nil: nothing is saved.
+	// Storage stores the tasks' snapshots. Nil: nothing is saved.
 	Storage Storage
-	// Staging keeps the files of an attempt's sinks. Nil: sinks that stage files fail.
+	// Staging stores the uncommitted files of an attempt's sinks. Nil: sinks that stage files fail.
 	Staging func(flow.Attempt) operator.Staging
-	// AlignTimeout is how long barriers are aligned before an epoch overtakes what is
-	// under way; 0 is for ever.
+	// AlignTimeout is how long barrier alignment may take before a checkpoint becomes unaligned; 0 means never.
 	AlignTimeout time.Duration
 	// Stuck and CancelTimeout are passed to the tasks of streaming jobs; see task.Config.
 	Stuck         func(error)
 	CancelTimeout time.Duration
-	// Hashes makes the books keep sums of hashes beside counts.
+	// Hashes adds checksums to the record counts.
 	Hashes bool
-	// BatchSize is the number of records after which a batch is sent, 1 at least.
+	// BatchSize is the number of records after which a batch is sent. It must be at least 1.
 	BatchSize int
 	// Credit is the number of bytes that each partition may hold. Default
 	// shuffle.DefaultCredit.
 	Credit int
-	// Endpoint is what tasks exchange records over with tasks in other processes. Nil: all
-	// tasks of an attempt run here.
+	// Endpoint is the transport to tasks in other processes. Nil: all tasks of an attempt run in this process.
 	Endpoint *wire.Endpoint
 	// Outputs are for plans in batch mode: see Batch.
 	Outputs  *Outputs
 	Registry *obs.Registry
 	Log      *slog.Logger
 	Now      func() flow.Time
-	// Seed makes the order in which tasks read their inputs random, for tests; 0
-	// leaves it as it comes.
+	// Seed randomizes the order in which tasks read their inputs, for tests; 0 disables that.
 	Seed uint64
-	// Batch is what the operators of each task work with in batch mode.
+	// Batch holds the resources of each task's operators in batch mode.
 	Batch operator.Batch
 }
 
-// Worker implements api.Worker. Its methods may be called from any goroutine.
+// Worker implements api.Worker for streaming jobs. Its methods may be called from any goroutine.
+//
+// It guarantees that at most one attempt runs in it, because successive attempts use the same state directories.
+// Attempt numbers only increase, and each message carries one, so a delayed message cannot affect the tasks of a later
+// attempt. A deployment starts either all of its tasks or none.
 type Worker struct {
 	opt  Options
 	ctx  context.Context
@@ -85,25 +84,24 @@ type Worker struct {
 		attempt flow.Attempt
 		tasks   map[flow.TaskID]*task.Task
 		order   []*task.Task
-		living  int // tasks that have not ended
+		active  int // tasks that have not ended
 		remote  remote
-		running *queryable.Running // what is told to those who ask
+		running *queryable.Running // the deployment, for state queries
 	}
 }
 
-// Storage is where the snapshots of a job's tasks are; see [Stored].
+// Storage stores the snapshots of a job's tasks; see [Stored].
 type Storage interface {
-	// Snapshots takes the snapshots of a task in an attempt. base is asked at the first of
-	// them for the stored files that the task's keyed state goes on with, under the names that
-	// it links them by.
+	// Snapshots returns the snapshot store of a task in an attempt. At the first snapshot, it calls base for the stored
+	// files that the task's keyed state reuses, under the names by which the state links them.
 	Snapshots(id flow.TaskID, at flow.Attempt, base func() []checkpoint.File) task.Snapshots
-	// Files gives the files of a snapshot back.
+	// Files opens the files of a snapshot.
 	Files(files []checkpoint.File) state.SavedFiles
-	// Committed says that an epoch of the job is committed.
+	// Committed reports that a checkpoint of the job is committed.
 	Committed(e flow.Epoch)
 }
 
-// New makes a worker. Tasks end when ctx does.
+// New creates a worker whose tasks are cancelled when ctx ends.
 func New(ctx context.Context, opt Options) *Worker {
 	if opt.Registry != nil && opt.Plan != nil {
 		opt.Registry.SetCounters(opt.Plan.Graph.Counters)
@@ -111,11 +109,11 @@ func New(ctx context.Context, opt Options) *Worker {
 	return &Worker{opt: opt, ctx: ctx}
 }
 
-// Running is what can be asked for its state now; nil for nothing.
+// Running returns the tasks whose state can be queried, or nil if none is running.
 func (w *Worker) Running() *queryable.Running {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.living == 0 {
+	if w.mu.active == 0 {
 		return nil
 	}
 	return w.mu.running
@@ -124,18 +122,18 @@ func (w *Worker) Running() *queryable.Running {
 // Wait returns when all tasks have ended.
 func (w *Worker) Wait() { w.done.Wait() }
 
-// Deploy makes all the tasks of an attempt, joins them, and starts them. The tasks of
-// the attempt before must have ended: what they held, directories say, is taken over.
+// Deploy creates, connects and starts all tasks of an attempt. The tasks of the previous attempt must have ended,
+// because the new ones take over their resources, such as directories.
 func (w *Worker) Deploy(m *api.Deploy) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if at := w.mu.attempt; flow.Attempt(m.Attempt) <= at {
 		return fmt.Errorf("worker: attempt %d is already deployed; %d is not newer", at, m.Attempt)
 	}
-	if n := w.mu.living; n > 0 {
+	if n := w.mu.active; n > 0 {
 		return fmt.Errorf("worker: attempt %d cannot be deployed: %d tasks of attempt %d have not ended", m.Attempt, n, w.mu.attempt)
 	}
-	b := &builder{w: w, job: flow.JobID(m.Job), attempt: flow.Attempt(m.Attempt), restored: flow.Epoch(m.Epoch), clock: flow.Time(m.Clock), ends: map[endID]end{}}
+	b := &builder{w: w, job: flow.JobID(m.Job), attempt: flow.Attempt(m.Attempt), restored: flow.Epoch(m.Epoch), clock: flow.Time(m.Clock), ends: map[endID]consumerEnd{}}
 	for _, sink := range m.Resync {
 		b.resync = append(b.resync, flow.OperatorID(sink))
 	}
@@ -147,9 +145,9 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 		w.opt.Log.Warn("the alignment timeout is ignored: checkpoints stay aligned so that they contain whole source transactions")
 	}
 	w.mu.attempt, w.mu.tasks, w.mu.order = b.attempt, map[flow.TaskID]*task.Task{}, b.tasks
-	w.mu.living = len(b.tasks)
+	w.mu.active = len(b.tasks)
 	w.mu.remote = b.remote
-	w.mu.running = &queryable.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]queryable.Task{}, Places: b.remote.at}
+	w.mu.running = &queryable.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]queryable.Task{}, Places: b.remote.addresses}
 	for _, t := range b.tasks {
 		w.mu.tasks[t.ID()], w.mu.running.Tasks[t.ID()] = t, t
 	}
@@ -163,21 +161,21 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 func (w *Worker) run(attempt flow.Attempt, t *task.Task) {
 	defer w.done.Done()
 	var err error
-	// Profiles tell tasks apart by these; goroutines that the task starts have them too.
+	// The labels identify the task in profiles. Goroutines that the task starts inherit them.
 	pprof.Do(w.ctx, t.Labels(), func(context.Context) { err = t.Run() })
 	w.mu.Lock()
-	w.mu.living--
+	w.mu.active--
 	var over remote
-	if w.mu.living == 0 {
+	if w.mu.active == 0 {
 		over, w.mu.remote = w.mu.remote, remote{}
 	}
 	w.mu.Unlock()
-	over.end()
-	w.opt.Scheduler.TaskState(ended(attempt, t.ID(), err))
+	over.close()
+	w.opt.Scheduler.TaskState(finalState(attempt, t.ID(), err))
 }
 
-// ended tells of a task's end.
-func ended(attempt flow.Attempt, id flow.TaskID, err error) *api.TaskState {
+// finalState returns the message that reports a task's end.
+func finalState(attempt flow.Attempt, id flow.TaskID, err error) *api.TaskState {
 	m := &api.TaskState{Attempt: uint64(attempt), Task: apiTask(id)}
 	var f *flow.Failure
 	switch {
@@ -199,8 +197,8 @@ func taskID(t api.Task) flow.TaskID {
 	return flow.TaskID{Chain: flow.ChainID(t.Chain), Subtask: t.Subtask}
 }
 
-// one calls f with a task, if it is of the attempt.
-func (w *Worker) one(attempt uint64, id api.Task, f func(*task.Task)) {
+// withTask calls f with a task, if the attempt is the deployed one.
+func (w *Worker) withTask(attempt uint64, id api.Task, f func(*task.Task)) {
 	w.mu.Lock()
 	var t *task.Task
 	if flow.Attempt(attempt) == w.mu.attempt {
@@ -212,11 +210,11 @@ func (w *Worker) one(attempt uint64, id api.Task, f func(*task.Task)) {
 	}
 }
 
-// each calls f with the tasks named, or with all where none is.
-func (w *Worker) each(attempt uint64, ids []api.Task, f func(*task.Task)) {
+// withTasks calls f with each named task, or with all tasks if ids is nil.
+func (w *Worker) withTasks(attempt uint64, ids []api.Task, f func(*task.Task)) {
 	if ids != nil {
 		for _, id := range ids {
-			w.one(attempt, id, f)
+			w.withTask(attempt, id, f)
 		}
 		return
 	}
@@ -231,10 +229,10 @@ func (w *Worker) each(attempt uint64, ids []api.Task, f func(*task.Task)) {
 	}
 }
 
-// InjectBarrier starts an epoch at source tasks.
+// InjectBarrier starts a checkpoint at source tasks.
 func (w *Worker) InjectBarrier(m *api.InjectBarrier) {
 	b := flow.Barrier{Epoch: flow.Epoch(m.Epoch), Kind: flow.BarrierKind(m.Kind), Clock: flow.Time(m.Clock)}
-	w.each(m.Attempt, m.Tasks, func(t *task.Task) {
+	w.withTasks(m.Attempt, m.Tasks, func(t *task.Task) {
 		if m.Hold {
 			t.Hold(b)
 		} else {
@@ -243,23 +241,23 @@ func (w *Worker) InjectBarrier(m *api.InjectBarrier) {
 	})
 }
 
-// AbortEpoch makes all tasks go on without the epoch.
+// AbortEpoch aborts a checkpoint in all tasks.
 func (w *Worker) AbortEpoch(m *api.AbortEpoch) {
-	w.each(m.Attempt, nil, func(t *task.Task) { t.AbortEpoch(flow.Epoch(m.Epoch)) })
+	w.withTasks(m.Attempt, nil, func(t *task.Task) { t.AbortEpoch(flow.Epoch(m.Epoch)) })
 }
 
-// Committed tells all tasks that an epoch is committed.
+// Committed notifies all tasks that a checkpoint is committed.
 func (w *Worker) Committed(m *api.Committed) {
-	w.each(m.Attempt, nil, func(t *task.Task) { t.Committed(flow.Epoch(m.Epoch)) })
+	w.withTasks(m.Attempt, nil, func(t *task.Task) { t.Committed(flow.Epoch(m.Epoch)) })
 	if w.opt.Storage != nil {
 		w.opt.Storage.Committed(flow.Epoch(m.Epoch))
 	}
 }
 
-// AddSplits gives splits to a source's subtask.
+// AddSplits assigns splits to a source subtask.
 func (w *Worker) AddSplits(m *api.AddSplits) {
 	splits := splitsOf(m)
-	w.one(m.Attempt, m.Task, func(t *task.Task) { t.AddSplits(splits) })
+	w.withTask(m.Attempt, m.Task, func(t *task.Task) { t.AddSplits(splits) })
 }
 
 func splitsOf(m *api.AddSplits) []operator.Split {
@@ -270,35 +268,38 @@ func splitsOf(m *api.AddSplits) []operator.Split {
 	return splits
 }
 
-// NoMoreSplits tells a source's subtask that it gets no more.
+// NoMoreSplits tells a source subtask that it gets no more splits.
 func (w *Worker) NoMoreSplits(m *api.NoMoreSplits) {
-	w.one(m.Attempt, m.Task, (*task.Task).NoMoreSplits)
+	w.withTask(m.Attempt, m.Task, (*task.Task).NoMoreSplits)
 }
 
-// NoSplitYet tells a source's subtask that there is no split for it now.
+// NoSplitYet tells a source subtask that no split is available now.
 func (w *Worker) NoSplitYet(m *api.NoSplitYet) {
-	w.one(m.Attempt, m.Task, func(t *task.Task) { t.NoSplitYet(flow.Time(m.Reached)) })
+	w.withTask(m.Attempt, m.Task, func(t *task.Task) { t.NoSplitYet(flow.Time(m.Reached)) })
 }
 
-// Align tells the sources of a group its least watermark. Sources know their
-// group; the tasks of others are told too and do nothing.
+// Align sends the minimum watermark of an alignment group to all tasks. Only the sources in that group act on it.
 func (w *Worker) Align(m *api.Align) {
-	w.each(m.Attempt, nil, func(t *task.Task) { t.Align(m.Group, flow.Time(m.Time)) })
+	w.withTasks(m.Attempt, nil, func(t *task.Task) { t.Align(m.Group, flow.Time(m.Time)) })
 }
 
-// StopSources ends all sources before their time.
+// StopSources stops all sources early.
 func (w *Worker) StopSources(m *api.StopSources) {
-	w.each(m.Attempt, nil, (*task.Task).StopSource)
+	w.withTasks(m.Attempt, nil, (*task.Task).StopSource)
 }
 
-// FinishTasks ends tasks in order.
-func (w *Worker) FinishTasks(m *api.FinishTasks) { w.each(m.Attempt, m.Tasks, (*task.Task).Finish) }
+// FinishTasks ends tasks gracefully.
+func (w *Worker) FinishTasks(m *api.FinishTasks) {
+	w.withTasks(m.Attempt, m.Tasks, (*task.Task).Finish)
+}
 
-// CancelTasks ends tasks at once.
-func (w *Worker) CancelTasks(m *api.CancelTasks) { w.each(m.Attempt, m.Tasks, (*task.Task).Cancel) }
+// CancelTasks ends tasks immediately.
+func (w *Worker) CancelTasks(m *api.CancelTasks) {
+	w.withTasks(m.Attempt, m.Tasks, (*task.Task).Cancel)
+}
 
-// listener passes on what a task tells.
-func (w *Worker) listener(attempt uint64, id flow.TaskID, read *restored) task.Listener {
+// listener forwards a task's events to the scheduler.
+func (w *Worker) listener(attempt uint64, id flow.TaskID, read *restoreStats) task.Listener {
 	s, at := w.opt.Scheduler, apiTask(id)
 	state := func(st api.State) func() {
 		return func() { s.TaskState(&api.TaskState{Attempt: attempt, Task: at, State: st}) }
@@ -345,7 +346,7 @@ func apiPrepared(p *checkpoint.Committable) api.Prepared {
 	return m
 }
 
-// rand makes the source of chance of one task, nil where none is wanted.
+// rand returns a task's random source, or nil if there is no seed.
 func (w *Worker) rand(n int) *rand.Rand {
 	if w.opt.Seed == 0 {
 		return nil

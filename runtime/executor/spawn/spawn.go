@@ -1,4 +1,4 @@
-// Package spawn starts processes that are to end with this one.
+// Package spawn starts processes that must die with this one.
 package spawn
 
 import (
@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// Thread is a thread of the system that lives until Close. Linux kills a process whose parent has ended
-// if it was started so (PR_SET_PDEATHSIG), and takes the thread that has started it for the parent: so all are
-// started by one that outlives them.
+// Thread is an operating system thread that runs until Close. With PR_SET_PDEATHSIG, Linux kills a child when the
+// thread that started it exits, rather than the process. Children must therefore be started by a thread that outlives
+// them.
 type Thread struct {
 	jobs chan func()
 	wg   sync.WaitGroup
 }
 
-// NewThread starts one.
+// NewThread starts a Thread.
 func NewThread() *Thread {
 	t := &Thread{jobs: make(chan func())}
 	t.wg.Go(func() {
@@ -27,7 +27,7 @@ func NewThread() *Thread {
 	return t
 }
 
-// Do runs start on the thread, and returns when it has returned. It may be called from any goroutine.
+// Do runs start on the thread, and waits for it. It may be called from any goroutine.
 func (t *Thread) Do(start func()) {
 	done := make(chan struct{})
 	t.jobs <- func() {
@@ -37,7 +37,7 @@ func (t *Thread) Do(start func()) {
 	<-done
 }
 
-// Close ends the thread. No process that it has started may live, and no call of Do come.
+// Close ends the thread. Its children must have exited, and Do must not be called again.
 func (t *Thread) Close() {
 	close(t.jobs)
 	t.wg.Wait()

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -208,36 +206,11 @@ func (d *Definition) Need(names ...string) (string, error) {
 }
 
 // Duration returns the value of a duration option, written in the syntax of Go or Flink: 500ms, 5 s, 1 min. It returns
-// 0 if the option is not set.
+// 0 if the option is not set. [Definition.Reader] parses options of all types.
 func (d *Definition) Duration(names ...string) (time.Duration, error) {
-	text := d.Option(names...)
-	if text == "" {
-		return 0, nil
-	}
-	t, err := parseDuration(text)
-	if err != nil || t <= 0 {
-		return 0, &OptionError{Option: names[0], Reason: fmt.Sprintf("is %q, but must be a duration such as '5 s'", text)}
-	}
-	return t, nil
-}
-
-// flinkUnits has the units of Flink's durations that Go lacks, in the singular.
-var flinkUnits = map[string]time.Duration{
-	"milli": time.Millisecond, "millisecond": time.Millisecond, "sec": time.Second, "second": time.Second,
-	"min": time.Minute, "minute": time.Minute, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
-}
-
-func parseDuration(text string) (time.Duration, error) {
-	text = strings.ReplaceAll(text, " ", "")
-	number := strings.TrimRightFunc(text, unicode.IsLetter)
-	unit := flinkUnits[strings.TrimSuffix(text[len(number):], "s")]
-	if n, err := strconv.ParseFloat(number, 64); err == nil && unit != 0 && math.Abs(n) < float64(math.MaxInt64/unit) {
-		return time.Duration(math.Round(n * float64(unit))), nil
-	}
-	if short := map[time.Duration]string{time.Second: "s", time.Minute: "m"}[unit]; short != "" { // such as 1h30min
-		text = number + short
-	}
-	return time.ParseDuration(text)
+	r := d.Reader()
+	value := r.Duration(r.Alias(names...))
+	return value, r.Err()
 }
 
 // Options returns the options whose names begin with the prefix, with the prefix removed.

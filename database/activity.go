@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/pgcatalog"
 	"github.com/weirflow/weir/sql/parse"
 )
@@ -144,7 +145,7 @@ func (b backends) List() (all []pgcatalog.Backend) {
 		if b.viewer.options.ReadOnly && c != b.viewer {
 			one.Query = "<insufficient privilege>"
 		} else {
-			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, sensitiveOption.MatchString, withoutPasswords)
+			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, connector.IsSecretOption, withoutPasswords)
 		}
 		one.Blocked = c.d.locks.blockers(c.id) != nil
 		all = append(all, one)

@@ -13,7 +13,6 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/parse"
-	"github.com/weirflow/weir/table"
 )
 
 // parameter is a run-time parameter.
@@ -55,8 +54,8 @@ func parseDuration(text string) (time.Duration, bool) {
 	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
 		return time.Duration(n) * time.Millisecond, true
 	}
-	d, err := connector.Define("", table.Schema{}, map[string]string{"d": text}).Duration("d")
-	return d, err == nil && text != ""
+	d, err := connector.ParseDuration(text)
+	return d, err == nil && d > 0
 }
 
 // parameters are by their lower-case names.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/sql/parse"
 )
@@ -56,7 +57,6 @@ func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
 }
 
 var (
-	sensitiveOption = regexp.MustCompile(`(?i)password|secret|token|credential|jaas|access[-_.]?key|account[-_.]?key|private[-_.]?key`)
 	// sensitiveValue matches the password in a URL or in a connection string.
 	sensitiveValue = regexp.MustCompile(`(?i)([^:/@\s]+:)[^/@\s][^@\s]*(@)|((?:password|secret|token|sig)[a-z_]*\s*=\s*)(?:'[^']*'|[^\s&;]+)`)
 )
@@ -72,7 +72,7 @@ func shownOptions(o *metadata.Object) string {
 		value := option.Value
 		if !secretReference.MatchString(value) {
 			value = withoutPasswords(value)
-			if sensitiveOption.MatchString(option.Key) {
+			if connector.IsSecretOption(option.Key) {
 				value = "***"
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -41,7 +42,7 @@ func (d *database) driverOf(o *metadata.Object) connector.Driver {
 // canRewrite reports whether a sink can write its whole result again, and delete the other rows of its target.
 func (d *database) canRewrite(o *metadata.Object) bool {
 	t, err := d.definitionOf(o)
-	return err == nil && len(t.Key) > 0 && d.driverOf(o).DeletesStaleRows && o.Option("stale-rows") != "keep"
+	return err == nil && len(t.Key) > 0 && d.driverOf(o).DeletesStaleRows && !strings.EqualFold(o.Option("stale-rows"), "keep")
 }
 
 // refreshSink makes a sink discard its position and the changes that it has not written, and write its whole result again.

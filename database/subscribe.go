@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/sql/eval"
@@ -60,9 +60,9 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 	sub := &subscription{d: r.d, object: o, position: r.snapshot.epoch, rows: zset.NewDecoder(l.Types, zset.All(len(l.Types)))}
 	withSnapshot := s.After == nil
 	for _, option := range s.Options {
-		on, err := strconv.ParseBool(option.Value)
+		on, ok := connector.ParseBool(option.Value)
 		switch {
-		case err != nil || option.Key != "progress" && option.Key != "snapshot":
+		case !ok || option.Key != "progress" && option.Key != "snapshot":
 			return nil, errorAt(option.Place, "22023", "the options of SUBSCRIBE are snapshot and progress, each true or false")
 		case option.Key == "progress":
 			sub.progress = on

@@ -14,7 +14,7 @@ import (
 // Driver exposes tables of generated rows. The options are those of Flink: rows-per-second, number-of-rows, and for
 // each column fields.NAME.kind (sequence or random), start, end, min, max and length.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "datagen", Open: func(_ context.Context, d *connector.Definition) (connector.Table, error) { return openTable(d) }}
+	return connector.Driver{Name: "datagen", Open: openTable}
 }
 
 // rows are a table that is computed.
@@ -32,43 +32,21 @@ type column struct {
 	seed     uint64
 }
 
-func openTable(d *connector.Definition) (*rows, error) {
+func openTable(_ context.Context, d *connector.Definition) (connector.Table, error) {
 	t := &rows{schema: d.Schema}
-	number := func(name string, none int64) (int64, error) {
-		text := d.Option(name)
-		if text == "" {
-			return none, nil
-		}
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return 0, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be an integer", text)}
-		}
-		return n, nil
-	}
-	rate, err := number("rows-per-second", 10_000)
-	if err != nil {
-		return nil, err
-	}
-	if rate > 0 {
+	r := d.Reader()
+	number := func(name string, otherwise int64) int64 { return r.Int(name, otherwise, math.MinInt64, math.MaxInt64) }
+	if rate := number("rows-per-second", 10_000); rate > 0 {
 		t.options = append(t.options, Rate(float64(rate)))
 	}
-	count, err := number("number-of-rows", -1)
-	if err != nil {
-		return nil, err
-	}
+	count := number("number-of-rows", -1)
 	for i, c := range d.Schema.Columns {
 		if c.Type.Kind.Store() == 0 {
 			return nil, fmt.Errorf("the column %s has type %s, for which values cannot be generated", c.Name, c.Type)
 		}
 		at := "fields." + c.Name + "."
 		one := column{seed: uint64(i+1) * 0x9e3779b97f4a7c15}
-		switch kind := d.Option(at + "kind"); kind {
-		case "", "random":
-		case "sequence":
-			one.sequence = true
-		default:
-			return nil, &connector.OptionError{Option: at + "kind", Reason: "must be random or sequence"}
-		}
+		one.sequence = r.OneOf(at+"kind", "random", "sequence") == "sequence"
 		most := map[table.Kind]int64{table.Int16: math.MaxInt16, table.Int32: math.MaxInt32, table.Date: 20_000, table.TimeOfDay: 86_400_000_000 - 1}[c.Type.Kind]
 		if most == 0 {
 			most = math.MaxInt64
@@ -77,20 +55,12 @@ func openTable(d *connector.Definition) (*rows, error) {
 		if one.sequence {
 			names = [2]string{at + "start", at + "end"}
 		}
-		if one.from, err = number(names[0], 0); err != nil {
-			return nil, err
-		}
-		if one.to, err = number(names[1], most); err != nil {
-			return nil, err
-		}
+		one.from = number(names[0], 0)
+		one.to = number(names[1], most)
 		if one.to < one.from {
-			return nil, &connector.OptionError{Option: names[1], Reason: "is less than " + names[0]}
+			r.Fail(names[1], "is less than %s", names[0])
 		}
-		length, err := number(at+"length", 16)
-		if err != nil {
-			return nil, err
-		}
-		one.length = int(min(max(length, 0), 1<<20))
+		one.length = int(min(max(number(at+"length", 16), 0), 1<<20))
 		if one.sequence && one.to < most && (count < 0 || one.to-one.from+1 < count) {
 			count = one.to - one.from + 1 // as in Flink a sequence ends the table
 		}
@@ -99,7 +69,7 @@ func openTable(d *connector.Definition) (*rows, error) {
 	if count >= 0 {
 		t.options = append(t.options, Count(count))
 	}
-	return t, nil
+	return t, r.Err()
 }
 
 func (t *rows) Schema() table.Schema { return t.schema }

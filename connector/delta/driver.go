@@ -29,15 +29,17 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	}
 	d.Option("partition-by", "merge-files", "stale-rows") // The same definition may be written.
 	propertiesOf(d)
-	m, err := lake.Choose(d, "version")
-	if err != nil {
-		return nil, err
-	}
-	r := reading{location: location, catalog: catalog, version: newest, time: m.Time, follow: m.Follow, sql: true}
+	options := d.Reader()
+	m := lake.Choose(options, "version")
+	r := reading{location: location, catalog: catalog, version: newest, time: m.Time, follow: m.Follow, sql: true,
+		feed: options.Bool("read-change-feed", false), start: lake.Number(options, "starting-version")}
 	if m.Number != nil {
 		r.version = *m.Number
 	}
-	if err := r.feedOptions(d); err != nil {
+	if r.start != nil && !r.feed {
+		options.Fail("starting-version", "applies to the change data feed; add 'read-change-feed' = 'true', or use version for time travel")
+	}
+	if err := options.Err(); err != nil {
 		return nil, err
 	}
 	t := &lake.Defined{Follow: m.Follow != 0}
@@ -51,17 +53,6 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	}
 	alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
 	return lake.Evolving{Defined: t, Change: alter}, r.describe(ctx, t)
-}
-
-func (r *reading) feedOptions(d *connector.Definition) (err error) {
-	if r.feed, err = lake.Flag(d, "read-change-feed"); err != nil {
-		return err
-	}
-	if r.start, err = lake.Number(d, "starting-version"); err == nil && r.start != nil && !r.feed {
-		return &connector.OptionError{Option: "starting-version",
-			Reason: "applies to the change data feed; add 'read-change-feed' = 'true', or use version for time travel"}
-	}
-	return err
 }
 
 // describe finds the columns and the size of what is read.

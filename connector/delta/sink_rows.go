@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -48,20 +48,15 @@ func writingOf(d *connector.Definition, keys []string) (w *writing, err error) {
 			return nil, fmt.Errorf("delta: %w", err)
 		}
 	}
-	if list := d.Option("partition-by"); list != "" {
-		for name := range strings.SplitSeq(list, ",") {
-			w.partitions = append(w.partitions, strings.TrimSpace(name))
-		}
+	r := d.Reader()
+	w.partitions = r.List("partition-by")
+	w.staleRows = resync.PolicyOf(r, w.keyed())
+	if r.Option("merge-files") != "" && !w.keyed() {
+		r.Fail("merge-files", "applies only to a table with a primary key; remove it")
 	}
-	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), w.keyed()); err != nil {
-		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
-	}
-	if text := d.Option("merge-files"); text != "" && !w.keyed() {
-		return nil, &connector.OptionError{Option: "merge-files", Reason: "applies only to a table with a primary key; remove it"}
-	} else if w.merge, err = strconv.Atoi(cmp.Or(text, "0")); text != "" && (err != nil || w.merge < 2) {
-		return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
-	}
-	return w, cmp.Or(lake.Writable("delta", w.location), checkNames(w.columns.Columns), w.findPartitions(), w.checkKeys(), w.checkProperties())
+	w.merge = int(r.Int("merge-files", 0, 2, math.MaxInt))
+	return w, cmp.Or(r.Err(), lake.Writable("delta", w.location), checkNames(w.columns.Columns),
+		w.findPartitions(), w.checkKeys(), w.checkProperties())
 }
 
 // propertiesOf returns the options that are table properties.

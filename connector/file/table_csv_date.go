@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/table"
+
+	"github.com/weirflow/weir/connector"
 )
 
 // directives maps those of strptime to the notation of package time.
@@ -38,12 +40,12 @@ func layoutOf(format string) string {
 	return layout.String()
 }
 
-func timeFormat(to *string) func(string) string {
-	return func(v string) string {
-		if *to = layoutOf(v); !strings.Contains(*to, "06") {
-			return "a format with a year, such as '%d/%m/%Y', of punctuation and %Y %y %m %d %H %I %M %S %f %p %b %B %a %A %z"
+func timeFormat(to *string) optionSetter {
+	return func(r *connector.OptionReader, name string) {
+		*to = layoutOf(r.Option(name))
+		if !strings.Contains(*to, "06") {
+			r.Invalid(name, "a format with a year, such as '%d/%m/%Y', of punctuation and %Y %y %m %d %H %I %M %S %f %p %b %B %a %A %z")
 		}
-		return ""
 	}
 }
 

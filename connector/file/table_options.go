@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -49,6 +49,8 @@ const (
 	writing
 	// readOnly marks an option that describes a form which is never written, so that written files could not be read back.
 	readOnly
+	// mayBeEmpty marks an option for which the empty string is a value.
+	mayBeEmpty
 )
 
 // tableOption describes an option. Its first name is DuckDB's where that has the option, and the others are aliases.
@@ -56,14 +58,16 @@ type tableOption struct {
 	names   string
 	formats string // empty means all
 	use     use
-	// set returns what the value must be if it is invalid, and otherwise "".
-	set func(value string) string
+	set     optionSetter
 }
+
+// optionSetter parses the option that was given by a name.
+type optionSetter func(r *connector.OptionReader, name string)
 
 func (o *tableOptions) all() []tableOption {
 	const both, cells = reading | writing, "csv xlsx"
 	return []tableOption{
-		{"path", "", both, func(v string) string { o.path = v; return "" }},
+		{"path", "", both | mayBeEmpty, verbatim(&o.path)},
 		{"format", "", both, oneOf(&o.format, map[string]string{"csv": "csv", "json": "json", "parquet": "parquet", "orc": "orc",
 			"avro": "avro", "xlsx": "xlsx"})},
 		{"recursive", "", reading, flag(&o.recursive)},
@@ -72,28 +76,28 @@ func (o *tableOptions) all() []tableOption {
 		{"hive_partitioning", "", reading, optionalFlag(&o.hive)},
 		{"ignore_changed", "", reading, flag(&o.ignoreChanged)},
 		{"max_files", "", reading, atLeast(&o.maxFiles, 1)},
-		{"split_size", "", reading, atLeast(&o.splitSize, 1024)},
+		{"split_size", "", reading, bytesAtLeast(&o.splitSize, 1024)},
 		{"sample_size", "csv json xlsx", reading, o.setSampleSize},
-		{"max_line_size maximum_object_size", "csv json xlsx", reading, atLeast(&o.maxRecord, 1)},
-		{"encoding", "csv json", reading | readOnly, o.setEncoding},
+		{"max_line_size maximum_object_size", "csv json xlsx", reading, bytesAtLeast(&o.maxRecord, 1)},
+		{"encoding", "csv json", reading | readOnly | mayBeEmpty, o.setEncoding},
 		{"known_fields_only", "json", reading, flag(&o.strict)},
-		{"sheet", "xlsx", both, func(v string) string { o.sheet = v; return "" }},
+		{"sheet", "xlsx", both | mayBeEmpty, verbatim(&o.sheet)},
 		{"header", cells, both, optionalFlag(&o.header)},
 		{"skip", cells, reading | readOnly, atLeast(&o.skipRows, 0)},
 		{"skip_empty_rows", "csv", reading, flag(&o.skipEmpty)},
 		{"all_varchar", cells, reading, flag(&o.allText)},
-		{"nullstr null csv.null-literal", cells, both, o.setNulls},
+		{"nullstr null csv.null-literal", cells, both | mayBeEmpty, o.setNulls},
 		{"decimal_separator", cells, reading | readOnly, oneOf(&o.decimal, map[string]byte{",": ',', ".": '.'})},
 		{"dateformat", cells, reading | readOnly, timeFormat(&o.dateLayout)},
 		{"timestampformat", cells, reading | readOnly, timeFormat(&o.timeLayout)},
 		{"delim delimiter sep csv.field-delimiter", "csv", both, character(&o.comma)},
 		{"comment", "csv", reading | readOnly, character(&o.comment)},
 		{"escape csv.escape-character", "csv", reading | readOnly, character(&o.escape)},
-		{"quote csv.quote-character", "csv", reading | readOnly, oneOf(&o.noQuotes, map[string]bool{"": true, `"`: false})},
+		{"quote csv.quote-character", "csv", reading | readOnly | mayBeEmpty, oneOf(&o.noQuotes, map[string]bool{"": true, `"`: false})},
 		{"null_padding", "csv", reading, flag(&o.padding)},
 		{"trim", "csv", reading, flag(&o.trim)},
 		{"single_line", "csv", reading, flag(&o.singleLine)},
-		{"partition_by partition-by", "", writing, o.setPartitionBy},
+		{"partition_by partition-by", "", writing | mayBeEmpty, func(r *connector.OptionReader, name string) { o.partitionBy = r.List(name) }},
 		{"compression", "csv json parquet avro", writing, oneOf(&o.compression, map[string]Codec{"gzip": Gzip, "zstd": Zstd})},
 		{"if_exists", "", writing, oneOf(&o.exists, map[string]Existing{"append": Append, "replace": Replace, "fail": Refuse})},
 		{"escape_formulas", "csv", writing, flag(&o.escapeFormulas)},
@@ -112,6 +116,7 @@ func CheckDefinition(d *connector.Definition) error {
 func optionsOf(d *connector.Definition) (*tableOptions, error) {
 	o := &tableOptions{settings: settings{sql: true}, given: map[string]string{}}
 	all, values := o.all(), d.Options("")
+	r := d.Reader()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		i := slices.IndexFunc(all, func(known tableOption) bool { return slices.Contains(strings.Fields(known.names), name) })
 		if i < 0 {
@@ -125,14 +130,16 @@ func optionsOf(d *connector.Definition) (*tableOptions, error) {
 			return nil, invalidOption(name, "is another name for %s; remove one of them", other)
 		}
 		o.given[all[i].name()] = name
-		if want := all[i].set(values[name]); want != "" {
-			return nil, invalidOption(name, "is %.40q, but must be %s", values[name], want)
+		if values[name] == "" && all[i].use&mayBeEmpty == 0 {
+			return nil, invalidOption(name, "is empty; set a value, or remove the option")
 		}
+		all[i].set(r, name)
 	}
 	if o.escape == '"' { // Doubled quotes are always supported.
 		o.escape = 0
 	}
-	if _, err := d.Need("path"); err != nil {
+	r.Need("path")
+	if err := r.Err(); err != nil {
 		return nil, err
 	}
 	return o, sqlError(o.validate())
@@ -164,82 +171,64 @@ func invalidOption(name, format string, args ...any) error {
 	return &connector.OptionError{Option: name, Reason: fmt.Sprintf(format, args...)}
 }
 
-func oneOf[T any](to *T, values map[string]T) func(string) string {
-	return func(v string) string {
-		value, ok := values[strings.ToLower(v)]
-		*to = value
-		if !ok {
-			return "one of '" + strings.Join(slices.Sorted(maps.Keys(values)), "', '") + "'"
+func verbatim(to *string) optionSetter {
+	return func(r *connector.OptionReader, name string) { *to = r.Option(name) }
+}
+
+func oneOf[T any](to *T, values map[string]T) optionSetter {
+	return func(r *connector.OptionReader, name string) {
+		*to = values[r.OneOf(name, slices.Sorted(maps.Keys(values))...)]
+	}
+}
+
+func flag(to *bool) optionSetter {
+	return func(r *connector.OptionReader, name string) { *to = r.Bool(name, false) }
+}
+
+func optionalFlag(to **bool) optionSetter {
+	return func(r *connector.OptionReader, name string) { *to = new(r.Bool(name, false)) }
+}
+
+func atLeast(to *int, least int64) optionSetter {
+	return func(r *connector.OptionReader, name string) { *to = int(r.Int(name, 0, least, math.MaxInt)) }
+}
+
+func bytesAtLeast[T int | int64](to *T, least int64) optionSetter {
+	return func(r *connector.OptionReader, name string) { *to = T(r.Size(name, 0, least, math.MaxInt)) }
+}
+
+func character(to *byte) optionSetter {
+	return func(r *connector.OptionReader, name string) {
+		switch v := r.Option(name); {
+		case v == `\t`:
+			*to = '\t'
+		case len(v) == 1:
+			*to = v[0]
+		default:
+			r.Invalid(name, `one ASCII character, or '\t' for a tab`)
 		}
-		return ""
 	}
 }
 
-func flag(to *bool) func(string) string {
-	return oneOf(to, map[string]bool{"true": true, "false": false})
-}
-
-func optionalFlag(to **bool) func(string) string {
-	return oneOf(to, map[string]*bool{"true": new(true), "false": new(false)})
-}
-
-func atLeast[T int | int64](to *T, least T) func(string) string {
-	return func(v string) string {
-		n, err := strconv.Atoi(v)
-		if *to = T(n); err != nil || *to < least {
-			return fmt.Sprintf("an integer of at least %d", least)
-		}
-		return ""
+func (o *tableOptions) setSampleSize(r *connector.OptionReader, name string) {
+	o.sampleSize = int(r.Definition.Reader().Int(name, 0, -1, math.MaxInt)) // A reader of its own, because the range has a gap.
+	if o.sampleSize == 0 {
+		r.Invalid(name, "a number of records, or -1 for all")
 	}
 }
 
-func character(to *byte) func(string) string {
-	return func(v string) string {
-		if v == `\t` {
-			v = "\t"
-		}
-		if len(v) != 1 {
-			return `one ASCII character, or '\t' for a tab`
-		}
-		*to = v[0]
-		return ""
+func (o *tableOptions) setEncoding(r *connector.OptionReader, name string) {
+	o.encoding = r.Option(name)
+	if _, err := charsetOf(o.encoding); err != nil {
+		r.Invalid(name, "an encoding such as windows-1252, macintosh, windows-1251, shift_jis, gbk or utf-16le")
 	}
 }
 
-func (o *tableOptions) setSampleSize(v string) string {
-	if atLeast(&o.sampleSize, -1)(v) != "" || o.sampleSize == 0 {
-		return "a number of records, or -1 for all"
+// setNulls takes the strings of a JSON array, or else the value itself, which may have commas and spaces.
+func (o *tableOptions) setNulls(r *connector.OptionReader, name string) {
+	if v := r.Option(name); !strings.HasPrefix(v, "[") || json.Unmarshal([]byte(v), &o.nulls) != nil {
+		o.nulls = []string{v}
 	}
-	return ""
-}
-
-func (o *tableOptions) setEncoding(v string) string {
-	if _, err := charsetOf(v); err != nil {
-		return "an encoding such as windows-1252, macintosh, windows-1251, shift_jis, gbk or utf-16le"
-	}
-	o.encoding = v
-	return ""
-}
-
-// listOf returns the strings of a JSON array, or else the value itself.
-func listOf(v string) (all []string, isArray bool) {
-	if strings.HasPrefix(v, "[") && json.Unmarshal([]byte(v), &all) == nil {
-		return all, true
-	}
-	return []string{v}, false
-}
-
-func (o *tableOptions) setNulls(v string) string {
-	o.nulls, _ = listOf(v)
-	return ""
-}
-
-func (o *tableOptions) setPartitionBy(v string) string {
-	var isArray bool
-	if o.partitionBy, isArray = listOf(v); !isArray {
-		o.partitionBy = strings.Split(v, ",")
-	}
-	return ""
 }
 
 // sqlAdvice translates the remedies in this package's messages from Go options to table options.

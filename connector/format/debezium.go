@@ -27,7 +27,7 @@ type debezium struct {
 func openDebezium(o *options, events codec) envelope {
 	d := &debezium{events: events, types: openConnectTypes(o), writesSource: o.format == "debezium-json"}
 	if o.format == "debezium-json" && o.flag("schema-include") { // The reader recognises both forms.
-		d.writesSchema = o.errorf("schema-include", "applies only to reading; remove it")
+		d.writesSchema = invalid(o.name("schema-include"), "applies only to reading; remove it")
 	}
 	return d
 }

@@ -68,8 +68,9 @@ func Open(d *connector.Definition, l Layout) (*Mapping, error) {
 }
 
 func (m *Mapping) openFormats(d *connector.Definition) error {
-	value := &options{definition: d, layout: &m.layout, role: "value", format: cmp.Or(d.Option("value.format", "format"), "json")}
-	key := &options{definition: d, layout: &m.layout, role: "key", format: cmp.Or(d.Option("key.format"), "json"), value: value}
+	r := d.Reader()
+	value := &options{reader: r, layout: &m.layout, role: "value", format: cmp.Or(d.Option("value.format", "format"), "json")}
+	key := &options{reader: r, layout: &m.layout, role: "key", format: cmp.Or(d.Option("key.format"), "json"), value: value}
 	if d.Option("format") != value.format {
 		d.Ignore("format", "has no effect, because 'value.format' is set too; remove one of them")
 	}
@@ -88,29 +89,28 @@ func (m *Mapping) openFormats(d *connector.Definition) error {
 		m.envelope = envelopes[value.format](value)
 	}
 	m.key.codec = codecs[key.format](key)
-	return cmp.Or(value.err, key.err)
+	return r.Err()
 }
 
 func (m *Mapping) readKeyOptions(d *connector.Definition) error {
 	const include = "value.fields-include"
+	r := d.Reader()
 	m.keyPrefix = d.Option("key.fields-prefix")
 	m.keyFields = m.schema.Key
-	m.exceptKey = strings.EqualFold(d.Option(include), "EXCEPT_KEY")
+	m.exceptKey = r.OneOf(include, "ALL", "EXCEPT_KEY") == "EXCEPT_KEY"
 	if list := d.Option("key.fields"); list != "" {
 		m.keyFields = strings.Split(list, ";")
 		if m.layout.Upsert {
-			return invalid("key.fields", "does not apply to upserts, whose key is the PRIMARY KEY; remove it")
+			r.Fail("key.fields", "does not apply to upserts, whose key is the PRIMARY KEY; remove it")
 		}
 	}
-	switch given := d.Option(include); {
-	case given != "" && !m.exceptKey && !strings.EqualFold(given, "ALL"):
-		return invalid(include, "is %q, but must be ALL or EXCEPT_KEY", given)
+	switch {
 	case m.exceptKey && m.keyFields == nil:
-		return invalid(include, "is EXCEPT_KEY, but the table has no key: add 'key.fields' = 'column'")
+		r.Fail(include, "is EXCEPT_KEY, but the table has no key: add 'key.fields' = 'column'")
 	case m.keyPrefix != "" && !m.exceptKey:
-		return invalid("key.fields-prefix", "requires '%s' = 'EXCEPT_KEY'", include)
+		r.Fail("key.fields-prefix", "requires '%s' = 'EXCEPT_KEY'", include)
 	}
-	return nil
+	return r.Err()
 }
 
 func (m *Mapping) assignColumns() error {

@@ -5,23 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 )
 
-// options are those of the format of a table's keys or values. They record the first error, and reading one marks it
-// as used, so decoders, which run concurrently, must not read them.
+// options are those of the format of a table's keys or values. Reading one marks it as used, so decoders, which run
+// concurrently, must not read them.
 type options struct {
-	definition *connector.Definition
-	layout     *Layout
-	role       string // "key" or "value"
-	format     string
+	reader *connector.OptionReader
+	layout *Layout
+	role   string // "key" or "value"
+	format string
 	// value is the format of the values, whose registry the keys use unless they name another.
 	value *options
-	err   error
 }
 
 // spellings returns the names of an option such as "url", the usual one first.
@@ -33,36 +31,24 @@ func (o *options) spellings(option string) []string {
 }
 
 // name returns the name of an option as the user has written it, or should write it.
-func (o *options) name(option string) string {
-	all := o.spellings(option)
-	return all[max(0, slices.IndexFunc(all, func(name string) bool { return o.definition.Option(name) != "" }))]
-}
+func (o *options) name(option string) string { return o.reader.Alias(o.spellings(option)...) }
 
-func (o *options) get(option string) string { return o.definition.Option(o.spellings(option)...) }
-
-func (o *options) errorf(option, reason string, args ...any) error {
-	return invalid(o.name(option), reason, args...)
-}
+func (o *options) get(option string) string { return o.reader.Option(o.spellings(option)...) }
 
 func (o *options) fail(option, reason string, args ...any) {
-	o.err = cmp.Or(o.err, o.errorf(option, reason, args...))
+	o.reader.Fail(o.name(option), reason, args...)
 }
 
 // oneOf returns one of the given values, by default the first.
 func (o *options) oneOf(option string, values ...string) string {
-	given := o.get(option)
-	i := slices.IndexFunc(values, func(v string) bool { return given == "" || strings.EqualFold(v, given) })
-	if i < 0 {
-		o.fail(option, "is %q, but must be %s", given, strings.Join(values, " or "))
-	}
-	return values[max(i, 0)]
+	return cmp.Or(o.reader.OneOf(o.name(option), values...), values[0])
 }
 
-func (o *options) flag(option string) bool { return o.oneOf(option, "false", "true") == "true" }
+func (o *options) flag(option string) bool { return o.reader.Bool(o.name(option), false) }
 
 // formatOption returns the name of the option that selects the format.
 func (o *options) formatOption() string {
-	if o.role == "key" || o.definition.Option("value.format") != "" {
+	if o.role == "key" || o.reader.Option("value.format") != "" {
 		return o.role + ".format"
 	}
 	return "format"

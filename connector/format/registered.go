@@ -50,14 +50,13 @@ func registered(languageOf func(*options) language) func(*options) codec {
 	return func(o *options) codec {
 		c := &registeredCodec{fixedCodec: openFixed(o, languageOf(o)), registry: openRegistry(o),
 			subject:  cmp.Or(o.get("subject"), o.get("schema-registry.subject")),
-			register: o.oneOf("auto-register", "true", "false") == "true", idOption: o.name("schema-id"), subjectOption: o.name("subject")}
+			register: o.reader.Bool(o.name("auto-register"), true), idOption: o.name("schema-id"), subjectOption: o.name("subject")}
 		if c.subject == "" && o.layout.Topic != "" {
 			c.subject = o.layout.Topic + "-" + o.role
 		}
-		if id := o.get("schema-id"); id != "" {
-			if c.id, _ = strconv.Atoi(id); c.id < 1 || c.id > math.MaxInt32 || c.text != "" {
-				o.fail("schema-id", "must be a positive integer, and excludes '%s'", o.name("schema"))
-			}
+		c.id = int(o.reader.Int(c.idOption, 0, 1, math.MaxInt32))
+		if c.id != 0 && c.text != "" {
+			o.fail("schema-id", "and '%s' are mutually exclusive; remove one of them", o.name("schema"))
 		}
 		return c
 	}

@@ -38,13 +38,13 @@ func openRegistry(o *options) *registry {
 	}
 	r.urlOption, r.loginOption = o.name("url"), o.name("basic-auth.user-info")
 	secure, err := keystore.Config(func(option string) (string, string) { return o.name(option), o.get(option) })
-	o.err = cmp.Or(o.err, err)
+	o.reader.Check(err)
 	// Requests are rare, and nothing closes the client, so it keeps no connections.
 	at := connector.Registry{URLs: strings.Fields(strings.ReplaceAll(address(o), ",", " ")),
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}}
 	if len(at.URLs) == 0 && o.layout.Registry != nil {
 		at, err = o.layout.Registry()
-		o.err = cmp.Or(o.err, err)
+		o.reader.Check(err)
 		r.urlOption = "address"
 		r.loginOption = "credentials"
 	}

@@ -46,7 +46,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	}
 	r, err := readingOf(d)
 	if err == nil {
-		err = r.bind(t)
+		err = r.bind(t, d.Reader())
 	}
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package hive
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,19 +32,16 @@ var (
 	formatterToken = regexp.MustCompile(`y+|u+|M+|d+|H+|m+|s+|'T'|(?s:.)`)
 )
 
-func timeExtractorOf(d *connector.Definition) (e timeExtractor, err error) {
-	if _, err := choice(d, "partition.time-extractor.kind", "default"); err != nil {
-		return e, err
-	}
-	e.pattern = d.Option(timePattern)
-	for _, token := range formatterToken.FindAllString(d.Option(timeFormatter), -1) {
+func timeExtractorOf(r *connector.OptionReader) timeExtractor {
+	r.OneOf("partition.time-extractor.kind", "default")
+	e := timeExtractor{pattern: r.Option(timePattern)}
+	for _, token := range formatterToken.FindAllString(r.Option(timeFormatter), -1) {
 		e.layout += layouts[token]
 		if layouts[token] == "" {
-			return e, &connector.OptionError{Option: timeFormatter,
-				Reason: fmt.Sprintf("has %q, but may have only yyyy, MM, dd, HH, mm, ss, 'T', spaces and the characters -/:.", token)}
+			r.Fail(timeFormatter, "has %q, but may have only yyyy, MM, dd, HH, mm, ss, 'T', spaces and the characters -/:.", token)
 		}
 	}
-	return e, nil
+	return e
 }
 
 // timeOf returns the time of a partition, in UTC. ok is false if it depends on a value that is NULL.
@@ -74,13 +70,4 @@ func parseTimestamp(text string) (time.Time, error) {
 	v := table.NewVector(table.InIntegers, 1)
 	err := v.SetText(table.Instant.Of(), 0, text)
 	return time.UnixMicro(v.Integers[0]).UTC(), err
-}
-
-// choice parses an option that has one of some values. The first is the default.
-func choice(d *connector.Definition, option string, values ...string) (string, error) {
-	value := cmp.Or(d.Option(option), values[0])
-	if !slices.Contains(values, value) {
-		return "", &connector.OptionError{Option: option, Reason: fmt.Sprintf("is %q, but must be '%s'", value, strings.Join(values, "' or '"))}
-	}
-	return value, nil
 }

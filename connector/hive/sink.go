@@ -44,47 +44,40 @@ type writing struct {
 
 func writingOf(d *connector.Definition) (w *writing, err error) {
 	w = &writing{columns: d.Schema.Columns, location: d.Option("location")}
-	check := func(failed error) { err = cmp.Or(err, failed) }
+	r := d.Reader()
 	w.id, err = identifierOf(d)
-	for name := range strings.SplitSeq(d.Option("partition-by"), ",") {
-		if name = strings.ToLower(strings.TrimSpace(name)); name != "" {
-			w.partitionBy = append(w.partitionBy, name)
-		}
+	r.Check(err)
+	for _, name := range r.List("partition-by") {
+		w.partitionBy = append(w.partitionBy, strings.ToLower(name))
 	}
-	format, invalid := choice(d, "hive.storage.file-format", "parquet", "textfile")
-	check(invalid)
-	trigger, invalid := choice(d, triggerOption, "process-time", byTime)
-	check(invalid)
-	w.text, w.byTime = format == "textfile", trigger == byTime
-	if strings.Trim(strings.TrimRight(d.Option(delayOption), "abcdefghijklmnopqrstuvwxyz "), "0") != "" || !strings.HasPrefix(d.Option(delayOption), "0") {
-		w.delay, invalid = d.Duration(delayOption) // It rejects 0, which is the default.
-		check(invalid)
+	w.text = r.OneOf("hive.storage.file-format", "parquet", "textfile") == "textfile"
+	w.byTime = r.OneOf(triggerOption, "process-time", byTime) == byTime
+	w.delay = r.DurationOrZero(delayOption)
+	if w.zone, err = time.LoadLocation(d.Option(zoneOption)); err != nil {
+		r.Invalid(zoneOption, "a time zone such as 'Europe/Oslo'")
 	}
-	if w.zone, invalid = time.LoadLocation(d.Option(zoneOption)); invalid != nil {
-		check(&connector.OptionError{Option: zoneOption, Reason: "must be a time zone such as 'Europe/Oslo'"})
-	}
-	w.extractor, invalid = timeExtractorOf(d)
-	check(invalid)
-	check(w.setPolicies(d))
-	return w, err
+	w.extractor = timeExtractorOf(r)
+	w.setPolicies(r)
+	return w, r.Err()
 }
 
-func (w *writing) setPolicies(d *connector.Definition) error {
-	name := cmp.Or(d.Option(successOption), "_SUCCESS")
+func (w *writing) setPolicies(r *connector.OptionReader) {
+	name := cmp.Or(r.Option(successOption), "_SUCCESS")
 	if name[0] != '_' && name[0] != '.' || strings.ContainsAny(name, `/\?`) || strings.Trim(name, ".") == "" {
-		return &connector.OptionError{Option: successOption, Reason: "must be a file name that begins with an underscore or a dot, so that readers skip it"}
+		r.Invalid(successOption, "a file name that begins with an underscore or a dot, so that readers skip it")
 	}
-	for policy := range strings.SplitSeq(cmp.Or(d.Option(policyOption), "metastore"), ",") {
-		switch strings.TrimSpace(policy) {
+	policies := r.List(policyOption)
+	w.register = len(policies) == 0
+	for _, policy := range policies {
+		switch strings.ToLower(policy) {
 		case "metastore":
 			w.register = true
 		case "success-file":
 			w.success = name
 		default:
-			return &connector.OptionError{Option: policyOption, Reason: fmt.Sprintf("has %q, but may list only metastore and success-file", policy)}
+			r.Invalid(policyOption, "'metastore', 'success-file' or both")
 		}
 	}
-	return nil
 }
 
 // storable has the kinds of the columns that can be written.

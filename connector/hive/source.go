@@ -54,22 +54,15 @@ type reading struct {
 
 func readingOf(d *connector.Definition) (r *reading, err error) {
 	r = &reading{start: d.Option(startOption)}
-	check := func(failed error) { err = cmp.Or(err, failed) }
-	choose := func(option string, values ...string) string {
-		value, err := choice(d, option, values...)
-		check(err)
-		return value
-	}
+	options := d.Reader()
 	r.id, err = identifierOf(d)
-	r.latest, r.badAsNull = choose(includeOption, "all", "latest") == "latest", choose("bad-values", "fail", "null") == "null"
-	r.order = choose(orderOption, byName, byCreationTime, byTime)
-	extractor, invalid := timeExtractorOf(d)
-	check(invalid)
-	streaming, invalid := lake.Flag(d, streamingOption)
-	check(invalid)
-	interval, invalid := d.Duration(intervalOption, "follow")
-	check(invalid)
-	r.extractor = extractor
+	options.Check(err)
+	r.latest = options.OneOf(includeOption, "all", "latest") == "latest"
+	r.badAsNull = options.OneOf("bad-values", "fail", "null") == "null"
+	r.order = cmp.Or(options.OneOf(orderOption, byName, byCreationTime, byTime), byName)
+	r.extractor = timeExtractorOf(options)
+	streaming := options.Bool(streamingOption, false)
+	interval := options.Duration(options.Alias(intervalOption, "follow"))
 	r.reload = time.Hour
 	switch { // The defaults are Flink's.
 	case r.latest:
@@ -77,11 +70,11 @@ func readingOf(d *connector.Definition) (r *reading, err error) {
 	case streaming || d.Option("follow") != "":
 		r.follow, r.reload = cmp.Or(interval, time.Minute), 0
 	}
-	return r, err
+	return r, options.Err()
 }
 
 // bind completes the provider with the table as it is when the query is planned.
-func (r *reading) bind(t *metastore.Table) error {
+func (r *reading) bind(t *metastore.Table, options *connector.OptionReader) error {
 	r.planned, r.Of, r.Follow, r.Read = t, schemaOf(t), r.follow > 0, r.source
 	r.Estimate = func() (s table.Statistics) {
 		rows, _ := strconv.ParseUint(t.Parameters["numRows"], 10, 63) // Hive stores -1 if it is unknown.
@@ -95,25 +88,20 @@ func (r *reading) bind(t *metastore.Table) error {
 	}
 	switch {
 	case len(t.PartitionKeys) == 0 && r.latest:
-		return &connector.OptionError{Option: includeOption, Reason: fmt.Sprintf("is 'latest', but %s has no partitions; remove it", t)}
+		options.Fail(includeOption, "is 'latest', but %s has no partitions; remove it", t)
 	case r.start == "":
 	case len(t.PartitionKeys) == 0:
-		return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("selects partitions, but %s has none; remove it", t)}
+		options.Fail(startOption, "selects partitions, but %s has none; remove it", t)
 	case r.order == byName:
 		values, ok := metastore.PartitionValues(t.PartitionKeys, r.start)
-		r.first = (&rank{values: values})
+		r.first = &rank{values: values}
 		if !ok {
-			return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("is %q, but must be the name of a partition, such as '%s=…'",
-				r.start, t.PartitionKeys[0].Name)}
+			options.Invalid(startOption, fmt.Sprintf("the name of a partition, such as '%s=…'", t.PartitionKeys[0].Name))
 		}
 	default:
-		at, err := parseTimestamp(r.start)
-		r.first = (&rank{time: at})
-		if err != nil {
-			return &connector.OptionError{Option: startOption, Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00'", r.start)}
-		}
+		r.first = &rank{time: options.Time(startOption).Round(time.Microsecond).UTC()}
 	}
-	return nil
+	return options.Err()
 }
 
 // ReloadInterval tells SQL how often a lookup join reads the table again by default. It is 0 for an unbounded table.

@@ -40,24 +40,16 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	return t, nil
 }
 
-func readingOf(d *connector.Definition) (r reading, err error) {
-	r.sql = true
-	if r.location, err = d.Need("path"); err != nil {
-		return r, err
+func readingOf(d *connector.Definition) (reading, error) {
+	options := d.Reader()
+	r := reading{sql: true, location: options.Need("path"), asOf: d.Option("instant"), follow: options.Duration("follow")}
+	if r.asOf != "" && !validInstant.MatchString(r.asOf) {
+		options.Fail("instant", "%s", invalidInstant(r.asOf))
 	}
-	if r.asOf = d.Option("instant"); r.asOf != "" && !validInstant.MatchString(r.asOf) {
-		return r, &connector.OptionError{Option: "instant", Reason: invalidInstant(r.asOf)}
-	}
-	switch query := d.Option("query-type", "hoodie.datasource.query.type"); query {
-	case "", "snapshot":
-	case "read_optimized":
-		r.readOptimized = true
-	default:
-		return r, &connector.OptionError{Option: "query-type", Reason: fmt.Sprintf("is %q, but must be 'snapshot' or 'read_optimized'; "+
-			"for an incremental query, add WHERE _hoodie_commit_time > '…'", query)}
-	}
-	r.follow, err = d.Duration("follow")
-	return r, err
+	query := options.Alias("query-type", "hoodie.datasource.query.type")
+	r.readOptimized = options.OneOf(query, "snapshot", "read_optimized") == "read_optimized"
+	options.Advise(query, "for an incremental query, add WHERE _hoodie_commit_time > '…'")
+	return r, options.Err()
 }
 
 // usualRow is the assumed size of a row in bytes, if no commit of the active timeline tells.

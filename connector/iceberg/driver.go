@@ -24,15 +24,12 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
-		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "delete-files", "stale-rows", "add-columns", "ignore-rollbacks", "location"} {
-			d.Option(writers)
-		}
-		m, err := lake.Choose(d, "snapshot")
-		if err != nil {
-			return nil, err
-		}
-		feed, err := lake.Flag(d, "read-change-feed")
-		if err != nil {
+		// The same definition may be written.
+		d.Option("partition-by", "expire-after", "merge-files", "delete-files", "stale-rows", "add-columns", "ignore-rollbacks", "location")
+		options := d.Reader()
+		m := lake.Choose(options, "snapshot")
+		feed := options.Bool("read-change-feed", false)
+		if err := options.Err(); err != nil {
 			return nil, err
 		}
 		branch, tag := d.Option("branch"), d.Option("tag")
@@ -64,13 +61,15 @@ func Driver() connector.Driver {
 // nameOf is the name of a definition's table, and its catalog if it has one.
 func nameOf(d *connector.Definition) (string, catalogs, error) {
 	url := d.Option("catalog", "uri")
-	switch kind := d.Option("catalog-type"); {
+	options := d.Reader()
+	kind := options.OneOf("catalog-type", "hive", "rest")
+	options.Advise("catalog-type", "for a table without a catalog, remove it and set path")
+	switch {
+	case options.Err() != nil:
+		return "", nil, options.Err()
 	case kind == "hive", kind == "" && (strings.HasPrefix(url, "thrift:") || d.Option("hive-conf-dir") != ""):
 		m, err := lake.MetastoreOf(d)
 		return cmp.Or(d.Option("table"), d.Name), &hive{m}, err
-	case kind != "" && kind != "rest":
-		return "", nil, &connector.OptionError{Option: "catalog-type",
-			Reason: fmt.Sprintf("is %q, but must be 'hive' or 'rest'; for a table without a catalog, remove it and set path", kind)}
 	case url == "":
 		path, err := d.Need("path")
 		return path, nil, err

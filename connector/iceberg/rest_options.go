@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"strconv"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/checkpoint/store/s3"
@@ -112,33 +111,26 @@ func restOf(url string, d *connector.Definition) (*rest, error) {
 		return nil, err
 	}
 	const enabled, keyID, secretKey = "rest.sigv4-enabled", "rest.access-key-id", "rest.secret-access-key"
-	signed, err := lake.Flag(d, enabled)
-	if err != nil {
-		return nil, err
-	}
-	switch kind := d.Option("rest.auth.type"); kind {
-	case "sigv4":
-		signed = true
-	case "", "oauth2", "none":
-	default:
-		return nil, &connector.OptionError{Option: "rest.auth.type", Reason: "is " + strconv.Quote(kind) + ", but must be 'sigv4', 'oauth2' or 'none'"}
-	}
+	options := d.Reader()
+	signed := options.Bool(enabled, false)
+	signed = options.OneOf("rest.auth.type", "sigv4", "oauth2", "none") == "sigv4" || signed
 	scope := signing{service: d.Option("rest.signing-name"), region: d.Option("rest.signing-region")}
 	keys := object.Grant{Key: d.Option(keyID), Secret: d.Option(secretKey), Token: d.Option("rest.session-token")}
 	if signed {
 		r.signing = &scope
 	} else if scope != (signing{}) || keys != (object.Grant{}) {
-		return nil, &connector.OptionError{Option: enabled, Reason: "must be 'true' for the options of signatures to take effect"}
+		options.Fail(enabled, "must be 'true' for the options of signatures to take effect")
 	}
 	if keys != (object.Grant{}) {
-		for _, option := range []string{keyID, secretKey} {
-			if _, err := d.Need(option); err != nil {
-				return nil, err
-			}
-		}
+		options.Need(keyID)
+		options.Need(secretKey)
 		r.keys = &keys
 	}
-	if err = r.finish(); errors.Is(err, errNoRegion) {
+	if err := options.Err(); err != nil {
+		return nil, err
+	}
+	err := r.finish()
+	if errors.Is(err, errNoRegion) {
 		_, err = d.Need("rest.signing-region")
 	}
 	return r, err

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"fmt"
+	"math"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -36,30 +37,18 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	if w.partitions, err = partitionsOf(d); err != nil {
 		return nil, err
 	}
-	if w.expire, err = d.Duration("expire-after"); err != nil {
+	r := d.Reader()
+	w.expire = r.Duration("expire-after")
+	w.merge = int(r.Int("merge-files", 0, 2, math.MaxInt))
+	w.addColumns = r.Bool("add-columns", false)
+	w.ignoreRollbacks = r.Bool("ignore-rollbacks", false)
+	w.staleRows = resync.PolicyOf(r, changes)
+	w.positionDeletes = r.OneOf("delete-files", "equality", "position") == "position"
+	if r.Option("delete-files") != "" && !changes {
+		r.Fail("delete-files", "applies only to a table with a primary key; remove it")
+	}
+	if err := r.Err(); err != nil {
 		return nil, err
-	}
-	if text := d.Option("merge-files"); text != "" {
-		if w.merge, err = strconv.Atoi(text); err != nil || w.merge < 2 {
-			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
-		}
-	}
-	if w.addColumns, err = lake.Flag(d, "add-columns"); err != nil {
-		return nil, err
-	}
-	if w.ignoreRollbacks, err = lake.Flag(d, "ignore-rollbacks"); err != nil {
-		return nil, err
-	}
-	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), changes); err != nil {
-		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
-	}
-	switch text := d.Option("delete-files"); {
-	case text != "" && text != "equality" && text != "position":
-		return nil, &connector.OptionError{Option: "delete-files", Reason: fmt.Sprintf("is %q, but must be 'equality' or 'position'", text)}
-	case text != "" && !changes:
-		return nil, &connector.OptionError{Option: "delete-files", Reason: "applies only to a table with a primary key; remove it"}
-	default:
-		w.positionDeletes = text == "position"
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {

@@ -23,8 +23,8 @@ func NewClient(brokers []string, properties map[string]string) (_ *kgo.Client, u
 		}
 	}
 	given := newTableOptions(connector.Define("", table.Schema{}, options))
-	if given.err != nil {
-		return nil, nil, given.err
+	if given.Err() != nil {
+		return nil, nil, given.Err()
 	} else if err := given.Unknown(); err != nil {
 		return nil, nil, err
 	}

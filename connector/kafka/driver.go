@@ -35,13 +35,13 @@ func singleTopic(d *connector.Definition) string {
 func readTable(d *connector.Definition) (operator.Source[connector.Message], error) {
 	o := newTableOptions(d)
 	o.readSourceOptions()
-	(&tableOptions{Definition: d}).readSinkOptions() // A table may have them too.
+	(&tableOptions{OptionReader: d.Reader()}).readSinkOptions() // A table may have them too.
 	decode := Decoder[connector.Message](withoutHeaders)
 	if d.Headers {
 		decode = Messages()
 	}
-	if o.err != nil {
-		return nil, o.err
+	if o.Err() != nil {
+		return nil, o.Err()
 	}
 	return Source(o.brokers, o.topics, decode, o.source...), nil
 }
@@ -49,13 +49,13 @@ func readTable(d *connector.Definition) (operator.Source[connector.Message], err
 func writeTable(d *connector.Definition) (operator.Sink[connector.Message], error) {
 	o := newTableOptions(d)
 	o.readSinkOptions()
-	(&tableOptions{Definition: d}).readSourceOptions() // A table may have them too.
+	(&tableOptions{OptionReader: d.Reader()}).readSourceOptions() // A table may have them too.
 	d.Options("scan.")
 	if len(o.topics) != 1 {
-		o.fail("topic", "must name one topic in a table that is written")
+		o.Fail("topic", "must name one topic in a table that is written")
 	}
-	if o.err != nil {
-		return nil, o.err
+	if o.Err() != nil {
+		return nil, o.Err()
 	}
 	return Sink(o.brokers, o.topics[0], ToMessages(func(m connector.Message) (connector.Message, error) { return m, nil }), o.sink...), nil
 }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,43 +16,16 @@ import (
 	"github.com/weirflow/weir/connector/internal/keystore"
 )
 
-// tableOptions translates the options of a table, and records the first error.
+// tableOptions translates the options of a table.
 type tableOptions struct {
-	*connector.Definition
+	*connector.OptionReader
 	brokers, topics []string
 	source          []SourceOption
 	sink            []SinkOption
-	err             error
-}
-
-func (o *tableOptions) fail(option, reason string, args ...any) {
-	if o.err == nil {
-		o.err = &connector.OptionError{Option: option, Reason: fmt.Sprintf(reason, args...)}
-	}
 }
 
 func (o *tableOptions) both(option Option) {
 	o.source, o.sink = append(o.source, option), append(o.sink, option)
-}
-
-// oneOf returns one of the given values, or "" if the option is not set.
-func (o *tableOptions) oneOf(option string, values ...string) string {
-	given := o.Option(option)
-	if i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, given) }); i >= 0 {
-		return values[i]
-	} else if given != "" {
-		o.fail(option, "is %q, but must be %s", given, strings.Join(values, " or "))
-	}
-	return ""
-}
-
-// positive returns 0 if the option is not set.
-func (o *tableOptions) positive(option string) int {
-	n, err := strconv.ParseInt(cmp.Or(o.Option(option), "0"), 10, 32)
-	if o.Option(option) != "" && (err != nil || n < 1) {
-		o.fail(option, "is %q, but must be a positive integer", o.Option(option))
-	}
-	return int(n)
 }
 
 func splitList(text, separator string) []string {
@@ -61,11 +34,11 @@ func splitList(text, separator string) []string {
 
 // newTableOptions reads the options that reading and writing share.
 func newTableOptions(d *connector.Definition) *tableOptions {
-	o := &tableOptions{Definition: d, topics: splitList(d.Option("topic"), ";")}
+	o := &tableOptions{OptionReader: d.Reader(), topics: splitList(d.Option("topic"), ";")}
 	if pattern := d.Option("topic-pattern"); pattern == "" {
-		_, o.err = d.Need("topic")
+		o.Need("topic")
 	} else if _, err := regexp.Compile(pattern); err != nil {
-		o.fail("topic-pattern", "is not a valid regular expression: %v", err)
+		o.Fail("topic-pattern", "is not a valid regular expression: %v", err)
 	} else {
 		o.source = append(o.source, Pattern(pattern))
 	}
@@ -74,8 +47,7 @@ func newTableOptions(d *connector.Definition) *tableOptions {
 }
 
 func (o *tableOptions) readClientOptions() {
-	addresses, err := o.Need("brokers", "properties.bootstrap.servers")
-	o.brokers, o.err = splitList(addresses, ","), cmp.Or(o.err, err)
+	o.brokers = splitList(o.Need("brokers", "properties.bootstrap.servers"), ",")
 	if id := o.Option("properties.client.id"); id != "" {
 		o.both(ClientID(id))
 	}
@@ -86,14 +58,14 @@ var jaas = regexp.MustCompile(`username=(?:"([^"]*)"|'([^']*)')\s+password=(?:"(
 
 func (o *tableOptions) readSecurity() {
 	const protocolOption, loginOption = "properties.security.protocol", "properties.sasl.jaas.config"
-	protocol := o.oneOf(protocolOption, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+	protocol := o.OneOf(protocolOption, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	config, err := keystore.Config(func(option string) (string, string) { return "properties." + option, o.Option("properties." + option) })
-	o.oneOf("properties.ssl.endpoint.identification.algorithm", "https")
-	o.err = cmp.Or(o.err, err)
+	o.OneOf("properties.ssl.endpoint.identification.algorithm", "https")
+	o.Check(err)
 	if strings.HasSuffix(protocol, "SSL") {
 		o.both(TLS(config))
 	} else if config != nil {
-		o.fail(protocolOption, "must be SSL or SASL_SSL, because the table has a trust store or a key store")
+		o.Fail(protocolOption, "must be SSL or SASL_SSL, because the table has a trust store or a key store")
 	}
 	login := jaas.FindStringSubmatch(o.Option(loginOption))
 	if !strings.HasPrefix(protocol, "SASL_") {
@@ -102,18 +74,18 @@ func (o *tableOptions) readSecurity() {
 		}
 		return
 	} else if login == nil {
-		o.fail(loginOption, `must contain username="…" password="…"`)
+		o.Fail(loginOption, `must contain username="…" password="…"`)
 		return
 	}
 	mechanisms := map[string]func(user, password string) Option{"PLAIN": SASLPlain, "SCRAM-SHA-256": SASLScram256, "SCRAM-SHA-512": SASLScram512}
-	name := cmp.Or(o.oneOf("properties.sasl.mechanism", slices.Sorted(maps.Keys(mechanisms))...), "PLAIN")
+	name := cmp.Or(o.OneOf("properties.sasl.mechanism", slices.Sorted(maps.Keys(mechanisms))...), "PLAIN")
 	o.both(mechanisms[name](login[1]+login[2], login[3]+login[4]))
 }
 
 func (o *tableOptions) readSourceOptions() {
 	const discovery = "scan.topic-partition-discovery.interval"
 	group := o.Option("properties.group.id")
-	reset := o.oneOf("properties.auto.offset.reset", "earliest", "latest", "none")
+	reset := o.OneOf("properties.auto.offset.reset", "earliest", "latest", "none")
 	if group != "" {
 		o.source = append(o.source, CommitTo(group))
 	}
@@ -122,7 +94,7 @@ func (o *tableOptions) readSourceOptions() {
 	if mode := o.Option("scan.startup.mode"); strings.EqualFold(mode, "group-offsets") || mode == "" && reset != "" && group != "" {
 		start = (bound{kind: boundGroup, group: group, reset: reset})
 		if group == "" {
-			o.fail("scan.startup.mode", "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'")
+			o.Fail("scan.startup.mode", "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'")
 		}
 	} else if mode == "" && reset == "latest" {
 		start.kind = boundLatest
@@ -131,21 +103,18 @@ func (o *tableOptions) readSourceOptions() {
 	if end := o.bound("scan.bounded.", "unbounded"); end.kind != boundNone {
 		o.source = append(o.source, endAt(end))
 	}
-	if every, err := o.Duration(discovery); every > 0 || o.Option(discovery) == "0" {
-		o.source = append(o.source, Discover(every))
-	} else {
-		o.err = cmp.Or(o.err, err)
+	if o.Option(discovery) != "" {
+		o.source = append(o.source, Discover(o.DurationOrZero(discovery)))
 	}
-	if o.oneOf("properties.isolation.level", "read_committed", "read_uncommitted") == "read_uncommitted" {
+	if o.OneOf("properties.isolation.level", "read_committed", "read_uncommitted") == "read_uncommitted" {
 		o.source = append(o.source, ReadUncommitted())
 	}
-	o.oneOf("properties.enable.auto.commit", "false")
+	o.OneOf("properties.enable.auto.commit", "false")
 }
 
 // bound returns where a scan starts or ends. It is the zero value for the other modes.
 func (o *tableOptions) bound(prefix string, otherModes ...string) bound {
-	millis, err := strconv.ParseInt(o.Option(prefix+"timestamp-millis"), 10, 64)
-	mode := o.oneOf(prefix+"mode", append(otherModes, "latest-offset", "timestamp", "specific-offsets")...)
+	mode := o.OneOf(prefix+"mode", append(otherModes, "latest-offset", "timestamp", "specific-offsets")...)
 	for option, itsMode := range map[string]string{"timestamp-millis": "timestamp", "specific-offsets": "specific-offsets"} {
 		if mode != itsMode {
 			o.Ignore(prefix+option, fmt.Sprintf("has no effect without '%smode' = '%s'", prefix, itsMode))
@@ -157,9 +126,10 @@ func (o *tableOptions) bound(prefix string, otherModes ...string) bound {
 	case "specific-offsets":
 		return bound{kind: boundOffsets, offsets: o.offsets(prefix + mode), option: prefix + mode}
 	case "timestamp":
-		if err != nil {
-			o.fail(prefix+"timestamp-millis", "must be milliseconds since 1970")
-		}
+		option := prefix + "timestamp-millis"
+		o.Need(option)
+		millis := o.Int(option, 0, math.MinInt64, math.MaxInt64)
+		o.Advise(option, "it counts milliseconds since 1970")
 		return bound{kind: boundTime, time: time.UnixMilli(millis)}
 	}
 	return bound{}
@@ -172,36 +142,36 @@ func (o *tableOptions) offsets(option string) map[Partition]int64 {
 		offset := int64(0)
 		_, err := fmt.Sscanf(pair+";", "partition:%d,offset:%d;", &p.Partition, &offset)
 		if _, repeated := all[p]; repeated && err == nil {
-			o.fail(option, "lists partition %d twice; remove one of its offsets", p.Partition)
+			o.Fail(option, "lists partition %d twice; remove one of its offsets", p.Partition)
 		}
 		all[p] = offset
 		if err != nil || p.Topic == "" || p.Partition < 0 || offset < 0 {
-			o.fail(option, "requires a single topic, and must have the form 'partition:0,offset:42;partition:1,offset:300'")
+			o.Fail(option, "requires a single topic, and must have the form 'partition:0,offset:42;partition:1,offset:300'")
 		}
 	}
 	return all
 }
 
 func (o *tableOptions) readSinkOptions() {
-	if g := o.oneOf("sink.delivery-guarantee", "exactly-once", "at-least-once", "none"); g == "at-least-once" || g == "none" {
+	if g := o.OneOf("sink.delivery-guarantee", "exactly-once", "at-least-once", "none"); g == "at-least-once" || g == "none" {
 		o.sink = append(o.sink, AtLeastOnce())
 	}
 	if prefix := o.Option("sink.transactional-id-prefix"); prefix != "" {
 		o.sink = append(o.sink, TransactionPrefix(prefix))
 	}
-	if millis := o.positive("properties.transaction.timeout.ms"); millis > 0 {
+	if millis := o.Int("properties.transaction.timeout.ms", 0, 1, math.MaxInt32); millis > 0 {
 		o.sink = append(o.sink, TransactionTimeout(time.Duration(millis)*time.Millisecond))
 	}
-	if size := o.positive("properties.max.request.size"); size > 0 {
-		o.sink = append(o.sink, MaxMessage(size))
+	if size := o.Size("properties.max.request.size", 0, 1, math.MaxInt32); size > 0 {
+		o.sink = append(o.sink, MaxMessage(int(size)))
 	}
 	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
-	if name := o.oneOf("properties.compression.type", slices.Sorted(maps.Keys(codecs))...); name != "" {
+	if name := o.OneOf("properties.compression.type", slices.Sorted(maps.Keys(codecs))...); name != "" {
 		o.sink = append(o.sink, with(kgo.ProducerBatchCompression(codecs[name])))
 	}
 	// These values say what the sink always does.
-	o.oneOf("sink.partitioner", "default")
-	o.oneOf("properties.acks", "all", "-1")
-	o.oneOf("properties.enable.idempotence", "true")
+	o.OneOf("sink.partitioner", "default")
+	o.OneOf("properties.acks", "all", "-1")
+	o.OneOf("properties.enable.idempotence", "true")
 }

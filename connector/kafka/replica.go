@@ -25,13 +25,13 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 }
 
 func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
-	o := &tableOptions{Definition: d}
+	o := &tableOptions{OptionReader: d.Reader()}
 	o.readClientOptions()
 	o.readSinkOptions()
-	partitions := o.positive("partitions")
-	replicas := o.positive("replication-factor")
-	if o.err != nil {
-		return nil, o.err
+	partitions := int(o.Int("partitions", 0, 1, math.MaxInt32))
+	replicas := int(o.Int("replication-factor", 0, 1, math.MaxInt32))
+	if o.Err() != nil {
+		return nil, o.Err()
 	}
 	s := Sink(o.brokers, "", func(m Message) (Message, error) { return m, nil }, o.sink...).(*sink[Message])
 	if s.err != nil {

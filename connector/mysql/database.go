@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -21,13 +22,11 @@ func Database(url string, opts ...SourceOption) connector.DatabaseSource {
 }
 
 func readDatabase(d *connector.Definition) (connector.DatabaseSource, error) {
-	opts, _, err := sourceOptions(d)
-	if err != nil {
-		return nil, err
-	}
+	r := d.Reader()
+	opts, _ := sourceOptions(r)
 	d.Option("shared-source") // A catalog may have it.
 	url, err := dbrow.URLOf(d)
-	return newDatabase(url, opts, true), err
+	return newDatabase(url, opts, true), cmp.Or(r.Err(), err)
 }
 
 // databaseSource is the source of a replication.

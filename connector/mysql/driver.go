@@ -24,7 +24,7 @@ func Driver() connector.Driver {
 		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
-			t, of, err := open(ctx, d, d.Schema)
+			t, of, err := open(ctx, d.Reader(), d.Schema)
 			if err != nil {
 				return nil, err
 			}
@@ -44,16 +44,11 @@ func ChangeDriver() connector.Driver {
 }
 
 func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-	opts, settings, err := sourceOptions(d)
-	if err != nil {
-		return nil, err
-	}
+	r := d.Reader()
+	opts, settings := sourceOptions(r)
 	d.Option("shared-source") // SQL groups the tables by it.
-	c, stored, err := dbrow.NewCapture(d)
-	if err != nil {
-		return nil, err
-	}
-	t, of, err := open(ctx, d, stored)
+	c, stored := dbrow.NewCapture(r)
+	t, of, err := open(ctx, r, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -84,9 +79,11 @@ func named(d *connector.Definition) (url, name string, err error) {
 }
 
 // open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
-func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
-	url, name, err := named(d)
-	if err != nil {
+func open(ctx context.Context, r *connector.OptionReader, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
+	url, name, err := named(r.Definition)
+	r.Check(err)
+	badValues := dbrow.BadValuesOf(r)
+	if err := r.Err(); err != nil {
 		return nil, nil, err
 	}
 	of = func(t dbrow.Table) *source {
@@ -95,14 +92,12 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 		return s
 	}
 	t := &dbrow.Provider{Name: name, Of: stored, Tag: "mysql", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
-	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
-		return nil, nil, err
-	}
+	t.BadValues = badValues
 	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
 		return of(shape.Table()).lookupSession(ctx, log)
 	}
 	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, d)
+		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, r.Definition)
 	}
 	return t, of, err
 }
@@ -203,11 +198,8 @@ func into(d *connector.Definition) (operator.Sink[change], error) {
 	shape := dbrow.ShapeOf(d.Schema.Columns, "mysql")
 	s := newSink(url, name, shape.Row, []int{0}, opts)
 	s.changes, s.sqlSink = len(s.keys) > 0, true
-	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
-		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
-	}
-	if s.keyCheck, err = dbrow.NewKeyCheck(d); err != nil {
-		return nil, err
-	}
-	return sinkOf(s, func() recordsOf[change] { return (&dbrow.Loader{Shape: shape}).Load }), nil
+	r := d.Reader()
+	s.staleRows = resync.PolicyOf(r, s.changes)
+	s.keyCheck = dbrow.NewKeyCheck(r)
+	return sinkOf(s, func() recordsOf[change] { return (&dbrow.Loader{Shape: shape}).Load }), r.Err()
 }

@@ -1,7 +1,7 @@
 package mysql
 
 import (
-	"cmp"
+	"strconv"
 
 	"github.com/weirflow/weir/connector"
 )
@@ -48,18 +48,14 @@ func (t *sourceTable) option(o skipOption) string {
 }
 
 // sourceOptions returns the options that the definition of a CDC table sets, and their values for [dbrow.Capture].
-func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[string]string, _ error) {
+func sourceOptions(r *connector.OptionReader) (opts []SourceOption, settings map[string]string) {
 	settings = map[string]string{}
 	for _, o := range []skipOption{skipTruncateOption, skipAlterOption, skipCascadesOption} {
-		value := cmp.Or(d.Option(o.sqlName), "false")
-		settings[o.sqlName] = value
-		switch value {
-		case "true":
+		on := r.Bool(o.sqlName, false)
+		settings[o.sqlName] = strconv.FormatBool(on)
+		if on {
 			opts = append(opts, o.option())
-		case "false":
-		default:
-			return nil, nil, &connector.OptionError{Option: o.sqlName, Reason: "is " + textOf(value) + ", but must be 'true' or 'false'"}
 		}
 	}
-	return opts, settings, nil
+	return opts, settings
 }

@@ -64,7 +64,7 @@ func TestSQLRemedies(t *testing.T) {
 		start()
 		job.Fails("by its foreign key", "'skip-cascades' = 'true'")
 
-		options["skip-cascades"] = "yes"
+		options["skip-cascades"] = "maybe"
 		_, err := mysql.ChangeDriver().Open(t.Context(), connector.Define(name, schema, options))
 		if err == nil || !strings.Contains(err.Error(), "must be 'true' or 'false'") {
 			t.Errorf("got %v", err)

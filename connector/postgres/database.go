@@ -29,12 +29,10 @@ func Database(url string, opts ...SourceOption) connector.DatabaseSource {
 }
 
 func readDatabase(d *connector.Definition) (connector.DatabaseSource, error) {
-	opts, _, err := sourceOptions(d)
-	if err != nil {
-		return nil, err
-	}
+	r := d.Reader()
+	opts, _ := sourceOptions(r)
 	url, err := dbrow.URLOf(d)
-	return newDatabase(url, opts, true), err
+	return newDatabase(url, opts, true), cmp.Or(r.Err(), err)
 }
 
 func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {

@@ -26,7 +26,7 @@ func Driver() connector.Driver {
 		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
-			t, of, err := open(ctx, d, d.Schema)
+			t, of, err := open(ctx, d.Reader(), d.Schema)
 			if err != nil {
 				return nil, err
 			}
@@ -48,13 +48,12 @@ func named(d *connector.Definition) (url, name string, err error) {
 }
 
 // open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
-func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
-	url, name, err := named(d)
-	if err != nil {
-		return nil, nil, err
-	}
-	trim, err := trimsPadding(d)
-	if err != nil {
+func open(ctx context.Context, r *connector.OptionReader, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
+	url, name, err := named(r.Definition)
+	r.Check(err)
+	trim := r.OneOf(paddingOption, "trim", "keep") != "keep"
+	badValues := dbrow.BadValuesOf(r)
+	if err := r.Err(); err != nil {
 		return nil, nil, err
 	}
 	of = func(t dbrow.Table) *source {
@@ -64,14 +63,12 @@ func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ 
 		return s
 	}
 	t := &dbrow.Provider{Name: name, Of: stored, Tag: "pg", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
-	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
-		return nil, nil, err
-	}
+	t.BadValues = badValues
 	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
 		return of(shape.Table()).lookupSession(ctx)
 	}
 	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, d)
+		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, r.Definition)
 	}
 	return t, of, err
 }
@@ -146,12 +143,9 @@ func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], e
 	s.changes = len(s.keys) > 0
 	s.record = shape.Record
 	s.sqlSink = true
-	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
-		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
-	}
-	if s.keyCheck, err = dbrow.NewKeyCheck(d); err != nil {
-		return nil, err
-	}
+	r := d.Reader()
+	s.staleRows = resync.PolicyOf(r, s.changes)
+	s.keyCheck = dbrow.NewKeyCheck(r)
 	s.records = func() recordsOf[flow.Change[connector.Row]] { return (&dbrow.Loader{Shape: shape}).Load }
-	return s, nil
+	return s, r.Err()
 }

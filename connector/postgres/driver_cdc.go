@@ -3,10 +3,8 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -27,39 +25,26 @@ func ChangeDriver() connector.Driver {
 var flagOptions = map[string]func() SourceOption{"skip-truncate": SkipTruncate, "skip-alter": SkipAlter, "failover": Failover}
 
 // sourceOptions returns the options of a CDC table, and their values for [dbrow.Capture].
-func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[string]string, _ error) {
-	slot, err := d.Need("slot", "slot.name")
-	if err != nil {
-		return nil, nil, err
-	}
-	settings = map[string]string{"publication": cmp.Or(d.Option("publication"), slot)}
+func sourceOptions(r *connector.OptionReader) (opts []SourceOption, settings map[string]string) {
+	slot := r.Need("slot", "slot.name")
+	settings = map[string]string{"publication": cmp.Or(r.Option("publication"), slot)}
 	opts = []SourceOption{Slot(slot), Publication(settings["publication"])}
 	for name, option := range flagOptions {
-		value := d.Option(name)
-		switch settings[name] = cmp.Or(strings.ToLower(value), "false"); settings[name] {
-		case "true":
+		on := r.Bool(name, false)
+		settings[name] = strconv.FormatBool(on)
+		if on {
 			opts = append(opts, option())
-		case "false":
-		default:
-			return nil, nil, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", value)}
 		}
 	}
-	return opts, settings, nil
+	return opts, settings
 }
 
 func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-	opts, settings, err := sourceOptions(d)
-	if err != nil {
-		return nil, err
-	}
-	c, stored, err := dbrow.NewCapture(d)
-	if err == nil {
-		err = c.SetReselect(d)
-	}
-	if err != nil {
-		return nil, err
-	}
-	t, of, err := open(ctx, d, stored)
+	r := d.Reader()
+	opts, settings := sourceOptions(r)
+	c, stored := dbrow.NewCapture(r)
+	c.SetReselect(r)
+	t, of, err := open(ctx, r, stored)
 	if err != nil {
 		return nil, err
 	}

@@ -5,29 +5,16 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"unsafe"
 
-	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 )
 
 // PostgreSQL pads a char(n) with spaces, and ignores them in comparisons. SQL has only text, so it reads such a value as
 // PostgreSQL casts it to text: without the trailing spaces.
 
+// paddingOption is the table option that says whether char(n) values lose their trailing spaces.
 const paddingOption = "char-padding"
-
-// trimsPadding parses the table option that says whether char(n) values lose their trailing spaces.
-func trimsPadding(d *connector.Definition) (bool, error) {
-	switch value := d.Option(paddingOption); strings.ToLower(value) {
-	case "", "trim":
-		return true, nil
-	case "keep":
-		return false, nil
-	default:
-		return false, &connector.OptionError{Option: paddingOption, Reason: fmt.Sprintf("is %q, but must be 'trim' or 'keep'", value)}
-	}
-}
 
 func (c sourceColumn) padded() bool { return c.Send == "bpcharsend" }
 

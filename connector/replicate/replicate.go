@@ -8,11 +8,9 @@
 package replicate
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -99,28 +97,16 @@ func Tables(from connector.DatabaseSource, to connector.DatabaseTarget, opts ...
 
 // OptionsOf returns the options of a REPLICATE statement. Messages then name those instead of the functions of this package.
 func OptionsOf(d *connector.Definition) (Option, error) {
-	var err error
-	oneOf := func(name string, values ...string) int {
-		given := d.Option(name)
-		at := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, cmp.Or(given, values[0])) })
-		if at < 0 && err == nil {
-			err = &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be '%s'", given, strings.Join(values, "' or '"))}
-		}
-		return max(at, 0)
-	}
+	r := d.Reader()
+	behaviours := []string{"evolve", "lenient", "exception"} // in the order of replica.Policy
 	read := replica.Options{SQL: true, Resync: d.Option("resync"), TableName: d.Option("table-name"),
-		SchemaChanges: replica.Policy(oneOf("schema.change.behavior", "evolve", "lenient", "exception")),
-		FixedTables:   oneOf("scan.newly-added-table.enabled", "true", "false") == 1,
-		NullBadValues: oneOf("bad-values", "fail", "null") == 1,
-		Overwrite:     oneOf("stale-rows", "fail", "delete") == 1}
-	const chunkOption = "scan.incremental.snapshot.chunk.size"
-	if text := d.Option(chunkOption); text != "" {
-		if read.ChunkRows, _ = strconv.Atoi(text); read.ChunkRows < 1 { // It is 0 for invalid text.
-			err = &connector.OptionError{Option: chunkOption, Reason: fmt.Sprintf("is %q, but must be a positive number of rows", text)}
-		}
-	}
+		SchemaChanges: replica.Policy(max(0, slices.Index(behaviours, r.OneOf("schema.change.behavior", behaviours...)))),
+		FixedTables:   !r.Bool("scan.newly-added-table.enabled", true),
+		NullBadValues: r.OneOf("bad-values", "fail", "null") == "null",
+		Overwrite:     r.OneOf("stale-rows", "fail", "delete") == "delete",
+		ChunkRows:     int(r.Int("scan.incremental.snapshot.chunk.size", 0, 1, math.MaxInt))}
 	return func(o *replica.Options) {
 		read.Tables, read.Except = o.Tables, o.Except
 		*o = read
-	}, err
+	}, r.Err()
 }

@@ -2,15 +2,12 @@ package stream
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -93,89 +90,53 @@ func (v driver) connection(d *connector.Definition) (c Connection, err error) {
 }
 
 func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
+	r := d.Reader()
 	o.name = streamName(d)
 	if topic := d.Option("topic"); topic != "" && topic != o.name {
-		return o, wrong("topic", "is another name for the option stream; remove one of them")
+		r.Fail("topic", "is another name for the option stream; remove one of them")
 	}
-	c, err := v.connection(d)
-	if err != nil {
-		return o, err
-	}
-	history := d.Option(historyOption)
-	if o.history = history == "true"; !o.history && history != "" && history != "false" {
-		return o, wrong(historyOption, "must be true or false")
-	}
-	partitions, err := positive(d, "partitions", math.MaxInt32)
-	o.source.Connection = c
-	o.sink = SinkOptions{c, int32(partitions)}
-	return o, cmp.Or(err, parseStart(d, &o.source), parseEnd(d, &o.source))
+	o.source.Connection, err = v.connection(d)
+	r.Check(err)
+	o.history = r.Bool(historyOption, false)
+	o.sink = SinkOptions{o.source.Connection, int32(r.Int("partitions", 0, 1, math.MaxInt32))}
+	parseStart(r, &o.source)
+	parseEnd(r, &o.source)
+	return o, r.Err()
 }
 
 func wrong(option, reason string) error {
 	return &connector.OptionError{Option: option, Reason: reason}
 }
 
-// positive returns 0 if the option is not set.
-func positive(d *connector.Definition, option string, limit int64) (int64, error) {
-	text := d.Option(option)
-	n, err := strconv.ParseInt(text, 10, 64)
-	if text != "" && (err != nil || n < 1 || n > limit) {
-		return 0, wrong(option, fmt.Sprintf("is %q, but must be a positive integer", text))
-	}
-	return n, nil
-}
-
-func parseStart(d *connector.Definition, o *SourceOptions) (err error) {
+func parseStart(r *connector.OptionReader, o *SourceOptions) {
 	const modeOption, millisOption, agoOption = "scan.startup.mode", "scan.startup.timestamp-millis", "scan.startup.ago"
-	if o.StartAgo, err = d.Duration(agoOption); err != nil {
-		return err
-	}
-	mode, text := d.Option(modeOption), d.Option(millisOption)
-	millis, err := strconv.ParseInt(text, 10, 64)
+	mode := r.OneOf(modeOption, "earliest-offset", "latest-offset", "timestamp")
+	o.StartAgo = r.Duration(agoOption)
+	o.StartLatest = mode == "latest-offset"
 	switch {
 	case o.StartAgo != 0 && mode != "":
-		return wrong(agoOption, "and 'scan.startup.mode' are mutually exclusive; remove one of them")
-	case mode == "timestamp" && err != nil:
-		return wrong(millisOption, "must be milliseconds since 1970")
+		r.Fail(agoOption, "and 'scan.startup.mode' are mutually exclusive; remove one of them")
 	case mode == "timestamp":
-		o.StartAt = time.UnixMilli(millis)
-	case text != "":
-		return wrong(millisOption, "requires 'scan.startup.mode' = 'timestamp'")
-	case mode == "latest-offset":
-		o.StartLatest = true
-	case mode != "" && mode != "earliest-offset":
-		return wrong(modeOption, "must be earliest-offset, latest-offset or timestamp")
+		r.Need(millisOption)
+		o.StartAt = time.UnixMilli(r.Int(millisOption, 0, math.MinInt64, math.MaxInt64))
+		r.Advise(millisOption, "it counts milliseconds since 1970")
+	case r.Option(millisOption) != "":
+		r.Fail(millisOption, "requires 'scan.startup.mode' = 'timestamp'")
 	}
-	return nil
 }
 
-func parseEnd(d *connector.Definition, o *SourceOptions) error {
-	const modeOption, orderedOption = "scan.bounded.mode", "scan.bounded.ordered"
-	checkpoint, err := positive(d, "checkpoint", math.MaxInt64)
-	mode := d.Option(modeOption)
-	ordered := d.Option(orderedOption)
-	at := d.Option("at")
+func parseEnd(r *connector.OptionReader, o *SourceOptions) {
+	const modeOption = "scan.bounded.mode"
+	mode := r.OneOf(modeOption, "unbounded", "latest-offset")
 	o.Bounded = mode == "latest-offset"
-	o.Unordered = ordered == "false"
-	o.AsOf = Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
-	t, isTime := timetext.Parse(at)
-	switch {
-	case err != nil:
-		return err
-	case mode != "" && mode != "unbounded" && !o.Bounded:
-		return wrong(modeOption, "must be unbounded or latest-offset")
-	case ordered != "" && ordered != "true" && !o.Unordered:
-		return wrong(orderedOption, "must be true or false")
-	case at != "" && !isTime:
-		return wrong("at", fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00+02'", at))
-	case at != "" && checkpoint != 0:
-		return wrong("at", "and checkpoint are mutually exclusive; remove one of them")
-	case o.AsOf.Job != "" && checkpoint == 0:
-		return wrong("checkpoint.job", "requires the option checkpoint")
-	case mode == "unbounded" && (at != "" || checkpoint != 0):
-		return wrong(modeOption, "is unbounded, but a version of a stream is bounded; remove this option")
-	case isTime:
-		o.AsOf.Time = t
+	o.Unordered = !r.Bool("scan.bounded.ordered", true)
+	o.AsOf = Version{Checkpoint: uint64(r.Int("checkpoint", 0, 1, math.MaxInt64)), Job: r.Option("checkpoint.job"), Time: r.Time("at")}
+	switch at := r.Option("at"); {
+	case at != "" && o.AsOf.Checkpoint != 0:
+		r.Fail("at", "and checkpoint are mutually exclusive; remove one of them")
+	case o.AsOf.Job != "" && o.AsOf.Checkpoint == 0:
+		r.Fail("checkpoint.job", "requires the option checkpoint")
+	case mode == "unbounded" && (at != "" || o.AsOf.Checkpoint != 0):
+		r.Fail(modeOption, "is unbounded, but a version of a stream is bounded; remove this option")
 	}
-	return nil
 }

@@ -34,14 +34,12 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 
 func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	c, err := v.connection(d)
-	if err != nil {
+	r := d.Reader()
+	r.Check(err)
+	o := SinkOptions{c, int32(r.Int("partitions", 0, 1, math.MaxInt32))}
+	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	partitions, err := positive(d, "partitions", math.MaxInt32)
-	if err != nil {
-		return nil, err
-	}
-	o := SinkOptions{c, int32(partitions)}
 	encoding := topicformat.Of(d)
 	encoding.Registry = func() (connector.Registry, error) {
 		s, err := c.open()

@@ -236,13 +236,20 @@ func TestInvalidOptions(t *testing.T) {
 	for want, options := range map[string]map[string]string{
 		"must be a timestamp":         {"at": "yesterday"},
 		"mutually exclusive":          {"at": "2026-01-01", "checkpoint": "3"},
-		"must be a positive integer":  {"partitions": "0"},
+		"an integer of at least 1":    {"partitions": "0"},
 		"requires 'scan.startup.mode": {"scan.startup.timestamp-millis": "5"},
 		"a version of a stream is":    {"checkpoint": "3", "scan.bounded.mode": "unbounded"},
 	} {
 		if _, err := stream.Driver(nil).Read(connector.Define("s", table.Schema{}, options)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", options, err, want)
 		}
+	}
+}
+
+func TestOptionSpellings(t *testing.T) {
+	options := map[string]string{"scan.history": "TRUE", "scan.bounded.ordered": "off", "scan.bounded.mode": "Latest-Offset", "at": "2026/5/6"}
+	if _, err := stream.Driver(nil).Read(connector.Define("s", table.Schema{}, options)); err != nil {
+		t.Error(err)
 	}
 }
 

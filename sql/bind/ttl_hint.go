@@ -11,7 +11,6 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
-	"github.com/weirflow/weir/table"
 )
 
 // zeroDuration matches a duration of 0 in any unit.
@@ -25,7 +24,7 @@ func ParseTTL(text string) (time.Duration, error) {
 	if strings.Trim(text, "0123456789") == "" {
 		text += " ms"
 	}
-	ttl, err := connector.Define("", table.Schema{}, map[string]string{"ttl": text}).Duration("ttl")
+	ttl, err := connector.ParseDuration(text)
 	if err != nil || ttl < time.Millisecond {
 		return 0, errors.New("it must be a duration of at least 1 ms, such as '36 h' or '7 d', or '0' for no expiry")
 	}

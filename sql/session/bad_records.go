@@ -3,9 +3,9 @@ package session
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -57,58 +57,38 @@ func newBadRecordHandling(options *connector.Definition, skip string) (*badRecor
 	if i := slices.IndexFunc(badRecordOptions, func(name string) bool { return options.Option(name) != "" }); i >= 0 && skip == "" {
 		return nil, invalidOption(badRecordOptions[i], "applies only to tables over files, topics and streams; remove it")
 	}
-	mode, err := badRecordMode(options)
-	p := operator.BadPolicy{Mode: mode}
+	r := options.Reader()
+	mode := badRecordMode(r)
+	p := operator.BadPolicy{Mode: mode, MaxCount: r.Int(badRecordsMaxCount, 0, 1, math.MaxInt64), MaxShare: r.Fraction(badRecordsMaxShare)}
 	target := options.Option(badRecordsTable)
-	count := options.Option(badRecordsMaxCount)
-	share := options.Option(badRecordsMaxShare)
-	p.MaxCount, _ = strconv.ParseInt(count, 10, 64) // An invalid number is 0.
-	p.MaxShare, _ = strconv.ParseFloat(share, 64)
 	switch {
-	case err != nil:
-	case count != "" && p.MaxCount < 1:
-		err = invalidOption(badRecordsMaxCount, "is %q, but must be a positive integer", count)
-	case share != "" && !(p.MaxShare > 0 && p.MaxShare <= 1):
-		err = invalidOption(badRecordsMaxShare, "is %q, but must be a fraction such as 0.01", share)
 	case mode == operator.BadDeadLetter && target == "":
-		err = invalidOption(badRecords, "is dead-letter, which requires '%s' = 'name'", badRecordsTable)
+		r.Fail(badRecords, "is dead-letter, which requires '%s' = 'name'", badRecordsTable)
 	case mode != operator.BadDeadLetter && target != "":
-		err = invalidOption(badRecordsTable, "requires 'bad-records' = 'dead-letter'")
+		r.Fail(badRecordsTable, "requires 'bad-records' = 'dead-letter'")
 	case mode != operator.BadFail:
-	case count != "":
-		err = invalidOption(badRecordsMaxCount, "requires 'bad-records' = 'skip' or 'dead-letter'")
-	case share != "":
-		err = invalidOption(badRecordsMaxShare, "requires 'bad-records' = 'skip' or 'dead-letter'")
+	case p.MaxCount != 0:
+		r.Fail(badRecordsMaxCount, "requires 'bad-records' = 'skip' or 'dead-letter'")
+	case p.MaxShare != 0:
+		r.Fail(badRecordsMaxShare, "requires 'bad-records' = 'skip' or 'dead-letter'")
 	case skip != "":
 		p.Remedy = "to continue past such records, add " + skip + " to the options of the table"
 	}
-	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}, mode != operator.BadFail || options.Option(badRecords) != ""}, err
+	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}, mode != operator.BadFail || options.Option(badRecords) != ""}, r.Err()
 }
 
-var (
-	badModes     = map[string]operator.BadMode{"": operator.BadFail, "fail": operator.BadFail, "skip": operator.BadSkip, "dead-letter": operator.BadDeadLetter}
-	skipMeanings = map[string]string{"true": "skip", "false": "fail"}
-)
+var badModes = map[string]operator.BadMode{"": operator.BadFail, "fail": operator.BadFail, "skip": operator.BadSkip, "dead-letter": operator.BadDeadLetter}
 
-func badRecordMode(options *connector.Definition) (operator.BadMode, error) {
-	name := options.Option(badRecords)
+func badRecordMode(r *connector.OptionReader) operator.BadMode {
+	name := r.OneOf(badRecords, "fail", "skip", "dead-letter")
 	for _, option := range skipOptions {
-		value := options.Option(option)
-		switch meaning := skipMeanings[strings.ToLower(value)]; {
-		case value == "":
-		case meaning == "":
-			return 0, invalidOption(option, "is %q, but must be true or false", value)
-		case name != "" && name != meaning:
-			return 0, invalidOption(option, "contradicts another option; remove one of them")
-		default:
-			name = meaning
+		meaning := map[string]string{"true": "skip", "false": "fail"}[r.OneOf(option, "true", "false")]
+		if name != "" && meaning != "" && name != meaning {
+			r.Fail(option, "contradicts another option; remove one of them")
 		}
+		name = cmp.Or(name, meaning)
 	}
-	mode, ok := badModes[name]
-	if !ok {
-		return 0, invalidOption(badRecords, "is %q, but must be fail, skip or dead-letter", name)
-	}
-	return mode, nil
+	return badModes[name]
 }
 
 // openDeadLetters opens the dead-letter tables of a plan's scans.

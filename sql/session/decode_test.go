@@ -142,9 +142,9 @@ func TestBadRecords(t *testing.T) {
 		{"", values[3:], "not valid UTF-8"},
 		{"", values[4:], "not a JSON object"},
 		{", 'bad-records' = 'skip', 'bad-records.max-count' = '3'", values, "the limit of 3 bad records"},
-		{", 'bad-records' = 'skip', 'bad-records.max-count' = '0'", nil, "must be a positive integer"},
+		{", 'bad-records' = 'skip', 'bad-records.max-count' = '0'", nil, "must be an integer of at least 1"},
 		{", 'bad-records.max-count' = '3'", nil, "requires 'bad-records' = 'skip'"},
-		{", 'bad-records' = 'ignore'", nil, "must be fail, skip or dead-letter"},
+		{", 'bad-records' = 'ignore'", nil, "must be 'fail', 'skip' or 'dead-letter'"},
 	} {
 		if _, err := query(c.options, c.values...); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("with %q, the error is %v, want %s", c.options, err, c.want)

@@ -49,15 +49,17 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	h := &historyTable{TableProvider: connector.ProviderOf(stream)}
 	path := options.Option("history")
 	until := options.Option(historyUntil)
-	overlap := options.Option(historyOverlap)
+	r := options.Reader()
+	boundary := r.Time(historyUntil).Round(time.Microsecond)
+	overlap := r.OneOf(historyOverlap, "skip", "none")
 	switch {
+	case r.Err() != nil:
+		return nil, r.Err()
 	case path == "" && until+overlap != "":
 		return nil, invalidOption("history",
 			"is missing, but the table has an option for it: add history = 'folder/'")
 	case path == "":
 		return h.TableProvider, nil
-	case overlap != "" && overlap != "skip" && overlap != "none":
-		return nil, invalidOption(historyOverlap, "is %q, but must be skip or none", overlap)
 	case overlap != "" && until != "":
 		return nil, invalidOption(historyOverlap,
 			"and "+historyUntil+" are mutually exclusive; remove one of them")
@@ -73,16 +75,11 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 		h.notices = n.notices("the history of " + strings.Join(t.Name, "."))
 		return h, nil
 	}
-	v := table.NewVector(table.InIntegers, 1)
-	if v.SetText(table.Instant.Of(), 0, until) != nil {
-		return nil, invalidOption(historyUntil,
-			"is %q, but must be a timestamp such as '2026-05-06 00:00:00'", until)
-	}
 	if h.eventTime == nil {
 		return nil, invalidOption(historyUntil,
 			"requires an event time: add WATERMARK FOR column AS … to the table")
 	}
-	h.until = new(flow.Time(v.Integers[0]))
+	h.until = new(flow.Time(boundary.UnixMicro()))
 	return h, nil
 }
 

@@ -133,7 +133,7 @@ func TestHistoryErrors(t *testing.T) {
 		{"id int", history, "'history.overlap' = 'none'"},
 		{"id int", history + ", 'history.until' = '2026-01-01'", "requires an event time"},
 		{watermarked, history + ", 'history.until' = 'noon'", "must be a timestamp"},
-		{watermarked, history + ", 'history.overlap' = 'yes'", "must be skip or none"},
+		{watermarked, history + ", 'history.overlap' = 'yes'", "must be 'skip' or 'none'"},
 		{watermarked, history + ", 'history.overlap' = 'skip', 'history.until' = '2026-01-01'", "mutually exclusive"},
 		{watermarked, "'history.overlap' = 'none'", "add history ="},
 	} {

@@ -79,7 +79,9 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 		l.servers = serverAddresses(given["address"])
 		l.place["stream"] = cmp.Or(given["stream"], given["topic"])
 		l.selection["checkpoint"], l.selection["checkpoint.job"] = given["checkpoint"], given["checkpoint.job"]
-		l.selection[archiveOption] = strings.TrimSuffix(given[archiveOption], "false")
+		if readsArchive(given) {
+			l.selection[archiveOption] = "true"
+		}
 		delete(given, "topic")
 	}
 	for key, value := range given {
@@ -91,6 +93,8 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 			value = databaseName(value)
 		case "path", "history":
 			value = cleanPath(value)
+		case "changelog-mode", historyOverlap:
+			value = strings.ToLower(value)
 		}
 		switch {
 		case locatingOptions[key] != "":

@@ -22,6 +22,11 @@ func TestTableIdentity(t *testing.T) {
 		{"connector = 'mysql', url = 'me:secret@tcp(db:3306)/shop?tls=true'", "mysql database='shop' table='t'"},
 		{"connector = 'iceberg', catalog = 'http://lake', credential = 'id:secret', token = 'secret'", "iceberg table='t'"},
 		{"connector = 'delta', catalog = 'http://unity', 'header.X-Key' = 'secret'", "delta table='t'"},
+		{"connector = 'delta', path = 'p', 'read-change-feed' = '1'", "delta path='p' read-change-feed='1'"}, // as jobs have stored it
+		{"connector = 'stream', 'scan.history' = 'true'", "stream scan.history='true' stream='t'"},
+		{"connector = 'stream', 'scan.history' = 'ON'", "stream scan.history='true' stream='t'"},
+		{"connector = 'stream', 'scan.history' = '0'", "stream stream='t'"},
+		{"connector = 'mysql-cdc', 'changelog-mode' = 'UPSERT'", "mysql-cdc changelog-mode='upsert' table='t'"},
 		{"connector = 'delta', catalog = 'http://unity', table = 'main.city.rides', token = 'secret'", "delta table='main.city.rides'"},
 		{"connector = 'datagen', 'rows-per-second' = '5', 'fields.a.end' = '9'", "datagen fields.a.end='9'"},
 		{"connector = 'print'", "print"},

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
-	sizes "github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/lookup"
 	"github.com/weirflow/weir/sql/parse"
@@ -58,7 +56,7 @@ func newLookupHandling(all []parse.Option, t connector.Table, bad *badRecordHand
 	if len(options) == 0 {
 		return h, nil
 	}
-	if h.options, err = parseLookupOptions(connector.Define("", table.Schema{}, options)); err != nil {
+	if h.options, err = parseLookupOptions(connector.Define("", table.Schema{}, options).Reader()); err != nil {
 		return h, err
 	}
 	_, messages := t.(*messageTable)
@@ -109,41 +107,27 @@ func reopener(d *connector.Definition, open func(context.Context, *connector.Def
 	}
 }
 
-func parseLookupOptions(d *connector.Definition) (_ *lookup.Options, err error) {
-	number := func(otherwise int64, names ...string) int64 {
-		n, invalid := strconv.ParseUint(cmp.Or(d.Option(names...), fmt.Sprint(otherwise)), 10, 63)
-		if invalid != nil {
-			err = cmp.Or(err, invalidOption(names[0], "must be an integer that is not negative"))
-		}
-		return int64(n)
-	}
-	o := &lookup.Options{}
-	if o.MaxBytes, err = sizes.Parse(cmp.Or(d.Option(lookupMemory), "128MiB"), sizes.Decimal); err != nil || o.MaxBytes <= 0 {
-		return nil, invalidOption(lookupMemory, "must be a size such as '512MiB'")
-	}
-	var ttl []string
-	switch mode := strings.ToUpper(d.Option(lookupCache)); {
+func parseLookupOptions(r *connector.OptionReader) (*lookup.Options, error) {
+	o := &lookup.Options{MaxBytes: r.Size(lookupMemory, 128<<20, 1, math.MaxInt64), Retries: r.Int(lookupRetries, 3, 0, math.MaxInt64)}
+	ttl := ""
+	switch mode := r.OneOf(lookupCache, "NONE", "PARTIAL", "FULL"); {
 	case mode == "FULL":
 		o.Full = true
-		ttl = []string{lookupReload, lookupJoinTTL}
-	case mode == "PARTIAL", mode == "" && d.Option("lookup.cache.ttl") != "":
-		if o.CacheMissing, err = strconv.ParseBool(cmp.Or(d.Option(lookupMissing), "true")); err != nil {
-			return nil, invalidOption(lookupMissing, "must be true or false")
-		}
-		o.MaxRows = number(math.MaxInt64, lookupMaxRows, "lookup.cache.max-rows")
-		ttl = []string{lookupTTL, "lookup.cache.ttl"}
-		if o.MaxRows < math.MaxInt64 && d.Option(ttl...) == "" { // As in Flink, rows then stay until they are evicted.
+		ttl = r.Alias(lookupReload, lookupJoinTTL)
+	case mode == "PARTIAL", mode == "" && r.Option("lookup.cache.ttl") != "":
+		o.CacheMissing = r.Bool(lookupMissing, true)
+		o.MaxRows = r.Int(r.Alias(lookupMaxRows, "lookup.cache.max-rows"), math.MaxInt64, 0, math.MaxInt64)
+		ttl = r.Alias(lookupTTL, "lookup.cache.ttl")
+		if o.MaxRows < math.MaxInt64 && r.Option(ttl) == "" { // As in Flink, rows then stay until they are evicted.
 			o.TTL = math.MaxInt64
-			ttl = nil
+			ttl = ""
 		}
-	case mode != "NONE":
-		return nil, invalidOption(lookupCache, "must be NONE, PARTIAL or FULL")
+	case mode == "":
+		r.Fail(lookupCache, "is missing: set it to 'NONE', 'PARTIAL' or 'FULL'")
 	}
-	o.Retries = number(3, lookupRetries)
-	if err == nil && ttl != nil {
-		if _, err = d.Need(ttl...); err == nil {
-			o.TTL, err = d.Duration(ttl...)
-		}
+	if ttl != "" {
+		r.Need(ttl)
+		o.TTL = r.Duration(ttl)
 	}
-	return o, cmp.Or(err, d.Unknown())
+	return o, cmp.Or(r.Err(), r.Unknown())
 }

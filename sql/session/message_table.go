@@ -34,10 +34,16 @@ func formatName(t *parse.CreateTable) string {
 	return cmp.Or(options["value.format"], options["format"])
 }
 
+// readsArchive reports whether the options of a table ask for its archive. The connector reports an invalid value.
+func readsArchive(options map[string]string) bool {
+	on, _ := connector.ParseBool(options[archiveOption])
+	return on
+}
+
 // hasUpserts reports whether a table's messages, or the changes that its connector reads, apply by primary key.
 func hasUpserts(t *parse.CreateTable, driver *connector.Driver) bool {
 	if driver.Metadata != nil {
-		return t.Key != nil && optionMap(t.Options)["changelog-mode"] == "upsert"
+		return t.Key != nil && strings.EqualFold(optionMap(t.Options)["changelog-mode"], "upsert")
 	}
 	return driver.Open == nil && t.Key != nil && (driver.Upsert || format.IsChangelog(formatName(t)))
 }
@@ -100,7 +106,7 @@ func (n *Session) withSchemaColumns(ctx context.Context, t *parse.CreateTable) (
 	derived.Options = slices.Clip(t.Options)
 	var pinned []parse.Option
 	for _, key := range slices.Sorted(maps.Keys(pin)) {
-		if optionMap(t.Options)[archiveOption] != "true" || !strings.HasSuffix(key, ".schema-id") { // An archive has no reader schema.
+		if !readsArchive(optionMap(t.Options)) || !strings.HasSuffix(key, ".schema-id") { // An archive has no reader schema.
 			pinned = append(pinned, parse.Option{Place: t.Place, Key: key, Value: pin[key]})
 		}
 	}

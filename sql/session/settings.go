@@ -8,12 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/parse"
-	"github.com/weirflow/weir/table"
 )
 
 // setting is an option that SET changes. The keys are those of Flink.
@@ -72,9 +70,7 @@ func setInterval(o *Options, v string) (err error) {
 	if strings.Trim(v, "0123456789") == "" {
 		v += " ms" // Flink's default unit
 	}
-	if o.CheckpointInterval, err = time.ParseDuration(v); err != nil {
-		o.CheckpointInterval, err = connector.Define("", table.Schema{}, map[string]string{"interval": v}).Duration("interval")
-	}
+	o.CheckpointInterval, err = connector.ParseDuration(v)
 	if err != nil || o.CheckpointInterval <= 0 {
 		return errors.New("it must be a positive duration, such as '10 s' or '1 min'")
 	}

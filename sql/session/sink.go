@@ -61,7 +61,7 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 	s.Table = strings.Join(t.Name, ".")
 	s.Partitioned = driver.Into != nil && s.Key != nil
 	// Only after an exchange do all subtasks have the watermark, including those whose source is idle.
-	s.Partitioned = s.Partitioned || optionMap(t.Options)["sink.partition-commit.trigger"] == "partition-time"
+	s.Partitioned = s.Partitioned || strings.EqualFold(optionMap(t.Options)["sink.partition-commit.trigger"], "partition-time")
 	s.UpdateBefore = driver.Write != nil && format.IsChangelog(formatName(t))
 	return s, nil
 }

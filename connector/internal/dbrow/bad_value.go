@@ -34,17 +34,8 @@ const (
 const badValuesOption = "bad-values"
 
 // BadValuesOf returns the policy that a table's definition selects.
-func BadValuesOf(d *connector.Definition) (BadValues, error) {
-	given := d.Option(badValuesOption)
-	switch strings.ToLower(given) {
-	case "", "fail":
-		return FailOnBadValues, nil
-	case "null":
-		return NullBadValues, nil
-	case "skip":
-		return SkipBadValues, nil
-	}
-	return 0, &connector.OptionError{Option: badValuesOption, Reason: fmt.Sprintf("is %q, but must be 'fail', 'null' or 'skip'", given)}
+func BadValuesOf(r *connector.OptionReader) BadValues {
+	return map[string]BadValues{"null": NullBadValues, "skip": SkipBadValues}[r.OneOf(badValuesOption, "fail", "null", "skip")]
 }
 
 // badValue is an element of the list of a row's bad values.

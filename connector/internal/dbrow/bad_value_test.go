@@ -30,8 +30,9 @@ func TestBadValues(t *testing.T) {
 		{"skip", "amount", "+1.5", 1},
 		{"skip", "id", "+a", 1},
 	} {
-		policy, err := BadValuesOf(connector.Define("t", schema, map[string]string{"bad-values": c.policy}))
-		if err != nil {
+		options := connector.Define("t", schema, map[string]string{"bad-values": c.policy}).Reader()
+		policy := BadValuesOf(options)
+		if err := options.Err(); err != nil {
 			t.Fatal(err)
 		}
 		shape := (&Provider{Name: "t", Of: schema, Capture: &Capture{}, BadValues: policy}).shape([]string{c.column})
@@ -63,7 +64,9 @@ func TestBadValues(t *testing.T) {
 			t.Errorf("%+v: got %q and the error %v, with %d bad records", c, got, err, task.Metrics.Bad.Load())
 		}
 	}
-	if _, err := BadValuesOf(connector.Define("t", schema, map[string]string{"bad-values": "ignore"})); err == nil {
+	options := connector.Define("t", schema, map[string]string{"bad-values": "ignore"}).Reader()
+	BadValuesOf(options)
+	if options.Err() == nil {
 		t.Error("an unknown policy is accepted")
 	}
 }

@@ -1,7 +1,6 @@
 package dbrow
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -73,37 +72,31 @@ const modeOption = "changelog-mode"
 
 // NewCapture reads the changelog mode and the metadata columns of a CDC table. It returns the other columns, which the database
 // table has, as stored.
-func NewCapture(d *connector.Definition) (_ *Capture, stored table.Schema, _ error) {
-	c := &Capture{metadata: d.Metadata, declared: d.Schema.Columns}
-	stored = d.Schema
-	stored.Columns = slices.DeleteFunc(slices.Clone(stored.Columns), func(column table.Column) bool { return d.Metadata[column.Name] != "" })
-	mode, problem := d.Option(modeOption), ""
-	switch mode {
+func NewCapture(r *connector.OptionReader) (_ *Capture, stored table.Schema) {
+	c := &Capture{metadata: r.Metadata, declared: r.Schema.Columns}
+	stored = r.Schema
+	stored.Columns = slices.DeleteFunc(slices.Clone(stored.Columns), func(column table.Column) bool { return r.Metadata[column.Name] != "" })
+	switch r.OneOf(modeOption, "all", "upsert", "append") {
 	case "", "all":
-		if len(d.Metadata) > 0 {
-			problem = "must be 'upsert' or 'append' for a table with metadata columns, because a retraction has to equal the row that it cancels"
+		if len(r.Metadata) > 0 {
+			r.Fail(modeOption, "must be 'upsert' or 'append' for a table with metadata columns, because a retraction has to equal the row that it cancels")
 		}
 	case "upsert":
 		c.Mode = Upserts
 		if len(stored.Key) == 0 {
-			problem = "is 'upsert', which requires a primary key: declare the columns, and add PRIMARY KEY (column) NOT ENFORCED"
-		} else if slices.ContainsFunc(stored.Key, func(name string) bool { return d.Metadata[name] != "" }) {
-			problem = "is 'upsert', which requires the primary key of the database table: remove the metadata column from the key"
+			r.Fail(modeOption, "is 'upsert', which requires a primary key: declare the columns, and add PRIMARY KEY (column) NOT ENFORCED")
+		} else if slices.ContainsFunc(stored.Key, func(name string) bool { return r.Metadata[name] != "" }) {
+			r.Fail(modeOption, "is 'upsert', which requires the primary key of the database table: remove the metadata column from the key")
 		}
 	case "append":
 		c.Mode = Appends
 		if len(stored.Key) > 0 {
-			problem = "is 'append', so a key has a row for each of its changes: remove the primary key from the definition"
+			r.Fail(modeOption, "is 'append', so a key has a row for each of its changes: remove the primary key from the definition")
 		} else if len(stored.Columns) == 0 {
-			problem = "is 'append', which requires a column list: declare the columns, and kind text METADATA FROM 'row_kind'"
+			r.Fail(modeOption, "is 'append', which requires a column list: declare the columns, and kind text METADATA FROM 'row_kind'")
 		}
-	default:
-		problem = fmt.Sprintf("is %q, but must be 'all', 'upsert' or 'append'", mode)
 	}
-	if problem != "" {
-		return nil, stored, &connector.OptionError{Option: modeOption, Reason: problem}
-	}
-	return c, stored, nil
+	return c, stored
 }
 
 // schema returns the columns that SQL sees. A deletion may have only its key, and a key has many changes.
@@ -249,13 +242,9 @@ func newChangeLayout(members []int, scans []*scan) *changeLayout {
 }
 
 // SetReselect sets Reselect from the options of a definition.
-func (c *Capture) SetReselect(d *connector.Definition) error {
-	value := cmp.Or(d.Option(unchangedOption), "fail")
-	switch c.Reselect = value == "reselect"; {
-	case !c.Reselect && value != "fail":
-		return &connector.OptionError{Option: unchangedOption, Reason: fmt.Sprintf("is %q, but must be 'fail' or 'reselect'", value)}
-	case c.Reselect && c.Mode != Upserts:
-		return &connector.OptionError{Option: unchangedOption, Reason: "applies only with '" + modeOption + "' = 'upsert'; remove it"}
+func (c *Capture) SetReselect(r *connector.OptionReader) {
+	c.Reselect = r.OneOf(unchangedOption, "fail", "reselect") == "reselect"
+	if c.Reselect && c.Mode != Upserts {
+		r.Fail(unchangedOption, "applies only with '%s' = 'upsert'; remove it", modeOption)
 	}
-	return nil
 }

@@ -41,15 +41,12 @@ type KeyCheck struct {
 }
 
 // NewKeyCheck returns the check that the options of a SQL table call for.
-func NewKeyCheck(d *connector.Definition) (*KeyCheck, error) {
-	var check *KeyCheck
-	switch value := d.Option(InexactKeyOption); {
-	case !slices.Contains([]string{"", "warn", "fail", "accept"}, value):
-		return nil, &connector.OptionError{Option: InexactKeyOption, Reason: fmt.Sprintf("is %q, but must be 'fail', 'warn' or 'accept'", value)}
-	case value != "accept" && len(d.Schema.Key) > 0:
-		check = &KeyCheck{schema: d.Schema, fails: value == "fail"}
+func NewKeyCheck(r *connector.OptionReader) *KeyCheck {
+	policy := r.OneOf(InexactKeyOption, "fail", "warn", "accept")
+	if policy == "accept" || len(r.Schema.Key) == 0 {
+		return nil
 	}
-	return check, nil
+	return &KeyCheck{schema: r.Schema, fails: policy == "fail"}
 }
 
 // Fails reports whether an inexact key is an error. The check must then be repeated for each commit, because the table may be altered.

@@ -51,7 +51,9 @@ func TestKeyCheck(t *testing.T) {
 		c.to.Name = "k"
 		schema := table.Schema{Columns: []table.Column{{Name: "k", Type: c.from}}, Key: []string{"k"}}
 		for _, policy := range []string{"", "warn", "fail", "accept"} {
-			check, err := NewKeyCheck(connector.Define("t", schema, map[string]string{InexactKeyOption: policy}))
+			options := connector.Define("t", schema, map[string]string{InexactKeyOption: policy}).Reader()
+			check := NewKeyCheck(options)
+			err := options.Err()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +67,9 @@ func TestKeyCheck(t *testing.T) {
 			}
 		}
 	}
-	if _, err := NewKeyCheck(connector.Define("t", table.Schema{}, map[string]string{InexactKeyOption: "yes"})); err == nil {
+	options := connector.Define("t", table.Schema{}, map[string]string{InexactKeyOption: "yes"}).Reader()
+	NewKeyCheck(options)
+	if options.Err() == nil {
 		t.Error("an unknown value is accepted")
 	}
 }

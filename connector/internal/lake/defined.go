@@ -1,10 +1,9 @@
 package lake
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -96,46 +95,25 @@ type Chosen struct {
 	Follow time.Duration
 }
 
-// Flag parses an option that is 'true' or, by default, 'false'.
-func Flag(d *connector.Definition, option string) (bool, error) {
-	text := d.Option(option)
-	on, err := strconv.ParseBool(cmp.Or(text, "false"))
-	if err != nil {
-		return false, &connector.OptionError{Option: option, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", text)}
-	}
-	return on, nil
-}
-
 // Number parses an option that is a snapshot id or a version number. It returns nil if the option is absent.
-func Number(d *connector.Definition, option string) (*int64, error) {
-	text := d.Option(option)
-	if text == "" {
-		return nil, nil
+func Number(r *connector.OptionReader, option string) *int64 {
+	if n := r.Int(option, -1, 0, math.MaxInt64); n >= 0 {
+		return &n
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 0 {
-		return nil, &connector.OptionError{Option: option, Reason: fmt.Sprintf("is %q, but must be a number", text)}
-	}
-	return &n, nil
+	return nil
 }
 
 // Choose parses the options at and follow, and the option named by number.
-func Choose(d *connector.Definition, number string) (m Chosen, err error) {
-	if m.Number, err = Number(d, number); err != nil {
-		return m, err
+func Choose(r *connector.OptionReader, number string) Chosen {
+	m := Chosen{Number: Number(r, number), Follow: r.Duration("follow")}
+	if r.Option("at") == "" {
+		return m
 	}
-	if text := d.Option("at"); text != "" {
-		v := table.NewVector(table.InIntegers, 1)
-		if v.SetText(table.Instant.Of(), 0, text) != nil {
-			return m, &connector.OptionError{Option: "at", Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00+02'", text)}
-		}
-		m.Time = time.UnixMicro(v.Integers[0])
-		if m.Number != nil {
-			return m, &connector.OptionError{Option: "at", Reason: "and " + number + " are mutually exclusive; remove one of them"}
-		}
+	m.Time = r.Time("at").Round(time.Microsecond).Local()
+	if m.Number != nil {
+		r.Fail("at", "and %s are mutually exclusive; remove one of them", number)
 	}
-	m.Follow, err = d.Duration("follow")
-	return m, err
+	return m
 }
 
 // TypeName returns the name of a column's type from names, or the name of a decimal type with a declared precision. It

@@ -45,13 +45,10 @@ func MetastoreOf(d *connector.Definition) (m Metastore, err error) {
 	} else if err := m.Validate(); err != nil {
 		return m, &connector.OptionError{Option: "uri", Reason: err.Error()}
 	}
-	if m.Framed, err = Flag(d, framed); err != nil {
-		return m, err
-	} else if d.Option(framed) == "" {
-		m.Framed = strings.EqualFold(site["thrift.framed.transport.enabled"], "true")
-	}
-	m.Timeout, err = d.Duration("hive.metastore.client.socket.timeout")
-	return m, err
+	r := d.Reader()
+	m.Framed = r.Bool(framed, strings.EqualFold(site["thrift.framed.transport.enabled"], "true"))
+	m.Timeout = r.Duration("hive.metastore.client.socket.timeout")
+	return m, r.Err()
 }
 
 // maxHiveSite bounds the file hive-site.xml.

@@ -36,16 +36,19 @@ const (
 // Option is the SQL table option that sets the policy.
 const Option = "stale-rows"
 
-// ParsePolicy parses the value of [Option]. The text of its error completes a sentence whose subject is the option.
-func ParsePolicy(value string, keyed bool) (Policy, error) {
-	p, ok := map[string]Policy{"": Auto, "delete": Delete, "keep": Keep}[value]
-	switch {
-	case !ok:
-		return Auto, fmt.Errorf("is %q, but must be 'delete' or 'keep'", value)
-	case p != Auto && !keyed:
-		return Auto, errors.New("requires a primary key: add PRIMARY KEY (column) NOT ENFORCED to the column list")
+// optionReader is a connector.OptionReader, whose package imports this one.
+type optionReader interface {
+	OneOf(name string, values ...string) string
+	Fail(name, reason string, args ...any)
+}
+
+// PolicyOf parses [Option].
+func PolicyOf(r optionReader, keyed bool) Policy {
+	p := map[string]Policy{"delete": Delete, "keep": Keep}[r.OneOf(Option, "delete", "keep")]
+	if p != Auto && !keyed {
+		r.Fail(Option, "requires a primary key: add PRIMARY KEY (column) NOT ENFORCED to the column list")
 	}
-	return p, nil
+	return p
 }
 
 // ErrUndecided is wrapped by the error of a commit that needs the user to choose a policy.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/scheduler/rescale"
 	"github.com/weirflow/weir/web"
 )
@@ -65,14 +66,7 @@ func (s *autoscaler) run(ctx context.Context) {
 		clear(s.last)
 		s.mu.Unlock()
 	}()
-	pause := time.NewTimer(0)
-	defer pause.Stop()
-	for {
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return
-		}
+	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; delay = jobScanInterval {
 		v := s.registry.View()
 		changed := s.registry.Watch(v.Index())
 		for name, stop := range followed {
@@ -91,7 +85,6 @@ func (s *autoscaler) run(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-			pause.Reset(jobScanInterval)
 		case <-ctx.Done():
 			return
 		}
@@ -102,18 +95,10 @@ func autoscaled(j *registry.Job) bool { return j.Spec().Autoscale != nil && !j.S
 
 // monitor samples one job until ctx ends.
 func (s *autoscaler) monitor(ctx context.Context, name string) {
-	f := &scaledJob{s: s, name: name}
-	t := time.NewTimer(minSampleInterval)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			s.forget(name)
-			return
-		}
+	defer s.forget(name)
+	f := &scaledJob{s: s, name: name, every: minSampleInterval}
+	for retry.Sleep(ctx, f.every) == nil {
 		f.evaluate(ctx)
-		t.Reset(f.every)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/web"
 )
 
@@ -170,8 +171,6 @@ const (
 
 // awaitEligibleAgents returns the agents that could run a job. It waits up to agentWait for the first.
 func (b *backend) awaitEligibleAgents(ctx context.Context, v *registry.View, spec *api.JobSpec) (*registry.View, []*registry.Node) {
-	tick := time.NewTicker(agentPoll)
-	defer tick.Stop()
 	ctx, cancel := context.WithTimeout(ctx, agentWait)
 	defer cancel()
 	for {
@@ -181,12 +180,10 @@ func (b *backend) awaitEligibleAgents(ctx context.Context, v *registry.View, spe
 		if len(all) > 0 {
 			return v, all
 		}
-		select {
-		case <-tick.C:
-			v = b.view()
-		case <-ctx.Done():
+		if retry.Sleep(ctx, agentPoll) != nil {
 			return v, nil
 		}
+		v = b.view()
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/beam/gateway"
 	"github.com/weirflow/weir/runtime/artifact"
 	"github.com/weirflow/weir/web"
@@ -79,16 +80,12 @@ func (c *beamCluster) Jobs(ctx context.Context, after uint64) (l api.JobList, er
 
 // awaitCaughtUp waits until this server has caught up with a leader. Until then its registry may be stale.
 func (c *beamCluster) awaitCaughtUp(ctx context.Context) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		if ok, _ := c.a.raft.CaughtUp(); ok {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := retry.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -19,14 +20,7 @@ const (
 // collectPrograms deletes unused programs while this server leads. Each Beam job has its own program, so the limits
 // would otherwise be reached eventually.
 func (a *Agent) collectPrograms(ctx context.Context) {
-	tick := time.NewTicker(programGCInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, programGCInterval) == nil {
 		for _, c := range surplusPrograms(a.raft.Registry().View(), a.leader.wall(), int64(a.o.Config.Limits.Artifacts)) {
 			// The registry rejects the deletion if a job has referenced the program in the meantime.
 			if _, err := a.raft.Apply(ctx, c, "the leader, to free space"); err != nil && ctx.Err() == nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/web"
 )
 
@@ -45,10 +46,7 @@ func (s *sqlServer) accept(ctx context.Context, l net.Listener, handle func(cont
 			return nil
 		} else if err != nil { // such as too many open files
 			s.agent.log.Warn("cannot accept a PostgreSQL client", "err", err)
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			_ = retry.Sleep(ctx, time.Second) // If ctx ends, the next Accept fails.
 			continue
 		}
 		select {
@@ -94,16 +92,13 @@ func (s *sqlServer) serveClient(ctx context.Context, conn net.Conn) {
 // awaitSQLServer repeats an attempt to reach the SQL server.
 func awaitSQLServer(ctx context.Context, try func() error) error {
 	deadline := time.Now().Add(takeoverTimeout)
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
+	for {
 		err := try()
 		if err == nil {
 			return nil
-		} else if ctx.Err() != nil || time.Now().After(deadline) {
+		} else if time.Now().After(deadline) || backoff.Wait(ctx) != nil {
 			return fmt.Errorf("the SQL server is unavailable: %w", err)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
 		}
 	}
 }

@@ -17,18 +17,15 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 	"github.com/weirflow/weir/runtime/executor"
 	"github.com/weirflow/weir/web"
 	"github.com/weirflow/weir/web/token"
 )
 
-// The restart backoff is reset after a child has run for stableAfter.
-const (
-	firstRestartPause = 100 * time.Millisecond
-	maxRestartPause   = 10 * time.Second
-	stableAfter       = 30 * time.Second
-)
+// stableAfter is how long a child must run to reset the restart backoff.
+const stableAfter = 30 * time.Second
 
 // leadDatabase runs the SQL server as a child process while this server is the Raft leader, and restarts it with
 // backoff.
@@ -46,21 +43,21 @@ func (a *Agent) leadDatabase(ctx context.Context) {
 		return
 	}
 	defer s.problem.Store(nil)
-	for pause := firstRestartPause; ; pause = min(2*pause, maxRestartPause) {
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
+	for {
 		started := time.Now()
 		err := s.runChild(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if time.Since(started) > stableAfter {
-			pause = firstRestartPause
+			backoff.Reset()
 		}
 		s.problem.Store(new(err.Error()))
 		s.restarts.Add(1)
-		a.log.Error("the SQL server is unavailable", "err", err, "retry_in", pause)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		delay := backoff.Next()
+		a.log.Error("the SQL server is unavailable", "err", err, "retry_in", delay)
+		if retry.Sleep(ctx, delay) != nil {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/runtime/lease"
 )
 
@@ -208,10 +209,7 @@ func (l *link) kill(ctx context.Context, why string) {
 		defer close(done)
 		// The lease stays expired until the kill succeeds, so no executor starts while an old one may be alive.
 		for l.opt.Executors.Kill(ctx, why) != nil && ctx.Err() == nil {
-			select {
-			case <-time.After(50 * time.Millisecond):
-			case <-ctx.Done():
-			}
+			_ = retry.Sleep(ctx, 50*time.Millisecond) // the loop checks ctx
 		}
 	})
 }

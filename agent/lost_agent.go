@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // maxSuspects bounds the agents that are probed concurrently. Further failures are detected by lease expiry.
@@ -67,12 +68,7 @@ func (l *leader) heardSince(id api.NodeID, at time.Time) bool {
 // probeExited reports whether addr refuses connections. It gives up after a heartbeat, or after the last probe.
 func (l *leader) probeExited(ctx context.Context, addr string, heard func() bool) bool {
 	for _, wait := range probeDelays {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return false
-		}
-		if heard() {
+		if retry.Sleep(ctx, wait) != nil || heard() {
 			return false
 		}
 		dctx, cancel := context.WithTimeout(ctx, probeTimeout)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/runtime/executor"
 	"github.com/weirflow/weir/web"
@@ -95,7 +96,7 @@ func (q *queryExecutor) follow(ctx context.Context, show func(*api.SQLView) erro
 	defer next.Stop()
 	last := ""
 	asked := uint64(0)
-	pause := firstView
+	poll := retry.Backoff{Min: firstView, Max: viewEvery}
 	for {
 		select {
 		case <-ctx.Done():
@@ -106,8 +107,7 @@ func (q *queryExecutor) follow(ctx context.Context, show func(*api.SQLView) erro
 			asked++
 			q.manager.Ask(api.Request{ID: asked, Alloc: q.id, Ask: api.AskView})
 		case a := <-q.answers:
-			next.Reset(pause)
-			pause = min(2*pause, viewEvery)
+			next.Reset(poll.Limit(int(asked)))
 			if a.Error != "" || a.Answer == last { // After an error, the exit status follows with the cause.
 				continue
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/bucketstore"
 	"github.com/weirflow/weir/streamlog/replica"
@@ -46,9 +47,8 @@ func (a *Agent) leadStreams(ctx context.Context) {
 		if before := s.problem.Swap(new(err.Error())); before == nil || *before != err.Error() {
 			a.log.Warn("the streams are unavailable; retrying", "err", err)
 		}
-		select {
-		case <-time.After(min(100*time.Millisecond+time.Since(failingSince)/4, 5*time.Second)):
-		case <-ctx.Done():
+		// The delay grows with the outage rather than with each attempt, so that a takeover waits little for replicas.
+		if retry.Sleep(ctx, min(100*time.Millisecond+time.Since(failingSince)/4, 5*time.Second)) != nil {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Command describes how to start an executor.
@@ -95,10 +96,8 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 		if !errors.Is(err, syscall.ETXTBSY) || try == 50 {
 			break
 		}
-		select {
-		case <-time.After(2 * time.Millisecond):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := retry.Sleep(ctx, 2*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // orphansEvery is the interval between scans for zombies. The code that starts a process reaps it immediately, so a
@@ -18,16 +20,9 @@ const orphansEvery = 10 * time.Second
 // WaitForOrphans reaps orphaned zombies until ctx ends. PID 1 of a container must do that: it inherits every process
 // whose parent has exited (pid_namespaces(7)), such as the children of executors, and a zombie holds its PID forever.
 func WaitForOrphans(ctx context.Context) {
-	tick := time.NewTicker(orphansEvery)
-	defer tick.Stop()
 	var o orphans
-	for {
-		select {
-		case <-tick.C:
-			o.reap()
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, orphansEvery) == nil {
+		o.reap()
 	}
 }
 

@@ -340,9 +340,7 @@ func (a *Agent) openRaft() error {
 		a.log.Info("this server is waiting to join a cluster; the first servers of a new cluster need server.bootstrap_expect")
 	}
 	a.leader = newLeader(a.raft, control.Options{Lease: time.Duration(c.Lease)})
-	if a.o.Host.Dial != nil {
-		a.leader.dial = a.o.Host.Dial
-	}
+	a.leader.dial = a.o.Host.dial
 	if a.o.Host.Wall != nil {
 		a.leader.wall = a.o.Host.Wall
 	}

@@ -315,7 +315,7 @@ func TestOrders(t *testing.T) {
 	g.apply(&registry.SubmitJob{Spec: api.JobSpec{Name: "clicks", Parallelism: 2, Submitted: time.Now().UnixMicro()}, Request: "1"})
 	v := g.until("the job runs", func(v *registry.View) bool { return running(v, "clicks") })
 	j := v.Job("clicks")
-	first := coordinatorOf(v, j)
+	first := v.Control(j.Name)
 	if !strings.HasPrefix(first, "control-") {
 		t.Fatalf("the coordinator is dialled at %q\n%s", first, describe(v))
 	}
@@ -339,11 +339,11 @@ func TestOrders(t *testing.T) {
 	if r := v.Node(on).Reason; !strings.Contains(r, "no heartbeat for") {
 		t.Errorf("an agent that lives and is cut off is lost because %q", r)
 	}
-	if c := coordinatorOf(v, v.Job("clicks")); c == first || c == "" {
+	if c := v.Control("clicks"); c == first || c == "" {
 		t.Errorf("the coordinator is dialled at %q, and was at %q", c, first)
 	}
 
-	// A savepoint while it goes on.
+	// A savepoint while the job keeps running.
 	g.apply(&registry.SetWish{Job: "clicks", Wish: api.WishRun, Save: true, Where: "/saved"})
 	asked := func() (r []api.Request) {
 		left.runs.mu.Lock()

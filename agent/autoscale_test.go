@@ -34,8 +34,8 @@ func counted(parallelism int) api.JobGraph {
 	}
 }
 
-// model is what subtasks of such a job would tell, of which n of p run here, if so many records a
-// second come in all. A subtask of the sum does 1000 a second, one of the source 10,000.
+// model returns the metrics that n of the job's p subtasks would report at the given total input rate. A subtask of the
+// sum processes 1000 records a second, and a subtask of the source 10,000.
 func model(offered float64, n, p int) api.JobStats {
 	done := min(offered, 1000*float64(p))
 	share := done / float64(p) // of one subtask

@@ -32,7 +32,7 @@ func TestRescaleAbove(t *testing.T) {
 	if d, err := b.Rescale(t.Context(), "clicks", api.RescaleRequest{Parallelism: 2}); err != nil || !strings.Contains(d.Message, "it has no checkpoint location") {
 		t.Errorf("%+v %v", d, err)
 	}
-	// What runs is told as it is now, wherever it is asked for.
+	// Every endpoint reports the current state of a running job.
 	for late := time.After(30 * time.Second); ; {
 		j, err := b.Job(t.Context(), "clicks")
 		if err != nil {

@@ -297,9 +297,6 @@ func (a *Agent) answer(x api.Answer) {
 	c := a.requests.wait[x.ID]
 	a.requests.mu.Unlock()
 	if c != nil {
-		select {
-		case c <- x:
-		default:
-		}
+		offer(c, x)
 	}
 }

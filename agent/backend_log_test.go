@@ -75,7 +75,7 @@ func TestLogs(t *testing.T) {
 			t.Errorf("with a tail of %d: %s, %v", tail, strings.Join(all, ", "), err)
 		}
 	}
-	// A log that is gone is told of.
+	// A missing log is reported.
 	if err := os.RemoveAll(filepath.Join(a.dir("executors"), "logs", "clicks.1")); err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,7 @@ import (
 	"github.com/weirflow/weir/runtime/executor"
 )
 
-// TestRenew adds a CA to an agent's file, as the guide's first step of a change: an executor that runs
-// hears of it.
+// TestRenew adds a CA to an agent's file, the guide's first step of a rotation. A running executor must receive it.
 func TestRenew(t *testing.T) {
 	files := trusted(t, t.TempDir(), certs.Server)
 	old, err := os.ReadFile(files.CA)

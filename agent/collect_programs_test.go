@@ -10,8 +10,7 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// Programs that nobody needs make room, then jobs that have ended; what runs stays, and what was
-// uploaded a moment ago.
+// Unused programs are deleted first, then ended jobs. The programs of running jobs and recent uploads stay.
 func TestSurplus(t *testing.T) {
 	r, now := registry.New(), time.Unix(1_000_000, 0)
 	at := now.Add(-48 * time.Hour)
@@ -59,7 +58,7 @@ func TestSurplus(t *testing.T) {
 		budget int64
 		want   []int
 	}{
-		{1000, []int{1, 2, 3, 4, 5, 6, 7}}, // there is room
+		{1000, []int{1, 2, 3, 4, 5, 6, 7}}, // within the limits
 		{80, []int{1, 2, 3, 4, 6, 7}},      // the older one of those that nobody names
 		{56, []int{1, 3, 4, 7}},            // the other one, and the job that ended first
 		{4, []int{1, 7}},

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// TestSameStatus: a change of any field is news, also of one that is added later, but for the epoch.
+// TestSameStatus: a change of any field except the epoch counts, including fields that are added later.
 func TestSameStatus(t *testing.T) {
 	for f := range reflect.TypeFor[api.AllocStatus]().Fields() {
 		var a, b api.AllocStatus

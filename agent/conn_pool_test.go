@@ -17,15 +17,14 @@ import (
 	"github.com/weirflow/weir/api/rpc"
 )
 
-// echo is an agent that answers with the question.
+// echo is an agent that answers with the request.
 type echo struct{ nonServer }
 
 func (echo) Open(_ context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(q.Ask)), nil
 }
 
-// TestConnPool: questions share a connection for as long as they keep coming, and an agent that
-// could not be reached is asked again at once.
+// TestConnPool: successive requests share a connection, and an unreachable agent is dialled again immediately.
 func TestConnPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, server := bufconn.Listen(1<<20), rpc.NewNodeServer(echo{}, nil, rpc.Options{})

@@ -105,13 +105,7 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 	a := s.agent
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	dial := a.o.Host.Dial
-	if dial == nil {
-		dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
-		}
-	}
-	conn, err := dial(ctx, to.Database.Relay)
+	conn, err := a.o.Host.dial(ctx, to.Database.Relay)
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
 	}

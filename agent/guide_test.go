@@ -77,8 +77,7 @@ func TestGuide(t *testing.T) {
 	pages.GeneratedPart(t, filepath.Join("..", "docs", "guide", "observability.md"), "-run TestGuide -->", "<!-- end of families -->", b.String())
 }
 
-// TestBoard looks whether there is what the board and the guide name, and whether the board shows all
-// there is.
+// TestBoard checks that the metrics in the dashboard and the guide exist, and that the dashboard shows all metrics.
 func TestBoard(t *testing.T) {
 	docs := filepath.Join("..", "docs")
 	board, err := os.ReadFile(filepath.Join(docs, "grafana", "weir.json"))

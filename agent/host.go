@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -21,4 +22,12 @@ type Host struct {
 	Wall func() time.Time
 	// Start starts executors.
 	Start func(context.Context, executor.Command) (*executor.Child, error)
+}
+
+// dial connects to an address with Dial, or over TCP if that is nil.
+func (h Host) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if h.Dial != nil {
+		return h.Dial(ctx, addr)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -160,23 +159,9 @@ func (p *statePeer) broken() bool {
 func (k *keyedStates) dial(addr string) (*queryable.Peer, error) {
 	ctx, stop := context.WithTimeout(context.Background(), stateDialTimeout)
 	defer stop()
-	dial := k.a.o.Host.Dial
-	if dial == nil {
-		dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
-		}
-	}
-	c, err := dial(ctx, addr)
+	c, err := k.a.dialer(certs.Executor)(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("an executor at %s: %w", addr, err)
-	}
-	if config := k.a.clientTLS(certs.Executor); config != nil {
-		t := tls.Client(c, config)
-		if err := t.HandshakeContext(ctx); err != nil {
-			_ = c.Close() // the handshake error is the cause
-			return nil, fmt.Errorf("an executor at %s: %w", addr, err)
-		}
-		c = t
 	}
 	p, err := queryable.NewPeer(c)
 	if err != nil {

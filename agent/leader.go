@@ -79,11 +79,8 @@ type contact struct {
 func newLeader(r raftNode, o control.Options) *leader {
 	o.EnsureDefaults()
 	l := &leader{raft: r, opt: o, lease: o.Lease, now: time.Now, wall: time.Now, log: slog.New(slog.DiscardHandler), wake: make(chan struct{}, 1),
-		rpc: func(string) string { return "" },
-		dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", addr)
-		}}
+		rpc:  func(string) string { return "" },
+		dial: Host{}.dial}
 	l.mu.contacts = map[api.NodeID]*contact{}
 	return l
 }
@@ -372,7 +369,7 @@ func makeOrders(v *registry.View, id api.NodeID) *cachedOrders {
 			jobs[j.Name] = j
 		}
 		as := api.Assignment{Alloc: a.Alloc, Job: scaledSpec(j, a.Alloc.Version), Wish: j.Wish, Savepoint: j.Save.Where, Term: j.Term}
-		as.Coordinator = coordinatorOf(v, j)
+		as.Coordinator = v.Control(j.Name) // empty until the coordinator listens
 		o.Allocs = append(o.Allocs, as)
 		if a.Alloc.Coordinator && a.Alloc.Term == j.Term && j.Save.Request != 0 {
 			switch j.Wish {
@@ -405,9 +402,6 @@ func scaledSpec(j *registry.Job, version uint64) api.JobSpec {
 	}
 	return s
 }
-
-// coordinatorOf returns the address of the job's latest coordinator, or "" if it is not listening.
-func coordinatorOf(v *registry.View, j *registry.Job) string { return v.Control(j.Name) }
 
 // Open serves a read request, such as one for a program.
 func (l *leader) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {

@@ -21,7 +21,7 @@ type led struct {
 
 func (l *led) Leading() (uint64, bool) { return l.term, l.ok }
 
-// TestSeen: who leads no longer, or again, does not tell when agents spoke to it before.
+// TestSeen: a deposed or re-elected leader does not report the heartbeat times of an earlier term.
 func TestSeen(t *testing.T) {
 	r := &led{term: 2, ok: true}
 	l := newLeader(r, control.Options{})
@@ -40,7 +40,7 @@ func TestSeen(t *testing.T) {
 	}
 }
 
-// slowDisk is a log that takes its time for what agents tell of executors.
+// slowDisk is a log that is slow to commit executor statuses.
 type slowDisk struct {
 	led
 	registry *registry.Registry
@@ -66,8 +66,7 @@ func (s *slowDisk) Apply(ctx context.Context, c registry.Command, by string) (re
 	return registry.Result{}, nil
 }
 
-// TestSlowDisk: an agent has its lease at once, however long the log takes for what it tells,
-// and the newest that it told comes there.
+// TestSlowDisk: an agent gets its lease immediately, however slow the log is, and its latest statuses are committed.
 func TestSlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &slowDisk{led: led{term: 1, ok: true}, registry: registry.New(), takes: 5 * time.Second}

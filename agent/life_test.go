@@ -58,7 +58,7 @@ func TestNextLife(t *testing.T) {
 	}
 }
 
-// TestFullDisk: an agent that found no room at its start has lost nothing, and starts when there is some.
+// TestFullDisk: an agent that starts on a full disk loses nothing, and starts once there is free space.
 func TestFullDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("there is no /dev/full here")

@@ -125,12 +125,7 @@ func newLink(o linkOptions) (*link, error) {
 func (l *link) holdsLease() bool { return l.hasLease.Load() }
 
 // reportSoon requests an immediate heartbeat, because something has changed.
-func (l *link) reportSoon() {
-	select {
-	case l.kick <- struct{}{}:
-	default:
-	}
-}
+func (l *link) reportSoon() { offer(l.kick, struct{}{}) }
 
 // answered queues an executor's answer until the leader acknowledges it.
 func (l *link) answered(a api.Answer) {

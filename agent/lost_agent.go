@@ -101,9 +101,4 @@ func (l *leader) beginTerm(ctx context.Context) (end func()) {
 }
 
 // nudge wakes the scheduling loop.
-func (l *leader) nudge() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
+func (l *leader) nudge() { offer(l.wake, struct{}{}) }

@@ -77,7 +77,7 @@ func get(t *testing.T, a *Agent, path string) (int, string) {
 	return w.StatusCode, string(b)
 }
 
-// TestObserve looks at a server and at an agent that is none, which run a job of two executors.
+// TestObserve checks a server and a non-server agent, which run a job with two executors.
 func TestObserve(t *testing.T) {
 	s, _ := startAgent(t, "s", func(c *config.Config) { c.Server.Enabled, c.Server.BootstrapExpect, c.Slots = true, 1, 1 })
 	w, _ := startAgent(t, "w", func(c *config.Config) { c.Join, c.Slots = []string{s.gossip.Load().Addr()}, 1 })

@@ -208,8 +208,7 @@ func TestAgent(t *testing.T) {
 	stop()
 }
 
-// TestBegin: a server makes no cluster of its own where it is not told to, nor before it has asked
-// whether there is one.
+// TestBegin: a server bootstraps a cluster only if it is configured to, and only after it has contacted its seeds.
 func TestBegin(t *testing.T) {
 	for expect := range 2 {
 		silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -55,7 +55,7 @@ func TestSave(t *testing.T) {
 			t.Error(d.err)
 		}
 	}
-	// All are listed, also page by page: without a state epochs begin anew with each attempt.
+	// All are listed, also page by page: without a checkpoint location, epoch numbers restart with each attempt.
 	var listed []string
 	for p := (web.Page{Limit: 1}); ; {
 		l, err := (&backend{a}).Savepoints(t.Context(), "clicks", p)

@@ -207,7 +207,7 @@ func (s *streams) forHTTP() (web.Streams, error) {
 // dialer returns a function that connects to an agent with one of some roles.
 func (a *Agent) dialer(roles ...certs.Role) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		socket, err := a.leader.dial(ctx, address)
+		socket, err := a.o.Host.dial(ctx, address)
 		if err != nil || a.id == nil {
 			return socket, err
 		}

@@ -47,7 +47,7 @@ func (a *Agent) leadStreams(ctx context.Context) {
 		if before := s.problem.Swap(new(err.Error())); before == nil || *before != err.Error() {
 			a.log.Warn("the streams are unavailable; retrying", "err", err)
 		}
-		// The delay grows with the outage rather than with each attempt, so that a takeover waits little for replicas.
+		// The delay grows with the length of the outage, not with the number of attempts, so a short outage ends promptly.
 		if retry.Sleep(ctx, min(100*time.Millisecond+time.Since(failingSince)/4, 5*time.Second)) != nil {
 			return
 		}

@@ -62,10 +62,7 @@ func (v *validator) update(f func(*validation)) {
 		return
 	}
 	f(t)
-	select {
-	case t.changed <- struct{}{}:
-	default:
-	}
+	offer(t.changed, struct{}{})
 }
 
 // fitTimeout bounds a program's compatibility check against its job's checkpoints. A program that does not support the

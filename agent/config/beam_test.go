@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestBeamPort: a port where anybody may run anything is one that only this host reaches, or is meant. A server that has
-// run with it before there was a way to say so goes on, and says what to do.
+// TestBeamPort: the unauthenticated Beam port must be local, or confirmed with beam.open. A server with existing data
+// still starts, and warns.
 func TestBeamPort(t *testing.T) {
 	const strangers = "listen.beam: anyone who can reach 0.0.0.0:8099 can run any command"
 	for _, c := range []struct {

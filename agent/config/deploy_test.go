@@ -60,8 +60,7 @@ type container struct {
 	} `yaml:"volumeMounts"`
 }
 
-// TestKubernetes: what belongs together in the manifests has the same name, and each agent in them is told
-// what it takes.
+// TestKubernetes: the names in the manifests match, and each agent in them has a valid configuration.
 func TestKubernetes(t *testing.T) {
 	data, err := os.ReadFile(deploy + "kubernetes.yaml")
 	if err != nil {

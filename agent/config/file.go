@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -40,7 +41,7 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 		return // a section without keys
 	}
 	if n.Kind != yaml.MappingNode {
-		w.errorAt(n, "%s must be a mapping of keys to values", either(strings.TrimSuffix(prefix, "."), "the file"))
+		w.errorAt(n, "%s must be a mapping of keys to values", cmp.Or(strings.TrimSuffix(prefix, "."), "the file"))
 		return
 	}
 	lines := map[string]int{}
@@ -61,13 +62,6 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 			w.errorAt(k, "there is no key %q%s", name, suggestKey(prefix, k.Value))
 		}
 	}
-}
-
-func either(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }
 
 // setValue parses the value of a key.

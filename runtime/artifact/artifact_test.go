@@ -140,7 +140,7 @@ func TestBadPut(t *testing.T) {
 	}
 }
 
-// fullDisk has no room for a single byte.
+// fullDisk has no free space.
 type fullDisk struct{ vfs.FS }
 
 type fullFile struct{ vfs.File }
@@ -387,14 +387,14 @@ func TestGC(t *testing.T) {
 	release()
 	s.Want(nil)
 	c.advance(2 * time.Minute)
-	if removed, err := s.GC(); err != nil || len(removed) > 0 {
+	if removed, err := s.collect(Hash{}, 0); err != nil || len(removed) > 0 {
 		t.Fatalf("what fits was removed: %v, %v", removed, err)
 	}
 	f := put(t, s, content("f"))
 	if s.Has(b) || !s.Has(a) || !s.Has(f) {
 		t.Fatalf("a was used after b: %v", s.List())
 	}
-	put(t, s, content("f")) // what is there takes no more room
+	put(t, s, content("f")) // a stored program needs no more space
 	if n := len(files(t, s)); n != 3 {
 		t.Fatal(files(t, s))
 	}
@@ -434,7 +434,7 @@ func TestTogether(t *testing.T) {
 						t.Error(err)
 					}
 				case 3:
-					if _, err := s.GC(); err != nil {
+					if _, err := s.collect(Hash{}, 0); err != nil {
 						t.Error(err)
 					}
 				}

@@ -15,15 +15,6 @@ func (s *Store) Delete(h Hash) error {
 	return nil
 }
 
-// GC removes the least recently used programs until the rest fit into the budget, and returns their hashes.
-func (s *Store) GC() ([]Hash, error) {
-	removed, err := s.collect(Hash{}, 0)
-	if err != nil {
-		return removed, fmt.Errorf("artifact: collect programs: %w", err)
-	}
-	return removed, nil
-}
-
 // reserve evicts programs until size bytes for h fit into the budget, and reserves them until release is called.
 func (s *Store) reserve(h Hash, size int64) (release func(), err error) {
 	if _, err := s.collect(h, size); err != nil {

@@ -89,9 +89,7 @@ func (o *Options) Validate() error {
 type Info struct {
 	Hash   Hash
 	Size   int64
-	Used   time.Time // the last use
 	Pinned bool
-	Wanted bool
 }
 
 // Store holds programs. It guarantees that a path from Use has been verified against its hash, and stays valid until it
@@ -194,7 +192,7 @@ func (s *Store) List() []Info {
 	defer s.mu.Unlock()
 	infos := make([]Info, 0, len(s.mu.entries))
 	for h, e := range s.mu.entries {
-		infos = append(infos, Info{Hash: h, Size: e.size, Used: e.used, Pinned: s.mu.pins[h] > 0, Wanted: s.mu.wanted[h]})
+		infos = append(infos, Info{Hash: h, Size: e.size, Pinned: s.mu.pins[h] > 0})
 	}
 	slices.SortFunc(infos, func(a, b Info) int { return slices.Compare(a.Hash[:], b.Hash[:]) })
 	return infos

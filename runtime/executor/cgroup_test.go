@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// TestCgroupFiles looks at what is written, in a directory that is none.
+// TestCgroupFiles checks the files that are written, using an ordinary directory.
 func TestCgroupFiles(t *testing.T) {
 	root := t.TempDir()
 	c, err := openCgroups(root, "/some/agent", 4<<30) // writes the files that a kernel has
@@ -97,7 +97,7 @@ func TestCgroup(t *testing.T) {
 	}
 }
 
-// TestOwnCgroup: executors stay where who has started the agent looks for them.
+// TestOwnCgroup: executors stay below the cgroup of the agent's supervisor.
 func TestOwnCgroup(t *testing.T) {
 	mount, file := t.TempDir(), filepath.Join(t.TempDir(), "cgroup")
 	service := filepath.Join(mount, "system.slice", "weir.service")

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/internal/base/retry"
@@ -136,4 +139,14 @@ func (l *localProcess) exitStatus() Ended {
 		e.Code, e.Signal = 128+int(ws.Signal()), signalName(ws.Signal())
 	}
 	return e
+}
+
+// killGroup kills a process group, which may have no members.
+func killGroup(pid int) { _ = unix.Kill(-pid, unix.SIGKILL) }
+
+func signalName(s syscall.Signal) string {
+	if n := unix.SignalName(s); n != "" {
+		return n
+	}
+	return "signal " + strconv.Itoa(int(s))
 }

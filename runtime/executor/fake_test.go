@@ -80,7 +80,7 @@ func fakeExecutor(mode string) {
 		forever()
 	case "never":
 		forever()
-	case "silent": // closes its outputs and lives on
+	case "silent": // closes its outputs and keeps running
 		ready()
 		for _, f := range []*os.File{os.Stdin, os.Stdout, os.Stderr, events} {
 			f.Close()
@@ -205,7 +205,7 @@ func assignment(id, mode string) api.Assignment {
 	return api.Assignment{
 		Alloc: api.Alloc{ID: api.AllocID(id), Job: "job", Term: 1},
 		Job: api.JobSpec{Name: "job", Env: map[string]string{
-			modeEnv: mode, "GORACE": "atexit_sleep_ms=0", // a race is told nevertheless, and nobody waits
+			modeEnv: mode, "GORACE": "atexit_sleep_ms=0", // a race is still reported, without the wait at exit
 		}},
 		Coordinator: "h:1",
 	}

@@ -158,9 +158,8 @@ func describeAction(a action) string {
 	return fmt.Sprintf("%s: %s", a.verb, b)
 }
 
-// TestLifeAnyOrder tells a life anything in any order that processes can have. It always
-// ends: with one last report, nothing said to a closed input, an answer for each
-// request, and a signal at the latest two graces after it was stopped.
+// TestLifeAnyOrder feeds a lifecycle any sequence of events that a process can produce. It must end with one final
+// report, no write to a closed input, an answer for each request, and a signal within two grace periods of a stop.
 func TestLifeAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLifecycle(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
@@ -289,7 +288,7 @@ func TestLifeAnyOrder(t *testing.T) {
 	})
 }
 
-// TestLifeAsks asks much of an executor, and hears much.
+// TestLifeAsks sends many requests to an executor, and receives large answers.
 func TestLifeAsks(t *testing.T) {
 	l := newLifecycle(testLimits, 0, api.Assignment{Alloc: api.Alloc{ID: "a", Term: 1}})
 	answers := map[uint64][]api.Answer{}

@@ -160,8 +160,8 @@ func TestLogRotates(t *testing.T) {
 	}
 }
 
-// TestLogFollow has readers follow a writer: those that keep up see every line once, in order,
-// and all come to the end. One that lags is told what it has missed.
+// TestLogFollow has readers follow a writer: those that keep up see every line once, in order, and all reach the end. A
+// lagging reader gets a note about the gap.
 func TestLogFollow(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "logs", "a")
@@ -296,8 +296,7 @@ func TestLogReaderEnds(t *testing.T) {
 	}
 }
 
-// TestLogDiskFull has a disk that is full for a while: the writer goes on, and the log says what
-// is missing.
+// TestLogDiskFull fills the disk for a while: the writer continues, and the log records the gap.
 func TestLogDiskFull(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {

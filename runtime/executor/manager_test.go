@@ -27,7 +27,7 @@ import (
 	"github.com/weirflow/weir/runtime/artifact"
 )
 
-// rig is a Manager, and what it has told.
+// rig is a Manager with its recorded reports.
 type rig struct {
 	*Manager
 	t       *testing.T
@@ -194,7 +194,7 @@ func TestRun(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 	}
-	r.Renew() // there is nothing new, and it goes on
+	r.Renew() // nothing has changed, and it keeps running
 	// An executor that is no coordinator is asked too, and may have much to say.
 	r.Ask(api.Request{ID: 4, Alloc: "a1", Ask: api.AskStats})
 	if got := <-r.answers; got.ID != 4 || got.Error != "" || got.Answer != strings.Repeat("stats", 20_000) {
@@ -217,7 +217,7 @@ O command {"wish":"run","savepoint":"s3","request":3}
 O command {"request":4,"ask":"stats"}
 A ended: stopped by the scheduler: exit code 0
 `, dir)
-	// The agent's note comes before or behind what the executor has printed last.
+	// The agent's note may precede or follow the executor's last output.
 	if got := strings.Replace(r.logOf("a1"), "A being stopped: stopped by the scheduler\n", "", 1); got != want {
 		t.Fatalf("got\n%swant\n%s", got, want)
 	}
@@ -247,7 +247,7 @@ A ended: stopped by the scheduler: exit code 0
 	}
 }
 
-// TestEnds has executors of all kinds, and looks at how their end is told.
+// TestEnds checks how the exits of different kinds of executor are reported.
 func TestEnds(t *testing.T) {
 	patient := newRig(t, Options{StopGrace: time.Minute})
 	hasty := newRig(t, Options{StopGrace: 20 * time.Millisecond, TermGrace: 20 * time.Millisecond})
@@ -290,7 +290,7 @@ func TestEnds(t *testing.T) {
 				if !strings.Contains(lines, "panic: boom\n") || len(s.Lines) > headLines+lastLines+1 {
 					t.Fatalf("%s", lines)
 				}
-			case "last": // what is said right before the end is told
+			case "last": // an event just before the exit is still reported
 				if s.Job == nil || s.Job.Reason != "all is done" {
 					t.Fatalf("%+v", s)
 				}
@@ -658,7 +658,7 @@ func TestAgentKilled(t *testing.T) {
 	if log := r.logOf("a-good"); !strings.HasPrefix(log, "O config for a-good") {
 		t.Fatal(log)
 	}
-	again := assignment("a-deaf", "good") // the leader insists: its log goes on
+	again := assignment("a-deaf", "good") // the leader repeats the assignment: the log continues
 	r.Known([]api.AllocID{"a-deaf"})
 	r.apply(assignment("a-good", "good"), again) // the lost one is not started again
 	r.state("a-deaf", api.AllocRunning)

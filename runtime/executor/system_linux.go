@@ -46,19 +46,9 @@ func (l *localProcess) wait() (*os.ProcessState, error) {
 	return l.p.Wait()
 }
 
-// killGroup kills a process group, which may have no members.
-func killGroup(pid int) { _ = unix.Kill(-pid, unix.SIGKILL) }
-
 // noCoreDumps disables core dumps, which could fill the disk and expose secrets. It fails harmlessly if the process has
 // already exited.
 func noCoreDumps(pid int) { _ = unix.Prlimit(pid, unix.RLIMIT_CORE, &unix.Rlimit{}, nil) }
-
-func signalName(s syscall.Signal) string {
-	if n := unix.SignalName(s); n != "" {
-		return n
-	}
-	return "signal " + strconv.Itoa(int(s))
-}
 
 // sweeps bounds the scans of killProcessesIn. One is not enough, because processes can fork until they are killed.
 const sweeps = 100

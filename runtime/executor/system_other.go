@@ -6,10 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strconv"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // attributes make a process a group leader. It detects the exit of its agent by the end of its input.
@@ -28,16 +25,7 @@ func (l *localProcess) wait() (*os.ProcessState, error) {
 	return state, err
 }
 
-func killGroup(pid int) { _ = unix.Kill(-pid, unix.SIGKILL) }
-
 func noCoreDumps(int) {}
-
-func signalName(s syscall.Signal) string {
-	if n := unix.SignalName(s); n != "" {
-		return n
-	}
-	return "signal " + strconv.Itoa(int(s))
-}
 
 // killProcessesIn does nothing, because this system does not expose the environment of processes. Descendants that
 // stayed in the executor's process group were killed with it.

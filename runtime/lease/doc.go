@@ -19,7 +19,7 @@
 //  2. Every call checks for expiry first, so an agent that was suspended loses its lease before it accepts a response.
 //  3. A response to a heartbeat of an earlier tenure renews nothing.
 //  4. Poll returns Stop once for each tenure.
-//  5. A response never shortens a held lease; only a revocation does.
+//  5. A response never shortens a held lease.
 //
 // The package has no goroutines and no I/O. Callers pass in the time, which they should take from [Clock]. A Lease has
 // no lock, and belongs to one goroutine.

@@ -156,14 +156,6 @@ func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 	return true
 }
 
-// Refused records that the leader has revoked the lease, because the agent was declared lost or removed.
-func (l *Lease) Refused(now time.Duration, reason string) {
-	l.advance(now)
-	if l.state == Held {
-		l.lose("the leader revoked the agent's lease: " + reason)
-	}
-}
-
 // Stopped records that all executors have exited.
 func (l *Lease) Stopped(now time.Duration) {
 	l.advance(now)
@@ -205,14 +197,6 @@ func (l *Lease) State(now time.Duration) State {
 
 // Tenure counts how often the lease was acquired. Orders from an earlier tenure are no longer valid.
 func (l *Lease) Tenure() uint64 { return l.tenure }
-
-// Left returns how much longer the lease is held, or 0.
-func (l *Lease) Left(now time.Duration) time.Duration {
-	if l.State(now) != Held {
-		return 0
-	}
-	return l.end() - l.now
-}
 
 // Describe formats the state on one line, for logs and test scripts.
 func (l *Lease) Describe() string {

@@ -12,8 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestScripts runs the scripts in testdata. A line is a time and what happens then; what
-// it leads to is printed behind it.
+// TestScripts runs the scripts in testdata. Each line is a time and an event; the result is printed after it.
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -74,9 +73,6 @@ func step(t *testing.T, d *datadriven.TestData, l *Lease, f []string) string {
 			return "renewed"
 		}
 		return "renews nothing"
-	case "refused":
-		l.Refused(now, strings.Join(f[2:], " "))
-		return "ok"
 	case "stopped":
 		l.Stopped(now)
 		return "ok"
@@ -145,7 +141,7 @@ func TestNeverLonger(t *testing.T) {
 					t.Fatalf("%s: tenure %d began after %d stops", l.Describe(), tenure, stops)
 				}
 			}
-			if n := l.Next(); l.State(now) == Held && n > now && l.Left(now) < n-now {
+			if n := l.Next(); l.State(now) == Held && n > now && l.end() < n {
 				t.Fatalf("%s: would be polled after its end", l.Describe())
 			}
 		}

@@ -14,8 +14,8 @@ func stand(e flow.Epoch, at flow.Time) flow.Control {
 	return flow.BarrierControl(flow.Barrier{Epoch: e, Clock: at})
 }
 
-// TestClock moves a job's clock by barriers: timers fire behind the one that makes them due,
-// and before the next, whatever the machine's clock says.
+// TestClock advances a job's clock with barriers: timers fire after the barrier that makes them due and before the
+// next, regardless of the machine's clock.
 func TestClock(t *testing.T) {
 	inBubble(t, "timers", func(t *testing.T) {
 		r := newRig(t, "a b", nil, 1)
@@ -76,8 +76,7 @@ func TestClock(t *testing.T) {
 	})
 }
 
-// TestSettled has a source wait until an epoch that began behind what it has read, in which the
-// clock stood still, is committed.
+// TestSettled pauses a source until a checkpoint is committed that follows its records and has a frozen clock.
 func TestSettled(t *testing.T) {
 	settled := operator.Pulled{Status: operator.Settled(50), Watermark: flow.MinTime, Worked: true}
 	inject := func(r *rig, e flow.Epoch, at flow.Time) { r.InjectBarrier(flow.Barrier{Epoch: e, Clock: at}) }
@@ -95,7 +94,7 @@ func TestSettled(t *testing.T) {
 		r, f := setup(t)
 		r.Wake()
 		r.AddSplits([]operator.Split{{ID: "s"}})
-		inject(r, 1, 0) // it was under way
+		inject(r, 1, 0) // it was already in progress
 		r.Committed(1)
 		r.want("out checkpoint 1")
 		inject(r, 2, 50)

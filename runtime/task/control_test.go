@@ -56,8 +56,7 @@ func TestAlignment(t *testing.T) {
 			t.Error(got)
 		}
 
-		// The next is given up: what was blocked goes on, and its late barriers do
-		// nothing.
+		// The next checkpoint is aborted: blocked channels resume, and its late barriers are ignored.
 		r.control(0, 0, barrier(2))
 		r.put(0, 0, 11)
 		r.want("")
@@ -97,8 +96,7 @@ func TestIdleness(t *testing.T) {
 		r.want("a watermark 10; out watermark 10")
 		r.control(0, 0, idle)
 		r.want("out idle")
-		// A record that is filtered out must tell all the same that the task is
-		// active: what is behind would go on without it.
+		// A record that is filtered out must still signal activity, or downstream watermarks would advance without the task.
 		r.put(0, 0, 100)
 		r.want("a receive [100]; out watermark 10")
 		r.put(0, 0, 100)
@@ -136,8 +134,7 @@ func TestIdleness(t *testing.T) {
 	})
 }
 
-// A task is not idle while one of its operators holds records: behind its idleness
-// they would be late.
+// A task is not idle while an operator has pending output, which would be late after the idle marker.
 func TestIdlenessWaitsForHeldRecords(t *testing.T) {
 	inBubble(t, "held", func(t *testing.T) {
 		r := newRig(t, "a b", nil, 1)
@@ -159,8 +156,8 @@ func TestIdlenessWaitsForHeldRecords(t *testing.T) {
 	})
 }
 
-// The end of input waits for what an operator still holds, which has times and epochs
-// meanwhile; the last epoch is behind the end.
+// The end of input waits for an operator's pending output, while timers and checkpoints continue. The final checkpoint
+// follows the end.
 func TestEndWaitsForHeldRecords(t *testing.T) {
 	inBubble(t, "held", func(t *testing.T) {
 		r := newRig(t, "a b c", nil, 1)
@@ -189,7 +186,8 @@ func TestEndWaitsForHeldRecords(t *testing.T) {
 	})
 }
 
-// An operator hears of a stop before the end that it brings, also where the tasks before it are quicker than the worker.
+// An operator is notified of a stop before the resulting end of input, even if upstream tasks are faster than the
+// worker.
 func TestStopIsToldBeforeEnd(t *testing.T) {
 	inBubble(t, "told by the task before", func(t *testing.T) {
 		r := newRig(t, "a b", nil, 2)
@@ -207,8 +205,8 @@ func TestStopIsToldBeforeEnd(t *testing.T) {
 	})
 }
 
-// What a timer sends makes inputs behind an idle task active: they must be told
-// again that it is idle, or event time waits for it.
+// A timer's output reactivates the inputs downstream of an idle task. The idle marker must be repeated, or event time
+// stalls.
 func TestIdlenessIsToldAgainBehindTimers(t *testing.T) {
 	inBubble(t, "timer", func(t *testing.T) {
 		r := newRig(t, "a", nil, 1).run()
@@ -244,7 +242,7 @@ type planner struct{ *keeper }
 func (p planner) Holding() bool { return false }
 func (p planner) Plans() bool   { return len(p.kept) > 0 }
 
-// stopper would go on by itself.
+// stopper is an operator that would keep producing until it is stopped.
 type stopper struct{ *keeper }
 
 func (s stopper) Stop() error { return s.call("stop") }
@@ -350,14 +348,14 @@ func TestNoCredit(t *testing.T) {
 	})
 }
 
-// fakeSource returns what it is told to.
+// fakeSource returns scripted results.
 type fakeSource struct {
 	operator.Base
 	j     *journal
 	out   operator.Output[int]
 	pulls []operator.Pulled
 	fail  error
-	// splits are those in hand.
+	// splits are the current splits.
 	splits []operator.Split
 }
 

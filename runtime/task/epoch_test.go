@@ -145,7 +145,7 @@ func newSaving(t *testing.T, names string, source func(*rig) operator.Operator, 
 	return s
 }
 
-// written lets the write under way end with err.
+// written completes the write in progress with err.
 func (s *saving) written(err error) { s.store.writes <- func() error { return err } }
 
 // want is rig.want, but for when a write begins: that is beside the task.
@@ -399,7 +399,7 @@ func TestStoreSteps(t *testing.T) {
 		s.store.notify()
 		s.want("step; step; step")
 		steps(s, 2)
-		s.put(0, 0, 1) // without being told, since state has grown
+		s.put(0, 0, 1) // without a notification, because the state has grown
 		s.want("a receive [1]; out [1]; step; step")
 		steps(s, 2)
 		s.control(0, 0, barrier(1)) // asks by itself

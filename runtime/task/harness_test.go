@@ -95,7 +95,7 @@ func (p *probe) Receive(b *flow.Batch[int]) error {
 	return p.out.Send(&kept)
 }
 
-// tape is a writer that notes what it is told.
+// tape is a writer that records its calls.
 type tape struct {
 	j      *journal
 	dry    bool // there is no credit

@@ -109,7 +109,7 @@ func (l *leaping) want(want string) {
 	for line := range strings.SplitSeq(l.journal.take(), "; ") {
 		if strings.HasPrefix(line, "ack ") {
 			acks = append(acks, line)
-		} else if line != "" && line != "op time 0" { // the first look at timers that were restored
+		} else if line != "" && line != "op time 0" { // the first check of the restored timers
 			lines = append(lines, line)
 		}
 	}
@@ -234,7 +234,7 @@ func TestOvertakesAndReadsOn(t *testing.T) {
 		l.put(0, 0, 7)
 		l.control(0, 0, un)
 		l.want("op receive [7]; out [7]; ack 2 []")
-		// Nothing was under way.
+		// No records were in flight.
 		l.control(0, 1, flow.BarrierControl(flow.Barrier{Epoch: 3, Unaligned: true}), barrier(4))
 		l.want("op barrier 3; out checkpoint 3 unaligned")
 		l.control(0, 0, barrier(3), barrier(4))
@@ -272,8 +272,8 @@ func TestOvertakesNoBroadcast(t *testing.T) {
 	})
 }
 
-// TestOvertakenEpochIsGivenUp: by the coordinator, by a newer barrier, or because its
-// records could not be written. The task goes on, and the next epoch is whole.
+// TestOvertakenEpochIsGivenUp aborts an unaligned checkpoint by the coordinator, by a newer barrier, and by a failed
+// write. The task continues, and the next checkpoint is complete.
 func TestOvertakenEpochIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cellar{files: map[string][]byte{}}
@@ -321,7 +321,7 @@ func TestOvertakenEpochIsGivenUp(t *testing.T) {
 		if got := l.queued(5); got != "0.1=1, channel 0.1: 1" {
 			t.Error(got)
 		}
-		// And one under way when the task ends.
+		// A checkpoint that is in progress when the task ends.
 		overtake(6)
 		if err := l.end(); err != nil {
 			t.Fatal(err)

@@ -22,8 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// choppy is a writer that has no credit when the task looks after a batch, and has
-// some when it looks again.
+// choppy is a writer that has no credit when the task checks after a batch, and has credit at the next check.
 type choppy struct {
 	*shuffle.Router
 	spent bool
@@ -37,10 +36,9 @@ func (c *choppy) Available() bool {
 	return !was
 }
 
-// The credit of the batch that a gate gave last comes back with the next look at
-// the gate. A task whose own credit comes back between its last step and its sleep
-// must therefore look once more, though its gate seems to be empty: its producer
-// waits for that credit, and would for ever.
+// A gate returns the credit of its last batch at the next poll. A task whose own credit returns between its last step
+// and its sleep must therefore poll again, although its gate seems empty: its producer would wait for that credit
+// forever.
 func TestTaskGivesCreditBackBeforeItSleeps(t *testing.T) {
 	typ := shuffletest.TypeOf[int](t)
 	in, untyped := local.NewGate(typ, 1, local.Options{Credit: 1})

@@ -20,7 +20,7 @@ func bareTask(t *testing.T) *Task {
 	return &Task{times: times, ownClock: times.Clock(nil), ctx: t.Context()}
 }
 
-// TestAskInVain: who asks a task that is held up, and gives up, leaves no more behind than may wait, and is not answered.
+// TestAskInVain: abandoned queries to a stalled task are bounded, and are not answered.
 func TestAskInVain(t *testing.T) {
 	task := bareTask(t)
 	gone, stop := context.WithCancel(t.Context())
@@ -52,7 +52,7 @@ func TestAskTooLate(t *testing.T) {
 	}
 }
 
-// TestAskMuch: a task that many ask goes on with its records between two answers.
+// TestAskMuch: a task with many queries still processes records between them.
 func TestAskMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		task := bareTask(t)

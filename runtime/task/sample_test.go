@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// TestSample looks at what operators send, and leaves nothing behind.
+// TestSample samples the output of operators, and checks that the sampler is detached.
 func TestSample(t *testing.T) {
 	look := func(r *rig, operator string, records int, during func()) (string, error) {
 		r.Helper()

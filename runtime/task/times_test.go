@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/obs"
 )
 
-// TestTimes tells what a task's time goes into.
+// TestTimes checks the accounting of a task's time.
 func TestTimes(t *testing.T) {
 	const s = time.Second
 	inBubble(t, "of records", func(t *testing.T) {

@@ -9,8 +9,7 @@ import (
 	"github.com/weirflow/weir/state/lsm"
 )
 
-// A job whose state is on disk and that goes on with more or fewer subtasks stores none of
-// its tables again: two tasks share what they have pieces of.
+// A rescaled job with disk-backed state uploads none of its tables again: tasks share the files that they both use.
 func TestRescaledStateIsNotStoredAgain(t *testing.T) {
 	st, err := store.Open(t.Context(), t.TempDir())
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// newBusy is newRestoring with a second exchange, behind which all counts of a key are
-// added up, and a sink that is slower than everything before it: the queues are full.
+// newBusy is newRestoring with a second exchange, after which the counts of each key are summed, and a sink that is the
+// bottleneck, so the queues are full.
 func newBusy(t *testing.T, st store.Storage, seed uint64) *restoring {
 	r := newRestoring(t, st)
 	r.options = Options{AlignTimeout: 1, Credit: 10_000, Seed: seed}
@@ -51,8 +51,8 @@ func newBusy(t *testing.T, st store.Storage, seed uint64) *restoring {
 	return r
 }
 
-// busyEpoch takes a checkpoint while records are under way and commits it. It returns
-// how many records it has overtaken, and how long it took.
+// busyEpoch takes and commits a checkpoint while records are in flight. It returns the number of overtaken records, and
+// the duration.
 func (r *restoring) busyEpoch(a *attempt, e uint64) (overtaken int64, took time.Duration) {
 	a.Helper()
 	a.InjectBarrier(&api.InjectBarrier{Attempt: a.number, Epoch: e, Tasks: a.tasks[:a.plan.Chains[0].Parallelism]})
@@ -86,9 +86,8 @@ func (r *restoring) busyEpoch(a *attempt, e uint64) (overtaken int64, took time.
 	return overtaken, took
 }
 
-// TestJobThatIsBehindIsRestored: a job whose queues are full is killed at random
-// moments and goes on, with more or fewer subtasks, from epochs that have overtaken
-// what was in the queues. Each record counts once.
+// TestJobThatIsBehindIsRestored kills a backpressured job at random moments, and restores it from unaligned checkpoints
+// at other parallelisms. Each record counts once.
 func TestJobThatIsBehindIsRestored(t *testing.T) {
 	var overtaken int64
 	for seed := range uint64(8) {
@@ -104,8 +103,8 @@ func TestJobThatIsBehindIsRestored(t *testing.T) {
 						time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
 						n, took := r.busyEpoch(a, e)
 						overtaken += n
-						// After a restart what was under way comes before the barrier. Otherwise it
-						// waits for the batch that the sink is at, and for no queue.
+						// After a restart, the restored in-flight records precede the barrier. Otherwise the barrier waits only for the
+						// sink's current batch.
 						if i > 0 && took > 10*time.Millisecond {
 							t.Errorf("epoch %d took %v", e, took)
 						}

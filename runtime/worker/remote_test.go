@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/state/memory"
 )
 
-// await waits until just the lines of want were told.
+// await waits until exactly the lines of want were reported.
 func (l *ledger) await(t *testing.T, want string) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

@@ -339,8 +339,7 @@ func (r *restoring) check(t *testing.T) {
 	}
 }
 
-// A job that is killed between epochs, and goes on with more or fewer subtasks, counts
-// each record once.
+// A job that is killed between checkpoints, and restored at another parallelism, counts each record once.
 func TestJobIsRestored(t *testing.T) {
 	directory := func(t *testing.T) store.Storage {
 		st, err := store.Open(t.Context(), t.TempDir())

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// ledger is a scheduler that notes what it is told.
+// ledger is a scheduler that records its messages.
 type ledger struct {
 	sync.Mutex
 	lines []string
@@ -36,7 +36,7 @@ func (l *ledger) note(format string, args ...any) {
 	l.lines = append(l.lines, fmt.Sprintf(format, args...))
 }
 
-// take returns what was told, sorted: tasks speak at the same time.
+// take returns the recorded messages, sorted, because tasks report concurrently.
 func (l *ledger) take() string {
 	synctest.Wait()
 	l.Lock()
@@ -226,7 +226,7 @@ func TestWorkerRunsAJob(t *testing.T) {
 	}
 }
 
-// A task that fails ends alone; its producers wait to be told.
+// A failed task ends alone; its producers wait to be cancelled.
 func TestWorkerTellsFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 0)

@@ -5,24 +5,24 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// alignment is a group of sources that keep together in event time.
+// alignment is a watermark alignment group: sources that must not drift apart in event time.
 type alignment struct {
-	times    map[api.Task]flow.Time // of each subtask; MinTime until it reports
+	times    map[api.Task]flow.Time // each subtask's watermark; MinTime until it reports
 	reported flow.Time
 }
 
-// SourceWatermark notes how far a source's subtask has come.
+// SourceWatermark records the watermark of a source subtask.
 func (s *Scheduler) SourceWatermark(m *api.SourceWatermark) {
 	s.post(func() {
 		if s.current(m.Attempt) {
-			s.alignTo(m.Task, flow.Time(m.Time))
+			s.updateAlignment(m.Task, flow.Time(m.Time))
 		}
 	})
 }
 
-// alignTo notes a subtask's time and tells its group when its least time moved.
-func (s *Scheduler) alignTo(t api.Task, at flow.Time) {
-	for group, al := range s.cur.aligned {
+// updateAlignment records a subtask's watermark, and broadcasts the minimum of its group if that has changed.
+func (s *Scheduler) updateAlignment(t api.Task, at flow.Time) {
+	for group, al := range s.cur.alignments {
 		if _, member := al.times[t]; !member {
 			continue
 		}

@@ -14,52 +14,51 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// attempt is one attempt of the job: all that is made anew when it is restarted.
+// attempt is one execution attempt of the job. It holds the state that a restart discards.
 //
-//	newAttempt ─► restoring (committers, on their goroutine) ─► deploy ─► all run:
-//	sources and epochs begin ─► ... ─► all tasks have ended ─► close
+//	newAttempt ─► restore (on the committers' goroutine) ─► deploy ─► all tasks run
+//	─► start sources and checkpoints ─► ... ─► all tasks have ended ─► close
 type attempt struct {
 	s      *Scheduler
 	number flow.Attempt
-	// ctx ends what runs beside the loop for this attempt.
-	ctx    context.Context
-	cancel context.CancelFunc
-	side   sync.WaitGroup
+	// ctx ends the attempt's background goroutines.
+	ctx        context.Context
+	cancel     context.CancelFunc
+	background sync.WaitGroup
 
-	epochs  *checkpoint.Coordinator // nil while restoring
-	sources map[flow.OperatorID]*source
-	aligned map[string]*alignment
-	commits *committers
-	// cuts are the sources' snapshots of epochs in flight.
-	cuts map[flow.Epoch][]checkpoint.SourceSnapshot
-	// final says that the job has ended on purpose, or for good.
-	final atomic.Bool
-	// behind are epochs behind a savepoint with which the job is to end.
-	behind []pendingCommit
+	epochs     *checkpoint.Coordinator // nil while restoring
+	sources    map[flow.OperatorID]*source
+	alignments map[string]*alignment
+	commits    *committers
+	// sourceSnapshots holds the enumerator-side state of each checkpoint in flight.
+	sourceSnapshots map[flow.Epoch][]checkpoint.SourceSnapshot
+	// jobEnded is true if no later attempt is expected, so that sinks may remove their uncommitted output.
+	jobEnded atomic.Bool
+	// afterSavepoint holds the checkpoints that completed after a stop-with-savepoint barrier. See epochRequests.
+	afterSavepoint []pendingCommit
 
 	restoring bool
 	deployed  bool
-	running   bool // epochs have begun, and sources unless the job was stopped before
+	running   bool // checkpointing has started, and so have the sources unless the job was stopped first
 	closed    bool
 	live      map[flow.TaskID]bool // tasks that were deployed and have not ended
-	// delayed is the end of the last task, while a commit is under way: the machine hears
-	// the commit's outcome first.
-	delayed []func()
-	read    Read // so far
-	hold    *time.Timer
+	// deferredEnds holds the last task's end while a commit is in progress: job.Machine must see the commit's outcome
+	// first.
+	deferredEnds []func()
+	stateRead    Read // summed over the tasks that have reported
+	graceTimer   *time.Timer
 
 	settling settling
 	// flushWanted and checkpointWanted are the requests that wait for the attempt to be ready.
 	flushWanted, checkpointWanted bool
 }
 
-// commitGrace is how long the end of a failed attempt waits for a commit under
-// way. The next attempt repeats it.
+// commitGrace is how long an ending attempt waits for a commit in progress. The next attempt repeats that commit.
 const commitGrace = 10 * time.Second
 
 func (s *Scheduler) newAttempt(number flow.Attempt) (*attempt, error) {
-	a := &attempt{s: s, number: number, sources: map[flow.OperatorID]*source{}, aligned: map[string]*alignment{},
-		cuts: map[flow.Epoch][]checkpoint.SourceSnapshot{}, live: map[flow.TaskID]bool{}, settling: newSettling()}
+	a := &attempt{s: s, number: number, sources: map[flow.OperatorID]*source{}, alignments: map[string]*alignment{},
+		sourceSnapshots: map[flow.Epoch][]checkpoint.SourceSnapshot{}, live: map[flow.TaskID]bool{}, settling: newSettling()}
 	for i := range s.opt.Plan.Chains {
 		if c := &s.opt.Plan.Chains[i]; len(c.Inputs) == 0 {
 			if err := a.addSource(c); err != nil {
@@ -72,10 +71,10 @@ func (s *Scheduler) newAttempt(number flow.Attempt) (*attempt, error) {
 	return a, err
 }
 
-// id is the number that messages carry.
+// id returns the attempt number as messages carry it.
 func (a *attempt) id() uint64 { return uint64(a.number) }
 
-// post has f run on the scheduler's goroutine, unless the attempt is over by then.
+// post runs f on the event loop, unless the attempt is closed by then.
 func (a *attempt) post(f func()) {
 	a.s.post(func() {
 		if !a.closed {
@@ -84,16 +83,16 @@ func (a *attempt) post(f func()) {
 	})
 }
 
-// begin restores the attempt, beside the loop; restored goes on.
+// begin restores the attempt in the background. onRestored continues on the event loop.
 func (a *attempt) begin(parent context.Context) {
 	a.ctx, a.cancel = context.WithCancel(parent)
 	a.restoring = true
-	a.side.Add(1)
+	a.background.Add(1)
 	go a.commits.run()
 }
 
-// restored deploys the tasks, from what they start from.
-func (a *attempt) restored(r *restored, err error) {
+// onRestored deploys the tasks with their restored state.
+func (a *attempt) onRestored(r *restored, err error) {
 	s := a.s
 	a.restoring = false
 	if r != nil {
@@ -103,24 +102,24 @@ func (a *attempt) restored(r *restored, err error) {
 	}
 	switch st := s.machine.State(); {
 	case st != job.Deploying && st != job.Stopping:
-		a.undeployed() // it was cancelled meanwhile
+		a.reportUndeployed() // the job was cancelled during the restore
 		return
 	case err != nil:
-		s.step(job.CommitFailed{Attempt: a.number, Failure: refused(err)})
+		s.step(job.CommitFailed{Attempt: a.number, Failure: startFailure(err)})
 		return
 	case r.final:
-		s.told(r)
+		s.reportRestored(r)
 		s.step(job.NothingLeft{Attempt: a.number})
 		return
 	}
 	opt := s.opt.Epochs
 	opt.First = r.first
 	opt.Clock = r.clock
-	if a.epochs, err = checkpoint.NewCoordinator(a.number, s.tasks, s.heads, opt); err != nil {
-		s.step(job.CommitFailed{Attempt: a.number, Failure: refused(err)})
+	if a.epochs, err = checkpoint.NewCoordinator(a.number, s.tasks, s.sourceTasks, opt); err != nil {
+		s.step(job.CommitFailed{Attempt: a.number, Failure: startFailure(err)})
 		return
 	}
-	s.told(r)
+	s.reportRestored(r)
 	m := &api.Deploy{Job: string(s.opt.Job), Attempt: a.id(), Tasks: s.apiTasks, Epoch: uint64(r.epoch), Restore: r.tasks,
 		Parallelism: s.opt.Plan.Options.Parallelism, Clock: int64(r.clock), Resync: r.resync}
 	a.deployed = true
@@ -129,20 +128,20 @@ func (a *attempt) restored(r *restored, err error) {
 	}
 	if err := s.worker.Deploy(m); err != nil {
 		a.deployed = false
-		s.step(job.CommitFailed{Attempt: a.number, Failure: refused(err)})
+		s.step(job.CommitFailed{Attempt: a.number, Failure: startFailure(err)})
 	}
 }
 
-// refused is the failure of an attempt that could not be started.
-func refused(err error) *flow.Failure {
+// startFailure converts an error that prevents an attempt from starting. An unclassified error is a user error.
+func startFailure(err error) *flow.Failure {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return flow.FailureOf(err)
 	}
 	return &flow.Failure{Domain: flow.DomainUser, Message: err.Error(), Cause: err}
 }
 
-// undeployed reports tasks that no worker has: they have ended.
-func (a *attempt) undeployed() {
+// reportUndeployed reports all tasks as cancelled. No worker has received them, so none will report them.
+func (a *attempt) reportUndeployed() {
 	for _, id := range a.s.tasks {
 		a.s.step(job.TaskUpdate{Task: id, Attempt: a.number, State: job.TaskCancelled})
 	}
@@ -151,11 +150,11 @@ func (a *attempt) undeployed() {
 // tasksCancelled is the reason for aborting the checkpoints of an attempt that ends. Its cause is reported separately.
 const tasksCancelled = "tasks are cancelled"
 
-// cancelTasks ends tasks, wherever they are.
+// cancelTasks cancels tasks, whether the attempt is deployed, is restoring or has failed to start.
 func (a *attempt) cancelTasks(tasks []api.Task) {
 	s := a.s
 	if a.epochs != nil {
-		s.do(a.epochs.Stop(s.opt.Now(), tasksCancelled))
+		s.applyEpochActions(a.epochs.Stop(s.opt.Now(), tasksCancelled))
 	}
 	switch {
 	case a.deployed:
@@ -164,22 +163,21 @@ func (a *attempt) cancelTasks(tasks []api.Task) {
 			a.commits.stop()
 		}
 	case a.restoring:
-		a.cancel() // restored follows
+		a.cancel() // onRestored then reports the tasks
 	default:
-		// Not from within a step of the machine.
-		a.post(a.undeployed)
+		// Posted, because job.Machine's current actions are still being executed.
+		a.post(a.reportUndeployed)
 	}
 }
 
-// begun starts sources and epochs, once: all tasks run.
-func (a *attempt) begun() {
+// startRunning starts the sources and checkpointing when all tasks are running. Later calls do nothing.
+func (a *attempt) startRunning() {
 	if a.running {
 		return
 	}
 	a.startEpochs()
 	s := a.s
-	// A task runs on a goroutine of its own: sources begin in the order of the plan,
-	// so that runs are alike.
+	// Sources start in plan order, not in map order, so that runs are repeatable.
 	for i := range s.opt.Plan.Chains {
 		if src := a.sources[flow.OperatorID(s.opt.Plan.Chains[i].ID)]; src != nil && !a.closed {
 			src.begin()
@@ -191,82 +189,81 @@ func (a *attempt) begun() {
 	}
 }
 
-// startEpochs tells the coordinator, once, that all tasks run.
+// startEpochs starts the checkpoint coordinator, once.
 func (a *attempt) startEpochs() {
 	if !a.running {
 		a.running = true
-		a.s.do(a.epochs.Start(a.s.opt.Now()))
+		a.s.applyEpochActions(a.epochs.Start(a.s.opt.Now()))
 	}
 }
 
-// taskEnded holds back the end of the last task while a commit is under way. It
-// reports whether f was kept for later.
-func (a *attempt) taskEnded(id flow.TaskID, f func()) (held bool) {
+// deferTaskEnd records that a task has ended. If it is the last task and a commit is in progress, deferTaskEnd stores f
+// until the commit's outcome is known, and returns true.
+func (a *attempt) deferTaskEnd(id flow.TaskID, f func()) (held bool) {
 	delete(a.live, id)
 	if len(a.live) > 0 || a.commits.pending == 0 {
 		return false
 	}
-	a.delayed = append(a.delayed, f)
-	if a.hold == nil {
-		a.hold = time.AfterFunc(commitGrace, a.commits.stop)
+	a.deferredEnds = append(a.deferredEnds, f)
+	if a.graceTimer == nil {
+		a.graceTimer = time.AfterFunc(commitGrace, a.commits.stop)
 	}
 	return true
 }
 
-// committed goes on with what waited for the commits under way.
-func (a *attempt) committed() {
+// releaseDeferredEnds runs the functions stored by deferTaskEnd once no commit is in progress.
+func (a *attempt) releaseDeferredEnds() {
 	if a.commits.pending > 0 {
 		return
 	}
-	held := a.delayed
-	a.delayed = nil
+	held := a.deferredEnds
+	a.deferredEnds = nil
 	for _, f := range held {
 		f()
 	}
 }
 
-// close lets go of the attempt, all of whose tasks have ended. Its goroutines end
-// soon after: see side.
+// close releases the attempt after all its tasks have ended. It does not wait for the background goroutines.
 func (a *attempt) close() {
 	a.closed = true
 	for _, src := range a.sources {
-		if src.unread != nil {
-			src.unread.Stop()
+		if src.unassignedTimer != nil {
+			src.unassignedTimer.Stop()
 		}
 		if src.en != nil && !src.started {
-			a.side.Add(1)
+			a.background.Add(1)
 			go func() {
-				defer a.side.Done()
+				defer a.background.Done()
 				src.closeEnumerator(src.en)
 			}()
 		}
 	}
-	if a.hold != nil {
-		a.hold.Stop()
+	if a.graceTimer != nil {
+		a.graceTimer.Stop()
 	}
 	a.cancel()
 }
 
-// do does what the coordinator says.
-func (s *Scheduler) do(acts []checkpoint.Action) {
+// applyEpochActions executes the actions of the checkpoint coordinator.
+func (s *Scheduler) applyEpochActions(acts []checkpoint.Action) {
 	a := s.cur
 	for _, act := range acts {
 		switch act := act.(type) {
 		case checkpoint.InjectBarrier:
 			s.opt.Listener.Injected(act.Barrier)
-			a.cut(act.Barrier)
-			m := &api.InjectBarrier{Attempt: a.id(), Epoch: uint64(act.Barrier.Epoch), Kind: uint8(act.Barrier.Kind), Hold: s.holds(act.Barrier), Clock: int64(act.Barrier.Clock)}
+			a.snapshotSources(act.Barrier)
+			m := &api.InjectBarrier{Attempt: a.id(), Epoch: uint64(act.Barrier.Epoch), Kind: uint8(act.Barrier.Kind), Hold: s.pausesSources(act.Barrier), Clock: int64(act.Barrier.Clock)}
 			for _, t := range act.Tasks {
 				m.Tasks = append(m.Tasks, apiTask(t))
 			}
 			s.worker.InjectBarrier(m)
 		case checkpoint.Commit:
 			s.opt.Listener.Acknowledged(act.Barrier, act.Snapshots)
-			last := act.Barrier.Kind == flow.BarrierFinal || s.wishes.suspend > 0 && act.Barrier.Epoch >= s.wishes.suspend
-			c := pendingCommit{Commit: act, sources: a.cuts[act.Barrier.Epoch], last: last}
-			delete(a.cuts, act.Barrier.Epoch)
-			if s.wishes.saved > 0 {
-				a.behind = append(a.behind, c)
+			last := act.Barrier.Kind == flow.BarrierFinal || s.requests.suspend > 0 && act.Barrier.Epoch >= s.requests.suspend
+			c := pendingCommit{Commit: act, sources: a.sourceSnapshots[act.Barrier.Epoch], last: last}
+			delete(a.sourceSnapshots, act.Barrier.Epoch)
+			if s.requests.stopSavepoint > 0 {
+				a.afterSavepoint = append(a.afterSavepoint, c)
 				break
 			}
 			a.commits.put(c)
@@ -276,7 +273,7 @@ func (s *Scheduler) do(acts []checkpoint.Action) {
 			s.step(job.EpochCommitted{Attempt: a.number, Epoch: act.Barrier.Epoch, Final: act.Barrier.Kind == flow.BarrierFinal})
 			s.suspendAt(act.Barrier)
 		case checkpoint.Abort:
-			delete(a.cuts, act.Barrier.Epoch)
+			delete(a.sourceSnapshots, act.Barrier.Epoch)
 			s.worker.AbortEpoch(&api.AbortEpoch{Attempt: a.id(), Epoch: uint64(act.Barrier.Epoch)})
 			log := s.opt.Log.Warn
 			if act.Reason == tasksCancelled {
@@ -295,17 +292,17 @@ func (s *Scheduler) do(acts []checkpoint.Action) {
 	}
 }
 
-// cut notes where the job's side of each source is, in the instant in which the
-// barrier is sent: splits that are assigned later come behind the barrier.
-func (a *attempt) cut(b flow.Barrier) {
+// snapshotSources records the enumerator-side state of each source at the moment when the barrier is sent. Splits that
+// are assigned later reach their task after the barrier.
+func (a *attempt) snapshotSources(b flow.Barrier) {
 	if a.s.opt.Storage == nil {
 		return
 	}
-	cut := make([]checkpoint.SourceSnapshot, 0, len(a.sources))
+	snapshots := make([]checkpoint.SourceSnapshot, 0, len(a.sources))
 	for i := range a.s.opt.Plan.Chains {
 		if src := a.sources[flow.OperatorID(a.s.opt.Plan.Chains[i].ID)]; src != nil {
-			cut = append(cut, src.snapshot())
+			snapshots = append(snapshots, src.snapshot())
 		}
 	}
-	a.cuts[b.Epoch] = cut
+	a.sourceSnapshots[b.Epoch] = snapshots
 }

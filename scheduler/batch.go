@@ -17,42 +17,40 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// ErrBatch refuses savepoints of jobs in batch mode. Callers may use errors.Is.
+// ErrBatch is returned for a savepoint of a job in batch mode. Callers may use errors.Is.
 var ErrBatch = errors.New("savepoints are not supported in batch mode: intermediate results are temporary files that are removed when the job ends")
 
-// Stores are where the outputs of a job in batch mode lie.
+// Stores gives access to the shuffle outputs of a batch job on each node.
 type Stores interface {
-	// Probe says why a node's outputs cannot be read now, nil if they can.
+	// Probe returns an error if a node's outputs cannot be read now.
 	Probe(ctx context.Context, node string) error
-	// Drop removes an output, Clear all of the job's.
+	// Drop removes one output, and Clear all of the job's outputs on a node.
 	Drop(ctx context.Context, o api.Output) error
 	Clear(ctx context.Context, node string) error
-	// List says which outputs of the job lie on a node.
+	// List returns the job's outputs on a node.
 	List(ctx context.Context, node string) ([]api.Output, error)
 }
 
-// BatchOptions are those of jobs in batch mode.
+// BatchOptions configure a Batch.
 type BatchOptions struct {
 	Options
 	Stores Stores
-	// Journal keeps what has finished, so that a coordinator that takes over need not have it run
-	// again. Default: nothing is kept.
+	// Journal records finished tasks, so that they need not run again after a coordinator failover. Default: none.
 	Journal Journals
-	// Target is how many bytes of input a task is to have where nobody has set the parallelism;
-	// see batch.Options. Default 0: the plan's parallelism.
+	// Target is the input size per task, in bytes, for chains without an explicit parallelism; see batch.Options.
+	// Default 0: the plan's parallelism.
 	Target int64
-	// Task is told what happens to tasks, on the scheduler's goroutine. It must not block.
-	// Default: nobody is told.
+	// Task receives task events on the event loop. It must not block. Default: none.
 	Task func(TaskEvent)
-	// Waiting is told what the job waits for, "" when it waits no more. It must not block.
+	// Waiting receives the reason why the job is waiting, and "" when the wait ends. It must not block.
 	Waiting func(reason string)
 }
 
-// TaskEvent is something that has happened to a task of a job in batch mode.
+// TaskEvent is an event in the life of a batch task.
 type TaskEvent struct {
-	// Kind is one word: started, finished, failed, lost (its output is), again (it runs again),
-	// found (its output is there after all); or for a chain as a whole: sized (its parallelism
-	// was chosen), kept (tasks of an earlier run count).
+	// Kind is started, finished, failed, lost (the output is lost), again (the task is rerun) or found (a lost output
+	// is available again). For a whole chain it is sized (its parallelism was chosen) or kept (tasks of an earlier run
+	// are reused).
 	Kind    string
 	Task    flow.TaskID
 	Attempt flow.Attempt
@@ -61,46 +59,50 @@ type TaskEvent struct {
 	Message string
 }
 
-// attemptBits: no two runs of a job use the same numbers.
+// A task's attempt number is the job's attempt shifted by attemptBits, plus a counter, so it is unique across runs.
 const attemptBits = api.BatchAttemptBits
 
-// StagingOf is the attempt under which a task's files are staged: that of the job.
+// StagingOf returns the job attempt of a task attempt. The task's files are staged under that number.
 func StagingOf(at flow.Attempt) flow.Attempt { return at >> attemptBits }
 
-// try is an attempt's number within its run, for people.
-func try(at flow.Attempt) uint64 { return uint64(at) & (1<<attemptBits - 1) }
+// attemptInRun returns a task attempt's number within its run, for messages.
+func attemptInRun(at flow.Attempt) uint64 { return uint64(at) & (1<<attemptBits - 1) }
 
-// Batch runs one job in batch mode: a [batch.Machine] decides, executors that have joined do
-// it, and sinks commit once, when all is done.
+// Batch is the event loop that runs one job in batch mode. A [batch.Machine] schedules the tasks on the executors that
+// have joined.
+//
+// Sinks commit once, after all tasks have finished, and only the output of each task's current attempt. Reruns
+// therefore never duplicate output. The final manifest is the commit point: a later run that finds it only repeats the
+// sinks' commit.
 type Batch struct {
-	opt     BatchOptions
-	machine *batch.Machine
-	pub     *publisher
-	claimed Claimed
-	final   flow.Epoch
-	// writer is the attempt of the newest claim, tried the one under which the final manifest may
-	// have been written; written: it is in the log. They belong to publish.
-	writer, tried flow.Attempt
-	written       bool
+	opt        BatchOptions
+	machine    *batch.Machine
+	pub        *publisher
+	claimed    Claimed
+	finalEpoch flow.Epoch
+	// claimAttempt is the attempt of the latest claim, and writeAttempt the one under which the final manifest may have
+	// been written. manifestWritten is true once it is known to be in the commit log. Only publish uses them.
+	claimAttempt, writeAttempt flow.Attempt
+	manifestWritten            bool
 
-	sources   map[flow.OperatorID]*batchSource
-	executors map[batch.Executor]*batchExecutor
-	last      batch.Executor
-	runs      map[flow.Attempt]batch.Deploy // that have not ended
-	prepared  map[flow.Attempt][]checkpoint.Committable
-	nodes     map[string]bool // where outputs may lie
-	doubt     map[string]bool // that are being probed
-	journal   *journal        // nil: nothing is noted
-	leaves    bool            // the job goes on elsewhere
-	state     job.State
-	wish      job.State // how the job is to end: Stopped, Cancelled, or 0
-	waiting   string
-	end       *batch.End
+	sources      map[flow.OperatorID]*batchSource
+	executors    map[batch.Executor]*batchExecutor
+	lastExecutor batch.Executor
+	runs         map[flow.Attempt]batch.Deploy // task attempts that have not ended
+	prepared     map[flow.Attempt][]checkpoint.Committable
+	nodes        map[string]bool // nodes that may hold outputs
+	probing      map[string]bool // nodes with a probe in progress
+	journal      *journal        // nil if there is no journal
+	resumable    bool            // another coordinator may resume the job, so its outputs and journal are kept
+	state        job.State
+	requestedEnd job.State // Stopped, Cancelled, or 0
+	waiting      string
+	end          *batch.End
 
-	side   sync.WaitGroup
-	ctx    context.Context // of what runs beside the loop
-	cancel context.CancelFunc
-	drops  chan api.Output
+	background sync.WaitGroup
+	ctx        context.Context // of the background goroutines
+	cancel     context.CancelFunc
+	drops      chan api.Output
 
 	inbox[func()]
 }
@@ -110,7 +112,7 @@ type batchExecutor struct {
 	hello api.Hello
 }
 
-// NewBatch makes a scheduler of a plan in batch mode. Executors may join at once.
+// NewBatch returns a scheduler for a plan in batch mode. Executors may join immediately.
 func NewBatch(opt BatchOptions) (*Batch, error) {
 	if opt.Patience == 0 {
 		opt.Patience = 10 * time.Second
@@ -121,9 +123,9 @@ func NewBatch(opt BatchOptions) (*Batch, error) {
 	if opt.Waiting == nil {
 		opt.Waiting = func(string) {}
 	}
-	opt.Listener = opt.Listener.And(silent)
+	opt.Listener = opt.Listener.And(nopListener)
 	s := &Batch{opt: opt, executors: map[batch.Executor]*batchExecutor{}, runs: map[flow.Attempt]batch.Deploy{},
-		prepared: map[flow.Attempt][]checkpoint.Committable{}, nodes: map[string]bool{}, doubt: map[string]bool{},
+		prepared: map[flow.Attempt][]checkpoint.Committable{}, nodes: map[string]bool{}, probing: map[string]bool{},
 		sources: map[flow.OperatorID]*batchSource{}, inbox: newInbox[func()](), drops: make(chan api.Output, maxDrops)}
 	for i := range opt.Plan.Chains {
 		if c := &opt.Plan.Chains[i]; len(c.Inputs) == 0 {
@@ -138,10 +140,10 @@ func NewBatch(opt BatchOptions) (*Batch, error) {
 	return s, err
 }
 
-// maxDrops bounds the outputs that wait to be removed; what does not fit goes with the job.
+// maxDrops bounds the queue of outputs to remove. Outputs that do not fit are removed when the job ends.
 const maxDrops = 4096
 
-// Run runs the job to its end; see Scheduler.Run.
+// Run runs the job until it ends; see Scheduler.Run.
 func (s *Batch) Run(ctx context.Context) error {
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer s.finish()
@@ -149,25 +151,25 @@ func (s *Batch) Run(ctx context.Context) error {
 	defer stop()
 	done, err := s.prepare(ctx)
 	if err != nil || done {
-		s.leaves = err != nil // nobody knows what there is
+		s.resumable = err != nil // the state of the storage is unknown
 		if ctx.Err() != nil {
 			err = ErrCancelled
 		}
-		s.ended(err)
+		s.reportEnd(err)
 		return err
 	}
-	s.side.Go(s.dropping)
+	s.background.Go(s.dropOutputs)
 	for _, src := range s.sources {
 		if !src.complete {
-			s.side.Go(src.discover)
+			s.background.Go(src.discover)
 		}
 	}
-	s.become(job.Deploying, nil)
+	s.setState(job.Deploying, nil)
 	for s.end == nil {
 		for _, f := range s.take() {
 			f()
 		}
-		s.waits()
+		s.reportWaiting()
 		if s.end == nil {
 			<-s.wake
 		}
@@ -176,32 +178,32 @@ func (s *Batch) Run(ctx context.Context) error {
 	switch {
 	case s.end.Cause != nil:
 		err = s.end.Cause
-	case s.wish == job.Cancelled:
+	case s.requestedEnd == job.Cancelled:
 		err = ErrCancelled
-	case s.wish == job.Stopped:
+	case s.requestedEnd == job.Stopped:
 		err = ErrStopped
 	}
-	s.leaves = ctx.Err() != nil || errors.Is(err, store.ErrFenced)
-	s.ended(err)
+	s.resumable = ctx.Err() != nil || errors.Is(err, store.ErrFenced)
+	s.reportEnd(err)
 	return err
 }
 
-// ended tells how the job has ended.
-func (s *Batch) ended(err error) {
+// reportEnd reports the terminal state that corresponds to Run's result.
+func (s *Batch) reportEnd(err error) {
 	switch {
 	case err == nil:
-		s.become(job.Finished, nil)
+		s.setState(job.Finished, nil)
 	case errors.Is(err, ErrStopped):
-		s.become(job.Stopped, nil)
+		s.setState(job.Stopped, nil)
 	case errors.Is(err, ErrCancelled):
-		s.become(job.Cancelled, nil)
+		s.setState(job.Cancelled, nil)
 	default:
-		s.become(job.Failed, flow.FailureOf(err))
+		s.setState(job.Failed, flow.FailureOf(err))
 	}
 }
 
-// become tells the job's state.
-func (s *Batch) become(st job.State, cause *flow.Failure) {
+// setState reports a change of the job's state.
+func (s *Batch) setState(st job.State, cause *flow.Failure) {
 	if s.state == st || s.state.Terminal() {
 		return
 	}
@@ -210,8 +212,8 @@ func (s *Batch) become(st job.State, cause *flow.Failure) {
 	s.opt.Listener.State(st, cause)
 }
 
-// waits tells that nothing runs for want of an executor.
-func (s *Batch) waits() {
+// reportWaiting reports whether the job is waiting for an executor.
+func (s *Batch) reportWaiting() {
 	reason := ""
 	if s.end == nil && len(s.runs) == 0 && s.machine.Slots() == 0 {
 		reason = "waiting for a slot: no executor is connected"
@@ -222,8 +224,8 @@ func (s *Batch) waits() {
 	}
 }
 
-// prepare claims the job's storage, where it has one, and makes final what an earlier run
-// had committed: then the job is done.
+// prepare claims the job's storage, if any. If an earlier run wrote the final manifest, prepare repeats the sinks'
+// commit and returns done.
 func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 	claimed := Claimed{Attempt: 1}
 	if s.opt.From != nil {
@@ -234,25 +236,25 @@ func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 			return false, storageFailure("claiming the job", err)
 		}
 	}
-	s.claimed, s.final, s.writer = claimed, claimed.Newest+1, claimed.Attempt
+	s.claimed, s.finalEpoch, s.claimAttempt = claimed, claimed.Newest+1, claimed.Attempt
 	base := claimed.Attempt << attemptBits
 	if s.pub, err = newPublisher(&s.opt.Options, base); err != nil {
 		return false, err
 	}
 	s.pub.ctx, s.pub.cancel = context.WithCancel(ctx)
-	s.pub.firstRun, s.pub.forgets = claimed.Manifest == nil, s.forgets()
+	s.pub.firstRun, s.pub.ephemeral = claimed.Manifest == nil, s.ephemeral()
 	s.machine = s.newMachine()
 	r := Restored{Attempt: claimed.Attempt, Sources: map[flow.OperatorID]RestoredSource{}}
 	if m := claimed.Manifest; m != nil {
 		if flow.BarrierKind(m.Kind) != flow.BarrierFinal {
 			return false, &flow.Failure{Domain: flow.DomainUser, Message: errStreamed(m.Epoch).Error()}
 		}
-		err := s.pub.resume(m.Sinks)
+		err := s.pub.restoreStates(m.Sinks)
 		if err == nil {
 			err = s.pub.publish(checkpoint.CommitsOf(slices.Clone(m.Committables)))
 		}
 		if err == nil {
-			err = s.pub.end(true)
+			err = s.pub.finalize(true)
 		}
 		if err != nil {
 			return false, fmt.Errorf("retrying the commit of the final checkpoint %d: %w", m.Epoch, err)
@@ -262,11 +264,11 @@ func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 		r.Finished = true
 		done = true
 	}
-	if err := s.pub.recover(s.final - 1); err != nil {
+	if err := s.pub.recover(s.finalEpoch - 1); err != nil {
 		return false, err
 	}
 	if done {
-		s.pub.clear(len(claimed.Manifest.Committables) > 0)
+		s.pub.discardUncommitted(len(claimed.Manifest.Committables) > 0)
 	}
 	s.opt.Listener.Restored(r)
 	if !done && s.opt.Journal != nil {
@@ -280,23 +282,23 @@ func (s *Batch) newMachine() *batch.Machine {
 		Keep: s.opt.Journal != nil})
 }
 
-// finish ends what runs beside the loop, and clears up.
+// finish stops the background goroutines, and removes the shuffle outputs and the journal.
 func (s *Batch) finish() {
 	s.cancel()
 	if s.pub != nil {
 		s.pub.cancel()
 	}
-	s.side.Wait()
+	s.background.Wait()
 	if s.pub != nil {
-		if s.forgets() && !s.leaves && s.state != job.Finished {
-			s.clearUp(context.WithoutCancel(s.ctx), false)
+		if s.ephemeral() && !s.resumable && s.state != job.Finished {
+			s.cleanUpSinks(context.WithoutCancel(s.ctx), false)
 		}
 		s.pub.close()
 	}
-	if s.opt.Stores == nil || s.leaves {
+	if s.opt.Stores == nil || s.resumable {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), clearWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), clearTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	if s.opt.Journal != nil && s.claimed.Attempt > 0 {
@@ -316,28 +318,27 @@ func (s *Batch) finish() {
 	all.Wait()
 }
 
-// forgets reports whether nothing can go on where this process ends without a word.
-func (s *Batch) forgets() bool { return s.opt.Storage == nil && s.opt.Journal == nil }
+// ephemeral reports whether the job has no stored state from which another process could resume it after a crash.
+func (s *Batch) ephemeral() bool { return s.opt.Storage == nil && s.opt.Journal == nil }
 
-// clearWithin is for how long a job that has ended waits until agents have removed what it
-// had there. They do it by themselves in the end.
-const clearWithin = 2 * time.Second
+// clearTimeout is how long an ended job waits for agents to remove its outputs. Agents eventually remove them anyway.
+const clearTimeout = 2 * time.Second
 
-// awayFor is for how long nothing is removed from an agent that does not answer: others would wait behind it, and
-// what lies there goes with the job.
-const awayFor = time.Minute
+// dropPause is how long removals skip an unresponsive agent, which would delay those on other agents. The skipped
+// outputs are removed when the job ends.
+const dropPause = time.Minute
 
-// dropping removes outputs that nobody needs any more.
-func (s *Batch) dropping() {
-	away := map[string]flow.Time{} // agents, until when
+// dropOutputs removes the outputs that are no longer needed.
+func (s *Batch) dropOutputs() {
+	pausedUntil := map[string]flow.Time{} // the end of each agent's dropPause
 	for {
 		select {
 		case o := <-s.drops:
-			if s.opt.Stores == nil || s.opt.Now() < away[o.Node] {
+			if s.opt.Stores == nil || s.opt.Now() < pausedUntil[o.Node] {
 				continue
 			}
 			if err := s.opt.Stores.Drop(s.ctx, o); err != nil && s.ctx.Err() == nil {
-				away[o.Node] = s.opt.Now().Add(awayFor)
+				pausedUntil[o.Node] = s.opt.Now().Add(dropPause)
 				s.opt.Log.Debug("removing an output", "task", o.Edge.To, "node", o.Node, "err", err)
 			}
 		case <-s.ctx.Done():
@@ -350,20 +351,20 @@ func (s *Batch) dropping() {
 func (s *Batch) Join(w api.Worker, h api.Hello) (fleet.ID, api.Scheduler) {
 	r := &batchReports{s: s}
 	s.inbox.mu.Lock()
-	s.last++
-	r.id = s.last
+	s.lastExecutor++
+	r.id = s.lastExecutor
 	s.inbox.mu.Unlock()
 	s.post(func() {
 		s.executors[r.id] = &batchExecutor{w, h}
 		s.nodes[h.Store] = true
 		s.opt.Log.Info("an executor has joined", "joined", h.Alloc, "node", h.Node, "slots", h.Slots)
-		s.do(s.machine.Join(r.id, batch.Node(h.Store), h.Slots))
-		s.look(h.Store)
+		s.apply(s.machine.Join(r.id, batch.Node(h.Store), h.Slots))
+		s.findLostOutputs(h.Store)
 	})
 	return fleet.ID(r.id), r
 }
 
-// Leave removes an executor. What it ran, runs elsewhere.
+// Leave removes an executor. Its tasks are rescheduled on other executors.
 func (s *Batch) Leave(id fleet.ID, why error) {
 	s.post(func() {
 		e := s.executors[batch.Executor(id)]
@@ -374,69 +375,69 @@ func (s *Batch) Leave(id fleet.ID, why error) {
 		s.opt.Log.Warn("an executor was lost", "gone", e.hello.Alloc, "why", why)
 		for at, d := range s.runs {
 			if d.On == batch.Executor(id) {
-				s.gone(at, false)
+				s.removeRun(at, false)
 			}
 		}
 		f := &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: why,
 			Message: fmt.Sprintf("executor %s on node %s was lost: %v", e.hello.Alloc, e.hello.Node, why)}
-		s.do(s.machine.Leave(batch.Executor(id), f))
+		s.apply(s.machine.Leave(batch.Executor(id), f))
 		s.probe(e.hello.Store)
 	})
 }
 
-// probe looks whether the outputs that lie on a node can still be read: if its agent is
-// gone, that is found out before tasks are started in vain.
+// probe checks whether a node's outputs can still be read, so that a lost agent is detected before consumers of its
+// outputs are started.
 func (s *Batch) probe(node string) {
-	if s.opt.Stores == nil || node == "" || s.doubt[node] || s.end != nil {
+	if s.opt.Stores == nil || node == "" || s.probing[node] || s.end != nil {
 		return
 	}
-	s.doubt[node] = true
-	s.side.Go(func() {
+	s.probing[node] = true
+	s.background.Go(func() {
 		err := s.opt.Stores.Probe(s.ctx, node)
 		s.post(func() {
-			delete(s.doubt, node)
+			delete(s.probing, node)
 			if err == nil || s.ctx.Err() != nil || s.end != nil {
 				return
 			}
-			s.elsewhere(node, func(there map[batch.Node][]batch.Source) {
-				s.do(s.machine.NodeLost(batch.Node(node), &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err,
-					Message: fmt.Sprintf("the agent at %s does not respond: %v", node, err)}, there))
+			s.listOtherNodes(node, func(available map[batch.Node][]batch.Source) {
+				s.apply(s.machine.NodeLost(batch.Node(node), &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err,
+					Message: fmt.Sprintf("the agent at %s does not respond: %v", node, err)}, available))
 			})
 		})
 	})
 }
 
-// Stop ends the sources: what was read is worked off and committed.
+// Stop stops the sources. Input that was already read is processed and committed.
 func (s *Batch) Stop() {
 	s.post(func() {
-		if s.wish != 0 || s.machine == nil || s.end != nil {
+		if s.requestedEnd != 0 || s.machine == nil || s.end != nil {
 			return
 		}
-		s.wish = job.Stopped
-		s.become(job.Stopping, nil)
-		s.journal = nil // sources end before their time from here on
+		s.requestedEnd = job.Stopped
+		s.setState(job.Stopping, nil)
+		s.journal = nil // a source that ends early must not be journaled as finished
 		for _, src := range s.sources {
 			src.stop()
 		}
 	})
 }
 
-// Cancel ends the job as it is.
+// Cancel ends the job immediately.
 func (s *Batch) Cancel() {
 	s.post(func() {
 		if s.machine == nil || s.end != nil {
 			return
 		}
-		s.wish = job.Cancelled
+		s.requestedEnd = job.Cancelled
 		s.pub.stop()
 		if s.state != job.Finishing {
-			s.become(job.Cancelling, nil)
-			s.do(s.machine.Fail(nil))
+			s.setState(job.Cancelling, nil)
+			s.apply(s.machine.Fail(nil))
 		}
 	})
 }
 
-// Suspend is Cancel: another time the job begins at the beginning.
+// Suspend cancels the job, because batch mode has no checkpoint to resume from.
 func (s *Batch) Suspend(savepoint string) {
 	if savepoint != "" {
 		s.opt.Log.Error("the savepoint was aborted; the job keeps running", "savepoint", savepoint, "err", ErrBatch)
@@ -445,8 +446,8 @@ func (s *Batch) Suspend(savepoint string) {
 	s.Cancel()
 }
 
-// Savepoint refuses.
+// Savepoint returns ErrBatch.
 func (s *Batch) Savepoint(context.Context, string) (flow.Epoch, error) { return 0, ErrBatch }
 
-// SavepointAndHold refuses too.
+// SavepointAndHold returns ErrBatch.
 func (s *Batch) SavepointAndHold(context.Context, string) (flow.Epoch, error) { return 0, ErrBatch }

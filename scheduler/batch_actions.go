@@ -13,8 +13,8 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// do does what the machine says.
-func (s *Batch) do(acts []batch.Action) {
+// apply executes the actions of batch.Machine.
+func (s *Batch) apply(acts []batch.Action) {
 	for _, a := range acts {
 		switch a := a.(type) {
 		case batch.Deploy:
@@ -27,17 +27,17 @@ func (s *Batch) do(acts []batch.Action) {
 			s.drop(a)
 		case batch.Rerun:
 			delete(s.prepared, a.Attempt)
-			s.note(batch.Entry{Again: &batch.Gone{Unit: a.Unit, Attempt: a.Attempt}})
-			s.tell("again", a.Unit, a.Attempt, nil, fmt.Sprintf("task %s runs again after attempt %d: %s", a.Unit, try(a.Attempt), a.Why))
+			s.record(batch.Entry{Again: &batch.Gone{Unit: a.Unit, Attempt: a.Attempt}})
+			s.emit("again", a.Unit, a.Attempt, nil, fmt.Sprintf("task %s runs again after attempt %d: %s", a.Unit, attemptInRun(a.Attempt), a.Why))
 		case batch.Lost:
-			s.tell("lost", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is lost: %s", a.Unit, try(a.Attempt), a.Why))
+			s.emit("lost", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is lost: %s", a.Unit, attemptInRun(a.Attempt), a.Why))
 		case batch.Found:
-			s.tell("found", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is available again, at %s", a.Unit, try(a.Attempt), a.Node))
+			s.emit("found", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is available again, at %s", a.Unit, attemptInRun(a.Attempt), a.Node))
 		case batch.Sized:
-			s.note(batch.Entry{Sized: &batch.Width{Chain: a.Chain, Ranges: a.Ranges}})
-			s.tell("sized", flow.TaskID{Chain: a.Chain}, 0, nil, fmt.Sprintf("chain %s runs as %d of at most %d tasks, for %d bytes of input", a.Chain, a.Width, a.Max, a.Bytes))
+			s.record(batch.Entry{Sized: &batch.Width{Chain: a.Chain, Ranges: a.Ranges}})
+			s.emit("sized", flow.TaskID{Chain: a.Chain}, 0, nil, fmt.Sprintf("chain %s runs as %d of at most %d tasks, for %d bytes of input", a.Chain, a.Width, a.Max, a.Bytes))
 		case batch.Wait:
-			s.after(a.Delay, func() { s.do(s.machine.Due(a.Unit, a.Attempt)) })
+			s.after(a.Delay, func() { s.apply(s.machine.Due(a.Unit, a.Attempt)) })
 		case batch.Commit:
 			s.commit(a.After)
 		case batch.End:
@@ -45,13 +45,13 @@ func (s *Batch) do(acts []batch.Action) {
 		}
 	}
 	if s.end == nil && s.state == job.Deploying && s.machine.Started() {
-		s.become(job.Running, nil)
+		s.setState(job.Running, nil)
 	}
 }
 
-// after has f run on the loop after a delay.
+// after runs f on the event loop after a delay.
 func (s *Batch) after(d time.Duration, f func()) {
-	s.side.Go(func() {
+	s.background.Go(func() {
 		t := time.NewTimer(d)
 		defer t.Stop()
 		select {
@@ -62,9 +62,9 @@ func (s *Batch) after(d time.Duration, f func()) {
 	})
 }
 
-// tell tells what has happened to a task.
-func (s *Batch) tell(kind string, id flow.TaskID, at flow.Attempt, on *batchExecutor, text string) {
-	e := TaskEvent{Kind: kind, Task: id, Attempt: flow.Attempt(try(at)), Message: text}
+// emit logs and reports a task event.
+func (s *Batch) emit(kind string, id flow.TaskID, at flow.Attempt, on *batchExecutor, text string) {
+	e := TaskEvent{Kind: kind, Task: id, Attempt: flow.Attempt(attemptInRun(at)), Message: text}
 	if on != nil {
 		e.Alloc = on.hello.Alloc
 		e.Node = on.hello.Node
@@ -82,7 +82,7 @@ func edgeID(e api.Edge) flow.EdgeID {
 }
 
 func (s *Batch) deploy(d batch.Deploy) {
-	m := &api.Deploy{Job: string(s.opt.Job), Attempt: uint64(d.Attempt), Tasks: []api.Task{apiTask(d.Unit)}, Final: uint64(s.final),
+	m := &api.Deploy{Job: string(s.opt.Job), Attempt: uint64(d.Attempt), Tasks: []api.Task{apiTask(d.Unit)}, Final: uint64(s.finalEpoch),
 		Parallelism: s.opt.Plan.Options.Parallelism, Width: d.Width}
 	for _, in := range d.Inputs {
 		m.Inputs = append(m.Inputs, api.Output{Edge: apiEdge(in.Edge), Producer: in.Producer, Attempt: uint64(in.Attempt), Node: string(in.Node),
@@ -94,9 +94,9 @@ func (s *Batch) deploy(d batch.Deploy) {
 	if e.hello.Node != "" {
 		where = " on " + string(e.hello.Node)
 	}
-	s.tell("started", d.Unit, d.Attempt, e, fmt.Sprintf("task %s runs%s (attempt %d)", d.Unit, where, try(d.Attempt)))
+	s.emit("started", d.Unit, d.Attempt, e, fmt.Sprintf("task %s runs%s (attempt %d)", d.Unit, where, attemptInRun(d.Attempt)))
 	if err := e.w.Deploy(m); err != nil {
-		f := refused(err)
+		f := startFailure(err)
 		s.post(func() { s.failed(d.Attempt, f) })
 		return
 	}
@@ -105,15 +105,15 @@ func (s *Batch) deploy(d batch.Deploy) {
 	}
 }
 
-// gone forgets an attempt that has ended.
-func (s *Batch) gone(at flow.Attempt, finished bool) {
+// removeRun removes a task attempt that has ended.
+func (s *Batch) removeRun(at flow.Attempt, finished bool) {
 	d, ok := s.runs[at]
 	if !ok {
 		return
 	}
 	delete(s.runs, at)
 	if src := s.sources[flow.OperatorID(d.Unit.Chain)]; src != nil {
-		src.gone(d.Unit.Subtask, at, finished)
+		src.end(d.Unit.Subtask, at, finished)
 	}
 }
 
@@ -123,41 +123,41 @@ func (s *Batch) failed(at flow.Attempt, f *flow.Failure) {
 		return
 	}
 	if s.machine.Current(at) {
-		s.tell("failed", d.Unit, at, s.executors[d.On], fmt.Sprintf("task %s (attempt %d) has failed: %s", d.Unit, try(at), f.Text()))
+		s.emit("failed", d.Unit, at, s.executors[d.On], fmt.Sprintf("task %s (attempt %d) has failed: %s", d.Unit, attemptInRun(at), f.Text()))
 	}
-	s.gone(at, false)
-	s.do(s.machine.Failed(at, f))
+	s.removeRun(at, false)
+	s.apply(s.machine.Failed(at, f))
 }
 
-// drop has the outputs of an attempt removed, in time.
+// drop queues the removal of an attempt's outputs.
 func (s *Batch) drop(a batch.Drop) {
 	c := s.opt.Plan.Chain(a.Unit.Chain)
 	for i := range c.Outputs {
 		select {
 		case s.drops <- api.Output{Edge: apiEdge(c.Outputs[i].Edge), Producer: a.Unit.Subtask, Attempt: uint64(a.Attempt), Node: string(a.Node)}:
-		default: // it goes with the job
+		default: // removed when the job ends
 		}
 	}
 }
 
-// failJob ends the job because of a source's finding of input.
+// failJob fails the job after an error in split discovery.
 func (s *Batch) failJob(f *flow.Failure) {
 	if s.end == nil {
-		s.become(job.Failing, f)
-		s.do(s.machine.Fail(f))
+		s.setState(job.Failing, f)
+		s.apply(s.machine.Fail(f))
 	}
 }
 
-// commit makes final what the attempts that count have prepared, beside the loop.
+// commit commits, in the background, the output that the finished attempts have pre-committed.
 func (s *Batch) commit(after time.Duration) {
-	s.become(job.Finishing, nil)
+	s.setState(job.Finishing, nil)
 	var all []checkpoint.Committable
 	for _, at := range s.machine.Finished() {
 		all = append(all, s.prepared[at]...)
 	}
-	b := flow.Barrier{Epoch: s.final, Kind: flow.BarrierFinal}
+	b := flow.Barrier{Epoch: s.finalEpoch, Kind: flow.BarrierFinal}
 	s.opt.Listener.Acknowledged(b, nil)
-	s.side.Go(func() {
+	s.background.Go(func() {
 		t := time.NewTimer(after)
 		defer t.Stop()
 		var err error
@@ -169,23 +169,22 @@ func (s *Batch) commit(after time.Duration) {
 		}
 		s.post(func() {
 			switch {
-			case err != nil && s.wish == job.Cancelled:
-				s.do(s.machine.Fail(nil))
+			case err != nil && s.requestedEnd == job.Cancelled:
+				s.apply(s.machine.Fail(nil))
 				return
 			case err != nil:
-				s.do(s.machine.CommitFailed(flow.FailureOf(err)))
+				s.apply(s.machine.CommitFailed(flow.FailureOf(err)))
 				return
-			case s.wish == job.Cancelled:
-				s.wish = 0 // it was too late for that
+			case s.requestedEnd == job.Cancelled:
+				s.requestedEnd = 0 // the cancellation came after the commit
 			}
 			s.opt.Listener.Committed(b)
-			s.do(s.machine.Committed())
+			s.apply(s.machine.Committed())
 		})
 	})
 }
 
-// publish writes the manifest, which is the commit, and has sinks publish. A repeat does
-// no harm.
+// publish writes the manifest, which is the commit point, and then commits the sinks. It is idempotent.
 func (s *Batch) publish(b flow.Barrier, ops []checkpoint.OperatorCommit) error {
 	ctx, opt := s.pub.ctx, &s.opt
 	m := &checkpoint.Manifest{
@@ -203,57 +202,58 @@ func (s *Batch) publish(b flow.Barrier, ops []checkpoint.OperatorCommit) error {
 	if err := s.pub.publish(ops); err != nil {
 		return err
 	}
-	if err := s.pub.end(true); err != nil {
+	if err := s.pub.finalize(true); err != nil {
 		return err
 	}
-	again := opt.Storage != nil && len(m.Committables) > 0
-	if again {
+	republish := opt.Storage != nil && len(m.Committables) > 0
+	if republish {
 		done := published(m)
-		done.Attempt, done.Epoch = uint64(s.writer), done.Epoch+1
+		done.Attempt, done.Epoch = uint64(s.claimAttempt), done.Epoch+1
 		var err error
-		if done.Sinks, err = s.pub.totals(); err == nil {
+		if done.Sinks, err = s.pub.committerStates(); err == nil {
 			err = opt.Storage.Commit(ctx, done)
 		}
-		again = err != nil
+		republish = err != nil
 		if err != nil {
 			opt.Log.Warn("recording that all output is committed", "epoch", b.Epoch, "err", err)
 		}
 	}
-	s.clearUp(ctx, again)
+	s.cleanUpSinks(ctx, republish)
 	return nil
 }
 
-// persist puts the manifest into the log, once. After a try that has failed nobody knows whether
-// it is there, and the storage takes no other: the next try claims the job again, which tells.
+// persist writes the manifest to the commit log exactly once. After a failed write the outcome is unknown, and the
+// storage accepts no further write under that attempt. The retry therefore claims the job again, which shows whether
+// the manifest is there.
 func (s *Batch) persist(ctx context.Context, m *checkpoint.Manifest) error {
-	if s.written {
+	if s.manifestWritten {
 		return nil
 	}
-	if s.tried > 0 {
-		// Not a later number: another process may have taken this one, and removed what is to be published.
-		s.writer = s.tried + 1
-		c, err := s.opt.Storage.Claim(ctx, s.writer, false)
+	if s.writeAttempt > 0 {
+		// Claim exactly the next attempt: another process may have claimed it, and removed the output to publish.
+		s.claimAttempt = s.writeAttempt + 1
+		c, err := s.opt.Storage.Claim(ctx, s.claimAttempt, false)
 		if err != nil {
 			return err
 		}
-		if c.Newest >= s.final {
-			if c.Manifest == nil || flow.Attempt(c.Manifest.Attempt) != s.tried {
+		if c.Newest >= s.finalEpoch {
+			if c.Manifest == nil || flow.Attempt(c.Manifest.Attempt) != s.writeAttempt {
 				return fmt.Errorf("%w: checkpoint %d was written by another process", store.ErrFenced, c.Newest)
 			}
-			s.written = true
+			s.manifestWritten = true
 			return nil
 		}
 	}
-	s.tried = s.writer
-	m.Attempt = uint64(s.writer)
+	s.writeAttempt = s.claimAttempt
+	m.Attempt = uint64(s.claimAttempt)
 	err := s.opt.Storage.Commit(ctx, m)
-	s.written = err == nil
+	s.manifestWritten = err == nil
 	return err
 }
 
-// clearUp has sinks remove what tasks have left that were killed or ran again: s.pub would take them
-// for those of a run to come, since their attempts have higher numbers.
-func (s *Batch) clearUp(ctx context.Context, again bool) {
+// cleanUpSinks removes the uncommitted output of killed and superseded task attempts. It needs its own publisher: the
+// attempt number of s.pub is lower than theirs, so its committers would attribute that output to a future run.
+func (s *Batch) cleanUpSinks(ctx context.Context, republish bool) {
 	after, err := newPublisher(&s.opt.Options, (s.claimed.Attempt+1)<<attemptBits-1)
 	if err != nil {
 		s.opt.Log.Warn("cleaning up the tasks' uncommitted output", "err", err)
@@ -261,6 +261,6 @@ func (s *Batch) clearUp(ctx context.Context, again bool) {
 	}
 	defer after.close()
 	after.ctx = ctx
-	after.forgets = s.forgets()
-	after.clear(again)
+	after.ephemeral = s.ephemeral()
+	after.discardUncommitted(republish)
 }

@@ -17,43 +17,41 @@ import (
 	"github.com/weirflow/weir/scheduler/batch"
 )
 
-// Journals is where a job in batch mode notes what it has done; checkpoint/store.Job is one.
+// Journals stores the journal of a batch job's finished tasks. checkpoint/store.Job implements it.
 type Journals interface {
-	// ReadJournal returns what the newest attempt before one has noted.
+	// ReadJournal returns the segments of the latest attempt that precedes the given one.
 	ReadJournal(ctx context.Context, before flow.Attempt) ([][]byte, error)
-	// WriteJournal notes a part; whole: it says all that those before it said.
+	// WriteJournal writes a segment. If whole is true, the segment supersedes all earlier ones.
 	WriteJournal(ctx context.Context, at flow.Attempt, number int, whole bool, data []byte) error
-	// RemoveJournal removes what attempts before one have noted, and the attempt's own parts
-	// before a number.
+	// RemoveJournal removes the segments of earlier attempts, and the given attempt's segments below number.
 	RemoveJournal(ctx context.Context, at flow.Attempt, number int) error
 }
 
-// Bounds of a journal. What is finished between two writes runs again if the coordinator is
-// lost there.
+// Limits of the journal. If the coordinator is lost, tasks that finished after the last write run again.
 const (
-	journalEvery = 100 * time.Millisecond
-	// wholeAfter parts, or with so many entries that wait, all is written anew.
-	wholeAfter, maxPending = 64, 4096
-	// maxPart is the largest part in bytes. With more nothing is noted any more.
-	maxPart = 256 << 20
+	journalInterval = 100 * time.Millisecond
+	// The journal is compacted after compactAfter segments, or when maxPending entries are waiting.
+	compactAfter, maxPending = 64, 4096
+	// maxSegment is the size limit of a segment, in bytes. A larger one disables the journal.
+	maxSegment = 256 << 20
 )
 
-// journal writes a job's journal, beside the loop.
+// journal writes a batch job's journal in the background.
 type journal struct {
 	s  *Batch
 	mu struct {
 		sync.Mutex
-		pending []batch.Entry
-		whole   bool
-		asked   bool // the loop is to write all anew
+		pending    []batch.Entry
+		whole      bool
+		compacting bool // compact has been posted to the event loop
 	}
-	wake   chan struct{}
-	number int // of the next part
-	since  int // parts since the last whole one
+	wake      chan struct{}
+	number    int // of the next segment
+	sinceFull int // segments since the last full one
 }
 
-// note adds an entry.
-func (s *Batch) note(e batch.Entry) {
+// record adds an entry to the journal, if there is one.
+func (s *Batch) record(e batch.Entry) {
 	if s.journal != nil {
 		s.journal.add(e)
 	}
@@ -62,11 +60,11 @@ func (s *Batch) note(e batch.Entry) {
 func (j *journal) add(e batch.Entry) {
 	j.mu.Lock()
 	j.mu.pending = append(j.mu.pending, e)
-	full := len(j.mu.pending) >= maxPending && !j.mu.asked
-	j.mu.asked = j.mu.asked || full
+	full := len(j.mu.pending) >= maxPending && !j.mu.compacting
+	j.mu.compacting = j.mu.compacting || full
 	j.mu.Unlock()
 	if full {
-		j.s.post(j.anew)
+		j.s.post(j.compact)
 	}
 	select {
 	case j.wake <- struct{}{}:
@@ -74,8 +72,8 @@ func (j *journal) add(e batch.Entry) {
 	}
 }
 
-// anew replaces what waits by all that there is to be said. It runs on the loop.
-func (j *journal) anew() {
+// compact replaces the pending entries with a full snapshot. It runs on the event loop.
+func (j *journal) compact() {
 	if j.s.journal != j {
 		return
 	}
@@ -83,7 +81,7 @@ func (j *journal) anew() {
 	j.mu.Lock()
 	j.mu.pending = all
 	j.mu.whole = true
-	j.mu.asked = false
+	j.mu.compacting = false
 	j.mu.Unlock()
 	select {
 	case j.wake <- struct{}{}:
@@ -91,7 +89,7 @@ func (j *journal) anew() {
 	}
 }
 
-// run writes until the job ends, or nothing can be written.
+// run writes segments until the job ends or a write fails.
 func (j *journal) run() {
 	ctx := j.s.ctx
 	t := time.NewTimer(0)
@@ -116,7 +114,7 @@ func (j *journal) run() {
 				return
 			}
 		}
-		t.Reset(journalEvery)
+		t.Reset(journalInterval)
 		select {
 		case <-ctx.Done():
 			return
@@ -125,41 +123,41 @@ func (j *journal) run() {
 	}
 }
 
-// write writes one part.
+// write writes one segment.
 func (j *journal) write(ctx context.Context, entries []batch.Entry, whole bool) error {
 	data, err := batch.AppendPart(nil, entries)
-	if err == nil && len(data) > maxPart {
+	if err == nil && len(data) > maxSegment {
 		err = fmt.Errorf("a segment of %d bytes", len(data))
 	}
 	if err != nil {
 		return err
 	}
 	at := j.s.claimed.Attempt
-	// A repeat of a write that came through finds it there.
+	// ErrExists means that a retried write had already succeeded.
 	if err := j.s.opt.Journal.WriteJournal(ctx, at, j.number, whole, data); err != nil && !errors.Is(err, store.ErrExists) {
 		return err
 	}
-	j.since++
+	j.sinceFull++
 	if whole {
-		j.since = 0
+		j.sinceFull = 0
 		if err := j.s.opt.Journal.RemoveJournal(ctx, at, j.number); err != nil {
 			j.s.opt.Log.Debug("removing old journal segments", "err", err)
 		}
 	}
 	j.number++
-	if j.since >= wholeAfter {
+	if j.sinceFull >= compactAfter {
 		j.mu.Lock()
-		ask := !j.mu.asked
-		j.mu.asked = true
+		ask := !j.mu.compacting
+		j.mu.compacting = true
 		j.mu.Unlock()
 		if ask {
-			j.s.post(j.anew)
+			j.s.post(j.compact)
 		}
 	}
 	return nil
 }
 
-// snapshot is all that another coordinator has to know now.
+// snapshot returns the entries that another coordinator needs to take over now.
 func (s *Batch) snapshot() []batch.Entry {
 	all := []batch.Entry{{Begins: &batch.Begins{Plan: planName(s.opt.Plan), Attempt: s.claimed.Attempt}}}
 	for i := range s.opt.Plan.Chains {
@@ -172,33 +170,33 @@ func (s *Batch) snapshot() []batch.Entry {
 			if len(s.prepared[f.Attempt]) > 0 {
 				continue
 			}
-			s.splitsOf(f)
+			s.fillSplits(f)
 		}
 		all = append(all, e)
 	}
 	return all
 }
 
-// finished notes an attempt that counts. What has prepared something runs again in another
-// run: committers there discard it.
-func (s *Batch) finished(id flow.TaskID, at flow.Attempt) {
+// journalFinished records a finished attempt. An attempt with pre-committed output is not recorded: the committers of
+// another run discard that output, so the task must run again.
+func (s *Batch) journalFinished(id flow.TaskID, at flow.Attempt) {
 	if s.journal == nil || len(s.prepared[at]) > 0 {
 		return
 	}
 	if f, ok := s.machine.Entry(id, at); ok {
-		s.splitsOf(f)
-		s.note(batch.Entry{Finished: f})
+		s.fillSplits(f)
+		s.record(batch.Entry{Finished: f})
 	}
 }
 
-func (s *Batch) splitsOf(f *batch.Finished) {
+func (s *Batch) fillSplits(f *batch.Finished) {
 	if src := s.sources[flow.OperatorID(f.Unit.Chain)]; src != nil {
 		f.Splits = append([]string(nil), src.splits.Own(f.Unit.Subtask)...)
 	}
 }
 
-// planName tells plans apart in journals: by their chains and the numbers of their tasks.
-// That the program is the same is for its fingerprint to say.
+// planName identifies a plan in the journal by its chains, parallelisms and exchanges. Changes of the program itself
+// are detected by its fingerprint.
 func planName(p *graph.Plan) string {
 	name := fmt.Sprintf("%d key groups", p.MaxParallelism)
 	for i := range p.Chains {
@@ -214,14 +212,13 @@ func planName(p *graph.Plan) string {
 	return name
 }
 
-// resume goes on from what an earlier run has noted, if it is of this plan, and begins a
-// journal of its own.
+// resume reuses the results in an earlier run's journal, if the plan is the same, and starts a new journal.
 func (s *Batch) resume(ctx context.Context) {
-	if err := s.goOn(ctx); err != nil {
+	if err := s.replayJournal(ctx); err != nil {
 		s.opt.Log.Warn("cannot reuse the results of an earlier run of the job, so its tasks run again", "err", err)
 		s.machine = s.newMachine()
 		for _, src := range s.sources {
-			src.forget()
+			src.reset()
 		}
 	}
 	j := &journal{s: s, wake: make(chan struct{}, 1)}
@@ -230,10 +227,10 @@ func (s *Batch) resume(ctx context.Context) {
 		return
 	}
 	s.journal = j
-	s.side.Go(j.run)
+	s.background.Go(j.run)
 }
 
-func (s *Batch) goOn(ctx context.Context) error {
+func (s *Batch) replayJournal(ctx context.Context) error {
 	if s.opt.Fresh {
 		return nil
 	}
@@ -267,9 +264,9 @@ func (s *Batch) goOn(ctx context.Context) error {
 			inputs[e.Found.Operator] = e.Found
 		}
 	}
-	delete(s.nodes, "") // of those that have written nothing
-	there := s.lists(ctx, s.nodes)
-	if err := s.machine.Resume(entries, there); err != nil {
+	delete(s.nodes, "") // tasks without a shuffle output have no node
+	available := s.listOutputs(ctx, s.nodes)
+	if err := s.machine.Resume(entries, available); err != nil {
 		return err
 	}
 	own := map[flow.OperatorID]map[int][]string{}
@@ -291,24 +288,24 @@ func (s *Batch) goOn(ctx context.Context) error {
 	for i := range s.opt.Plan.Chains {
 		c := &s.opt.Plan.Chains[i]
 		if n := kept[c.ID]; n > 0 {
-			s.tell("kept", flow.TaskID{Chain: c.ID}, 0, nil, fmt.Sprintf("chain %s: %d tasks have finished in an earlier run of the job, and need not run again", c.ID, n))
+			s.emit("kept", flow.TaskID{Chain: c.ID}, 0, nil, fmt.Sprintf("chain %s: %d tasks have finished in an earlier run of the job, and need not run again", c.ID, n))
 		}
 	}
 	return nil
 }
 
-// listing is how many nodes are asked at a time.
-const listing = 16
+// maxConcurrentLists is the number of nodes that are listed at a time.
+const maxConcurrentLists = 16
 
-// lists asks nodes what lies there. Those that do not answer are missing.
-func (s *Batch) lists(ctx context.Context, nodes map[string]bool) map[batch.Node][]batch.Source {
-	there := map[batch.Node][]batch.Source{}
+// listOutputs returns the job's outputs on each node. Nodes that do not respond are omitted.
+func (s *Batch) listOutputs(ctx context.Context, nodes map[string]bool) map[batch.Node][]batch.Source {
+	available := map[batch.Node][]batch.Source{}
 	if s.opt.Stores == nil {
-		return there
+		return available
 	}
 	var mu sync.Mutex
 	var all errgroup.Group
-	all.SetLimit(listing)
+	all.SetLimit(maxConcurrentLists)
 	for node := range nodes {
 		all.Go(func() error {
 			outputs, err := s.opt.Stores.List(ctx, node)
@@ -319,12 +316,12 @@ func (s *Batch) lists(ctx context.Context, nodes map[string]bool) map[batch.Node
 			sources := sourcesOf(outputs)
 			mu.Lock()
 			defer mu.Unlock()
-			there[batch.Node(node)] = sources
+			available[batch.Node(node)] = sources
 			return nil
 		})
 	}
 	_ = all.Wait() // no error is returned
-	return there
+	return available
 }
 
 func sourcesOf(outputs []api.Output) (all []batch.Source) {
@@ -334,30 +331,30 @@ func sourcesOf(outputs []api.Output) (all []batch.Source) {
 	return all
 }
 
-// look asks a node that has come whether it has what is missing: its agent may have been away,
-// or have got another address.
-func (s *Batch) look(node string) {
+// findLostOutputs checks whether a node that has joined holds lost outputs. Its agent may have been unreachable, or may
+// have a new address.
+func (s *Batch) findLostOutputs(node string) {
 	if s.opt.Stores == nil || node == "" || s.end != nil || !s.machine.Missing() {
 		return
 	}
-	s.side.Go(func() {
+	s.background.Go(func() {
 		outputs, err := s.opt.Stores.List(s.ctx, node)
 		if err != nil {
-			return // it says so again when somebody reads from it
+			return // a consumer that reads from the node will report the error
 		}
 		s.post(func() {
 			if s.end == nil {
-				s.do(s.machine.Holds(batch.Node(node), sourcesOf(outputs)))
+				s.apply(s.machine.Holds(batch.Node(node), sourcesOf(outputs)))
 			}
 		})
 	})
 }
 
-// elsewhere calls then, on the loop, with what lies on other nodes than one that is gone.
-func (s *Batch) elsewhere(gone string, then func(map[batch.Node][]batch.Source)) {
+// listOtherNodes lists the outputs on all nodes but the lost one, and passes them to then on the event loop.
+func (s *Batch) listOtherNodes(lost string, then func(map[batch.Node][]batch.Source)) {
 	nodes := map[string]bool{}
 	for _, e := range s.executors {
-		if e.hello.Store != gone && e.hello.Store != "" {
+		if e.hello.Store != lost && e.hello.Store != "" {
 			nodes[e.hello.Store] = true
 		}
 	}
@@ -365,31 +362,31 @@ func (s *Batch) elsewhere(gone string, then func(map[batch.Node][]batch.Source))
 		then(nil)
 		return
 	}
-	s.side.Go(func() {
-		there := s.lists(s.ctx, nodes)
+	s.background.Go(func() {
+		available := s.listOutputs(s.ctx, nodes)
 		s.post(func() {
 			if s.ctx.Err() == nil && s.end == nil {
-				then(there)
+				then(available)
 			}
 		})
 	})
 }
 
-// lostInput ends an attempt that could not read an output.
+// lostInput ends an attempt that could not read an upstream output.
 func (s *Batch) lostInput(at flow.Attempt, l *api.Lost, f *flow.Failure) {
 	of := batch.Source{Edge: edgeID(l.Output.Edge), Producer: l.Output.Producer, Attempt: flow.Attempt(l.Output.Attempt), Node: batch.Node(l.Output.Node)}
-	end := func(there map[batch.Node][]batch.Source) {
-		s.gone(at, false)
-		s.do(s.machine.LostInput(at, of, l.Gone, f, there))
+	end := func(available map[batch.Node][]batch.Source) {
+		s.removeRun(at, false)
+		s.apply(s.machine.LostInput(at, of, l.Gone, f, available))
 	}
 	if l.Gone {
-		s.elsewhere(l.Output.Node, end)
+		s.listOtherNodes(l.Output.Node, end)
 	} else {
 		end(nil)
 	}
 }
 
-// input is all that the source has found.
+// input returns all splits that the source has discovered.
 func (src *batchSource) input() *batch.Input {
 	in := &batch.Input{Operator: src.op.ID}
 	for _, id := range src.order {
@@ -399,7 +396,7 @@ func (src *batchSource) input() *batch.Input {
 	return in
 }
 
-// resume takes in what an earlier run has found, and what of it was read to the end.
+// resume restores the splits that an earlier run discovered. own lists the splits of each finished subtask.
 func (src *batchSource) resume(in *batch.Input, own map[int][]string) error {
 	if in == nil {
 		if len(own) > 0 {
@@ -411,14 +408,14 @@ func (src *batchSource) resume(in *batch.Input, own map[int][]string) error {
 		src.found[sp.ID] = operator.Split{ID: sp.ID, Data: sp.Data, Size: sp.Size}
 		src.order = append(src.order, sp.ID)
 	}
-	src.complete, src.looked = true, true
+	src.complete, src.discoveredOnce = true, true
 	return src.splits.Resume(src.order, own)
 }
 
-// forget begins anew.
-func (src *batchSource) forget() {
+// reset discards all discovered splits and their assignment.
+func (src *batchSource) reset() {
 	src.splits = src.newSplits()
 	src.found = map[string]operator.Split{}
 	src.order = nil
-	src.complete, src.looked = false, false
+	src.complete, src.discoveredOnce = false, false
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/weirflow/weir/scheduler/batch"
 )
 
-// batchReports is the scheduler as one executor has it.
+// batchReports is the api.Scheduler to which one executor reports.
 type batchReports struct {
 	s  *Batch
 	id batch.Executor
 }
 
-// on runs f on the loop, if the attempt is one of the executor's that has not ended.
+// on runs f on the event loop if the attempt is still running on this executor.
 func (r *batchReports) on(at uint64, f func(batch.Deploy)) {
 	r.s.post(func() {
 		if d, ok := r.s.runs[flow.Attempt(at)]; ok && d.On == r.id && r.s.end == nil {
@@ -23,7 +23,7 @@ func (r *batchReports) on(at uint64, f func(batch.Deploy)) {
 	})
 }
 
-// TaskState notes a task's new state.
+// TaskState records a task's new state.
 func (r *batchReports) TaskState(m *api.TaskState) {
 	s, at := r.s, flow.Attempt(m.Attempt)
 	r.on(m.Attempt, func(d batch.Deploy) {
@@ -36,12 +36,12 @@ func (r *batchReports) TaskState(m *api.TaskState) {
 				written = append(written, batch.Written{Edge: edgeID(o.Edge), Sizes: o.Sizes})
 			}
 			if s.machine.Current(at) {
-				s.tell("finished", d.Unit, at, s.executors[d.On], fmt.Sprintf("task %s has finished (attempt %d)", d.Unit, try(at)))
+				s.emit("finished", d.Unit, at, s.executors[d.On], fmt.Sprintf("task %s has finished (attempt %d)", d.Unit, attemptInRun(at)))
 			}
-			s.gone(at, true)
+			s.removeRun(at, true)
 			acts := s.machine.Done(at, bytes, written...)
-			s.finished(d.Unit, at)
-			s.do(acts)
+			s.journalFinished(d.Unit, at)
+			s.apply(acts)
 		case api.Failed:
 			f := failureOf(d.Unit, m.Failure)
 			if l := m.Failure.Lost; l != nil {
@@ -50,14 +50,14 @@ func (r *batchReports) TaskState(m *api.TaskState) {
 			}
 			s.failed(at, f)
 		case api.Cancelled:
-			s.gone(at, false)
-			s.do(s.machine.Cancelled(at))
+			s.removeRun(at, false)
+			s.apply(s.machine.Cancelled(at))
 		case api.Running, api.Drained:
 		}
 	})
 }
 
-// Ack notes what a task has prepared.
+// Ack records a task's pre-committed output.
 func (r *batchReports) Ack(m *api.Ack) {
 	all := committables(m)
 	r.on(m.Attempt, func(batch.Deploy) {
@@ -67,39 +67,38 @@ func (r *batchReports) Ack(m *api.Ack) {
 	})
 }
 
-// Decline ends the attempt: in batch mode there is one epoch only.
+// Decline fails the job, because the final checkpoint is the only one in batch mode.
 func (r *batchReports) Decline(m *api.Decline) {
 	r.on(m.Attempt, func(d batch.Deploy) {
-		r.s.do(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the final checkpoint was declined: " + m.Reason}))
+		r.s.apply(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the final checkpoint was declined: " + m.Reason}))
 	})
 }
 
-// RequestSplit gives a subtask one more split, when there is one.
+// RequestSplit assigns another split to a subtask, as soon as one is available.
 func (r *batchReports) RequestSplit(m *api.RequestSplit) {
 	r.on(m.Attempt, func(d batch.Deploy) {
 		if src := r.s.sources[flow.OperatorID(m.Operator)]; src != nil {
-			src.ask(d.Unit.Subtask)
+			src.request(d.Unit.Subtask)
 		}
 	})
 }
 
-// FinishedSplit notes that a split was read to its end.
+// FinishedSplit records that a split was read to its end.
 func (r *batchReports) FinishedSplit(m *api.FinishedSplit) {
 	r.on(m.Attempt, func(batch.Deploy) {
 		if src := r.s.sources[flow.OperatorID(m.Operator)]; src != nil {
-			src.read(m.Split)
+			src.splitFinished(m.Split)
 		}
 	})
 }
 
-// SourceWatermark does nothing: tasks whose sources are aligned need not run at the same time.
+// SourceWatermark does nothing: batch mode cannot align sources, because they need not run at the same time.
 func (r *batchReports) SourceWatermark(*api.SourceWatermark) {}
 
-// Settle fails the job: in batch mode a task that reads a source's output may run after the
-// source.
+// Settle fails the job: in batch mode a source cannot wait for downstream tasks, which may run only after it has ended.
 func (r *batchReports) Settle(m *api.Settle) {
 	r.on(m.Attempt, func(d batch.Deploy) {
-		r.s.do(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Domain: flow.DomainUser,
+		r.s.apply(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Domain: flow.DomainUser,
 			Message: "a source that waits for its job, such as one that drives the job's clock, is supported only in streaming mode"}))
 	})
 }

@@ -12,22 +12,22 @@ import (
 	"github.com/weirflow/weir/scheduler/batch"
 )
 
-// batchSource is the job's side of one source operator.
+// batchSource is the coordinator side of one source operator in batch mode.
 type batchSource struct {
 	s      *Batch
 	op     *graph.Operator
 	splits *batch.Splits
-	// newSplits makes splits as they are in the beginning.
-	newSplits func() *batch.Splits
-	found     map[string]operator.Split
-	order     []string             // of found
-	at        map[int]flow.Attempt // the attempt of each subtask that runs
-	reported  map[string]bool      // of whose end the enumerator knows, or is to know
-	looked    bool
-	stopped   bool // it was stopped
-	complete  bool // all that there is to find was found by an earlier run
+	// newSplits returns an empty split assignment.
+	newSplits      func() *batch.Splits
+	found          map[string]operator.Split
+	order          []string             // the keys of found, in discovery order
+	attempts       map[int]flow.Attempt // the running attempt of each subtask
+	reported       map[string]bool      // finished splits that were queued for the enumerator
+	discoveredOnce bool
+	stopped        bool
+	complete       bool // an earlier run discovered all splits
 
-	finished *readSplits
+	finished *finishedSplits
 }
 
 func newBatchSource(s *Batch, c *graph.Chain) (*batchSource, error) {
@@ -42,15 +42,15 @@ func newBatchSource(s *Batch, c *graph.Chain) (*batchSource, error) {
 	src := &batchSource{s: s, op: op, newSplits: func() *batch.Splits {
 		return batch.NewSplits(c.Parallelism, impl.Source.Assign == operator.AssignSpread)
 	},
-		found: map[string]operator.Split{}, at: map[int]flow.Attempt{}, reported: map[string]bool{}, finished: newReadSplits()}
+		found: map[string]operator.Split{}, attempts: map[int]flow.Attempt{}, reported: map[string]bool{}, finished: newFinishedSplits()}
 	src.splits = src.newSplits()
 	return src, nil
 }
 
-// tell tells subtasks what they get.
-func (src *batchSource) tell(deals []batch.Assignment) {
-	for _, d := range deals {
-		at := src.at[d.Subtask]
+// send sends assignments to the subtasks, and NoSplitYet to those that still have to wait.
+func (src *batchSource) send(assignments []batch.Assignment) {
+	for _, d := range assignments {
+		at := src.attempts[d.Subtask]
 		run, ok := src.s.runs[at]
 		if !ok {
 			continue
@@ -70,10 +70,10 @@ func (src *batchSource) tell(deals []batch.Assignment) {
 		}
 		e.w.AddSplits(m)
 	}
-	if !src.looked {
+	if !src.discoveredOnce {
 		return
 	}
-	for subtask, at := range src.at {
+	for subtask, at := range src.attempts {
 		run, ok := src.s.runs[at]
 		if e := src.s.executors[run.On]; ok && e != nil && src.splits.Starved(subtask) {
 			e.w.NoSplitYet(&api.NoSplitYet{Attempt: uint64(at), Task: apiTask(run.Unit), Operator: string(src.op.ID)})
@@ -81,35 +81,35 @@ func (src *batchSource) tell(deals []batch.Assignment) {
 	}
 }
 
-// begin starts an attempt of a subtask at the beginning of what is its.
+// begin registers a new attempt of a subtask, which starts with the subtask's first split.
 func (src *batchSource) begin(subtask int, at flow.Attempt) {
-	src.at[subtask] = at
-	src.tell(src.splits.Begin(subtask))
+	src.attempts[subtask] = at
+	src.send(src.splits.Begin(subtask))
 }
 
-// gone ends one.
-func (src *batchSource) gone(subtask int, at flow.Attempt, finished bool) {
-	if src.at[subtask] == at {
-		delete(src.at, subtask)
-		src.splits.Gone(subtask, finished && src.s.machine.Current(at))
+// end unregisters an attempt of a subtask.
+func (src *batchSource) end(subtask int, at flow.Attempt, finished bool) {
+	if src.attempts[subtask] == at {
+		delete(src.attempts, subtask)
+		src.splits.Ended(subtask, finished && src.s.machine.Current(at))
 	}
 }
 
-func (src *batchSource) ask(subtask int) { src.tell(src.splits.Ask(subtask)) }
+func (src *batchSource) request(subtask int) { src.send(src.splits.Request(subtask)) }
 
-// stop ends the source before its time.
+// stop ends the source before the end of its input.
 func (src *batchSource) stop() {
 	src.stopped = true
-	for _, at := range src.at {
+	for _, at := range src.attempts {
 		if run, ok := src.s.runs[at]; ok && src.s.executors[run.On] != nil {
 			src.s.executors[run.On].w.StopSources(&api.StopSources{Attempt: uint64(at)})
 		}
 	}
-	src.tell(src.splits.Stop())
+	src.send(src.splits.Stop())
 }
 
-// read notes that a split was read to its end.
-func (src *batchSource) read(id string) {
+// splitFinished queues a finished split for the enumerator, once.
+func (src *batchSource) splitFinished(id string) {
 	if src.reported[id] {
 		return
 	}
@@ -117,7 +117,7 @@ func (src *batchSource) read(id string) {
 	src.finished.post(id)
 }
 
-// discovered takes in what the enumerator found.
+// discovered adds the splits that the enumerator found.
 func (src *batchSource) discovered(d operator.Discovery) {
 	if src.stopped {
 		return
@@ -129,19 +129,19 @@ func (src *batchSource) discovered(d operator.Discovery) {
 			ids = append(ids, sp.ID)
 		}
 	}
-	src.looked = true
+	src.discoveredOnce = true
 	src.order = append(src.order, ids...)
-	src.tell(src.splits.Found(ids...))
+	src.send(src.splits.Found(ids...))
 	if d.Done {
-		src.s.note(batch.Entry{Found: src.input()})
-		src.tell(src.splits.NoMore())
+		src.s.record(batch.Entry{Found: src.input()})
+		src.send(src.splits.NoMore())
 	}
 }
 
 // discover runs the enumerator until it is done or the job ends.
 func (src *batchSource) discover() {
 	s, ctx := src.s, src.s.ctx
-	if err := src.look(describeJob(ctx, &src.s.opt.Options, src.op)); err != nil && ctx.Err() == nil {
+	if err := src.enumerate(describeJob(ctx, &src.s.opt.Options, src.op)); err != nil && ctx.Err() == nil {
 		f := *flow.FailureOf(err)
 		if _, given := errors.AsType[*flow.Failure](err); !given {
 			f.Domain = flow.DomainExternal
@@ -152,7 +152,7 @@ func (src *batchSource) discover() {
 	}
 }
 
-func (src *batchSource) look(ctx context.Context) error {
+func (src *batchSource) enumerate(ctx context.Context) error {
 	impl, err := implOf(src.op)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (src *batchSource) look(ctx context.Context) error {
 		if d.Done {
 			return nil
 		}
-		err := src.finished.rest(ctx, d.After, func(ids []string) error {
+		err := src.finished.wait(ctx, d.After, func(ids []string) error {
 			return guard(func() error { en.Finished(ids); return nil })
 		})
 		if err != nil {

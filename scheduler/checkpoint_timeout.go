@@ -23,7 +23,7 @@ func (s *Scheduler) failOnTimeout(act checkpoint.Abort) {
 	a, f := s.cur, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: fmt.Sprintf(
 		"checkpoint %d timed out after %s, waiting for %s: an operator is blocked or heavily backpressured",
 		act.Barrier.Epoch, opt.Timeout, s.chainsOf(act.Missing))}
-	// Not from within the coordinator's actions, some of which are still to be done.
+	// Posted, because some of the coordinator's current actions have yet to be executed.
 	a.post(func() { s.step(job.CommitFailed{Attempt: a.number, Epoch: act.Barrier.Epoch, Failure: f}) })
 }
 

@@ -11,31 +11,35 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// committers restore one attempt and commit its epochs in order, on a goroutine of
-// their own: sinks' committers are called by no other.
+// committers restores one attempt and then commits its checkpoints in order, on one goroutine. No other goroutine calls
+// the sinks' committers.
+//
+// This is the second phase of a two-phase commit, which makes sink output exactly-once. Tasks pre-commit their output
+// at the barrier. Writing the manifest, which lists that output, is the commit point, and only then do sinks publish.
+// After a crash before the write, the next attempt discards the output and replays the input. After a crash that
+// follows it, the next attempt publishes the manifest's output again, so a sink's commit must be idempotent.
 type committers struct {
 	*publisher
 	a *attempt
 	s *Scheduler
-	// books are the attempt's; nil where there are no snapshots to balance.
+	// books reconciles the attempt's record counts. It is nil if the job takes no snapshots.
 	books *checkpoint.Books
-	// pending is how many commits are under way. It belongs to the scheduler's goroutine.
+	// pending counts the commits that are queued or in progress. Only the event loop uses it.
 	pending int
 	queue   inbox[pendingCommit]
-	// unpublished says that an epoch may be committed that sinks have not published. It
-	// belongs to run.
+	// unpublished is true if a manifest may be written whose output the sinks have not published. Only run uses it.
 	unpublished bool
-	// republish says that the next start will commit the newest epoch once more. It belongs to run.
+	// republish is true if the next restore will repeat the latest checkpoint's commit. Only run uses it.
 	republish bool
-	// idle belongs to run.
+	// Only run uses idle.
 	idle idleDetector
 }
 
-// pendingCommit is an epoch to be committed.
+// pendingCommit is a checkpoint that all tasks have acknowledged.
 type pendingCommit struct {
 	checkpoint.Commit
 	sources []checkpoint.SourceSnapshot
-	// last says that the job ends with it.
+	// last is true if the job ends with this checkpoint.
 	last bool
 }
 
@@ -44,20 +48,20 @@ func newCommitters(a *attempt) (*committers, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.forgets = a.s.opt.Storage == nil
+	p.ephemeral = a.s.opt.Storage == nil
 	return &committers{publisher: p, a: a, s: a.s, queue: newInbox[pendingCommit]()}, nil
 }
 
-// put queues a commit; the coordinator bounds how many are under way.
+// put queues a commit. The checkpoint coordinator bounds the length of the queue.
 func (c *committers) put(e pendingCommit) {
 	c.pending++
 	c.queue.post(e)
 }
 
-// run restores the attempt, and then commits until the attempt is over.
+// run restores the attempt, and then commits checkpoints until the attempt ends.
 func (c *committers) run() {
 	a := c.a
-	defer a.side.Done()
+	defer a.background.Done()
 	defer c.close()
 	c.ctx, c.cancel = context.WithCancel(a.ctx)
 	defer c.cancel()
@@ -67,34 +71,34 @@ func (c *committers) run() {
 	if err == nil && !r.final && c.s.opt.Await != nil {
 		err = c.s.opt.Await(c.ctx)
 	}
-	a.post(func() { a.restored(r, err) })
+	a.post(func() { a.onRestored(r, err) })
 	for {
 		for _, next := range c.queue.take() {
 			m, err := c.commit(next)
-			a.post(func() { c.outcome(next.Barrier, m, err) })
+			a.post(func() { c.reportOutcome(next.Barrier, m, err) })
 		}
 		select {
 		case <-a.ctx.Done():
-			c.tidy()
+			c.cleanUp()
 			return
 		case <-c.queue.wake:
 		}
 	}
 }
 
-// tidy clears up where the job is over and nothing is left to publish.
-func (c *committers) tidy() {
-	if !c.a.final.Load() || c.unpublished {
+// cleanUp removes the sinks' uncommitted output if the job has ended and all committed output is published.
+func (c *committers) cleanUp() {
+	if !c.a.jobEnded.Load() || c.unpublished {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.a.ctx), commitGrace)
 	defer cancel()
 	c.ctx = ctx
-	c.clear(c.republish)
+	c.discardUncommitted(c.republish)
 }
 
-// outcome tells the coordinator how a commit went.
-func (c *committers) outcome(b flow.Barrier, m *checkpoint.Manifest, err error) {
+// reportOutcome passes the result of a commit to the checkpoint coordinator.
+func (c *committers) reportOutcome(b flow.Barrier, m *checkpoint.Manifest, err error) {
 	s := c.s
 	var acts []checkpoint.Action
 	var refused error
@@ -103,17 +107,17 @@ func (c *committers) outcome(b flow.Barrier, m *checkpoint.Manifest, err error) 
 	} else {
 		acts, refused = c.a.epochs.Committed(b.Epoch, s.opt.Now())
 		if m != nil {
-			s.keep(b, m)
+			s.afterCommit(b, m)
 		}
 	}
 	c.pending--
 	s.warn(refused)
-	s.do(acts)
-	c.a.committed()
+	s.applyEpochActions(acts)
+	c.a.releaseDeferredEnds()
 }
 
-// commit balances the books of an epoch, writes its manifest, which is the commit,
-// and has the sinks publish what they prepared. It returns a nil manifest if it wrote none.
+// commit reconciles a checkpoint's record counts, writes its manifest, which is the commit point, and publishes the
+// sinks' pre-committed output. It returns a nil manifest if it wrote none.
 func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 	now := c.s.opt.Now()
 	step := c.idle.next(e, now)
@@ -148,19 +152,19 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 		return nil, err
 	}
 	if e.last {
-		if err := c.end(e.Barrier.Kind == flow.BarrierFinal); err != nil {
+		if err := c.finalize(e.Barrier.Kind == flow.BarrierFinal); err != nil {
 			return nil, err
 		}
 	}
 	c.unpublished = false
 	c.republish = m != nil && len(m.Committables) > 0
 	if c.republish && e.last {
-		// What the sinks have published may be carried away while the job does not run, so
-		// that a repeat would look for it in vain.
+		// Write another manifest without committables. The published output may be moved while the job is stopped, and
+		// a repeated commit would then fail to find it.
 		m = published(m)
 		m.Epoch++
 		var err error
-		if m.Sinks, err = c.totals(); err == nil {
+		if m.Sinks, err = c.committerStates(); err == nil {
 			err = c.s.opt.Storage.Commit(c.ctx, m)
 		}
 		c.republish = err != nil
@@ -184,7 +188,7 @@ func (c *committers) checkClaim() (stored bool, _ error) {
 	return !errors.Is(err, store.ErrNotFound), nil
 }
 
-// audit compares the books of all tasks.
+// audit reconciles the record counts of all tasks with each other and with the sinks' pre-committed output.
 func (c *committers) audit(e pendingCommit) error {
 	if c.books == nil || c.s.opt.Audit == AuditOff {
 		return nil
@@ -243,16 +247,16 @@ func (c *committers) manifest(e pendingCommit) (*checkpoint.Manifest, error) {
 		m.Totals = c.books.Totals()
 	}
 	var err error
-	m.Sinks, err = c.totals()
+	m.Sinks, err = c.committerStates()
 	return m, err
 }
 
-// persist puts the manifest into the job's log.
+// persist appends the manifest to the job's commit log.
 func (c *committers) persist(b flow.Barrier, m *checkpoint.Manifest) error {
 	if len(m.Tasks) != len(c.s.tasks) {
 		return &flow.Failure{Message: fmt.Sprintf("%s: %d of %d tasks have acknowledged it with a snapshot", b, len(m.Tasks), len(c.s.tasks))}
 	}
-	// The storage has tried as often as it is of use.
+	// The storage does its own retries.
 	return storageFailure("writing the manifest", c.s.opt.Storage.Commit(c.ctx, m))
 }
 

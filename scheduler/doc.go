@@ -1,34 +1,32 @@
-// Package scheduler runs one job: it gives tasks to a worker, splits to sources,
-// starts epochs and commits them, and ends the job in order.
+// Package scheduler runs one job, as Flink's JobMaster does: it deploys tasks, assigns splits, triggers and commits
+// checkpoints (epochs), and restarts or ends the job.
 //
-// What is decided is decided by pure types: job.Machine (states), split.Assigner
-// (who reads what), checkpoint.Coordinator (epochs). A [Scheduler] is the shell
-// around them: one goroutine with an inbox, to which tasks, enumerators and
-// committers report, and which does what the types say.
+// Pure state machines make the decisions: job.Machine (job and task states), split.Assigner (split assignment) and
+// checkpoint.Coordinator (checkpoints). A [Scheduler] is the event loop around them. Tasks, enumerators and committers
+// post to its inbox, and it executes the actions that the state machines return.
 //
-// Coordinator, sources and committers are of one attempt, and made anew for the
-// next. An attempt of a job with a [Storage] starts so, beside the loop:
+// Each attempt has its own checkpoint coordinator, sources and committers. With a [Storage], an attempt starts as
+// follows:
 //
-//	claim ─► newest manifest, or savepoint ─► resolve ─► commit it once more ─►
-//	sinks clear up ─► sources restored ─► (in the loop) deploy ─► all tasks run ─►
-//	sources and epochs begin
+//	claim the storage ─► read the latest manifest or the savepoint ─► assign state to tasks ─► repeat the sinks' commit
+//	─► remove uncommitted output ─► restore enumerators ─► deploy ─► all tasks run ─► start sources and checkpoints
 //
-// An epoch ends so: all acknowledged ─► books balanced ─► manifest written, which is
-// the commit ─► sinks publish ─► tasks are told ─► garbage is collected.
+// A checkpoint completes as follows:
 //
-// A job in batch mode has a [Batch] in place of a Scheduler (batch*.go), with batch.Machine for its tasks.
-// Both give sinks what is to be published by a publisher (publisher.go), and tell a [Listener].
+//	all tasks acknowledge ─► reconcile record counts ─► write the manifest (the commit point)
+//	─► sinks publish ─► notify the tasks ─► remove obsolete files
+//
+// A job in batch mode has a [Batch] instead of a Scheduler (batch*.go). Both commit sink output through a publisher
+// (publisher.go), and report to a [Listener].
 //
 // Invariants:
 //
-//  1. The pure types are touched by the goroutine of Run only.
-//  2. Nothing blocks that goroutine: discovery, commits and copies of savepoints, which
-//     do I/O, have goroutines of their own.
-//  3. Run returns when all of these have ended, and an attempt begins when all of the
-//     one before it have.
-//  4. Nothing is assigned to a source before all tasks run.
-//  5. What the job's side of a source had found and not yet sent is noted in the step in
-//     which the barrier is sent: both go to the task in order.
-//  6. Sinks publish nothing of an epoch whose manifest is not written, and the epoch of
-//     the newest manifest is published before a task of the next attempt runs.
+//  1. Only the event loop, which is the goroutine of Run, accesses the state machines.
+//  2. The event loop never blocks. Split discovery, commits and savepoint copies do their I/O on other goroutines.
+//  3. Run returns only after those goroutines have ended. An attempt starts only after those of the previous one have.
+//  4. No split is assigned before all tasks are running.
+//  5. A source's unassigned splits are recorded in the same loop iteration that sends the barrier. Splits and barriers
+//     reach a task in order, so a checkpoint holds each split once.
+//  6. Sinks publish a checkpoint's output only after its manifest is written. The output of the latest manifest is
+//     published before any task of the next attempt runs.
 package scheduler

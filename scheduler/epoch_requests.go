@@ -12,47 +12,45 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// ErrNoStorage refuses what needs checkpoints from a job that keeps none. Callers
-// may use errors.Is.
+// ErrNoStorage is returned for a request that needs checkpoints if the job stores none. Callers may use errors.Is.
 var ErrNoStorage = errors.New("the job takes no checkpoints: set a state directory for it")
 
-// ErrOver answers wishes for a job that has ended. Callers may use errors.Is.
+// ErrOver is returned for a request to a job that has ended. Callers may use errors.Is.
 var ErrOver = errors.New("the job has ended")
 
-// epochRequests are what users want of epochs. They belong to the scheduler's goroutine.
+// epochRequests holds the pending savepoint and suspend requests. Only the event loop uses it.
 type epochRequests struct {
 	savepoints []*savepointRequest
-	// suspend is the epoch with which, or with a later one, the job ends; 0 for none.
+	// suspend is the first epoch whose commit suspends the job, or 0.
 	suspend flow.Epoch
-	// saved is the epoch of a savepoint with which the job is to end; 0 for none. Sources are held
-	// behind it, but timers of processing time fire, and whoever starts from the savepoint
-	// has them fire again: no epoch behind it is committed.
-	saved flow.Epoch
+	// stopSavepoint is the epoch of a completed stop-with-savepoint, or 0. No later checkpoint is committed. Sources
+	// are paused after its barrier, but processing-time timers still fire, and they fire again in a job that starts
+	// from the savepoint.
+	stopSavepoint flow.Epoch
 }
 
-// savepointRequest is a savepoint that somebody waits for.
+// savepointRequest is a savepoint that a caller is waiting for.
 type savepointRequest struct {
 	dest string
-	// from is the least epoch that fulfils it, 0 while none was asked for.
+	// from is the lowest epoch that satisfies the request, or 0 until a savepoint is triggered.
 	from  flow.Epoch
 	tries int
-	// stop says that the job is to end with it.
+	// stop is true for a stop-with-savepoint.
 	stop bool
-	// heldEpoch is the newest epoch behind which sources are held for it.
-	heldEpoch flow.Epoch
-	reply     func(flow.Epoch, error)
+	// pausedAt is the latest epoch whose barrier paused the sources for this request.
+	pausedAt flow.Epoch
+	reply    func(flow.Epoch, error)
 }
 
-// savepointTries is how often a savepoint whose epoch is aborted is tried.
+// savepointTries is the number of aborted checkpoints after which a savepoint request fails.
 const savepointTries = 3
 
-// Savepoint takes a savepoint and copies it to dest, while the job runs on. It
-// returns when that is done.
+// Savepoint takes a savepoint and returns when it has been copied to dest. The job keeps running.
 func (s *Scheduler) Savepoint(ctx context.Context, dest string) (flow.Epoch, error) {
 	return s.await(ctx, &savepointRequest{dest: dest})
 }
 
-// await has a savepoint taken, and returns when that is done.
+// await submits a savepoint request and waits for its result.
 func (s *Scheduler) await(ctx context.Context, w *savepointRequest) (flow.Epoch, error) {
 	type answer struct {
 		epoch flow.Epoch
@@ -79,40 +77,40 @@ func (s *Scheduler) await(ctx context.Context, w *savepointRequest) (flow.Epoch,
 	}
 }
 
-// SavepointAndHold takes a savepoint at dest with which the job is to end: nothing is read behind
-// its barrier, so nothing is published that a job which starts from it would publish again.
-// Suspend follows. Where the savepoint cannot be made, or ctx ends before it is, the job goes on.
+// SavepointAndHold is the first half of stop-with-savepoint; Suspend is the second. It takes a savepoint at dest and
+// pauses the sources after its barrier, so the job publishes nothing that a job started from the savepoint would
+// duplicate. If the savepoint fails, or ctx ends first, the sources resume.
 func (s *Scheduler) SavepointAndHold(ctx context.Context, dest string) (flow.Epoch, error) {
 	return s.await(ctx, &savepointRequest{dest: dest, stop: true})
 }
 
-// withdraw has the job go on when nobody waits any more for the savepoint with which it was to end.
+// withdraw cancels a stop-with-savepoint whose caller has stopped waiting, and resumes the job.
 func (s *Scheduler) withdraw(w *savepointRequest, why error) {
-	s.wishes.savepoints = slices.DeleteFunc(s.wishes.savepoints, func(x *savepointRequest) bool { return x == w })
-	if w.heldEpoch == 0 {
+	s.requests.savepoints = slices.DeleteFunc(s.requests.savepoints, func(x *savepointRequest) bool { return x == w })
+	if w.pausedAt == 0 {
 		return
 	}
-	s.goOn(s.cur.number, w.heldEpoch, why)
-	// Tasks may not have acknowledged the epoch, and do not do so any more.
-	s.Decline(&api.Decline{Attempt: s.cur.id(), Task: s.apiTasks[0], Epoch: uint64(w.heldEpoch), Reason: "its savepoint was aborted"})
+	s.resumeSources(s.cur.number, w.pausedAt, why)
+	// Abort the checkpoint in the coordinator too: tasks that have not acknowledged it now never will.
+	s.Decline(&api.Decline{Attempt: s.cur.id(), Task: s.apiTasks[0], Epoch: uint64(w.pausedAt), Reason: "its savepoint was aborted"})
 }
 
-// holds reports whether the sources are to read nothing behind a barrier that is sent now.
-func (s *Scheduler) holds(b flow.Barrier) bool {
-	hold := s.wishes.suspend > 0 && b.Epoch >= s.wishes.suspend
-	for _, w := range s.wishes.savepoints {
+// pausesSources reports whether the sources must stop reading after a barrier that is being sent.
+func (s *Scheduler) pausesSources(b flow.Barrier) bool {
+	hold := s.requests.suspend > 0 && b.Epoch >= s.requests.suspend
+	for _, w := range s.requests.savepoints {
 		if b.Kind == flow.BarrierSavepoint && w.stop && w.from > 0 && w.from <= b.Epoch {
-			w.heldEpoch = b.Epoch
+			w.pausedAt = b.Epoch
 			hold = true
 		}
 	}
 	return hold
 }
 
-// goOn lets the sources read again that were held for a savepoint which could not be made.
-func (s *Scheduler) goOn(at flow.Attempt, e flow.Epoch, err error) {
-	if s.wishes.saved == e { // and not of a later savepoint
-		s.release()
+// resumeSources resumes the sources that were paused for a savepoint that failed.
+func (s *Scheduler) resumeSources(at flow.Attempt, e flow.Epoch, err error) {
+	if s.requests.stopSavepoint == e { // a later savepoint must keep its checkpoints deferred
+		s.commitDeferred()
 	}
 	if s.cur.number == at && !s.cur.closed {
 		s.opt.Log.Error("the savepoint was aborted; the job keeps running", "epoch", e, "err", err)
@@ -120,18 +118,17 @@ func (s *Scheduler) goOn(at flow.Attempt, e flow.Epoch, err error) {
 	}
 }
 
-// release commits what has waited for a job to end with a savepoint.
-func (s *Scheduler) release() {
-	s.wishes.saved = 0
-	for _, c := range s.cur.behind {
+// commitDeferred queues the commits that were deferred for a stop-with-savepoint.
+func (s *Scheduler) commitDeferred() {
+	s.requests.stopSavepoint = 0
+	for _, c := range s.cur.afterSavepoint {
 		s.cur.commits.put(c)
 	}
-	s.cur.behind = nil
+	s.cur.afterSavepoint = nil
 }
 
-// Suspend ends the job where it is, without draining it, so that it can go on
-// another time: from its next checkpoint or, where dest is not "", from a savepoint
-// there as well. A job that is about to finish finishes.
+// Suspend stops the job without draining it, so that it can resume from its next checkpoint. If dest is not "", Suspend
+// also writes a savepoint there. A job that is already finishing runs to its end.
 func (s *Scheduler) Suspend(dest string) {
 	s.post(func() {
 		switch {
@@ -152,55 +149,55 @@ func (s *Scheduler) Suspend(dest string) {
 	})
 }
 
-// Suspended reports, when Run has returned ErrStopped, whether the job was suspended: its
-// input was not drained, and it can go on from its newest checkpoint.
+// Suspended reports, after Run has returned ErrStopped, whether the job was suspended instead of drained. A suspended
+// job can resume from its latest checkpoint.
 func (s *Scheduler) Suspended() bool { return s.machine.Suspended() }
 
 func (s *Scheduler) suspend() {
-	if s.wishes.saved > 0 {
-		// Though the job may have come to its end behind the savepoint.
+	if s.requests.stopSavepoint > 0 {
+		// Suspend even if the input has ended since the savepoint.
 		s.step(job.Suspend{})
 		return
 	}
 	switch s.machine.State() {
 	case job.Running:
 		if s.cur.epochs.Held() {
-			s.step(job.Suspend{}) // as below
+			s.step(job.Suspend{}) // no checkpoint can be taken now; see below
 			return
 		}
-		s.wishes.suspend = s.cur.epochs.NextEpoch()
+		s.requests.suspend = s.cur.epochs.NextEpoch()
 		s.trigger(flow.BarrierCheckpoint)
 	case job.Created, job.Deploying, job.Failing, job.Restarting:
-		// Nothing was read behind the newest epoch that would not be read again.
+		// No checkpoint is needed: input that was read since the latest one will be replayed.
 		s.step(job.Suspend{})
 	}
 }
 
-// suspendAt ends the job if that was the epoch it waited for.
+// suspendAt suspends the job if it was waiting for the commit of this checkpoint.
 func (s *Scheduler) suspendAt(b flow.Barrier) {
-	if s.wishes.suspend > 0 && b.Epoch >= s.wishes.suspend {
-		s.wishes.suspend = 0
+	if s.requests.suspend > 0 && b.Epoch >= s.requests.suspend {
+		s.requests.suspend = 0
 		s.step(job.Suspend{})
 	}
 }
 
-// abandonSuspend ends a job whose attempt failed while it was being suspended: it
-// goes on from the newest epoch that it has.
+// abandonSuspend suspends the job without a new checkpoint, because its attempt failed while taking one. The job will
+// resume from its latest checkpoint.
 func (s *Scheduler) abandonSuspend() {
-	if s.wishes.suspend > 0 {
-		s.wishes.suspend = 0
+	if s.requests.suspend > 0 {
+		s.requests.suspend = 0
 		s.post(func() { s.step(job.Suspend{}) })
 	}
 }
 
-// trigger asks for an epoch, of which somebody waits.
+// trigger starts a checkpoint or savepoint on request.
 func (s *Scheduler) trigger(kind flow.BarrierKind) {
 	acts, err := s.cur.epochs.Trigger(kind, s.opt.Now())
 	s.warn(err)
-	s.do(acts)
+	s.applyEpochActions(acts)
 }
 
-// savepoint takes up a wish.
+// savepoint registers a request, and triggers the savepoint if the job is running.
 func (s *Scheduler) savepoint(w *savepointRequest) {
 	st := s.machine.State()
 	switch {
@@ -208,35 +205,35 @@ func (s *Scheduler) savepoint(w *savepointRequest) {
 		w.reply(0, ErrNoStorage)
 		return
 	case st == job.Cancelling || st.Terminal():
-		// Another scheduler may follow, with another parallelism: who asks for it waits for that.
+		// After rescaling another scheduler runs the job. ErrOver lets the caller wait for that one.
 		w.reply(0, fmt.Errorf("savepoint %s: %w: it is %s", w.dest, ErrOver, st))
 		return
 	case st == job.Finishing || st == job.Stopping:
 		w.reply(0, fmt.Errorf("savepoint %s: the job is %s", w.dest, st))
 		return
 	}
-	s.wishes.savepoints = append(s.wishes.savepoints, w)
+	s.requests.savepoints = append(s.requests.savepoints, w)
 	if s.cur.running && st == job.Running {
 		w.from = s.cur.epochs.NextEpoch()
 		s.trigger(flow.BarrierSavepoint)
 	}
 }
 
-// resumeSavepoints asks for the savepoints that earlier attempts have not come to.
+// resumeSavepoints triggers the savepoints that were requested before this attempt was running.
 func (s *Scheduler) resumeSavepoints() {
-	for _, w := range s.wishes.savepoints {
+	for _, w := range s.requests.savepoints {
 		w.from = s.cur.epochs.NextEpoch()
 	}
-	if len(s.wishes.savepoints) > 0 {
+	if len(s.requests.savepoints) > 0 {
 		s.trigger(flow.BarrierSavepoint)
 	}
 }
 
-// savepointAborted tries again, a few times.
+// savepointAborted triggers an aborted checkpoint again if a request is waiting for it; see savepointTries.
 func (s *Scheduler) savepointAborted(a checkpoint.Abort) {
-	if s.wishes.suspend > 0 && a.Barrier.Kind == flow.BarrierCheckpoint {
+	if s.requests.suspend > 0 && a.Barrier.Kind == flow.BarrierCheckpoint {
 		s.cur.post(func() {
-			if s.wishes.suspend > 0 && s.machine.State() == job.Running {
+			if s.requests.suspend > 0 && s.machine.State() == job.Running {
 				s.trigger(flow.BarrierCheckpoint)
 			}
 		})
@@ -245,7 +242,7 @@ func (s *Scheduler) savepointAborted(a checkpoint.Abort) {
 		return
 	}
 	again := false
-	s.answer(a.Barrier.Epoch, func(w *savepointRequest) (done bool) {
+	s.resolveSavepoints(a.Barrier.Epoch, func(w *savepointRequest) (done bool) {
 		w.tries++
 		if w.tries < savepointTries {
 			again = true
@@ -263,59 +260,58 @@ func (s *Scheduler) savepointAborted(a checkpoint.Abort) {
 	}
 }
 
-// answer calls f with the wishes that epoch e was to fulfil, and forgets those for
-// which it returns true.
-func (s *Scheduler) answer(e flow.Epoch, f func(*savepointRequest) bool) {
+// resolveSavepoints calls f for each request that epoch e satisfies, and removes those for which f returns true.
+func (s *Scheduler) resolveSavepoints(e flow.Epoch, f func(*savepointRequest) bool) {
 	var left []*savepointRequest
-	for _, w := range s.wishes.savepoints {
+	for _, w := range s.requests.savepoints {
 		if w.from == 0 || w.from > e || !f(w) {
 			left = append(left, w)
 		}
 	}
-	s.wishes.savepoints = left
+	s.requests.savepoints = left
 }
 
-// savepointsLost answers wishes that will not be fulfilled.
+// savepointsLost handles the end of an attempt. Requests wait for the next attempt, or fail if the job has ended.
 func (s *Scheduler) savepointsLost(a job.Changed) {
 	if !a.State.Terminal() {
-		for _, w := range s.wishes.savepoints {
-			w.from, w.heldEpoch = 0, 0
+		for _, w := range s.requests.savepoints {
+			w.from, w.pausedAt = 0, 0
 		}
 		return
 	}
-	for _, w := range s.wishes.savepoints {
+	for _, w := range s.requests.savepoints {
 		w.reply(0, fmt.Errorf("savepoint %s: %w: it is %s", w.dest, ErrOver, a.State))
 	}
-	s.wishes.savepoints = nil
+	s.requests.savepoints = nil
 }
 
-// keep looks after an epoch that was committed.
-func (s *Scheduler) keep(b flow.Barrier, m *checkpoint.Manifest) {
-	if s.keeper == nil {
+// afterCommit schedules the savepoint copies and the garbage collection that follow a committed checkpoint.
+func (s *Scheduler) afterCommit(b flow.Barrier, m *checkpoint.Manifest) {
+	if s.maintenance == nil {
 		return
 	}
 	if b.Kind == flow.BarrierSavepoint {
-		s.answer(b.Epoch, func(w *savepointRequest) bool {
+		s.resolveSavepoints(b.Epoch, func(w *savepointRequest) bool {
 			at := s.cur.number
 			if w.stop {
-				s.wishes.saved = b.Epoch
+				s.requests.stopSavepoint = b.Epoch
 			}
-			s.keeper.post(func(ctx context.Context) {
+			s.maintenance.post(func(ctx context.Context) {
 				err := s.opt.Storage.Savepoint(ctx, w.dest, published(m))
 				if w.stop && err != nil {
-					s.post(func() { s.goOn(at, b.Epoch, err) })
+					s.post(func() { s.resumeSources(at, b.Epoch, err) })
 				}
 				w.reply(b.Epoch, err)
 			})
 			return true
 		})
 	}
-	s.keeper.collect()
+	s.maintenance.collect()
 }
 
-// published is a manifest whose sinks have committed: whoever starts from it need
-// not do that again. Their target may have been changed since, on purpose. Nor does it
-// go on with their totals, which are of the job that was.
+// published returns a copy of a manifest whose sink output is already published. The copy has no committables, so a
+// restore does not repeat the commit: the user may have changed the target since. It also omits the committers' state,
+// which belongs to the original job.
 func published(m *checkpoint.Manifest) *checkpoint.Manifest {
 	p := *m
 	p.Committables = nil

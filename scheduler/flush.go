@@ -37,7 +37,7 @@ func (s *Scheduler) injectWanted() {
 		return
 	}
 	m := &api.InjectBarrier{Attempt: a.id(), Kind: uint8(flow.BarrierFlush)}
-	for _, id := range s.heads {
+	for _, id := range s.sourceTasks {
 		if !a.settling.drained[id] && !a.sources[flow.OperatorID(id.Chain)].op.Unbounded {
 			return
 		}

@@ -7,8 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// guard runs a connector's code and turns a panic into a failure: the process is
-// not the connector's to end.
+// guard runs connector code and converts a panic to a failure, so that a connector cannot crash the process.
 func guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -2,12 +2,11 @@ package scheduler
 
 import "sync"
 
-// inbox holds what one goroutine is given by others: a loop what is to run on it, a committer its
-// epochs. post may be called on any goroutine; take is called by the one, when wake says so.
+// inbox is a goroutine's mailbox. Any goroutine may call post. The owner calls take after receiving from wake.
 type inbox[T any] struct {
 	mu    sync.Mutex
 	queue []T
-	wake  chan struct{} // something was posted
+	wake  chan struct{}
 }
 
 func newInbox[T any]() inbox[T] { return inbox[T]{wake: make(chan struct{}, 1)} }
@@ -16,18 +15,18 @@ func (i *inbox[T]) post(v T) {
 	i.mu.Lock()
 	i.queue = append(i.queue, v)
 	i.mu.Unlock()
-	i.nudge()
+	i.notify()
 }
 
-// nudge wakes the goroutine though nothing was posted.
-func (i *inbox[T]) nudge() {
+// notify wakes the owner without posting a value.
+func (i *inbox[T]) notify() {
 	select {
 	case i.wake <- struct{}{}:
 	default:
 	}
 }
 
-// take returns what was posted since the last call, in order.
+// take returns the values posted since the last call, in order.
 func (i *inbox[T]) take() []T {
 	i.mu.Lock()
 	defer i.mu.Unlock()

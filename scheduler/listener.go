@@ -8,30 +8,30 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// Listener is told what happens to a job. A function that is nil is not called.
+// Listener receives a job's events. Nil functions are not called.
 type Listener struct {
 	State func(s job.State, cause *flow.Failure)
-	// Injected tells that an epoch's barrier goes to the sources, Acknowledged that all
-	// tasks have handed over what they held at it: it can be committed.
+	// Injected reports that a barrier is being sent to the sources. Acknowledged reports that all tasks have
+	// acknowledged it, so that the checkpoint can be committed.
 	Injected     func(b flow.Barrier)
 	Acknowledged func(b flow.Barrier, tasks []checkpoint.TaskSnapshot)
 	Committed    func(b flow.Barrier)
 	Aborted      func(b flow.Barrier, reason string)
 	// TaskAcknowledged reports one task's acknowledgement. snapshot is nil if the job stores no checkpoints.
 	TaskAcknowledged func(e flow.Epoch, task flow.TaskID, snapshot *checkpoint.TaskSnapshot)
-	// Restored tells what an attempt starts from.
+	// Restored reports the checkpoint that an attempt starts from.
 	Restored func(Restored)
-	// Read tells, when all tasks of an attempt run, from where its state was read; it does
-	// not where nothing was.
+	// Read reports where an attempt's state was read from, once all its tasks run. It is not called if no state was
+	// read.
 	Read func(Read)
-	// Told tells what a sink says about its results, and what is odd about a source, for people to know
-	// at the job's end. Of sinks it is called on the goroutine of their committers.
+	// Told passes on a notice to show the user when the job ends: a sink's remark on its results, or a warning about a
+	// source. For sinks it is called on the committers' goroutine.
 	Told func(op flow.OperatorID, text string)
-	// Restarting tells that attempt next begins after delay.
+	// Restarting reports that attempt next will start after delay.
 	Restarting func(next flow.Attempt, delay time.Duration, cause *flow.Failure)
 }
 
-// And is a listener that tells l, and then next.
+// And returns a listener that calls l and then next.
 func (l Listener) And(next Listener) Listener {
 	return Listener{
 		State:            both2(l.State, next.State),
@@ -75,8 +75,8 @@ func either[F any](first bool, f, g F) F {
 	return g
 }
 
-// silent has all functions, and does nothing.
-var silent = Listener{
+// nopListener has a no-op for every function.
+var nopListener = Listener{
 	State:            func(job.State, *flow.Failure) {},
 	Injected:         func(flow.Barrier) {},
 	Acknowledged:     func(flow.Barrier, []checkpoint.TaskSnapshot) {},

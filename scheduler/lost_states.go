@@ -10,15 +10,14 @@ import (
 	"github.com/weirflow/weir/graph"
 )
 
-// lostStates finds what m holds of states that the program which wrote it had declared, and this
-// one has not, in operators that both have.
+// lostStates returns the non-empty states in m that an operator declared in the previous graph but no longer declares.
 func lostStates(last, next *graph.Graph, m *checkpoint.Manifest) []graph.LostState {
-	return slices.DeleteFunc(graph.LostStates(last, next), func(l graph.LostState) bool { return !holds(m, l) })
+	return slices.DeleteFunc(graph.LostStates(last, next), func(l graph.LostState) bool { return !hasState(m, l) })
 }
 
-// holds reports whether there is anything of a state. What operators of our own declare as one may
-// be several, each with its name before a dot.
-func holds(m *checkpoint.Manifest, l graph.LostState) bool {
+// hasState reports whether m holds data of a state. A built-in operator may store one declared state as several, whose
+// names are the declared name, a dot and a suffix.
+func hasState(m *checkpoint.Manifest, l graph.LostState) bool {
 	is := func(op, name string) bool { return nameOf(l).Covers(flow.OperatorID(op), name) }
 	return slices.ContainsFunc(m.Tasks, func(t checkpoint.TaskSnapshot) bool {
 		return t.Keyed != nil && slices.ContainsFunc(t.Keyed.States, func(s checkpoint.StateRef) bool { return is(s.Operator, s.Name) }) ||
@@ -30,8 +29,8 @@ func nameOf(l graph.LostState) checkpoint.StateName {
 	return checkpoint.StateName{Operator: string(l.Operator), Name: l.State.Name}
 }
 
-// leaveOut refuses lost states, or has every task begin without them where that is allowed.
-func leaveOut(lost []graph.LostState, res *checkpoint.Restore, allowed bool) error {
+// dropLostStates removes lost states from every task's restore, or returns an error if dropping state is not allowed.
+func dropLostStates(lost []graph.LostState, res *checkpoint.Restore, allowed bool) error {
 	if len(lost) == 0 {
 		return nil
 	}

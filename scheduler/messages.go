@@ -13,7 +13,7 @@ func taskID(t api.Task) flow.TaskID {
 	return flow.TaskID{Chain: flow.ChainID(t.Chain), Subtask: t.Subtask}
 }
 
-// current reports whether a message is of the current attempt.
+// current reports whether a message belongs to the current attempt.
 func (s *Scheduler) current(attempt uint64) bool {
 	return attempt == s.cur.id() && !s.cur.closed
 }
@@ -23,7 +23,7 @@ var taskStates = map[api.State]job.TaskState{
 	api.Failed: job.TaskFailed, api.Cancelled: job.TaskCancelled,
 }
 
-// TaskState notes a task's new state.
+// TaskState records a task's new state.
 func (s *Scheduler) TaskState(m *api.TaskState) {
 	s.post(func() {
 		if !s.current(m.Attempt) {
@@ -35,21 +35,21 @@ func (s *Scheduler) TaskState(m *api.TaskState) {
 			e.Failure = failureOf(id, f)
 		}
 		if r := m.Restored; r != nil {
-			s.cur.read.Local += r.Local
-			s.cur.read.Storage += r.Storage
+			s.cur.stateRead.Local += r.Local
+			s.cur.stateRead.Storage += r.Storage
 		}
 		s.sourceState(id, m.State)
-		told := func() { s.step(e) }
-		if e.State.Terminal() && s.cur.taskEnded(id, told) {
+		report := func() { s.step(e) }
+		if e.State.Terminal() && s.cur.deferTaskEnd(id, report) {
 			return
 		}
-		told()
+		report()
 	})
 }
 
-// Ack notes that a task has handled a barrier.
+// Ack records a task's acknowledgement of a checkpoint.
 func (s *Scheduler) Ack(m *api.Ack) {
-	// Snapshots may be large: they are decoded on the goroutine that brings them.
+	// Snapshots may be large, so they are decoded on the caller's goroutine instead of the event loop.
 	a := checkpoint.Ack{Attempt: flow.Attempt(m.Attempt), Task: taskID(m.Task), Epoch: flow.Epoch(m.Epoch)}
 	a.Committables = committables(m)
 	if m.Snapshot != nil {
@@ -69,17 +69,17 @@ func (s *Scheduler) Ack(m *api.Ack) {
 			s.opt.Listener.TaskAcknowledged(a.Epoch, a.Task, a.Snapshot)
 		}
 		s.warn(err)
-		s.do(acts)
+		s.applyEpochActions(acts)
 	})
 }
 
-// failureOf is a failure as a task tells it.
+// failureOf converts the failure in a task's report.
 func failureOf(id flow.TaskID, f *api.Failure) *flow.Failure {
 	return &flow.Failure{Task: id, Operator: flow.OperatorID(f.Operator), Name: f.Name, Domain: flow.Domain(f.Domain),
 		Retryable: f.Retryable, Message: f.Message, Record: f.Record, Position: f.Position, Stack: f.Stack, Cause: f.Cause}
 }
 
-// committables are what a task has prepared.
+// committables returns the pre-committed output in an acknowledgement.
 func committables(m *api.Ack) (all []checkpoint.Committable) {
 	for _, p := range m.Prepared {
 		c := checkpoint.Committable{Operator: flow.OperatorID(p.Operator), Subtask: m.Task.Subtask,
@@ -92,7 +92,7 @@ func committables(m *api.Ack) (all []checkpoint.Committable) {
 	return all
 }
 
-// Decline notes that a task cannot take part in an epoch, or not yet.
+// Decline records that a task has declined or deferred a checkpoint.
 func (s *Scheduler) Decline(m *api.Decline) {
 	s.post(func() {
 		if s.cur.epochs == nil {
@@ -101,7 +101,7 @@ func (s *Scheduler) Decline(m *api.Decline) {
 		acts, err := s.cur.epochs.Decline(checkpoint.Decline{Attempt: flow.Attempt(m.Attempt), Task: taskID(m.Task),
 			Epoch: flow.Epoch(m.Epoch), Reason: m.Reason, Deferred: m.Deferred}, s.opt.Now())
 		s.warn(err)
-		s.do(acts)
+		s.applyEpochActions(acts)
 	})
 }
 

@@ -16,27 +16,27 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// publisher has the sinks of a job make final what their tasks have prepared. Sinks'
-// committers are called by one goroutine.
+// publisher commits the output that sink tasks have pre-committed. It owns the sinks' committers, which only one
+// goroutine may call. It commits each sink's output in checkpoint order, and retries transient errors.
 type publisher struct {
 	opt    *Options
 	number flow.Attempt
 	impl   map[flow.OperatorID]*operator.SinkImpl
 	name   map[flow.OperatorID]string
 	open   map[flow.OperatorID]operator.Committer
-	// contexts are those of the open committers.
+	// contexts holds the context of each open committer.
 	contexts map[flow.OperatorID]*operator.CommitterContext
 	// savepoint is set, before the first committer is created, if the attempt starts from one.
 	savepoint *operator.Savepoint
 	// added has the operators that the program of the restored checkpoint lacked.
 	added map[flow.OperatorID]bool
-	// firstRun says that the job begins, and forgets that nothing can go on where it ends without a
-	// word. Both are set before the first committer is made.
-	firstRun, forgets bool
+	// firstRun is true if the job starts from empty state, and ephemeral if it cannot resume after a crash. Both are
+	// set before the first committer is created.
+	firstRun, ephemeral bool
 	// stopping ends waiting for another try.
 	stopping chan struct{}
 	stopOnce sync.Once
-	ctx      context.Context // of commits
+	ctx      context.Context // passed to the committers
 	cancel   context.CancelFunc
 }
 
@@ -57,7 +57,7 @@ func newPublisher(opt *Options, number flow.Attempt) (*publisher, error) {
 	return c, nil
 }
 
-// stop gives up the commits under way. It may be called from any goroutine.
+// stop abandons the commits in progress. It may be called from any goroutine.
 func (c *publisher) stop() {
 	c.stopOnce.Do(func() {
 		close(c.stopping)
@@ -65,7 +65,7 @@ func (c *publisher) stop() {
 	})
 }
 
-// publish commits what the operators prepared, in the order of their epochs.
+// publish commits each operator's pre-committed output, in checkpoint order.
 func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 	published := map[string]bool{}
 	for _, o := range ops {
@@ -93,7 +93,7 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 			}
 			e, some := cs[n-1].Epoch, cs[:n]
 			cs = cs[n:]
-			err := c.patiently(fmt.Sprintf("committing checkpoint %d of operator %q", e, c.name[o.Operator]), func() error {
+			err := c.withRetries(fmt.Sprintf("committing checkpoint %d of operator %q", e, c.name[o.Operator]), func() error {
 				return guard(func() error {
 					if atomic != nil {
 						return atomic.CommitAll(c.ctx, byEpoch(some))
@@ -120,7 +120,7 @@ func (c *publisher) publishGroup(group string, op flow.OperatorID, ops []checkpo
 			members[i].Committables = byEpoch(o.Committables)
 		}
 	}
-	err = c.patiently("committing to "+group, func() error {
+	err = c.withRetries("committing to "+group, func() error {
 		return guard(func() error { return members[0].Committer.CommitTogether(c.ctx, members) })
 	})
 	if err != nil {
@@ -156,14 +156,13 @@ func byEpoch(cs []checkpoint.Committable) (all []operator.Committable) {
 	return all
 }
 
-// patiently tries again for a while what fails because of something outside: the
-// network, a disk. After a restart of the job it would be tried again too, but with
-// everything else.
-func (c *publisher) patiently(what string, f func() error) error {
+// withRetries retries f for up to Options.Patience while it fails with a transient error, such as one of the network or
+// a disk. A restart of the job would retry it too, but at a much higher cost.
+func (c *publisher) withRetries(what string, f func() error) error {
 	until := c.opt.Now().Add(c.opt.Patience)
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
 		err := f()
-		if err == nil || !passing(err) || c.ctx.Err() != nil || c.opt.Now().Add(wait) > until {
+		if err == nil || !transient(err) || c.ctx.Err() != nil || c.opt.Now().Add(wait) > until {
 			return err
 		}
 		c.opt.Log.Warn(what+" failed; retrying", "after", wait, "err", err)
@@ -185,9 +184,8 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// passing reports whether an error may go away by itself. What a connector has not
-// classified is taken to be the outside's.
-func passing(err error) bool {
+// transient reports whether a retry may succeed. An error that the connector has not classified counts as transient.
+func transient(err error) bool {
 	if errors.Is(err, store.ErrFenced) || errors.Is(err, context.Canceled) {
 		return false
 	}
@@ -210,7 +208,7 @@ func (c *publisher) failure(op flow.OperatorID, err error) error {
 	return &flow.Failure{Operator: op, Name: c.name[op], Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
 }
 
-// committer is the operator's committer, nil where it has none.
+// committer returns the operator's committer, which it creates on first use, or nil if the operator has none.
 func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	if k, ok := c.open[op]; ok {
 		return k, nil
@@ -220,9 +218,9 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 		return nil, nil
 	}
 	ctx := &operator.CommitterContext{Job: c.opt.Job, Attempt: c.number, Operator: op, Name: c.name[op], Log: c.opt.Log,
-		Anew: c.firstRun, Forgets: c.forgets, Bounded: bounded(c.opt.Plan.Graph), Replace: c.opt.Replace,
+		Anew: c.firstRun, Forgets: c.ephemeral, Bounded: bounded(c.opt.Plan.Graph), Replace: c.opt.Replace,
 		Added: c.added[op], Savepoint: c.savepoint, Snapshot: readsSnapshots(c.opt.Plan.Graph, op),
-		Tell: func(text string) { c.tell(op, text) }}
+		Tell: func(text string) { c.notice(op, text) }}
 	if c.opt.Staging != nil {
 		ctx.Staging = c.opt.Staging(c.number)
 	}
@@ -236,26 +234,26 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	return k, nil
 }
 
-// bounded reports whether all input of a job has an end.
+// bounded reports whether all sources of a job are bounded.
 func bounded(g *graph.Graph) bool {
 	return !slices.ContainsFunc(g.Operators, func(o *graph.Operator) bool { return o.Unbounded })
 }
 
-// tell hands on what a sink says about its results.
-func (c *publisher) tell(op flow.OperatorID, text string) {
+// notice logs and reports a sink's remark on its results.
+func (c *publisher) notice(op flow.OperatorID, text string) {
 	c.opt.Log.Info("results", "sink", c.name[op], "about", text)
 	c.opt.Listener.Told(op, text)
 }
 
-// end tells the sinks that no epoch follows in this run.
-func (c *publisher) end(finished bool) error {
+// finalize notifies the sinks that this run has no further checkpoint.
+func (c *publisher) finalize(finished bool) error {
 	for _, o := range c.opt.Plan.Graph.Operators {
 		if c.impl[o.ID] == nil {
 			continue
 		}
 		k, err := c.committer(o.ID)
 		if e, ok := k.(operator.Ender); ok && err == nil {
-			err = c.patiently(fmt.Sprintf("finalizing the output of operator %q", o.Name), func() error {
+			err = c.withRetries(fmt.Sprintf("finalizing the output of operator %q", o.Name), func() error {
 				return guard(func() error { return e.End(c.ctx, finished) })
 			})
 		}
@@ -266,8 +264,8 @@ func (c *publisher) end(finished bool) error {
 	return nil
 }
 
-// totals are those of the committers that keep one.
-func (c *publisher) totals() ([]checkpoint.SinkSnapshot, error) {
+// committerStates returns the checkpointed state of the committers that have one.
+func (c *publisher) committerStates() ([]checkpoint.SinkSnapshot, error) {
 	var all []checkpoint.SinkSnapshot
 	for _, o := range c.opt.Plan.Graph.Operators {
 		k, ok := c.open[o.ID].(operator.Totaler)
@@ -286,8 +284,8 @@ func (c *publisher) totals() ([]checkpoint.SinkSnapshot, error) {
 	return all, nil
 }
 
-// resume gives committers their totals back. It comes before all commits.
-func (c *publisher) resume(totals []checkpoint.SinkSnapshot) error {
+// restoreStates restores the committers' state. It must precede all commits.
+func (c *publisher) restoreStates(totals []checkpoint.SinkSnapshot) error {
 	of := map[flow.OperatorID][]byte{}
 	for _, t := range totals {
 		of[flow.OperatorID(t.Operator)] = t.Total
@@ -315,16 +313,16 @@ func (c *publisher) close() {
 	}
 }
 
-// clear has the sinks remove what nobody will commit: the job is over. again says that
-// the newest manifest has something to commit, which the next start will do once more.
-func (c *publisher) clear(again bool) {
+// discardUncommitted removes the sinks' uncommitted output after the job has ended. republish is true if the latest
+// manifest has committables, which the next start will commit again.
+func (c *publisher) discardUncommitted(republish bool) {
 	for _, o := range c.opt.Plan.Graph.Operators {
 		if c.impl[o.ID] == nil {
 			continue
 		}
 		k, err := c.committer(o.ID)
 		if cl, ok := k.(operator.Clearer); ok && err == nil {
-			err = guard(func() error { return cl.Clear(c.ctx, again) })
+			err = guard(func() error { return cl.Clear(c.ctx, republish) })
 		}
 		if err != nil {
 			c.opt.Log.Warn("cleaning up an operator's uncommitted output", "operator", o.Name, "err", err)
@@ -332,7 +330,7 @@ func (c *publisher) clear(again bool) {
 	}
 }
 
-// recover has the sinks remove leftovers of older attempts.
+// recover removes the uncommitted output of earlier attempts.
 func (c *publisher) recover(epoch flow.Epoch) error {
 	recovered := map[flow.OperatorID]bool{}
 	for _, o := range c.opt.Plan.Graph.Operators {
@@ -357,8 +355,8 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 			}
 			run = func() error { return first.RecoverTogether(ctx, members, epoch) }
 		}
-		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error { return guard(run) })
-		if err != nil && passing(err) { // A sink that rejects its target says so itself.
+		err = c.withRetries(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error { return guard(run) })
+		if err != nil && transient(err) { // A sink that rejects its target gives its own explanation.
 			err = fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err)
 		}
 		if err != nil {

@@ -11,39 +11,37 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// Budgeted is a restart policy with a memory: it allows so many restarts in a time,
-// and knows a record that fails again when it sees it. It belongs to one job.
+// Budgeted is a stateful restart policy for one job. It limits the restart rate, like Flink's failure-rate strategy,
+// and detects poison records.
 type Budgeted struct {
-	// Delays decides on the delay, and on failures in a row.
+	// Delays chooses the delay, and limits consecutive failures.
 	Delays job.RestartPolicy
-	// Most is how many restarts are allowed within Window. Default 0: any number.
+	// Most is the number of restarts allowed within Window. Default 0: unlimited.
 	Most   int
 	Window time.Duration
-	// Jitter, where set, shortens delays by up to a half, so that jobs that failed
-	// together do not come back together.
+	// Jitter, if set, shortens delays by up to half, so that jobs that failed together do not restart together.
 	Jitter *rand.Rand
 	Now    func() flow.Time
 
-	restarts []flow.Time // within Window
-	poison   *flow.Failure
-	poisoned flow.Time // when it failed
+	restarts   []flow.Time // within Window
+	poison     *flow.Failure
+	poisonedAt flow.Time // when poison failed
 }
 
-// Decide allows a restart, unless it cannot help, there were too many, or the same
-// record has failed before.
+// Decide allows a restart unless the failure is not retryable, a limit is reached, or the same record has failed
+// before.
 //
-// A user's function that fails is not said to be retryable, since nobody knows: it may
-// have called something that was down. It gets one more try. When the same record
-// fails in the same way again within Window, it is the record. Later it is another one that is
-// equal, and the job has got past the first.
+// A failure in a user function is not marked as retryable, but it may be transient: the function may have called a
+// service that was down. It therefore gets one retry. If the same record then fails in the same operator within Window,
+// it is a poison record. After Window, an equal record counts as a new one, because the job has got past the first.
 func (p *Budgeted) Decide(failures int, cause *flow.Failure) job.Decision {
 	switch {
 	case cause == nil:
-	case p.same(cause):
+	case p.isPoison(cause):
 		return job.Decision{Why: "the same record failed in the same way before the restart: " +
 			"the job cannot get past it; fix the function or the record, or configure the operator to skip bad records"}
 	case cause.Domain == flow.DomainUser && cause.Record != "" && !errors.Is(cause, operator.ErrBadRecord):
-		p.poison, p.poisoned = cause, p.Now()
+		p.poison, p.poisonedAt = cause, p.Now()
 		retry := *cause
 		retry.Retryable = true
 		cause = &retry
@@ -69,10 +67,10 @@ func (p *Budgeted) Decide(failures int, cause *flow.Failure) job.Decision {
 	return d
 }
 
-// same reports whether it is the record that failed last.
-func (p *Budgeted) same(f *flow.Failure) bool {
+// isPoison reports whether f repeats the failure of the suspected poison record.
+func (p *Budgeted) isPoison(f *flow.Failure) bool {
 	q := p.poison
-	return q != nil && (p.Window <= 0 || p.Now() < p.poisoned.Add(p.Window)) && f.Domain == flow.DomainUser && f.Record != "" && q.Operator == f.Operator && q.Record == f.Record
+	return q != nil && (p.Window <= 0 || p.Now() < p.poisonedAt.Add(p.Window)) && f.Domain == flow.DomainUser && f.Record != "" && q.Operator == f.Operator && q.Record == f.Record
 }
 
 // String names the policy and its settings.

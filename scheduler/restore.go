@@ -10,84 +10,79 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Storage keeps what a job needs to go on after a failure: it is that of
-// checkpoint/store, seen from here.
+// Storage is the job's checkpoint storage, as implemented by checkpoint/store.
 type Storage interface {
-	// Claim begins attempt at, or with 0 the one after the newest. From then on older
-	// attempts commit nothing more. fresh puts what was committed out of use.
+	// Claim starts attempt at, or the next attempt if at is 0. It fences older attempts, which can then no longer
+	// commit. If fresh is true, the existing checkpoints are abandoned.
 	Claim(ctx context.Context, at flow.Attempt, fresh bool) (Claimed, error)
-	// Commit makes m the newest manifest. After an error the attempt has to end, since
-	// nobody knows whether m counts; store.ErrFenced says that another has begun.
+	// Commit makes m the latest manifest. After an error the attempt must end, because it is unknown whether m was
+	// written. store.ErrFenced means that another attempt has started.
 	Commit(ctx context.Context, m *checkpoint.Manifest) error
 	// CheckClaim returns store.ErrFenced if another attempt has begun, and store.ErrNotFound if the last manifest is gone.
 	CheckClaim(ctx context.Context) error
-	// Savepoint copies a committed manifest, with all that it names, to a place of the
-	// user's.
+	// Savepoint copies a committed manifest and all files that it references to dest.
 	Savepoint(ctx context.Context, dest string, m *checkpoint.Manifest) error
-	// Collect removes what no manifest needs any more.
+	// Collect removes the files that no manifest references.
 	Collect(ctx context.Context) error
 }
 
-// Claimed is what an attempt finds in storage.
+// Claimed is the state of the storage at the start of an attempt.
 type Claimed struct {
 	Attempt flow.Attempt
-	// Manifest is the newest one, nil where there is none.
+	// Manifest is the latest manifest, or nil.
 	Manifest *checkpoint.Manifest
-	// Newest is the newest epoch that was ever committed. Numbers go on also where the
-	// job starts anew: sinks that note the newest epoch with their target would take
-	// those of the new job for repeats of the old ones.
+	// Newest is the highest epoch ever committed. Numbering continues even if the job starts from empty state: a sink
+	// that stores the last committed epoch in its target would otherwise skip the new commits as duplicates.
 	Newest flow.Epoch
 }
 
-// restored is what an attempt starts from.
+// restored is the state that an attempt starts from.
 type restored struct {
-	epoch   flow.Epoch // 0: anew
-	first   flow.Epoch // the number of the attempt's first one
-	clock   flow.Time  // where the job's clock stands, 0 where it does not
+	epoch   flow.Epoch // 0 for empty state
+	first   flow.Epoch // the attempt's first epoch
+	clock   flow.Time  // the job's clock, or 0 if no source drives it
 	tasks   [][]byte   // as in api.Deploy
 	sources map[flow.OperatorID]*restoredSource
-	// final says that the epoch was the job's last.
+	// final is true if the restored checkpoint is the job's final one.
 	final     bool
 	manifest  *checkpoint.Manifest
-	savepoint bool // it is not the job's own
+	savepoint bool // the manifest is a savepoint, not the job's own checkpoint
 	dropped   []checkpoint.Dropped
 	resync    []string // as in api.Deploy
 }
 
-// Restored tells what an attempt starts from.
+// Restored describes the checkpoint that an attempt starts from.
 type Restored struct {
 	Attempt flow.Attempt
-	// Epoch is 0 where the job starts anew.
+	// Epoch is 0 if the job starts from empty state.
 	Epoch   flow.Epoch
-	Created flow.Time // of the epoch
-	// Savepoint says that it was one of the user's, and not the job's own newest.
+	Created flow.Time // when the checkpoint was written
+	// Savepoint is true if the job starts from a savepoint instead of its own latest checkpoint.
 	Savepoint bool
-	// Finished says that the epoch was the job's last: there is nothing left to do.
+	// Finished is true if the checkpoint is the job's final one, so that no work remains.
 	Finished bool
-	// Sources are those of which something was found before.
+	// Sources lists the sources whose split discovery was restored.
 	Sources map[flow.OperatorID]RestoredSource
 }
 
-// Read is where the state of an attempt was read from.
+// Read says where the state of an attempt was read from.
 type Read struct {
 	Attempt flow.Attempt
 	Epoch   flow.Epoch
-	// Local are bytes of files that hosts of tasks have kept, Storage those of the job's state
-	// location.
+	// Local counts the bytes read from the hosts' local copies, and Storage those read from checkpoint storage.
 	Local, Storage int64
 }
 
-// RestoredSource is what is left of a source.
+// RestoredSource describes the remaining input of a restored source.
 type RestoredSource struct {
-	// Remaining is the size of the splits that are not read to their end.
+	// Remaining is the total size of the unfinished splits.
 	Remaining int64
-	// Complete says that there will be no other splits.
+	// Complete is true if all splits have been discovered.
 	Complete bool
 }
 
-// restore does all that comes before the first task of the attempt: it finds the
-// newest epoch, repeats its commit, has sinks remove leftovers, and deals the
-// snapshot out.
+// restore prepares the attempt for deployment. It finds the latest checkpoint, repeats its commit, removes the sinks'
+// uncommitted output, and distributes the state to the tasks.
 func (c *committers) restore() (*restored, error) {
 	s, ctx := c.s, c.ctx
 	claimed := s.claimed
@@ -134,7 +129,7 @@ func (c *committers) restore() (*restored, error) {
 	if claimed.Manifest != nil {
 		totals = claimed.Manifest.Sinks
 	}
-	if err := c.resume(totals); err != nil {
+	if err := c.restoreStates(totals); err != nil {
 		return nil, err
 	}
 	if res != nil {
@@ -144,7 +139,7 @@ func (c *committers) restore() (*restored, error) {
 		}
 	}
 	if r.final {
-		if err := c.end(true); err != nil {
+		if err := c.finalize(true); err != nil {
 			return nil, fmt.Errorf("retrying the finalization of checkpoint %d: %w", res.Epoch, err)
 		}
 	}
@@ -155,11 +150,11 @@ func (c *committers) restore() (*restored, error) {
 	if res == nil || r.final {
 		return r, nil
 	}
-	return r, c.deal(r, res)
+	return r, c.distribute(r, res)
 }
 
-// deal encodes what each task starts from, and restores the sources' side.
-func (c *committers) deal(r *restored, res *checkpoint.Restore) error {
+// distribute encodes each task's state, and restores the split enumerators.
+func (c *committers) distribute(r *restored, res *checkpoint.Restore) error {
 	for _, id := range c.s.tasks {
 		var b []byte
 		if t := res.Tasks[id]; t != nil {
@@ -175,7 +170,7 @@ func (c *committers) deal(r *restored, res *checkpoint.Restore) error {
 		rs, err := src.restoreSource(sr)
 		if err != nil {
 			for _, other := range r.sources {
-				other.drop()
+				other.close()
 			}
 			f := *flow.FailureOf(err)
 			f.Operator, f.Name, f.Message, f.Cause = op, src.op.Name, "restoring the split enumerator: "+f.Text(), err
@@ -186,8 +181,8 @@ func (c *committers) deal(r *restored, res *checkpoint.Restore) error {
 	return nil
 }
 
-// told tells people what the attempt starts from.
-func (s *Scheduler) told(r *restored) {
+// reportRestored logs and reports the checkpoint that the attempt starts from.
+func (s *Scheduler) reportRestored(r *restored) {
 	t := Restored{Attempt: s.cur.number, Epoch: r.epoch, Finished: r.final, Sources: map[flow.OperatorID]RestoredSource{}}
 	if r.manifest != nil {
 		t.Created = flow.Time(r.manifest.Created)
@@ -204,14 +199,14 @@ func (s *Scheduler) told(r *restored) {
 		}
 		t.Sources[op] = left
 	}
-	s.cur.read.Attempt = t.Attempt
-	s.cur.read.Epoch = t.Epoch
+	s.cur.stateRead.Attempt = t.Attempt
+	s.cur.stateRead.Epoch = t.Epoch
 	s.opt.Listener.Restored(t)
 }
 
-// toldRead tells people where the state of an attempt came from, once all of its tasks run.
-func (s *Scheduler) toldRead() {
-	r := s.cur.read
+// reportStateRead logs and reports where the attempt's state was read from. All tasks must be running.
+func (s *Scheduler) reportStateRead() {
+	r := s.cur.stateRead
 	if r.Local+r.Storage == 0 {
 		return
 	}
@@ -219,7 +214,7 @@ func (s *Scheduler) toldRead() {
 	s.opt.Listener.Read(r)
 }
 
-// target is what package checkpoint needs to know of a plan.
+// target converts a plan to the form that package checkpoint needs.
 func target(p *graph.Plan) checkpoint.Target {
 	t := checkpoint.Target{MaxParallelism: p.MaxParallelism}
 	for i := range p.Chains {

@@ -9,9 +9,9 @@ import (
 	"github.com/weirflow/weir/graph"
 )
 
-// resume deals a manifest out to the tasks of a plan. It refuses a program that has changed so that operators would take
-// what others have kept, or lose what they have, before anything is started. It also returns the graph of the program that
-// wrote the manifest, or nil if that is unknown.
+// resume assigns the state in a manifest to the tasks of a plan. Before anything is started, it rejects a changed
+// program in which an operator would lose its state or receive that of another. It also returns the graph of the
+// program that wrote the manifest, or nil if that is unknown.
 func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (_ *checkpoint.Restore, last *graph.Graph, err error) {
 	if err := rejectedSQL(plan.Graph); err != nil {
 		return nil, nil, err
@@ -42,11 +42,10 @@ func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (_ *che
 		return nil, nil, err
 	}
 	lost = slices.DeleteFunc(lost, func(l graph.LostState) bool { return slices.Contains(o.Anew, l.Operator) })
-	return res, last, leaveOut(lost, res, allowDropped)
+	return res, last, dropLostStates(lost, res, allowDropped)
 }
 
-// CheckResume refuses a plan that could not go on from a manifest, for the reasons for which an attempt
-// would.
+// CheckResume returns the error with which an attempt would reject restoring the plan from the manifest.
 func CheckResume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) error {
 	if plan.Mode == graph.Batch && flow.BarrierKind(m.Kind) != flow.BarrierFinal && rejectedSQL(plan.Graph) == nil {
 		return errStreamed(m.Epoch)
@@ -55,7 +54,7 @@ func CheckResume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) er
 	return err
 }
 
-// errStreamed refuses a job in batch mode that was begun in streaming mode.
+// errStreamed is the error for resuming a streaming job in batch mode.
 func errStreamed(epoch uint64) error {
 	return fmt.Errorf("the job has a checkpoint from streaming mode (checkpoint %d), which batch mode cannot restore: "+
 		"resume in streaming mode, or start from scratch (--fresh)", epoch)

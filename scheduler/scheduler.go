@@ -24,15 +24,15 @@ var ErrStopped = errors.New("the job was stopped before its input ended")
 // ErrCancelled is returned by Run when the job was cancelled.
 var ErrCancelled = errors.New("the job was cancelled")
 
-// Audit says what a broken balance of the books does.
+// Audit says how to handle a mismatch of record counts in a checkpoint.
 type Audit uint8
 
 const (
-	// AuditStop fails the job, before anything of the epoch is committed.
+	// AuditStop fails the job before any output of the checkpoint is committed.
 	AuditStop Audit = iota
-	// AuditWarn logs it, and goes on.
+	// AuditWarn logs the mismatch and continues.
 	AuditWarn
-	// AuditOff compares nothing.
+	// AuditOff disables the reconciliation.
 	AuditOff
 )
 
@@ -43,81 +43,82 @@ type Options struct {
 	Epochs checkpoint.Options
 	// Restart decides what follows a failed attempt. Default: the job fails.
 	Restart job.RestartPolicy
-	// Storage keeps epochs. Where it is nil, they only commit sinks, and an attempt
-	// starts anew.
+	// Storage stores checkpoints. If it is nil, checkpoints only commit sinks, and each attempt starts from empty
+	// state.
 	Storage Storage
-	// Staging keeps files of sinks for an attempt.
+	// Staging returns the place where sinks stage an attempt's files.
 	Staging func(at flow.Attempt) operator.Staging
-	// From reads the savepoint that the job starts from while it has no epoch of its own. It is not
-	// called later: the savepoint may be gone by then. Default: the job starts anew.
+	// From reads the savepoint to start from. It is called only while the job has no checkpoint of its own, because the
+	// savepoint may be deleted later. Default: the job starts from empty state.
 	From func(context.Context) (*checkpoint.Manifest, error)
-	// After is the newest attempt that another Scheduler has made of the job with the same
-	// workers, which take none for another. Storage, where there is one, knows better.
+	// After is the last attempt that a previous Scheduler ran on the same workers, so that attempt numbers stay unique
+	// there. If there is a Storage, its claim determines the number instead.
 	After flow.Attempt
-	// Fresh gives up the epochs that the job has, and starts it anew.
+	// Fresh abandons the job's checkpoints and starts from empty state.
 	Fresh bool
-	// Replace has sinks remove what the job has written before, where it starts anew.
+	// Replace makes sinks remove the job's earlier output if it starts from empty state.
 	Replace bool
-	// AllowDroppedState goes on without state of which the plan has no operator.
+	// AllowDroppedState drops state that no operator of the plan takes, instead of failing.
 	AllowDroppedState bool
-	// Audit is about the books. Default AuditStop.
+	// Audit configures record-count reconciliation. Default AuditStop.
 	Audit Audit
-	// Graph and Engine go into manifests: the graph's stable form, and the release.
+	// Graph, the serialized job graph, and Engine, the release, are stored in each manifest.
 	Graph  []byte
 	Engine string
-	// Await, where set, waits until an attempt can be deployed: until there are slots, say.
-	// It is called beside the loop, when the attempt was restored; an error ends the
-	// attempt, and ctx ends when the job is cancelled.
+	// Await, if set, blocks until an attempt can be deployed, for example until there are enough slots. It is called in
+	// the background after the restore. An error fails the attempt. ctx ends when the job is cancelled.
 	Await func(ctx context.Context) error
-	// Patience is how long a commit that fails because of something outside is tried
-	// before the attempt fails. Default 10 s.
+	// Patience is how long a commit is retried after transient errors before the attempt fails. Default 10 s.
 	Patience time.Duration
 	Log      *slog.Logger
 	Now      func() flow.Time
-	// Listener is told what happens, on the scheduler's goroutine. Its functions
-	// must not block; those that are nil are not called.
+	// Listener receives events on the event loop. Its functions must not block.
 	Listener Listener
 }
 
-// Scheduler runs one job. It implements api.Scheduler.
+// Scheduler is the event loop that runs one streaming job. It implements api.Scheduler.
+//
+// Any failure restarts all tasks from the latest checkpoint, as a new attempt. Every message carries its attempt
+// number, and those of other attempts are ignored, so a stale task cannot affect the job. Claiming the storage fences
+// schedulers in other processes, so only one attempt can commit.
 type Scheduler struct {
 	opt     Options
 	worker  api.Worker
 	machine *job.Machine
 	infos   []job.TaskInfo
-	// tasks are all tasks of the plan, heads those of sources.
-	tasks, heads []flow.TaskID
-	apiTasks     []api.Task
-	cur          *attempt
-	first        flow.Attempt // the number of the first attempt
-	claimed      Claimed      // with the first attempt
+	// tasks lists all tasks of the plan, and sourceTasks those of chains without inputs.
+	tasks, sourceTasks []flow.TaskID
+	apiTasks           []api.Task
+	cur                *attempt
+	first              flow.Attempt // the number of the first attempt
+	claimed            Claimed      // by the first attempt
 
-	keeper *storageKeeper
-	wishes epochRequests
-	side   sync.WaitGroup
-	ctx    context.Context // of what runs beside the loop
-	cancel context.CancelFunc
+	maintenance *storageMaintenance
+	requests    epochRequests
+	background  sync.WaitGroup
+	ctx         context.Context // of the background goroutines
+	cancel      context.CancelFunc
 
 	inbox[func()]
 	ended chan struct{} // closed when Run returns
 }
 
-// New makes a scheduler. Run must be called with a worker that reports to it.
+// New returns a scheduler. Run must be called with a worker that reports to it.
 func New(opt Options) (*Scheduler, error) {
 	if opt.Patience == 0 {
 		opt.Patience = 10 * time.Second
 	}
-	opt.Listener = opt.Listener.And(silent)
+	opt.Listener = opt.Listener.And(nopListener)
 	s := &Scheduler{opt: opt, inbox: newInbox[func()](), ended: make(chan struct{}), first: opt.After + 1}
 	for i := range opt.Plan.Chains {
 		c := &opt.Plan.Chains[i]
 		for sub := range c.Parallelism {
 			id := flow.TaskID{Chain: c.ID, Subtask: sub}
-			s.infos = append(s.infos, job.TaskInfo{ID: id, Source: len(c.Inputs) == 0 || stops(c)})
+			s.infos = append(s.infos, job.TaskInfo{ID: id, Source: len(c.Inputs) == 0 || runsUntilStopped(c)})
 			s.tasks = append(s.tasks, id)
 			s.apiTasks = append(s.apiTasks, apiTask(id))
 			if len(c.Inputs) == 0 {
-				s.heads = append(s.heads, id)
+				s.sourceTasks = append(s.sourceTasks, id)
 			}
 		}
 	}
@@ -125,20 +126,19 @@ func New(opt Options) (*Scheduler, error) {
 	if s.machine, err = job.New(opt.Job, s.first, s.infos, opt.Restart); err != nil {
 		return nil, err
 	}
-	// What is wrong with the epochs' options is said here, not when they begin.
-	if _, err = checkpoint.NewCoordinator(s.first, s.tasks, s.heads, opt.Epochs); err != nil {
+	// Validate the checkpoint options now instead of after the restore.
+	if _, err = checkpoint.NewCoordinator(s.first, s.tasks, s.sourceTasks, opt.Epochs); err != nil {
 		return nil, err
 	}
 	s.cur, err = s.newAttempt(s.first)
 	return s, err
 }
 
-// Attempt is the newest one, once Run has returned.
+// Attempt returns the number of the last attempt. Call it after Run has returned.
 func (s *Scheduler) Attempt() flow.Attempt { return s.machine.Attempt() }
 
-// Run runs the job to its end. It returns nil when the input was worked off,
-// ErrStopped or ErrCancelled when that was asked for, and the *flow.Failure
-// otherwise. When ctx ends the job is cancelled.
+// Run runs the job until it ends. It returns nil if all input was processed, ErrStopped or ErrCancelled after such a
+// request, and the *flow.Failure otherwise. If ctx ends, the job is cancelled.
 func (s *Scheduler) Run(ctx context.Context, w api.Worker) error {
 	s.worker = w
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -159,7 +159,7 @@ func (s *Scheduler) Run(ctx context.Context, w api.Worker) error {
 			break
 		}
 		if e := s.cur.epochs; e != nil && !s.cur.closed {
-			s.do(e.Tick(s.opt.Now()))
+			s.applyEpochActions(e.Tick(s.opt.Now()))
 			if next, ok := e.Next(); ok {
 				timer.Reset(time.Duration(next-s.opt.Now()) * time.Microsecond)
 			}
@@ -181,7 +181,7 @@ func (s *Scheduler) Run(ctx context.Context, w api.Worker) error {
 	}
 }
 
-// prepare claims the job's storage, where it has one.
+// prepare claims the job's storage, if any.
 func (s *Scheduler) prepare(ctx context.Context) error {
 	if s.opt.Storage == nil {
 		return nil
@@ -195,32 +195,32 @@ func (s *Scheduler) prepare(ctx context.Context) error {
 	if s.machine, err = job.New(s.opt.Job, at, s.infos, s.opt.Restart); err != nil {
 		return err
 	}
-	s.keeper = newKeeper(ctx, s)
-	go s.keeper.run()
+	s.maintenance = newStorageMaintenance(ctx, s)
+	go s.maintenance.run()
 	s.cur, err = s.newAttempt(at)
 	return err
 }
 
-// finish ends what runs beside the loop, and answers those who wait.
+// finish stops the background goroutines, and releases callers that are waiting for a savepoint.
 func (s *Scheduler) finish() {
-	if s.keeper != nil {
-		s.keeper.end(s.machine.State() == job.Finished || s.machine.State() == job.Stopped)
+	if s.maintenance != nil {
+		s.maintenance.end(s.machine.State() == job.Finished || s.machine.State() == job.Stopped)
 	}
 	s.cancel()
 	if s.cur != nil {
-		s.cur.side.Wait()
+		s.cur.background.Wait()
 	}
-	s.side.Wait()
+	s.background.Wait()
 	close(s.ended)
 }
 
-// Stop ends the sources and lets what was accepted be finished.
+// Stop stops the sources and drains the job.
 func (s *Scheduler) Stop() { s.post(func() { s.step(job.Stop{}) }) }
 
-// Cancel ends the job as it is.
+// Cancel ends the job immediately.
 func (s *Scheduler) Cancel() { s.post(func() { s.step(job.Cancel{}) }) }
 
-// step tells the machine what happened and does what it says.
+// step passes an event to job.Machine and executes the resulting actions.
 func (s *Scheduler) step(e job.Event) {
 	var cancel []api.Task
 	deploy := false
@@ -233,14 +233,14 @@ func (s *Scheduler) step(e job.Event) {
 		case job.StopSources:
 			s.worker.StopSources(&api.StopSources{Attempt: s.cur.id()})
 		case job.TriggerFinal:
-			// A job that was stopped while it was deployed has never been Running. Its
-			// sources have ended: splits that were given to them now would be forgotten.
+			// A job that was stopped during deployment has never been Running. Start only checkpointing: the source
+			// tasks have ended, so splits that were assigned now would be lost.
 			s.cur.startEpochs()
 			acts, err := s.cur.epochs.Trigger(flow.BarrierFinal, s.opt.Now())
 			if err != nil {
 				s.opt.Log.Error("final checkpoint rejected", "err", err)
 			}
-			s.do(acts)
+			s.applyEpochActions(acts)
 		case job.FinishTasks:
 			s.worker.FinishTasks(&api.FinishTasks{Attempt: s.cur.id()})
 		case job.Changed:
@@ -257,7 +257,7 @@ func (s *Scheduler) step(e job.Event) {
 	}
 }
 
-// deploy begins the machine's attempt.
+// deploy starts job.Machine's current attempt.
 func (s *Scheduler) deploy() {
 	if s.cur.number != s.machine.Attempt() {
 		a, err := s.newAttempt(s.machine.Attempt())
@@ -269,15 +269,15 @@ func (s *Scheduler) deploy() {
 	s.cur.begin(s.ctx)
 }
 
-// restart begins the next attempt when all of this one is gone and its time has come.
+// restart waits for the goroutines of this attempt and for the restart delay, and then starts the next attempt.
 func (s *Scheduler) restart(a job.ScheduleRestart) {
 	old := s.cur
 	s.opt.Listener.Restarting(a.Attempt, a.Delay, s.machine.Cause())
 	s.opt.Log.Info("restarting", "attempt", a.Attempt, "after", a.Delay, "cause", s.machine.Cause())
-	s.side.Add(1)
+	s.background.Add(1)
 	go func() {
-		defer s.side.Done()
-		old.side.Wait()
+		defer s.background.Done()
+		old.background.Wait()
 		t := time.NewTimer(a.Delay)
 		defer t.Stop()
 		select {
@@ -291,14 +291,14 @@ func (s *Scheduler) restart(a job.ScheduleRestart) {
 func (s *Scheduler) changed(a job.Changed) {
 	switch a.State {
 	case job.Running:
-		s.cur.begun()
+		s.cur.startRunning()
 	case job.Failing:
 		s.abandonSuspend()
 	case job.Restarting, job.Finished, job.Stopped, job.Cancelled, job.Failed:
 		s.savepointsLost(a)
 		if s.cur.cancel != nil {
-			forgotten := a.State == job.Failed && s.opt.Storage == nil // nobody will go on from there
-			s.cur.final.Store(a.State == job.Finished || a.State == job.Stopped || a.State == job.Cancelled || forgotten)
+			forgotten := a.State == job.Failed && s.opt.Storage == nil // the job cannot be resumed
+			s.cur.jobEnded.Store(a.State == job.Finished || a.State == job.Stopped || a.State == job.Cancelled || forgotten)
 			s.cur.close()
 		}
 	}
@@ -309,11 +309,11 @@ func (s *Scheduler) changed(a job.Changed) {
 	s.opt.Log.Debug("job", attrs...)
 	s.opt.Listener.State(a.State, a.Cause)
 	if a.State == job.Running {
-		s.toldRead()
+		s.reportStateRead()
 	}
 }
 
-// failJob ends the attempt because of something beside the tasks.
+// failJob fails the attempt because of an error outside the tasks, such as in split discovery.
 func (s *Scheduler) failJob(op *graph.Operator, what string, err error) {
 	f := *flow.FailureOf(err)
 	if f.Cause == nil {
@@ -330,15 +330,15 @@ func (s *Scheduler) failJob(op *graph.Operator, what string, err error) {
 
 var _ api.Scheduler = (*Scheduler)(nil)
 
-// stops reports whether a chain has an operator that may go on by itself until it is stopped.
-func stops(c *graph.Chain) bool {
+// runsUntilStopped reports whether a chain has an operator that may keep emitting until it is stopped.
+func runsUntilStopped(c *graph.Chain) bool {
 	return slices.ContainsFunc(c.Operators, func(o *graph.Operator) bool {
 		impl, err := implOf(o)
 		return err == nil && impl.Stops
 	})
 }
 
-// implOf is the implementation of an operator.
+// implOf returns the implementation of an operator.
 func implOf(o *graph.Operator) (*operator.Impl, error) {
 	impl, ok := o.Impl.(*operator.Impl)
 	if !ok {

@@ -6,12 +6,12 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// settling is what the sources of an attempt want that go on when all that they have read
-// has gone through the job.
+// settling tracks the sources that pause until their records have passed through the whole job, such as a source that
+// drives the job's clock.
 type settling struct {
-	// drivers are the source tasks that have ever asked, drained those that have read all.
+	// drivers holds the source tasks that have sent Settle, and drained those that have reached the end of their input.
 	drivers, drained map[flow.TaskID]bool
-	// wanted says that an epoch is to come, with the job's clock at clock from then on.
+	// wanted is true while a checkpoint is requested. It sets the job's clock to clock.
 	wanted bool
 	clock  flow.Time
 }
@@ -20,7 +20,7 @@ func newSettling() settling {
 	return settling{drivers: map[flow.TaskID]bool{}, drained: map[flow.TaskID]bool{}}
 }
 
-// Settle has an epoch go through the job behind what a source has read.
+// Settle requests a checkpoint that follows all records that a source has read.
 func (s *Scheduler) Settle(m *api.Settle) {
 	s.post(func() {
 		if !s.current(m.Attempt) {
@@ -34,24 +34,23 @@ func (s *Scheduler) Settle(m *api.Settle) {
 	})
 }
 
-// settle starts the epoch that is wanted, when the other sources have read all they have:
-// a split may be on its way to one of them, and the barrier would overtake it. Sources
-// without end are not waited for.
+// settle triggers the requested checkpoint once the other bounded sources are drained. Until then a split may be in
+// flight to one of them, and its records would follow the barrier. Unbounded sources are not waited for.
 func (s *Scheduler) settle() {
 	w := &s.cur.settling
 	if !w.wanted || !s.cur.running {
 		return
 	}
-	for _, id := range s.heads {
+	for _, id := range s.sourceTasks {
 		if !w.drivers[id] && !w.drained[id] && !s.cur.sources[flow.OperatorID(id.Chain)].op.Unbounded {
 			return
 		}
 	}
 	w.wanted = false
 	if s.machine.State() != job.Running {
-		return // The sources are being stopped, and nobody reads on.
+		return // The sources are being stopped, so none is waiting to continue.
 	}
 	acts, err := s.cur.epochs.Settle(w.clock, s.opt.Now())
 	s.warn(err)
-	s.do(acts)
+	s.applyEpochActions(acts)
 }

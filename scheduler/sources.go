@@ -14,7 +14,11 @@ import (
 	"github.com/weirflow/weir/scheduler/split"
 )
 
-// source is the job's side of one source operator, in one attempt.
+// source is the coordinator side of one source operator in one attempt, like Flink's SourceCoordinator. It runs the
+// enumerator, assigns the splits, and checkpoints those that are unassigned.
+//
+// It also decides when a subtask is idle. A subtask holds back the watermark until it receives NoSplitYet. That message
+// is withheld while the subtask may still get a split with older records, which would otherwise be late.
 type source struct {
 	a        *attempt
 	s        *Scheduler
@@ -22,36 +26,35 @@ type source struct {
 	chain    *graph.Chain
 	assigner *split.Assigner
 	found    map[split.ID]foundSplit // not yet assigned
-	// started is true once all tasks of the attempt run; nothing is assigned before, so
-	// that nothing is read before all have taken up their state.
+	// started is true once all tasks of the attempt run. No split is assigned earlier, so that no record is read before
+	// every task has restored its state.
 	started bool
-	// looked is true once the first discovery is over: from then on a subtask that
-	// gets no split is told so.
-	looked        bool
-	waiting       map[int]bool // subtasks that asked and got nothing
-	whole, sequel bool         // see operator.Discovery
+	// discoveredOnce is true once the first discovery is complete. Only then is NoSplitYet sent.
+	discoveredOnce bool
+	waiting        map[int]bool // subtasks with an unanswered split request
+	whole, sequel  bool         // see operator.Discovery
 	// holdBackfill is that of operator.SourceImpl, and backfill is true while it applies.
 	holdBackfill, backfill bool
-	// idle are subtasks that were told that there is nothing for them; rousing are those of
-	// them that were told that there is now, and have not asked again.
-	idle, rousing map[int]bool
-	reached       int64 // see api.NoSplitYet
+	// idle holds the subtasks that were sent NoSplitYet. reactivating holds formerly idle subtasks that were notified
+	// of new splits, and have not yet confirmed that with a new request.
+	idle, reactivating map[int]bool
+	reached            int64 // see api.NoSplitYet
 
-	// What a snapshot needs: see checkpoint.SourceSnapshot.
-	enumerator []byte              // as of the newest discovery
-	done       bool                // there will be no more splits
-	unreported map[string]struct{} // assigned, and the enumerator was not told of their end
+	// The state to checkpoint; see checkpoint.SourceSnapshot.
+	enumerator []byte              // its snapshot after the latest discovery
+	done       bool                // all splits are discovered
+	unreported map[string]struct{} // assigned splits that the enumerator does not know to be finished
 
-	// en is the enumerator where it was restored. It belongs to discover.
+	// en is the restored enumerator, or nil. Once discover has started, only that goroutine uses it.
 	en operator.Enumerator
 
-	finished *readSplits
+	finished *finishedSplits
 
-	unread *time.Timer // see watchUnread
+	unassignedTimer *time.Timer // see watchUnassigned
 }
 
-// foundSplit is a split with its stored form, once that was needed: each snapshot holds all splits
-// that are not yet assigned.
+// foundSplit is an unassigned split. It caches its encoded form, because every checkpoint includes all unassigned
+// splits.
 type foundSplit struct {
 	operator.Split
 	saved []byte
@@ -73,12 +76,12 @@ func (a *attempt) addSource(c *graph.Chain) error {
 		policy = split.Sequential
 	}
 	a.sources[op.ID] = &source{a: a, s: a.s, op: op, chain: c, assigner: split.New(policy, c.Parallelism), holdBackfill: impl.Source.HoldBackfill,
-		found: map[split.ID]foundSplit{}, waiting: map[int]bool{}, idle: map[int]bool{}, rousing: map[int]bool{}, unreported: map[string]struct{}{}, finished: newReadSplits()}
+		found: map[split.ID]foundSplit{}, waiting: map[int]bool{}, idle: map[int]bool{}, reactivating: map[int]bool{}, unreported: map[string]struct{}{}, finished: newFinishedSplits()}
 	if group := impl.Source.AlignGroup; group != "" {
-		al := a.aligned[group]
+		al := a.alignments[group]
 		if al == nil {
 			al = &alignment{times: map[api.Task]flow.Time{}, reported: flow.MinTime}
-			a.aligned[group] = al
+			a.alignments[group] = al
 		}
 		for sub := range c.Parallelism {
 			al.times[api.Task{Chain: string(c.ID), Subtask: sub}] = flow.MinTime
@@ -87,17 +90,17 @@ func (a *attempt) addSource(c *graph.Chain) error {
 	return nil
 }
 
-// sourceState follows the source tasks: one that has ended holds nobody back.
+// sourceState handles a source task's new state. A drained task no longer delays watermark alignment, Settle or Flush.
 func (s *Scheduler) sourceState(id flow.TaskID, st api.State) {
 	if s.cur.sources[flow.OperatorID(id.Chain)] != nil && st >= api.Drained {
-		s.alignTo(apiTask(id), flow.MaxTime)
+		s.updateAlignment(apiTask(id), flow.MaxTime)
 		s.cur.settling.drained[id] = true
 		s.settle()
 		s.injectWanted()
 	}
 }
 
-// begin starts to assign splits and to look for them: all tasks run.
+// begin starts split discovery and assignment. All tasks must be running.
 func (src *source) begin() {
 	src.started = true
 	for sub := range src.chain.Parallelism {
@@ -105,29 +108,29 @@ func (src *source) begin() {
 	}
 	for sub := range src.chain.Parallelism {
 		if src.waiting[sub] {
-			src.do(src.assigner.Request(sub))
+			src.send(src.assigner.Request(sub))
 		}
 	}
-	src.tellWaiting()
-	src.watchUnread()
+	src.markWaitingIdle()
+	src.watchUnassigned()
 	if !src.done {
 		if impl, err := implOf(src.op); err == nil && impl.Source.Snapshot {
-			src.hold(true) // The first checkpoint must cover the snapshot, however long it takes to begin.
+			src.holdCheckpoints(true) // The first checkpoint must cover the snapshot, however long it takes to begin.
 		}
-		src.a.side.Add(1)
+		src.a.background.Add(1)
 		go src.discover(src.a.ctx)
 	}
 }
 
-// register notes that a subtask is there.
+// register makes a subtask eligible for splits.
 func (src *source) register(subtask int) {
-	src.do(src.assigner.Register(subtask))
-	src.tellWaiting()
+	src.send(src.assigner.Register(subtask))
+	src.markWaitingIdle()
 }
 
 // discover runs the enumerator until it is done or the job ends.
 func (src *source) discover(ctx context.Context) {
-	defer src.a.side.Done()
+	defer src.a.background.Done()
 	fail := func(what string, err error) {
 		if ctx.Err() == nil {
 			src.a.post(func() { src.s.failJob(src.op, what, err) })
@@ -162,7 +165,7 @@ func (src *source) discover(ctx context.Context) {
 		if d.Done {
 			return
 		}
-		if err := src.finished.rest(ctx, d.After, func(ids []string) error { return src.tell(en, ids) }); err != nil {
+		if err := src.finished.wait(ctx, d.After, func(ids []string) error { return src.reportFinished(en, ids) }); err != nil {
 			fail("reporting finished splits", err)
 			return
 		}
@@ -189,20 +192,20 @@ func (src *source) closeEnumerator(en operator.Enumerator) {
 	}
 }
 
-// save asks the enumerator for its snapshot, where one is wanted.
+// save returns the enumerator's snapshot, or nil if the job stores no checkpoints.
 func (src *source) save(en operator.Enumerator) (data []byte, err error) {
 	if src.s.opt.Storage == nil {
 		return nil, nil
 	}
 	err = guard(func() (err error) { data, err = en.Snapshot(); return err })
 	if err == nil && data == nil {
-		data = []byte{} // it did return a snapshot
+		data = []byte{} // an empty snapshot is still a snapshot
 	}
 	return data, err
 }
 
-// tell tells the enumerator what was read to its end.
-func (src *source) tell(en operator.Enumerator, ids []string) error {
+// reportFinished passes finished splits to the enumerator, and takes its new snapshot.
+func (src *source) reportFinished(en operator.Enumerator, ids []string) error {
 	if err := guard(func() error { en.Finished(ids); return nil }); err != nil {
 		return err
 	}
@@ -214,40 +217,40 @@ func (src *source) tell(en operator.Enumerator, ids []string) error {
 		src.enumerator = at
 		for _, id := range ids {
 			delete(src.unreported, id)
-			src.assigner.Forget(split.ID(id)) // the enumerator knows, and does not return it again
+			src.assigner.Forget(split.ID(id)) // the enumerator will not return this split again
 		}
 	})
 	return nil
 }
 
-// discovered takes in what the enumerator found.
+// discovered adds the splits that the enumerator found.
 func (src *source) discovered(d operator.Discovery) {
 	ids := make([]split.ID, 0, len(d.Splits))
 	for _, sp := range d.Splits {
 		id := split.ID(sp.ID)
 		if src.assigner.Known(id) {
-			continue // its position may be further on than the one that was found now
+			continue // keep the known position, which may be further ahead
 		}
 		src.found[id] = foundSplit{Split: sp}
 		ids = append(ids, id)
 	}
-	src.looked = src.looked || !d.Partial
-	if len(ids) > 1 || len(ids) == 1 && src.sequel { // Who has held event time back for them may get none.
-		src.rouse()
+	src.discoveredOnce = src.discoveredOnce || !d.Partial
+	if len(ids) > 1 || len(ids) == 1 && src.sequel { // The subtask that held back the watermark may get none.
+		src.reactivate()
 	}
 	src.sequel, src.backfill = d.Sequel, d.Sequel && d.Backfill && src.holdBackfill
-	src.do(src.assigner.Found(ids...))
+	src.send(src.assigner.Found(ids...))
 	if d.Done {
 		src.done = true
-		src.do(src.assigner.NoMore())
+		src.send(src.assigner.NoMore())
 	}
-	src.tellWaiting()
-	src.watchUnread()
-	src.hold(d.Whole) // the epoch that begins then has the splits in it
+	src.markWaitingIdle()
+	src.watchUnassigned()
+	src.holdCheckpoints(d.Whole) // a checkpoint that this triggers must include the new splits
 }
 
-// hold has no epoch begin while a source reads what must be kept as a whole.
-func (src *source) hold(whole bool) {
+// holdCheckpoints suspends checkpointing while any source reads input that a checkpoint must cover completely.
+func (src *source) holdCheckpoints(whole bool) {
 	if whole == src.whole {
 		return
 	}
@@ -256,28 +259,29 @@ func (src *source) hold(whole bool) {
 	for _, other := range src.a.sources {
 		held = held || other.whole
 	}
-	src.s.do(src.a.epochs.Hold(held, src.s.opt.Now()))
+	src.s.applyEpochActions(src.a.epochs.Hold(held, src.s.opt.Now()))
 }
 
-// rouse makes all subtasks hold back event time again that had nothing to read, before any of them
-// gets one of several splits: the first to read would else take event time past the records of the others.
-func (src *source) rouse() {
+// reactivate makes all idle subtasks hold back the watermark again, and pauses assignment until each has confirmed.
+// Otherwise the first subtask to get one of several new splits would advance the watermark past the records of the
+// others.
+func (src *source) reactivate() {
 	for sub := range src.idle {
 		delete(src.idle, sub)
-		src.rousing[sub] = true
+		src.reactivating[sub] = true
 		src.assigner.Hold()
 		src.s.worker.AddSplits(&api.AddSplits{Attempt: src.a.id(), Task: src.task(sub), Operator: string(src.op.ID)})
 	}
 }
 
-// roused notes that a subtask holds back event time again.
-func (src *source) roused(subtask int) {
-	if !src.rousing[subtask] {
+// confirmActive records that a reactivated subtask holds back the watermark. The last confirmation resumes assignment.
+func (src *source) confirmActive(subtask int) {
+	if !src.reactivating[subtask] {
 		return
 	}
-	delete(src.rousing, subtask)
-	if len(src.rousing) == 0 {
-		src.do(src.assigner.Release())
+	delete(src.reactivating, subtask)
+	if len(src.reactivating) == 0 {
+		src.send(src.assigner.Release())
 	}
 }
 
@@ -285,9 +289,8 @@ func (src *source) task(subtask int) api.Task {
 	return api.Task{Chain: string(src.chain.ID), Subtask: subtask}
 }
 
-// do tells the subtasks what the assigner says: first all splits, with one message
-// for each subtask that gets any.
-func (src *source) do(acts []split.Action) {
+// send sends the assigner's actions to the subtasks: first the splits, in one message per subtask, then NoMoreSplits.
+func (src *source) send(acts []split.Action) {
 	s := src.s
 	var adds []*api.AddSplits
 	to := map[int]*api.AddSplits{}
@@ -320,26 +323,24 @@ func (src *source) do(acts []split.Action) {
 	}
 }
 
-// tellWaiting tells the subtasks that asked for a split that there is none now.
-// While found splits wait for subtasks that are not there yet, nobody is told:
-// whoever hears it no longer holds back the event time of the others, and may be
-// the one that gets the oldest records. Nor is anybody told between splits and their sequel,
-// or during a backfill.
-func (src *source) tellWaiting() {
-	if found, finished := src.assigner.Progress(); !src.looked || src.assigner.Waits() || src.backfill || src.sequel && found == finished {
+// markWaitingIdle sends NoSplitYet to the subtasks with an unanswered request. It sends nothing while splits are queued
+// for subtasks that have not registered: an idle subtask no longer holds back the watermark, but may get the oldest
+// records. Nor does it send anything between finished splits and their successors, or during a backfill.
+func (src *source) markWaitingIdle() {
+	if found, finished := src.assigner.Progress(); !src.discoveredOnce || src.assigner.HasQueued() || src.backfill || src.sequel && found == finished {
 		return
 	}
 	for sub := range src.waiting {
 		delete(src.waiting, sub)
 		if len(src.assigner.Owned(sub)) > 0 {
-			continue // Its question has crossed its splits on the way. Taken for idle, it would be roused, and never answer.
+			continue // The request crossed an assignment. If marked idle, the subtask would never confirm a reactivation.
 		}
 		src.s.worker.NoSplitYet(&api.NoSplitYet{Attempt: src.a.id(), Task: src.task(sub), Operator: string(src.op.ID), Reached: src.reached})
 		src.idle[sub] = true
 	}
 }
 
-// source is the current attempt's source of that operator, nil where there is none.
+// source returns the source of an operator, or nil if there is none or the attempt is not the current one.
 func (s *Scheduler) source(attempt uint64, op string) *source {
 	if !s.current(attempt) {
 		return nil
@@ -347,7 +348,7 @@ func (s *Scheduler) source(attempt uint64, op string) *source {
 	return s.cur.sources[flow.OperatorID(op)]
 }
 
-// RequestSplit gives a subtask one more split, when there is one.
+// RequestSplit assigns another split to a subtask, as soon as one is available.
 func (s *Scheduler) RequestSplit(m *api.RequestSplit) {
 	s.post(func() {
 		src := s.source(m.Attempt, m.Operator)
@@ -358,13 +359,13 @@ func (s *Scheduler) RequestSplit(m *api.RequestSplit) {
 		if !src.started {
 			return
 		}
-		src.roused(m.Task.Subtask)
-		src.do(src.assigner.Request(m.Task.Subtask))
-		src.tellWaiting()
+		src.confirmActive(m.Task.Subtask)
+		src.send(src.assigner.Request(m.Task.Subtask))
+		src.markWaitingIdle()
 	})
 }
 
-// FinishedSplit notes that a split was read to its end.
+// FinishedSplit records that a split was read to its end.
 func (s *Scheduler) FinishedSplit(m *api.FinishedSplit) {
 	s.post(func() {
 		src := s.source(m.Attempt, m.Operator)
@@ -372,16 +373,16 @@ func (s *Scheduler) FinishedSplit(m *api.FinishedSplit) {
 			return
 		}
 		src.finished.post(m.Split)
-		src.do(src.assigner.Finished(m.Task.Subtask, split.ID(m.Split)))
+		src.send(src.assigner.Finished(m.Task.Subtask, split.ID(m.Split)))
 	})
 }
 
-// snapshot is what a later attempt needs to go on from this instant.
+// snapshot returns the state from which a later attempt resumes discovery and assignment.
 func (src *source) snapshot() checkpoint.SourceSnapshot {
 	out := checkpoint.SourceSnapshot{Operator: string(src.op.ID), Done: src.done}
 	var assigned []split.ID
 	if src.done {
-		// An enumerator that has found everything is not asked again.
+		// An enumerator that has discovered all splits is not restored.
 		for sub := range src.chain.Parallelism {
 			assigned = append(assigned, src.assigner.Owned(sub)...)
 		}
@@ -406,23 +407,22 @@ func (src *source) snapshot() checkpoint.SourceSnapshot {
 	return out
 }
 
-// restoredSource is what a source starts from.
+// restoredSource is the state that a source starts from.
 type restoredSource struct {
 	checkpoint.SourceRestore
 	src    *source
 	splits []operator.Split
-	en     operator.Enumerator // nil where everything is found
+	en     operator.Enumerator // nil if all splits are discovered
 }
 
-// drop lets go of a source that will not be restored after all.
-func (r *restoredSource) drop() {
+// close releases the enumerator of a restore that is abandoned.
+func (r *restoredSource) close() {
 	if r.en != nil {
 		r.src.closeEnumerator(r.en)
 	}
 }
 
-// restore takes in what an earlier attempt left. Nothing is assigned yet: no
-// subtask is there.
+// restore loads the state of an earlier attempt. It assigns nothing, because no subtask has registered yet.
 func (src *source) restore(r *restoredSource) {
 	src.enumerator = r.Enumerator
 	src.done = r.Done
@@ -433,15 +433,15 @@ func (src *source) restore(r *restoredSource) {
 		src.found[split.ID(sp.ID)] = foundSplit{sp, r.Splits[i]}
 		ids = append(ids, split.ID(sp.ID))
 	}
-	src.do(src.assigner.Found(ids...))
+	src.send(src.assigner.Found(ids...))
 	if r.Done {
-		src.looked = true
-		src.do(src.assigner.NoMore())
+		src.discoveredOnce = true
+		src.send(src.assigner.NoMore())
 	}
 }
 
-// restoreSource makes the enumerator of a source that was restored, and tells it
-// what its readers have finished. It runs beside the loop.
+// restoreSource restores a source's enumerator, and passes it the splits that readers have finished. It runs in the
+// background.
 func (src *source) restoreSource(r checkpoint.SourceRestore) (*restoredSource, error) {
 	out := &restoredSource{SourceRestore: r, src: src}
 	for _, b := range r.Splits {
@@ -467,7 +467,7 @@ func (src *source) restoreSource(r checkpoint.SourceRestore) (*restoredSource, e
 		if len(r.Finished) > 0 {
 			en.Finished(r.Finished)
 		}
-		return src.choose(out, en)
+		return src.filterSplits(out, en)
 	})
 	var at []byte
 	if err == nil {

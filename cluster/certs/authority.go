@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// slack is how long before now a certificate begins: clocks differ.
-const slack = 5 * time.Minute
+// clockSkew is how far a certificate is backdated, to tolerate clock differences.
+const clockSkew = 5 * time.Minute
 
 // Authority signs the certificates of a cluster.
 type Authority struct {
@@ -29,8 +29,7 @@ type Authority struct {
 // Pair is a certificate and its key, as PEM.
 type Pair struct{ Cert, Key []byte }
 
-// NewAuthority makes a CA with an ECDSA P-256 key. It can sign those of agents, which can sign
-// those of executors.
+// NewAuthority creates a CA with an ECDSA P-256 key. Its path length lets agents sign their executors' certificates.
 func NewAuthority(name string, now time.Time, ttl time.Duration) (*Authority, Pair, error) {
 	if ttl <= 0 {
 		return nil, Pair{}, fmt.Errorf("certs: the CA's validity period %s must be positive", ttl)
@@ -42,7 +41,7 @@ func NewAuthority(name string, now time.Time, ttl time.Duration) (*Authority, Pa
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: name},
-		NotBefore:             now.Add(-slack),
+		NotBefore:             now.Add(-clockSkew),
 		NotAfter:              now.Add(ttl),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
@@ -78,7 +77,7 @@ func LoadAuthority(certFile, keyFile string) (*Authority, error) {
 	if !ok {
 		return nil, fmt.Errorf("certs: the key in %s is a %T and cannot sign", keyFile, parsed)
 	}
-	// While a CA is replaced its file holds the old one and the new one.
+	// During a CA rotation the file holds both the old and the new certificate.
 	for _, c := range pool {
 		if public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool }); ok && public.Equal(c.PublicKey) && c.IsCA {
 			return &Authority{c, key}, nil
@@ -87,24 +86,25 @@ func LoadAuthority(certFile, keyFile string) (*Authority, error) {
 	return nil, fmt.Errorf("certs: %s contains no CA certificate that matches the key in %s", certFile, keyFile)
 }
 
-// Wanted is what a certificate is to say.
+// Wanted is a certificate request.
 type Wanted struct {
 	Role Role
 	Name string
-	// Job is the one that an executor is for.
+	// Job is the job that an executor's certificate is bound to.
 	Job string
-	// Hosts are names and addresses, for clients that compare them.
+	// Hosts lists DNS names and IP addresses, for clients that verify them.
 	Hosts []string
-	// TTL is how long it is good for; it ends with its CA at the latest.
+	// TTL is the validity period. It is capped at the CA's expiry.
 	TTL time.Duration
 }
 
 // maxName is the length of a certificate's common name, by RFC 5280.
 const maxName = 64
 
-// Issue makes a key and signs its certificate. Agents and servers get two of the same key: the first signs for executors,
-// the second is what they show. Who compares it with public rules, as Firefox and rustls do, takes no CA for a server
-// (webpki, end_entity.rs: CaUsedAsEndEntity). The first comes first because earlier releases look at that alone, and do both by it.
+// Issue generates a key and signs its certificate. Agents and servers get two certificates for the same key: an
+// intermediate CA that signs for executors, and a leaf that they present. Clients that apply Web PKI rules, such as
+// Firefox and rustls, reject a CA certificate as a leaf (webpki, end_entity.rs: CaUsedAsEndEntity). The intermediate
+// comes first because earlier releases read only the first certificate, and use it for both purposes.
 func (a *Authority) Issue(w Wanted, now time.Time) (Pair, error) {
 	switch _, err := ParseRole(string(w.Role)); {
 	case err != nil:
@@ -129,7 +129,7 @@ func (a *Authority) Issue(w Wanted, now time.Time) (Pair, error) {
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: w.Name},
-		NotBefore:             now.Add(-slack),
+		NotBefore:             now.Add(-clockSkew),
 		NotAfter:              end,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
@@ -184,8 +184,7 @@ func serial() *big.Int {
 	return new(big.Int).SetBytes(b[:])
 }
 
-// Write puts a pair into two new files, the key readable by its owner only. If either is
-// there already nothing is written.
+// Write writes a pair to two new files. Only the owner can read the key. If either file exists, nothing is written.
 func (p Pair) Write(certFile, keyFile string) error {
 	for _, name := range []string{certFile, keyFile} {
 		if _, err := os.Lstat(name); err == nil {

@@ -1,28 +1,23 @@
-// Package certs makes and checks the certificates by which the processes of a cluster know
-// each other.
+// Package certs issues and verifies the certificates for mutual TLS between the processes of a cluster.
 //
-// Its words: an [Authority] is a CA of the cluster's own; a [Role] says what a certificate
-// is good for and stands in it as a URI, "weir://role/server"; an [Identity] is the CA,
-// certificate and key that a process has in files, and makes TLS configurations. An agent's
-// identity also signs the certificates of the executors that it starts.
+// An [Authority] is the cluster's private CA. A certificate carries its [Role] as a URI SAN, such as
+// "weir://role/server". An [Identity] holds a process's CA, certificate and key, and creates TLS configurations. An
+// agent's identity also signs the certificates of the executors that the agent starts.
 //
 // Invariants:
 //
-//  1. Both sides of a connection show a certificate, over TLS 1.3. It must be of the
-//     cluster's CA, in its time, and of a role that the other side allows.
-//  2. Names of hosts are not compared: agents move and have many addresses. What counts
-//     is the role, so the key of an agent does not make a server. Certificates carry the hosts
-//     all the same, for browsers and other clients.
-//  3. What an agent or server has signed is good for executors only. Such a certificate names
-//     the job: "weir://role/executor?job=clicks". Executors of different jobs refuse each
-//     other, for they run users' code.
-//  4. A file with a key is made with mode 0600, and refused where others than its owner and group can read it. No file is
+//  1. Connections use TLS 1.3, and both sides present a certificate. It must chain to the cluster's CA, be within its
+//     validity period, and have a role that the peer allows.
+//  2. Host names are not verified, because agents move and have many addresses. The role is verified instead, so an
+//     agent's key cannot impersonate a server. Certificates still carry host names, for browsers and other clients.
+//  3. A certificate that an agent or server has signed is valid only for an executor, and names the job:
+//     "weir://role/executor?job=clicks". Executors of different jobs reject each other, because they run user code.
+//  4. A key file is created with mode 0600, and is rejected if anyone but its owner and group can read it. No file is
 //     ever overwritten.
-//  5. Files that have changed are read again at a handshake, at most once a second. If they
-//     can't be read the old ones stay in use until they expire. Executors have no files: their
-//     agent hands them what is new.
+//  5. Changed files are reloaded during a handshake, at most once a second. If they are invalid, the old credentials
+//     stay in use until they expire. Executors have no files: their agent sends them renewed credentials.
 //
-// An Identity starts no goroutine, and may be used from any.
+// An Identity starts no goroutine, and is safe for concurrent use.
 package certs
 
 import (
@@ -33,7 +28,7 @@ import (
 	"strings"
 )
 
-// Role is what the owner of a certificate is in the cluster.
+// Role is the role of a certificate's owner in the cluster.
 type Role string
 
 // The roles. A server is an agent too.
@@ -44,10 +39,10 @@ const (
 	Client   Role = "client"
 )
 
-// Roles are all of them.
+// Roles lists all roles.
 var Roles = []Role{Server, Agent, Executor, Client}
 
-// ParseRole refuses what is no role.
+// ParseRole validates the name of a role.
 func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(Roles, r) {
 		return r, nil
@@ -55,7 +50,7 @@ func ParseRole(s string) (Role, error) {
 	return "", fmt.Errorf("certs: %q is not a role: it must be one of server, agent, executor, client", s)
 }
 
-// uri is how a role stands in a certificate; job is for executors.
+// uri returns the URI SAN of a role. job is set only for executors.
 func (r Role) uri(job string) *url.URL {
 	u := &url.URL{Scheme: "weir", Host: "role", Path: "/" + string(r)}
 	if job != "" {
@@ -64,13 +59,13 @@ func (r Role) uri(job string) *url.URL {
 	return u
 }
 
-// RoleOf finds the role of a certificate. One with none, or with several, is of no use.
+// RoleOf returns the role of a certificate, which must have exactly one.
 func RoleOf(c *x509.Certificate) (Role, error) {
 	role, _, err := roleAndJob(c)
 	return role, err
 }
 
-// roleAndJob finds the job too, "" where none is named.
+// roleAndJob is like RoleOf, and also returns the certificate's job, or "".
 func roleAndJob(c *x509.Certificate) (Role, string, error) {
 	var found []*url.URL
 	for _, u := range c.URIs {

@@ -144,7 +144,7 @@ func TestExecutorsOfAgents(t *testing.T) {
 	}
 	// An agent makes no servers, nor executors make anything.
 	for _, role := range []Role{Server, Agent, Client} {
-		forger := &Authority{agent.now().signer, agent.now().own.PrivateKey.(crypto.Signer)}
+		forger := &Authority{agent.current().signer, agent.current().own.PrivateKey.(crypto.Signer)}
 		pair, err := forger.Issue(Wanted{Role: role, Name: "forged", TTL: time.Hour}, day)
 		if err != nil {
 			t.Fatal(err)
@@ -254,7 +254,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := func() string { return id.now().own.Leaf.Subject.CommonName }
+	name := func() string { return id.current().own.Leaf.Subject.CommonName }
 	if got := name(); got != "first" {
 		t.Fatalf("%q", got)
 	}

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// Files are where a process has its part of the cluster's trust. All three are needed.
+// Files holds the paths of a process's CA, certificate and key. All three are required.
 type Files struct{ CA, Cert, Key string }
 
 // Given reports whether any file is named.
 func (f Files) Given() bool { return f != Files{} }
 
-// Check refuses files that are named only in part.
+// Check returns an error if only some of the paths are set.
 func (f Files) Check() error {
 	if !f.Given() || f.CA != "" && f.Cert != "" && f.Key != "" {
 		return nil
@@ -33,39 +33,41 @@ func (f Files) Check() error {
 type Options struct {
 	// Now is the clock; default time.Now.
 	Now func() time.Time
-	// Recheck is how often at most files are looked at; default 1 s.
+	// Recheck is the minimum interval between checks for changed files; default 1 s.
 	Recheck time.Duration
-	// Reloaded is called after files were read again; with an error if they are of no use, and
-	// the old ones stay. It is called from handshakes and must not block.
+	// Reloaded is called after each reload, with an error if the new files are invalid and the old credentials stay in
+	// use. It is called during handshakes, and must not block.
 	Reloaded func(error)
 }
 
-// Identity is who a process is, and whom it trusts.
+// Identity holds a process's credentials and trusted CAs. Its TLS configurations read them at each handshake, so
+// certificates and CAs can be rotated without a restart. They authorize peers by role, and accept an agent's signature
+// only for executors, so a stolen agent key cannot join the Raft quorum.
 type Identity struct {
 	files Files
-	fixed bool // made from PEM: there are no files to look at, and Replace changes it
+	fixed bool // created by FromPEM: there are no files to reload
 	opts  Options
 	mu    struct {
 		sync.Mutex
-		trust   *trust
-		looked  time.Time
-		changed [3]stamp
+		credentials *credentials
+		checkedAt   time.Time
+		versions    [3]fileVersion
 	}
 }
 
-// trust is what was read at one time.
-type trust struct {
+// credentials is one immutable set of CAs, certificate and key.
+type credentials struct {
 	roots *x509.CertPool
 	ca    []byte // PEM of roots
 	own   tls.Certificate
-	// signer is of the same key, and signs for executors. It is the own one in files of releases that made no other; nil of
-	// who does not sign.
+	// signer is the intermediate CA for executors, with the same key as own. In files from earlier releases it is the
+	// same certificate as own. It is nil for roles that do not sign.
 	signer *x509.Certificate
 	role   Role
 	job    string // of an executor
 }
 
-type stamp struct {
+type fileVersion struct {
 	mod  time.Time
 	size int64
 }
@@ -76,16 +78,16 @@ func Load(files Files, o Options) (*Identity, error) {
 		return nil, errors.New("certs: name the files of a CA, a certificate and a key")
 	}
 	id := newIdentity(files, o)
-	id.mu.changed = id.stamps()
+	id.mu.versions = id.fileVersions()
 	t, err := id.read()
 	if err != nil {
 		return nil, err
 	}
-	id.mu.trust, id.mu.looked = t, id.opts.Now()
+	id.mu.credentials, id.mu.checkedAt = t, id.opts.Now()
 	return id, nil
 }
 
-// FromPEM is an identity that was handed over, such as an executor's. It stays until Replace.
+// FromPEM returns an identity that has no files, such as an executor's. Only Replace changes it.
 func FromPEM(ca, cert, key []byte, o Options) (*Identity, error) {
 	id := newIdentity(Files{"the CA", "the certificate", "the key"}, o)
 	id.fixed = true
@@ -93,13 +95,12 @@ func FromPEM(ca, cert, key []byte, o Options) (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	id.mu.trust = t
+	id.mu.credentials = t
 	return id, nil
 }
 
-// Replace has an identity from PEM go on with another CA and pair: connections that are open stay,
-// and new ones go by these, also those of configurations that were made before. After an error the
-// old ones stay.
+// Replace replaces the credentials of an identity from FromPEM. Open connections are unaffected. New connections use
+// the new credentials, even through existing TLS configurations. After an error the old credentials remain.
 func (id *Identity) Replace(ca, cert, key []byte) error {
 	t, err := id.parse(ca, cert, key)
 	if err != nil {
@@ -107,7 +108,7 @@ func (id *Identity) Replace(ca, cert, key []byte) error {
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	id.mu.trust = t
+	id.mu.credentials = t
 	return nil
 }
 
@@ -124,40 +125,39 @@ func newIdentity(files Files, o Options) *Identity {
 	return &Identity{files: files, opts: o}
 }
 
-// Role is the own one.
-func (id *Identity) Role() Role { return id.now().role }
+// Role returns the identity's role.
+func (id *Identity) Role() Role { return id.current().role }
 
-// Expires is when the own certificate does.
-func (id *Identity) Expires() time.Time { return id.now().own.Leaf.NotAfter }
+// Expires returns the expiry time of the identity's certificate.
+func (id *Identity) Expires() time.Time { return id.current().own.Leaf.NotAfter }
 
-// ServerConfig is for a listener that lets in peers of the roles.
+// ServerConfig returns the configuration of a listener that accepts peers with the given roles.
 func (id *Identity) ServerConfig(allowed ...Role) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
-		SessionTicketsDisabled: true, // each connection is checked by the files as they are
+		SessionTicketsDisabled: true, // every connection is verified against the current files
 		ClientAuth:             tls.RequireAnyClientCert,
-		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &id.now().own, nil },
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &id.current().own, nil },
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			return id.verify(cs, x509.ExtKeyUsageClientAuth, allowed)
 		},
 	}
 }
 
-// ClientConfig is for dialling peers of the roles.
+// ClientConfig returns the configuration for dialling peers with the given roles.
 func (id *Identity) ClientConfig(allowed ...Role) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// The library would compare host names, which say nothing here; verify checks all
-		// the rest.
+		// crypto/tls would verify host names, which do not identify peers here. verify does all the other checks.
 		InsecureSkipVerify:   true,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.now().own, nil },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.current().own, nil },
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			return id.verify(cs, x509.ExtKeyUsageServerAuth, allowed)
 		},
 	}
 }
 
-// PeerOf is the role and name in a peer's certificate, on a connection that was let in.
+// PeerOf returns the role and name in the peer's certificate. The connection must have been verified.
 func PeerOf(cs *tls.ConnectionState) (Role, string, error) {
 	if cs == nil || len(cs.PeerCertificates) == 0 {
 		return "", "", errors.New("certs: the peer presented no certificate")
@@ -166,8 +166,7 @@ func PeerOf(cs *tls.ConnectionState) (Role, string, error) {
 	return role, cs.PeerCertificates[0].Subject.CommonName, err
 }
 
-// JobOf is the job that a peer's certificate names, on a connection that was let in: that of
-// an executor.
+// JobOf returns the job in an executor's certificate. The connection must have been verified.
 func JobOf(cs *tls.ConnectionState) (string, error) {
 	if cs == nil || len(cs.PeerCertificates) == 0 {
 		return "", errors.New("certs: the peer presented no certificate")
@@ -180,8 +179,8 @@ func (id *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, allow
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("certs: the peer presented no certificate")
 	}
-	own, leaf := id.now(), cs.PeerCertificates[0]
-	role, job, err := own.check(cs.PeerCertificates, usage, id.opts.Now())
+	own, leaf := id.current(), cs.PeerCertificates[0]
+	role, job, err := own.verifyChain(cs.PeerCertificates, usage, id.opts.Now())
 	if err != nil {
 		return err
 	}
@@ -194,9 +193,9 @@ func (id *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, allow
 	return nil
 }
 
-// check says whose a chain is, if it is good: signed by a root, or, for an executor, by an
-// agent whose certificate is.
-func (t *trust) check(chain []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) (Role, string, error) {
+// verifyChain returns the role and job of a valid chain. The leaf must be signed by a root or, if it is an executor's,
+// by an agent or server whose certificate a root has signed.
+func (t *credentials) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) (Role, string, error) {
 	leaf := chain[0]
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -221,8 +220,8 @@ func (t *trust) check(chain []*x509.Certificate, usage x509.ExtKeyUsage, now tim
 	return "", "", fmt.Errorf("certs: the certificate of %q, role %s, is signed by an issuer that may not sign it", leaf.Subject.CommonName, role)
 }
 
-// Executor makes what an executor of the job needs, as PEM: the CA, and a pair which this
-// identity, an agent's or server's, has signed. It ends when the own certificate does, at the latest.
+// Executor issues the PEM credentials of an executor of the job: the CA, and a pair signed by this identity, which must
+// be an agent's or a server's. The certificate expires no later than this identity's.
 func (id *Identity) Executor(job, name string, ttl time.Duration) (ca []byte, pair Pair, err error) {
 	return id.executor(job, name, ttl, nil)
 }
@@ -230,7 +229,7 @@ func (id *Identity) Executor(job, name string, ttl time.Duration) (ca []byte, pa
 // Listener is like [Identity.Executor], for a child process that accepts clients at this agent's address. Its
 // certificate has the agent's host names and addresses, which those clients compare.
 func (id *Identity) Listener(name string, ttl time.Duration) (Pair, error) {
-	own := id.now().own.Leaf
+	own := id.current().own.Leaf
 	hosts := slices.Clone(own.DNSNames)
 	for _, ip := range own.IPAddresses {
 		hosts = append(hosts, ip.String())
@@ -240,7 +239,7 @@ func (id *Identity) Listener(name string, ttl time.Duration) (Pair, error) {
 }
 
 func (id *Identity) executor(job, name string, ttl time.Duration, hosts []string) (ca []byte, pair Pair, err error) {
-	t := id.now()
+	t := id.current()
 	key, ok := t.own.PrivateKey.(crypto.Signer)
 	if !ok || t.role != Agent && t.role != Server || t.signer == nil {
 		return nil, Pair{}, fmt.Errorf("certs: %s, with the role %s, cannot sign executor certificates: reissue it with weir tls cert", id.files.Cert, t.role)
@@ -248,7 +247,7 @@ func (id *Identity) executor(job, name string, ttl time.Duration, hosts []string
 	if job == "" {
 		return nil, Pair{}, errors.New("certs: an executor certificate requires a job")
 	}
-	// The name is for people: what it may do follows from the job. The end of a long one has the executor's number.
+	// The name is only for display; the job determines the permissions. Keep its end, which has the executor's number.
 	name = name[max(0, len(name)-maxName):]
 	a := &Authority{t.signer, key}
 	if pair, err = a.Issue(Wanted{Role: Executor, Name: name, Job: job, Hosts: hosts, TTL: ttl}, id.opts.Now()); err != nil {
@@ -266,42 +265,42 @@ func either(roles []Role) string {
 	return strings.Join(names, " or ")
 }
 
-// now is what counts at this moment: files that have changed are read again.
-func (id *Identity) now() *trust {
+// current returns the credentials, after reloading the files if they have changed.
+func (id *Identity) current() *credentials {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	at := id.opts.Now()
-	if id.fixed || at.Sub(id.mu.looked) < id.opts.Recheck {
-		return id.mu.trust
+	if id.fixed || at.Sub(id.mu.checkedAt) < id.opts.Recheck {
+		return id.mu.credentials
 	}
-	id.mu.looked = at
-	changed := id.stamps()
-	if changed == id.mu.changed {
-		return id.mu.trust
+	id.mu.checkedAt = at
+	versions := id.fileVersions()
+	if versions == id.mu.versions {
+		return id.mu.credentials
 	}
 	t, err := id.read()
 	if err == nil {
-		// A pair that is half replaced is looked at again.
-		id.mu.trust = t
-		id.mu.changed = changed
+		// Only a success updates the versions, so a half-replaced pair is read again.
+		id.mu.credentials = t
+		id.mu.versions = versions
 	}
 	id.opts.Reloaded(err)
-	return id.mu.trust
+	return id.mu.credentials
 }
 
-func (id *Identity) stamps() (all [3]stamp) {
+func (id *Identity) fileVersions() (all [3]fileVersion) {
 	if id.fixed {
 		return all
 	}
 	for i, name := range []string{id.files.CA, id.files.Cert, id.files.Key} {
 		if info, err := os.Stat(name); err == nil {
-			all[i] = stamp{info.ModTime(), info.Size()}
+			all[i] = fileVersion{info.ModTime(), info.Size()}
 		}
 	}
 	return all
 }
 
-func (id *Identity) read() (*trust, error) {
+func (id *Identity) read() (*credentials, error) {
 	if err := CheckPrivate(id.files.Key); err != nil {
 		return nil, fmt.Errorf("certs: the key %w", err)
 	}
@@ -316,8 +315,8 @@ func (id *Identity) read() (*trust, error) {
 	return id.parse(parts[0], parts[1], parts[2])
 }
 
-func (id *Identity) parse(ca, cert, key []byte) (*trust, error) {
-	t := &trust{roots: x509.NewCertPool(), ca: ca}
+func (id *Identity) parse(ca, cert, key []byte) (*credentials, error) {
+	t := &credentials{roots: x509.NewCertPool(), ca: ca}
 	roots, err := parseCertificates(id.files.CA, ca)
 	if err != nil {
 		return nil, err
@@ -344,13 +343,13 @@ func (id *Identity) parse(ca, cert, key []byte) (*trust, error) {
 			t.own.Leaf = c
 		}
 	}
-	if t.role, t.job, err = t.check(chain, x509.ExtKeyUsageAny, id.opts.Now()); err != nil {
+	if t.role, t.job, err = t.verifyChain(chain, x509.ExtKeyUsageAny, id.opts.Now()); err != nil {
 		return nil, fmt.Errorf("certs: %s by the CA in %s: %w", id.files.Cert, id.files.CA, err)
 	}
 	return t, nil
 }
 
-// leafOf is the certificate behind the first one that has its key and signs nothing; nil if there is none.
+// leafOf returns the non-CA certificate that follows the first one and has the same key, or nil.
 func leafOf(chain []*x509.Certificate) *x509.Certificate {
 	key, ok := chain[0].PublicKey.(interface{ Equal(crypto.PublicKey) bool })
 	for _, c := range chain[1:] {

@@ -1,28 +1,24 @@
-// Package gossip finds the agents of a cluster and suspects those that are silent, with
-// hashicorp/memberlist. It decides nothing: what it says may be late or wrong, and is a
-// reason to look. Decisions are in cluster/registry.
+// Package gossip provides membership and failure detection for a cluster's agents, using hashicorp/memberlist (SWIM).
+// Its view is only eventually consistent, and may be stale or wrong. The authoritative state is in cluster/registry.
 //
 //	seeds ─► Gossip ◄─ UDP, TCP ─► other agents
 //	            │
-//	            ├─► Members: who is here, who has failed, who has left
-//	            └─► Events: what has changed
+//	            ├─► Members: alive, failed and departed agents
+//	            └─► Events: membership changes
 //
-// Words: a member is an agent as gossip knows it, by its id. Its meta is what it tells of
-// itself, in 512 bytes. A member has failed if it is silent, and has left if it said so. A
-// seed is where to ask first: an address, a name in DNS, or a file of such.
+// A member is an agent, identified by its node ID. Its meta is the metadata that it advertises, in at most 512 bytes. A
+// member has failed if it does not respond, and has left if it announced its departure. A seed is an initial contact:
+// an address, a DNS name, or a file that lists them.
 //
 // Invariants:
 //
-//  1. Without a key nothing beyond loopback is listened at, unless that is allowed in so many
-//     words. With one, what is not sealed with a key of the ring is dropped.
-//  2. Meta is checked before it is sent and before it is believed: a member whose meta cannot
-//     be read is not taken in.
-//  3. What Members and Events hand out is a copy. (The library's own list is written to while
-//     it is read.)
-//  4. Events are bounded: who does not read in time gets a Missed, and looks at Members.
-//  5. Seeds are asked again, ever more rarely up to Options.Rejoin, for as long as one of
-//     them is not a member: so the halves of a cluster that was cut find each other.
+//  1. Without a key, gossip listens only on loopback, unless Options.Open allows more. With a key, messages that no key
+//     of the keyring decrypts are dropped.
+//  2. Metadata is validated before it is sent and when it is received. A member with invalid metadata is rejected.
+//  3. Members and Events return copies, because the library modifies its own list while it is being read.
+//  4. The event queue is bounded. A slow reader receives Missed, and must then call Members.
+//  5. Seeds that are not members are retried with backoff, up to Options.Rejoin, so that a partitioned cluster heals.
 //
-// A Gossip may be used from any goroutine. Open starts its goroutines, Close ends them;
-// those of the library end within its timeouts.
+// A Gossip is safe for concurrent use. Open starts its goroutines, and Close ends them. The library's goroutines end
+// within its timeouts.
 package gossip

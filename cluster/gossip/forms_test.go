@@ -55,25 +55,25 @@ func TestForm(t *testing.T) {
 
 // TestGoodbyes: they are read as they are written; the rest is passed over.
 func TestGoodbyes(t *testing.T) {
-	list := []goodbye{{"n1", 7}, {"n2", 0xffffffff}}
-	data := writeGoodbyes(list)
+	list := []departure{{"n1", 7}, {"n2", 0xffffffff}}
+	data := encodeDepartures(list)
 	if string(data) != "left 00000007 n1\nleft ffffffff n2\n" {
 		t.Fatalf("the form has changed: %q", data)
 	}
 	data = append([]byte("later 1 x\nleft 1\nleft zz n\nleft 1 "+strings.Repeat("n", 200)+"\n\xff\n"), data...)
-	if got := readGoodbyes(data); !slices.Equal(got, list) {
+	if got := decodeDepartures(data); !slices.Equal(got, list) {
 		t.Fatal(got)
 	}
-	if got := readGoodbyes([]byte(strings.Repeat("left 1 n\n", 1000))); len(got) != maxGoodbyes {
+	if got := decodeDepartures([]byte(strings.Repeat("left 1 n\n", 1000))); len(got) != maxDepartures {
 		t.Fatal(len(got))
 	}
 }
 
 func FuzzGoodbyes(f *testing.F) {
-	f.Add(writeGoodbyes([]goodbye{{"n1", 7}, {"n2", 8}}))
+	f.Add(encodeDepartures([]departure{{"n1", 7}, {"n2", 8}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		list := readGoodbyes(data)
-		if got := readGoodbyes(writeGoodbyes(list)); !slices.Equal(got, list) {
+		list := decodeDepartures(data)
+		if got := decodeDepartures(encodeDepartures(list)); !slices.Equal(got, list) {
 			t.Fatal(list, got)
 		}
 	})

@@ -16,36 +16,36 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Options say how an agent takes part.
+// Options configure a Gossip.
 type Options struct {
-	// Meta is what it tells of itself. Its node's id is its name in gossip.
+	// Meta is the agent's metadata. Its node ID is the member name.
 	Meta Meta
 	// Listen is the IP address and port for UDP and TCP; port 0 takes a free one. Default:
 	// 127.0.0.1:7401.
 	Listen string
-	// Advertise is the IP address and port under which others reach it. Default: that of Listen.
+	// Advertise is the IP address and port at which other agents reach this one. Default: Listen.
 	Advertise string
-	// Cluster is a name that members have in common: those of another are not heard.
+	// Cluster is the cluster's name. Messages with another name are dropped.
 	Cluster string
-	// Keys seal what is sent, with the first. Each has 32 bytes, and there are at most two.
+	// Keys holds at most two encryption keys of 32 bytes. The first is the primary key.
 	Keys [][]byte
-	// Open allows to listen beyond loopback without a key.
+	// Open allows listening on a non-loopback address without a key.
 	Open bool
-	// Seeds are asked first: see resolveSeeds for their forms.
+	// Seeds are the initial contacts. See resolveSeeds for their syntax.
 	Seeds []string
-	// Probe is how often a member is asked whether it is here. Default: 1 s.
+	// Probe is the failure detector's probe interval. Default: 1 s.
 	Probe time.Duration
-	// Rejoin is how often seeds that are no members are asked at least. Default: 30 s.
+	// Rejoin is the longest interval between attempts to join seeds that are not members. Default: 30 s.
 	Rejoin time.Duration
 	// Resolver looks up names. Default: net.DefaultResolver.
 	Resolver Resolver
-	// Transport is there instead of sockets at Listen. It is closed with the Gossip. Default: UDP and TCP.
+	// Transport replaces the sockets at Listen, and is closed with the Gossip. Default: UDP and TCP.
 	Transport memberlist.Transport
-	// Logger is told what the library does. Default: none.
+	// Logger receives the library's log output. Default: none.
 	Logger *slog.Logger
 
 	testing struct {
-		// transport comes between the library and the network.
+		// transport intercepts the library's network access.
 		transport func(*memberlist.NetTransport) memberlist.Transport
 	}
 }
@@ -69,7 +69,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what cannot work, and what would be open to strangers.
+// Validate rejects options that are invalid, or that would let anyone join without Open.
 func (o *Options) Validate() error {
 	ip, _, err := splitAddr(o.Listen)
 	if err != nil {
@@ -112,16 +112,18 @@ func splitAddr(s string) (net.IP, int, error) {
 	return ip, port, nil
 }
 
-// Gossip is an agent that takes part.
+// Gossip is one agent's membership in the gossip pool. It adds two things to memberlist. It distinguishes a graceful
+// departure from a failure, because the Raft membership treats them differently. It also keeps retrying the seeds,
+// because memberlist alone does not reunite the sides of a long partition.
 type Gossip struct {
-	o     Options
-	list  *memberlist.Memberlist
-	table *table
-	keys  *Keys
-	words *memberlist.TransmitLimitedQueue // goodbyes that are to be passed on
-	port  int
-	addr  string
-	asked chan struct{} // closed when seeds were asked once
+	o          Options
+	list       *memberlist.Memberlist
+	table      *table
+	keys       *Keys
+	broadcasts *memberlist.TransmitLimitedQueue // departures to broadcast
+	port       int
+	addr       string
+	seedsTried chan struct{} // closed once every seed has been tried
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -129,17 +131,17 @@ type Gossip struct {
 
 	mu struct {
 		sync.Mutex
-		// encoded is the meta that the library is to send.
+		// encoded is the metadata that the library sends.
 		encoded []byte
-		// seeds is why some seed could not be asked the last time.
+		// seeds is the error of the last attempt to join the seeds.
 		seeds error
 	}
-	// changing is held while the library spreads a new meta, and while it is closed.
+	// changing serializes SetMeta, Leave and Close.
 	changing sync.Mutex
 	closed   bool // guarded by changing
 }
 
-// Open begins to listen, and to look for the others. Close ends it.
+// Open starts listening and joins the seeds in the background. Close ends both.
 func Open(o Options) (*Gossip, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -150,8 +152,8 @@ func Open(o Options) (*Gossip, error) {
 		return nil, err
 	}
 	o.Meta.Instance = rand.Uint32()
-	g := &Gossip{o: o, keys: keys, table: newTable(time.Now), asked: make(chan struct{})}
-	g.words = &memberlist.TransmitLimitedQueue{NumNodes: g.table.count, RetransmitMult: 4}
+	g := &Gossip{o: o, keys: keys, table: newTable(time.Now), seedsTried: make(chan struct{})}
+	g.broadcasts = &memberlist.TransmitLimitedQueue{NumNodes: g.table.count, RetransmitMult: 4}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	if err := g.setMeta(o.Meta); err != nil {
 		return nil, err
@@ -170,7 +172,7 @@ func Open(o Options) (*Gossip, error) {
 	if len(o.Seeds) > 0 {
 		g.wg.Go(g.join)
 	} else {
-		close(g.asked)
+		close(g.seedsTried)
 	}
 	return g, nil
 }
@@ -206,10 +208,10 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	c.ProbeInterval = g.o.Probe
 	c.ProbeTimeout = g.o.Probe / 2
 	c.GossipInterval = g.o.Probe / 5
-	c.PushPullInterval = 30 * g.o.Probe // what news by packets did not reach, it does
+	c.PushPullInterval = 30 * g.o.Probe // repairs updates that broadcasts missed
 	c.TCPTimeout = max(2*g.o.Probe, time.Second)
 	c.GossipToTheDeadTime = 30 * g.o.Probe
-	c.DeadNodeReclaimTime = time.Millisecond // an id is that of a data directory: it may move with it
+	c.DeadNodeReclaimTime = time.Millisecond // an ID belongs to a data directory, which may move to another address
 	if g.keys != nil {
 		c.Keyring = g.keys.ring
 	}
@@ -221,7 +223,7 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	return c, nil
 }
 
-// listen opens the sockets. A free port has to be free twice, for UDP and for TCP.
+// listen opens the sockets. With port 0 it retries, because the port must be free for both UDP and TCP.
 func (g *Gossip) listen(ip net.IP, port int, logger *log.Logger) (memberlist.Transport, int, error) {
 	for try := 0; ; try++ {
 		transport, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{ip.String()}, BindPort: port, Logger: logger})
@@ -254,8 +256,7 @@ func (g *Gossip) setMeta(m Meta) error {
 	return nil
 }
 
-// SetMeta tells others something new of this agent. Its id stays. With an error about time it
-// is told nevertheless, later.
+// SetMeta broadcasts new metadata for this agent. The ID cannot change. After a timeout the update still propagates.
 func (g *Gossip) SetMeta(ctx context.Context, m Meta) error {
 	m.Node.ID = g.o.Meta.Node.ID
 	m.Instance = g.o.Meta.Instance
@@ -275,7 +276,7 @@ func (g *Gossip) SetMeta(ctx context.Context, m Meta) error {
 
 var errClosed = errors.New("gossip: it is closed")
 
-// timeLeft is what the library can wait, which knows no contexts.
+// timeLeft converts a context's deadline to a timeout, because the library takes no contexts.
 func timeLeft(ctx context.Context) time.Duration {
 	left := 5 * time.Second
 	if deadline, ok := ctx.Deadline(); ok {
@@ -284,35 +285,35 @@ func timeLeft(ctx context.Context) time.Duration {
 	return max(left, time.Millisecond)
 }
 
-// Members are all that are known, this agent included, by id; those that failed or left
-// too, for as long as there is room.
+// Members returns all known members, including this agent, ordered by ID. It includes recently failed and departed
+// ones.
 func (g *Gossip) Members() []Member { return g.table.list() }
 
-// Events tells of changes, of this agent's own too. There is one channel, for one reader; it is
-// closed with the Gossip.
+// Events returns the channel of membership changes, including this agent's own. It supports one reader, and Close
+// closes it.
 func (g *Gossip) Events() <-chan Event { return g.table.events }
 
-// Keys is the ring of keys; nil if there are none.
+// Keys returns the keyring, or nil if gossip is unencrypted.
 func (g *Gossip) Keys() *Keys { return g.keys }
 
-// Addr is where others reach this agent.
+// Addr returns this agent's advertised address.
 func (g *Gossip) Addr() string { return g.addr }
 
-// Asked is closed when each seed was asked once: Members has who is around those that have answered.
-func (g *Gossip) Asked() <-chan struct{} { return g.asked }
+// Asked is closed once every seed has been tried. Members then includes the members known to the seeds that responded.
+func (g *Gossip) Asked() <-chan struct{} { return g.seedsTried }
 
-// SeedError is why some seeds could not be asked the last time; nil if all went well.
+// SeedError returns the error of the last attempt to join the seeds, or nil.
 func (g *Gossip) SeedError() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.mu.seeds
 }
 
-// join asks seeds that are no members, first often and then rarely.
+// join keeps contacting the seeds that are not members, with exponential backoff.
 func (g *Gossip) join() {
 	wait := min(100*time.Millisecond, g.o.Rejoin)
 	for first := true; ; first = false {
-		joined, err := g.askSeeds()
+		joined, err := g.joinSeeds()
 		g.mu.Lock()
 		g.mu.seeds = err
 		g.mu.Unlock()
@@ -320,7 +321,7 @@ func (g *Gossip) join() {
 			g.o.Logger.Warn("gossip: some seeds could not be reached", "error", err)
 		}
 		if first {
-			close(g.asked)
+			close(g.seedsTried)
 		}
 		if joined {
 			wait = g.o.Rejoin
@@ -328,14 +329,14 @@ func (g *Gossip) join() {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-time.After(wait/2 + rand.N(wait/2+1)): // not all agents at once
+		case <-time.After(wait/2 + rand.N(wait/2+1)):
 		}
 		wait = min(2*wait, g.o.Rejoin)
 	}
 }
 
-// askSeeds reports whether this agent is not alone.
-func (g *Gossip) askSeeds() (joined bool, err error) {
+// joinSeeds contacts the seeds that are not live members, and reports whether this agent knows another live member.
+func (g *Gossip) joinSeeds() (joined bool, err error) {
 	ctx, cancel := context.WithTimeout(g.ctx, 10*time.Second)
 	defer cancel()
 	addrs, err := resolveSeeds(ctx, g.o.Seeds, g.port, g.o.Resolver)
@@ -354,21 +355,21 @@ func (g *Gossip) askSeeds() (joined bool, err error) {
 	return g.table.count() > 1, errors.Join(errs...)
 }
 
-// Leave says goodbye: others then know that this agent is not coming back. Close follows.
+// Leave announces this agent's departure, so that others do not treat it as a failure. Call Close afterwards.
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	if g.closed {
 		return errClosed
 	}
-	told := g.sayGoodbye(ctx)
+	announceErr := g.announceDeparture(ctx)
 	if err := g.list.Leave(timeLeft(ctx)); err != nil {
-		told = errors.Join(told, fmt.Errorf("gossip: leave: %w", err))
+		announceErr = errors.Join(announceErr, fmt.Errorf("gossip: leave: %w", err))
 	}
-	return told
+	return announceErr
 }
 
-// Close ends it without a word to others. It may be called again.
+// Close stops gossiping without announcing a departure. It is idempotent.
 func (g *Gossip) Close() error {
 	g.cancel()
 	g.wg.Wait()

@@ -20,13 +20,11 @@ func NewKey() []byte {
 	return key
 }
 
-// Keys is the ring of keys. What is sent is sealed with the one in use; what was sealed with
-// any of them is opened. To change the key of a running cluster: Add the new one everywhere,
-// then Use it everywhere, then Remove the old one everywhere. There are at most two.
+// Keys is the keyring, of at most two keys. The primary key encrypts, and any key decrypts. To rotate the key of a
+// running cluster, Add the new key on all agents, then Use it on all, then Remove the old key from all.
 type Keys struct{ ring *memberlist.Keyring }
 
-// maxKeys is two: the library takes a key out of the middle of its list in place, while
-// others read it.
+// maxKeys is two because the library removes a key from the middle of its list in place, which races with readers.
 const maxKeys = 2
 
 func newKeys(keys [][]byte) (*Keys, error) {
@@ -57,7 +55,7 @@ func checkKey(key []byte) error {
 
 var errNoKeys = errors.New("gossip: this agent was started without a key: configure one and restart it")
 
-// List names the keys by the first 8 bytes of their SHA-256, the one in use first.
+// List returns the names of the keys, the primary key first. See KeyName.
 func (k *Keys) List() (names []string) {
 	for _, key := range k.All() {
 		names = append(names, KeyName(key))
@@ -65,7 +63,7 @@ func (k *Keys) List() (names []string) {
 	return names
 }
 
-// All are the keys, the one in use first.
+// All returns the keys, the primary key first.
 func (k *Keys) All() [][]byte {
 	if k == nil {
 		return nil
@@ -83,13 +81,13 @@ func (k *Keys) Find(name string) (key []byte, ok bool) {
 	return nil, false
 }
 
-// KeyName is what a key may be called in public.
+// KeyName returns a key's public fingerprint: the first 8 bytes of its SHA-256.
 func KeyName(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:8])
 }
 
-// Add lets what is sealed with the key be opened.
+// Add installs a key for decryption.
 func (k *Keys) Add(key []byte) error {
 	if k == nil {
 		return errNoKeys
@@ -111,7 +109,7 @@ func (k *Keys) Add(key []byte) error {
 	return nil
 }
 
-// Use seals with the key from now on. It was added before.
+// Use makes an installed key the primary key.
 func (k *Keys) Use(key []byte) error {
 	if k == nil {
 		return errNoKeys
@@ -122,7 +120,7 @@ func (k *Keys) Use(key []byte) error {
 	return nil
 }
 
-// Remove forgets a key that is not in use.
+// Remove removes a key other than the primary key.
 func (k *Keys) Remove(key []byte) error {
 	if k == nil {
 		return errNoKeys

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 )
 
-// newLogger passes on to slog what the library logs, by the level it writes in front.
+// newLogger forwards the library's log output to slog, at the level in each line's prefix.
 func newLogger(to *slog.Logger) *log.Logger { return log.New(lines{to}, "", 0) }
 
 type lines struct{ to *slog.Logger }

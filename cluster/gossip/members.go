@@ -10,48 +10,47 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Status is how a member looks from here.
+// Status is a member's status in this agent's view.
 type Status string
 
 // Statuses of members.
 const (
 	Alive  Status = "alive"
-	Failed Status = "failed" // silent, and nobody else hears it either
-	Left   Status = "left"   // it said so
+	Failed Status = "failed" // it answers neither direct nor indirect probes
+	Left   Status = "left"   // it announced its departure
 )
 
 // Member is an agent as gossip knows it.
 type Member struct {
 	Meta
-	// Addr is where it gossips, host:port.
+	// Addr is the member's gossip address, as host:port.
 	Addr   string    `json:"addr"`
 	Status Status    `json:"status"`
 	Since  time.Time `json:"since"`
 }
 
-// EventKind says what has happened.
+// EventKind is the type of an Event.
 type EventKind string
 
 // Kinds of events.
 const (
-	Joined       EventKind = "joined"  // it is here, or back
-	Changed      EventKind = "changed" // it tells something else of itself
+	Joined       EventKind = "joined"  // the member is new, or has returned
+	Changed      EventKind = "changed" // its metadata has changed
 	MemberFailed EventKind = "failed"
 	MemberLeft   EventKind = "left"
 	Conflict     EventKind = "conflict" // another agent claims the same id, from another address
-	Missed       EventKind = "missed"   // events were dropped: look at Members
+	Missed       EventKind = "missed"   // events were dropped: call Members
 	maxEvents              = 256
-	maxGone                = 1000 // members that failed or left and are remembered
+	maxGone                = 1000 // the number of failed and departed members to retain
 )
 
-// Event is something that has happened. Member is empty for Missed.
+// Event is a membership change. Member is empty for Missed.
 type Event struct {
 	Kind   EventKind
 	Member Member
 }
 
-// table is what is known of members. The library calls it under its own lock: nothing here
-// blocks.
+// table is the member list. The library calls it under its own lock, so no method may block.
 type table struct {
 	now    func() time.Time
 	events chan Event
@@ -59,10 +58,10 @@ type table struct {
 	mu struct {
 		sync.Mutex
 		members map[string]Member
-		// goodbyes are those heard of last, oldest first.
-		goodbyes []goodbye
-		missed   bool
-		ended    bool
+		// departures holds the most recent announcements, oldest first.
+		departures []departure
+		missed     bool
+		ended      bool
 	}
 }
 
@@ -81,7 +80,7 @@ func (t *table) NotifyUpdate(n *memberlist.Node) { t.alive(n, Changed) }
 func (t *table) alive(n *memberlist.Node, kind EventKind) {
 	meta, err := decodeMeta(n.Name, n.Meta)
 	if err != nil {
-		return // NotifyAlive refuses it before
+		return // unreachable: NotifyAlive has rejected the member
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,7 +90,7 @@ func (t *table) alive(n *memberlist.Node, kind EventKind) {
 		m.Since = was.Since
 	}
 	t.mu.members[n.Name] = m
-	t.tellLocked(Event{kind, m})
+	t.emitLocked(Event{kind, m})
 }
 
 // NotifyLeave is called for members that failed or left.
@@ -104,43 +103,43 @@ func (t *table) NotifyLeave(n *memberlist.Node) {
 	}
 	kind := MemberFailed
 	m.Status, m.Since = Failed, t.now()
-	if slices.Contains(t.mu.goodbyes, goodbye{n.Name, m.Instance}) {
+	if slices.Contains(t.mu.departures, departure{n.Name, m.Instance}) {
 		kind = MemberLeft
 		m.Status = Left
 	}
 	t.mu.members[n.Name] = m
-	t.forgetLocked()
-	t.tellLocked(Event{kind, m})
+	t.pruneLocked()
+	t.emitLocked(Event{kind, m})
 }
 
-// hear takes in a goodbye, and reports whether it is news. It may come before the library
-// notices that the member is gone, or after: a member taken for failed has then left.
-func (t *table) hear(g goodbye) (news bool) {
+// recordDeparture records an announcement, and reports whether it is new. It may arrive before or after the library
+// notices that the member is gone. In the second case the member's status changes from Failed to Left.
+func (t *table) recordDeparture(g departure) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if slices.Contains(t.mu.goodbyes, g) {
+	if slices.Contains(t.mu.departures, g) {
 		return false
 	}
-	if len(t.mu.goodbyes) == maxGoodbyes {
-		t.mu.goodbyes = t.mu.goodbyes[1:]
+	if len(t.mu.departures) == maxDepartures {
+		t.mu.departures = t.mu.departures[1:]
 	}
-	t.mu.goodbyes = append(slices.Clip(t.mu.goodbyes), g)
+	t.mu.departures = append(slices.Clip(t.mu.departures), g)
 	if m, known := t.mu.members[g.id]; known && m.Status == Failed && m.Instance == g.instance {
 		m.Status, m.Since = Left, t.now()
 		t.mu.members[g.id] = m
-		t.tellLocked(Event{MemberLeft, m})
+		t.emitLocked(Event{MemberLeft, m})
 	}
 	return true
 }
 
-// goodbyes are those heard of last.
-func (t *table) goodbyes() []goodbye {
+// departures returns the most recent announcements.
+func (t *table) departures() []departure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.Clone(t.mu.goodbyes)
+	return slices.Clone(t.mu.departures)
 }
 
-// count counts those alive.
+// count returns the number of live members.
 func (t *table) count() (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,8 +151,8 @@ func (t *table) count() (n int) {
 	return n
 }
 
-// forgetLocked drops the member that is gone for longest, above the bound.
-func (t *table) forgetLocked() {
+// pruneLocked drops the member that has been gone longest, if more than maxGone are.
+func (t *table) pruneLocked() {
 	var gone []Member
 	for _, m := range t.mu.members {
 		if m.Status != Alive {
@@ -168,13 +167,13 @@ func (t *table) forgetLocked() {
 	}
 }
 
-// NotifyAlive refuses a member whose meta cannot be read.
+// NotifyAlive rejects a member whose metadata is invalid.
 func (t *table) NotifyAlive(n *memberlist.Node) error {
 	_, err := decodeMeta(n.Name, n.Meta)
 	return err
 }
 
-// NotifyConflict is called when two agents have one id: a data directory was copied.
+// NotifyConflict is called when two agents have the same ID, which means that a data directory was copied.
 func (t *table) NotifyConflict(_, other *memberlist.Node) {
 	meta, err := decodeMeta(other.Name, other.Meta)
 	if err != nil {
@@ -182,12 +181,11 @@ func (t *table) NotifyConflict(_, other *memberlist.Node) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.tellLocked(Event{Conflict, Member{Meta: meta, Addr: other.Address(), Status: Alive, Since: t.now()}})
+	t.emitLocked(Event{Conflict, Member{Meta: meta, Addr: other.Address(), Status: Alive, Since: t.now()}})
 }
 
-// tellLocked queues an event. Where there is no room it is dropped, and that is said with
-// the next one for which there is.
-func (t *table) tellLocked(e Event) {
+// emitLocked queues an event. If the queue is full, the event is dropped, and Missed precedes the next event that fits.
+func (t *table) emitLocked(e Event) {
 	if t.mu.ended {
 		return
 	}
@@ -207,7 +205,7 @@ func (t *table) tellLocked(e Event) {
 	t.events <- e
 }
 
-// end closes the events.
+// end closes the event channel.
 func (t *table) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,23 +15,22 @@ import (
 	"github.com/weirflow/weir/internal/base/unpack"
 )
 
-// MaxMeta is how many bytes a member's meta may take: what the library has room for.
+// MaxMeta is the library's limit on a member's encoded metadata, in bytes.
 const MaxMeta = 512
 
-// ErrMeta is in the chain of errors about meta.
+// ErrMeta is wrapped by errors about metadata.
 var ErrMeta = errors.New("gossip: member metadata")
 
-// Meta is what a member tells of itself.
+// Meta is the metadata that a member advertises.
 type Meta struct {
 	Node api.Node `json:"node"`
-	// Raft is where a server takes part, Expect of how many it expects to be the first,
-	// and Started says that it has been part of a cluster.
+	// Raft is a server's Raft address, and Expect its bootstrap size. Started is true if it has a Raft configuration.
 	Raft    string `json:"raft,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
 	Started bool   `json:"started,omitempty"`
 	// Level is the highest level of registry commands that a server supports. Releases that support only level 1 omit it.
 	Level int `json:"level,omitempty"`
-	// Instance is another number each time the agent starts. Open sets it.
+	// Instance is a random number that changes with each start of the agent. Open sets it.
 	Instance uint32   `json:"instance,omitempty"`
 	Streams  Streams  `json:"streams,omitzero"`
 	Database Database `json:"database,omitzero"`
@@ -58,8 +57,8 @@ type Streams struct {
 	Import bool `json:"import,omitempty" msgpack:"m,omitempty"`
 }
 
-// wireMeta is the form on the wire: docs/format/gossip.md. It has no lists and no maps:
-// a decoder would make room for as many elements as they claim to have.
+// wireMeta is the wire format; see docs/format/gossip.md. It has no lists or maps, because a decoder would allocate as
+// many elements as a message claims to have.
 type wireMeta struct {
 	Name    string `msgpack:"n"`
 	Zone    string `msgpack:"z,omitempty"`
@@ -68,11 +67,11 @@ type wireMeta struct {
 	RPC     string `msgpack:"r,omitempty"`
 	HTTP    string `msgpack:"h,omitempty"`
 	Version string `msgpack:"v,omitempty"`
-	Tags    string `msgpack:"t,omitempty"` // as in a URL: sorted, escaped
+	Tags    string `msgpack:"t,omitempty"` // a URL query string, sorted and escaped
 	Raft    string `msgpack:"a,omitempty"`
 	Expect  int    `msgpack:"e,omitempty"`
 	Started bool   `msgpack:"b,omitempty"`
-	// Instance is drawn anew at each start.
+	// Instance is as in Meta.
 	Instance uint32 `msgpack:"i,omitempty"`
 	Level    int    `msgpack:"c,omitempty"`
 	Streams  `msgpack:",inline"`
@@ -96,7 +95,7 @@ func (m *Meta) encode() ([]byte, error) {
 	return data, nil
 }
 
-// longest names the parts that take most, with their lengths.
+// longest names the two longest fields, with their lengths.
 func longest(w *wireMeta) string {
 	parts := map[string]int{
 		"the name": len(w.Name), "the zone": len(w.Zone), "the rpc address": len(w.RPC), "the http address": len(w.HTTP),

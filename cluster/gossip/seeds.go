@@ -15,25 +15,24 @@ import (
 )
 
 const (
-	// maxSeeds bounds the addresses that seeds lead to.
+	// maxSeeds bounds the number of resolved seed addresses.
 	maxSeeds = 64
 	// maxSeedFile bounds a file of seeds, in bytes.
 	maxSeedFile = 64 << 10
 )
 
-// Resolver is what is needed of net.Resolver.
+// Resolver is the subset of net.Resolver that resolves seeds.
 type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// resolveSeeds finds the addresses that seeds lead to: all of each name, each once. With an
-// error about some it returns the others.
+// resolveSeeds resolves seeds to distinct addresses. If some seeds fail, it returns an error and the other addresses.
 //
 //	10.0.0.1:7401, [::1]:7401, host:7401   an address, or all addresses of a name
 //	10.0.0.1, host                         the same, at the default port
-//	srv:_weir._tcp.example.org             hosts and ports by SRV records
-//	file:/etc/weir/seeds                   lines of the above, but for files; # begins a comment
+//	srv:_weir._tcp.example.org             hosts and ports from SRV records
+//	file:/etc/weir/seeds                   one of the above per line; # begins a comment
 func resolveSeeds(ctx context.Context, seeds []string, port int, r Resolver) (list []string, err error) {
 	var errs []error
 	add := func(found []string, err error) {
@@ -61,7 +60,7 @@ func resolveSeeds(ctx context.Context, seeds []string, port int, r Resolver) (li
 	return list, errors.Join(errs...)
 }
 
-// readSeeds reads a file. It is read anew each time: its owner may change it.
+// readSeeds reads a seed file. The file is read on every attempt, because it may change.
 func readSeeds(name string) (lines []string, err error) {
 	f, err := os.Open(name)
 	if err != nil {

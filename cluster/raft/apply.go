@@ -11,20 +11,20 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// Errors of calls. They are told apart by errors.Is, NotLeader by errors.As.
+// Errors of Node's methods. Test for them with errors.Is, and for NotLeader with errors.As.
 var (
 	// ErrClosed: the server is closed.
 	ErrClosed = errors.New("raft: the server is closed")
-	// ErrUncertain: it may have been decided, now or later, or not. Look, or ask again with
-	// a command that may be repeated.
+	// ErrUncertain: the command may or may not be committed, now or later. Read the state, or retry an idempotent
+	// command.
 	ErrUncertain = errors.New("raft: it is unknown whether the change was committed")
-	// ErrBusy: nothing was done. Try again.
+	// ErrBusy: the command was not submitted. Retry it.
 	ErrBusy = errors.New("raft: the server is busy")
 )
 
-// NotLeader is the error of a server that does not lead. Nothing was done.
+// NotLeader is returned by a server that is not the leader. The command was not submitted.
 type NotLeader struct {
-	// ID and Addr are the leader's; empty if nobody leads.
+	// ID and Addr identify the leader. They are empty if there is none.
 	ID, Addr string
 }
 
@@ -35,8 +35,8 @@ func (e *NotLeader) Error() string {
 	return fmt.Sprintf("raft: this server is not the leader: contact server %s at %s", e.ID, e.Addr)
 }
 
-// Apply decides a command. With an error of package registry it was looked at and refused; see
-// the errors of this package for the rest.
+// Apply commits and applies a command. An error of package registry means that the state machine rejected the command.
+// For other errors, see those of this package.
 func (n *Node) Apply(ctx context.Context, c registry.Command, by string) (registry.Result, error) {
 	data, err := registry.Encode(c, n.o.Now().UnixMicro(), by)
 	if err != nil {
@@ -45,7 +45,7 @@ func (n *Node) Apply(ctx context.Context, c registry.Command, by string) (regist
 	return n.ApplyEntry(ctx, data)
 }
 
-// ApplyEntry is Apply of what another server has encoded.
+// ApplyEntry is Apply for a command that another server has encoded.
 func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Result, err error) {
 	if err := registry.Check(data); err != nil {
 		return result, err
@@ -55,7 +55,7 @@ func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Res
 	}
 	answer := make(chan registry.Result, 1)
 	err = n.do(ctx, func() error {
-		f := n.raft.Apply(data, rpcTime)
+		f := n.raft.Apply(data, rpcTimeout)
 		if err := n.await(f); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Res
 	if err != nil {
 		var notLeader *NotLeader
 		if !errors.As(err, &notLeader) && !errors.Is(err, ErrBusy) && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrUncertain) {
-			err = fmt.Errorf("%w: %w", ErrUncertain, err) // of the disk: what it holds nobody knows
+			err = fmt.Errorf("%w: %w", ErrUncertain, err) // a disk error: the entry may have been stored
 		}
 		return result, err
 	}
@@ -77,12 +77,13 @@ func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Res
 	return result, result.Err()
 }
 
-// Sync returns when this server leads and its registry has all that was decided before the call.
+// Sync is a read barrier. It succeeds once this server, as the leader, has applied all entries committed before the
+// call.
 func (n *Node) Sync(ctx context.Context) error {
-	return n.do(ctx, func() error { return n.await(n.raft.Barrier(rpcTime)) })
+	return n.do(ctx, func() error { return n.await(n.raft.Barrier(rpcTimeout)) })
 }
 
-// Snapshot replaces the log by a snapshot now.
+// Snapshot takes a snapshot and compacts the log now.
 func (n *Node) Snapshot(ctx context.Context) error {
 	if err := n.o.Registry.Behind(); err != nil {
 		return err
@@ -94,8 +95,8 @@ func (n *Node) Snapshot(ctx context.Context) error {
 	return err
 }
 
-// Leave hands leadership on if this server leads, so that nobody has to wait for its end
-// to be noticed. Alone it does nothing.
+// Leave transfers leadership if this server is the leader, so that the cluster need not wait for an election timeout.
+// It does nothing if there is no other voter.
 func (n *Node) Leave(ctx context.Context) error {
 	if n.raft.State() != hraft.Leader || voters(n.members()) < 2 {
 		return nil
@@ -115,26 +116,26 @@ func (n *Node) TransferTo(ctx context.Context, id string) error {
 	return fmt.Errorf("raft: %s is not a server of the cluster", id)
 }
 
-// do runs a call of the library, which knows no contexts, beside the caller. It ends by itself:
-// when it is decided, when the server no longer leads, or when it is closed.
+// do runs a library call on another goroutine, because the library takes no contexts. The call itself returns when it
+// is committed, when leadership is lost, or when the server is closed.
 func (n *Node) do(ctx context.Context, call func() error) error {
 	select {
-	case n.room <- struct{}{}:
+	case n.inFlight <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrBusy, ctx.Err())
 	case <-n.closing:
 		return ErrClosed
 	}
 	select {
-	case <-n.closing: // which no longer waits for calls that begin now
-		<-n.room
+	case <-n.closing: // Close does not wait for calls that start after this point
+		<-n.inFlight
 		return ErrClosed
 	default:
 	}
 	done := make(chan error, 1)
 	go func() {
-		defer func() { <-n.room }()
-		done <- n.explain(call())
+		defer func() { <-n.inFlight }()
+		done <- n.translate(call())
 	}()
 	select {
 	case err := <-done:
@@ -155,19 +156,19 @@ func (n *Node) await(f hraft.Future) error {
 	return f.Error()
 }
 
-// explain turns the library's errors into ours.
-func (n *Node) explain(err error) error {
+// translate converts the library's errors to those of this package.
+func (n *Node) translate(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, hraft.ErrNotLeader):
 		id, addr := n.Leader()
 		if id == n.o.ID {
-			id, addr = "", "" // it has only just lost it
+			id, addr = "", "" // this server has just lost leadership
 		}
 		return &NotLeader{ID: id, Addr: addr}
 	case errors.Is(err, hraft.ErrRaftShutdown):
-		// It may be among those that are stored already.
+		// The entry may already be stored.
 		return fmt.Errorf("%w: %w", ErrClosed, ErrUncertain)
 	case errors.Is(err, hraft.ErrEnqueueTimeout), errors.Is(err, hraft.ErrLeadershipTransferInProgress):
 		return fmt.Errorf("%w: %w", ErrBusy, err)

@@ -19,8 +19,8 @@ type catchUp struct {
 	reached, ever bool
 }
 
-// heard records the commit index in a request of the leader. That of a heartbeat is 0.
-func (c *catchUp) heard(commit uint64) {
+// recordCommitIndex records the commit index in a request of the leader. That of a heartbeat is 0.
+func (c *catchUp) recordCommitIndex(commit uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.target == 0 {
@@ -45,8 +45,8 @@ func (n *Node) relay() {
 		select {
 		case r := <-n.network.NetworkTransport.Consumer():
 			if q, ok := r.Command.(*hraft.AppendEntriesRequest); ok && q.Term >= n.raft.CurrentTerm() {
-				n.CaughtUp() // notices that the previous target was reached, even if nobody asks
-				n.catchUp.heard(q.LeaderCommitIndex)
+				n.CaughtUp() // records that the previous target was reached, even if no caller asks
+				n.catchUp.recordCommitIndex(q.LeaderCommitIndex)
 			}
 			select {
 			case n.network.incoming <- r:
@@ -77,13 +77,13 @@ func (n *Node) CaughtUp() (now, ever bool) {
 
 // applied reports whether the registry holds every command up to a log index.
 func (n *Node) applied(index uint64) bool {
-	if n.raft.AppliedIndex() < index { // which counts entries that are only queued for the registry, too
+	if n.raft.AppliedIndex() < index { // AppliedIndex also counts entries that are only queued for the registry
 		return false
 	}
 	for ; index > n.o.Registry.Applied(); index-- {
 		var entry hraft.Log
 		if n.storage.logs.GetLog(index, &entry) != nil {
-			return true // it is part of a snapshot, which the library restores before it counts it
+			return true // compacted into a snapshot, which the library restores before it advances AppliedIndex
 		}
 		if entry.Type == hraft.LogCommand {
 			return false

@@ -396,7 +396,7 @@ func TestAwaitEndsAtShutdown(t *testing.T) {
 	defer time.AfterFunc(patience, resume).Stop()
 	closed := &Node{ended: make(chan struct{})}
 	close(closed.ended)
-	if err := closed.await(n.raft.Barrier(rpcTime)); !errors.Is(err, hraft.ErrRaftShutdown) {
+	if err := closed.await(n.raft.Barrier(rpcTimeout)); !errors.Is(err, hraft.ErrRaftShutdown) {
 		t.Fatalf("got %v, want the error of a shutdown", err)
 	}
 }

@@ -1,29 +1,24 @@
-// Package raft keeps the registries of a cluster's servers equal: it agrees on a log of
-// commands among 1, 3 or 5 of them, with hashicorp/raft. Who leads decides; a majority
-// of the servers has what was decided on disk before anybody hears of it.
+// Package raft replicates the registry across a cluster's 1, 3 or 5 servers, using hashicorp/raft. A command is
+// acknowledged only after a quorum has stored it on disk.
 //
-//	Node.Apply(command) ─► log of a majority ─► registry.Apply on every server ─► Result
+//	Node.Apply(command) ─► log of a quorum ─► registry.Apply on every server ─► Result
 //
-// Words: a server is an agent that takes part. A term counts leaders. The leader has
-// caught up when its registry holds all that earlier leaders have decided: only then
-// [Options.Lead] is called.
+// A server is an agent that is a Raft peer. A new leader has caught up when it has applied all entries of earlier
+// terms. Only then is [Options.Lead] called.
 //
 // Invariants:
 //
-//  1. A command whose Apply returned without an error is applied on every server that ever
-//     leads, whatever minority of disks is lost.
-//  2. Lead runs on one server per term, never twice at once on one, and its context ends
-//     when the server no longer leads by its own clock.
-//  3. A server that lacks a decision of a newer release (registry.Behind) does not lead: it
-//     hands leadership on.
-//  4. A first configuration is made once, of exactly the expected number of servers, and
-//     only where nothing is stored. Later ones are changed by the leader, one server at
-//     a time, and never so that those alive are no majority. A new server has a vote when it
-//     has the log, and not before.
-//  5. What goes wrong with the disk ends no process: entries are refused, and a vote that
-//     cannot be stored is not given. When the disk is well again so is the server. Without an entry
-//     that it has yet to apply it takes no part any more.
-//  6. Close returns with all goroutines ended or on their way to, whatever peers do.
+//  1. If Apply succeeds, every future leader applies the command, even if a minority of the disks is lost.
+//  2. Lead runs on at most one server per term, and never twice at once on a server. Its context ends when the server
+//     observes that it has lost leadership.
+//  3. A server that cannot apply a command from a newer release (registry.Behind) transfers leadership instead of
+//     leading.
+//  4. The cluster is bootstrapped once, with exactly the expected number of servers, none of which has stored state.
+//     The leader then changes the membership one server at a time, and only if the live servers remain a quorum. A new
+//     server is a non-voter until it has caught up.
+//  5. Disk errors never crash the process. The server rejects entries and withholds votes that it cannot store, and
+//     recovers when the disk does. If it cannot read an entry that it has yet to apply, it stops participating.
+//  6. When Close returns, all goroutines have ended or are about to, whatever the peers do.
 //
-// A Node may be used from any goroutine. Open starts its goroutines, Close ends them.
+// A Node is safe for concurrent use. Open starts its goroutines, and Close ends them.
 package raft

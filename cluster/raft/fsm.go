@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// fsm lets raft apply entries to a registry.
+// fsm adapts a registry to hraft.FSM.
 type fsm struct{ r *registry.Registry }
 
 func (f fsm) Apply(l *hraft.Log) any { return f.r.Apply(l.Index, l.Data) }

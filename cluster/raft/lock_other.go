@@ -2,5 +2,5 @@
 
 package raft
 
-// lockDir does nothing where there is no flock.
+// lockDir does nothing on platforms without flock.
 func lockDir(string) (unlock func() error, err error) { return func() error { return nil }, nil }

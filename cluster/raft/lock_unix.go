@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// lockDir refuses a directory that another server has open. Without it the log's library
-// would wait for that one's end, without a word.
+// lockDir fails if another server has the directory open. Without this lock, raft-wal would silently block until that
+// server exits.
 func lockDir(dir string) (unlock func() error, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

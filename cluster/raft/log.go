@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// newLogger passes on to slog what the libraries log.
+// newLogger forwards the libraries' log output to slog.
 func newLogger(to *slog.Logger) hclog.Logger {
 	level := hclog.Info
 	if to.Enabled(context.Background(), slog.LevelDebug) {

@@ -11,41 +11,41 @@ import (
 	hraft "github.com/hashicorp/raft"
 )
 
-// Server is one that takes part, or might.
+// Server is a Raft peer, or a candidate for one.
 type Server struct {
 	ID   string `json:"id"`
 	Addr string `json:"addr"`
 }
 
-// Seen is what gossip says of an agent that is a server.
+// Seen is gossip's view of a server.
 type Seen struct {
 	ID, Name, Addr string
-	// State is whether it is here.
+	// State is the server's gossip status.
 	State Presence
-	// Expect is how many servers it expects, 0: it waits to be taken in; Started says that it has a
+	// Expect is the server's bootstrap size, or 0 if it waits to be added. Started is true if it has a Raft
 	// configuration.
 	Expect  int
 	Started bool
 }
 
-// Presence of a server.
+// Presence is a server's gossip status.
 type Presence uint8
 
-// Presences. A server that has failed may be back; one that has left says it will not.
+// A failed server may come back. A server that has left has announced its departure.
 const (
 	Alive Presence = iota + 1
 	Failed
 	Left
 )
 
-// member is a server of the configuration.
+// member is a server in the Raft configuration.
 type member struct {
 	Server
-	// Learns: it gets the log, and has no vote yet. Knows: it has all of it but what is under way.
-	Learns, Knows bool
+	// NonVoter is true if the server replicates the log without voting. CaughtUp is true if it lacks at most one batch.
+	NonVoter, CaughtUp bool
 }
 
-// Servers are those of the newest configuration this server knows, by id.
+// Servers returns the servers in the latest configuration that this server knows, ordered by ID.
 func (n *Node) Servers() (list []Server) {
 	for _, m := range n.members() {
 		list = append(list, m.Server)
@@ -58,30 +58,29 @@ func (n *Node) members() (list []member) {
 	if f.Error() != nil {
 		return nil
 	}
-	decided := n.raft.CommitIndex()
+	committed := n.raft.CommitIndex()
 	for _, s := range f.Configuration().Servers {
-		m := member{Server: Server{string(s.ID), string(s.Address)}, Learns: s.Suffrage != hraft.Voter}
-		has := n.network.has(s.ID, max(time.Second, 2*n.o.Heartbeat))
-		m.Knows = !m.Learns || has > 0 && has+maxAppend >= decided
+		m := member{Server: Server{string(s.ID), string(s.Address)}, NonVoter: s.Suffrage != hraft.Voter}
+		matched := n.network.matchIndex(s.ID, max(time.Second, 2*n.o.Heartbeat))
+		m.CaughtUp = !m.NonVoter || matched > 0 && matched+maxAppend >= committed
 		list = append(list, m)
 	}
 	slices.SortFunc(list, func(x, y member) int { return cmp.Compare(x.ID, y.ID) })
 	return list
 }
 
-// voters are those of the servers that decide.
+// voters counts the voting members.
 func voters(all []member) int {
-	return len(slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.Learns }))
+	return len(slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.NonVoter }))
 }
 
 // Started reports whether the server has a configuration: it has been part of a cluster.
 func (n *Node) Started() bool { return len(n.Servers()) > 0 }
 
-// Bootstrap makes the first configuration if it is time: this server has nothing stored, and
-// what gossip sees are exactly the expected servers, none of which has started. Of these the
-// one with the least id does it. It returns nil where there is nothing to do, and
-// says of what stays wrong. seen includes this server itself; where one server is
-// expected it may be empty.
+// Bootstrap creates the first configuration if this server has no stored state, and gossip sees exactly the expected
+// number of servers, none of which has started. Only the server with the lowest ID creates it. Bootstrap returns nil if
+// there is nothing to do yet, and an error for a misconfiguration. seen includes this server, but may be empty if only
+// one server is expected.
 func (n *Node) Bootstrap(ctx context.Context, seen []Seen) error {
 	if n.Started() {
 		return nil
@@ -97,12 +96,12 @@ func (n *Node) Bootstrap(ctx context.Context, seen []Seen) error {
 	}
 	err = n.do(ctx, func() error { return n.raft.BootstrapCluster(config).Error() })
 	if errors.Is(err, hraft.ErrCantBootstrap) {
-		return nil // another server's word came in between
+		return nil // another server has contacted this one in the meantime
 	}
 	return err
 }
 
-// firstServers decides whether self makes the first configuration, and of whom.
+// firstServers returns the servers of the first configuration, or nil if self must not bootstrap now.
 func firstServers(self Seen, seen []Seen) ([]Server, error) {
 	servers := []Server{{self.ID, self.Addr}}
 	for _, s := range seen {
@@ -110,10 +109,10 @@ func firstServers(self Seen, seen []Seen) ([]Server, error) {
 			continue
 		}
 		if s.Started {
-			return nil, nil // the leader there will take this one in
+			return nil, nil // that cluster's leader will add this server
 		}
 		if s.Expect == 0 {
-			continue // it is taken in when the cluster has begun
+			continue // it is added after the bootstrap
 		}
 		if s.Expect != self.Expect {
 			return nil, fmt.Errorf("raft: server %s expects %d servers and this one %d: configure the same number on all", s.ID, s.Expect, self.Expect)
@@ -131,38 +130,38 @@ func firstServers(self Seen, seen []Seen) ([]Server, error) {
 	return servers, nil
 }
 
-// Join takes a server in, or follows it to another address. Only the leader can. A new one has no vote until Repair finds
-// that it has the log: one that can't be reached would otherwise count for the majority, and a cluster of one that takes
-// it in would decide nothing any more, not even that it goes (hashicorp/raft, configuration.go: nextConfiguration).
+// Join adds a server, or updates its address. It must be called on the leader. A new server is a non-voter until Repair
+// finds that it has caught up. Otherwise an unreachable server would count towards the quorum, and a one-server cluster
+// that added it could commit nothing, not even its removal (hashicorp/raft, configuration.go: nextConfiguration).
 func (n *Node) Join(ctx context.Context, s Server) error {
 	if slices.Contains(n.Servers(), s) {
 		return nil
 	}
 	return n.do(ctx, func() error {
-		return n.raft.AddNonvoter(hraft.ServerID(s.ID), hraft.ServerAddress(s.Addr), 0, rpcTime).Error()
+		return n.raft.AddNonvoter(hraft.ServerID(s.ID), hraft.ServerAddress(s.Addr), 0, rpcTimeout).Error()
 	})
 }
 
-// promote gives a server a vote.
+// promote makes a server a voter.
 func (n *Node) promote(ctx context.Context, s Server) error {
 	return n.do(ctx, func() error {
-		return n.raft.AddVoter(hraft.ServerID(s.ID), hraft.ServerAddress(s.Addr), 0, rpcTime).Error()
+		return n.raft.AddVoter(hraft.ServerID(s.ID), hraft.ServerAddress(s.Addr), 0, rpcTimeout).Error()
 	})
 }
 
-// Remove takes a server out. Only the leader can, also itself: it then ends to lead.
+// Remove removes a server. It must be called on the leader, which steps down if it removes itself.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	if !slices.ContainsFunc(n.Servers(), func(s Server) bool { return s.ID == id }) {
 		return nil
 	}
-	return n.do(ctx, func() error { return n.raft.RemoveServer(hraft.ServerID(id), 0, rpcTime).Error() })
+	return n.do(ctx, func() error { return n.raft.RemoveServer(hraft.ServerID(id), 0, rpcTimeout).Error() })
 }
 
-// Repair makes the next change that brings the configuration to what gossip sees, if there is
-// one. The leader calls it from time to time; it returns nil where there is nothing to do.
+// Repair makes at most one membership change, to bring the configuration closer to gossip's view. The leader calls it
+// periodically.
 func (n *Node) Repair(ctx context.Context, seen []Seen) error {
 	have := n.members()
-	n.sayWhoLearns(have, seen)
+	n.warnOfLaggingServers(have, seen)
 	c := nextChange(Seen{ID: n.o.ID, Expect: n.o.Expect}, have, seen)
 	switch c.Kind {
 	case addServer:
@@ -175,29 +174,29 @@ func (n *Node) Repair(ctx context.Context, seen []Seen) error {
 	return nil
 }
 
-// learnsLong is after what time without the log it is said what may be in a new server's way.
-const learnsLong = 10 * time.Second
+// catchUpWarningAfter is how long a new server may lag before a warning is logged.
+const catchUpWarningAfter = 10 * time.Second
 
-// sayWhoLearns says once of each server that is here and does not get the log what may be the reason.
-func (n *Node) sayWhoLearns(have []member, seen []Seen) {
+// warnOfLaggingServers logs a likely cause, once, for each live non-voter that does not catch up.
+func (n *Node) warnOfLaggingServers(have []member, seen []Seen) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	was := n.mu.learning
-	n.mu.learning = map[string]time.Time{}
+	was := n.mu.laggingSince
+	n.mu.laggingSince = map[string]time.Time{}
 	for _, m := range have {
-		if m.Knows || !slices.ContainsFunc(seen, func(s Seen) bool { return s.ID == m.ID && s.State == Alive }) {
+		if m.CaughtUp || !slices.ContainsFunc(seen, func(s Seen) bool { return s.ID == m.ID && s.State == Alive }) {
 			continue
 		}
 		since, known := was[m.ID]
 		switch {
 		case !known:
 			since = time.Now()
-		case !since.IsZero() && time.Since(since) >= n.o.testing.learnsLong:
+		case !since.IsZero() && time.Since(since) >= n.o.testing.catchUpWarningAfter:
 			since = time.Time{}
 			n.o.Logger.Warn("raft: a new server is not receiving the log, and cannot vote until it does: its Raft port, which is the listen.rpc port plus one, must be reachable from all servers",
 				"server", m.ID, "address", m.Addr)
 		}
-		n.mu.learning[m.ID] = since
+		n.mu.laggingSince[m.ID] = since
 	}
 }
 
@@ -210,17 +209,17 @@ const (
 	removeServer  changeKind = "remove"
 )
 
-// change is one step from a configuration to the next.
+// change is a single-server membership change.
 type change struct {
 	Kind   changeKind
 	Server Server
 	Why    string
 }
 
-// nextChange decides on one step. A server that only failed stays, since it may be back with its log, unless another
-// with its name is here to take its place. One that has left stays, too, while there are no more than the cluster was
-// made of: a host that is started again says goodbye, and without it one less may fail. One that has no vote yet goes
-// when it has left: nobody waits for it.
+// nextChange chooses the next membership change. A failed server stays, because it may return with its log, unless a
+// live server has taken its name. A voter that has left also stays unless there are more voters than the bootstrap
+// size: a host that reboots announces its departure, and removing it would reduce the fault tolerance. A non-voter that
+// has left is removed.
 func nextChange(self Seen, have []member, seen []Seen) change {
 	byID, size := map[string]Seen{}, self.Expect
 	for _, s := range seen {
@@ -232,20 +231,20 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 	byID[self.ID] = Seen{ID: self.ID, Name: byID[self.ID].Name, State: Alive}
 	alive, votes := 0, voters(have)
 	for _, m := range have {
-		if !m.Learns && byID[m.ID].State == Alive {
+		if !m.NonVoter && byID[m.ID].State == Alive {
 			alive++
 		}
 	}
 	seen = slices.SortedFunc(slices.Values(seen), func(x, y Seen) int { return cmp.Compare(x.ID, y.ID) })
-	// others are enough to decide without a server that is not here.
-	others := func(m member) bool { return m.Learns || majority(alive, votes-1) }
+	// quorumWithout reports whether the live voters are a quorum after the removal of an absent server.
+	quorumWithout := func(m member) bool { return m.NonVoter || majority(alive, votes-1) }
 
 	for _, m := range have {
 		is := byID[m.ID]
 		switch {
-		case is.State == Left && (m.Learns || votes > size) && others(m):
+		case is.State == Left && (m.NonVoter || votes > size) && quorumWithout(m):
 			return change{removeServer, m.Server, "it has left"}
-		case is.State == Failed && is.Name != "" && others(m) &&
+		case is.State == Failed && is.Name != "" && quorumWithout(m) &&
 			slices.ContainsFunc(seen, func(o Seen) bool { return o.State == Alive && o.Name == is.Name && o.ID != is.ID }):
 			return change{removeServer, m.Server, "another server has taken its name"}
 		}
@@ -260,17 +259,17 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 			return change{addServer, Server{s.ID, s.Addr}, "it is new"}
 		case at >= 0 && have[at].Addr != s.Addr:
 			return change{addServer, Server{s.ID, s.Addr}, "it has moved from " + have[at].Addr}
-		case at >= 0 && have[at].Learns && have[at].Knows && majority(alive+1, votes+1):
+		case at >= 0 && have[at].NonVoter && have[at].CaughtUp && majority(alive+1, votes+1):
 			return change{promoteServer, have[at].Server, "it has caught up"}
 		}
 	}
 	for _, m := range have {
-		if _, known := byID[m.ID]; !known && (m.Learns || votes > size) && others(m) {
-			return change{removeServer, m.Server, "it is no longer a gossip member"} // it left long ago
+		if _, known := byID[m.ID]; !known && (m.NonVoter || votes > size) && quorumWithout(m) {
+			return change{removeServer, m.Server, "it is no longer a gossip member"} // it left so long ago that gossip has forgotten it
 		}
 	}
 	return change{Kind: noChange}
 }
 
-// majority reports whether n of all servers can decide.
+// majority reports whether n of all voters are a quorum.
 func majority(n, all int) bool { return all > 0 && n > all/2 }

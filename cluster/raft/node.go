@@ -12,37 +12,40 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// rpcTime bounds a call to another server; for snapshots it grows with their size.
-const rpcTime = 2 * time.Second
+// rpcTimeout bounds an RPC to another server. For snapshots the library scales it with their size.
+const rpcTimeout = 2 * time.Second
 
-// Node is a server that takes part.
+// Node is one Raft server. It adds three guarantees to hashicorp/raft. Calls honour contexts, and their errors say
+// whether the command may have been committed, so that callers know when a retry is safe. Options.Lead starts only
+// after a barrier, so a leader never decides on stale state. Disk errors stall the server instead of crashing the
+// process, which also supervises executors.
 type Node struct {
 	o       Options
 	raft    *hraft.Raft
-	stream  *stream
+	stream  *streamLayer
 	network *transport
 	storage *storage
 	catchUp catchUp
 
-	// room bounds the calls under way.
-	room chan struct{}
-	// closing is closed first, ended when the library has ended.
+	// inFlight is a semaphore that bounds concurrent library calls.
+	inFlight chan struct{}
+	// closing is closed when Close starts, and ended when the library has shut down.
 	closing, ended chan struct{}
 	wg             sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
-		leading uint64          // term in which Lead runs, 0 while it does not
-		over    <-chan struct{} // closed when that term has ended, and Lead still has to
-		// learning is since when servers without a vote were seen to lack much; the zero time once that is said.
-		learning map[string]time.Time
+		leading   uint64          // the term in which Lead is running, or 0
+		termEnded <-chan struct{} // closed when that term ends, before Lead returns
+		// laggingSince holds the time at which each non-voter was first seen lagging, or the zero time after the
+		// warning.
+		laggingSince map[string]time.Time
 	}
 	closeOnce sync.Once
 	closeErr  error
 }
 
-// Open starts a server with what its directory holds. Close ends it. The listener is closed
-// with it, and where Open returns an error.
+// Open starts a server from the state in its directory. The listener is closed by Close, or if Open fails.
 func Open(o Options) (_ *Node, err error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -51,11 +54,11 @@ func Open(o Options) (_ *Node, err error) {
 		}
 		return nil, err
 	}
-	n := &Node{o: o, room: make(chan struct{}, 256), closing: make(chan struct{}), ended: make(chan struct{})}
+	n := &Node{o: o, inFlight: make(chan struct{}, 256), closing: make(chan struct{}), ended: make(chan struct{})}
 	if n.storage, err = openStorage(&n.o); err != nil {
 		return nil, errors.Join(err, o.Listener.Close())
 	}
-	stored, err := n.storage.look()
+	stored, err := n.storage.scan()
 	if err == nil && stored.Lost != 0 {
 		err = fmt.Errorf("raft: start server %s: %w; if the other servers have a quorum, remove this agent's data directory, and it joins them as a new server; "+
 			"if it was the only server, weir agent recover restores the log up to that entry", o.ID, stored.Err)
@@ -66,19 +69,19 @@ func Open(o Options) (_ *Node, err error) {
 	if n.o.Alone != 0 && len(stored.Servers) <= 1 {
 		n.o.Heartbeat = n.o.Alone
 	}
-	n.stream = newStream(&n.o)
+	n.stream = newStreamLayer(&n.o)
 	n.network = &transport{incoming: make(chan hraft.RPC), NetworkTransport: hraft.NewNetworkTransportWithConfig(&hraft.NetworkTransportConfig{
-		Stream: n.stream, MaxPool: 3, Timeout: rpcTime, Logger: newLogger(o.Logger), ServerAddressProvider: n.provider(),
-		// One request at a time. With two the library can wait for ever after a follower has refused entries: that
-		// one gets no more, though its leader's heartbeats go on, and the leader can't be closed.
+		Stream: n.stream, MaxPool: 3, Timeout: rpcTimeout, Logger: newLogger(o.Logger), ServerAddressProvider: n.provider(),
+		// Disable pipelining. With two requests in flight, the library can block for ever after a follower rejects
+		// entries: that follower then gets only heartbeats, and the leader cannot be closed.
 		MaxRPCsInFlight: 1,
 	})}
 	n.raft, err = hraft.NewRaft(n.o.config(), fsm{o.Registry}, n.storage.logs, n.storage.stable, n.storage.snapshots, n.network)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: start server %s: %w", o.ID, err), n.network.Close(), n.storage.close())
 	}
-	if n.storage.journal != nil {
-		n.storage.journal.running.Store(true)
+	if n.storage.logStore != nil {
+		n.storage.logStore.running.Store(true)
 	}
 	n.raft.RegisterObserver(hraft.NewObserver(nil, false, n.catchUp.observe))
 	n.wg.Go(n.relay)
@@ -86,7 +89,7 @@ func Open(o Options) (_ *Node, err error) {
 	return n, nil
 }
 
-// provider is nil where nobody knows addresses: raft looks for nil.
+// provider returns a nil interface if there is no address lookup, because the library tests for nil.
 func (n *Node) provider() hraft.ServerAddressProvider {
 	if n.o.Address == nil {
 		return nil
@@ -104,17 +107,16 @@ func (a addresses) ServerAddr(id hraft.ServerID) (hraft.ServerAddress, error) {
 	return "", fmt.Errorf("raft: the current address of server %s is unknown", id)
 }
 
-// Close ends the server. It does not hand on leadership; see Leave. It returns the same
-// each time.
+// Close stops the server without transferring leadership; see Leave. Repeated calls return the same result.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		close(n.closing)
-		n.settle()
-		// The library waits for its goroutines before it closes connections, and some of them
-		// wait for peers: so connections are closed in between.
+		n.drainCalls()
+		// The library waits for its goroutines before it closes connections, but some of them are blocked on peers. The
+		// connections are therefore closed between starting the shutdown and waiting for it.
 		done := n.raft.Shutdown()
 		_ = n.network.Close()
-		n.storage.wait.giveUp()
+		n.storage.retrier.giveUp()
 		n.closeErr = done.Error()
 		close(n.ended)
 		n.network.CloseStreams()
@@ -126,56 +128,54 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// settle waits for the calls under way. The library forgets to answer those whose entries are
-// decided but not applied when it ends. A leader without a majority answers when its lease is
-// over, so only a disk that hangs is left after this time.
-func (n *Node) settle() {
-	late := time.NewTimer(max(2*n.o.Heartbeat, 2*time.Second)) // short heartbeats make no machine faster
+// drainCalls waits for the calls in flight, because the library never answers those that are committed but not applied
+// at shutdown. A leader without a quorum answers when its lease expires, so only a hanging disk causes the timeout.
+func (n *Node) drainCalls() {
+	late := time.NewTimer(max(2*n.o.Heartbeat, 2*time.Second)) // a lower bound, because short heartbeats do not make disks faster
 	defer late.Stop()
-	for range cap(n.room) {
+	for range cap(n.inFlight) {
 		select {
-		case n.room <- struct{}{}:
+		case n.inFlight <- struct{}{}:
 		case <-late.C:
 			return
 		}
 	}
 }
 
-// Registry is what was decided, as far as this server knows.
+// Registry returns this server's replica of the state machine.
 func (n *Node) Registry() *registry.Registry { return n.o.Registry }
 
-// ID is the server's own.
+// ID returns this server's ID.
 func (n *Node) ID() string { return n.o.ID }
 
-// Addr is where others reach it.
+// Addr returns this server's advertised address.
 func (n *Node) Addr() string { return n.o.Advertise }
 
-// Leader is who leads, as far as this server knows; both are empty while nobody does.
+// Leader returns the leader that this server knows of, or empty strings.
 func (n *Node) Leader() (id, addr string) {
 	a, i := n.raft.LeaderWithID()
 	return string(i), string(a)
 }
 
-// Leading is the term in which this server leads and has caught up.
+// Leading returns the current term if this server is the leader and has caught up.
 func (n *Node) Leading() (term uint64, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	select {
-	case <-n.mu.over:
+	case <-n.mu.termEnded:
 		return 0, false
 	default:
 		return n.mu.leading, n.mu.leading != 0
 	}
 }
 
-// watchLeadership calls Lead, one term after the other.
+// watchLeadership runs lead for each term in which this server is the leader, never two at once.
 func (n *Node) watchLeadership() {
 	stop := func() {}
 	for {
 		select {
 		case leads := <-n.raft.LeaderCh():
-			// Between two words of leading there may have been one of not, which was
-			// overtaken: it is another term.
+			// LeaderCh drops notifications, so a second true may hide a loss of leadership. Treat it as a new term.
 			stop()
 			stop = func() {}
 			if leads {
@@ -197,7 +197,7 @@ func (n *Node) watchLeadership() {
 	}
 }
 
-// lead catches up and then leads until ctx ends.
+// lead applies the entries of earlier terms, and then calls Options.Lead.
 func (n *Node) lead(ctx context.Context) {
 	for n.Sync(ctx) != nil {
 		select {
@@ -219,29 +219,29 @@ func (n *Node) lead(ctx context.Context) {
 	}
 	n.setLeading(term, ctx.Done())
 	defer n.setLeading(0, nil)
-	n.CaughtUp() // remembers it beyond this term
+	n.CaughtUp() // sets ever, which outlasts this term
 	n.o.Lead(ctx, term)
 }
 
-func (n *Node) setLeading(term uint64, over <-chan struct{}) {
+func (n *Node) setLeading(term uint64, termEnded <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.leading = term
-	n.mu.over = over
+	n.mu.termEnded = termEnded
 }
 
-// Stats are figures for people.
+// Stats describes a server's Raft state, for status output.
 type Stats struct {
 	State   string `json:"state"`
 	Term    uint64 `json:"term"`
-	Last    uint64 `json:"last"`    // newest entry stored
-	Commit  uint64 `json:"commit"`  // newest entry decided
-	Applied uint64 `json:"applied"` // newest entry in the registry
-	// Contact is when the leader was heard last, by a follower.
+	Last    uint64 `json:"last"`    // the last stored index
+	Commit  uint64 `json:"commit"`  // the commit index
+	Applied uint64 `json:"applied"` // the last index applied to the registry
+	// Contact is the time of a follower's last contact with the leader.
 	Contact time.Time `json:"contact,omitzero"`
 }
 
-// Stats are those of this server.
+// Stats returns this server's Raft state.
 func (n *Node) Stats() Stats {
 	return Stats{
 		State: n.raft.State().String(), Term: n.raft.CurrentTerm(), Last: n.raft.LastIndex(),

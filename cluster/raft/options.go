@@ -15,60 +15,58 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// Options say how a server takes part.
+// Options configure a Node.
 type Options struct {
-	// ID is the server's own, for as long as its directory lives.
+	// ID identifies the server, and must stay the same for the lifetime of Dir.
 	ID string
-	// Listener is where other servers connect to. Open takes it over.
+	// Listener accepts connections from other servers. Open takes ownership of it.
 	Listener net.Listener
-	// Advertise is the host:port under which others reach it; that of Listener if empty.
+	// Advertise is the host:port at which other servers reach this one. Default: the address of Listener.
 	Advertise string
 	// Dial connects to another server. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Dir holds log and snapshots. Empty: they are in memory, and gone with the process.
+	// Dir holds the log and the snapshots. If it is empty, they are kept in memory only.
 	Dir string
-	// ServerTLS and ClientTLS are for connections from and to other servers. Both nil: plain.
+	// ServerTLS and ClientTLS are for inbound and outbound connections. If both are nil, connections are unencrypted.
 	ServerTLS, ClientTLS *tls.Config
 
-	// Expect is of how many servers the first configuration is made: 1, 3 or 5. Default: 1.
+	// Expect is the number of servers to bootstrap with: 1, 3 or 5. Default: 1.
 	Expect int
-	// Heartbeat is how long a follower waits for the leader's word, up to twice that, before
-	// it wants to lead; a leader without a majority gives up after four fifths of it.
-	// Default: 500 ms.
+	// Heartbeat is the election timeout, which is randomized up to twice this value. A leader that has no contact with
+	// a quorum steps down after four fifths of it. Default: 500 ms.
 	Heartbeat time.Duration
-	// Alone is there instead of Heartbeat where no other server takes part when this one is
-	// opened: it waits for nobody. It stays until the next Open. Default: Heartbeat.
+	// Alone replaces Heartbeat if the stored configuration has no other server, so that a single server elects itself
+	// quickly. It applies until the next Open. Default: Heartbeat.
 	Alone time.Duration
-	// SnapshotEvery is after how many entries the log is replaced by a snapshot.
-	// Default: 4096.
+	// SnapshotEvery is the number of entries after which a snapshot compacts the log. Default: 4096.
 	SnapshotEvery uint64
-	// SnapshotInterval is how often that is looked at. Default: 30 s.
+	// SnapshotInterval is how often that threshold is checked. Default: 30 s.
 	SnapshotInterval time.Duration
 
-	// Registry is what entries are applied to. Default: a new one.
+	// Registry is the state machine. Default: a new registry.
 	Registry *registry.Registry
-	// Lead is called, on a goroutine of its own, when this server leads and has caught up.
-	// It returns when its context ends, at the latest. Default: nothing.
+	// Lead is called on its own goroutine when this server is the leader and has caught up. It must return when its
+	// context ends. Default: it only waits.
 	Lead func(ctx context.Context, term uint64)
-	// Address finds where a server is to be reached now, by what gossip says of it;
-	// the one it joined with is used where it finds nothing. Default: none.
+	// Address returns a server's current address according to gossip. If it finds none, the address in the Raft
+	// configuration is used. Default: none.
 	Address func(id string) (hostPort string, ok bool)
 	// Now is the time written into entries. Default: time.Now.
 	Now func() time.Time
-	// Logger is told what raft does. Default: none.
+	// Logger receives the library's log output. Default: none.
 	Logger *slog.Logger
 
 	testing struct {
-		// disk comes between the library of the log and the disk.
+		// disk intercepts raft-wal's disk access.
 		disk func(types.VFS, types.MetaStore) (types.VFS, types.MetaStore)
-		// segment is the size of one of the log, in bytes.
+		// segment overrides segmentSize.
 		segment int
-		// wrap comes between a server and the network.
+		// wrap intercepts the server's connections.
 		wrap func(net.Conn) net.Conn
-		// trailing is how many entries stay behind a snapshot.
+		// trailing is the number of entries that the log retains after a snapshot.
 		trailing uint64
-		// learnsLong is there instead of the constant.
-		learnsLong time.Duration
+		// catchUpWarningAfter overrides the constant.
+		catchUpWarningAfter time.Duration
 	}
 }
 
@@ -107,15 +105,15 @@ func (o *Options) EnsureDefaults() {
 	if o.Advertise == "" && o.Listener != nil {
 		o.Advertise = o.Listener.Addr().String()
 	}
-	if o.testing.learnsLong == 0 {
-		o.testing.learnsLong = learnsLong
+	if o.testing.catchUpWarningAfter == 0 {
+		o.testing.catchUpWarningAfter = catchUpWarningAfter
 	}
 	if o.testing.trailing == 0 {
 		o.testing.trailing = o.SnapshotEvery
 	}
 }
 
-// Validate refuses what cannot work. It looks at options with their defaults.
+// Validate rejects invalid options. Call it after EnsureDefaults.
 func (o *Options) Validate() error {
 	switch {
 	case o.ID == "":
@@ -141,7 +139,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// maxAppend is how many entries go to a follower at once, of at most registry.MaxEntry each.
+// maxAppend is the number of entries per AppendEntries request. Each has at most registry.MaxEntry bytes.
 const maxAppend = 16
 
 func (o *Options) config() *hraft.Config {
@@ -155,7 +153,7 @@ func (o *Options) config() *hraft.Config {
 	c.SnapshotInterval = o.SnapshotInterval
 	c.SnapshotThreshold = o.SnapshotEvery
 	c.TrailingLogs = o.testing.trailing
-	c.ShutdownOnRemove = false // the agent decides what it does then
+	c.ShutdownOnRemove = false // the agent decides what to do after its removal
 	c.Logger = newLogger(o.Logger)
 	c.NoLegacyTelemetry = true
 	return c

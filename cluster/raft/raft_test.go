@@ -393,7 +393,7 @@ func TestTLS(t *testing.T) {
 		}
 		defer silent.Close()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), handshakeTime/2)
+	ctx, cancel := context.WithTimeout(t.Context(), handshakeTimeout/2)
 	defer cancel()
 	for _, n := range c.nodes {
 		if n != leader {
@@ -475,7 +475,7 @@ func TestBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A leader of a newer release has put it into the log.
-	if err := leader.raft.Apply(newer, rpcTime).Error(); err != nil {
+	if err := leader.raft.Apply(newer, rpcTimeout).Error(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := leader.Apply(t.Context(), &registry.AddEvent{Kind: "k"}, ""); !errors.Is(err, registry.ErrNewer) {

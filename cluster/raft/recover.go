@@ -8,18 +8,19 @@ import (
 	hraft "github.com/hashicorp/raft"
 )
 
-// Recovery is what Recover makes of a server.
+// Recovery is the result of Recover.
 type Recovery struct {
-	// Entries is how far the log goes; of these the last Lost ones can't be read, for the reason Why, and are left out.
+	// Entries is the last index of the log. Lost counts the entries that are dropped from its end, starting with the
+	// first unreadable one, and Why is the read error.
 	Entries, Lost uint64
 	Why           error
-	// Others are the servers that the cluster had besides.
+	// Others lists the other servers of the old configuration.
 	Others []Server
 }
 
-// Recover makes a cluster of one server of what that server has stored, for when the majority of the others is gone for
-// good. Open goes on with it. It takes all entries of the log for decided, which those at its end may not have been
-// (hashicorp/raft, api.go: RecoverCluster). The server must not run. With dry it changes nothing.
+// Recover turns a stopped server's stored state into a one-server cluster, after the quorum has been lost permanently.
+// Open then starts that cluster. All log entries are treated as committed, although the last ones may not have been
+// (hashicorp/raft, api.go: RecoverCluster). If dry is true, nothing is changed.
 func Recover(dir, id string, dry bool) (r Recovery, err error) {
 	o := &Options{ID: id, Dir: dir}
 	o.EnsureDefaults()
@@ -29,7 +30,7 @@ func Recover(dir, id string, dry bool) (r Recovery, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	c, err := s.look()
+	c, err := s.scan()
 	if err != nil {
 		return r, err
 	}
@@ -57,8 +58,8 @@ func Recover(dir, id string, dry bool) (r Recovery, err error) {
 			return r, fmt.Errorf("raft: recover server %s: %w", id, err)
 		}
 	}
-	_, nobody := hraft.NewInmemTransport("")
-	if err := hraft.RecoverCluster(o.config(), fsm{o.Registry}, s.logs, s.stable, s.snapshots, nobody, hraft.Configuration{Servers: self}); err != nil {
+	_, noPeers := hraft.NewInmemTransport("")
+	if err := hraft.RecoverCluster(o.config(), fsm{o.Registry}, s.logs, s.stable, s.snapshots, noPeers, hraft.Configuration{Servers: self}); err != nil {
 		return r, fmt.Errorf("raft: recover server %s: %w", id, err)
 	}
 	return r, nil

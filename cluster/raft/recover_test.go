@@ -78,7 +78,7 @@ func (c *servers) vote(leader *Node, s Seen) {
 func TestClosedPort(t *testing.T) {
 	said := &lines{}
 	c := newServers(t, func(o *Options) {
-		o.testing.learnsLong, o.Logger = 50*time.Millisecond, slog.New(slog.NewTextHandler(said, nil))
+		o.testing.catchUpWarningAfter, o.Logger = 50*time.Millisecond, slog.New(slog.NewTextHandler(said, nil))
 	})
 	leader := c.start("a")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")

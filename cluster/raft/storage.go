@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// keepSnapshots is how many are kept: the newest, and one in case that is broken.
+	// keepSnapshots is the number of retained snapshots: the latest, and a fallback in case it is corrupt.
 	keepSnapshots = 2
 	// cachedEntries are kept in memory, for followers that are nearly up to date.
 	cachedEntries = 256
 )
 
-// storage is where a server's log, votes and snapshots are.
+// storage holds a server's log store, stable store and snapshot store.
 type storage struct {
 	logs      hraft.LogStore
 	stable    hraft.StableStore
 	snapshots hraft.SnapshotStore
-	journal   *journal // nil: in memory
-	wait      *retrier
+	logStore  *logStore // nil for in-memory storage
+	retrier   *retrier
 	close     func() error
 }
 
-// openStorage opens a directory, or memory.
+// openStorage opens the storage in Options.Dir, or in memory.
 func openStorage(o *Options) (*storage, error) {
-	s := &storage{wait: newWaiter(o.Logger)}
+	s := &storage{retrier: newRetrier(o.Logger)}
 	if o.Dir == "" {
 		m := hraft.NewInmemStore()
 		s.logs = m
@@ -48,40 +48,42 @@ func openStorage(o *Options) (*storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.journal, err = openJournal(dir, o, s.wait); err != nil {
+	if s.logStore, err = openLogStore(dir, o, s.retrier); err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: open the log in %s: %w", dir, err), unlock())
 	}
-	s.close = func() error { return errors.Join(s.journal.Close(), unlock()) }
+	s.close = func() error { return errors.Join(s.logStore.Close(), unlock()) }
 	if s.snapshots, err = hraft.NewFileSnapshotStoreWithLogger(o.Dir, keepSnapshots, newLogger(o.Logger)); err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: open the snapshots in %s: %w", o.Dir, err), s.close())
 	}
-	if s.logs, err = hraft.NewLogCache(cachedEntries, s.journal); err != nil {
+	if s.logs, err = hraft.NewLogCache(cachedEntries, s.logStore); err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: cache of the log: %w", err), s.close())
 	}
-	s.stable = retryingStore{votes{s.journal}, s.wait}
+	s.stable = retryingStore{stableStore{s.logStore}, s.retrier}
 	return s, nil
 }
 
-// votes are beside the log, in its file of metadata.
-type votes struct{ j *journal }
+// stableStore keeps the term and the vote in the log's metadata file.
+type stableStore struct{ j *logStore }
 
-func (v votes) Set(key, value []byte) error              { return v.j.now().Set(key, value) }
-func (v votes) Get(key []byte) ([]byte, error)           { return v.j.now().Get(key) }
-func (v votes) SetUint64(key []byte, value uint64) error { return v.j.now().SetUint64(key, value) }
-func (v votes) GetUint64(key []byte) (uint64, error)     { return v.j.now().GetUint64(key) }
+func (v stableStore) Set(key, value []byte) error    { return v.j.current().Set(key, value) }
+func (v stableStore) Get(key []byte) ([]byte, error) { return v.j.current().Get(key) }
+func (v stableStore) SetUint64(key []byte, value uint64) error {
+	return v.j.current().SetUint64(key, value)
+}
+func (v stableStore) GetUint64(key []byte) (uint64, error) { return v.j.current().GetUint64(key) }
 
-// content is what a server has stored.
+// content summarizes a server's stored state.
 type content struct {
-	// Last is the newest entry, Lost the oldest one that can't be read, for the reason Err.
+	// Last is the last index. Lost is the index of the first unreadable entry, or 0, and Err its error.
 	Last, Lost uint64
 	Err        error
-	// Servers are those of the newest configuration.
+	// Servers is the latest configuration.
 	Servers []hraft.Server
 }
 
-// look reads through what the server would go on with.
-func (s *storage) look() (c content, err error) {
-	all, err := s.snapshots.List() // the newest first
+// scan reads all log entries that the server might need after a start.
+func (s *storage) scan() (c content, err error) {
+	all, err := s.snapshots.List() // newest first
 	if err != nil {
 		return c, fmt.Errorf("raft: list the snapshots: %w", err)
 	}
@@ -89,7 +91,7 @@ func (s *storage) look() (c content, err error) {
 	if len(all) > 0 {
 		c.Last = all[0].Index
 		c.Servers = all[0].Configuration.Servers
-		from = all[len(all)-1].Index + 1 // it may have to go on from there
+		from = all[len(all)-1].Index + 1 // the server may have to fall back to the oldest snapshot
 	}
 	first, err := s.logs.FirstIndex()
 	if err != nil {
@@ -115,34 +117,34 @@ func (s *storage) look() (c content, err error) {
 	return c, nil
 }
 
-// retryingStore is a stable store that does not fail to store the term. The library panics if it
-// does (hashicorp/raft, raft.go: setCurrentTerm), which would end the agent and all executors with it. So it is tried
-// again until it works. A vote that cannot be stored is refused by the library.
+// retryingStore is a stable store that retries storing the term until it succeeds. The library panics if that write
+// fails (hashicorp/raft, raft.go: setCurrentTerm), which would end the agent and all its executors. If a vote cannot be
+// stored, the library withholds the vote.
 type retryingStore struct {
 	hraft.StableStore
-	wait *retrier
+	retrier *retrier
 }
 
-// SetUint64 returns nil, too, when the server is being closed: its connections are then
-// closed already, so nobody hears of a term that is not stored.
+// SetUint64 also returns nil if the server is closed first. Its connections are closed by then, so no peer can observe
+// a term that was not stored.
 func (p retryingStore) SetUint64(key []byte, value uint64) error {
 	store := func() error { return p.StableStore.SetUint64(key, value) }
 	if err := store(); err != nil {
-		_ = p.wait.until("the term cannot be stored", err, store)
+		_ = p.retrier.until("the term cannot be stored", err, store)
 	}
 	return nil
 }
 
-// retrier does again what has to work. Meanwhile the server is silent, as if it were dead, and others go on without it.
+// retrier retries writes that must not fail. Meanwhile the server is unresponsive, and its peers treat it as failed.
 type retrier struct {
 	log       *slog.Logger
 	closing   chan struct{}
 	closeOnce sync.Once
 }
 
-func newWaiter(log *slog.Logger) *retrier { return &retrier{log: log, closing: make(chan struct{})} }
+func newRetrier(log *slog.Logger) *retrier { return &retrier{log: log, closing: make(chan struct{})} }
 
-// until returns when again does not fail, or with its error when the server is being closed.
+// until calls again until it succeeds. If the server is closed first, until returns the last error.
 func (w *retrier) until(what string, err error, again func() error) error {
 	for pause := 10 * time.Millisecond; err != nil; pause = min(2*pause, 2*time.Second) {
 		w.log.Error("raft: "+what+"; the server retries until it succeeds", "error", err)
@@ -156,5 +158,5 @@ func (w *retrier) until(what string, err error, again func() error) error {
 	return nil
 }
 
-// giveUp ends the waiting.
+// giveUp ends all retries.
 func (w *retrier) giveUp() { w.closeOnce.Do(func() { close(w.closing) }) }

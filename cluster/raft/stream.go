@@ -13,24 +13,23 @@ import (
 )
 
 const (
-	// maxInbound bounds the connections that others have open: each holds buffers of
-	// half a megabyte. Servers need a few each.
+	// maxInbound bounds the inbound connections, each of which has half a megabyte of buffers. A peer needs only a few.
 	maxInbound = 64
-	// handshakeTime bounds a TLS handshake.
-	handshakeTime = 5 * time.Second
+	// handshakeTimeout bounds a TLS handshake.
+	handshakeTimeout = 5 * time.Second
 )
 
 var errStreamClosed = errors.New("raft: the server is closed")
 
-// stream is raft's way to other servers. It knows every connection, so that closing it
-// ends them all: the library leaves those it has accepted open until the peer ends them.
-type stream struct {
+// streamLayer is the hraft.StreamLayer. It tracks all connections so that Close can end them: the library leaves
+// accepted connections open until the peer closes them.
+type streamLayer struct {
 	listener       net.Listener
 	advertise      address
 	server, client *tls.Config
 
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
-	wrap     func(net.Conn) net.Conn // of tests; nil: none
+	wrap     func(net.Conn) net.Conn // for tests; may be nil
 	ctx      context.Context
 	cancel   context.CancelFunc
 	accepted chan net.Conn
@@ -38,22 +37,22 @@ type stream struct {
 
 	mu struct {
 		sync.Mutex
-		closed    bool
-		conns     map[*conn]struct{}
-		inbound   int
-		strangers uint64 // so far
+		closed     bool
+		conns      map[*conn]struct{}
+		inbound    int
+		handshakes uint64 // the last value of conn.handshakeSeq
 	}
 }
 
-// address is a host:port that need not be a number.
+// address is a host:port whose host may be a name.
 type address string
 
 func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return string(a) }
 
-// newStream starts to accept connections.
-func newStream(o *Options) *stream {
-	s := &stream{
+// newStreamLayer starts accepting connections.
+func newStreamLayer(o *Options) *streamLayer {
+	s := &streamLayer{
 		listener: o.Listener, advertise: address(o.Advertise), server: o.ServerTLS, client: o.ClientTLS,
 		accepted: make(chan net.Conn), dial: o.Dial, wrap: o.testing.wrap,
 	}
@@ -63,7 +62,7 @@ func newStream(o *Options) *stream {
 	return s
 }
 
-func (s *stream) listen() {
+func (s *streamLayer) listen() {
 	pause := time.Millisecond
 	for s.ctx.Err() == nil {
 		c, err := s.listener.Accept()
@@ -77,16 +76,16 @@ func (s *stream) listen() {
 		}
 		pause = time.Millisecond
 		if t := s.track(c, true); t != nil {
-			s.wg.Go(func() { s.welcome(t) })
+			s.wg.Go(func() { s.handshake(t) })
 		}
 	}
 }
 
-// welcome shakes hands, each connection by itself: a silent one keeps nobody waiting.
-func (s *stream) welcome(c *conn) {
+// handshake authenticates an inbound connection. It has its own goroutine, so that a silent peer blocks no other.
+func (s *streamLayer) handshake(c *conn) {
 	if s.server != nil {
 		t := tls.Server(c.Conn, s.server)
-		ctx, cancel := context.WithTimeout(s.ctx, handshakeTime)
+		ctx, cancel := context.WithTimeout(s.ctx, handshakeTimeout)
 		err := t.HandshakeContext(ctx)
 		cancel()
 		if err != nil {
@@ -95,7 +94,7 @@ func (s *stream) welcome(c *conn) {
 		}
 		c.Conn = t
 		s.mu.Lock()
-		c.stranger = 0
+		c.handshakeSeq = 0
 		s.mu.Unlock()
 	}
 	select {
@@ -105,20 +104,20 @@ func (s *stream) welcome(c *conn) {
 	}
 }
 
-// track takes a connection into the books; nil if it may not stay, and is closed. When there are too many, the oldest one
-// whose peer has yet to prove who it is makes room: who connects and says nothing keeps no server out.
-func (s *stream) track(c net.Conn, inbound bool) *conn {
+// track registers a connection, or closes it and returns nil. At the limit it evicts the oldest unauthenticated
+// connection, so that silent clients cannot lock out servers.
+func (s *streamLayer) track(c net.Conn, inbound bool) *conn {
 	if s.wrap != nil {
 		c = s.wrap(c)
 	}
 	t := &conn{Conn: c, raw: c, stream: s, inbound: inbound}
 	s.mu.Lock()
 	if inbound && s.server != nil {
-		s.mu.strangers++
-		t.stranger = s.mu.strangers
+		s.mu.handshakes++
+		t.handshakeSeq = s.mu.handshakes
 	}
 	if inbound && s.mu.inbound >= maxInbound {
-		s.dropStrangerLocked()
+		s.evictUnauthenticatedLocked()
 	}
 	refuse := s.mu.closed || inbound && s.mu.inbound >= maxInbound
 	if !refuse {
@@ -135,30 +134,30 @@ func (s *stream) track(c net.Conn, inbound bool) *conn {
 	return t
 }
 
-func (s *stream) dropStrangerLocked() {
+func (s *streamLayer) evictUnauthenticatedLocked() {
 	var oldest *conn
 	for c := range s.mu.conns {
-		if c.stranger > 0 && (oldest == nil || c.stranger < oldest.stranger) {
+		if c.handshakeSeq > 0 && (oldest == nil || c.handshakeSeq < oldest.handshakeSeq) {
 			oldest = c
 		}
 	}
 	if oldest != nil {
 		delete(s.mu.conns, oldest)
 		s.mu.inbound--
-		_ = oldest.raw.Close() // its handshake ends with that
+		_ = oldest.raw.Close() // which aborts its handshake
 	}
 }
 
-// conn is a connection in the books.
+// conn is a tracked connection.
 type conn struct {
 	net.Conn
-	raw      net.Conn // below TLS
-	stream   *stream
-	inbound  bool
-	stranger uint64 // counts those that have yet to prove who they are, by stream.mu; 0: it has, or need not
+	raw          net.Conn // without TLS
+	stream       *streamLayer
+	inbound      bool
+	handshakeSeq uint64 // arrival order while unauthenticated, otherwise 0; guarded by stream.mu
 }
 
-// Close also takes it out of the books. It does not wait to say goodbye in TLS.
+// Close closes and unregisters the connection. It skips TLS's close_notify, which could block.
 func (c *conn) Close() error {
 	s := c.stream
 	s.mu.Lock()
@@ -173,8 +172,8 @@ func (c *conn) Close() error {
 	return c.raw.Close()
 }
 
-// Accept returns connections whose peers have proved who they are.
-func (s *stream) Accept() (net.Conn, error) {
+// Accept returns the next connection that has completed its handshake.
+func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
 		return c, nil
@@ -184,10 +183,10 @@ func (s *stream) Accept() (net.Conn, error) {
 }
 
 // Addr is the advertised address.
-func (s *stream) Addr() net.Addr { return s.advertise }
+func (s *streamLayer) Addr() net.Addr { return s.advertise }
 
 // Dial connects to another server.
-func (s *stream) Dial(to hraft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(to hraft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	raw, err := s.dial(ctx, string(to))
@@ -220,8 +219,8 @@ func (s *stream) Dial(to hraft.ServerAddress, timeout time.Duration) (net.Conn, 
 	return c, nil
 }
 
-// Close ends all connections and waits for the goroutines here.
-func (s *stream) Close() error {
+// Close closes all connections and waits for the stream layer's goroutines.
+func (s *streamLayer) Close() error {
 	s.mu.Lock()
 	was := s.mu.closed
 	s.mu.closed = true

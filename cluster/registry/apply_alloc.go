@@ -28,7 +28,7 @@ func (cmd *PutAllocs) apply(c *change) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkRoom(cmd); err != nil {
+	if err := c.checkCapacity(cmd); err != nil {
 		return err
 	}
 	c.result.Repeat = !c.put(cmd, term)
@@ -51,7 +51,7 @@ func (cmd *PutAllocs) checkStatus(j *Job) error {
 	return nil
 }
 
-// checkPlace looks at each new allocation by itself, and returns the job's term behind them.
+// checkPlace validates each new allocation, and returns the job's term after their placement.
 func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 	term = j.Term
 	coordinators := 0
@@ -93,8 +93,8 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 	return term, nil
 }
 
-// checkRoom looks at the nodes on which allocations are to be put.
-func (c *change) checkRoom(cmd *PutAllocs) error {
+// checkCapacity checks that the target nodes are unchanged, are ready and have enough free slots.
+func (c *change) checkCapacity(cmd *PutAllocs) error {
 	if c.s.live+len(cmd.Place) > MaxAllocs {
 		return fmt.Errorf("%w: there are %d executors; the limit is %d", ErrLimit, c.s.live, MaxAllocs)
 	}
@@ -131,7 +131,7 @@ func (s *state) used(n *Node) (slots int) {
 	return slots
 }
 
-// put does what was checked, and reports whether anything has changed.
+// put applies a validated command, and reports whether anything has changed.
 func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 	moves := slices.ContainsFunc(cmd.Stop, c.isDrainedWorker)
 	stopped := c.stop(cmd.Stop)
@@ -147,11 +147,11 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 		return false
 	}
 	if term != j.Term {
-		j.Restarted, j.Report.Restarts = j.Restarted+j.Report.Restarts, 0 // another coordinator counts from 0
+		j.Restarted, j.Report.Restarts = j.Restarted+j.Report.Restarts, 0 // the new coordinator counts from 0
 		if c.lostCoordinator(j) {
 			j.Restarted++
 		}
-		j.Summary = nil // it may also number attempts from 1
+		j.Summary = nil // the new coordinator may also number attempts from 1
 	}
 	if len(cmd.Place) > 0 && j.Started == 0 {
 		j.Started = c.time
@@ -169,10 +169,10 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 		c.s.live++
 		j.Allocs = append(j.Allocs, a.ID)
 	}
-	c.s.sortMade(j.Allocs)
+	c.s.sortByCreation(j.Allocs)
 	c.s.jobs[cmd.Job] = j
 	if n := len(cmd.Place); n > 0 || stopped > 0 {
-		c.note(Event{Kind: EventPlaced, Job: cmd.Job, Text: fmt.Sprintf("%d executors placed, %d told to stop; term %d", n, stopped, term)})
+		c.addEvent(Event{Kind: EventPlaced, Job: cmd.Job, Text: fmt.Sprintf("%d executors placed, %d told to stop; term %d", n, stopped, term)})
 	}
 	if status {
 		c.setJobStatus(cmd.Job, cmd.Status, reason)
@@ -182,8 +182,8 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 	return true
 }
 
-// lostCoordinator reports whether the newest coordinator of a job's version has ended though nobody told it to, as
-// its user does with a new version, and the leader when a node is drained.
+// lostCoordinator reports whether the latest coordinator of the job's version ended without being told to stop. It is
+// told to stop when a new version is submitted, or when its node is drained.
 func (c *change) lostCoordinator(j *Job) bool {
 	return slices.ContainsFunc(j.Allocs, func(id api.AllocID) bool {
 		a := &c.s.allocs[id].Alloc
@@ -201,14 +201,14 @@ func (c *change) isDrainedWorker(id api.AllocID) bool {
 	return n != nil && n.Status == api.NodeDraining
 }
 
-// sortMade sorts a job's allocations by their making, which a snapshot can tell: j.9 comes before j.10.
-func (s *state) sortMade(ids []api.AllocID) {
+// sortByCreation sorts allocations in an order that can be rebuilt from a snapshot: j.9 precedes j.10.
+func (s *state) sortByCreation(ids []api.AllocID) {
 	slices.SortFunc(ids, func(x, y api.AllocID) int {
 		return cmp.Or(cmp.Compare(s.allocs[x].Made, s.allocs[y].Made), cmp.Compare(len(x), len(y)), cmp.Compare(x, y))
 	})
 }
 
-// stop asks for the end of allocations, and counts those for which that is new.
+// stop marks allocations to be stopped, and returns how many were not marked before.
 func (c *change) stop(ids []api.AllocID) (n int) {
 	for _, id := range ids {
 		if a := c.s.allocs[id]; a.Live() && !a.Alloc.Stop {
@@ -241,8 +241,8 @@ func (cmd *UpdateAllocs) apply(c *change) error {
 			}
 			continue
 		}
-		// The report comes first: it may be the last word of a coordinator that has ended.
-		if status.Job != nil && c.report(a, status.Job) {
+		// Apply the job report first: it may be the final report of a coordinator that has exited.
+		if status.Job != nil && c.applyReport(a, status.Job) {
 			changed = true
 		}
 		if c.updateAlloc(c.s.allocs[status.Alloc], status) {
@@ -253,7 +253,7 @@ func (cmd *UpdateAllocs) apply(c *change) error {
 	return nil
 }
 
-// updateAlloc takes over what is told of a live allocation, and reports whether it is news.
+// updateAlloc applies the reported status of a live allocation, and reports whether anything has changed.
 func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 	summary := status.Summary
 	status.Job = nil
@@ -268,7 +268,7 @@ func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 		status.Lines[i] = api.Shorten(line, MaxLine)
 	}
 	if status.State == api.AllocPending && was.Status.State == api.AllocRunning {
-		return false // an older word that came late
+		return false // a stale report
 	}
 	if sameStatus(&status, &was.Status) {
 		return false
@@ -281,7 +281,7 @@ func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 	c.s.allocs[status.Alloc] = a
 	if a.Live() {
 		if a.Alloc.Coordinator {
-			// Agents that run the job are concerned: see Mark.
+			// Replace the job's record, so that the agents that run the job see a change; see Mark.
 			c.s.jobs[a.Alloc.Job] = c.s.jobs[a.Alloc.Job].clone()
 		}
 		return true
@@ -306,8 +306,8 @@ func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 	if status.Exit != "" {
 		text += ": " + status.Exit
 	}
-	c.note(Event{Kind: EventExecutor, Job: j.Name, Node: a.Alloc.Node, Alloc: status.Alloc, Text: text})
-	c.forgetAllocs(j.Name)
+	c.addEvent(Event{Kind: EventExecutor, Job: j.Name, Node: a.Alloc.Node, Alloc: status.Alloc, Text: text})
+	c.pruneAllocs(j.Name)
 	return true
 }
 
@@ -316,9 +316,9 @@ func sameStatus(x, y *api.AllocStatus) bool {
 		x.Exit == y.Exit && x.ExitCode == y.ExitCode && slices.Equal(x.Lines, y.Lines)
 }
 
-// forgetAllocs drops those of a job's ended allocations above the bound that ended first. Two stay: the newest, since the
-// next one's number follows from it, and the newest coordinator, whose end counts as a restart.
-func (c *change) forgetAllocs(job string) {
+// pruneAllocs removes a job's earliest ended allocations above MaxAllocsEnded. It keeps the latest allocation, from
+// which the next one's number is derived, and the latest coordinator, whose end counts as a restart.
+func (c *change) pruneAllocs(job string) {
 	j := c.s.jobs[job]
 	over := -MaxAllocsEnded
 	var ended []api.AllocID

@@ -91,7 +91,7 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 		j.Versions = slices.Delete(j.Versions, 0, 1)
 	}
 	if was != nil && was.Spec().Parallelism != spec.Parallelism {
-		j.Scale.Parallelism = 0 // whoever submits another parallelism means it
+		j.Scale.Parallelism = 0 // a newly submitted parallelism overrides earlier scaling
 	}
 	j.Restarted = 0
 	j.Report.Restarts = 0
@@ -107,7 +107,7 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	j.Save = Save{}
 	c.s.jobs[j.Name] = j
 	c.result.Version = spec.Version
-	c.note(Event{Kind: EventSubmitted, Job: j.Name, Text: fmt.Sprintf("version %d", spec.Version)})
+	c.addEvent(Event{Kind: EventSubmitted, Job: j.Name, Text: fmt.Sprintf("version %d", spec.Version)})
 	return nil
 }
 
@@ -135,14 +135,14 @@ func checkSpec(spec *api.JobSpec) error {
 }
 
 func specSize(spec *api.JobSpec) (int, error) {
-	form, err := marshal(spec)
+	encoded, err := marshal(spec)
 	if err != nil {
 		return 0, fmt.Errorf("%w: specification of job %s: %w", ErrForm, spec.Name, err)
 	}
-	return len(form), nil
+	return len(encoded), nil
 }
 
-// sameSpec compares what a user writes, not what the registry adds.
+// sameSpec compares two specifications, ignoring the fields that the registry sets.
 func sameSpec(x, y api.JobSpec) bool {
 	for _, s := range []*api.JobSpec{&x, &y} {
 		s.Version = 0
@@ -215,7 +215,7 @@ func (cmd *SetWish) apply(c *change) error {
 		text += ", with a savepoint"
 	}
 	c.s.jobs[cmd.Job] = j
-	c.note(Event{Kind: EventWish, Job: cmd.Job, Text: text})
+	c.addEvent(Event{Kind: EventWish, Job: cmd.Job, Text: text})
 	if ended {
 		c.setJobStatus(cmd.Job, api.JobPending, "")
 	}
@@ -250,12 +250,12 @@ func (cmd *SetScale) apply(c *change) error {
 	if cmd.Reason != "" {
 		text += ": " + cmd.Reason
 	}
-	c.note(Event{Kind: EventScale, Job: cmd.Job, Text: text})
+	c.addEvent(Event{Kind: EventScale, Job: cmd.Job, Text: text})
 	return nil
 }
 
-// report takes over what a coordinator tells of its job, and reports whether it is news.
-func (c *change) report(a *Alloc, report *api.JobReport) bool {
+// applyReport applies a coordinator's report on its job, and reports whether anything has changed.
+func (c *change) applyReport(a *Alloc, report *api.JobReport) bool {
 	j := c.s.jobs[a.Alloc.Job]
 	if !a.Alloc.Coordinator || a.Alloc.Term != j.Term || a.Alloc.Version != j.Spec().Version || j.Status.Ended() {
 		return false
@@ -266,70 +266,71 @@ func (c *change) report(a *Alloc, report *api.JobReport) bool {
 	default:
 		return false
 	}
-	news := *report
-	news.Reason = api.Shorten(news.Reason, MaxReason)
-	notes := news.Notes
-	news.Notes = "" // they become events
-	if len(news.Result) > MaxResult || !news.Status.Ended() {
-		news.Result = ""
+	next := *report
+	next.Reason = api.Shorten(next.Reason, MaxReason)
+	notes := next.Notes
+	next.Notes = "" // stored as events instead
+	if len(next.Result) > MaxResult || !next.Status.Ended() {
+		next.Result = ""
 	}
-	if news == j.Report {
-		return false // also where the leader has decided another status since: it knew of this report
+	if next == j.Report {
+		return false // even if the leader has changed the status since: it had seen this report
 	}
 	was := j
 	j = j.clone()
-	j.Report = news
+	j.Report = next
 	j.Reported = c.time
-	if j.Moved = was.moved(news); j.Moved > was.Moved {
+	if j.Moved = was.moved(next); j.Moved > was.Moved {
 		j.Moving = false
 	}
-	if was.ran(news, c.time) {
-		j.Versions[len(j.Versions)-1].Ran = true // a clone's
+	if was.madeProgress(next, c.time) {
+		j.Versions[len(j.Versions)-1].Ran = true // Versions belongs to the clone
 	}
-	if news.Slots != was.Report.Slots {
+	if next.Slots != was.Report.Slots {
 		j.Index = c.index
 	}
 	c.s.jobs[j.Name] = j
-	c.noted(j.Name, notes, news, was.Report)
-	if news.Status != was.Status || news.Reason != was.Reason {
-		c.setJobStatus(j.Name, news.Status, news.Reason)
+	c.addNoteEvents(j.Name, notes, next, was.Report)
+	if next.Status != was.Status || next.Reason != was.Reason {
+		c.setJobStatus(j.Name, next.Status, next.Reason)
 	}
 	return true
 }
 
-// steady is for how long a job runs, in microseconds, until that counts where it has no epochs.
-const steady = 30_000_000
+// stableAfter is how long, in microseconds, a job without checkpoints must run to count as having made progress.
+const stableAfter = 30_000_000
 
-// ran reports whether the newest version has got ahead, by a report that comes at a time: it has committed an epoch
-// since the one before, or has run for a while.
-func (j *Job) ran(news api.JobReport, at int64) bool {
+// madeProgress reports whether a report at the given time shows that the latest version works: it has committed a
+// checkpoint since the previous report, or has been running for stableAfter.
+func (j *Job) madeProgress(next api.JobReport, at int64) bool {
 	if j.Reported < j.Spec().Submitted || j.Report.Attempt == 0 {
-		return false // that one was of another version
+		return false // the previous report was of another version
 	}
-	return news.Epoch > j.Report.Epoch || j.Status == api.JobRunning && at-j.Since >= steady
+	return next.Epoch > j.Report.Epoch || j.Status == api.JobRunning && at-j.Since >= stableAfter
 }
 
-// maxNotes is how many events one report makes at most.
+// maxNotes bounds the events that one report adds.
 const maxNotes = 32
 
-// noted makes events of what a coordinator has noted since its last report. It counts on over all attempts.
-func (c *change) noted(job, notes string, now, was api.JobReport) {
-	news := now.Noted
-	if now.Noted >= was.Noted && c.told(c.s.jobs[job]) { // else another coordinator counts
-		news -= was.Noted
+// addNoteEvents adds an event for each note that is new since the coordinator's last report. The report's Noted is a
+// running total over all attempts.
+func (c *change) addNoteEvents(job, notes string, now, was api.JobReport) {
+	added := now.Noted
+	if now.Noted >= was.Noted && c.hasNoteEvents(c.s.jobs[job]) { // otherwise a new coordinator has restarted the count
+		added -= was.Noted
 	}
-	if news == 0 || notes == "" {
+	if added == 0 || notes == "" {
 		return
 	}
 	lines := strings.Split(notes, "\n")
-	for _, line := range lines[max(0, len(lines)-int(min(news, maxNotes))):] {
-		c.note(Event{Kind: EventTask, Job: job, Text: line})
+	for _, line := range lines[max(0, len(lines)-int(min(added, maxNotes))):] {
+		c.addEvent(Event{Kind: EventTask, Job: job, Text: line})
 	}
 }
 
-// told reports whether there are events of what the job's newest coordinator has noted. Where the oldest event that is
-// kept came after it, there were.
-func (c *change) told(j *Job) bool {
+// hasNoteEvents reports whether notes of the job's latest coordinator have been stored as events. If all retained
+// events are later than that coordinator's placement, it assumes so.
+func (c *change) hasNoteEvents(j *Job) bool {
 	var made uint64
 	for _, id := range j.Allocs {
 		if a := c.s.allocs[id]; a.Alloc.Coordinator && a.Alloc.Term == j.Term {
@@ -344,7 +345,7 @@ func (c *change) told(j *Job) bool {
 	return len(j.Events) > 0
 }
 
-// setJobStatus brings a job to a status. One that ends tells its executors so.
+// setJobStatus changes a job's status. If the job ends, its executors are told to stop.
 func (c *change) setJobStatus(name string, status api.JobStatus, reason string) {
 	defer c.followRun(name)
 	was := c.s.jobs[name]
@@ -365,16 +366,16 @@ func (c *change) setJobStatus(name string, status api.JobStatus, reason string) 
 	if reason != "" {
 		text += ": " + reason
 	}
-	c.note(Event{Kind: EventStatus, Job: name, Text: text})
+	c.addEvent(Event{Kind: EventStatus, Job: name, Text: text})
 	if status.Ended() {
 		c.stop(j.Allocs)
-		c.forgetJobs(name)
+		c.pruneJobs(name)
 	}
 }
 
-// forgetJobs drops the jobs that ended first, above the bound; not the one that ends now,
-// and none that still has executors.
-func (c *change) forgetJobs(now string) {
+// pruneJobs removes the earliest ended jobs above MaxEnded. It keeps the job that is ending now, and jobs with live
+// executors.
+func (c *change) pruneJobs(ending string) {
 	var ended []*Job
 	for _, j := range c.s.jobs {
 		if j.Status.Ended() {
@@ -389,7 +390,7 @@ func (c *change) forgetJobs(now string) {
 	})
 	over := len(ended) - MaxEnded
 	for _, j := range ended {
-		if over > 0 && j.Name != now && !c.hasLive(j) {
+		if over > 0 && j.Name != ending && !c.hasLive(j) {
 			c.remove(j)
 			over--
 		}
@@ -419,6 +420,6 @@ func (cmd *ForgetJob) apply(c *change) error {
 		return fmt.Errorf("%w: job %s is %s, and its executors are still shutting down", ErrRefused, cmd.Job, j.Status)
 	}
 	c.remove(j)
-	c.note(Event{Kind: EventJobRemoved, Text: "job " + cmd.Job + " was removed"})
+	c.addEvent(Event{Kind: EventJobRemoved, Text: "job " + cmd.Job + " was removed"})
 	return nil
 }

@@ -20,13 +20,13 @@ func (cmd *RegisterNode) apply(c *change) error {
 	if info.Slots < 0 {
 		return fmt.Errorf("%w: node %s has %d slots", ErrRefused, info.Name, info.Slots)
 	}
-	form, err := marshal(&info)
+	encoded, err := marshal(&info)
 	if err != nil {
 		return fmt.Errorf("%w: node %s: %w", ErrForm, info.Name, err)
 	}
-	if len(form) > MaxNode {
+	if len(encoded) > MaxNode {
 		return fmt.Errorf("%w: the metadata of node %s has %d bytes, and the limit is %d: give it fewer or shorter tags",
-			ErrLimit, info.Name, len(form), MaxNode)
+			ErrLimit, info.Name, len(encoded), MaxNode)
 	}
 	for _, other := range c.s.nodes {
 		if other.Info.Name == info.Name && other.Info.ID != info.ID && !other.Gone() {
@@ -37,12 +37,12 @@ func (cmd *RegisterNode) apply(c *change) error {
 	was := c.s.nodes[info.ID]
 	switch {
 	case was == nil:
-		if err := c.makeRoomForNode(); err != nil {
+		if err := c.evictNodeIfFull(); err != nil {
 			return err
 		}
 		n := &Node{Info: info, Status: api.NodeReady, Since: c.time, Registration: 1, Life: cmd.Life, Index: c.index}
 		c.s.nodes[info.ID] = n
-		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " has joined"})
+		c.addEvent(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " has joined"})
 		return nil
 	case was.Gone():
 		n := was.clone()
@@ -60,18 +60,18 @@ func (cmd *RegisterNode) apply(c *change) error {
 			text += ", and is still drained"
 		}
 		c.s.nodes[info.ID] = n
-		c.note(Event{Kind: EventNode, Node: info.ID, Text: text})
+		c.addEvent(Event{Kind: EventNode, Node: info.ID, Text: text})
 		return nil
 	case cmd.Life != 0 && cmd.Life < was.Life:
 		return fmt.Errorf("%w: the message is from start %d of the agent %s, but start %d has already registered", ErrRefused, cmd.Life, info.Name, was.Life)
 	}
-	anew := cmd.Life > was.Life
+	restarted := cmd.Life > was.Life
 	old, err := marshal(&was.Info)
 	if err != nil {
 		return fmt.Errorf("%w: node %s: %w", ErrForm, info.Name, err)
 	}
-	same := bytes.Equal(old, form)
-	if same && !anew && (!cmd.Fresh || len(was.Allocs) == 0) {
+	same := bytes.Equal(old, encoded)
+	if same && !restarted && (!cmd.Fresh || len(was.Allocs) == 0) {
 		c.result.Repeat = true
 		return nil
 	}
@@ -80,15 +80,15 @@ func (cmd *RegisterNode) apply(c *change) error {
 	n.Index = c.index
 	n.Life = max(was.Life, cmd.Life)
 	c.s.nodes[info.ID] = n
-	if cmd.Fresh || anew {
+	if cmd.Fresh || restarted {
 		c.loseAllocs(info.ID, "its agent was restarted")
-		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " was restarted"})
+		c.addEvent(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " was restarted"})
 	}
 	return nil
 }
 
-// makeRoomForNode forgets the node that has been gone for longest, if it must.
-func (c *change) makeRoomForNode() error {
+// evictNodeIfFull removes the node that has been gone longest if the registry holds MaxNodes.
+func (c *change) evictNodeIfFull() error {
 	if len(c.s.nodes) < MaxNodes {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 			n.DrainBy = 0
 			n.Index = c.index
 			c.s.nodes[cmd.Node] = n
-			c.note(Event{Kind: EventNode, Node: cmd.Node, Text: "node " + n.Info.Name + " will not be drained when it rejoins"})
+			c.addEvent(Event{Kind: EventNode, Node: cmd.Node, Text: "node " + n.Info.Name + " will not be drained when it rejoins"})
 			return nil
 		}
 		if was.Gone() {
@@ -144,7 +144,7 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 		return fmt.Errorf("%w: %.40q is not a node status", ErrRefused, cmd.Status)
 	}
 	if was.Status == api.NodeLost && cmd.Status == api.NodeLeft || was.Status == api.NodeLeft && cmd.Status == api.NodeLost {
-		c.result.Repeat = true // gone is gone
+		c.result.Repeat = true // lost and left are equivalent
 		return nil
 	}
 	n := was.clone()
@@ -159,17 +159,17 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 	if n.Reason != "" {
 		text += ": " + n.Reason
 	}
-	c.note(Event{Kind: EventNode, Node: cmd.Node, Text: text})
+	c.addEvent(Event{Kind: EventNode, Node: cmd.Node, Text: text})
 	if n.Gone() {
 		c.loseAllocs(cmd.Node, text)
 	}
 	return nil
 }
 
-// loseAllocs ends all that runs on a node.
+// loseAllocs marks all allocations of a node as lost.
 func (c *change) loseAllocs(node api.NodeID, why string) {
 	for _, id := range slices.Clone(c.s.nodes[node].Allocs) {
-		status := c.s.allocs[id].Status // its last lines stay readable
+		status := c.s.allocs[id].Status // keeps the executor's last output lines
 		status.State = api.AllocLost
 		status.Exit = why
 		c.updateAlloc(c.s.allocs[id], status)

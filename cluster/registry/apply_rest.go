@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// NoSavepoint is how the event begins of a savepoint that could not be made.
+// NoSavepoint is the prefix of the event for a failed savepoint.
 const NoSavepoint = "no savepoint: "
 
 func (cmd *AddSavepoint) apply(c *change) error {
@@ -40,14 +40,14 @@ func (cmd *AddSavepoint) apply(c *change) error {
 	if cmd.Error != "" {
 		text = NoSavepoint + cmd.Error
 		if j.Wish == api.WishSave {
-			j.Wish = api.WishRun // it was to end with one, and goes on without
+			j.Wish = api.WishRun // a failed stop-with-savepoint does not stop the job
 			text += "; the job keeps running"
 		}
 	} else if !known {
 		j.Savepoints = appendBounded(j.Savepoints, sp, MaxSavepoints)
 	}
 	c.s.jobs[cmd.Job] = j
-	c.note(Event{Kind: EventSavepoint, Job: cmd.Job, Text: text})
+	c.addEvent(Event{Kind: EventSavepoint, Job: cmd.Job, Text: text})
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (cmd *PutArtifact) apply(c *change) error {
 		return fmt.Errorf("%w: there are %d programs: delete some that no job needs", ErrLimit, MaxArtifacts)
 	}
 	c.s.artifacts[cmd.Hash] = &Artifact{Hash: cmd.Hash, Size: cmd.Size, Name: api.Shorten(cmd.Name, MaxName), Time: c.time, By: c.by}
-	c.note(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was uploaded"})
+	c.addEvent(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was uploaded"})
 	return nil
 }
 
@@ -101,11 +101,11 @@ func (cmd *DeleteArtifact) apply(c *change) error {
 		}
 	}
 	delete(c.s.artifacts, cmd.Hash)
-	c.note(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was deleted"})
+	c.addEvent(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was deleted"})
 	return nil
 }
 
-// usedBy finds the first job, by name, that needs a program.
+// usedBy returns the first job, by name, that uses a program.
 func (s *state) usedBy(hash string) (job string, used bool) {
 	for name, j := range s.jobs {
 		if (!used || name < job) && slices.ContainsFunc(j.Versions, func(v Version) bool { return v.Spec.Artifact == hash }) {
@@ -126,6 +126,6 @@ func (cmd *AddEvent) apply(c *change) error {
 	if cmd.Job != "" && c.s.jobs[cmd.Job] == nil {
 		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
 	}
-	c.note(Event{Kind: cmd.Kind, Job: cmd.Job, Node: cmd.Node, Text: cmd.Text})
+	c.addEvent(Event{Kind: cmd.Kind, Job: cmd.Job, Node: cmd.Node, Text: cmd.Text})
 	return nil
 }

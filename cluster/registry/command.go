@@ -15,60 +15,59 @@ import (
 // meaning of an old one. A leader must not send a command above the level of the oldest server.
 const Level = StreamLevel
 
-// Command is something to be decided. Commands are the types of this package that say so.
+// Command is a state change to be committed through Raft. Only types of this package implement it.
 type Command interface {
-	// kind is its name in the log, for ever.
+	// kind returns the command's name in the log, which must never change.
 	kind() string
-	// apply checks it against the state and, if it may be, does it.
+	// apply validates the command against the state and, if it is valid, applies it.
 	apply(*change) error
 }
 
-// RegisterNode tells of an agent that is here: a new one, one that is back, or one that
-// has changed. A repeat changes nothing.
+// RegisterNode registers an agent that is new, has returned or has changed. It is idempotent.
 type RegisterNode struct {
 	Node api.Node `json:"node"`
-	// Fresh: the agent has just started, and runs nothing. What it ran is lost.
+	// Fresh is true if the agent has just started and runs nothing. Its earlier allocations are lost.
 	Fresh bool `json:"fresh,omitempty"`
-	// Life counts the agent's starts: a higher one is Fresh, a lower one is told too late, and
-	// refused. 0: the agent does not count.
+	// Life is the agent's incarnation number, which counts its starts. A higher number than the stored one implies
+	// Fresh, and a lower one is rejected as stale. 0 means that the agent does not count.
 	Life uint64 `json:"life,omitempty"`
 }
 
-// SetNodeStatus is a decision about an agent: its lease has ended, it has left, it is to
-// be drained. The allocations of an agent that is lost or has left are lost with it. It is drained
-// when it is back if it was before, unless it is told to be ready meanwhile.
+// SetNodeStatus changes an agent's status, for example after a lease expiry, a departure or a drain request. If the
+// agent is lost or has left, so are its allocations. A node that was draining or drained is drained again when it
+// returns, unless it was set to ready in the meantime.
 type SetNodeStatus struct {
 	Node   api.NodeID     `json:"node"`
 	Status api.NodeStatus `json:"status"`
 	Reason string         `json:"reason,omitempty"`
-	// DrainBy is for NodeDraining; see Node.
+	// DrainBy is the deadline for NodeDraining; see Node.
 	DrainBy int64 `json:"drain_by,omitempty"`
-	// At is the index at which it was decided; 0 is a user's word, which counts always.
+	// At is the index of the view that the decision was based on. 0 marks a user's request, which is unconditional.
 	At uint64 `json:"at,omitempty"`
 }
 
-// SubmitJob makes a job, or a new version of one.
+// SubmitJob creates a job, or a new version of it.
 type SubmitJob struct {
 	Spec api.JobSpec `json:"spec"`
-	// Request makes a repeat harmless: it is answered with the version made before.
+	// Request is an idempotency key: a repeated submission returns the version that the first one created.
 	Request string `json:"request,omitempty"`
-	// If is the version that the new one replaces; 0 is any, and none.
+	// If is the version that the job must currently have. 0 means no condition.
 	If uint64 `json:"if,omitempty"`
-	// New refuses to replace a job that has not ended.
+	// New rejects the submission if the job exists and has not ended.
 	New bool `json:"new,omitempty"`
 }
 
-// SetWish is what a user wants of a job. A wish to run makes a job that has ended run again;
-// with Save it asks for a savepoint, and the job goes on.
+// SetWish sets a job's desired state. WishRun restarts a job that has ended. With Save, it requests a savepoint of a
+// job that keeps running.
 type SetWish struct {
 	Job  string   `json:"job"`
 	Wish api.Wish `json:"wish"`
-	// Save asks for a savepoint at Where; a wish to save always does.
+	// Save requests a savepoint at Where. WishSave implies it.
 	Save  bool   `json:"save,omitempty"`
 	Where string `json:"where,omitempty"`
 }
 
-// SetScale is what a user, or the leader within the user's bounds, wants of a job's parallelism.
+// SetScale sets a job's desired parallelism. A user sends it, or the autoscaler within the user's bounds.
 type SetScale struct {
 	Job    string `json:"job"`
 	Scale  Scale  `json:"scale"`
@@ -77,50 +76,50 @@ type SetScale struct {
 	At uint64 `json:"at,omitempty"`
 }
 
-// PutAllocs is the leader's decision about one job: all of it happens or nothing.
+// PutAllocs applies the leader's plan for one job, atomically.
 type PutAllocs struct {
 	Job string `json:"job"`
-	// At is the index of the view on which it was decided.
+	// At is the index of the view that the plan was based on.
 	At uint64 `json:"at"`
-	// Place are new ones.
+	// Place lists new allocations.
 	Place []api.Alloc `json:"place,omitempty"`
-	// Stop are running ones that are to end.
+	// Stop lists the allocations to stop.
 	Stop []api.AllocID `json:"stop,omitempty"`
-	// Status is what the job comes to; empty leaves it.
+	// Status is the job's new status, or empty for no change.
 	Status api.JobStatus `json:"status,omitempty"`
 	Reason string        `json:"reason,omitempty"`
 }
 
-// UpdateAllocs is what an agent tells of its executors. It may be repeated.
+// UpdateAllocs is an agent's report on its executors. It is idempotent.
 type UpdateAllocs struct {
 	Node     api.NodeID        `json:"node"`
 	Statuses []api.AllocStatus `json:"statuses"`
 }
 
-// AddSavepoint tells of a savepoint that is there, or that could not be made.
+// AddSavepoint records a completed or failed savepoint.
 type AddSavepoint struct {
 	Job       string    `json:"job"`
 	Savepoint Savepoint `json:"savepoint"`
-	// Request is that of the Save it answers, 0 where nobody asked.
+	// Request is the Save.Request that this savepoint answers, or 0.
 	Request uint64 `json:"request,omitempty"`
-	// Error says why there is none.
+	// Error is the reason why the savepoint failed.
 	Error string `json:"error,omitempty"`
 }
 
-// DeleteSavepoint takes one off the list.
+// DeleteSavepoint removes a savepoint from the job's list.
 type DeleteSavepoint struct {
 	Job   string `json:"job"`
 	Where string `json:"where"`
 }
 
-// PutArtifact tells of a program that servers hold. A repeat changes nothing.
+// PutArtifact records a program that the servers store. It is idempotent.
 type PutArtifact struct {
 	Hash string `json:"hash"`
 	Size int64  `json:"size"`
 	Name string `json:"name,omitempty"`
 }
 
-// DeleteArtifact forgets a program that no version of a job needs.
+// DeleteArtifact removes a program that no job version or schedule uses.
 type DeleteArtifact struct {
 	Hash string `json:"hash"`
 }
@@ -130,7 +129,7 @@ type ForgetJob struct {
 	Job string `json:"job"`
 }
 
-// AddEvent adds a line to what happened to a job, or to the cluster.
+// AddEvent adds an event to a job or to the cluster.
 type AddEvent struct {
 	Job  string     `json:"job,omitempty"`
 	Node api.NodeID `json:"node,omitempty"`
@@ -152,7 +151,7 @@ func (*DeleteArtifact) kind() string  { return "delete_artifact" }
 func (*ForgetJob) kind() string       { return "forget_job" }
 func (*AddEvent) kind() string        { return "add_event" }
 
-// newCommand makes an empty one of the kind; nil where this release has none such.
+// newCommand returns an empty command of the given kind, or nil if this release does not know the kind.
 func newCommand(kind string) Command {
 	switch kind {
 	case "register_node":
@@ -197,18 +196,17 @@ func newCommand(kind string) Command {
 	return nil
 }
 
-// entry is the outermost map of the log's form. docs/format/cluster-log.md describes it.
+// entry is the envelope of a command in the log. See docs/format/cluster-log.md.
 type entry struct {
 	Level int    `json:"level"`
 	Kind  string `json:"kind"`
-	// Time is when it was decided, in microseconds since 1970: the only clock of the state.
+	// Time is when the command was proposed, in Unix microseconds. It is the state machine's only clock.
 	Time int64              `json:"time"`
 	By   string             `json:"by,omitempty"`
 	Body msgpack.RawMessage `json:"body"`
 }
 
-// Encode writes a command as an entry of the log. Time is in microseconds since 1970;
-// by says who wants it, for events and lists.
+// Encode encodes a command as a log entry. time is in Unix microseconds. by is the author, for events and listings.
 func Encode(c Command, time int64, by string) ([]byte, error) {
 	body, err := marshal(c)
 	if err != nil {
@@ -225,14 +223,14 @@ func Encode(c Command, time int64, by string) ([]byte, error) {
 	return data, nil
 }
 
-// Check refuses what is no entry that this release can apply. A leader looks before it puts
-// bytes that came from elsewhere into the log.
+// Check returns an error unless data is an entry that this release can apply. The leader calls it before appending a
+// forwarded entry to the log.
 func Check(data []byte) error {
 	_, _, err := decode(data)
 	return err
 }
 
-// decode reads an entry. Where the error is ErrNewer, kind is known.
+// decode decodes an entry. If the error is ErrNewer, e.Kind is valid.
 func decode(data []byte) (e entry, c Command, err error) {
 	if len(data) > MaxEntry {
 		return e, nil, fmt.Errorf("%w: %d bytes, and an entry has at most %d", ErrForm, len(data), MaxEntry)
@@ -256,7 +254,7 @@ func decode(data []byte) (e entry, c Command, err error) {
 	return e, c, nil
 }
 
-// marshal writes v as a map by the names of its fields: equal values give equal bytes.
+// marshal encodes v as a map keyed by field names. Equal values give equal bytes.
 func marshal(v any) ([]byte, error) {
 	var buf bytes.Buffer
 	e := msgpack.NewEncoder(&buf)
@@ -269,7 +267,7 @@ func marshal(v any) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// unmarshal reads one value, and passes over fields it does not know.
+// unmarshal decodes one value, and ignores unknown fields.
 func unmarshal(data []byte, v any) error {
 	if len(data) == 0 {
 		return errors.New("it is empty")

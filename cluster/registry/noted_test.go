@@ -15,7 +15,7 @@ func TestNoted(t *testing.T) {
 	var was api.JobReport
 	tell := func(attempt, noted uint64, notes ...string) {
 		now := api.JobReport{Attempt: attempt, Noted: noted}
-		c.noted("j", strings.Join(notes, "\n"), now, was)
+		c.addNoteEvents("j", strings.Join(notes, "\n"), now, was)
 		was = now
 	}
 	var many []string
@@ -46,7 +46,7 @@ func TestNoted(t *testing.T) {
 			id := api.AllocID(fmt.Sprint("j.", step.coordinator))
 			c.s.allocs[id] = &Alloc{Alloc: api.Alloc{ID: id, Job: "j", Coordinator: true, Term: step.coordinator}, Made: c.index}
 			j.Term, j.Allocs = step.coordinator, append(j.Allocs, id)
-			c.note(Event{Kind: EventPlaced, Job: "j"})
+			c.addEvent(Event{Kind: EventPlaced, Job: "j"})
 			c.index++
 		}
 		tell(step.attempt, step.noted, step.notes...)
@@ -63,7 +63,7 @@ func TestNoted(t *testing.T) {
 	// Other events have taken the place of those that there were.
 	for range MaxJobEvents {
 		c.index++
-		c.note(Event{Kind: EventStatus, Job: "j"})
+		c.addEvent(Event{Kind: EventStatus, Job: "j"})
 	}
 	c.index++
 	tell(7, 1<<60+2, "old", "new")

@@ -14,11 +14,9 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// state is all that replicas agree on. Records that the maps point to are never changed:
-// a command puts changed copies in their place.
+// state is the replicated state. Its records are copy-on-write: a command replaces a record with a modified copy.
 type state struct {
-	// applied is the index of the last entry, index that of the last which changed
-	// something.
+	// applied is the index of the last applied entry, and index that of the last entry that changed something.
 	applied, index uint64
 	nodes          map[api.NodeID]*Node
 	jobs           map[string]*Job
@@ -30,7 +28,7 @@ type state struct {
 	fragments      *btree.BTreeG[Fragment] // nil without a stream catalog
 
 	specs int // bytes of all versions of all jobs
-	live  int // allocations
+	live  int // the number of live allocations
 }
 
 func newState() *state {
@@ -40,33 +38,35 @@ func newState() *state {
 	}
 }
 
-// Registry is the state machine. See the package's comment.
+// Registry is one replica of the state machine. Every command is validated again when it is applied, so a leader that
+// decides on a stale view can neither overbook a node nor start a second coordinator in a term. Readers use immutable
+// views, and so do not hold up Apply while they work.
 type Registry struct {
 	mu struct {
 		sync.RWMutex
 		s *state
-		// changed is closed at the next change; nil while nobody waits.
+		// changed is closed at the next change. It is nil while there are no watchers.
 		changed chan struct{}
-		// went is closed at the next entry, whatever comes of it; nil while nobody waits.
-		went chan struct{}
-		// view is of the state as it is; nil until somebody asks.
+		// nextEntry is closed at the next applied entry, even a rejected one. It is nil while there are no waiters.
+		nextEntry chan struct{}
+		// view caches the current view. It is nil until requested.
 		view *View
-		// behind is the first thing of a newer release that was met.
+		// behind is the error of the first entry from a newer release.
 		behind error
 		// newer is the index of the last applied entry above baseLevel.
 		newer uint64
 	}
 }
 
-// New makes an empty one.
+// New returns an empty registry.
 func New() *Registry {
 	r := new(Registry)
 	r.mu.s = newState()
 	return r
 }
 
-// Apply does what an entry says, if it may be done. Entries come in the order of their
-// indices, from one goroutine at a time. The data is not kept.
+// Apply validates and applies an entry. Entries must arrive in index order, from one goroutine at a time. Apply does
+// not retain data.
 func (r *Registry) Apply(index uint64, data []byte) Result {
 	e, c, err := decode(data)
 
@@ -75,11 +75,11 @@ func (r *Registry) Apply(index uint64, data []byte) Result {
 	s := r.mu.s
 	result := Result{Index: index}
 	if index <= s.applied {
-		result.refuse(fmt.Errorf("%w: entry %d comes after entry %d", ErrForm, index, s.applied))
+		result.reject(fmt.Errorf("%w: entry %d comes after entry %d", ErrForm, index, s.applied))
 		return result
 	}
 	s.applied = index
-	r.wentLocked()
+	r.notifyAppliedLocked()
 	if errors.Is(err, ErrNewer) && r.mu.behind == nil {
 		r.mu.behind = fmt.Errorf("entry %d: %w", index, err)
 	}
@@ -94,7 +94,7 @@ func (r *Registry) Apply(index uint64, data []byte) Result {
 		}
 	}
 	if err != nil {
-		result.refuse(err)
+		result.reject(err)
 	}
 	return result
 }
@@ -107,22 +107,22 @@ func (r *Registry) wakeLocked() {
 	}
 }
 
-// Behind is the first thing of a newer release that this replica met and could not apply;
-// nil if there was none. It lacks a decision that others have made: it must not lead.
+// Behind returns the error of the first entry from a newer release that this replica could not apply, or nil. Such a
+// replica lacks a committed change, and must not lead.
 func (r *Registry) Behind() error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.mu.behind
 }
 
-// Index is that of the last change.
+// Index returns the log index of the last change.
 func (r *Registry) Index() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.mu.s.index
 }
 
-// Applied is that of the last entry.
+// Applied returns the index of the last applied entry.
 func (r *Registry) Applied() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -131,8 +131,8 @@ func (r *Registry) Applied() uint64 {
 
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
-// Watch returns a channel that is closed once the state has changed after the index; at
-// once if it has. A restored snapshot is a change.
+// Watch returns a channel that is closed once the state has changed after the given index, which may already be the
+// case. Restoring a snapshot counts as a change.
 func (r *Registry) Watch(index uint64) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,7 +145,7 @@ func (r *Registry) Watch(index uint64) <-chan struct{} {
 	return r.mu.changed
 }
 
-// Reach waits until the entry at the index was applied, be it a change or not.
+// Reach waits until the entry at the given index has been applied, whether or not it changed anything.
 func (r *Registry) Reach(ctx context.Context, index uint64) error {
 	for {
 		r.mu.Lock()
@@ -153,27 +153,27 @@ func (r *Registry) Reach(ctx context.Context, index uint64) error {
 			r.mu.Unlock()
 			return nil
 		}
-		if r.mu.went == nil {
-			r.mu.went = make(chan struct{})
+		if r.mu.nextEntry == nil {
+			r.mu.nextEntry = make(chan struct{})
 		}
-		went := r.mu.went
+		next := r.mu.nextEntry
 		r.mu.Unlock()
 		select {
-		case <-went:
+		case <-next:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
-func (r *Registry) wentLocked() {
-	if r.mu.went != nil {
-		close(r.mu.went)
-		r.mu.went = nil
+func (r *Registry) notifyAppliedLocked() {
+	if r.mu.nextEntry != nil {
+		close(r.mu.nextEntry)
+		r.mu.nextEntry = nil
 	}
 }
 
-// View is the state as it is now. It stays so.
+// View returns an immutable snapshot of the current state.
 func (r *Registry) View() *View {
 	r.mu.RLock()
 	v := r.mu.view
@@ -189,7 +189,7 @@ func (r *Registry) View() *View {
 	return r.mu.view
 }
 
-// clone shares the records.
+// clone returns a shallow copy that shares the records.
 func (s *state) clone() *state {
 	c := *s
 	c.nodes = maps.Clone(s.nodes)
@@ -204,8 +204,8 @@ func (s *state) clone() *state {
 	return &c
 }
 
-// change is one entry on its way into the state. A command checks all before it puts
-// anything.
+// change is the context in which one entry is applied. There is no rollback, so a command must validate everything
+// before its first write.
 type change struct {
 	s      *state
 	index  uint64
@@ -214,8 +214,8 @@ type change struct {
 	result *Result
 }
 
-// note adds an event to those of its job, or of the cluster if it names none.
-func (c *change) note(e Event) {
+// addEvent adds an event to its job, or to the cluster if it names no job.
+func (c *change) addEvent(e Event) {
 	e.Index, e.Time, e.Text = c.index, c.time, api.Shorten(e.Text, MaxText)
 	if e.By == "" {
 		e.By = c.by
@@ -231,7 +231,7 @@ func (c *change) note(e Event) {
 	}
 }
 
-// appendBounded appends to a copy, and lets the oldest go.
+// appendBounded appends to a copy of list, and drops the oldest elements above the limit.
 func appendBounded[T any](list []T, v T, most int) []T {
 	if len(list) >= most {
 		list = list[len(list)-most+1:]
@@ -240,8 +240,7 @@ func appendBounded[T any](list []T, v T, most int) []T {
 	return append(append(out, list...), v)
 }
 
-// checkName refuses what is no name of a job, a node or an allocation: names are parts of
-// paths and of file names.
+// checkName validates the name of a job, node or allocation. Names are used in paths and file names.
 func checkName(what, name string) error {
 	if name == "" {
 		return fmt.Errorf("%w: %s has no name", ErrRefused, what)
@@ -262,7 +261,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// checkHash refuses what is no content hash.
+// checkHash validates a content hash.
 func checkHash(hash string) error {
 	digits, ok := strings.CutPrefix(hash, "sha256:")
 	if !ok || len(digits) != 64 || strings.Trim(digits, "0123456789abcdef") != "" {

@@ -8,20 +8,19 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Why a command was refused. Errors of [Encode], of [Result.Err] and of [Registry.Restore]
-// are told apart by errors.Is.
+// Reasons for rejecting a command. Test the errors of [Encode], [Result.Err] and [Registry.Restore] with errors.Is.
 var (
-	// ErrConflict: a record has changed since the decision. Look again, and decide anew.
+	// ErrConflict: a record has changed since the decision. Read the state and decide again.
 	ErrConflict = errors.New("registry: decided on an older state")
 	// ErrNotFound: there is no such node, job, artifact or savepoint.
 	ErrNotFound = errors.New("registry: not found")
-	// ErrRefused: it may not be, whoever asks.
+	// ErrRefused: the command is invalid, or not allowed in the current state.
 	ErrRefused = errors.New("registry: refused")
-	// ErrLimit: there is no room for more.
+	// ErrLimit: a limit of the registry would be exceeded.
 	ErrLimit = errors.New("registry: above a limit")
-	// ErrForm: these bytes are no entry or no snapshot.
+	// ErrForm: the entry or snapshot is malformed.
 	ErrForm = errors.New("registry: malformed")
-	// ErrNewer: it is of a newer release.
+	// ErrNewer: the entry or snapshot is from a newer release.
 	ErrNewer = errors.New("registry: of a newer release")
 )
 
@@ -30,25 +29,24 @@ var codes = map[string]error{
 	"limit": ErrLimit, "form": ErrForm, "newer": ErrNewer,
 }
 
-// Result is the state machine's answer to one entry. It is plain data: a server that
-// passes a command on to the leader passes this back.
+// Result is the state machine's response to one entry. It is plain data, so that a server that forwards a command to
+// the leader can relay it.
 type Result struct {
-	// Index is the entry's.
+	// Index is the entry's log index.
 	Index uint64 `json:"index"`
 	// Code is empty, or one of conflict, not_found, refused, limit, form and newer.
 	Code    string `json:"code,omitempty"`
 	Message string `json:"message,omitempty"`
-	// Repeat: it had been done before; nothing has changed.
+	// Repeat is true if the command had already taken effect, so that nothing has changed.
 	Repeat bool `json:"repeat,omitempty"`
-	// Version is that which SubmitJob has made, Request that of a Save which SetWish asks for.
+	// Version is the version that SubmitJob created. Request is the Save.Request that SetWish created.
 	Version uint64 `json:"version,omitempty"`
 	Request uint64 `json:"request,omitempty"`
-	// Unwanted are allocations of which an agent told that they run, and which should
-	// not: nobody knows them, or they were given up.
+	// Unwanted lists allocations that an agent reported as running, but that are unknown or have ended in the registry.
 	Unwanted []api.AllocID `json:"unwanted,omitempty"`
 }
 
-// Err is the reason why nothing was done, or nil.
+// Err returns the reason why the command was rejected, or nil.
 func (r *Result) Err() error {
 	if r.Code == "" {
 		return nil
@@ -59,8 +57,8 @@ func (r *Result) Err() error {
 	return fmt.Errorf("registry: %s: %s", r.Code, r.Message)
 }
 
-// refuse fills in the reason.
-func (r *Result) refuse(err error) {
+// reject records the reason for a rejection.
+func (r *Result) reject(err error) {
 	r.Message = err.Error()
 	r.Code = "refused"
 	for code, kind := range codes {

@@ -218,7 +218,7 @@ func (cmd *RunSchedule) apply(c *change) error {
 			return nil
 		}
 		var why Result
-		why.refuse(err)
+		why.reject(err)
 		s.record(api.ScheduledRun{Time: cmd.Time, Status: string(api.JobFailed), Reason: api.Shorten(why.Message, MaxText),
 			Started: c.time, Ended: c.time})
 	}
@@ -251,7 +251,7 @@ func (cmd *RunSchedule) start(c *change, s *Schedule) error {
 	s.Version = run.Version
 	s.record(run)
 	c.putSchedule(s)
-	c.note(Event{Kind: EventSchedule, Job: cmd.Name, Text: fmt.Sprintf("version %d is the run scheduled for %s", run.Version, cmd.Local)})
+	c.addEvent(Event{Kind: EventSchedule, Job: cmd.Name, Text: fmt.Sprintf("version %d is the run scheduled for %s", run.Version, cmd.Local)})
 	return nil
 }
 

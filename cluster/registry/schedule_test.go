@@ -16,7 +16,7 @@ import (
 func snapshotLevel(t *testing.T, r *Registry) int {
 	t.Helper()
 	body, err := readFrame(bufio.NewReader(bytes.NewReader(snapshotOf(t, r)[len(snapshotMagic):])), 0)
-	var p piece
+	var p frame
 	if err := errors.Join(err, unmarshal(body, &p)); err != nil {
 		t.Fatal(err)
 	}

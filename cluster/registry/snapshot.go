@@ -12,17 +12,18 @@ import (
 	"slices"
 )
 
-// The form of a snapshot: docs/format/cluster-snapshot.md. Its last byte is the version.
+// The snapshot format is described in docs/format/cluster-snapshot.md. The last byte of the magic number is the
+// version.
 const (
 	snapshotMagic = "weirreg\x01"
-	// maxFrame bounds one piece: a job with all its versions and events is well below.
+	// maxFrame bounds one frame. A job with all its versions and events is much smaller.
 	maxFrame = 4 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// piece is one frame's body. One of its fields is there.
-type piece struct {
+// frame is the body of one snapshot frame. Exactly one field is set.
+type frame struct {
 	Head     *snapshotHead  `json:"head,omitempty"`
 	Node     *Node          `json:"node,omitempty"`
 	Artifact *Artifact      `json:"artifact,omitempty"`
@@ -40,52 +41,53 @@ type snapshotHead struct {
 	Index   uint64 `json:"index"`
 }
 
-// Snapshot is a state to be written. The registry may go on meanwhile.
+// Snapshot is a point-in-time state that can be written while the registry applies further entries.
 type Snapshot struct{ s *state }
 
-// Snapshot takes the state as it is. It is refused by a replica that is [Registry.Behind].
+// Snapshot captures the current state. It fails on a replica that is [Registry.Behind].
 func (r *Registry) Snapshot() (*Snapshot, error) {
 	if err := r.Behind(); err != nil {
 		return nil, fmt.Errorf("registry: cannot take a snapshot, because an entry from a newer release has not been applied: %w", err)
 	}
-	return &Snapshot{r.View().s.at(r.Applied())}, nil
+	return &Snapshot{r.View().s.withApplied(r.Applied())}, nil
 }
 
-// at says up to which entry a view's state goes: refused entries make no new view.
-func (s *state) at(applied uint64) *state {
+// withApplied returns the state with the given applied index. A view's index may be older, because rejected entries do
+// not replace the view.
+func (s *state) withApplied(applied uint64) *state {
 	c := *s
 	c.applied = max(c.applied, applied)
 	return &c
 }
 
-// WriteTo writes it: equal states give equal bytes.
+// WriteTo writes the snapshot. Equal states give equal bytes.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := frameWriter{w: bufio.NewWriterSize(w, 64<<10)}
 	out.write([]byte(snapshotMagic))
-	out.piece(&piece{Head: &snapshotHead{Level: s.s.level(), Applied: s.s.applied, Index: s.s.index}})
+	out.frame(&frame{Head: &snapshotHead{Level: s.s.level(), Applied: s.s.applied, Index: s.s.index}})
 	for _, n := range byKey(s.s.nodes) {
-		out.piece(&piece{Node: n})
+		out.frame(&frame{Node: n})
 	}
 	for _, a := range byKey(s.s.artifacts) {
-		out.piece(&piece{Artifact: a})
+		out.frame(&frame{Artifact: a})
 	}
 	for _, j := range byKey(s.s.jobs) {
-		out.piece(&piece{Job: j})
+		out.frame(&frame{Job: j})
 	}
 	for _, a := range byKey(s.s.allocs) {
-		out.piece(&piece{Alloc: a})
+		out.frame(&frame{Alloc: a})
 	}
 	for _, x := range byKey(s.s.schedules) {
-		out.piece(&piece{Schedule: x})
+		out.frame(&frame{Schedule: x})
 	}
 	if s.s.streams.ID != "" {
-		out.piece(&piece{Streams: &s.s.streams})
+		out.frame(&frame{Streams: &s.s.streams})
 	}
 	for f := range (&View{s.s}).Fragments {
-		out.piece(&piece{Fragment: &f})
+		out.frame(&frame{Fragment: &f})
 	}
 	if len(s.s.events) > 0 {
-		out.piece(&piece{Events: s.s.events})
+		out.frame(&frame{Events: s.s.events})
 	}
 	out.end()
 	if out.err != nil {
@@ -118,7 +120,7 @@ func (f *frameWriter) write(b []byte) {
 	f.err = err
 }
 
-func (f *frameWriter) piece(p *piece) {
+func (f *frameWriter) frame(p *frame) {
 	body, err := marshal(p)
 	if err == nil && len(body) > maxFrame {
 		err = fmt.Errorf("%w: a record has %d bytes", ErrLimit, len(body))
@@ -147,8 +149,7 @@ func (f *frameWriter) end() {
 	}
 }
 
-// Restore puts a snapshot in the place of the state. Where it returns an error the state
-// is what it was.
+// Restore replaces the state with a snapshot. After an error the state is unchanged.
 func (r *Registry) Restore(from io.Reader) error {
 	s, err := readState(bufio.NewReaderSize(from, 64<<10))
 	if err != nil {
@@ -159,14 +160,14 @@ func (r *Registry) Restore(from io.Reader) error {
 	r.mu.s = s
 	r.mu.behind = nil
 	r.wakeLocked()
-	r.wentLocked()
+	r.notifyAppliedLocked()
 	return nil
 }
 
 func readState(in io.Reader) (*state, error) {
 	magic := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(in, magic); err != nil {
-		return nil, short(err)
+		return nil, truncated(err)
 	}
 	switch {
 	case string(magic[:7]) != snapshotMagic[:7]:
@@ -183,7 +184,7 @@ func readState(in io.Reader) (*state, error) {
 			}
 			break
 		}
-		var p piece
+		var p frame
 		if err == nil {
 			err = unmarshal(body, &p)
 			if err != nil {
@@ -201,16 +202,16 @@ func readState(in io.Reader) (*state, error) {
 		return nil, fmt.Errorf("%w: it has trailing data", ErrForm)
 	}
 	for _, j := range s.jobs {
-		s.sortMade(j.Allocs)
+		s.sortByCreation(j.Allocs)
 	}
 	return s, nil
 }
 
-// readFrame returns the next body; nil at the end, which knows how many there were.
+// readFrame returns the next frame's body. At the trailer it verifies the frame count and returns nil.
 func readFrame(in io.Reader, count uint64) ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(in, head[:]); err != nil {
-		return nil, short(err)
+		return nil, truncated(err)
 	}
 	size := binary.LittleEndian.Uint32(head[:])
 	sum := binary.LittleEndian.Uint32(head[4:])
@@ -223,7 +224,7 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(in, body); err != nil {
-		return nil, short(err)
+		return nil, truncated(err)
 	}
 	if crc32.Checksum(body, castagnoli) != sum {
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrForm)
@@ -237,16 +238,16 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 	return nil, nil
 }
 
-func short(err error) error {
+func truncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it is truncated", ErrForm)
 	}
 	return err
 }
 
-// add takes one piece into a state that is being read. What the rest of the package takes
-// for granted is looked at: sums guard against disks, not against other programs.
-func (s *state) add(p *piece, first bool) error {
+// add adds one frame to a state that is being restored. It validates the invariants that the rest of the package relies
+// on, because checksums detect only corruption, not a faulty writer.
+func (s *state) add(p *frame, first bool) error {
 	if first != (p.Head != nil) {
 		return fmt.Errorf("%w: the head is missing, or not the first piece", ErrForm)
 	}

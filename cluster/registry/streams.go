@@ -94,7 +94,7 @@ func (v *View) Fragments(yield func(Fragment) bool) {
 }
 
 // addStreams restores the header or a fragment from a snapshot.
-func (s *state) addStreams(p *piece) error {
+func (s *state) addStreams(p *frame) error {
 	switch {
 	case p.Streams != nil && p.Streams.ID != "" && s.fragments == nil:
 		s.streams = *p.Streams

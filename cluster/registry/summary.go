@@ -24,7 +24,7 @@ func summarise(j *Job, was *Alloc, report string) {
 	default:
 		return // it never ran a task
 	}
-	if form, err := marshal(&sum); err == nil && len(form) <= api.MaxSummary {
+	if encoded, err := marshal(&sum); err == nil && len(encoded) <= api.MaxSummary {
 		j.Summary = &sum
 	}
 }

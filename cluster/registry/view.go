@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// View is the state at one moment. It may be kept and used from any goroutine. What its
-// methods return belongs to the caller, in the order of names or ids unless said otherwise.
+// View is an immutable snapshot of the state, and is safe for concurrent use. Its methods return copies, ordered by
+// name or ID unless stated otherwise.
 type View struct{ s *state }
 
-// Index is that of the last change in it: what a decision made on it gives as At.
+// Index returns the log index of the view's last change. Commands based on the view pass it as At.
 func (v *View) Index() uint64 { return v.s.index }
 
-// Node finds an agent; nil if there is none.
+// Node returns an agent, or nil.
 func (v *View) Node(id api.NodeID) *Node {
 	if n := v.s.nodes[id]; n != nil {
 		return n.clone()
@@ -23,10 +23,10 @@ func (v *View) Node(id api.NodeID) *Node {
 	return nil
 }
 
-// Nodes are all agents, those that are gone included.
+// Nodes returns all agents, including lost and departed ones.
 func (v *View) Nodes() []*Node { return records(v.s.nodes, (*Node).clone) }
 
-// Used counts the slots of a node that live allocations take.
+// Used returns the number of slots that live allocations occupy on a node.
 func (v *View) Used(id api.NodeID) int {
 	if n := v.s.nodes[id]; n != nil {
 		return v.s.used(n)
@@ -34,7 +34,7 @@ func (v *View) Used(id api.NodeID) int {
 	return 0
 }
 
-// Job finds a job; nil if there is none.
+// Job returns a job, or nil.
 func (v *View) Job(name string) *Job {
 	if j := v.s.jobs[name]; j != nil {
 		return j.clone()
@@ -42,10 +42,10 @@ func (v *View) Job(name string) *Job {
 	return nil
 }
 
-// Jobs are all jobs, the last that have ended included.
+// Jobs returns all jobs, including recently ended ones.
 func (v *View) Jobs() []*Job { return records(v.s.jobs, (*Job).clone) }
 
-// Alloc finds an allocation; nil if there is none.
+// Alloc returns an allocation, or nil.
 func (v *View) Alloc(id api.AllocID) *Alloc {
 	if a := v.s.allocs[id]; a != nil {
 		return a.clone()
@@ -53,11 +53,10 @@ func (v *View) Alloc(id api.AllocID) *Alloc {
 	return nil
 }
 
-// Allocs are all allocations that are known.
+// Allocs returns all retained allocations.
 func (v *View) Allocs() []*Alloc { return records(v.s.allocs, (*Alloc).clone) }
 
-// AllocsOf are those of a job, in the order of their making: the live ones, and the last
-// that have ended.
+// AllocsOf returns a job's live and recently ended allocations, in order of creation.
 func (v *View) AllocsOf(job string) []*Alloc {
 	if j := v.s.jobs[job]; j != nil {
 		return v.s.allocList(j.Allocs)
@@ -65,7 +64,7 @@ func (v *View) AllocsOf(job string) []*Alloc {
 	return nil
 }
 
-// AllocsOn are the live ones of an agent.
+// AllocsOn returns an agent's live allocations.
 func (v *View) AllocsOn(node api.NodeID) []*Alloc {
 	if n := v.s.nodes[node]; n != nil {
 		return v.s.allocList(n.Allocs)
@@ -73,7 +72,7 @@ func (v *View) AllocsOn(node api.NodeID) []*Alloc {
 	return nil
 }
 
-// Control is where the newest coordinator of a job is dialled; empty while it does not listen.
+// Control returns the control address of a job's latest coordinator, or "" while that is not listening.
 func (v *View) Control(job string) string {
 	j := v.s.jobs[job]
 	if j == nil {
@@ -87,16 +86,16 @@ func (v *View) Control(job string) string {
 	return ""
 }
 
-// Mark is what concerns an agent at one moment: itself, what is on it, and the jobs of that with
-// their coordinators. It holds no view.
+// Mark captures the records that concern one agent: its node, its allocations, and their jobs. A job's record also
+// changes with the status of its coordinator. A Mark does not retain the view.
 type Mark struct {
 	id     api.NodeID
 	node   *Node
 	allocs []*Alloc
-	jobs   []*Job // of each of them
+	jobs   []*Job // the job of each allocation
 }
 
-// Mark makes one.
+// Mark captures the records that concern a node.
 func (v *View) Mark(node api.NodeID) *Mark {
 	m := &Mark{id: node, node: v.s.nodes[node]}
 	if m.node == nil {
@@ -110,11 +109,11 @@ func (v *View) Mark(node api.NodeID) *Mark {
 	return m
 }
 
-// Still reports that nothing which concerns an agent has changed since. It copies nothing: who
-// waits for a change can ask after each. It relies on records being replaced where they change.
+// Still reports whether none of the marked records has changed. Records are copy-on-write, so it only compares
+// pointers, and is cheap enough to call after every change.
 func (v *View) Still(m *Mark) bool {
 	if v.s.nodes[m.id] != m.node {
-		return false // also where something was put on it or has ended
+		return false // this includes added and ended allocations
 	}
 	for i, a := range m.allocs {
 		if v.s.allocs[a.Alloc.ID] != a || v.s.jobs[a.Alloc.Job] != m.jobs[i] {
@@ -132,7 +131,7 @@ func (s *state) allocList(ids []api.AllocID) []*Alloc {
 	return list
 }
 
-// Artifact finds a program; nil if there is none.
+// Artifact returns a program, or nil.
 func (v *View) Artifact(hash string) *Artifact {
 	if a := v.s.artifacts[hash]; a != nil {
 		c := *a
@@ -141,12 +140,12 @@ func (v *View) Artifact(hash string) *Artifact {
 	return nil
 }
 
-// Artifacts are all programs.
+// Artifacts returns all programs.
 func (v *View) Artifacts() []*Artifact {
 	return records(v.s.artifacts, func(a *Artifact) *Artifact { c := *a; return &c })
 }
 
-// Events are those of the cluster, oldest first. A job has its own.
+// Events returns the cluster's events, oldest first. Each job has its own.
 func (v *View) Events() []Event { return slices.Clone(v.s.events) }
 
 // records copies the values of a map in the order of its keys.

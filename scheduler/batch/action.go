@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// Action is something to do: one of the types below.
+// Action is an instruction to the caller: one of the types below.
 type Action interface {
 	fmt.Stringer
 	action()
@@ -20,47 +20,45 @@ type Deploy struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
 	On      Executor
-	// Width is how many units its chain has.
+	// Width is the parallelism of the unit's chain.
 	Width int
-	// Inputs are the outputs that it reads: for each edge those of all its producers in
-	// order of their subtasks, or that of the one of a forward exchange.
+	// Inputs lists the outputs that the attempt reads: for each edge, those of all producers in subtask order, or that
+	// of the single producer of a forward exchange.
 	Inputs []Source
 }
 
-// Source is an output as a consumer is told of it.
+// Source identifies an output and its location.
 type Source struct {
 	Edge     flow.EdgeID
 	Producer int
 	Attempt  flow.Attempt
 	Node     Node
-	// Part is what the consumer reads of it; empty: what the plan says.
+	// Part is the range of sub-partitions that the consumer reads. If it is empty, the plan determines the range.
 	Part spill.Range
 }
 
-// Cancel ends an attempt that does not count any more. Its end is to be told.
+// Cancel cancels an obsolete attempt. The caller must still report its end.
 type Cancel struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
 	On      Executor
 }
 
-// Drop removes the outputs of an attempt, which nobody will read any more.
+// Drop removes the outputs of an attempt, which are no longer needed.
 type Drop struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
 	Node    Node
 }
 
-// Rerun says that a unit that was finished, or ran, is to run again. What its attempt has
-// prepared does not count.
+// Rerun reports that a finished or running unit will run again. The attempt's pre-committed output must be discarded.
 type Rerun struct {
 	Unit    flow.TaskID
-	Attempt flow.Attempt // that does not count any more
+	Attempt flow.Attempt // the superseded attempt
 	Why     string
 }
 
-// Lost says that an output is not there any more. Whether its unit runs again is another
-// matter.
+// Lost reports a lost output. Its unit runs again only if the output is needed.
 type Lost struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
@@ -68,14 +66,14 @@ type Lost struct {
 	Why     string
 }
 
-// Found says that an output that was lost is there after all, perhaps somewhere else.
+// Found reports that a lost output is available again, possibly on another node.
 type Found struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
 	Node    Node
 }
 
-// Sized says how many units a chain has, since the sizes of its inputs are known.
+// Sized reports the parallelism that was chosen for a chain from the size of its input.
 type Sized struct {
 	Chain      flow.ChainID
 	Width, Max int
@@ -83,18 +81,18 @@ type Sized struct {
 	Ranges     []spill.Range
 }
 
-// Wait asks for [Machine.Due] with the unit and its attempt after a delay.
+// Wait requests a call of [Machine.Due] after a delay.
 type Wait struct {
 	Unit    flow.TaskID
 	Attempt flow.Attempt
 	Delay   time.Duration
 }
 
-// Commit makes final what all finished attempts have prepared, after a delay.
-// [Machine.Committed] or [Machine.CommitFailed] follows.
+// Commit commits the pre-committed output of all finished attempts, after a delay. The caller then calls
+// [Machine.Committed] or [Machine.CommitFailed].
 type Commit struct{ After time.Duration }
 
-// End says that the job has ended, and nothing runs any more.
+// End reports that the job and all its attempts have ended.
 type End struct{ Cause *flow.Failure }
 
 func (Deploy) action() {}
@@ -108,7 +106,7 @@ func (Wait) action()   {}
 func (Commit) action() {}
 func (End) action()    {}
 
-// String is for scripts and logs, as those that follow.
+// String is for scripts and logs, as are the String methods below.
 func (a Deploy) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "deploy %s as attempt %d on executor %d", a.Unit, a.Attempt, a.On)

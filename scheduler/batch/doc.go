@@ -1,40 +1,34 @@
-// Package batch decides how a job runs whose exchanges are blocking: what runs when and
-// where, and what is to run again when something was lost.
+// Package batch schedules a job with blocking exchanges: it decides when and where each task runs, and what to
+// recompute after a failure or the loss of an intermediate result.
 //
-// Words. A unit is one subtask of a chain: it runs and fails by itself. An attempt is one
-// run of a unit; its number is the unit's alone. An output is all that an attempt has
-// written for those behind it; it lies on a node, which outlives the executor that wrote
-// it. A unit is finished when its newest attempt has ended in order; its output may be
-// lost nevertheless.
+// A unit is one subtask of a chain, and is scheduled and restarted independently. An attempt is one execution of a
+// unit, and has a unique number. An output is the shuffle data that an attempt has written for its consumers. It is
+// stored on a node, and outlives the executor that wrote it. A unit is finished when its latest attempt has succeeded,
+// even if its output is lost later.
 //
-//	            all producers finished,                   all units
-//	            nothing of theirs lost        finished    are finished
+//	          all producers finished,                     all units
+//	          none of their outputs lost      succeeded   finished
 //	waiting ──────────────────────► running ──────────► finished ──────► commit
 //	   ▲                               │                   │
 //	   └── delayed ◄── failed ─────────┘                   │
-//	   └───────────── output lost and wanted, or an input was made again
+//	   └───────────── output lost and needed, or an input was recomputed
 //
-// A [Machine] has no goroutine, clock or I/O: it is told what has happened and returns
-// what to do. [Splits] is the same for the input of one source.
+// A [Machine] maps events to actions, without a goroutine, clock or I/O. [Splits] does the same for a source's splits.
 //
 // Invariants:
 //
-//  1. A unit that is finished has read, of each of its producers, the output of the
-//     attempt that is the producer's newest. So all that is committed comes from one run of
-//     each unit.
-//  2. A finished unit runs again only if its output is lost and a unit wants it that has
-//     yet to run, or if one that it has read from runs again: what that makes may be
-//     distributed in another way.
-//  3. Two attempts of a unit never run at the same time, but for one that is on an executor
-//     of which nothing is heard any more.
-//  4. Of a source that runs again each subtask reads the splits that it had; so those that
-//     have not run again need not.
+//  1. A finished unit has read the output of the latest attempt of each of its producers. All committed output
+//     therefore derives from one attempt of each unit.
+//  2. A finished unit runs again only if its output is lost and a pending unit needs it, or if one of its producers
+//     runs again, because the new output may be partitioned differently.
+//  3. Two attempts of a unit never run at the same time, unless one is on an unreachable executor.
+//  4. A source subtask that runs again reads the same splits as before, so the other subtasks need not run again.
 //
-// Stores and sinks refuse an attempt that is older than one they know. A journal in checkpoint storage
-// (docs/format/journal.md) says what has finished: the next coordinator reads it, asks the agents what they still have, and
-// goes on. Agents serve outputs at a port of their own; a consumer that can't reach one for 3 s takes all that lies there
-// for lost.
+// Shuffle stores and sinks reject an attempt that is older than one they know. A journal in checkpoint storage
+// (docs/format/journal.md) records the finished units. After a failover the next coordinator reads it, asks the agents
+// which outputs they still have, and resumes. Agents serve outputs on a separate port. A consumer that cannot reach an
+// agent for 3 s reports all outputs on that node as lost.
 //
-// Where the program sets no parallelism, a chain behind a hash exchange gets one task for each 16 MB of input, at most as
-// many as the plan has.
+// If the program sets no parallelism, a chain that reads a hash exchange gets one task per 16 MB of input, up to the
+// plan's parallelism.
 package batch

@@ -11,32 +11,30 @@ import (
 	"github.com/weirflow/weir/internal/base/unpack"
 )
 
-// ErrJournal says that something is no part of a journal, or a damaged one. Callers may
-// use errors.Is.
+// ErrJournal means that data is not a journal segment, or is corrupt. Callers may use errors.Is.
 var ErrJournal = errors.New("batch: the journal segment is invalid or corrupt")
 
-// journalMagic begins a part; its last byte is the version. The form is
-// docs/format/journal.md.
+// journalMagic begins a segment. Its last byte is the version. See docs/format/journal.md.
 const journalMagic = "weirjrn\x01"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendPart appends a part of a journal in its stored form.
+// AppendPart appends an encoded journal segment to dst.
 func AppendPart(dst []byte, entries []Entry) ([]byte, error) {
 	body, err := msgpack.Marshal(entries)
 	if err != nil {
 		return dst, fmt.Errorf("batch: a journal segment: %w", err)
 	}
-	return append(dst, sealed(body)...), nil
+	return append(dst, frame(body)...), nil
 }
 
-// sealed is a body with what is around it.
-func sealed(body []byte) []byte {
+// frame adds the magic number and the checksum to a segment's body.
+func frame(body []byte) []byte {
 	b := append([]byte(journalMagic), body...)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// DecodePart reads what AppendPart has written.
+// DecodePart decodes a segment that AppendPart has encoded.
 func DecodePart(b []byte) ([]Entry, error) {
 	n := len(b) - 4
 	if n < len(journalMagic) || string(b[:len(journalMagic)]) != journalMagic {

@@ -71,7 +71,7 @@ func FuzzJournal(f *testing.F) {
 	}
 	f.Add(b[len(journalMagic) : len(b)-4])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		entries, err := DecodePart(sealed(body))
+		entries, err := DecodePart(frame(body))
 		if err != nil {
 			if !errors.Is(err, ErrJournal) {
 				t.Fatal(err)

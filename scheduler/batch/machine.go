@@ -9,29 +9,30 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// Executor is an executor for as long as it has joined.
+// Executor identifies an executor from Join until Leave.
 type Executor uint64
 
-// Node is where outputs lie.
+// Node identifies a node that stores outputs.
 type Node string
 
-// Options are those of a Machine.
+// Options configure a Machine.
 type Options struct {
 	// First is the number of the first attempt; those that follow count up.
 	First flow.Attempt
-	// Restart decides what follows a failure of a unit, or of the loss of an executor or an
-	// output. Default: the job fails with the first failure. Losses are always made good.
+	// Restart decides whether to retry after a failed unit, a lost executor or a lost output. Default: the job fails on
+	// the first failure of a unit, but recovers from losses.
 	Restart job.RestartPolicy
-	// Target is how many bytes of input a unit of a chain is to have whose parallelism
-	// nobody has set: then the chain has as many units as that makes, and no more than the
-	// plan has. Default 0: as many as the plan has.
+	// Target is the input size per unit, in bytes, for chains without an explicit parallelism. The plan's parallelism
+	// is the upper bound. Default 0: the plan's parallelism.
 	Target int64
-	// Keep has what sinks read stay to the end, though they have finished: what they have
-	// prepared is not in the journal, so that another run needs it.
+	// Keep retains the inputs of finished sinks until the job ends. The journal omits pre-committed output, so sinks
+	// run again after a coordinator failover.
 	Keep bool
 }
 
-// Machine is a job's units.
+// Machine schedules the units of one batch job. It recovers by lineage: it recomputes only the lost outputs that are
+// still needed, and everything derived from them. Tasks need not be deterministic, so no result may mix two attempts of
+// one producer. It emits Commit only when all units are finished.
 type Machine struct {
 	opt       Options
 	chains    []*chain // in topological order
@@ -42,9 +43,8 @@ type Machine struct {
 	phase     phase
 	cause     *flow.Failure
 	acts      []Action
-	// lossesInRow counts executors that have left since a unit finished last, and commits
-	// those that have failed.
-	lossesInRow, commits int
+	// consecutiveLosses counts the executors and nodes lost since a unit last finished.
+	consecutiveLosses, failedCommits int
 }
 
 type phase uint8
@@ -53,7 +53,7 @@ const (
 	working phase = iota
 	committing
 	ending // attempts are being cancelled
-	over
+	terminated
 )
 
 // chain is a chain of the plan.
@@ -62,14 +62,14 @@ type chain struct {
 	inputs    []input
 	consumers []consumer
 	units     []*unit
-	// together are the chains whose units are counted with this one's, itself first, where
-	// the count is chosen from the sizes of its inputs; nil elsewhere. ranges is what was chosen:
-	// the key groups, or parts of the hash exchanges, that each unit reads.
-	together []*chain
-	ranges   []spill.Range
-	planned  int // units in the plan
-	idle     int // units that wait or are delayed
-	finished int
+	// sizingGroup lists the chains that share this chain's adaptive parallelism, with this chain first. It is nil
+	// unless this chain's input size determines it. ranges is the result: the key groups, or sub-partitions of the hash
+	// exchanges, that each unit reads.
+	sizingGroup []*chain
+	ranges      []spill.Range
+	planned     int // units in the plan
+	idle        int // units that are waiting or delayed
+	finished    int
 }
 
 type input struct {
@@ -89,7 +89,7 @@ type unitState uint8
 
 const (
 	waiting unitState = iota
-	delayed           // waits for its time after a failure
+	delayed           // waiting for the restart delay
 	running
 	finished
 )
@@ -99,20 +99,20 @@ var unitStates = [...]string{"waiting", "delayed", "running", "finished"}
 // unit is one subtask of a chain.
 type unit struct {
 	id      flow.TaskID
-	of      *chain
+	chain   *chain
 	state   unitState
-	attempt flow.Attempt // the newest
-	node    Node         // where its output lies, when finished
+	attempt flow.Attempt // the latest
+	node    Node         // the location of the output, once finished
 	bytes   int64
 	written []Written // until the consumers' parallelism is chosen
-	lost    bool      // finished, and its output is not there any more
-	dropped bool      // finished, and its output was not needed any more
+	lost    bool      // finished, but the output is lost
+	dropped bool      // finished, and the output was removed as unneeded
 	live    int       // attempts that have not ended
-	// failures are those in a row, losses those of its outputs.
+	// failures counts consecutive failed attempts, and losses the lost outputs.
 	failures, losses int
 }
 
-// attempt is one that has not ended.
+// attempt is an attempt that has not ended.
 type attempt struct {
 	number flow.Attempt
 	unit   *unit
@@ -136,7 +136,7 @@ func New(p *graph.Plan, opt Options) *Machine {
 		pc := &p.Chains[i]
 		c := &chain{id: pc.ID, idle: pc.Parallelism, planned: pc.Parallelism}
 		for n := range pc.Parallelism {
-			c.units = append(c.units, &unit{id: flow.TaskID{Chain: pc.ID, Subtask: n}, of: c})
+			c.units = append(c.units, &unit{id: flow.TaskID{Chain: pc.ID, Subtask: n}, chain: c})
 		}
 		for _, in := range pc.Inputs {
 			from := m.byID[in.FromChain]
@@ -148,18 +148,18 @@ func New(p *graph.Plan, opt Options) *Machine {
 		m.byID[c.id] = c
 	}
 	if opt.Target > 0 {
-		m.group(p)
+		m.findSizingGroups(p)
 	}
 	return m
 }
 
-// Current reports whether an attempt is its unit's newest, and counts.
+// Current reports whether an attempt is running and has not been superseded.
 func (m *Machine) Current(at flow.Attempt) bool {
 	a := m.attempts[at]
 	return a != nil && a.unit.state == running && a.unit.attempt == at
 }
 
-// Finished are the attempts that count, in the order of chains and subtasks.
+// Finished returns the attempts of all finished units, ordered by chain and subtask.
 func (m *Machine) Finished() (all []flow.Attempt) {
 	for _, c := range m.chains {
 		for _, u := range c.units {
@@ -174,7 +174,7 @@ func (m *Machine) Finished() (all []flow.Attempt) {
 // Progress counts units.
 type Progress struct{ Waiting, Running, Finished int }
 
-// Progress is how far the job is.
+// Progress counts the units by state.
 func (m *Machine) Progress() (p Progress) {
 	for _, c := range m.chains {
 		p.Waiting += c.idle
@@ -184,10 +184,10 @@ func (m *Machine) Progress() (p Progress) {
 	return p
 }
 
-// Started reports whether a unit runs or has.
+// Started reports whether any attempt has been deployed.
 func (m *Machine) Started() bool { return m.next > max(m.opt.First, 1) }
 
-// Slots counts those of all executors.
+// Slots returns the total number of slots of all executors.
 func (m *Machine) Slots() (n int) {
 	for _, e := range m.executors {
 		n += e.slots
@@ -195,13 +195,13 @@ func (m *Machine) Slots() (n int) {
 	return n
 }
 
-func (u *unit) to(s unitState) {
+func (u *unit) setState(s unitState) {
 	count := func(d int) {
 		switch u.state {
 		case waiting, delayed:
-			u.of.idle += d
+			u.chain.idle += d
 		case finished:
-			u.of.finished += d
+			u.chain.finished += d
 		case running:
 		}
 	}
@@ -213,7 +213,7 @@ func (u *unit) to(s unitState) {
 // present reports whether a unit's output can be read.
 func (u *unit) present() bool { return u.state == finished && !u.lost && !u.dropped }
 
-// each calls f with the units of an input's producer that a subtask reads from.
+// each calls f for each producer unit that a subtask reads through this input.
 func (in *input) each(subtask int, f func(*unit)) {
 	if in.forward {
 		f(in.from.units[subtask])
@@ -224,7 +224,7 @@ func (in *input) each(subtask int, f func(*unit)) {
 	}
 }
 
-// each calls f with the units that read from a subtask.
+// each calls f for each consumer unit that reads a subtask's output.
 func (k *consumer) each(subtask int, f func(*unit)) {
 	if k.forward {
 		f(k.to.units[subtask])
@@ -235,17 +235,17 @@ func (k *consumer) each(subtask int, f func(*unit)) {
 	}
 }
 
-func (m *Machine) act(a Action) { m.acts = append(m.acts, a) }
+func (m *Machine) emit(a Action) { m.acts = append(m.acts, a) }
 
-// take ends a step.
+// take ends a step: it schedules whatever is ready, and returns the collected actions.
 func (m *Machine) take() []Action {
-	m.settle()
+	m.advance()
 	a := m.acts
 	m.acts = nil
 	return a
 }
 
-// String lists units that are not waiting, for scripts.
+// String describes the unit for scripts.
 func (u *unit) String() string {
 	s := fmt.Sprintf("%s %s", u.id, unitStates[u.state])
 	switch u.state {

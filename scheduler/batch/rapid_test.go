@@ -338,12 +338,12 @@ func TestSplits(t *testing.T) {
 				take(s.Begin(n))
 			case ended[n]:
 				state[n] = finished
-				s.Gone(n, true)
+				s.Ended(n, true)
 			case wild && rapid.Bool().Draw(t, "fails"):
 				state[n] = away
-				s.Gone(n, false)
+				s.Ended(n, false)
 			default:
-				take(s.Ask(n))
+				take(s.Request(n))
 			}
 		}
 		for range rapid.IntRange(0, 40).Draw(t, "events") {

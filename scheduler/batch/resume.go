@@ -9,80 +9,78 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// Entry is one line of a job's journal: what a machine that takes over has to know. One
-// field is set.
+// Entry is one record of the journal from which another coordinator resumes the job. Exactly one field is set.
 type Entry struct {
-	// Begins is in front of all others: it says of which plan the journal is.
+	// Begins is the first entry.
 	Begins *Begins `msgpack:"begins,omitempty"`
-	// Finished says that an attempt counts, Again that it does not any more.
+	// Finished records a finished attempt, and Again that an attempt was superseded.
 	Finished *Finished `msgpack:"finished,omitempty"`
 	Again    *Gone     `msgpack:"again,omitempty"`
-	// Sized says how many units a chain has.
+	// Sized records the parallelism chosen for a chain.
 	Sized *Width `msgpack:"sized,omitempty"`
-	// Found is all that a source reads.
+	// Found records all splits of a source.
 	Found *Input `msgpack:"found,omitempty"`
 }
 
-// Begins says of which plan a journal is.
+// Begins identifies the plan that a journal belongs to.
 type Begins struct {
 	Plan    string       `msgpack:"plan"`
 	Attempt flow.Attempt `msgpack:"attempt"` // of the job
 }
 
-// Finished is an attempt that has ended in order.
+// Finished is an attempt that has succeeded.
 type Finished struct {
 	Unit    flow.TaskID  `msgpack:"unit"`
 	Attempt flow.Attempt `msgpack:"attempt"`
 	Node    Node         `msgpack:"node"`
 	Bytes   int64        `msgpack:"bytes"`
 	Written []Written    `msgpack:"written,omitempty"`
-	// Splits are those that it has read, of a source.
+	// Splits lists the splits that a source task has read.
 	Splits []string `msgpack:"splits,omitempty"`
 }
 
-// Gone is an attempt that does not count any more.
+// Gone is a superseded attempt.
 type Gone struct {
 	Unit    flow.TaskID  `msgpack:"unit"`
 	Attempt flow.Attempt `msgpack:"attempt"`
 }
 
-// Width is how many units a chain has, and what of its hash exchanges each reads.
+// Width is the chosen parallelism of a chain, as the range of its hash exchanges that each unit reads.
 type Width struct {
 	Chain  flow.ChainID  `msgpack:"chain"`
 	Ranges []spill.Range `msgpack:"ranges"`
 }
 
-// Input is all that a source reads.
+// Input lists all splits of a source.
 type Input struct {
 	Operator flow.OperatorID `msgpack:"operator"`
 	Splits   []Split         `msgpack:"splits"`
 }
 
-// Split is one of a source.
+// Split is a split of a source.
 type Split struct {
 	ID   string `msgpack:"id"`
 	Data []byte `msgpack:"data"`
 	Size int64  `msgpack:"size"`
 }
 
-// Resume has a machine that has done nothing go on from a journal, given which outputs
-// are there now: by the node where they lie. What is in the journal twice, or of an attempt that
-// is older than what it has, counts once. An error says that the journal is not of this
-// plan, or of the future; the machine is of no use then.
-func (m *Machine) Resume(journal []Entry, there map[Node][]Source) error {
+// Resume restores a new machine from a journal. available lists the outputs that each node holds now. Duplicate entries
+// and those of superseded attempts are ignored. An error means that the journal belongs to another plan or to a later
+// run; the machine must then be discarded.
+func (m *Machine) Resume(journal []Entry, available map[Node][]Source) error {
 	for i := range journal {
 		if err := m.replay(&journal[i]); err != nil {
 			return fmt.Errorf("entry %d of the journal: %w", i, err)
 		}
 	}
-	// A finished unit has read what its producers' newest attempts have made: those have smaller
-	// numbers, and are in front of it.
+	// A unit stays finished only if it read the latest attempts of its producers, which then have lower numbers. Chains
+	// are in topological order, so one pass is enough.
 	for _, c := range m.chains {
 		for _, u := range c.units {
 			for i := range c.inputs {
 				c.inputs[i].each(u.id.Subtask, func(p *unit) {
 					if u.state == finished && (p.state != finished || p.attempt > u.attempt) {
-						u.to(waiting)
+						u.setState(waiting)
 						u.node = ""
 						u.lost = false
 						u.written = nil
@@ -91,8 +89,8 @@ func (m *Machine) Resume(journal []Entry, there map[Node][]Source) error {
 			}
 		}
 	}
-	for _, node := range slices.Sorted(maps.Keys(there)) {
-		m.holds(node, there[node])
+	for _, node := range slices.Sorted(maps.Keys(available)) {
+		m.markAvailable(node, available[node])
 	}
 	m.acts = nil
 	return nil
@@ -109,11 +107,11 @@ func (m *Machine) replay(e *Entry) error {
 		if f.Attempt <= u.attempt {
 			return nil
 		}
-		u.to(finished)
+		u.setState(finished)
 		u.attempt = f.Attempt
 		u.node = f.Node
 		u.bytes = f.Bytes
-		u.lost = len(u.of.consumers) > 0 // until somebody says that it is there
+		u.lost = len(u.chain.consumers) > 0 // until a node reports the output
 		u.written = u.unsized(f.Written)
 	case e.Again != nil:
 		u := m.unit(e.Again.Unit)
@@ -121,7 +119,7 @@ func (m *Machine) replay(e *Entry) error {
 			return fmt.Errorf("there is no task %s", e.Again.Unit)
 		}
 		if u.attempt <= e.Again.Attempt {
-			u.to(waiting)
+			u.setState(waiting)
 			u.attempt = e.Again.Attempt
 			u.node = ""
 			u.lost = false
@@ -135,7 +133,7 @@ func (m *Machine) replay(e *Entry) error {
 
 func (m *Machine) replaySized(w *Width) error {
 	c := m.byID[w.Chain]
-	if c == nil || c.together == nil || len(w.Ranges) == 0 || len(w.Ranges) > c.planned {
+	if c == nil || c.sizingGroup == nil || len(w.Ranges) == 0 || len(w.Ranges) > c.planned {
 		return fmt.Errorf("chain %s has %d tasks in the journal, and a different number in the plan", w.Chain, len(w.Ranges))
 	}
 	if c.ranges != nil {
@@ -148,16 +146,16 @@ func (m *Machine) replaySized(w *Width) error {
 		}
 		end = r.End
 	}
-	for _, x := range c.together {
+	for _, x := range c.sizingGroup {
 		if x.finished > 0 {
 			return fmt.Errorf("chain %s has tasks that ran before its parallelism was chosen", x.id)
 		}
 	}
-	c.narrow(w.Ranges)
+	c.setRanges(w.Ranges)
 	return nil
 }
 
-// Journal is what a machine that takes over has to know now.
+// Journal returns the entries from which another machine can resume the current state.
 func (m *Machine) Journal() (all []Entry) {
 	for _, c := range m.chains {
 		if c.ranges != nil {
@@ -174,8 +172,7 @@ func (m *Machine) Journal() (all []Entry) {
 	return all
 }
 
-// Entry is the journal's entry of an attempt that has just finished; ok is false if it does
-// not count.
+// Entry returns the journal entry of an attempt that has just finished. ok is false if the attempt was superseded.
 func (m *Machine) Entry(id flow.TaskID, at flow.Attempt) (f *Finished, ok bool) {
 	u := m.unit(id)
 	if u == nil || u.state != finished || u.attempt != at {
@@ -188,25 +185,24 @@ func (u *unit) journal() *Finished {
 	return &Finished{Unit: u.id, Attempt: u.attempt, Node: u.node, Bytes: u.bytes, Written: u.written}
 }
 
-// Holds tells which outputs lie on a node, all of them: those that were lost are there
-// after all, or are again, if it is the newest attempt that has made them. What is missing
-// is not held against the node, since it may have come after the question.
+// Holds reports all outputs on a node. Lost outputs of each unit's latest attempt become available again. An output
+// that is not listed is not marked as lost, because it may have been written after the listing.
 func (m *Machine) Holds(node Node, outputs []Source) []Action {
 	if m.phase == working {
-		m.holds(node, outputs)
+		m.markAvailable(node, outputs)
 	}
 	return m.take()
 }
 
-func (m *Machine) holds(node Node, outputs []Source) {
+func (m *Machine) markAvailable(node Node, outputs []Source) {
 	type made struct {
 		edge     flow.EdgeID
 		producer int
 		attempt  flow.Attempt
 	}
-	there := map[made]bool{}
+	available := map[made]bool{}
 	for _, o := range outputs {
-		there[made{o.Edge, o.Producer, o.Attempt}] = true
+		available[made{o.Edge, o.Producer, o.Attempt}] = true
 	}
 	for _, c := range m.chains {
 		for _, u := range c.units {
@@ -215,18 +211,18 @@ func (m *Machine) holds(node Node, outputs []Source) {
 			}
 			whole := true
 			for _, k := range c.consumers {
-				whole = whole && there[made{k.edge, u.id.Subtask, u.attempt}]
+				whole = whole && available[made{k.edge, u.id.Subtask, u.attempt}]
 			}
 			if whole {
 				u.node = node
 				u.lost = false
-				m.act(Found{u.id, u.attempt, node})
+				m.emit(Found{u.id, u.attempt, node})
 			}
 		}
 	}
 }
 
-// Missing reports whether an output is lost that may be found again.
+// Missing reports whether any output is lost, and might therefore be found on a node.
 func (m *Machine) Missing() bool {
 	for _, c := range m.chains {
 		for _, u := range c.units {
@@ -238,7 +234,7 @@ func (m *Machine) Missing() bool {
 	return false
 }
 
-// Kept are the attempts of an earlier run that count in this one.
+// Kept returns the attempts of an earlier run that this run reuses.
 func (m *Machine) Kept() map[flow.Attempt]flow.TaskID {
 	kept := map[flow.Attempt]flow.TaskID{}
 	for _, c := range m.chains {

@@ -195,9 +195,9 @@ func TestScripts(t *testing.T) {
 			case "begin":
 				deals(s.Begin(id))
 			case "ask":
-				deals(s.Ask(id))
+				deals(s.Request(id))
 			case "gone":
-				s.Gone(id, d.HasArg("finished"))
+				s.Ended(id, d.HasArg("finished"))
 			default:
 				d.Fatalf(t, "unknown command %s", d.Cmd)
 			}

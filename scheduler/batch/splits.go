@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Assignment is what a subtask of a source is to be told: splits to read, or that none will
-// come.
+// Assignment is a message for a source subtask: splits to read, or the end of its input.
 type Assignment struct {
 	Subtask int
 	Splits  []string
@@ -23,35 +22,34 @@ func (d Assignment) String() string {
 	return fmt.Sprintf("%d gets %s", d.Subtask, strings.Join(d.Splits, " "))
 }
 
-// Splits deals the splits of one source out to its subtasks, each of which may run
-// several times: what one had once stays its own.
+// Splits assigns the splits of one source to its subtasks. Assignments are permanent: a subtask that runs again reads
+// the same splits, so that a rerun neither loses nor duplicates input.
 type Splits struct {
-	// spread gives each subtask its share at once; otherwise a subtask gets a split when it
-	// asks for one.
+	// spread assigns splits round-robin as they are found. Otherwise they are assigned on request.
 	spread bool
 	seen   map[string]bool
 	queue  []string
-	next   int // subtask whose turn it is
+	next   int // the next subtask in the round-robin
 	done   bool
 	reader []reader
 }
 
-// reader is a subtask.
+// reader is the state of one subtask.
 type reader struct {
-	own    []string
-	given  int  // of own, to the present attempt
-	live   bool // it runs
-	asking bool
-	ended  bool // the present attempt was told that none will come
-	closed bool // an attempt has finished: own is all that it reads
+	own        []string
+	sent       int  // how many of own the current attempt has received
+	live       bool // an attempt is running
+	requesting bool
+	ended      bool // the current attempt has received End
+	closed     bool // an attempt has finished, so own can no longer grow
 }
 
-// NewSplits makes those of a source.
+// NewSplits returns an empty assignment for a source.
 func NewSplits(parallelism int, spread bool) *Splits {
 	return &Splits{spread: spread, seen: map[string]bool{}, reader: make([]reader, parallelism)}
 }
 
-// Found adds splits; those that are known are passed over.
+// Found adds splits, and ignores known ones.
 func (s *Splits) Found(ids ...string) []Assignment {
 	if s.done {
 		return nil
@@ -69,11 +67,11 @@ func (s *Splits) Found(ids ...string) []Assignment {
 		r.own = append(r.own, id)
 		s.next = (s.next + 1) % len(s.reader)
 	}
-	return s.deal()
+	return s.assign()
 }
 
-// Resume has a source go on all of whose splits are known, given what some subtasks have read
-// to the end. An error says that those do not fit.
+// Resume restores a source whose splits are all known. own lists the splits of each finished subtask. An error means
+// that the two arguments are inconsistent.
 func (s *Splits) Resume(all []string, own map[int][]string) error {
 	known := make(map[string]bool, len(all))
 	for _, id := range all {
@@ -123,51 +121,51 @@ func (s *Splits) Resume(all []string, own map[int][]string) error {
 // Done reports whether no other splits will be found.
 func (s *Splits) Done() bool { return s.done }
 
-// Own are the splits of a subtask so far.
+// Own returns the splits assigned to a subtask so far.
 func (s *Splits) Own(subtask int) []string { return s.reader[subtask].own }
 
-// NoMore says that no other splits will be found.
+// NoMore records that discovery has ended.
 func (s *Splits) NoMore() []Assignment {
 	s.done = true
-	return s.deal()
+	return s.assign()
 }
 
-// Stop forgets what nobody has yet.
+// Stop discards the unassigned splits and ends discovery.
 func (s *Splits) Stop() []Assignment {
 	s.queue = nil
 	return s.NoMore()
 }
 
-// Begin says that an attempt of a subtask runs. It starts at the beginning.
+// Begin records a new attempt of a subtask, which starts with the subtask's first split.
 func (s *Splits) Begin(subtask int) []Assignment {
 	r := &s.reader[subtask]
-	r.given = 0
+	r.sent = 0
 	r.live = true
-	r.asking = false
+	r.requesting = false
 	r.ended = false
-	return s.deal()
+	return s.assign()
 }
 
-// Ask says that a subtask wants a split.
-func (s *Splits) Ask(subtask int) []Assignment {
-	s.reader[subtask].asking = true
-	return s.deal()
+// Request records that a subtask wants a split.
+func (s *Splits) Request(subtask int) []Assignment {
+	s.reader[subtask].requesting = true
+	return s.assign()
 }
 
-// Gone says that the attempt of a subtask has ended, and whether in order.
-func (s *Splits) Gone(subtask int, finished bool) {
+// Ended records the end of a subtask's attempt, and whether it succeeded.
+func (s *Splits) Ended(subtask int, finished bool) {
 	r := &s.reader[subtask]
 	r.live = false
 	r.closed = r.closed || finished
 }
 
-// Starved reports whether a subtask that has asked has to wait.
+// Starved reports whether a subtask has an unanswered request.
 func (s *Splits) Starved(subtask int) bool {
 	r := &s.reader[subtask]
-	return r.live && r.asking && !r.ended
+	return r.live && r.requesting && !r.ended
 }
 
-func (s *Splits) deal() (deals []Assignment) {
+func (s *Splits) assign() (assignments []Assignment) {
 	for n := range s.reader {
 		r := &s.reader[n]
 		if !r.live || r.ended {
@@ -176,27 +174,27 @@ func (s *Splits) deal() (deals []Assignment) {
 		var give []string
 		switch {
 		case s.spread:
-			give = r.own[r.given:]
-		case !r.asking:
-		case r.given < len(r.own):
-			give = r.own[r.given : r.given+1]
+			give = r.own[r.sent:]
+		case !r.requesting:
+		case r.sent < len(r.own):
+			give = r.own[r.sent : r.sent+1]
 		case len(s.queue) > 0 && !r.closed:
 			r.own = append(r.own, s.queue[0])
 			s.queue = s.queue[1:]
-			give = r.own[r.given:]
+			give = r.own[r.sent:]
 		}
 		if len(give) > 0 {
-			r.given += len(give)
-			r.asking = false
-			deals = append(deals, Assignment{Subtask: n, Splits: give})
+			r.sent += len(give)
+			r.requesting = false
+			assignments = append(assignments, Assignment{Subtask: n, Splits: give})
 			if !s.spread {
 				continue
 			}
 		}
-		if r.given == len(r.own) && (r.closed || s.done && len(s.queue) == 0) && (s.spread || r.asking) {
+		if r.sent == len(r.own) && (r.closed || s.done && len(s.queue) == 0) && (s.spread || r.requesting) {
 			r.ended = true
-			deals = append(deals, Assignment{Subtask: n, End: true})
+			assignments = append(assignments, Assignment{Subtask: n, End: true})
 		}
 	}
-	return deals
+	return assignments
 }

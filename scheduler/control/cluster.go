@@ -10,11 +10,11 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Cluster is all that a decision depends on.
+// Cluster is the input of a decision.
 type Cluster struct {
 	Now int64
-	// Version is the leader's release. Nodes that are more than one minor release away get
-	// nothing new. Default "": all do.
+	// Version is the leader's release. Nodes that differ from it by more than one minor release get no new executors.
+	// Default "": no restriction.
 	Version string
 	Nodes   []*Node
 	Jobs    []*Job
@@ -25,107 +25,102 @@ type Cluster struct {
 type Node struct {
 	api.Node
 	Status api.NodeStatus
-	// Heard is when the leader last heard of it. For a new leader that is at the earliest
-	// when it came to lead: before, it was another that agents spoke to.
+	// Heard is the time of the node's last heartbeat. After a leader change it is no earlier than the start of the new
+	// term, because earlier heartbeats went to the old leader.
 	Heard int64
-	// Dead says that it is known to have no process: its lease need not be waited for.
+	// Dead is true if the agent's process is known to have exited, so that its lease need not expire first.
 	Dead bool
-	// Leaves is whether its last report says that it goes. Who leaves has ended its executors.
+	// Leaves is true if the agent has announced its departure. It has then already stopped its executors.
 	Leaves bool
-	// DrainBy is when executors are ended though there is no other place for them. Default
-	// 0: never.
+	// DrainBy is the drain deadline, at which executors are stopped even if they cannot be replaced. Default 0: none.
 	DrainBy int64
 }
 
-// Job is a job that was submitted, in its newest version.
+// Job is the latest version of a submitted job.
 type Job struct {
 	Spec api.JobSpec
 	Wish api.Wish
-	// WishAt is since when that is wanted; executors that failed before do not count.
+	// WishAt is when the desired state was last set. Earlier executor failures do not count.
 	WishAt int64
-	// Slots is how many a user or the autoscaler wants. Default 0: see Wants.
+	// Slots is the parallelism set by a user or the autoscaler. Default 0: see Wants.
 	Slots int
-	// Wants is how many its coordinator of this version has said that it wants. Default
-	// 0: the parallelism of Spec.
+	// Wants is the number of slots that this version's coordinator has reported as needed. Default 0: Spec's
+	// parallelism.
 	Wants  int
 	Status api.JobStatus
 	Reason string
-	Since  int64 // when it came to its status
-	// Term is that of its newest coordinator.
+	Since  int64 // the time of the last status change
+	// Term is the term of the latest coordinator.
 	Term uint64
-	// Before is the version that ran when this one took its place, while this one has never run;
-	// nil: there is none. Restarts is how often the tasks of this one were started in vain.
+	// Before is the rollback target: the version that was running when this one replaced it. It is nil if there is
+	// none, or once this version has run. Restarts counts this version's task restarts after failures.
 	Before   *api.JobSpec
 	Restarts int
 
-	hasCoordinator bool // there is a coordinator that runs
+	hasCoordinator bool // a coordinator is running
 }
 
-// asked is how many slots its coordinator is to come to.
-func (j *Job) asked() int {
+// targetSlots returns the number of slots that the coordinator should converge to.
+func (j *Job) targetSlots() int {
 	return max(1, cmp.Or(max(0, j.Slots), max(0, j.Wants), j.Spec.Parallelism))
 }
 
-// wanted is how many slots the job is to have now. A coordinator that runs with more than it is to
-// come to keeps those until it does with less: executors that end before cost a restart.
-func (j *Job) wanted() int {
+// requiredSlots returns the number of slots that the job must have now. During a scale-down it keeps its slots until
+// the coordinator has rescaled, because stopping executors earlier would cause an extra restart.
+func (j *Job) requiredSlots() int {
 	if j.hasCoordinator {
-		return max(j.asked(), j.Wants)
+		return max(j.targetSlots(), j.Wants)
 	}
-	return j.asked()
+	return j.targetSlots()
 }
 
-// Alloc is an executor.
+// Alloc is an allocation: one executor on one node.
 type Alloc struct {
 	api.Alloc
 	Status api.AllocStatus
-	Since  int64 // when it came to its state
+	Since  int64 // the time of the last state change
 	Placed int64 // when it was placed, or 0 if that is not known
 }
 
-// live reports whether the process is or may be there.
+// live reports whether the process may still be running.
 func (a *Alloc) live() bool { return !a.Status.State.Ended() }
 
-// number is the allocation's within its job.
+// number returns the allocation's sequence number within its job.
 func (a *Alloc) number() int {
 	_, n, _ := strings.Cut(string(a.ID[min(len(a.Job), len(a.ID)):]), ".")
-	number, _ := strconv.Atoi(n) // what was named by others counts as the first
+	number, _ := strconv.Atoi(n) // an ID in another format counts as 0
 	return number
 }
 
-// failed reports whether it has ended and nobody wanted it.
+// failed reports whether the executor has exited without being told to stop.
 func (a *Alloc) failed() bool {
 	return !a.Stop && (a.Status.State == api.AllocFailed || a.Status.State == api.AllocEnded)
 }
 
-// Options are times and bounds of decisions.
+// Options are the timeouts and limits of the control loop.
 type Options struct {
-	// Lease is for how long a node may be silent. Default 3s.
+	// Lease is how long a node may send no heartbeat before it is lost. Default 3s.
 	Lease time.Duration
-	// Backoff is how long a job waits before the second try; the first comes at once, and
-	// each further one after twice as long, up to MaxBackoff. Defaults 500ms, 30s.
+	// Backoff is the delay before replacing an executor after the second consecutive failure; the first replacement is
+	// immediate. The delay doubles up to MaxBackoff. Defaults 500ms, 30s.
 	Backoff, MaxBackoff time.Duration
-	// Tries is how many executors of a job may fail in a row before the job does; those that fail
-	// together, before another is started, are one. A row ends when none
-	// has failed for Quiet. Defaults 10, 1m.
+	// Tries is the number of consecutive executor failures that a job tolerates. Executors that fail before a
+	// replacement is started count as one failure. The count resets after Quiet without a failure. Defaults 10, 1m.
 	Tries int
 	Quiet time.Duration
-	// Starts is how many times a version may fail to start that has taken the place of one that ran,
-	// before that one runs again. Default 3.
+	// Starts is the number of failed starts after which a new version is rolled back to the one it replaced. Default 3.
 	Starts int
-	// Linger is how long an executor that ended with code 0 is left alone before it is
-	// replaced: most often its job ends, and the coordinator says so a little later.
-	// Default 1s.
+	// Linger delays the replacement of an executor that exited with code 0. Usually its job is ending, and the
+	// coordinator reports that shortly afterwards. Default 1s.
 	Linger time.Duration
 	// CancelWithin is how long a coordinator has to cancel its job. Default 10s.
 	CancelWithin time.Duration
-	// Hold is how long a job that lacks slots keeps those that it has, if others wait too.
-	// Default 10s.
+	// Hold is how long a job that lacks slots keeps its partial allocation while other jobs are waiting too. Default
+	// 10s.
 	Hold time.Duration
-	// Settle is how long the next job is not moved off a draining node after the one
-	// before, if that does not run earlier. Default 30s.
+	// Settle is how long a drain waits for a migrated job to run again before it migrates the next one. Default 30s.
 	Settle time.Duration
-	// Keep is for how long a job that has ended is remembered. Default 7 days.
+	// Keep is how long an ended job stays in the registry. Default 7 days.
 	Keep time.Duration
 }
 
@@ -152,7 +147,7 @@ func (o *Options) EnsureDefaults() {
 	o.MaxBackoff = max(o.MaxBackoff, o.Backoff)
 }
 
-// delay is how long to wait after tries executors failed in a row.
+// delay returns the backoff after the given number of consecutive executor failures.
 func (o *Options) delay(tries int) time.Duration {
 	d := o.Backoff
 	for i := 2; i < tries && d < o.MaxBackoff; i++ {
@@ -164,9 +159,8 @@ func (o *Options) delay(tries int) time.Duration {
 	return min(d, o.MaxBackoff)
 }
 
-// byAge sorts what a decision goes through: nodes by ID, jobs by age, allocations in the order in
-// which they were made.
-func (c *Cluster) byAge() {
+// sort establishes the order of evaluation: nodes by ID, jobs by submission time, and allocations by creation.
+func (c *Cluster) sort() {
 	slices.SortFunc(c.Nodes, func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	slices.SortFunc(c.Jobs, func(a, b *Job) int {
 		return cmp.Or(cmp.Compare(a.Spec.Submitted, b.Spec.Submitted), cmp.Compare(a.Spec.Name, b.Spec.Name))

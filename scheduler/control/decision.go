@@ -8,49 +8,48 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Decision is what to do, in this order: changes of nodes first, then of jobs. Each change is made
-// as a whole or not at all; a leader that is gone in between leaves the rest to the next.
+// Decision lists the changes to make, in order: first nodes, then jobs. Each change is atomic. If the leader fails
+// between two changes, the next leader derives the remaining ones again.
 type Decision struct {
 	Nodes []NodeChange
 	Jobs  []JobChange
-	// Notes say what waits, for people. They are not decisions: the next call says them again.
+	// Notes explain to users what is blocked. They are not changes, and the next call repeats them.
 	Notes []Note
-	// Next is when to decide again though nothing has changed; 0: not before something does.
+	// Next is when to call Decide again if nothing changes, or 0 for never.
 	Next int64
 }
 
-// NodeChange is a node's new status. What runs on a node that is lost or has left is lost with
-// it.
+// NodeChange is a node's new status. If the node is lost or has left, its allocations are lost too.
 type NodeChange struct {
 	Node   api.NodeID
 	Status api.NodeStatus
 	Reason string
 }
 
-// JobChange is what happens to one job.
+// JobChange is the change to one job.
 type JobChange struct {
 	Job string
-	// Start are new executors, at most one of them a coordinator, in a new term.
+	// Start lists new executors. At most one is a coordinator, which has a new term.
 	Start []api.Alloc
-	// Stop are executors that are to end.
+	// Stop lists the executors to stop.
 	Stop []api.AllocID
-	// Status and Reason are what the job comes to. An empty Status leaves both.
+	// Status and Reason are the job's new status. An empty Status changes neither.
 	Status api.JobStatus
 	Reason string
-	// Events say why, for people.
+	// Events explain the change to users.
 	Events []string
-	// Minor says that only a reason has changed: it may be held back for some seconds, so
-	// that jobs that wait do not fill the log with who else got a slot.
+	// Minor is true if only the reason has changed. The leader may delay such a change for a few seconds, so that
+	// pending jobs do not flood the Raft log whenever the number of free slots changes.
 	Minor bool
-	// Back is the specification of a version that runs again, in the place of the version From, which
-	// could not start: Reason says why. There is nothing else in such a change.
+	// Back is the specification to roll back to, because version From could not start. Reason says why. A rollback sets
+	// no other fields.
 	Back *api.JobSpec
 	From uint64
 	// Forget removes the job and its allocations.
 	Forget bool
 }
 
-// Note is something that waits, while its job runs.
+// Note explains why something is blocked while its job keeps running.
 type Note struct {
 	Node api.NodeID
 	Job  string
@@ -60,7 +59,7 @@ type Note struct {
 // Empty reports whether there is nothing to do.
 func (d *Decision) Empty() bool { return len(d.Nodes) == 0 && len(d.Jobs) == 0 }
 
-// String lists the changes, one a line.
+// String lists the changes, one per line.
 func (d *Decision) String() string {
 	var b strings.Builder
 	for _, n := range d.Nodes {
@@ -116,7 +115,7 @@ func describe(a api.Alloc) string {
 	return s
 }
 
-// Apply makes a decision's changes: what becomes of the cluster if they are carried out now.
+// Apply applies a decision to the cluster, as if it were committed now.
 func (c *Cluster) Apply(d *Decision) {
 	for _, n := range d.Nodes {
 		c.applyNode(n)
@@ -179,7 +178,7 @@ func (c *Cluster) applyJob(ch *JobChange) {
 			continue
 		}
 		for _, a := range ch.Start {
-			c.Allocs = append(c.Allocs, fresh(a, c.Now))
+			c.Allocs = append(c.Allocs, newAlloc(a, c.Now))
 			j.Term = max(j.Term, a.Term)
 		}
 		if ch.Status != "" {
@@ -192,7 +191,7 @@ func (c *Cluster) applyJob(ch *JobChange) {
 	}
 }
 
-// fresh is an allocation that was just made.
-func fresh(a api.Alloc, now int64) *Alloc {
+// newAlloc returns the record of a newly placed allocation.
+func newAlloc(a api.Alloc, now int64) *Alloc {
 	return &Alloc{Alloc: a, Status: api.AllocStatus{Alloc: a.ID, State: api.AllocPending}, Since: now, Placed: now}
 }

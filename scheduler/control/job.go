@@ -11,11 +11,11 @@ import (
 	"github.com/weirflow/weir/scheduler/place"
 )
 
-// job decides about one job.
-func (r *round) job(j *Job, ch *JobChange) {
-	all := r.of[j.Spec.Name]
+// reconcileJob decides the change to one job.
+func (r *evaluation) reconcileJob(j *Job, ch *JobChange) {
+	all := r.allocsOf[j.Spec.Name]
 	var live, old []*Alloc
-	started := false // an executor of this version
+	started := false // this version has had an executor
 	for _, a := range all {
 		if a.live() {
 			live = append(live, a)
@@ -28,7 +28,7 @@ func (r *round) job(j *Job, ch *JobChange) {
 	if j.Status.Ended() {
 		r.stopAll(ch, live)
 		if ch.Forget = len(live) == 0 && r.since(j.Since) >= r.o.Keep; !ch.Forget {
-			r.next(j.Since + r.o.Keep.Microseconds())
+			r.wakeAt(j.Since + r.o.Keep.Microseconds())
 		}
 		return
 	}
@@ -38,34 +38,34 @@ func (r *round) job(j *Job, ch *JobChange) {
 	}
 	if (j.Wish == api.WishStop || j.Wish == api.WishSave) && !started {
 		r.stopAll(ch, old)
-		r.status(j, ch, api.JobStopped, "it was stopped before it started")
+		r.setStatus(j, ch, api.JobStopped, "it was stopped before it started")
 		return
 	}
 	if len(old) > 0 {
 		r.stopAll(ch, old)
-		r.status(j, ch, api.JobPending, fmt.Sprintf("version %d is waiting for %s of the previous version to exit",
+		r.setStatus(j, ch, api.JobPending, fmt.Sprintf("version %d is waiting for %s of the previous version to exit",
 			j.Spec.Version, executors(len(old))))
 		return
 	}
 	f := r.failures(j, all)
-	if reason := f.hopeless(r.o.Tries); reason != "" {
-		r.status(j, ch, api.JobFailed, reason)
+	if reason := f.fatal(r.o.Tries); reason != "" {
+		r.setStatus(j, ch, api.JobFailed, reason)
 		r.stopAll(ch, live)
 		return
 	}
-	r.expire(j, ch)
+	r.enforceDrainDeadline(j, ch)
 	r.upgrade(j, ch)
-	if r.repair(j, ch, f) {
-		r.move(j, ch)
+	if r.reconcileSlots(j, ch, f) {
+		r.migrate(j, ch)
 	}
 }
 
-// back has the version before run again where this one could not start, and reports whether it does.
-func (r *round) back(j *Job, ch *JobChange) bool {
+// rollBack rolls back to the previous version if this one cannot start, and reports whether it did.
+func (r *evaluation) rollBack(j *Job, ch *JobChange) bool {
 	if j.Before == nil || j.Wish != api.WishRun || j.Status == api.JobRunning {
 		return false
 	}
-	reason := r.failures(j, r.of[j.Spec.Name]).hopeless(r.o.Starts - 1)
+	reason := r.failures(j, r.allocsOf[j.Spec.Name]).fatal(r.o.Starts - 1)
 	if j.Status == api.JobFailed || reason == "" && j.Restarts >= r.o.Starts {
 		reason = j.Reason
 	} else if reason == "" {
@@ -77,27 +77,27 @@ func (r *round) back(j *Job, ch *JobChange) bool {
 	return true
 }
 
-func (r *round) stopAll(ch *JobChange, allocs []*Alloc) {
+func (r *evaluation) stopAll(ch *JobChange, allocs []*Alloc) {
 	for _, a := range allocs {
 		r.stop(ch, a)
 	}
 }
 
-// cancel ends a job: its coordinator shall do it, so that sinks and splits are closed
-// in order; if it does not in time, or is not there, its executors are ended as they are.
-func (r *round) cancel(j *Job, ch *JobChange, live []*Alloc) {
+// cancel ends a job. The coordinator gets CancelWithin to close its sinks and splits cleanly. After that, or if no
+// coordinator is running, the executors are stopped.
+func (r *evaluation) cancel(j *Job, ch *JobChange, live []*Alloc) {
 	if len(live) == 0 {
-		r.status(j, ch, api.JobCancelled, "")
+		r.setStatus(j, ch, api.JobCancelled, "")
 		return
 	}
-	if co := coordinator(j, live); co != nil && co.Status.State == api.AllocRunning && !r.over(j.WishAt, r.o.CancelWithin) {
+	if co := coordinator(j, live); co != nil && co.Status.State == api.AllocRunning && !r.elapsed(j.WishAt, r.o.CancelWithin) {
 		return
 	}
 	r.stopAll(ch, live)
-	r.status(j, ch, api.JobStopping, fmt.Sprintf("waiting for %s to exit", executors(len(live))))
+	r.setStatus(j, ch, api.JobStopping, fmt.Sprintf("waiting for %s to exit", executors(len(live))))
 }
 
-// coordinator is the job's, nil if it has none.
+// coordinator returns the job's current coordinator, or nil.
 func coordinator(j *Job, live []*Alloc) *Alloc {
 	for _, a := range live {
 		if a.Coordinator && !a.Stop && a.Term == j.Term && a.Version == j.Spec.Version {
@@ -107,15 +107,15 @@ func coordinator(j *Job, live []*Alloc) *Alloc {
 	return nil
 }
 
-// here are the job's executors that are live and not to end.
-func (r *round) here(j *Job) []*Alloc {
-	var here []*Alloc
-	for _, a := range r.of[j.Spec.Name] {
+// active returns the live executors of the job's current version that have not been told to stop.
+func (r *evaluation) active(j *Job) []*Alloc {
+	var active []*Alloc
+	for _, a := range r.allocsOf[j.Spec.Name] {
 		if a.live() && !a.Stop && a.Version == j.Spec.Version {
-			here = append(here, a)
+			active = append(active, a)
 		}
 	}
-	return here
+	return active
 }
 
 func slotsOf(allocs []*Alloc) int {
@@ -126,74 +126,74 @@ func slotsOf(allocs []*Alloc) int {
 	return n
 }
 
-// wants is the job as place knows it.
-func (r *round) wants(j *Job, here []*Alloc, f *failures) place.Job {
+// placementRequest converts the job to a request for package place.
+func (r *evaluation) placementRequest(j *Job, active []*Alloc, f *failures) place.Job {
 	policy, err := place.ParsePolicy(j.Spec.Spread)
 	if err != nil {
-		policy = place.Spread // submission refuses others
+		policy = place.Spread // unreachable: submission rejects unknown policies
 	}
 	w := place.Job{
-		Name: j.Spec.Name, Slots: j.wanted(), PerExecutor: j.Spec.SlotsPerExecutor, Zone: j.Spec.Zone, Policy: policy,
-		Release: r.releaseFor(j, here),
+		Name: j.Spec.Name, Slots: j.requiredSlots(), PerExecutor: j.Spec.SlotsPerExecutor, Zone: j.Spec.Zone, Policy: policy,
+		Release: r.releaseFor(j, active),
 	}
-	co := coordinator(j, here)
-	for _, a := range here {
-		w.Now = append(w.Now, place.Executor{Alloc: a.ID, Node: a.Node, Slots: a.Slots, Coordinator: a == co})
+	co := coordinator(j, active)
+	for _, a := range active {
+		w.Current = append(w.Current, place.Executor{Alloc: a.ID, Node: a.Node, Slots: a.Slots, Coordinator: a == co})
 	}
 	if f != nil {
-		w.Was = f.was
+		w.Previous = f.previous
 		w.Avoid = f.avoid
 	}
 	return w
 }
 
-// repair brings a job to the slots that it wants, and reports whether it has them.
-func (r *round) repair(j *Job, ch *JobChange, f *failures) bool {
-	here := r.here(j)
-	co := coordinator(j, here)
-	if co != nil && slotsOf(here) == j.wanted() {
+// reconcileSlots starts and stops executors until the job has the required slots, and reports whether it has them.
+func (r *evaluation) reconcileSlots(j *Job, ch *JobChange, f *failures) bool {
+	active := r.active(j)
+	co := coordinator(j, active)
+	if co != nil && slotsOf(active) == j.requiredSlots() {
 		return true
 	}
-	w := r.wants(j, here, f)
+	w := r.placementRequest(j, active, f)
 	plan := r.fleet.Place(w)
 	if !plan.Fits {
-		r.lacks(j, ch, here, co, plan)
+		r.blocked(j, ch, active, co, plan)
 		return false
 	}
 	if len(plan.Start) > 0 {
-		if f.tries > 0 && !r.over(f.last.Since, f.wait) {
-			r.waits(j, ch, co, f.again())
+		if f.tries > 0 && !r.elapsed(f.last.Since, f.wait) {
+			r.setWaiting(j, ch, co, f.retryReason())
 			return false
 		}
 		if !r.fitsNow(plan.Start) {
-			// They take the place of some of the job's own, which have to end first.
-			r.stopNamed(j, ch, plan.Stop)
-			return r.repair(j, ch, f)
+			// The new executors need the slots of the job's own surplus executors, which must exit first.
+			r.stopSurplus(j, ch, plan.Stop)
+			return r.reconcileSlots(j, ch, f)
 		}
 		reason := ""
 		if f.tries > 0 && !f.replaced {
-			reason = f.again()
+			reason = f.retryReason()
 			ch.Events = append(ch.Events, reason)
 		}
 		r.start(j, ch, plan.Start, co == nil, f.tries)
 		if co == nil || j.Status == api.JobPending {
-			r.status(j, ch, api.JobStarting, reason)
+			r.setStatus(j, ch, api.JobStarting, reason)
 		}
 		return false
 	}
 	if co == nil {
-		// There are enough slots and nobody to lead: one executor is made anew.
-		r.stopNamed(j, ch, plan.Stop)
-		r.stop(ch, find(here, plan.Keep[len(plan.Keep)-1].Alloc))
-		return r.repair(j, ch, f)
+		// The job has enough slots but no coordinator. Replace one executor with a coordinator.
+		r.stopSurplus(j, ch, plan.Stop)
+		r.stop(ch, find(active, plan.Keep[len(plan.Keep)-1].Alloc))
+		return r.reconcileSlots(j, ch, f)
 	}
-	// Others have taken the place of those that are too many. They go when those run.
+	// Stop the surplus executors only once their replacements are running.
 	for _, e := range plan.Keep {
-		if find(here, e.Alloc).Status.State != api.AllocRunning && j.Status == api.JobRunning {
+		if find(active, e.Alloc).Status.State != api.AllocRunning && j.Status == api.JobRunning {
 			return false
 		}
 	}
-	r.stopNamed(j, ch, plan.Stop)
+	r.stopSurplus(j, ch, plan.Stop)
 	return true
 }
 
@@ -201,16 +201,16 @@ func find(allocs []*Alloc, id api.AllocID) *Alloc {
 	return allocs[slices.IndexFunc(allocs, func(a *Alloc) bool { return a.ID == id })]
 }
 
-func (r *round) stopNamed(j *Job, ch *JobChange, executors []place.Executor) {
+func (r *evaluation) stopSurplus(j *Job, ch *JobChange, executors []place.Executor) {
 	for _, e := range executors {
-		a := find(r.of[j.Spec.Name], e.Alloc)
+		a := find(r.allocsOf[j.Spec.Name], e.Alloc)
 		r.stop(ch, a)
-		r.left(ch, a)
+		r.recordMigration(ch, a)
 	}
 }
 
-// fitsNow reports whether executors have room before others have ended.
-func (r *round) fitsNow(starts []place.Start) bool {
+// fitsNow reports whether the executors fit without waiting for others to exit.
+func (r *evaluation) fitsNow(starts []place.Start) bool {
 	need := map[api.NodeID]int{}
 	for _, s := range starts {
 		need[s.Node] += s.Slots
@@ -223,54 +223,54 @@ func (r *round) fitsNow(starts []place.Start) bool {
 	return true
 }
 
-// waits says what a job waits for, unless its coordinator runs it all the same.
-func (r *round) waits(j *Job, ch *JobChange, co *Alloc, reason string) {
+// setWaiting records why a job is waiting, unless its coordinator is still running it.
+func (r *evaluation) setWaiting(j *Job, ch *JobChange, co *Alloc, reason string) {
 	if co == nil || j.Status != api.JobRunning && j.Status != api.JobStopping {
 		status := api.JobStarting
 		if j.Status == api.JobPending {
 			status = api.JobPending
 		}
-		r.status(j, ch, status, reason)
+		r.setStatus(j, ch, status, reason)
 	}
 }
 
-// lacks is for a job that does not fit.
-func (r *round) lacks(j *Job, ch *JobChange, here []*Alloc, co *Alloc, plan place.Plan) {
-	if co != nil && (j.Status == api.JobRunning || j.Status == api.JobStopping) && slotsOf(here) >= j.Wants {
-		// More is wanted than it asks for itself: it goes on with what it has.
+// blocked handles a job that does not fit.
+func (r *evaluation) blocked(j *Job, ch *JobChange, active []*Alloc, co *Alloc, plan place.Plan) {
+	if co != nil && (j.Status == api.JobRunning || j.Status == api.JobStopping) && slotsOf(active) >= j.Wants {
+		// Only a scale-up is blocked. The job keeps running with its current slots.
 		r.d.Notes = append(r.d.Notes, Note{Job: j.Spec.Name, Text: plan.Reason})
 		return
 	}
 	if j.Status != api.JobPending {
 		r.waiting++
 	}
-	r.status(j, ch, api.JobPending, plan.Reason)
-	for _, a := range here {
+	r.setStatus(j, ch, api.JobPending, plan.Reason)
+	for _, a := range active {
 		if n := r.nodes[a.Node]; n.Status == api.NodeDraining {
 			r.stop(ch, a)
 		}
 	}
-	// Two jobs that each hold what the other lacks would wait for ever. What is given back
-	// goes to the oldest job that it is enough for.
-	if len(here) > 0 && r.waiting > 1 && !plan.Soon && r.over(j.Since, r.o.Hold) {
-		r.stopAll(ch, here)
-		ch.Events = append(ch.Events, fmt.Sprintf("releasing %s to avoid a deadlock: this job and others are waiting for more", slots(slotsOf(here))))
+	// Two jobs that each hold slots that the other needs would deadlock. Released slots go to the oldest job that then
+	// fits.
+	if len(active) > 0 && r.waiting > 1 && !plan.Soon && r.elapsed(j.Since, r.o.Hold) {
+		r.stopAll(ch, active)
+		ch.Events = append(ch.Events, fmt.Sprintf("releasing %s to avoid a deadlock: this job and others are waiting for more", slots(slotsOf(active))))
 	}
 }
 
-// failures are what has gone wrong with a job's executors lately.
+// failures summarizes the recent executor failures of a job.
 type failures struct {
-	tries int           // how many in a row
-	last  *Alloc        // the newest
-	wait  time.Duration // from then on
+	tries int           // consecutive failures
+	last  *Alloc        // the executor that failed last
+	wait  time.Duration // the backoff after that failure
 	// replaced is true if an executor was placed after that failure. The failure still counts towards the limit of
 	// tries, but is not the cause of later placements.
 	replaced bool
-	was      []place.Executor
+	previous []place.Executor
 	avoid    []api.NodeID
 }
 
-func (r *round) failures(j *Job, all []*Alloc) *failures {
+func (r *evaluation) failures(j *Job, all []*Alloc) *failures {
 	f := &failures{}
 	var past, failed []*Alloc
 	for i := len(all) - 1; i >= 0; i-- {
@@ -278,11 +278,11 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 			past = append(past, a)
 		}
 	}
-	// Who ended last has no other in its place yet, however old it was.
+	// Order by end time, not by age: the executor that ended last has no replacement yet.
 	slices.SortStableFunc(past, func(a, b *Alloc) int { return cmp.Compare(b.Since, a.Since) })
 	for _, a := range past {
-		f.was = append(f.was, place.Executor{Alloc: a.ID, Node: a.Node, Slots: a.Slots})
-		// What is said to be far in the future was told by a clock that nobody goes by any more.
+		f.previous = append(f.previous, place.Executor{Alloc: a.ID, Node: a.Node, Slots: a.Slots})
+		// Ignore timestamps far in the future. They come from the clock of an earlier leader.
 		if a.failed() && a.Since >= j.WishAt && a.Since-r.c.Now < r.o.Quiet.Microseconds() {
 			failed = append(failed, a)
 		}
@@ -320,19 +320,19 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 	return f
 }
 
-// hopeless says why there is no use in another try; it is empty where there may be.
-func (f *failures) hopeless(most int) string {
+// fatal returns the reason to fail the job, or "" if another try may help.
+func (f *failures) fatal(most int) string {
 	switch {
 	case f.last != nil && f.last.Status.State == api.AllocFailed && f.last.Status.ExitCode == api.ExitMisuse:
-		return f.ended() + "; the program cannot run as submitted, so it is not restarted"
+		return f.exitReason() + "; the program cannot run as submitted, so it is not restarted"
 	case f.tries > most:
-		return f.text(most)
+		return f.limitReason(most)
 	}
 	return ""
 }
 
-// ended says how the newest one ended.
-func (f *failures) ended() string {
+// exitReason describes how the last failed executor ended.
+func (f *failures) exitReason() string {
 	a := f.last
 	how := a.Status.Exit
 	if how == "" {
@@ -341,9 +341,9 @@ func (f *failures) ended() string {
 	return fmt.Sprintf("executor %s on %s has ended: %s", a.ID, a.Node, how)
 }
 
-// again says that there is to be another.
-func (f *failures) again() string {
-	s := f.ended()
+// retryReason describes the failure and the pending replacement.
+func (f *failures) retryReason() string {
+	s := f.exitReason()
 	if f.tries > 1 {
 		s += fmt.Sprintf(" (%d in a row)", f.tries)
 	}
@@ -353,9 +353,9 @@ func (f *failures) again() string {
 	return s + "; starting a replacement"
 }
 
-// text says why the job has failed.
-func (f *failures) text(most int) string {
-	s := fmt.Sprintf("%s; %d in a row have failed, and the limit is %d", f.ended(), f.tries, most)
+// limitReason describes a job that has exceeded its limit of failures.
+func (f *failures) limitReason(most int) string {
+	s := fmt.Sprintf("%s; %d in a row have failed, and the limit is %d", f.exitReason(), f.tries, most)
 	lines := f.last.Status.Lines
 	if len(lines) > 5 {
 		lines = lines[len(lines)-5:]

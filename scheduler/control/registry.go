@@ -5,14 +5,14 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// Heard is what the leader knows of an agent and no registry does.
+// Heard is the leader's heartbeat state of an agent. It is not replicated. See Node for the fields.
 type Heard struct {
 	At           int64
 	Dead, Leaves bool
 }
 
-// From is the cluster as a registry has it. A node that heard does not name was not heard of: who
-// has come to lead names all, as heard of at that moment.
+// From builds a Cluster from a registry view. A node that is missing from heard has sent no heartbeat, so a new leader
+// must list every node, with the start of its term as the heartbeat.
 func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version string) *Cluster {
 	c := &Cluster{Now: now, Version: version}
 	for _, n := range v.Nodes() {
@@ -25,7 +25,7 @@ func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version strin
 		job := &Job{
 			Spec: *j.Spec(), Wish: j.Wish, Slots: j.Scale.Parallelism, Status: j.Status, Reason: j.Reason, Since: j.Since, Term: j.Term,
 		}
-		if j.Reported >= job.Spec.Submitted { // else it is the version's before
+		if j.Reported >= job.Spec.Submitted { // otherwise the report is of the previous version
 			job.Wants, job.Restarts = j.Report.Slots, j.Restarts(j.Report)
 		}
 		if n := len(j.Versions); n > 1 {
@@ -46,13 +46,12 @@ func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version strin
 	return c
 }
 
-// Commands are what a registry has to be told, in this order; at is the index of the view that
-// was decided on. Where a node is gone they are about nodes only: that changes jobs, so what was
-// decided about them would be refused, and is decided again on the next view. Minor changes are
-// left out unless reasons is set.
+// Commands converts the decision to registry commands, to be proposed in order. at is the index of the view that the
+// decision was based on. If a node is lost or has left, only node commands are returned: they change jobs, so the job
+// commands would conflict, and are decided again on the next view. Minor changes are omitted unless reasons is true.
 func (d *Decision) Commands(at uint64, reasons bool) []registry.Command {
 	var cmds []registry.Command
-	lost, back := false, "" // a job that was submitted is decided about on the next view
+	lost, back := false, "" // a job that is rolled back is placed on the next view
 	for _, n := range d.Nodes {
 		cmds = append(cmds, &registry.SetNodeStatus{Node: n.Node, Status: n.Status, Reason: n.Reason, At: at})
 		lost = lost || gone(n.Status)
@@ -66,7 +65,7 @@ func (d *Decision) Commands(at uint64, reasons bool) []registry.Command {
 		case j.Back != nil:
 			back = j.Job
 			spec := j.Back.Again()
-			spec.By = j.Back.By // which decides the secrets that the job may use
+			spec.By = j.Back.By // the submitter determines the secrets that the job may use
 			cmds = append(cmds, &registry.AddEvent{Job: j.Job, Kind: registry.EventBack, Text: j.Reason},
 				&registry.SubmitJob{Spec: spec, If: j.From})
 			continue
@@ -75,7 +74,7 @@ func (d *Decision) Commands(at uint64, reasons bool) []registry.Command {
 		case j.Forget:
 			cmds = append(cmds, &registry.ForgetJob{Job: j.Job})
 			continue
-		case j.Minor && (!reasons || j.Reason == ""): // a registry keeps the old reason then
+		case j.Minor && (!reasons || j.Reason == ""): // the registry would ignore an empty reason
 			continue
 		}
 		for _, text := range j.Events {

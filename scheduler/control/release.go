@@ -36,7 +36,7 @@ func CompareReleases(a, b string) int {
 }
 
 // newestRelease returns the newest release among the agents that could run the job, or "" if there are none.
-func (r *round) newestRelease(j *Job) (newest string) {
+func (r *evaluation) newestRelease(j *Job) (newest string) {
 	for _, n := range r.c.Nodes {
 		if n.Slots <= 0 || n.Version == newest || r.fleet.Closed(n.ID) != "" || j.Spec.Zone != "" && n.Zone != j.Spec.Zone {
 			continue
@@ -49,16 +49,16 @@ func (r *round) newestRelease(j *Job) (newest string) {
 }
 
 // releaseFor returns the release that new executors of the job must have, or "" if any will do.
-func (r *round) releaseFor(j *Job, here []*Alloc) string {
+func (r *evaluation) releaseFor(j *Job, active []*Alloc) string {
 	if _, ok := j.Spec.SQL(); !ok {
 		return ""
 	}
-	if len(here) == 0 {
+	if len(active) == 0 {
 		return r.newestRelease(j)
 	}
-	a := coordinator(j, here)
+	a := coordinator(j, active)
 	if a == nil {
-		a = here[0]
+		a = active[0]
 	}
 	if n := r.nodes[a.Node]; n != nil {
 		return n.Version
@@ -68,19 +68,19 @@ func (r *round) releaseFor(j *Job, here []*Alloc) string {
 
 // upgrade stops the executors of a SQL job on an older release if the job has to restart anyway and fits on the newest
 // release. The caller then places it there.
-func (r *round) upgrade(j *Job, ch *JobChange) {
+func (r *evaluation) upgrade(j *Job, ch *JobChange) {
 	if _, ok := j.Spec.SQL(); !ok || j.Wish != api.WishRun {
 		return
 	}
-	here := r.here(j)
-	intact := coordinator(j, here) != nil && slotsOf(here) >= j.wanted() && !slices.ContainsFunc(here, r.draining)
-	if len(here) == 0 || intact {
+	active := r.active(j)
+	intact := coordinator(j, active) != nil && slotsOf(active) >= j.requiredSlots() && !slices.ContainsFunc(active, r.draining)
+	if len(active) == 0 || intact {
 		return
 	}
-	whole := r.wants(j, nil, nil)
-	if whole.Release == "" || CompareReleases(whole.Release, r.releaseFor(j, here)) <= 0 || !r.fleet.Place(whole).Fits {
+	whole := r.placementRequest(j, nil, nil)
+	if whole.Release == "" || CompareReleases(whole.Release, r.releaseFor(j, active)) <= 0 || !r.fleet.Place(whole).Fits {
 		return
 	}
-	r.stopAll(ch, here)
+	r.stopAll(ch, active)
 	ch.Events = append(ch.Events, fmt.Sprintf("moving to release %s: all executors of a SQL job run the same release", whole.Release))
 }

@@ -316,7 +316,7 @@ func clone(c *Cluster) *Cluster {
 // dump is all that matters of a cluster.
 func dump(c *Cluster) string {
 	var b strings.Builder
-	c.byAge()
+	c.sort()
 	live := map[api.NodeID]int{}
 	for _, a := range c.Allocs {
 		if a.live() {

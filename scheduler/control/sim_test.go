@@ -225,7 +225,7 @@ func (w *world) fits(j *Job, live []*Alloc) bool {
 		}
 		nodes = append(nodes, p)
 	}
-	return place.NewFleet(nodes).Place(place.Job{Slots: j.wanted()}).Fits
+	return place.NewFleet(nodes).Place(place.Job{Slots: j.requiredSlots()}).Fits
 }
 
 // runs is what a running job has.
@@ -244,8 +244,8 @@ func (w *world) runs(j *Job, live []*Alloc) error {
 		return fmt.Errorf("job %s has %d coordinators", j.Spec.Name, coordinators)
 	}
 	// Where more is wanted than there is room for, it runs on with what it has.
-	if slots == j.wanted() || slots < j.wanted() && !w.fits(j, live) {
+	if slots == j.requiredSlots() || slots < j.requiredSlots() && !w.fits(j, live) {
 		return nil
 	}
-	return fmt.Errorf("job %s has %d slots and wants %d", j.Spec.Name, slots, j.wanted())
+	return fmt.Errorf("job %s has %d slots and wants %d", j.Spec.Name, slots, j.requiredSlots())
 }

@@ -1,28 +1,22 @@
-// Package fleet makes one worker of many executors: a scheduler gives it a deployment
-// as it would to the one worker of its own process.
+// Package fleet presents a job's executors as one api.Worker, so that a scheduler deploys to a cluster exactly as it
+// deploys to the worker in its own process.
 //
-// Words. An executor has joined from when its coordinator has admitted it until it has
-// left; one that comes again under the same name is another one. A slot takes one
-// subtask of each chain. A deployment is the tasks of one attempt, each with the
-// executor that it was given to.
+// An executor is a member from Join until Leave; if it reconnects under the same name, it is a new member. A slot runs
+// one subtask of each chain. A deployment is the tasks of one attempt, each assigned to an executor.
 //
-// What is decided is decided by [Roster], which has no goroutine, clock or I/O. [Fleet]
-// is the shell: it asks the roster under a lock and calls executors and scheduler
-// outside.
+// [Roster] makes the decisions, without a goroutine, clock or I/O. [Fleet] consults the roster under a lock, and calls
+// the executors and the scheduler after releasing it.
 //
-//	scheduler ── Deploy ──► Fleet ──┬─► executor a: its tasks, and where all run
+//	scheduler ── Deploy ──► Fleet ──┬─► executor a: its tasks, and the locations of all tasks
 //	                                └─► executor b: …
-//	          ◄── TaskState, Ack … ─┴── (only of tasks that are theirs)
+//	          ◄── TaskState, Ack … ─┴── (only for the executor's own tasks)
 //
 // Invariants:
 //
-//  1. Each task of a deployment is reported to its end once: by its executor, or by the
-//     fleet as failed when the executor has left before.
-//  2. After an executor has left nothing is heard of it any more.
-//  3. Messages to one executor go out in the order in which the scheduler has sent them.
-//  4. A deployment is split so that subtasks of the same number are on the same executor:
-//     forward exchanges stay inside.
+//  1. The end of each task is reported exactly once: by its executor, or as a failure if the executor leaves first.
+//  2. No message from an executor is forwarded after it has left.
+//  3. Messages to an executor are sent in the order in which the scheduler issued them.
+//  4. Subtasks with the same index run on the same executor, so forward exchanges stay within a process.
 //
-// Fleet's methods may be called from any goroutine; those of api.Worker are the
-// scheduler's, and come from its own one.
+// Fleet is safe for concurrent use, but only the scheduler's goroutine may call the methods of api.Worker.
 package fleet

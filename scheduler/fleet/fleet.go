@@ -11,19 +11,20 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// ErrSlots is wrapped by the error of a deployment for which there is no room. Callers may
-// use errors.Is.
+// ErrSlots is wrapped by the error of a deployment that lacks slots. Callers may use errors.Is.
 var ErrSlots = errors.New("there are not enough slots")
 
 // Options configure a Fleet. The zero value works.
 type Options struct {
-	// Waiting is told what a deployment waits for, such as "waits for 2 of 4 slots", and
-	// "" when it waits no more. It must not block.
+	// Waiting receives the reason why a deployment waits, such as "waiting for 2 of 4 slots", and "" when the wait
+	// ends. It must not block.
 	Waiting func(reason string)
 	Log     *slog.Logger // default: nothing is logged
 }
 
-// Fleet is the executors of a job as one worker.
+// Fleet routes messages between a job's scheduler and its executors. It reports the tasks of a lost executor as failed
+// and drops that executor's later messages. The scheduler therefore sees exactly one end per task, and needs no failure
+// detection of its own.
 type Fleet struct {
 	opt Options
 	mu  struct {
@@ -32,11 +33,11 @@ type Fleet struct {
 		workers   map[ID]api.Worker
 		names     map[ID]string
 		scheduler api.Scheduler
-		change    chan struct{} // closed, and made anew, when slots have come or gone
+		change    chan struct{} // closed and replaced when an executor joins or leaves
 	}
 }
 
-// New makes a fleet of nobody. Report must be called before a deployment.
+// New returns an empty fleet. Report must be called before the first deployment.
 func New(opt Options) *Fleet {
 	if opt.Waiting == nil {
 		opt.Waiting = func(string) {}
@@ -51,15 +52,15 @@ func New(opt Options) *Fleet {
 	return f
 }
 
-// Report names the scheduler to which the executors report.
+// Report sets the scheduler to which the executors report.
 func (f *Fleet) Report(s api.Scheduler) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.scheduler = s
 }
 
-// Join adds an executor, and returns its id and the scheduler to which it reports. One
-// that is here under the same name is taken to be gone.
+// Join adds an executor, and returns its id and the scheduler to which it reports. A member with the same allocation ID
+// is treated as lost.
 func (f *Fleet) Join(w api.Worker, h api.Hello) (ID, api.Scheduler) {
 	f.mu.Lock()
 	old := f.mu.roster.Named(h.Alloc)
@@ -104,14 +105,14 @@ func (f *Fleet) changedLocked() {
 	f.mu.change = make(chan struct{})
 }
 
-// Slots counts those of all executors.
+// Slots returns the total number of slots of all executors.
 func (f *Fleet) Slots() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mu.roster.Slots()
 }
 
-// Await waits until there are so many slots.
+// Await waits until the fleet has at least need slots.
 func (f *Fleet) Await(ctx context.Context, need int) error {
 	waited := false
 	for {
@@ -135,17 +136,17 @@ func (f *Fleet) Await(ctx context.Context, need int) error {
 	}
 }
 
-// reports is the scheduler as one executor has it.
+// reports is the api.Scheduler to which one executor reports.
 type reports struct {
 	f  *Fleet
 	id ID
 }
 
-// heard returns the scheduler, if the message counts.
-func (r *reports) heard(attempt uint64, t api.Task, ended bool) api.Scheduler {
+// accept returns the scheduler, or nil if the message must be dropped.
+func (r *reports) accept(attempt uint64, t api.Task, ended bool) api.Scheduler {
 	r.f.mu.Lock()
 	defer r.f.mu.Unlock()
-	if !r.f.mu.roster.Heard(r.id, attempt, t, ended) {
+	if !r.f.mu.roster.Accept(r.id, attempt, t, ended) {
 		return nil
 	}
 	return r.f.mu.scheduler
@@ -153,43 +154,43 @@ func (r *reports) heard(attempt uint64, t api.Task, ended bool) api.Scheduler {
 
 func (r *reports) TaskState(m *api.TaskState) {
 	ended := m.State == api.Finished || m.State == api.Failed || m.State == api.Cancelled
-	if s := r.heard(m.Attempt, m.Task, ended); s != nil {
+	if s := r.accept(m.Attempt, m.Task, ended); s != nil {
 		s.TaskState(m)
 	}
 }
 
 func (r *reports) Ack(m *api.Ack) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.Ack(m)
 	}
 }
 
 func (r *reports) Decline(m *api.Decline) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.Decline(m)
 	}
 }
 
 func (r *reports) RequestSplit(m *api.RequestSplit) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.RequestSplit(m)
 	}
 }
 
 func (r *reports) FinishedSplit(m *api.FinishedSplit) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.FinishedSplit(m)
 	}
 }
 
 func (r *reports) SourceWatermark(m *api.SourceWatermark) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.SourceWatermark(m)
 	}
 }
 
 func (r *reports) Settle(m *api.Settle) {
-	if s := r.heard(m.Attempt, m.Task, false); s != nil {
+	if s := r.accept(m.Attempt, m.Task, false); s != nil {
 		s.Settle(m)
 	}
 }

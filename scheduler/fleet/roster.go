@@ -9,23 +9,22 @@ import (
 	"github.com/weirflow/weir/scheduler/place"
 )
 
-// ID is an executor for as long as it has joined: one that comes again has another.
+// ID identifies an executor from Join until Leave. An executor that reconnects gets a new ID.
 type ID uint64
 
-// Roster is who is here, and who has which task. It belongs to one goroutine, or is
-// used under a lock.
+// Roster tracks the executors and the tasks assigned to each. It is not safe for concurrent use.
 type Roster struct {
 	next ID
-	// here is in the order of joining.
-	here    []member
+	// members is in the order of joining.
+	members []member
 	attempt uint64
 	// owner is the executor of each task of the attempt that has not ended.
 	owner map[api.Task]ID
-	// known are the tasks of the attempt.
+	// known holds all tasks of the attempt.
 	known map[api.Task]bool
-	// seats are where the subtasks of each chain ran last. They are kept when executors leave:
-	// what these have left is on their nodes.
-	seats map[string][]place.Location
+	// lastLocations records where the subtasks of each chain last ran. Entries outlive their executors, because the
+	// local state files remain on the nodes.
+	lastLocations map[string][]place.Location
 }
 
 type member struct {
@@ -36,14 +35,13 @@ type member struct {
 // Join adds an executor.
 func (r *Roster) Join(h api.Hello) ID {
 	r.next++
-	r.here = append(r.here, member{r.next, h})
+	r.members = append(r.members, member{r.next, h})
 	return r.next
 }
 
-// Leave removes an executor, and says which tasks end with it: they were its, and have
-// not ended.
+// Leave removes an executor, and returns its tasks that had not ended.
 func (r *Roster) Leave(id ID) (attempt uint64, lost []api.Task) {
-	r.here = slices.DeleteFunc(r.here, func(m member) bool { return m.id == id })
+	r.members = slices.DeleteFunc(r.members, func(m member) bool { return m.id == id })
 	for t, o := range r.owner {
 		if o == id {
 			lost = append(lost, t)
@@ -60,9 +58,9 @@ func compareTasks(a, b api.Task) int {
 	return cmp.Or(cmp.Compare(a.Chain, b.Chain), cmp.Compare(a.Subtask, b.Subtask))
 }
 
-// Named are the executors that have joined under a name.
+// Named returns the members with the given allocation ID.
 func (r *Roster) Named(alloc api.AllocID) (ids []ID) {
-	for _, m := range r.here {
+	for _, m := range r.members {
 		if m.hello.Alloc == alloc {
 			ids = append(ids, m.id)
 		}
@@ -70,24 +68,24 @@ func (r *Roster) Named(alloc api.AllocID) (ids []ID) {
 	return ids
 }
 
-// All are the executors that are here.
+// All returns all members.
 func (r *Roster) All() []ID {
-	ids := make([]ID, len(r.here))
-	for i, m := range r.here {
+	ids := make([]ID, len(r.members))
+	for i, m := range r.members {
 		ids[i] = m.id
 	}
 	return ids
 }
 
-// Slots counts those of all executors.
+// Slots returns the total number of slots of all executors.
 func (r *Roster) Slots() (n int) {
-	for _, m := range r.here {
+	for _, m := range r.members {
 		n += m.hello.Slots
 	}
 	return n
 }
 
-// Need is how many slots a deployment takes.
+// Need returns the number of slots that a deployment requires.
 func Need(tasks []api.Task) (n int) {
 	for _, t := range tasks {
 		n = max(n, t.Subtask+1)
@@ -95,17 +93,16 @@ func Need(tasks []api.Task) (n int) {
 	return n
 }
 
-// Deploy splits a deployment: what each executor that gets a part of it is to run, in the
-// order of their ids.
+// Deploy assigns the tasks to executors, and returns each executor's part, ordered by ID.
 func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 	if n := len(m.Restore); n > 0 && n != len(m.Tasks) {
 		return nil, fmt.Errorf("fleet: cannot restore %d tasks from %d snapshots", len(m.Tasks), n)
 	}
 	need := Need(m.Tasks)
 	if have := r.Slots(); have < need {
-		return nil, fmt.Errorf("%w: the deployment needs %d, and there are %d on %d executors", ErrSlots, need, have, len(r.here))
+		return nil, fmt.Errorf("%w: the deployment needs %d, and there are %d on %d executors", ErrSlots, need, have, len(r.members))
 	}
-	slots := r.seat(m.Tasks, need)
+	slots := r.assignSlots(m.Tasks, need)
 	r.attempt = m.Attempt
 	r.owner = map[api.Task]ID{}
 	r.known = map[api.Task]bool{}
@@ -126,7 +123,7 @@ func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 		r.owner[t] = at.id
 		r.known[t] = true
 	}
-	r.remember(m.Tasks, slots)
+	r.recordLocations(m.Tasks, slots)
 	out := make([]Part, 0, len(parts))
 	for id, p := range parts {
 		p.Places = places
@@ -136,20 +133,20 @@ func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 	return out, nil
 }
 
-// Part is what one executor gets of a deployment.
+// Part is one executor's part of a deployment.
 type Part struct {
 	To     ID
 	Deploy *api.Deploy
 }
 
-// stay are executors with just the slots that are needed, if that can be had: those that the
-// leader keeps when the others are too many. The coordinator, which has joined before all
-// others, comes first, then the oldest, as their names tell. See place.Fleet.
-func (r *Roster) stay(need int) []member {
+// retained returns executors with exactly the needed slots if possible, and otherwise all executors. It predicts which
+// ones the leader keeps after a scale-down (see place.Fleet): first the coordinator, which joined first, and then the
+// oldest by allocation ID.
+func (r *Roster) retained(need int) []member {
 	if r.Slots() <= need {
-		return slices.Clone(r.here)
+		return slices.Clone(r.members)
 	}
-	order, first := slices.Clone(r.here), r.here[0].id
+	order, first := slices.Clone(r.members), r.members[0].id
 	for _, m := range order {
 		first = min(first, m.id)
 	}
@@ -176,23 +173,22 @@ func (r *Roster) stay(need int) []member {
 	return kept
 }
 
-// seat chooses the executor of each slot that is needed: where most of the state of its
-// subtasks was, first the process and then the node, which may have kept their files. The rest
-// as evenly as the executors' slots allow, and neighbours together, in the order of zones and
-// names.
-func (r *Roster) seat(tasks []api.Task, need int) []member {
-	order := r.stay(need)
+// assignSlots chooses an executor for each needed slot. For local recovery it prefers the process, and then the node,
+// that held most of the subtasks' state. The remaining slots are distributed as evenly as capacity allows, in
+// contiguous ranges, ordered by zone and allocation ID.
+func (r *Roster) assignSlots(tasks []api.Task, need int) []member {
+	order := r.retained(need)
 	slices.SortStableFunc(order, func(a, b member) int {
 		return cmp.Or(cmp.Compare(a.hello.Zone, b.hello.Zone), cmp.Compare(a.hello.Alloc, b.hello.Alloc), cmp.Compare(a.id, b.id))
 	})
-	at := r.claimed(tasks, need, order)
+	at := r.preferred(tasks, need, order)
 	counts := make([]int, len(order))
 	for _, h := range at {
 		if h >= 0 {
 			counts[h]++
 		}
 	}
-	share := make([]int, len(order)) // of each, if nobody had claimed anything
+	share := make([]int, len(order)) // each executor's even share, ignoring locality
 	for left := need; left > 0; {
 		for i := range order {
 			if left > 0 && share[i] < order[i].hello.Slots {
@@ -222,8 +218,8 @@ func (r *Roster) seat(tasks []api.Task, need int) []member {
 	return slots
 }
 
-// claimed are the executors that slots find for their subtasks, -1 for those that find none.
-func (r *Roster) claimed(tasks []api.Task, need int, order []member) []int {
+// preferred returns, for each slot, the index of the executor that locality prefers, or -1.
+func (r *Roster) preferred(tasks []api.Task, need int, order []member) []int {
 	votes := make([][]place.Preference, need)
 	hosts := make([]place.Host, len(order))
 	for i, m := range order {
@@ -234,24 +230,24 @@ func (r *Roster) claimed(tasks []api.Task, need int, order []member) []int {
 		parallelism[t.Chain] = max(parallelism[t.Chain], t.Subtask+1)
 	}
 	for _, t := range tasks {
-		votes[t.Subtask] = append(votes[t.Subtask], place.Preferences(r.seats[t.Chain], parallelism[t.Chain], t.Subtask)...)
+		votes[t.Subtask] = append(votes[t.Subtask], place.Preferences(r.lastLocations[t.Chain], parallelism[t.Chain], t.Subtask)...)
 	}
 	return place.Claim(votes, hosts)
 }
 
-// remember notes where subtasks run.
-func (r *Roster) remember(tasks []api.Task, slots []member) {
-	r.seats = map[string][]place.Location{}
+// recordLocations records where the subtasks run.
+func (r *Roster) recordLocations(tasks []api.Task, slots []member) {
+	r.lastLocations = map[string][]place.Location{}
 	for _, t := range tasks {
-		for len(r.seats[t.Chain]) <= t.Subtask {
-			r.seats[t.Chain] = append(r.seats[t.Chain], place.Location{})
+		for len(r.lastLocations[t.Chain]) <= t.Subtask {
+			r.lastLocations[t.Chain] = append(r.lastLocations[t.Chain], place.Location{})
 		}
 		m := slots[t.Subtask]
-		r.seats[t.Chain][t.Subtask] = place.Location{Alloc: m.hello.Alloc, Node: m.hello.Node}
+		r.lastLocations[t.Chain][t.Subtask] = place.Location{Alloc: m.hello.Alloc, Node: m.hello.Node}
 	}
 }
 
-// Owner is the executor that has a task of an attempt; false where none has it any more.
+// Owner returns the executor of a task attempt, or false if the task is unknown or has ended.
 func (r *Roster) Owner(attempt uint64, t api.Task) (ID, bool) {
 	if attempt != r.attempt {
 		return 0, false
@@ -260,8 +256,7 @@ func (r *Roster) Owner(attempt uint64, t api.Task) (ID, bool) {
 	return id, ok
 }
 
-// Split deals tasks out by their executors, in the order of ids. Tasks that nobody has
-// are rest.
+// Split groups tasks by executor, ordered by ID. Tasks without an executor are returned in rest.
 func (r *Roster) Split(attempt uint64, tasks []api.Task) (shares []Share, rest []api.Task) {
 	by := map[ID][]api.Task{}
 	for _, t := range tasks {
@@ -278,14 +273,14 @@ func (r *Roster) Split(attempt uint64, tasks []api.Task) (shares []Share, rest [
 	return shares, rest
 }
 
-// Share is some executor's share of tasks.
+// Share is the subset of some tasks that one executor runs.
 type Share struct {
 	To    ID
 	Tasks []api.Task
 }
 
-// Unknown are those of tasks that the attempt does not have: of them nothing will ever
-// be heard. A task that has ended is not unknown.
+// Unknown returns the tasks that were never deployed in the attempt, so that no executor will report them. A task that
+// has ended is not unknown.
 func (r *Roster) Unknown(attempt uint64, tasks []api.Task) (unknown []api.Task) {
 	for _, t := range tasks {
 		if attempt != r.attempt || !r.known[t] {
@@ -295,9 +290,8 @@ func (r *Roster) Unknown(attempt uint64, tasks []api.Task) (unknown []api.Task) 
 	return unknown
 }
 
-// Heard says whether a message that an executor sends of a task counts. ended is whether
-// it is the task's last.
-func (r *Roster) Heard(from ID, attempt uint64, t api.Task, ended bool) bool {
+// Accept reports whether an executor's message about a task is valid. ended is true for the task's last message.
+func (r *Roster) Accept(from ID, attempt uint64, t api.Task, ended bool) bool {
 	if id, ok := r.Owner(attempt, t); !ok || id != from {
 		return false
 	}

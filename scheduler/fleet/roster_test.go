@@ -74,7 +74,7 @@ func TestScripts(t *testing.T) {
 			for line := range strings.Lines(d.Input) {
 				var task api.Task
 				fmt.Sscan(line, &task.Chain, &task.Subtask)
-				fmt.Fprintln(&out, task, r.Heard(from, attempt, task, d.HasArg("ended")))
+				fmt.Fprintln(&out, task, r.Accept(from, attempt, task, d.HasArg("ended")))
 			}
 		case "split":
 			var attempt uint64
@@ -153,7 +153,7 @@ func TestPlaces(t *testing.T) {
 		ended := map[api.Task]int{}
 		for _, task := range rapid.Permutation(m.Tasks).Draw(t, "order") {
 			if id, ok := r.Owner(1, task); ok && rapid.Bool().Draw(t, "ends") {
-				if r.Heard(id, 1, task, true) {
+				if r.Accept(id, 1, task, true) {
 					ended[task]++
 				}
 			} else if ok {

@@ -7,9 +7,8 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Deploy splits the deployment over the executors. That there is no room is an error;
-// what an executor refuses comes back as failures of its tasks, so that those of the
-// others are cancelled in order.
+// Deploy distributes a deployment over the executors. It returns an error if there are too few slots. If an executor
+// rejects its part, those tasks are reported as failed, so that the scheduler cancels the other tasks as usual.
 func (f *Fleet) Deploy(m *api.Deploy) error {
 	f.mu.Lock()
 	parts, err := f.mu.roster.Deploy(m)
@@ -29,7 +28,7 @@ func (f *Fleet) Deploy(m *api.Deploy) error {
 	return nil
 }
 
-// Refused reports the tasks of a deployment that a worker has refused.
+// Refused reports the tasks of a rejected deployment as failed.
 func Refused(s api.Scheduler, m *api.Deploy, err error) {
 	failure := &api.Failure{Domain: uint8(flow.DomainUser), Message: err.Error(), Cause: err}
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
@@ -43,8 +42,8 @@ func Refused(s api.Scheduler, m *api.Deploy, err error) {
 	}
 }
 
-// all calls do with each executor.
-func (f *Fleet) all(do func(api.Worker)) {
+// toAll calls do for each executor.
+func (f *Fleet) toAll(do func(api.Worker)) {
 	f.mu.Lock()
 	ids := f.mu.roster.All()
 	workers := make([]api.Worker, len(ids))
@@ -57,8 +56,8 @@ func (f *Fleet) all(do func(api.Worker)) {
 	}
 }
 
-// one calls do with the executor that has the task.
-func (f *Fleet) one(attempt uint64, t api.Task, do func(api.Worker)) {
+// toOwner calls do for the executor of a task.
+func (f *Fleet) toOwner(attempt uint64, t api.Task, do func(api.Worker)) {
 	f.mu.Lock()
 	id, ok := f.mu.roster.Owner(attempt, t)
 	w := f.mu.workers[id]
@@ -68,11 +67,10 @@ func (f *Fleet) one(attempt uint64, t api.Task, do func(api.Worker)) {
 	}
 }
 
-// some calls do with each executor that has one of the tasks; with all, and nil, where no
-// task is named.
-func (f *Fleet) some(attempt uint64, tasks []api.Task, do func(api.Worker, []api.Task)) {
+// toOwners calls do for each executor that runs some of the tasks. If tasks is nil, it calls do for all executors.
+func (f *Fleet) toOwners(attempt uint64, tasks []api.Task, do func(api.Worker, []api.Task)) {
 	if tasks == nil {
-		f.all(func(w api.Worker) { do(w, nil) })
+		f.toAll(func(w api.Worker) { do(w, nil) })
 		return
 	}
 	f.mu.Lock()
@@ -87,57 +85,57 @@ func (f *Fleet) some(attempt uint64, tasks []api.Task, do func(api.Worker, []api
 	}
 }
 
-// InjectBarrier goes to the executors of source tasks.
+// InjectBarrier is sent to the executors of the source tasks.
 func (f *Fleet) InjectBarrier(m *api.InjectBarrier) {
-	f.some(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
+	f.toOwners(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
 		part := *m
 		part.Tasks = tasks
 		w.InjectBarrier(&part)
 	})
 }
 
-// AbortEpoch goes to all.
-func (f *Fleet) AbortEpoch(m *api.AbortEpoch) { f.all(func(w api.Worker) { w.AbortEpoch(m) }) }
+// AbortEpoch is sent to all executors.
+func (f *Fleet) AbortEpoch(m *api.AbortEpoch) { f.toAll(func(w api.Worker) { w.AbortEpoch(m) }) }
 
-// Committed goes to all.
-func (f *Fleet) Committed(m *api.Committed) { f.all(func(w api.Worker) { w.Committed(m) }) }
+// Committed is sent to all executors.
+func (f *Fleet) Committed(m *api.Committed) { f.toAll(func(w api.Worker) { w.Committed(m) }) }
 
-// AddSplits goes to the executor that has the task.
+// AddSplits is sent to the task's executor.
 func (f *Fleet) AddSplits(m *api.AddSplits) {
-	f.one(m.Attempt, m.Task, func(w api.Worker) { w.AddSplits(m) })
+	f.toOwner(m.Attempt, m.Task, func(w api.Worker) { w.AddSplits(m) })
 }
 
-// NoMoreSplits goes to the executor that has the task.
+// NoMoreSplits is sent to the task's executor.
 func (f *Fleet) NoMoreSplits(m *api.NoMoreSplits) {
-	f.one(m.Attempt, m.Task, func(w api.Worker) { w.NoMoreSplits(m) })
+	f.toOwner(m.Attempt, m.Task, func(w api.Worker) { w.NoMoreSplits(m) })
 }
 
-// NoSplitYet goes to the executor that has the task.
+// NoSplitYet is sent to the task's executor.
 func (f *Fleet) NoSplitYet(m *api.NoSplitYet) {
-	f.one(m.Attempt, m.Task, func(w api.Worker) { w.NoSplitYet(m) })
+	f.toOwner(m.Attempt, m.Task, func(w api.Worker) { w.NoSplitYet(m) })
 }
 
-// Align goes to all.
-func (f *Fleet) Align(m *api.Align) { f.all(func(w api.Worker) { w.Align(m) }) }
+// Align is sent to all executors.
+func (f *Fleet) Align(m *api.Align) { f.toAll(func(w api.Worker) { w.Align(m) }) }
 
-// StopSources goes to all.
-func (f *Fleet) StopSources(m *api.StopSources) { f.all(func(w api.Worker) { w.StopSources(m) }) }
+// StopSources is sent to all executors.
+func (f *Fleet) StopSources(m *api.StopSources) { f.toAll(func(w api.Worker) { w.StopSources(m) }) }
 
-// FinishTasks goes to the executors of the tasks.
+// FinishTasks is sent to the tasks' executors.
 func (f *Fleet) FinishTasks(m *api.FinishTasks) {
-	f.some(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
+	f.toOwners(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
 		w.FinishTasks(&api.FinishTasks{Attempt: m.Attempt, Tasks: tasks})
 	})
 }
 
-// CancelTasks goes to the executors of the tasks. Tasks of one that has left were
-// reported when it left; those that were never deployed are answered here.
+// CancelTasks is sent to the tasks' executors. Tasks of a lost executor have already been reported. Tasks that were
+// never deployed are reported as cancelled here.
 func (f *Fleet) CancelTasks(m *api.CancelTasks) {
 	f.mu.Lock()
 	unknown := f.mu.roster.Unknown(m.Attempt, m.Tasks)
 	s := f.mu.scheduler
 	f.mu.Unlock()
-	f.some(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
+	f.toOwners(m.Attempt, m.Tasks, func(w api.Worker, tasks []api.Task) {
 		w.CancelTasks(&api.CancelTasks{Attempt: m.Attempt, Tasks: tasks})
 	})
 	for _, t := range unknown {

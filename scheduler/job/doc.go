@@ -1,6 +1,5 @@
-// Package job is the life of a job and of its tasks as a pure state machine: it is
-// told what happened and says what to do next. The shell around it deploys tasks,
-// drives the checkpoint coordinator and tells the user.
+// Package job is the lifecycle of a job and its tasks, as a pure state machine that maps events to actions. The caller
+// deploys tasks, drives the checkpoint coordinator and notifies the user.
 //
 // The states of a job:
 //
@@ -10,15 +9,13 @@
 //	any of these ── failure ─► Failing ───── all tasks ended ──► Failed
 //	                                              └► Restarting ── RestartDue ──► Deploying
 //
-// The way to a good end is one: the sources end, by themselves or because of a
-// Stop; every task works off what it has got and is Drained; then one final epoch
-// is triggered; when that is committed the tasks are told to finish. The final
-// epoch comes after the last task is drained and not behind the last record,
-// because ordinary epochs can go on through a long drain, and the
-// final one, alone in flight, is short.
+// Every successful end takes the same path. The sources end, by themselves or after a Stop. Each task processes its
+// remaining input and becomes Drained. Then the final checkpoint is triggered, and after its commit the tasks finish.
+// The final barrier is sent after the last task is drained, not right after the last record, so that regular
+// checkpoints continue during a long drain and the final one is short.
 //
-// A Deploying job that is told NothingLeft goes to Finishing and Finished at once: its
-// final epoch is committed by an earlier attempt.
+// NothingLeft takes a Deploying job straight through Finishing to Finished: an earlier attempt committed the final
+// checkpoint.
 //
 // The states of a task:
 //
@@ -27,19 +24,15 @@
 //
 // Invariants:
 //
-//  1. Every pair of state and event is defined. What can't be, comes late, or is of another attempt
-//     changes nothing.
-//  2. Finished, Stopped, Cancelled and Failed are for ever, and when a job is in one of
-//     them each of its tasks has ended.
-//  3. The first failure is the cause. What fails because it was cancelled is none.
-//  4. A committed final epoch outweighs everything: the results are out and can't
-//     be taken back, so such a job is Finished or Stopped whatever fails afterwards.
-//     To call it failed would have somebody run it again and double them.
+//  1. Every pair of state and event is defined. An event that is impossible, late or from another attempt changes
+//     nothing.
+//  2. Finished, Stopped, Cancelled and Failed are terminal. In these states all tasks have ended.
+//  3. The first failure is the root cause. Failures that result from cancellation are ignored.
+//  4. Once the final checkpoint is committed, the job ends as Finished or Stopped, whatever fails later. Its results
+//     are published, and a user who saw Failed would run it again and duplicate them.
 //
-// The shell has two duties. It reports each task of the attempt to its end: a task whose
-// process is gone is reported as failed by the shell. And it
-// reports the outcome of a commit under way before the end of the last task.
+// The caller has two duties. It reports a terminal state for every task of the attempt, which is TaskFailed if the
+// task's process is lost. It also reports the outcome of a commit in progress before the end of the last task.
 //
-// Nothing here starts a goroutine, reads a clock or does I/O. A Machine has no
-// lock: it belongs to the goroutine that drives the job.
+// Nothing here starts a goroutine, reads a clock or does I/O. A Machine is not safe for concurrent use.
 package job

@@ -15,49 +15,47 @@ type Event interface {
 	event()
 }
 
-// Start: the job shall run.
+// Start starts the job.
 type Start struct{}
 
-// TaskUpdate: an attempt of a task is now in State.
+// TaskUpdate reports the new state of a task attempt.
 type TaskUpdate struct {
 	Task    flow.TaskID
 	Attempt flow.Attempt
 	State   TaskState
-	// Failure is why, if State is TaskFailed.
+	// Failure is the cause, if State is TaskFailed.
 	Failure *flow.Failure
 }
 
-// Stop: the user wants the sources to stop, and what was accepted to be finished.
+// Stop requests that the sources stop and the job is drained.
 type Stop struct{}
 
-// Cancel: the user wants the job to end now, as it is.
+// Cancel requests that the job ends immediately.
 type Cancel struct{}
 
-// Suspend: the user wants the job to end now, and to go on from its newest epoch
-// another time. It ends like a cancelled one, but is Stopped.
+// Suspend requests that the job ends immediately, to resume later from its latest checkpoint. It proceeds like Cancel,
+// but ends as Stopped.
 type Suspend struct{}
 
-// NothingLeft: the attempt was restored from a final epoch. None of its tasks was
-// deployed, and none will be.
+// NothingLeft reports that the attempt was restored from a final checkpoint, so that no task will be deployed.
 type NothingLeft struct{ Attempt flow.Attempt }
 
-// EpochCommitted: an epoch of the attempt is committed. Final says that it was
-// the one asked for by TriggerFinal.
+// EpochCommitted reports a committed checkpoint. Final is true for the one that TriggerFinal requested.
 type EpochCommitted struct {
 	Attempt flow.Attempt
 	Epoch   flow.Epoch
 	Final   bool
 }
 
-// CommitFailed: the checkpoint coordinator gave up the attempt, because a commit
-// failed or too many epochs were aborted.
+// CommitFailed reports that the checkpoint coordinator has given up, after a failed commit or too many aborted
+// checkpoints.
 type CommitFailed struct {
 	Attempt flow.Attempt
 	Epoch   flow.Epoch
 	Failure *flow.Failure
 }
 
-// RestartDue: the delay of a [ScheduleRestart] is over.
+// RestartDue reports that the delay of a [ScheduleRestart] has passed.
 type RestartDue struct{ Attempt flow.Attempt }
 
 func (Start) event()          {}
@@ -115,47 +113,43 @@ func (e CommitFailed) String() string {
 // String is for scripts and logs.
 func (e RestartDue) String() string { return fmt.Sprintf("restart due (attempt %d)", e.Attempt) }
 
-// Action is something that the shell does: one of [DeployTask], [StopSources],
-// [TriggerFinal], [CancelTask], [FinishTasks], [ScheduleRestart] and
-// [Changed]. They are done in the order in which they are returned.
+// Action is an instruction to the caller: one of [DeployTask], [StopSources], [TriggerFinal], [CancelTask],
+// [FinishTasks], [ScheduleRestart] and [Changed]. Actions must be executed in order.
 type Action interface {
 	fmt.Stringer
 	action()
 }
 
-// DeployTask: start the attempt of the task, and report its states. The task
-// counts as deploying from now on.
+// DeployTask starts a task attempt, whose states the caller must report. The task is TaskDeploying from now on.
 type DeployTask struct {
 	Task    flow.TaskID
 	Attempt flow.Attempt
 }
 
-// StopSources: tell these tasks to end their input where they are. All of them
-// have been deployed.
+// StopSources ends the input of these tasks at their current position. All of them have been deployed.
 type StopSources struct{ Tasks []flow.TaskID }
 
-// TriggerFinal: have the checkpoint coordinator run the final epoch.
+// TriggerFinal triggers the final checkpoint.
 type TriggerFinal struct{ Attempt flow.Attempt }
 
-// CancelTask: end the task as it is. It may not have been deployed to its end yet.
+// CancelTask ends a task immediately. The task may still be deploying.
 type CancelTask struct {
 	Task    flow.TaskID
 	Attempt flow.Attempt
 }
 
-// FinishTasks: the final epoch is committed; tell all tasks to end.
+// FinishTasks ends all tasks, after the final checkpoint is committed.
 type FinishTasks struct{ Attempt flow.Attempt }
 
-// ScheduleRestart: after Delay, say [RestartDue] of Attempt, which is the new one's number.
+// ScheduleRestart requests a [RestartDue] after Delay. Attempt is the number of the new attempt.
 type ScheduleRestart struct {
 	Attempt flow.Attempt
 	Delay   time.Duration
 }
 
-// Changed: the job is now in State. Cause is the first failure of the attempt, if
-// State is Failing, Restarting or Failed. With Finished and Stopped it is what went
-// wrong after the final epoch was committed; with Cancelled, and Stopped after a
-// Suspend, the failure that the user did not want a restart after.
+// Changed reports the job's new state. For Failing, Restarting and Failed, Cause is the attempt's first failure. For
+// Finished and Stopped, it is a failure after the final commit, if any. After a Cancel or Suspend, it is the failure
+// whose restart that request prevented, if any.
 type Changed struct {
 	State State
 	Cause *flow.Failure

@@ -8,15 +8,17 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// TaskInfo is what the machine knows of a task of the plan.
+// TaskInfo describes a task of the plan.
 type TaskInfo struct {
 	ID flow.TaskID
-	// Source says that the task ends by itself or when it is told to, not with an input: it
-	// reads splits, or an operator of it would go on.
+	// Source is true if the task ends by itself or on StopSources, not at the end of an input. Such a task reads
+	// splits, or has an operator that runs until it is stopped.
 	Source bool
 }
 
-// Machine is the state of one job.
+// Machine is the state machine of one job. It starts a new attempt, or enters a terminal state, only after all tasks of
+// the current attempt have ended, so attempts never overlap. It triggers the final checkpoint at most once per attempt,
+// after all tasks are drained, so that checkpoint covers all output.
 type Machine struct {
 	job     flow.JobID
 	attempt flow.Attempt
@@ -26,14 +28,14 @@ type Machine struct {
 	index   map[flow.TaskID]int
 
 	cause    *flow.Failure // of the attempt, or of the job once it has ended
-	failures int           // attempts in a row that failed
+	failures int           // consecutive failed attempts
 
-	stop      bool // the user asked for a stop
-	cancel    bool // the user asked for a cancel
-	suspend   bool // the cancel is to be gone on from
-	stopSent  bool // StopSources was said in this attempt
-	triggered bool // TriggerFinal was said in this attempt
-	final     bool // the final epoch is committed
+	stop      bool // a stop was requested
+	cancel    bool // a cancel was requested
+	suspend   bool // the cancel is a suspend
+	stopSent  bool // StopSources was emitted in this attempt
+	triggered bool // TriggerFinal was emitted in this attempt
+	final     bool // the final checkpoint is committed
 }
 
 type task struct {
@@ -41,8 +43,7 @@ type task struct {
 	state TaskState
 }
 
-// New makes the machine of a job that is Created. attempt numbers its first
-// attempt; a nil policy is NoRestart.
+// New returns a machine in the state Created. attempt is the number of the first attempt. A nil policy is NoRestart.
 func New(job flow.JobID, attempt flow.Attempt, tasks []TaskInfo, restart RestartPolicy) (*Machine, error) {
 	if restart == nil {
 		restart = NoRestart{}
@@ -72,14 +73,13 @@ func (m *Machine) Attempt() flow.Attempt { return m.attempt }
 // State is the job's state.
 func (m *Machine) State() State { return m.state }
 
-// Suspended reports whether the job is to be gone on from another time, and was not stopped
-// in order.
+// Suspended reports whether the job was suspended instead of drained, so that it can resume.
 func (m *Machine) Suspended() bool { return m.suspend && !m.final }
 
 // Cause is the first failure of the attempt, or nil.
 func (m *Machine) Cause() *flow.Failure { return m.cause }
 
-// TaskState is the state of a task in the current attempt; false if there is no such task.
+// TaskState returns the state of a task in the current attempt, or false if there is no such task.
 func (m *Machine) TaskState(id flow.TaskID) (TaskState, bool) {
 	i, ok := m.index[id]
 	if !ok {
@@ -88,7 +88,7 @@ func (m *Machine) TaskState(id flow.TaskID) (TaskState, bool) {
 	return m.tasks[i].state, true
 }
 
-// Step takes in what happened and says what to do.
+// Step applies an event and returns the actions to execute.
 func (m *Machine) Step(e Event) []Action {
 	var s step
 	s.m = m
@@ -102,11 +102,11 @@ func (m *Machine) Step(e Event) []Action {
 			s.taskUpdate(e)
 		}
 	case Stop:
-		s.stopAsked()
+		s.requestStop()
 	case Cancel:
-		s.cancelAsked(false)
+		s.requestCancel(false)
 	case Suspend:
-		s.cancelAsked(true)
+		s.requestCancel(true)
 	case NothingLeft:
 		if e.Attempt == m.attempt {
 			s.nothingLeft()
@@ -130,7 +130,7 @@ func (m *Machine) Step(e Event) []Action {
 			s.deploy()
 		}
 	}
-	s.settle()
+	s.advance()
 	return s.acts
 }
 

@@ -7,29 +7,26 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// RestartPolicy decides whether a failed attempt is followed by another. Those of
-// this package keep no state and read no clock.
+// RestartPolicy decides whether to restart after a failed attempt. The policies in this package are stateless.
 type RestartPolicy interface {
-	// Decide is asked when all tasks of an attempt have ended after cause.
-	// failures is how many attempts in a row have failed, this one included; a
-	// committed epoch begins the count anew, since the job got ahead.
+	// Decide is called when all tasks of a failed attempt have ended. failures counts consecutive failed attempts,
+	// including this one. A committed checkpoint resets the count, because the job has made progress.
 	Decide(failures int, cause *flow.Failure) Decision
 	fmt.Stringer
 }
 
-// Decision is what follows a failed attempt.
+// Decision is the result of a RestartPolicy.
 type Decision struct {
 	Restart bool
 	Delay   time.Duration
-	// Why says, where there is no restart though a retry might have helped, why not;
-	// it is added to the cause.
+	// Why explains why a retryable failure is not followed by a restart. It is appended to the cause.
 	Why string
 }
 
-// NoRestart lets the job fail with its first failure.
+// NoRestart fails the job on its first failure.
 type NoRestart struct{}
 
-// Decide is always no.
+// Decide never restarts.
 func (NoRestart) Decide(int, *flow.Failure) Decision { return Decision{} }
 
 // String is "none".
@@ -38,14 +35,13 @@ func (NoRestart) String() string { return "none" }
 // FixedDelay restarts after the same delay each time.
 type FixedDelay struct {
 	Delay time.Duration
-	// MaxFailures is how many attempts in a row may fail; the job fails with one
-	// more. Default 0: any number.
+	// MaxFailures is the number of consecutive failures to tolerate. Default 0: unlimited.
 	MaxFailures int
 }
 
-// Decide is yes for failures that a retry may help, until there were too many.
+// Decide restarts after retryable failures, up to MaxFailures.
 func (p FixedDelay) Decide(failures int, cause *flow.Failure) Decision {
-	if !retry(failures, p.MaxFailures, cause) {
+	if !mayRestart(failures, p.MaxFailures, cause) {
 		return Decision{}
 	}
 	return Decision{Restart: true, Delay: max(0, p.Delay)}
@@ -56,21 +52,21 @@ func (p FixedDelay) String() string {
 	return fmt.Sprintf("fixed delay %s, at most %s failures", p.Delay, limit(p.MaxFailures))
 }
 
-// Exponential restarts after a delay that grows with each failure in a row.
+// Exponential restarts after a delay that grows with each consecutive failure.
 type Exponential struct {
 	// Initial is the delay after the first failure. Default 1 second.
 	Initial time.Duration
 	// Max is the longest delay. Default 1 minute, and at least Initial.
 	Max time.Duration
-	// Factor is by how much the delay grows. Default 2, and at least 1.
+	// Factor multiplies the delay after each failure. Default 2, and at least 1.
 	Factor float64
-	// MaxFailures is as with FixedDelay.
+	// MaxFailures is as in FixedDelay.
 	MaxFailures int
 }
 
-// Decide is yes for failures that a retry may help, until there were too many.
+// Decide restarts after retryable failures, up to MaxFailures.
 func (p Exponential) Decide(failures int, cause *flow.Failure) Decision {
-	if !retry(failures, p.MaxFailures, cause) {
+	if !mayRestart(failures, p.MaxFailures, cause) {
 		return Decision{}
 	}
 	p = p.withDefaults()
@@ -108,7 +104,7 @@ func (p Exponential) String() string {
 		q.Initial, q.Factor, q.Max, limit(q.MaxFailures))
 }
 
-func retry(failures, most int, cause *flow.Failure) bool {
+func mayRestart(failures, most int, cause *flow.Failure) bool {
 	return (cause == nil || cause.Retryable) && (most <= 0 || failures <= most)
 }
 

@@ -12,22 +12,22 @@ const (
 	Deploying
 	// Running: all tasks run.
 	Running
-	// Finishing: all sources ended; the tasks work off the rest, and the final
-	// epoch follows.
+	// Finishing: all sources have ended. The tasks are draining, and the final checkpoint follows.
 	Finishing
-	// Stopping is Finishing because the user wanted it.
+	// Stopping is Finishing after a Stop.
 	Stopping
-	// Cancelling: the tasks are being cancelled because the user wanted it.
+	// Cancelling: the tasks are being cancelled at the user's request.
 	Cancelling
 	// Failing: the tasks are being cancelled because something failed.
 	Failing
-	// Restarting: all tasks have ended and the next attempt waits for its time.
+	// Restarting: all tasks have ended, and the restart delay is running.
 	Restarting
-	// Finished: the input was worked off and all results are committed.
+	// Finished: all input was processed and all results are committed.
 	Finished
-	// Stopped: the user stopped the job; what it had accepted is committed.
+	// Stopped: the user stopped or suspended the job. After a Stop, the results of all input that was read are
+	// committed.
 	Stopped
-	// Cancelled: the user ended the job as it was.
+	// Cancelled: the user ended the job without draining it.
 	Cancelled
 	// Failed: the job ended because of a failure.
 	Failed
@@ -46,7 +46,7 @@ func (s State) String() string {
 	return fmt.Sprintf("state(%d)", uint8(s))
 }
 
-// Terminal reports whether a job in s stays in it.
+// Terminal reports whether a job never leaves s.
 func (s State) Terminal() bool { return s >= Finished }
 
 // TaskState is the state of one attempt of a task.
@@ -59,14 +59,13 @@ const (
 	TaskDeploying
 	// TaskRunning: the task's loop runs.
 	TaskRunning
-	// TaskDrained: the task has seen the end of all its inputs and handled it. It
-	// still runs, for barriers.
+	// TaskDrained: the task has processed all its inputs to their end. It keeps running to handle barriers.
 	TaskDrained
-	// TaskFinished: the task ended because it had done everything.
+	// TaskFinished: the task ended successfully.
 	TaskFinished
 	// TaskFailed: the task ended because of a failure.
 	TaskFailed
-	// TaskCancelled: the task ended because it was told to.
+	// TaskCancelled: the task ended because it was cancelled.
 	TaskCancelled
 )
 

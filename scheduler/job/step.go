@@ -6,20 +6,19 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// step is one call of [Machine.Step]: it gathers the actions. Events change what
-// is known and say what follows directly; settle then makes the transitions that
-// follow from the tasks' states, as many as there are, since a short job
-// may go from Deploying to its final epoch with one event.
+// step collects the actions of one call of [Machine.Step]. The event's handler updates the state and emits the direct
+// consequences. advance then makes all transitions that follow from the task states: a short job may go from Deploying
+// to its final checkpoint on one event.
 type step struct {
 	m    *Machine
 	acts []Action
 }
 
-func (s *step) do(a Action) { s.acts = append(s.acts, a) }
+func (s *step) emit(a Action) { s.acts = append(s.acts, a) }
 
-func (s *step) to(state State) {
+func (s *step) enter(state State) {
 	s.m.state = state
-	s.do(Changed{state, s.m.cause})
+	s.emit(Changed{state, s.m.cause})
 }
 
 // deploy starts all tasks of the machine's attempt.
@@ -27,13 +26,13 @@ func (s *step) deploy() {
 	m := s.m
 	m.stopSent, m.triggered, m.final = false, false, false
 	if m.stop {
-		s.to(Stopping)
+		s.enter(Stopping)
 	} else {
-		s.to(Deploying)
+		s.enter(Deploying)
 	}
 	for i := range m.tasks {
 		m.tasks[i].state = TaskDeploying
-		s.do(DeployTask{m.tasks[i].ID, m.attempt})
+		s.emit(DeployTask{m.tasks[i].ID, m.attempt})
 	}
 }
 
@@ -44,8 +43,7 @@ func (s *step) taskUpdate(e TaskUpdate) {
 		return
 	}
 	t := &m.tasks[i]
-	// A task's states only go forward; what comes late or twice is old news. And
-	// a task that was never deployed has no news.
+	// Task states only advance. Ignore late and duplicate updates, and those of tasks that were never deployed.
 	if t.state == TaskCreated || t.state.Terminal() || e.State <= t.state {
 		return
 	}
@@ -73,8 +71,7 @@ func (s *step) taskUpdate(e TaskUpdate) {
 	}
 }
 
-// fail takes in a failure: the first one of an attempt ends it, those that follow
-// from that or from a cancel are none.
+// fail handles a failure. The first one ends the attempt. Later ones, and those during a cancellation, are ignored.
 func (s *step) fail(f *flow.Failure) {
 	m := s.m
 	switch m.state {
@@ -83,10 +80,10 @@ func (s *step) fail(f *flow.Failure) {
 			m.cause = f
 		}
 		if m.final {
-			// The results are out. The other tasks are told to finish already.
+			// The results are committed, and the other tasks are already finishing.
 			return
 		}
-		s.to(Failing)
+		s.enter(Failing)
 		s.cancelTasks()
 	}
 }
@@ -94,12 +91,12 @@ func (s *step) fail(f *flow.Failure) {
 func (s *step) cancelTasks() {
 	for i := range s.m.tasks {
 		if t := &s.m.tasks[i]; !t.state.Terminal() {
-			s.do(CancelTask{t.ID, s.m.attempt})
+			s.emit(CancelTask{t.ID, s.m.attempt})
 		}
 	}
 }
 
-func (s *step) stopAsked() {
+func (s *step) requestStop() {
 	m := s.m
 	switch m.state {
 	case Created:
@@ -107,17 +104,16 @@ func (s *step) stopAsked() {
 		s.endCreated(Stopped)
 	case Deploying, Running:
 		m.stop = true
-		s.to(Stopping)
+		s.enter(Stopping)
 	case Failing, Restarting:
-		// The next attempt will stop as soon as it is deployed: what the job has
-		// accepted is only finished by running on from the last epoch.
+		// The next attempt stops as soon as it is deployed. The job can be drained only by resuming from its last
+		// checkpoint.
 		m.stop = true
 	}
 }
 
-// cancelAsked ends the job. With suspend it will be gone on from another time: it
-// ends as Stopped.
-func (s *step) cancelAsked(suspend bool) {
+// requestCancel cancels the job. If suspend is true, the job ends as Stopped and can resume.
+func (s *step) requestCancel(suspend bool) {
 	m := s.m
 	switch m.state {
 	case Created:
@@ -126,7 +122,7 @@ func (s *step) cancelAsked(suspend bool) {
 	case Deploying, Running, Finishing, Stopping:
 		m.cancel, m.suspend = true, suspend
 		if !m.final {
-			s.to(Cancelling)
+			s.enter(Cancelling)
 		}
 		s.cancelTasks()
 	case Failing:
@@ -134,7 +130,7 @@ func (s *step) cancelAsked(suspend bool) {
 		m.cancel = true
 	case Restarting:
 		m.cancel, m.suspend = true, suspend
-		s.to(s.cancelled())
+		s.enter(s.cancelled())
 	}
 }
 
@@ -162,7 +158,7 @@ func (s *step) nothingLeft() {
 	}
 	m.triggered, m.final = true, true
 	if m.state == Deploying {
-		s.to(Finishing)
+		s.enter(Finishing)
 	}
 }
 
@@ -171,7 +167,7 @@ func (s *step) endCreated(state State) {
 	for i := range s.m.tasks {
 		s.m.tasks[i].state = TaskCancelled
 	}
-	s.to(state)
+	s.enter(state)
 }
 
 func (s *step) epochCommitted(e EpochCommitted) {
@@ -184,15 +180,15 @@ func (s *step) epochCommitted(e EpochCommitted) {
 		}
 		m.final = true
 		if m.state == Finishing || m.state == Stopping {
-			s.do(FinishTasks{m.attempt})
+			s.emit(FinishTasks{m.attempt})
 		}
 	}
 }
 
-// settle makes the transitions that follow from the states of the tasks.
-func (s *step) settle() {
+// advance makes the transitions that follow from the states of the tasks.
+func (s *step) advance() {
 	m := s.m
-	sources, all := TaskCancelled, TaskCancelled // the least states
+	sources, all := TaskCancelled, TaskCancelled // the least advanced states
 	for i := range m.tasks {
 		t := &m.tasks[i]
 		all = min(all, t.state)
@@ -201,10 +197,10 @@ func (s *step) settle() {
 		}
 	}
 	if m.state == Deploying && all >= TaskRunning {
-		s.to(Running)
+		s.enter(Running)
 	}
 	if m.state == Running && sources >= TaskDrained {
-		s.to(Finishing)
+		s.enter(Finishing)
 	}
 	if m.state == Stopping && all >= TaskRunning && !m.stopSent {
 		m.stopSent = true
@@ -214,7 +210,7 @@ func (s *step) settle() {
 	}
 	if (m.state == Finishing || m.state == Stopping) && all >= TaskDrained && !m.triggered {
 		m.triggered = true
-		s.do(TriggerFinal{m.attempt})
+		s.emit(TriggerFinal{m.attempt})
 	}
 	if all < TaskFinished {
 		return
@@ -232,35 +228,35 @@ func (s *step) stopSources() {
 			a.Tasks = append(a.Tasks, t.ID)
 		}
 	}
-	s.do(a)
+	s.emit(a)
 }
 
-// end closes the attempt, all of whose tasks have ended.
+// end chooses the next state after all tasks of the attempt have ended.
 func (s *step) end() {
 	m := s.m
 	switch {
 	case m.final && m.stop:
-		s.to(Stopped)
+		s.enter(Stopped)
 	case m.final:
-		s.to(Finished)
+		s.enter(Finished)
 	case m.state == Cancelling:
-		s.to(s.cancelled())
+		s.enter(s.cancelled())
 	case m.state == Failing:
 		m.failures++
 		d := m.restart.Decide(m.failures, m.cause)
 		switch {
 		case d.Restart && m.cancel:
-			s.to(s.cancelled())
+			s.enter(s.cancelled())
 		case d.Restart:
-			s.to(Restarting)
-			s.do(ScheduleRestart{m.attempt + 1, d.Delay})
+			s.enter(Restarting)
+			s.emit(ScheduleRestart{m.attempt + 1, d.Delay})
 		default:
 			if d.Why != "" {
 				f := *m.cause
 				f.Message = f.Text() + " (" + d.Why + ")"
 				m.cause = &f
 			}
-			s.to(Failed)
+			s.enter(Failed)
 		}
 	default:
 		panic(fmt.Sprintf("job %s: all tasks ended in %s without a final epoch and without a failure", m.job, m.state))

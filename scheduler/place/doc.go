@@ -1,23 +1,18 @@
-// Package place decides where things of a job run: how many executors with how many slots
-// on which agents, for the leader ([Fleet.Place]), and which task in which executor, for a
-// job's coordinator ([Tasks]).
+// Package place makes placement decisions. For the cluster's leader, [Fleet.Place] decides how many executors of a job
+// run on which agents, with how many slots each. For a job's coordinator, [Preferences] and [Claim] assign slots to the
+// executors that hold their local state.
 //
-// Its words: a slot takes one subtask of each chain; an executor is a process with a number of
-// slots on one node; a policy says which of the nodes with room get new executors; a node is
-// closed while it takes nothing new.
+// A slot runs one subtask of each chain. An executor is a process on one node, with a fixed number of slots. A policy
+// chooses among the nodes with free slots. A closed node is unschedulable: it gets no new executors.
 //
 // Invariants:
 //
-//  1. The same input gives the same output, in whatever order nodes, executors and chains were
-//     named.
-//  2. No node is given more than it has free, and no executor more tasks of a chain than it
-//     has slots.
-//  3. All or nothing: a job that does not fit changes nothing, and the plan says why. A part of
-//     a job's slots would be of no use to it and missing elsewhere.
-//  4. What runs stays where it is. Where nothing has changed nothing is started or stopped;
-//     new nodes attract nobody. A job that is moved loses its local state and restarts,
-//     which costs more than an even load is worth.
+//  1. Placement is deterministic, and independent of the order in which nodes and executors are listed.
+//  2. A node never gets more slots than it has free, nor an executor more than its size.
+//  3. Placement is all or nothing (gang scheduling). If a job does not fit, nothing changes and the plan says why. A
+//     partial placement could not run the job, and would withhold slots from other jobs.
+//  4. Running executors are not rebalanced, even when nodes are added. A moved job restarts and loses its local state,
+//     which costs more than an even load gains.
 //
-// Nothing here starts a goroutine, reads a clock or does I/O. A Fleet has no lock: it belongs to
-// who made it.
+// Nothing here starts a goroutine, reads a clock or does I/O. A Fleet is not safe for concurrent use.
 package place

@@ -12,18 +12,17 @@ import (
 type Policy string
 
 const (
-	// Spread gives the next slot to the node where the job has the fewest: the loss of
-	// a node costs each job little, and its tasks share no disk more than they must.
+	// Spread assigns each slot to the node where the job has the fewest. That limits the effect of losing a node, and
+	// the contention for disks.
 	Spread Policy = "spread"
-	// Pack uses as few nodes as possible: less crosses the network, and the other nodes
-	// stay empty for jobs that want a whole one.
+	// Pack uses as few nodes as possible (bin packing). That reduces network traffic, and leaves other nodes empty for
+	// jobs that need a whole node.
 	Pack Policy = "pack"
-	// Zone gives the next slot to the zone where the job has the fewest, and spreads
-	// within it.
+	// Zone assigns each slot to the zone where the job has the fewest, and spreads within that zone.
 	Zone Policy = "zone"
 )
 
-// ParsePolicy reads a policy's name; the empty one is Spread.
+// ParsePolicy parses a policy's name. The empty string means Spread.
 func ParsePolicy(s string) (Policy, error) {
 	switch p := Policy(s); p {
 	case "":
@@ -37,19 +36,19 @@ func ParsePolicy(s string) (Policy, error) {
 // Node is an agent with slots.
 type Node struct {
 	ID   api.NodeID
-	Name string // for people; empty: the ID
+	Name string // for messages; default: the ID
 	Zone string
 	// Release is the version of the node's weir binary.
 	Release string
-	// Free is how many slots nobody has.
+	// Free is the number of unallocated slots.
 	Free int
-	// Ending is how many slots those executors have that were told to end and have not yet.
+	// Ending is the number of slots of executors that were told to stop and have not yet exited.
 	Ending int
-	// Closed says why the node takes nothing new, as in "b is draining"; empty: it does.
+	// Closed is the reason why the node is unschedulable, such as "draining". It is empty for a schedulable node.
 	Closed string
 }
 
-// label is how people know the node.
+// label returns the node's name for messages.
 func (n *Node) label() string { return cmp.Or(n.Name, string(n.ID)) }
 
 // Executor is one of a job's processes.
@@ -69,65 +68,64 @@ func (e Executor) String() string {
 	return s
 }
 
-// Job is what wants slots.
+// Job is a placement request.
 type Job struct {
 	Name  string
-	Slots int // wanted in all, at least 1
-	// PerExecutor is how many slots one executor has at most. Default 0: any number.
+	Slots int // the desired total, at least 1
+	// PerExecutor is the maximum number of slots of one executor. Default 0: unlimited.
 	PerExecutor int
 	Zone        string // only nodes of that zone. Default "": any
 	Policy      Policy // Default "": Spread
 	// Release restricts new executors to nodes of that release. Default "": any.
 	Release string
-	// Now are its executors, without those that were told to end.
-	Now []Executor
-	// Was are executors that have ended and whose local files are of use, the last that ended
-	// first: where they were others are started, if there is room.
-	Was []Executor
-	// Avoid are nodes that are taken only when nothing else is left.
+	// Current lists the job's executors, except those that were told to stop.
+	Current []Executor
+	// Previous lists ended executors whose local state is still useful, most recently ended first. Replacements are
+	// placed on the same nodes if those have free slots.
+	Previous []Executor
+	// Avoid lists nodes to use only as a last resort.
 	Avoid []api.NodeID
-	// Move are those of Now that shall be replaced by others on nodes that are open.
+	// Move lists the current executors that must be replaced by new ones on schedulable nodes.
 	Move []api.AllocID
 }
 
 // hasRelease reports whether a node has the release that the job requires.
 func (j *Job) hasRelease(n *Node) bool { return j.Release == "" || n.Release == j.Release }
 
-// Start is an executor to be.
+// Start is an executor to start.
 type Start struct {
 	Node  api.NodeID
 	Slots int
 }
 
-// Plan is what to do for a job. The slots of Keep and Start together are what it wants, if
-// it fits.
+// Plan is the placement decision for one job. If the job fits, the slots of Keep and Start add up to Job.Slots.
 type Plan struct {
 	Keep  []Executor
 	Stop  []Executor
 	Start []Start
-	// Fits is false where there is not enough room. Then Keep is all of Now, and Stop
-	// and Start are empty.
+	// Fits is false if there are too few free slots. Keep then holds all current executors, and Stop and Start are
+	// empty.
 	Fits bool
-	// Missing is how many slots there is no room for.
+	// Missing is the number of slots that could not be placed.
 	Missing int
-	// Soon says that the job will fit when those have ended that were told to.
+	// Soon is true if the job will fit once the executors that are stopping have exited.
 	Soon bool
 	// Reason says why the job does not fit.
 	Reason string
 }
 
-// Fleet is the nodes with what is free on them. The decisions of one round are taken from one
-// Fleet, each after the other: see [Fleet.Take].
+// Fleet tracks the free slots of all nodes during one scheduling pass. Jobs are placed one after another, and each
+// accepted plan is subtracted with [Fleet.Take], so no slot is given to two jobs.
 type Fleet struct {
 	nodes []Node // by ID
 	index map[api.NodeID]int
 
-	candidates []candidate // of the last job; kept for its memory
-	items      []*candidate
-	where      []int // node to its candidate, -1 if it is none
+	candidates  []candidate // scratch space, reused between jobs
+	items       []*candidate
+	candidateOf []int // each node's index in candidates, or -1
 }
 
-// NewFleet takes nodes in any order. Of two with one ID the first counts.
+// NewFleet accepts nodes in any order. If an ID occurs twice, the first node is used.
 func NewFleet(nodes []Node) *Fleet {
 	f := &Fleet{nodes: slices.Clone(nodes), index: make(map[api.NodeID]int, len(nodes))}
 	slices.SortStableFunc(f.nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
@@ -135,11 +133,11 @@ func NewFleet(nodes []Node) *Fleet {
 	for i := range f.nodes {
 		f.index[f.nodes[i].ID] = i
 	}
-	f.where = make([]int, len(f.nodes))
+	f.candidateOf = make([]int, len(f.nodes))
 	return f
 }
 
-// Free is how many slots are free on a node now; none if it is not there.
+// Free returns the number of free slots of a node, or 0 if the node is unknown.
 func (f *Fleet) Free(id api.NodeID) int {
 	if i, ok := f.index[id]; ok {
 		return f.nodes[i].Free
@@ -147,7 +145,7 @@ func (f *Fleet) Free(id api.NodeID) int {
 	return 0
 }
 
-// Closed says why a node takes nothing new, and is empty if it does.
+// Closed returns the reason why a node is unschedulable, or "".
 func (f *Fleet) Closed(id api.NodeID) string {
 	if i, ok := f.index[id]; ok {
 		return f.nodes[i].Closed
@@ -155,8 +153,7 @@ func (f *Fleet) Closed(id api.NodeID) string {
 	return "not known"
 }
 
-// Take gives slots of a node away. It panics if there are not as many: that was decided
-// against another fleet.
+// Take allocates slots of a node. It panics if too few are free, which means that the plan came from another Fleet.
 func (f *Fleet) Take(id api.NodeID, slots int) {
 	i, ok := f.index[id]
 	if !ok || f.nodes[i].Free < slots {
@@ -165,22 +162,20 @@ func (f *Fleet) Take(id api.NodeID, slots int) {
 	f.nodes[i].Free -= slots
 }
 
-// End says that an executor was told to end: its slots are nobody's soon.
+// End records that an executor was told to stop, so that its slots will soon be free.
 func (f *Fleet) End(id api.NodeID, slots int) {
 	if i, ok := f.index[id]; ok {
 		f.nodes[i].Ending += slots
 	}
 }
 
-// Place decides about one job. It does not change what is free: who does what the plan says
-// calls Take.
+// Place returns the plan for one job. It allocates nothing: the caller calls Take when it executes the plan.
 //
-// Executors keep their size for life, so that a job that wants fewer slots may have
-// one stopped and a smaller one started; what is kept is as much as can be. Where there is
-// no other room, that which a stopped executor leaves on its node counts as free for its own
-// job: such a Start has to wait for the Stop.
+// An executor cannot be resized. A job that scales down keeps as many slots as possible, but may need one executor
+// stopped and a smaller one started. If no other slots are free, the stopped executor's slots count as free for its own
+// job, and that Start must wait for the Stop.
 func (f *Fleet) Place(j Job) Plan {
-	all := sorted(j.Now)
+	all := sorted(j.Current)
 	stay, move := all, []Executor(nil)
 	if len(j.Move) > 0 {
 		stay = nil
@@ -192,19 +187,19 @@ func (f *Fleet) Place(j Job) Plan {
 			}
 		}
 	}
-	keep, shed := f.shrink(stay, j.Slots)
+	keep, surplus := f.shrink(stay, j.Slots)
 	need := j.Slots - sum(keep)
 	if need == 0 {
-		return Plan{Keep: keep, Stop: append(move, shed...), Fits: true}
+		return Plan{Keep: keep, Stop: append(move, surplus...), Fits: true}
 	}
-	room := f.gather(j, keep)
-	if room < need {
-		room += f.reclaim(shed)
+	available := f.findCandidates(j, keep)
+	if available < need {
+		available += f.reclaim(surplus)
 	}
-	if room < need {
-		return f.refusal(j, all, need, room)
+	if available < need {
+		return f.unplaced(j, all, need, available)
 	}
-	f.again(j, &need)
+	f.preferPrevious(j, &need)
 	switch j.Policy {
 	case Pack:
 		f.pack(need)
@@ -213,11 +208,11 @@ func (f *Fleet) Place(j Job) Plan {
 	default:
 		f.spread(need)
 	}
-	return Plan{Keep: keep, Stop: append(move, shed...), Start: f.starts(j.PerExecutor), Fits: true}
+	return Plan{Keep: keep, Stop: append(move, surplus...), Start: f.starts(j.PerExecutor), Fits: true}
 }
 
-// sorted puts the coordinator first and the others in the order in which they were started, as
-// far as their names tell: j.9 is before j.10.
+// sorted puts the coordinator first, and the other executors in start order. Allocation IDs sort numerically: j.9
+// precedes j.10.
 func sorted(executors []Executor) []Executor {
 	s := slices.Clone(executors)
 	slices.SortFunc(s, func(a, b Executor) int {
@@ -240,7 +235,7 @@ func sum(executors []Executor) int {
 	return n
 }
 
-// starts cuts what was given into executors.
+// starts divides the slots assigned to each node into executors.
 func (f *Fleet) starts(per int) []Start {
 	var s []Start
 	for _, c := range f.candidates {

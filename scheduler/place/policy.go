@@ -8,28 +8,28 @@ import (
 
 // candidate is a node that may get executors of the job.
 type candidate struct {
-	node     int // in Fleet.nodes
-	room     int // slots that it can still take
-	has      int // slots that the job has there, given ones included
+	node     int // index in Fleet.nodes
+	free     int // slots still available
+	has      int // the job's slots on the node, including newly assigned ones
 	assigned int
 	avoid    bool
 }
 
-func (c *candidate) give(n int) {
-	c.room -= n
+func (c *candidate) assign(n int) {
+	c.free -= n
 	c.has += n
 	c.assigned += n
 }
 
-// gather finds the candidates and says how much room there is in all.
-func (f *Fleet) gather(j Job, keep []Executor) (room int) {
+// findCandidates collects the feasible nodes, and returns the total of their free slots.
+func (f *Fleet) findCandidates(j Job, keep []Executor) (available int) {
 	f.candidates = f.candidates[:0]
 	for i := range f.nodes {
-		f.where[i] = -1
+		f.candidateOf[i] = -1
 		if n := &f.nodes[i]; n.Closed == "" && (j.Zone == "" || n.Zone == j.Zone) && j.hasRelease(n) {
-			f.where[i] = len(f.candidates)
-			f.candidates = append(f.candidates, candidate{node: i, room: max(0, n.Free)})
-			room += max(0, n.Free)
+			f.candidateOf[i] = len(f.candidates)
+			f.candidates = append(f.candidates, candidate{node: i, free: max(0, n.Free)})
+			available += max(0, n.Free)
 		}
 	}
 	for _, e := range keep {
@@ -42,63 +42,61 @@ func (f *Fleet) gather(j Job, keep []Executor) (room int) {
 			c.avoid = true
 		}
 	}
-	return room
+	return available
 }
 
-// reclaim adds the room of executors that are to be stopped.
-func (f *Fleet) reclaim(shed []Executor) (room int) {
-	for _, e := range shed {
+// reclaim counts the slots of executors that will be stopped as free.
+func (f *Fleet) reclaim(surplus []Executor) (available int) {
+	for _, e := range surplus {
 		if c := f.candidate(e.Node); c != nil {
-			c.room += e.Slots
-			room += e.Slots
+			c.free += e.Slots
+			available += e.Slots
 		}
 	}
-	return room
+	return available
 }
 
 func (f *Fleet) candidate(id api.NodeID) *candidate {
-	if i, ok := f.index[id]; ok && f.where[i] >= 0 {
-		return &f.candidates[f.where[i]]
+	if i, ok := f.index[id]; ok && f.candidateOf[i] >= 0 {
+		return &f.candidates[f.candidateOf[i]]
 	}
 	return nil
 }
 
-// again gives nodes back what they had, so that local files are found by those who need
-// them. What ended first has been replaced by now: of those in Was only the newest are missed, as
-// many as the slots that are needed.
-func (f *Fleet) again(j Job, need *int) {
+// preferPrevious assigns slots to the nodes of ended executors, so that their replacements find the local state. It
+// considers only as many of the most recently ended slots as are needed, because older ones have already been replaced.
+func (f *Fleet) preferPrevious(j Job, need *int) {
 	missed := *need
-	for _, e := range j.Was {
+	for _, e := range j.Previous {
 		n := min(e.Slots, missed)
 		missed -= n
 		if c := f.candidate(e.Node); c != nil && !c.avoid {
-			n = min(n, c.room)
-			c.give(n)
+			n = min(n, c.free)
+			c.assign(n)
 			*need -= n
 		}
 	}
 }
 
-// spread gives slot by slot to who has the fewest.
+// spread assigns each slot to the node where the job has the fewest.
 func (f *Fleet) spread(need int) {
 	h := heap[*candidate]{less: f.fewer, items: f.items[:0]}
 	for i := range f.candidates {
-		if f.candidates[i].room > 0 {
+		if f.candidates[i].free > 0 {
 			h.items = append(h.items, &f.candidates[i])
 		}
 	}
 	f.items = h.items
-	h.fill(need, (*candidate).one)
+	h.fill(need, (*candidate).assignOne)
 }
 
-// one gives one slot and says whether there is room for more.
-func (c *candidate) one() bool {
-	c.give(1)
-	return c.room > 0
+// assignOne assigns one slot, and reports whether the node has more.
+func (c *candidate) assignOne() bool {
+	c.assign(1)
+	return c.free > 0
 }
 
-// fewer orders candidates: those where the job has the fewest slots first, and of those
-// the emptiest.
+// fewer orders candidates for spreading: avoided nodes last, then by fewest slots of the job, then by most free slots.
 func (f *Fleet) fewer(a, b *candidate) bool {
 	if a.avoid != b.avoid {
 		return b.avoid
@@ -106,8 +104,8 @@ func (f *Fleet) fewer(a, b *candidate) bool {
 	if a.has != b.has {
 		return a.has < b.has
 	}
-	if a.room != b.room {
-		return a.room > b.room
+	if a.free != b.free {
+		return a.free > b.free
 	}
 	return a.node < b.node
 }
@@ -119,7 +117,7 @@ type zone struct {
 	nodes heap[*candidate]
 }
 
-// byZone gives slot by slot to the zone that has the fewest, and in it to the node that does.
+// byZone assigns each slot to the zone, and within it to the node, where the job has the fewest.
 func (f *Fleet) byZone(need int) {
 	zones := map[string]*zone{}
 	var sorted []*zone
@@ -133,12 +131,12 @@ func (f *Fleet) byZone(need int) {
 			sorted = append(sorted, z)
 		}
 		z.has += c.has
-		if c.room > 0 {
+		if c.free > 0 {
 			z.nodes.items = append(z.nodes.items, c)
 		}
 	}
 	h := heap[*zone]{less: func(a, b *zone) bool {
-		// A zone where only nodes to be avoided are left comes last, like such a node.
+		// A zone with only avoided nodes left comes last.
 		if x, y := a.nodes.items[0].avoid, b.nodes.items[0].avoid; x != y {
 			return y
 		}
@@ -155,50 +153,50 @@ func (f *Fleet) byZone(need int) {
 	}
 	h.fill(need, func(z *zone) bool {
 		z.has++
-		z.nodes.next((*candidate).one)
+		z.nodes.next((*candidate).assignOne)
 		return len(z.nodes.items) > 0
 	})
 }
 
-// pack takes as few nodes as it can: first those where the job is already, then the
-// smallest that takes the rest alone, or the largest if none does.
+// pack uses as few nodes as possible. It prefers nodes that already run the job, then the smallest node that fits all
+// remaining slots (best fit), and otherwise the largest.
 func (f *Fleet) pack(need int) {
 	for need > 0 {
 		var pick *candidate
 		for i := range f.candidates {
-			if c := &f.candidates[i]; c.room > 0 && (pick == nil || c.denser(pick, need)) {
+			if c := &f.candidates[i]; c.free > 0 && (pick == nil || c.denser(pick, need)) {
 				pick = c
 			}
 		}
-		n := min(need, pick.room)
-		pick.give(n)
+		n := min(need, pick.free)
+		pick.assign(n)
 		need -= n
 	}
 }
 
-// denser reports whether c comes before b where need slots are to be packed.
+// denser reports whether pack prefers c to b for need slots.
 func (c *candidate) denser(b *candidate, need int) bool {
 	switch {
 	case c.avoid != b.avoid:
 		return b.avoid
 	case (c.has > 0) != (b.has > 0):
 		return c.has > 0
-	case (c.room >= need) != (b.room >= need):
-		return c.room >= need
-	case c.room >= need:
-		return c.room < b.room
+	case (c.free >= need) != (b.free >= need):
+		return c.free >= need
+	case c.free >= need:
+		return c.free < b.free
 	}
-	return c.room > b.room
+	return c.free > b.free
 }
 
-func truth(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// heap is a binary heap. The standard one boxes what it moves.
+// heap is a binary heap. container/heap would box its items.
 type heap[T any] struct {
 	items []T
 	less  func(a, b T) bool
@@ -210,7 +208,7 @@ func (h *heap[T]) init() {
 	}
 }
 
-// fill lets the first item take one, need times, and drops items that can take no more.
+// fill calls next need times.
 func (h *heap[T]) fill(need int, take func(T) (more bool)) {
 	h.init()
 	for range need {
@@ -218,7 +216,7 @@ func (h *heap[T]) fill(need int, take func(T) (more bool)) {
 	}
 }
 
-// next lets the first item take one.
+// next passes the first item to take, and removes the item if it has no capacity left.
 func (h *heap[T]) next(take func(T) (more bool)) {
 	if !take(h.items[0]) {
 		last := len(h.items) - 1
@@ -244,7 +242,7 @@ func (h *heap[T]) down(i int) {
 	}
 }
 
-// list joins what there is to say, with commas and one "and" for what is left out.
+// list joins at most most parts with commas, and summarizes the others with rest.
 func list(parts []string, most int, rest func(left []string) string) string {
 	if len(parts) <= most {
 		return strings.Join(parts, ", ")

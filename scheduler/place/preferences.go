@@ -7,33 +7,31 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Preference says that a row of slots would rather be where a subtask ran before, and how much.
+// Preference is a slot's weighted preference for a location where one of its subtasks ran before.
 type Preference struct {
 	Location
 	Weight int64
 }
 
-// whole is the weight of a subtask that finds all of its key groups. Many parallelisms
-// divide it.
-const whole = 5040
+// fullWeight is the weight of a location that holds all key groups of a subtask. It is divisible by many parallelisms.
+const fullWeight = 5040
 
-// Preferences are those of a subtask of a chain whose subtasks ran in these places before; there may be
-// more or fewer of them than now. Each counts by how much of the subtask's key groups it had.
+// Preferences returns the preferences of one subtask. before lists where the chain's subtasks ran last, possibly at
+// another parallelism. Each location is weighted by the share of the subtask's key groups that it held.
 func Preferences(before []Location, parallelism, subtask int) (votes []Preference) {
 	was := len(before)
-	for o, seat := range before {
-		// Subtask i of n has the groups from i/n up to (i+1)/n: in parts of was*parallelism.
-		both := min((subtask+1)*was, (o+1)*parallelism) - max(subtask*was, o*parallelism)
-		if both > 0 && seat != (Location{}) {
-			votes = append(votes, Preference{seat, int64(both) * whole / int64(was)})
+	for o, location := range before {
+		// Subtask i of n owns the key groups from i/n to (i+1)/n. The overlap is in units of 1/(was*parallelism).
+		overlap := min((subtask+1)*was, (o+1)*parallelism) - max(subtask*was, o*parallelism)
+		if overlap > 0 && location != (Location{}) {
+			votes = append(votes, Preference{location, int64(overlap) * fullWeight / int64(was)})
 		}
 	}
 	return votes
 }
 
-// Claim gives rows to the hosts that they vote for, as far as these have slots: the result
-// has a host for each row, -1 for those that find none. Those that find their process come
-// before those that find their disk, and those that find more before those that find less.
+// Claim assigns slots to the hosts that they prefer, within each host's capacity. It returns a host index for each
+// slot, or -1. A match on the executor takes precedence over a match on the node, and a higher weight over a lower one.
 func Claim(votes [][]Preference, hosts []Host) []int {
 	at, left := make([]int, len(votes)), make([]int, len(hosts))
 	for r := range at {
@@ -58,8 +56,8 @@ func Claim(votes [][]Preference, hosts []Host) []int {
 		}
 		slices.SortStableFunc(all, func(a, b claim) int { return cmp.Compare(b.weight, a.weight) })
 		for _, c := range all {
-			if at[c.row] < 0 && left[c.host] > 0 {
-				at[c.row] = c.host
+			if at[c.slot] < 0 && left[c.host] > 0 {
+				at[c.slot] = c.host
 				left[c.host]--
 			}
 		}
@@ -67,20 +65,20 @@ func Claim(votes [][]Preference, hosts []Host) []int {
 	return at
 }
 
-// claim is that of a row to a host.
+// claim is a slot's total preference for one host.
 type claim struct {
-	row, host int
-	weight    int64
+	slot, host int
+	weight     int64
 }
 
-// claims sums the votes of a row by host, in the order of the votes.
-func claims(row int, votes []Preference, of func(Location) []int) (all []claim) {
+// claims sums a slot's preferences by host, in order of first occurrence.
+func claims(slot int, votes []Preference, of func(Location) []int) (all []claim) {
 	for _, v := range votes {
 		for _, h := range of(v.Location) {
 			i := slices.IndexFunc(all, func(c claim) bool { return c.host == h })
 			if i < 0 {
 				i = len(all)
-				all = append(all, claim{row: row, host: h})
+				all = append(all, claim{slot: slot, host: h})
 			}
 			all[i].weight += v.Weight
 		}

@@ -33,13 +33,13 @@ func drawJob(t *rapid.T, nodes []Node) Job {
 		Policy:      rapid.SampledFrom([]Policy{"", Spread, Pack, Zone}).Draw(t, "policy"),
 	}
 	for i := range rapid.IntRange(0, 6).Draw(t, "now") {
-		j.Now = append(j.Now, Executor{
+		j.Current = append(j.Current, Executor{
 			Alloc: api.AllocID(fmt.Sprintf("j.%d", i)), Node: nodes[rapid.IntRange(0, len(nodes)-1).Draw(t, "on")].ID,
 			Slots: rapid.IntRange(1, 5).Draw(t, "has"), Coordinator: i == 0,
 		})
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "was") {
-		j.Was = append(j.Was, Executor{Node: nodes[rapid.IntRange(0, len(nodes)-1).Draw(t, "on")].ID, Slots: 2})
+		j.Previous = append(j.Previous, Executor{Node: nodes[rapid.IntRange(0, len(nodes)-1).Draw(t, "on")].ID, Slots: 2})
 	}
 	if rapid.Bool().Draw(t, "avoids") {
 		j.Avoid = []api.NodeID{nodes[rapid.IntRange(0, len(nodes)-1).Draw(t, "avoid")].ID}
@@ -53,7 +53,7 @@ func TestPlans(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawFleet(t)
 		j := drawJob(t, nodes)
-		for _, e := range j.Now {
+		for _, e := range j.Current {
 			if rapid.IntRange(0, 3).Draw(t, "move") == 0 {
 				j.Move = append(j.Move, e.Alloc)
 			}
@@ -63,13 +63,13 @@ func TestPlans(t *testing.T) {
 
 		reversed, again := slices.Clone(nodes), j
 		slices.Reverse(reversed)
-		again.Now = slices.Clone(j.Now)
-		slices.Reverse(again.Now)
+		again.Current = slices.Clone(j.Current)
+		slices.Reverse(again.Current)
 		if q := NewFleet(reversed).Place(again); !reflect.DeepEqual(p, q) {
 			t.Fatalf("in another order: %s", describe(q))
 		}
 		if !p.Fits {
-			if len(p.Start)+len(p.Stop) > 0 || len(p.Keep) != len(j.Now) || p.Reason == "" || p.Missing <= 0 {
+			if len(p.Start)+len(p.Stop) > 0 || len(p.Keep) != len(j.Current) || p.Reason == "" || p.Missing <= 0 {
 				t.Fatal("a job that does not fit changes something")
 			}
 			return
@@ -91,7 +91,7 @@ func TestPlans(t *testing.T) {
 				t.Fatalf("start %+v", s)
 			}
 		}
-		if got != j.Slots || len(p.Keep)+len(p.Stop) != len(j.Now) {
+		if got != j.Slots || len(p.Keep)+len(p.Stop) != len(j.Current) {
 			t.Fatalf("%d slots, wants %d", got, j.Slots)
 		}
 		for _, e := range p.Keep {
@@ -115,12 +115,12 @@ func TestSticky(t *testing.T) {
 		}
 		// Both run for a while, then only the new ones, then the cluster grows.
 		after := j
-		after.Now = slices.Concat(p.Keep, p.Stop)
+		after.Current = slices.Concat(p.Keep, p.Stop)
 		for i, s := range p.Start {
-			after.Now = append(after.Now, Executor{Alloc: api.AllocID(fmt.Sprintf("j.1%d", i)), Node: s.Node, Slots: s.Slots})
+			after.Current = append(after.Current, Executor{Alloc: api.AllocID(fmt.Sprintf("j.1%d", i)), Node: s.Node, Slots: s.Slots})
 		}
 		kept := after
-		kept.Now = slices.Concat(p.Keep, after.Now[len(j.Now):])
+		kept.Current = slices.Concat(p.Keep, after.Current[len(j.Current):])
 		nodes = append(nodes, Node{ID: "new", Free: 50, Zone: "new"})
 		if q := NewFleet(nodes).Place(kept); len(q.Start)+len(q.Stop) > 0 || !q.Fits {
 			t.Fatalf("after\n%s\ncomes\n%s", describe(p), describe(q))
@@ -138,14 +138,14 @@ func TestMinimal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawFleet(t)
 		j := drawJob(t, nodes)
-		for i := range j.Now {
-			j.Now[i].Coordinator = false
+		for i := range j.Current {
+			j.Current[i].Coordinator = false
 		}
 		p := NewFleet(nodes).Place(j)
 		best := 0
-		for set := range 1 << len(j.Now) {
+		for set := range 1 << len(j.Current) {
 			n := 0
-			for i, e := range j.Now {
+			for i, e := range j.Current {
 				if set&(1<<i) != 0 {
 					n += e.Slots
 				}

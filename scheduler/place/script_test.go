@@ -91,9 +91,9 @@ func scriptPlace(t *testing.T, d *datadriven.TestData, nodes []Node) string {
 		case "now", "was":
 			e := Executor{Alloc: api.AllocID(f[1]), Node: api.NodeID(f[2]), Slots: number(t, d, f[3]), Coordinator: len(f) > 4}
 			if f[0] == "now" {
-				j.Now = append(j.Now, e)
+				j.Current = append(j.Current, e)
 			} else {
-				j.Was = append(j.Was, e)
+				j.Previous = append(j.Previous, e)
 			}
 		case "avoid":
 			j.Avoid = append(j.Avoid, api.NodeID(f[1]))

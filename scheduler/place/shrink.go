@@ -6,37 +6,37 @@ import (
 	"slices"
 )
 
-// shrink chooses what stays where a job has more slots than it wants: as many as can be
-// without being too many, the coordinator if it is not too large, then those on open nodes,
-// then the oldest.
-func (f *Fleet) shrink(now []Executor, want int) (keep, shed []Executor) {
+// shrink chooses the executors to keep when a job has more slots than it wants. It keeps as many slots as possible
+// without exceeding want. It prefers the coordinator, if that fits, then executors on schedulable nodes, then the
+// oldest.
+func (f *Fleet) shrink(now []Executor, want int) (keep, surplus []Executor) {
 	if sum(now) <= want {
 		return now, nil
 	}
-	order := slices.Clone(now) // as sorted left it
-	slices.SortStableFunc(order, func(a, b Executor) int { return f.last(a) - f.last(b) })
-	// Mostly taking one after the other is as good as can be, or there are few.
+	order := slices.Clone(now) // now is ordered by sorted
+	slices.SortStableFunc(order, func(a, b Executor) int { return f.stopFirst(a) - f.stopFirst(b) })
+	// A greedy pass is usually exact. Otherwise the subset-sum problem is solved below.
 	left := want
 	for _, e := range order {
 		if e.Slots <= left {
 			keep = append(keep, e)
 			left -= e.Slots
 		} else {
-			shed = append(shed, e)
+			surplus = append(surplus, e)
 		}
 	}
 	if left == 0 {
-		return keep, shed
+		return keep, surplus
 	}
 	keep = nil
-	shed = nil
+	surplus = nil
 	left = want
 	if order[0].Coordinator && order[0].Slots <= left {
 		keep = order[:1:1]
 		left = left - order[0].Slots
 		order = order[1:]
 	}
-	// reach[i] has bit n where some of order[i:] have n slots together.
+	// Bit n of reach[i] is set if a subset of order[i:] has n slots in total.
 	reach := make([]*big.Int, len(order)+1)
 	reach[len(order)] = big.NewInt(1)
 	mask := new(big.Int).Lsh(big.NewInt(1), uint(left)+1)
@@ -52,17 +52,17 @@ func (f *Fleet) shrink(now []Executor, want int) (keep, shed []Executor) {
 			keep = append(keep, e)
 			best -= e.Slots
 		} else {
-			shed = append(shed, e)
+			surplus = append(surplus, e)
 		}
 	}
-	return keep, shed
+	return keep, surplus
 }
 
-// last is 1 for executors that are the first to go.
-func (f *Fleet) last(e Executor) int { return truth(!e.Coordinator && f.Closed(e.Node) != "") }
+// stopFirst returns 1 for workers on unschedulable nodes, which are stopped first, and otherwise 0.
+func (f *Fleet) stopFirst(e Executor) int { return boolToInt(!e.Coordinator && f.Closed(e.Node) != "") }
 
-// refusal is the plan for a job that does not fit.
-func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
+// unplaced returns the plan for a job that does not fit, with an explanation.
+func (f *Fleet) unplaced(j Job, all []Executor, need, available int) Plan {
 	ending := 0
 	var free, soon, closed []string
 	for i := range f.nodes {
@@ -78,8 +78,8 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 			closed = append(closed, fmt.Sprintf("%s is on release %s instead of %s", n.label(), n.Release, j.Release))
 			continue
 		}
-		if c := f.candidate(n.ID); c.room > 0 {
-			free = append(free, fmt.Sprintf("%d on %s", c.room, n.label()))
+		if c := f.candidate(n.ID); c.free > 0 {
+			free = append(free, fmt.Sprintf("%d on %s", c.free, n.label()))
 		}
 		if n.Ending > 0 {
 			ending += n.Ending
@@ -100,10 +100,10 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 	switch {
 	case len(free) == 0:
 		why += ", none is free"
-	case room == 1:
+	case available == 1:
 		why += ", 1 is free: " + list(free, 5, others)
 	default:
-		why += fmt.Sprintf(", %d are free: %s", room, list(free, 5, others))
+		why += fmt.Sprintf(", %d are free: %s", available, list(free, 5, others))
 	}
 	if ending > 0 {
 		nodes := list(soon, 5, func(left []string) string { return fmt.Sprintf("%d others", len(left)) })
@@ -114,7 +114,7 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 			return fmt.Sprintf("%d more are unschedulable", len(left))
 		})
 	}
-	return Plan{Keep: all, Missing: need - room, Soon: room+ending >= need, Reason: why}
+	return Plan{Keep: all, Missing: need - available, Soon: available+ending >= need, Reason: why}
 }
 
 func slots(n int) string {

@@ -1,31 +1,28 @@
-// Package rescale decides with how many subtasks a job should run, from what was measured
-// while it ran. A [Scaler] is told a sample every few seconds and says whether to change, to
-// what, and why, or why not.
+// Package rescale is the autoscaler: it chooses a job's parallelism from its metrics. A [Scaler] receives a sample
+// every few seconds, and returns a decision with an explanation.
 //
-// Its words: a load is what was measured of an operator, or of a chain of them; its capacity is
-// what its subtasks would do if they had always something to do, which is what they did divided by
-// the share of the time in which they were busy; its demand is what would come if nothing held
-// it back; a job is skewed where one subtask has much more to do than the others.
+// A load is the metrics of an operator or chain. Its capacity is its true processing rate: the observed rate divided by
+// the share of time that it was busy. Its demand is its target rate: the rate that it would receive without
+// backpressure. A job is skewed if one subtask is much busier than the others.
 //
-//	demand of a source    = arrives + backlog / CatchUp
-//	demand of an operator = what comes in × demand of its inputs / what they do now
-//	subtasks              = demand / (capacity of one × Utilisation)
+//	demand of a source    = arrival rate + backlog / CatchUp
+//	demand of an operator = input rate × demand of its inputs / their current rate
+//	subtasks              = demand / (capacity per subtask × Utilisation)
 //
-// The obvious way, a threshold on load that adds or takes away a subtask, needs many
-// steps, each of which is a restart, and does not know where to stop: an operator behind a
-// bottleneck looks idle until that is gone. Capacities tell at once how many each operator needs
-// when all are fed.
+// The obvious alternative, adding or removing a subtask at a utilisation threshold, needs many steps, each of which is
+// a restart. It also converges badly, because an operator downstream of a bottleneck looks idle until the bottleneck is
+// removed. Capacities give the parallelism of every operator in one step.
 //
 // Invariants:
 //
-//  1. The same samples give the same decisions; there is no clock but theirs.
-//  2. What is decided is between Min and Max.
-//  3. After a change nothing is decided until the job has run for Settle. Up goes what
-//     has been wanted for UpAfter, down what would have been enough for DownAfter.
-//  4. A change that was taken back soon makes the next one down wait twice as long. A change up
-//     that made the job no faster is not followed by another for a while.
-//  5. Samples that make no sense are refused with a reason and change nothing.
+//  1. Decisions are deterministic. The samples' timestamps are the only clock.
+//  2. The chosen parallelism is between Min and Max.
+//  3. After a change, no decision is made for Settle. Scaling up requires a higher demand throughout UpAfter, and
+//     scaling down a lower demand throughout DownAfter.
+//  4. A scale-down that is soon reverted doubles the wait before the next one. A scale-up that did not raise the
+//     throughput pauses further scale-ups.
+//  5. Invalid samples are rejected with a reason, and change nothing.
 //
-// Nothing here starts a goroutine, reads a clock or does I/O. A Scaler has no lock: it belongs to
-// the goroutine that drives the job. It holds a bounded number of samples.
+// Nothing here starts a goroutine, reads a clock or does I/O. A Scaler is not safe for concurrent use. It retains a
+// bounded number of samples.
 package rescale

@@ -54,7 +54,7 @@ func TestAnything(t *testing.T) {
 					p, changed = d.Parallelism, now
 				}
 			}
-			if len(s.window) > maxSeen {
+			if len(s.window) > maxObservations {
 				t.Fatalf("%d samples are held", len(s.window))
 			}
 		}
@@ -97,10 +97,10 @@ func TestWindowIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 3 * maxSeen {
+	for i := range 3 * maxObservations {
 		s.Observe(Sample{At: int64(i+1) * 20_000 * 10, Parallelism: 4, Loads: []Load{{ID: "a", In: 1, Busy: 0.9}}})
 	}
-	if len(s.window) > maxSeen || s.window[len(s.window)-1].at <= s.window[0].at {
+	if len(s.window) > maxObservations || s.window[len(s.window)-1].at <= s.window[0].at {
 		t.Errorf("%d samples", len(s.window))
 	}
 }

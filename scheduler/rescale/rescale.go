@@ -6,58 +6,54 @@ import (
 	"time"
 )
 
-// Load is what was measured of one operator, or of a chain of them, over the time of a sample.
+// Load holds the metrics of one operator or chain over the interval of a sample.
 type Load struct {
 	ID string
-	// Inputs are the loads that feed it. They come before it. A source has none.
+	// Inputs lists the upstream loads, which must precede this one. A source has none.
 	Inputs []string
-	// Subtasks is how many it has. Default 0: as many as the job.
+	// Subtasks is the load's parallelism. Default 0: that of the job.
 	Subtasks int
-	// In and Out are records per second, of all subtasks together. What a source reads is In.
+	// In and Out are records per second, summed over all subtasks. For a source, In is the read rate.
 	In, Out float64
-	// Busy is the share of the time in which a subtask works, 0 to 1: the mean, and that of the
-	// busiest.
+	// Busy is the mean share of time that the subtasks are busy, from 0 to 1. Busiest is the maximum.
 	Busy, Busiest float64
-	// Backpressured is the share of the time in which subtasks wait for those behind them.
+	// Backpressured is the share of time that the subtasks wait for downstream operators.
 	Backpressured float64
-	// Backlog is how many records wait at a source, and Growth by how many a second they
-	// become more. Known says that the source can tell.
+	// Backlog is the number of unread records at a source, and Growth its change per second. Known is true if the
+	// source reports them.
 	Backlog, Growth float64
 	Known           bool
 }
 
-// Sample is what was measured of a job.
+// Sample holds a job's metrics for one interval.
 type Sample struct {
-	At          int64 // microseconds; later than the sample before
+	At          int64 // microseconds; must increase from sample to sample
 	Parallelism int
 	Loads       []Load
 }
 
-// Options say what is wanted.
+// Options configure a Scaler.
 type Options struct {
 	// Min and Max bound the parallelism. Max is at least Min, and Min at least 1.
 	Min, Max int
-	// Utilisation is the share of the time in which subtasks should be busy: the rest is for
-	// what comes in bursts, and to catch up after a restart. Default 0.7.
+	// Utilisation is the target share of busy time. The remainder is headroom for bursts, and for catching up after a
+	// restart. Default 0.7.
 	Utilisation float64
-	// UpAfter is for how long more must have been wanted, DownAfter for how long less would have
-	// been enough. Defaults 15s, 5m.
+	// UpAfter is how long the demand must be higher before scaling up, and DownAfter how long it must be lower before
+	// scaling down. Defaults 15s, 5m.
 	UpAfter, DownAfter time.Duration
-	// Settle is how long nothing is measured after a change: caches are cold, and what has
-	// piled up is worked off. Default 30s.
+	// Settle is the stabilization interval after a change. Its samples are ignored, because caches are cold and the job
+	// is catching up. Default 30s.
 	Settle time.Duration
-	// CatchUp is within what time a backlog should be gone. Default 5m.
+	// CatchUp is the time within which a backlog should be processed. Default 5m.
 	CatchUp time.Duration
-	// Least is the least change that is worth a restart, as a share of what there is.
-	// Default 0.1.
+	// Least is the smallest relative change that justifies a restart. Default 0.1.
 	Least float64
-	// Skew is how many times as busy as the mean a subtask is if more of them do not help.
-	// Default 1.75.
+	// Skew is the ratio of the busiest subtask to the mean above which more subtasks do not help. Default 1.75.
 	Skew float64
-	// MaxWait bounds what DownAfter, and the wait after a change that was of no use,
-	// grow to. Default 1h.
+	// MaxWait bounds the growth of DownAfter, and of the pause after an ineffective scale-up. Default 1h.
 	MaxWait time.Duration
-	// DryRun only says what would be done.
+	// DryRun marks all decisions as advisory.
 	DryRun bool
 }
 
@@ -83,7 +79,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what can't be meant.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	switch {
 	case o.Max < o.Min:
@@ -100,19 +96,19 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// Decision is what comes of a sample.
+// Decision is the result of a sample.
 type Decision struct {
-	// Parallelism is what the job should have: what it has, unless Change.
+	// Parallelism is the recommended parallelism. It is the current one unless Change is true.
 	Parallelism int
 	Change      bool
-	// DryRun says that it is not to be done.
+	// DryRun is true if the change must not be applied.
 	DryRun bool
-	// Reason is one line for people. Lines are the figures behind it, one for each load.
+	// Reason is a one-line explanation. Lines gives the supporting metrics, one line per load.
 	Reason string
 	Lines  []string
 }
 
-// String is the reason with its head.
+// String returns the decision and its reason.
 func (d Decision) String() string {
 	switch {
 	case d.Change && d.DryRun:
@@ -123,17 +119,17 @@ func (d Decision) String() string {
 	return fmt.Sprintf("stay at %d: %s", d.Parallelism, d.Reason)
 }
 
-// need is what one sample asks for.
-type need struct {
-	subtasks int     // of the job, between 1 and any number
-	rate     float64 // records that sources read, per second
-	load     string  // which load asks for most
-	skewed   string  // what to say of a skew that holds the job back
-	stuck    string  // what to say where nothing measured holds it back, and something does
+// estimate is the parallelism that one sample calls for.
+type estimate struct {
+	subtasks int     // at least 1; not yet limited to Min and Max
+	rate     float64 // records per second that the sources read
+	load     string  // the load that needs the most subtasks
+	skewed   string  // the explanation, if skew limits the job
+	stuck    string  // the explanation, if there is backpressure but no busy operator
 	lines    []string
 }
 
-// check refuses samples that make no sense.
+// check rejects invalid samples.
 func check(s *Sample) error {
 	if s.Parallelism < 1 || len(s.Loads) == 0 {
 		return fmt.Errorf("a sample of %d loads at parallelism %d", len(s.Loads), s.Parallelism)
@@ -162,16 +158,16 @@ func check(s *Sample) error {
 	return nil
 }
 
-// measure finds out how many subtasks each load needs when nothing holds the others back.
-func measure(s *Sample, o *Options) need {
-	n := need{subtasks: 1}
-	busiest := 0.0 // of what has inputs
+// measure estimates the subtasks that each load needs if no other load is a bottleneck.
+func measure(s *Sample, o *Options) estimate {
+	n := estimate{subtasks: 1}
+	busiest := 0.0 // among the loads with inputs
 	for i := range s.Loads {
 		if len(s.Loads[i].Inputs) > 0 {
 			busiest = max(busiest, s.Loads[i].Busy, s.Loads[i].Busiest)
 		}
 	}
-	factor := make(map[string]float64, len(s.Loads)) // demand by what is done now
+	factor := make(map[string]float64, len(s.Loads)) // the ratio of demand to current rate
 	out := make(map[string]float64, len(s.Loads))
 	for i := range s.Loads {
 		l := &s.Loads[i]
@@ -205,7 +201,7 @@ func measure(s *Sample, o *Options) need {
 			n.lines = append(n.lines, line+": nothing to measure")
 			continue
 		}
-		// A subtask that has most of the records has its limit whatever the others could do.
+		// With skew, the busiest subtask limits the throughput, whatever capacity the others have.
 		useful := f
 		if p > 1 && most > o.Skew*busy {
 			line += fmt.Sprintf(", its busiest subtask %.0f%%", 100*most)
@@ -221,8 +217,8 @@ func measure(s *Sample, o *Options) need {
 			wants = max(1, int(math.Ceil(load-1e-9)))
 		}
 		n.lines = append(n.lines, fmt.Sprintf("%s: %s up to %s; the target of %s needs %d at %.0f%%",
-			line, doing(p), rate(l.In/busy), rate(l.In*f), wants, 100*o.Utilisation))
-		// What has fewer subtasks than the job has them for another reason.
+			line, subtasksHandle(p), rate(l.In/busy), rate(l.In*f), wants, 100*o.Utilisation))
+		// A load with fewer subtasks than the job has a fixed parallelism, so rescaling would not affect it.
 		if (l.Subtasks == 0 || l.Subtasks >= s.Parallelism) && wants > n.subtasks {
 			n.subtasks = wants
 			n.load = l.ID
@@ -231,7 +227,7 @@ func measure(s *Sample, o *Options) need {
 	return n
 }
 
-// sourceFactor is how many times as much a source would have to read.
+// sourceFactor returns the ratio of a source's demand to its current rate.
 func sourceFactor(l *Load, o *Options) float64 {
 	if l.In <= 0 {
 		return 1
@@ -239,12 +235,12 @@ func sourceFactor(l *Load, o *Options) float64 {
 	if l.Known {
 		return max(0, l.In+l.Growth+l.Backlog/max(1, o.CatchUp.Seconds())) / l.In
 	}
-	// Nobody knows how much there is: at least what it could read if nobody stopped it. More
-	// than three quarters of the time is not believed: it would be a wild guess.
+	// The backlog is unknown, so estimate the rate without backpressure. Above 75% the extrapolation is unreliable, so
+	// the share is capped there.
 	return 1 / (1 - min(l.Backpressured, 0.75))
 }
 
-func doing(n int) string {
+func subtasksHandle(n int) string {
 	if n == 1 {
 		return "1 subtask handles"
 	}
@@ -258,7 +254,7 @@ func subtasks(n int) string {
 	return fmt.Sprintf("%d subtasks", n)
 }
 
-// rate is for people.
+// rate formats a rate for messages.
 func rate(v float64) string {
 	switch {
 	case v >= 10e6:

@@ -6,40 +6,42 @@ import (
 	"time"
 )
 
-// maxSeen bounds the samples that a Scaler holds: more frequent ones than fit into its longest
-// window push older ones out, and a change down waits for longer.
-const maxSeen = 4096
+// maxObservations bounds the samples that a Scaler retains. If more arrive within its longest window, the oldest are
+// dropped, which delays a scale-down.
+const maxObservations = 4096
 
-// seen is what is kept of a sample.
-type seen struct {
+// observation is the retained summary of a sample.
+type observation struct {
 	at   int64
 	want int
 	rate float64
 }
 
-// Scaler decides for one job.
+// Scaler is the autoscaler of one job. Every change restarts the job, so it acts only on sustained demand, and backs
+// off after a change that was ineffective or soon reverted. It detects changes from the samples, so it stays correct if
+// a decision is not applied or a user rescales the job.
 type Scaler struct {
 	o Options
-	// parallelism is that of the last sample, 0 before the first; since is when it came
-	// to that.
+	// parallelism is that of the last sample, or 0 before the first. since is when it changed, and last the time of the
+	// last sample.
 	parallelism int
 	since, last int64
-	window      []seen // since then, after it has settled
+	window      []observation // samples since the last stabilization interval
 
-	before    step // the last one up
-	ups       int  // in a row, each soon after the one before
+	lastUp    step // the last scale-up
+	ups       int  // scale-ups in close succession
 	upAt      int64
-	downAt    int64 // when it last went down, 0: never
+	downAt    int64 // the time of the last scale-down, or 0
 	downAfter time.Duration
 	noUpUntil int64
 	upWait    time.Duration
 	noUpWhy   string
 }
 
-// step is a change that was made.
+// step is a change of parallelism.
 type step struct {
 	from, to int
-	rate     float64 // before
+	rate     float64 // the throughput before the change
 }
 
 // New makes a Scaler.
@@ -51,8 +53,8 @@ func New(o Options) (*Scaler, error) {
 	return &Scaler{o: o, downAfter: o.DownAfter, upWait: 2 * o.DownAfter}, nil
 }
 
-// Observe is told a sample and decides. Its caller makes the change; that it was made shows in the
-// parallelism of a later sample, whoever made it.
+// Observe adds a sample and returns a decision, which the caller applies. The Scaler learns of a change, by anyone,
+// from the parallelism of a later sample.
 func (s *Scaler) Observe(sample Sample) Decision {
 	d := Decision{Parallelism: sample.Parallelism, DryRun: s.o.DryRun}
 	if err := check(&sample); err != nil {
@@ -80,19 +82,19 @@ func (s *Scaler) Observe(sample Sample) Decision {
 			s.parallelism, ago(sample.At-s.since), s.o.Settle)
 		return d
 	}
-	s.keep(seen{sample.At, n.subtasks, n.rate})
+	s.record(observation{sample.At, n.subtasks, n.rate})
 	return s.decide(d, n, sample.At)
 }
 
-// changed begins anew with another parallelism.
+// changed starts a new window after the parallelism has changed.
 func (s *Scaler) changed(sample *Sample) {
 	if s.parallelism > 0 {
-		s.count(sample)
+		s.countUps(sample)
 		if sample.Parallelism < s.parallelism {
 			s.downAt = sample.At
-			s.before = step{}
+			s.lastUp = step{}
 		} else if s.downAt > 0 {
-			// Up again. If that is soon, down was wrong.
+			// A scale-up soon after a scale-down shows that the scale-down was premature.
 			if soon := 2 * s.downAfter.Microseconds(); sample.At-s.downAt < soon {
 				s.downAfter = min(2*s.downAfter, max(s.o.MaxWait, s.o.DownAfter))
 			} else {
@@ -100,8 +102,8 @@ func (s *Scaler) changed(sample *Sample) {
 			}
 			s.downAt = 0
 		}
-		if sample.Parallelism != s.before.to {
-			s.before = step{} // somebody else's
+		if sample.Parallelism != s.lastUp.to {
+			s.lastUp = step{} // this Scaler did not make the change
 		}
 	}
 	s.parallelism = sample.Parallelism
@@ -109,8 +111,8 @@ func (s *Scaler) changed(sample *Sample) {
 	s.window = s.window[:0]
 }
 
-// count counts steps up that follow each other: the load is growing.
-func (s *Scaler) count(sample *Sample) {
+// countUps counts scale-ups in close succession, which indicate a growing load.
+func (s *Scaler) countUps(sample *Sample) {
 	switch {
 	case sample.Parallelism < s.parallelism:
 		s.ups = 0
@@ -122,19 +124,19 @@ func (s *Scaler) count(sample *Sample) {
 	s.upAt = sample.At
 }
 
-// keep adds to the window what is seen now, and drops what no decision looks at any more.
-func (s *Scaler) keep(now seen) {
+// record adds an observation to the window, and drops those that are too old to matter.
+func (s *Scaler) record(now observation) {
 	s.window = append(s.window, now)
 	old := now.at - max(s.downAfter, s.o.UpAfter).Microseconds()
-	drop := max(0, len(s.window)-maxSeen)
-	// One older sample stays: it says that the window is full.
+	drop := max(0, len(s.window)-maxObservations)
+	// Keep one older sample, as evidence that the window is full.
 	for drop+1 < len(s.window) && s.window[drop+1].at <= old {
 		drop++
 	}
 	s.window = slices.Delete(s.window, 0, drop)
 }
 
-// wants are those of the time d before now; full says that there were samples all that time.
+// wants returns the parallelisms needed during the last d. full is true if the samples cover that whole interval.
 func (s *Scaler) wants(now int64, d time.Duration) (wants []int, full bool) {
 	from := now - d.Microseconds()
 	for i := len(s.window) - 1; i >= 0; i-- {
@@ -146,14 +148,14 @@ func (s *Scaler) wants(now int64, d time.Duration) (wants []int, full bool) {
 	return wants, false
 }
 
-func (s *Scaler) decide(d Decision, n need, now int64) Decision {
+func (s *Scaler) decide(d Decision, n estimate, now int64) Decision {
 	p := s.parallelism
 	up, upFull := s.wants(now, s.o.UpAfter)
 	down, downFull := s.wants(now, s.downAfter)
-	worth := max(1, int(s.o.Least*float64(p)+0.5))
+	minChange := max(1, int(s.o.Least*float64(p)+0.5))
 	slices.Sort(up)
 	switch most := slices.Max(down); {
-	case n.subtasks >= p+worth:
+	case n.subtasks >= p+minChange:
 		if p == s.o.Max {
 			d.Reason = fmt.Sprintf("%s needs %d, but the maximum is %d", n.load, n.subtasks, s.o.Max)
 			return d
@@ -162,22 +164,22 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 			d.Reason = s.noUpWhy
 			return d
 		}
-		if !upFull || up[0] < p+worth {
+		if !upFull || up[0] < p+minChange {
 			d.Reason = fmt.Sprintf("%s needs %d, but has not done so for %s yet", n.load, n.subtasks, s.o.UpAfter)
 			return d
 		}
-		if b := s.before; b.to == p && n.rate < b.rate*(1+0.2*(float64(b.to)/float64(b.from)-1)) {
-			// The last change did not do a fifth of what it should have done.
+		if b := s.lastUp; b.to == p && n.rate < b.rate*(1+0.2*(float64(b.to)/float64(b.from)-1)) {
+			// The last scale-up achieved less than a fifth of the expected gain.
 			s.noUpUntil = now + s.upWait.Microseconds()
 			s.noUpWhy = fmt.Sprintf("rescaling from %d to %d only changed the throughput from %s to %s: the bottleneck is elsewhere, "+
 				"so scaling up is paused for %s", b.from, b.to, rate(b.rate), rate(n.rate), s.upWait)
 			s.upWait = min(2*s.upWait, max(s.o.MaxWait, s.upWait))
-			s.before = step{}
+			s.lastUp = step{}
 			d.Reason = s.noUpWhy
 			return d
 		}
-		// The middle of what was wanted: a single sample says too much or too little.
-		to := max(p+worth, up[len(up)/2])
+		// Use the median, because single samples are noisy.
+		to := max(p+minChange, up[len(up)/2])
 		why := fmt.Sprintf("%s has needed %s or more for %s", n.load, subtasks(up[0]), s.o.UpAfter)
 		if more := p + (p+3)/4; s.ups >= 2 && more > to {
 			to = more
@@ -197,9 +199,9 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 		d.Reason = "the parallelism matches the load"
 	case p == s.o.Min:
 		d.Reason = fmt.Sprintf("%d would be enough, but the minimum is %d", n.subtasks, s.o.Min)
-	case most > p-worth:
+	case most > p-minChange:
 		d.Reason = fmt.Sprintf("%d would be enough now, but %d were needed within the last %s", n.subtasks, most, s.downAfter)
-		if n.subtasks > p-worth {
+		if n.subtasks > p-minChange {
 			d.Reason = fmt.Sprintf("%d would be enough, which is not worth a restart", n.subtasks)
 		}
 	case !downFull:
@@ -210,13 +212,13 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 	return d
 }
 
-// change decides for a change.
-func (s *Scaler) change(d Decision, n need, to int, why string) Decision {
+// change turns d into a decision to rescale.
+func (s *Scaler) change(d Decision, n estimate, to int, why string) Decision {
 	d.Change = true
 	d.Parallelism = to
 	d.Reason = why
 	if to > s.parallelism {
-		s.before = step{s.parallelism, to, n.rate}
+		s.lastUp = step{s.parallelism, to, n.rate}
 	}
 	return d
 }

@@ -10,18 +10,16 @@ import (
 // ID names a split within its source operator.
 type ID string
 
-// Policy says when a split goes to which subtask.
+// Policy determines when splits are assigned, and to which subtask.
 type Policy uint8
 
 const (
-	// OnDemand gives a subtask the oldest split when it asks for one. For splits
-	// that end, such as ranges of files: a fast subtask reads more of them.
+	// OnDemand assigns the oldest split to a subtask that requests one. It suits bounded splits, such as ranges of
+	// files.
 	OnDemand Policy = iota
-	// Spread gives all splits at once, each to the subtask that owns the fewest.
-	// For splits that are read side by side and may never end, such as partitions
-	// of a topic. It waits until all subtasks are live, since the first one to come
-	// would get everything, and so that a subtask that was lost finds its place
-	// free when it comes back.
+	// Spread assigns all splits at once, each to the subtask that owns the fewest. It suits splits that are read
+	// concurrently and may never end, such as the partitions of a topic. It waits until all subtasks are live;
+	// otherwise the first to register would get all splits, including the share of a subtask that is restarting.
 	Spread
 	// Sequential is OnDemand for the first subtask alone, which therefore reads all splits in order.
 	Sequential
@@ -40,19 +38,19 @@ func (p Policy) String() string {
 	return fmt.Sprintf("policy(%d)", uint8(p))
 }
 
-// Action is something to tell a subtask: [Assign] or [NoMore].
+// Action is a message for a subtask: [Assign] or [NoMore].
 type Action interface {
 	fmt.Stringer
 	action()
 }
 
-// Assign: the subtask shall read the split.
+// Assign assigns a split to a subtask.
 type Assign struct {
 	Subtask int
 	Split   ID
 }
 
-// NoMore: all splits of the source are finished, so that the subtask's input has ended.
+// NoMore ends a subtask's input, because all splits of the source are finished.
 type NoMore struct{ Subtask int }
 
 func (Assign) action() {}
@@ -64,15 +62,13 @@ func (a Assign) String() string { return fmt.Sprintf("assign %s to %d", a.Split,
 // String is for scripts and logs.
 func (a NoMore) String() string { return fmt.Sprintf("no more for %d", a.Subtask) }
 
-// Assigner assigns the splits of one source operator.
-//
-// It remembers the id of every split, finished ones too, so that one that is
-// found again is not read again, until it is told to forget them.
+// Assigner assigns the splits of one source operator, each exactly once and in discovery order. It remembers the IDs of
+// finished splits until Forget, so that a split that is discovered twice is not read twice.
 type Assigner struct {
 	policy   Policy
 	subtasks []reader
 	splits   map[ID]*split
-	found    int      // splits so far; numbers them
+	found    int      // splits found so far; the next split's number
 	open     int      // splits that are not finished
 	queue    []*split // by number
 	waiting  []int    // subtasks whose request is not yet answered, oldest first
@@ -80,20 +76,20 @@ type Assigner struct {
 	held     bool
 }
 
-// reader is what is known of one subtask.
+// reader is the state of one subtask.
 type reader struct {
-	live, told bool
-	owned      []*split // in the order of assignment
+	live, ended bool
+	owned       []*split // in the order of assignment
 }
 
 type split struct {
 	id     ID
 	number int
-	owner  int // nobody, or a subtask
+	owner  int // a subtask, or noOwner
 	done   bool
 }
 
-const nobody = -1
+const noOwner = -1
 
 // New makes an assigner for a source of the given parallelism, 1 at least.
 func New(policy Policy, parallelism int) *Assigner {
@@ -103,8 +99,7 @@ func New(policy Policy, parallelism int) *Assigner {
 	return &Assigner{policy: policy, subtasks: make([]reader, parallelism), splits: make(map[ID]*split)}
 }
 
-// Found adds splits. Those that are known, finished or not, are ignored, and so
-// are all after NoMore.
+// Found adds splits. It ignores known splits, finished or not, and all splits after NoMore.
 func (a *Assigner) Found(ids ...ID) []Action {
 	if a.noMore {
 		return nil
@@ -113,7 +108,7 @@ func (a *Assigner) Found(ids ...ID) []Action {
 		if _, known := a.splits[id]; known {
 			continue
 		}
-		s := &split{id: id, number: a.found, owner: nobody}
+		s := &split{id: id, number: a.found, owner: noOwner}
 		a.found++
 		a.open++
 		a.splits[id] = s
@@ -122,22 +117,22 @@ func (a *Assigner) Found(ids ...ID) []Action {
 	return a.assign()
 }
 
-// NoMore says that no split will be found any more.
+// NoMore records that discovery has ended.
 func (a *Assigner) NoMore() []Action {
 	a.noMore = true
 	return a.assign()
 }
 
-// Hold keeps what is queued from being assigned until Release.
+// Hold pauses assignment until Release.
 func (a *Assigner) Hold() { a.held = true }
 
-// Release ends Hold.
+// Release resumes assignment.
 func (a *Assigner) Release() []Action {
 	a.held = false
 	return a.assign()
 }
 
-// Register says that the subtask is there.
+// Register marks a subtask as live.
 func (a *Assigner) Register(subtask int) []Action {
 	if !a.valid(subtask) {
 		return nil
@@ -146,8 +141,8 @@ func (a *Assigner) Register(subtask int) []Action {
 	return a.assign()
 }
 
-// Request says that the subtask wants one more split. It may own others. A second
-// request before the first is answered is ignored; with Spread all are.
+// Request records that a subtask wants another split, in addition to any that it owns. It is ignored if the subtask has
+// an unanswered request, or if the policy is Spread.
 func (a *Assigner) Request(subtask int) []Action {
 	if a.policy == Spread || a.policy == Sequential && subtask > 0 || !a.Live(subtask) || slices.Contains(a.waiting, subtask) {
 		return nil
@@ -156,14 +151,13 @@ func (a *Assigner) Request(subtask int) []Action {
 	return a.assign()
 }
 
-// Finished says that the subtask has read the split to its end. It is ignored
-// unless the subtask owns the split.
+// Finished records that a subtask has read a split to its end. It is ignored unless the subtask owns the split.
 func (a *Assigner) Finished(subtask int, id ID) []Action {
 	s := a.splits[id]
-	if s == nil || s.owner == nobody || s.owner != subtask {
+	if s == nil || s.owner == noOwner || s.owner != subtask {
 		return nil
 	}
-	s.owner = nobody
+	s.owner = noOwner
 	s.done = true
 	a.open--
 	t := &a.subtasks[subtask]
@@ -171,7 +165,7 @@ func (a *Assigner) Finished(subtask int, id ID) []Action {
 	return a.assign()
 }
 
-// Forget forgets finished splits: they will not be found again.
+// Forget removes finished splits that will not be discovered again.
 func (a *Assigner) Forget(ids ...ID) {
 	for _, id := range ids {
 		if s := a.splits[id]; s != nil && s.done {
@@ -183,7 +177,7 @@ func (a *Assigner) Forget(ids ...ID) {
 // Known reports whether the split was found before.
 func (a *Assigner) Known(id ID) bool { return a.splits[id] != nil }
 
-// Done reports whether NoMore was said and all splits are finished.
+// Done reports whether discovery has ended and all splits are finished.
 func (a *Assigner) Done() bool { return a.noMore && a.open == 0 }
 
 // Live reports whether the subtask is registered.
@@ -192,18 +186,18 @@ func (a *Assigner) Live(subtask int) bool { return a.valid(subtask) && a.subtask
 // Progress counts the splits found so far and those finished.
 func (a *Assigner) Progress() (found, finished int) { return a.found, a.found - a.open }
 
-// Queued is the splits that nobody owns, in the order in which they will be assigned.
+// Queued returns the unassigned splits, in the order in which they will be assigned.
 func (a *Assigner) Queued() []ID { return ids(a.queue) }
 
-// Waits reports whether there are splits that nobody owns.
-func (a *Assigner) Waits() bool { return len(a.queue) > 0 }
+// HasQueued reports whether any split is unassigned.
+func (a *Assigner) HasQueued() bool { return len(a.queue) > 0 }
 
 // Sort puts ids of known splits into the order in which they were found.
 func (a *Assigner) Sort(ids []ID) {
 	slices.SortFunc(ids, func(x, y ID) int { return cmp.Compare(a.splits[x].number, a.splits[y].number) })
 }
 
-// Owned is the unfinished splits of the subtask, in the order of assignment.
+// Owned returns the unfinished splits of a subtask, in the order of assignment.
 func (a *Assigner) Owned(subtask int) []ID {
 	if !a.valid(subtask) {
 		return nil
@@ -221,7 +215,7 @@ func ids(splits []*split) []ID {
 
 func (a *Assigner) valid(subtask int) bool { return subtask >= 0 && subtask < len(a.subtasks) }
 
-// assign hands out what can be, and then tells the end if it has come.
+// assign assigns as many splits as possible, and emits NoMore if all are finished.
 func (a *Assigner) assign() []Action {
 	var acts []Action
 	for len(a.queue) > 0 && !a.held {
@@ -240,15 +234,15 @@ func (a *Assigner) assign() []Action {
 	}
 	a.waiting = nil
 	for i := range a.subtasks {
-		if t := &a.subtasks[i]; t.live && !t.told {
-			t.told = true
+		if t := &a.subtasks[i]; t.live && !t.ended {
+			t.ended = true
 			acts = append(acts, NoMore{i})
 		}
 	}
 	return acts
 }
 
-// next is the subtask that gets the next split, if one can have it now.
+// next returns the subtask for the next split, or false if none can take it now.
 func (a *Assigner) next() (int, bool) {
 	if a.policy != Spread {
 		if len(a.waiting) == 0 {
@@ -290,7 +284,7 @@ func (a *Assigner) Describe() string {
 		switch {
 		case !t.live:
 			fmt.Fprintf(&b, "\n  %d: not there", i)
-		case t.told:
+		case t.ended:
 			fmt.Fprintf(&b, "\n  %d: told the end", i)
 		default:
 			fmt.Fprintf(&b, "\n  %d: %v", i, ids(t.owned))

@@ -1,29 +1,22 @@
-// Package split decides which subtask of a source reads which split. An
-// [Assigner] is the pure half of a source's enumerator: the enumerator finds
-// splits, the assigner hands them out, and the shell around both carries the
-// assignments to the tasks.
+// Package split assigns the splits of a source to its subtasks. The enumerator discovers splits, an [Assigner] assigns
+// them, and the caller sends the assignments to the tasks.
 //
-// The assigner knows a split by its [ID] only. What a split is, where its reading
-// starts, and the position that was saved for a restored one, the shell keeps by
-// id; a restored split goes in by Found as a new one does.
+// The assigner knows only a split's [ID]. The caller stores its contents and its restored position, and adds restored
+// splits with Found, like new ones.
 //
-// Words: a split is queued until it is assigned, then it is owned by a subtask
-// until that says Finished. A subtask is live from Register on.
+// A split is queued until it is assigned, and then owned by a subtask until Finished. A subtask is live after Register.
 //
 // Invariants:
 //
-//  1. A split is owned by at most one subtask, which is live; it is queued, owned or
-//     finished. Only finished ones are forgotten, if Forget says so.
+//  1. A split is queued, owned by one live subtask, or finished. Only finished splits can be forgotten.
 //  2. Splits are assigned in the order in which they were found.
-//  3. NoMore is told to each live subtask once, after NoMore was said and all splits
-//     are finished, and not sooner to one for which just nothing is left: that all end
-//     together is what flow.Frontier.Siblings goes by. Until then such a subtask has to count as
-//     idle, or it holds back the watermark.
+//  3. Each live subtask receives [NoMore] once, when discovery has ended and all splits are finished. A subtask that
+//     runs out of splits does not receive it earlier, because flow.Frontier.Siblings relies on all subtasks ending
+//     together. Until then that subtask must be marked idle, or it holds back the watermark.
 //
-// Nothing here starts a goroutine, reads a clock or does I/O. An Assigner has no
-// lock: it belongs to the goroutine that drives the source's enumerator.
-//
-// Splits are dealt out on demand where they end, so that a fast subtask reads more, or spread out where they are read side
-// by side. A subtask holds back the watermark until it is told that there is nothing for it, since it may be about to get a
+// Bounded splits are assigned on demand, so that a fast subtask reads more of them. Splits that are read concurrently
+// are spread evenly. A subtask holds back the watermark until it is marked idle, because it may be about to receive a
 // split with old records.
+//
+// Nothing here starts a goroutine, reads a clock or does I/O. An Assigner is not safe for concurrent use.
 package split

@@ -116,7 +116,7 @@ var plants = []plant{
 		[]string{"s.previous = s.got.Split", "s.previous, s.empty = s.got.Split, now"}, "", ""},
 	{"event time stands still when all are idle", "flow/frontier.go", []string{"least = greatest", "return false"}, "", ""},
 	{"a source that has not found all yet is idle", "scheduler/sources.go",
-		[]string{"src.looked = src.looked || !d.Partial", "src.looked = true"}, "", ""},
+		[]string{"src.discoveredOnce = src.discoveredOnce || !d.Partial", "src.discoveredOnce = true"}, "", ""},
 	{"which records of a split are late depends on how they are read", "operator/source.go",
 		[]string{"sp.generator.Observe(times[i : i+1])", "sp.generator.Observe(times)"}, "", ""},
 	{"a restart forgets how far splits have come", "operator/source.go",

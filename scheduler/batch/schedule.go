@@ -8,30 +8,30 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// settle does what has become possible or necessary.
-func (m *Machine) settle() {
+// advance emits all actions that the current state allows or requires.
+func (m *Machine) advance() {
 	switch m.phase {
 	case working:
 		for m.rerunLost() {
 		}
-		if m.all() {
+		if m.allFinished() {
 			m.phase = committing
-			m.act(Commit{})
+			m.emit(Commit{})
 			return
 		}
-		m.dropAll()
-		m.size()
+		m.dropUnneeded()
+		m.chooseParallelism()
 		m.deploy()
 	case ending:
 		if len(m.attempts) == 0 {
-			m.phase = over
-			m.act(End{m.cause})
+			m.phase = terminated
+			m.emit(End{m.cause})
 		}
-	case committing, over:
+	case committing, terminated:
 	}
 }
 
-func (m *Machine) all() bool {
+func (m *Machine) allFinished() bool {
 	for _, c := range m.chains {
 		if c.finished < len(c.units) {
 			return false
@@ -40,15 +40,14 @@ func (m *Machine) all() bool {
 	return true
 }
 
-// rerunLost has units run again whose output is lost, where one that has yet to run wants
-// it, and reports whether there were any. Those that read from them may so become ones
-// that want others.
+// rerunLost reruns the units whose lost output a pending unit needs, and reports whether there were any. Their
+// consumers run again too, and may need further lost outputs, so the caller repeats the call.
 func (m *Machine) rerunLost() (again bool) {
 	for i := len(m.chains) - 1; i >= 0; i-- {
 		for _, u := range m.chains[i].units {
-			if u.state == finished && (u.lost || u.dropped) && u.wanted() {
+			if u.state == finished && (u.lost || u.dropped) && u.needed() {
 				m.rerun(u, "its output is lost, and a downstream task needs it")
-				m.rerunReaders(u)
+				m.rerunConsumers(u)
 				again = true
 			}
 		}
@@ -56,10 +55,10 @@ func (m *Machine) rerunLost() (again bool) {
 	return again
 }
 
-// wanted reports whether a unit that has yet to run reads from u.
-func (u *unit) wanted() (yes bool) {
-	for i := range u.of.consumers {
-		k := &u.of.consumers[i]
+// needed reports whether a waiting or delayed unit reads u's output.
+func (u *unit) needed() (yes bool) {
+	for i := range u.chain.consumers {
+		k := &u.chain.consumers[i]
 		switch {
 		case k.to.idle == 0:
 		case k.forward:
@@ -72,27 +71,27 @@ func (u *unit) wanted() (yes bool) {
 	return yes
 }
 
-// rerunReaders has all units run again that have read from u, or do.
-func (m *Machine) rerunReaders(u *unit) {
-	for i := range u.of.consumers {
-		k := &u.of.consumers[i]
+// rerunConsumers reruns, transitively, all units that are reading or have read u's output.
+func (m *Machine) rerunConsumers(u *unit) {
+	for i := range u.chain.consumers {
+		k := &u.chain.consumers[i]
 		k.each(u.id.Subtask, func(v *unit) {
 			if v.state != running && v.state != finished {
 				return
 			}
 			m.rerun(v, fmt.Sprintf("its input from %s is being recomputed", u.id))
-			m.rerunReaders(v)
+			m.rerunConsumers(v)
 		})
 	}
 }
 
-// rerun has a unit run again that ran or was finished.
+// rerun returns a running or finished unit to the waiting state.
 func (m *Machine) rerun(u *unit, why string) {
-	m.act(Rerun{u.id, u.attempt, why})
+	m.emit(Rerun{u.id, u.attempt, why})
 	switch u.state {
 	case running:
 		if a := m.attempts[u.attempt]; a != nil {
-			m.act(Cancel{u.id, u.attempt, a.on.id})
+			m.emit(Cancel{u.id, u.attempt, a.on.id})
 		}
 	case finished:
 		if u.present() {
@@ -100,33 +99,32 @@ func (m *Machine) rerun(u *unit, why string) {
 		}
 	case waiting, delayed:
 	}
-	u.to(waiting)
+	u.setState(waiting)
 	u.node = ""
 	u.lost = false
 	u.dropped = false
 	u.written = nil
 }
 
-// drop removes what an attempt has written.
+// drop removes an attempt's output.
 func (m *Machine) drop(u *unit, at flow.Attempt, node Node) {
-	if len(u.of.consumers) > 0 {
-		m.act(Drop{u.id, at, node})
+	if len(u.chain.consumers) > 0 {
+		m.emit(Drop{u.id, at, node})
 	}
 }
 
-// dropAll drops the outputs that nobody can want any more: all that read them are
-// finished, and of those nobody can want the outputs either.
-func (m *Machine) dropAll() {
-	over := map[*chain][]bool{}
+// dropUnneeded drops the outputs that can no longer be needed, because all units downstream of them are finished.
+func (m *Machine) dropUnneeded() {
+	unneeded := map[*chain][]bool{}
 	for i := len(m.chains) - 1; i >= 0; i-- {
 		c := m.chains[i]
 		mine := make([]bool, len(c.units))
-		over[c] = mine
-		// What all consumers of a chain have in common is looked at once.
+		unneeded[c] = mine
+		// An all-to-all consumer reads every unit of the chain, so it is checked only once.
 		open := false
 		for j := range c.consumers {
 			if k := &c.consumers[j]; !k.forward {
-				for _, o := range over[k.to] {
+				for _, o := range unneeded[k.to] {
 					open = open || !o
 				}
 			}
@@ -135,7 +133,7 @@ func (m *Machine) dropAll() {
 			mine[n] = u.state == finished && !open
 			for j := range c.consumers {
 				if k := &c.consumers[j]; k.forward {
-					mine[n] = mine[n] && over[k.to][n]
+					mine[n] = mine[n] && unneeded[k.to][n]
 				}
 			}
 			if mine[n] && u.present() && len(c.consumers) > 0 && !(m.opt.Keep && c.feedsSink()) {
@@ -146,12 +144,12 @@ func (m *Machine) dropAll() {
 	}
 }
 
-// feedsSink reports whether something behind a chain reads it and nothing reads that.
+// feedsSink reports whether one of the chain's consumers has no consumers itself.
 func (c *chain) feedsSink() bool {
 	return slices.ContainsFunc(c.consumers, func(k consumer) bool { return len(k.to.consumers) == 0 })
 }
 
-// deploy starts what can be started: those first of which most depends.
+// deploy starts ready units on free slots, upstream chains first.
 func (m *Machine) deploy() {
 	free := 0
 	for _, e := range m.executors {
@@ -173,7 +171,7 @@ func (m *Machine) deploy() {
 	}
 }
 
-// ready reports whether all that all units of a chain read is there.
+// ready reports whether the producers of all the chain's all-to-all inputs are finished.
 func (c *chain) ready() bool {
 	for i := range c.inputs {
 		if in := &c.inputs[i]; !in.forward && in.from.finished < len(in.from.units) {
@@ -185,21 +183,21 @@ func (c *chain) ready() bool {
 
 func (u *unit) ready() bool {
 	ok := true
-	for i := range u.of.inputs {
-		u.of.inputs[i].each(u.id.Subtask, func(p *unit) { ok = ok && p.present() })
+	for i := range u.chain.inputs {
+		u.chain.inputs[i].each(u.id.Subtask, func(p *unit) { ok = ok && p.present() })
 	}
 	return ok
 }
 
 func (m *Machine) start(u *unit) {
-	d := Deploy{Unit: u.id, Attempt: m.next, Width: len(u.of.units)}
+	d := Deploy{Unit: u.id, Attempt: m.next, Width: len(u.chain.units)}
 	m.next++
 	local := map[Node]int64{}
 	var total int64
-	for i := range u.of.inputs {
-		in := &u.of.inputs[i]
+	for i := range u.chain.inputs {
+		in := &u.chain.inputs[i]
 		in.each(u.id.Subtask, func(p *unit) {
-			d.Inputs = append(d.Inputs, Source{in.edge, p.id.Subtask, p.attempt, p.node, u.of.part(in, u.id.Subtask)})
+			d.Inputs = append(d.Inputs, Source{in.edge, p.id.Subtask, p.attempt, p.node, u.chain.part(in, u.id.Subtask)})
 			local[p.node] += p.bytes
 			total += p.bytes
 		})
@@ -209,13 +207,13 @@ func (m *Machine) start(u *unit) {
 	e.used++
 	u.attempt = d.Attempt
 	u.live++
-	u.to(running)
+	u.setState(running)
 	m.attempts[d.Attempt] = &attempt{d.Attempt, u, e}
-	m.act(d)
+	m.emit(d)
 }
 
-// place chooses an executor with a free slot: the one on whose node most of the input is,
-// in quarters, then the one of whose slots the least are taken.
+// place chooses an executor with a free slot. It prefers the node with the largest share of the input, rounded to
+// quarters, and then the executor with the lowest share of used slots.
 func (m *Machine) place(local map[Node]int64, total int64) *executor {
 	var best *executor
 	var quarters, load float64

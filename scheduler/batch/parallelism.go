@@ -8,11 +8,11 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// group finds the chains whose parallelism may be chosen: those that read a hash exchange,
-// with all that is joined to them by forward exchanges, where nobody has set the
-// parallelism of an operator. Of such a group one chain alone may read from outside: the
-// others have no say, and cannot be asked before the first has run.
-func (m *Machine) group(p *graph.Plan) {
+// findSizingGroups finds the chains with adaptive parallelism. A group consists of a chain that reads a hash exchange
+// and all chains connected to it by forward exchanges, and has no operator with an explicit parallelism. Only that one
+// chain may have inputs from outside the group, because the parallelism is fixed before the others' input sizes are
+// known.
+func (m *Machine) findSizingGroups(p *graph.Plan) {
 	seen := map[*chain]bool{}
 	for _, c := range m.chains {
 		if seen[c] {
@@ -49,30 +49,29 @@ func (m *Machine) group(p *graph.Plan) {
 		if !free || head == nil || !slices.ContainsFunc(head.inputs, func(in input) bool { return in.kind == graph.Hash }) {
 			continue
 		}
-		head.together = append([]*chain{head}, slices.DeleteFunc(all, func(x *chain) bool { return x == head })...)
+		head.sizingGroup = append([]*chain{head}, slices.DeleteFunc(all, func(x *chain) bool { return x == head })...)
 	}
 }
 
-// size chooses the parallelism of chains all of whose input is there.
-func (m *Machine) size() {
+// chooseParallelism chooses the parallelism of each adaptive chain whose input is complete.
+func (m *Machine) chooseParallelism() {
 	for _, c := range m.chains {
-		if c.together == nil || c.ranges != nil || !c.ready() {
+		if c.sizingGroup == nil || c.ranges != nil || !c.ready() {
 			continue
 		}
 		sizes, bytes := c.sizes()
 		if len(sizes) == 0 {
-			c.together = nil // nobody has told: it stays as it was planned
+			c.sizingGroup = nil // no sizes were reported: keep the planned parallelism
 			continue
 		}
 		ranges := spill.Split(sizes, m.opt.Target, c.planned)
-		c.narrow(ranges)
-		m.act(Sized{c.id, len(ranges), c.planned, bytes, ranges})
+		c.setRanges(ranges)
+		m.emit(Sized{c.id, len(ranges), c.planned, bytes, ranges})
 	}
 }
 
-// sizes adds up the sub-partitions of all hash exchanges that a chain reads. With
-// as many key groups and consumers they are divided in the same way. Of what every unit
-// reads, or any may, nothing is divided by size.
+// sizes sums the sub-partition sizes over all hash exchanges that a chain reads. These exchanges have the same key
+// groups and consumers, so they are partitioned alike. Broadcast and rebalance inputs do not count.
 func (c *chain) sizes() (sizes []int64, bytes int64) {
 	for i := range c.inputs {
 		in := &c.inputs[i]
@@ -94,11 +93,10 @@ func (c *chain) sizes() (sizes []int64, bytes int64) {
 	return sizes, bytes
 }
 
-// narrow gives a chain, and those that are counted with it, as many units as there are
-// ranges. None of them has ever run.
-func (c *chain) narrow(ranges []spill.Range) {
+// setRanges gives each chain of the sizing group one unit per range. None of the units may have run.
+func (c *chain) setRanges(ranges []spill.Range) {
 	c.ranges = ranges
-	for _, x := range c.together {
+	for _, x := range c.sizingGroup {
 		x.units = x.units[:len(ranges)]
 		x.idle = len(ranges)
 	}
@@ -109,13 +107,12 @@ func (c *chain) narrow(ranges []spill.Range) {
 	}
 }
 
-// unsized leaves of what a unit has written that of which the consumers' parallelism has
-// yet to be chosen.
+// unsized returns the output sizes that are still needed to choose a consumer's parallelism.
 func (u *unit) unsized(written []Written) []Written {
 	var left []Written
 	for _, w := range written {
-		for _, k := range u.of.consumers {
-			if k.edge == w.Edge && k.to.together != nil && k.to.ranges == nil {
+		for _, k := range u.chain.consumers {
+			if k.edge == w.Edge && k.to.sizingGroup != nil && k.to.ranges == nil {
 				left = append(left, w)
 			}
 		}
@@ -123,7 +120,7 @@ func (u *unit) unsized(written []Written) []Written {
 	return left
 }
 
-// part is what a unit of the chain reads of an input, where that is not as the plan has it.
+// part returns the sub-partitions of an input that a subtask reads, or an empty range if they are as planned.
 func (c *chain) part(in *input, subtask int) spill.Range {
 	if c.ranges == nil {
 		return spill.Range{}
@@ -132,7 +129,7 @@ func (c *chain) part(in *input, subtask int) spill.Range {
 	case graph.Hash:
 		return c.ranges[subtask]
 	case graph.Rebalance:
-		// One sub-partition for each consumer that was planned: any will do.
+		// There is one sub-partition per planned consumer, and any unit may read any of them.
 		r := flow.RangeOf(c.planned, len(c.units), subtask)
 		return spill.Range{First: int(r.First), End: int(r.End)}
 	case graph.Forward, graph.Broadcast:

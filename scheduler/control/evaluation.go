@@ -10,54 +10,53 @@ import (
 	"github.com/weirflow/weir/scheduler/place"
 )
 
-// round is one decision in the making. What it decides it does to the cluster at once, so
-// that what comes after is decided on what will be.
-type round struct {
-	c     *Cluster
-	o     Options
-	fleet *place.Fleet
-	nodes map[api.NodeID]*Node
-	of    map[string][]*Alloc // of a job, in the order of their making
-	// moving are jobs that are leaving draining nodes.
+// evaluation is one call of Decide. It applies each change to the cluster immediately, so that later decisions account
+// for earlier ones.
+type evaluation struct {
+	c        *Cluster
+	o        Options
+	fleet    *place.Fleet
+	nodes    map[api.NodeID]*Node
+	allocsOf map[string][]*Alloc // by job, in order of creation
+	// moving holds the jobs that are migrating off draining nodes.
 	moving  map[string]bool
 	waiting int // jobs that lack slots
 	d       Decision
 }
 
-// Decide says what to do now. It changes c to what will be when that is done; who needs it as it
-// was makes a copy.
+// Decide returns the changes to make now, and applies them to c. A caller that needs the old state must copy it first.
 func Decide(c *Cluster, o Options) Decision {
 	o.EnsureDefaults()
-	c.byAge()
-	r := &round{
+	c.sort()
+	r := &evaluation{
 		c: c, o: o, nodes: make(map[api.NodeID]*Node, len(c.Nodes)),
-		of: make(map[string][]*Alloc, len(c.Jobs)), moving: map[string]bool{},
+		allocsOf: make(map[string][]*Alloc, len(c.Jobs)), moving: map[string]bool{},
 	}
 	for _, n := range c.Nodes {
 		r.nodes[n.ID] = n
 	}
 	for _, a := range c.Allocs {
-		r.of[a.Job] = append(r.of[a.Job], a)
+		r.allocsOf[a.Job] = append(r.allocsOf[a.Job], a)
 	}
-	r.leases()
-	r.count()
+	r.checkLeases()
+	r.buildFleet()
 	for _, j := range c.Jobs {
-		co := coordinator(j, r.here(j))
+		co := coordinator(j, r.active(j))
 		j.hasCoordinator = co != nil && co.Status.State == api.AllocRunning
 		if !j.Status.Ended() {
-			r.lookAtMoves(j)
+			r.detectMigration(j)
 			if j.Status == api.JobPending {
 				r.waiting++
 			}
 		}
 	}
 	for _, j := range c.Jobs {
-		if ch := (JobChange{Job: j.Spec.Name}); r.back(j, &ch) {
+		if ch := (JobChange{Job: j.Spec.Name}); r.rollBack(j, &ch) {
 			r.d.Jobs = append(r.d.Jobs, ch)
 			c.applyJob(&ch)
 		}
 		ch := JobChange{Job: j.Spec.Name}
-		r.job(j, &ch)
+		r.reconcileJob(j, &ch)
 		if len(ch.Start)+len(ch.Stop) > 0 || ch.Status != "" || ch.Forget {
 			ch.Minor = ch.Minor && len(ch.Start)+len(ch.Stop) == 0
 			r.d.Jobs = append(r.d.Jobs, ch)
@@ -71,35 +70,34 @@ func Decide(c *Cluster, o Options) Decision {
 	return r.d
 }
 
-// next asks to be called again at a time.
-func (r *round) next(at int64) {
+// wakeAt requests another call of Decide at the given time.
+func (r *evaluation) wakeAt(at int64) {
 	if at > r.c.Now && (r.d.Next == 0 || at < r.d.Next) {
 		r.d.Next = at
 	}
 }
 
-// since is how long ago something was. It is never negative: what happened later than now was told
-// by another clock.
-func (r *round) since(at int64) time.Duration {
+// since returns the time elapsed since at. A timestamp in the future comes from another clock, and gives 0.
+func (r *evaluation) since(at int64) time.Duration {
 	return time.Duration(max(0, r.c.Now-at)) * time.Microsecond
 }
 
-// over reports whether d has passed since a time, and if not asks for a call when it has. A time
-// that is further ahead than d was told by a clock that nobody goes by any more.
-func (r *round) over(at int64, d time.Duration) bool {
+// elapsed reports whether d has passed since at, and otherwise requests a call for when it has. A timestamp more than d
+// in the future comes from an earlier leader's clock, and counts as elapsed.
+func (r *evaluation) elapsed(at int64, d time.Duration) bool {
 	if r.since(at) >= d || at-r.c.Now > d.Microseconds() {
 		return true
 	}
-	r.next(at + d.Microseconds())
+	r.wakeAt(at + d.Microseconds())
 	return false
 }
 
-// leases looks at who is still there.
-func (r *round) leases() {
+// checkLeases marks nodes as lost, left or drained.
+func (r *evaluation) checkLeases() {
 	running := map[api.NodeID]int{}
 	for _, a := range r.c.Allocs {
 		if n := r.nodes[a.Node]; a.live() && (n == nil || gone(n.Status)) {
-			a.lose(r.c.Now, NodeChange{Node: a.Node, Status: api.NodeLost}) // the registry has done so
+			a.lose(r.c.Now, NodeChange{Node: a.Node, Status: api.NodeLost}) // the registry has already done so
 		}
 		if a.live() {
 			running[a.Node]++
@@ -107,37 +105,37 @@ func (r *round) leases() {
 	}
 	for _, n := range r.c.Nodes {
 		if gone(n.Status) {
-			continue // until it comes again
+			continue // until it registers again
 		}
 		switch silent := r.since(n.Heard) > r.o.Lease; {
 		case n.Leaves:
-			r.node(n, api.NodeLeft, "it announced its departure")
+			r.setNodeStatus(n, api.NodeLeft, "it announced its departure")
 			continue
 		case n.Dead:
-			r.node(n, api.NodeLost, "its agent has exited")
+			r.setNodeStatus(n, api.NodeLost, "its agent has exited")
 			continue
 		case silent:
-			r.node(n, api.NodeLost, fmt.Sprintf("no heartbeat for %s", r.o.Lease))
+			r.setNodeStatus(n, api.NodeLost, fmt.Sprintf("no heartbeat for %s", r.o.Lease))
 			continue
 		}
-		r.next(min(n.Heard, r.c.Now) + r.o.Lease.Microseconds() + 1)
+		r.wakeAt(min(n.Heard, r.c.Now) + r.o.Lease.Microseconds() + 1)
 		if n.Status == api.NodeDraining && running[n.ID] == 0 {
-			r.node(n, api.NodeDrained, "")
+			r.setNodeStatus(n, api.NodeDrained, "")
 		}
 	}
 }
 
 func gone(s api.NodeStatus) bool { return s == api.NodeLost || s == api.NodeLeft }
 
-// node brings a node to a status.
-func (r *round) node(n *Node, status api.NodeStatus, reason string) {
+// setNodeStatus changes a node's status.
+func (r *evaluation) setNodeStatus(n *Node, status api.NodeStatus, reason string) {
 	change := NodeChange{n.ID, status, reason}
 	r.d.Nodes = append(r.d.Nodes, change)
 	r.c.applyNode(change)
 }
 
-// count finds out what is free.
-func (r *round) count() {
+// buildFleet computes the free slots of each node.
+func (r *evaluation) buildFleet() {
 	used, ending := map[api.NodeID]int{}, map[api.NodeID]int{}
 	for _, a := range r.c.Allocs {
 		if a.live() {
@@ -164,8 +162,8 @@ func (r *round) count() {
 	r.fleet = place.NewFleet(nodes)
 }
 
-// skewed reports whether two releases are more than a minor one apart. What is not written
-// like a release is of any.
+// skewed reports whether two releases are more than one minor release apart. An unparsable version is compatible with
+// all.
 func skewed(a, b string) bool {
 	majorA, minorA, okA := release(a)
 	majorB, minorB, okB := release(b)
@@ -180,8 +178,8 @@ func release(s string) (major, minor int, ok bool) {
 	return major, minor, errMajor == nil && errMinor == nil
 }
 
-// stop tells an executor to end.
-func (r *round) stop(ch *JobChange, a *Alloc) {
+// stop tells an executor to stop.
+func (r *evaluation) stop(ch *JobChange, a *Alloc) {
 	if a.live() && !a.Stop {
 		a.Stop = true
 		ch.Stop = append(ch.Stop, a.ID)
@@ -189,12 +187,11 @@ func (r *round) stop(ch *JobChange, a *Alloc) {
 	}
 }
 
-// start places executors. If the job is to have a new coordinator it is the one
-// whose node runs an executor of the job already and so has its program, else the
-// largest.
-func (r *round) start(j *Job, ch *JobChange, starts []place.Start, coordinator bool, try int) {
+// start places executors. If a coordinator is needed, start prefers a node that already runs an executor of this
+// version, and therefore has the program, and then the largest executor.
+func (r *evaluation) start(j *Job, ch *JobChange, starts []place.Start, coordinator bool, try int) {
 	last, known := 0, map[api.NodeID]bool{}
-	for _, a := range r.of[j.Spec.Name] {
+	for _, a := range r.allocsOf[j.Spec.Name] {
 		last = max(last, a.number())
 		if a.Version == j.Spec.Version && a.Status.State == api.AllocRunning {
 			known[a.Node] = true
@@ -223,14 +220,14 @@ func (r *round) start(j *Job, ch *JobChange, starts []place.Start, coordinator b
 		}
 		r.fleet.Take(s.Node, s.Slots)
 		ch.Start = append(ch.Start, a)
-		made := fresh(a, r.c.Now)
+		made := newAlloc(a, r.c.Now)
 		r.c.Allocs = append(r.c.Allocs, made)
-		r.of[j.Spec.Name] = append(r.of[j.Spec.Name], made)
+		r.allocsOf[j.Spec.Name] = append(r.allocsOf[j.Spec.Name], made)
 	}
 }
 
-// status brings a job to a status.
-func (r *round) status(j *Job, ch *JobChange, status api.JobStatus, reason string) {
+// setStatus changes a job's status and reason.
+func (r *evaluation) setStatus(j *Job, ch *JobChange, status api.JobStatus, reason string) {
 	if j.Status == status && j.Reason == reason {
 		return
 	}

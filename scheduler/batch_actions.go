@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/scheduler/batch"
 	"github.com/weirflow/weir/scheduler/job"
 )
@@ -52,12 +53,8 @@ func (s *Batch) apply(acts []batch.Action) {
 // after runs f on the event loop after a delay.
 func (s *Batch) after(d time.Duration, f func()) {
 	s.background.Go(func() {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
+		if retry.Sleep(s.ctx, d) == nil {
 			s.post(f)
-		case <-s.ctx.Done():
 		}
 	})
 }
@@ -158,14 +155,9 @@ func (s *Batch) commit(after time.Duration) {
 	b := flow.Barrier{Epoch: s.finalEpoch, Kind: flow.BarrierFinal}
 	s.opt.Listener.Acknowledged(b, nil)
 	s.background.Go(func() {
-		t := time.NewTimer(after)
-		defer t.Stop()
-		var err error
-		select {
-		case <-t.C:
+		err := retry.Sleep(s.pub.ctx, after)
+		if err == nil {
 			err = s.publish(b, checkpoint.CommitsOf(all))
-		case <-s.pub.ctx.Done():
-			err = context.Cause(s.pub.ctx)
 		}
 		s.post(func() {
 			switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/scheduler/batch"
 )
@@ -92,8 +93,6 @@ func (j *journal) compact() {
 // run writes segments until the job ends or a write fails.
 func (j *journal) run() {
 	ctx := j.s.ctx
-	t := time.NewTimer(0)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -114,11 +113,8 @@ func (j *journal) run() {
 				return
 			}
 		}
-		t.Reset(journalInterval)
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, journalInterval) != nil {
 			return
-		case <-t.C:
 		}
 	}
 }

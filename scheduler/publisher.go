@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
@@ -33,17 +33,13 @@ type publisher struct {
 	// firstRun is true if the job starts from empty state, and ephemeral if it cannot resume after a crash. Both are
 	// set before the first committer is created.
 	firstRun, ephemeral bool
-	// stopping ends waiting for another try.
-	stopping chan struct{}
-	stopOnce sync.Once
-	ctx      context.Context // passed to the committers
-	cancel   context.CancelFunc
+	ctx                 context.Context // passed to the committers
+	cancel              context.CancelFunc
 }
 
 func newPublisher(opt *Options, number flow.Attempt) (*publisher, error) {
 	c := &publisher{opt: opt, number: number, impl: map[flow.OperatorID]*operator.SinkImpl{}, name: map[flow.OperatorID]string{},
-		open: map[flow.OperatorID]operator.Committer{}, contexts: map[flow.OperatorID]*operator.CommitterContext{},
-		stopping: make(chan struct{})}
+		open: map[flow.OperatorID]operator.Committer{}, contexts: map[flow.OperatorID]*operator.CommitterContext{}}
 	for _, o := range opt.Plan.Graph.Operators {
 		impl, err := implOf(o)
 		if err != nil {
@@ -58,12 +54,7 @@ func newPublisher(opt *Options, number flow.Attempt) (*publisher, error) {
 }
 
 // stop abandons the commits in progress. It may be called from any goroutine.
-func (c *publisher) stop() {
-	c.stopOnce.Do(func() {
-		close(c.stopping)
-		c.cancel()
-	})
-}
+func (c *publisher) stop() { c.cancel() }
 
 // publish commits each operator's pre-committed output, in checkpoint order.
 func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
@@ -160,29 +151,19 @@ func byEpoch(cs []checkpoint.Committable) (all []operator.Committable) {
 // a disk. A restart of the job would retry it too, but at a much higher cost.
 func (c *publisher) withRetries(what string, f func() error) error {
 	until := c.opt.Now().Add(c.opt.Patience)
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: 5 * time.Second}
+	for {
 		err := f()
+		wait := backoff.Next()
 		if err == nil || !transient(err) || c.ctx.Err() != nil || c.opt.Now().Add(wait) > until {
 			return err
 		}
 		c.opt.Log.Warn(what+" failed; retrying", "after", wait, "err", err)
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-c.stopping:
-			t.Stop()
-			return err
-		case <-c.ctx.Done():
-			t.Stop()
+		if retry.Sleep(c.ctx, wait) != nil {
 			return err
 		}
 	}
 }
-
-const (
-	firstRetry = 100 * time.Millisecond
-	lastRetry  = 5 * time.Second
-)
 
 // transient reports whether a retry may succeed. An error that the connector has not classified counts as transient.
 func transient(err error) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/scheduler/job"
 )
@@ -274,18 +275,12 @@ func (s *Scheduler) restart(a job.ScheduleRestart) {
 	old := s.cur
 	s.opt.Listener.Restarting(a.Attempt, a.Delay, s.machine.Cause())
 	s.opt.Log.Info("restarting", "attempt", a.Attempt, "after", a.Delay, "cause", s.machine.Cause())
-	s.background.Add(1)
-	go func() {
-		defer s.background.Done()
+	s.background.Go(func() {
 		old.background.Wait()
-		t := time.NewTimer(a.Delay)
-		defer t.Stop()
-		select {
-		case <-t.C:
+		if retry.Sleep(s.ctx, a.Delay) == nil {
 			s.post(func() { s.step(job.RestartDue{Attempt: a.Attempt}) })
-		case <-s.ctx.Done():
 		}
-	}()
+	})
 }
 
 func (s *Scheduler) changed(a job.Changed) {

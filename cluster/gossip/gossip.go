@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Options configure a Gossip.
@@ -311,7 +313,7 @@ func (g *Gossip) SeedError() error {
 
 // join keeps contacting the seeds that are not members, with exponential backoff.
 func (g *Gossip) join() {
-	wait := min(100*time.Millisecond, g.o.Rejoin)
+	backoff := retry.Backoff{Min: min(100*time.Millisecond, g.o.Rejoin), Max: g.o.Rejoin}
 	for first := true; ; first = false {
 		joined, err := g.joinSeeds()
 		g.mu.Lock()
@@ -324,14 +326,11 @@ func (g *Gossip) join() {
 			close(g.seedsTried)
 		}
 		if joined {
-			wait = g.o.Rejoin
+			backoff.Min = backoff.Max
 		}
-		select {
-		case <-g.ctx.Done():
+		if backoff.Wait(g.ctx) != nil {
 			return
-		case <-time.After(wait/2 + rand.N(wait/2+1)):
 		}
-		wait = min(2*wait, g.o.Rejoin)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // rpcTimeout bounds an RPC to another server. For snapshots the library scales it with their size.
@@ -200,10 +201,8 @@ func (n *Node) watchLeadership() {
 // lead applies the entries of earlier terms, and then calls Options.Lead.
 func (n *Node) lead(ctx context.Context) {
 	for n.Sync(ctx) != nil {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, n.o.Heartbeat/10) != nil {
 			return
-		case <-time.After(n.o.Heartbeat / 10):
 		}
 	}
 	if err := n.o.Registry.Behind(); err != nil {

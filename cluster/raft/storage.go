@@ -1,15 +1,17 @@
 package raft
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -137,26 +139,25 @@ func (p retryingStore) SetUint64(key []byte, value uint64) error {
 
 // retrier retries writes that must not fail. Meanwhile the server is unresponsive, and its peers treat it as failed.
 type retrier struct {
-	log       *slog.Logger
-	closing   chan struct{}
-	closeOnce sync.Once
+	log    *slog.Logger
+	ctx    context.Context
+	giveUp context.CancelFunc // ends all retries
 }
 
-func newRetrier(log *slog.Logger) *retrier { return &retrier{log: log, closing: make(chan struct{})} }
+func newRetrier(log *slog.Logger) *retrier {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &retrier{log: log, ctx: ctx, giveUp: cancel}
+}
 
 // until calls again until it succeeds. If the server is closed first, until returns the last error.
 func (w *retrier) until(what string, err error, again func() error) error {
-	for pause := 10 * time.Millisecond; err != nil; pause = min(2*pause, 2*time.Second) {
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 2 * time.Second}
+	for err != nil {
 		w.log.Error("raft: "+what+"; the server retries until it succeeds", "error", err)
-		select {
-		case <-w.closing:
+		if backoff.Wait(w.ctx) != nil {
 			return err
-		case <-time.After(pause):
-			err = again()
 		}
+		err = again()
 	}
 	return nil
 }
-
-// giveUp ends all retries.
-func (w *retrier) giveUp() { w.closeOnce.Do(func() { close(w.closing) }) }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -63,18 +65,14 @@ func newStreamLayer(o *Options) *streamLayer {
 }
 
 func (s *streamLayer) listen() {
-	pause := time.Millisecond
+	backoff := retry.Backoff{Min: 2 * time.Millisecond, Max: time.Second}
 	for s.ctx.Err() == nil {
 		c, err := s.listener.Accept()
 		if err != nil {
-			pause = min(2*pause, time.Second)
-			select {
-			case <-s.ctx.Done():
-			case <-time.After(pause):
-			}
+			_ = backoff.Wait(s.ctx) // the loop checks the context
 			continue
 		}
-		pause = time.Millisecond
+		backoff.Reset()
 		if t := s.track(c, true); t != nil {
 			s.wg.Go(func() { s.handshake(t) })
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Cluster is the input of a decision.
@@ -149,14 +150,10 @@ func (o *Options) EnsureDefaults() {
 
 // delay returns the backoff after the given number of consecutive executor failures.
 func (o *Options) delay(tries int) time.Duration {
-	d := o.Backoff
-	for i := 2; i < tries && d < o.MaxBackoff; i++ {
-		d *= 2
-	}
 	if tries < 2 {
 		return 0
 	}
-	return min(d, o.MaxBackoff)
+	return retry.Backoff{Min: o.Backoff, Max: o.MaxBackoff}.Limit(tries - 1)
 }
 
 // sort establishes the order of evaluation: nodes by ID, jobs by submission time, and allocations by creation.

@@ -234,7 +234,7 @@ func (a *attempt) close() {
 			a.background.Add(1)
 			go func() {
 				defer a.background.Done()
-				src.closeEnumerator(src.en)
+				closeEnumerator(a.s.opt.Log, src.op, src.en)
 			}()
 		}
 	}

@@ -53,9 +53,7 @@ type TaskEvent struct {
 	// are reused).
 	Kind    string
 	Task    flow.TaskID
-	Attempt flow.Attempt
 	Alloc   api.AllocID
-	Node    api.NodeID
 	Message string
 }
 

@@ -61,10 +61,9 @@ func (s *Batch) after(d time.Duration, f func()) {
 
 // emit logs and reports a task event.
 func (s *Batch) emit(kind string, id flow.TaskID, at flow.Attempt, on *batchExecutor, text string) {
-	e := TaskEvent{Kind: kind, Task: id, Attempt: flow.Attempt(attemptInRun(at)), Message: text}
+	e := TaskEvent{Kind: kind, Task: id, Message: text}
 	if on != nil {
 		e.Alloc = on.hello.Alloc
-		e.Node = on.hello.Node
 	}
 	s.opt.Log.Debug(text, "task", id, "attempt", at)
 	s.opt.Task(e)

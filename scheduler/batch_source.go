@@ -3,7 +3,6 @@ package scheduler
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
@@ -16,6 +15,7 @@ import (
 type batchSource struct {
 	s      *Batch
 	op     *graph.Operator
+	impl   *operator.SourceImpl
 	splits *batch.Splits
 	// newSplits returns an empty split assignment.
 	newSplits      func() *batch.Splits
@@ -32,15 +32,12 @@ type batchSource struct {
 
 func newBatchSource(s *Batch, c *graph.Chain) (*batchSource, error) {
 	op := c.Head()
-	impl, err := implOf(op)
+	impl, err := sourceOf(op)
 	if err != nil {
 		return nil, err
 	}
-	if impl.Source == nil {
-		return nil, fmt.Errorf("operator %q (%s) has no input and is not a source", op.Name, op.ID)
-	}
-	src := &batchSource{s: s, op: op, newSplits: func() *batch.Splits {
-		return batch.NewSplits(c.Parallelism, impl.Source.Assign == operator.AssignSpread)
+	src := &batchSource{s: s, op: op, impl: impl, newSplits: func() *batch.Splits {
+		return batch.NewSplits(c.Parallelism, impl.Assign == operator.AssignSpread)
 	},
 		found: map[string]operator.Split{}, attempts: map[int]flow.Attempt{}, reported: map[string]bool{}, finished: newFinishedSplits()}
 	src.splits = src.newSplits()
@@ -153,19 +150,11 @@ func (src *batchSource) discover() {
 }
 
 func (src *batchSource) enumerate(ctx context.Context) error {
-	impl, err := implOf(src.op)
+	en, err := newEnumerator(src.impl)
 	if err != nil {
 		return err
 	}
-	var en operator.Enumerator
-	if err := guard(func() (err error) { en, err = impl.Source.Enumerator(); return err }); err != nil {
-		return err
-	}
-	defer func() {
-		if err := guard(en.Close); err != nil {
-			src.s.opt.Log.Warn("closing enumerator", "operator", src.op.Name, "err", err)
-		}
-	}()
+	defer closeEnumerator(src.s.opt.Log, src.op, en)
 	for {
 		var d operator.Discovery
 		if err := guard(func() (err error) { d, err = en.Discover(ctx); return err }); err != nil {

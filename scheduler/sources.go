@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -23,6 +24,7 @@ type source struct {
 	a        *attempt
 	s        *Scheduler
 	op       *graph.Operator
+	impl     *operator.SourceImpl
 	chain    *graph.Chain
 	assigner *split.Assigner
 	found    map[split.ID]foundSplit // not yet assigned
@@ -33,8 +35,8 @@ type source struct {
 	discoveredOnce bool
 	waiting        map[int]bool // subtasks with an unanswered split request
 	whole, sequel  bool         // see operator.Discovery
-	// holdBackfill is that of operator.SourceImpl, and backfill is true while it applies.
-	holdBackfill, backfill bool
+	// backfill is true while a backfill holds back the watermark; see operator.SourceImpl.HoldBackfill.
+	backfill bool
 	// idle holds the subtasks that were sent NoSplitYet. reactivating holds formerly idle subtasks that were notified
 	// of new splits, and have not yet confirmed that with a new request.
 	idle, reactivating map[int]bool
@@ -62,22 +64,19 @@ type foundSplit struct {
 
 func (a *attempt) addSource(c *graph.Chain) error {
 	op := c.Head()
-	impl, err := implOf(op)
+	impl, err := sourceOf(op)
 	if err != nil {
 		return err
 	}
-	if impl.Source == nil {
-		return fmt.Errorf("operator %q (%s) has no input and is not a source", op.Name, op.ID)
-	}
 	policy := split.OnDemand
-	if impl.Source.Assign == operator.AssignSpread {
+	if impl.Assign == operator.AssignSpread {
 		policy = split.Spread
-	} else if impl.Source.Sequential {
+	} else if impl.Sequential {
 		policy = split.Sequential
 	}
-	a.sources[op.ID] = &source{a: a, s: a.s, op: op, chain: c, assigner: split.New(policy, c.Parallelism), holdBackfill: impl.Source.HoldBackfill,
+	a.sources[op.ID] = &source{a: a, s: a.s, op: op, impl: impl, chain: c, assigner: split.New(policy, c.Parallelism),
 		found: map[split.ID]foundSplit{}, waiting: map[int]bool{}, idle: map[int]bool{}, reactivating: map[int]bool{}, unreported: map[string]struct{}{}, finished: newFinishedSplits()}
-	if group := impl.Source.AlignGroup; group != "" {
+	if group := impl.AlignGroup; group != "" {
 		al := a.alignments[group]
 		if al == nil {
 			al = &alignment{times: map[api.Task]flow.Time{}, reported: flow.MinTime}
@@ -114,7 +113,7 @@ func (src *source) begin() {
 	src.markWaitingIdle()
 	src.watchUnassigned()
 	if !src.done {
-		if impl, err := implOf(src.op); err == nil && impl.Source.Snapshot {
+		if src.impl.Snapshot {
 			src.holdCheckpoints(true) // The first checkpoint must cover the snapshot, however long it takes to begin.
 		}
 		src.a.background.Add(1)
@@ -139,12 +138,12 @@ func (src *source) discover(ctx context.Context) {
 	en := src.en
 	if en == nil {
 		var err error
-		if en, err = src.newEnumerator(); err != nil {
+		if en, err = newEnumerator(src.impl); err != nil {
 			fail("discovering splits", err)
 			return
 		}
 	}
-	defer src.closeEnumerator(en)
+	defer closeEnumerator(src.s.opt.Log, src.op, en)
 	ctx = describeJob(ctx, &src.s.opt, src.op)
 	for {
 		var d operator.Discovery
@@ -177,18 +176,26 @@ func describeJob(ctx context.Context, o *Options, op *graph.Operator) context.Co
 	return discovery.With(ctx, discovery.Context{Job: o.Job, Operator: op.ID, Durable: o.Storage != nil, Graph: o.Plan.Graph, Log: o.Log})
 }
 
-func (src *source) newEnumerator() (en operator.Enumerator, err error) {
-	impl, err := implOf(src.op)
+// sourceOf returns the implementation of an operator without inputs.
+func sourceOf(op *graph.Operator) (*operator.SourceImpl, error) {
+	impl, err := implOf(op)
 	if err != nil {
 		return nil, err
 	}
-	err = guard(func() (err error) { en, err = impl.Source.Enumerator(); return err })
+	if impl.Source == nil {
+		return nil, fmt.Errorf("operator %q (%s) has no input and is not a source", op.Name, op.ID)
+	}
+	return impl.Source, nil
+}
+
+func newEnumerator(impl *operator.SourceImpl) (en operator.Enumerator, err error) {
+	err = guard(func() (err error) { en, err = impl.Enumerator(); return err })
 	return en, err
 }
 
-func (src *source) closeEnumerator(en operator.Enumerator) {
+func closeEnumerator(log *slog.Logger, op *graph.Operator, en operator.Enumerator) {
 	if err := guard(en.Close); err != nil {
-		src.s.opt.Log.Warn("closing enumerator", "operator", src.op.Name, "err", err)
+		log.Warn("closing enumerator", "operator", op.Name, "err", err)
 	}
 }
 
@@ -238,7 +245,7 @@ func (src *source) discovered(d operator.Discovery) {
 	if len(ids) > 1 || len(ids) == 1 && src.sequel { // The subtask that held back the watermark may get none.
 		src.reactivate()
 	}
-	src.sequel, src.backfill = d.Sequel, d.Sequel && d.Backfill && src.holdBackfill
+	src.sequel, src.backfill = d.Sequel, d.Sequel && d.Backfill && src.impl.HoldBackfill
 	src.send(src.assigner.Found(ids...))
 	if d.Done {
 		src.done = true
@@ -418,7 +425,7 @@ type restoredSource struct {
 // close releases the enumerator of a restore that is abandoned.
 func (r *restoredSource) close() {
 	if r.en != nil {
-		r.src.closeEnumerator(r.en)
+		closeEnumerator(r.src.s.opt.Log, r.src.op, r.en)
 	}
 }
 
@@ -454,7 +461,7 @@ func (src *source) restoreSource(r checkpoint.SourceRestore) (*restoredSource, e
 	if r.Done {
 		return out, nil
 	}
-	en, err := src.newEnumerator()
+	en, err := newEnumerator(src.impl)
 	if err != nil {
 		return nil, err
 	}
@@ -474,7 +481,7 @@ func (src *source) restoreSource(r checkpoint.SourceRestore) (*restoredSource, e
 		at, err = src.save(en)
 	}
 	if err != nil {
-		src.closeEnumerator(en)
+		closeEnumerator(src.s.opt.Log, src.op, en)
 		return nil, err
 	}
 	out.Enumerator = at

@@ -15,7 +15,7 @@ const unassignedWarningAfter = time.Minute
 // watchUnassigned schedules a check for splits that will never be assigned. An unbounded source may assign splits on
 // demand only if each split ends. Otherwise every subtask reads its first split for ever, and never requests another.
 func (src *source) watchUnassigned() {
-	if src.unassignedTimer != nil || !src.started || !src.op.Unbounded || !src.assigner.HasQueued() || src.assign() != operator.AssignOnDemand {
+	if src.unassignedTimer != nil || !src.started || !src.op.Unbounded || !src.assigner.HasQueued() || src.impl.Assign != operator.AssignOnDemand {
 		return
 	}
 	src.unassignedTimer = time.AfterFunc(unassignedWarningAfter, func() { src.a.post(src.warnUnassigned) })
@@ -33,15 +33,6 @@ func (src *source) warnUnassigned() {
 		"large files need no action, but a custom source whose splits never end must set operator.AssignSpread in its SourceInfo", len(queued), found, unassignedWarningAfter)
 	src.s.opt.Log.Warn(text, "source", src.op.Name)
 	src.s.opt.Listener.Told(src.op.ID, text)
-}
-
-// assign returns the source's assignment policy.
-func (src *source) assign() operator.Assign {
-	impl, err := implOf(src.op)
-	if err != nil || impl.Source == nil {
-		return operator.AssignSpread
-	}
-	return impl.Source.Assign
 }
 
 // filterSplits removes the restored splits that the source no longer reads. That requires AllowDroppedState.

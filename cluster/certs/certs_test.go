@@ -416,3 +416,6 @@ func FuzzPEM(f *testing.F) {
 		}
 	})
 }
+
+// Expires returns the expiry time of the identity's certificate.
+func (id *Identity) Expires() time.Time { return id.current().own.Leaf.NotAfter }

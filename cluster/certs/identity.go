@@ -128,9 +128,6 @@ func newIdentity(files Files, o Options) *Identity {
 // Role returns the identity's role.
 func (id *Identity) Role() Role { return id.current().role }
 
-// Expires returns the expiry time of the identity's certificate.
-func (id *Identity) Expires() time.Time { return id.current().own.Leaf.NotAfter }
-
 // ServerConfig returns the configuration of a listener that accepts peers with the given roles.
 func (id *Identity) ServerConfig(allowed ...Role) *tls.Config {
 	return &tls.Config{

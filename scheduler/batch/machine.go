@@ -171,19 +171,6 @@ func (m *Machine) Finished() (all []flow.Attempt) {
 	return all
 }
 
-// Progress counts units.
-type Progress struct{ Waiting, Running, Finished int }
-
-// Progress counts the units by state.
-func (m *Machine) Progress() (p Progress) {
-	for _, c := range m.chains {
-		p.Waiting += c.idle
-		p.Finished += c.finished
-		p.Running += len(c.units) - c.idle - c.finished
-	}
-	return p
-}
-
 // Started reports whether any attempt has been deployed.
 func (m *Machine) Started() bool { return m.next > max(m.opt.First, 1) }
 

@@ -305,3 +305,16 @@ func journalText(all []Entry) string {
 	}
 	return b.String()
 }
+
+// Progress counts units.
+type Progress struct{ Waiting, Running, Finished int }
+
+// Progress counts the units by state.
+func (m *Machine) Progress() (p Progress) {
+	for _, c := range m.chains {
+		p.Waiting += c.idle
+		p.Finished += c.finished
+		p.Running += len(c.units) - c.idle - c.finished
+	}
+	return p
+}

@@ -115,16 +115,6 @@ func describe(a api.Alloc) string {
 	return s
 }
 
-// Apply applies a decision to the cluster, as if it were committed now.
-func (c *Cluster) Apply(d *Decision) {
-	for _, n := range d.Nodes {
-		c.applyNode(n)
-	}
-	for i := range d.Jobs {
-		c.applyJob(&d.Jobs[i])
-	}
-}
-
 func (c *Cluster) applyNode(n NodeChange) {
 	for _, node := range c.Nodes {
 		if node.ID == n.Node {
@@ -147,48 +137,23 @@ func (a *Alloc) lose(now int64, n NodeChange) {
 	a.Status.Exit = fmt.Sprintf("node %s is %s", n.Node, n.Status)
 }
 
-func (c *Cluster) applyJob(ch *JobChange) {
-	if ch.Forget {
-		c.Jobs = slices.DeleteFunc(c.Jobs, func(j *Job) bool { return j.Spec.Name == ch.Job })
-		c.Allocs = slices.DeleteFunc(c.Allocs, func(a *Alloc) bool { return a.Job == ch.Job })
-		return
-	}
-	if ch.Back != nil {
-		for _, j := range c.Jobs {
-			if j.Spec.Name == ch.Job {
-				j.Spec, j.Spec.Version = *ch.Back, ch.From+1
-				j.Before = nil
-				j.Wants = 0
-				j.Restarts = 0
-				j.Status = api.JobPending
-				j.Reason = ""
-				j.Since = c.Now
-				j.WishAt = c.Now
-			}
-		}
-		return
-	}
-	for _, a := range c.Allocs {
-		if a.Job == ch.Job && slices.Contains(ch.Stop, a.ID) {
-			a.Stop = true
-		}
-	}
-	for _, j := range c.Jobs {
-		if j.Spec.Name != ch.Job {
-			continue
-		}
-		for _, a := range ch.Start {
-			c.Allocs = append(c.Allocs, newAlloc(a, c.Now))
-			j.Term = max(j.Term, a.Term)
-		}
-		if ch.Status != "" {
-			if j.Status != ch.Status {
-				j.Since = c.Now
-			}
-			j.Status = ch.Status
-			j.Reason = ch.Reason
-		}
-	}
+// forget removes a job and its allocations.
+func (c *Cluster) forget(job string) {
+	c.Jobs = slices.DeleteFunc(c.Jobs, func(j *Job) bool { return j.Spec.Name == job })
+	c.Allocs = slices.DeleteFunc(c.Allocs, func(a *Alloc) bool { return a.Job == job })
+}
+
+// applyRollback resubmits the earlier specification as the job's next version.
+func (j *Job) applyRollback(ch *JobChange, now int64) {
+	j.Spec = *ch.Back
+	j.Spec.Version = ch.From + 1
+	j.Before = nil
+	j.Wants = 0
+	j.Restarts = 0
+	j.Status = api.JobPending
+	j.Reason = ""
+	j.Since = now
+	j.WishAt = now
 }
 
 // newAlloc returns the record of a newly placed allocation.

@@ -53,7 +53,7 @@ func Decide(c *Cluster, o Options) Decision {
 	for _, j := range c.Jobs {
 		if ch := (JobChange{Job: j.Spec.Name}); r.rollBack(j, &ch) {
 			r.d.Jobs = append(r.d.Jobs, ch)
-			c.applyJob(&ch)
+			j.applyRollback(&ch, c.Now)
 		}
 		ch := JobChange{Job: j.Spec.Name}
 		r.reconcileJob(j, &ch)
@@ -64,7 +64,7 @@ func Decide(c *Cluster, o Options) Decision {
 	}
 	for i := range r.d.Jobs {
 		if r.d.Jobs[i].Forget {
-			c.applyJob(&r.d.Jobs[i])
+			c.forget(r.d.Jobs[i].Job)
 		}
 	}
 	return r.d

@@ -133,7 +133,7 @@ func (r *evaluation) placementRequest(j *Job, active []*Alloc, f *failures) plac
 		policy = place.Spread // unreachable: submission rejects unknown policies
 	}
 	w := place.Job{
-		Name: j.Spec.Name, Slots: j.requiredSlots(), PerExecutor: j.Spec.SlotsPerExecutor, Zone: j.Spec.Zone, Policy: policy,
+		Slots: j.requiredSlots(), PerExecutor: j.Spec.SlotsPerExecutor, Zone: j.Spec.Zone, Policy: policy,
 		Release: r.releaseFor(j, active),
 	}
 	co := coordinator(j, active)

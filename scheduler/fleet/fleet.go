@@ -105,13 +105,6 @@ func (f *Fleet) changedLocked() {
 	f.mu.change = make(chan struct{})
 }
 
-// Slots returns the total number of slots of all executors.
-func (f *Fleet) Slots() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.mu.roster.Slots()
-}
-
 // Await waits until the fleet has at least need slots.
 func (f *Fleet) Await(ctx context.Context, need int) error {
 	waited := false

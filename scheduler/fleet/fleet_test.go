@@ -164,3 +164,10 @@ func TestAwait(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Slots returns the total number of slots of all executors.
+func (f *Fleet) Slots() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.roster.Slots()
+}

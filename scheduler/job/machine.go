@@ -64,9 +64,6 @@ func New(job flow.JobID, attempt flow.Attempt, tasks []TaskInfo, restart Restart
 	return m, nil
 }
 
-// Job is the job's id.
-func (m *Machine) Job() flow.JobID { return m.job }
-
 // Attempt is the number of the current attempt.
 func (m *Machine) Attempt() flow.Attempt { return m.attempt }
 
@@ -78,15 +75,6 @@ func (m *Machine) Suspended() bool { return m.suspend && !m.final }
 
 // Cause is the first failure of the attempt, or nil.
 func (m *Machine) Cause() *flow.Failure { return m.cause }
-
-// TaskState returns the state of a task in the current attempt, or false if there is no such task.
-func (m *Machine) TaskState(id flow.TaskID) (TaskState, bool) {
-	i, ok := m.index[id]
-	if !ok {
-		return 0, false
-	}
-	return m.tasks[i].state, true
-}
 
 // Step applies an event and returns the actions to execute.
 func (m *Machine) Step(e Event) []Action {

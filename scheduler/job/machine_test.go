@@ -144,7 +144,7 @@ func TestAccessors(t *testing.T) {
 	m.Step(Start{})
 	f := &flow.Failure{Message: "bad"}
 	m.Step(TaskUpdate{Task: id, Attempt: 3, State: TaskFailed, Failure: f})
-	if s, ok := m.TaskState(id); m.Job() != "j" || m.Attempt() != 3 || m.State() != Failed || s != TaskFailed || !ok {
+	if s, ok := m.TaskState(id); m.job != "j" || m.Attempt() != 3 || m.State() != Failed || s != TaskFailed || !ok {
 		t.Error(m.Describe())
 	}
 	if m.Cause().Task != id || f.Task == id {
@@ -204,4 +204,13 @@ func TestRestartPolicies(t *testing.T) {
 	if d := (Exponential{}).Decide(1<<40, retryable); d.Delay != time.Minute {
 		t.Errorf("after very many failures: %s", d.Delay)
 	}
+}
+
+// TaskState returns the state of a task in the current attempt, or false if there is no such task.
+func (m *Machine) TaskState(id flow.TaskID) (TaskState, bool) {
+	i, ok := m.index[id]
+	if !ok {
+		return 0, false
+	}
+	return m.tasks[i].state, true
 }

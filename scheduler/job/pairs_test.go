@@ -129,3 +129,5 @@ func TestEveryPair(t *testing.T) {
 		}
 	}
 }
+
+const numStates = int(Failed) + 1

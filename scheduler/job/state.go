@@ -31,8 +31,6 @@ const (
 	Cancelled
 	// Failed: the job ended because of a failure.
 	Failed
-
-	numStates = int(Failed) + 1
 )
 
 var stateNames = [...]string{"created", "deploying", "running", "finishing", "stopping", "cancelling", "failing",

@@ -38,34 +38,3 @@ func BenchmarkPlace(b *testing.B) {
 		}
 	}
 }
-
-// BenchmarkTasks gives 10,000 tasks to 1,000 executors, as at the start and after the loss of one.
-func BenchmarkTasks(b *testing.B) {
-	for _, chains := range []int{1, 10} {
-		b.Run(fmt.Sprintf("chains=%d", chains), func(b *testing.B) {
-			var cs []Chain
-			for i := range chains {
-				cs = append(cs, Chain{ID: fmt.Sprint("c", i), Parallelism: 10_000 / chains})
-			}
-			var hosts []Host
-			for i := range 1000 {
-				hosts = append(hosts, Host{api.AllocID(fmt.Sprint("j.", i)), api.NodeID(fmt.Sprint("n", i)), 10 / chains})
-			}
-			placed, err := Tasks(cs, hosts)
-			if err != nil {
-				b.Fatal(err)
-			}
-			for i := range placed {
-				c := &cs[i/(10_000/chains)]
-				c.Before = append(c.Before, Location{Alloc: placed[i].Alloc})
-			}
-			hosts[500].Alloc = "j.1000"
-			b.ReportAllocs()
-			for b.Loop() {
-				if _, err := Tasks(cs, hosts); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}

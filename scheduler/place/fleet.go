@@ -59,18 +59,8 @@ type Executor struct {
 	Coordinator bool
 }
 
-// String is for scripts and logs.
-func (e Executor) String() string {
-	s := fmt.Sprintf("%s: %d on %s", e.Alloc, e.Slots, e.Node)
-	if e.Coordinator {
-		s += ", coordinator"
-	}
-	return s
-}
-
 // Job is a placement request.
 type Job struct {
-	Name  string
 	Slots int // the desired total, at least 1
 	// PerExecutor is the maximum number of slots of one executor. Default 0: unlimited.
 	PerExecutor int

@@ -7,6 +7,19 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
+// Location is where a subtask ran.
+type Location struct {
+	Alloc api.AllocID // the executor, which may have ended
+	Node  api.NodeID  // keeps the local state files after the executor has ended
+}
+
+// Host is an executor that can run tasks.
+type Host struct {
+	Alloc api.AllocID
+	Node  api.NodeID
+	Slots int
+}
+
 // Preference is a slot's weighted preference for a location where one of its subtasks ran before.
 type Preference struct {
 	Location

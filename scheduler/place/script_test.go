@@ -3,7 +3,6 @@ package place
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,8 +14,8 @@ import (
 
 // TestScripts runs the stories in testdata. "fleet" names nodes, one a line:
 // "ID free=N zone=Z ending=N closed=WHY". "place slots=N ..." decides for a job whose lines are
-// "now ID NODE SLOTS [coordinator]", "was ID NODE SLOTS", "avoid NODE", "move ID". "tasks" has lines
-// "chain ID N [forward=A,B]", "before CHAIN ALLOC@NODE ..." and "host ALLOC@NODE SLOTS".
+// "now ID NODE SLOTS [coordinator]", "was ID NODE SLOTS", "avoid NODE", "move ID". "claim slots=N" has
+// a line "before ALLOC@NODE ..." for each chain, and lines "host ALLOC@NODE SLOTS".
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
@@ -32,8 +31,8 @@ func TestScripts(t *testing.T) {
 					return ""
 				case "place":
 					return scriptPlace(t, d, nodes)
-				case "tasks":
-					return scriptTasks(t, d)
+				case "claim":
+					return scriptClaim(t, d)
 				}
 				d.Fatalf(t, "unknown command")
 				return ""
@@ -76,7 +75,7 @@ func scriptFleet(t *testing.T, d *datadriven.TestData) []Node {
 }
 
 func scriptPlace(t *testing.T, d *datadriven.TestData, nodes []Node) string {
-	j := Job{Name: "j"}
+	j := Job{}
 	d.ScanArgs(t, "slots", &j.Slots)
 	d.MaybeScanArgs(t, "per", &j.PerExecutor)
 	d.MaybeScanArgs(t, "zone", &j.Zone)
@@ -123,46 +122,48 @@ func describe(p Plan) string {
 	return b.String()
 }
 
-func scriptTasks(t *testing.T, d *datadriven.TestData) string {
-	var chains []Chain
+func scriptClaim(t *testing.T, d *datadriven.TestData) string {
+	var n int
+	d.ScanArgs(t, "slots", &n)
+	votes := make([][]Preference, n)
 	var hosts []Host
-	seat := func(s string) Location {
+	location := func(s string) Location {
 		alloc, node, _ := strings.Cut(s, "@")
 		return Location{api.AllocID(alloc), api.NodeID(node)}
 	}
 	for line := range strings.Lines(d.Input) {
 		switch f := strings.Fields(line); f[0] {
-		case "chain":
-			c := Chain{ID: f[1], Parallelism: number(t, d, f[2])}
-			if len(f) > 3 {
-				c.Forward = strings.Split(strings.TrimPrefix(f[3], "forward="), ",")
-			}
-			chains = append(chains, c)
 		case "before":
-			i := slices.IndexFunc(chains, func(c Chain) bool { return c.ID == f[1] })
-			for _, s := range f[2:] {
-				chains[i].Before = append(chains[i].Before, seat(s))
+			var before []Location
+			for _, s := range f[1:] {
+				before = append(before, location(s))
+			}
+			for slot := range votes {
+				votes[slot] = append(votes[slot], Preferences(before, n, slot)...)
 			}
 		case "host":
-			s := seat(f[1])
-			hosts = append(hosts, Host{s.Alloc, s.Node, number(t, d, f[2])})
+			l := location(f[1])
+			hosts = append(hosts, Host{l.Alloc, l.Node, number(t, d, f[2])})
 		default:
 			d.Fatalf(t, "unknown line %q", line)
 		}
 	}
-	placed, err := Tasks(chains, hosts)
-	if err != nil {
-		return err.Error() + "\n"
-	}
-	var b strings.Builder
-	for _, h := range hosts {
-		fmt.Fprintf(&b, "%s:", h.Alloc)
-		for _, p := range placed {
-			if p.Alloc == h.Alloc {
-				fmt.Fprintf(&b, " %s/%d", p.Task.Chain, p.Task.Subtask)
-			}
+	var claimed []string
+	for _, h := range Claim(votes, hosts) {
+		if h < 0 {
+			claimed = append(claimed, "none")
+		} else {
+			claimed = append(claimed, string(hosts[h].Alloc))
 		}
-		b.WriteString("\n")
 	}
-	return b.String()
+	return strings.Join(claimed, " ") + "\n"
+}
+
+// String is for scripts and logs.
+func (e Executor) String() string {
+	s := fmt.Sprintf("%s: %d on %s", e.Alloc, e.Slots, e.Node)
+	if e.Coordinator {
+		s += ", coordinator"
+	}
+	return s
 }

@@ -14,7 +14,6 @@ const maxObservations = 4096
 type observation struct {
 	at   int64
 	want int
-	rate float64
 }
 
 // Scaler is the autoscaler of one job. Every change restarts the job, so it acts only on sustained demand, and backs
@@ -82,7 +81,7 @@ func (s *Scaler) Observe(sample Sample) Decision {
 			s.parallelism, ago(sample.At-s.since), s.o.Settle)
 		return d
 	}
-	s.record(observation{sample.At, n.subtasks, n.rate})
+	s.record(observation{sample.At, n.subtasks})
 	return s.decide(d, n, sample.At)
 }
 

@@ -244,8 +244,8 @@ func TestSourcesGoOnWhereTheyWere(t *testing.T) {
 		if m == nil || len(m.Sources) != 1 || len(m.Sources[0].Unassigned) != 1 || m.Sources[0].Done {
 			t.Fatalf("%+v", m)
 		}
-		// The enumerator was told of a; b is with a reader, whose snapshot here is empty: it
-		// counts as read.
+		// The enumerator knows that a is finished. b is assigned to a reader whose snapshot is empty, so it counts as
+		// read.
 		if got := m.Sources[0].Assigned; !slices.Equal(got, []string{"b"}) {
 			t.Errorf("assigned: %v", got)
 		}
@@ -336,7 +336,7 @@ func TestStartedAgain(t *testing.T) {
 	})
 }
 
-// Sinks are told when their newest epoch is not yet done with: whoever starts the job again commits it once more.
+// Sinks learn whether the next start of the job will commit their latest checkpoint again.
 func TestClearedUntilTheNextStart(t *testing.T) {
 	bubble(t, "cancelled", func(t *testing.T) {
 		v := newVault()
@@ -372,7 +372,7 @@ func TestClearedUntilTheNextStart(t *testing.T) {
 	})
 }
 
-// A savepoint whose epoch is aborted is tried again, but not for ever; the job goes on.
+// An aborted savepoint is retried a limited number of times, and the job keeps running.
 func TestSavepointAborted(t *testing.T) {
 	bubble(t, "declined", func(t *testing.T) {
 		v := newVault()
@@ -402,8 +402,8 @@ func TestSavepointAborted(t *testing.T) {
 	})
 }
 
-// A job that comes to its end behind the savepoint with which it is to end does not commit that: whoever starts from
-// the savepoint does it again.
+// If the input ends after a stop-with-savepoint barrier, the final checkpoint is not committed: a job that starts from
+// the savepoint would duplicate its output.
 func TestEndBehindTheLastSavepoint(t *testing.T) {
 	bubble(t, "finishing", func(t *testing.T) {
 		v := newVault()
@@ -423,7 +423,7 @@ func TestEndBehindTheLastSavepoint(t *testing.T) {
 	})
 }
 
-// A job that was to end with a savepoint goes on when its caller gives up, at whatever moment, and can end with another.
+// A job resumes whenever the caller abandons a stop-with-savepoint, and a later one can still stop it.
 func TestLastSavepointGivenUp(t *testing.T) {
 	const before, aligned, committed, copied = "before its barrier", "while it is aligned", "while it is committed", "while it is copied"
 	for _, when := range []string{before, aligned, committed, copied} {

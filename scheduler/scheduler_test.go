@@ -23,8 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// crew is a worker whose tasks do what they are told at once, but for what the
-// test has taken over with hold.
+// crew is a worker whose tasks obey each message immediately, except for those that the test delays with hold.
 type crew struct {
 	idle atomic.Bool // The sink prepares no output.
 	*Scheduler
@@ -326,8 +325,7 @@ func wantTold(t *testing.T, c *crew, want string) {
 	}
 }
 
-// inOrder wants these among what was told, in this order: what goroutines beside
-// the scheduler's do may stand between.
+// inOrder expects these messages in this order. Those of background goroutines may come in between.
 func inOrder(t *testing.T, c *crew, want string) {
 	t.Helper()
 	synctest.Wait()
@@ -351,7 +349,7 @@ func TestJobWorksOffItsInput(t *testing.T) {
 		}
 		inOrder(t, c, "deploy 2, split a to 0, split b to 0, nomore 0, barrier 1, commit 1 1, committed 1, finish, committer closed")
 	})
-	// Discovery goes on as long as it says; what was read is told to it.
+	// Discovery continues until the enumerator is done, and the enumerator learns of finished splits.
 	bubble(t, "bit by bit", func(t *testing.T) {
 		var read []string
 		var c *crew

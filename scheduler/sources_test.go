@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// scribe is a worker that notes what a source's subtasks are told.
+// scribe is a worker that records the messages to a source's subtasks.
 type scribe struct {
 	api.Worker
 	said []string
@@ -104,8 +104,8 @@ func TestSplitsComeTogether(t *testing.T) {
 	h.want(t, "0 gets ace, 1 gets bd")
 }
 
-// A subtask that is told to wait no longer holds back event time. Nobody may be
-// told while found splits are not yet dealt: they may be its own, and old.
+// An idle subtask no longer holds back the watermark. None may be marked idle while splits are unassigned, because it
+// may get one with old records.
 func TestNobodyWaitsBeforeSplitsAreDealt(t *testing.T) {
 	h := newHarbour(t, 3, operator.AssignSpread)
 	h.live(0)
@@ -198,7 +198,7 @@ func TestSplitsWaitUntilAllAreAwake(t *testing.T) {
 	h.want(t, "0 waits, 1 waits, 0 gets a")
 }
 
-// Nobody waits for a split while some that were there from the start may not be found yet.
+// No subtask is marked idle while the initial discovery is incomplete.
 func TestNobodyWaitsBeforeAllIsFound(t *testing.T) {
 	h := newHarbour(t, 1, operator.AssignOnDemand)
 	h.live(0)

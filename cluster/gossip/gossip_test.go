@@ -78,7 +78,7 @@ func seeds(of ...*Gossip) func(*Options) {
 	}
 }
 
-// TestMembers: they find each other, tell news, leave and fail.
+// TestMembers: members find each other, update their metadata, leave and fail.
 func TestMembers(t *testing.T) {
 	a := open(t, "a", nil)
 	b := open(t, "b", func(o *Options) {

@@ -54,7 +54,7 @@ func (d *disk) ask(call string) error {
 	return err
 }
 
-// full has no room for anything.
+// full simulates a full disk.
 func full(call string) error {
 	if call == "read" || call == "sync" {
 		return nil
@@ -109,7 +109,7 @@ type diskFile struct {
 	d *disk
 }
 
-// WriteAt writes half of it where there is no room for all.
+// WriteAt does a short write of half the data if the disk is full.
 func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.d.ask("write"); err != nil {
 		n, writeErr := f.WritableFile.WriteAt(p[:len(p)/2], off)
@@ -132,8 +132,8 @@ func (f *diskFile) Sync() error {
 	return f.WritableFile.Sync()
 }
 
-// TestDiskFails has each call to the disk fail once, or a few times, while a log is written, cut and taken back: it goes on
-// without a restart, and then holds what was acknowledged.
+// TestDiskFails fails each disk call once, or a few times, while a log is appended to, compacted and truncated. The log
+// must recover without a restart, and hold all acknowledged entries.
 func TestDiskFails(t *testing.T) {
 	const size = 300 // bytes of an entry: a segment is full after some
 	for at, more := 0, true; more; at++ {
@@ -210,7 +210,7 @@ func TestDiskFails(t *testing.T) {
 	}
 }
 
-// TestDiskFull: a leader whose disk is full gives up, and follows when it has room again.
+// TestDiskFull: a leader with a full disk steps down, and becomes a follower once it has space again.
 func TestDiskFull(t *testing.T) {
 	disks := map[string]*disk{}
 	c := newServers(t, func(o *Options) {
@@ -236,7 +236,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// TestDiskFullAlone: the only server decides again when there is room, and nobody starts it anew.
+// TestDiskFullAlone: a single server commits again once it has space, without a restart.
 func TestDiskFullAlone(t *testing.T) {
 	d := &disk{}
 	c := newServers(t, func(o *Options) { o.testing.disk, o.testing.segment = d.plug, 4096 })
@@ -252,8 +252,7 @@ func TestDiskFullAlone(t *testing.T) {
 	}
 }
 
-// TestTermNotStored: the library would end the process. The server waits, others go on, and
-// it can be closed.
+// TestTermNotStored: the library would panic. The server stalls instead, the others continue, and it can be closed.
 func TestTermNotStored(t *testing.T) {
 	disks := map[string]*disk{}
 	c := newServers(t, func(o *Options) {
@@ -289,8 +288,8 @@ func TestTermNotStored(t *testing.T) {
 	c.kill(ids[0])
 }
 
-// TestUnreadable: an entry that can't be read ends no process. Who starts such a server learns which file it is, and
-// Recover goes on with what is before it.
+// TestUnreadable: an unreadable entry does not crash the process. Open's error names the file, and Recover keeps the
+// preceding entries.
 func TestUnreadable(t *testing.T) {
 	d, said := &disk{}, &lines{}
 	c := newServers(t, func(o *Options) {

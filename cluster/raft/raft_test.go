@@ -385,7 +385,7 @@ func TestTLS(t *testing.T) {
 		rudely(t, n.Addr())
 	}
 	c.event(leader, "y")
-	// Connections on which nobody says anything keep no server out.
+	// Silent connections do not lock out servers.
 	for range 2 * maxInbound {
 		silent, err := net.Dial("tcp", leader.Addr())
 		if err != nil {
@@ -419,7 +419,7 @@ func TestGarbage(t *testing.T) {
 	c.event(leader, "x")
 }
 
-// rudely writes what nobody understands, and wants to be cut off.
+// rudely sends garbage, and expects to be disconnected.
 func rudely(t *testing.T, addr string) {
 	t.Helper()
 	for _, garbage := range [][]byte{{0xff}, bytes.Repeat([]byte{0xc1}, 5000), {0, 0xdf, 0xff, 0xff, 0xff, 0xff, 0xc6, 0xff, 0xff, 0xff, 0xff, 0xff},
@@ -440,7 +440,7 @@ func rudely(t *testing.T, addr string) {
 	}
 }
 
-// TestManyConnections: those above the bound are closed, and the server goes on.
+// TestManyConnections: connections above the limit are closed, and the server keeps working.
 func TestManyConnections(t *testing.T) {
 	c := newServers(t, func(o *Options) { o.Dir = "" })
 	leader := c.start("a")

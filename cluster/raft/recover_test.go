@@ -11,7 +11,8 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
-// TestRecover loses two of three servers: the third decides nothing, and then goes on alone with all that was decided.
+// TestRecover loses two of three servers. The third commits nothing until Recover, and then runs alone with all
+// committed entries.
 func TestRecover(t *testing.T) {
 	c := newServers(t, func(o *Options) { o.SnapshotEvery = 8 })
 	leader := c.start("a", "b", "c")
@@ -73,8 +74,8 @@ func (c *servers) vote(leader *Node, s Seen) {
 	}
 }
 
-// TestClosedPort: a cluster of one goes on deciding when it takes in a server that it can't reach, says what may be the
-// reason, and gives it a vote when it has the log.
+// TestClosedPort: a one-server cluster keeps committing after it adds an unreachable server. It logs the likely cause,
+// and promotes that server once it has caught up.
 func TestClosedPort(t *testing.T) {
 	said := &lines{}
 	c := newServers(t, func(o *Options) {

@@ -60,7 +60,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snapshotOf(f, r))
 	f.Add(snapshotOf(f, New()))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		// The sums are put right, so that what is behind them is reached.
+		// Correct the checksums, so that the input reaches the decoder.
 		for at := 8; at+8 <= len(data); {
 			size := int(uint32(data[at]) | uint32(data[at+1])<<8 | uint32(data[at+2])<<16 | uint32(data[at+3])<<24)
 			if size == 0 {

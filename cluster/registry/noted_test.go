@@ -8,8 +8,7 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// TestNoted wants each line that a coordinator notes to become an event once, as far as it
-// could be told in time.
+// TestNoted checks that each note of a coordinator becomes exactly one event, if it was reported in time.
 func TestNoted(t *testing.T) {
 	c := &change{s: &state{jobs: map[string]*Job{"j": {Name: "j"}}, allocs: map[api.AllocID]*Alloc{}}}
 	var was api.JobReport

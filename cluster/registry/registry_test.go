@@ -225,7 +225,7 @@ type brokenWriter struct{ err error }
 
 func (w brokenWriter) Write([]byte) (int, error) { return 0, w.err }
 
-// TestResultCodes: an error that travels as text is told apart at the other end.
+// TestResultCodes: errors.Is still works on an error that was sent as text.
 func TestResultCodes(t *testing.T) {
 	for code, kind := range codes {
 		var r Result

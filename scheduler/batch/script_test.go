@@ -14,8 +14,8 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// planOf makes the plan of lines "CHAIN PARALLELISM [INPUT[/EXCHANGE]]...". Where the
-// parallelism is "-" nobody has set it, and it is 4.
+// planOf builds a plan from lines "CHAIN PARALLELISM [INPUT[/EXCHANGE]]...". The parallelism "-" is unset, and is
+// planned as 4.
 func planOf(t interface {
 	Helper()
 	Fatalf(string, ...any)
@@ -145,7 +145,7 @@ func TestScripts(t *testing.T) {
 				if err := m.Resume(journal, there); err != nil {
 					return err.Error()
 				}
-				// What is written anew says the same.
+				// The compacted journal must be equivalent.
 				fmt.Fprint(&out, journalText(m.Journal()))
 			case "journal":
 				fmt.Fprint(&out, journalText(m.Journal()))

@@ -117,7 +117,7 @@ func (w *world) coordinators() {
 		if newest[p.alloc.Job] != p || j == nil || p.job != nil && p.job.Ended() {
 			continue
 		}
-		// It starts with all that is wanted, and goes on with what it has where more is wanted.
+		// The job starts with all requested slots, and keeps running on its current ones during a scale-up.
 		status := api.JobStarting
 		if has := slots[fmt.Sprint(p.alloc.Job, p.alloc.Version)]; has >= j.targetSlots() || p.ran > 0 && has >= p.ran {
 			status, p.ran = api.JobRunning, min(has, j.targetSlots())

@@ -210,7 +210,7 @@ func (w *world) settledWell() error {
 	return nil
 }
 
-// fits reports whether there is room for a job beside the others.
+// fits reports whether a job fits beside the others.
 func (w *world) fits(j *Job, live []*Alloc) bool {
 	nodes := make([]place.Node, 0, len(w.c.Nodes))
 	for _, n := range w.c.Nodes {
@@ -243,7 +243,7 @@ func (w *world) runs(j *Job, live []*Alloc) error {
 	if coordinators != 1 {
 		return fmt.Errorf("job %s has %d coordinators", j.Spec.Name, coordinators)
 	}
-	// Where more is wanted than there is room for, it runs on with what it has.
+	// If a scale-up does not fit, the job keeps running on its current slots.
 	if slots == j.requiredSlots() || slots < j.requiredSlots() && !w.fits(j, live) {
 		return nil
 	}

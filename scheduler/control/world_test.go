@@ -300,7 +300,7 @@ func (w *world) lead() {
 	}
 }
 
-// elect gives the world another leader, with another clock, who has heard of nobody yet.
+// elect installs a new leader, with a different clock and no heartbeats yet.
 func (w *world) elect() {
 	w.say("another leader")
 	w.counts["leaders"]++
@@ -350,7 +350,7 @@ func (w *world) carry(d *Decision, index, most int) {
 	w.index++
 }
 
-// room is the registry's own check.
+// room is the registry's capacity check.
 func (w *world) room(starts []api.Alloc) bool {
 	used := map[api.NodeID]int{}
 	for _, a := range w.c.Allocs {

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// tape notes what a worker and a scheduler are told.
+// tape records the messages to a worker and a scheduler.
 type tape struct {
 	mu     sync.Mutex
 	heard  []string
@@ -77,7 +77,7 @@ func TestFleet(t *testing.T) {
 	if err := f.Deploy(&api.Deploy{Attempt: 1, Tasks: tasks("c", 2)}); !errors.Is(err, ErrSlots) || !flow.FailureOf(err).Retryable {
 		t.Error(err)
 	}
-	// Of what was never deployed the end is told all the same.
+	// The end of a task that was never deployed is reported too.
 	f.CancelTasks(&api.CancelTasks{Attempt: 1, Tasks: tasks("c", 1)})
 	want(t, job, "{c 0} is 5")
 

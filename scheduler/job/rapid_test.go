@@ -71,8 +71,7 @@ func checked(t *rapid.T, m *Machine, e Event) []Action {
 	return acts
 }
 
-// TestAnything: whatever it is told in whatever order, the machine does not panic
-// and keeps its invariants.
+// TestAnything: for any sequence of events, the machine keeps its invariants and does not panic.
 func TestAnything(t *testing.T) {
 	t.Parallel()
 	ends := map[State]int{}
@@ -128,9 +127,8 @@ func TestAnything(t *testing.T) {
 	t.Logf("ends: %v", ends)
 }
 
-// TestObedientShell drives the machine by a shell that does what it is told, with
-// tasks that fail at random: every job comes to an end, and none of
-// its tasks is left behind.
+// TestObedientShell executes the machine's actions, with tasks that fail at random. Every job and all its tasks must
+// end.
 func TestObedientShell(t *testing.T) {
 	t.Parallel()
 	ends := map[State]int{}
@@ -190,8 +188,7 @@ func TestObedientShell(t *testing.T) {
 				do(checked(t, m, rapid.SampledFrom([]Event{Stop{}, Cancel{}, Suspend{}}).Draw(t, "wish")))
 				continue
 			case len(todo) == 0:
-				// Tasks that run come to their end: sources of a bounded job by
-				// themselves, others behind their sources.
+				// Running tasks end: the sources of a bounded job by themselves, and other tasks after their sources.
 				if !bounded && m.state == Running {
 					continue
 				}

@@ -102,8 +102,7 @@ func TestPlans(t *testing.T) {
 	})
 }
 
-// TestSticky: done what the plan says, there is nothing left to do; more nodes and more room
-// change nothing either.
+// TestSticky: after a plan is executed, the next one is empty, even with more nodes and more free slots.
 func TestSticky(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -160,7 +159,7 @@ func TestMinimal(t *testing.T) {
 	})
 }
 
-// TestPolicies: what each policy promises for a job that starts anew.
+// TestPolicies checks each policy's guarantee for a new job.
 func TestPolicies(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAnything: whatever it is told, a scaler does not panic, stays within its bounds, gives reasons,
-// leaves a job alone after a change, and holds few samples.
+// TestAnything: for any samples, a scaler does not panic, stays within its bounds, gives reasons, waits after a change,
+// and retains few samples.
 func TestAnything(t *testing.T) {
 	t.Parallel()
 	figure := rapid.OneOf(rapid.Float64Range(0, 1.5), rapid.Float64Range(0, 1e7), rapid.SampledFrom([]float64{0, -1, math.NaN(), math.Inf(1)}))

@@ -1,27 +1,19 @@
-# Everything runs with Go alone; `make integration` also needs a JDK and Maven for Kafka and
-# Beam, Python for Beam, and Node.js for Azure's storage, which it installs on Debian, and fetches
-# PostgreSQL with curl if they are missing. Tools are built into .cache/bin, at the versions here.
+# The main targets need only Go. The integration tests and the linters download further tools into WEIR_CACHE, which all
+# checkouts share, and install Debian packages where they are missing.
 
 SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 MAKEFLAGS   += --no-print-directory
 .DEFAULT_GOAL := help
 
-GOLANGCI_VERSION := v2.15.0
-GOLANGCI         := .cache/bin/golangci-lint-$(GOLANGCI_VERSION)
+export WEIR_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir
+
+GOLANGCI_VERSION  := v2.15.0
+GOLANGCI          := $(WEIR_CACHE)/bin/golangci-lint-$(GOLANGCI_VERSION)
 BENCHSTAT_VERSION := v0.0.0-20260929162123-406019bb8b68
-BENCHSTAT        := .cache/bin/benchstat-$(BENCHSTAT_VERSION)
-KAFKA_DIR        := $(CURDIR)/.cache/kafka
-POSTGRES_DIR     := $(CURDIR)/.cache/postgres
-MYSQL_DIR        := $(CURDIR)/.cache/mysql
-REDIS_DIR        := $(CURDIR)/.cache/redis
-OPENSEARCH_DIR   := $(CURDIR)/.cache/opensearch
-STORES_DIR       := $(CURDIR)/.cache/stores
-LAKE_DIR         := $(CURDIR)/.cache/lake
-HIVE_DIR         := $(CURDIR)/.cache/hive
-CLIENTS_DIR      := $(CURDIR)/.cache/clients
-BEAM_DIR         := $(CURDIR)/.cache/beam
-BENCH_CASES      ?= wordcount keyed passthrough window latency
+BENCHSTAT         := $(WEIR_CACHE)/bin/benchstat-$(BENCHSTAT_VERSION)
+BEAM_DIR          := $(WEIR_CACHE)/beam
+BENCH_CASES       ?= wordcount keyed passthrough window latency
 
 # All is compiled in one way, so that tests, linters and programs share what is compiled, and in
 # a second one for the race detector alone. Without the paths of this folder in it, other clones and
@@ -39,9 +31,10 @@ export RAPID_SEED ?= 1
 # stage NAME,COMMAND says what runs and how long it took.
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
 
-# make race covers every package but those that a list names, with a reason for each; make race-nightly covers the list's slow ones.
-race_list  = go list $$(sed -nE 's,^($(1)) +([^ ]+) .*,./\2,p' .ci/race-exceptions)
-race_test  = $(race_cgo) $(gotest) $(race) -tags invariants$(comma)$(tags)
+# listed KINDS prints the packages that .ci/race-exceptions has under those kinds.
+listed    = go list $$(sed -nE 's,^($(1)) +([^ ]+) .*,./\2,p' .ci/race-exceptions)
+tested    = go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
+race_test = $(race_cgo) bin/gotest $(race) -tags invariants$(comma)$(tags)
 
 # make test runs these packages with -short, and make system runs them in full. The others must not get the flag: it also cuts the
 # cases of every property test.
@@ -50,8 +43,9 @@ shortened = $$(grep -rl --include='*_test.go' --exclude-dir='.?*' 'testing\.Shor
 # These tests of the command start clusters, or compile the engine for a new project; make system runs them.
 commands := ^(TestAgentScripts|TestSecureScripts)$$|TestScripts/^new$$
 
-# Compiler and linker collect their garbage less often.
-gotest := go test -toolexec 'env GOGC=400' -vet=off
+# The compiler and the linker are faster if they collect their garbage less often.
+gotest      := go test -toolexec 'env GOGC=400' -vet=off
+integration := $(gotest) -count=1 -v -timeout 2h -tags integration,$(tags)
 
 comma := ,
 
@@ -79,37 +73,68 @@ warehouse: build ## run a real-time warehouse until Ctrl-C; with CLUSTER=DIR, on
 build: ## build bin/weir
 	@go build -o bin/weir ./cmd/weir
 
-# Programs are left out of what is compiled first, since go build would link them too.
+.PHONY: bin/gotest
+bin/gotest:
+	@go build -o $@ ./scripts/gotest
+
+# PACKAGES runs only those, and in full. Programs are left out of what is compiled first, since go build would link them too.
 .PHONY: test
-test: ## run all tests that need no external server, with the slow suites shortened
+test: bin/gotest ## run all tests that need no external server, with the slow suites shortened
 	@printf '==> compile\n'
-	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./...)
-	$(call stage,tests,$(gotest) -timeout 15m -skip '$(commands)' $$(go list ./... | grep -vxFf <(go list $(shortened))))
-	$(call stage,slow suites in their short form,$(gotest) -timeout 10m -short $(shortened))
+	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' $(or $(PACKAGES),./...))
+ifdef PACKAGES
+	$(call stage,tests,bin/gotest -timeout 30m $(PACKAGES))
+else
+	$(call stage,tests,bin/gotest -timeout 15m -skip '$(commands)' $$($(tested) | grep -vxFf <(go list $(shortened))))
+	$(call stage,slow suites in their short form,bin/gotest -timeout 10m -short $(shortened))
+endif
 
 .PHONY: system
-system: ## run the slow suites in full: crash recovery of jobs and clusters, and the benchmarks
-	$(call stage,slow suites,$(gotest) -timeout 15m $(shortened))
-	$(call stage,commands,$(gotest) -timeout 10m -run '$(commands)' ./cmd/weir)
+system: bin/gotest ## run the slow suites in full: crash recovery of jobs and clusters, and the benchmarks
+	$(call stage,slow suites,bin/gotest -timeout 15m $(shortened))
+	$(call stage,commands,bin/gotest -timeout 10m -run '$(commands)' ./cmd/weir)
+
+.PHONY: raced
+raced:
+	@$(tested) | grep -vxFf <($(call listed,nightly|never))
 
 .PHONY: race
-race: ## run the tests with assertions and the race detector, except for the packages in .ci/race-exceptions
-	$(call stage,tests with invariants$(race_note),$(race_test) -timeout 30m $$(go list ./... | grep -vxFf <($(call race_list,nightly|never))))
+race: bin/gotest ## run the tests with assertions and the race detector, except for the packages in .ci/race-exceptions
+	$(call stage,tests with invariants$(race_note),$(race_test) -timeout 30m $$($(MAKE) raced))
 
 .PHONY: race-nightly
-race-nightly: ## like make race, for the packages that are too slow for it
-	$(call stage,slow tests with invariants$(race_note),$(race_test) -timeout 90m $$($(call race_list,nightly)))
+race-nightly: bin/gotest ## like make race, for the packages that are too slow for it, or for PACKAGES
+	$(call stage,slow tests with invariants$(race_note),$(race_test) -timeout 90m $(or $(PACKAGES),$$($(call listed,nightly))))
+
+SUITES ?= $(shell scripts/suites names)
+
+.PHONY: integration
+integration: bin/gotest ## test against real servers and clients; SUITES selects from .ci/suites
+	@scripts/suites run $(SUITES)
+
+.PHONY: old-releases
+old-releases: ## run every release beside today's version; make integration runs only the latest
+	@WEIR_ALL_RELEASES=1 $(MAKE) integration SUITES=upgrade
+
+# The servers under test get the race detector too, and exit at the first race, which fails their test.
+RACED_SUITES ?= streams mysql cdc-model postgres database
+
+.PHONY: race-integration
+race-integration: bin/gotest ## run the integration tests of CDC, streams and views, or RACED_SUITES, with the race detector
+	$(call stage,build weir with the race detector,CGO_ENABLED=1 go build -race -o bin/weir-race ./cmd/weir)
+	@CGO_ENABLED=1 GORACE=halt_on_error=1 WEIR_BINARY=$(CURDIR)/bin/weir-race TEST_FLAGS='-race -timeout 2h' LANES=1 scripts/suites run $(RACED_SUITES)
 
 # Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
 # A failure prints its seed.
 CASES ?= 1000
+SEED  ?= $$RANDOM$$RANDOM
 
 .PHONY: properties
 properties: ## run the property tests with new seeds and CASES cases each, and random SQL queries with a new seed
 	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
-	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB|Edits)?$$' ./sql/session)
+	$(call stage,random queries,WEIR_SEED=$(SEED) scripts/with lake $(integration) -run '^TestRandom(InDuckDB|Edits)?$$' ./sql/session)
+	$(call stage,random lookups,WEIR_SEED=$(SEED) $(gotest) -count=1 -v -run '^TestAsked$$' ./sdk/run)
 
 SCHEDULES ?= 10000
 
@@ -130,11 +155,13 @@ cluster: build ## start a local cluster of 3 servers and 2 workers with TLS and 
 	@go build -o bin/weir-cluster ./cmd/weir-cluster
 	@exec bin/weir-cluster -weir bin/weir
 
+PLANTED ?= engine cluster streams
+
 .PHONY: planted
-planted: ## inject bugs into the engine and the cluster, one at a time, and check that the tests detect each
-	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/metamorphic
-	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/sim
-	@WEIR_STREAM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./streamlog/internal/simulation
+planted: ## inject bugs into the engine, the cluster and stream storage, one at a time, and check that the tests detect each
+	$(if $(filter engine,$(PLANTED)),@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/metamorphic)
+	$(if $(filter cluster,$(PLANTED)),@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/sim)
+	$(if $(filter streams,$(PLANTED)),@WEIR_STREAM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./streamlog/internal/simulation)
 
 # In process a job dies where a seed says; a real process dies when SIGKILL comes. The seeds of a lake share
 # a table that is read after each of them, so their time grows with the square of their number.
@@ -143,33 +170,22 @@ chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for l
 	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives' ./internal/test/kit/metamorphic)
 	$(call stage,kills of sources and sinks,WEIR_CHAOS_SEEDS=50 go test -count=1 -timeout 15m -run 'Surviv|Kill' $$(go list ./connector/... | grep -vE '/(iceberg|delta)$$'))
 	$(call stage,kills of the sinks of lakes,WEIR_CHAOS_SEEDS=10 go test -count=1 -timeout 15m -run 'Surviv|Kill' ./connector/iceberg ./connector/delta)
-	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
-	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
-	printf '==> kills of processes\n'; \
-	WEIR_CHAOS=1 WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/test/system/chaos
+	$(call stage,kills of processes,WEIR_CHAOS=1 scripts/with kafka $(integration) -skip '^TestClusters$$' ./internal/test/system/chaos)
 
 CDC_SEED  ?= 1
 CDC_SEEDS ?= 200
 
 .PHONY: cdc-model
 cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maintenance and kills, starting with seed CDC_SEED
-	$(call stage,start PostgreSQL,scripts/postgres/server start $(POSTGRES_DIR))
-	@trap 'scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR)' EXIT; \
-	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" \
-	WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^Test(Replication)?Model$$' ./internal/test/system/cdcmodel
+	@WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
+		scripts/with postgres,mysql $(integration) -run '^Test(Replication)?Model$$' ./internal/test/system/cdcmodel
 
 LAKE_SEED  ?= 1
 LAKE_SEEDS ?= 200
 
 .PHONY: lake-model
 lake-model: ## write and follow lake tables that another engine administers by LAKE_SEEDS random scripts, starting with seed LAKE_SEED
-	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
-	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
-	@trap 'scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
-	WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/test/system/lakemodel
+	@WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) scripts/with lake,catalog $(integration) -run '^TestModel$$' ./internal/test/system/lakemodel
 
 STREAM_SEEDS     ?= 2000
 STREAM_SCHEDULES ?= 10000
@@ -184,7 +200,7 @@ STREAM_RUNS ?= 50
 
 .PHONY: stream-chaos
 stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
-	@WEIR_STREAM_RUNS=$(STREAM_RUNS) go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestHistories$$' ./internal/test/system/streams
+	@WEIR_STREAM_RUNS=$(STREAM_RUNS) $(integration) -run '^TestHistories$$' ./internal/test/system/streams
 
 .PHONY: models
 models: cdc-model lake-model stream-model view-model ## run the model tests
@@ -203,11 +219,8 @@ CHAOS_FAULTS ?=
 
 .PHONY: chaos-cluster
 chaos-cluster: ## run CHAOS_SEEDS fault schedules against clusters of five agents, and run make sim
-	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
-	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
-	printf '==> $(CHAOS_SEEDS) schedules over real clusters\n'; \
-	WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_CLUSTERS=$(CHAOS_SEEDS) WEIR_CHAOS_FAULTS=$(CHAOS_FAULTS) WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestClusters$$' ./internal/test/system/chaos
+	$(call stage,$(CHAOS_SEEDS) schedules over real clusters,WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_CLUSTERS=$(CHAOS_SEEDS) WEIR_CHAOS_FAULTS=$(CHAOS_FAULTS) \
+		scripts/with kafka $(integration) -run '^TestClusters$$' ./internal/test/system/chaos)
 	$(if $(CHAOS_FAULTS),,$(call stage,$(SIM_SEEDS) schedules over simulated clusters,$(MAKE) sim))
 
 # A schedule has two kills, and runs once for each language.
@@ -216,7 +229,7 @@ BEAM_SEEDS ?= 5
 chaos-beam: ## run BEAM_SEEDS schedules of process kills against Beam pipelines in Go and Python
 	$(call stage,fetch the Python SDK of Beam,scripts/beam/suites install $(BEAM_DIR) python)
 	@WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_BEAM=$(BEAM_SEEDS) WEIR_BEAM_PYTHON=$(BEAM_DIR)/venv/bin/python \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/test/system/chaos/beam
+		$(integration) ./internal/test/system/chaos/beam
 
 # SOAK_TIME=4m only shows that it works.
 SOAK_TIME ?= 1h
@@ -231,15 +244,15 @@ stream-soak: ## run transactions, retention, compaction and offloading for SOAK_
 # Two seconds of it are part of make test.
 .PHONY: fuzz-ports
 fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for FUZZ_TIME
-	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/test/localcluster
+	@WEIR_SEED=$(SEED) WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/test/localcluster
 
 # The tests that compare with the releases record a new one instead. Only tests and docs may differ from COMMIT.
 COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 
 .PHONY: released
 released: ## record COMMIT as a release: its API, names and stored jobs, against which later versions are tested
-	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/test/kit' || { echo 'the source differs from $(COMMIT)'; exit 1; }
-	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/test/system/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
+	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/test' || { echo 'the source differs from $(COMMIT)'; exit 1; }
+	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored.*)$$' ./internal/test/system/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
 
 # The first run for a platform compiles everything for it.
 VERSION   ?=
@@ -259,50 +272,19 @@ lint: $(GOLANGCI) ## check formatting, go.mod and the rules of the source tree, 
 	$(call stage,gofmt,unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [[ -n $$unformatted ]]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi)
 	$(call stage,go mod tidy,go mod tidy -diff)
 	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/base/invariants)
-	$(call stage,shell$(comma) Python and TypeScript,scripts/lint/run .cache/lint)
+	$(call stage,shell$(comma) Python and TypeScript,scripts/lint/run)
 	$(call stage,rules of the tree,go test ./internal/lint)
 
 .PHONY: tools
-tools: $(GOLANGCI) ## prefetch the slowest downloads of make lint and make integration
-	$(call stage,fetch the linters for shell and Python,scripts/lint/run .cache/lint install)
-	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
-	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
-	$(call stage,fetch the servers for S3$(comma) Azure$(comma) Google Cloud Storage and HDFS,scripts/stores/servers fetch $(STORES_DIR))
-	$(call stage,fetch Kafka clients,scripts/kafka/clients/install $(KAFKA_DIR)/clients)
-	$(call stage,fetch Spark,scripts/spark/sql install $(LAKE_DIR)/spark)
+tools: $(GOLANGCI) ## download all that make lint and make integration need
+	$(call stage,fetch the linters for shell$(comma) Python and TypeScript,scripts/lint/run install)
+	$(call stage,fetch servers and clients,scripts/with fetch)
+
+# go_tool PACKAGE@VERSION builds the target.
+go_tool = $(call stage,build $(notdir $@),dir=$$(mktemp -d); GOFLAGS= GOGC=400 GOBIN=$$dir go install $(1); mkdir -p $(@D); mv $$dir/* $@; rmdir $$dir)
 
 $(GOLANGCI):
-	$(call stage,build golangci-lint $(GOLANGCI_VERSION),GOFLAGS= GOBIN=$(CURDIR)/.cache/bin go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION))
-	@mv .cache/bin/golangci-lint $@
-
-# The tests find their neighbours by WEIR_KAFKA, WEIR_POSTGRES, WEIR_MYSQL, WEIR_REDIS, WEIR_OPENSEARCH and WEIR_STORES, and restart the first
-# four by running WEIR_KAFKA_RESTART, WEIR_POSTGRES_RESTART, WEIR_MYSQL_RESTART and WEIR_REDIS_RESTART.
-# The tests of stream storage run beside the others, up to the first folder that restarts a shared server.
-.PHONY: integration
-integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB and MySQL, Redis, OpenSearch, four kinds of storage, tables, Beam's SDKs
-	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
-	$(call stage,start PostgreSQL,scripts/postgres/server start $(POSTGRES_DIR))
-	$(call stage,start MariaDB and MySQL,scripts/mysql/server start $(MYSQL_DIR))
-	$(call stage,start Redis,scripts/redis/server start $(REDIS_DIR))
-	$(call stage,start OpenSearch,scripts/opensearch/server start $(OPENSEARCH_DIR))
-	$(call stage,start servers for S3$(comma) Azure$(comma) Google Cloud Storage and HDFS,scripts/stores/servers start $(STORES_DIR))
-	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
-	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
-	$(call stage,start a Hive Metastore,scripts/hive/metastore start $(HIVE_DIR))
-	$(call stage,fetch Kafka clients,scripts/kafka/clients/install $(KAFKA_DIR)/clients)
-	$(call stage,fetch PostgreSQL clients,scripts/clients/install $(CLIENTS_DIR))
-	$(call stage,fetch Spark,scripts/spark/sql install $(LAKE_DIR)/spark)
-	$(call stage,build the page and fetch what its tests need,scripts/ui/tools)
-	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
-	@trap 'scripts/hive/metastore clear $(HIVE_DIR); scripts/kafka/broker clear $(KAFKA_DIR); scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR); scripts/redis/server clear $(REDIS_DIR); scripts/opensearch/server clear $(OPENSEARCH_DIR); scripts/stores/servers clear $(STORES_DIR); scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
-	printf '==> integration tests\n'; \
-	WEIR_KAFKA=127.0.0.1:19092 WEIR_KAFKA_RESTART="$(CURDIR)/scripts/kafka/broker restart $(KAFKA_DIR)" WEIR_KAFKA_CLIENTS=$(KAFKA_DIR)/clients \
-	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_POSTGRES_RESTART="$(CURDIR)/scripts/postgres/server restart $(POSTGRES_DIR)" \
-	WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" WEIR_MYSQL_RESTART="$(CURDIR)/scripts/mysql/server restart $(MYSQL_DIR)" \
-	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
-	WEIR_POSTGRES_CLIENTS=$(CLIENTS_DIR) WEIR_OPENSEARCH=http://127.0.0.1:19650 WEIR_METASTORE=thrift://127.0.0.1:19683 WEIR_HIVE_JARS=$(HIVE_DIR)/lib WEIR_SPARK=$(LAKE_DIR)/spark \
-	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
-		BESIDE=./internal/test/system/streams UNTIL=./connector/kafka scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
+	$(call go_tool,github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION))
 
 # BEAM_SUITES names a directory with harnesses for Go's and Python's tests (see scripts/beam/suites),
 # which run more of them; BEAM_ENDPOINT a runner that is there already, such as a cluster.
@@ -316,10 +298,10 @@ DIR ?= $(SQL_SUITES)
 
 .PHONY: sql-suites
 sql-suites: ## run the sqllogictest files in DIR (with WIRE=1, in a database over the PostgreSQL protocol), and list the kinds of differences
-	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./sql/$(if $(WIRE),pgwire,session) | grep -vE '^ *(=== |--- PASS)'
+	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./$(if $(WIRE),database/pgwire,sql/session) | grep -vE '^ *(=== |--- PASS)'
 
 # The floors are the numbers of statements that pass today. Raise them when more do.
-SQL_SUITES ?= .cache/sql
+SQL_SUITES ?= $(WEIR_CACHE)/sql
 
 .PHONY: sql-floors
 sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than the recorded minimum
@@ -328,7 +310,7 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1627)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=714)
 	$(call stage,RisingWave streaming as materialized views,$(MAKE) sql-suites WIRE=1 DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=1175)
-	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
+	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) scripts/with lake \
 		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/format/orc ./sql/session)
 
 .PHONY: beam
@@ -379,17 +361,12 @@ bench-compare: $(BENCHSTAT) ## compare the Go benchmarks of the HOT packages wit
 	@scripts/bench/compare $(BENCHSTAT) $(REV) $(HOT)
 
 $(BENCHSTAT):
-	$(call stage,build benchstat $(BENCHSTAT_VERSION),GOFLAGS= GOBIN=$(CURDIR)/.cache/bin go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT_VERSION))
-	@mv .cache/bin/benchstat $@
+	$(call go_tool,golang.org/x/perf/cmd/benchstat@$(BENCHSTAT_VERSION))
 
 .PHONY: floor
 floor: ## run the hand-written baselines of the benchmarks
 	@go test -run '^$$' -bench . -benchtime 3x ./bench/floor
 
 .PHONY: clean
-clean: ## remove build outputs, tools, and the test servers with their data
-	@[[ ! -d $(KAFKA_DIR) ]] || scripts/kafka/broker stop $(KAFKA_DIR)
-	@[[ ! -d $(POSTGRES_DIR) ]] || scripts/postgres/server clear $(POSTGRES_DIR)
-	@[[ ! -d .cache/peers/postgres ]] || scripts/postgres/server clear .cache/peers/postgres
-	@[[ ! -d $(STORES_DIR) ]] || scripts/stores/servers stop $(STORES_DIR)
+clean: ## remove build outputs and benchmark data; the downloads in WEIR_CACHE stay
 	rm -rf bin .cache

@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 	"go/ast"
+	"io/fs"
 	"slices"
 	"strings"
 )
@@ -35,6 +36,26 @@ func Builds(t *Tree) (violations []string) {
 					violations = append(violations, fmt.Sprintf("%s: runs the go command, whose inputs the test cache does not see; use %s", f.at(call), programPackage))
 				}
 			}
+		}
+	}
+	return violations
+}
+
+// Suites rejects a package with integration tests that no suite of .ci/suites runs.
+func Suites(t *Tree) (violations []string) {
+	table, _ := fs.ReadFile(t.root, ".ci/suites") // Without the file, no package is listed.
+	var listed []string
+	for line := range strings.Lines(string(table)) {
+		if suite, _, _ := strings.Cut(line, "|"); len(strings.Fields(suite)) > 2 && line[0] != '#' {
+			listed = append(listed, strings.Fields(suite)[2:]...)
+		}
+	}
+	for _, f := range t.Files {
+		if !f.Test || len(f.Syntax.Comments) == 0 || slices.Contains(listed, f.Dir()) {
+			continue
+		}
+		if first := f.Syntax.Comments[0].List[0].Text; strings.HasPrefix(first, "//go:build") && strings.Contains(first, "integration") {
+			violations = append(violations, fmt.Sprintf("%s: nothing runs its integration tests; add %s to .ci/suites", f.Name, f.Dir()))
 		}
 	}
 	return violations

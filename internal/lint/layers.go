@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"internal/node", "streamlog/export", "streamlog/mirror"},
 	{"agent"},
 	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/test/localcluster", "internal/test/kit"},
-	{"cmd", "examples", "bench", "docs", "internal/test/system", "scripts/release"},
+	{"cmd", "examples", "bench", "docs", "internal/test/system", "scripts"},
 }
 
 // neighbours are the imports along one line that are allowed after all.

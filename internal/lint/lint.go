@@ -82,7 +82,7 @@ func Read(root fs.FS) (*Tree, error) {
 		base := path.Base(name)
 		switch {
 		case d.IsDir():
-			if name != "." && (base[0] == '.' || base[0] == '_') && base != ".ci" || base == "node_modules" || name == "bin" || name == "examples/beam/java/target" { // as .gitignore has it
+			if name != "." && (base[0] == '.' || base[0] == '_') && base != ".ci" && base != ".github" || base == "node_modules" || name == "bin" || name == "examples/beam/java/target" { // as .gitignore has it
 				return fs.SkipDir
 			}
 		case !d.Type().IsRegular() || ignored(base):

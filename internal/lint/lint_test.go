@@ -52,6 +52,7 @@ var rules = []struct {
 	{"calls", plain(Calls)},
 	{"initializers", plain(Initializers)},
 	{"builds", plain(Builds)},
+	{"suites", plain(Suites)},
 	{"file lengths", func(t *Tree) ([]string, []string, error) {
 		violations, long := FileLengths(t)
 		return violations, long, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -203,7 +204,8 @@ func (l *Log) retry(ctx context.Context, write func() error) error {
 		return nil
 	}
 	var logged time.Time
-	for pause := 50 * time.Millisecond; err != nil; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
+	for failures := 1; err != nil; failures++ {
 		if errors.Is(err, journal.ErrFenced) {
 			return fmt.Errorf("%w: %w", ErrClosed, err)
 		}
@@ -215,9 +217,7 @@ func (l *Log) retry(ctx context.Context, write func() error) error {
 			logged = time.Now()
 		}
 		l.inspect(func(*state) { l.mu.failure = fmt.Errorf("%w: %w", ErrUnavailable, err) })
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, backoff.Limit(failures)) != nil {
 			return ErrClosed
 		}
 		err = write()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
@@ -138,10 +139,8 @@ func (l *Log) runTxnTimeouts(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
-		select {
-		case <-time.After(time.Second):
+		if retry.Sleep(ctx, time.Second) == nil {
 			open = l.abortExpired()
-		case <-ctx.Done():
 		}
 	}
 }

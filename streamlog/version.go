@@ -12,6 +12,8 @@ import (
 	"sort"
 	"strconv"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // AsOf selects a version of a stream. The zero value selects the latest.
@@ -183,12 +185,8 @@ func (l *Log) settle(ctx context.Context, of Stream, at AsOf) (int64, error) {
 	}
 	if _, now := l.clock.read(); at.Time > now+maxClockSkew.Milliseconds() {
 		return 0, fmt.Errorf("%w: the time %s is in the future; choose an earlier one", ErrConflict, time.UnixMilli(at.Time).UTC().Format(time.RFC3339))
-	} else if at.Time > now {
-		select {
-		case <-time.After(time.Duration(at.Time-now) * time.Millisecond):
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		}
+	} else if at.Time > now && retry.Sleep(ctx, time.Duration(at.Time-now)*time.Millisecond) != nil {
+		return 0, ctx.Err()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

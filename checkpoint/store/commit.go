@@ -136,7 +136,7 @@ func (j *Job) manifest(e Numbered) (*checkpoint.Manifest, error) {
 func (j *Job) putEntry(ctx context.Context, number uint64, e *Entry) error {
 	data := AppendEntry(nil, e)
 	key := j.entryKey(number)
-	return j.opts.Retry.do(ctx, func(ctx context.Context) error {
+	return j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
 		err := j.st.PutIfAbsent(ctx, key, data)
 		if !errors.Is(err, ErrExists) {
 			return err
@@ -267,7 +267,7 @@ func (j *Job) tryOut(ctx context.Context, number uint64, c *claim) error {
 	other := *c
 	other.writer++
 	key := j.entryKey(number)
-	err := j.opts.Retry.do(ctx, func(ctx context.Context) error {
+	err := j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
 		return j.st.PutIfAbsent(ctx, key, AppendEntry(nil, j.newEntry(Begins, &other, c.epoch)))
 	})
 	if err == nil {

@@ -17,7 +17,7 @@ func randomWord() string { return strings.ToLower(rand.Text()[:10]) }
 func (j *Job) Identity(ctx context.Context) (string, error) {
 	key := j.root + "identity"
 	word := randomWord()
-	err := j.opts.Retry.do(ctx, func(ctx context.Context) error {
+	err := j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
 		err := j.st.PutIfAbsent(ctx, key, []byte(word))
 		if !errors.Is(err, ErrExists) {
 			return err

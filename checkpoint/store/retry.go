@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"math/rand/v2"
 	"syscall"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // RetryPolicy specifies how temporary errors, which wrap [ErrTemporary], are retried. The zero value is the default
@@ -49,11 +50,6 @@ func (p RetryPolicy) Do(ctx context.Context, size int64, op func(context.Context
 	return p.borne(ctx, func() error { return p.once(ctx, size, op) })
 }
 
-// do calls op until it succeeds, gives an error that stays, or the tries are used up.
-func (p RetryPolicy) do(ctx context.Context, op func(context.Context) error) error {
-	return p.Do(ctx, 0, op)
-}
-
 // borne is do for an op that sees to its time itself.
 func (p RetryPolicy) borne(ctx context.Context, op func() error) error {
 	for try := 1; ; try++ {
@@ -78,18 +74,7 @@ func passing(err error) bool {
 
 // wait is the pause after a try, the first of which is 1. It returns why ctx has ended, if it has.
 func (p RetryPolicy) wait(ctx context.Context, try int) error {
-	pause := p.Pause
-	for range try - 1 {
-		pause = min(2*pause, p.MaxPause)
-	}
-	timer := time.NewTimer(pause/2 + rand.N(pause/2+1))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return retry.Sleep(ctx, retry.Backoff{Min: p.Pause, Max: p.MaxPause}.Delay(try))
 }
 
 // once is one try, with its time. What runs out of it alone, and not with ctx, is
@@ -220,7 +205,7 @@ func (r *retrying) List(ctx context.Context, prefix string) iter.Seq2[Info, erro
 }
 
 func (r *retrying) Delete(ctx context.Context, key string) error {
-	return r.policy.do(ctx, func(ctx context.Context) error { return r.Storage.Delete(ctx, key) })
+	return r.policy.Do(ctx, 0, func(ctx context.Context) error { return r.Storage.Delete(ctx, key) })
 }
 
 // Stat implements [Stamper] where the storage does.
@@ -230,7 +215,7 @@ func (r *retrying) Stat(ctx context.Context, key string) (Info, error) {
 		return Info{}, errors.ErrUnsupported
 	}
 	var info Info
-	err := r.policy.do(ctx, func(ctx context.Context) (err error) {
+	err := r.policy.Do(ctx, 0, func(ctx context.Context) (err error) {
 		info, err = st.Stat(ctx, key)
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/scheduler/fleet"
 )
 
@@ -61,13 +62,13 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 	e.member.Hello.Data = x.addr
 	e.member.Ready(api.ExecutorReady{Data: x.addr})
 	var at Address
-	wait := firstDial
+	backoff := retry.Backoff{Min: firstDial, Max: lastDial}
 	for {
 		if at.Control == "" {
 			select {
 			case a := <-coordinators:
 				at = newer(at, a)
-				wait = firstDial
+				backoff.Reset()
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
@@ -76,7 +77,7 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 		began := time.Now()
 		next, err := e.session(ctx, d, x, at, coordinators)
 		if time.Since(began) > lastDial {
-			wait = firstDial
+			backoff.Reset()
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -88,7 +89,7 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 			return err
 		case next != at:
 			at = next
-			wait = firstDial
+			backoff.Reset()
 			continue
 		case errors.Is(err, rpc.ErrTerm):
 			// There is another one, or will be: somebody says where.
@@ -96,15 +97,15 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 			at.Control = ""
 			continue
 		}
+		wait := backoff.Next()
 		e.opt.Log.Warn("reconnecting to the coordinator", "after", wait, "why", err)
 		t := time.NewTimer(wait)
 		select {
 		case <-t.C:
-			wait = min(2*wait, lastDial)
 		case a := <-coordinators:
 			if n := newer(at, a); n != at {
 				at = n
-				wait = firstDial
+				backoff.Reset()
 			}
 		case <-ctx.Done():
 		}

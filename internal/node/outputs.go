@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
@@ -74,20 +75,18 @@ func (a *agents) client(addr string) (*rpc.OutputClient, error) {
 // patiently calls f until it has reached the agent, for as long as patience lasts.
 func (a *agents) patiently(ctx context.Context, addr string, f func(*rpc.OutputClient) error) error {
 	until := time.Now().Add(a.patience)
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
+	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
 		c, err := a.client(addr)
 		if err != nil {
 			return err
 		}
 		err = f(c)
+		wait := backoff.Next()
 		if !errors.Is(err, rpc.ErrUnreachable) || ctx.Err() != nil || !time.Now().Add(wait).Before(until) {
 			return err
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if retry.Sleep(ctx, wait) != nil {
 			return err
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // call is one question to the outside. A worker has it for itself from when it is
@@ -46,14 +46,10 @@ func (c *call[Q, R, E]) run(ctx context.Context, o *Options, retries interface{ 
 		if !again || c.attempts == o.Retry.Attempts || ctx.Err() != nil {
 			return
 		}
-		timer := time.NewTimer(o.Retry.wait(c.attempts + 1))
-		select {
-		case <-timer.C:
-			retries.Add(1)
-		case <-ctx.Done():
-			timer.Stop()
+		if retry.Sleep(ctx, retry.Backoff{Min: o.Retry.Backoff, Max: o.Retry.MaxBackoff}.Delay(c.attempts)) != nil {
 			return
 		}
+		retries.Add(1)
 	}
 }
 

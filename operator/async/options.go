@@ -2,7 +2,6 @@ package async
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/weirflow/weir/graph"
@@ -86,19 +85,6 @@ func (o *Options) Attrs() []graph.Attr {
 		attrs = append(attrs, graph.Attr{Key: "attempts", Value: fmt.Sprint(o.Retry.Attempts)})
 	}
 	return attrs
-}
-
-// wait is the time before an attempt, 2 being the second.
-func (r *Retry) wait(attempt int) time.Duration {
-	d := r.Backoff
-	for range attempt - 2 {
-		if d >= r.MaxBackoff/2 {
-			d = r.MaxBackoff
-			break
-		}
-		d *= 2
-	}
-	return d/2 + rand.N(d/2+1)
 }
 
 func (r *Retry) retryable(err error) bool { return r.Retryable == nil || r.Retryable(err) }

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/execution"
 )
 
@@ -31,10 +32,7 @@ func showJob(mux *http.ServeMux, job string, plan *graph.Plan, look *execution.L
 	} {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("wait") { // for a change, of which there are none but in figures
-				select {
-				case <-time.After(time.Second):
-				case <-r.Context().Done():
-				}
+				_ = retry.Sleep(r.Context(), time.Second)
 			}
 			tell(w, http.StatusOK, answer())
 		})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Endpoint is a process's part in exchanges with other processes: one for each process.
@@ -106,10 +107,8 @@ func (e *Endpoint) accept() {
 			}
 			// Out of files, say: there will be some again.
 			e.opt.Refused("", fmt.Errorf("shuffle/wire: accepting a connection: %w", err))
-			select {
-			case <-e.ctx.Done():
+			if retry.Sleep(e.ctx, 50*time.Millisecond) != nil {
 				return
-			case <-time.After(50 * time.Millisecond):
 			}
 			continue
 		}

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/schemaregistry"
 )
@@ -121,7 +122,8 @@ func (e *Exporter) follow(ctx context.Context, st streamlog.Stream) {
 	}
 	watcher := e.log.Watch(partitions)
 	defer watcher.Close()
-	for retryDelay := time.Duration(0); ; {
+	backoff := retry.Backoff{Min: time.Second / 4, Max: maxRetryDelay}
+	for {
 		began := time.Now()
 		more, err := x.roundInTurn(ctx)
 		if ctx.Err() != nil {
@@ -129,25 +131,20 @@ func (e *Exporter) follow(ctx context.Context, st streamlog.Stream) {
 		}
 		if err != nil {
 			x.close()
-			if before, _ := e.failures.Swap(st.ID, err); before == nil || retryDelay == maxRetryDelay {
+			if before, _ := e.failures.Swap(st.ID, err); before == nil || backoff.Limit(backoff.Failures()) == maxRetryDelay {
 				x.logger.Warn("the export to Iceberg has failed; retrying", "err", err)
 			}
-			retryDelay = min(2*retryDelay+time.Second/4, maxRetryDelay)
-			wait(ctx, time.After(retryDelay))
+			_ = backoff.Wait(ctx) // The next round notices the end of ctx.
 			continue
 		}
 		e.failures.Delete(st.ID)
-		retryDelay = 0
+		backoff.Reset()
 		if !more {
-			wait(ctx, watcher.Changed())
-			wait(ctx, time.After(interval-time.Since(began)))
+			select {
+			case <-watcher.Changed():
+				_ = retry.Sleep(ctx, interval-time.Since(began))
+			case <-ctx.Done():
+			}
 		}
-	}
-}
-
-func wait[T any](ctx context.Context, c <-chan T) {
-	select {
-	case <-c:
-	case <-ctx.Done():
 	}
 }

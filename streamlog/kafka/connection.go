@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -114,7 +115,7 @@ func (c *connection) abandon(reason error) {
 // serveRequest reads and executes one request.
 func (c *connection) serveRequest(ctx context.Context) error {
 	if !c.mutedUntil.IsZero() {
-		pause(ctx, min(time.Until(c.mutedUntil), idleTimeout))
+		_ = retry.Sleep(ctx, min(time.Until(c.mutedUntil), idleTimeout))
 	}
 	deadline := time.Now().Add(idleTimeout)
 	if !c.loggedIn() {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/group"
 )
 
@@ -88,7 +89,7 @@ const rejoinDelay = 5 * time.Second
 // prepareJoin returns nil when a member of a type may join a group.
 func (r *request) prepareJoin(name string, typ group.Type) error {
 	if _, known := slices.BinarySearch(r.earlierGroups, name); known && time.Since(r.started) < rejoinDelay {
-		pause(r.ctx, rejoinDelay-time.Since(r.started))
+		_ = retry.Sleep(r.ctx, rejoinDelay-time.Since(r.started))
 	}
 	return cmp.Or(r.ctx.Err(), r.checkGroupType(name, typ))
 }

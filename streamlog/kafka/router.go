@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // acceptor accepts a bounded number of clients.
@@ -62,7 +64,7 @@ func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(c
 			return fmt.Errorf("accepting Kafka clients: %w", err)
 		default: // such as a lack of file descriptors
 			a.warn("cannot accept a Kafka client", "err", err)
-			pause(ctx, 100*time.Millisecond)
+			_ = retry.Sleep(ctx, 100*time.Millisecond)
 		}
 	}
 }
@@ -77,13 +79,6 @@ func resetOnClose(socket net.Conn, reset bool) {
 	}
 	if tcp, ok := socket.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(linger) // it fails only if the socket is closed
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }
 
@@ -149,7 +144,7 @@ func (r *Router) watchLeader(ctx context.Context) {
 		address := r.leader()
 		r.remote.Store(&remoteLeader{term, address})
 		for ctx.Err() == nil && r.leader() == address {
-			pause(ctx, 2*leaderPoll)
+			_ = retry.Sleep(ctx, 2*leaderPoll)
 		}
 		end()
 	}
@@ -157,13 +152,14 @@ func (r *Router) watchLeader(ctx context.Context) {
 
 func (r *Router) route(ctx context.Context, socket net.Conn) {
 	defer socket.Close()
-	for deadline := time.Now().Add(leaderWait); ctx.Err() == nil && time.Now().Before(deadline); pause(ctx, leaderPoll) {
+	for deadline := time.Now().Add(leaderWait); ctx.Err() == nil && time.Now().Before(deadline); {
 		if local := r.local.Load(); local != nil && local.serve(ctx, socket) {
 			return
 		}
 		if remote := r.remote.Load(); remote != nil && remote.address != "" && r.relay(remote, socket) {
 			return
 		}
+		_ = retry.Sleep(ctx, leaderPoll)
 	}
 }
 

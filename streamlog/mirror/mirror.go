@@ -24,6 +24,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -89,10 +90,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 		m.sayOnce("retrying: %v", err)
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		_ = retry.Sleep(ctx, time.Second) // The next pass notices the end of ctx.
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // RegistryClient returns an HTTP client for a schema registry. It waits for a registry that limits the rate of requests, for up
@@ -18,7 +20,8 @@ type throttledTransport struct{ http.RoundTripper }
 
 func (t throttledTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	const maxAttempts, maxPause = 10, 5 * time.Second
-	for attempt, pause := 1, 100*time.Millisecond; ; attempt, pause = attempt+1, 2*pause {
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: maxPause}
+	for attempt := 1; ; attempt++ {
 		res, err := t.RoundTripper.RoundTrip(req)
 		if err != nil || res.StatusCode != http.StatusTooManyRequests || attempt == maxAttempts || req.Body != nil && req.GetBody == nil {
 			return res, err
@@ -26,9 +29,7 @@ func (t throttledTransport) RoundTrip(req *http.Request) (*http.Response, error)
 		_, _ = io.CopyN(io.Discard, res.Body, 1<<16) // The connection can be reused only after the body has been read.
 		_ = res.Body.Close()
 		seconds, _ := strconv.Atoi(res.Header.Get("Retry-After"))
-		select {
-		case <-time.After(min(max(pause, time.Duration(seconds)*time.Second), maxPause)):
-		case <-req.Context().Done():
+		if retry.Sleep(req.Context(), min(max(backoff.Next(), time.Duration(seconds)*time.Second), maxPause)) != nil {
 			return nil, req.Context().Err()
 		}
 		if req = req.Clone(req.Context()); req.Body != nil {

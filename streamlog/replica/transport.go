@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -94,7 +95,7 @@ func (d *Disk) Serve(ctx context.Context, l net.Listener, log *slog.Logger) erro
 			return fmt.Errorf("serving stream replicas: %w", err)
 		default: // such as a lack of file descriptors
 			log.Warn("cannot accept a connection to the stream replicas", "err", err)
-			<-time.After(time.Second)
+			_ = retry.Sleep(ctx, time.Second) // The end of ctx closes the listener.
 		}
 	}
 }

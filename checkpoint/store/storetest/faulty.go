@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // ErrInjected is wrapped by every error that a [Faulty] injects.
@@ -150,12 +151,7 @@ func (f *Faulty) do(ctx context.Context, op, key string, again func(), run func(
 		}
 	}
 	if a.delay > 0 {
-		timer := time.NewTimer(a.delay)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
+		_ = retry.Sleep(ctx, a.delay) // The cause is checked below.
 	}
 	if a.hang {
 		<-ctx.Done()

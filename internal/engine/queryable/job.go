@@ -1,6 +1,7 @@
 package queryable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Executor answers requests. An error says that it can't be reached; all else is in the Reply.
@@ -96,7 +98,8 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 	defer stop()
 	var last error
 	began := time.Now()
-	for wait := firstWait; ; wait = min(2*wait, lastWait) {
+	backoff := retry.Backoff{Min: firstWait, Max: lastWait}
+	for {
 		t, err := j.table(ctx)
 		if err == nil {
 			one, done := context.WithTimeout(ctx, oneTry)
@@ -107,7 +110,7 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 			return api.Errorf(api.CodeUnavailable, "the state of job %q is temporarily unavailable: %v", j.name, s).
 				WithHint("lookups are answered between batches; weir job flame shows where the operator is blocked")
 		}
-		var retry *again
+		var repeat *again
 		told := (*api.Error)(nil)
 		final := errors.As(err, &told) && !told.Retryable
 		switch {
@@ -122,24 +125,18 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 			}
 			j.forget(t) // a newer version of the program may know it
 			continue
-		case errors.As(err, &retry):
+		case errors.As(err, &repeat):
 			last = err
-			if retry.stale {
+			if repeat.stale {
 				j.forget(t)
 			}
 		case ctx.Err() == nil:
 			last = err
 			j.forget(t)
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			if last == nil {
-				last = context.Cause(ctx)
-			}
-			return api.Errorf(api.CodeUnavailable, "the state of job %q is temporarily unavailable: %v", j.name, last).WithHint("try again in a moment")
+		if cause := backoff.Wait(ctx); cause != nil {
+			return api.Errorf(api.CodeUnavailable, "the state of job %q is temporarily unavailable: %v", j.name, cmp.Or(last, cause)).
+				WithHint("try again in a moment")
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 var (
@@ -58,7 +59,8 @@ func (c *Client) Lock(ctx context.Context, database, name string, patience time.
 // await polls until the lock is acquired. Each poll is also a heartbeat.
 func (l *Lock) await(ctx context.Context, result Struct, patience time.Duration) (err error) {
 	deadline := time.Now().Add(patience)
-	for pause := firstLockPoll; err == nil; pause = min(2*pause, lastLockPoll) {
+	backoff := retry.Backoff{Min: firstLockPoll, Max: lastLockPoll}
+	for err == nil {
 		switch state := Field[int32](Field[Struct](result, 0), 2); {
 		case state == acquired:
 			return nil
@@ -68,9 +70,7 @@ func (l *Lock) await(ctx context.Context, result Struct, patience time.Duration)
 			return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("another writer has held its lock for %v; "+
 				"find it with SHOW LOCKS in Hive, and check that the metastore's housekeeping threads remove expired locks", patience)}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Wait(ctx) != nil {
 			return ctx.Err()
 		}
 		result, err = l.c.call(ctx, checkLock, Struct{1: Struct{1: l.id}})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/scheduler"
 )
@@ -62,10 +63,8 @@ func (l *Look) Sample(ctx context.Context, edge string, records int, over time.D
 		if !early || time.Now().After(end) {
 			return s, err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := retry.Sleep(ctx, 10*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -26,16 +26,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Forget waits until after has passed, and gives back what only the start needed. It ends early
 // with ctx. The error says what stayed; nothing else depends on it.
 func Forget(ctx context.Context, after time.Duration) error {
-	t := time.NewTimer(after)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	if retry.Sleep(ctx, after) != nil {
 		return nil
 	}
 	debug.FreeOSMemory()

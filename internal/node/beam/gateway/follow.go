@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/beam/jobservice"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // followed is a job whose client's side wants to know what becomes of it.
@@ -88,12 +89,9 @@ func (g *Gateway) watch(ctx context.Context) {
 			rest = lookAgain
 			index = 0
 		}
-		t := time.NewTimer(rest)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
+		if retry.Sleep(ctx, rest) != nil {
+			return
 		}
-		t.Stop()
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/database/pgwire"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // session is what the child knows of a connection. It is a value of the connection's context.
@@ -55,12 +56,7 @@ func (c *child) authenticate(ctx context.Context, _, password string) (readOnly 
 	}
 	s.Client = first.Client
 	go func() {
-		for {
-			select {
-			case <-s.ctx.Done():
-				return
-			case <-time.After(recheckEvery):
-			}
+		for retry.Sleep(s.ctx, recheckEvery) == nil {
 			if now, err := c.ask(q); err != nil {
 				s.end(unconfirmed(err))
 			} else if now.Client != first.Client {

@@ -225,13 +225,6 @@ func (a *Aligner) release(epoch flow.Epoch) bool {
 // that nothing changes for alignment; it is for Describe.
 func (a *Aligner) End(channel int) { a.inputs[channel].ended = true }
 
-// Blocked reports whether channel must not be read.
-func (a *Aligner) Blocked(channel int) bool { return a.inputs[channel].blocked }
-
-// Aligning is the barrier that some channels have delivered and others have not;
-// false if there is none.
-func (a *Aligner) Aligning() (flow.Barrier, bool) { return a.current, a.current.Epoch != 0 }
-
 // Last is the newest epoch that ended here, aligned or aborted.
 func (a *Aligner) Last() flow.Epoch { return a.last }
 

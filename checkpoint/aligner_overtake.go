@@ -184,10 +184,6 @@ func (a *Aligner) forget(e flow.Epoch) {
 	a.queued = slices.DeleteFunc(a.queued, func(h queuedEpoch) bool { return h.barrier.Epoch <= e })
 }
 
-// Capturing is the barrier of the epoch that has overtaken records which are still
-// coming; false if there is none.
-func (a *Aligner) Capturing() (flow.Barrier, bool) { return a.capturing, a.capturing.Epoch != 0 }
-
 func (a *Aligner) describe(b *strings.Builder) {
 	if a.capturing.Epoch != 0 {
 		fmt.Fprintf(b, " capturing=%d", a.capturing.Epoch)

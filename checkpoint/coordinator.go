@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/flow"
 )
@@ -314,43 +313,5 @@ func (c *Coordinator) Next() (flow.Time, bool) {
 	return next, next != flow.MaxTime
 }
 
-// Done reports whether the coordinator has nothing more to say.
-func (c *Coordinator) Done() bool { return c.complete || c.closed && len(c.inFlight) == 0 }
-
 // NextEpoch is the number of the next epoch that will be started.
 func (c *Coordinator) NextEpoch() flow.Epoch { return c.next }
-
-// Describe prints the coordinator for scripts: a line for the whole, a line for each
-// epoch in flight.
-func (c *Coordinator) Describe() string {
-	var b strings.Builder
-	state := "idle"
-	switch {
-	case c.complete:
-		state = "complete"
-	case c.closed:
-		state = "closed"
-	case !c.started:
-		state = "not started"
-	case len(c.inFlight) > 0:
-		state = "in flight"
-	}
-	fmt.Fprintf(&b, "%s, next=%d committed=%d aborts=%d", state, c.next, c.committed, c.aborts)
-	for k, w := range c.want {
-		if w {
-			fmt.Fprintf(&b, " want=%s", flow.BarrierKind(k))
-		}
-	}
-	b.WriteByte('\n')
-	for _, e := range c.inFlight {
-		switch {
-		case e.committing:
-			fmt.Fprintf(&b, "  %s: committing\n", e.barrier)
-		case e.missing == 0:
-			fmt.Fprintf(&b, "  %s: acknowledged by all\n", e.barrier)
-		default:
-			fmt.Fprintf(&b, "  %s: waiting for %s\n", e.barrier, joinTasks(c.missing(e)))
-		}
-	}
-	return b.String()
-}

@@ -65,9 +65,6 @@ func (p *Prepared) Committed(epoch flow.Epoch) {
 	p.pending = slices.Delete(p.pending, 0, p.upTo(epoch))
 }
 
-// Len is the number of committables that wait.
-func (p *Prepared) Len() int { return len(p.pending) }
-
 func (p *Prepared) upTo(epoch flow.Epoch) int {
 	n := 0
 	for n < len(p.pending) && p.pending[n].Epoch <= epoch {

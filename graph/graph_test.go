@@ -425,3 +425,19 @@ func checkCycles(t *rapid.T, g *Graph) {
 		}
 	}
 }
+
+// Problems takes apart what [Graph.Validate] or [Build] returned.
+func Problems(err error) []*Error {
+	var out []*Error
+	switch e := err.(type) { //nolint:errorlint // This is the walk over the tree itself.
+	case *Error:
+		out = append(out, e)
+	case interface{ Unwrap() []error }:
+		for _, sub := range e.Unwrap() {
+			out = append(out, Problems(sub)...)
+		}
+	case interface{ Unwrap() error }:
+		out = Problems(e.Unwrap())
+	}
+	return out
+}

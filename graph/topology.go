@@ -1,6 +1,10 @@
 package graph
 
-import "github.com/weirflow/weir/flow"
+import (
+	"slices"
+
+	"github.com/weirflow/weir/flow"
+)
 
 // edgeEnd is an edge with the places of its two operators in Graph.Operators.
 type edgeEnd struct {
@@ -57,25 +61,27 @@ func newTopology(g *Graph) *topology {
 	return t
 }
 
-// sort fills order. The heap holds operators all of whose producers are placed;
+// sort fills order. free holds, in ascending order, the operators all of whose producers are placed;
 // taking the one added first keeps the order close to that of the program.
 func (t *topology) sort() {
 	waiting := make([]int, len(t.in))
-	var free intHeap
+	var free []int
 	for i := range t.in {
 		waiting[i] = len(t.in[i])
 		if waiting[i] == 0 {
-			free.push(i)
+			free = append(free, i)
 		}
 	}
 	t.order = make([]int, 0, len(t.in))
 	for len(free) > 0 {
-		i := free.pop()
+		i := free[0]
+		free = free[1:]
 		t.order = append(t.order, i)
 		for _, e := range t.out[i] {
 			waiting[e.to]--
 			if waiting[e.to] == 0 {
-				free.push(e.to)
+				at, _ := slices.BinarySearch(free, e.to)
+				free = slices.Insert(free, at, e.to)
 			}
 		}
 	}

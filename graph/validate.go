@@ -23,7 +23,7 @@ const MaxNameBytes = 4096
 const maxProblems = 1000
 
 // Error is one problem of a graph. [Graph.Validate] and [Build] return several
-// of them joined; errors.As finds the first, [Problems] all.
+// of them joined; errors.As finds the first.
 type Error struct {
 	// Operator is the operator at fault, "" where it is the graph as a whole.
 	Operator flow.OperatorID
@@ -40,22 +40,6 @@ func (e *Error) Error() string {
 	}
 	o := Operator{ID: e.Operator, Name: e.Name, Kind: e.Kind}
 	return fmt.Sprintf("graph: %s: %s: %s", o.String(), e.What, e.Do)
-}
-
-// Problems takes apart what [Graph.Validate] or [Build] returned.
-func Problems(err error) []*Error {
-	var out []*Error
-	switch e := err.(type) { //nolint:errorlint // This is the walk over the tree itself.
-	case *Error:
-		out = append(out, e)
-	case interface{ Unwrap() []error }:
-		for _, sub := range e.Unwrap() {
-			out = append(out, Problems(sub)...)
-		}
-	case interface{ Unwrap() error }:
-		out = Problems(e.Unwrap())
-	}
-	return out
 }
 
 // Validate returns all problems at once, each an *[Error], joined. What depends

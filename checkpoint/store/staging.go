@@ -34,7 +34,7 @@ func (s *Staging) Create(ctx context.Context, name string) (*Staged, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: stage %s: %w", name, err)
 	}
-	return &Staged{summed: summed{blobWriter: w}, s: s, ctx: ctx, name: name, key: key}, nil
+	return &Staged{summed: summed{blobWriter: w}, ctx: ctx, name: name, key: key}, nil
 }
 
 // Open opens a staged file for reading. If the contents differ from what was written, the reader returns an error that
@@ -54,7 +54,6 @@ func (s *Staging) Open(ctx context.Context, f checkpoint.File) (io.ReadCloser, e
 // Staged writes one staged file. It is not safe for concurrent use.
 type Staged struct {
 	summed
-	s         *Staging
 	ctx       context.Context
 	name, key string
 	ended     bool

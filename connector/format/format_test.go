@@ -75,11 +75,16 @@ func open(r *srfake.Registry, name string, columns []table.Column, options ...st
 
 func chunkOf(columns []table.Column, rows ...string) *table.Chunk {
 	d := jsonrow.Declared(&table.Schema{Columns: columns}, names(columns))
-	d.Begin(len(rows))
-	for _, row := range rows {
-		must(0, d.Append([]byte(row)))
+	c := &table.Chunk{Rows: len(rows)}
+	for _, column := range columns {
+		v := table.NewVector(column.Type.Kind.Store(), len(rows))
+		v.Nulls = make([]bool, len(rows))
+		c.Columns = append(c.Columns, v)
 	}
-	return &d.End(nil)[0]
+	for i, row := range rows {
+		must(0, d.Decode([]byte(row), c.Columns, i))
+	}
+	return c
 }
 
 func rowsOf(columns []table.Column, c *table.Chunk) (rows []string) {

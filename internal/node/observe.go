@@ -35,7 +35,7 @@ func observe(l scheduler.Listener, m *metrics.Job, t *traces.Job) scheduler.List
 		State: func(s job.State, _ *flow.Failure) {
 			m.State(s.String(), s == job.Deploying, s == job.Running, s == job.Failing)
 		},
-		Injected: func(b flow.Barrier) { m.Injected(uint64(b.Epoch), b.Kind.String()) },
+		Injected: func(b flow.Barrier) { m.Injected(uint64(b.Epoch)) },
 		Acknowledged: func(b flow.Barrier, tasks []checkpoint.TaskSnapshot) {
 			m.Acknowledged(uint64(b.Epoch), snapshot(tasks))
 		},

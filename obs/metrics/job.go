@@ -40,7 +40,6 @@ type Job struct {
 
 // epoch is one under way.
 type epoch struct {
-	kind            string
 	began, gathered time.Time
 	snapshot        Snapshot
 }
@@ -192,11 +191,11 @@ func (j *Job) Restarting() { j.restarts.Inc() }
 const maxEpochs = 64
 
 // Injected records that a checkpoint's barrier was sent to the sources.
-func (j *Job) Injected(number uint64, kind string) {
+func (j *Job) Injected(number uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.mu.open) < maxEpochs {
-		j.mu.open[number] = epoch{kind: kind, began: j.now()}
+		j.mu.open[number] = epoch{began: j.now()}
 	}
 }
 

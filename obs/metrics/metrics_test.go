@@ -51,11 +51,11 @@ func running(t *testing.T) *metrics.Job {
 	j.State("created", true, false, false)
 	j.Restored(2, 7)
 	j.State("running", false, true, false)
-	j.Injected(8, "checkpoint")
+	j.Injected(8)
 	j.Acknowledged(8, metrics.Snapshot{Bytes: 4000, Added: 300, Overtaken: 50, Took: []time.Duration{time.Second, 2 * time.Second},
 		Paused: []time.Duration{time.Millisecond, 2 * time.Millisecond}})
 	j.Committed(8, "checkpoint")
-	j.Injected(9, "checkpoint")
+	j.Injected(9)
 	j.Aborted(9, "checkpoint")
 	j.State("failing", false, false, true)
 	j.Restarting()

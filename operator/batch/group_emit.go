@@ -13,7 +13,7 @@ import (
 )
 
 // files is the host of a grouper's one file.
-type files struct{ done spill.Summary }
+type files struct{}
 
 // Begin returns a name for messages: the spill file has none.
 func (f *files) Begin(spill.ID) (string, error) { return "groups", nil }
@@ -21,8 +21,8 @@ func (f *files) Begin(spill.ID) (string, error) { return "groups", nil }
 // Reserve admits everything: how much disk a job may use is not decided here.
 func (f *files) Reserve(spill.ID, int64) error { return nil }
 
-// Done keeps the summary.
-func (f *files) Done(s spill.Summary) error { f.done = s; return nil }
+// Done does nothing: Finish returns the summary too.
+func (f *files) Done(spill.Summary) error { return nil }
 
 // Drop does nothing.
 func (f *files) Drop(spill.ID) {}

@@ -49,8 +49,6 @@ type Scanner struct {
 	blocks *BlockReader
 	codec  *codec.Type
 	nums   *numbers
-	parts  int
-	id     ID
 	want   Range
 	read   int64
 	ended  bool
@@ -67,7 +65,7 @@ func NewScanner(t *codec.Type, stream io.Reader, id ID, r Range) (*Scanner, erro
 	if head.ID != id {
 		return nil, fmt.Errorf("%w: it belongs to %s", ErrCorrupt, head.ID)
 	}
-	s := &Scanner{blocks: blocks, parts: head.Partitions, id: id, want: r}
+	s := &Scanner{blocks: blocks, want: r}
 	if s.codec, err = t.Reading(head.Schema, codec.ForValue); err != nil {
 		return nil, fmt.Errorf("shuffle/spill: records of %s: %w", id, err)
 	}

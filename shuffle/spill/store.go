@@ -207,13 +207,6 @@ func (s *Store) Begin(id ID) (string, error) {
 	return path, nil
 }
 
-// Fence makes attempts of a producer older than id's void.
-func (s *Store) Fence(id ID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mu.newest[id.line()] = max(s.mu.newest[id.line()], id.Attempt)
-}
-
 // Reserve admits so many bytes more for an output that is being written.
 func (s *Store) Reserve(id ID, bytes int64) error {
 	s.mu.Lock()

@@ -252,3 +252,10 @@ func TestManyAtOnce(t *testing.T) {
 		t.Error(err, s.Used())
 	}
 }
+
+// Fence makes attempts of a producer older than id's void.
+func (s *Store) Fence(id ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.newest[id.line()] = max(s.mu.newest[id.line()], id.Attempt)
+}

@@ -86,17 +86,6 @@ func (e *Endpoint) Close() error {
 	return nil
 }
 
-// Forget forgets which attempts of a job were the newest: the job is over.
-func (e *Endpoint) Forget(job string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for edge := range e.mu.newest {
-		if edge.job == job {
-			delete(e.mu.newest, edge)
-		}
-	}
-}
-
 // accept takes connections until the listener is closed.
 func (e *Endpoint) accept() {
 	for {

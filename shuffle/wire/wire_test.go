@@ -202,8 +202,6 @@ func TestOlderAttempts(t *testing.T) {
 	if err := send(t.Context(), twin, 5); err == nil || !strings.Contains(err.Error(), "it is open already") {
 		t.Error(err)
 	}
-	at.Forget("job")
-	newConsumer(t, 1).attach(t, at, partition(1, 3, 0), 1)
 }
 
 // TestDetached: senders find a partition closed that was given up.

@@ -8,11 +8,11 @@
 //
 // Invariants:
 //
-//  1. In an ordinary build every function here is empty or the identity, and is
+//  1. In an ordinary build every function here is empty, and is
 //     inlined to nothing; a check costs nothing if it stands in
 //     `if invariants.Enabled`.
 //  2. No result of a job depends on the kind of build.
 //
 // The functions are safe to call from any goroutine that owns the memory it
-// passes; a [Lender] belongs to one goroutine.
+// passes.
 package invariants

@@ -27,26 +27,3 @@ func Values[T any](s []T, poison T) {
 		s[i] = poison
 	}
 }
-
-// Lender lends a byte slice to a callee until the next one is lent. The zero
-// value is ready.
-type Lender struct {
-	lent []byte
-}
-
-// Lend returns b for the callee to read until the next call of Lend or Revoke.
-// In an invariants build the callee gets a copy, which the next call mangles.
-func (l *Lender) Lend(b []byte) []byte {
-	l.Revoke()
-	if b == nil {
-		return nil
-	}
-	l.lent = append(make([]byte, 0, len(b)), b...)
-	return l.lent
-}
-
-// Revoke ends the last loan.
-func (l *Lender) Revoke() {
-	Bytes(l.lent)
-	l.lent = nil
-}

@@ -21,12 +21,11 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Decoder appends JSON objects to a chunk. It belongs to one goroutine.
+// Decoder converts JSON objects to rows of vectors. It belongs to one goroutine.
 type Decoder struct {
 	members *jsonvalue.Members
 	values  [][]byte // of the current object, by column of the schema
 	fields  []field
-	chunk   table.Chunk
 }
 
 // field is a column that is read.
@@ -62,27 +61,6 @@ func newDecoder(s *table.Schema, columns []string, members *jsonvalue.Members, s
 	return d
 }
 
-// Begin starts a chunk to which at most n objects are appended.
-func (d *Decoder) Begin(n int) {
-	d.chunk = table.Chunk{Columns: make([]table.Vector, len(d.fields))}
-	for i := range d.fields {
-		d.chunk.Columns[i] = table.NewVector(d.fields[i].Type.Kind.Store(), n)
-		d.chunk.Columns[i].Nulls = make([]bool, n)
-	}
-}
-
-// Append adds the row of an object. It adds no row if the text is blank, or if it returns an error. The chunk's strings
-// share memory with text, which must not be modified afterwards.
-func (d *Decoder) Append(text []byte) error {
-	err := d.Decode(text, d.chunk.Columns, d.chunk.Rows)
-	if err == nil {
-		d.chunk.Rows++
-	} else if errors.Is(err, ErrBlank) {
-		return nil
-	}
-	return err
-}
-
 // ErrBlank is returned by [Decoder.Decode] for a text that is empty or only white space.
 var ErrBlank = errors.New("it is blank")
 
@@ -90,7 +68,8 @@ var ErrBlank = errors.New("it is blank")
 // are read count.
 func (d *Decoder) UnknownKey() string { return d.members.Unmatched() }
 
-// Decode is like Append, but sets a row of the caller's vectors, which must have their Nulls allocated.
+// Decode sets a row of vectors, which must have their Nulls allocated, to the values of an object. The row's strings share
+// memory with text, which must not be modified afterwards.
 func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 	if !d.members.Find(text, d.values) {
 		if len(bytes.Trim(text, " \t\r\n")) == 0 {
@@ -116,20 +95,4 @@ func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 		}
 	}
 	return nil
-}
-
-// Rows returns the number of rows that were added since Begin.
-func (d *Decoder) Rows() int { return d.chunk.Rows }
-
-// End appends the chunk to chunks, unless it has no rows.
-func (d *Decoder) End(chunks []table.Chunk) []table.Chunk {
-	c := d.chunk
-	d.chunk = (table.Chunk{})
-	if c.Rows == 0 {
-		return chunks
-	}
-	for i := range c.Columns {
-		c.Columns[i] = c.Columns[i].First(c.Rows)
-	}
-	return append(chunks, c)
 }

@@ -34,7 +34,7 @@ func (c *Column) decoderOf(h *pageHeader, b []byte) (decoder, error) {
 		}
 	case encDeltaLength:
 		if p == Bytes {
-			return &lengths{column: c, b: b}, nil
+			return &lengths{b: b}, nil
 		}
 	case encDeltaBytes:
 		if p == Bytes || p == Fixed {
@@ -228,10 +228,9 @@ func (x *differences) decode(v *Slices, n int) (err error) {
 
 // lengths are followed by the texts that have them.
 type lengths struct {
-	column *Column
-	b      []byte
-	d      *delta
-	sizes  []int64
+	b     []byte
+	d     *delta
+	sizes []int64
 }
 
 // begin finds the texts behind the lengths.
@@ -288,7 +287,7 @@ func (p *prefixes) decode(v *Slices, n int) (err error) {
 		if err != nil {
 			return err
 		}
-		p.rest = lengths{column: p.column, b: p.b[at:]}
+		p.rest = lengths{b: p.b[at:]}
 	}
 	p.sizes = sized(p.sizes, n)
 	if err := p.d.read(p.sizes); err != nil {

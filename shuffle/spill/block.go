@@ -7,11 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
-	"sync"
 
-	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/weirflow/weir/internal/base/blockcodec"
 )
 
 // ErrCorrupt says that stored bytes are not what was written. Callers may use
@@ -26,7 +23,7 @@ const MaxBlock = 130 << 20
 // stored as it is.
 type Compression uint8
 
-// The numbers are stored.
+// The numbers are stored, and are those of package blockcodec.
 const (
 	// None stores blocks as they are: for a disk that is faster than the processor.
 	None Compression = iota
@@ -38,41 +35,14 @@ const (
 	Zstd
 )
 
-var compressions = []string{"none", "lz4", "s2", "zstd"}
-
-// String is the name that ParseCompression takes.
-func (c Compression) String() string {
-	if int(c) < len(compressions) {
-		return compressions[c]
-	}
-	return fmt.Sprintf("compression(%d)", uint8(c))
-}
-
-// ParseCompression finds a compression by its name.
-func ParseCompression(name string) (Compression, error) {
-	if i := slices.Index(compressions, name); i >= 0 {
-		return Compression(i), nil
-	}
-	return None, fmt.Errorf("shuffle/spill: unknown compression %q; the supported values are %q", name, compressions)
-}
+// String returns "none", "lz4", "s2" or "zstd".
+func (c Compression) String() string { return blockcodec.Codec(c).String() }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// The coders of zstd are made at their first use. EncodeAll and DecodeAll may be
-// called by many goroutines, and start none.
-var (
-	zstdEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
-		return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false))
-	})
-	zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxMemory(MaxBlock))
-	})
-)
 
 // BlockWriter makes blocks. It has scratch memory and belongs to one goroutine.
 type BlockWriter struct {
 	Compression Compression
-	lz4         lz4.Compressor
 	packed      []byte
 }
 
@@ -102,39 +72,16 @@ func (w *BlockWriter) Append(dst, body []byte) ([]byte, error) {
 }
 
 // pack compresses body; nil where that does not pay.
-func (w *BlockWriter) pack(body []byte) ([]byte, error) {
-	if len(body) < minPack {
+func (w *BlockWriter) pack(body []byte) (_ []byte, err error) {
+	if w.Compression == None || len(body) < minPack {
 		return nil, nil
 	}
-	var packed []byte
-	switch w.Compression {
-	case None:
-		return nil, nil
-	case LZ4:
-		w.packed = slices.Grow(w.packed[:0], lz4.CompressBlockBound(len(body)))
-		n, err := w.lz4.CompressBlock(body, w.packed[:cap(w.packed)])
-		if err != nil {
-			return nil, err
-		}
-		packed = w.packed[:n] // nothing if it cannot be compressed
-	case S2:
-		w.packed = slices.Grow(w.packed[:0], s2.MaxEncodedLen(len(body)))
-		packed = s2.Encode(w.packed[:cap(w.packed)], body)
-	case Zstd:
-		e, err := zstdEncoder()
-		if err != nil {
-			return nil, err
-		}
-		w.packed = e.EncodeAll(body, w.packed[:0])
-		packed = w.packed
-	default:
-		return nil, fmt.Errorf("the supported values are %q", compressions)
-	}
+	w.packed, err = blockcodec.Codec(w.Compression).Append(w.packed[:0], body)
 	// A reader's work for less than a sixteenth would not pay.
-	if len(packed) == 0 || len(packed) > len(body)-len(body)/16 {
-		return nil, nil
+	if err != nil || len(w.packed) > len(body)-len(body)/16 {
+		return nil, err
 	}
-	return packed, nil
+	return w.packed, nil
 }
 
 // minPack is the size below which no block is compressed.
@@ -228,32 +175,8 @@ func (r *BlockReader) unpack(c Compression, packed []byte) ([]byte, error) {
 	if n <= 0 || size == 0 || size > MaxBlock {
 		return nil, r.corrupt("a %s block declares a size of %d bytes", c, size)
 	}
-	packed = packed[n:]
 	r.body = slices.Grow(r.body[:0], int(size))[:size]
-	var (
-		got int
-		err error
-	)
-	switch c {
-	case LZ4:
-		got, err = lz4.UncompressBlock(packed, r.body)
-	case S2:
-		if got, err = s2.DecodedLen(packed); err == nil && got == int(size) {
-			_, err = s2.Decode(r.body, packed)
-		}
-	case Zstd:
-		var d *zstd.Decoder
-		if d, err = zstdDecoder(); err != nil {
-			return nil, fmt.Errorf("shuffle/spill: zstd: %w", err)
-		}
-		var out []byte
-		out, err = d.DecodeAll(packed, r.body[:0])
-		if got = len(out); got == len(r.body) {
-			r.body = out
-		}
-	default:
-		return nil, r.corrupt("a block with %s", c)
-	}
+	got, err := blockcodec.Codec(c).Decompress(r.body, packed[n:])
 	if err != nil {
 		return nil, r.corrupt("a %s block: %v", c, err)
 	}

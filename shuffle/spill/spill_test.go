@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -319,15 +318,7 @@ func TestSplitCovers(t *testing.T) {
 }
 
 func TestCompressionNames(t *testing.T) {
-	for _, c := range []Compression{None, LZ4, S2, Zstd} {
-		if got, err := ParseCompression(c.String()); err != nil || got != c {
-			t.Error(got, err)
-		}
-	}
-	if _, err := ParseCompression("brotli"); err == nil {
-		t.Error("brotli")
-	}
-	if !slices.Contains(compressions, None.String()) || Compression(99).String() != "compression(99)" {
-		t.Error(Compression(99))
+	if got := fmt.Sprint(None, LZ4, S2, Zstd, Compression(99)); got != "none lz4 s2 zstd compression(99)" {
+		t.Error(got)
 	}
 }

@@ -76,7 +76,6 @@ func (a *accepted) run(f *frames) error {
 	})
 	err := a.stop(a.read(f))
 	done.Wait()
-	a.x.close()
 	a.lost(err)
 	if errors.Is(err, errOrdinary) {
 		return nil

@@ -98,7 +98,7 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 	e.charge = uint32(min(max(bytes, memory(c, b), len(data), 1), maxCharge))
 	if z != None {
 		small := bodies.Get().(*encoded)
-		if out, ok := z.compress(small.data[:0], data); ok {
+		if out, ok := compress(z, small.data, data); ok {
 			small.shares.Store(1)
 			small.data = out
 			small.flags = uint8(z)

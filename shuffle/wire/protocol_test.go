@@ -308,7 +308,7 @@ func FuzzFrames(f *testing.F) {
 
 // FuzzBody decodes bodies of batches.
 func FuzzBody(f *testing.F) {
-	for z := range compressions {
+	for z := range Zstd + 1 {
 		b := &flow.Batch[pair]{}
 		for range 100 {
 			b.Append(pair{"name", 3}, 4)
@@ -321,7 +321,6 @@ func FuzzBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, z uint8, body []byte) {
 		x := decompressor{limit: 1 << 16}
-		defer x.close()
 		if Compression(z) != None {
 			var err error
 			if body, err = x.expand(Compression(z), body); err != nil {

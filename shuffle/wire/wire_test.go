@@ -647,14 +647,3 @@ func TestPeerThatSaysNothing(t *testing.T) {
 	}
 	external(t, send(t.Context(), s, 1), l.Addr().String())
 }
-
-func TestCompressionNames(t *testing.T) {
-	for c := range wire.Zstd + 1 {
-		if got, err := wire.ParseCompression(c.String()); err != nil || got != c {
-			t.Error(got, err)
-		}
-	}
-	if _, err := wire.ParseCompression("gzip"); err == nil {
-		t.Error("gzip")
-	}
-}

@@ -3,14 +3,12 @@ package orc
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 
 	"github.com/andybalholm/brotli"
-	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+
+	"github.com/weirflow/weir/internal/base/blockcodec"
 )
 
 // codec is CompressionKind of the specification.
@@ -36,38 +34,23 @@ type decompressor struct {
 
 var (
 	decompressors = sync.Pool{New: func() any { return new(decompressor) }}
-	zstdDecoder   = sync.OnceValue(func() *zstd.Decoder {
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecodeAllCapLimit(true))
-		if err != nil {
-			panic(fmt.Sprintf("orc: a Zstandard decoder with fixed options: %v", err))
-		}
-		return d
-	})
-	errBlockSize = errors.New("it exceeds the compression block size")
+	errBlockSize  = errors.New("it exceeds the compression block size")
 )
 
 // decompress decodes d.compressed into dst, which is longer than a block by slack, and returns the number of bytes.
-func (d *decompressor) decompress(c codec, dst []byte) (n int, err error) {
+func (d *decompressor) decompress(c codec, dst []byte) (int, error) {
 	src := d.compressed
 	switch c {
 	case zlibCodec: // It is raw DEFLATE, without zlib's header.
 		return d.inflater.inflate(dst, src)
 	case snappyCodec:
-		if n, err = s2.DecodedLen(src); err != nil || n > len(dst) {
-			return 0, errors.Join(err, errBlockSize)
-		}
-		_, err = s2.Decode(dst, src)
-		return n, err
+		return blockcodec.S2.Decompress(dst, src)
 	case lzoCodec:
 		return decodeLZO(dst, src)
 	case lz4Codec:
-		return lz4.UncompressBlock(src, dst)
+		return blockcodec.LZ4.Decompress(dst, src)
 	case zstdCodec:
-		out, err := zstdDecoder().DecodeAll(src, dst[:0:len(dst)])
-		if len(out) > 0 && &out[0] != &dst[0] {
-			copy(dst, out)
-		}
-		return len(out), err
+		return blockcodec.Zstd.Decompress(dst, src)
 	}
 	return readAll(dst, brotli.NewReader(bytes.NewReader(src)))
 }

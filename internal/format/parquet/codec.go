@@ -12,7 +12,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+
+	"github.com/weirflow/weir/internal/base/blockcodec"
 )
 
 // Codec is how pages are packed.
@@ -37,23 +38,14 @@ func (c Codec) String() string {
 	return fmt.Sprintf("number %d", int32(c))
 }
 
-// The packers are shared: they keep their tables between calls.
-var (
-	zstdReader = sync.OnceValue(func() *zstd.Decoder {
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxPage))
-		if err != nil {
-			panic(fmt.Sprintf("parquet: a Zstandard decoder with fixed options: %v", err))
-		}
-		return d
-	})
-	zstdWriter = sync.OnceValue(func() *zstd.Encoder {
-		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(0))
-		if err != nil {
-			panic(fmt.Sprintf("parquet: a Zstandard encoder with fixed options: %v", err))
-		}
-		return e
-	})
-)
+// zstdWriter is shared, because it keeps its tables between calls.
+var zstdWriter = sync.OnceValue(func() *zstd.Encoder {
+	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(0))
+	if err != nil {
+		panic(fmt.Sprintf("parquet: a Zstandard encoder with fixed options: %v", err))
+	}
+	return e
+})
 
 // unpack puts what src holds into dst, which has the length that it must have.
 func (c Codec) unpack(dst, src []byte) error {
@@ -65,15 +57,9 @@ func (c Codec) unpack(dst, src []byte) error {
 			n = len(src)
 		}
 	case Snappy:
-		if n, err = s2.DecodedLen(src); err == nil && n == len(dst) {
-			_, err = s2.Decode(dst, src)
-		}
+		n, err = blockcodec.S2.Decompress(dst, src)
 	case Zstd:
-		var out []byte
-		out, err = zstdReader().DecodeAll(src, dst[:0:len(dst)])
-		if n = len(out); n == len(dst) && n > 0 && &out[0] != &dst[0] {
-			copy(dst, out)
-		}
+		n, err = blockcodec.Zstd.Decompress(dst, src)
 	case Gzip:
 		var r *gzip.Reader
 		if r, err = gzip.NewReader(bytes.NewReader(src)); err == nil {
@@ -82,7 +68,7 @@ func (c Codec) unpack(dst, src []byte) error {
 	case Brotli:
 		n, err = fill(dst, brotli.NewReader(bytes.NewReader(src)))
 	case LZ4:
-		n, err = lz4.UncompressBlock(src, dst)
+		n, err = blockcodec.LZ4.Decompress(dst, src)
 	case lz4Hadoop:
 		n, err = unpackHadoop(dst, src)
 	default:
@@ -121,7 +107,7 @@ func unpackHadoop(dst, src []byte) (int, error) {
 	if unpackFrames(dst, src) {
 		return len(dst), nil
 	}
-	return lz4.UncompressBlock(src, dst)
+	return blockcodec.LZ4.Decompress(dst, src)
 }
 
 // unpackFrames is false for what Hadoop did not write, or not with the length of dst.
@@ -134,7 +120,7 @@ func unpackFrames(dst, src []byte) bool {
 				return false
 			}
 			end := 4 + int(binary.BigEndian.Uint32(src))
-			n, err := lz4.UncompressBlock(src[4:end], part)
+			n, err := blockcodec.LZ4.Decompress(part, src[4:end])
 			if err != nil || n == 0 {
 				return false
 			}

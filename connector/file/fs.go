@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // fileSystem is what the connector needs of a file system. It is small so that
@@ -108,13 +109,7 @@ func (osFS) List(dir string) ([]string, error) {
 }
 
 // SyncDir is not confined: it reveals and changes nothing, and is also called for the directories above a sink's.
-func (osFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func (osFS) SyncDir(dir string) error { return atomicfile.SyncDir(os.Open, dir) }
 
 // trail is the folders on the way down to one. A link may lead back up, and is not followed then.
 type trail []fs.FileInfo

@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 func contentsOf(t testing.TB, fs vfs.FS, path string) []byte {
@@ -268,7 +269,7 @@ func TestPowerCut(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		fs := vfs.NewCrashableMem()
 		s := openStore(t, fs, StoreOptions{})
-		if err := syncDir(fs, ""); err != nil {
+		if err := atomicfile.SyncDir(fs.OpenDir, ""); err != nil {
 			t.Fatal(err)
 		}
 		opt := Options{Partitions: 4, Memory: 1}

@@ -4,8 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
+	"github.com/weirflow/weir/internal/base/atomicfile"
 	"github.com/weirflow/weir/shuffle"
 )
 
@@ -66,9 +65,9 @@ func (o *Output) finish() (s Summary, err error) {
 		return s, o.wrap("renaming the file", err)
 	}
 	if !o.opt.NoSync {
-		if err := syncDir(o.fs, o.fs.PathDir(o.path)); err != nil {
+		if err := atomicfile.SyncDir(o.fs.OpenDir, o.fs.PathDir(o.path)); err != nil {
 			// Whether the name survives a loss of power is not known: it is not to be used.
-			return s, errors.Join(err, o.fs.Remove(o.path))
+			return s, errors.Join(o.wrap("syncing the directory", err), o.fs.Remove(o.path))
 		}
 	}
 	return s, nil
@@ -98,15 +97,4 @@ func (o *Output) release() {
 	for i := range o.parts {
 		o.parts[i].chunks = nil
 	}
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return fmt.Errorf("shuffle/spill: opening %s to sync it: %w", dir, err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("shuffle/spill: syncing %s: %w", dir, err)
-	}
-	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // Errors of a store. Callers may use errors.Is.
@@ -198,7 +199,7 @@ func (s *Store) Begin(id ID) (string, error) {
 	_ = s.remove(void) // What cannot be removed is removed when the store opens next.
 	err := s.fs.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = syncDir(s.fs, s.dir)
+		err = atomicfile.SyncDir(s.fs.OpenDir, s.dir)
 	}
 	if err != nil {
 		s.Drop(id)

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // Dir is a [Store] in a directory of one machine.
@@ -49,13 +51,7 @@ func (d Dir) Lock() (io.Closer, error) {
 }
 
 // Sync makes the names of the files durable.
-func (d Dir) Sync() error {
-	handle, err := d.FS.OpenDir(d.Path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(handle.Sync(), handle.Close())
-}
+func (d Dir) Sync() error { return atomicfile.SyncDir(d.FS.OpenDir, d.Path) }
 
 // List implements [Store].
 func (d Dir) List() ([]string, error) { return d.FS.List(d.Path) }

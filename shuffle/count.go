@@ -2,7 +2,6 @@ package shuffle
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math/bits"
 
 	"github.com/zeebo/xxh3"
@@ -54,7 +53,7 @@ func NewSummer(t *codec.Type) *Summer { return &Summer{codec: t} }
 // Batch is the count of a batch's records. The error is that of a record's own
 // encoding.
 func (s *Summer) Batch(b *flow.Rows) (c Count, err error) {
-	defer encodeError(&err)
+	defer RecoverEncodeError("shuffle", &err)
 	l := s.codec.Layout()
 	for i := range b.Values.Len {
 		s.buf = s.codec.AppendStable(s.buf[:0], l.At(b.Values.Data, i))
@@ -66,16 +65,4 @@ func (s *Summer) Batch(b *flow.Rows) (c Count, err error) {
 	}
 	c.Records = int64(b.Values.Len)
 	return c, nil
-}
-
-// encodeError turns the panic of a record that cannot be encoded into an error. It
-// is to be deferred.
-func encodeError(err *error) {
-	switch r := recover().(type) {
-	case nil:
-	case *codec.EncodeError:
-		*err = fmt.Errorf("shuffle: a record: %w", r)
-	default:
-		panic(r) // Not one of ours: a user's marshaler has panicked.
-	}
 }

@@ -61,7 +61,7 @@ func (r *Recorder) add(b *flow.Rows) (err error) {
 			return err
 		}
 	}
-	defer encodeError(&err)
+	defer RecoverEncodeError("shuffle", &err)
 	if len(r.data) == 0 {
 		if r.data, err = appendInFlightHeader(r.data, r.codec.Schema()); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package shuffle
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/weirflow/weir/flow"
@@ -65,3 +66,15 @@ func ReceiverOf[T any](to Taker) Receiver[T] { return taking[T]{to} }
 type taking[T any] struct{ to Taker }
 
 func (r taking[T]) Receive(b *flow.Batch[T]) error { return r.to.Take(flow.RowsOf(b)) }
+
+// RecoverEncodeError turns the panic of a record that cannot be encoded into an error of the package pkg. It must be
+// deferred directly.
+func RecoverEncodeError(pkg string, err *error) {
+	switch r := recover().(type) {
+	case nil:
+	case *codec.EncodeError:
+		*err = fmt.Errorf("%s: a record: %w", pkg, r)
+	default:
+		panic(r) // A user's function has panicked.
+	}
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -163,11 +164,11 @@ func finite(x float64) any {
 }
 
 func decimal(v *parquet.Slices, i, scale int) json.Number {
-	return json.Number(new(big.Rat).SetFrac(unscaled(v, i), powerOfTen(scale)).FloatString(scale))
+	return json.Number(new(big.Rat).SetFrac(unitsOf(v, i), unscaled.PowerOfTen(scale)).FloatString(scale))
 }
 
-// unscaled returns the digits of a decimal, or an integer.
-func unscaled(v *parquet.Slices, i int) *big.Int {
+// unitsOf returns the digits of a decimal, or an integer.
+func unitsOf(v *parquet.Slices, i int) *big.Int {
 	units := new(big.Int)
 	switch {
 	case i < len(v.Int32s):
@@ -175,16 +176,10 @@ func unscaled(v *parquet.Slices, i int) *big.Int {
 	case i < len(v.Int64s):
 		units.SetInt64(v.Int64s[i])
 	case i < len(v.Texts):
-		b := []byte(v.Texts[i])
-		units.SetBytes(b)
-		if len(b) > 0 && int8(b[0]) < 0 {
-			units.Sub(units, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-		}
+		return unscaled.Int([]byte(v.Texts[i]))
 	}
 	return units
 }
-
-func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
 
 // timestamp formats a bound, truncated to milliseconds. A timestamp_ntz is local, and has no zone.
 func timestamp(micros int64, local bool) string {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -110,9 +111,9 @@ func (c *keyColumn) encoder(stored parquet.Schema, current **parquet.Values) fun
 	var convert func(key []byte, v *parquet.Slices, i int) []byte
 	switch {
 	case c.sqlType.Kind == table.Decimal:
-		factor := powerOfTen(c.sqlType.Scale - stored.Scale)
+		factor := unscaled.PowerOfTen(c.sqlType.Scale - stored.Scale)
 		convert = func(key []byte, v *parquet.Slices, i int) []byte {
-			units := unscaled(v, i)
+			units := unitsOf(v, i)
 			return appendDecimal(key, units.Mul(units, factor))
 		}
 	case stored.Meaning == parquet.Date && stored.Physical == parquet.Int32 && c.typ != "date":
@@ -165,7 +166,7 @@ func (k *keyColumns) partitionOf(values pairs) ([]byte, error) {
 		case c.sqlType.Kind == table.Decimal:
 			var x *big.Rat
 			if x, ok = new(big.Rat).SetString(text); ok {
-				key = appendDecimal(key, x.Mul(x, new(big.Rat).SetInt(powerOfTen(c.sqlType.Scale))).Num())
+				key = appendDecimal(key, x.Mul(x, new(big.Rat).SetInt(unscaled.PowerOfTen(c.sqlType.Scale))).Num())
 			}
 		default:
 			var n int64

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -77,11 +78,7 @@ func unscaledBytes(v string) (int64, *big.Int) {
 		copy(b[8-len(v):], v)
 		return int64(binary.BigEndian.Uint64(b[:])), nil
 	}
-	n := new(big.Int).SetBytes([]byte(v))
-	if fill != 0 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v))))
-	}
-	return 0, n
+	return 0, unscaled.Int([]byte(v))
 }
 
 // pointed puts the point into a number, such as "-12.50".

@@ -3,6 +3,7 @@ package iceberg
 import (
 	"fmt"
 
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -43,7 +44,7 @@ func storageOf(typ string) (parquet.Schema, bool) {
 }
 
 // decimalSize returns the number of bytes that a decimal with the given precision needs.
-func decimalSize(digits int) int { return powerOfTen(digits).BitLen()/8 + 1 }
+func decimalSize(digits int) int { return unscaled.PowerOfTen(digits).BitLen()/8 + 1 }
 
 // firstEntry selects the first value for every row of a batch.
 var firstEntry [parquet.ScanRows]uint32
@@ -54,8 +55,8 @@ func constantColumn(s *parquet.Schema, v string) *parquet.Values {
 	n, _ := whole(v)
 	x, _ := double(v)
 	if s.Meaning == parquet.Decimal {
-		n = unscaledOf(v).Int64()
-		v = twosComplement(unscaledOf(v), s.Length)
+		n = unscaled.Int([]byte(v)).Int64()
+		v = twosComplement(unscaled.Int([]byte(v)), s.Length)
 	}
 	switch s.Physical {
 	case parquet.Bool:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -128,17 +129,6 @@ func decimalOf(typ string) (digits, scale int, ok bool) {
 	return digits, scale, n == 2 && 0 <= scale && scale <= 38 && 0 < digits && digits <= 38
 }
 
-func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
-
-// unscaledOf decodes the binary form of a decimal: big-endian two's complement.
-func unscaledOf(v string) *big.Int {
-	n := new(big.Int).SetBytes([]byte(v))
-	if v != "" && v[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v))))
-	}
-	return n
-}
-
 // twosComplement encodes a number in size bytes, big-endian.
 func twosComplement(n *big.Int, size int) string {
 	modulus := new(big.Int).Lsh(big.NewInt(1), uint(8*size))
@@ -148,12 +138,12 @@ func twosComplement(n *big.Int, size int) string {
 // decimalNumber decodes a decimal, and decimalValue encodes it.
 func decimalNumber(typ, v string) *big.Rat {
 	_, scale, _ := decimalOf(typ)
-	return new(big.Rat).SetFrac(unscaledOf(v), powerOfTen(min(max(scale, 0), 38)))
+	return new(big.Rat).SetFrac(unscaled.Int([]byte(v)), unscaled.PowerOfTen(min(max(scale, 0), 38)))
 }
 
 func decimalValue(typ string, number *big.Rat) string {
 	_, scale, _ := decimalOf(typ)
-	n := new(big.Int).Mul(number.Num(), powerOfTen(min(max(scale, 0), 38)))
+	n := new(big.Int).Mul(number.Num(), unscaled.PowerOfTen(min(max(scale, 0), 38)))
 	n.Quo(n, number.Denom())
 	return twosComplement(n, n.BitLen()/8+1)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/scheduler/job"
 )
@@ -175,7 +176,7 @@ func (r *reporter) listener() scheduler.Listener {
 		},
 		Read: func(x scheduler.Read) {
 			r.update(func() {
-				r.note(fmt.Sprintf("attempt %d: checkpoint %d restored, %s from local files, %s from storage", x.Attempt, x.Epoch, size(x.Local), size(x.Storage)))
+				r.note(fmt.Sprintf("attempt %d: checkpoint %d restored, %s from local files, %s from storage", x.Attempt, x.Epoch, size.Format(x.Local), size.Format(x.Storage)))
 			})
 		},
 		Told: func(_ flow.OperatorID, text string) { r.update(func() { r.note(text) }) },
@@ -186,17 +187,4 @@ func (r *reporter) listener() scheduler.Listener {
 			})
 		},
 	}
-}
-
-// size is a number of bytes for people.
-func size(n int64) string {
-	switch {
-	case n >= 1<<30:
-		return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
-	case n >= 1<<20:
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	case n >= 1<<10:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return fmt.Sprintf("%d B", n)
 }

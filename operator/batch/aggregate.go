@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"context"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle"
@@ -44,7 +42,10 @@ func (m mergeable[K, In, A, Out]) impl() (*operator.BatchImpl, error) {
 	}
 	hash := c.Hash.(operator.HashFunc[operator.KeyValue[K, A]])
 	return &operator.BatchImpl{Combine: c, Steps: true, New: func() operator.Operator {
-		return &grouping[K, In, A, Out]{base: base[operator.KeyValue[K, A], Out]{hash: hash}, m: m}
+		g := &grouping[K, In, A, Out]{m: m}
+		g.hash = hash
+		g.result = m.result
+		return g
 	}}, nil
 }
 
@@ -111,18 +112,18 @@ func (c *combiner[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 
 // grouping merges what combiners send, and gives each key's result in the end.
 type grouping[K comparable, In, A, Out any] struct {
-	base[operator.KeyValue[K, A], Out]
+	grouped[K, operator.KeyValue[K, A], A, Out]
 	m       mergeable[K, In, A, Out]
 	grouper *Grouper[K, A]
-	results operator.Cursor
 }
 
 func (g *grouping[K, In, A, Out]) Inlet(flow.Port) any { return g }
 
 // Open makes the groups.
 func (g *grouping[K, In, A, Out]) Open(ctx *operator.Context) (err error) {
-	g.open(ctx, g.emit)
-	g.step = func() error { return g.lend(g.grouper.emitStep) }
+	const what = "the merging of spilled groups"
+	g.open(ctx, func() error { return g.sendResults(what, g.grouper.Emit) })
+	g.step = func() error { return g.sendResults(what, g.grouper.emitStep) }
 	g.grouper, err = NewGrouper[K](GrouperOptions[A]{New: g.m.make, Merge: g.m.merge,
 		Memory: ctx.Batch.Memory, FS: ctx.Batch.FS, Dir: ctx.Batch.Dir})
 	return err
@@ -148,36 +149,6 @@ func (g *grouping[K, In, A, Out]) Receive(b *flow.Batch[operator.KeyValue[K, A]]
 	}
 	g.cursor.Leave()
 	return nil
-}
-
-func (g *grouping[K, In, A, Out]) emit() error { return g.lend(g.grouper.Emit) }
-
-// lend sends the results of the groups that emit lends.
-func (g *grouping[K, In, A, Out]) lend(emit func(context.Context, func(*flow.Batch[operator.KeyValue[K, A]]) error) error) error {
-	g.cursor.EnterNote(note("the merging of spilled groups"))
-	err := emit(g.Task.Context(), func(b *flow.Batch[operator.KeyValue[K, A]]) error {
-		g.batch.Truncate()
-		operator.Enter(&g.results, b)
-		for i := range b.Values {
-			g.results.I = i
-			out, t := g.m.result(b.Values[i].Key, &b.Values[i].Value)
-			g.batch.Append(out, t)
-		}
-		g.results.Leave()
-		err := g.out.Send(&g.batch)
-		g.batch.Reset()
-		return err
-	})
-	g.cursor.LeaveNote()
-	return err
-}
-
-// Failing tells the record or group in hand.
-func (g *grouping[K, In, A, Out]) Failing() string {
-	if s := g.results.Failing(); s != "" {
-		return s
-	}
-	return g.cursor.Failing()
 }
 
 // Close removes the files.

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"context"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle/spill"
@@ -76,3 +78,38 @@ func (b *base[In, Out]) end() error {
 
 // note describes what is done with records that are not in hand any more.
 func note(what string) func() string { return func() string { return what } }
+
+// grouped is the base of an operator that holds an accumulator for each key, and sends one result for each.
+type grouped[K comparable, In, A, Out any] struct {
+	base[In, Out]
+	result  func(k K, acc *A) (Out, flow.Time)
+	results operator.Cursor
+}
+
+// sendResults sends the results of the groups that emit passes on. what describes the work that emit does in between.
+func (g *grouped[K, In, A, Out]) sendResults(what string, emit func(context.Context, func(*flow.Batch[operator.KeyValue[K, A]]) error) error) error {
+	g.cursor.EnterNote(note(what))
+	err := emit(g.Task.Context(), func(b *flow.Batch[operator.KeyValue[K, A]]) error {
+		g.batch.Truncate()
+		operator.Enter(&g.results, b)
+		for i := range b.Values {
+			g.results.I = i
+			out, t := g.result(b.Values[i].Key, &b.Values[i].Value)
+			g.batch.Append(out, t)
+		}
+		g.results.Leave()
+		err := g.out.Send(&g.batch)
+		g.batch.Reset()
+		return err
+	})
+	g.cursor.LeaveNote()
+	return err
+}
+
+// Failing describes the current group or record.
+func (g *grouped[K, In, A, Out]) Failing() string {
+	if s := g.results.Failing(); s != "" {
+		return s
+	}
+	return g.cursor.Failing()
+}

@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"context"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -24,25 +22,24 @@ func NewReduce[K comparable, T any](key operator.Key[T, K], f func(acc, v T) T) 
 func folding[K comparable, In, A, Out any](key operator.Key[In, K], add func(acc *A, fresh bool, v *In, t flow.Time),
 	result func(k K, acc *A) (Out, flow.Time)) *operator.BatchImpl {
 	return &operator.BatchImpl{Steps: true, New: func() operator.Operator {
-		return &folder[K, In, A, Out]{base: base[In, Out]{hash: key.Hash}, key: key.Of, add: add, result: result}
+		return &folder[K, In, A, Out]{grouped: grouped[K, In, A, Out]{base: base[In, Out]{hash: key.Hash}, result: result}, key: key.Of, add: add}
 	}}
 }
 
 type folder[K comparable, In, A, Out any] struct {
-	base[In, Out]
-	key     func(In) K
-	add     func(acc *A, fresh bool, v *In, t flow.Time)
-	result  func(k K, acc *A) (Out, flow.Time)
-	groups  *Folder[K, In, A]
-	results operator.Cursor
+	grouped[K, In, A, Out]
+	key    func(In) K
+	add    func(acc *A, fresh bool, v *In, t flow.Time)
+	groups *Folder[K, In, A]
 }
 
 func (o *folder[K, In, A, Out]) Inlet(flow.Port) any { return o }
 
 // Open makes the groups.
 func (o *folder[K, In, A, Out]) Open(ctx *operator.Context) (err error) {
-	o.open(ctx, func() error { return o.lend(o.groups.Emit) })
-	o.step = func() error { return o.lend(o.groups.emitStep) }
+	const what = "the folding of spilled records"
+	o.open(ctx, func() error { return o.sendResults(what, o.groups.Emit) })
+	o.step = func() error { return o.sendResults(what, o.groups.emitStep) }
 	o.groups, err = NewFolder(FolderOptions[K, In, A]{Key: o.key, Add: o.add,
 		Memory: ctx.Batch.Memory, FS: ctx.Batch.FS, Dir: ctx.Batch.Dir})
 	return err
@@ -60,34 +57,6 @@ func (o *folder[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 	}
 	o.cursor.Leave()
 	return nil
-}
-
-// lend sends the results of the groups that emit lends.
-func (o *folder[K, In, A, Out]) lend(emit func(context.Context, func(*flow.Batch[operator.KeyValue[K, A]]) error) error) error {
-	o.cursor.EnterNote(note("the folding of spilled records"))
-	err := emit(o.Task.Context(), func(b *flow.Batch[operator.KeyValue[K, A]]) error {
-		o.batch.Truncate()
-		operator.Enter(&o.results, b)
-		for i := range b.Values {
-			o.results.I = i
-			out, t := o.result(b.Values[i].Key, &b.Values[i].Value)
-			o.batch.Append(out, t)
-		}
-		o.results.Leave()
-		err := o.out.Send(&o.batch)
-		o.batch.Reset()
-		return err
-	})
-	o.cursor.LeaveNote()
-	return err
-}
-
-// Failing tells the record or group in hand.
-func (o *folder[K, In, A, Out]) Failing() string {
-	if s := o.results.Failing(); s != "" {
-		return s
-	}
-	return o.cursor.Failing()
 }
 
 // Close removes the files.

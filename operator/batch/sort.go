@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/internal/engine/extsort"
+	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
@@ -149,7 +150,7 @@ func (s *Sorter[T]) Add(ctx context.Context, b *flow.Batch[T]) error {
 }
 
 func (s *Sorter[T]) add(ctx context.Context, b *flow.Batch[T]) (err error) {
-	defer encodeError(&err)
+	defer shuffle.RecoverEncodeError("operator/batch", &err)
 	if s.keyOf == nil && len(b.Hashes) != len(b.Values) {
 		return fmt.Errorf("operator/batch: %d records to be sorted by hash came with %d hashes", len(b.Values), len(b.Hashes))
 	}
@@ -204,18 +205,6 @@ func sortError(err error) error {
 		return fmt.Errorf("operator/batch: sorting: %w: %w", spill.ErrCorrupt, err)
 	}
 	return fmt.Errorf("operator/batch: sorting: %w", err)
-}
-
-// encodeError turns the panic of a record that cannot be encoded into an error. It
-// is to be deferred.
-func encodeError(err *error) {
-	switch r := recover().(type) {
-	case nil:
-	case *codec.EncodeError:
-		*err = fmt.Errorf("operator/batch: a record: %w", r)
-	default:
-		panic(r) // Not one of ours: a user's function has panicked.
-	}
 }
 
 // Sort ends the input and returns the output. Runs are merged until few enough are left for the final merge, which is

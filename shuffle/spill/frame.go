@@ -104,15 +104,3 @@ func parseColumns(src []byte, c *codec.Type, n *numbers, flags byte, b *flow.Row
 	}
 	return rest, err
 }
-
-// encodeError turns the panic of a record that cannot be encoded into an error. It
-// is to be deferred.
-func encodeError(err *error) {
-	switch r := recover().(type) {
-	case nil:
-	case *codec.EncodeError:
-		*err = fmt.Errorf("shuffle/spill: a record: %w", r)
-	default:
-		panic(r) // Not one of ours: a user's marshaler has panicked.
-	}
-}

@@ -185,7 +185,7 @@ func (o *Output) add(ctx context.Context, p int, b *flow.Rows) error {
 }
 
 func (o *Output) take(ctx context.Context, p int, b *flow.Rows, from, to int) (err error) {
-	defer encodeError(&err)
+	defer shuffle.RecoverEncodeError("shuffle/spill", &err)
 	if o.nums != nil && to-from > maxRows {
 		return o.halve(ctx, p, b, from, to)
 	}

@@ -1,4 +1,4 @@
-// Package size reads sizes as people write them: 512MiB, 1.5 GiB, 64k.
+// Package size parses and formats sizes as people write them: 512MiB, 1.5 GiB, 64k.
 //
 // With an i a unit counts by 1024, everywhere. Without one it means what the flag or key has meant since it was
 // released, and that differs: see [Decimal] and [Binary]. So texts for people say MiB and GiB.
@@ -47,4 +47,17 @@ func Parse(text string, thousand int64) (int64, error) {
 		return 0, fmt.Errorf("%q is out of range for a size", text)
 	}
 	return int64(n), nil
+}
+
+// Format writes a number of bytes with a binary unit and one decimal place, such as 1.5 GiB.
+func Format(n int64) string {
+	switch {
+	case n >= 1<<30:
+		return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
+	case n >= 1<<20:
+		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
+	case n >= 1<<10:
+		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
+	}
+	return fmt.Sprintf("%d B", n)
 }

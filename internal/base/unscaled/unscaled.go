@@ -10,13 +10,21 @@ import (
 // Max bounds the length of a value, in bytes, and its scale. Callers check it, because conversion takes more than linear time.
 const Max = 1000
 
-// Text formats a decimal.
-func Text(value []byte, scale int) string {
+// Int decodes an unscaled value.
+func Int(value []byte) *big.Int {
 	x := new(big.Int).SetBytes(value)
 	if len(value) > 0 && value[0] >= 0x80 {
 		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(value))))
 	}
-	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(scale, -scale))), nil)
+	return x
+}
+
+// PowerOfTen returns 10 to the power of n.
+func PowerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
+
+// Text formats a decimal.
+func Text(value []byte, scale int) string {
+	x, power := Int(value), PowerOfTen(max(scale, -scale))
 	if scale < 0 {
 		return x.Mul(x, power).String()
 	}

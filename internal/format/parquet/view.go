@@ -7,6 +7,8 @@ import (
 	"math/big"
 	"slices"
 	"strings"
+
+	"github.com/weirflow/weir/internal/base/unscaled"
 )
 
 // View says which columns and rows of a file belong to a table whose log names the file.
@@ -81,7 +83,7 @@ func AppendKey(b []byte, s *Schema, v *Values, row int) []byte {
 	}
 	b = append(b, 1)
 	if s.Meaning == Decimal {
-		return appendSized(b, unscaled(s, v, row))
+		return appendSized(b, decimalKey(s, v, row))
 	}
 	number := func(n int64) []byte {
 		if (s.Meaning == Timestamp || s.Meaning == TimeOfDay) && s.Unit == Millis {
@@ -117,8 +119,8 @@ func appendSized[S string | []byte](b []byte, text S) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// unscaled is a decimal without its point: its sign, and the bytes of its size.
-func unscaled(s *Schema, v *Values, row int) []byte {
+// decimalKey is a decimal without its point: its sign, and the bytes of its size.
+func decimalKey(s *Schema, v *Values, row int) []byte {
 	n := new(big.Int)
 	switch s.Physical {
 	case Int32:
@@ -126,11 +128,7 @@ func unscaled(s *Schema, v *Values, row int) []byte {
 	case Int64:
 		n.SetInt64(v.Int64s[row])
 	default:
-		text := v.Texts[row]
-		n.SetBytes([]byte(text))
-		if len(text) > 0 && text[0]&0x80 != 0 { // two's complement
-			n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(text))))
-		}
+		n = unscaled.Int([]byte(v.Texts[row]))
 	}
 	return append([]byte{byte(n.Sign() + 1)}, n.Bytes()...)
 }

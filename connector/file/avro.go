@@ -2,6 +2,7 @@ package file
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -207,8 +208,8 @@ func (c *avroCursor[T]) load() (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	count, n := avroLong(head)
-	size, m := avroLong(head[max(n, 0):])
+	count, n := binary.Varint(head)
+	size, m := binary.Varint(head[max(n, 0):])
 	switch {
 	case n <= 0 || m <= 0 || count < 0 || size < 0:
 		return false, fmt.Errorf("%w: no Avro block begins at byte %d", errCorrupt, at)

@@ -108,7 +108,7 @@ func (h *avroHeader) parse() bool {
 }
 
 func (h *avroHeader) long() (int64, bool) {
-	v, n := avroLong(h.buf[h.at:])
+	v, n := binary.Varint(h.buf[h.at:])
 	if n < 0 {
 		h.err = errBadMap
 		return 0, false
@@ -133,10 +133,6 @@ func (h *avroHeader) bytes() ([]byte, bool) {
 	h.at += int(n)
 	return b, true
 }
-
-// avroLong reads Avro's long: a zigzag varint. n is 0 if b is too short, and less
-// than 0 if it is none.
-func avroLong(b []byte) (v int64, n int) { return binary.Varint(b) }
 
 // avroInput reads pieces of a file, through one buffer for the small ones.
 type avroInput struct {

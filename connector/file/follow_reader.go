@@ -115,17 +115,7 @@ func (r *followReader[T]) step(g *growing[T], into *operator.Records[T], max int
 		g.cur.(interface{ grown(size int64) }).grown(g.limit)
 	}
 	if err == nil {
-		g.from = g.cur.position().Line
-		done, err = g.cur.read(into, max)
-		g.data.At = g.cur.position()
-		g.got = len(into.Values)
-		g.records += int64(g.got)
-		if c, ok := g.cur.(wants); ok && !g.compared && g.records > 0 && (done || g.records >= sampled) && err == nil {
-			g.compared = true
-			if !r.env.unmatched(c, &g.data, g.records) {
-				r.env.compare(c, &g.data, g.records, done)
-			}
-		}
+		done, err = g.readCursor(&r.env, into, max)
 	}
 	into.Bytes = g.in.read - before
 	if errors.Is(err, errCorrupt) {

@@ -82,8 +82,20 @@ func (c *parquetRows) open(fields, chosen []field) (err error) {
 	if err := c.matchConditions(names, fields); err != nil {
 		return err
 	}
+	skip, err := c.seek()
+	if err == nil && skip > 0 {
+		if err = c.openGroup(); err == nil {
+			c.pass(int(skip))
+		}
+	}
+	return err
+}
+
+// seek prepares the row-level deletes and moves to the row group of the split's saved position. It returns the number of
+// rows of that group that were read before.
+func (c *parquetRows) seek() (int64, error) {
 	if err := c.matchDeleted(); err != nil {
-		return err
+		return 0, err
 	}
 	groups := c.footer.Groups
 	for i := c.d.Start; i < min(c.d.End, int64(len(groups))); i++ {
@@ -91,20 +103,14 @@ func (c *parquetRows) open(fields, chosen []field) (err error) {
 	}
 	if c.nothing {
 		c.row = c.total
-		return nil
+		return 0, nil
 	}
 	at := min(c.d.At.Row, c.total)
 	for c.row < at && groups[c.group].Rows <= at-c.row {
 		c.row += groups[c.group].Rows
 		c.group++
 	}
-	if c.row < at {
-		if err := c.openGroup(); err != nil {
-			return err
-		}
-		c.pass(int(at - c.row))
-	}
-	return nil
+	return at - c.row, nil
 }
 
 // readFooter gives the names of the file's columns.

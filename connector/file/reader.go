@@ -133,22 +133,12 @@ func (r *reader[T]) step(h *held[T], into *operator.Records[T], max int) (done b
 		h.cur, err = r.open(h.in, h.data, &r.env)
 	}
 	if err == nil {
-		h.from = h.cur.position().Line
-		done, err = h.cur.read(into, max)
-		h.got = len(into.Values)
-		at := h.cur.position()
-		if at.Read < h.data.At.Read { // a decoder's read-ahead differs from run to run
-			at.Read = h.data.At.Read
+		before := h.data.At.Read
+		done, err = h.readCursor(&r.env, into, max)
+		if h.data.At.Read < before { // a decoder's read-ahead differs from run to run
+			h.data.At.Read = before
 		}
-		into.Progress = at.Read - h.data.At.Read
-		h.data.At = at
-		h.records += int64(len(into.Values))
-		if !h.compared && h.records > 0 && (done || h.records >= sampled) && err == nil {
-			h.compared = true
-			if c, ok := h.cur.(wants); ok && !r.env.unmatched(c, &h.data, h.records) {
-				r.env.compare(c, &h.data, h.records, done)
-			}
-		}
+		into.Progress = h.data.At.Read - before
 	}
 	into.Bytes = h.in.read - h.read
 	h.read = h.in.read
@@ -178,6 +168,23 @@ func (r *reader[T]) step(h *held[T], into *operator.Records[T], max int) (done b
 		return false, err
 	}
 	return true, h.close()
+}
+
+// readCursor reads once from the open cursor and records its position. After the first records it reports the fields of T
+// that the file lacks.
+func (h *held[T]) readCursor(env *environment, into *operator.Records[T], max int) (done bool, err error) {
+	h.from = h.cur.position().Line
+	done, err = h.cur.read(into, max)
+	h.data.At = h.cur.position()
+	h.got = len(into.Values)
+	h.records += int64(h.got)
+	if !h.compared && h.records > 0 && (done || h.records >= sampled) && err == nil {
+		h.compared = true
+		if c, ok := h.cur.(wants); ok && !env.unmatched(c, &h.data, h.records) {
+			env.compare(c, &h.data, h.records, done)
+		}
+	}
+	return done, err
 }
 
 func (h *held[T]) close() error {

@@ -64,22 +64,10 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		}
 		c.of = append(c.of, v)
 	}
-	if err := c.matchDeleted(); err != nil {
+	skip, err := c.seek()
+	if err != nil || skip == 0 {
 		return err
 	}
-	groups := c.footer.Groups
-	for i := c.d.Start; i < min(c.d.End, int64(len(groups))); i++ {
-		c.total += groups[i].Rows
-	}
-	at := min(c.d.At.Row, c.total)
-	for c.row < at && groups[c.group].Rows <= at-c.row {
-		c.row += groups[c.group].Rows
-		c.group++
-	}
-	if c.row == at {
-		return nil
-	}
-	skip := at - c.row
 	if err := c.openGroup(); err != nil {
 		return err
 	}
@@ -93,7 +81,8 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 			return err
 		}
 	}
-	c.row, c.left = at, c.left-skip
+	c.row += skip
+	c.left -= skip
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/internal/format/xlsx"
 )
 
@@ -155,7 +156,7 @@ func convertSheet(in *input, name string) (io.ReadCloser, error) {
 				line = append(line, ',')
 			}
 			if i < len(cells) && cells[i] != (xlsx.Cell{}) {
-				line = appendQuoted(line, cells[i].Text, ',')
+				line = csv.AppendQuoted(line, cells[i].Text, ',')
 			}
 		}
 		_, err = to.Write(append(line, '\n'))

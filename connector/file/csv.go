@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -65,7 +66,7 @@ type csvCursor[T any] struct {
 	env    *environment
 	fields []field
 	table  *csvTable // nil as long as no header has come
-	dialect
+	csv.Dialect
 	single bool
 	// header, if set, finds the header instead of the fields, and sets them.
 	header func(*finder, *lines) (*head, error)
@@ -81,9 +82,9 @@ type csvCursor[T any] struct {
 	open      bool
 	firstLen  int
 	firstLine int64
-	scan      scan
-	quotes    bool  // the record that was returned last may have quotes or escapes
-	cells     cells // of such a record
+	scan      csv.Scan
+	quotes    bool      // the record that was returned last may have quotes or escapes
+	cells     csv.Cells // of such a record
 }
 
 // headBlock is how much of a file is read at once to see its header again.
@@ -127,9 +128,9 @@ func (c *csvCursor[T]) begin(d splitData) error {
 	if c.table, err = newCSVTable(c.fields, h.names, from, f.csvSettings); err != nil {
 		return errors.Join(unfit(err), l.close())
 	}
-	c.dialect = f.dialect(h.comma)
-	if h.blanks && c.trim == trimNone {
-		c.trim = trimFirst
+	c.Dialect = f.dialect(h.comma)
+	if h.blanks && c.Trim == csv.TrimNone {
+		c.Trim = csv.TrimFirst
 	}
 	if h.quoted {
 		clear(c.table.empty)
@@ -168,7 +169,7 @@ func (c *csvCursor[T]) begin(d splitData) error {
 
 // prepare is called when all is known about the file.
 func (c *csvCursor[T]) prepare() {
-	c.usual = c.table.usual(&c.dialect, c.lines)
+	c.usual = c.table.usual(&c.Dialect, c.lines)
 	c.reuse = !slices.ContainsFunc(c.fields, func(f field) bool { return f.typ.Kind() == reflect.String }) // they are parts of the block
 }
 
@@ -215,7 +216,7 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 			return done, err
 		}
 		i++ // what is passed over costs time too
-		if (len(rec) == 0 || rec[0] == c.comma && c.nothing(rec, "")) && !c.keeps(rec) {
+		if (len(rec) == 0 || rec[0] == c.Comma && c.Blank(rec, "")) && !c.keeps(rec) {
 			continue
 		}
 		if reason := c.misread(rec); reason != "" {
@@ -230,7 +231,7 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 		if reason := c.parse(rec, unsafe.Pointer(&into.Values[n])); reason != "" {
 			into.Values[n] = zero
 			into.Values = into.Values[:n]
-			if c.nothing(rec, " \t") {
+			if c.Blank(rec, " \t") {
 				continue
 			}
 			if rec[0] == '#' && c.env.set.comment == 0 {
@@ -323,14 +324,14 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 			if c.env.set.comment != 0 && len(rec) > 0 && rec[0] == c.env.set.comment {
 				return nil, true, false, nil
 			}
-			c.quotes = !c.noQuotes && bytes.IndexByte(rec, '"') >= 0 || c.escape != 0 && bytes.IndexByte(rec, c.escape) >= 0
+			c.quotes = !c.NoQuotes && bytes.IndexByte(rec, '"') >= 0 || c.Escape != 0 && bytes.IndexByte(rec, c.Escape) >= 0
 			if !c.quotes || c.single {
 				return rec, true, false, nil
 			}
-			c.scan = scan{}
+			c.scan = csv.Scan{}
 		}
 		switch {
-		case !c.goesOn(rec, &c.scan):
+		case !c.Continues(rec, &c.scan):
 			if !c.open {
 				return rec, true, false, nil
 			}
@@ -359,17 +360,17 @@ const quotesAdvice = "set NoQuotes if quotes in this file are literal characters
 // check tells what is wrong with a record of several lines, so that only its first
 // line is given up. What is wrong with its values is not looked at.
 func (c *csvCursor[T]) check(rec []byte) string {
-	if reason := c.cut(rec, &c.cells); reason != "" {
+	if reason := c.Cut(rec, &c.cells); reason != "" {
 		return reason
 	}
-	if c.noQuotes || c.comma != '\t' && c.comma != '|' {
+	if c.NoQuotes || c.Comma != '\t' && c.Comma != '|' {
 		return ""
 	}
 	// In files whose writer quotes nothing a lone quote would join rows. Texts with line breaks have no tabs as a rule, and
 	// never as many in each line as a row has.
 	lines := 0
 	for line := range bytes.Lines(rec) {
-		if bytes.Count(line, []byte{c.comma}) != len(c.table.set1)-1 {
+		if bytes.Count(line, []byte{c.Comma}) != len(c.table.set1)-1 {
 			return ""
 		}
 		lines++
@@ -398,8 +399,8 @@ func (c *csvCursor[T]) position() position {
 // parse sets the fields of the record at p. It returns what is wrong.
 func (c *csvCursor[T]) parse(rec []byte, p unsafe.Pointer) string {
 	if c.quotes {
-		if reason := c.cut(rec, &c.cells); reason != "" {
-			if c.single && strings.HasSuffix(reason, notClosed) {
+		if reason := c.Cut(rec, &c.cells); reason != "" {
+			if c.single && strings.HasSuffix(reason, csv.NotClosed) {
 				reason += " on the same line, as SingleLine and Follow require; " + quotesAdvice
 			}
 			return reason
@@ -410,20 +411,20 @@ func (c *csvCursor[T]) parse(rec []byte, p unsafe.Pointer) string {
 	set1 := c.table.set1
 	for i := 0; ; i++ {
 		value := rec
-		j := bytes.IndexByte(rec, c.comma)
+		j := bytes.IndexByte(rec, c.Comma)
 		if j >= 0 {
 			value = rec[:j]
 		}
 		if i >= len(set1) {
-			if c.nothing(rec, " ") {
+			if c.Blank(rec, " ") {
 				return "" // separators behind the last column
 			}
-			return c.table.count(bytes.Count(rec, []byte{c.comma})+i+1, "")
+			return c.table.count(bytes.Count(rec, []byte{c.Comma})+i+1, "")
 		}
 		if set := set1[i]; set != nil {
 			v := stringOf(value)
-			if c.trim != trimNone {
-				v = c.trimmed(v)
+			if c.Trim != csv.TrimNone {
+				v = c.Trimmed(v)
 			}
 			if err := set(p, v); err != nil {
 				return c.table.complain(i, v, err)

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/base/timetext"
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 )
 
 // advice says what to do about a value that the field f does not take. "" is nothing that is known.
 func (c *values) advice(f *field, v string) string {
-	v = trimBlanks(v)
+	v = csv.TrimBlanks(v)
 	null := slices.Contains(nullSpellings, strings.ToLower(v))
 	switch {
 	case (v == "" || c.null(v)) && !f.pointer:
@@ -71,7 +72,7 @@ func layoutAdvice(column, v string) string {
 // parseTime reads a time of the layout in a tag, or without one.
 func parseTime(layout, v string) (time.Time, error) {
 	if layout != "" {
-		t, err := time.Parse(layout, trimBlanks(v))
+		t, err := time.Parse(layout, csv.TrimBlanks(v))
 		if err != nil {
 			return time.Time{}, fmt.Errorf("%q is not a time of the form %q", operator.Excerpt(v, 40), layout)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -38,7 +39,7 @@ type finder struct {
 	text  []string       // the lines behind those of SkipRows; "" where one is passed over wherever it is
 	wrong map[int]string // what is wrong with the characters of a line
 	at    []position     // where each of them begins, and the one that follows
-	cells cells          // of the row that was cut last
+	cells csv.Cells      // of the row that was cut last
 	rows  int            // lines that are not passed over
 	size  int            // bytes that are held
 	ended bool           // there are no more lines
@@ -212,34 +213,34 @@ func (f *finder) misread(i int) error {
 	return nil
 }
 
-func (f *finder) dialect(comma byte) dialect {
-	d := dialect{comma: comma, noQuotes: f.noQuotes, escape: f.escape}
+func (f *finder) dialect(comma byte) csv.Dialect {
+	d := csv.Dialect{Comma: comma, NoQuotes: f.noQuotes, Escape: f.escape}
 	if f.trim {
-		d.trim = trimBoth
+		d.Trim = csv.TrimBoth
 	}
 	return d
 }
 
 // row cuts the row that begins with line i, and says how many lines it has: 0 if its end is not there.
 func (f *finder) row(i int, comma byte) (values []string, n int) {
-	d, s := f.dialect(comma), scan{}
-	f.cells = cells{}
+	d, s := f.dialect(comma), csv.Scan{}
+	f.cells = csv.Cells{}
 	text := []byte(f.text[i])
-	for n = 1; d.goesOn(text, &s); n++ {
+	for n = 1; d.Continues(text, &s); n++ {
 		if i+n == len(f.text) {
 			return nil, 0
 		}
 		text = append(append(text, '\n'), f.text[i+n]...)
 	}
-	if d.cut(text, &f.cells) != "" {
+	if d.Cut(text, &f.cells) != "" {
 		return nil, n
 	}
-	return f.cells.values, n
+	return f.cells.Values, n
 }
 
 // quoted reports whether the row that was cut last shows that its writer quotes everything.
 func (f *finder) quoted(comma byte) bool {
-	return f.cells.quoted == len(f.cells.values) && slices.ContainsFunc(f.cells.values, func(v string) bool { return v != "" && !special(v, comma) })
+	return f.cells.Quoted == len(f.cells.Values) && slices.ContainsFunc(f.cells.Values, func(v string) bool { return v != "" && !csv.NeedsQuotes(v, comma) })
 }
 
 // fit counts the fields that have a column.
@@ -295,8 +296,8 @@ func (f *finder) none(i int, names []string) error {
 		}
 	}
 	if names == nil {
-		d, c := f.dialect(f.commas[0]), cells{}
-		return fmt.Errorf("file: the header row at %s cannot be parsed: %s; it begins with %q", place, d.cut([]byte(f.text[i]), &c), operator.Excerpt(f.text[i], 120))
+		d, c := f.dialect(f.commas[0]), csv.Cells{}
+		return fmt.Errorf("file: the header row at %s cannot be parsed: %s; it begins with %q", place, d.Cut([]byte(f.text[i]), &c), operator.Excerpt(f.text[i], 120))
 	}
 	if len(f.commas) == 1 {
 		for _, comma := range []byte(separators) {

@@ -3,6 +3,8 @@ package file
 import (
 	"strconv"
 	"strings"
+
+	"github.com/weirflow/weir/internal/format/csv"
 )
 
 // numerals makes of the numbers of a file what strconv reads.
@@ -19,7 +21,7 @@ type numerals struct {
 // plain is v without blanks around it, with a decimal point and nothing between thousands. Of what is no number in the
 // file's spelling it makes "", or something else that is none.
 func (n *numerals) plain(v string) string {
-	v = trimBlanks(v)
+	v = csv.TrimBlanks(v)
 	if n.decimal != 0 {
 		n.buf = n.rewrite(n.buf[:0], v)
 		return stringOf(n.buf)
@@ -143,13 +145,3 @@ func marksAdvice(v string, whole bool) string {
 	}
 	return ""
 }
-
-// trimBlanks cuts off blanks and tabs.
-func trimBlanks(s string) string {
-	if s == "" || s[0] > ' ' && s[len(s)-1] > ' ' {
-		return s
-	}
-	return withoutBlanks(s) // apart, so that this is inlined
-}
-
-func withoutBlanks(s string) string { return strings.Trim(s, " \t") }

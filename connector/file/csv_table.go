@@ -10,6 +10,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -94,13 +95,13 @@ func listed(names []string) string {
 }
 
 // set sets the fields of the record at p to the values of a row.
-func (t *csvTable) set(c *cells, p unsafe.Pointer, padding bool) string {
-	for i, v := range c.values {
+func (t *csvTable) set(c *csv.Cells, p unsafe.Pointer, padding bool) string {
+	for i, v := range c.Values {
 		if i >= len(t.set1) {
 			if v == "" {
 				continue // separators behind the last column
 			}
-			return t.count(len(c.values), "")
+			return t.count(len(c.Values), "")
 		}
 		if set := t.set1[i]; set != nil {
 			if err := set(p, v); err != nil {
@@ -108,14 +109,14 @@ func (t *csvTable) set(c *cells, p unsafe.Pointer, padding bool) string {
 			}
 		}
 	}
-	for _, i := range c.empty {
+	for _, i := range c.Empty {
 		if i < len(t.empty) && t.empty[i] != nil {
 			if err := t.empty[i](p, ""); err != nil {
 				return t.complain(i, "", err)
 			}
 		}
 	}
-	return t.pad(len(c.values), p, padding)
+	return t.pad(len(c.Values), p, padding)
 }
 
 // pad ends a row of n values.
@@ -180,7 +181,7 @@ func (c *values) setterOf(f field) setter {
 // null reports whether a value stands for none.
 func (c *values) null(v string) bool {
 	for _, n := range c.nulls {
-		if len(n) == len(v) && n == v || len(n) < len(v) && n == trimBlanks(v) {
+		if len(n) == len(v) && n == v || len(n) < len(v) && n == csv.TrimBlanks(v) {
 			return true
 		}
 	}
@@ -205,7 +206,7 @@ func (c *values) typed(f field) setter {
 		set, typ, off, text := c.typed(inner), f.typ, f.offset, f.text()
 		return func(p unsafe.Pointer, v string) error {
 			if !text {
-				v = trimBlanks(v)
+				v = csv.TrimBlanks(v)
 			}
 			if v == "" {
 				return nil
@@ -245,7 +246,7 @@ func (c *values) typed(f field) setter {
 		}
 	case reflect.Bool:
 		return func(p unsafe.Pointer, v string) error {
-			b, err := strconv.ParseBool(trimBlanks(v))
+			b, err := strconv.ParseBool(csv.TrimBlanks(v))
 			if err != nil {
 				return unlike(v, "true or false", err)
 			}

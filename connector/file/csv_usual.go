@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/internal/base/octets"
+	"github.com/weirflow/weir/internal/format/csv"
 )
 
 // usual reads rows as nearly all are, in one pass: each in one line, with the columns that the header has, and with quotes only around whole
@@ -48,14 +49,14 @@ const (
 )
 
 // usual is nil for files of another kind.
-func (t *csvTable) usual(d *dialect, l *lines) *usual {
+func (t *csvTable) usual(d *csv.Dialect, l *lines) *usual {
 	set := l.env.set
-	if set.testing.oneByOne || string(l.newline) != "\n" || l.charset.decoder != nil || d.escape != 0 || d.trim == trimBoth || !separates(d.comma) {
+	if set.testing.oneByOne || string(l.newline) != "\n" || l.charset.decoder != nil || d.Escape != 0 || d.Trim == csv.TrimBoth || !separates(d.Comma) {
 		return nil
 	}
 	u := &usual{
-		columns: make([]usualColumn, len(t.set1)), least: t.least, comma: d.comma, commas: uint64(d.comma) * octets.Lows,
-		mark: cmp.Or(set.decimal, '.'), comment: set.comment, quotes: !d.noQuotes, trimmed: d.trim == trimFirst, maxRecord: set.maxRecord, values: &t.values,
+		columns: make([]usualColumn, len(t.set1)), least: t.least, comma: d.Comma, commas: uint64(d.Comma) * octets.Lows,
+		mark: cmp.Or(set.decimal, '.'), comment: set.comment, quotes: !d.NoQuotes, trimmed: d.Trim == csv.TrimFirst, maxRecord: set.maxRecord, values: &t.values,
 	}
 	if u.mark == u.comma { // such numbers are in quotes
 		u.mark = 0xff // which no text has

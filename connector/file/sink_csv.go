@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unsafe"
+
+	"github.com/weirflow/weir/internal/format/csv"
 )
 
 // CSVSink writes structs as comma-separated values, with a header row, to files in the directory dir. Fields are mapped
@@ -40,7 +42,7 @@ func CSVSink[T any](dir string, opts ...CSVSinkOption) *Sink[T] {
 			if i > 0 {
 				line = append(line, e.comma)
 			}
-			line = appendQuoted(line, f.name, e.comma)
+			line = csv.AppendQuoted(line, f.name, e.comma)
 		}
 		_, err := e.Write(append(line, '\n'))
 		return e, err
@@ -81,30 +83,6 @@ func (e *csvEncoder[T]) encode(v *T) error {
 	return err
 }
 
-// appendQuoted quotes a value that needs it. Nothing in quotes is an empty text, and without them no value.
-func appendQuoted(dst []byte, v string, comma byte) []byte {
-	if v != "" && !special(v, comma) {
-		return append(dst, v...)
-	}
-	dst = append(dst, '"')
-	for {
-		i := strings.IndexByte(v, '"')
-		if i < 0 {
-			break
-		}
-		dst = append(append(dst, v[:i]...), `""`...)
-		v = v[i+1:]
-	}
-	return append(append(dst, v...), '"')
-}
-
-// special reports whether a value needs quotes. To look for one byte after the other is
-// several times as fast as to look for any of them.
-func special(v string, comma byte) bool {
-	return strings.IndexByte(v, comma) >= 0 || strings.IndexByte(v, '"') >= 0 || strings.IndexByte(v, '\n') >= 0 ||
-		strings.IndexByte(v, '\r') >= 0 || strings.HasPrefix(v, string(mark))
-}
-
 func appenderOf(f field, comma byte) appender {
 	off := f.offset
 	if f.pointer {
@@ -128,15 +106,15 @@ func appenderOf(f field, comma byte) appender {
 		return func(dst []byte, p unsafe.Pointer) []byte {
 			start := len(dst)
 			dst = (*time.Time)(unsafe.Add(p, off)).UTC().AppendFormat(dst, layout)
-			if v := stringOf(dst[start:]); special(v, comma) {
-				return appendQuoted(dst[:start], strings.Clone(v), comma)
+			if v := stringOf(dst[start:]); csv.NeedsQuotes(v, comma) {
+				return csv.AppendQuoted(dst[:start], strings.Clone(v), comma)
 			}
 			return dst
 		}
 	case bytesType:
 		return func(dst []byte, p unsafe.Pointer) []byte {
 			if b := *(*[]byte)(unsafe.Add(p, off)); b != nil {
-				return appendQuoted(dst, stringOf(b), comma)
+				return csv.AppendQuoted(dst, stringOf(b), comma)
 			}
 			return dst
 		}
@@ -144,7 +122,7 @@ func appenderOf(f field, comma byte) appender {
 	switch kindOf(f.typ) {
 	case reflect.String:
 		return func(dst []byte, p unsafe.Pointer) []byte {
-			return appendQuoted(dst, *(*string)(unsafe.Add(p, off)), comma)
+			return csv.AppendQuoted(dst, *(*string)(unsafe.Add(p, off)), comma)
 		}
 	case reflect.Bool:
 		return func(dst []byte, p unsafe.Pointer) []byte {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/internal/format/xlsx"
 	"github.com/weirflow/weir/table"
@@ -88,7 +89,7 @@ func (e *csvRows) add(text string, isString bool) {
 	if isString && e.escapeFormulas && text != "" && strings.IndexByte("=+-@\t\r\n", text[0]) >= 0 {
 		text = "'" + text
 	}
-	e.line = append(appendQuoted(e.line, text, e.comma), e.comma)
+	e.line = append(csv.AppendQuoted(e.line, text, e.comma), e.comma)
 }
 
 // end writes the line, whose last delimiter becomes its end.

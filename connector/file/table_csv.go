@@ -5,6 +5,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -95,7 +96,7 @@ func (c *csvChunks) setter(v *table.Vector, parser *cellParser) setter {
 	}
 	return func(p unsafe.Pointer, s string) error {
 		row := c.row(p)
-		s = trimBlanks(s)
+		s = csv.TrimBlanks(s)
 		if v.Nulls[row] = s == "" || values.nulls != nil && values.null(s); v.Nulls[row] {
 			return nil
 		}

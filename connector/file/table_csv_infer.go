@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -44,7 +45,7 @@ func (t *occurrences) add(s string) {
 const enoughText = 100
 
 func (g *cellGuess) add(s string) {
-	if s = trimBlanks(s); s == "" || g.others.count >= enoughText {
+	if s = csv.TrimBlanks(s); s == "" || g.others.count >= enoughText {
 		return
 	}
 	number := g.plain(s)
@@ -169,7 +170,7 @@ func (t *Table) sampleCSV(s *sampler, c *csvChunks, guesses map[string]*cellGues
 	for i, name := range names {
 		if guesses[name] == nil {
 			guesses[name] = &cellGuess{layouts: t.options.layouts(), formats: dateFormats,
-				numerals: numerals{decimal: t.set.decimal, doubt: c.comma == ';' && t.set.decimal == 0}}
+				numerals: numerals{decimal: t.set.decimal, doubt: c.Comma == ';' && t.set.decimal == 0}}
 		}
 		of[i] = guesses[name]
 	}

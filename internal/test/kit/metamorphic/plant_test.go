@@ -120,7 +120,7 @@ var plants = []plant{
 	{"which records of a split are late depends on how they are read", "operator/source.go",
 		[]string{"sp.generator.Observe(times[i : i+1])", "sp.generator.Observe(times)"}, "", ""},
 	{"a restart forgets how far splits have come", "operator/source.go",
-		[]string{"at.watermark, s.resumed = sp.Reached", "_, s.resumed = sp.Reached"}, "", "TestSurvives"},
+		[]string{"at.watermark = sp.Reached", ""}, "", "TestSurvives"},
 	{"a changed program begins anew where it stands elsewhere", "scheduler/resume.go",
 		[]string{"o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped)", "o.Anew, _ = graph.Compare(last, plan.Graph, m.Keeps(), true)",
 			"err == nil && !allowDropped", "false", "res, allowDropped)", "res, true)"},

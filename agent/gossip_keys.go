@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // requireServerPeer returns an error unless the caller is a server.
@@ -76,26 +75,15 @@ func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 }
 
 // writeKeys atomically replaces the key file with the keyring.
-func (a *Agent) writeKeys(ring *gossip.Keys) (err error) {
-	name := a.o.Config.Gossip.KeyFile
-	f, err := os.CreateTemp(filepath.Dir(name), ".gossip-") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
+func (a *Agent) writeKeys(ring *gossip.Keys) error {
+	return atomicfile.Write(a.o.Config.Gossip.KeyFile, 0o600, func(w io.Writer) error {
+		for _, key := range ring.All() {
+			if _, err := fmt.Fprintln(w, base64.StdEncoding.EncodeToString(key)); err != nil {
+				return err
+			}
 		}
-	}()
-	for _, key := range ring.All() {
-		if _, err = fmt.Fprintln(f, base64.StdEncoding.EncodeToString(key)); err != nil {
-			break
-		}
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
+		return nil
+	})
 }
 
 // GossipKeys lists the keys of all live agents.

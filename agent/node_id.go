@@ -1,15 +1,13 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // nodeID reads the agent's id, or creates it.
@@ -39,21 +37,4 @@ func nextLife(file string) (uint64, error) {
 }
 
 // writeLine replaces a file's content atomically and durably, so a full disk leaves the old content intact.
-func writeLine(file, line string) error {
-	f, err := os.OpenFile(file+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.WriteString(f, line+"\n")
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file+".new", file); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func writeLine(file, line string) error { return atomicfile.WriteFile(file, []byte(line+"\n"), 0o600) }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // Put stores the content of r, and returns its hash and size. It fails with ErrTooLarge after limit bytes. ctx is
@@ -64,8 +66,8 @@ func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (
 	if err != nil {
 		return h, 0, wrapDiskFull(err, s.o.Dir)
 	}
-	if err := s.syncDir(); err != nil {
-		return h, 0, err
+	if err := atomicfile.SyncDir(s.o.FS.OpenDir, s.o.Dir); err != nil {
+		return h, 0, fmt.Errorf("sync the directory: %w", err)
 	}
 	return h, size, nil
 }
@@ -129,21 +131,6 @@ func (s *Store) register(h Hash, size int64) {
 	}
 	s.mu.total += size - e.size
 	e.size, e.used, e.verified = size, s.o.testing.now(), true
-}
-
-func (s *Store) syncDir() error {
-	d, err := s.o.FS.OpenDir(s.o.Dir)
-	if err != nil {
-		return fmt.Errorf("open the directory to sync it: %w", err)
-	}
-	err = d.Sync()
-	if cerr := d.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return fmt.Errorf("sync the directory: %w", err)
-	}
-	return nil
 }
 
 // wrapDiskFull adds ErrNoRoom and a remedy to the error of a full disk.

@@ -46,9 +46,6 @@ type Captured struct {
 	unready, retry time.Time
 }
 
-// Definition returns the latest definition of the table.
-func (c *Captured) Definition() *Definition { return c.definition }
-
 func (c *Captured) isSignal() bool { return c.Name.Table == SignalTable && c.tracker.isSignal(c.Name) }
 
 func (c *Captured) targetName() Name {

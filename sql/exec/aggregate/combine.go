@@ -28,7 +28,6 @@ const (
 
 // combiner pre-aggregates rows before the exchange.
 type combiner struct {
-	group         *logical.Aggregate
 	keys          []eval.Program
 	args          []eval.Program // nil for count(*)
 	filters       []eval.Program // nil where all rows count
@@ -50,7 +49,7 @@ type combiner struct {
 }
 
 func newCombiner(g *logical.Aggregate) (*combiner, error) {
-	c := &combiner{group: g}
+	c := &combiner{}
 	for _, k := range g.Keys {
 		p, err := eval.Compile(k.Expr, false)
 		if err != nil {

@@ -1,18 +1,19 @@
-// Package beam is the front for Apache Beam's portable pipelines: a pipeline proto becomes
-// an ordinary graph, whose operators have SDK workers run the user's code by the Fn API.
+// Package beam runs Apache Beam's portable pipelines. A pipeline proto becomes an ordinary job graph, whose operators
+// run the user's code in SDK harnesses (called workers here) through the Fn API.
 //
-// Its folders:
+// Subpackages:
 //
-//   - artifact: how files come from clients to workers.
-//   - coder: its standard encodings, read in place.
-//   - fnapi: the runner's half of the Fn API, which has SDK workers process bundles.
-//   - jobservice: the service by which clients prepare, run and follow jobs.
-//   - metric: what workers report: counters, distributions and so on, and how they merge.
-//   - stage: the operators by which a plan runs, and the graph of them.
-//   - statecache: what Go's workers keep of state, for programs that ask for it.
-//   - translate: a pipeline's proto, checked, expanded and fused into stages.
-//   - urn: the names that Beam gives to transforms, coders, environments and the like.
-//   - window: windows, triggers and panes of a group by key, as a pure machine.
+//   - artifact: the artifact staging and retrieval services.
+//   - coder: Beam's standard coders, decoded in place.
+//   - fnapi: the runner's side of the Fn API, which runs bundles on workers.
+//   - jobfile: the file in which a cluster stores and distributes a job.
+//   - jobservice: the Job API, with which clients prepare, run and monitor jobs.
+//   - metric: the metrics that workers report, and how they are merged.
+//   - stage: the operators that execute a plan, and their graph.
+//   - statecache: an optional state cache for Go SDK workers.
+//   - translate: validation, expansion and fusion of a pipeline into stages.
+//   - urn: Beam's URNs for transforms, coders, environments and so on.
+//   - window: the windows, triggers and panes of GroupByKey, as a pure state machine.
 //
-// The protocol's messages are those of github.com/apache/beam/sdks/v2/go/pkg/beam/model.
+// The protocol messages come from github.com/apache/beam/sdks/v2/go/pkg/beam/model.
 package beam

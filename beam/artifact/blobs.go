@@ -27,30 +27,30 @@ func parseHash(s string) (h Hash, ok bool) {
 	return h, err == nil
 }
 
-// Blobs keep bytes by job and hash. The job is a token: 32 hex digits that were made here.
+// Blobs stores artifact content by job and hash. A job is identified by its staging token: 32 hex digits that the
+// service generated.
 type Blobs interface {
-	// Create begins a blob of a job.
+	// Create starts a new blob for a job.
 	Create(ctx context.Context, job string) (Blob, error)
-	// Open reads one that was committed.
+	// Open opens a committed blob.
 	Open(ctx context.Context, job string, h Hash) (io.ReadCloser, error)
-	// Remove forgets all blobs of a job. There may be none.
+	// Remove deletes all blobs of a job, if there are any.
 	Remove(ctx context.Context, job string) error
 }
 
-// Blob is one that is being written.
+// Blob is a blob that is being written.
 type Blob interface {
 	io.Writer
-	// Commit keeps what was written, under its hash. There may be one of that hash.
+	// Commit stores the written data under its hash. A blob with that hash may already exist.
 	Commit(h Hash) error
-	// Abort forgets it, unless it was committed.
+	// Abort discards the blob, unless it was committed.
 	Abort()
 }
 
-// Dir keeps blobs as files in a directory, one folder for each job. What is written has
-// another name until it is whole.
+// Dir stores blobs as files, with one subdirectory per job. A blob has a temporary name until it is committed.
 type Dir struct{ path string }
 
-// OpenDir uses a directory, which is made if there is none.
+// OpenDir opens a directory, and creates it if necessary.
 func OpenDir(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("artifact: create the artifact directory: %w", err)
@@ -58,7 +58,7 @@ func OpenDir(path string) (*Dir, error) {
 	return &Dir{path: path}, nil
 }
 
-// folder is where a job's blobs lie.
+// jobDir returns the directory of a job's blobs.
 func (d *Dir) folder(job string) (string, error) {
 	if !isToken(job) {
 		return "", fmt.Errorf("artifact: %q is not a job token", job)
@@ -66,7 +66,7 @@ func (d *Dir) folder(job string) (string, error) {
 	return filepath.Join(d.path, job), nil
 }
 
-// Create begins a file.
+// Create creates a temporary file for a blob.
 func (d *Dir) Create(_ context.Context, job string) (Blob, error) {
 	folder, err := d.folder(job)
 	if err != nil {
@@ -82,7 +82,7 @@ func (d *Dir) Create(_ context.Context, job string) (Blob, error) {
 	return &file{File: f, folder: folder}, nil
 }
 
-// Open opens a file.
+// Open opens the file of a blob.
 func (d *Dir) Open(_ context.Context, job string, h Hash) (io.ReadCloser, error) {
 	folder, err := d.folder(job)
 	if err != nil {
@@ -91,7 +91,7 @@ func (d *Dir) Open(_ context.Context, job string, h Hash) (io.ReadCloser, error)
 	return os.Open(filepath.Join(folder, h.String()))
 }
 
-// Remove removes a job's folder.
+// Remove removes a job's directory.
 func (d *Dir) Remove(_ context.Context, job string) error {
 	folder, err := d.folder(job)
 	if err != nil {
@@ -100,8 +100,8 @@ func (d *Dir) Remove(_ context.Context, job string) error {
 	return os.RemoveAll(folder)
 }
 
-// Sweep removes the folders of jobs that are not to be kept: those that a process left
-// which was killed. What is no job's folder is left alone.
+// Sweep removes the directories of jobs for which keep returns false, such as those left by a killed process. It
+// ignores entries that are not job directories.
 func (d *Dir) Sweep(keep func(job string) bool) error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
@@ -145,7 +145,7 @@ func (f *file) Abort() {
 		return
 	}
 	f.closed = true
-	// The file may be closed already, and the folder may be gone with its job.
+	// The file may already be closed, and its directory may have been removed with the job.
 	if err := f.Close(); err != nil && !errors.Is(err, fs.ErrClosed) {
 		return
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// wanted is what a dependency says of its bytes.
+// contentSpec is what a dependency's type payload says about its content.
 type wanted struct {
 	path, url string
-	sum       *Hash // nil if it says nothing
+	sum       *Hash // nil if no hash is specified
 	data      []byte
 }
 
-// base is the last part of the path, if it is fit to be a worker's file name.
+// base returns the last element of the path, or the hash if that element is not a valid file name.
 func (w *wanted) base(sum Hash) string {
 	b := w.path[strings.LastIndexAny(w.path, `/\`)+1:]
 	if b == "." || b == ".." || !isName(b) {
@@ -27,7 +27,7 @@ func (w *wanted) base(sum Hash) string {
 	return b
 }
 
-// known reads the payload of a dependency's type.
+// parseContentSpec decodes a dependency's type payload.
 func known(d *pipepb.ArtifactInformation) (w wanted, err error) {
 	var text string
 	switch d.GetTypeUrn() {
@@ -57,7 +57,7 @@ func known(d *pipepb.ArtifactInformation) (w wanted, err error) {
 	return w, nil
 }
 
-// checkRole refuses a staged name that a worker could not use as a path in its folder.
+// checkRole rejects a staged name that is not a valid path inside the worker's directory.
 func checkRole(d *pipepb.ArtifactInformation) error {
 	if d.GetRoleUrn() != urn.RoleStagingTo {
 		return nil
@@ -77,12 +77,12 @@ func checkRole(d *pipepb.ArtifactInformation) error {
 	return nil
 }
 
-// isName reports whether a text may be a file's name, or a path.
+// isName reports whether s is acceptable as a file name or path.
 func isName(s string) bool {
 	return s != "" && len(s) <= 1024 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
-// describe is a dependency for error messages.
+// describe formats a dependency for error messages.
 func describe(d *pipepb.ArtifactInformation) string {
 	text := fmt.Sprintf("type %.120q, role %.120q", d.GetTypeUrn(), d.GetRoleUrn())
 	if w, err := known(d); err == nil && w.path != "" {

@@ -10,33 +10,32 @@ import (
 	"time"
 )
 
-// Options bound what clients may stage.
+// Options limit what clients may stage.
 type Options struct {
-	// Size is the most that one artifact may have, in bytes. 2 GiB.
+	// Size limits one artifact, in bytes. Default: 2 GiB.
 	Size int64
-	// Job is the most that the artifacts of one job may have together, in bytes. 8 GiB.
+	// Job limits the artifacts of one job, in bytes. Default: 8 GiB.
 	Job int64
-	// All is the most that is kept for all jobs together, in bytes. 64 GiB.
+	// All limits the artifacts of all jobs, in bytes. Default: 64 GiB.
 	All int64
-	// Number is how many dependencies a job may have. 10,000.
+	// Number limits the dependencies of a job. Default: 10,000.
 	Number int
-	// Streams is how many clients may stage at the same time. 256.
+	// Streams limits the clients that stage concurrently. Default: 256.
 	Streams int
-	// Stall is how long a client may send nothing that was asked for. Two minutes, as it
-	// may have to resolve a dependency first.
+	// Stall is how long a client may take to send requested data. Default: two minutes, because it may have to resolve
+	// a dependency first.
 	Stall time.Duration
-	// Fetch gets what a URL names, for dependencies that their client names so. Nil refuses
-	// them: a URL is fetched from here, where more may be reachable than from the client.
-	// HTTP makes one.
+	// Fetch downloads a dependency of the URL type. If it is nil, such dependencies are rejected, because this host may
+	// reach addresses that the client cannot. [HTTP] returns an implementation.
 	Fetch func(ctx context.Context, url string) (io.ReadCloser, error)
-	// FetchTimeout is how long a Fetch and the reading of what it gets may take. 10 minutes.
+	// FetchTimeout limits a Fetch, including reading the body. Default: 10 minutes.
 	FetchTimeout time.Duration
-	// Keep has the type URNs of dependencies that go to the workers as they are, if the
-	// client has nothing better for them. Others that have no bytes are refused. None.
+	// Keep lists the type URNs of dependencies that are passed to workers unchanged if the client does not resolve
+	// them. Other dependencies without content are rejected. Default: none.
 	Keep []string
 }
 
-// EnsureDefaults fills what is zero.
+// EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
 	set(&o.Size, 2<<30)
 	set(&o.Job, 8<<30)
@@ -54,7 +53,7 @@ func set[T comparable](v *T, value T) {
 	}
 }
 
-// Validate refuses what can't work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	if o.Size < 0 || o.Job < 0 || o.All < 0 || o.Number < 0 || o.Streams < 0 || o.Stall < 0 || o.FetchTimeout < 0 {
 		return errors.New("artifact: a size, count or duration is negative")
@@ -62,8 +61,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// HTTP makes an Options.Fetch for the http and https URLs that allow says yes to. It is asked
-// again for each redirection.
+// HTTP returns an Options.Fetch for the http and https URLs that allow accepts. Each redirect is checked as well.
 func HTTP(client *http.Client, allow func(*url.URL) bool) func(context.Context, string) (io.ReadCloser, error) {
 	check := func(u *url.URL) error {
 		if u.Scheme != "http" && u.Scheme != "https" {

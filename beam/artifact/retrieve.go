@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// chunkBytes is how many bytes go to a worker in one message.
+// chunkBytes is the size of one message to a worker.
 const chunkBytes = 1 << 20
 
 // Retrieval returns the service for the workers of one job.
@@ -29,7 +29,7 @@ type retrievalService struct {
 	token string
 }
 
-// fileHash reads the hash of a dependency as this service has made it.
+// fileHash returns the hash of a dependency that this service has staged.
 func fileHash(d *pipepb.ArtifactInformation) (Hash, error) {
 	w, err := known(d)
 	if err != nil {
@@ -41,7 +41,7 @@ func fileHash(d *pipepb.ArtifactInformation) (Hash, error) {
 	return *w.sum, nil
 }
 
-// find returns the hash of a file of the job.
+// find returns the hash of d, which must be one of the job's artifacts.
 func (v *retrievalService) find(d *pipepb.ArtifactInformation) (Hash, error) {
 	h, err := fileHash(d)
 	if err != nil {
@@ -59,7 +59,7 @@ func (v *retrievalService) find(d *pipepb.ArtifactInformation) (Hash, error) {
 	return h, nil
 }
 
-// ResolveArtifacts returns what it was given: it was resolved when it was staged.
+// ResolveArtifacts returns its input unchanged, because artifacts are resolved during staging.
 func (v *retrievalService) ResolveArtifacts(_ context.Context, r *jobpb.ResolveArtifactsRequest) (*jobpb.ResolveArtifactsResponse, error) {
 	for _, d := range r.GetArtifacts() {
 		if slices.Contains(v.s.o.Keep, d.GetTypeUrn()) {
@@ -89,7 +89,7 @@ func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb
 	defer f.Close()
 	sums := sha256.New()
 	for {
-		// Each piece has its own bytes, as a message may be on its way for some time.
+		// Each chunk needs its own buffer, because gRPC may use a message after Send returns.
 		piece := make([]byte, chunkBytes)
 		n, err := io.ReadFull(f, piece)
 		sums.Write(piece[:n])

@@ -22,10 +22,10 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// ErrClosed is why a staging ends when the service is closed.
+// ErrClosed is returned when the service is closed.
 var ErrClosed = errors.New("artifact: the service is closed")
 
-// problem is an error with the code that a client gets.
+// statusError is an error with a gRPC status code.
 type problem struct {
 	code codes.Code
 	text string
@@ -33,17 +33,17 @@ type problem struct {
 
 func (p *problem) Error() string { return p.text }
 
-// GRPCStatus lets gRPC find the code, also below other errors.
+// GRPCStatus lets gRPC find the code, even if the error is wrapped.
 func (p *problem) GRPCStatus() *status.Status { return status.New(p.code, p.text) }
 
 func refuse(code codes.Code, format string, args ...any) error {
 	return &problem{code, fmt.Sprintf(format, args...)}
 }
 
-// Dependencies are those of environments, by the environment's id.
+// Dependencies maps environment ids to their dependencies.
 type Dependencies map[string][]*pipepb.ArtifactInformation
 
-// Files are the hashes of all files among what was staged, in order.
+// Files returns the distinct hashes of all staged files, sorted.
 func (d Dependencies) Files() ([]Hash, error) {
 	var all []Hash
 	for id, list := range d {
@@ -62,7 +62,7 @@ func (d Dependencies) Files() ([]Hash, error) {
 	return slices.Compact(all), nil
 }
 
-// Service stages and hands out the artifacts of all jobs.
+// Service stages and serves the artifacts of all jobs.
 type Service struct {
 	o     Options
 	blobs Blobs
@@ -82,21 +82,21 @@ type Service struct {
 type session struct {
 	token string
 	deps  Dependencies
-	// turn has a place for the one stream that stages.
+	// turn is a semaphore that admits one staging stream at a time.
 	turn chan struct{}
-	// cancel ends the stream that stages or waits to.
+	// cancel ends the stream that is staging or waiting for its turn.
 	cancel context.CancelCauseFunc
 	bytes  int64
-	// staged is what deps have become, files their hashes. Both are nil before.
+	// staged is the result of staging deps, and files has its hashes. Both are nil until staging succeeds.
 	staged Dependencies
 	files  map[Hash]bool
-	// failure is why the last try has failed.
+	// failure is the error of the last staging attempt.
 	failure error
-	// ended says that nobody may use it any more. It is still known until its files are gone.
+	// ended says that the session can no longer be used. It stays registered until its files are removed.
 	ended bool
 }
 
-// New makes a service without sessions. It starts nothing.
+// New returns a service without sessions. It starts nothing.
 func New(o Options, blobs Blobs) (*Service, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -114,7 +114,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	jobpb.RegisterLegacyArtifactStagingServiceServer(r, &legacyService{s: s})
 }
 
-// Close ends all streams of clients and waits for them. What was staged stays.
+// Close ends all client streams and waits for them. Staged artifacts are retained.
 func (s *Service) Close() {
 	s.mu.Lock()
 	s.mu.closed = true
@@ -123,8 +123,8 @@ func (s *Service) Close() {
 	s.wg.Wait()
 }
 
-// Begin opens a session for what a pipeline's environments depend on, and returns its token.
-// If that is nothing, the session is staged already.
+// Begin opens a session for the dependencies of a pipeline, and returns its token. A session without dependencies is
+// staged immediately.
 func (s *Service) Begin(deps Dependencies) (token string, err error) {
 	b := make([]byte, 16)
 	_, _ = rand.Read(b) // It never fails.
@@ -158,8 +158,8 @@ func (s *Service) Begin(deps Dependencies) (token string, err error) {
 	return token, nil
 }
 
-// Adopt makes a job's session known that was staged before this process began. The
-// dependencies are those that Staged has returned; bytes is how many they have, if it is known.
+// Adopt registers a session that an earlier process staged. staged is the result of Staged, and bytes is its total
+// size, if known.
 func (s *Service) Adopt(token string, staged Dependencies, bytes int64) error {
 	if !isToken(token) {
 		return fmt.Errorf("artifact: adopt a session: %q is not a valid token", token)
@@ -185,8 +185,7 @@ func (s *Service) Adopt(token string, staged Dependencies, bytes int64) error {
 	return nil
 }
 
-// Staged returns what the dependencies of a session have become, and how many bytes they
-// have. It is an error if they are not staged.
+// Staged returns the staged dependencies of a session and their total size. It fails if staging has not succeeded.
 func (s *Service) Staged(token string) (Dependencies, int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,16 +205,15 @@ func (s *Service) Staged(token string) (Dependencies, int64, error) {
 	return maps.Clone(ss.staged), ss.bytes, nil
 }
 
-// Known reports whether there is a session of that token. It is for [Dir.Sweep].
+// Known reports whether a session has this token. It is meant for [Dir.Sweep].
 func (s *Service) Known(token string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.sessions[token] != nil
 }
 
-// End forgets a session and its artifacts: the job has ended, or was never run. A stream
-// that stages it fails. After an error End may be called again: until all is removed, the
-// session's bytes count.
+// End deletes a session and its artifacts, once the job has ended or was never run. A stream that is staging the
+// session fails. End may be retried after an error; the session's bytes count against the limits until it succeeds.
 func (s *Service) End(ctx context.Context, token string) error {
 	s.mu.Lock()
 	ss := s.mu.sessions[token]
@@ -228,7 +226,7 @@ func (s *Service) End(ctx context.Context, token string) error {
 		ss.cancel(refuse(codes.Aborted, "artifact: the job was abandoned during staging"))
 	}
 	s.mu.Unlock()
-	// The stream, if there is one, has to be over before its files are removed.
+	// Wait for the staging stream, if any, to end before removing its files.
 	select {
 	case ss.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -252,8 +250,7 @@ func (s *Service) sessionLocked(token string) (*session, error) {
 	return nil, refuse(codes.NotFound, "artifact: no job is staged under this token: it has ended or expired, or the token is wrong")
 }
 
-// account adds to the bytes of a session, if that is within the bounds. Who calls has the
-// session's turn.
+// reserve adds n bytes to a session, or fails if that exceeds a limit. The caller holds the session's turn.
 func (s *Service) account(ss *session, n int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -268,7 +265,7 @@ func (s *Service) account(ss *session, n int64) error {
 	return nil
 }
 
-// release gives all bytes of a session back.
+// release releases all bytes that a session has reserved.
 func (s *Service) release(ss *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -276,7 +273,7 @@ func (s *Service) release(ss *session) {
 	ss.bytes = 0
 }
 
-// isToken reports whether a text may be the token of a session.
+// isToken reports whether s has the form of a session token.
 func isToken(s string) bool {
 	return len(s) == 32 && strings.Trim(s, "0123456789abcdef") == ""
 }

@@ -16,8 +16,7 @@ type stagingService struct {
 	s *Service
 }
 
-// ReverseArtifactRetrievalService is the stream on which a client is asked for what its
-// pipeline depends on. It ends well when everything is here.
+// ReverseArtifactRetrievalService requests a pipeline's dependencies from its client. It succeeds when all are stored.
 func (v *stagingService) ReverseArtifactRetrievalService(stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
@@ -39,8 +38,8 @@ func (v *stagingService) ReverseArtifactRetrievalService(stream jobpb.ArtifactSt
 	return v.s.stage(ctx, c, ss)
 }
 
-// converse starts the two goroutines of a stream, by which its handler can wait for the
-// client and for other things as well. They end after the handler has returned.
+// openStream starts the receiving and sending goroutines of a stream, so that its handler can select on the client, a
+// timeout and cancellation. They exit after the handler has returned.
 func (s *Service) converse(ctx context.Context, stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) (*conversation, error) {
 	in := make(chan received)
 	out := make(chan *jobpb.ArtifactRequestWrapper)
@@ -70,7 +69,7 @@ func (s *Service) converse(ctx context.Context, stream jobpb.ArtifactStagingServ
 		for {
 			select {
 			case m := <-out:
-				// An error of it is an error of the receiving half as well.
+				// Recv reports the error too.
 				if stream.Send(m) != nil {
 					return
 				}
@@ -82,7 +81,7 @@ func (s *Service) converse(ctx context.Context, stream jobpb.ArtifactStagingServ
 	return &conversation{in: in, out: out, stall: s.o.Stall, timer: time.NewTimer(s.o.Stall)}, nil
 }
 
-// part is the end of a conversation.
+// closeStream releases the resources of a stream.
 func (s *Service) part(c *conversation) {
 	c.timer.Stop()
 	s.mu.Lock()
@@ -95,7 +94,7 @@ type received struct {
 	err error
 }
 
-// conversation is a stream to a client that may stall.
+// clientStream is a staging stream with a stall timeout.
 type conversation struct {
 	in    <-chan received
 	out   chan<- *jobpb.ArtifactRequestWrapper
@@ -103,7 +102,7 @@ type conversation struct {
 	timer *time.Timer
 }
 
-// progress says that the client does what it was asked for.
+// progress restarts the stall timeout.
 func (c *conversation) progress() { c.timer.Reset(c.stall) }
 
 func (c *conversation) stalled() error {
@@ -124,7 +123,7 @@ func (c *conversation) receive(ctx context.Context) (*jobpb.ArtifactResponseWrap
 	}
 }
 
-// ask sends a request. It is the start of a wait.
+// request sends a request and restarts the stall timeout.
 func (c *conversation) ask(ctx context.Context, m *jobpb.ArtifactRequestWrapper) error {
 	c.progress()
 	select {
@@ -145,8 +144,8 @@ func (c *conversation) ask(ctx context.Context, m *jobpb.ArtifactRequestWrapper)
 	}
 }
 
-// enter finds a session and takes its turn. A stream that has it is ended: its client has
-// given up, or it would not be here again.
+// acquire finds a session and takes its turn. It cancels a stream that holds the turn: a client that reconnects has
+// given up its earlier stream.
 func (s *Service) enter(ctx context.Context, token string, cancel context.CancelCauseFunc) (*session, error) {
 	s.mu.Lock()
 	ss, err := s.sessionLocked(token)
@@ -164,7 +163,7 @@ func (s *Service) enter(ctx context.Context, token string, cancel context.Cancel
 		if ctx.Err() == nil {
 			return ss, nil
 		}
-		<-ss.turn // The session may have ended, and its files be gone.
+		<-ss.turn // The session may have ended, and its files been removed.
 		return nil, context.Cause(ctx)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
@@ -176,8 +175,8 @@ type legacyService struct {
 	s *Service
 }
 
-// failure is what a client hears that tries the old protocol. The Go SDK does so when the
-// other one has failed, and shows its user only what it hears here.
+// failure returns the error for a client that uses the legacy protocol. The Go SDK falls back to that protocol when
+// staging fails, and shows its user only this error, so it repeats the original cause.
 func (v *legacyService) failure(token string) error {
 	_, _, err := v.s.Staged(token)
 	if err != nil {
@@ -186,7 +185,7 @@ func (v *legacyService) failure(token string) error {
 	return refuse(codes.FailedPrecondition, "artifact: the job is already staged")
 }
 
-// PutArtifact says why the client's staging has failed.
+// PutArtifact returns the reason why the client's staging failed.
 func (v *legacyService) PutArtifact(stream jobpb.LegacyArtifactStagingService_PutArtifactServer) error {
 	first, err := stream.Recv()
 	if err != nil {
@@ -195,7 +194,7 @@ func (v *legacyService) PutArtifact(stream jobpb.LegacyArtifactStagingService_Pu
 	return v.failure(first.GetMetadata().GetStagingSessionToken())
 }
 
-// CommitManifest says why the client's staging has failed.
+// CommitManifest returns the reason why the client's staging failed.
 func (v *legacyService) CommitManifest(_ context.Context, r *jobpb.CommitManifestRequest) (*jobpb.CommitManifestResponse, error) {
 	return nil, v.failure(r.GetStagingSessionToken())
 }

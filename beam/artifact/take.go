@@ -18,7 +18,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// stage asks a client for all that its session needs. Who calls has the session's turn.
+// stage stages all dependencies of a session. The caller holds the session's turn.
 func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error {
 	s.mu.Lock()
 	done := ss.staged != nil
@@ -43,14 +43,14 @@ func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error
 		return nil
 	}
 	s.release(ss)
-	// The client may be gone, but not what it has sent.
+	// Remove the partial data even if the client has disconnected.
 	if gone := s.blobs.Remove(context.WithoutCancel(ctx), ss.token); gone != nil {
 		return fmt.Errorf("%w; removing the staged artifacts also failed: %w", err, gone)
 	}
 	return err
 }
 
-// take gets all dependencies of a session.
+// stageAll resolves and stores all dependencies of a session.
 func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Dependencies, map[Hash]bool, error) {
 	staged := Dependencies{}
 	files := map[Hash]bool{}
@@ -75,7 +75,7 @@ func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Depen
 	return staged, files, nil
 }
 
-// resolve asks what dependencies stand for.
+// resolve asks the client to resolve dependencies.
 func (c *conversation) resolve(ctx context.Context, deps []*pipepb.ArtifactInformation) ([]*pipepb.ArtifactInformation, error) {
 	err := c.ask(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_ResolveArtifact{
 		ResolveArtifact: &jobpb.ResolveArtifactsRequest{Artifacts: deps, PreferredUrns: []string{urn.ArtifactFile}}}})
@@ -93,7 +93,7 @@ func (c *conversation) resolve(ctx context.Context, deps []*pipepb.ArtifactInfor
 	return list, nil
 }
 
-// one gets a dependency and returns what workers are told of it.
+// stageOne stores one dependency, and returns the form that workers receive.
 func (s *Service) one(ctx context.Context, c *conversation, ss *session, files map[Hash]bool, d *pipepb.ArtifactInformation) (*pipepb.ArtifactInformation, error) {
 	if err := checkRole(d); err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (s *Service) one(ctx context.Context, c *conversation, ss *session, files m
 	switch d.GetTypeUrn() {
 	case urn.ArtifactFile, urn.ArtifactDeferred:
 		if want.sum != nil && files[*want.sum] {
-			sum = *want.sum // Its bytes have come for another environment.
+			sum = *want.sum // The content was already staged for another environment.
 			break
 		}
 		err := c.ask(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_GetArtifact{
@@ -153,7 +153,7 @@ func (s *Service) fetch(ctx context.Context, ss *session, want wanted) (Hash, er
 	return s.keep(ctx, ss, want, reader(body))
 }
 
-// chunks yields the pieces of what was asked for, and io.EOF after the last.
+// chunks returns a function that yields the chunks of the requested artifact, and then io.EOF.
 func (c *conversation) chunks(ctx context.Context) func() ([]byte, error) {
 	last := false
 	return func() ([]byte, error) {
@@ -170,26 +170,26 @@ func (c *conversation) chunks(ctx context.Context) func() ([]byte, error) {
 		last = m.GetIsLast()
 		data := m.GetGetArtifactResponse().GetData()
 		if len(data) > 0 || last {
-			// Empty pieces are not what was asked for, however many come.
+			// Empty chunks do not count as progress.
 			c.progress()
 		}
 		return data, nil
 	}
 }
 
-// reader yields what a reader has.
+// reader returns a function that yields the chunks of r.
 func reader(r io.Reader) func() ([]byte, error) {
 	buf := make([]byte, chunkBytes)
 	return func() ([]byte, error) {
 		n, err := r.Read(buf)
 		if n > 0 {
-			return buf[:n], nil // An error comes again.
+			return buf[:n], nil // The next Read repeats any error.
 		}
 		return nil, err
 	}
 }
 
-// keep writes a blob, of pieces until io.EOF.
+// store writes a blob from the chunks that next yields until io.EOF, and verifies its hash.
 func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func() ([]byte, error)) (Hash, error) {
 	b, err := s.blobs.Create(ctx, ss.token)
 	if err != nil {

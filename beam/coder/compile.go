@@ -7,13 +7,13 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 )
 
-// The bounds of a coder. Real ones have a depth below 20.
+// Limits on a coder tree. Real coders are less than 20 deep.
 const (
 	maxDepth = 64
 	maxParts = 1 << 14
 )
 
-// Coder is a coder that the runner can use.
+// Coder is a compiled coder.
 type Coder struct {
 	kind  Kind
 	op    op
@@ -21,29 +21,29 @@ type Coder struct {
 	urn   string
 	parts []*Coder
 
-	// size is the length of each element, or -1 if they differ.
+	// size is the encoded length of every element, or -1 if the length varies.
 	size int
-	// count and depth are those of the tree, with what is shared counted at each place.
+	// count and depth measure the coder tree. A shared component counts once for each use.
 	count, depth int
-	// opaque is the id of a part that only the SDK can read.
+	// opaque is the id of a component that only the SDK can decode.
 	opaque string
-	// unsure says that the SDKs do not agree on how nulls are marked in this row.
+	// ambiguous marks a row whose null bitmap the SDKs encode differently.
 	unsure bool
 
-	param *Header // of a param_windowed_value
+	param *Header // the constant header of a param_windowed_value
 }
 
-// Kind is what c encodes.
+// Kind returns the kind of value that c encodes.
 func (c *Coder) Kind() Kind { return c.kind }
 
-// ID is the id by which c was compiled.
+// ID returns the coder id that c was compiled from.
 func (c *Coder) ID() string { return c.id }
 
-// Part is c's component i: 0 and 1 are key and value of a pair, value and window of a
-// windowed value, key and window of a timer; 0 is the element of an iterable.
+// Part returns component i. Components 0 and 1 are the key and value of a KV, the value and window of a windowed value,
+// or the key and window of a timer. Component 0 of an iterable is its element.
 func (c *Coder) Part(i int) *Coder { return c.parts[i] }
 
-// String is c's URN without what all have, and its parts.
+// String returns the URN without its common prefix and suffix, followed by the components.
 func (c *Coder) String() string {
 	name := strings.TrimSuffix(strings.TrimPrefix(c.urn, "beam:coder:"), ":v1")
 	switch c.kind {
@@ -60,21 +60,20 @@ func (c *Coder) String() string {
 	return name + "<" + strings.Join(parts, ", ") + ">"
 }
 
-// Fixed is the length of each element in the nested context, if all have the same.
+// Fixed returns the length of an element in the nested context, if that length is constant.
 func (c *Coder) Fixed() (size int, ok bool) { return c.size, c.size >= 0 }
 
-// Opaque is the id of the first part that only its SDK can read for sure; "" means that the
-// runner can read all.
+// Opaque returns the id of the first component that only the SDK can decode reliably, or "" if there is none.
 func (c *Coder) Opaque() string { return c.opaque }
 
-// Compile makes the coder id of the components. It refuses ids that are not there, cycles,
-// and coders beyond the bounds; a coder with an unknown URN is opaque.
+// Compile compiles the coder with the given id. It rejects missing ids, cycles, and coders that exceed the limits. A
+// coder with an unknown URN is opaque.
 func Compile(coders map[string]*pipepb.Coder, id string) (*Coder, error) {
 	c := compiler{coders: coders, done: map[string]*Coder{}}
 	return c.compile(id, 0)
 }
 
-// compiler remembers what is compiled, and has nil for what is under way.
+// compiler memoizes compiled coders. A nil entry marks a coder that is being compiled, which detects cycles.
 type compiler struct {
 	coders map[string]*pipepb.Coder
 	done   map[string]*Coder
@@ -103,7 +102,7 @@ func (x *compiler) compile(id string, depth int) (*Coder, error) {
 	return c, nil
 }
 
-// one compiles p, with its parts.
+// compileProto compiles p and its components.
 func (x *compiler) one(id string, p *pipepb.Coder, depth int) (*Coder, error) {
 	u := p.GetSpec().GetUrn()
 	known, ok := standard[u]
@@ -115,7 +114,7 @@ func (x *compiler) one(id string, p *pipepb.Coder, depth int) (*Coder, error) {
 	}
 	c := &Coder{id: id, urn: u, kind: known.kind}
 	if known.kind == LengthPrefix {
-		// What is behind the prefix concerns nobody here.
+		// The runner never parses the content of a length prefix.
 		c.op = opBytes
 		return finish(c)
 	}
@@ -132,7 +131,7 @@ func (x *compiler) one(id string, p *pipepb.Coder, depth int) (*Coder, error) {
 	return finish(c)
 }
 
-// form sets how the end of c's elements is found.
+// setLayout sets how the end of an element is found.
 func (c *Coder) form(payload []byte) error {
 	switch c.kind {
 	case BytesKind, String:
@@ -171,14 +170,14 @@ func (c *Coder) form(payload []byte) error {
 	return nil
 }
 
-// windowed is form for what has windows.
+// setWindowedLayout is setLayout for coders that have a window component.
 func (c *Coder) windowed(payload []byte) error {
 	w := c.parts[1]
 	if !w.kind.IsWindow() && w.kind != Opaque && w.kind != LengthPrefix {
 		return fmt.Errorf("its window coder %q has the URN %s, which is not a window coder", w.id, w.urn)
 	}
 	if !w.kind.IsWindow() {
-		c.opaque = w.id // its bytes may have an end, but no time
+		c.opaque = w.id // the window may be delimited, but its maximum timestamp is unknown
 	}
 	switch c.kind {
 	case TimerKind:
@@ -188,11 +187,11 @@ func (c *Coder) windowed(payload []byte) error {
 	case ParamWindowedValue:
 		c.op = opSequence
 		if !w.kind.IsWindow() {
-			return nil // its twin says when
+			return nil // the runner coder has the maximum timestamp
 		}
 		h := new(Header)
 		n, err := c.parts[1].header(payload, h)
-		// Behind the header is a value that stands for none, by the SDK's own coder.
+		// The header is followed by a placeholder value in the SDK's own coder.
 		if err != nil || n > len(payload) {
 			return fmt.Errorf("the header in its payload: %w", err)
 		}
@@ -201,7 +200,7 @@ func (c *Coder) windowed(payload []byte) error {
 	return nil
 }
 
-// finish counts c's parts and sees whether all its elements have one length.
+// finish computes c's component count and depth, and whether its elements have a fixed length.
 func finish(c *Coder) (*Coder, error) {
 	c.count = 1
 	for _, p := range c.parts {
@@ -239,7 +238,7 @@ func finish(c *Coder) (*Coder, error) {
 	return c, nil
 }
 
-// Parts that belong to a kind and have no id.
+// Built-in components, which have no coder id.
 var (
 	eight   = atom(opFixed, 8)
 	four    = atom(opFixed, 4)

@@ -1,29 +1,25 @@
-// Package coder reads Beam's standard encodings as far as a runner must, on the bytes as
-// they are.
+// Package coder parses Beam's standard encodings in place, and only as far as a runner needs to.
 //
-// An element between a runner and a worker is an encoded value behind a header (event
-// time, windows, pane). The runner looks into it as little as possible: it finds where one
-// element ends and the next begins, reads headers and timers, and cuts a pair into key and
-// value. Values stay bytes.
+// An element on the data channel is a header (timestamp, windows, pane) followed by an encoded value. The runner finds
+// element boundaries, reads headers and timers, and splits a KV into key and value. It never decodes values.
 //
-// A [Coder] is compiled from a pipeline's components by [Compile] and then never changes.
-// A coder whose URN the runner does not know is opaque: nobody but its SDK can say where
-// its elements end. [Wire] therefore makes two twins of each coder: the one workers are
-// told of wraps each opaque part in a length prefix, the one for the runner has length
-// prefixed bytes at the same places. Both describe the same bytes.
+// [Compile] builds an immutable [Coder] from a pipeline's components. A coder with an unknown URN is opaque: only its
+// SDK can find the end of an element. [Wire] therefore derives two coders from each pipeline coder. The SDK coder wraps
+// each opaque component in a length prefix, and the runner coder has length-prefixed bytes in the same places. Both
+// describe the same bytes.
 //
-// Two contexts: nested means that something follows the element, so it says itself where it
-// ends; outer means that it is all there is. The two differ only in the last bytes or
-// string of an element. Everything on the wire is nested.
+// In the nested context more data may follow an element, so its encoding is self-delimiting. In the outer context the
+// element extends to the end of the input. The two differ only in the length prefix of an element's last bytes or
+// string component. Everything on the wire uses the nested context.
 //
 // Invariants:
 //
-//  1. Nothing that is read panics, whatever the bytes are: an error wraps [ErrMalformed].
-//  2. Reading allocates nothing. What it returns points into the bytes that it was given.
-//  3. The work for an element is linear in its length: a coder's depth and parts are
-//     bounded when it is compiled, and elements of no length are not counted one by one.
+//  1. No input causes a panic. Malformed input returns an error that wraps [ErrMalformed].
+//  2. Parsing does not allocate. Returned slices alias the input.
+//  3. Parsing is linear in the element's length: Compile limits a coder's depth and component count, and zero-length
+//     elements are not iterated over.
 //
-// A Coder may be used by any goroutine. A Wire belongs to one.
+// A Coder is safe for concurrent use. A Wire is not.
 //
-// The encodings are those of Beam's standard_coders.yaml, which is in testdata.
+// The encodings follow Beam's standard_coders.yaml, which is in testdata.
 package coder

@@ -1,7 +1,7 @@
 package coder
 
-// Each calls f for the encoded elements of the iterable in front of b, and says how long that
-// is. An iterable that ends in a token is none here.
+// Each calls f for each encoded element of the iterable at the start of b, and returns the iterable's length in bytes.
+// It rejects state-backed iterables.
 func (c *Coder) Each(b []byte, f func(element []byte) error) (n int, err error) {
 	if c.kind != Iterable {
 		return 0, errWrongKind
@@ -42,7 +42,7 @@ func (c *Coder) Each(b []byte, f func(element []byte) error) (n int, err error) 
 	}
 }
 
-// times calls one so often. Elements without bytes are no reason to turn for ever.
+// repeat calls one the given number of times. The limit keeps a huge count of zero-length elements from looping.
 func times(many, most int, one func() error) error {
 	if many > most {
 		return errLong

@@ -1,17 +1,17 @@
 package coder
 
-// Header is what stands before the value of an element.
+// Header is the part of a windowed value that precedes the value.
 type Header struct {
 	Time Millis
-	// Windows are Count encoded windows, one behind the other. [Coder.Window] reads them. What comes
-	// from a worker may be in none: see [Coder.Windowless].
+	// Windows holds Count concatenated encoded windows, which [Coder.Window] reads. A worker may send an element that
+	// is in no window: see [Coder.Windowless].
 	Windows []byte
 	Count   int
 	Pane    Pane
 }
 
-// ReadHeader reads the header in front of b; the value begins at n. c is a windowed value;
-// with parameters of its own nothing is read, and h is what they say.
+// ReadHeader reads the header at the start of b; the value begins at offset n. c must be a windowed value coder. For a
+// param_windowed_value it consumes nothing and sets h to the coder's constant header.
 func (c *Coder) ReadHeader(b []byte, h *Header) (n int, err error) {
 	switch c.kind {
 	case WindowedValue:
@@ -26,7 +26,7 @@ func (c *Coder) ReadHeader(b []byte, h *Header) (n int, err error) {
 	return 0, errWrongKind
 }
 
-// AppendHeader writes h as a windowed value begins. The value is to follow.
+// AppendHeader appends the header of a windowed value. The caller appends the value.
 func AppendHeader(dst []byte, h *Header) []byte {
 	dst = AppendInstant(dst, h.Time)
 	dst = AppendCount(dst, h.Count)
@@ -34,7 +34,7 @@ func AppendHeader(dst []byte, h *Header) []byte {
 	return AppendPane(dst, &h.Pane)
 }
 
-// header reads a header with windows of c.
+// header reads a header whose window coder is c.
 func (c *Coder) header(b []byte, h *Header) (n int, err error) {
 	if h.Time, n, err = Instant(b); err != nil {
 		return 0, err
@@ -52,17 +52,17 @@ func (c *Coder) header(b []byte, h *Header) (n int, err error) {
 	return n + l, nil
 }
 
-// Windowless reports whether the element in front of b, which Skip has found whole, is in no window. Nothing can be done
-// with it: a window function may leave gaps, as sliding windows do that are shorter than their period. Prism drops it as
-// well (PersistBundle in its elementmanager.go).
+// Windowless reports whether the element at the start of b, which Skip has validated, is in no window. A window
+// function may leave gaps, as sliding windows that are shorter than their period do. Such an element must be dropped,
+// as Prism does (PersistBundle in its elementmanager.go).
 func (c *Coder) Windowless(b []byte) bool {
 	return c.kind == WindowedValue && b[instantSize]|b[instantSize+1]|b[instantSize+2]|b[instantSize+3] == 0
 }
 
-// instantSize is the length of a time in front of the number of windows.
+// instantSize is the length of the timestamp that precedes the window count.
 const instantSize = 8
 
-// windows reads a list of windows of c.
+// windows reads a list of windows whose coder is c.
 func (c *Coder) windows(b []byte) (raw []byte, many, n int, err error) {
 	if !c.kind.IsWindow() {
 		return nil, 0, 0, errOpaque
@@ -82,13 +82,13 @@ func (c *Coder) windows(b []byte) (raw []byte, many, n int, err error) {
 
 // Window is an encoded window.
 type Window struct {
-	// Raw is the whole window, by which it is told from others.
+	// Raw is the complete encoding, which identifies the window.
 	Raw []byte
-	// Max is the last time that is in it.
+	// Max is the window's maximum timestamp.
 	Max Millis
 }
 
-// Window reads the window in front of b.
+// Window reads the window at the start of b.
 func (c *Coder) Window(b []byte) (w Window, n int, err error) {
 	switch c.kind {
 	case GlobalWindow:
@@ -102,14 +102,14 @@ func (c *Coder) Window(b []byte) (w Window, n int, err error) {
 			return Window{}, 0, err
 		}
 		if c.kind == IntervalWindow && m > MinMillis {
-			m-- // the end is not in it
+			m-- // the end is exclusive
 		}
 		return Window{Raw: b[:n:n], Max: m}, n, nil
 	}
 	return Window{}, 0, errWrongKind
 }
 
-// Interval is the bounds of an interval window: from start, up to but without end.
+// Interval decodes the bounds [start, end) of an interval window.
 func Interval(b []byte) (start, end Millis, n int, err error) {
 	end, n, err = Instant(b)
 	if err != nil {
@@ -126,24 +126,24 @@ func Interval(b []byte) (start, end Millis, n int, err error) {
 	return start, end, n + l, nil
 }
 
-// AppendInterval is the other way of [Interval].
+// AppendInterval is the inverse of [Interval].
 func AppendInterval(dst []byte, start, end Millis) []byte {
 	return AppendVarint(AppendInstant(dst, end), int64(end-start))
 }
 
-// Timer is a timer as workers set it and have it fired.
+// Timer is a timer that a worker sets or the runner fires.
 type Timer struct {
-	// Key is the encoded key, Tag the timer's name within its family.
+	// Key is the encoded user key. Tag is the dynamic timer tag within the timer family.
 	Key, Tag []byte
 	Windows  []byte
 	Count    int
-	// Clear takes the timer back. The other fields say nothing then.
+	// Clear deletes the timer. Fire, Hold and Pane are then unused.
 	Clear      bool
 	Fire, Hold Millis
 	Pane       Pane
 }
 
-// ReadTimer reads the timer in front of b.
+// ReadTimer reads the timer at the start of b.
 func (c *Coder) ReadTimer(b []byte, t *Timer) (n int, err error) {
 	if c.kind != TimerKind {
 		return 0, errWrongKind
@@ -187,7 +187,7 @@ func (c *Coder) ReadTimer(b []byte, t *Timer) (n int, err error) {
 	return n + l, nil
 }
 
-// AppendTimer is the other way of [Coder.ReadTimer].
+// AppendTimer is the inverse of [Coder.ReadTimer].
 func AppendTimer(dst []byte, t *Timer) []byte {
 	dst = append(dst, t.Key...)
 	dst = AppendBytes(dst, t.Tag)

@@ -2,7 +2,7 @@ package coder
 
 import "github.com/weirflow/weir/beam/urn"
 
-// Kind is what a coder encodes.
+// Kind is the kind of value that a coder encodes.
 type Kind uint8
 
 // The kinds of Beam's standard coders, and Opaque for all others.
@@ -26,11 +26,11 @@ const (
 	Row
 	ShardedKey
 	Nullable
-	// field is a part of a row that has no coder of its own.
+	// field is a built-in component, such as a row's field, that has no coder id.
 	field
 )
 
-// standard is the table of coders that the runner reads, with the number of their parts.
+// standard lists the coders that the runner can parse, with their component counts.
 var standard = map[string]struct {
 	kind  Kind
 	parts int
@@ -55,26 +55,26 @@ var standard = map[string]struct {
 	urn.CoderNullable:            {Nullable, 1},
 }
 
-// IsWindow says whether windows are of this kind.
+// IsWindow reports whether k is a window coder.
 func (k Kind) IsWindow() bool {
 	return k == GlobalWindow || k == IntervalWindow || k == CustomWindow
 }
 
-// op is how an element's end is found.
+// op is the layout of an element, which determines how its end is found.
 type op uint8
 
 const (
 	opOpaque   op = iota
 	opFixed       // size bytes
 	opBool        // a byte that is 0 or 1
-	opVarint      // a number
-	opBytes       // bytes behind their length
-	opSequence    // all parts, one behind the other
-	opIterable    // a count and as many of part 0
-	opBacked      // the same, or chunks with a token at their end
-	opMap         // a count and as many pairs of part 0 and part 1
-	opNullable    // a mark and perhaps part 0
-	opRow         // the parts are the fields in the order of their encoding
+	opVarint      // a varint
+	opBytes       // length-prefixed bytes
+	opSequence    // all parts, concatenated
+	opIterable    // a count, then that many of part 0
+	opBacked      // like opIterable, or chunks that end in a continuation token
+	opMap         // a count, then that many pairs of part 0 and part 1
+	opNullable    // a null marker, then part 0 unless null
+	opRow         // the parts are the fields, in encoding order
 	opTimer       // part 0 is the key, part 1 the window
 	opWindowed    // part 0 is the value, part 1 the window
 )

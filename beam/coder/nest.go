@@ -1,6 +1,6 @@
 package coder
 
-// Nests says whether Nest can do it: a part that only the SDK can read must be the last.
+// Nests reports whether Nest supports c: an opaque component must come last.
 func (c *Coder) Nests() bool {
 	switch {
 	case c.opaque == "" || c.opaque == c.id:
@@ -11,9 +11,8 @@ func (c *Coder) Nests() bool {
 	return c.kind == Nullable && c.parts[0].Nests()
 }
 
-// Nest appends to dst what b is in the nested context of the wire: b is one element in the
-// outer context, as it is stored where nothing follows it (in the events of a test stream).
-// c is the SDK's own coder, not the runner's twin.
+// Nest converts the element b from the outer context, which TestStream events use, to the nested context of the wire,
+// and appends it to dst. c is the pipeline's original coder, not the runner coder.
 func (c *Coder) Nest(dst, b []byte) ([]byte, error) {
 	switch {
 	case c.kind == BytesKind || c.kind == String || c.opaque == c.id && c.opaque != "":

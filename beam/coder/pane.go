@@ -1,6 +1,6 @@
 package coder
 
-// Timing is when a pane was made, seen from the watermark.
+// Timing says when a pane fired relative to the watermark.
 type Timing uint8
 
 // The timings, as they are encoded.
@@ -15,21 +15,20 @@ var timings = [...]string{"early", "on time", "late", "unknown"}
 
 func (t Timing) String() string { return timings[t&3] }
 
-// Pane says of an element which of its window's results it belongs to.
+// Pane is Beam's PaneInfo: it identifies the trigger firing that produced an element.
 type Pane struct {
 	First, Last bool
 	Timing      Timing
-	// Index counts a window's panes, OnTimeIndex those that are not early; it is -1 in an
-	// early pane.
+	// Index numbers a window's panes. OnTimeIndex numbers the non-speculative ones, and is -1 in an early pane.
 	Index, OnTimeIndex int64
-	// Metadata is what newer SDKs hang on an element, as they encoded it.
+	// Metadata is the encoded element metadata that newer SDKs attach.
 	Metadata []byte
 }
 
-// NoPane is the pane of what did not come out of a grouping.
+// NoPane is the pane of an element that no GroupByKey produced.
 var NoPane = Pane{First: true, Last: true, Timing: UnknownTiming}
 
-// The first byte of a pane: two flags, the timing, the form, and whether metadata follow.
+// The first byte of a pane holds two flags, the timing, the index encoding, and whether metadata follows.
 const (
 	paneFirst    = 0x01
 	paneLast     = 0x02
@@ -39,7 +38,7 @@ const (
 	paneMetadata = 0x80
 )
 
-// ReadPane reads the pane in front of b.
+// ReadPane reads the pane at the start of b.
 func ReadPane(b []byte, p *Pane) (n int, err error) {
 	if len(b) == 0 {
 		return 0, errShort
@@ -83,8 +82,7 @@ func ReadPane(b []byte, p *Pane) (n int, err error) {
 	return n, nil
 }
 
-// AppendPane is the other way of [ReadPane]. It takes the shortest form that says all, as
-// the SDKs do.
+// AppendPane is the inverse of [ReadPane]. Like the SDKs, it uses the shortest lossless encoding.
 func AppendPane(dst []byte, p *Pane) []byte {
 	c := byte(p.Timing&3) << 2
 	if p.First {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// optionStatic has Java leave out the number of fields and the marks of nulls.
+// optionStatic makes the Java SDK omit the field count and the null bitmap.
 const optionStatic = "beam:option:row:static_encoding"
 
 // Logical types whose encoding is not that of their representation.
@@ -18,10 +18,10 @@ const (
 	logicalDecimal = "beam:logical_type:decimal:v1"
 )
 
-// errType is a type of a schema that the runner does not know.
+// errType marks a schema type that the runner does not know.
 var errType = errors.New("the runner does not support the type")
 
-// schema is form for rows. A row with a type that is not known is opaque.
+// setRowLayout is setLayout for rows. A row that contains an unknown type is opaque.
 func (c *Coder) schema(payload []byte) error {
 	s := new(pipepb.Schema)
 	if err := proto.Unmarshal(payload, s); err != nil {
@@ -39,14 +39,14 @@ func (c *Coder) schema(payload []byte) error {
 	return err
 }
 
-// schemaCompiler counts the types that may still come.
+// schemaCompiler compiles a schema, and limits the number of its types.
 type schemaCompiler struct {
 	left int
-	// unsure is whether any row within is.
+	// ambiguous is set if any nested row has an ambiguous null bitmap.
 	unsure bool
 }
 
-// row makes c a row of the schema, with its fields in the order of their encoding.
+// row makes c the row coder of schema s, with its fields in encoding order.
 func (b *schemaCompiler) row(c *Coder, s *pipepb.Schema, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("types are nested more than %d deep", maxDepth)
@@ -63,7 +63,7 @@ func (b *schemaCompiler) row(c *Coder, s *pipepb.Schema, depth int) error {
 		return err
 	}
 	if !slices.IsSorted(order) && slices.ContainsFunc(fields, func(f *pipepb.Field) bool { return f.GetType().GetNullable() }) {
-		// Java marks nulls in the order of the encoding, Python in that of the schema.
+		// Java orders the null bitmap by encoding position, Python by schema position.
 		c.unsure, b.unsure = true, true
 	}
 	for _, at := range order {
@@ -76,7 +76,7 @@ func (b *schemaCompiler) row(c *Coder, s *pipepb.Schema, depth int) error {
 	return nil
 }
 
-// encodingOrder is the fields' indexes in the order of their encoding.
+// encodingOrder returns the field indexes in encoding order.
 func encodingOrder(s *pipepb.Schema) ([]int, error) {
 	fields := s.GetFields()
 	order := make([]int, len(fields))
@@ -99,7 +99,7 @@ func encodingOrder(s *pipepb.Schema) ([]int, error) {
 	return order, nil
 }
 
-// element is a type in an array or as a map's value, where a null has a mark in front.
+// element compiles an array element or map entry, where a nullable value starts with a null marker.
 func (b *schemaCompiler) element(t *pipepb.FieldType, depth int) (*Coder, error) {
 	c, err := b.plain(t, depth)
 	if err != nil || !t.GetNullable() {
@@ -108,7 +108,7 @@ func (b *schemaCompiler) element(t *pipepb.FieldType, depth int) (*Coder, error)
 	return finish(&Coder{kind: field, op: opNullable, parts: []*Coder{c}})
 }
 
-// plain is the type of a field, whose nulls are marked by the row.
+// plain compiles a type without a null marker, such as a field, whose nulls are in the row's bitmap.
 func (b *schemaCompiler) plain(t *pipepb.FieldType, depth int) (*Coder, error) {
 	b.left--
 	if b.left < 0 || depth > maxDepth {
@@ -153,7 +153,7 @@ func (b *schemaCompiler) many(o op, depth int, types ...*pipepb.FieldType) (*Cod
 	return finish(c)
 }
 
-// atomic is the coder of a type that has no parts.
+// atomic returns the coder of an atomic type.
 func atomic(t pipepb.AtomicType) (*Coder, error) {
 	switch t {
 	case pipepb.AtomicType_BYTE:

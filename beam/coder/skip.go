@@ -1,6 +1,6 @@
 package coder
 
-// Skip is the length of the first element of b in the nested context.
+// Skip returns the length of the first element of b in the nested context.
 func (c *Coder) Skip(b []byte) (int, error) {
 	if c.size >= 0 && c.op == opFixed {
 		if len(b) < c.size {
@@ -46,8 +46,8 @@ func (c *Coder) Skip(b []byte) (int, error) {
 	return 0, errOpaque
 }
 
-// Whole says whether b is one element in the outer context: the last bytes or string of an
-// element is then without its length.
+// Whole checks that b is exactly one element in the outer context, where a trailing bytes or string component has no
+// length prefix.
 func (c *Coder) Whole(b []byte) error {
 	switch c.kind {
 	case BytesKind, String:
@@ -82,7 +82,7 @@ func (c *Coder) Whole(b []byte) error {
 	return err
 }
 
-// Split cuts the pair in front of b into key and value, and says how long it is.
+// Split returns the key, the value and the total length of the KV at the start of b.
 func (c *Coder) Split(b []byte) (key, value []byte, n int, err error) {
 	if c.kind != KV {
 		return nil, nil, 0, errWrongKind
@@ -98,7 +98,7 @@ func (c *Coder) Split(b []byte) (key, value []byte, n int, err error) {
 	return b[:k:k], b[k : k+v : k+v], k + v, nil
 }
 
-// skipMark is a byte that is 0 or 1.
+// skipMark skips a byte that must be 0 or 1.
 func skipMark(b []byte, otherwise error) (int, error) {
 	switch {
 	case len(b) == 0:
@@ -130,8 +130,8 @@ func (c *Coder) skipSequence(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// skipMany is the length of many elements. Those of one length are not looked at, and
-// others have at least one byte each.
+// skipMany returns the length of the given number of elements. Fixed-length elements are not examined; all others take
+// at least one byte each, which bounds the loop.
 func (c *Coder) skipMany(b []byte, many uint64) (n int, err error) {
 	if c.size == 0 {
 		return 0, nil
@@ -155,7 +155,7 @@ func (c *Coder) skipMany(b []byte, many uint64) (n int, err error) {
 	return n, nil
 }
 
-// skipIterable is for iterables of both forms. Only the state-backed one ends in a token.
+// skipIterable skips a plain or state-backed iterable. Only the latter may end in a continuation token.
 func (c *Coder) skipIterable(b []byte, backed bool) (int, error) {
 	many, err := count(b)
 	if err != nil {
@@ -233,8 +233,8 @@ func (c *Coder) skipNullable(b []byte) (int, error) {
 	return 1 + v, nil
 }
 
-// skipRow reads the number of fields, the marks of nulls, and those that are not null. A
-// row of an older schema may have fewer fields; more cannot be read.
+// skipRow skips the field count, the null bitmap and the non-null fields. A row written with an older schema may have
+// fewer fields; a row with more fields is an error.
 func (c *Coder) skipRow(b []byte) (int, error) {
 	many, n, err := Varint(b)
 	if err != nil {

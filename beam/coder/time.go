@@ -8,19 +8,19 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Millis is a point in time as Beam counts it: milliseconds since the Unix epoch.
+// Millis is a Beam timestamp: milliseconds since the Unix epoch.
 type Millis int64
 
-// Beam's bounds are those of Java's SDK, microseconds in 64 bits divided by 1000.
+// Beam's timestamp range is that of the Java SDK: 64-bit microseconds divided by 1000.
 const (
 	MinMillis Millis = math.MinInt64 / 1000
 	MaxMillis Millis = math.MaxInt64 / 1000
-	// GlobalEnd is the last time of the global window: a day before the end of time, so
-	// that what waits for it can still happen.
+	// GlobalEnd is the maximum timestamp of the global window. It is one day before MaxMillis, so that timers set for
+	// the end of the window can still fire.
 	GlobalEnd = MaxMillis - 24*60*60*1000
 )
 
-// Time is the engine's form. Beam's bounds become its bounds, and so does what is beyond.
+// Time converts m to the engine's time. Values at or beyond Beam's bounds map to the engine's bounds.
 func (m Millis) Time() flow.Time {
 	switch {
 	case m <= MinMillis:
@@ -31,7 +31,7 @@ func (m Millis) Time() flow.Time {
 	return flow.Time(m) * 1000
 }
 
-// MillisOf is the other way of [Millis.Time]. It rounds down.
+// MillisOf is the inverse of [Millis.Time]. It rounds down.
 func MillisOf(t flow.Time) Millis {
 	switch m := Millis(t.FloorTo(1000, 0) / 1000); {
 	case t == flow.MinTime || m <= MinMillis:
@@ -43,7 +43,7 @@ func MillisOf(t flow.Time) Millis {
 	}
 }
 
-// Plus is m+d within the bounds of time. The ends of time stay what they are.
+// Plus returns m+d, saturating at the timestamp bounds. MinMillis and MaxMillis act as infinities.
 func (m Millis) Plus(d Millis) Millis {
 	if m <= MinMillis || m >= MaxMillis {
 		return min(max(m, MinMillis), MaxMillis)
@@ -52,7 +52,7 @@ func (m Millis) Plus(d Millis) Millis {
 	return min(max(m+d, MinMillis), MaxMillis)
 }
 
-// String is the number of milliseconds, or min, max or global for the ends.
+// String returns the number of milliseconds, or "min", "max" or "global" for the bounds.
 func (m Millis) String() string {
 	switch m {
 	case MinMillis:
@@ -65,10 +65,10 @@ func (m Millis) String() string {
 	return strconv.FormatInt(int64(m), 10)
 }
 
-// signBit is flipped so that encoded times are in order as bytes.
+// signBit is flipped so that encoded timestamps sort bytewise.
 const signBit = 1 << 63
 
-// Instant reads a time of eight bytes.
+// Instant reads an eight-byte timestamp.
 func Instant(b []byte) (Millis, int, error) {
 	if len(b) < 8 {
 		return 0, 0, errShort
@@ -76,7 +76,7 @@ func Instant(b []byte) (Millis, int, error) {
 	return Millis(binary.BigEndian.Uint64(b) ^ signBit), 8, nil
 }
 
-// AppendInstant is the other way of [Instant].
+// AppendInstant is the inverse of [Instant].
 func AppendInstant(dst []byte, m Millis) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(m)^signBit)
 }

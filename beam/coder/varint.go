@@ -7,10 +7,10 @@ import (
 	"math"
 )
 
-// ErrMalformed is wrapped by the errors of everything that reads.
+// ErrMalformed is wrapped by every error about malformed input.
 var ErrMalformed = errors.New("coder: malformed bytes")
 
-// The errors of the hot path are made once: hostile input shall not cost more than good.
+// These errors are preallocated, so that malformed input costs no more than valid input.
 var (
 	errShort     = fmt.Errorf("%w: an element is truncated", ErrMalformed)
 	errVarint    = fmt.Errorf("%w: a number has more than 64 bits", ErrMalformed)
@@ -27,7 +27,7 @@ var (
 	errWrongKind = errors.New("coder: the coder is of a different kind")
 )
 
-// Varint reads a number of Beam's variable form.
+// Varint reads a Beam varint.
 func Varint(b []byte) (v int64, n int, err error) {
 	u, n := binary.Uvarint(b)
 	switch {
@@ -39,10 +39,10 @@ func Varint(b []byte) (v int64, n int, err error) {
 	return 0, 0, errVarint
 }
 
-// AppendVarint is the other way of [Varint].
+// AppendVarint is the inverse of [Varint].
 func AppendVarint(dst []byte, v int64) []byte { return binary.AppendUvarint(dst, uint64(v)) }
 
-// Bytes reads bytes that have their length in front.
+// Bytes reads length-prefixed bytes.
 func Bytes(b []byte) (content []byte, n int, err error) {
 	l, n := binary.Uvarint(b)
 	switch {
@@ -57,14 +57,14 @@ func Bytes(b []byte) (content []byte, n int, err error) {
 	return b[n:end:end], end, nil
 }
 
-// AppendBytes is the other way of [Bytes].
+// AppendBytes is the inverse of [Bytes].
 func AppendBytes(dst, content []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(content))), content...)
 }
 
-// skipBytes is the length of bytes that have their length in front.
+// skipBytes returns the length of length-prefixed bytes, including the prefix.
 func skipBytes(b []byte) (int, error) {
-	if len(b) > 0 && b[0] < 0x80 { // most are short
+	if len(b) > 0 && b[0] < 0x80 { // fast path for a one-byte prefix
 		if n := 1 + int(b[0]); n <= len(b) {
 			return n, nil
 		}
@@ -74,10 +74,10 @@ func skipBytes(b []byte) (int, error) {
 	return n, err
 }
 
-// unknownCount says that the elements of an iterable come in chunks.
+// unknownCount marks an iterable whose elements come in chunks.
 const unknownCount = -1
 
-// count reads how many elements an iterable has, or unknownCount.
+// count reads the element count of an iterable, which may be unknownCount.
 func count(b []byte) (int, error) {
 	if len(b) < 4 {
 		return 0, errShort
@@ -89,7 +89,7 @@ func count(b []byte) (int, error) {
 	return int(n), nil
 }
 
-// AppendCount begins an iterable of n elements, which follow. n fits 31 bits.
+// AppendCount starts an iterable of n elements, which the caller appends. n must fit in 31 bits.
 func AppendCount(dst []byte, n int) []byte {
 	if n < 0 || n > math.MaxInt32 {
 		panic("coder: the count of an iterable does not fit")
@@ -97,14 +97,14 @@ func AppendCount(dst []byte, n int) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(n))
 }
 
-// AppendUnknownCount begins an iterable whose elements come in chunks: each is a varint of
-// how many, and these elements; a 0 ends it, or [AppendToken].
+// AppendUnknownCount starts a chunked iterable. Each chunk is a varint count followed by that many elements. A count of
+// 0, or [AppendToken], ends the iterable.
 func AppendUnknownCount(dst []byte) []byte {
 	return append(dst, 0xff, 0xff, 0xff, 0xff)
 }
 
-// AppendToken ends an iterable whose further elements the worker gets by asking the state
-// service for token.
+// AppendToken ends an iterable with a continuation token, with which the worker reads the remaining elements over the
+// state channel.
 func AppendToken(dst, token []byte) []byte {
 	return AppendBytes(AppendVarint(dst, -1), token)
 }

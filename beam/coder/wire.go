@@ -9,9 +9,8 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Wire makes of a pipeline's coders those by which runner and workers understand each
-// other. It adds coders to its own copy of the components; the workers are to be told of
-// them, see [Wire.Closure].
+// Wire derives the wire coders, which the runner and the workers share, from a pipeline's coders. It adds them to its
+// own copy of the components. Bundle descriptors must include them: see [Wire.Closure].
 type Wire struct {
 	coders map[string]*pipepb.Coder
 	known  map[string]string
@@ -20,7 +19,7 @@ type Wire struct {
 	bytes  string
 }
 
-// NewWire begins with the coders of a pipeline's components.
+// NewWire returns a Wire for the coders of a pipeline's components.
 func NewWire(coders map[string]*pipepb.Coder) *Wire {
 	w := &Wire{
 		coders: maps.Clone(coders),
@@ -34,8 +33,8 @@ func NewWire(coders map[string]*pipepb.Coder) *Wire {
 	return w
 }
 
-// Known is the id of the coder that workers are told to use for id: each part that is
-// opaque to the runner has a length prefix. It is id itself where all is known.
+// SDKCoderID returns the id of the coder that workers use in place of id: each opaque component is wrapped in a length
+// prefix. It returns id itself if no component is opaque.
 func (w *Wire) Known(id string) (string, error) {
 	if to, ok := w.known[id]; ok {
 		return to, nil
@@ -46,8 +45,8 @@ func (w *Wire) Known(id string) (string, error) {
 	return w.prefixed(id, w.known, w.wrap), nil
 }
 
-// Twin is the id of the coder that the runner uses for what workers encode with
-// [Wire.Known]: it has length prefixed bytes where the other has an opaque part.
+// RunnerCoderID returns the id of the coder with which the runner reads what workers encode with [Wire.SDKCoderID]. It
+// has length-prefixed bytes in place of each opaque component.
 func (w *Wire) Twin(id string) (string, error) {
 	known, err := w.Known(id)
 	if err != nil {
@@ -56,7 +55,7 @@ func (w *Wire) Twin(id string) (string, error) {
 	return w.prefixed(known, w.twins, nil), nil
 }
 
-// Coder is the compiled twin of coder id.
+// Coder returns the compiled runner coder for id.
 func (w *Wire) Coder(id string) (*Coder, error) {
 	if c := w.done[id]; c != nil {
 		return c, nil
@@ -73,13 +72,13 @@ func (w *Wire) Coder(id string) (*Coder, error) {
 	return c, nil
 }
 
-// wrap is the length prefix around coder id.
+// wrap returns a length prefix coder around coder id.
 func (w *Wire) wrap(id string) string {
 	return w.Add("prefixed "+id, urn.CoderLengthPrefix, id)
 }
 
-// prefixed replaces the opaque parts of coder id, which compiles, by what opaque makes of
-// them. Without opaque, prefixes are made to hold bytes: that is the runner's twin.
+// prefixed replaces each opaque component of coder id, which must compile, with the result of opaque. If opaque is nil,
+// it derives the runner coder instead, in which every length prefix holds plain bytes.
 func (w *Wire) prefixed(id string, memo map[string]string, opaque func(string) string) string {
 	if to, ok := memo[id]; ok {
 		return to
@@ -103,7 +102,7 @@ func (w *Wire) prefixed(id string, memo map[string]string, opaque func(string) s
 	return to
 }
 
-// replaced is coder id with its parts replaced.
+// replaced applies prefixed to the components of coder id.
 func (w *Wire) replaced(id string, p *pipepb.Coder, memo map[string]string, opaque func(string) string) string {
 	parts := make([]string, len(p.GetComponentCoderIds()))
 	changed := false
@@ -125,7 +124,7 @@ func (w *Wire) replaced(id string, p *pipepb.Coder, memo map[string]string, opaq
 	return w.put(side+id, &pipepb.Coder{Spec: p.GetSpec(), ComponentCoderIds: parts})
 }
 
-// twinPrefix is length prefixed bytes.
+// prefixedBytes returns a coder of length-prefixed bytes.
 func (w *Wire) twinPrefix(id string, p *pipepb.Coder) string {
 	if w.bytes == "" {
 		w.bytes = w.wrap(w.Add("bytes", urn.CoderBytes))
@@ -136,13 +135,13 @@ func (w *Wire) twinPrefix(id string, p *pipepb.Coder) string {
 	return w.bytes
 }
 
-// opaqueRow says whether a row has types that the runner does not know.
+// opaqueRow reports whether a row has types that the runner does not know.
 func (w *Wire) opaqueRow(id string) bool {
 	c, err := Compile(w.coders, id)
 	return err == nil && c.opaque != ""
 }
 
-// Windowed adds the coder of whole elements, with header, for the workers.
+// Windowed adds the windowed value coder that workers use for whole elements, and returns its id.
 func (w *Wire) Windowed(value, window string) (string, error) {
 	v, err := w.Known(value)
 	if err != nil {
@@ -157,8 +156,8 @@ func (w *Wire) Windowed(value, window string) (string, error) {
 	return id, err
 }
 
-// Backed is [Wire.Known] for the coder of a group's pairs, with an iterable that may end in
-// a token ([AppendToken]) where it was one that may not. Whole iterables are encoded alike.
+// StateBacked is [Wire.SDKCoderID] for the output of a GroupByKey. It replaces the plain iterable with a state-backed
+// one, which may end in a continuation token ([AppendToken]). Complete iterables have the same encoding in both.
 func (w *Wire) Backed(id string) (string, error) {
 	known, err := w.Known(id)
 	if err != nil {
@@ -179,8 +178,8 @@ func (w *Wire) Backed(id string) (string, error) {
 	return "", errWrongKind
 }
 
-// Window is [Wire.Known] for a coder of windows. Of a window that is opaque the runner must
-// know the last time nevertheless: workers are told to put it in front.
+// Window is [Wire.SDKCoderID] for a window coder. The runner needs the maximum timestamp even of an opaque window, so
+// such a coder is wrapped in custom_window, which prepends that timestamp.
 func (w *Wire) Window(id string) (string, error) {
 	if _, err := Compile(w.coders, id); err != nil {
 		return "", err
@@ -188,7 +187,7 @@ func (w *Wire) Window(id string) (string, error) {
 	return w.Known(w.window(id))
 }
 
-// window is coder id, which compiles, as a window.
+// window wraps coder id, which must compile, in custom_window if it is opaque or length-prefixed.
 func (w *Wire) window(id string) string {
 	switch standard[w.coders[id].GetSpec().GetUrn()].kind {
 	case Opaque, LengthPrefix:
@@ -197,7 +196,7 @@ func (w *Wire) window(id string) string {
 	return id
 }
 
-// Same says whether two coders encode alike, as far as their protos say.
+// Same reports whether two coders have structurally equal protos.
 func (w *Wire) Same(a, b string) bool { return w.same(a, b, maxDepth) }
 
 func (w *Wire) same(a, b string, depth int) bool {
@@ -218,13 +217,12 @@ func (w *Wire) same(a, b string, depth int) bool {
 	return true
 }
 
-// Add adds a standard coder with parts, or finds it. Its id is name in the engine's own
-// space of ids.
+// Add adds a standard coder with the given components, unless it exists, and returns its id: name with the runner's prefix.
 func (w *Wire) Add(name, u string, parts ...string) string {
 	return w.put(name, &pipepb.Coder{Spec: &pipepb.FunctionSpec{Urn: u}, ComponentCoderIds: parts})
 }
 
-// put gives c an id that no other coder has.
+// put registers c under an id that no different coder has.
 func (w *Wire) put(name string, c *pipepb.Coder) string {
 	id := "weir " + name
 	for n := 2; ; n++ {
@@ -253,11 +251,11 @@ func same(a, b *pipepb.Coder) bool {
 	return true
 }
 
-// Proto is the coder id as a worker is told, or nil.
+// Proto returns the definition of coder id, or nil.
 func (w *Wire) Proto(id string) *pipepb.Coder { return w.coders[id] }
 
-// Closure is the coders of the ids with all their parts. Parts that are not there are left
-// out: an SDK's own coder may name what only it understands.
+// Closure returns the given coders and all their transitive components. It skips missing components, because an
+// SDK-specific coder may refer to ids that only its SDK understands.
 func (w *Wire) Closure(ids ...string) map[string]*pipepb.Coder {
 	found := map[string]*pipepb.Coder{}
 	for todo := ids; len(todo) > 0; {

@@ -4,8 +4,8 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 )
 
-// Split asks the worker to keep only a part of the bundle's work. An empty answer says that
-// it keeps all. The function may not wait.
+// Split sends a split request, which asks the worker to keep only a part of the bundle's work. An empty response means
+// that the worker did not split. f must not block.
 func (b *Bundle) Split(desired map[string]*fnpb.ProcessBundleSplitRequest_DesiredSplit, f func(*fnpb.ProcessBundleSplitResponse, error)) {
 	r := &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_ProcessBundleSplit{
 		ProcessBundleSplit: &fnpb.ProcessBundleSplitRequest{InstructionId: b.id, DesiredSplits: desired}}}
@@ -22,8 +22,8 @@ func (b *Bundle) Split(desired map[string]*fnpb.ProcessBundleSplitRequest_Desire
 	})
 }
 
-// Finalize tells the worker that the output of the bundle is committed, after Done and if
-// the result asks for it. The function may not wait.
+// Finalize tells the worker that the bundle's output is committed. Call it after Done, if the result requests
+// finalization. f must not block.
 func (b *Bundle) Finalize(f func(error)) {
 	r := &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_FinalizeBundle{
 		FinalizeBundle: &fnpb.FinalizeBundleRequest{InstructionId: b.id}}}
@@ -35,7 +35,7 @@ func (b *Bundle) Finalize(f func(error)) {
 	})
 }
 
-// refused makes the error of an answer about the bundle.
+// responseError returns the error, if any, of a response to a request about the bundle.
 func (b *Bundle) refused(r *fnpb.InstructionResponse, err error) error {
 	switch {
 	case err != nil:
@@ -46,14 +46,14 @@ func (b *Bundle) refused(r *fnpb.InstructionResponse, err error) error {
 	return nil
 }
 
-// drop tells the worker that an abandoned bundle has no more input.
+// abandonInput discards an abandoned bundle's buffered input, and tells the worker that the input has ended.
 func (b *Bundle) drop() {
 	b.free()
 	if b.closed {
 		return
 	}
 	if b.early != nil {
-		// The worker has not heard of it.
+		// The request has not been sent yet.
 		b.closed = true
 		b.early = nil
 		b.w.mu.Lock()

@@ -2,12 +2,12 @@ package fnapi
 
 import "sync/atomic"
 
-// budget counts the bytes that came from a worker and were not yet released. It is a
-// bound on when the next message is read, so one message may go beyond it.
+// budget counts the unreleased bytes received from a worker. It is checked before each read, so one message may exceed
+// the limit.
 type budget struct {
 	limit int64
 	used  atomic.Int64
-	freed chan struct{} // has a token when something was released since it was last empty
+	freed chan struct{} // signalled on each release
 }
 
 func newBudget(limit int64) *budget {
@@ -27,5 +27,5 @@ func (b *budget) release(n int64) {
 	}
 }
 
-// over reports whether reading has to pause.
+// exceeded reports whether reading must pause.
 func (b *budget) over() bool { return b.used.Load() > b.limit }

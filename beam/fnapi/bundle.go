@@ -12,46 +12,48 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Sink gets what comes from the worker in a bundle. Its methods may not wait: they hand
-// over to the goroutine that owns the bundle. They are called from any goroutine; calls for
-// the same stream are in the order in which the worker sent.
+// Sink receives a bundle's output and state requests. Its methods must not block: they hand over to the goroutine that
+// owns the bundle. They are called from any goroutine. Calls for one stream are in the order in which the worker sent.
 type Sink interface {
-	// Output has a chunk of the elements of a transform. An element may begin in one
-	// chunk and end in the next.
+	// Output delivers a chunk of a transform's elements. An element may span chunks.
 	Output(transform string, c *Chunk)
-	// Timers has a chunk of the timers of a transform's family.
+	// Timers delivers a chunk of the timers of a timer family.
 	Timers(transform, family string, c *Chunk)
-	// State has a question, which is answered with its Reply, sooner or later. A bundle
-	// that has ended needs no answers.
+	// State delivers a state request, to be answered eventually with its Reply method. Requests of a bundle that has
+	// ended need no reply.
 	State(q *StateCall)
-	// Room tells that Send may go on, after it has said to pause.
+	// Resume signals that Send may continue after it has reported backpressure.
 	Room()
-	// Aside asks to release chunks, if need be by writing them to a disk, for which it may wait:
-	// nobody took them for Options.Aside, and the worker can't send anything else.
+	// Spill asks the sink to release its chunks, if necessary by writing them to disk, and may block for that. It is
+	// called when nothing has been released for Options.SpillAfter, and the worker's stream is blocked.
 	Aside()
-	// Done is the last call. The result is nil if and only if there is an error, which is
-	// an *Error. A sender who hears of it before it has closed the input calls Abandon: the
-	// worker may be waiting for more.
+	// Done is the last call. Exactly one of r and err is nil, and err is an *Error. If the input is still open, the
+	// sender must call Abandon, because the worker may be waiting for more input.
 	Done(r *Result, err error)
 }
 
-// Result is what a bundle ends with.
+// Result is the outcome of a successful bundle.
 type Result struct {
-	// Residuals are what is left to do: the bundle has checkpointed itself.
+	// Residuals are the remaining work of a bundle that checkpointed itself.
 	Residuals []*fnpb.DelayedBundleApplication
 	// Finalize asks for a call of Finalize when the output is committed.
 	Finalize bool
-	// Metrics are all that the worker reported at the end, each with its name.
+	// Metrics are the worker's final metrics for the bundle, with short ids resolved.
 	Metrics []*pipepb.MonitoringInfo
 }
 
-// BundleOptions are those of one bundle.
+// BundleOptions configure one bundle.
 type BundleOptions struct {
-	// CacheTokens let the worker use again what it has cached of state.
+	// CacheTokens let the worker reuse state that it has cached.
 	CacheTokens []*fnpb.ProcessBundleRequest_CacheToken
 }
 
-// Bundle is one run of a descriptor's transforms over some input.
+// Bundle is one execution of a descriptor over some input.
+//
+// The control and data streams are not ordered relative to each other, so the response may arrive before the last
+// output. A bundle therefore succeeds only when both are complete, and its sink has then received all output. A failed
+// bundle may have delivered part of its output. Nothing is retried here: the caller decides whether to discard that
+// output and run the input again.
 type Bundle struct {
 	w    *Worker
 	d    *Descriptor
@@ -59,27 +61,27 @@ type Bundle struct {
 	id   string
 	sink Sink
 
-	// The sender's.
-	pending []pending // of each input
-	early   *outbound // what may yet go with the request; nil when the request was sent
-	size    int       // of early
+	// These fields belong to the sending goroutine.
+	pending []pending // one for each input
+	early   *outbound // input that may still be embedded in the request; nil once the request is sent
+	size    int       // bytes in embedding
 	closed  bool
 
-	queued  atomic.Int64 // bytes that wait for the worker
-	waiting atomic.Bool  // Send has said to pause
-	gone    atomic.Bool  // it has ended: mu.over, for the sender
+	queued  atomic.Int64 // bytes queued for the worker
+	waiting atomic.Bool  // Send has reported backpressure
+	gone    atomic.Bool  // a copy of mu.ended that the sender reads without the lock
 
 	mu struct {
 		sync.Mutex
 		bundleEnd
-		calls     int  // into the sink, that have not returned
-		over      bool // it has ended, well or not
-		told      bool // Done was called, or is
-		responded bool // the worker has answered, well or not
+		calls     int  // sink calls in progress
+		over      bool // the bundle has succeeded or failed
+		told      bool // Done has been called, or is being called
+		responded bool // the response has arrived, with or without an error
 		result    *Result
 		err       error
-		output    account // chunks that were not released
-		asked     account // questions and answers that were not sent
+		output    account // unreleased chunks
+		asked     account // state requests whose responses have not been sent
 	}
 }
 
@@ -87,9 +89,8 @@ func embeds(capabilities []string) bool {
 	return slices.Contains(capabilities, urn.ProtocolControlRequestElementsEmbedding)
 }
 
-// Begin starts a bundle. If the worker has ended the error says why, and the sink is not
-// called; the worker need not be up yet. How many bundles a worker has at a time is the
-// caller's to bound.
+// Begin starts a bundle. The worker need not have connected yet. If the worker has ended, Begin returns the reason and
+// never calls the sink. The caller must limit the number of concurrent bundles per worker.
 func (w *Worker) Begin(d *Descriptor, o BundleOptions, sink Sink) (*Bundle, error) {
 	b := &Bundle{w: w, d: d, o: o, sink: sink, pending: make([]pending, len(d.inputs))}
 	b.mu.bundleEnd = newEnding(d.outputs)
@@ -111,7 +112,7 @@ func (w *Worker) Begin(d *Descriptor, o BundleOptions, sink Sink) (*Bundle, erro
 	return b, nil
 }
 
-// ID is the bundle's instruction.
+// ID returns the bundle's instruction id.
 func (b *Bundle) ID() string { return b.id }
 
 func (b *Bundle) request(e *fnpb.Elements) {
@@ -125,9 +126,9 @@ func (b *Bundle) request(e *fnpb.Elements) {
 	})
 }
 
-// Abandon ends a bundle whose result nobody wants: a failed task, a cancelled job. The
-// Fn API can't call one back; the worker is told that the input ends here, its questions
-// are answered with errors, and what it sends is dropped. It is the sender's to call.
+// Abandon ends a bundle whose result is no longer needed, for example because its task failed or its job was cancelled.
+// The Fn API cannot cancel a bundle, so Abandon closes the input, fails further state requests and drops further
+// output. Only the sending goroutine may call it.
 func (b *Bundle) Abandon(cause error) {
 	if cause == nil {
 		cause = ErrClosed
@@ -136,7 +137,7 @@ func (b *Bundle) Abandon(cause error) {
 	b.drop()
 }
 
-// wrap makes the error of a bundle.
+// wrap returns an Error for the bundle.
 func (b *Bundle) wrap(cause error, lost bool) *Error {
 	var known *Error
 	if errors.As(cause, &known) {
@@ -151,7 +152,7 @@ func (b *Bundle) wrap(cause error, lost bool) *Error {
 
 func (b *Bundle) ended() bool { return b.gone.Load() }
 
-// enter begins a call of the sink, leave ends it: Done comes when none is left.
+// enter begins a sink call, and leave ends it. Done is deferred until no call is in progress.
 func (b *Bundle) enter() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -168,7 +169,7 @@ func (b *Bundle) leave() {
 	b.tellAndUnlock()
 }
 
-// end ends the bundle, once.
+// end ends the bundle. Only the first call has an effect.
 func (b *Bundle) end(r *Result, err error) {
 	b.mu.Lock()
 	if !b.mu.over {
@@ -197,8 +198,8 @@ func (b *Bundle) tellAndUnlock() {
 	b.sink.Done(r, err)
 }
 
-// forget lets go of a bundle that has ended and was answered. An abandoned one stays until
-// its answer: it shows what the worker is busy with.
+// unregister removes a bundle that has ended and has its response from the worker. An abandoned bundle stays registered
+// until the response arrives, because the worker is still busy with it.
 func (b *Bundle) forget() {
 	b.w.mu.Lock()
 	delete(b.w.mu.bundles, b.id)

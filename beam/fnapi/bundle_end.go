@@ -6,20 +6,20 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 )
 
-// bundleEnd knows what a bundle still waits for before it has ended well.
+// completion tracks what must still arrive before a bundle has succeeded.
 type bundleEnd struct {
 	streams  []Stream
-	last     []bool // the stream has ended
-	open     int    // streams that have not
+	last     []bool // whether each stream has ended
+	open     int    // the number of streams that have not ended
 	response *fnpb.ProcessBundleResponse
-	names    bool // the metrics' names are known
+	names    bool // the short ids of the metrics are resolved
 }
 
 func newEnding(outputs []Stream) bundleEnd {
 	return bundleEnd{streams: outputs, last: make([]bool, len(outputs)), open: len(outputs)}
 }
 
-// more reports whether stream i may bring more.
+// checkOpen returns an error if stream i has ended.
 func (e *bundleEnd) more(i int) error {
 	if e.last[i] {
 		return fmt.Errorf("output of %s after the end of its stream", e.streams[i])
@@ -27,8 +27,7 @@ func (e *bundleEnd) more(i int) error {
 	return nil
 }
 
-// end notes the last of stream i. It may come twice at the same time, with the response and
-// on the data stream.
+// end marks stream i as ended. The end may arrive twice concurrently: embedded in the response, and on the data channel.
 func (e *bundleEnd) end(i int) {
 	if !e.last[i] {
 		e.last[i] = true
@@ -36,10 +35,10 @@ func (e *bundleEnd) end(i int) {
 	}
 }
 
-// complete reports whether nothing is missing.
+// complete reports whether everything has arrived.
 func (e *bundleEnd) complete() bool { return e.open == 0 && e.response != nil && e.names }
 
-// response is what the worker says at the end.
+// response handles the ProcessBundle response.
 func (b *Bundle) response(r *fnpb.InstructionResponse, err error) {
 	b.mu.Lock()
 	b.mu.responded = true
@@ -80,7 +79,7 @@ func (b *Bundle) responded(r *fnpb.ProcessBundleResponse) {
 	})
 }
 
-// embedded takes the output that came with the response.
+// embedded delivers the output that is embedded in the response.
 func (b *Bundle) embedded(e *fnpb.Elements) error {
 	for _, d := range e.GetData() {
 		p := part{transform: []byte(d.GetTransformId()), data: d.GetData(), last: d.GetIsLast()}
@@ -97,7 +96,7 @@ func (b *Bundle) embedded(e *fnpb.Elements) error {
 	return nil
 }
 
-// check ends the bundle well when nothing is missing.
+// endIfComplete ends the bundle successfully if everything has arrived.
 func (b *Bundle) check() {
 	b.mu.Lock()
 	complete, r := b.mu.complete(), b.mu.response

@@ -7,20 +7,19 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// pending is what was sent of one input and not yet put into a message.
+// pending buffers the bytes of one input that are not in a message yet.
 type pending struct{ buf *[]byte }
 
-// sending is a message that waits for the worker's data stream.
+// queuedMessage is a message queued for the worker's data channel.
 type sending struct {
 	b       *Bundle
 	bytes   int64
 	message outbound
 }
 
-// Send sends elements to a source, or timers to a family. The bytes are copied. They are
-// whole elements: the Go SDK can't put one together that comes in two messages. It never
-// waits; if it returns false the caller pauses until the sink's Room. A bundle that has
-// ended takes all and keeps nothing.
+// Send sends elements to a data source, or timers to a timer family. It copies data, which must consist of whole
+// elements: the Go SDK cannot reassemble an element from two messages. Send never blocks. If it returns false, the
+// caller must pause until Sink.Resume. A bundle that has ended discards the data.
 func (b *Bundle) Send(to Stream, data []byte) (room bool) {
 	i := find(b.d.inputs, []byte(to.Transform), []byte(to.Family))
 	if i < 0 {
@@ -29,7 +28,7 @@ func (b *Bundle) Send(to Stream, data []byte) (room bool) {
 	return b.SendTo(i, data)
 }
 
-// SendTo is Send to the input at a place in the descriptor's Inputs.
+// SendTo is Send with an index into the descriptor's Inputs.
 func (b *Bundle) SendTo(input int, data []byte) (room bool) {
 	if b.ended() {
 		b.free()
@@ -49,7 +48,7 @@ func (b *Bundle) SendTo(input int, data []byte) (room bool) {
 	return b.room()
 }
 
-// append adds to the buffer, which grows in steps up to a message's size.
+// append adds to the buffer, which grows in steps up to the message size.
 func (p *pending) append(data []byte) {
 	if p.buf == nil {
 		p.buf = buffers.Get(max(4<<10, len(data)))
@@ -64,7 +63,7 @@ func (p *pending) append(data []byte) {
 	*p.buf = append(*p.buf, data...)
 }
 
-// take hands over the buffer.
+// take transfers ownership of the buffer to the caller.
 func (p *pending) take() mem.Buffer {
 	if p.buf == nil {
 		return nil
@@ -74,7 +73,7 @@ func (p *pending) take() mem.Buffer {
 	return buf
 }
 
-// Flush sends what was gathered, for a sender that will pause.
+// Flush sends the buffered input. Call it before the sender pauses.
 func (b *Bundle) Flush() {
 	for i := range b.pending {
 		if p := b.pending[i].buf; p != nil && len(*p) > 0 {
@@ -94,7 +93,7 @@ func (b *Bundle) flush(i int) {
 	b.put(o, n)
 }
 
-// put queues a message, or keeps it as long as all may go with the request.
+// put queues a message, or retains it while the whole input may still be embedded in the request.
 func (b *Bundle) put(o outbound, n int) {
 	if b.early != nil {
 		b.early.slices = append(b.early.slices, o.slices...)
@@ -110,7 +109,7 @@ func (b *Bundle) put(o outbound, n int) {
 	}
 }
 
-// late sends the request without input, as it has become too much for it.
+// stopEmbedding sends the request without input, and moves the retained input to the data channel.
 func (b *Bundle) late() {
 	o, n := *b.early, b.size
 	b.early = nil
@@ -120,9 +119,9 @@ func (b *Bundle) late() {
 	}
 }
 
-// CloseInput ends the input. All ends go in one message: the Go SDK counts them, and takes
-// those of two timer families of a transform for more than there are. An end is a part of its
-// own: the Python SDK drops the data that come with one.
+// CloseInput ends the input. The end markers of all streams go in one message, because the Go SDK counts them and
+// otherwise miscounts those of two timer families of one transform. Each marker is a separate part without data,
+// because the Python SDK drops data that comes with a marker.
 func (b *Bundle) CloseInput() {
 	if b.closed {
 		return
@@ -163,7 +162,7 @@ func (b *Bundle) CloseInput() {
 	all.Free()
 }
 
-// elements makes the usual message of what was meant for the data stream.
+// elements converts encoded data channel messages to an Elements proto, for embedding.
 func elements(all mem.BufferSlice) *fnpb.Elements {
 	var in inbound
 	raw := make([]byte, all.Len())
@@ -187,18 +186,18 @@ func elements(all mem.BufferSlice) *fnpb.Elements {
 	return e
 }
 
-// room reports whether less waits than may.
+// hasCapacity reports whether the queued bytes are below the limit.
 func (b *Bundle) room() bool {
 	limit := b.w.s.o.Outbound
 	if b.queued.Load() < limit {
 		return true
 	}
 	b.waiting.Store(true)
-	// The stream may have taken it all meanwhile, and nobody would call Room.
+	// The queue may have drained meanwhile, in which case nothing would call Resume.
 	return b.queued.Load() <= limit/2 && b.waiting.CompareAndSwap(true, false)
 }
 
-// sent notes that bytes are on their way.
+// sent records that n queued bytes have been sent, and lifts backpressure at half the limit.
 func (b *Bundle) sent(n int64) {
 	if b.queued.Add(-n) <= b.w.s.o.Outbound/2 && b.waiting.CompareAndSwap(true, false) && b.enter() {
 		b.sink.Room()
@@ -206,7 +205,7 @@ func (b *Bundle) sent(n int64) {
 	}
 }
 
-// free lets go of what was gathered.
+// free releases the buffered input.
 func (b *Bundle) free() {
 	for i := range b.pending {
 		if buf := b.pending[i].take(); buf != nil {

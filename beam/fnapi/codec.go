@@ -10,12 +10,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// buffers is where the bytes of chunks come from, and of what is sent. The sizes are those
-// of messages: the Go SDK's have 4 MB, ours flushBytes and a few names.
+// buffers is the pool for received and sent data. The tiers match the message sizes: 4 MB from the Go SDK, and
+// flushBytes plus a few ids from the runner.
 var buffers = mem.NewTieredBufferPool(4<<10, 32<<10, 256<<10, flushBytes+4<<10, 4<<20+4<<10)
 
-// part is one Elements.Data or Elements.Timers. The slices of one that came in lie in the
-// message's buffer.
+// part is one Elements.Data or Elements.Timers. In a received part, the slices alias the message's buffer.
 type part struct {
 	instruction []byte
 	transform   []byte
@@ -25,18 +24,18 @@ type part struct {
 	last        bool
 }
 
-// inbound is an Elements message that came in: its bytes stay where they were read to.
+// inbound is a received Elements message, parsed in place.
 type inbound struct {
 	parts []part
 	buf   mem.Buffer
 }
 
-// outbound is a message to send that is encoded already. One with elements is pairs of a
-// head, which has names and lengths, and the bytes, which are not copied.
+// outbound is an already encoded message. An Elements message alternates between headers, which have the ids and
+// lengths, and the data buffers, which are not copied.
 type outbound struct{ slices mem.BufferSlice }
 
-// codec is the usual one for all messages but those that are many or large: Elements, whose
-// bytes the usual one copies, and questions about state.
+// codec is gRPC's proto codec, except for the large or frequent messages: Elements, whose data the proto codec would
+// copy, and state requests.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(grpcproto.Name)} }
@@ -65,7 +64,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-// Numbers of the fields.
+// Field numbers of Elements.
 const (
 	elementsData   = 1
 	elementsTimers = 2
@@ -80,7 +79,7 @@ const (
 
 var errElements = errors.New("fnapi: not an Elements message")
 
-// parse cuts a message into its parts. Fields that are not known are skipped.
+// parse splits a message into its parts. It skips unknown fields.
 func (in *inbound) parse(b []byte) error {
 	in.parts = in.parts[:0]
 	for len(b) > 0 {
@@ -110,7 +109,7 @@ func (in *inbound) parse(b []byte) error {
 	return nil
 }
 
-// consumeTag refuses numbers that no field may have, which protowire lets pass.
+// consumeTag rejects invalid field numbers, which protowire accepts.
 func consumeTag(b []byte) (protowire.Number, protowire.Type, int) {
 	num, typ, n := protowire.ConsumeTag(b)
 	if n > 0 && num > protowire.MaxValidNumber {
@@ -161,7 +160,7 @@ func (p *part) set(num protowire.Number, v []byte) {
 	}
 }
 
-// add puts one part of a message. It takes the buffer, which may be nil.
+// add appends one part to the message. It takes ownership of data, which may be nil.
 func (o *outbound) add(instruction string, s Stream, data mem.Buffer, last bool) {
 	var length int
 	if data != nil {
@@ -212,5 +211,5 @@ func (o *outbound) add(instruction string, s Stream, data mem.Buffer, last bool)
 	}
 }
 
-// fieldSize is what a field of n bytes takes, whose number is below 16.
+// fieldSize returns the encoded size of a field of n bytes whose number is below 16.
 func fieldSize(n int) int { return 1 + protowire.SizeBytes(n) }

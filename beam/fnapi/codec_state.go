@@ -11,15 +11,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// question is a StateRequest that came in, and how many bytes it had. A function that keeps a
-// value asks three of them for each element, so those about values and bags are read here: of
-// one of these the usual codec makes ten pieces of memory.
+// stateRequest is a received StateRequest and its size. A DoFn that updates a value state sends three requests per
+// element, and the proto codec allocates ten objects for each, so bag state requests are parsed by hand.
 type question struct {
 	request *fnpb.StateRequest
 	bytes   int
 }
 
-// Numbers of the fields.
+// Field numbers of the state messages.
 const (
 	stateID          = 1
 	stateInstruction = 2
@@ -40,7 +39,7 @@ const (
 	getData    = 2
 )
 
-// bagRequest is a request about a value or a bag, in one piece.
+// bagRequest holds a request for value or bag state in a single allocation.
 type bagRequest struct {
 	request fnpb.StateRequest
 	key     fnpb.StateKey
@@ -53,7 +52,7 @@ type appendRequest struct {
 	data fnpb.StateAppendRequest
 }
 
-// Requests with nothing in them are all the same, and nobody changes them.
+// Empty requests are shared, and never modified.
 var (
 	getAll   = &fnpb.StateRequest_Get{Get: new(fnpb.StateGetRequest)}
 	clearAll = &fnpb.StateRequest_Clear{Clear: new(fnpb.StateClearRequest)}
@@ -71,8 +70,8 @@ func (q *question) unmarshal(data mem.BufferSlice) error {
 	return proto.Unmarshal(b, q.request)
 }
 
-// parse reads a request whose bytes nobody changes. It reports false for all that it does not
-// know: other kinds of state, and what is no request at all.
+// parse parses b, which must never be modified afterwards. It returns false for anything that needs the proto codec:
+// other kinds of state, unknown fields and malformed input.
 func (r *bagRequest) parse(b []byte) bool {
 	for len(b) > 0 {
 		num, v, rest, ok := nextField(b)
@@ -151,7 +150,7 @@ func (r *bagRequest) parseKey(b []byte) bool {
 	return true
 }
 
-// nextField reads a field that has a length. It reports false for others.
+// nextField reads a length-delimited field. It returns false for other wire types.
 func nextField(b []byte) (num protowire.Number, v, rest []byte, ok bool) {
 	num, typ, n := consumeTag(b)
 	if n < 0 || typ != protowire.BytesType {
@@ -164,16 +163,15 @@ func nextField(b []byte) (num protowire.Number, v, rest []byte, ok bool) {
 	return num, v[:len(v):len(v)], b[n+m:], true
 }
 
-// textOf is b as a string, without a copy: nobody changes b any more.
+// aliasString returns b as a string without copying, and whether it is valid UTF-8. b must never be modified afterwards.
 func textOf(b []byte) (string, bool) {
 	return unsafe.String(unsafe.SliceData(b), len(b)), utf8.Valid(b)
 }
 
-// bytesInHead is up to how many bytes are copied behind their length, where a piece of their own
-// would cost more.
+// maxInline is the size up to which data is copied into the header, because a separate buffer would cost more.
 const bytesInHead = 1 << 10
 
-// stateReply is an answer to send, with room for a short one: there are as many as questions.
+// stateReply is an encoded state response. Responses are frequent, so a short one fits in the inline buffer.
 type stateReply struct {
 	outbound
 	pieces [2]mem.Buffer
@@ -181,8 +179,7 @@ type stateReply struct {
 	room   [48]byte
 }
 
-// marshalAnswer is a response with an id. It does not change the response, and does not copy what
-// is long in it.
+// marshalStateResponse encodes r with the given id. It does not modify r, and does not copy large data.
 func marshalAnswer(id string, r *fnpb.StateResponse) *stateReply {
 	a := new(stateReply)
 	head := a.room[:0]
@@ -216,7 +213,7 @@ func marshalAnswer(id string, r *fnpb.StateResponse) *stateReply {
 	return a
 }
 
-// appendGot appends what was read, and returns the end of it where that is long.
+// appendGetResponse appends r to head. Large data is not copied, but returned as the second result.
 func appendGot(head []byte, r *fnpb.StateGetResponse) (start, end []byte) {
 	token, data := r.GetContinuationToken(), r.GetData()
 	size := 0

@@ -16,8 +16,7 @@ type controlService struct {
 	s *Services
 }
 
-// Control is the stream of instructions and their responses. A worker lives as long as
-// it does.
+// Control serves the control channel, which carries instructions and their responses. The worker ends when it does.
 func (c *controlService) Control(stream fnpb.BeamFnControl_ControlServer) error {
 	w, err := c.s.caller(stream.Context())
 	if err != nil {
@@ -32,7 +31,7 @@ func (c *controlService) Control(stream fnpb.BeamFnControl_ControlServer) error 
 	return w.leave(control, err)
 }
 
-// GetProcessBundleDescriptor gives a worker the descriptor that a bundle of its names.
+// GetProcessBundleDescriptor returns a descriptor that one of the calling worker's bundles refers to.
 func (c *controlService) GetProcessBundleDescriptor(ctx context.Context, r *fnpb.GetProcessBundleDescriptorRequest) (*fnpb.ProcessBundleDescriptor, error) {
 	w, err := c.s.caller(ctx)
 	if err != nil {
@@ -47,8 +46,8 @@ func (c *controlService) GetProcessBundleDescriptor(ctx context.Context, r *fnpb
 	return d.proto, nil
 }
 
-// drain sends what is put into an outbox, until the stream's context ends. All that it takes goes
-// through send, also after an error: that is where it ceases to count.
+// drain sends the items of an outbox until the stream's context ends. Every dequeued item is passed to send, even after
+// an error, because send releases the item's budget.
 func drain[T any](ctx context.Context, o *outbox[T], send func(T) error) error {
 	var batch []T
 	for {
@@ -71,7 +70,7 @@ func drain[T any](ctx context.Context, o *outbox[T], send func(T) error) error {
 	}
 }
 
-// ended makes the end of what was received: nil where the worker has closed the stream.
+// recvError converts a receive error. It returns nil if the worker closed the stream.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -79,7 +78,7 @@ func ended(err error) error {
 	return fmt.Errorf("receive: %w", err)
 }
 
-// responses hands each response to who waits for it.
+// readResponses dispatches each response to its callback.
 func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
 	for {
 		r, err := stream.Recv()
@@ -104,14 +103,14 @@ func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
 	}
 }
 
-// garbage fails the worker for a response that is not of the kind that was asked for.
+// wrongResponse fails the worker because a response does not match the type of its request.
 func (w *Worker) garbage(r *fnpb.InstructionResponse, want string) error {
 	err := fmt.Errorf("the response to instruction %s is %T, not a response to %s", r.GetInstructionId(), r.GetResponse(), want)
 	w.fail(err)
 	return w.wrap(err)
 }
 
-// failed makes the error that a worker answers with.
+// instructionError returns the error in a response, truncated if it is long.
 func failed(r *fnpb.InstructionResponse) error {
 	const limit = 16 << 10
 	text := r.GetError()

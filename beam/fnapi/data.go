@@ -15,12 +15,12 @@ import (
 	"github.com/weirflow/weir/internal/base/invariants"
 )
 
-// overhead is what a chunk or a question costs besides its bytes, so that very many
-// small ones are bounded as well.
+// overhead is charged for each chunk and state request in addition to its bytes, so that the budget also limits large
+// numbers of small ones.
 const overhead = 256
 
-// Chunk is a piece of a stream that came from the worker. Its bytes are in a buffer that
-// is used again: whoever got the chunk calls Release or Keep, soon, from any goroutine.
+// Chunk is a part of an output stream of a bundle. Its bytes are in a pooled buffer, and count against the worker's
+// budget. The receiver must promptly call Release or Keep, from any goroutine.
 type Chunk struct {
 	Data     []byte
 	b        *Bundle
@@ -29,12 +29,12 @@ type Chunk struct {
 	released atomic.Bool
 }
 
-// Release gives the buffer back. Data may not be read any more.
+// Release returns the buffer to the pool. Data must not be read afterwards.
 func (c *Chunk) Release() {
 	if c.released.Swap(true) {
 		return
 	}
-	invariants.Bytes(slices.Clip(c.Data)) // what is behind it may be another's
+	invariants.Bytes(slices.Clip(c.Data)) // the rest of the buffer may belong to another chunk
 	c.Data = nil
 	if c.buf != nil {
 		c.buf.Free()
@@ -42,7 +42,7 @@ func (c *Chunk) Release() {
 	c.b.discount(&c.b.mu.output, c.b.w.output, c.charge)
 }
 
-// Keep takes the bytes over: they are the caller's, and count for the worker no more.
+// Keep transfers ownership of the bytes to the caller. They no longer count against the worker's budget.
 func (c *Chunk) Keep() []byte {
 	data := c.Data
 	if !c.released.Swap(true) {
@@ -51,13 +51,13 @@ func (c *Chunk) Keep() []byte {
 	return data
 }
 
-// account is what a bundle has of a worker's budget.
+// account is a bundle's share of a worker's budget.
 type account struct {
 	held   int64
-	waived bool // the bundle has ended: its holder has to bound it
+	waived bool // the bundle has ended, so its owner must limit the memory
 }
 
-// count takes from the budget. The bundle's lock is held.
+// charge takes n bytes from the budget. The caller holds the bundle's lock.
 func (a *account) count(b *budget, n int64) {
 	a.held += n
 	b.take(n)
@@ -75,7 +75,7 @@ func (b *Bundle) discount(a *account, from *budget, n int64) {
 	}
 }
 
-// waive releases what is held at the end of a bundle.
+// waive returns the bundle's shares to the worker's budgets when the bundle ends.
 func (b *Bundle) waive() {
 	b.mu.Lock()
 	output, asked := b.mu.output.held, b.mu.asked.held
@@ -90,7 +90,11 @@ type dataService struct {
 	s *Services
 }
 
-// Data is the stream of elements and timers of all bundles of a worker.
+// Data serves the data channel, which multiplexes the elements and timers of all bundles of a worker.
+//
+// Each logical stream is delivered in order. The channel has no flow control per bundle, so the only way to limit
+// memory is to stop reading, which blocks all bundles of the worker. awaitBudget keeps that from becoming a deadlock.
+// If the channel breaks, the worker fails, because output may have been lost.
 func (d *dataService) Data(stream fnpb.BeamFnData_DataServer) error {
 	w, err := d.s.caller(stream.Context())
 	if err != nil {
@@ -105,7 +109,7 @@ func (d *dataService) Data(stream fnpb.BeamFnData_DataServer) error {
 	return w.leave(data, err)
 }
 
-// writeElements sends what bundles have queued; small messages go together.
+// writeElements sends the queued messages, and coalesces small ones.
 func (w *Worker) writeElements(stream grpc.ServerStream) error {
 	var batch []sending
 	for {
@@ -144,8 +148,7 @@ func (w *Worker) readElements(stream grpc.ServerStream) error {
 	return nil
 }
 
-// deliver hands the parts of a message to their bundles. Those of bundles that have ended
-// are dropped.
+// deliver dispatches the parts of a message to their bundles. It drops parts for bundles that have ended.
 func (w *Worker) deliver(in *inbound) error {
 	for i := range in.parts {
 		p := &in.parts[i]
@@ -166,7 +169,7 @@ func (w *Worker) deliver(in *inbound) error {
 	return nil
 }
 
-// deliver hands one part to the sink. The buffer may be nil: then the bytes are nobody's.
+// deliver passes one part to the sink. buf is nil if the bytes are not in a pooled buffer.
 func (b *Bundle) deliver(p *part, buf mem.Buffer) error {
 	i := find(b.d.outputs, p.transform, p.family)
 	if i < 0 || p.timers != (len(p.family) > 0) {
@@ -210,8 +213,8 @@ func (b *Bundle) deliver(p *part, buf mem.Buffer) error {
 	return nil
 }
 
-// pause waits while more is held than may be. It returns false when the stream or the
-// worker has ended.
+// awaitBudget blocks while the budget is exceeded. If nothing is released, it first asks the bundles to spill, and then
+// fails the one that holds the most. It returns false if the stream or the worker has ended.
 func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) int64) bool {
 	if !budget.over() {
 		return true
@@ -229,7 +232,7 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 			asked = false
 			timer.Reset(w.s.o.Aside)
 		case <-timer.C:
-			// What a bundle holds that ends right now is released in a moment.
+			// Tolerate one miss: a bundle that is just ending is about to release its share.
 			if !asked {
 				asked = true
 				w.aside()
@@ -247,7 +250,7 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 	return true
 }
 
-// aside asks all bundles to put aside what they hold.
+// requestSpill asks all bundles to spill their chunks.
 func (w *Worker) aside() {
 	for _, b := range w.unanswered() {
 		if b.enter() {
@@ -257,7 +260,7 @@ func (w *Worker) aside() {
 	}
 }
 
-// stalled fails the bundle that holds most. It reports false if none holds anything.
+// failLargest fails the bundle that holds the most. It returns false if no bundle holds anything.
 func (w *Worker) stalled(held func(*Bundle) int64) bool {
 	var worst *Bundle
 	var most int64
@@ -276,5 +279,5 @@ func (w *Worker) stalled(held func(*Bundle) int64) bool {
 	return worst != nil
 }
 
-// errDropped answers questions of bundles that have ended.
+// errDropped is the response to state requests of bundles that have ended.
 var errDropped = errors.New("the runner has dropped this bundle")

@@ -12,11 +12,11 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Stream names a stream of a bundle: the transform that reads or writes it, and the timer
-// family, "" where it carries elements.
+// Stream identifies a logical stream of a bundle by the transform that reads or writes it and the timer family, which
+// is "" for elements.
 type Stream struct{ Transform, Family string }
 
-// String is the transform's name, and the family's.
+// String returns the transform id and the timer family.
 func (s Stream) String() string {
 	if s.Family == "" {
 		return s.Transform
@@ -24,18 +24,17 @@ func (s Stream) String() string {
 	return s.Transform + "/" + s.Family
 }
 
-// Descriptor is a ProcessBundleDescriptor with what its bundles need to know of it. It
-// never changes, and may be used with many workers.
+// Descriptor is a ProcessBundleDescriptor with its input and output streams. It is immutable, and may be shared by workers.
 type Descriptor struct {
-	// Name is what errors call it: the stage's name.
+	// Name is the stage's name, for errors.
 	Name    string
 	proto   *fnpb.ProcessBundleDescriptor
-	inputs  []Stream // the timers' are behind those of elements
+	inputs  []Stream // element streams first, then timer streams
 	outputs []Stream
 }
 
-// NewDescriptor looks at d, which must not be changed any more. Its sources and sinks have
-// to name the endpoint of the services, see [Services.Endpoint].
+// NewDescriptor finds the streams of d, which must not be modified afterwards. Its sources and sinks must refer to
+// [Services.Endpoint].
 func NewDescriptor(name string, d *fnpb.ProcessBundleDescriptor) (*Descriptor, error) {
 	if d.GetId() == "" {
 		return nil, fmt.Errorf("fnapi: the descriptor of %q has no id", name)
@@ -77,14 +76,13 @@ func (d *Descriptor) ID() string { return d.proto.GetId() }
 // Proto is the descriptor as the worker gets it. It must not be changed.
 func (d *Descriptor) Proto() *fnpb.ProcessBundleDescriptor { return d.proto }
 
-// Inputs are the streams that go in: elements first, then timers. They must not be changed.
+// Inputs returns the input streams: elements first, then timers. The caller must not modify them.
 func (d *Descriptor) Inputs() []Stream { return d.inputs }
 
-// Outputs are the streams that come out: elements first, then timers. They must not be
-// changed.
+// Outputs returns the output streams: elements first, then timers. The caller must not modify them.
 func (d *Descriptor) Outputs() []Stream { return d.outputs }
 
-// find returns the place of a stream among some, -1 if it is not there.
+// find returns the index of a stream, or -1.
 func find(streams []Stream, transform, family []byte) int {
 	for i := range streams {
 		if streams[i].Transform == string(transform) && streams[i].Family == string(family) {

@@ -7,28 +7,28 @@ import (
 )
 
 var (
-	// ErrClosed is why a worker or a bundle ended that was closed by its owner.
+	// ErrClosed is the cause when a worker or bundle was closed by its owner.
 	ErrClosed = errors.New("fnapi: closed")
-	// ErrStalled is why a bundle ended whose output nobody took.
+	// ErrStalled is the cause when a bundle failed because its output was not consumed.
 	ErrStalled = errors.New("fnapi: the output is not being consumed")
 )
 
-// Error is why a bundle or a worker failed.
+// Error describes the failure of a bundle or a worker.
 type Error struct {
 	Job         string
 	Environment string
 	Worker      string
 	Instruction string // "" if the worker as a whole has failed
-	Stage       string // what the descriptor calls itself, "" if no bundle is concerned
-	// Lost says that the worker is gone, so another has to be tried. If it is false the
-	// user's code has failed, and the worker can do other work.
+	Stage       string // the descriptor's name; "" if no bundle is concerned
+	// Lost says that the worker is gone, so a retry needs another one. Otherwise the user's code failed, and the worker
+	// is still usable.
 	Lost bool
-	// Log is the last that the worker said, "" if it was silent.
+	// Log is the tail of the worker's log, which may be empty.
 	Log   string
 	Cause error
 }
 
-// Error is one line, and the worker's last words below it if it is lost.
+// Error returns one line, followed by the tail of the log if the worker is lost.
 func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "fnapi: job %q, environment %q, worker %q", e.Job, e.Environment, e.Worker)

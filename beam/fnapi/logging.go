@@ -8,27 +8,27 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 )
 
-// lastWords is how long a worker that has ended may keep its logging stream. Java's harness
-// leaves without tearing its functions down if that stream ends before it closes it.
+// loggingGrace is how long the logging stream stays open after its worker has ended. The Java harness exits without
+// tearing down its DoFns if the runner closes that stream first.
 const lastWords = 30 * time.Second
 
-// maxEntry bounds the text of a log entry.
+// maxEntry limits the length of a log message.
 const maxEntry = 16 << 10
 
-// LogEntry is something that a worker has logged.
+// LogEntry is a log entry of a worker.
 type LogEntry struct {
 	Time  time.Time
 	Level slog.Level
-	// Worker, Instruction, Stage and Transform say where. Transform is its unique name
-	// if the instruction is known, else its id. All but the first may be empty.
+	// Worker, Instruction, Stage and Transform identify the origin. Transform is the unique name if the instruction is
+	// known, and otherwise the id. All but Worker may be empty.
 	Worker, Instruction, Stage, Transform string
-	// Location is the place in the program, "" if it is not known.
+	// Location is the source location, or "" if it is unknown.
 	Location string
-	// Message has the trace below it if there is one. It is cut at 16 KiB.
+	// Message is followed by the stack trace, if there is one. It is truncated at 16 KiB.
 	Message string
 }
 
-// limiter bounds how many entries pass. It is a bucket of tokens.
+// limiter is a token bucket for log entries.
 type limiter struct {
 	rate, burst float64
 	tokens      float64
@@ -40,7 +40,7 @@ func newLimiter(rate float64, now time.Time) *limiter {
 	return &limiter{rate: rate, burst: 10 * rate, tokens: 10 * rate, at: now}
 }
 
-// allow reports whether an entry passes, and how many have not since the last that did.
+// allow reports whether an entry is admitted, and how many were dropped since the last admitted one.
 func (l *limiter) allow(now time.Time) (ok bool, dropped int) {
 	if d := now.Sub(l.at); d > 0 {
 		l.tokens = min(l.burst, l.tokens+l.rate*d.Seconds())
@@ -60,7 +60,7 @@ type loggingService struct {
 	s *Services
 }
 
-// Logging is the stream of what a worker logs. A worker may open it again.
+// Logging serves the logging channel. A worker may reopen it.
 func (l *loggingService) Logging(stream fnpb.BeamFnLogging_LoggingServer) error {
 	w, err := l.s.caller(stream.Context())
 	if err != nil {
@@ -94,7 +94,7 @@ func (w *Worker) logged(e *fnpb.LogEntry, limit *limiter) {
 	}
 	w.tail.Add(text)
 	if w.o.Log == nil || w.Err() != nil {
-		return // of a worker that has ended only the tail is kept: its job may be over
+		return // the job of a worker that has ended may be gone, so only update the tail
 	}
 	now := time.Now()
 	ok, dropped := limit.allow(now)
@@ -121,7 +121,7 @@ func (w *Worker) logged(e *fnpb.LogEntry, limit *limiter) {
 	w.o.Log(entry)
 }
 
-// level is the level of a severity. One that is not known is taken for information.
+// level converts a severity. Unknown severities map to info.
 func level(s fnpb.LogEntry_Severity_Enum) slog.Level {
 	switch s {
 	case fnpb.LogEntry_Severity_TRACE:

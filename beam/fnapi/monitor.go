@@ -10,12 +10,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxNames bounds the short ids of metrics that are known of one worker.
+// maxShortIDs limits the number of metric short ids per worker.
 const maxNames = 100_000
 
-// names makes sure that the short ids of some metrics are known, and calls f then, with an
-// error if the worker is lost. Short ids mean what they mean for one worker only. An id that
-// the worker can't explain is not asked for again; its metric is left out.
+// resolveShortIDs requests the metadata of unknown metric short ids, and then calls f, with an error if the worker is
+// lost. Short ids are specific to a worker. An id that the worker cannot resolve is not requested again, and its metric
+// is dropped.
 func (w *Worker) names(data map[string][]byte, f func(error)) {
 	var unknown []string
 	w.mu.Lock()
@@ -57,8 +57,8 @@ func (w *Worker) names(data map[string][]byte, f func(error)) {
 	})
 }
 
-// metrics puts both forms in which a worker reports together. Where it uses both for the
-// same metric, as the Go SDK does if it was told of no capabilities, one is taken.
+// metrics combines full MonitoringInfos with those reported by short id. It removes duplicates: the Go SDK reports both
+// forms if the runner's capabilities were not provisioned.
 func (w *Worker) metrics(infos []*pipepb.MonitoringInfo, data map[string][]byte) []*pipepb.MonitoringInfo {
 	all := make([]*pipepb.MonitoringInfo, 0, len(infos)+len(data))
 	w.mu.Lock()
@@ -80,7 +80,7 @@ func (w *Worker) metrics(infos []*pipepb.MonitoringInfo, data map[string][]byte)
 	return all
 }
 
-// identity is a metric without its value.
+// identity returns a key for a metric, without its value.
 func identity(m *pipepb.MonitoringInfo) string {
 	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&pipepb.MonitoringInfo{Urn: m.GetUrn(), Type: m.GetType(), Labels: m.GetLabels()})
 	return string(b)

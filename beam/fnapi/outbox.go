@@ -2,11 +2,10 @@ package fnapi
 
 import "sync"
 
-// outbox is what waits to be sent on one stream. Putting never waits; who puts more than
-// a few things asks how much is queued.
+// outbox is the send queue of one stream. put never blocks, so a caller that queues much must apply backpressure itself.
 type outbox[T any] struct {
 	size func(T) int64
-	// full has a token when something was put since the last take.
+	// ready is signalled when the queue has items.
 	full chan struct{}
 	mu   struct {
 		sync.Mutex
@@ -19,7 +18,7 @@ func newOutbox[T any](size func(T) int64) *outbox[T] {
 	return &outbox[T]{size: size, full: make(chan struct{}, 1)}
 }
 
-// put queues an item. It reports false when the outbox was shut; the item is not kept.
+// put queues an item. It returns false, and drops the item, if the outbox is closed.
 func (o *outbox[T]) put(item T) bool {
 	o.mu.Lock()
 	if o.mu.shut {
@@ -39,8 +38,8 @@ func (o *outbox[T]) ring() {
 	}
 }
 
-// take moves items to dst until they have limit bytes, at least one if there is any.
-// What it leaves rings again.
+// take moves up to limit bytes of items to dst, but at least one item if there is any. It signals ready again if items
+// remain.
 func (o *outbox[T]) take(dst []T, limit int64) []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -64,7 +63,7 @@ func (o *outbox[T]) take(dst []T, limit int64) []T {
 	return dst
 }
 
-// close refuses further items and returns those that wait.
+// close rejects further items and returns the queued ones.
 func (o *outbox[T]) close() []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -19,7 +19,7 @@ type provisionService struct {
 	s *Services
 }
 
-// GetProvisionInfo tells a worker's boot program what it has to know.
+// GetProvisionInfo returns the provision info for a worker's boot program.
 func (p *provisionService) GetProvisionInfo(ctx context.Context, _ *fnpb.GetProvisionInfoRequest) (*fnpb.GetProvisionInfoResponse, error) {
 	w, err := p.s.caller(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ type artifactService struct {
 
 var errNoArtifacts = status.Error(codes.FailedPrecondition, "fnapi: this worker's environment has no artifacts")
 
-// ResolveArtifacts is answered by the handler of the worker that calls.
+// ResolveArtifacts delegates to the calling worker's artifact handler.
 func (a *artifactService) ResolveArtifacts(ctx context.Context, r *jobpb.ResolveArtifactsRequest) (*jobpb.ResolveArtifactsResponse, error) {
 	w, err := a.s.caller(ctx)
 	if err != nil {
@@ -67,7 +67,7 @@ func (a *artifactService) ResolveArtifacts(ctx context.Context, r *jobpb.Resolve
 	return w.o.Artifacts.ResolveArtifacts(ctx, r)
 }
 
-// GetArtifact is answered by the handler of the worker that calls.
+// GetArtifact delegates to the calling worker's artifact handler.
 func (a *artifactService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb.ArtifactRetrievalService_GetArtifactServer) error {
 	w, err := a.s.caller(stream.Context())
 	if err != nil {
@@ -84,7 +84,7 @@ type statusService struct {
 	s *Services
 }
 
-// WorkerStatus is the stream on which a worker is asked what it is doing.
+// WorkerStatus serves the status channel, on which the runner requests status reports from a worker.
 func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatusServer) error {
 	w, err := c.s.caller(stream.Context())
 	if err != nil {
@@ -93,7 +93,7 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 	if err := w.enter(health); err != nil {
 		return err
 	}
-	// The worker knows then that it can be asked.
+	// The header tells the worker that the stream is ready for requests.
 	if err := stream.SendHeader(nil); err != nil {
 		return w.leave(health, err)
 	}
@@ -109,7 +109,7 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 				delete(w.mu.health, r.GetId())
 				w.mu.Unlock()
 				switch {
-				case f == nil: // asked for by nobody: it changes nothing
+				case f == nil: // ignore an unsolicited response
 				case r.GetError() != "":
 					f("", w.wrap(errors.New(r.GetError())))
 				default:
@@ -121,8 +121,8 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 	return w.leave(health, err)
 }
 
-// Status asks the worker what it is doing: a text for people, with stacks. The function
-// gets it, from any goroutine, and may not wait. A worker that hangs may never answer.
+// Status requests a human-readable status report, with stack dumps, from the worker. f is called from any goroutine and
+// must not block. A worker that hangs may never respond.
 func (w *Worker) Status(f func(string, error)) {
 	w.mu.Lock()
 	err := w.mu.err

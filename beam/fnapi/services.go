@@ -18,36 +18,33 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// flushBytes is how many bytes of a stream are gathered before they are sent.
+// flushBytes is how many bytes of a stream are buffered before they are sent.
 const flushBytes = 1 << 20
 
-// Options say where the services are and how much they hold.
+// Options configure the address and the memory limits of the services.
 type Options struct {
-	// Address is what workers are told to connect to, host:port. It may differ from
-	// where the services listen. No default.
+	// Address is the host:port advertised to workers. It may differ from the listen address. No default.
 	Address string
-	// Inbound is how many bytes of output and, apart from it, of state requests are held
-	// for one worker until they are released. 64 MiB.
+	// Inbound limits the unreleased bytes per worker, separately for output and for state requests. Default: 64 MiB.
 	Inbound int64
-	// Outbound is how many bytes wait for the worker in one bundle before Send says to
-	// pause. 4 MiB.
+	// Outbound is how many bytes a bundle may queue before Send reports backpressure. Default: 4 MiB.
 	Outbound int64
-	// Embed is the size up to which the input of a bundle goes with the request, where
-	// the worker can do that. 64 KiB.
+	// Embed is the size up to which a bundle's input is embedded in its request, if the worker supports that. Default:
+	// 64 KiB.
 	Embed int
-	// Aside is how long a worker's full inbound waits for a release before its bundles are
-	// asked to put aside what they hold. A sixtieth of Stall.
+	// SpillAfter is how long a worker may exceed Inbound without a release before its bundles are asked to spill.
+	// Default: Stall / 60.
 	Aside time.Duration
-	// Stall is how long it waits then before the bundle that holds most fails. One minute.
+	// Stall is how much longer it may do so before the bundle that holds the most fails. Default: one minute.
 	Stall time.Duration
-	// MaxMessage is the largest message that is read, in bytes. 1 GiB.
+	// MaxMessage is the size limit of a received message, in bytes. Default: 1 GiB.
 	MaxMessage int
-	// LogRate is how many log entries a worker may send in a second, before entries are
-	// dropped and counted. 1000, with bursts of ten times that.
+	// LogRate is how many log entries a worker may send per second. Further entries are dropped and counted. Default:
+	// 1000, with bursts of ten times that.
 	LogRate float64
 }
 
-// EnsureDefaults fills what is zero.
+// EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
 	set(&o.Inbound, 64<<20)
 	set(&o.Outbound, 4<<20)
@@ -65,7 +62,7 @@ func set[T comparable](v *T, value T) {
 	}
 }
 
-// Validate refuses what can't work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	if _, _, err := net.SplitHostPort(o.Address); err != nil {
 		return fmt.Errorf("fnapi: the advertised address: %w", err)
@@ -76,11 +73,11 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// Services are the Fn API's services for the workers of all jobs.
+// Services implements the Fn API services for the workers of all jobs.
 type Services struct {
 	o      Options
 	wg     sync.WaitGroup // the two goroutines of each open stream
-	closed chan struct{}  // closed when the services are
+	closed chan struct{}  // closed when the services close
 	mu     struct {
 		sync.Mutex
 		workers map[string]*Worker
@@ -88,7 +85,7 @@ type Services struct {
 	}
 }
 
-// New makes services without workers. It starts nothing.
+// New returns services without workers. It starts nothing.
 func New(o Options) (*Services, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -99,31 +96,30 @@ func New(o Options) (*Services, error) {
 	return s, nil
 }
 
-// Endpoint is where workers find the services: what descriptors have to name.
+// Endpoint returns the advertised endpoint, which descriptors must refer to.
 func (s *Services) Endpoint() *pipepb.ApiServiceDescriptor {
 	return &pipepb.ApiServiceDescriptor{Url: s.o.Address}
 }
 
-// ServerOptions are those that a gRPC server needs to which the services are registered.
+// ServerOptions returns the options that the services need on their gRPC server.
 func (s *Services) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ForceServerCodecV2(newCodec()),
 		grpc.MaxRecvMsgSize(s.o.MaxMessage),
 		grpc.MaxSendMsgSize(1<<31 - 1),
 		grpc.WaitForHandlers(true),
-		// A stream's window is a few messages of the size in which data is sent.
+		// The flow control window of a stream holds a few data messages.
 		grpc.InitialWindowSize(4 << 20),
 		grpc.InitialConnWindowSize(8 << 20),
 		grpc.WriteBufferSize(128 << 10),
 		grpc.ReadBufferSize(128 << 10),
-		// A worker whose host is gone is noticed within a minute; one whose process is
-		// gone, at once.
+		// Keepalives detect a dead host within a minute. A dead process is detected immediately.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 20 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
 }
 
-// Register adds the services to a server that was made with the ServerOptions.
+// Register adds the services to a server that was created with ServerOptions.
 func (s *Services) Register(r grpc.ServiceRegistrar) {
 	fnpb.RegisterBeamFnControlServer(r, &controlService{s: s})
 	fnpb.RegisterBeamFnDataServer(r, &dataService{s: s})
@@ -134,8 +130,7 @@ func (s *Services) Register(r grpc.ServiceRegistrar) {
 	jobpb.RegisterArtifactRetrievalServiceServer(r, &artifactService{s: s})
 }
 
-// Serve serves on a listener until the context ends, with a gRPC server of its own. All
-// workers have ended when it returns, and the listener is closed.
+// Serve runs its own gRPC server on lis until ctx ends. When it returns, all workers have ended and lis is closed.
 func (s *Services) Serve(ctx context.Context, lis net.Listener) error {
 	server := grpc.NewServer(s.ServerOptions()...)
 	s.Register(server)
@@ -158,8 +153,7 @@ func (s *Services) Serve(ctx context.Context, lis net.Listener) error {
 	return fmt.Errorf("fnapi: serve %s: %w", lis.Addr(), err)
 }
 
-// Close ends all workers and lets no new ones in. It is for services on a server of
-// somebody else.
+// Close ends all workers and rejects new ones. Use it if the caller owns the gRPC server.
 func (s *Services) Close() {
 	s.close(nil)
 	s.wg.Wait()
@@ -179,7 +173,7 @@ func (s *Services) close(cause error) {
 	}
 }
 
-// Add makes a worker known, before it is started. Its id must be new.
+// Add registers a worker before it is started. Its id must be unique.
 func (s *Services) Add(o WorkerOptions) (*Worker, error) {
 	if o.ID == "" {
 		return nil, errors.New("fnapi: a worker needs an id")
@@ -205,7 +199,7 @@ func (s *Services) remove(w *Worker) {
 	}
 }
 
-// caller returns the worker that makes a call, by the metadata of its context.
+// caller returns the calling worker, identified by the gRPC metadata in ctx.
 func (s *Services) caller(ctx context.Context) (*Worker, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	ids := md.Get("worker_id")
@@ -221,17 +215,17 @@ func (s *Services) caller(ctx context.Context) (*Worker, error) {
 	return nil, status.Errorf(codes.NotFound, "fnapi: no worker %q is expected here: its job has ended, or the id is wrong (quotes around it?)", ids[0])
 }
 
-// errOver is what the sending half of a stream says when the stream is over. It does not know
-// why; the receiving half does, and hears of it at the same time.
+// errStreamEnded is returned by the send loop when its stream has ended. The receive loop notices at the same time, and
+// reports the cause.
 var errOver = errors.New("the stream has ended")
 
-// stream runs both halves of a stream until one of them ends or the worker has ended. The
-// halves end themselves soon after, when the handler has returned.
+// stream runs the send and receive loops of a stream until one of them or the worker ends. The remaining loops exit
+// soon after the handler has returned.
 func (s *Services) stream(w *Worker, halves ...func() error) error {
 	return s.streamFor(w, 0, halves...)
 }
 
-// streamFor is stream for one that the worker may keep for a while after it has ended.
+// streamFor is like stream, but keeps the stream open for a grace period after the worker has ended.
 func (s *Services) streamFor(w *Worker, grace time.Duration, halves ...func() error) error {
 	ends := make(chan error, len(halves))
 	s.mu.Lock()
@@ -250,7 +244,7 @@ func (s *Services) streamFor(w *Worker, grace time.Duration, halves ...func() er
 				return err
 			}
 		case <-w.ended:
-			// Its streams end well: a worker that is told so goes quietly.
+			// End the stream without an error, so that the worker exits cleanly.
 			open = false
 		}
 	}

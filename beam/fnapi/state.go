@@ -7,7 +7,7 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 )
 
-// StateCall is a question of the worker about state or side inputs.
+// StateCall is a worker's request for user state or a side input.
 type StateCall struct {
 	Request *fnpb.StateRequest
 	b       *Bundle
@@ -15,23 +15,23 @@ type StateCall struct {
 	replied atomic.Bool
 }
 
-// reply is an answer on its way.
+// reply is a queued state response.
 type reply struct {
-	b       *Bundle // nil where there is none any more
+	b       *Bundle // nil if the bundle has ended
 	message *stateReply
 	charge  int64
 }
 
-// Reply answers, once, from any goroutine. The response may be that of many questions; nobody
-// changes it or its data any more. One answer is one message: large state is cut by
-// continuation tokens.
+// Reply sends the response. It may be called from any goroutine, and only the first call has an effect. Several calls
+// may share r; neither r nor its data may be modified afterwards. A response is one message, so the caller must page
+// large state with continuation tokens.
 func (q *StateCall) Reply(r *fnpb.StateResponse) {
 	if q.replied.Swap(true) {
 		return
 	}
 	b := q.b
 	m := marshalAnswer(q.Request.GetId(), r)
-	more := int64(m.slices.Len()) - overhead // the question has paid for a short one
+	more := int64(m.slices.Len()) - overhead // the request's charge covers a short response
 	if more > 0 {
 		b.mu.Lock()
 		if !b.mu.asked.waived {
@@ -42,7 +42,7 @@ func (q *StateCall) Reply(r *fnpb.StateResponse) {
 	b.w.replies.put(reply{b, m, q.charge + max(0, more)})
 }
 
-// Fail answers with an error, which fails the bundle.
+// Fail responds with an error, which fails the bundle.
 func (q *StateCall) Fail(err error) { q.Reply(&fnpb.StateResponse{Error: err.Error()}) }
 
 type stateService struct {
@@ -50,8 +50,11 @@ type stateService struct {
 	s *Services
 }
 
-// State is the stream of questions about state and their answers, of all bundles of a
-// worker.
+// State serves the state channel, which multiplexes the state requests and responses of all bundles of a worker.
+//
+// Requests reach a bundle's sink in the order in which they arrive, so a read sees the writes that were sent before it.
+// A request for a bundle that has ended gets an error and never reaches the sink, so an abandoned bundle can neither
+// change state nor wait for ever. Requests count against a budget until their responses are sent.
 func (c *stateService) State(stream fnpb.BeamFnState_StateServer) error {
 	w, err := c.s.caller(stream.Context())
 	if err != nil {
@@ -72,7 +75,7 @@ func (c *stateService) State(stream fnpb.BeamFnState_StateServer) error {
 	return w.leave(state, err)
 }
 
-// settled releases what an answer holds that was sent, or never will be.
+// releaseReply releases the budget of a response that has been sent or dropped.
 func (w *Worker) settled(r reply) {
 	if r.b != nil {
 		r.b.discount(&r.b.mu.asked, w.asking, r.charge)
@@ -100,7 +103,7 @@ func (w *Worker) questions(stream fnpb.BeamFnState_StateServer) error {
 		case b == nil || !b.ask(&q):
 			m := marshalAnswer(q.request.GetId(), &fnpb.StateResponse{Error: errDropped.Error()})
 			r := reply{message: m, charge: int64(overhead + m.slices.Len())}
-			w.asking.take(r.charge) // a worker may ask on and never read
+			w.asking.take(r.charge) // a worker may keep sending requests and never read the responses
 			if !w.replies.put(r) {
 				w.settled(r)
 			}
@@ -109,7 +112,7 @@ func (w *Worker) questions(stream fnpb.BeamFnState_StateServer) error {
 	return nil
 }
 
-// ask hands a question to the sink. It reports false when the bundle has ended.
+// deliverState passes a state request to the sink. It returns false if the bundle has ended.
 func (b *Bundle) ask(r *question) bool {
 	q := &StateCall{Request: r.request, b: b, charge: int64(r.bytes + overhead)}
 	b.mu.Lock()

@@ -5,10 +5,9 @@ import (
 	"sync"
 )
 
-// Tail keeps the last lines that a worker has written. Its zero value is empty. It may be
-// used from any goroutine.
+// Tail retains the last lines of a worker's output. The zero value is empty. It is safe for concurrent use.
 type Tail struct {
-	heard chan struct{} // see Worker.Heard
+	heard chan struct{} // see Worker.Activity
 	mu    struct {
 		sync.Mutex
 		lines []string
@@ -16,13 +15,13 @@ type Tail struct {
 	}
 }
 
-// What a tail keeps.
+// The limits of a Tail.
 const (
 	tailLines = 20
 	tailBytes = 4 << 10
 )
 
-// Add notes a line; of a text with several lines, all, as one.
+// Add adds a line. A multi-line string counts as one line.
 func (t *Tail) Add(line string) {
 	line = strings.TrimRight(line, "\r\n \t")
 	if line == "" {
@@ -49,7 +48,7 @@ func (t *Tail) hear() {
 	}
 }
 
-// String is the lines, the oldest first.
+// String returns the lines, oldest first.
 func (t *Tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,25 +16,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// WorkerOptions say who a worker is and what it is told.
+// WorkerOptions identify and configure a worker.
 type WorkerOptions struct {
-	// ID is what the worker's calls carry. It is unique among all workers.
+	// ID is the worker_id in the worker's calls. It is unique among all workers.
 	ID string
-	// Job and Environment are what errors call them.
+	// Job and Environment are names for errors.
 	Job, Environment string
-	// Provision is what the worker is told when it asks: options, artifacts, token. The
-	// endpoints and the runner's capabilities are filled where they are empty.
+	// Provision is the worker's provision info: pipeline options, artifacts and retrieval token. Missing endpoints and
+	// runner capabilities are filled in.
 	Provision *fnpb.ProvisionInfo
-	// Artifacts answers the worker's calls for artifacts; without it they are refused.
+	// Artifacts serves the worker's artifact requests. If it is nil, they are rejected.
 	Artifacts jobpb.ArtifactRetrievalServiceServer
 	// Capabilities are those of the worker's environment.
 	Capabilities []string
-	// Log gets what the worker logs. It may be called from several goroutines. Nil
-	// drops it.
+	// Log receives the worker's log entries, possibly from several goroutines. If it is nil, they are dropped.
 	Log func(LogEntry)
 }
 
-// Kinds of streams of a worker.
+// kind is the kind of a worker's gRPC stream.
 type kind uint8
 
 const (
@@ -50,17 +49,21 @@ func (k kind) String() string {
 	return [...]string{"control", "data", "state", "logging", "status"}[k]
 }
 
-// answer is what waits for the response to an instruction: one of the two is nil.
+// callback receives the response to an instruction. Exactly one of its arguments is nil.
 type answer func(*fnpb.InstructionResponse, error)
 
 // Worker is one SDK harness.
+//
+// A worker ends once and never reconnects: when its control stream closes, when its data or state stream breaks, when
+// it violates the protocol, or when its owner calls Fail. All its bundles and pending instructions then complete with
+// an error, so no caller waits for a worker that is gone.
 type Worker struct {
 	s           *Services
 	o           WorkerOptions
 	embeds      bool
-	up          chan struct{} // closed when its control stream is there
-	ended       chan struct{} // closed when it has ended
-	bundleEnded chan struct{} // has a token when a bundle was forgotten since the last look
+	up          chan struct{} // closed when the control stream has connected
+	ended       chan struct{} // closed when the worker has ended
+	bundleEnded chan struct{} // signalled when a bundle is unregistered
 
 	requests *outbox[*fnpb.InstructionRequest]
 	elements *outbox[sending]
@@ -72,8 +75,8 @@ type Worker struct {
 
 	mu struct {
 		sync.Mutex
-		err         error // set when it has ended
-		cut         bool  // bundles ran then
+		err         error // set when the worker has ended
+		cut         bool  // bundles were running when it ended
 		open        [kinds]bool
 		ever        [kinds]bool
 		last        uint64 // the number of the last instruction
@@ -111,29 +114,26 @@ func newWorker(s *Services, o WorkerOptions) *Worker {
 // ID is the worker's id.
 func (w *Worker) ID() string { return w.o.ID }
 
-// Up is closed when the worker has connected.
+// Up returns a channel that is closed when the worker has connected.
 func (w *Worker) Up() <-chan struct{} { return w.up }
 
-// Over is closed when the worker has ended; Err says why.
+// Done returns a channel that is closed when the worker has ended. Err returns the reason.
 func (w *Worker) Over() <-chan struct{} { return w.ended }
 
-// Tail has the last that the worker logged. Who starts the worker adds what its process
-// prints.
+// Tail returns the tail of the worker's log. The code that starts the worker adds the output of its process.
 func (w *Worker) Tail() *Tail { return w.tail }
 
-// Heard has a token when the worker has given a sign of life since the last look: a call, an
-// entry of its log, or a line in its tail.
+// Activity is signalled whenever the worker shows activity: an RPC, a log entry, or a line of output.
 func (w *Worker) Heard() <-chan struct{} { return w.tail.heard }
 
-// Err is why the worker has ended, nil if it has not.
+// Err returns the reason why the worker has ended, or nil.
 func (w *Worker) Err() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.mu.err
 }
 
-// Bundles is how many bundles the worker has to answer, those among them that were
-// abandoned.
+// Bundles returns the number of bundles that await the worker's response, and how many of them were abandoned.
 func (w *Worker) Bundles() (all, abandoned int) {
 	bundles := w.unanswered()
 	for _, b := range bundles {
@@ -150,10 +150,9 @@ func (w *Worker) unanswered() []*Bundle {
 	return slices.Collect(maps.Values(w.mu.bundles))
 }
 
-// Settle waits until the worker has answered all bundles that it was given, or has ended, or
-// the context does. Whoever ends a worker that is well calls it before: Go's SDK locks itself up
-// now and then if its streams end while it closes a bundle, and a worker that shares a process
-// with others leaves that behind. It is for one goroutine at a time.
+// Settle waits until the worker has responded to all its bundles, the worker ends, or ctx ends. Call it before stopping
+// a healthy worker: the Go SDK sometimes deadlocks if its streams end while it closes a bundle, and a worker that
+// shares a process with others then leaks those goroutines. Only one goroutine at a time may call it.
 func (w *Worker) Settle(ctx context.Context) {
 	for {
 		if all, _ := w.Bundles(); all == 0 {
@@ -169,9 +168,8 @@ func (w *Worker) Settle(ctx context.Context) {
 	}
 }
 
-// Fail ends the worker for a reason that its owner has: its process has ended, it does
-// not answer, it is not needed any more ([ErrClosed]). Its bundles fail. Its streams end,
-// which tells an SDK to go.
+// Fail ends the worker on behalf of its owner: its process has exited, it does not respond, or it is no longer needed
+// ([ErrClosed]). Its bundles fail and its streams end, which makes the SDK harness exit.
 func (w *Worker) Fail(cause error) { w.fail(cause) }
 
 func (w *Worker) fail(cause error) {
@@ -211,13 +209,13 @@ func (w *Worker) fail(cause error) {
 	}
 }
 
-// wrap makes the error of a worker as a whole.
+// wrap returns an Error for the worker as a whole.
 func (w *Worker) wrap(cause error) *Error {
 	return &Error{Job: w.o.Job, Environment: w.o.Environment, Worker: w.o.ID, Lost: true, Log: w.tail.String(), Cause: cause}
 }
 
-// enter claims a stream for the worker that makes the call. Each kind of stream may be
-// there once at a time, the control stream once.
+// openStream registers a stream of the worker. Only one stream of each kind may be open at a time, and the control
+// stream cannot be reopened.
 func (w *Worker) enter(k kind) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -234,7 +232,7 @@ func (w *Worker) enter(k kind) error {
 	return nil
 }
 
-// leave ends a stream. What a bundle depends on may not end before the bundle does.
+// closeStream unregisters a stream. The worker fails if a stream that its bundles depend on ends too early.
 func (w *Worker) leave(k kind, err error) error {
 	w.mu.Lock()
 	w.mu.open[k] = false
@@ -242,8 +240,7 @@ func (w *Worker) leave(k kind, err error) error {
 	ended, cut := w.mu.err != nil, w.mu.cut
 	w.mu.Unlock()
 	if ended && cut && k == state {
-		// Go's SDK takes the good end of this stream for the answer that there is no state, and
-		// functions that run would act on it.
+		// The Go SDK interprets a clean end of this stream as empty state, and running DoFns would act on that.
 		return status.Errorf(codes.Aborted, "fnapi: worker %q was stopped while bundles were running: their state is no longer available", w.o.ID)
 	}
 	if ended {
@@ -260,19 +257,19 @@ func (w *Worker) leave(k kind, err error) error {
 	return err
 }
 
-// number makes the id of the next instruction.
+// nextIDLocked returns the id of the next instruction.
 func (w *Worker) numberLocked() string {
 	w.mu.last++
 	return strconv.FormatUint(w.mu.last, 10)
 }
 
-// issued reports whether there was an instruction of that id.
+// issuedLocked reports whether an instruction with this id was ever issued.
 func (w *Worker) issuedLocked(id string) bool {
 	n, err := strconv.ParseUint(id, 10, 64)
 	return err == nil && n > 0 && n <= w.mu.last
 }
 
-// ask sends an instruction. The answer is called once, soon if the worker has ended.
+// call sends an instruction. f is called exactly once, and immediately if the worker has ended.
 func (w *Worker) ask(r *fnpb.InstructionRequest, f answer) {
 	w.mu.Lock()
 	if err := w.mu.err; err != nil {

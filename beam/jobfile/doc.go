@@ -1,16 +1,14 @@
-// Package jobfile makes one file of a Beam job, and reads it: what a cluster keeps of the job and
-// hands to each process that runs a part of it. docs/format/beam-job-file.md describes the file.
+// Package jobfile writes and reads the single file in which a cluster stores a Beam job and distributes it to each
+// process that runs a part of the job. docs/format/beam-job-file.md describes the format.
 //
-// Words: a job file has the job's record (package jobservice) and its artifacts, which the
-// record's pipeline names by their hashes.
+// A job file contains the job's record (package jobservice) and its artifacts, to which the record's pipeline refers by
+// hash.
 //
 // Invariants:
 //
-//  1. A job file is a program to an agent: it begins with the line that says that weir runs it.
-//  2. It has the bytes of all artifacts that the pipeline's environments name as files, and
-//     none besides.
-//  3. What is read is checked: artifacts have the hashes under which they lie, and sizes are
-//     bounded before memory is taken for them.
+//  1. An agent treats a job file as a program: its first line says that weir runs it.
+//  2. It contains exactly the artifacts that the pipeline's environments refer to as files.
+//  3. Input is validated: artifacts must match their hashes, and sizes are limited before memory is allocated.
 //
-// A [File] may be read from any goroutine.
+// A [File] is safe for concurrent use.
 package jobfile

@@ -15,10 +15,10 @@ import (
 	"github.com/weirflow/weir/beam/jobservice"
 )
 
-// Magic is the first line of a job file, and ends with the end of the line.
+// Magic is the first line of a job file, including the newline.
 const Magic = api.DocumentMagic + "beam\n"
 
-// The names of a job file's parts.
+// The names of the zip entries.
 const (
 	aboutName    = "job.json"
 	pipelineName = "pipeline.pb"
@@ -26,11 +26,11 @@ const (
 	artifactsDir = "artifacts/"
 )
 
-// maxPart is how many bytes a part may have that is read as a whole. A client's message, which the
-// parts come from, is no larger.
+// maxPart limits the size of an entry that is read into memory. The entries come from a client's message, which is no
+// larger.
 const maxPart = 1 << 30
 
-// header is what a job file says of its job.
+// header is the job's metadata.
 type header struct {
 	Form        int       `json:"form"`
 	ID          string    `json:"id"`
@@ -39,17 +39,17 @@ type header struct {
 	Created     time.Time `json:"created"`
 }
 
-// form is the one that is written, and the newest that is read.
+// formatVersion is the version that is written, and the latest that can be read.
 const form = 1
 
-// Write writes the job file of a job whose artifacts are in blobs, under the record's token.
+// Write writes the job file for r. It reads the artifacts from blobs under the record's staging token.
 func Write(ctx context.Context, w io.Writer, r *jobservice.Record, files []artifact.Hash, blobs artifact.Blobs) error {
 	if _, err := io.WriteString(w, Magic); err != nil {
 		return fmt.Errorf("jobfile: %w", err)
 	}
 	z := zip.NewWriter(w)
 	z.SetOffset(int64(len(Magic)))
-	// Bytes are hashed, sent and read in place; what could be compressed mostly is.
+	// Entries are not compressed: they are hashed, sent and read in place, and most artifacts are compressed already.
 	part := func(name string) (io.Writer, error) {
 		return z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store, Modified: r.Created.UTC()})
 	}
@@ -93,14 +93,14 @@ func Write(ctx context.Context, w io.Writer, r *jobservice.Record, files []artif
 	return nil
 }
 
-// File is one that is read.
+// File is an open job file. It implements [artifact.Blobs], read-only.
 type File struct {
-	// Record is the job's as it was submitted. Its token names its artifacts here.
+	// Record is the job's record as submitted. Its token selects the artifacts in this file.
 	Record jobservice.Record
 	zip    *zip.Reader
 }
 
-// token stands for the one session that a job file has the artifacts of.
+// token is the placeholder staging token of a job file's artifacts.
 const token = "00000000000000000000000000000000"
 
 // Is reports whether a file is a job file, by its first bytes.
@@ -110,7 +110,7 @@ func Is(r io.ReaderAt) bool {
 	return n == len(b) && (err == nil || errors.Is(err, io.EOF)) && string(b) == Magic
 }
 
-// Read reads a job file of so many bytes. The reader is needed for as long as its artifacts are.
+// Read opens a job file of the given size. r must stay open while artifacts are read.
 func Read(r io.ReaderAt, size int64) (*File, error) {
 	if !Is(r) {
 		return nil, errors.New("jobfile: the file does not have a job file header")
@@ -139,7 +139,7 @@ func Read(r io.ReaderAt, size int64) (*File, error) {
 	return p, err
 }
 
-// part reads one as a whole.
+// part reads a whole zip entry.
 func (p *File) part(name string) ([]byte, error) {
 	f, err := p.zip.Open(name)
 	if err != nil {
@@ -167,13 +167,13 @@ func (p *File) Open(_ context.Context, job string, h artifact.Hash) (io.ReadClos
 	return f, nil
 }
 
-// errFixed is for what would change a job file.
+// errReadOnly is returned for an attempt to modify a job file.
 var errFixed = errors.New("jobfile: it is read-only")
 
-// Create refuses: nothing is staged where a job runs.
+// Create fails: artifacts are not staged where a job runs.
 func (p *File) Create(context.Context, string) (artifact.Blob, error) { return nil, errFixed }
 
-// Remove does nothing: the file is the agent's.
+// Remove does nothing, because the agent owns the file.
 func (p *File) Remove(context.Context, string) error { return nil }
 
 var _ artifact.Blobs = (*File)(nil)

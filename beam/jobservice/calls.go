@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// GetJobs lists the jobs that are known, the oldest first.
+// GetJobs lists the known jobs, oldest first.
 func (s *Service) GetJobs(ctx context.Context, _ *jobpb.GetJobsRequest) (*jobpb.GetJobsResponse, error) {
 	if err := s.opened(ctx); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (s *Service) GetJobs(ctx context.Context, _ *jobpb.GetJobsRequest) (*jobpb.
 	return r, nil
 }
 
-// GetState returns a job's state, and since when it has it.
+// GetState returns a job's state and the time at which it entered that state.
 func (s *Service) GetState(ctx context.Context, r *jobpb.GetJobStateRequest) (*jobpb.JobStateEvent, error) {
 	j, err := s.find(ctx, r.GetJobId())
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *Service) GetPipeline(ctx context.Context, r *jobpb.GetJobPipelineReques
 	return &jobpb.GetJobPipelineResponse{Pipeline: j.spec.Pipeline}, nil
 }
 
-// Cancel ends a job, and returns its state by then.
+// Cancel requests cancellation, and returns the job's state after the request.
 func (s *Service) Cancel(ctx context.Context, r *jobpb.CancelJobRequest) (*jobpb.CancelJobResponse, error) {
 	now, err := s.ask(ctx, r.GetJobId(), cancelling, Running.Cancel)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Service) Cancel(ctx context.Context, r *jobpb.CancelJobRequest) (*jobpb
 	return &jobpb.CancelJobResponse{State: now}, nil
 }
 
-// Drain has a job's sources end, and returns its state by then.
+// Drain requests a drain, which stops the job's sources, and returns the job's state after the request.
 func (s *Service) Drain(ctx context.Context, r *jobpb.DrainJobRequest) (*jobpb.DrainJobResponse, error) {
 	now, err := s.ask(ctx, r.GetJobId(), draining, Running.Drain)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *Service) Drain(ctx context.Context, r *jobpb.DrainJobRequest) (*jobpb.D
 	return &jobpb.DrainJobResponse{State: now}, nil
 }
 
-// ask brings a job towards its end.
+// requestStop moves a job to CANCELLING or DRAINING, and calls f on its runner.
 func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, context.Context) error) (State, error) {
 	j, err := s.find(ctx, id)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, 
 	if now != to || running == nil {
 		return now, nil
 	}
-	// A client that goes away has asked all the same.
+	// The request stands even if the client disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Timeout)
 	defer cancel()
 	if err := f(running, ctx); err != nil {
@@ -100,7 +100,7 @@ func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, 
 	return j.state().state, nil
 }
 
-// GetStateStream sends a job's state and each further one, until it has ended.
+// GetStateStream sends a job's current state and every change, until the job has ended.
 func (s *Service) GetStateStream(r *jobpb.GetJobStateRequest, stream jobpb.JobService_GetStateStreamServer) error {
 	j, err := s.find(stream.Context(), r.GetJobId())
 	if err != nil {
@@ -114,8 +114,7 @@ func (s *Service) GetStateStream(r *jobpb.GetJobStateRequest, stream jobpb.JobSe
 	}))
 }
 
-// GetMessageStream sends what is kept of a job's states and messages and each further one,
-// until it has ended.
+// GetMessageStream sends a job's retained history and every new state and message, until the job has ended.
 func (s *Service) GetMessageStream(r *jobpb.JobMessagesRequest, stream jobpb.JobService_GetMessageStreamServer) error {
 	j, err := s.find(stream.Context(), r.GetJobId())
 	if err != nil {
@@ -131,7 +130,7 @@ func (s *Service) GetMessageStream(r *jobpb.JobMessagesRequest, stream jobpb.Job
 	}))
 }
 
-// ended makes an error of a context one of gRPC.
+// streamError converts a context error to a gRPC status.
 func ended(err error) error {
 	if err == nil {
 		return nil
@@ -142,7 +141,7 @@ func ended(err error) error {
 	return status.FromContextError(err).Err()
 }
 
-// GetJobMetrics returns the metrics of a job, the last ones if it has ended.
+// GetJobMetrics returns a job's current metrics, or its final metrics if it has ended.
 func (s *Service) GetJobMetrics(ctx context.Context, r *jobpb.GetJobMetricsRequest) (*jobpb.GetJobMetricsResponse, error) {
 	j, err := s.find(ctx, r.GetJobId())
 	if err != nil {
@@ -163,7 +162,7 @@ func (s *Service) GetJobMetrics(ctx context.Context, r *jobpb.GetJobMetricsReque
 	return &jobpb.GetJobMetricsResponse{Metrics: m.proto()}, nil
 }
 
-// DescribePipelineOptions lists the options that are the runner's.
+// DescribePipelineOptions lists the runner's pipeline options.
 func (s *Service) DescribePipelineOptions(context.Context, *jobpb.DescribePipelineOptionsRequest) (*jobpb.DescribePipelineOptionsResponse, error) {
 	r := new(jobpb.DescribePipelineOptionsResponse)
 	for _, p := range options {

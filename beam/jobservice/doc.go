@@ -1,32 +1,30 @@
-// Package jobservice is the service by which Beam's clients prepare, run and follow jobs.
-// Something else runs them: a [Runner].
+// Package jobservice implements Beam's Job API, with which clients prepare, run and monitor jobs. A [Runner] executes
+// the jobs.
 //
-// Words:
+// Terms:
 //
-//   - a preparation is a pipeline that was checked, and whose artifacts its client stages;
-//   - a job is a preparation that was run. It has an id of its own: the Python SDK would
-//     otherwise follow the preparation, with a deadline for the whole job;
-//   - a history is the states and messages of a job, in one order;
-//   - a record is what a [Store] keeps of a job, by which it is found again when this
-//     process has ended and another one serves.
+//   - A preparation is a validated pipeline whose client is staging its artifacts.
+//   - A job is a preparation that has been run. It has a different id, because the Python SDK would otherwise monitor
+//     the preparation, with a deadline for the whole job.
+//   - A history is the ordered log of a job's state changes and messages.
+//   - A record is a job as a [Store] persists it, so that another process can recover the job after this one has
+//     exited.
 //
 // Invariants:
 //
-//  1. What the runner can't run is refused when it is prepared, with URN and name.
-//  2. A job's states follow Beam's table, and end in one state that never changes. What the
-//     runner reports afterwards is dropped.
-//  3. Why a job has failed is a message of importance ERROR, and comes before the state. A
-//     stream of messages that starts late gets what is kept, in its order, and what was
-//     left out by number. It ends behind the last state.
-//  4. A job that a client has an id of is in the store. To run a preparation twice is to
-//     get the same job.
-//  5. What is kept is bounded: preparations by number, bytes and time, histories by bytes,
-//     the least important messages going first, ended jobs by number, bytes and time.
-//  6. The end of this service ends no job.
+//  1. Prepare rejects a pipeline that the runner cannot execute, and names the URN and the transform.
+//  2. A job's states follow Beam's state diagram, and the terminal state never changes. Later reports from the runner
+//     are dropped.
+//  3. The cause of a failure is an ERROR message that precedes the FAILED state. A message stream that starts late
+//     receives the retained history in order, and the number of discarded messages. It ends after the terminal state.
+//  4. A job is in the store before a client receives its id. Running a preparation twice returns the same job.
+//  5. Retention is limited: preparations and ended jobs by count, bytes and age, and histories by bytes, with the least
+//     important messages discarded first.
+//  6. Stopping this service does not stop any job.
 //
-// Goroutines: [Service.Serve] owns one for each job that is being started or changed; calls
-// wait for it to have read the store. A [Sink] may be called from anywhere, and never waits.
-// No lock is held in a call out.
+// [Service.Serve] owns one goroutine for each job that is being started or changed. RPCs block until it has read the
+// store. A [Sink] is safe for concurrent use and never blocks. No lock is held during a call to the runner or the
+// store.
 //
-// The protocol is that of Beam's beam_job_api.proto.
+// The protocol is defined in Beam's beam_job_api.proto.
 package jobservice

@@ -8,14 +8,14 @@ import (
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 )
 
-// drive brings a job to its runner, and does what clients have asked for meanwhile. It ends
-// when the runner has the job, or the job has ended.
+// drive starts a job on its runner or reattaches to it, and then applies a cancel or drain that was requested
+// meanwhile. It returns when the runner has the job, or the job has ended.
 func (s *Service) drive(j *job, restored bool) {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
 	j.mu.Lock()
 	if !restored {
-		// One that may run already has to be reached before it can be cancelled.
+		// Only a new job can be aborted. A restored one may be running, so it must be attached and then cancelled.
 		j.mu.abort = cancel
 		if j.mu.history.current().state == cancelling {
 			cancel(errCancelled)
@@ -32,20 +32,20 @@ func (s *Service) drive(j *job, restored bool) {
 	j.mu.Unlock()
 	switch {
 	case err != nil && s.ctx.Err() != nil:
-		// It is found again when the service is back.
+		// The service is shutting down. The job is recovered on restart.
 	case err != nil && errors.Is(context.Cause(ctx), errCancelled):
 		j.Ended(End{State: cancelled})
 	case err != nil:
 		j.Ended(End{State: failed, Cause: err})
 	case state == cancelling:
-		// The cancel has ended ctx, but the runner had the job already.
+		// The cancel request ended ctx, but the runner had already started the job.
 		s.again(s.ctx, j, "cancel", r.Cancel)
 	case state == draining:
 		s.again(s.ctx, j, "drain", r.Drain)
 	}
 }
 
-// again asks the runner for what a client was promised, until it is done.
+// retryRequest repeats a request that was acknowledged to a client, until it succeeds or the job ends.
 func (s *Service) again(ctx context.Context, j *job, what string, f func(context.Context) error) {
 	for wait := s.c.Retry; ; wait = min(2*wait, 30*s.c.Retry) {
 		one, cancel := context.WithTimeout(ctx, s.c.Timeout)
@@ -61,7 +61,7 @@ func (s *Service) again(ctx context.Context, j *job, what string, f func(context
 	}
 }
 
-// reach starts a job, or finds it again.
+// startOrAttach starts a new job, or reattaches to a restored one.
 func (s *Service) reach(ctx context.Context, j *job, restored bool) (Running, error) {
 	spec := j.spec
 	if !restored {
@@ -111,7 +111,7 @@ func (s *Service) begin(ctx context.Context, j *job, spec Job) (Running, error) 
 	return r, err
 }
 
-// replace ends the job that j is to take the place of, and returns its savepoint.
+// replace suspends the job that j updates, and returns its savepoint.
 func (s *Service) replace(ctx context.Context, j *job) (string, error) {
 	var old *job
 	s.mu.Lock()

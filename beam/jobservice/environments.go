@@ -10,12 +10,12 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// maxDepth bounds how deep environments are inside each other.
+// maxDepth limits the nesting of ANYOF environments.
 const maxDepth = 8
 
-// eachEnvironment calls f with a pipeline's environments and those that they offer to choose
-// from, which have dependencies of their own. An id says where: go, or any[1] for the second
-// that any offers. If f changes one, the pipeline is changed.
+// eachEnvironment calls f for each environment of a pipeline and each alternative of an ANYOF, which has its own
+// dependencies. The id is a path, such as go, or any[1] for the second alternative of any. Changes that f makes are
+// applied to the pipeline.
 func eachEnvironment(p *pipepb.Pipeline, f func(id string, env *pipepb.Environment)) error {
 	for id, env := range p.GetComponents().GetEnvironments() {
 		if err := eachOffered(id, env, 0, f); err != nil {
@@ -53,7 +53,7 @@ func eachOffered(id string, env *pipepb.Environment, depth int, f func(string, *
 	return nil
 }
 
-// Dependencies are those of a pipeline's environments.
+// Dependencies returns the dependencies of a pipeline's environments.
 func Dependencies(p *pipepb.Pipeline) (artifact.Dependencies, error) {
 	deps := artifact.Dependencies{}
 	err := eachEnvironment(p, func(id string, env *pipepb.Environment) {
@@ -64,7 +64,7 @@ func Dependencies(p *pipepb.Pipeline) (artifact.Dependencies, error) {
 	return deps, err
 }
 
-// withStaged is a copy of a pipeline whose environments depend on what was staged.
+// withStaged returns a copy of a pipeline with the staged dependencies in place of the original ones.
 func withStaged(p *pipepb.Pipeline, staged artifact.Dependencies) (*pipepb.Pipeline, error) {
 	p = proto.CloneOf(p)
 	return p, eachEnvironment(p, func(id string, env *pipepb.Environment) {

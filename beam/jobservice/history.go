@@ -12,27 +12,26 @@ import (
 )
 
 const (
-	// maxStates bounds how many states are kept. A job that is restarted for ever has
-	// more than any client wants to see.
+	// maxStates limits the retained state changes, because a job in a restart loop produces them indefinitely.
 	maxStates = 64
-	// eventBytes is what an event costs besides its text.
+	// eventBytes is the memory overhead of an event apart from its text.
 	eventBytes = 128
 )
 
-// event is a state, or a message.
+// event is a state change or a message.
 type event struct {
 	seq        uint64
 	at         time.Time
-	state      State // UNSPECIFIED of a message
+	state      State // UNSPECIFIED for a message
 	importance Importance
 	text       string
 }
 
-// history is what a job has said, the newest and most important of it.
+// history retains a job's most recent and most important events.
 type history struct {
 	max, bytes int
-	last       uint64 // seq of the newest event
-	// queues have messages by importance, the last one states. Each is in order.
+	last       uint64 // seq of the latest event
+	// queues has one queue of messages per importance, and a last queue for states. Each is sorted by seq.
 	queues [jobpb.JobMessage_JOB_MESSAGE_ERROR + 2][]event
 }
 
@@ -40,7 +39,7 @@ const stateQueue = int(jobpb.JobMessage_JOB_MESSAGE_ERROR) + 1
 
 func newHistory(max int) *history { return &history{max: max} }
 
-// current is the newest state.
+// current returns the latest state.
 func (h *history) current() event {
 	q := h.queues[stateQueue]
 	return q[len(q)-1]
@@ -76,7 +75,7 @@ func (h *history) addMessage(at time.Time, i Importance, text string) {
 
 func (e *event) cost() int { return len(e.text) + eventBytes }
 
-// since appends up to n events after seq, in order.
+// since returns up to n events after seq, in order.
 func (h *history) since(seq uint64, n int) []event {
 	var at [len(h.queues)]int
 	for i, q := range h.queues {
@@ -99,8 +98,8 @@ func (h *history) since(seq uint64, n int) []event {
 	return out
 }
 
-// shorten cuts the middle out of a text that has more than max bytes: what matters of a
-// trace is at its begin or at its end. The result is valid UTF-8.
+// shorten removes the middle of a string longer than max bytes, because the useful part of a stack trace is at its
+// start or its end. The result is valid UTF-8.
 func shorten(text string, max int) string {
 	if len(text) > max {
 		head, tail := text[:max/2], text[len(text)-max/2:]
@@ -113,7 +112,7 @@ func (e *event) stateEvent() *jobpb.JobStateEvent {
 	return &jobpb.JobStateEvent{State: e.state, Timestamp: timestamppb.New(e.at)}
 }
 
-// response is an event as the stream of messages has it.
+// response converts an event for the message stream.
 func (e *event) response() *jobpb.JobMessagesResponse {
 	if e.state != jobpb.JobState_UNSPECIFIED {
 		return &jobpb.JobMessagesResponse{Response: &jobpb.JobMessagesResponse_StateResponse{StateResponse: e.stateEvent()}}
@@ -122,7 +121,7 @@ func (e *event) response() *jobpb.JobMessagesResponse {
 		MessageId: strconv.FormatUint(e.seq, 10), Time: e.at.UTC().Format("2006-01-02T15:04:05.000Z"), Importance: e.importance, MessageText: e.text}}}
 }
 
-// gap stands for n messages before e that are not kept.
+// gap returns the message that replaces n discarded messages before e.
 func (e *event) gap(n uint64) *jobpb.JobMessagesResponse {
 	g := event{seq: e.seq - 1, at: e.at, importance: jobpb.JobMessage_JOB_MESSAGE_DETAILED,
 		text: fmt.Sprintf("%d earlier messages were discarded", n)}

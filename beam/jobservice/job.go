@@ -9,7 +9,7 @@ import (
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 )
 
-// job is one that was run. It is the Sink of its runner.
+// job is a job that has been run. It is the Sink to which its runner reports.
 type job struct {
 	s             *Service
 	spec          Job
@@ -18,7 +18,7 @@ type job struct {
 	pipeline, raw []byte // encoded, for records
 	artifactBytes int64
 	ended         chan struct{} // closed when the state is terminal
-	// artifactsGone belongs to the service's own goroutine.
+	// artifactsGone belongs to Serve's goroutine.
 	artifactsGone bool
 
 	mu struct {
@@ -26,7 +26,7 @@ type job struct {
 		history *history
 		// changed is closed and replaced when there is a new event.
 		changed   chan struct{}
-		running   Running // nil until it was started
+		running   Running // nil until the job has started
 		abort     context.CancelCauseFunc
 		cause     string
 		savepoint string
@@ -42,20 +42,20 @@ func (s *Service) newJob(spec Job, created time.Time) *job {
 	return j
 }
 
-// spokeLocked wakes those who follow the job.
+// notifyLocked wakes the streams that follow the job.
 func (j *job) spokeLocked() {
 	close(j.mu.changed)
 	j.mu.changed = make(chan struct{})
 }
 
-// State is what the runner reports.
+// State implements Sink.
 func (j *job) State(to State) {
 	if to == starting || to == running {
 		j.enter(to)
 	}
 }
 
-// enter brings the job into a state that the runner reports and that is not its last.
+// enter applies a non-terminal state that the runner reports.
 func (j *job) enter(to State) {
 	j.mu.Lock()
 	from := j.mu.history.current().state
@@ -67,7 +67,7 @@ func (j *job) enter(to State) {
 	j.s.changed(j)
 }
 
-// Message keeps a message for clients.
+// Message adds a message to the history.
 func (j *job) Message(i Importance, text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -78,7 +78,7 @@ func (j *job) Message(i Importance, text string) {
 	j.spokeLocked()
 }
 
-// Ended brings the job into its last state.
+// Ended moves the job to its terminal state.
 func (j *job) Ended(e End) {
 	if !terminal(e.State) {
 		e = End{State: failed, Metrics: e.Metrics, Cause: fmt.Errorf("the runner reports that the job ended in state %v, which is not a terminal state", e.State)}
@@ -92,7 +92,7 @@ func (j *job) Ended(e End) {
 	now := time.Now()
 	next := reported(from, e.State)
 	if !terminal(next) {
-		next = e.State // DRAINED or UPDATED, as the runner knows itself.
+		next = e.State // The runner itself reported DRAINED or UPDATED.
 	}
 	if next == failed {
 		j.mu.cause = "the job failed, and its runner reported no cause"
@@ -111,15 +111,15 @@ func (j *job) Ended(e End) {
 	j.s.changed(j)
 }
 
-// state is the newest state.
+// state returns the latest state.
 func (j *job) state() event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.mu.history.current()
 }
 
-// ask brings the job into a state that a client wants, and returns the one it had. The
-// runner's handle is nil if it has none yet; who starts the job sees the state then.
+// request applies a state that a client requests, and returns the previous and the new state. r is nil if the runner
+// does not have the job yet; drive then acts on the new state.
 func (j *job) ask(to State) (from, now State, r Running, err error) {
 	j.mu.Lock()
 	from = j.mu.history.current().state
@@ -145,7 +145,7 @@ func (j *job) ask(to State) (from, now State, r Running, err error) {
 	return from, now, r, nil
 }
 
-// back undoes an ask that the runner has refused.
+// revert undoes a request that the runner has rejected.
 func (j *job) back(to, from State, err error) {
 	j.mu.Lock()
 	if j.mu.history.current().state == to {
@@ -158,8 +158,7 @@ func (j *job) back(to, from State, err error) {
 	j.s.changed(j)
 }
 
-// follow calls send with the events after seq, until the job has ended, the context ends or
-// send does not want more.
+// follow calls send for each event after seq, until the job has ended, ctx ends, or send fails.
 func (j *job) follow(ctx context.Context, seq uint64, send func(e event, lost uint64) error) error {
 	for {
 		j.mu.Lock()

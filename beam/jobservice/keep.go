@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// work brings the store up to date, and forgets the artifacts of jobs that have ended. It
-// is the work of Serve's goroutine.
+// syncStore writes changed records to the store, deletes expired ones, and removes the artifacts of jobs that have
+// ended. It runs on Serve's goroutine.
 func (s *Service) work(ctx context.Context) error {
 	for {
 		s.mu.Lock()
@@ -36,7 +36,7 @@ func (s *Service) work(ctx context.Context) error {
 	}
 }
 
-// once does a piece of the work, and takes what it has done out of the lists.
+// syncOnce stores j, if it is not nil, and processes both lists. It removes the completed entries from them.
 func (s *Service) once(ctx context.Context, j *job, deleted, orphans *[]string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.c.Timeout)
 	defer cancel()
@@ -67,7 +67,8 @@ func (s *Service) once(ctx context.Context, j *job, deleted, orphans *[]string) 
 	return nil
 }
 
-// age forgets what is too old or too much, and returns when to look again.
+// expire drops the preparations and ended jobs that exceed the retention limits, and returns the delay until the next
+// check.
 func (s *Service) age(now time.Time) time.Duration {
 	s.mu.Lock()
 	for len(s.mu.preparations) > 0 && now.Sub(s.mu.preparations[0].at) >= s.c.PreparedTime {
@@ -75,7 +76,7 @@ func (s *Service) age(now time.Time) time.Duration {
 	}
 	var ended []*job
 	for _, j := range s.mu.jobs {
-		// One that is not stored yet is not forgotten: its deletion would come first.
+		// Skip a job with a pending write, which could otherwise follow the deletion.
 		if terminal(j.state().state) && !s.mu.dirty[j] {
 			ended = append(ended, j)
 		}
@@ -98,7 +99,7 @@ func (s *Service) age(now time.Time) time.Duration {
 	return min(time.Minute, s.c.PreparedTime, s.c.EndedTime)
 }
 
-// forgetLocked forgets a preparation.
+// dropPreparationLocked removes a preparation, and queues its artifacts for removal.
 func (s *Service) forgetLocked(i int) {
 	s.mu.orphans = append(s.mu.orphans, s.mu.preparations[i].token)
 	s.mu.preparations = slices.Delete(s.mu.preparations, i, i+1)

@@ -10,46 +10,44 @@ import (
 	"github.com/weirflow/weir/beam/artifact"
 )
 
-// Config says what a service works with, and how much it keeps.
+// Config has the dependencies and the retention limits of a Service.
 type Config struct {
-	// Runner runs the jobs. Needed.
+	// Runner runs the jobs. Required.
 	Runner Runner
-	// Artifacts stages what they depend on. Needed.
+	// Artifacts stages their dependencies. Required.
 	Artifacts *artifact.Service
-	// Store keeps their records. Nil keeps them only as long as the process lives.
+	// Store persists their records. If it is nil, records last only as long as the process.
 	Store Store
-	// Endpoint is where clients find the artifact staging service, host:port. The default
-	// is what a client has called this service by, as it can reach that.
+	// Endpoint is the host:port of the artifact staging service. Default: the address at which the client called this
+	// service, which it can evidently reach.
 	Endpoint string
-	// Check may refuse what can't run here, though the pipeline is well: environments that
-	// can't be started. Nil refuses nothing.
+	// Check may reject a valid pipeline that cannot run here, for example because an environment cannot be started.
+	// Optional.
 	Check func(*pipepb.Pipeline, Options) error
-	// Restored is called when the store was read and the artifacts of its jobs are known:
-	// others that lie about are nobody's. Nil does nothing.
+	// Restored is called once the store has been read and its jobs' artifacts adopted. Any other stored artifacts are
+	// then orphans. Optional.
 	Restored func()
-	// Prepared is how many preparations wait to be run, and PreparedBytes how large their
-	// pipelines are together; the oldest are forgotten first, and each after PreparedTime.
-	// 100, 256 MiB, one hour.
+	// Prepared and PreparedBytes limit the number and the total size of preparations that have not been run; the oldest
+	// are evicted first. Each expires after PreparedTime. Defaults: 100, 256 MiB, one hour.
 	Prepared      int
 	PreparedBytes int
 	PreparedTime  time.Duration
-	// Ended, EndedBytes and EndedTime are the same for jobs that have ended. 200, 256 MiB,
-	// seven days.
+	// Ended, EndedBytes and EndedTime are the same limits for jobs that have ended. Defaults: 200, 256 MiB, seven days.
 	Ended      int
 	EndedBytes int
 	EndedTime  time.Duration
-	// History is how many bytes of messages are kept of a job. 1 MiB.
+	// History limits the retained messages of a job, in bytes. Default: 1 MiB.
 	History int
-	// Timeout is how long the runner and the store have for one request. One minute.
+	// Timeout limits one request to the runner or the store. Default: one minute.
 	Timeout time.Duration
-	// Retry is the first wait before the runner or the store is asked again; it doubles up
-	// to 30 times that. One second.
+	// Retry is the initial backoff for requests to the runner or the store. It doubles up to 30 times that value.
+	// Default: one second.
 	Retry time.Duration
-	// Log gets what concerns no client. Nil drops it.
+	// Log receives the messages that are not meant for a client. If it is nil, they are dropped.
 	Log *slog.Logger
 }
 
-// EnsureDefaults fills what is zero.
+// EnsureDefaults sets the defaults of zero fields.
 func (c *Config) EnsureDefaults() {
 	set(&c.Prepared, 100)
 	set(&c.PreparedBytes, 256<<20)
@@ -75,7 +73,7 @@ func set[T comparable](v *T, value T) {
 	}
 }
 
-// Validate refuses what can't work.
+// Validate rejects an invalid configuration.
 func (c *Config) Validate() error {
 	if c.Runner == nil || c.Artifacts == nil {
 		return errors.New("jobservice: the configuration has no runner, or no artifact service")

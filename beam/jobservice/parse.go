@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// Mode is how a job's exchanges are run.
+// Mode is a job's execution mode.
 type Mode string
 
 // The modes. ModeAuto leaves the choice to the runner.
@@ -22,39 +22,37 @@ const (
 	ModeBatch     Mode = "batch"
 )
 
-// Options are the pipeline options that are the runner's.
+// Options are the pipeline options that the runner interprets.
 type Options struct {
-	// Name is the job's, "" if only the request has one.
+	// Name is the job's name, or "" if only the request has one.
 	Name string
-	// Parallelism is how many tasks an operator has, 0 if the runner is to choose.
+	// Parallelism is the number of tasks per operator, or 0 for the runner's default.
 	Parallelism int
-	// WorkerParallelism is how many workers each environment has on an agent, 0 if the
-	// runner is to choose.
+	// WorkerParallelism is the number of workers per environment on each agent, or 0 for the runner's default.
 	WorkerParallelism int
-	// Streaming is what the pipeline says of itself, Mode what its user wants.
+	// Streaming is the pipeline's streaming option. Mode is the execution mode that the user requests.
 	Streaming bool
 	Mode      Mode
-	// EpochInterval is the time between epochs, 0 for the runner's own.
+	// EpochInterval is the checkpoint interval, or 0 for the runner's default.
 	EpochInterval time.Duration
-	// State is where epochs are kept, "" for the runner's own place.
+	// State is the checkpoint location, or "" for the runner's default.
 	State string
-	// Savepoint is where the job begins, "" for an empty state.
+	// Savepoint is the savepoint to start from, or "" to start with empty state.
 	Savepoint string
-	// Update says that the job takes the place and the state of the running one of its name.
+	// Update says that the job replaces the running job of the same name, and takes over its state.
 	Update bool
-	// Experiments are Beam's switches: names, or name=value.
+	// Experiments are Beam's experiment flags, as name or name=value.
 	Experiments []string
 }
 
-// own begins the names of options that only this runner has. Pipelines may have options of
-// their own, so that short names would not be safe.
+// optionPrefix is the prefix of runner-specific options. Short names could collide with a pipeline's own options.
 const own = "weir_"
 
-// option is one that is ours.
+// option declares a pipeline option that the runner interprets.
 type option struct {
 	name string
 	kind jobpb.PipelineOptionType_Enum
-	init string // its default, for people
+	init string // the default, for display
 	help string
 	set  func(o *Options, v *structpb.Value) error
 }
@@ -104,14 +102,14 @@ func setInterval(o *Options, v *structpb.Value) error {
 	return err
 }
 
-// ParseOptions reads what is ours from a pipeline's options. A name may stand for itself or
-// in Beam's form, which wins. The rest is the SDK's and may be anything, but a name that begins as
-// ours do has to be one of ours.
+// ParseOptions extracts the runner's options from a pipeline's options. A name may be plain or in Beam's URN form,
+// which takes precedence. Other options belong to the SDK and are ignored, but an unknown name with the runner's prefix
+// is an error.
 func ParseOptions(raw *structpb.Struct) (Options, error) {
 	o := Options{Mode: ModeAuto}
 	values := map[string]*structpb.Value{}
-	// The Go SDK sends the program's flags, in a struct of their own. Its own options are
-	// outside; those of the program could have any name, so only long ones are taken.
+	// The Go SDK sends the program's flags in a nested struct, and its own options at the top level. A program's flags
+	// can have any name, so only prefixed ones are accepted.
 	goFlags := raw.GetFields()["beam:option:go_options:v1"].GetStructValue().GetFields()["options"].GetStructValue()
 	for name, v := range goFlags.GetFields() {
 		if strings.HasPrefix(name, own) {
@@ -179,7 +177,7 @@ func kind(v *structpb.Value) string {
 	return "nothing"
 }
 
-// count reads a number, which Python and flags send as a text. Less than 0 is 0.
+// count reads a number, which Python and command-line flags send as a string. Negative numbers become 0.
 func count(v *structpb.Value) (int, error) {
 	var n float64
 	switch k := v.GetKind().(type) {
@@ -240,7 +238,7 @@ func duration(v *structpb.Value) (time.Duration, error) {
 	return d, nil
 }
 
-// list reads a list of texts, or one text with commas.
+// list reads a list of strings, or one comma-separated string.
 func list(v *structpb.Value) ([]string, error) {
 	l := v.GetListValue()
 	if l == nil {

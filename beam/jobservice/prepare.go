@@ -16,12 +16,12 @@ import (
 	"github.com/weirflow/weir/beam/translate"
 )
 
-// maxName bounds the name of a job.
+// maxName limits the length of a job's name.
 const maxName = 256
 
-// preparation is a pipeline that waits to be run. Nothing in it changes.
+// preparation is a pipeline that is waiting to be run. It is immutable.
 type preparation struct {
-	// job is the id of the job that it becomes, so that it becomes one only.
+	// job is the id of the future job. Fixing it here makes Run idempotent.
 	id, job, name, token string
 	at                   time.Time
 	bytes                int
@@ -105,7 +105,7 @@ func (s *Service) preparedBytesLocked() (n int) {
 	return n
 }
 
-// Run starts a preparation as a job. Its client may ask twice.
+// Run starts a prepared job. It is idempotent, so a client may retry it.
 func (s *Service) Run(ctx context.Context, r *jobpb.RunJobRequest) (*jobpb.RunJobResponse, error) {
 	if err := s.opened(ctx); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (s *Service) Run(ctx context.Context, r *jobpb.RunJobRequest) (*jobpb.RunJo
 	return &jobpb.RunJobResponse{JobId: j.spec.ID}, nil
 }
 
-// submit makes a job of a preparation and stores it. That done, it is driven.
+// submit creates and stores the job for a preparation, and then starts drive.
 func (s *Service) submit(ctx context.Context, id string) (*job, error) {
 	s.mu.Lock()
 	if j := s.mu.byPreparation[id]; j != nil {
@@ -158,7 +158,7 @@ func (s *Service) submit(ctx context.Context, id string) (*job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if other := s.mu.byPreparation[id]; other != nil {
-		// Its client has asked twice at the same time. What was stored last is not the newest.
+		// A concurrent Run won. This call may have overwritten a newer record, so store it again.
 		s.mu.dirty[other] = true
 		return other, nil
 	}

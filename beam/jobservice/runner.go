@@ -9,58 +9,57 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// State is a state of a job as Beam names it.
+// State is a Beam job state.
 type State = jobpb.JobState_Enum
 
-// Importance is that of a message.
+// Importance is the importance of a job message.
 type Importance = jobpb.JobMessage_MessageImportance
 
-// ErrUnknownJob is what a Runner says of a job that it has not, or no longer.
+// ErrUnknownJob is returned by a Runner for a job that it does not have, or no longer has.
 var ErrUnknownJob = errors.New("jobservice: the runner does not know this job")
 
-// Job is what a Runner is to run. Nobody changes it.
+// Job is the job that a Runner runs. It is immutable.
 type Job struct {
 	ID, Name string
-	// Pipeline names the artifacts of its environments as they were staged.
+	// Pipeline refers to the staged artifacts.
 	Pipeline *pipepb.Pipeline
-	// Options are those that are ours, Raw all of them, for the SDKs.
+	// Options are the runner's options. Raw has all options, for the SDKs.
 	Options Options
 	Raw     *structpb.Struct
-	// Token is that of the artifacts' session.
+	// Token is the artifact staging token.
 	Token string
-	// Savepoint is where the job begins, "" for an empty state.
+	// Savepoint is the savepoint to start from, or "" to start with empty state.
 	Savepoint string
 }
 
 // Runner runs jobs: in this process, or on a cluster.
 type Runner interface {
-	// Start starts a job, and attaches to it if it was started before. The context is that
-	// of the starting only: the job goes on when it ends. If Start returns an error, the
-	// job does not run.
+	// Start starts a job, or attaches to it if it has already been started. ctx covers only the start: the job
+	// continues when ctx ends. If Start returns an error, the job is not running.
 	Start(ctx context.Context, job *Job, sink Sink) (Running, error)
-	// Attach finds a job that was started by another process. It is ErrUnknownJob if there
-	// is none. Other errors are tried again.
+	// Attach attaches to a job that another process started. It returns ErrUnknownJob if there is none. The caller
+	// retries other errors.
 	Attach(ctx context.Context, job *Job, sink Sink) (Running, error)
 }
 
-// Running is a job that was started. Its methods may be called from anywhere, also when the
-// job has ended. They ask; what comes of it is reported to the Sink.
+// Running is the handle of a started job. Its methods are safe for concurrent use, even after the job has ended. They
+// only make a request; the outcome is reported to the Sink.
 type Running interface {
 	Cancel(ctx context.Context) error
-	// Drain has the sources end, and the job with them.
+	// Drain stops the sources, so that the job finishes.
 	Drain(ctx context.Context) error
-	// Suspend ends the job with a savepoint, and returns where that is.
+	// Suspend stops the job with a savepoint, and returns the savepoint's location.
 	Suspend(ctx context.Context) (savepoint string, err error)
 	Metrics(ctx context.Context) (Metrics, error)
 }
 
-// Metrics are those of a whole job.
+// Metrics are the metrics of a whole job.
 type Metrics struct {
-	// Attempted has what bundles reported, Committed what is in a committed epoch.
+	// Attempted has what bundles have reported. Committed has what completed checkpoints include.
 	Attempted, Committed []*pipepb.MonitoringInfo
 }
 
-// End is how a job has ended.
+// End is the outcome of a job.
 type End struct {
 	// State is DONE, CANCELLED or FAILED. A drained or updated job is DONE, or CANCELLED.
 	State State
@@ -69,9 +68,9 @@ type End struct {
 	Metrics Metrics
 }
 
-// Sink is told what becomes of a job.
+// Sink receives a job's state changes and messages.
 type Sink interface {
-	// State is STARTING or RUNNING.
+	// State reports STARTING or RUNNING.
 	State(s State)
 	Message(importance Importance, text string)
 	// Ended is the last call.

@@ -21,28 +21,33 @@ var (
 	errCancelled = fmt.Errorf("jobservice: a client has cancelled the job")
 )
 
-// Service is Beam's JobService.
+// Service implements Beam's JobService.
+//
+// A job whose id a client has received survives a restart of the service: Run stores the record before it responds, and
+// Serve reattaches to every stored job that has not ended. The runner's Start is idempotent, so a crash between storing
+// and starting neither loses the job nor starts it twice. Later state changes are stored asynchronously, so after a
+// crash the record may be stale until the runner reports the current state.
 type Service struct {
 	jobpb.UnimplementedJobServiceServer
 	c     Config
 	ctx   context.Context // ends with Serve
 	end   context.CancelFunc
-	ready chan struct{} // closed when the store was read
-	wake  chan struct{} // says that there is work for Serve
+	ready chan struct{} // closed when the store has been read
+	wake  chan struct{} // signals work for Serve
 	wg    sync.WaitGroup
 	mu    struct {
 		sync.Mutex
 		closed        bool
-		preparations  []*preparation // the oldest first
+		preparations  []*preparation // oldest first
 		jobs          map[string]*job
 		byPreparation map[string]*job
 		dirty         map[*job]bool
-		deleted       []string // ids of records
-		orphans       []string // tokens of artifacts that nobody needs
+		deleted       []string // ids of records to delete
+		orphans       []string // tokens of artifact sessions to remove
 	}
 }
 
-// New makes a service. It starts nothing.
+// New returns a service. It starts nothing.
 func New(c Config) (*Service, error) {
 	c.EnsureDefaults()
 	if err := c.Validate(); err != nil {
@@ -59,8 +64,8 @@ func New(c Config) (*Service, error) {
 // Register adds the service to a server.
 func (s *Service) Register(r grpc.ServiceRegistrar) { jobpb.RegisterJobServiceServer(r, s) }
 
-// Serve reads the store, finds the jobs again that run, and keeps the store up to date until
-// the context ends. It is called once. Jobs go on when it returns; calls fail.
+// Serve reads the store, reattaches to running jobs, and keeps the store up to date until ctx ends. It must be called
+// only once. After it returns, jobs keep running, but RPCs fail.
 func (s *Service) Serve(ctx context.Context) error {
 	defer func() {
 		s.mu.Lock()
@@ -68,7 +73,7 @@ func (s *Service) Serve(ctx context.Context) error {
 		s.mu.Unlock()
 		s.end()
 		s.wg.Wait()
-		// The last states, as far as the store takes them in time.
+		// Store the final states, within one timeout.
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Timeout)
 		defer cancel()
 		if err := s.work(last); err != nil {
@@ -106,7 +111,7 @@ func (s *Service) Serve(ctx context.Context) error {
 	}
 }
 
-// wakeUnless is the channel that says that there is work; after an error it waits its time.
+// wakeUnless returns the wake channel, or nil after an error, so that new work does not cut the backoff short.
 func (s *Service) wakeUnless(err error) <-chan struct{} {
 	if err != nil {
 		return nil
@@ -130,14 +135,13 @@ func (s *Service) restore(ctx context.Context) {
 	slices.SortFunc(records, func(a, b *Record) int { return a.Created.Compare(b.Created) })
 	for _, r := range records {
 		if err := s.add(r); err != nil {
-			// One that can't be read is no reason to lose the others.
+			// One unreadable record must not prevent the recovery of the others.
 			s.c.Log.Error("jobservice: a Beam job is lost", "job", r.ID, "error", err)
 		}
 	}
 }
 
-// Found makes a job known that was run elsewhere, and finds it at the runner. One that is known
-// is left alone.
+// Found registers a job that was submitted elsewhere, and attaches to it. It ignores a job that is already known.
 func (s *Service) Found(ctx context.Context, r *Record) error {
 	if err := s.opened(ctx); err != nil {
 		return err
@@ -145,7 +149,7 @@ func (s *Service) Found(ctx context.Context, r *Record) error {
 	return s.add(r)
 }
 
-// add makes a stored job known.
+// add registers a stored job, and attaches to it unless it has ended.
 func (s *Service) add(r *Record) error {
 	s.mu.Lock()
 	known := s.mu.jobs[r.ID] != nil
@@ -182,7 +186,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// changed says that a job's record is old.
+// markDirty schedules a job's record to be stored.
 func (s *Service) changed(j *job) {
 	s.mu.Lock()
 	if s.mu.jobs[j.spec.ID] == j {
@@ -199,7 +203,7 @@ func (s *Service) kick() {
 	}
 }
 
-// opened waits for the store to be read.
+// awaitReady waits until the store has been read.
 func (s *Service) opened(ctx context.Context) error {
 	select {
 	case <-s.ctx.Done():
@@ -229,7 +233,7 @@ func (s *Service) find(ctx context.Context, id string) (*job, error) {
 	return nil, status.Errorf(codes.NotFound, "jobservice: there is no job %.200q: it has ended and its record has expired, or the id is wrong", id)
 }
 
-// newID makes an id that begins with what can be read of a name.
+// newID returns a random id with a readable prefix derived from name.
 func newID(name string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(name) {

@@ -18,7 +18,7 @@ const (
 	done       = jobpb.JobState_DONE
 )
 
-// terminal reports whether a job in a state has ended.
+// terminal reports whether s is a terminal state.
 func terminal(s State) bool {
 	switch s {
 	case done, failed, cancelled, drained, updated:
@@ -27,8 +27,8 @@ func terminal(s State) bool {
 	return false
 }
 
-// reported returns the state of a job in state from, of which the runner says that it is in
-// state to. It is from if that says nothing new.
+// afterReport returns the next state of a job in state from whose runner reports state to. It returns from if the
+// report changes nothing.
 func reported(from, to State) State {
 	if terminal(from) {
 		return from
@@ -49,13 +49,12 @@ func reported(from, to State) State {
 			return to
 		}
 	}
-	// It was asked to end, and does not know yet.
+	// The job was asked to stop, and the runner has not noticed yet.
 	return from
 }
 
-// asked returns the state of a job in state from that a client wants to be in state to:
-// CANCELLING, DRAINING or UPDATING. It is from if the job is on a way already that ends no
-// later; ok is false if it can't be.
+// afterRequest returns the next state of a job in state from when a client requests CANCELLING, DRAINING or UPDATING.
+// It returns from if the job is already stopping at least as quickly. ok is false if the transition is not allowed.
 func asked(from, to State) (s State, ok bool) {
 	switch to {
 	case cancelling:

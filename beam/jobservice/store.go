@@ -11,47 +11,47 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// Store keeps records of jobs, so that they are found again after a restart.
+// Store persists job records, so that jobs can be recovered after a restart.
 type Store interface {
-	// Put keeps a record instead of the one of the same id.
+	// Put stores a record, and replaces any record with the same id.
 	Put(ctx context.Context, r *Record) error
-	// Delete forgets one. There may be none.
+	// Delete deletes a record, if it exists.
 	Delete(ctx context.Context, id string) error
 	// All returns all records, in any order.
 	All(ctx context.Context) ([]*Record, error)
 }
 
-// Record is a job as it is stored. Nobody changes one.
+// Record is the stored form of a job. It is immutable.
 type Record struct {
 	ID, Name string
-	// Preparation is the id that was run.
+	// Preparation is the id of the preparation that was run.
 	Preparation string
 	Created     time.Time
-	// State is the newest one, since Changed.
+	// State is the latest state, which the job entered at Changed.
 	State   State
 	Changed time.Time
 	// Cause is why the job has failed.
 	Cause string
-	// Savepoint is where it began.
+	// Savepoint is the savepoint that the job started from.
 	Savepoint string
 	// Pipeline and Options are the encoded pipeline_v1.Pipeline and google.protobuf.Struct.
 	Pipeline, Options []byte
-	// Token is that of the artifacts' session, ArtifactBytes what they have. It is empty where
-	// the artifacts are with the job and not here.
+	// Token is the artifact staging token, and ArtifactBytes the size of the artifacts. Token is empty if the artifacts
+	// are stored with the job instead of in this service.
 	Token         string
 	ArtifactBytes int64
-	// Metrics is an encoded jobmanagement_v1.MetricResults, of a job that has ended.
+	// Metrics is the encoded jobmanagement_v1.MetricResults of a job that has ended.
 	Metrics []byte
 }
 
-// noStore is a store for jobs that end with the process.
+// noStore is the Store for jobs that end with the process.
 type noStore struct{}
 
 func (noStore) Put(context.Context, *Record) error     { return nil }
 func (noStore) Delete(context.Context, string) error   { return nil }
 func (noStore) All(context.Context) ([]*Record, error) { return nil, nil }
 
-// record is the job as it is to be stored.
+// record returns the job's current record.
 func (j *job) record() *Record {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -61,7 +61,7 @@ func (j *job) record() *Record {
 		Cause: j.mu.cause, Savepoint: j.mu.savepoint, Pipeline: j.pipeline, Options: j.raw, Token: j.spec.Token, ArtifactBytes: j.artifactBytes,
 	}
 	if terminal(e.state) {
-		// What can't be encoded is a fault of a worker, and no reason to lose the job.
+		// Metrics that cannot be encoded are a worker's fault, and must not prevent storing the job.
 		r.Metrics, _ = proto.Marshal(j.mu.metrics.proto())
 	}
 	return r
@@ -71,7 +71,7 @@ func (m Metrics) proto() *jobpb.MetricResults {
 	return &jobpb.MetricResults{Attempted: m.Attempted, Committed: m.Committed}
 }
 
-// fromRecord makes a job of what was stored.
+// fromRecord rebuilds a job from its record.
 func (s *Service) fromRecord(r *Record) (*job, error) {
 	pipeline := new(pipepb.Pipeline)
 	raw := new(structpb.Struct)
@@ -101,7 +101,7 @@ func (s *Service) fromRecord(r *Record) (*job, error) {
 	}
 	state := r.State
 	if state == updating {
-		// Who wanted its place has not got it. If it is suspended, the runner says so.
+		// The update was interrupted. If the job was suspended, the runner reports that.
 		state = running
 	}
 	j.mu.history.addState(r.Changed, state)

@@ -1,21 +1,19 @@
-// Package metric keeps what SDK workers report of a job: counters, distributions, gauges and
-// so on, as Beam's MonitoringInfos have them.
+// Package metric stores the metrics that SDK workers report as MonitoringInfos: counters, distributions, gauges and so on.
 //
-// Words: a metric is a URN, a type and labels; its type says how a payload is encoded and
-// how two values are merged. What a bundle reported at its end is attempted, whether its
-// output was used or not; it is committed when the output was.
+// A metric is identified by its URN, type and labels. The type determines how a payload is encoded and how two values
+// merge. Attempted metrics include every finished bundle, whether or not its output was used. Committed metrics include
+// only bundles whose output was committed.
 //
 // Invariants:
 //
-//  1. Merging does not depend on order or grouping, but for what an encoding leaves open:
-//     lists of largest and smallest values are as long as the longest that was merged, as
-//     they do not tell their limit, and which parts of a trie are cut depends on when it
-//     became too large. Of a bundle's progress, the later report is taken.
-//  2. A payload that can't be read is reported and changes nothing; it never panics.
-//  3. A [Store] holds at most the metrics it was made for. More are counted, not kept.
+//  1. Merging is commutative and associative, except where an encoding prevents it. Top-N and bottom-N lists do not
+//     record N, so a merged list is as long as the longest input. Which subtrees of a trie are truncated depends on
+//     when it exceeded its bound. For bundle progress, the later report wins.
+//  2. A malformed payload returns an error and changes nothing. It never causes a panic.
+//  3. A [Store] holds a limited number of metrics. Further ones are counted and dropped.
 //
-// There are no goroutines; a Store may be used from any.
+// The package starts no goroutines. A Store is safe for concurrent use.
 //
-// The encodings are those of Beam's metrics.proto. A bounded trie is cut as Beam's SDKs do
-// it: the largest of the lowest subtrees first.
+// The encodings follow Beam's metrics.proto. A bounded trie is truncated as in Beam's SDKs: the largest of the lowest
+// subtrees first.
 package metric

@@ -12,7 +12,7 @@ import (
 // Histogram counts values in buckets.
 type Histogram struct{ p *pipepb.HistogramValue }
 
-// maxBuckets bounds a histogram.
+// maxBuckets limits the size of a histogram.
 const maxBuckets = 10_000
 
 func decodeHistogram(payload []byte) (Value, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// decoder reads a payload. After the first that can't be read all is zero.
+// decoder reads a payload. After the first failure, every read returns zero.
 type decoder struct {
 	b      []byte
 	failed bool
@@ -49,8 +49,7 @@ func (d *decoder) float64() float64 {
 
 func (d *decoder) string() string { return string(d.take(d.uvarint())) }
 
-// list reads an iterable: a count and so many elements, or -1 and then chunks, each of a
-// count and so many elements, until one is empty.
+// list reads an iterable: either a count and its elements, or -1 and counted chunks up to an empty chunk.
 func list[T any](d *decoder, element func() T) (all []T) {
 	head := d.take(4)
 	if d.failed {
@@ -72,8 +71,7 @@ func list[T any](d *decoder, element func() T) (all []T) {
 	return all
 }
 
-// elements reads n elements. Each takes at least a byte, so that a count without elements
-// costs nothing.
+// elements reads n elements. Each takes at least one byte, so a count larger than the input fails at once.
 func elements[T any](d *decoder, all []T, n uint64, element func() T) []T {
 	if n > uint64(len(d.b)) {
 		d.failed = true
@@ -105,13 +103,13 @@ func appendNumbers[T number](b []byte, all []T) []byte {
 	return b
 }
 
-// Extremes are the largest or the smallest values.
+// Extremes is a top-N or bottom-N metric.
 type Extremes[T number] struct {
 	Largest bool
-	Values  []T // the outermost first
+	Values  []T // the most extreme first
 }
 
-// maxExtremes bounds such a list.
+// maxExtremes limits the length of an Extremes list.
 const maxExtremes = 1000
 
 func newExtremes[T number](largest bool, values []T) Extremes[T] {
@@ -141,8 +139,7 @@ func (e Extremes[T]) merge(v Value) (Value, error) {
 
 func (e Extremes[T]) append(b []byte) ([]byte, error) { return appendNumbers(b, e.Values), nil }
 
-// Progress is how much of its work a bundle has done, or has to do, in parts. It is about
-// one bundle: of two, the later report is taken.
+// Progress is the completed or remaining work of one bundle. When two merge, the later report wins.
 type Progress struct{ Parts []float64 }
 
 // Type is the URN of the encoding.
@@ -152,11 +149,10 @@ func (p Progress) merge(v Value) (Value, error) { return v, nil }
 
 func (p Progress) append(b []byte) ([]byte, error) { return appendNumbers(b, p.Parts), nil }
 
-// Strings is a set of strings, in order.
+// Strings is a sorted set of strings.
 type Strings struct{ Values []string }
 
-// maxStrings bounds the bytes of a set, as Beam's SDKs do. What is beyond it in the order of
-// strings is left out.
+// maxStrings limits the bytes in a set, as in Beam's SDKs. The strings that sort last are dropped.
 const maxStrings = 1_000_000
 
 func newStrings(values []string) Strings {

@@ -12,17 +12,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ofUsers begins the names of the metrics that users make.
+// userPrefix is the URN prefix of user-defined metrics.
 const ofUsers = "beam:metric:user:"
 
-// Results are metrics of a job, or of a part of it.
+// Results are the metrics of a job or of a part of it.
 type Results struct{ Attempted, Committed []*pipepb.MonitoringInfo }
 
-// Pack makes one text of them, of at most so many bytes. Where they are too many, those go first
-// that users have not made, and then the last ones.
+// Pack serializes and compresses r into a string of at most limit bytes. To fit, it drops system metrics first, and
+// then user metrics from the end.
 func (r Results) Pack(most int) string {
 	for {
-		// What was decoded can be encoded.
+		// Metrics that were decoded can always be encoded.
 		data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&jobpb.MetricResults{Attempted: r.Attempted, Committed: r.Committed})
 		if len(data) == 0 {
 			return ""
@@ -34,7 +34,7 @@ func (r Results) Pack(most int) string {
 	}
 }
 
-// fewer leaves out what is the least missed.
+// shrink drops the system metrics or, if there are none, the second half of the user metrics.
 func fewer(all []*pipepb.MonitoringInfo) []*pipepb.MonitoringInfo {
 	users := slices.DeleteFunc(slices.Clone(all), func(m *pipepb.MonitoringInfo) bool { return !strings.HasPrefix(m.GetUrn(), ofUsers) })
 	if len(users) < len(all) {
@@ -43,10 +43,10 @@ func fewer(all []*pipepb.MonitoringInfo) []*pipepb.MonitoringInfo {
 	return all[:len(all)/2]
 }
 
-// maxUnpacked is how many bytes a text may become.
+// maxDecompressed limits the decompressed size that Unpack accepts.
 const maxUnpacked = 64 << 20
 
-// Unpack reads what Pack has made. An empty text has none.
+// Unpack is the inverse of Pack. An empty string holds no metrics.
 func Unpack(text string) (r Results, err error) {
 	if text == "" {
 		return r, nil

@@ -20,10 +20,10 @@ type entry struct {
 	value  Value
 }
 
-// table is metrics by what identifies them.
+// table maps a metric's identity to its entry.
 type table map[string]entry
 
-// Store keeps the metrics of a job, or of a part of one: a part's are added to the whole.
+// Store accumulates the metrics of a job or of a part of it. [Store.Add] merges the parts.
 type Store struct {
 	limit int
 	mu    struct {
@@ -34,51 +34,49 @@ type Store struct {
 	}
 }
 
-// NewStore makes a store for so many metrics, each of the attempted and the
-// committed.
+// NewStore returns a store for up to limit attempted metrics and limit committed metrics.
 func NewStore(limit int) *Store {
 	s := &Store{limit: limit}
 	s.mu.attempted, s.mu.committed = table{}, table{}
 	return s
 }
 
-// Ended notes what a bundle has reported at its end.
+// Ended adds the final report of a bundle to the attempted metrics.
 func (s *Store) Ended(infos []*pipepb.MonitoringInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.addLocked(s.mu.attempted, infos)
 }
 
-// Commit notes that the output of a bundle was committed, which reported this.
+// Commit adds the final report of a bundle whose output was committed to the committed metrics.
 func (s *Store) Commit(infos []*pipepb.MonitoringInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.addLocked(s.mu.committed, infos)
 }
 
-// Add adds what another store has.
+// Add merges the metrics of another store.
 func (s *Store) Add(attempted, committed []*pipepb.MonitoringInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(s.addLocked(s.mu.attempted, attempted), s.addLocked(s.mu.committed, committed))
 }
 
-// Attempted are all metrics of what was tried.
+// Attempted returns the attempted metrics.
 func (s *Store) Attempted() []*pipepb.MonitoringInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.attempted.infos()
 }
 
-// Committed are all metrics of what was committed.
+// Committed returns the committed metrics.
 func (s *Store) Committed() []*pipepb.MonitoringInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.committed.infos()
 }
 
-// Refused is how many reports of metrics were left out: too many, malformed, or of an
-// unknown type.
+// Dropped returns the number of reports that were dropped: over the limit, malformed, or of an unknown type.
 func (s *Store) Refused() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,8 +102,7 @@ func (s *Store) Get(committed bool, u string, labels map[string]string) Value {
 // maxErrors bounds how many metrics an error names.
 const maxErrors = 3
 
-// addLocked merges what was reported into a table. How far a bundle is, is no metric of a
-// job.
+// addLocked merges reports into t. It skips bundle progress, which is not a job metric.
 func (s *Store) addLocked(t table, infos []*pipepb.MonitoringInfo) error {
 	var errs []error
 	for _, m := range infos {
@@ -149,21 +146,21 @@ func (s *Store) putLocked(t table, k string, e entry) error {
 	return nil
 }
 
-// infos encodes a table, in the order of URNs and labels.
+// infos encodes the table, sorted by identity.
 func (t table) infos() []*pipepb.MonitoringInfo {
 	all := make([]*pipepb.MonitoringInfo, 0, len(t))
 	for _, k := range slices.Sorted(maps.Keys(t)) {
 		e := t[k]
 		payload, err := Encode(e.value)
 		if err != nil {
-			continue // a proto that was read can be written
+			continue // a proto that was decoded can always be encoded
 		}
 		all = append(all, &pipepb.MonitoringInfo{Urn: e.urn, Type: e.value.Type(), Labels: maps.Clone(e.labels), Payload: payload})
 	}
 	return all
 }
 
-// identity is what a metric is known by. Lengths keep names with odd characters apart.
+// identity returns the key of a metric. Length prefixes keep it unambiguous whatever the names contain.
 func identity(m *pipepb.MonitoringInfo) string {
 	var b strings.Builder
 	add := func(s string) { fmt.Fprintf(&b, "%d:%s,", len(s), s) }

@@ -11,21 +11,20 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Trie is a set of paths, of which a part is known only by its beginnings where there are
-// too many.
+// Trie is Beam's bounded trie: a set of paths, some of which are truncated to prefixes when there are too many.
 type Trie struct {
 	bound int
 	root  *node // nil for an empty set
 }
 
-// node is never changed once it is in a Trie: tries share their parts.
+// node is immutable once it is in a Trie, because tries share subtrees.
 type node struct {
-	cut      bool // paths go on behind it, and are not known
-	leaves   int  // at and below it, the cut ones as well
+	cut      bool // the paths below this node were dropped
+	leaves   int  // in this subtree, including truncated ones
 	children map[string]*node
 }
 
-// The bound of a trie that names none, and the largest that is believed.
+// The bound of a trie that specifies none, and the largest bound that is accepted.
 const (
 	defaultBound = 100
 	maxBound     = 10_000
@@ -65,7 +64,7 @@ func fromProto(p *pipepb.BoundedTrieNode) *node {
 	return n
 }
 
-// trimmed cuts until there are no more leaves than the bound allows.
+// trimmed truncates subtrees until the number of leaves is within the bound.
 func (t Trie) trimmed() Trie {
 	for t.root != nil && t.root.leaves > t.bound {
 		t.root = t.root.trim()
@@ -73,8 +72,8 @@ func (t Trie) trimmed() Trie {
 	return t
 }
 
-// trim cuts one subtree: where the way along the largest children ends, the first of those
-// of the same size in the order of names. What has only leaves below it becomes one.
+// trim truncates one subtree. It descends into the largest child, breaking ties by name, until it reaches a node that
+// has only leaves below it, and makes that node a leaf.
 func (n *node) trim() *node {
 	var largest string
 	most := 0
@@ -94,7 +93,7 @@ func (n *node) trim() *node {
 	return r
 }
 
-// merge puts two nodes together. A path that ends where another goes on is no leaf.
+// merge returns the union of two subtrees. A path that is a prefix of another is not a leaf.
 func (n *node) merge(o *node) *node {
 	switch {
 	case n.cut || len(o.children) == 0 && !o.cut:
@@ -151,7 +150,7 @@ func (n *node) proto() *pipepb.BoundedTrieNode {
 	return p
 }
 
-// Paths are the set's members, in order. Cut says that more lie behind one.
+// Paths returns the members in sorted order. Path.Cut marks a truncated one.
 func (t Trie) Paths() (all []Path) {
 	if t.root == nil {
 		return nil

@@ -7,43 +7,42 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Value is the value of a metric. It is not changed: merging makes a new one.
+// Value is the immutable value of a metric. Merging returns a new value.
 type Value interface {
 	// Type is the URN of the encoding.
 	Type() string
-	// merge returns both values together. The other is of the same Go type.
+	// merge combines the value with another of the same Go type.
 	merge(Value) (Value, error)
-	// append encodes the value behind dst.
+	// append appends the encoded value to dst.
 	append(dst []byte) ([]byte, error)
 }
 
-// ErrPayload is in the error of a payload that can't be read.
+// ErrPayload is wrapped by errors about malformed payloads.
 var ErrPayload = errors.New("metric: malformed payload")
 
-// ErrType is in the error of a type that is not known.
+// ErrType is wrapped by errors about unknown metric types.
 var ErrType = errors.New("metric: unknown type")
 
-// number is what simple metrics consist of.
+// number is the value type of numeric metrics.
 type number interface{ int64 | float64 }
 
 // Sum is a counter.
 type Sum[T number] struct{ Sum T }
 
-// Distribution is what a number of values come to. Without values its extremes mean
-// nothing.
+// Distribution summarises a set of values. Min and Max are undefined if Count is 0.
 type Distribution[T number] struct {
 	Count         int64
 	Sum, Min, Max T
 }
 
-// Latest is the value with the largest timestamp, in milliseconds. Of two with the same,
-// the larger value is taken, so that order does not matter.
+// Latest is a gauge: the value with the largest timestamp. On a tie the larger value wins, so that merge order does not
+// matter.
 type Latest[T number] struct {
 	Millis int64
 	Value  T
 }
 
-// Decode reads a payload. What is behind the value is an error.
+// Decode decodes a payload. Trailing bytes are an error.
 func Decode(typ string, payload []byte) (Value, error) {
 	d := decoder{b: payload}
 	var v Value
@@ -81,10 +80,10 @@ func Decode(typ string, payload []byte) (Value, error) {
 	return v, nil
 }
 
-// Encode makes the payload of a value.
+// Encode returns the payload of a value.
 func Encode(v Value) ([]byte, error) { return v.append(nil) }
 
-// Merge returns both values together. It fails where they are of different types.
+// Merge combines two values. It fails if their types differ.
 func Merge(a, b Value) (Value, error) {
 	if a.Type() != b.Type() {
 		return nil, fmt.Errorf("metric: a value of %s cannot be merged with one of %s", b.Type(), a.Type())
@@ -92,7 +91,7 @@ func Merge(a, b Value) (Value, error) {
 	return a.merge(b)
 }
 
-// byNumber is one of two URNs.
+// byNumber selects the URN that matches T.
 func byNumber[T number](ints, doubles string) string {
 	var zero T
 	if _, ok := any(zero).(int64); ok {

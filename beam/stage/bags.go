@@ -8,30 +8,30 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// stateKey is the key whose state is meant.
+// stateKey is an encoded user key with its hash.
 type stateKey struct {
 	hash flow.Hash
 	key  string
 }
 
-// bags keeps streams of encoded values by key and name. A stream is kept in pages, so that one
-// that grows is not written again as a whole at each epoch; the first one is in the entry of
-// the stream itself, so that what is small costs one look.
+// bags stores sequences of encoded values by key and name. A bag is stored in pages, so that a growing bag is not
+// rewritten completely at each checkpoint. The first page is inline in the bag's own entry, so that a small bag costs
+// one lookup.
 type bags struct {
 	first *state.Cells[string, string, bag]
 	pages *state.Cells[string, bagPage, []byte]
 }
 
-// bag is a stream's entry.
+// bag is the stored head entry of a bag.
 type bag struct {
-	// Pages is how many there are, Fill how many bytes the last one has.
+	// Pages is the number of pages, and Fill the number of bytes in the last one.
 	Pages uint32 `msgpack:"n"`
 	Fill  int32  `msgpack:"f"`
-	// Page is the first one.
+	// Page is the first page.
 	Page []byte `msgpack:"v"`
 }
 
-// bagPage names a page, from 1.
+// bagPage identifies a further page of a bag. Numbers start at 1.
 type bagPage struct {
 	Name string `msgpack:"w"`
 	No   uint32 `msgpack:"n"`
@@ -46,15 +46,15 @@ func (b *bags) open(s state.Store, d state.Descriptor) (err error) {
 	return err
 }
 
-// change is what a bundle has done to a stream. Pieces are whole values, and are not changed
-// any more, but for being appended to.
+// bagChange is a bundle's uncommitted change to a bag. Each piece of added holds whole values, and is only ever
+// appended to.
 type change struct {
 	cleared bool
 	added   [][]byte
 	bytes   int
 }
 
-// add appends values. The bytes are the change's from now on.
+// add appends values. It takes ownership of data.
 func (c *change) add(data []byte) {
 	c.bytes += len(data)
 	if n := len(c.added) - 1; n >= 0 && len(c.added[n])+len(data) <= pageBytes {
@@ -78,9 +78,9 @@ func (c *change) reset() {
 
 var errToken = errors.New("the continuation token was not issued by this runner")
 
-// read returns the stream from a token on, as a bundle with change c sees it, and the token of
-// the rest, nil where that is all. c may be nil. A token is the number of a page, and what
-// was added counts on.
+// read returns the bag's values from a continuation token on, with the uncommitted change c applied, and the next
+// token, which is nil at the end. c may be nil. A token is a page number; the pieces of c are numbered after the stored
+// pages.
 func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, next []byte, err error) {
 	at := uint64(0)
 	if len(token) > 0 {
@@ -94,7 +94,7 @@ func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, nex
 		if v := b.first.Find(o.hash, o.key, name); v != nil {
 			pages = uint64(v.Pages)
 			if at == 0 {
-				// It is sent by another goroutine, while the page may change.
+				// Copy the page: another goroutine sends it, and it may change meanwhile.
 				data = append(data, v.Page...)
 				at = 1
 			}
@@ -124,8 +124,8 @@ func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, nex
 	return data, nil, nil
 }
 
-// write makes a bundle's change the stream's. It reports whether the stream was empty before
-// and is after. With whole each piece becomes a page: tokens that are out stay good.
+// write applies a bundle's change, and reports whether the bag was empty before and is empty after. With keepTokens
+// each piece becomes a page of its own, so that continuation tokens already issued stay valid.
 func (b *bags) write(o stateKey, name string, c *change, whole bool) (was, is bool) {
 	v := b.first.Find(o.hash, o.key, name)
 	was = v == nil
@@ -160,14 +160,14 @@ func (b *bags) write(o stateKey, name string, c *change, whole bool) (was, is bo
 	return was, false
 }
 
-// drop removes the pages behind the first.
+// drop removes the pages after the first.
 func (b *bags) drop(o stateKey, name string, pages uint32) {
 	for no := uint32(1); no < pages; no++ {
 		b.pages.Delete(o.hash, o.key, bagPage{name, no})
 	}
 }
 
-// clear removes a stream.
+// clear removes a bag.
 func (b *bags) clear(o stateKey, name string) {
 	if v := b.first.Find(o.hash, o.key, name); v != nil {
 		b.drop(o, name, v.Pages)

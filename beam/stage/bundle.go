@@ -9,31 +9,37 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// bundle is one bundle's life, over all tries.
+// bundle is a bundle across all its attempts.
+//
+// A bundle is atomic. Its input is retained, and its output, state changes and timers are buffered until an attempt
+// succeeds, so a failed attempt leaves no trace and the retry sees the same input and state. If the buffers exceed
+// Options.Output they are flushed early. The bundle can then no longer be retried, and its failure restarts the job
+// from the last checkpoint, which preserves exactly-once results. A DoFn's external side effects may be repeated in
+// either case.
 type bundle struct {
 	of *work
-	// input is kept for another try.
+	// input is retained for retries.
 	input    []piece
 	elements int
 	bytes    int
 	started  flow.Time
-	tries    int // with the one under way
+	tries    int // including the current one
 	try      *try
-	// kept is the output that has not left, and keptBytes how much that is. early says that
-	// output has left before the end: the bundle cannot be tried again.
+	// buffered is the output that has not been emitted, and bufferedBytes its size. flushedEarly says that output or
+	// state changes were applied before the bundle ended, so it cannot be retried.
 	kept      []kept
 	keptBytes int
 	early     bool
 }
 
-// piece is some whole elements, or timers, for one input of a bundle.
+// piece is a run of whole elements or timers for one input of a bundle.
 type piece struct {
 	shard int
-	input int // its place among the descriptor's
+	input int // index in the descriptor's inputs
 	data  []byte
 }
 
-// kept is a piece of output.
+// bufferedChunk is a chunk of buffered output.
 type kept struct {
 	outlet int
 	chunk  Chunk
@@ -50,7 +56,7 @@ func (o *stage) begin(of *work) error {
 	return nil
 }
 
-// startTry begins a try of the bundle with a worker that is up.
+// startAttempt starts an attempt of the bundle on a connected worker.
 func (o *stage) startTry(r *bundle) error {
 	d, err := r.of.descriptor()
 	if err != nil {
@@ -60,7 +66,7 @@ func (o *stage) startTry(r *bundle) error {
 		w, err := o.worker()
 		if err != nil {
 			if cause := o.Task.Context().Err(); cause != nil {
-				return err // the task has ended, and not the worker's luck
+				return err // the task was cancelled, which is not a worker failure
 			}
 			return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err,
 				Message: fmt.Sprintf("stage %q has no worker: %v", o.step.Name, err)}
@@ -74,13 +80,12 @@ func (o *stage) startTry(r *bundle) error {
 			}
 			return nil
 		}
-		// It has ended since it was picked. Its environment notices soon, and bounds how
-		// many may follow.
+		// The worker has ended since it was picked. Its pool soon replaces it, and limits the number of restarts.
 	}
 }
 
-// worker is one that is up: the last one where keys have state, which may have cached that, if
-// it has nothing else to do.
+// worker returns a connected worker. A stateful stage prefers its previous worker, if that is idle, because it may have
+// cached the state.
 func (o *stage) worker() (*fnapi.Worker, error) {
 	if o.keys != nil && o.keys.cacheTokens[0].worker != nil {
 		w := o.keys.cacheTokens[0].worker
@@ -91,7 +96,7 @@ func (o *stage) worker() (*fnapi.Worker, error) {
 	return o.opt.Workers.get(o.Task.Context(), o.step.Stage.Environment, o.env)
 }
 
-// send sends input, and waits while there is too much under way.
+// send sends input, and waits while the worker applies backpressure.
 func (o *stage) send(t *try, p piece) error {
 	s := t.shard(p.shard)
 	if s == nil {
@@ -106,7 +111,7 @@ func (o *stage) send(t *try, p piece) error {
 	return o.wait(func() bool { return !s.full || t.done })
 }
 
-// wait runs mail until done.
+// wait runs the task's mailbox until done returns true.
 func (o *stage) wait(done func() bool) error {
 	was := o.busy
 	o.busy = true
@@ -114,8 +119,8 @@ func (o *stage) wait(done func() bool) error {
 	return o.Task.Yield(done)
 }
 
-// finish ends the bundle that is open, if there is one, and then those that the stage's
-// parts have input for. Then the watermark goes on.
+// finish ends the open bundle, if any, and then runs bundles for the work that the stage's features have due. Then it
+// advances the watermark.
 func (o *stage) finish() error {
 	if err := o.end(); err != nil {
 		return err
@@ -136,21 +141,21 @@ func (o *stage) finish() error {
 	return o.settle()
 }
 
-// settle goes on between two bundles.
+// afterBundle schedules the next wake-up and advances the watermark. No bundle is open.
 func (o *stage) settle() error {
 	if at := o.next(); at != flow.MaxTime {
 		o.Task.WakeAt(o, at)
 	}
 	if o.ended && o.batchMode && o.next() == flow.MaxTime {
-		// In batch mode that is the commit as well: what has been put out is kept for those
-		// behind, and no epoch says more.
+		// Batch mode has no checkpoints, and the output is retained for downstream stages, so the end of the stage is
+		// its commit.
 		o.finalizations.barrier(flow.Barrier{Kind: flow.BarrierFinal})
 		o.finalize(0)
 	}
 	return o.pass()
 }
 
-// end ends the bundle that is open, if there is one, and sends on what came out.
+// end ends the open bundle, if any, retries it if necessary, and emits its output.
 func (o *stage) end() error {
 	r := o.open
 	if r == nil {
@@ -177,7 +182,7 @@ func (o *stage) end() error {
 	}
 }
 
-// await waits for the end of a try that has all its input.
+// await waits for the end of an attempt whose input is closed.
 func (o *stage) await(t *try) error {
 	if o.splittable != nil {
 		return o.splittable.await(t)
@@ -185,7 +190,7 @@ func (o *stage) await(t *try) error {
 	return o.wait(func() bool { return t.done })
 }
 
-// endWell ends a bundle that its worker has ended well.
+// commit emits the output and applies the state changes of a bundle that has succeeded.
 func (o *stage) endWell(r *bundle) error {
 	if err := o.flushKept(r); err != nil {
 		return err
@@ -208,7 +213,7 @@ func (o *stage) endWell(r *bundle) error {
 	return nil
 }
 
-// retry begins the next try of a bundle that has failed, with all of its input.
+// retry starts the next attempt of a failed bundle and resends all its input, or fails the task if it cannot.
 func (o *stage) retry(r *bundle) error {
 	err := r.try.err
 	what := fmt.Sprintf("stage %q: a bundle of %d elements", o.step.Name, r.elements)
@@ -238,7 +243,7 @@ func (o *stage) retry(r *bundle) error {
 	return nil
 }
 
-// fault is whose fault a bundle's failure is: of a worker that is gone nobody knows.
+// failureDomain attributes a bundle failure to the user's code, unless the worker was lost and the cause is unknown.
 func (o *stage) fault(err error) flow.Domain {
 	var e *fnapi.Error
 	if errors.As(err, &e) && e.Lost {

@@ -8,19 +8,18 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// cacheToken is by what token a worker may use again what it has read and written of the state of a
-// shard's keys. A token is good for one worker, as long as every bundle of the shard is its
-// and ends well.
+// cacheToken lets a worker reuse the state that it has read and written for a shard's keys. A token is valid for one
+// worker, as long as every bundle of the shard runs on that worker and succeeds.
 type cacheToken struct {
 	worker *fnapi.Worker
 	token  []byte
 }
 
-// cacheTokensFor are the tokens for a bundle of a shard.
+// cacheTokensFor returns the cache tokens for a shard's bundle on worker w.
 func (k *keys) cacheTokensFor(strand int, w *fnapi.Worker) []*fnpb.ProcessBundleRequest_CacheToken {
 	c := &k.cacheTokens[strand]
 	if c.worker != w {
-		// Workers outlive attempts, and know all subtasks.
+		// A worker outlives job attempts and serves all subtasks, so the token includes both.
 		k.lastToken++
 		*c = cacheToken{w, fmt.Appendf(nil, "%s/%d/%d/%d", k.o.Operator, k.o.Attempt, k.o.Subtask, k.lastToken)}
 	}
@@ -30,6 +29,5 @@ func (k *keys) cacheTokensFor(strand int, w *fnapi.Worker) []*fnpb.ProcessBundle
 	}}
 }
 
-// dropCacheTokens makes all tokens void: a bundle has failed, and its worker may have cached what it has
-// changed.
+// dropCacheTokens invalidates all tokens after a bundle has failed, because its worker may have cached uncommitted writes.
 func (k *keys) dropCacheTokens() { clear(k.cacheTokens) }

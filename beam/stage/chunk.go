@@ -8,41 +8,39 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Chunk is some elements of one collection: encoded windowed values, one behind the other.
-// It is cut between elements, by whoever made it, and never again on its way.
+// Chunk is a run of concatenated encoded windowed values of one collection. Its producer cuts it at element boundaries,
+// and it is not cut again in transit.
 //
-// Data is not changed any more once the chunk has been sent: chunks share it, and whoever
-// has one may keep it. It costs a larger buffer its life, though.
+// Data is immutable once the chunk has been sent, so chunks may share it and a receiver may retain it. Retaining it may
+// keep a larger buffer alive.
 type Chunk struct {
 	Data []byte `msgpack:"d"`
-	// Count is how many elements there are, at least one.
+	// Count is the number of elements, at least one.
 	Count int32 `msgpack:"n"`
-	// Rest names a large group, see largeGroup: of its element, which is alone in its chunk, or, with
-	// Values, of some of the values, which come before. Count is how many values there are, in
-	// all chunks of the group together.
+	// Rest is the name of a large group: see largeGroup. If Values is set, the chunk has some of the group's values,
+	// and the Counts of these chunks add up to the number of values. Otherwise it has only the group's element, which
+	// follows the values.
 	Rest   string `msgpack:"r"`
 	Values bool   `msgpack:"v"`
 }
 
-// Keyed is one element with a key: an encoded windowed value, of which Value[From:To] is
-// the encoded key. Elements of a chunk are views into its bytes.
+// Keyed is one encoded windowed value, in which Value[From:To] is the encoded key. It is a view into the bytes of a chunk.
 type Keyed struct {
 	Value string `msgpack:"v"`
 	From  uint32 `msgpack:"f"`
 	To    uint32 `msgpack:"t"`
 }
 
-// Key is the element's encoded key. Deterministic coders make it comparable.
+// Key returns the encoded key. Key coders are deterministic, so equal keys have equal bytes.
 func (k Keyed) Key() string { return k.Value[k.From:k.To] }
 
-// The types of records, as edges name them.
+// The record type names on graph edges.
 const (
 	chunkType = "stage.Chunk"
 	keyedType = "stage.Keyed"
 )
 
-// keyOf finds and hashes the keys of elements. A key is a string of bytes, and every such
-// type has a hash.
+// keyOf extracts and hashes the key of an element. Keys are strings, which can always be hashed.
 var keyOf = func() operator.Key[Keyed, string] {
 	k, err := operator.NewKey(Keyed.Key)
 	if err != nil {
@@ -51,7 +49,7 @@ var keyOf = func() operator.Key[Keyed, string] {
 	return k
 }()
 
-// keyHash is the hash of a key alone.
+// keyHash hashes an encoded key.
 var keyHash = func() func(string) flow.Hash {
 	h, err := keyhash.For[string]()
 	if err != nil {
@@ -60,13 +58,13 @@ var keyHash = func() func(string) flow.Hash {
 	return h
 }()
 
-// hashesOf are the hashes of a batch's keys: those that came with it, or new ones in buf.
+// hashesOf returns the key hashes of a batch: those that came with it, or else new ones in buf.
 func hashesOf(b *flow.Batch[Keyed], buf []flow.Hash) []flow.Hash {
 	return operator.HashesOf(b, keyOf.Hash, buf)
 }
 
-// asString is b as a string, without a copy: nobody changes b any more.
+// asString returns b as a string without copying. b must never be modified afterwards.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// asBytes is s as bytes, without a copy: nobody may change them.
+// asBytes returns s as bytes without copying. The result must not be modified.
 func asBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

@@ -6,26 +6,25 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// How large a chunk becomes. It is what a stage gets at once, so it is far below what a
-// bundle may have.
+// The size limits of a chunk. A stage takes a chunk as a unit, so they are far below the limits of a bundle.
 const (
 	chunkBytes = 64 << 10
 	chunkCount = 1000
-	// elementBytes bounds one element: it lies in one piece in each of several processes.
+	// elementBytes limits one element, which several processes must each hold in a contiguous buffer.
 	elementBytes = 256 << 20
 )
 
-// chunker cuts a stream of bytes, which comes in pieces of any length, between elements.
+// chunker splits a byte stream, which arrives in pieces of any length, at element boundaries.
 type chunker struct {
-	coder *coder.Coder // of whole elements
-	// rest is the beginning of an element, of which the end is yet to come.
+	coder *coder.Coder // the windowed value coder
+	// rest is the start of an incomplete element.
 	rest []byte
-	// dropped counts elements in no window, which nobody gets.
+	// dropped counts the elements that were dropped because they are in no window.
 	dropped int64
 }
 
-// add takes the next piece, which is the chunker's from now on, and calls emit for the chunks
-// that are whole. Elements that lie in one piece are not copied.
+// add takes ownership of the next piece, and calls emit for each chunk of complete elements. It does not copy elements
+// that lie within one piece.
 func (c *chunker) add(data []byte, emit func(Chunk)) error {
 	if len(c.rest) > 0 {
 		data = append(c.rest, data...)
@@ -37,7 +36,7 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 	for at < len(data) {
 		n, err := c.coder.Skip(data[at:])
 		if err != nil {
-			// It may be cut off here, or be nonsense: at the end it is known which.
+			// The element is incomplete or malformed. The end of the stream shows which.
 			break
 		}
 		if n == 0 {
@@ -70,12 +69,12 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 	if len(data)-at > elementBytes {
 		return fmt.Errorf("an element of %s is malformed or larger than %d bytes: use smaller elements", c.coder, elementBytes)
 	}
-	// What is behind data may be another stream's: the next append must not write there.
+	// Clip the capacity: the bytes after data may belong to another stream, and the next append must not overwrite them.
 	c.rest = data[at:len(data):len(data)]
 	return nil
 }
 
-// end says whether the stream ended behind an element.
+// end returns an error unless the stream ended at an element boundary.
 func (c *chunker) end() error {
 	if len(c.rest) == 0 {
 		return nil

@@ -1,72 +1,73 @@
-// Package stage has the operators by which a translate.Plan runs on the engine, and makes
-// the graph of them.
+// Package stage has the operators that execute a translate.Plan on the engine, and builds their graph.
 //
-// Words:
+// Terms:
 //
-//   - a chunk is some encoded elements of a collection: what stages send each other;
-//   - a keyed element is a view into a chunk, with the extent of its key: what goes through
-//     an exchange by key;
-//   - a stage has SDK workers run the user's code, one bundle after the other;
-//   - a try is one run of a bundle by a worker; a bundle that fails is tried again;
-//   - a shard is a part of a try with keys of its own, where keys have state;
-//   - a slot is the state of a key and window, see package window.
+//   - A chunk is a run of encoded elements of a collection. Stages send each other chunks.
+//   - A keyed element is a view of one element in a chunk, with the position of its key. Keyed exchanges carry these.
+//   - A stage runs the user's code on SDK workers, one bundle at a time.
+//   - A bundle attempt is one execution of a bundle on a worker. A failed bundle is retried.
+//   - A shard is the part of an attempt for a subset of the keys, in a stateful stage. Each shard is one Fn API bundle.
+//   - A slot is the state of a key and window: see package window.
+//   - An epoch is the engine's term for a checkpoint and the interval that it closes.
 //
 // Invariants:
 //
-//  1. Between bundles a stage has nothing under way, and at a barrier no bundle is open.
-//  2. The output of a bundle leaves when it has ended well, unless it is more than
-//     Options.Output: then a failure fails the task, and the job goes on from its last epoch.
-//  3. A stage's watermark does not pass the one at which its open bundle began.
-//  4. What is in memory is bounded: a bundle's input by what ends it, its output by
-//     Options.Output and what its worker may have under way, a group by Options.Group. Output
-//     that waits while others need the worker is in a file.
-//  5. A plan with something that these operators cannot do is refused by Graph.
+//  1. A stage has nothing in flight between bundles, and no bundle is open at a checkpoint barrier.
+//  2. A bundle's output is emitted only when the bundle has succeeded, unless it exceeds Options.Output. In that case a
+//     failure fails the task, and the job resumes from its last checkpoint.
+//  3. A stage's output watermark does not advance while a bundle is open.
+//  4. Memory is bounded: a bundle's input by the bundle limits, its output by Options.Output plus the worker's
+//     in-flight limit, and a group by Options.Group. Pending output that blocks other users of the worker is spilled to
+//     a file.
+//  5. Graph rejects a plan that these operators cannot execute.
 //
-// Goroutines: operators belong to their tasks. Workers and JobMetrics may be used from
-// anywhere. What comes from an SDK worker is queued, and the task takes it from its mail.
+// An operator belongs to its task's goroutine. Workers and JobMetrics are safe for concurrent use. Events from an SDK
+// worker are queued, and the task handles them through its mailbox.
 //
-// Where what lies:
+// Files:
 //
-//   - a plan's operators: graph.go, options.go; what a stage cannot do: refusal.go;
-//   - a stage and its bundles: stage.go, bundle.go, try.go, shard.go, workers.go, finalizations.go;
-//     what else a stage has is a part (part.go), as the next four are;
-//   - user state and timers: keys*.go, user_*.go over bags.go, lists.go and multimaps.go, timers.go,
+//   - the graph: graph.go, options.go, unsupported.go;
+//   - a stage and its bundles: stage.go, bundle.go, attempt.go, shard.go, workers.go, finalizations.go; the next four
+//     items are optional features of a stage (feature.go);
+//   - user state and timers: keys*.go, user_*.go on top of bags.go, lists.go and multimaps.go, timers.go,
 //     cache_tokens.go, sorted_input.go;
 //   - side inputs: side_*.go, panes.go;
-//   - splittable functions: splittable.go, residuals.go, returned.go, truncate.go;
-//   - groups with too many values for one element: large_groups.go, group_assembler.go;
-//   - elements between stages: chunk.go, chunker.go, packer.go, exchange.go, element.go;
-//   - groups by key: group*.go, merge.go, worker_call.go;
+//   - splittable DoFns: splittable.go, residuals.go, split_results.go, truncate.go;
+//   - state-backed iterables for large groups: large_groups.go, group_assembler.go;
+//   - elements between stages: chunk.go, chunker.go, chunk_writer.go, exchange.go, element.go;
+//   - GroupByKey: group*.go, merge.go, worker_call.go;
 //   - sources: impulse.go, one_split.go, teststream*.go; stable input: stable_input.go.
 //
 // # Elements and bundles
 //
-// What one worker sends is what the next one reads, byte for byte. Chunks go forward, are rebalanced for a redistribution,
-// and are broadcast to a side input. Only on the way to grouping, state or timers is each element looked at, and then the
-// bytes of its key are hashed and compared as they are.
+// The next worker reads exactly the bytes that the previous one sent. Chunks are forwarded, rebalanced for a reshuffle,
+// or broadcast to a side input. Individual elements are parsed only before a GroupByKey or a stateful stage, where the
+// encoded key is hashed and compared as bytes.
 //
-// A bundle ends when it has 10,000 elements, 4 MB or 1 s, when the task has nothing else to do, and before a barrier or a
-// watermark that fires timers. Its changes of state are kept back as its output is, so a failed bundle is tried again, four
-// times. Counters are handed over at barriers, as sinks hand over records, so committed ones are exact across failures.
+// A bundle ends after 10,000 elements, 4 MB or 1 s, when the task is idle, and before a barrier or a watermark that
+// fires timers. Its state changes are buffered like its output, so a failed bundle can be retried, for four attempts in
+// total. Metrics are committed with checkpoints, like the records of a transactional sink, so committed metrics are
+// exact across failures.
 //
 // # Time
 //
-// A stage's watermark is the least of its input's, its timers' holds, what is left of splittable elements, and that of its
-// open bundle. When all input has ended, or the job is drained, timers in processing time fire at once, as with Flink's and
-// Spark's runners; those that they set follow ten times in a row, and then wait for their time. Elements in no window,
-// which sliding windows with gaps leave, are dropped where a worker puts them out, and counted as
+// A stage's output watermark is the minimum of its input watermark and the holds of its timers, its residuals and its
+// open bundle. When all input has ended, or the job is drained, processing-time timers fire immediately, as in the
+// Flink and Spark runners. Timers that they set fire immediately too, for ten rounds, and then wait for their time.
+// Elements in no window, which sliding windows with gaps produce, are dropped from the worker's output and counted as
 // weir:dropped_in_no_window.
 //
 // # State and side inputs
 //
-// Go's and Java's functions wait for each answer, so a bundle has 32 shards that a worker processes side by side. Each has
-// a cache token: as long as its bundles are one worker's and end well, that worker may use again what it has read and
-// written. Java's and Python's SDKs do, and Go's does with package statecache.
+// Go and Java DoFns block on each state request, so a bundle is divided into 32 shards that a worker processes
+// concurrently. Each shard has a cache token: while the shard's bundles succeed on the same worker, that worker may
+// reuse the state that it has read and written. The Java and Python SDKs do, and so does the Go SDK with package
+// statecache.
 //
-// Each subtask holds a side input in memory whole, by window, and workers read it page by page. Elements whose side inputs
-// are not complete wait in keyed state. In jobs that keep epochs a log in front of the broadcast stores each side input
-// once, for all subtasks.
+// Each subtask holds a whole side input in memory, by window, and workers read it in pages. Main input elements whose
+// side inputs are not ready are buffered in keyed state. In a checkpointed job, a log upstream of the broadcast stores
+// each side input once for all subtasks.
 //
-// Groups above a megabyte go without their values to workers that can ask for them. Go's can't, and get groups whole, 256
-// MB at most.
+// A group larger than a megabyte is sent as a state-backed iterable to workers that support it. Go workers do not, and
+// receive whole groups of up to 256 MB.
 package stage

@@ -9,11 +9,11 @@ import (
 	"github.com/weirflow/weir/beam/window"
 )
 
-// Between stages the engine's watermark t means what Beam's does: no element before t
-// follows. (In the engine's own words one at t could not follow either. It only hands
-// watermarks on, and takes the least of them, so that both are alike to it.)
+// Between stages, a watermark t has Beam's meaning: no element before t follows. By the engine's definition no element
+// at t could follow either, but the engine only forwards watermarks and takes their minimum, so the difference does not
+// matter.
 
-// strategyOf is the windowing of a collection.
+// strategyOf compiles the windowing strategy of a collection.
 func strategyOf(c *translate.Collection) (*window.Strategy, error) {
 	if c.Python {
 		return window.CompilePython(c.Windowing)
@@ -21,7 +21,7 @@ func strategyOf(c *translate.Collection) (*window.Strategy, error) {
 	return window.Compile(c.Windowing)
 }
 
-// windowOf reads the window in front of b; c is the coder of windows.
+// windowOf decodes the window at the start of b with the window coder c.
 func windowOf(c *coder.Coder, b []byte) (w window.Window, n int, err error) {
 	switch c.Kind() {
 	case coder.GlobalWindow:
@@ -34,7 +34,7 @@ func windowOf(c *coder.Coder, b []byte) (w window.Window, n int, err error) {
 	return window.Custom(string(raw.Raw), raw.Max), n, err
 }
 
-// appendWindow is the other way.
+// appendWindow is the inverse of windowOf.
 func appendWindow(dst []byte, w window.Window) []byte {
 	switch w.Kind {
 	case window.Global:
@@ -45,19 +45,19 @@ func appendWindow(dst []byte, w window.Window) []byte {
 	return append(dst, w.Data...)
 }
 
-// paneOf is a pane as it is encoded.
+// paneOf converts a pane to its wire form.
 func paneOf(p window.Pane) coder.Pane {
 	return coder.Pane{First: p.First, Last: p.Last, Timing: coder.Timing(p.Timing), Index: p.Index, OnTimeIndex: p.NonSpeculative}
 }
 
-// members reads the elements of a grouping's input.
+// elementReader decodes the input elements of a GroupByKey.
 type members struct {
-	name     string       // of the collection
-	windowed *coder.Coder // of whole elements
+	name     string       // the collection's name
+	windowed *coder.Coder // the windowed value coder
 	header   coder.Header
 }
 
-// read reads one, and calls f for each of its windows.
+// read decodes an element, and calls f for each of its windows.
 func (m *members) read(k Keyed, f func(w window.Window, at window.Time, value string) error) error {
 	b := asBytes(k.Value)
 	if _, err := m.windowed.ReadHeader(b, &m.header); err != nil {
@@ -78,17 +78,17 @@ func (m *members) read(k Keyed, f func(w window.Window, at window.Time, value st
 	return nil
 }
 
-// groupWriter is what makes the output of a grouping.
+// groupWriter encodes the output of a GroupByKey.
 type groupWriter struct {
 	packer
-	name    string // of the step
-	most    int    // bytes of a group's values
+	name    string // the step's name
+	most    int    // the size limit of a group's values, in bytes
 	large   largeGroup
 	windows []byte
 }
 
-// begin begins the element of a group: its header, its key, and how many values follow.
-// These are to be appended by the caller, who gives the result to put.
+// begin encodes the start of a group's element: header, key and value count. The caller appends the values, and passes
+// the result to put.
 func (g *groupWriter) begin(key string, w window.Window, at window.Time, p window.Pane, count, bytes int) ([]byte, error) {
 	if bytes > g.most {
 		return nil, tooLarge(g.name, count, bytes, g.most)
@@ -101,7 +101,7 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 	h := coder.Header{Time: at, Windows: g.windows, Count: 1, Pane: paneOf(p)}
 	b := g.room()
 	if need := len(b) + bytes + len(key) + 64; need > cap(b) {
-		// Small groups share a buffer, which is as large as what has been in the last one.
+		// Small groups share a buffer, which doubles up to the chunk size.
 		b = append(make([]byte, 0, max(need, min(2*cap(b), chunkBytes))), b...)
 	}
 	b = coder.AppendHeader(b, &h)
@@ -109,13 +109,13 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 	return coder.AppendCount(b, count), nil
 }
 
-// tooLarge is the error of a group that nobody can have whole.
+// tooLarge returns the error for a group that exceeds the size limit.
 func tooLarge(step string, count, bytes, most int) error {
 	return fmt.Errorf("step %q: a group of %d values has %d bytes, and the limit is %d: "+
 		"combine the values, use shorter windows, or split the hot key into several keys", step, count, bytes, most)
 }
 
-// endLazy sends the element of a group whose values are on their way.
+// endLazy sends the element of a large group, whose values were sent ahead of it.
 func (g *groupWriter) endLazy(key string, w window.Window, at window.Time, p window.Pane) error {
 	g.windows = appendWindow(g.windows[:0], w)
 	h := coder.Header{Time: at, Windows: g.windows, Count: 1, Pane: paneOf(p)}

@@ -8,12 +8,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// toKeyed makes of chunks of pairs single elements, to be sent by their keys. It stands in
-// the chain of the producer, in front of the exchange.
+// toKeyed splits chunks of KVs into single keyed elements. It is chained to the producer, upstream of the keyed exchange.
 type toKeyed struct {
 	operator.Base
-	coder *coder.Coder // of whole elements, whose values are pairs
-	name  string       // of the collection
+	coder *coder.Coder // the windowed value coder, whose values are KVs
+	name  string       // the collection's name
 	out   operator.Output[Keyed]
 	batch flow.Batch[Keyed]
 }
@@ -27,7 +26,7 @@ func (o *toKeyed) Open(ctx *operator.Context) error {
 	return o.Base.Open(ctx)
 }
 
-// Receive sends views into the chunks, and copies no byte.
+// Receive emits views into the chunks, without copying.
 func (o *toKeyed) Receive(b *flow.Batch[Chunk]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for i := range b.Values {
@@ -55,7 +54,7 @@ func (o *toKeyed) split(data []byte) error {
 	return nil
 }
 
-// firstKeyed is the first of some elements of a collection of pairs.
+// firstKeyed returns the first element in a run of encoded KVs.
 func firstKeyed(c *coder.Coder, name, all string) (Keyed, error) {
 	var h coder.Header
 	head, err := c.ReadHeader(asBytes(all), &h)
@@ -78,7 +77,7 @@ func (o *toKeyed) flush() error {
 	return err
 }
 
-// toChunks makes chunks of keyed elements: what is behind a redistribution by key.
+// toChunks reassembles keyed elements into chunks, downstream of a RedistributeByKey.
 type toChunks struct {
 	operator.Base
 	out  operator.Output[Chunk]
@@ -105,8 +104,8 @@ func (o *toChunks) Receive(b *flow.Batch[Keyed]) error {
 	return o.pack.flush()
 }
 
-// scatter cuts chunks so small that all subtasks behind it get of them: what is dealt out
-// afterwards may be few elements with much work in each.
+// scatter splits chunks before a rebalance, so that every downstream subtask gets a share even if there are few
+// elements, each of which may be expensive.
 type scatter struct {
 	operator.Base
 	coder *coder.Coder
@@ -136,7 +135,7 @@ func (o *scatter) Receive(b *flow.Batch[Chunk]) error {
 	return err
 }
 
-// cut divides a chunk into as many parts as there are subtasks, twice, as their sizes differ.
+// cut splits a chunk into twice as many parts as there are subtasks, to even out differences in cost.
 func (o *scatter) cut(c Chunk) error {
 	most := max(1, c.Count/int32(2*o.Parallelism))
 	from := 0

@@ -11,22 +11,21 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// maxFinalizations is how many bundles of a subtask may wait for their commit. Finalisation is
-// best effort in Beam's model: with epochs that take too long the oldest are forgotten.
+// maxFinalizations limits the bundles of a subtask that await a commit. Finalization is best effort in Beam's model, so
+// the oldest are dropped if checkpoints take too long.
 const maxFinalizations = 10_000
 
-// finalWait is how long the last epoch of a job waits for workers to finalise: they end with
-// the job.
+// finalWait is how long the final checkpoint waits for workers to finalise, because they stop with the job.
 const finalWait = 5 * time.Second
 
-// finalizations are the bundles whose workers want to hear that their output is committed.
+// finalizations tracks the bundles that have requested finalization.
 type finalizations struct {
-	// open are those since the last barrier, sealed those of epochs that are not committed.
+	// open has the bundles since the last barrier, and uncommitted those of checkpoints that have not completed.
 	open   []*fnapi.Bundle
 	sealed []committing
-	warned bool // that some were forgotten
-	last   bool // the last barrier was the job's last
-	// answers are those that workers still owe, of earlier epochs too.
+	warned bool // a warning about dropped bundles was logged
+	last   bool // the last barrier was the final one
+	// responses counts the outstanding finalize requests of all checkpoints.
 	answers sync.WaitGroup
 }
 
@@ -35,7 +34,7 @@ type committing struct {
 	b     *fnapi.Bundle
 }
 
-// add notes a bundle of the epoch that is under way.
+// add adds a bundle to the current checkpoint interval.
 func (f *finalizations) add(b *fnapi.Bundle, log *slog.Logger) {
 	f.open = append(f.open, b)
 	if len(f.open)+len(f.sealed) <= maxFinalizations {
@@ -52,7 +51,7 @@ func (f *finalizations) add(b *fnapi.Bundle, log *slog.Logger) {
 	}
 }
 
-// barrier ends the epoch.
+// barrier assigns the open bundles to the barrier's checkpoint.
 func (f *finalizations) barrier(b flow.Barrier) {
 	f.last = b.Kind == flow.BarrierFinal
 	for _, o := range f.open {
@@ -62,8 +61,7 @@ func (f *finalizations) barrier(b flow.Barrier) {
 	f.open = f.open[:0]
 }
 
-// committed tells the workers of all bundles up to the epoch. tell gets what they answer, from
-// any goroutine.
+// committed finalises the bundles of all checkpoints up to e. report receives each outcome, from any goroutine.
 func (f *finalizations) committed(ctx context.Context, e flow.Epoch, tell func(error)) {
 	f.sealed = slices.DeleteFunc(f.sealed, func(s committing) bool {
 		if s.epoch > e {
@@ -81,7 +79,7 @@ func (f *finalizations) committed(ctx context.Context, e flow.Epoch, tell func(e
 	}
 	over := make(chan struct{})
 	go func() {
-		// Each question is answered, at the latest when its worker has ended.
+		// Every request completes, at the latest when its worker ends.
 		f.answers.Wait()
 		close(over)
 	}()

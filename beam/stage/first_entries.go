@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// firstEntries keeps the entries with the least keys that fit into one answer, from however many it
-// is shown: entries of a state come in no order, and are not all to be in memory.
+// firstEntries selects the entries with the smallest keys that fit into one state response. State entries are iterated
+// in no particular order, and may not all fit in memory.
 type firstEntries[K cmp.Ordered] struct {
 	entries []entry[K]
 	bytes   int
-	// more says that something was left out.
+	// more says that entries were omitted.
 	more bool
 }
 
@@ -19,7 +19,7 @@ type entry[K cmp.Ordered] struct {
 	data []byte
 }
 
-// add shows it an entry. No key comes twice.
+// add offers an entry. Keys must be distinct.
 func (l *firstEntries[K]) add(key K, data []byte) {
 	l.entries = append(l.entries, entry[K]{key, data})
 	l.bytes += len(data)
@@ -28,7 +28,7 @@ func (l *firstEntries[K]) add(key K, data []byte) {
 	}
 }
 
-// cut sorts the entries, and drops those beyond an answer; one stays in any case.
+// cut sorts the entries and drops those that do not fit into a response. At least one remains.
 func (l *firstEntries[K]) cut() {
 	slices.SortFunc(l.entries, func(a, b entry[K]) int { return cmp.Compare(a.key, b.key) })
 	l.bytes = 0

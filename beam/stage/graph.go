@@ -18,8 +18,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Graph makes the graph by which a plan runs. What these operators can't do yet is refused,
-// with a *translate.Refusal that names transform and URN.
+// Graph builds the job graph for a plan. It rejects unsupported features with a *translate.Refusal that names the
+// transform and the URN.
 func Graph(plan *translate.Plan, o Options) (*graph.Graph, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -41,23 +41,23 @@ func Graph(plan *translate.Plan, o Options) (*graph.Graph, error) {
 	return b.g, nil
 }
 
-// builder makes the graph step by step, in the plan's order.
+// builder builds the graph step by step, in the plan's order.
 type builder struct {
 	plan *translate.Plan
 	opt  *Options
 	g    *graph.Graph
 	ids  map[flow.OperatorID]bool
-	// ends are where the chunks of a collection come from: several outlets behind a flatten.
-	// The exchange is the one that a consumer needs who asks for none.
+	// producers has the edges that deliver each collection's chunks; there are several after a Flatten. Their exchange
+	// is the default for a consumer that needs no particular partitioning.
 	ends map[string][]graph.Edge
-	// keyed is where the single elements of a collection come from, by their keys.
+	// keyed has the edge that delivers each collection partitioned by key.
 	keyed map[string]graph.Edge
-	// logs and clocks are operators that say again what a collection had, and its time.
+	// logs and clocks have each collection's sideLog and clock operators.
 	logs, clocks map[string]flow.OperatorID
-	// views are where the panes of triggered side inputs come from.
+	// views has the edge that delivers the panes of each triggered side input.
 	views map[string]graph.Edge
-	// groups are the steps whose large groups come without their values, whole what puts them
-	// together, by collection.
+	// groups maps a collection with state-backed iterables to the step that produces it, and assemblers to its
+	// groupAssembler.
 	groups map[string]string
 	whole  map[string]flow.OperatorID
 }
@@ -81,7 +81,7 @@ func (b *builder) step(s *translate.Step) error {
 	return refuse(s, "", "the runner does not support %s yet", s.Kind)
 }
 
-// add adds an operator and makes its id.
+// add adds an operator and assigns its id.
 func (b *builder) add(o *graph.Operator) *graph.Operator {
 	o.ID = b.id(o.Name)
 	o.UserID = true
@@ -96,7 +96,7 @@ func (b *builder) add(o *graph.Operator) *graph.Operator {
 	return o
 }
 
-// label is as much of a name as a graph takes. Beam's have no bound.
+// label truncates a name to the graph's limit. Beam's names are unlimited.
 func label(name string) string {
 	if len(name) <= graph.MaxNameBytes {
 		return name
@@ -104,8 +104,8 @@ func label(name string) string {
 	return strings.ToValidUTF8(name[:graph.MaxNameBytes], "")
 }
 
-// id makes an id of a step's name, which is unique, and the same whenever the same pipeline
-// is submitted. What an id can't be is replaced, and a sum of the name makes up for it.
+// id derives a unique operator id from a step's name. It is the same on every submission of the same pipeline. If the
+// name has to be altered or is taken, a hash of the name is appended.
 func (b *builder) id(name string) flow.OperatorID {
 	short := strings.ToValidUTF8(strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -143,7 +143,7 @@ func (b *builder) source(name string, i impulse, collections []string) {
 	}
 }
 
-// flatten adds nothing, as the edges of all inputs can end at the consumer's.
+// flatten adds no operator, because the edges of all inputs can connect directly to the consumer.
 func (b *builder) flatten(s *translate.Step) error {
 	var all []graph.Edge
 	for _, c := range s.Inputs {
@@ -159,7 +159,7 @@ func (b *builder) flatten(s *translate.Step) error {
 	return nil
 }
 
-// reshuffle adds what cuts or divides elements in front of an exchange.
+// reshuffle adds the operators and the exchange of a Reshuffle or Redistribute.
 func (b *builder) reshuffle(s *translate.Step) error {
 	in := b.plan.Collections[s.Inputs[0]]
 	if s.Exchange == translate.ByKey {
@@ -174,7 +174,7 @@ func (b *builder) reshuffle(s *translate.Step) error {
 	return nil
 }
 
-// scatter adds what cuts the elements of a collection apart, so that they can be dealt out.
+// scatter adds an operator that splits a collection's chunks for rebalancing.
 func (b *builder) scatter(name string, in *translate.Collection) *graph.Operator {
 	return b.add(&graph.Operator{
 		Name: name, Kind: "redistribute", Inputs: []graph.Input{b.input(in)}, Outputs: []graph.Output{chunks(in.Name)},
@@ -182,7 +182,7 @@ func (b *builder) scatter(name string, in *translate.Collection) *graph.Operator
 	})
 }
 
-// leave says where collections come from: outlet i of o has collection i.
+// setProducer records that outlet i of o produces collection i.
 func (b *builder) leave(o *graph.Operator, collections []string, x graph.ExchangeKind) {
 	for i, c := range collections {
 		b.ends[c] = []graph.Edge{{From: o.ID, Output: flow.Outlet(i), Exchange: graph.Exchange{Kind: x}}}
@@ -193,13 +193,12 @@ func chunks(name string) graph.Output {
 	return graph.Output{Name: name, Type: chunkType, Impl: operator.EdgeOf[Chunk]()}
 }
 
-// input is a port that takes the chunks of a collection.
+// input returns an input port for the chunks of a collection.
 func (b *builder) input(c *translate.Collection) graph.Input {
 	return graph.Input{Name: c.Name, Type: chunkType, Edges: b.wholeGroups(c)}
 }
 
-// byKey is a port that takes the single elements of a collection by key. What divides the
-// collection is added once for all who want it so.
+// byKey returns an input port for a collection partitioned by key. All such consumers share one toKeyed operator.
 func (b *builder) byKey(c *translate.Collection) graph.Input {
 	e, ok := b.keyed[c.ID]
 	if !ok {
@@ -241,8 +240,8 @@ func (b *builder) run(s *translate.Step) error {
 	if s.Stage.Splittable != "" {
 		b.splittableRun(w, o)
 	}
-	// While a stage waits for its worker, its task has the others send on what they have. From a stage
-	// before it that would come into a bundle that is about to end: each has a task of its own.
+	// While a stage waits for its worker, its task flushes the other operators in the chain. An upstream stage would
+	// then emit into a bundle that is about to end, so stages are never chained to each other.
 	o.NoChain = slices.ContainsFunc(b.g.Operators, func(from *graph.Operator) bool {
 		return from.Kind == "stage" && slices.ContainsFunc(o.Inputs[0].Edges, func(e graph.Edge) bool { return e.From == from.ID })
 	})
@@ -267,7 +266,7 @@ func (b *builder) run(s *translate.Step) error {
 		New:   func() operator.Operator { return newStage(w) },
 		Batch: &operator.BatchImpl{New: func() operator.Operator { return newBatchStage(w) }},
 		Sink:  b.opt.Metrics.sink(w.id),
-		// A job whose timers are yet to fire is running, and can be saved.
+		// A job with pending timers is still running, and can take a savepoint.
 		Stops: w.splits || slices.ContainsFunc(s.Stage.Timers, inProcessingTime),
 	}
 	if w.truncate != nil {
@@ -277,7 +276,7 @@ func (b *builder) run(s *translate.Step) error {
 	return nil
 }
 
-// keyedRun has the input of a stage with state or timers come by key.
+// keyedRun partitions the input of a stateful stage by key.
 func (b *builder) keyedRun(w *work, o *graph.Operator) (err error) {
 	if w.strategy, err = strategyOf(w.from); err != nil {
 		return refuse(w.step, w.from.Windowing.GetWindowFn().GetUrn(), "%v", err)
@@ -296,7 +295,7 @@ func (b *builder) keyedRun(w *work, o *graph.Operator) (err error) {
 	return nil
 }
 
-// splittableRun has the input of a stage that can be split dealt out to all subtasks.
+// splittableRun rebalances the input of a splittable stage across all subtasks.
 func (b *builder) splittableRun(w *work, o *graph.Operator) {
 	w.splits = true
 	from := b.scatter(w.step.Name+"/spread", w.from)
@@ -309,12 +308,12 @@ func (b *builder) splittableRun(w *work, o *graph.Operator) {
 	}
 }
 
-// inProcessingTime reports whether a timer fires without input.
+// inProcessingTime reports whether t is a processing-time timer, which can fire without input.
 func inProcessingTime(t translate.Timer) bool {
 	return t.Domain == pipepb.TimeDomain_PROCESSING_TIME
 }
 
-// attrs are what explain shows of a stage.
+// attrs returns the attributes that explain shows for a stage.
 func attrs(s *translate.Step) []graph.Attr {
 	var names []string
 	for _, t := range s.Stage.Transforms {
@@ -323,7 +322,7 @@ func attrs(s *translate.Step) []graph.Attr {
 	return []graph.Attr{{Key: "environment", Value: s.Stage.Environment}, {Key: "transforms", Value: strings.Join(names, ", ")}}
 }
 
-// group adds a group by key.
+// group adds a GroupByKey.
 func (b *builder) group(s *translate.Step) error {
 	in := b.plan.Collections[s.Inputs[0]]
 	if in.Value.Kind() != coder.KV {
@@ -360,7 +359,7 @@ func (b *builder) group(s *translate.Step) error {
 	return nil
 }
 
-// sinks marks the operators that nobody reads from: Beam's pipelines end in user code.
+// sinks marks operators without consumers as sinks, because Beam pipelines end in user code.
 func (b *builder) sinks() {
 	read := map[flow.OperatorID]bool{}
 	for _, o := range b.g.Operators {

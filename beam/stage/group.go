@@ -12,17 +12,17 @@ import (
 	opwindow "github.com/weirflow/weir/operator/window"
 )
 
-// grouping is what the subtasks of a group by key share.
+// groupSpec is the configuration that the subtasks of a GroupByKey share.
 type grouping struct {
 	opt        *Options
 	step       *translate.Step
 	from       *translate.Collection
 	strategy   *window.Strategy
-	merge      *workerCall // has a worker merge windows; nil if none does
-	lazyGroups bool        // large groups go without their values
+	merge      *workerCall // merges windows on a worker; nil if that is not needed
+	lazyGroups bool        // large groups are sent as state-backed iterables
 }
 
-// grouper groups a stream by key and window: window's machine over keyed state.
+// grouper is the streaming GroupByKey operator. It runs a window.Machine on keyed state.
 type grouper struct {
 	operator.Base
 	*grouping
@@ -32,9 +32,9 @@ type grouper struct {
 	state   groupState
 	machine *window.Machine
 	marks   *opwindow.Marks
-	// input and passed are the watermarks.
+	// input and output are the watermarks.
 	input, passed window.Time
-	now           window.Time // processing time as the machine has it
+	now           window.Time // the processing time last given to the machine
 	late          int64
 	hashes        []flow.Hash
 	order         []int
@@ -79,20 +79,20 @@ func (o *grouper) Open(ctx *operator.Context) (err error) {
 	return nil
 }
 
-// clock tells the machine processing time.
+// clock passes the processing time to the machine.
 func (o *grouper) clock() {
 	o.now = coder.MillisOf(o.Task.Now())
 	o.machine.Clock(o.now, o.now)
 }
 
-// wake asks for a call when the next timer in processing time is due.
+// wake schedules a call for the next processing-time timer.
 func (o *grouper) wake() {
 	if at, ok := o.state.processing.Next(); ok {
 		o.Task.WakeAt(o, at)
 	}
 }
 
-// Receive gives elements to the machine.
+// Receive passes elements to the machine.
 func (o *grouper) Receive(b *flow.Batch[Keyed]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	o.hashes = hashesOf(b, o.hashes[:0])
@@ -127,8 +127,8 @@ func (o *grouper) add(w window.Window, at window.Time, value string) error {
 	return o.machine.Element(w, at, asBytes(value))
 }
 
-// takeByKey hands in elements of a key that came together at once: their windows are to be
-// merged before the first of them is added.
+// takeByKey passes a batch's elements to the machine one key at a time, because their windows must be merged before the
+// first element is added.
 func (o *grouper) takeByKey(vals []Keyed, hashes []flow.Hash) error {
 	o.order = o.order[:0]
 	for i := range vals {
@@ -159,18 +159,18 @@ func (o *grouper) takeByKey(vals []Keyed, hashes []flow.Hash) error {
 	return nil
 }
 
-// count tells what the machine has dropped since it was last asked.
+// countDropped adds the machine's newly dropped elements to the late-record metric.
 func (o *grouper) count() {
 	d := o.machine.Dropped()
 	o.Metrics.Late.Add(d.Late + d.Closed - o.late)
 	o.late = d.Late + d.Closed
 }
 
-// emit puts out a pane, whose values are in the bag of its slot.
+// emit emits a pane, whose values are in the bag of its slot.
 func (o *grouper) emit(p window.Output) error {
 	n, bytes := o.state.size(p.Slot)
 	if o.lazyGroups && bytes > groupInline {
-		// Pages do not say how many values they have: the first one has the count of all.
+		// Pages have no value counts, so the first one carries the count for all.
 		count := int32(n)
 		err := o.state.pagesOf(p.Slot, func(page []byte) error {
 			err := o.group.large.add(page, count)
@@ -189,9 +189,9 @@ func (o *grouper) emit(p window.Output) error {
 	return o.group.put(o.state.values(b, p.Slot))
 }
 
-// Watermark fires what is due, and passes on what holds allow.
+// Watermark fires the due timers, and returns the output watermark that the holds allow.
 func (o *grouper) Watermark(t flow.Time) (flow.Time, error) {
-	// After a restart the input's watermark begins anew, and ours does not go back.
+	// After a restart the input watermark starts from the minimum again, but the machine's must not decrease.
 	o.input = max(o.input, coder.MillisOf(t))
 	o.clock()
 	if err := o.fire(); err != nil {
@@ -200,7 +200,7 @@ func (o *grouper) Watermark(t flow.Time) (flow.Time, error) {
 	return min(t, o.passed.Time()), nil
 }
 
-// ProcessingTime fires the timers that are due, which may let the watermark go on.
+// ProcessingTime fires the due timers, which may release holds and advance the watermark.
 func (o *grouper) ProcessingTime(flow.Time) error {
 	o.clock()
 	before := o.passed
@@ -213,7 +213,7 @@ func (o *grouper) ProcessingTime(flow.Time) error {
 	return nil
 }
 
-// fire fires event timers up to the input's watermark, and then those in processing time.
+// fire fires the event-time timers up to the input watermark, and then the due processing-time timers.
 func (o *grouper) fire() error {
 	o.machine.Advance(o.input, o.passed)
 	for {
@@ -226,7 +226,7 @@ func (o *grouper) fire() error {
 		}
 	}
 	for {
-		// The clock has gone on since, and the machine would set again what is due only now.
+		// Use the machine's time, not the clock: the machine would set a timer that became due since then again.
 		slot, ok := o.state.due(window.ProcessingTime, o.now.Time())
 		if !ok {
 			break
@@ -242,7 +242,7 @@ func (o *grouper) fire() error {
 	return o.group.flush()
 }
 
-// Barrier keeps the watermark with the state.
+// Barrier saves the input watermark in the checkpoint.
 func (o *grouper) Barrier(flow.Barrier) ([]byte, error) {
 	o.marks.Save(o.input.Time())
 	return nil, nil

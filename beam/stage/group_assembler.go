@@ -10,14 +10,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// groupAssembler puts groups together that come without their values, for those who can't ask for them.
+// groupAssembler reassembles large groups for consumers that cannot read state-backed iterables.
 type groupAssembler struct {
 	operator.Base
 	from *translate.Collection
 	step string
 	most int
 	out  operator.Output[Chunk]
-	// The groups whose values are coming.
+	// values has the values received so far, by group name.
 	values map[string]*Chunk
 	batch  flow.Batch[Chunk]
 }
@@ -64,7 +64,7 @@ func (o *groupAssembler) Receive(b *flow.Batch[Chunk]) error {
 	return err
 }
 
-// assemble is the element of a group with its values.
+// assemble returns a group's element with its values inline.
 func (o *groupAssembler) assemble(c Chunk) (Chunk, error) {
 	all := o.values[c.Rest]
 	if all == nil {
@@ -84,14 +84,14 @@ func (o *groupAssembler) assemble(c Chunk) (Chunk, error) {
 	return Chunk{Data: append(data, all.Data...), Count: 1}, nil
 }
 
-// readsLazily reports whether a stage gets large groups without their values. One with other parts may keep
-// elements for longer than a bundle.
+// readsLazily reports whether a stage receives large groups as state-backed iterables. A stage with other features does
+// not, because it may retain elements beyond a bundle.
 func readsLazily(s *translate.Step) bool {
 	st := s.Stage
 	return st != nil && st.Bundle.Backed && len(st.Sides) == 0 && !st.Keyed && st.Splittable == "" && s.Exchange == translate.Forward
 }
 
-// lazyGroups reports whether large groups of a collection come without their values, for a stage that asks.
+// lazyGroups reports whether any stage reads the collection's large groups as state-backed iterables.
 func (b *builder) lazyGroups(collection string) bool {
 	for _, s := range b.plan.Steps {
 		if readsLazily(s) && s.Inputs[0] == collection {
@@ -101,7 +101,7 @@ func (b *builder) lazyGroups(collection string) bool {
 	return false
 }
 
-// wholeGroups is where a collection comes from for those who want groups whole.
+// wholeGroups returns the edges that deliver a collection with all values inline.
 func (b *builder) wholeGroups(c *translate.Collection) []graph.Edge {
 	if g := b.groups[c.ID]; g != "" {
 		if b.whole[c.ID] == "" {

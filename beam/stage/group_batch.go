@@ -10,22 +10,22 @@ import (
 	"github.com/weirflow/weir/operator/batch"
 )
 
-// member is an element in one of its windows, as it is sorted, or several of a key and window.
+// member is the sort record: one or more values of the same key and window.
 type member struct {
 	Hash uint64      `msgpack:"h"`
-	In   string      `msgpack:"w"` // the window, by window's AppendKey
-	At   window.Time `msgpack:"t"` // of the earliest
-	Span int64       `msgpack:"s"` // from there to the latest
-	More uint32      `msgpack:"n"` // values than one
+	In   string      `msgpack:"w"` // the window, encoded by window.AppendKey
+	At   window.Time `msgpack:"t"` // the earliest timestamp
+	Span int64       `msgpack:"s"` // the latest timestamp minus the earliest
+	More uint32      `msgpack:"n"` // the number of values minus one
 	Cut  uint32      `msgpack:"c"`
-	Pair string      `msgpack:"p"` // the key up to Cut, and the values
+	Pair string      `msgpack:"p"` // the key up to Cut, then the values
 }
 
 func (m *member) key() string { return m.Pair[:m.Cut] }
 
-// sorter groups an input that ends, where each key and window has one pane: the input is
-// sorted by hash, key and window, so that a group is what stands together. What comes together
-// is gathered before. Sessions are sorted by their start, and cut.
+// sorter is the batch GroupByKey operator, for bounded input with one pane per key and window. It sorts by hash, key
+// and window, so that each group is a contiguous run. A groupTable pre-groups values before the sort. Session windows
+// are sorted by their start, and merged while they are read.
 type sorter struct {
 	operator.Base
 	*grouping
@@ -39,16 +39,16 @@ type sorter struct {
 	window  []byte
 	ended   bool
 
-	currentGroup // the group in hand
+	currentGroup
 }
 
-// currentGroup is a group as it is read.
+// currentGroup is the group that is being read from the sorted input.
 type currentGroup struct {
 	some             bool
 	key, in          string
 	values           []byte
 	count            int
-	sent             int // of count, that have left before their element
+	sent             int // how many of the values were sent ahead of the group's element
 	earliest, latest window.Time
 	session          window.Window
 }
@@ -76,7 +76,7 @@ func (o *sorter) Open(ctx *operator.Context) (err error) {
 	return err
 }
 
-// order is the key by which members are sorted.
+// order returns the function that encodes a member's sort key.
 func (o *sorter) order() func(dst []byte, m *member) []byte {
 	merging := o.strategy.Merging
 	return func(dst []byte, m *member) []byte {
@@ -110,7 +110,7 @@ func (o *sorter) Receive(b *flow.Batch[Keyed]) error {
 	return o.add()
 }
 
-// take takes a member of the window at hand.
+// take adds a member in the window o.window.
 func (o *sorter) take(m *member) error {
 	if o.table.add(m, o.window) {
 		return nil
@@ -129,7 +129,7 @@ func (o *sorter) take(m *member) error {
 	return nil
 }
 
-// flushTable has what was gathered sorted, behind what came before it.
+// flushTable passes the pre-grouped values to the sorter, after the members that preceded them.
 func (o *sorter) flushTable() error {
 	if err := o.add(); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (o *sorter) flushTable() error {
 	})
 }
 
-// add has the batch sorted.
+// add passes the batch to the sorter.
 func (o *sorter) add() error {
 	if len(o.batch.Values) == 0 {
 		return nil
@@ -150,7 +150,7 @@ func (o *sorter) add() error {
 	return err
 }
 
-// Watermark puts out all groups when time ends.
+// Watermark emits all groups at the final watermark.
 func (o *sorter) Watermark(t flow.Time) (flow.Time, error) {
 	if t < flow.MaxTime {
 		return flow.MinTime, nil
@@ -158,7 +158,7 @@ func (o *sorter) Watermark(t flow.Time) (flow.Time, error) {
 	return t, o.emitAll()
 }
 
-// EndInput puts them out where no watermark has told of the end.
+// EndInput emits all groups if no final watermark has arrived.
 func (o *sorter) EndInput(flow.Port) error { return o.emitAll() }
 
 func (o *sorter) emitAll() error {
@@ -203,7 +203,7 @@ func (o *sorter) emitSorted(ctx context.Context, sorted *batch.Sorted[member]) e
 	return o.group.flush()
 }
 
-// next takes the next member in order.
+// next consumes the next member in sort order.
 func (o *sorter) next(m *member) error {
 	same := o.some && o.key == m.key()
 	if o.strategy.Merging {
@@ -242,12 +242,12 @@ func (o *sorter) next(m *member) error {
 		return err
 	}
 	if len(o.values) > o.opt.Group {
-		return o.end() // which refuses it
+		return o.end() // fails, because the group is too large
 	}
 	return nil
 }
 
-// end puts out the group in hand.
+// end emits the current group.
 func (o *sorter) end() error {
 	if !o.some {
 		return nil
@@ -274,7 +274,7 @@ func (o *sorter) end() error {
 	return o.group.put(b)
 }
 
-// Close removes the files.
+// Close removes the sorter's spill files.
 func (o *sorter) Close() error {
 	if o.sort == nil {
 		return nil

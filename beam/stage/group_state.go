@@ -10,24 +10,23 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// pageBytes is how much of a bag is one entry of the store. An entry that has changed is
-// written as a whole at the next epoch: a bag of one entry would be written again and again
-// as it grows.
+// pageBytes is the size of one page of a bag. A changed state entry is rewritten completely at the next checkpoint, so
+// a bag in a single entry would be rewritten again and again as it grows.
 const pageBytes = 16 << 10
 
-// unset is the time of a timer or hold that is not set: one that is no whole millisecond.
-// The begin of time is one like others, it is where an Impulse's element is.
+// unset marks a timer or hold that is not set. It is not a whole millisecond, so no Beam timestamp equals it. MinTime
+// would not do: it is the timestamp of an Impulse's element.
 const unset = flow.MinTime + 1
 
-// slot is what is kept of a key and slot: the begin of its bag, its note, its timers.
-// Everything in one entry: an element costs one look.
+// slot is the stored state of a key and slot: the first page of its bag, its metadata (Note), and its timers. They
+// share one entry, so that an element costs one lookup.
 type slot struct {
-	// Count and Size are the bag's, Last is its last page, of which Fill bytes are used.
+	// Count and Size are the bag's number of values and bytes. Last is its last page, of which Fill bytes are used.
 	Count int64  `msgpack:"n"`
 	Size  int64  `msgpack:"b"`
 	Last  uint32 `msgpack:"l"`
 	Fill  int32  `msgpack:"f"`
-	// Event, Processing, Synchronised are timers, Hold is the hold; none if not set.
+	// Event, Processing and Synchronised are the timers, and Hold is the watermark hold. Each may be unset.
 	Event        flow.Time `msgpack:"e"`
 	Processing   flow.Time `msgpack:"p"`
 	Synchronised flow.Time `msgpack:"s"`
@@ -41,23 +40,23 @@ func (s *slot) empty() bool {
 	return s.Count == 0 && len(s.Note) == 0 && s.Event == unset && s.Processing == unset && s.Synchronised == unset && s.Hold == unset
 }
 
-// page names a page of a bag, from 1.
+// page identifies a further page of a bag. Numbers start at 1.
 type page struct {
 	Slot window.Window `msgpack:"w"`
 	No   uint32        `msgpack:"n"`
 }
 
-// clockTimer is a slot's timer in processing time.
+// clockTimer identifies a slot's processing-time timer.
 type clockTimer struct {
 	Slot   window.Window `msgpack:"w"`
 	Domain window.Domain `msgpack:"d"`
 }
 
-// groupState is window.State over the task's keyed state, for the key that at has set.
+// groupState implements window.State on the task's keyed state, for the key that setKey has set.
 type groupState struct {
 	hash flow.Hash
 	key  string
-	// domain is that of the timer that due has returned last.
+	// domain is the domain of the timer that popDue returned last.
 	domain window.Domain
 	holds  window.Holds
 
@@ -68,8 +67,8 @@ type groupState struct {
 	processing *state.Timers[string, clockTimer]
 }
 
-// open declares the states. form tells apart strategies that can't read each other's: it is
-// part of the states' names, so that what another one has left is found unclaimed.
+// open declares the states. form is the strategy's StateForm. It is part of the state names, so that the state of an
+// incompatible strategy is reported as unclaimed instead of being misread.
 func (s *groupState) open(ctx *operator.Context, form string) (err error) {
 	d := func(name string) state.Descriptor {
 		return state.Descriptor{Operator: ctx.Operator, Name: name + " " + form}
@@ -98,13 +97,13 @@ func (s *groupState) open(ctx *operator.Context, form string) (err error) {
 	return nil
 }
 
-// at sets the key.
+// setKey sets the current key.
 func (s *groupState) at(h flow.Hash, key string) {
 	s.hash = h
 	s.key = key
 }
 
-// ref is the slot's entry, made if it is not there. It is good until the next call.
+// ref returns the slot's entry, and creates it if necessary. The pointer is valid until the next call.
 func (s *groupState) ref(w window.Window) *slot {
 	v, fresh := s.slots.Ref(s.hash, s.key, w)
 	if fresh {
@@ -113,14 +112,14 @@ func (s *groupState) ref(w window.Window) *slot {
 	return v
 }
 
-// drop removes the slot's entry if nothing is in it.
+// dropIfEmpty removes the slot's entry if it is empty.
 func (s *groupState) drop(w window.Window, v *slot) {
 	if v.empty() {
 		s.slots.Delete(s.hash, s.key, w)
 	}
 }
 
-// size is how much is in the slot's bag.
+// size returns the number of values and bytes in the slot's bag.
 func (s *groupState) size(w window.Window) (n, bytes int) {
 	if v := s.slots.Find(s.hash, s.key, w); v != nil {
 		return int(v.Count), int(v.Size)
@@ -128,13 +127,13 @@ func (s *groupState) size(w window.Window) (n, bytes int) {
 	return 0, 0
 }
 
-// values appends what is in the slot's bag.
+// values appends the values in the slot's bag to dst.
 func (s *groupState) values(dst []byte, w window.Window) []byte {
 	_ = s.pagesOf(w, func(page []byte) error { dst = append(dst, page...); return nil })
 	return dst
 }
 
-// pagesOf calls f with what is in the slot's bag, page by page, until there is an error.
+// pagesOf calls f for each page of the slot's bag, and stops at the first error.
 func (s *groupState) pagesOf(w window.Window, f func(page []byte) error) error {
 	v := s.slots.Find(s.hash, s.key, w)
 	if v == nil {
@@ -154,12 +153,12 @@ func (s *groupState) pagesOf(w window.Window, f func(page []byte) error) error {
 	return nil
 }
 
-// Append is of window.Bags.
+// Append implements window.Bags.
 func (s *groupState) Append(w window.Window, value []byte) (int, error) {
 	return s.appendAll(w, value, 1), nil
 }
 
-// appendAll appends count values that stand one behind the other.
+// appendAll appends count concatenated values.
 func (s *groupState) appendAll(w window.Window, values []byte, count int64) int {
 	v := s.ref(w)
 	if v.Fill > 0 && int(v.Fill)+len(values) > pageBytes {
@@ -179,14 +178,13 @@ func (s *groupState) appendAll(w window.Window, values []byte, count int64) int 
 	return n
 }
 
-// Join is of window.Bags.
+// Join implements window.Bags.
 func (s *groupState) Join(into, from window.Window) error {
 	v := s.slots.Find(s.hash, s.key, from)
 	if v == nil || v.Count == 0 {
 		return nil
 	}
-	// Values do not say where they end, so a page is moved as it is, as one piece: the
-	// first one has the count of all.
+	// Values are not delimited here, so each page moves as a whole, and the first one carries the count for all.
 	count, last, first := v.Count, v.Last, append([]byte(nil), v.Page...)
 	s.appendAll(into, first, count)
 	for no := uint32(1); no <= last; no++ {
@@ -197,7 +195,7 @@ func (s *groupState) Join(into, from window.Window) error {
 	return s.Clear(from)
 }
 
-// Clear is of window.Bags.
+// Clear implements window.Bags.
 func (s *groupState) Clear(w window.Window) error {
 	v := s.slots.Find(s.hash, s.key, w)
 	if v == nil {
@@ -217,7 +215,7 @@ func (s *groupState) Clear(w window.Window) error {
 	return nil
 }
 
-// Note is of window.Notes.
+// Meta implements window.MetaStore.
 func (s *groupState) Note(w window.Window) ([]byte, error) {
 	if v := s.slots.Find(s.hash, s.key, w); v != nil {
 		return v.Note, nil
@@ -225,7 +223,7 @@ func (s *groupState) Note(w window.Window) ([]byte, error) {
 	return nil, nil
 }
 
-// SetNote is of window.Notes.
+// SetMeta implements window.MetaStore.
 func (s *groupState) SetNote(w window.Window, b []byte) error {
 	v := s.ref(w)
 	v.Note = append(v.Note[:0:0], b...)
@@ -233,7 +231,7 @@ func (s *groupState) SetNote(w window.Window, b []byte) error {
 	return nil
 }
 
-// Windows is of window.Notes.
+// Windows implements window.MetaStore.
 func (s *groupState) Windows() ([]byte, error) {
 	if v := s.windows.Find(s.hash, s.key, struct{}{}); v != nil {
 		return *v, nil
@@ -241,7 +239,7 @@ func (s *groupState) Windows() ([]byte, error) {
 	return nil, nil
 }
 
-// SetWindows is of window.Notes.
+// SetWindows implements window.MetaStore.
 func (s *groupState) SetWindows(b []byte) error {
 	if len(b) == 0 {
 		s.windows.Delete(s.hash, s.key, struct{}{})
@@ -251,7 +249,7 @@ func (s *groupState) SetWindows(b []byte) error {
 	return nil
 }
 
-// timer is where the time of the slot's timer stands.
+// timer returns the field that holds the slot's timer in domain d.
 func (v *slot) timer(d window.Domain) *flow.Time {
 	switch d {
 	case window.EventTime:
@@ -264,7 +262,7 @@ func (v *slot) timer(d window.Domain) *flow.Time {
 	panic(fmt.Sprintf("stage: a timer of domain %d", d))
 }
 
-// SetTimer is of window.Timers.
+// SetTimer implements window.Timers.
 func (s *groupState) SetTimer(w window.Window, d window.Domain, at window.Time) error {
 	v := s.ref(w)
 	p, to := v.timer(d), at.Time()
@@ -292,7 +290,7 @@ func (s *groupState) remove(w window.Window, d window.Domain, at flow.Time) {
 	}
 }
 
-// DeleteTimer is of window.Timers.
+// DeleteTimer implements window.Timers.
 func (s *groupState) DeleteTimer(w window.Window, d window.Domain) error {
 	v := s.slots.Find(s.hash, s.key, w)
 	if v == nil {
@@ -307,8 +305,8 @@ func (s *groupState) DeleteTimer(w window.Window, d window.Domain) error {
 	return nil
 }
 
-// due takes out the next timer in event time, or in one of the other domains, that is due,
-// and sets its key. SynchronizedTime is processing time here: no stage holds it back.
+// popDue removes the next due timer in event time, or else in either processing-time domain, and makes its key current.
+// Synchronised processing time equals processing time here, because no stage holds it back.
 func (s *groupState) due(d window.Domain, upTo flow.Time) (window.Window, bool) {
 	var w window.Window
 	if d == window.EventTime {
@@ -328,14 +326,14 @@ func (s *groupState) due(d window.Domain, upTo flow.Time) (window.Window, bool) 
 		w = t.Slot
 		s.domain = t.Domain
 	}
-	// The entry may be empty now; whoever is called next writes or clears it.
+	// The entry may be empty now. The machine then writes or clears it.
 	v := s.ref(w)
 	*v.timer(s.domain) = unset
 	s.drop(w, v)
 	return w, true
 }
 
-// SetHold is of window.Timers.
+// SetHold implements window.Timers.
 func (s *groupState) SetHold(w window.Window, at window.Time) error {
 	v := s.ref(w)
 	if v.Hold != unset {
@@ -346,7 +344,7 @@ func (s *groupState) SetHold(w window.Window, at window.Time) error {
 	return nil
 }
 
-// ClearHold is of window.Timers.
+// ClearHold implements window.Timers.
 func (s *groupState) ClearHold(w window.Window) error {
 	v := s.slots.Find(s.hash, s.key, w)
 	if v == nil || v.Hold == unset {

@@ -6,40 +6,39 @@ import (
 	"github.com/weirflow/weir/beam/window"
 )
 
-// groupTable puts the values of a key and window together before they are sorted. Where keys come
-// again and again, most of what would be sorted and written otherwise is keys and times. It is
-// a small table: what it has gathered goes on when it is full.
+// groupTable is a small hash table that pre-groups the values of a key and window before the sort. If keys repeat, most
+// of the data to sort and spill would otherwise be keys and timestamps. It is flushed to the sorter when it is full.
 type groupTable struct {
-	limit int // of bytes
-	// off says that keys hardly come again: the table would only cost.
+	limit int // in bytes
+	// off bypasses the table, for example because keys rarely repeat.
 	off     bool
-	slots   []uint32 // places in groups, from 1
+	slots   []uint32 // indexes into groups, plus one
 	groups  []groupEntry
-	bytes   []byte // keys, and values, each behind the place of the next one and its length
+	bytes   []byte // keys and values; a value is preceded by the offset of the group's next value and by its length
 	windows []string
 	named   map[string]uint32
 	count   int
 	pair    []byte
 }
 
-// groupEntry is a key and window with values.
+// groupEntry is the group of one key and window.
 type groupEntry struct {
 	hash             uint64
 	key, keyEnd      uint32
 	window           uint32
-	first, last      uint32 // places of values
+	first, last      uint32 // offsets of values
 	size, count      uint32
 	earliest, latest window.Time
 }
 
-// maxGathered is how long a value may be that is gathered.
+// maxTableValue is the size of the largest value that the table accepts.
 const maxGathered = 16 << 10
 
 func newGroupTable(memory int) groupTable {
 	return groupTable{limit: min(memory/8, 4<<20), named: map[string]uint32{}}
 }
 
-// add takes a value. It reports false where there is no room for it, or it is none to be gathered.
+// add adds a value. It returns false if the table is off or full, or the value is too large.
 func (g *groupTable) add(m *member, in []byte) bool {
 	value := m.Pair[m.Cut:]
 	if g.off || len(value) > maxGathered || len(g.bytes)+len(m.Pair)+len(g.groups)*groupEntryBytes+valueBytes > g.limit {
@@ -65,14 +64,13 @@ func (g *groupTable) add(m *member, in []byte) bool {
 	return true
 }
 
-// gatheredBytes is about what a group takes with its slots, valueBytes what a value takes besides
-// itself.
+// groupEntryBytes approximates the memory of a group and its slots. valueBytes is the overhead of a value.
 const (
 	groupEntryBytes = 80
 	valueBytes      = 4 + binary.MaxVarintLen32
 )
 
-// name is the number of a window. Most elements have that of the one before.
+// windowID interns a window. Most elements are in the same window as the previous one.
 func (g *groupTable) name(in []byte) uint32 {
 	if n := len(g.groups); n > 0 {
 		if w := g.groups[n-1].window; g.windows[w] == string(in) {
@@ -88,7 +86,7 @@ func (g *groupTable) name(in []byte) uint32 {
 	return w
 }
 
-// find finds or makes the group of a key and window.
+// find returns the group of a key and window, and creates it if necessary.
 func (g *groupTable) find(m *member, window uint32) *groupEntry {
 	if 2*len(g.groups) >= len(g.slots) {
 		g.grow()
@@ -108,8 +106,7 @@ func (g *groupTable) find(m *member, window uint32) *groupEntry {
 	return &g.groups[len(g.groups)-1]
 }
 
-// slotOf is where the search for a group begins. The upper half of a hash says what task has
-// the key, and the lower one is as good.
+// slotOf returns the start of a group's probe sequence. It remixes the hash, whose upper half also selects the task.
 func slotOf(hash uint64, window uint32) uint64 {
 	return (hash ^ uint64(window)*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd >> 29
 }
@@ -126,8 +123,7 @@ func (g *groupTable) grow() {
 	}
 }
 
-// flush calls f for each group as a member with many values, which is good until the next one, and
-// empties the table.
+// flush calls f with each group as one member, which is valid until the next call, and empties the table.
 func (g *groupTable) flush(f func(*member) error) error {
 	for i := range g.groups {
 		p := &g.groups[i]

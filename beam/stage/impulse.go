@@ -7,13 +7,13 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// impulse is a source of one element without bytes, at the begin of time in the global
-// window: what each pipeline of Beam begins with. It has one split.
+// impulse is the source of Beam's Impulse, with which every pipeline starts: one empty element at the minimum timestamp
+// in the global window. It has one split.
 //
-// Without an element it has no split: the source of a flatten of nothing.
+// An impulse without an element has no split, and is the source of a Flatten without inputs.
 type impulse struct{ element []byte }
 
-// impulseSplit is the split's id. It is stored.
+// impulseSplit is the split's id. It is stored in checkpoints.
 const impulseSplit = "impulse"
 
 func newImpulse() impulse {
@@ -33,7 +33,7 @@ func (i impulse) Reader(*operator.ReaderContext) (operator.Reader[Chunk], error)
 	return &impulseReader{impulse: i}, nil
 }
 
-// impulseReader reads the split, which is whole until it is gone.
+// impulseReader reads the split in a single step, so it has no position.
 type impulseReader struct {
 	impulse
 	has bool

@@ -14,11 +14,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// JobMetrics is what the workers of a job have counted. Stages hand over what an epoch has counted
-// as sinks do with what they have written: so it is committed with the epoch, once, and known
-// where the job's scheduler runs. What was attempted is known where the stages run.
+// JobMetrics collects the metrics that a job's workers report. Stages pre-commit their metrics at each barrier, as a
+// transactional sink does with records. Committed metrics are therefore counted exactly once, and are available in the
+// process that runs the job's scheduler. Attempted metrics are available in the processes that run the stages.
 //
-// Its methods may be called from any goroutine.
+// It is safe for concurrent use.
 type JobMetrics struct {
 	limit     int
 	attempted *metric.Store
@@ -28,40 +28,40 @@ type JobMetrics struct {
 	}
 }
 
-// total is what is committed of one operator, up to an epoch.
+// total has the committed metrics of one operator, up to a checkpoint.
 type total struct {
 	epoch flow.Epoch
 	sum   *metric.Store
 }
 
-// NewJobMetrics makes one of at most limit metrics, for each operator and for all together.
+// NewJobMetrics returns a JobMetrics that holds up to limit metrics, both per operator and in total.
 func NewJobMetrics(limit int) *JobMetrics {
 	t := &JobMetrics{limit: limit, attempted: metric.NewStore(limit)}
 	t.mu.committed = map[flow.OperatorID]*total{}
 	return t
 }
 
-// Attempted is what bundles that ended well have counted in this process.
+// Attempted returns the metrics of the bundles that have succeeded in this process.
 func (t *JobMetrics) Attempted() []*pipepb.MonitoringInfo { return t.attempted.Attempted() }
 
-// Committed is what is committed, in the process that has the job's scheduler.
+// Committed returns the committed metrics. Only the process that runs the job's scheduler has them.
 func (t *JobMetrics) Committed() []*pipepb.MonitoringInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := metric.NewStore(t.limit)
 	for _, c := range t.mu.committed {
-		_ = all.Commit(c.sum.Committed()) // what is too much is left out
+		_ = all.Commit(c.sum.Committed()) // metrics over the limit are dropped
 	}
 	return all.Committed()
 }
 
-// epochMetrics are those of a stage's subtask since the last barrier.
+// epochMetrics has the metrics of a stage's subtask since the last barrier.
 type epochMetrics struct {
-	all *JobMetrics // nil: nobody wants them
+	all *JobMetrics // nil if metrics are not collected
 	sum *metric.Store
 }
 
-// add notes what a bundle has counted. What can't be read or is too much is left out.
+// add adds a bundle's metrics. It drops those that are malformed or over the limit.
 func (c *epochMetrics) add(infos []*pipepb.MonitoringInfo) {
 	if c.all == nil {
 		return
@@ -73,7 +73,7 @@ func (c *epochMetrics) add(infos []*pipepb.MonitoringInfo) {
 	_ = c.sum.Commit(infos)
 }
 
-// barrier is what was counted in the epoch, encoded; nil where that is nothing.
+// barrier returns the encoded metrics since the last barrier, or nil if there are none.
 func (c *epochMetrics) barrier() ([]byte, error) {
 	if c.sum == nil {
 		return nil, nil
@@ -87,7 +87,7 @@ func encode(s *metric.Store) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(&jobpb.MetricResults{Committed: s.Committed()})
 }
 
-// add adds what was encoded. What is too much is left out.
+// add adds encoded metrics. It drops those over the limit.
 func (t *total) add(data []byte) error {
 	r := new(jobpb.MetricResults)
 	if err := proto.Unmarshal(data, r); err != nil {
@@ -97,7 +97,7 @@ func (t *total) add(data []byte) error {
 	return nil
 }
 
-// sink is the job's side of an operator that counts.
+// sink returns the committer side of an operator that reports metrics.
 func (t *JobMetrics) sink(op flow.OperatorID) *operator.SinkImpl {
 	if t == nil {
 		return nil
@@ -107,13 +107,13 @@ func (t *JobMetrics) sink(op flow.OperatorID) *operator.SinkImpl {
 	}}
 }
 
-// metricsCommitter adds what is committed to the JobMetrics.
+// metricsCommitter adds committed metrics to the JobMetrics.
 type metricsCommitter struct {
 	t  *JobMetrics
 	op flow.OperatorID
 }
 
-// Total is what is committed, encoded.
+// Total returns the encoded committed metrics.
 func (c *metricsCommitter) Total() ([]byte, error) {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
@@ -123,7 +123,7 @@ func (c *metricsCommitter) Total() ([]byte, error) {
 	return nil, nil
 }
 
-// Resume takes what an earlier attempt has committed, perhaps in a process that has died.
+// Resume restores the metrics that an earlier job attempt committed, possibly in a process that has died.
 func (c *metricsCommitter) Resume(data []byte) error {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
@@ -136,7 +136,7 @@ func (c *metricsCommitter) Resume(data []byte) error {
 	return of.add(data)
 }
 
-// Commit adds what subtasks have counted in an epoch, unless it is a repeat.
+// Commit adds the subtasks' metrics for a checkpoint. It ignores a repeated commit.
 func (c *metricsCommitter) Commit(_ context.Context, epoch flow.Epoch, prepared [][]byte) error {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()

@@ -19,15 +19,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// keys is the part of a stage whose function keeps state and timers by key.
+// keyedState is the stage feature that provides user state and timers.
 //
-// Both are the engine's keyed state. What a bundle changes is kept beside it and becomes part
-// of it when the bundle has ended well, so that the next try of one that has failed finds what
-// the first has found.
+// Both are stored in the engine's keyed state. A bundle's changes are buffered, and applied only when the bundle
+// succeeds, so a retry sees the same state as the first attempt.
 //
-// The state of a window lives until the watermark that the stage passes on is after the
-// window's end and the allowed lateness: until no timer holds it back. So a timer in
-// processing time finds its state, also when all input has ended and it fires at once.
+// A window's state lives until the stage's output watermark passes the window's end plus the allowed lateness, that is,
+// until no timer holds it back. A processing-time timer therefore finds its state even if it fires because all input
+// has ended.
 type keys struct {
 	o        *stage
 	from     *translate.Collection
@@ -36,55 +35,55 @@ type keys struct {
 	states map[string]userState // by local name
 	order  []userState
 	timers timers
-	// sorted has elements that wait for earlier ones, nil where their order does not matter.
+	// sorted buffers elements for RequiresTimeSortedInput. It is nil if order does not matter.
 	sorted *sortedInput
-	// families are the streams of the stage's timers, by their places among the descriptor's.
+	// families are the stage's timer families.
 	families []family
-	// expiring is the family that is told when a window expires, nil if none is.
+	// expiring is the OnWindowExpiration timer family, or nil.
 	expiring *family
-	// ends has for each owner and window with state when it expires.
+	// expiries has a cleanup timer for each key and window that has state.
 	ends *state.Timers[string, string]
 
 	marks *opwindow.Marks
-	input window.Time // event time, see time
+	input window.Time // the input watermark as the DoFn sees it: see eventTime
 
-	// set is what the bundle has done to timers, as it came; over are the owners whose
-	// windows expire with it.
+	// timerWrites has the bundle's timer changes in arrival order. expired has the windows that expire when the bundle
+	// succeeds.
 	set         []timerChunk
 	setBytes    int
 	expired     []expired
-	fired       map[string]struct{} // keys with a timer in the bundle, of feed
-	inputs      []shardInput        // of the shards
+	fired       map[string]struct{} // the keys for which feed has put a timer into the bundle
+	inputs      []shardInput        // by shard
 	hashes      []flow.Hash
 	windows     map[string]liveWindow
 	header      coder.Header
 	windowsLeft []byte
-	cacheTokens []cacheToken // of the shards
+	cacheTokens []cacheToken // by shard
 	lastToken   int
 }
 
-// maxWindows is how many windows are remembered as names.
+// maxWindows limits the cache of decoded windows.
 const maxWindows = 1000
 
-// liveWindow is a window as a name, of which there is one copy.
+// liveWindow is a decoded window with its interned encoding.
 type liveWindow struct {
 	raw          string
 	last, expiry flow.Time
 	global       bool
 }
 
-// noPane is the pane of what the runner itself sets, encoded.
+// noPane is the encoded pane of timers that the runner itself sets.
 var noPane = coder.AppendPane(nil, &coder.NoPane)
 
-// family is a family of timers.
+// family is a timer family.
 type family struct {
 	translate.Timer
-	input int // of bundles
-	// firing are timers that are about to be put into the bundle, by shard.
+	input int // index in the descriptor's inputs
+	// firing has the timers that are about to be sent to the bundle, by shard.
 	firing []shardInput
 }
 
-// timerChunk is some timers of a family, as a worker has sent them.
+// timerChunk is a run of encoded timers of one family, as a worker sent them.
 type timerChunk struct {
 	family *family
 	data   []byte
@@ -105,7 +104,7 @@ func newKeys(o *stage) *keys {
 	return k
 }
 
-// open declares the states. inputs are the descriptor's.
+// open declares the states. inputs are the descriptor's input streams.
 func (k *keys) open(inputs []fnapi.Stream) (err error) {
 	for i := range k.families {
 		f := &k.families[i]
@@ -140,10 +139,11 @@ func (k *keys) open(inputs []fnapi.Stream) (err error) {
 	return err
 }
 
-// reader is the owner for a key of which state is read.
+// keyForRead returns the stateKey for reading a key's state.
 func (k *keys) reader(key []byte) stateKey { return stateKey{keyHash(asString(key)), asString(key)} }
 
-// owner is the owner for a key whose state is to be changed. It keeps the key.
+// keyForWrite returns the stateKey for changing a key's state, and checks that this task owns the key. The result
+// aliases key.
 func (k *keys) owner(key []byte) (stateKey, error) {
 	o := k.reader(key)
 	if g := flow.KeyGroupOf(o.hash, k.o.State.MaxParallelism()); !k.o.State.KeyGroups().Contains(g) {
@@ -152,7 +152,7 @@ func (k *keys) owner(key []byte) (stateKey, error) {
 	return o, nil
 }
 
-// window is what is to be known of an encoded window.
+// window decodes a window, and caches the result.
 func (k *keys) window(raw string) (liveWindow, error) {
 	if w, known := k.windows[raw]; known {
 		return w, nil
@@ -169,8 +169,8 @@ func (k *keys) window(raw string) (liveWindow, error) {
 	return w, nil
 }
 
-// live notes that there is something to do when the window of an owner expires. The global
-// window ends with the job, and its state with it.
+// scheduleExpiry sets the cleanup timer of a key and window. The global window needs none unless it has an expiration
+// callback, because its state ends with the job.
 func (k *keys) live(o stateKey, raw string) error {
 	w, err := k.window(raw)
 	if err == nil && (!w.global || k.expiring != nil) {
@@ -179,10 +179,10 @@ func (k *keys) live(o stateKey, raw string) error {
 	return err
 }
 
-// begin forgets what an earlier try has changed.
+// begin discards the changes of an earlier attempt.
 func (k *keys) begin(*try) { k.forget() }
 
-// answer has the state that is meant answer.
+// serve handles a request for user state.
 func (k *keys) answer(q *fnapi.StateCall) bool {
 	var id string
 	switch s := q.Request.GetStateKey().GetType().(type) {
@@ -210,7 +210,7 @@ func (k *keys) answer(q *fnapi.StateCall) bool {
 	if err != nil {
 		err = fmt.Errorf("stage %q, state %q: %w", k.o.step.Name, id, err)
 		q.Fail(err)
-		k.o.open.try.fail(err) // the worker may have had its answer
+		k.o.open.try.fail(err) // the worker may already have received an acknowledgement
 		return true
 	}
 	q.Reply(r)
@@ -222,7 +222,7 @@ func (k *keys) answer(q *fnapi.StateCall) bool {
 
 var errNoState = errors.New("the stage has no state with this name")
 
-// changed takes timers that a worker has set or taken back.
+// addTimerWrites buffers timers that a worker has set or cleared.
 func (k *keys) changed(family int, data []byte) {
 	k.set = append(k.set, timerChunk{&k.families[family], data})
 	k.setBytes += len(data)
@@ -231,7 +231,7 @@ func (k *keys) changed(family int, data []byte) {
 	}
 }
 
-// early keeps changes that are too many to wait for the bundle's end. It can't be tried again.
+// flushEarly applies changes that are too large to buffer until the bundle ends. The bundle can then not be retried.
 func (k *keys) early() {
 	k.o.open.early = true
 	if err := k.keep(true); err != nil {
@@ -239,7 +239,7 @@ func (k *keys) early() {
 	}
 }
 
-// keep makes the bundle's changes those of the states, see userState, and sets its timers.
+// apply applies the bundle's state changes (see userState) and timer changes.
 func (k *keys) keep(whole bool) error {
 	for _, s := range k.order {
 		if err := s.keep(whole); err != nil {
@@ -255,7 +255,7 @@ func (k *keys) keep(whole bool) error {
 	return nil
 }
 
-// forget forgets the bundle's changes.
+// discard discards the bundle's buffered changes.
 func (k *keys) forget() {
 	for _, s := range k.order {
 		s.forget()
@@ -265,7 +265,7 @@ func (k *keys) forget() {
 	k.setBytes = 0
 }
 
-// end keeps what the bundle has changed, and ends the windows that expire with it.
+// end applies the bundle's changes, and clears the windows that expire with it.
 func (k *keys) end(*try) error {
 	if err := k.keep(false); err != nil {
 		return err
@@ -278,7 +278,7 @@ func (k *keys) end(*try) error {
 	return nil
 }
 
-// setTimers sets the timers of a chunk, and takes back others.
+// setTimers sets or clears the timers of a chunk.
 func (k *keys) setTimers(c timerChunk) error {
 	var t coder.Timer
 	for data := c.data; len(data) > 0; {
@@ -316,8 +316,8 @@ func (k *keys) setTimers(c timerChunk) error {
 	return nil
 }
 
-// clock makes of a time as workers have it, whose clock is that of their machine, the task's. They
-// differ where a test stream drives the job's.
+// toTaskTime converts a processing time from the worker's wall clock to the task's clock. The two differ if a
+// TestStream drives the job's clock.
 func (k *keys) clock(at coder.Millis) coder.Millis {
 	if !k.o.testClock {
 		return at
@@ -325,16 +325,16 @@ func (k *keys) clock(at coder.Millis) coder.Millis {
 	return at.Plus(coder.MillisOf(k.o.Task.Now()) - coder.Millis(time.Now().UnixMilli()))
 }
 
-// expire removes what is kept of a window that is over.
+// expire removes the state of an expired window.
 func (k *keys) expire(e expired) {
 	for _, s := range k.order {
 		s.expire(e.owner, e.window.raw)
 	}
-	// What was called at the end may have written again.
+	// The expiration callback may have written state, which sets the cleanup timer again.
 	k.ends.Delete(e.owner.hash, e.owner.key, e.window.raw, e.window.expiry)
 }
 
-// hold is what the watermark may not pass.
+// hold returns the watermark hold.
 func (k *keys) hold() flow.Time {
 	at := k.timers.hold()
 	if k.sorted != nil {
@@ -346,7 +346,7 @@ func (k *keys) hold() flow.Time {
 	return at
 }
 
-// wake is when the next timer in processing time is due.
+// wake returns the time of the next processing-time timer.
 func (k *keys) wake() flow.Time {
 	if at, ok := k.timers.clock.Next(); ok {
 		return at

@@ -7,19 +7,18 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// feed puts timers that are due into a bundle: those in event time, in the order of their
-// times, then those in processing time, and when there is none, those of windows that
-// expire. Of a key there is one in a bundle: what the first does may set another one that is
-// due before the second, or take that back, and not every SDK sees to that. When all input has ended, timers in processing time
-// are due at once.
+// feed puts due timers into a bundle: event-time timers in timestamp order, then processing-time timers, and, if there
+// are none, window expirations. A bundle gets at most one timer per key, because the first timer may clear the second
+// or set an earlier one, and not every SDK handles that. Once all input has ended, processing-time timers are due
+// immediately.
 func (k *keys) feed(at, now flow.Time) error {
 	if s := k.o.sides; s != nil {
-		at = min(at, s.hold()) // elements that wait for a side input are yet to come
+		at = min(at, s.hold()) // elements that wait for a side input must precede later timers
 		if s.behind() {
 			at, now = flow.MinTime, flow.MinTime
 		}
 	}
-	k.input = max(k.input, k.time(at)) // after a restart the input's begins anew
+	k.input = max(k.input, k.time(at)) // after a restart the input watermark starts from the minimum again
 	upTo := k.input.Time()
 	if k.sorted != nil {
 		if some, err := k.sendSorted(); some || err != nil {
@@ -48,7 +47,7 @@ func (k *keys) feed(at, now flow.Time) error {
 	return k.endWindows(min(k.input.Time(), k.hold()))
 }
 
-// maxAside is how many timers feed puts aside whose keys have one in the bundle.
+// maxDeferred limits the timers that feed skips because their key already has one in the bundle.
 const maxAside = 1000
 
 func (k *keys) fire(q *state.Timers[string, timerName], upTo flow.Time) error {
@@ -82,7 +81,7 @@ func (k *keys) fire(q *state.Timers[string, timerName], upTo flow.Time) error {
 	return k.sent()
 }
 
-// send makes a timer fire with the bundle.
+// queueFired queues a timer to fire in the bundle.
 func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 	for i := range k.families {
 		f := &k.families[i]
@@ -102,7 +101,7 @@ func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 	return fmt.Errorf("stage %q: a timer of family %q is due, but the pipeline no longer has that family: keep it until none of its timers is set", k.o.step.Name, n.Family)
 }
 
-// sent puts the timers that fire into the bundle.
+// flushFired sends the queued timers to the bundle.
 func (k *keys) sent() error {
 	for i := range k.families {
 		f := &k.families[i]
@@ -119,7 +118,7 @@ func (k *keys) sent() error {
 	return nil
 }
 
-// endWindows ends windows that expire before a time.
+// expireWindows expires the windows whose expiry is before the given time.
 func (k *keys) endWindows(before flow.Time) error {
 	for n := 0; before > flow.MinTime && n < k.o.opt.BundleElements; n++ {
 		h, key, raw, _, ok := k.ends.Pop(before - 1)

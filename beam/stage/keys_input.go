@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Receive puts elements into the bundle, without windows that have expired.
+// Receive puts elements into the bundle, and drops them from expired windows.
 func (k *keys) Receive(b *flow.Batch[Keyed]) error {
 	k.o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	if s := k.o.sides; s != nil && !s.whole() {
@@ -35,7 +35,7 @@ func (k *keys) Receive(b *flow.Batch[Keyed]) error {
 	return nil
 }
 
-// ready puts elements into the bundle that need not wait for side inputs any more.
+// ready puts elements whose side inputs are ready into the bundle.
 func (k *keys) ready(c Chunk) error {
 	var vals []Keyed
 	var hashes []flow.Hash
@@ -50,7 +50,7 @@ func (k *keys) ready(c Chunk) error {
 	return k.takeElements(vals, hashes)
 }
 
-// shardInput is what a shard gets of some elements.
+// shardInput is one shard's share of some input.
 type shardInput struct {
 	size, count int
 	data        []byte
@@ -91,7 +91,7 @@ func (k *keys) takeElements(vals []Keyed, hashes []flow.Hash) error {
 			continue
 		}
 		if k.header.Time < k.input {
-			k.o.Metrics.Late.Add(1) // later ones have left
+			k.o.Metrics.Late.Add(1) // later elements have already been processed
 			continue
 		}
 		k.sorted.add(stateKey{hashes[i], vals[i].Key()}, k.header.Time.Time(), data[len(s.data):])
@@ -109,7 +109,7 @@ func (k *keys) takeElements(vals []Keyed, hashes []flow.Hash) error {
 	return nil
 }
 
-// admit appends an element, with those of its windows that have not expired.
+// admit appends an element to dst with only its unexpired windows, or drops it if it has none.
 func (k *keys) admit(dst []byte, v Keyed, h flow.Hash) ([]byte, error) {
 	n, err := k.from.Windowed.ReadHeader(asBytes(v.Value), &k.header)
 	if err != nil {

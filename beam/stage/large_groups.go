@@ -15,24 +15,24 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// A group whose values are more than groupInline goes to workers that can ask for them without
-// its values: these come first, in chunks that name their group, and the element has the name as
-// its token. So nobody has all of the group in memory, and it may be read again and again.
+// groupInline is the size above which a group is sent as a state-backed iterable to workers that support it. The values
+// travel first, in chunks that carry the group's name, and the element has that name as its continuation token. No
+// process then holds the whole group in memory, and the worker can iterate over it repeatedly.
 const groupInline = 1 << 20
 
-// uniqueNames makes the names of groups differ within a process; the process is part of them.
+// groupSeq makes group names unique within a process. The names also include the pid.
 var uniqueNames atomic.Uint64
 
-// largeGroup is the values of a large group on their way.
+// largeGroup sends the values of a large group.
 type largeGroup struct {
 	out   *operator.Output[Chunk]
-	name  string // "" while there is none
+	name  string // "" if no group is being sent
 	data  []byte
 	count int32
 	batch flow.Batch[Chunk]
 }
 
-// add sends on values, one behind the other.
+// add sends concatenated values.
 func (r *largeGroup) add(values []byte, count int32) error {
 	if r.name == "" {
 		r.name = fmt.Sprintf("%d-%d", os.Getpid(), uniqueNames.Add(1))
@@ -57,7 +57,7 @@ func (r *largeGroup) flush() error {
 	return err
 }
 
-// end sends the element of the group, which is complete up to its values.
+// end completes the group's element, which ends after the key, with a continuation token, and sends it.
 func (r *largeGroup) end(element []byte) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -70,16 +70,16 @@ func (r *largeGroup) end(element []byte) error {
 	return err
 }
 
-// largeGroups has the values of large groups that a stage has: a part of it. They lie in a file until
-// the bundle has ended that has their elements.
+// largeGroups is the stage feature that serves state-backed iterables. It stores a group's values in a file until the
+// bundle with the group's element has ended.
 type largeGroups struct {
 	o    *stage
 	file spillfile.File
 	by   map[string][]spillfile.Block
-	used []string // by elements of the bundle that is open
+	used []string // the groups whose elements are in the open bundle
 }
 
-// keep takes some values of a group.
+// store stores some values of a group.
 func (r *largeGroups) keep(c Chunk) error {
 	r.file.Dir = spillfile.Dir{FS: r.o.Batch.FS, Path: r.o.Batch.Dir}
 	at, err := r.file.Append(c.Data)
@@ -99,10 +99,10 @@ func (r *largeGroups) close() error {
 	return r.file.Close()
 }
 
-// begin is of part.
+// begin implements feature.
 func (r *largeGroups) begin(*try) {}
 
-// end is of part.
+// end deletes the groups that the bundle has used.
 func (r *largeGroups) end(*try) error {
 	for _, name := range r.used {
 		delete(r.by, name)
@@ -114,16 +114,16 @@ func (r *largeGroups) end(*try) error {
 	return nil
 }
 
-// hold is of part.
+// hold implements feature.
 func (r *largeGroups) hold() flow.Time { return flow.MaxTime }
 
-// feed is of part.
+// feed implements feature.
 func (r *largeGroups) feed(_, _ flow.Time) error { return nil }
 
-// wake is of part.
+// wake implements feature.
 func (r *largeGroups) wake() flow.Time { return flow.MaxTime }
 
-// answer is of part.
+// serve handles a request for the values of a group.
 func (r *largeGroups) answer(q *fnapi.StateCall) bool {
 	k, ok := q.Request.GetStateKey().GetType().(*fnpb.StateKey_Runner_)
 	if !ok {
@@ -138,7 +138,7 @@ func (r *largeGroups) answer(q *fnapi.StateCall) bool {
 	return true
 }
 
-// page reads the piece of a group that a worker asks for.
+// page reads the requested page of a group.
 func (r *largeGroups) page(name string, get *fnpb.StateGetRequest) (data, next []byte, err error) {
 	pages, ok := r.by[name]
 	switch {

@@ -12,10 +12,9 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// lists keeps values in the order of their sort keys, for each owner and window.
+// lists stores ordered list state for each key and window.
 type lists struct {
-	// at has all entries of a sort key, as they go over the wire: each is the sort key and a
-	// value.
+	// at has all entries of a sort key in their wire encoding: each is the sort key followed by a value.
 	at *state.Maps[string, sortKey, []byte]
 }
 
@@ -29,13 +28,12 @@ func (l *lists) open(s state.Store, d state.Descriptor) (err error) {
 	return err
 }
 
-// span is the sort keys from the first up to, but without, the last. Beam's sort keys end
-// before the greatest number.
+// span is the half-open range of sort keys [from, to). Beam's sort keys are less than MaxInt64.
 type span struct{ from, to int64 }
 
 func (s span) has(at int64) bool { return s.from <= at && at < s.to }
 
-// spanOf is the range of a request; without one all are meant.
+// spanOf returns the range of a request. A request without a range covers all sort keys.
 func spanOf(r *fnpb.OrderedListRange) span {
 	if r == nil {
 		return span{math.MinInt64, math.MaxInt64}
@@ -43,7 +41,7 @@ func spanOf(r *fnpb.OrderedListRange) span {
 	return span{r.GetStart(), r.GetEnd()}
 }
 
-// listChange is what a bundle has done to a list: cleared ranges, and added entries.
+// listChange is a bundle's uncommitted change to a list: cleared ranges and added entries.
 type listChange struct {
 	cleared []span
 	added   map[int64][]byte
@@ -64,9 +62,8 @@ func (c *listChange) gone(at int64) bool {
 	return slices.ContainsFunc(c.cleared, func(s span) bool { return s.has(at) })
 }
 
-// add takes entries: a sort key and a value each. By Beam's protocol values have their length
-// in front. Go's SDK leaves it out for coders of which it knows where they end, and sends one
-// entry at a time.
+// add adds entries, each a sort key and a value. Beam's protocol requires length-prefixed values, but the Go SDK omits
+// the prefix for self-delimiting coders, and sends one entry at a time.
 func (c *listChange) add(data []byte, value *coder.Coder) error {
 	cut := func(b []byte) (int, error) {
 		_, n, err := coder.Bytes(b)
@@ -89,7 +86,7 @@ func (c *listChange) add(data []byte, value *coder.Coder) error {
 	return nil
 }
 
-// appendEntries cuts data into entries.
+// appendEntries splits data into entries.
 func appendEntries(dst []entry[int64], data []byte, value func([]byte) (int, error)) ([]entry[int64], error) {
 	for len(data) > 0 {
 		at, n, err := coder.Varint(data)
@@ -106,7 +103,7 @@ func appendEntries(dst []entry[int64], data []byte, value func([]byte) (int, err
 	return dst, nil
 }
 
-// read returns the entries of a range behind a token, which is the last sort key before.
+// read returns the entries of a range after a continuation token, which is the last sort key already returned.
 func (l *lists) read(o stateKey, window string, c *listChange, s span, token []byte) (data, next []byte, err error) {
 	if len(token) > 0 {
 		if len(token) != 8 {
@@ -146,7 +143,7 @@ func (l *lists) read(o stateKey, window string, c *listChange, s span, token []b
 	return data, next, nil
 }
 
-// write makes a bundle's change the list's. It reports whether it has added anything.
+// write applies a bundle's change, and reports whether it added entries.
 func (l *lists) write(o stateKey, window string, c *listChange) (more bool) {
 	if len(c.cleared) > 0 {
 		l.clear(o, window, c.gone)
@@ -159,7 +156,7 @@ func (l *lists) write(o stateKey, window string, c *listChange) (more bool) {
 	return len(c.added) > 0
 }
 
-// clear removes the entries of a window whose sort keys are gone.
+// clear removes the entries of a window for whose sort keys gone returns true.
 func (l *lists) clear(o stateKey, window string, gone func(int64) bool) {
 	var keys []sortKey
 	l.at.Each(o.hash, o.key, func(k sortKey, _ []byte) bool {

@@ -9,8 +9,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// merger has a worker merge windows, where their function is not one of Beam's own. It is a
-// grouper's window.Merger.
+// merger implements window.Merger for a custom window function, by calling a worker.
 type merger struct {
 	what string
 	step *translate.Merging
@@ -21,8 +20,7 @@ func newMerger(e *workerCall, step *translate.Merging, task operator.Task) *merg
 	return &merger{what: e.what, step: step, ask: func(input []byte) ([]byte, error) { return e.run(task, input) }}
 }
 
-// Merge asks for the windows of one key. What merges is an element with a name that the runner
-// chooses, none here: there is one answer to each question.
+// Merge merges the windows of one key. The request's nonce is empty, because each bundle has only one request.
 func (m *merger) Merge(windows []window.Window) ([]window.Merged, error) {
 	h := coder.Header{Time: coder.MinMillis, Count: 1, Pane: coder.NoPane}
 	in := coder.AppendCount(coder.AppendBytes(coder.AppendHeader(nil, &h), nil), len(windows))
@@ -40,8 +38,7 @@ func (m *merger) Merge(windows []window.Window) ([]window.Merged, error) {
 	return merged, nil
 }
 
-// read reads the answer: the name, with a pair of the windows that stay, and those that are
-// merged, each with what went into it.
+// read decodes the response: KV<nonce, KV<unmerged windows, iterable<KV<merged window, source windows>>>>.
 func (m *merger) read(out []byte) (all []window.Merged, err error) {
 	var h coder.Header
 	n, err := m.step.Output.ReadHeader(out, &h)

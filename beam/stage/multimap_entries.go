@@ -6,12 +6,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// entriesField is the number of multimap_entries_user_state in a StateKey. Java's SDK asks for
-// entries by it; the Go module has no name for it.
+// entriesField is the field number of multimap_entries_user_state in a StateKey. The Java SDK uses it, but Beam's Go
+// module does not define it.
 const entriesField = 10
 
-// wholeMap is the map that a state key is for, nil if it is for something else. With entries the
-// values are wanted too, not only the keys.
+// wholeMap returns the multimap that a state key addresses as a whole, or nil. entries says that the request is for
+// keys and values, not only keys.
 func wholeMap(k *fnpb.StateKey) (_ *fnpb.StateKey_MultimapKeysUserState, entries bool) {
 	if m := k.GetMultimapKeysUserState(); m != nil {
 		return m, false

@@ -9,8 +9,8 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// multimaps keeps a map from keys to bags for each owner and window. The bags are named by
-// window and key; index has these names, to find all of a map.
+// multimaps stores multimap state: a map from map keys to bags, for each user key and window. A bag's name is the
+// window followed by the map key. index lists the names, so that a map can be enumerated.
 type multimaps struct {
 	bags
 	index *state.Maps[string, string, bool]
@@ -25,10 +25,10 @@ func (m *multimaps) open(s state.Store, d state.Descriptor) (err error) {
 	return err
 }
 
-// mapChange is what a bundle has done to a map: cleared it, and then changed entries.
+// mapChange is a bundle's uncommitted change to a map: an optional clear, followed by changes to entries.
 type mapChange struct {
 	cleared bool
-	entries map[string]*change // by names
+	entries map[string]*change // by bag name
 }
 
 func (c *mapChange) entry(name string) *change {
@@ -43,16 +43,16 @@ func (c *mapChange) entry(name string) *change {
 	return e
 }
 
-// clear clears the map. Its entries' changes go with it.
+// clear clears the map, and discards earlier changes to its entries.
 func (c *mapChange) clear() {
 	c.cleared = true
 	c.entries = nil
 }
 
-// within begins the names of a window's bags.
+// windowPrefix returns the prefix of the names of a window's bags.
 func within(window string) string { return asString(coder.AppendBytes(nil, asBytes(window))) }
 
-// read is bags.read of the values of one key.
+// read is bags.read for the values of one map key.
 func (m *multimaps) read(o stateKey, name string, c *mapChange, token []byte) (data, next []byte, err error) {
 	var e *change
 	if c != nil {
@@ -63,7 +63,7 @@ func (m *multimaps) read(o stateKey, name string, c *mapChange, token []byte) (d
 	return m.bags.read(o, name, e, token)
 }
 
-// keys returns the keys of a map behind a token, see list.
+// keys returns a page of a map's keys after a continuation token: see list.
 func (m *multimaps) keys(o stateKey, window string, c *mapChange, token []byte) (data, next []byte) {
 	keys, more := m.list(o, window, c, token)
 	for _, e := range keys {
@@ -75,7 +75,7 @@ func (m *multimaps) keys(o stateKey, window string, c *mapChange, token []byte) 
 	return data, next
 }
 
-// entries returns the keys of a map behind a token, each with an iterable of its values.
+// entries returns a page of a map's keys after a continuation token, each with an iterable of its values.
 func (m *multimaps) entries(o stateKey, window string, c *mapChange, value *coder.Coder, token []byte) (data, next []byte, err error) {
 	keys, more := m.list(o, window, c, token)
 	for i, e := range keys {
@@ -93,7 +93,7 @@ func (m *multimaps) entries(o stateKey, window string, c *mapChange, value *code
 	return data, next, nil
 }
 
-// values appends an iterable of all values of one key: their number, and then they.
+// values appends all values of one map key as an iterable: their count, then the values.
 func (m *multimaps) values(data []byte, o stateKey, name string, c *mapChange, value *coder.Coder) ([]byte, error) {
 	start := len(data)
 	data = append(data, 0, 0, 0, 0)
@@ -122,14 +122,15 @@ func (m *multimaps) values(data []byte, o stateKey, name string, c *mapChange, v
 	return data, nil
 }
 
-// maxValues is how many bytes of values an entry may have: a worker reads it as a whole.
+// maxValues limits the bytes of one entry's values, because a worker reads an entry as a whole.
 const maxValues = 256 << 20
 
-// behind is the token for what comes after a key. A key may be empty, a token may not.
+// tokenAfter returns the continuation token that resumes after key. It has a prefix, because a key may be empty but a
+// token may not.
 func behind(key string) []byte { return append([]byte{1}, key...) }
 
-// list finds the keys of a map behind a token, in their order as bytes, as many as fit into an
-// answer, and says whether there are more.
+// list returns a map's keys after a continuation token in byte order, as many as fit into a response, and whether more
+// remain.
 func (m *multimaps) list(o stateKey, window string, c *mapChange, token []byte) (keys []entry[string], more bool) {
 	prefix := within(window)
 	var found firstEntries[string]
@@ -157,8 +158,7 @@ func (m *multimaps) list(o stateKey, window string, c *mapChange, token []byte) 
 	return found.entries, found.more
 }
 
-// write makes a bundle's change the map's. It reports whether anything is in it that was
-// not there before.
+// write applies a bundle's change, and reports whether it added a map key.
 func (m *multimaps) write(o stateKey, window string, c *mapChange, whole bool) (more bool) {
 	if c.cleared {
 		m.clear(o, window)

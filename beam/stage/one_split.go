@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// oneSplit is the enumerator of a source with one split, which is dealt out once.
+// oneSplit is the enumerator of a source with a single split, which is assigned once.
 type oneSplit struct {
 	id    string
 	dealt bool

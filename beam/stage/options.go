@@ -5,35 +5,34 @@ import (
 	"time"
 )
 
-// Options say how a plan's stages run.
+// Options configure how a plan's stages run.
 type Options struct {
-	// Name is the job's name, for people, and part of what workers know stages by.
+	// Name is the job's display name.
 	Name string
-	// Workers are those of this process. No default.
+	// Workers are the SDK workers of this process. No default.
 	Workers *Workers
-	// BundleElements, BundleBytes and BundleAge end a bundle. 10,000 elements, 4 MB of
-	// input, 1 second.
+	// BundleElements, BundleBytes and BundleAge are the limits at which a bundle ends. Defaults: 10,000 elements, 4 MB
+	// of input, 1 second.
 	BundleElements int
 	BundleBytes    int
 	BundleAge      time.Duration
-	// Output is how many bytes of output of a bundle are kept until it has ended. A bundle
-	// with more is let go early, and can't be tried again. 32 MB.
+	// Output is how many bytes of a bundle's output are buffered until it ends. A bundle with more is flushed early,
+	// and cannot be retried. Default: 32 MB.
 	Output int
-	// Tries is how often a bundle is tried before the job fails. 4.
+	// Tries is the number of attempts of a bundle before the job fails. Default: 4.
 	Tries int
-	// Group is the largest group by key that goes to workers in one piece, in bytes of its
-	// values. 256 MB.
+	// Group limits the bytes of a group's values that are sent to a worker as one element. Default: 256 MB.
 	Group int
-	// Restarts says that the job keeps epochs, and is run in streaming mode: what subtasks
-	// have in memory only must come again after a restart. Default: it does not.
+	// Restarts says that the job takes checkpoints and runs in streaming mode, so side inputs, which subtasks hold only
+	// in memory, must be replayed after a restart. Default: false.
 	Restarts bool
-	// MaxParallelism is that of the graph. 0: the engine's default.
+	// MaxParallelism is the graph's maximum parallelism. Default: the engine's.
 	MaxParallelism int
-	// JobMetrics, where set, gets what workers have counted.
+	// Metrics, if set, receives the metrics that workers report.
 	Metrics *JobMetrics
 }
 
-// EnsureDefaults fills what is zero.
+// EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
 	if o.BundleElements == 0 {
 		o.BundleElements = 10_000
@@ -55,7 +54,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what can't work.
+// Validate rejects invalid options.
 func (o *Options) Validate() error {
 	if o.Workers == nil {
 		return errors.New("stage: options without workers")

@@ -5,7 +5,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// packer collects elements that the runner itself makes, and sends them as chunks.
+// chunkWriter collects elements that the runner itself encodes, and sends them as chunks.
 type packer struct {
 	out   *operator.Output[Chunk]
 	buf   []byte
@@ -13,10 +13,10 @@ type packer struct {
 	batch flow.Batch[Chunk]
 }
 
-// room is where the next element is appended. It is given back with put.
+// buffer returns the buffer to which the caller appends the next element, before passing it to put.
 func (p *packer) room() []byte { return p.buf }
 
-// put takes what room has become, with one element more.
+// put takes back the buffer, extended by one element.
 func (p *packer) put(b []byte) error {
 	p.buf = b
 	p.count++
@@ -26,7 +26,7 @@ func (p *packer) put(b []byte) error {
 	return p.flush()
 }
 
-// flush sends what was collected. The buffer goes with the chunk.
+// flush sends the collected elements. The chunk takes ownership of the buffer.
 func (p *packer) flush() error {
 	if p.count == 0 {
 		return nil

@@ -12,11 +12,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// A side input whose trigger fires before the end of its windows is looked up as it is at its
-// latest firing. So it is grouped, as a whole, by its own strategy; each pane takes the place of
-// the one before. In batch mode there is one pane, with all there is.
+// A side input whose trigger fires before the end of its windows shows its latest firing. It is therefore grouped under
+// a single key with its own windowing strategy, and each pane replaces the previous one. In batch mode there is one
+// pane with all elements.
 
-// keyless sends elements on as if all had the same key, of no bytes.
+// keyless gives all elements the same empty key.
 type keyless struct {
 	operator.Base
 	from  *translate.Collection
@@ -55,7 +55,7 @@ func (o *keyless) Receive(b *flow.Batch[Chunk]) error {
 	return err
 }
 
-// panes adds what groups a side input, and says where its panes come from.
+// panes adds the operators that group a side input, and returns the edge that delivers its panes.
 func (b *builder) panes(s *translate.Step, p *sidePort) graph.Edge {
 	e, ok := b.views[p.from.ID]
 	if ok {
@@ -82,16 +82,16 @@ func (b *builder) panes(s *translate.Step, p *sidePort) graph.Edge {
 	return e
 }
 
-// pane is the content of a side input's window at a firing.
+// pane is the content of a side input's window at one firing.
 type pane struct {
 	window window.Window
-	raw    []byte // of the window
+	raw    []byte // the encoded window
 	index  int64
 	count  int
 	values []byte
 }
 
-// readPane reads the pane in front of data: a group without a key.
+// readPane decodes the pane at the start of data: a group with an empty key.
 func (p *sidePort) readPane(data []byte, h *coder.Header) (x pane, n int, err error) {
 	bad := func(err error) (pane, int, error) {
 		return x, 0, fmt.Errorf("side input %q: a pane: %w", p.from.Name, err)
@@ -121,7 +121,7 @@ func (p *sidePort) readPane(data []byte, h *coder.Header) (x pane, n int, err er
 	return x, n, nil
 }
 
-// takePanes has panes take the place of those before them.
+// takePanes replaces the content of each window with its new pane.
 func (in *sideInput) takePanes(data []byte) error {
 	for len(data) > 0 {
 		x, n, err := in.readPane(data, &in.header)
@@ -131,10 +131,10 @@ func (in *sideInput) takePanes(data []byte) error {
 		data = data[n:]
 		old := in.windows[string(x.raw)]
 		if old != nil && old.pane > x.index {
-			continue // one that a log says again
+			continue // an older pane that the sideLog has replayed
 		}
 		if old != nil {
-			// The bundle that is open may have read it.
+			// The open bundle may have read the old pane.
 			if err := in.s.o.finish(); err != nil {
 				return err
 			}

@@ -7,30 +7,26 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// part is what a stage has beside the elements that pass through: state and timers of keys,
-// side inputs, the rest of large groups, what a splittable function has left to do. Parts
-// belong to the task, like the stage.
+// feature is an optional part of a stage: user state and timers, side inputs, state-backed iterables, or the residuals
+// of a splittable DoFn. Like the stage, it belongs to the task's goroutine.
 type part interface {
-	// begin is called before a try of a bundle gets its input. What an earlier try of the
-	// same bundle has changed is forgotten.
+	// begin is called before a bundle attempt receives input. It discards the changes of an earlier attempt.
 	begin(t *try)
-	// answer replies to a question of the bundle's worker, now or later. It reports false
-	// where the question is for another part. It comes between two pieces of output.
+	// serve replies to a state request of the bundle's worker, now or later. It returns false if the request is for
+	// another feature. It is called between two chunks of output.
 	answer(q *fnapi.StateCall) bool
-	// end is called when the bundle has ended well and its output has left: what it has
-	// changed is kept.
+	// end is called when the bundle has succeeded and its output has been emitted. It applies the bundle's changes.
 	end(t *try) error
-	// hold is what the stage's watermark may not pass, flow.MaxTime if anything.
+	// hold returns the feature's watermark hold, or flow.MaxTime if it has none.
 	hold() flow.Time
-	// feed puts into a bundle, with stage.put, what the part itself has that is due: the
-	// input's watermark is at, processing time now. It is called when no bundle is open,
-	// again and again until it puts in nothing; then the watermark goes on.
+	// feed puts the feature's due work into a bundle with stage.put, given the input watermark at and the processing
+	// time now. It is called while no bundle is open, repeatedly until it adds nothing. Then the watermark advances.
 	feed(at, now flow.Time) error
-	// wake is the processing time at which feed has something to do, flow.MaxTime if none.
+	// wake returns the processing time at which feed has work, or flow.MaxTime.
 	wake() flow.Time
 }
 
-// answer finds whom a question is for.
+// serve dispatches a state request to the feature that handles it.
 func (o *stage) answer(q *fnapi.StateCall) {
 	for _, p := range o.parts {
 		if p.answer(q) {

@@ -7,8 +7,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// refuse is the error for a step that can't run. u is what is refused, "" for the step's
-// own transform.
+// reject returns the error for a step that cannot run. u is the unsupported URN, or "" for the step's own transform.
 func refuse(s *translate.Step, u, format string, args ...any) error {
 	if u == "" {
 		u = urns[s.Kind]
@@ -24,7 +23,7 @@ var urns = map[translate.Kind]string{
 	translate.Reshuffle: urn.Reshuffle, translate.TestStream: urn.TestStream,
 }
 
-// refuseStage refuses what stages can't do yet. Nothing is left out silently.
+// checkStage rejects what stages do not support, so that nothing is silently ignored.
 func refuseStage(s *translate.Step) error {
 	if st := s.Stage; !st.Keyed && !st.SortedInput && s.Exchange == translate.ByKey {
 		return refuse(s, "", "stages do not support the input exchange %s yet", s.Exchange)

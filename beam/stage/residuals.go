@@ -9,28 +9,27 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// residual is something of a splittable function's input that is yet to be processed.
+// residual is unprocessed input of a splittable DoFn.
 type residual struct {
-	// Data is whole elements of the stage's input, Count how many.
+	// Data holds Count whole elements of the stage's input.
 	Data  []byte `msgpack:"d"`
 	Count int32  `msgpack:"n"`
-	// Hold is what the watermark may not pass until then.
+	// Hold is the watermark hold until the residual is processed.
 	Hold flow.Time `msgpack:"h"`
-	// Truncated says that it ends, since the job was stopped.
+	// Truncated says that its restrictions were truncated because the job is draining.
 	Truncated bool `msgpack:"t"`
 }
 
-// residuals are what a subtask has yet to process, each with the time from which on it may. They
-// are keyed state, so that they may be many, and cost an epoch only what has changed. A residual's
-// key is a number that hashes into the task's key groups: where the parallelism changes, residuals
-// are dealt out as keys are.
+// residuals holds a subtask's residuals, each with the processing time at which it may resume. They are in keyed state,
+// so they can be numerous, and a checkpoint writes only those that changed. A residual's key is a number that hashes
+// into the task's key groups, so rescaling redistributes residuals like any other keys.
 type residuals struct {
 	ctx   *operator.Context
-	last  uint64 // key
+	last  uint64 // the last key that was tried
 	cells *state.Cells[uint64, struct{}, residual]
 	due   *state.Timers[uint64, struct{}]
 	holds window.Holds
-	// fresh are those that are not truncated.
+	// untruncated counts the residuals that are not truncated.
 	fresh int
 }
 
@@ -42,7 +41,7 @@ var hashOf = func() func(uint64) flow.Hash {
 	return h
 }()
 
-// open declares the states and takes stock of what was restored.
+// open declares the states, and rebuilds the holds of restored residuals.
 func (r *residuals) open(ctx *operator.Context) (err error) {
 	r.ctx = ctx
 	if r.cells, err = state.NewCells[uint64, struct{}, residual](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "rests"}); err != nil {
@@ -69,7 +68,7 @@ func (r *residuals) count(x *residual, n int) {
 	}
 }
 
-// add keeps x until due.
+// add stores x until it is due.
 func (r *residuals) add(x residual, due flow.Time) {
 	for {
 		r.last++
@@ -84,7 +83,7 @@ func (r *residuals) add(x residual, due flow.Time) {
 	}
 }
 
-// next takes out the residual that was due first, if its time has come.
+// next removes and returns the earliest residual, if it is due.
 func (r *residuals) next(now flow.Time) (x residual, ok bool) {
 	h, k, _, _, ok := r.due.Pop(now)
 	if !ok {
@@ -96,10 +95,10 @@ func (r *residuals) next(now flow.Time) (x residual, ok bool) {
 	return x, true
 }
 
-// len is how many there are.
+// len returns the number of residuals.
 func (r *residuals) len() int { return r.cells.Len() }
 
-// hurry makes everything due now.
+// makeAllDue makes all residuals due now.
 func (r *residuals) hurry(now flow.Time) {
 	type entry struct {
 		h  flow.Hash

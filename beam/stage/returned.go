@@ -13,20 +13,20 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// returned is what a worker has given back of the input of a bundle, in any number of splits
-// and at its end: whole elements at the end of the input, and remainders of others.
+// splitResults accumulates the input that a worker has returned from a bundle, in split responses and in the final
+// response: a suffix of whole elements, and the residuals of partly processed elements.
 type returned struct {
-	// first is the first element that the worker does not process.
+	// first is the index of the first element that the worker does not process.
 	first      int64
 	remainders []*fnpb.DelayedBundleApplication
 }
 
 func newReturned() returned { return returned{first: math.MaxInt64} }
 
-// split notes a split of source's input.
+// split records a split response for the data source transform source.
 func (r *returned) split(s *fnpb.ProcessBundleSplitResponse, source string) error {
 	for _, c := range s.GetChannelSplits() {
-		if id := c.GetTransformId(); id != source && id != "" { // Java's SDK does not name it
+		if id := c.GetTransformId(); id != source && id != "" { // the Java SDK leaves the id empty
 			return fmt.Errorf("the worker split the input of %q, but the bundle's input is %q", c.GetTransformId(), source)
 		}
 		if c.GetFirstResidualElement() <= c.GetLastPrimaryElement() || c.GetLastPrimaryElement() < -1 {
@@ -41,9 +41,9 @@ func (r *returned) split(s *fnpb.ProcessBundleSplitResponse, source string) erro
 	return nil
 }
 
-// ended notes what the worker says at the end. What it has read of the input it has also
-// processed, whatever it has answered before: a split of an element of which it had done nearly
-// all may have come to nothing, and Go's SDK then gives back all of that element, while it goes on.
+// ended records the bundle's final response. Every element that the worker has read counts as processed, whatever an
+// earlier split response said: if the split of a nearly finished element fails, the Go SDK returns that whole element,
+// yet continues to process it.
 func (r *returned) ended(res *fnapi.Result, source string) error {
 	r.remainders = append(r.remainders, res.Residuals...)
 	for _, m := range res.Metrics {
@@ -59,14 +59,14 @@ func (r *returned) ended(res *fnapi.Result, source string) error {
 	return nil
 }
 
-// delayed is a residual with the time from which on it may be processed.
+// delayed is a residual with the processing time at which it may resume.
 type delayed struct {
 	residual
 	due flow.Time
 }
 
-// residuals are all that is to be processed later, after the bundle with this input. c is the
-// coder of its elements, transform that which processes them.
+// residuals returns all the work that remains from a bundle with this input. c is the coder of the elements, and
+// transform is the id of the splittable transform.
 func (r *returned) residuals(input []piece, c *coder.Coder, transform string, now flow.Time) (all []delayed, err error) {
 	for _, d := range r.remainders {
 		a := d.GetApplication()
@@ -117,7 +117,7 @@ func (r *returned) residuals(input []piece, c *coder.Coder, transform string, no
 	return all, nil
 }
 
-// earliest counts elements and finds the least of their times.
+// earliest returns the number of elements in data, and their minimum timestamp.
 func earliest(c *coder.Coder, data []byte) (n int, at flow.Time, err error) {
 	least := coder.MaxMillis
 	var h coder.Header

@@ -12,27 +12,27 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// maxShards is how many shards a try has where keys have state. Twice as many save a
-// twentieth, and the worker has functions of its own for each, which users set up.
+// maxShards is the number of shards in an attempt of a stateful stage. Twice as many would save only 5%, and the worker
+// sets up separate DoFn instances for each.
 const maxShards = 32
 
-// shard is one bundle of a worker. A try has several of them where keys have state, each with
-// keys of its own: a function waits for answers about state most of the time, and an answer
-// costs a fraction when many are on their way. It is the fnapi.Sink of its bundle.
+// shard is one Fn API bundle, and its fnapi.Sink. An attempt of a stateful stage has several shards with disjoint keys,
+// because a DoFn spends most of its time waiting for state responses, and concurrent requests are much cheaper than
+// sequential ones.
 type shard struct {
 	t *try
 	b *fnapi.Bundle
 
-	// The task's.
-	chunkers []chunker // by outlet; those of timers are behind them
-	full     bool      // too much input is under way
+	// These fields belong to the task's goroutine.
+	chunkers []chunker // by outlet, followed by those of the timer families
+	full     bool      // the worker is applying backpressure
 	result   *fnapi.Result
 }
 
-// shardOf is the shard of a key, of so many. The upper half of a hash says what task has the key.
+// shardOf returns a key's shard out of n. It uses the lower half of the hash, because the upper half selects the task.
 func shardOf(h flow.Hash, n int) int { return int(uint32(h) % uint32(n)) }
 
-// begin begins a shard with a worker. If the worker has ended the error says why.
+// begin starts shard i on a worker. It fails if the worker has ended.
 func (t *try) begin(i int, w *fnapi.Worker, d *fnapi.Descriptor) error {
 	s := &shard{t: t}
 	for _, c := range t.of.coders {
@@ -54,7 +54,7 @@ func (t *try) begin(i int, w *fnapi.Worker, d *fnapi.Descriptor) error {
 	return nil
 }
 
-// shard is the shard i of a try, begun if it is not there. It is nil when the try has ended.
+// shard returns shard i, and starts it if necessary. It returns nil if the attempt has ended without that shard.
 func (t *try) shard(i int) *shard {
 	if s := t.shards[i]; s != nil || t.done {
 		return s
@@ -70,7 +70,7 @@ func (t *try) shard(i int) *shard {
 	return t.shards[i]
 }
 
-// fail ends all shards, since one has failed.
+// fail fails the attempt, and abandons all its running shards.
 func (t *try) fail(err error) {
 	t.done = t.running == 0
 	if t.err != nil {
@@ -84,10 +84,10 @@ func (t *try) fail(err error) {
 	}
 }
 
-// errOther is why a shard ends with another one.
+// errSiblingFailed is the cause when a shard is abandoned because another has failed.
 var errOther = errors.New("another part of the bundle has failed")
 
-// ended takes the end of a shard.
+// ended handles the end of a shard.
 func (s *shard) ended(r *fnapi.Result, err error) {
 	t := s.t
 	t.running--
@@ -105,7 +105,7 @@ func (s *shard) ended(r *fnapi.Result, err error) {
 	}
 }
 
-// check looks at the end of a shard that has ended well, as far as the worker knows.
+// check validates the output of a shard for which the worker reported success.
 func (s *shard) check() error {
 	for i := range s.chunkers {
 		if err := s.chunkers[i].end(); err != nil {
@@ -121,7 +121,7 @@ func (s *shard) check() error {
 	return nil
 }
 
-// dropped are metrics of the elements in no window that a shard has put out, which ended well.
+// dropped returns the metric of a successful shard's output elements that were in no window.
 func (s *shard) dropped() []*pipepb.MonitoringInfo {
 	var n int64
 	for i := range s.chunkers {
@@ -138,7 +138,7 @@ func (s *shard) dropped() []*pipepb.MonitoringInfo {
 		Labels: map[string]string{"NAMESPACE": "weir", "NAME": "dropped_in_no_window", "PTRANSFORM": o.step.Name}}}
 }
 
-// Output is of fnapi.Sink.
+// Output implements fnapi.Sink.
 func (s *shard) Output(transform string, c *fnapi.Chunk) {
 	outlet, ok := s.t.of.outlets[transform]
 	if !ok {
@@ -147,7 +147,7 @@ func (s *shard) Output(transform string, c *fnapi.Chunk) {
 	s.t.put(event{shard: s, outlet: outlet, chunk: c})
 }
 
-// Timers is of fnapi.Sink.
+// Timers implements fnapi.Sink.
 func (s *shard) Timers(transform, family string, c *fnapi.Chunk) {
 	for i, f := range s.t.o.step.Stage.Timers {
 		if f.Transform == transform && f.Family == family {
@@ -158,13 +158,11 @@ func (s *shard) Timers(transform, family string, c *fnapi.Chunk) {
 	panic(fmt.Sprintf("stage: timers of %q/%q, which are not in the descriptor", transform, family))
 }
 
-// maxQuiet is how many bytes of changes of state may wait for the task though the worker has
-// its answer.
+// maxDeferredWrites limits the bytes of state writes that are acknowledged before the task has handled them.
 const maxQuiet = 1 << 20
 
-// State is of fnapi.Sink. A change of state is answered at once, and waits for the next
-// event to be looked at: its worker can't do anything before it has the answer, and what it
-// asks then comes behind it.
+// State implements fnapi.Sink. A write is acknowledged immediately, and handled with the next event, because the worker
+// blocks until it has the response. This is safe because the worker's later requests are queued after the write.
 func (s *shard) State(q *fnapi.StateCall) {
 	e := event{shard: s, asked: q}
 	switch r := q.Request; {
@@ -182,13 +180,13 @@ func (s *shard) State(q *fnapi.StateCall) {
 	}
 }
 
-// Room is of fnapi.Sink.
+// Resume implements fnapi.Sink.
 func (s *shard) Room() { s.t.put(event{shard: s, room: true}) }
 
-// Aside is of fnapi.Sink.
+// Spill implements fnapi.Sink.
 func (s *shard) Aside() { s.t.putAside() }
 
-// Done is of fnapi.Sink.
+// Done implements fnapi.Sink.
 func (s *shard) Done(r *fnapi.Result, err error) {
 	s.t.put(event{shard: s, done: true, result: r, err: err})
 }

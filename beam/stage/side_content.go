@@ -6,34 +6,34 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// answerBytes is about how much of a side input, a state or a large group a worker gets at once.
-// SDKs want whole elements in each answer.
+// responseBytes is the target size of a state response for a side input, user state or a large group. SDKs require
+// whole elements in each response.
 const answerBytes = 256 << 10
 
-// sideContent is what there is of one side input, by the encoded windows in which workers ask for it.
+// sideContent is the materialized content of a side input, by encoded window.
 type sideContent struct {
 	name string
-	// values is the coder of pairs where somebody reads by key, nil otherwise; whole says
-	// that somebody reads all elements.
+	// values is the KV coder if the side input is read as a multimap, and otherwise nil. whole says that it is read as
+	// an iterable.
 	values  *coder.Coder
 	whole   bool
 	windows map[string]*windowContent
 }
 
-// windowContent is what there is of a window.
+// windowContent is the content of one window of a side input.
 type windowContent struct {
 	all pages
-	// byKey has the values by the encoded keys, of which keys is the list.
+	// byKey has the values by encoded key, and keys lists those keys.
 	byKey map[string]*pages
 	keys  pages
-	// pane is the number of the firing that it is of.
+	// pane is the index of the pane that the content comes from.
 	pane int64
 }
 
-// pages are encoded values, one behind the other, in pieces as they are given to workers.
+// pages holds concatenated encoded values, divided into state responses.
 type pages struct{ all [][]byte }
 
-// add appends a value. It makes no small piece larger than it need be: there may be many keys.
+// add appends a value. It does not preallocate pages, because there may be many keys.
 func (p *pages) add(value []byte) {
 	n := len(p.all)
 	if n == 0 || len(p.all[n-1])+len(value) > answerBytes && len(p.all[n-1]) > 0 {
@@ -43,7 +43,7 @@ func (p *pages) add(value []byte) {
 	p.all[n-1] = append(p.all[n-1], value...)
 }
 
-// page is the piece that a token asks for, and the token of the next one.
+// page returns the page for a continuation token, and the next token.
 func (p *pages) page(token []byte) (data, next []byte, err error) {
 	n, err := pageOf(token, len(p.all))
 	if err != nil || n == len(p.all) {
@@ -52,7 +52,7 @@ func (p *pages) page(token []byte) (data, next []byte, err error) {
 	return p.all[n], pageToken(n+1, len(p.all)), nil
 }
 
-// pageOf is the number of the page that a token asks for, of so many.
+// pageOf decodes a continuation token as a page number, and checks it against the number of pages.
 func pageOf(token []byte, many int) (int, error) {
 	if len(token) == 0 {
 		return 0, nil
@@ -64,7 +64,7 @@ func pageOf(token []byte, many int) (int, error) {
 	return int(v), nil
 }
 
-// pageToken is the other way; there is none behind the last page.
+// pageToken is the inverse of pageOf. It returns nil after the last page.
 func pageToken(n, many int) []byte {
 	if n >= many {
 		return nil
@@ -99,7 +99,7 @@ func (s *sideContent) add(window string, value []byte) error {
 	return nil
 }
 
-// in is what there is of a window, which may be nothing.
+// in returns the content of a window, which may be empty.
 func (s *sideContent) in(window []byte) *windowContent {
 	if c := s.windows[string(window)]; c != nil {
 		return c
@@ -107,7 +107,7 @@ func (s *sideContent) in(window []byte) *windowContent {
 	return new(windowContent)
 }
 
-// of are the values of a key.
+// of returns the values of a key.
 func (c *windowContent) of(key []byte) *pages {
 	if p := c.byKey[string(key)]; p != nil {
 		return p

@@ -17,21 +17,21 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// sidePort is a collection that a stage reads beside its input: on port 1 and following.
+// sidePort is a collection that a stage reads as a side input, on port 1 or higher.
 type sidePort struct {
 	from     *translate.Collection
 	strategy *window.Strategy
 	names    []sideName
-	// whole and byKey say how it is read, panes that it comes as panes.
+	// whole and byKey are the access patterns (iterable, multimap). panes says that the input arrives as triggered panes.
 	whole, byKey, panes bool
 }
 
-// sideName is how workers call a side input.
+// sideName identifies a side input in state requests.
 type sideName struct{ transform, local string }
 
 func (p *sidePort) global() bool { return p.strategy.Fn.URN == urn.GlobalWindows }
 
-// sidePorts are those of a stage. A collection that is read several times comes once.
+// sidePorts returns the side input ports of a stage. A collection that is read several times gets one port.
 func sidePorts(plan *translate.Plan, s *translate.Step) (ports []*sidePort, err error) {
 	for _, side := range s.Stage.Sides {
 		at := slices.IndexFunc(ports, func(p *sidePort) bool { return p.from.ID == side.Collection })
@@ -56,7 +56,7 @@ func sidePorts(plan *translate.Plan, s *translate.Step) (ports []*sidePort, err 
 	return ports, nil
 }
 
-// sideSource is where a side input comes from, by the exchange that its producers have.
+// sideSource returns the input port for a side input, with its producers' default exchange.
 func (b *builder) sideSource(s *translate.Step, p *sidePort) graph.Input {
 	in := b.input(p.from)
 	if p.panes {
@@ -65,7 +65,7 @@ func (b *builder) sideSource(s *translate.Step, p *sidePort) graph.Input {
 	return in
 }
 
-// side is a port that has all subtasks read a collection.
+// side returns an input port that broadcasts a side input to all subtasks.
 func (b *builder) side(s *translate.Step, p *sidePort) graph.Input {
 	in := b.sideSource(s, p)
 	in.Name = "side " + in.Name
@@ -75,36 +75,36 @@ func (b *builder) side(s *translate.Step, p *sidePort) graph.Input {
 	return in
 }
 
-// sideInputs are the side inputs of a stage: a part of it.
+// sideInputs is the stage feature that provides side inputs.
 //
-// Elements of the main input wait until those windows of the side inputs are whole that
-// belong to their own. The main input itself goes on, as it may have the source that the side
-// input has. In batch mode nothing waits: side inputs are read first.
+// A main input element is pushed back until its side input windows are ready. The main input itself is never blocked,
+// because it may share a source with the side input. In batch mode nothing is pushed back, because side inputs are read
+// first.
 type sideInputs struct {
 	o *stage
-	// next takes elements that need not wait any more.
+	// next receives the elements whose side inputs are ready.
 	next    func(Chunk) error
 	inputs  []*sideInput
 	by      map[sideName]*sideInput
 	waiting windowBuffers
 	header  coder.Header
-	// readyWindows are windows, as elements have them, for which all is there, if readyKnown says so. It
-	// spares a look for each element.
+	// readyWindows caches the encoded windows of the last ready element, if readyKnown is set. It saves a check for
+	// each element.
 	readyWindows []byte
 	readyKnown   bool
-	// swept is the watermark up to which windows were forgotten, lateness how long elements of
-	// the main input may still need one.
+	// swept is the watermark up to which side input windows have been evicted. lateness is the main input's allowed
+	// lateness, for which they are retained.
 	swept, lateness window.Time
-	// restored says that the job has started again, see behind.
+	// restored says that the job was restored from a checkpoint: see replaying.
 	restored bool
 }
 
-// sideInput is one of them, the receiver of its port.
+// sideInput is one side input, and the receiver of its port.
 type sideInput struct {
 	*sidePort
 	sideContent
 	s *sideInputs
-	// at is how far it has come.
+	// watermark is the side input's watermark.
 	at     window.Time
 	header coder.Header
 }
@@ -136,9 +136,9 @@ func (s *sideInputs) open(ctx *operator.Context) error {
 	return s.waiting.open(ctx, "waiting")
 }
 
-// behind reports whether a side input is yet to come again after a restart: its log says all that it
-// had before it tells the time. Until then timers wait, and what is left of a splittable function's
-// input. They may look up what was there before the restart.
+// replaying reports whether a side input is still being replayed after a restart. Its sideLog sends all stored elements
+// before the first watermark. Until then timers and residuals must wait, because they may read content from before the
+// restart.
 func (s *sideInputs) behind() bool {
 	if s == nil || !s.restored {
 		return false
@@ -149,7 +149,7 @@ func (s *sideInputs) behind() bool {
 	return s.restored
 }
 
-// has reports whether there is something of a window.
+// has reports whether the side input has content in window w.
 func (in *sideInput) has(w window.Window) bool {
 	return in.windows[string(appendWindow(nil, w))] != nil
 }
@@ -189,7 +189,7 @@ func (in *sideInput) take(data []byte) error {
 				return fmt.Errorf("side input %q: window of an element: %w", in.name, err)
 			}
 			if in.at > w.Last() {
-				// Late: a bundle that is open may have read the window.
+				// The element is late, and the open bundle may already have read the window.
 				if err := in.s.o.finish(); err != nil {
 					return err
 				}
@@ -203,19 +203,20 @@ func (in *sideInput) take(data []byte) error {
 	return nil
 }
 
-// advance tells how far a side input has come. What has waited for that goes on.
+// advance sets a side input's watermark, and releases the elements that waited for it.
 func (s *sideInputs) advance(p flow.Port, t flow.Time) error {
 	s.inputs[p-1].at = coder.MillisOf(t)
 	return s.release()
 }
 
-// release has those elements go on that need not wait any more.
+// release processes the pushed-back elements whose side inputs are now ready.
 func (s *sideInputs) release() error {
 	if s.o.batchMode {
 		return nil
 	}
 	for _, w := range s.waiting.windows(s.ready) {
-		// They hold the watermark, and what they look up, until the last one is in a bundle.
+		// Drop the buffer last: it holds the watermark, and so the side input windows, until all its elements are in a
+		// bundle.
 		if err := s.waiting.read(w, s.next); err != nil {
 			return err
 		}
@@ -223,18 +224,18 @@ func (s *sideInputs) release() error {
 	}
 	if s.o.open == nil {
 		s.sweep()
-		return s.o.finish() // timers have waited as well
+		return s.o.finish() // timers may have been waiting too
 	}
 	return nil
 }
 
-// ready reports whether all is there that elements of a window may look up.
+// ready reports whether all side inputs are ready for the main input window w.
 func (s *sideInputs) ready(w window.Window) bool {
 	for _, in := range s.inputs {
 		if in.at == window.MaxTime {
 			continue
 		}
-		// Where Beam defines no window the worker says so when it looks.
+		// If Beam defines no side input window, wait for the side input to end. The worker reports the error on access.
 		v, err := in.strategy.Fn.SideWindow(w)
 		if err != nil || in.at <= v.Last() && !(in.panes && in.has(v)) {
 			return false
@@ -243,7 +244,7 @@ func (s *sideInputs) ready(w window.Window) bool {
 	return true
 }
 
-// gone reports whether something was forgotten that elements of a window may look up.
+// evicted reports whether a side input window that the main input window w needs has been evicted.
 func (s *sideInputs) gone(w window.Window) bool {
 	for _, in := range s.inputs {
 		if in.global() {
@@ -256,12 +257,12 @@ func (s *sideInputs) gone(w window.Window) bool {
 	return false
 }
 
-// whole reports whether all is there that elements of any window may look up.
+// allReady reports whether all side inputs are ready for every window.
 func (s *sideInputs) whole() bool {
 	return s.o.batchMode || !slices.ContainsFunc(s.inputs, func(in *sideInput) bool { return in.at < window.MaxTime || !in.global() })
 }
 
-// admit returns those elements of a chunk that need not wait, and has the others wait.
+// admit returns the elements of a chunk whose side inputs are ready, and pushes back the others.
 func (s *sideInputs) admit(c Chunk) (Chunk, error) {
 	if s.whole() {
 		return c, nil
@@ -297,8 +298,8 @@ func (s *sideInputs) admit(c Chunk) (Chunk, error) {
 	return out, nil
 }
 
-// with adds the element c.Data[from:to] to a chunk that is made of c. Nothing is copied while
-// all of c is taken.
+// with appends the element c.Data[from:to] to out, which is a selection from c. It does not copy while out is a prefix
+// of c.
 func (out Chunk) with(c Chunk, from, to int) Chunk {
 	if len(out.Data) == from {
 		out.Data = c.Data[:to:to]
@@ -309,8 +310,8 @@ func (out Chunk) with(c Chunk, from, to int) Chunk {
 	return out
 }
 
-// sort reports whether an element goes on in all of its windows. Otherwise it waits in each of
-// them, or goes on from there at once, alone.
+// admitElement reports whether an element is ready in all its windows. Otherwise it explodes the windows, and
+// processes, pushes back or drops the element separately in each.
 func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 	own := s.o.from.Windowed.Part(1)
 	windows := s.header.Windows
@@ -328,7 +329,7 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 	}
 	group := s.waiting.first
 	if s.o.keys != nil {
-		// What a key has is with its key group, also after rescaling.
+		// Buffer the element in its key's key group, so that it follows the key on rescaling.
 		key, _, _, err := s.o.from.Value.Split(e[head:])
 		if err != nil {
 			return false, fmt.Errorf("collection %q: key of an element: %w", s.o.from.Name, err)
@@ -360,15 +361,14 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 	return false, nil
 }
 
-// sweep forgets windows that no element can look up any more: those of all that is to come, or
-// that waits, end later.
+// sweep evicts the side input windows that no future or pushed-back element can read.
 func (s *sideInputs) sweep() {
 	now := min(coder.MillisOf(s.o.held), s.waiting.hold())
 	if s.o.splittable != nil {
-		now = min(now, coder.MillisOf(s.o.splittable.hold())) // what is left has yet to look up its own
+		now = min(now, coder.MillisOf(s.o.splittable.hold())) // residuals still read their side inputs
 	}
 	if s.o.keys != nil {
-		now = min(now, coder.MillisOf(s.o.passed)) // and so have timers, which fire before the watermark goes on
+		now = min(now, coder.MillisOf(s.o.passed)) // so do timers, which fire before the output watermark advances
 	}
 	if s.o.batchMode || now <= s.swept {
 		return
@@ -388,22 +388,22 @@ func (s *sideInputs) sweep() {
 	}
 }
 
-// begin is of part.
+// begin implements feature.
 func (s *sideInputs) begin(*try) {}
 
-// end is of part.
+// end implements feature.
 func (s *sideInputs) end(*try) error { s.sweep(); return nil }
 
-// hold is of part.
+// hold implements feature.
 func (s *sideInputs) hold() flow.Time { return s.waiting.hold().Time() }
 
-// feed is of part.
+// feed implements feature.
 func (s *sideInputs) feed(_, _ flow.Time) error { return nil }
 
-// wake is of part.
+// wake implements feature.
 func (s *sideInputs) wake() flow.Time { return flow.MaxTime }
 
-// answer is of part.
+// serve implements feature.
 func (s *sideInputs) answer(q *fnapi.StateCall) bool {
 	r := s.reply(q.Request)
 	if r != nil {
@@ -412,7 +412,7 @@ func (s *sideInputs) answer(q *fnapi.StateCall) bool {
 	return r != nil
 }
 
-// reply is the answer to a question, nil if it is not about side inputs.
+// reply returns the response to a side input request, or nil for any other request.
 func (s *sideInputs) reply(q *fnpb.StateRequest) *fnpb.StateResponse {
 	var of interface {
 		GetTransformId() string

@@ -13,26 +13,25 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// sideLog stands in front of the broadcast of a side input, in jobs that go on from epochs. It
-// keeps what it hands on, in keyed state, and says all of it again after a restart. So a side
-// input is stored once, and only what is new of it at each epoch, however many subtasks read it;
-// they themselves keep nothing of it, and may be more or fewer than before.
+// sideLog is upstream of the broadcast of a side input in a checkpointed job. It stores what it forwards in keyed
+// state, and replays it after a restart. A side input is thus checkpointed once and incrementally, however many
+// subtasks read it. The readers checkpoint none of it, and can be rescaled freely.
 //
-// What is on port 1 has no elements: it tells how far all inputs have come of the stage that reads the
-// side input. Windows that nothing can look up any more are forgotten, at barriers, where all
-// subtasks have heard the same: until then the stage may have elements that wait.
+// Port 1 carries no elements, only the minimum watermark of all inputs of the reading stage. Windows that can no longer
+// be read are evicted at barriers, where all subtasks have seen the same watermarks; before that, the stage may still
+// have pushed-back elements.
 type sideLog struct {
 	operator.Base
 	from *sidePort
-	// later is how long after its end a window may still be looked up: by elements that are late,
-	// or wait for a window of another side input that ends later.
+	// retention is how long after its end a window may still be read: by late elements, or by elements that wait for a
+	// later window of another side input.
 	later  window.Time
 	out    operator.Output[Chunk]
 	header coder.Header
-	// chunks are what it has handed on, by the window that ends last in each.
+	// chunks stores the forwarded chunks, each under the end of its latest window.
 	chunks windowBuffers
 	replay bool
-	// at is how far all inputs have come.
+	// watermark is the watermark of port 1.
 	at window.Time
 }
 
@@ -61,7 +60,7 @@ func (o *sideLog) Open(ctx *operator.Context) error {
 	return o.chunks.open(ctx, "side input")
 }
 
-// ProcessingTime comes once after a restore, before anything else.
+// ProcessingTime replays the log. It is called once after a restore, before any input.
 func (o *sideLog) ProcessingTime(flow.Time) error {
 	if !o.replay {
 		return nil
@@ -80,7 +79,7 @@ func (o *sideLog) ProcessingTime(flow.Time) error {
 	return nil
 }
 
-// Receive keeps chunks and hands them on.
+// Receive stores chunks and forwards them.
 func (o *sideLog) Receive(b *flow.Batch[Chunk]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for _, c := range b.Values {
@@ -99,7 +98,7 @@ func (o *sideLog) Receive(b *flow.Batch[Chunk]) error {
 	return o.out.Send(b)
 }
 
-// keepPanes keeps of each window the latest pane.
+// storePanes stores the latest pane of each window.
 func (o *sideLog) keepPanes(data []byte) error {
 	for len(data) > 0 {
 		x, n, err := o.from.readPane(data, &o.header)
@@ -113,7 +112,7 @@ func (o *sideLog) keepPanes(data []byte) error {
 	return nil
 }
 
-// last is the end of the window that ends last in a chunk.
+// last returns the largest maximum timestamp of the windows in a chunk.
 func (o *sideLog) last(c Chunk) (last window.Time, err error) {
 	if o.from.global() {
 		return window.EndOfGlobal, nil
@@ -143,19 +142,19 @@ func (o *sideLog) last(c Chunk) (last window.Time, err error) {
 	return last, nil
 }
 
-// Aside is of operator.Sided.
+// Aside implements operator.Sided.
 func (o *sideLog) Aside(p flow.Port) bool { return p == 1 }
 
-// AsideFirst is of operator.Sided.
+// AsideFirst implements operator.Sided.
 func (o *sideLog) AsideFirst() bool { return false }
 
-// AsideWatermark notes how far all inputs are.
+// AsideWatermark records the watermark of the reading stage's inputs.
 func (o *sideLog) AsideWatermark(_ flow.Port, t flow.Time) error {
 	o.at = coder.MillisOf(t)
 	return nil
 }
 
-// Barrier forgets what nobody can look up any more.
+// Barrier evicts the windows that can no longer be read.
 func (o *sideLog) Barrier(flow.Barrier) ([]byte, error) {
 	for _, w := range o.chunks.windows(func(w window.Window) bool { return w.Last().Plus(o.later) < o.at }) {
 		o.chunks.drop(w)
@@ -163,15 +162,15 @@ func (o *sideLog) Barrier(flow.Barrier) ([]byte, error) {
 	return nil, nil
 }
 
-// clock hands on the time of a collection, and no chunk. In the global window time does not go by,
-// but comes to its end.
+// clock forwards a collection's watermark, but none of its elements. For the global window it forwards only the final
+// watermark.
 type clock struct {
 	operator.Base
 	global bool
 	out    operator.Output[Chunk]
 }
 
-// Watermark is of operator.Operator.
+// Watermark implements operator.Operator.
 func (o *clock) Watermark(t flow.Time) (flow.Time, error) {
 	if o.global && t < flow.MaxTime {
 		return flow.MinTime, nil
@@ -186,7 +185,7 @@ func (o *clock) Receive(b *flow.Batch[Chunk]) error {
 	return nil
 }
 
-// logged has the side inputs of a stage come from logs; ins are all its ports, the main one first.
+// addSideLogs routes a stage's side inputs through sideLogs. ins are all its input ports, the main input first.
 func (b *builder) logged(s *translate.Step, ports []*sidePort, ins []graph.Input) {
 	main := b.plan.Collections[s.Inputs[0]]
 	var clocks []graph.Edge
@@ -217,14 +216,14 @@ func (b *builder) logged(s *translate.Step, ports []*sidePort, ins []graph.Input
 			}
 			from = b.add(log).ID
 			if p.global() {
-				b.logs[p.from.ID] = from // which forgets nothing, whoever reads
+				b.logs[p.from.ID] = from // this log never evicts, so all readers can share it
 			}
 		}
 		ins[i+1].Edges = []graph.Edge{{From: from, Exchange: graph.Exchange{Kind: graph.Broadcast}}}
 	}
 }
 
-// clock tells the time of a collection, which comes from in, to all subtasks.
+// clock returns an edge that broadcasts the watermark of collection c, which is read from in.
 func (b *builder) clock(id string, in graph.Input, c *translate.Collection) graph.Edge {
 	at, ok := b.clocks[id]
 	if !ok {

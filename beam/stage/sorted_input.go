@@ -8,13 +8,13 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// sortedInput keeps elements until no earlier one can come, for functions that want those of each key
-// in the order of their times. It is keyed state, so that they may be many.
+// sortedInput implements RequiresTimeSortedInput: it buffers elements until no earlier one can arrive, and releases
+// each key's elements in timestamp order. It uses keyed state, so the buffer can be large.
 //
-// Event time is later for such a function by the allowed lateness: that long earlier elements may
-// come, and its timers have their places between the elements.
+// For such a DoFn, event time lags the input watermark by the allowed lateness, because earlier elements may arrive for
+// that long. Its timers fire in order between the elements.
 type sortedInput struct {
-	// at has the elements of a key and time, one behind the other, times when they are due.
+	// at has the concatenated elements of each key and timestamp. times orders them by timestamp.
 	at    *state.Cells[string, flow.Time, []byte]
 	times *state.Timers[string, struct{}]
 }
@@ -27,7 +27,7 @@ func (q *sortedInput) open(s state.Store, op flow.OperatorID) (err error) {
 	return err
 }
 
-// add keeps an element.
+// add buffers an element.
 func (q *sortedInput) add(o stateKey, at flow.Time, element []byte) {
 	v, fresh := q.at.Ref(o.hash, o.key, at)
 	*v = append(*v, element...)
@@ -36,8 +36,7 @@ func (q *sortedInput) add(o stateKey, at flow.Time, element []byte) {
 	}
 }
 
-// next takes out the elements of the earliest time and one of its keys, if that time is not after
-// upTo.
+// next removes and returns one key's elements with the earliest timestamp, unless that is after upTo.
 func (q *sortedInput) next(upTo flow.Time) (o stateKey, elements []byte, ok bool) {
 	h, key, _, at, ok := q.times.Pop(upTo)
 	if !ok {
@@ -50,7 +49,7 @@ func (q *sortedInput) next(upTo flow.Time) (o stateKey, elements []byte, ok bool
 	return stateKey{h, key}, elements, true
 }
 
-// hold is the earliest time that is waiting.
+// hold returns the earliest buffered timestamp.
 func (q *sortedInput) hold() flow.Time {
 	if at, ok := q.times.Next(); ok {
 		return at
@@ -58,15 +57,14 @@ func (q *sortedInput) hold() flow.Time {
 	return flow.MaxTime
 }
 
-// sendSorted puts elements into the bundle that nothing can come before any more: neither another
-// element nor a timer.
+// sendSorted puts into the bundle the elements that no other element or timer can still precede.
 func (k *keys) sendSorted() (some bool, err error) {
 	upTo := k.input.Time()
 	if upTo == flow.MinTime {
 		return false, nil
 	}
 	if upTo != flow.MaxTime {
-		upTo-- // more may come of this very time
+		upTo-- // more elements with exactly this timestamp may arrive
 	}
 	if at, ok := k.timers.event.Next(); ok {
 		upTo = min(upTo, at)
@@ -85,7 +83,7 @@ func (k *keys) sendSorted() (some bool, err error) {
 	return some, nil
 }
 
-// time is event time as the function has it, when the input's watermark is at.
+// eventTime returns the DoFn's event time for the input watermark at.
 func (k *keys) time(at flow.Time) coder.Millis {
 	m := coder.MillisOf(at)
 	if k.sorted != nil && m > coder.MinMillis && m < coder.MaxMillis {

@@ -11,37 +11,42 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// How long a barrier waits for the end of a bundle before the worker is asked to split it. It
-// is asked again after longer and longer, since it may be where it can't.
+// The range of the delay before a barrier asks the worker to split the open bundle. The request is repeated with
+// backoff, because the worker may be at a point where it cannot split.
 const (
 	splitWait     = 100 * time.Millisecond
 	splitWaitMost = 5 * time.Second
 )
 
-// splittable is the part of a stage whose first transform is a splittable function. An element
-// of its input may take long, or for ever, and may go on later: such a stage waits for its
-// worker at barriers only, and there asks it to give back what it has not done. All that is yet
-// to be done, and input that comes while the worker is busy, is in residuals.
+// splittable is the feature of a stage whose first transform is a splittable DoFn.
+//
+// An element may take long or never finish, so the stage does not block on its worker except at a barrier. There it
+// asks the worker to checkpoint the bundle with a split. All remaining work, including input that arrives while the
+// worker is busy, is stored in residuals.
+//
+// Every restriction is therefore processed exactly once: a bundle's output and its residuals are committed together
+// when it succeeds, a failed attempt's splits are discarded and its whole input retried, and a checkpoint contains the
+// residuals of exactly the bundles whose output precedes the barrier. Each residual holds the watermark until it has
+// been processed.
 type splittable struct {
 	o         *stage
-	source    string // the transform that brings the input
+	source    string // the id of the data source transform
 	residuals residuals
-	// stopping says that the job is to end: restrictions are truncated before they are
-	// processed.
+	// draining says that the job is being drained, so restrictions are truncated before they are processed.
 	stopping bool
 
-	// Of the bundle that is open:
-	closed   bool // it gets no more input
-	last     bool // its restrictions end, as they are truncated
-	asked    bool // the worker is to answer a split
+	// The state of the open bundle:
+	closed   bool // its input is closed
+	last     bool // its restrictions have been truncated
+	asked    bool // a split request is outstanding
 	ended    *event
 	returned returned
-	later    []delayed // of a worker that has ended well
+	later    []delayed // the residuals of a successful attempt
 }
 
 func (s *splittable) open(ctx *operator.Context) error { return s.residuals.open(ctx) }
 
-// begin is of part.
+// begin implements feature.
 func (s *splittable) begin(*try) {
 	s.asked = false
 	s.ended = nil
@@ -49,16 +54,16 @@ func (s *splittable) begin(*try) {
 	s.later = nil
 }
 
-// answer is of part.
+// serve implements feature.
 func (s *splittable) answer(*fnapi.StateCall) bool { return false }
 
-// hold is of part.
+// hold implements feature.
 func (s *splittable) hold() flow.Time { return s.residuals.holds.Bound(coder.MaxMillis).Time() }
 
-// feed is of part. Nobody waits for the end of what is left: see tick.
+// feed implements feature. It adds nothing, because finish must not wait for residuals: tick resumes them.
 func (s *splittable) feed(_, _ flow.Time) error { return nil }
 
-// wake is of part.
+// wake implements feature.
 func (s *splittable) wake() flow.Time {
 	if at, ok := s.residuals.due.Next(); ok {
 		return at
@@ -66,7 +71,7 @@ func (s *splittable) wake() flow.Time {
 	return flow.MaxTime
 }
 
-// end is of part: it keeps what is left to do.
+// end stores the bundle's residuals.
 func (s *splittable) end(*try) error {
 	for _, d := range s.later {
 		s.residuals.add(d.residual, d.due)
@@ -76,8 +81,8 @@ func (s *splittable) end(*try) error {
 	return nil
 }
 
-// receive puts a chunk into the bundle, or keeps it until the worker has time. In batch mode it
-// waits until then, as nobody waits for a barrier.
+// receive puts a chunk into the bundle, or stores it as a residual while the worker is busy. In batch mode it blocks
+// instead, because there is no barrier to delay.
 func (s *splittable) receive(c Chunk) error {
 	o := s.o
 	if o.open != nil && s.closed && o.batchMode {
@@ -98,7 +103,7 @@ func (s *splittable) receive(c Chunk) error {
 	return nil
 }
 
-// take puts a chunk into the bundle, and ends its input when it is full.
+// take puts a chunk into the bundle, and closes the bundle's input when it is full.
 func (s *splittable) take(of *work, c Chunk) error {
 	o := s.o
 	if o.open == nil {
@@ -114,10 +119,10 @@ func (s *splittable) take(of *work, c Chunk) error {
 	if r.try.done || r.elements >= o.opt.BundleElements || r.bytes >= o.opt.BundleBytes {
 		s.close()
 	}
-	return s.step() // it may have ended while there was no room for more
+	return s.step() // the attempt may have ended during backpressure
 }
 
-// close ends the input of the bundle. That the worker has ended too comes by mail.
+// close closes the bundle's input. The worker's completion arrives through the mailbox.
 func (s *splittable) close() {
 	if s.closed {
 		return
@@ -128,7 +133,7 @@ func (s *splittable) close() {
 	}
 }
 
-// step goes on when the worker has ended.
+// step commits or retries the open bundle if its attempt has ended.
 func (s *splittable) step() error {
 	o := s.o
 	for o.open != nil && o.open.try.done && !o.busy && !o.sending {
@@ -153,7 +158,7 @@ func (s *splittable) step() error {
 	return nil
 }
 
-// tick begins a bundle of what has become due, or looks at the one that is open.
+// tick starts a bundle of due residuals, or closes the open bundle once it reaches Options.BundleAge.
 func (s *splittable) tick(now flow.Time) error {
 	o := s.o
 	if o.open == nil {
@@ -165,14 +170,14 @@ func (s *splittable) tick(now flow.Time) error {
 	}
 	s.close()
 	if o.step.Stage.Unbounded && o.open.of == o.work {
-		// What has come out is wanted, and the watermark.
+		// Checkpoint the bundle, to emit its output and advance the watermark.
 		s.split()
 		o.Task.WakeAt(o, now.Add(o.opt.BundleAge))
 	}
 	return nil
 }
 
-// resume begins a bundle of what is due, if anything is.
+// resume starts a bundle of the due residuals, if there are any.
 func (s *splittable) resume(now flow.Time) error {
 	o := s.o
 	for !s.closed && !o.sides.behind() {
@@ -197,10 +202,10 @@ func (s *splittable) resume(now flow.Time) error {
 	if o.open != nil {
 		return nil
 	}
-	return o.settle() // nothing may be left of what held the watermark
+	return o.settle() // the residuals that held the watermark may be gone
 }
 
-// split asks the worker to give back what it has not done.
+// split asks the worker to checkpoint: to return all unprocessed work.
 func (s *splittable) split() {
 	r := s.o.open
 	t := r.try
@@ -214,11 +219,11 @@ func (s *splittable) split() {
 	})
 }
 
-// answered takes the answer to a split. The bundle may have ended before it came.
+// onSplitResponse handles a split response. The bundle may have ended before it arrived.
 func (s *splittable) answered(r *bundle, t *try, e *event) {
 	s.asked = false
 	if e.err != nil {
-		// It can't now. If it has failed, that comes with the end.
+		// The worker cannot split now. If the bundle has failed, its final response says so.
 		s.o.Log.Debug("a worker could not split a bundle", "stage", s.o.step.Name, "error", e.err)
 	} else if err := s.returned.split(e.returned, s.source); err != nil {
 		t.fail(err)
@@ -229,7 +234,7 @@ func (s *splittable) answered(r *bundle, t *try, e *event) {
 	}
 }
 
-// check finds what is left to do after a bundle that has ended well.
+// check computes the residuals of a successful attempt.
 func (s *splittable) check(r *bundle, res *fnapi.Result) (err error) {
 	if r.of != s.o.work {
 		return s.truncated(r, res)
@@ -244,7 +249,7 @@ func (s *splittable) check(r *bundle, res *fnapi.Result) (err error) {
 	return err
 }
 
-// await waits for the end of the bundle, for a barrier.
+// await waits for the bundle to end, as a barrier requires, and requests splits until it does.
 func (s *splittable) await(t *try) error {
 	o := s.o
 	if o.batchMode || t.of != o.work {

@@ -9,18 +9,17 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// stableInput stands in front of a stage that wants stable input: one that writes to the world outside
-// and, tried again, must see the very same elements. It keeps what comes, in keyed state, until the
-// epoch is committed that has it. What goes on from here is thus the same after any failure.
+// stableInput implements RequiresStableInput, for a DoFn with external side effects that must see exactly the same
+// elements when it is retried. It runs upstream of the stage, and buffers elements in keyed state until the checkpoint
+// that contains them has completed. Its output is therefore the same after any failure.
 type stableInput struct {
 	operator.Base
 	out    operator.Output[Chunk]
 	chunks windowBuffers
-	// sealed are the buffers of epochs that are not committed, open is the number of the one that
-	// grows.
+	// uncommitted has the buffers of checkpoints that have not completed. open is the number of the current buffer.
 	sealed []epochBuffer
 	open   int64
-	// at is the watermark of the input, told what was passed on of it.
+	// input and output are the watermarks.
 	at, told flow.Time
 }
 
@@ -29,14 +28,14 @@ type epochBuffer struct {
 	w     window.Window
 }
 
-// epochWindow is the window under which the buffer of an epoch lies.
+// epochWindow returns the window under which buffer n is stored.
 func epochWindow(n int64) window.Window { return window.Span(window.Time(n), window.Time(n+1)) }
 
-// stableInput has a collection go through a stableInput for one stage.
+// stableInput routes a collection through a stableInput operator for one stage.
 func (b *builder) stableInput(s *translate.Step, c *translate.Collection) *translate.Collection {
 	o := b.add(&graph.Operator{
 		Name: s.Name + "/stable input", Kind: "stable input", Inputs: []graph.Input{b.input(c)}, Outputs: []graph.Output{chunks(c.Name)},
-		NoChain: true, // see run
+		NoChain: true, // see builder.run
 		Impl:    &operator.Impl{New: func() operator.Operator { return &stableInput{at: flow.MinTime, told: flow.MinTime} }},
 	})
 	held := *c
@@ -56,7 +55,7 @@ func (o *stableInput) Open(ctx *operator.Context) error {
 		return err
 	}
 	for _, w := range o.chunks.windows(func(window.Window) bool { return true }) {
-		o.sealed = append(o.sealed, epochBuffer{ctx.Restored, w}) // they come from a committed epoch
+		o.sealed = append(o.sealed, epochBuffer{ctx.Restored, w}) // they were restored from a completed checkpoint
 		o.open = max(o.open, int64(w.Start)+1)
 	}
 	if len(o.sealed) > 0 {
@@ -65,10 +64,10 @@ func (o *stableInput) Open(ctx *operator.Context) error {
 	return nil
 }
 
-// ProcessingTime comes once after a restore that found something.
+// ProcessingTime releases the restored buffers. It is called once, after a restore that found any.
 func (o *stableInput) ProcessingTime(flow.Time) error { return o.Committed(o.Restored) }
 
-// Receive keeps chunks. None of their elements that is not late already is before the watermark.
+// Receive buffers chunks, with a hold at the input watermark: only late elements are earlier.
 func (o *stableInput) Receive(b *flow.Batch[Chunk]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for _, c := range b.Values {
@@ -77,7 +76,7 @@ func (o *stableInput) Receive(b *flow.Batch[Chunk]) error {
 	return nil
 }
 
-// Watermark holds t back for what is kept.
+// Watermark holds the watermark back for buffered elements.
 func (o *stableInput) Watermark(t flow.Time) (flow.Time, error) {
 	o.at = t
 	return o.passed(), nil
@@ -88,7 +87,7 @@ func (o *stableInput) passed() flow.Time {
 	return o.told
 }
 
-// Barrier seals what has come since the last one.
+// Barrier assigns the current buffer to the barrier's checkpoint.
 func (o *stableInput) Barrier(b flow.Barrier) ([]byte, error) {
 	if w := epochWindow(o.open); o.chunks.buffers[w] != nil {
 		o.sealed = append(o.sealed, epochBuffer{b.Epoch, w})
@@ -97,7 +96,7 @@ func (o *stableInput) Barrier(b flow.Barrier) ([]byte, error) {
 	return nil, nil
 }
 
-// Committed hands on what the epochs up to e have.
+// Committed emits the buffers of all checkpoints up to e.
 func (o *stableInput) Committed(e flow.Epoch) error {
 	done := 0
 	var b flow.Batch[Chunk]
@@ -122,5 +121,5 @@ func (o *stableInput) Committed(e flow.Epoch) error {
 	return o.Task.Advance(o, o.passed())
 }
 
-// Holding reports whether something waits for its epoch: the task is not at its end.
+// Holding reports whether elements await a checkpoint, in which case the task must not finish.
 func (o *stableInput) Holding() bool { return len(o.chunks.buffers) > 0 }

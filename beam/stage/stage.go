@@ -15,26 +15,26 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// work is what all subtasks of a stage share.
+// stageSpec is the configuration that all subtasks of a stage share.
 type work struct {
 	opt        *Options
 	id         flow.OperatorID
 	step       *translate.Step
 	bundle     *translate.Bundle
 	env        *pipepb.Environment
-	from       *translate.Collection // the input
+	from       *translate.Collection // the main input
 	sides      []*sidePort
-	lazyGroups bool           // large groups come without their values
-	coders     []*coder.Coder // of whole elements, by outlet
-	outlets    map[string]int // by the transform that stands for the runner
-	shards     int            // of a try
-	// strategy is that of the input's windows, of a stage with state or timers.
+	lazyGroups bool           // large groups arrive as state-backed iterables
+	coders     []*coder.Coder // the windowed value coders, by outlet
+	outlets    map[string]int // by data sink transform id
+	shards     int            // per attempt
+	// strategy is the input's windowing strategy. It is set only for a keyed stage.
 	strategy *window.Strategy
-	// splits says that the first transform can be split; truncate is the work that ends what
-	// it splits, nil where workers can't.
+	// splits says that the first transform is a splittable DoFn. truncate is the spec of the bundle that truncates its
+	// restrictions, or nil if the SDK cannot truncate.
 	splits   bool
 	truncate *work
-	// testClock says that a test stream drives the job's clock.
+	// testClock says that a TestStream drives the job's clock.
 	testClock bool
 
 	once sync.Once
@@ -42,8 +42,8 @@ type work struct {
 	err  error
 }
 
-// descriptor is what workers are told of the stage. It is made when it is first needed:
-// where the services are is not known where a graph is only looked at.
+// descriptor returns the stage's bundle descriptor. It is built lazily, because the services' address is not known when
+// a graph is only inspected.
 func (w *work) descriptor() (*fnapi.Descriptor, error) {
 	w.once.Do(func() {
 		d := w.bundle.Descriptor(string(w.id), w.opt.Workers.services.Endpoint())
@@ -52,36 +52,40 @@ func (w *work) descriptor() (*fnapi.Descriptor, error) {
 	return w.desc, w.err
 }
 
-// stage has workers run the user's code on what comes in, in bundles.
+// stage is the operator that runs a fused stage: it sends its input to SDK workers in bundles.
+//
+// It has at most one open bundle, and ends that bundle before each barrier. A checkpoint therefore covers only whole
+// bundles, and never needs state from a worker. The output watermark is held while a bundle is open, so that the
+// bundle's output does not become late. See bundle for retries.
 type stage struct {
 	operator.Base
 	*work
 	outs  []operator.Output[Chunk]
 	parts []part
-	// sides, keys and sdf are among the parts: nil where there are no side inputs, where the
-	// input does not come by key, and where nothing can be split.
+	// sides, keys and splittable are also in features. Each is nil if the stage lacks that feature.
 	sides       *sideInputs
-	largeGroups *largeGroups // a part as well, nil where groups come whole
+	largeGroups *largeGroups // also a feature; nil if groups arrive whole
 	keys        *keys
 	splittable  *splittable
-	// open is the bundle under way, or nil.
+	// open is the open bundle, or nil.
 	open *bundle
-	// busy says that a call here waits for the worker: it is not to end the bundle.
+	// busy says that a call is waiting for the worker, so nested calls from the mailbox must not end the bundle.
 	busy bool
-	// passed is the watermark that was passed on, held the one that waits for the bundle.
+	// outputWatermark is the last emitted watermark. inputWatermark may be ahead of it while a bundle is open.
 	passed, held flow.Time
-	ended        bool // all input has
-	// stands says that a test stream drives the job's clock, and has not let it go: timers in processing time wait for it.
-	// Its first barriers with a time come before the last one without.
+	ended        bool // all input has ended
+	// clockFrozen says that a TestStream drives the job's clock and has not released it, so processing-time timers wait
+	// for it. clockSeen says that a barrier has carried the TestStream's time; the next barrier without a time releases
+	// the clock.
 	clockStands, clockStood bool
-	// sending says that output is on its way to the operators behind: what comes from the
-	// worker meanwhile stays where its bytes are counted.
+	// sending says that output is being sent downstream. Meanwhile the worker's events stay in the queue, where their
+	// bytes count against its budget.
 	sending       bool
 	mail          func() error
 	batch         flow.Batch[Chunk]
 	finalizations finalizations
 	counts        epochMetrics
-	// batchMode says that no epoch comes: the job is in batch mode.
+	// batchMode says that the job runs in batch mode, without checkpoints.
 	batchMode bool
 }
 
@@ -106,7 +110,7 @@ func newStage(w *work) *stage {
 	return o
 }
 
-// newBatchStage makes a stage of batch mode.
+// newBatchStage returns a stage for batch mode.
 func newBatchStage(w *work) *stage {
 	o := newStage(w)
 	o.batchMode = true
@@ -125,13 +129,13 @@ func (o *stage) Inlet(p flow.Port) any {
 	return nil
 }
 
-// Aside says that side inputs stand aside.
+// Aside reports whether p is a side input port.
 func (o *stage) Aside(p flow.Port) bool { return p > 0 }
 
-// AsideFirst has them read first in batch mode.
+// AsideFirst makes the task read side inputs first in batch mode.
 func (o *stage) AsideFirst() bool { return o.batchMode }
 
-// AsideWatermark tells how far a side input has come.
+// AsideWatermark receives the watermark of a side input.
 func (o *stage) AsideWatermark(p flow.Port, t flow.Time) error { return o.sides.advance(p, t) }
 
 func (o *stage) Outlet(p flow.Outlet) operator.Attacher {
@@ -169,7 +173,7 @@ func (o *stage) Open(ctx *operator.Context) error {
 	return nil
 }
 
-// handleMail takes what has come from a worker.
+// handleMail handles the queued events from the worker.
 func (o *stage) handleMail() error {
 	if err := o.drain(); err != nil || o.splittable == nil {
 		return err
@@ -207,7 +211,7 @@ func (o *stage) Receive(b *flow.Batch[Chunk]) error {
 	return nil
 }
 
-// take puts a piece of so many elements into the bundle, and ends it if it is full.
+// take puts a piece of count elements into the bundle, and ends the bundle if it is full.
 func (o *stage) take(p piece, count int) error {
 	if o.splittable != nil {
 		return o.splittable.receive(Chunk{Data: p.data, Count: int32(count)})
@@ -221,7 +225,7 @@ func (o *stage) take(p piece, count int) error {
 	return nil
 }
 
-// put puts a piece into the bundle that is open, or begins one.
+// put puts a piece into the open bundle, and opens one if necessary.
 func (o *stage) put(p piece, count int) error {
 	if o.open == nil {
 		if err := o.begin(o.work); err != nil {
@@ -235,7 +239,7 @@ func (o *stage) put(p piece, count int) error {
 	return o.send(r.try, p)
 }
 
-// Watermark holds t back while a bundle is open: what comes out of it may be before t.
+// Watermark holds t back while a bundle is open, because the bundle's output may be earlier than t.
 func (o *stage) Watermark(t flow.Time) (flow.Time, error) {
 	o.held = t
 	if o.open != nil && (t != flow.MaxTime || o.splittable != nil) {
@@ -245,7 +249,7 @@ func (o *stage) Watermark(t flow.Time) (flow.Time, error) {
 	return o.passed, err
 }
 
-// pass lets the watermark go on as far as the stage's parts allow. It never goes back.
+// advanceWatermark advances the output watermark as far as the features' holds allow. It never decreases.
 func (o *stage) pass() error {
 	t := o.held
 	for _, p := range o.parts {
@@ -261,13 +265,12 @@ func (o *stage) pass() error {
 // Holding reports whether a bundle is open.
 func (o *stage) Holding() bool { return o.open != nil }
 
-// Plans reports whether something is left to split, or, when all input has ended, whether
-// anything will be due in processing time.
+// Plans reports whether the stage has residuals or, after all input has ended, pending processing-time work.
 func (o *stage) Plans() bool {
 	return o.splittable != nil && o.splittable.residuals.len() > 0 || o.ended && o.next() != flow.MaxTime
 }
 
-// Idle ends the bundle, since nothing more is there to be put into it.
+// Idle ends the bundle, because no more input is available.
 func (o *stage) Idle() error {
 	if o.open == nil || o.busy || o.sending {
 		return nil
@@ -279,7 +282,7 @@ func (o *stage) Idle() error {
 	return o.finish()
 }
 
-// ProcessingTime ends a bundle that has become old, or holds up what is due.
+// ProcessingTime ends a bundle that has reached Options.BundleAge, or that delays due timers.
 func (o *stage) ProcessingTime(now flow.Time) error {
 	if o.splittable != nil {
 		return o.splittable.tick(now)
@@ -291,14 +294,14 @@ func (o *stage) ProcessingTime(now flow.Time) error {
 	return o.finish()
 }
 
-// next is when the stage has something to do in processing time, flow.MaxTime if it has not.
+// next returns the processing time at which the stage next has work, or flow.MaxTime.
 func (o *stage) next() flow.Time {
 	at := flow.MaxTime
 	if o.open != nil {
 		at = o.open.started.Add(o.opt.BundleAge)
 	}
 	if o.sides.behind() {
-		return at // the rest waits for them
+		return at // timers and residuals wait for the replay
 	}
 	for _, p := range o.parts {
 		at = min(at, p.wake())
@@ -306,7 +309,7 @@ func (o *stage) next() flow.Time {
 	return at
 }
 
-// Barrier ends the bundle, so that nothing is under way in any epoch's snapshot.
+// Barrier ends the bundle, so that nothing is in flight in a checkpoint.
 func (o *stage) Barrier(b flow.Barrier) ([]byte, error) {
 	o.clockStood = o.clockStood || b.Clock != 0
 	o.clockStands = o.testClock && (b.Clock != 0 || !o.clockStood)
@@ -320,11 +323,11 @@ func (o *stage) Barrier(b flow.Barrier) ([]byte, error) {
 	return o.counts.barrier()
 }
 
-// EndInput ends the last bundle, unless that may take long. Timers in processing time fire then; what is left
-// undone until a time comes when that has come, see Plans.
+// EndInput ends the last bundle, unless the stage is splittable, whose bundle may take long. Processing-time timers
+// then fire. Work that is scheduled for later runs at its time: see Plans.
 func (o *stage) EndInput(p flow.Port) error {
 	if p != 0 {
-		return nil // of a side input
+		return nil // a side input has ended
 	}
 	o.ended = true
 	if o.open != nil && o.splittable != nil {
@@ -333,7 +336,7 @@ func (o *stage) EndInput(p flow.Port) error {
 	return o.finish()
 }
 
-// Committed tells workers that what they have put out is safe.
+// Committed finalises the bundles of a completed checkpoint.
 func (o *stage) Committed(e flow.Epoch) error {
 	o.finalize(e)
 	return nil
@@ -347,7 +350,7 @@ func (o *stage) finalize(e flow.Epoch) {
 	})
 }
 
-// Close gives up the bundle that is open.
+// Close abandons the open bundle.
 func (o *stage) Close() (err error) {
 	if o.open != nil {
 		err = o.open.try.abandon(fmt.Errorf("stage %q: its task has ended", o.step.Name))
@@ -359,8 +362,8 @@ func (o *stage) Close() (err error) {
 	return err
 }
 
-// blamed says of an error that comes by mail whose it is: it does not come through the
-// chain, so nobody else knows.
+// attribute adds this operator to an error from the mailbox. Such an error does not pass through the operator chain,
+// which would otherwise do so.
 func (o *stage) blamed(err error) error {
 	if err == nil {
 		return nil

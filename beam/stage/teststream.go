@@ -13,28 +13,28 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// testStream is a source that plays events one after the other: each when all that came of
-// those before has gone through the whole job. The job's clock stands, and moves by events
-// only. The begin of time is that of the job's first attempt.
+// testStream is the source for Beam's TestStream. It plays each event only after the effects of the previous ones have
+// propagated through the whole job. The job's clock is frozen, and only events advance it. It starts at the time of the
+// job's first attempt.
 //
-//	source ──► one operator for each output ──► its readers
+//	source ──► one operator for each output ──► its consumers
 //
-// The outputs have watermarks of their own, and the engine has one for each operator. So a
-// watermark is a record until it has come to its output's operator.
+// Each output has its own watermark, but the engine has one per operator. A watermark therefore travels as a record
+// until it reaches its output's operator.
 type testStream struct {
 	step    *translate.Step
 	events  []testEvent
-	service string // where the events come from, if they are not in the pipeline
+	service string // the address of the TestStreamService, if the events are not in the pipeline
 	outputs int
 }
 
-// testEvent is an event: records, or how far the clock moves.
+// testEvent is an event: records, or an advance of the clock.
 type testEvent struct {
 	plays   []testRecord
 	advance coder.Millis
 }
 
-// testRecord is elements for an output of a test stream, or its watermark where there are none.
+// testRecord carries elements for one output of a TestStream or, if Count is 0, that output's watermark.
 type testRecord struct {
 	Output    int32     `msgpack:"o"`
 	Count     int32     `msgpack:"n"`
@@ -44,7 +44,7 @@ type testRecord struct {
 
 const testRecordType = "stage.play"
 
-// testStream adds a test stream.
+// testStream adds a TestStream.
 func (b *builder) testStream(s *translate.Step) error {
 	t := &testStream{step: s, outputs: len(s.Outputs), service: s.Test.GetEndpoint().GetUrl()}
 	for _, e := range s.Test.GetEvents() {
@@ -70,12 +70,12 @@ func (b *builder) testStream(s *translate.Step) error {
 	return nil
 }
 
-// output is the place of an output by its tag, -1 if nobody reads it.
+// output returns the index of the output with the given tag, or -1 if it has no consumer.
 func (t *testStream) output(tag string) int {
 	return slices.Index(t.step.Outputs, t.step.Tags[tag])
 }
 
-// eventOf reads an event of the model; output is that of a testStream.
+// eventOf converts an event proto. output is testStream.output.
 func eventOf(e *pipepb.TestStreamPayload_Event, output func(tag string) int) testEvent {
 	switch e := e.GetEvent().(type) {
 	case *pipepb.TestStreamPayload_Event_ElementEvent:
@@ -92,7 +92,7 @@ func eventOf(e *pipepb.TestStreamPayload_Event, output func(tag string) int) tes
 	return testEvent{}
 }
 
-// elementsOf makes elements of the global window, in chunks.
+// elementsOf encodes elements in the global window, in chunks.
 func elementsOf(output int32, all []*pipepb.TestStreamPayload_TimestampedElement) (plays []testRecord) {
 	p := testRecord{Output: output}
 	for i, e := range all {
@@ -107,15 +107,15 @@ func elementsOf(output int32, all []*pipepb.TestStreamPayload_TimestampedElement
 	return plays
 }
 
-// Info is of operator.Source.
+// Info implements operator.Source.
 func (*testStream) Info() operator.SourceInfo {
 	return operator.SourceInfo{Kind: "test stream", Unbounded: true, Assign: operator.AssignOnDemand}
 }
 
-// Enumerator finds one split.
+// Enumerator returns the enumerator of the single split.
 func (*testStream) Enumerator() (operator.Enumerator, error) { return &oneSplit{id: testSplit}, nil }
 
-// Reader is of operator.Source.
+// Reader implements operator.Source.
 func (t *testStream) Reader(ctx *operator.ReaderContext) (operator.Reader[testRecord], error) {
 	r := &testReader{script: &listedEvents{t.events}, now: ctx.Now, marks: make([]flow.Time, t.outputs)}
 	if t.service != "" {
@@ -124,10 +124,10 @@ func (t *testStream) Reader(ctx *operator.ReaderContext) (operator.Reader[testRe
 	return r, nil
 }
 
-// testSplit is the id of the one split. It is stored.
+// testSplit is the id of the single split. It is stored in checkpoints.
 const testSplit = "events"
 
-// testOutput is an output of a test stream.
+// testOutput is the operator for one output of a TestStream.
 type testOutput struct {
 	operator.Base
 	output int32
@@ -145,7 +145,7 @@ func (o *testOutput) Open(ctx *operator.Context) error {
 	return o.Base.Open(ctx)
 }
 
-// Receive takes what is for the output.
+// Receive handles the records for this output.
 func (o *testOutput) Receive(b *flow.Batch[testRecord]) error {
 	for i := range b.Values {
 		p := &b.Values[i]
@@ -176,7 +176,7 @@ func (o *testOutput) flush() error {
 	return err
 }
 
-// Watermark is that of the events, until the source has ended.
+// Watermark returns the watermark that the events have set, until the source ends.
 func (o *testOutput) Watermark(t flow.Time) (flow.Time, error) {
 	if t == flow.MaxTime {
 		o.passed = t

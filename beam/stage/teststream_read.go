@@ -10,14 +10,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// script is where a reader gets the events from.
+// eventSource supplies the events of a TestStream.
 type script interface {
-	// next is the next event: not ok while it is not there, over when there is none.
+	// next returns the next event. ok is false if it is not available yet, and over is true if there are no more.
 	next() (e testEvent, over, ok bool, err error)
 	close()
 }
 
-// listedEvents are events that are in the pipeline.
+// listedEvents supplies the events that are embedded in the pipeline.
 type listedEvents struct{ left []testEvent }
 
 func (l *listedEvents) next() (e testEvent, over, ok bool, _ error) {
@@ -31,25 +31,24 @@ func (l *listedEvents) next() (e testEvent, over, ok bool, _ error) {
 
 func (*listedEvents) close() {}
 
-// testReader plays the events. Behind the last of them it ends all outputs, and then lets the
-// clock go: timers that are still set have their time.
+// testReader plays the events. After the last one it advances all outputs to the final watermark, and then releases the
+// clock, so that remaining processing-time timers can fire.
 type testReader struct {
 	script
 	now func() flow.Time
 	has bool
-	// played is how many events were, the end of all outputs included. The first skip of them
-	// were played before: they only say where outputs and the clock are.
+	// played counts the events played, including the final watermark. The first skip events were played before a
+	// restore, and are replayed only to recover the watermarks and the clock.
 	played, skip int
-	// started is where the clock has stood at first, 0 before.
+	// started is the clock's initial time, or 0 before the first read.
 	started, clock coder.Millis
-	marks          []flow.Time // of the outputs
-	told           bool        // the clock stands, and outputs know their watermarks
+	marks          []flow.Time // by output
+	told           bool        // the clock has been frozen, and the initial watermarks sent
 	ended          bool        // the last event was played
-	freed          bool        // time passes again
+	freed          bool        // the clock has been released
 }
 
-// farthest is the end of time for the clock. There are times behind it, so that what counts
-// from there can go on.
+// maxClock is the latest time of the clock. It leaves headroom, so that delays can still be added to it.
 const farthest = coder.MaxMillis / 2
 
 func (r *testReader) Add(s operator.Split) error {
@@ -74,7 +73,7 @@ func (r *testReader) Add(s operator.Split) error {
 	return nil
 }
 
-// step takes the next event, if it is there.
+// step consumes the next event, if it is available.
 func (r *testReader) step() (plays []testRecord, ok bool, err error) {
 	e, over, ok, err := r.next()
 	if err != nil || !ok {
@@ -94,7 +93,7 @@ func (r *testReader) step() (plays []testRecord, ok bool, err error) {
 	return e.plays, true, nil
 }
 
-// watermarks tells the outputs theirs, which are least at least.
+// watermarks returns a watermark record for each output, raised to at least least.
 func (r *testReader) watermarks(least flow.Time) (all []testRecord) {
 	for i := range r.marks {
 		r.marks[i] = max(r.marks[i], least)

@@ -16,11 +16,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// eventsOf is the call by which a TestStreamService gives its events, from the first one on.
+// eventsMethod is the RPC with which a TestStreamService streams its events, always from the first.
 const eventsOf = "/org.apache.beam.model.interactive.v1.TestStreamService/Events"
 
-// servedEvents are events that come from a service, as Python's interactive runner has one. They are
-// asked for when the first is wanted; few wait here, the others there.
+// servedEvents supplies events from a TestStreamService, such as that of Python's interactive runner. The RPC starts on
+// first use. Only a few events are buffered; flow control holds back the others.
 type servedEvents struct {
 	t    *testStream
 	ctx  context.Context
@@ -29,8 +29,8 @@ type servedEvents struct {
 	once sync.Once
 	done sync.WaitGroup
 
-	events chan testEvent // closed behind the last one
-	err    error          // to be read when events is closed
+	events chan testEvent // closed after the last event
+	err    error          // valid once events is closed
 }
 
 func askEvents(ctx *operator.ReaderContext, t *testStream) *servedEvents {
@@ -70,7 +70,7 @@ func (s *servedEvents) stream() error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // All that was wanted has come, or the error is known.
+	defer func() { _ = conn.Close() }() // All events have arrived, or the error is already known.
 	stream, err := conn.NewStream(s.ctx, &grpc.StreamDesc{ServerStreams: true}, eventsOf, grpc.MaxCallRecvMsgSize(elementBytes))
 	if err != nil {
 		return err
@@ -100,8 +100,7 @@ func (s *servedEvents) stream() error {
 	}
 }
 
-// request is an EventsRequest, of which the model's Go package has no type: field 1 has the tags
-// of the outputs.
+// request builds an EventsRequest, for which Beam's Go module has no type. Field 1 lists the output tags.
 func (s *servedEvents) request() *emptypb.Empty {
 	var b []byte
 	for tag := range s.t.step.Tags {

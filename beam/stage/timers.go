@@ -8,14 +8,13 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// timers keeps the timers of a stage's function. A timer has a name, and replaces the one that
-// had it.
+// timers stores the user timers of a stage. Setting a timer replaces the timer with the same name.
 type timers struct {
-	// set is what is set by name. The others have the names in the order of a time: event
-	// and clock of when they fire, holds of what the stage's watermark may not pass before.
+	// set has the timers by name. The queues order the names by time: event and clock by firing time, and holds by
+	// watermark hold.
 	set                 *state.Cells[string, timerName, timer]
 	event, clock, holds *state.Timers[string, timerName]
-	// late takes the place of clock for timers that are set while those in clock fire before their time: see hurry.
+	// nextRound replaces clock for timers that are set while those in clock are being drained: see drain.
 	late    *state.Timers[string, timerName]
 	hurried bool
 	rounds  int
@@ -28,24 +27,22 @@ type timerName struct {
 }
 
 type timer struct {
-	// At is when it fires, in processing time if Clock is set.
+	// At is the firing time, in processing time if Clock is set.
 	At    flow.Time `msgpack:"a"`
 	Clock bool      `msgpack:"p"`
-	// Out is the time of what it puts out, by default. Hold is what the watermark may not pass
-	// before, MaxTime if anything.
+	// Out is the output timestamp. Hold is the watermark hold, or MaxTime if there is none.
 	Out  flow.Time `msgpack:"t"`
 	Hold flow.Time `msgpack:"h"`
-	// Pane is that of the element that has set the timer, encoded.
+	// Pane is the encoded pane of the element that set the timer.
 	Pane []byte `msgpack:"o"`
 }
 
-// silent is the Out of a timer that a worker has set to put out beyond the end of time. By that Java's
-// SDK knows one that may put out nothing. No time in milliseconds is this one.
+// noOutput is the Out of a timer whose output timestamp is beyond the maximum timestamp, which is how the Java SDK
+// marks a timer that may not emit output. It is not a whole millisecond, so no Beam timestamp equals it.
 const silent = flow.MaxTime - 1
 
-// newTimer is a timer as a worker has set it for a window. It fires before the window
-// expires. One in event time that puts out at its own time need not hold the watermark,
-// since it fires before that goes on.
+// newTimer converts a timer that a worker has set in a window. An event-time timer fires no later than the window's
+// expiry. It needs no hold if its output timestamp is its firing time, because it fires before the watermark advances.
 func newTimer(t *coder.Timer, w liveWindow, clock bool) timer {
 	v := timer{At: t.Fire.Time(), Clock: clock, Out: t.Hold.Time(), Hold: flow.MaxTime, Pane: coder.AppendPane(nil, &t.Pane)}
 	if t.Hold > coder.MaxMillis {
@@ -78,7 +75,7 @@ func (t *timers) open(s state.Store, op flow.OperatorID) (err error) {
 	return err
 }
 
-// queue is where the timer waits for its time.
+// queue returns the queue for a timer.
 func (t *timers) queue(v *timer) *state.Timers[string, timerName] {
 	switch {
 	case !v.Clock:
@@ -115,7 +112,7 @@ func (t *timers) unqueue(o stateKey, n timerName, v timer) {
 	}
 }
 
-// remove takes a timer back, if it is set.
+// remove clears a timer, if it is set.
 func (t *timers) remove(o stateKey, n timerName) {
 	if old := t.set.Find(o.hash, o.key, n); old != nil {
 		v := *old
@@ -124,7 +121,7 @@ func (t *timers) remove(o stateKey, n timerName) {
 	}
 }
 
-// taken is the timer of a name that came out of its queue. It is set no more.
+// take removes and returns a timer whose name was popped from its queue.
 func (t *timers) taken(o stateKey, n timerName) timer {
 	set := t.set.Find(o.hash, o.key, n)
 	if set == nil {
@@ -138,14 +135,14 @@ func (t *timers) taken(o stateKey, n timerName) timer {
 	return v
 }
 
-// maxRounds is how often timers fire before their time that such a timer has set.
+// maxRounds limits the rounds in which drain fires timers that other drained timers have set.
 const maxRounds = 10
 
-// hurry has timers in processing time fire at once, whatever their time is: nothing can come any more that they wait for.
-// So do Spark's and Flink's runners where input ends ("advance the processing time to infinity to fire any timers" in
-// Java's SparkExecutableStageFunction; processPendingProcessingTimeTimers in its DoFnOperator). It returns up to which time
-// timers fire. Those that they set follow when none is left, and after some rounds wait for their time: who always sets
-// another may ask the world outside for something, or tell it.
+// drain makes all processing-time timers due immediately, because no more input can arrive. It returns the time up to
+// which timers fire. The Spark and Flink runners do the same at the end of input ("advance the processing time to
+// infinity to fire any timers" in SparkExecutableStageFunction; processPendingProcessingTimeTimers in DoFnOperator).
+// Timers that the drained ones set fire in the next round. After maxRounds they wait for their time, because a timer
+// that always sets another may be polling or calling an external system.
 func (t *timers) hurry(now flow.Time) flow.Time {
 	if t.rounds == maxRounds {
 		return now
@@ -154,7 +151,7 @@ func (t *timers) hurry(now flow.Time) flow.Time {
 	return flow.MaxTime
 }
 
-// renewed has the timers follow that were set by those that have fired in a hurry. It reports whether there are some.
+// startNextRound queues the timers that drained timers have set, and reports whether there are any.
 func (t *timers) renewed() (some bool) {
 	if !t.hurried {
 		return false
@@ -174,7 +171,7 @@ func (t *timers) renewed() (some bool) {
 	return some
 }
 
-// hold is what the watermark may not pass.
+// hold returns the earliest watermark hold.
 func (t *timers) hold() flow.Time {
 	if at, ok := t.holds.Next(); ok {
 		return at
@@ -182,7 +179,7 @@ func (t *timers) hold() flow.Time {
 	return flow.MaxTime
 }
 
-// appendFired appends a timer as the worker gets it when it fires.
+// appendFired appends the wire encoding of a firing timer.
 func appendFired(dst []byte, o stateKey, n timerName, v *timer) ([]byte, error) {
 	t := coder.Timer{Key: asBytes(o.key), Tag: asBytes(n.Tag), Windows: asBytes(n.Window), Count: 1,
 		Fire: coder.MillisOf(v.At), Hold: coder.MillisOf(v.Out)}

@@ -6,8 +6,8 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// Stop is of operator.Stopper: splittable functions may go on for ever by themselves. Their
-// restrictions are truncated, and what is left of them is processed to its end.
+// Stop implements operator.Stopper, because a splittable DoFn may never end by itself. Its restrictions are truncated,
+// and the remainder is processed to completion.
 func (o *stage) Stop() error {
 	s := o.splittable
 	if s == nil || s.stopping {
@@ -24,8 +24,8 @@ func (o *stage) Stop() error {
 	return nil
 }
 
-// truncate says which work ends a restriction: the function's own where it is bounded, and the
-// SDK has none for it; nil where it is ended as it is.
+// truncate returns the spec of the bundle that handles a restriction during a drain: the SDK's truncation if it has
+// one, or else the stage itself if the DoFn is bounded. It returns nil if the restriction is dropped.
 func (s *splittable) truncate(x *residual) *work {
 	switch {
 	case s.o.truncate != nil:
@@ -38,7 +38,7 @@ func (s *splittable) truncate(x *residual) *work {
 	return nil
 }
 
-// truncated takes what a worker has made of restrictions.
+// truncated turns the output of a truncation bundle into residuals.
 func (s *splittable) truncated(r *bundle, res *fnapi.Result) error {
 	if n := len(res.Residuals); n > 0 {
 		return fmt.Errorf("the worker was asked to truncate restrictions, and returned %d of them as residuals", n)

@@ -11,55 +11,55 @@ import (
 	"github.com/weirflow/weir/internal/base/spillfile"
 )
 
-// try is one run of a bundle by a worker, in one or more shards. What comes from these is
-// queued for the task. The queue is bounded by what a worker may have under way, see
-// fnapi.Options.Inbound: chunks count there until the task takes them, or they are put aside.
+// bundleAttempt is one execution of a bundle on a worker, in one or more shards. Events from the shards are queued for
+// the task. The worker's budget (fnapi.Options.Inbound) bounds the queue: a chunk counts against it until the task
+// takes the chunk or it is spilled.
 type try struct {
 	o  *stage
 	of *work
 	w  *fnapi.Worker
 
-	// The task's.
-	shards  []*shard // nil where nothing was put into it
+	// These fields belong to the task's goroutine.
+	shards  []*shard // nil for a shard without input
 	running int      // shards that have not ended
-	done    bool     // all have
+	done    bool     // all shards have ended
 	err     error
 
 	mu struct {
 		sync.Mutex
 		queue  []event
-		called bool // the task will look at the queue
-		quiet  int  // bytes that wait for another event to call it
-		given  bool // up: nothing is wanted any more
+		called bool // the task has been mailed, and will drain the queue
+		quiet  int  // bytes of state writes queued without mailing the task
+		given  bool // further events are dropped
 	}
-	taken []event // of drain
-	// aside has chunks of the queue, see putAside.
+	taken []event // the events that drain is handling
+	// spill stores the spilled chunks of the queue: see spillQueue.
 	aside struct {
 		sync.Mutex // held while the file is used, and locked before mu
 		file       spillfile.File
 	}
 }
 
-// event is something that came from the worker: output, a question, room for input, or the
-// end.
+// event is an event from the worker: output, a state request, the end of backpressure, a split response, or the end of
+// a shard.
 type event struct {
 	shard  *shard
 	outlet int
 	chunk  *fnapi.Chunk
-	aside  spillfile.Block // of a chunk that was put aside
+	aside  spillfile.Block // the location of a spilled chunk
 	asked  *fnapi.StateCall
-	quiet  int // bytes of a change that need not be looked at before another event
+	quiet  int // the size of a state write that can wait for the next event
 	room   bool
 	done   bool
 	result *fnapi.Result
 	err    error
-	// split says that the worker has answered a split, and returned what.
+	// split marks a split response, which is in splitResponse.
 	split    bool
 	returned *fnpb.ProcessBundleSplitResponse
 }
 
-// put queues an event and calls for the task, which looks at all that is there. It reports
-// whether it was quiet.
+// put queues an event and mails the task, which drains the whole queue. It returns true, and does not mail the task, if
+// the event is a state write that can be deferred.
 func (t *try) put(e event) (quiet bool) {
 	t.mu.Lock()
 	given := t.mu.given
@@ -83,8 +83,8 @@ func (t *try) put(e event) (quiet bool) {
 	return quiet
 }
 
-// putAside writes the chunks of the queue to a file: the task does not take them, as it waits for
-// those behind it, who may wait for what the same worker sends after them.
+// spillQueue writes the queued chunks to a file. This breaks a deadlock: the task is blocked on downstream operators,
+// which may be waiting for output that the same worker sends after these chunks.
 func (t *try) putAside() {
 	t.aside.Lock()
 	defer t.aside.Unlock()
@@ -110,14 +110,14 @@ func (t *try) putAside() {
 	t.putBack(queue)
 }
 
-// putBack puts events in front of the queue again.
+// putBack returns events to the front of the queue.
 func (t *try) putBack(events []event) {
 	t.mu.Lock()
 	t.mu.queue = slices.Concat(events, t.mu.queue)
 	t.mu.Unlock()
 }
 
-// take takes the queue. If it is empty there is nothing aside either.
+// take moves the queue to t.taken. If the queue is empty, no spilled chunk remains, so it closes the spill file.
 func (t *try) take() error {
 	t.aside.Lock()
 	defer t.aside.Unlock()
@@ -132,7 +132,7 @@ func (t *try) take() error {
 	return t.aside.file.Close()
 }
 
-// data is what a chunk has, which is the caller's.
+// data returns the bytes of an output event. The caller owns them.
 func (t *try) data(e *event) ([]byte, error) {
 	if e.chunk != nil {
 		return e.chunk.Keep(), nil
@@ -142,7 +142,7 @@ func (t *try) data(e *event) ([]byte, error) {
 	return t.aside.file.Read(e.aside, nil)
 }
 
-// abandon gives the try up.
+// abandon abandons the attempt and drops its queued events.
 func (t *try) abandon(cause error) error {
 	t.aside.Lock()
 	t.mu.Lock()
@@ -165,7 +165,7 @@ func (t *try) abandon(cause error) error {
 	return err
 }
 
-// drain takes what has come from the worker of the bundle that is open.
+// drain handles the queued events of the open bundle.
 func (o *stage) drain() error {
 	for !o.sending && o.open != nil {
 		r, t := o.open, o.open.try
@@ -176,7 +176,7 @@ func (o *stage) drain() error {
 			o.handle(r, t, &t.taken[i])
 			t.taken[i] = event{}
 			if r.keptBytes > o.opt.Output && !t.done && r.of == o.work {
-				// The others may have to be put aside until this has left.
+				// Requeue the remaining events, so that they can be spilled while this output is sent.
 				t.putBack(t.taken[i+1:])
 				clear(t.taken[i+1:])
 				r.early = true
@@ -200,7 +200,7 @@ func (o *stage) handle(r *bundle, t *try, e *event) {
 		o.splittable.answered(r, t, e)
 	case e.done && o.splittable != nil && o.splittable.asked:
 		last := *e
-		o.splittable.ended = &last // the answer may yet say what the bundle was
+		o.splittable.ended = &last // the outstanding split response may still change the result
 	case e.done:
 		e.shard.ended(e.result, e.err)
 	case t.err != nil:
@@ -225,7 +225,7 @@ func (o *stage) handle(r *bundle, t *try, e *event) {
 	}
 }
 
-// outlet names an outlet, or a family of timers.
+// outlet returns the name of an outlet or timer family, for errors.
 func (t *try) outlet(i int) string {
 	switch n := len(t.of.coders); {
 	case t.of != t.o.work:
@@ -237,7 +237,7 @@ func (t *try) outlet(i int) string {
 	}
 }
 
-// flushKept sends on the output that is kept. More may come while it is at it.
+// flushOutput emits the buffered output. More may arrive meanwhile.
 func (o *stage) flushKept(r *bundle) error {
 	o.sending = true
 	defer func() { o.sending = false }()

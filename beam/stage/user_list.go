@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// listState is ordered lists.
+// listState implements userState for ordered lists.
 type listState struct {
 	changes[listChange]
 	lists lists

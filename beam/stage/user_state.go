@@ -12,22 +12,21 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// userState is one state of a stage's function. What a bundle changes is kept beside it until
-// the bundle has ended well.
+// userState is one declared state of a stage's DoFn. A bundle's changes are buffered until the bundle succeeds.
 type userState interface {
-	// answer does what a worker asks for.
+	// serve handles a state request.
 	answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error)
-	// size is about how many bytes have been changed.
+	// size approximates the bytes of the buffered changes.
 	size() int
-	// keep makes the changes the state's. With whole, tokens of the bundle stay good.
+	// apply writes the buffered changes to keyed state. With keepTokens, the bundle's continuation tokens stay valid.
 	keep(whole bool) error
-	// forget forgets the changes.
+	// discard discards the buffered changes.
 	forget()
-	// expire removes what there is for a window.
+	// expire removes the state of a key and window.
 	expire(o stateKey, window string)
 }
 
-// newUserState declares a state in the engine's.
+// newUserState declares a user state in the engine's keyed state.
 func newUserState(s *translate.State, k *keys) (userState, error) {
 	d := state.Descriptor{Operator: k.o.Operator, Name: "user " + s.Local}
 	switch s.Protocol {
@@ -44,14 +43,14 @@ func newUserState(s *translate.State, k *keys) (userState, error) {
 	return nil, fmt.Errorf("state %q: protocol %s is unknown", s.Local, s.Protocol)
 }
 
-// place is where a change was made.
+// keyWindow identifies a state cell.
 type place struct{ key, window string }
 
-// changes are those of a bundle, in the order in which their places were first changed.
+// changes has a bundle's changes, in the order in which their cells were first changed.
 type changes[C any] struct {
 	k     *keys
 	at    map[place]*changed[C]
-	all   []*changed[C] // those beyond used are there to be used again
+	all   []*changed[C] // entries beyond used are free for reuse
 	used  int
 	bytes int
 }
@@ -62,7 +61,7 @@ type changed[C any] struct {
 	change C
 }
 
-// find is the change of a place, nil if there is none.
+// find returns the change of a cell, or nil.
 func (s *changes[C]) find(key, window []byte) *C {
 	if c := s.at[place{string(key), string(window)}]; c != nil {
 		return &c.change
@@ -70,7 +69,7 @@ func (s *changes[C]) find(key, window []byte) *C {
 	return nil
 }
 
-// of is the change of a place, made if there is none.
+// of returns the change of a cell, and creates it if necessary.
 func (s *changes[C]) of(key, window []byte) (*C, error) {
 	if c := s.at[place{string(key), string(window)}]; c != nil {
 		return &c.change, nil
@@ -87,7 +86,7 @@ func (s *changes[C]) of(key, window []byte) (*C, error) {
 	}
 	c := s.all[s.used]
 	s.used++
-	// They lie in the message, which may be large.
+	// Copy key and window, which alias a request that may be large.
 	o.key = strings.Clone(o.key)
 	c.owner = o
 	c.window = string(window)
@@ -97,7 +96,7 @@ func (s *changes[C]) of(key, window []byte) (*C, error) {
 
 func (s *changes[C]) size() int { return s.bytes }
 
-// reset forgets all changes; again makes one ready to be used again.
+// reset discards all changes. recycle prepares one for reuse.
 func (s *changes[C]) reset(again func(*C)) {
 	clear(s.at)
 	for _, c := range s.all[:s.used] {
@@ -106,14 +105,14 @@ func (s *changes[C]) reset(again func(*C)) {
 		again(&c.change)
 	}
 	if s.used > 1<<14 {
-		// a large bundle is not the rule
+		// Do not retain the memory of an unusually large bundle.
 		s.all = nil
 		s.at = nil
 	}
 	s.used, s.bytes = 0, 0
 }
 
-// The answers to all but questions.
+// The responses to writes.
 var (
 	appended = &fnpb.StateResponse{Response: &fnpb.StateResponse_Append{Append: &fnpb.StateAppendResponse{}}}
 	cleared  = &fnpb.StateResponse{Response: &fnpb.StateResponse_Clear{Clear: &fnpb.StateClearResponse{}}}
@@ -126,12 +125,12 @@ func got(data, next []byte, err error) (*fnpb.StateResponse, error) {
 	return &fnpb.StateResponse{Response: &fnpb.StateResponse_Get{Get: &fnpb.StateGetResponse{Data: data, ContinuationToken: next}}}, nil
 }
 
-// wrong is the error for a request that the state has no answer to.
+// unsupportedRequest returns the error for a request that this kind of state does not support.
 func wrong(r *fnpb.StateRequest) error {
 	return fmt.Errorf("this kind of state does not support a request %T for %T", r.GetRequest(), r.GetStateKey().GetType())
 }
 
-// bagState is values, bags, and what SDKs make of them.
+// bagState implements userState for bags, on which SDKs also build value and combining state.
 type bagState struct {
 	changes[change]
 	bags bags
@@ -179,7 +178,7 @@ func (s *bagState) forget() { s.reset((*change).reset) }
 
 func (s *bagState) expire(o stateKey, window string) { s.bags.clear(o, window) }
 
-// mapState is maps, multimaps and sets.
+// mapState implements userState for maps, multimaps and sets.
 type mapState struct {
 	changes[mapChange]
 	maps  multimaps
@@ -225,7 +224,7 @@ func (s *mapState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 	}
 	switch e := c.entry(name); {
 	case r.GetAppend() != nil:
-		// Java's sets are maps whose values have no bytes: the key is in the map all the same.
+		// Java's sets are maps with empty values, so an empty append still adds the key.
 		e.add(r.GetAppend().GetData())
 		s.bytes += len(r.GetAppend().GetData())
 		return appended, nil

@@ -13,26 +13,26 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// windowBuffers keep elements that are not spread by key, by window. They lie in keyed state, and
-// so are part of each epoch, and bounded by no memory: what is in memory of each is a few words
-// for some kilobytes.
+// windowBuffers buffers elements by window, whether or not they are partitioned by key. The elements are in keyed
+// state, so they are checkpointed and not limited by memory; the in-memory index takes a few words per page of several
+// kilobytes.
 //
-// A number stands for a key group: the least that belongs to it. After rescaling the elements of
-// a group are with whoever has it; those that have no key are of the subtask's first group.
+// The state key is the smallest number that hashes into the element's key group, so on rescaling the elements move with
+// their key group. Elements without a key use the subtask's first key group.
 type windowBuffers struct {
 	pages   *state.Cells[uint64, bufferPageID, bufferPage]
 	buffers map[window.Window]*windowBuffer
-	next    uint64 // number of the next page
+	next    uint64 // the number of the next page
 	groups  groupNumbers
 	first   flow.KeyGroup
 }
 
-// groupNumbers finds numbers that stand for key groups.
+// groupNumbers finds a representative number for each key group.
 type groupNumbers struct {
 	of    func(uint64) flow.Hash
 	many  int
 	found map[flow.KeyGroup]uint64
-	tried uint64 // numbers below it are in found, or not needed
+	tried uint64 // all smaller numbers have been examined
 }
 
 func (g *groupNumbers) number(k flow.KeyGroup) uint64 {
@@ -48,29 +48,29 @@ func (g *groupNumbers) number(k flow.KeyGroup) uint64 {
 	}
 }
 
-// bufferPageID names a page. Numbers grow over all buffers.
+// bufferPageID identifies a page. Page numbers increase across all buffers.
 type bufferPageID struct {
 	Window window.Window `msgpack:"w"`
 	No     uint64        `msgpack:"n"`
 }
 
-// bufferPage is some elements of a buffer, of which none is before Hold.
+// bufferPage holds some elements of a buffer, none of which is earlier than Hold.
 type bufferPage struct {
 	Data  []byte    `msgpack:"d"`
 	Count int32     `msgpack:"n"`
 	Hold  flow.Time `msgpack:"h"`
 }
 
-// windowBuffer is what is known of one without a look at its elements.
+// windowBuffer is the in-memory index of one window's buffer.
 type windowBuffer struct {
 	hold  window.Time
-	pages []bufferPageRef   // the oldest first
-	last  map[uint64]uint64 // the newest page of each key
+	pages []bufferPageRef   // oldest first
+	last  map[uint64]uint64 // the latest page of each state key
 }
 
 type bufferPageRef struct{ no, key uint64 }
 
-// open declares the state under a name, and finds what is in it.
+// open declares the state under the given name, and rebuilds the index from it.
 func (p *windowBuffers) open(ctx *operator.Context, name string) error {
 	hash, err := keyhash.For[uint64]()
 	if err != nil {
@@ -105,8 +105,8 @@ func (p *windowBuffers) note(id bufferPageID, r bufferPageRef, hold window.Time)
 	p.next = max(p.next, id.No+1)
 }
 
-// add puts a copy of some elements, of which none is before hold, into the buffer of a window. They
-// have no key, or all are of the key group.
+// add copies elements into the buffer of a window. None of them may be earlier than hold, and those with keys must all
+// belong to key group g.
 func (p *windowBuffers) add(g flow.KeyGroup, w window.Window, data []byte, count int32, hold window.Time) {
 	key := p.groups.number(g)
 	hash := p.groups.of(key)
@@ -127,7 +127,7 @@ func (p *windowBuffers) add(g flow.KeyGroup, w window.Window, data []byte, count
 	p.note(id, bufferPageRef{id.No, key}, hold)
 }
 
-// read hands f what is in a buffer, the oldest first. f may keep it.
+// read calls f for each page of a buffer, oldest first. f may retain the chunk.
 func (p *windowBuffers) read(w window.Window, f func(Chunk) error) error {
 	if l := p.buffers[w]; l != nil {
 		for _, r := range l.pages {
@@ -143,7 +143,7 @@ func (p *windowBuffers) read(w window.Window, f func(Chunk) error) error {
 	return nil
 }
 
-// drop forgets a buffer.
+// drop deletes a buffer.
 func (p *windowBuffers) drop(w window.Window) {
 	if l := p.buffers[w]; l != nil {
 		for _, r := range l.pages {
@@ -153,8 +153,7 @@ func (p *windowBuffers) drop(w window.Window) {
 	}
 }
 
-// windows are those that have buffers, and for which f returns true: the one that ends first
-// comes first.
+// windows returns the buffered windows for which f returns true, sorted by their end.
 func (p *windowBuffers) windows(f func(window.Window) bool) []window.Window {
 	var all []window.Window
 	for w := range p.buffers {
@@ -168,7 +167,7 @@ func (p *windowBuffers) windows(f func(window.Window) bool) []window.Window {
 	return all
 }
 
-// hold is the earliest hold of all buffers, window.MaxTime without any.
+// hold returns the earliest hold of all buffers, or window.MaxTime if there are none.
 func (p *windowBuffers) hold() window.Time {
 	t := window.MaxTime
 	for _, l := range p.buffers {

@@ -13,11 +13,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// workerCall is a bundle by which an operator that is no stage asks a worker something. The task
-// waits for the answer, so it is for what is short and seldom.
+// workerCall runs a bundle on behalf of an operator that is not a stage, as a synchronous call to a worker. It blocks
+// the task, so it is only for short and infrequent calls.
 type workerCall struct {
 	opt         *Options
-	what        string // for messages
+	what        string // for error messages
 	id          string
 	environment string
 	env         *pipepb.Environment
@@ -35,7 +35,7 @@ func (e *workerCall) descriptor() (*fnapi.Descriptor, error) {
 	return e.desc, e.err
 }
 
-// run gives the bundle its input, and returns what comes out. It tries as often as stages do.
+// run runs the bundle on input, and returns its output. It makes as many attempts as a stage does.
 func (e *workerCall) run(task operator.Task, input []byte) ([]byte, error) {
 	d, err := e.descriptor()
 	if err != nil {
@@ -74,13 +74,13 @@ func (e *workerCall) try(task operator.Task, w *fnapi.Worker, d *fnapi.Descripto
 	return a.data, a.err
 }
 
-// callResult is what comes back. It is the bundle's fnapi.Sink.
+// callResult is the fnapi.Sink that collects the bundle's output.
 type callResult struct {
 	task operator.Task
 	mu   sync.Mutex
 	data []byte
 	err  error
-	done bool // the task's
+	done bool // belongs to the task's goroutine
 }
 
 func (a *callResult) Output(_ string, c *fnapi.Chunk) {
@@ -98,7 +98,7 @@ func (*callResult) State(q *fnapi.StateCall) {
 
 func (*callResult) Room() {}
 
-// Aside is of fnapi.Sink. It holds nothing.
+// Spill implements fnapi.Sink. There is nothing to spill.
 func (*callResult) Aside() {}
 
 func (a *callResult) Done(_ *fnapi.Result, err error) {

@@ -11,12 +11,11 @@ import (
 	"github.com/weirflow/weir/beam/fnapi/environment"
 )
 
-// Workers are the SDK workers of a job in this process. Those of an environment are started
-// when the first stage needs them, are shared by all stages and subtasks of the environment,
-// and stay until Close: an attempt that follows another finds them up.
+// Workers manages the SDK workers of a job in this process. An environment's workers start when a stage first needs
+// them, and are shared by all stages and subtasks of that environment. They run until Close, so a restarted job attempt
+// reuses them.
 //
-// Its methods may be called from any goroutine. It owns a goroutine for each environment
-// that was asked for.
+// It is safe for concurrent use, and owns one goroutine for each environment in use.
 type Workers struct {
 	services  *fnapi.Services
 	configure func(id string, e *pipepb.Environment) environment.Config
@@ -30,15 +29,14 @@ type Workers struct {
 	}
 }
 
-// pool is the workers of an environment, and whether somebody still keeps them.
+// pool is an environment's worker pool. ended is closed when its Run has returned.
 type pool struct {
 	*environment.Pool
 	ended chan struct{}
 }
 
-// NewWorkers makes the workers of a job, which connect to services. It starts nothing.
-// configure says how the pool of an environment is kept; the services, the environment and
-// its id need not be set.
+// NewWorkers returns the Workers of a job, which connect to services. It starts nothing. configure returns an
+// environment's pool configuration, and need not set Services, Environment or ID.
 func NewWorkers(services *fnapi.Services, configure func(id string, e *pipepb.Environment) environment.Config) *Workers {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Workers{services: services, configure: configure, ctx: ctx, cancel: cancel}
@@ -46,7 +44,7 @@ func NewWorkers(services *fnapi.Services, configure func(id string, e *pipepb.En
 	return w
 }
 
-// Close ends all workers and waits for it.
+// Close stops all workers and waits for them.
 func (w *Workers) Close() error {
 	w.mu.Lock()
 	w.mu.closed = true
@@ -56,8 +54,8 @@ func (w *Workers) Close() error {
 	return nil
 }
 
-// pool is that of an environment. One that has failed is made anew: whether it is worth
-// another try is for those who restart tasks.
+// pool returns the pool of an environment. It replaces a pool that has failed, because the job's restart policy decides
+// whether to try again.
 func (w *Workers) pool(id string, e *pipepb.Environment) (*environment.Pool, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -83,7 +81,7 @@ func (w *Workers) pool(id string, e *pipepb.Environment) (*environment.Pool, err
 	w.mu.pools[id] = p
 	w.running.Go(func() {
 		defer close(p.ended)
-		// Why it has ended is what Worker tells those who ask for one.
+		// Pool.Worker reports the error to its callers.
 		_ = made.Run(w.ctx)
 	})
 	return made, nil

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// control is the stream of a worker's instructions and its responses.
+// control intercepts a worker's control stream.
 type control struct {
 	grpc.ClientStream
 	w       *worker
@@ -16,7 +16,7 @@ type control struct {
 	sending sync.Mutex
 }
 
-// RecvMsg notes bundles that begin.
+// RecvMsg registers each bundle that starts.
 func (c *control) RecvMsg(m any) error {
 	if err := c.ClientStream.RecvMsg(m); err != nil {
 		c.over()
@@ -28,8 +28,9 @@ func (c *control) RecvMsg(m any) error {
 	return nil
 }
 
-// SendMsg holds back the end of a bundle until the runner has its changes. Other responses overtake it: they may be
-// what the runner needs to go on. The goroutine ends with the bundle's stream of questions, if not before.
+// SendMsg delays a bundle's response until the runner has acknowledged the bundle's state changes. Other responses are
+// not delayed, because the runner may need them to make progress. The goroutine ends with the bundle's state stream at
+// the latest.
 func (c *control) SendMsg(m any) error {
 	r, ok := m.(*fnpb.InstructionResponse)
 	if !ok {
@@ -51,7 +52,7 @@ func (c *control) SendMsg(m any) error {
 				Error: fmt.Sprintf("the runner did not accept all state changes of the bundle: %v", err)}
 		}
 		c.w.end(b, err == nil)
-		_ = c.send(r) // if the stream is over, who receives hears of it
+		_ = c.send(r) // if the stream has ended, RecvMsg reports it
 	}()
 	return nil
 }

@@ -40,23 +40,23 @@ import (
 // beam.Init.
 func Enable() { grpcx.Dial = new(workers).dial }
 
-// The methods whose streams have something to keep.
+// The gRPC methods that are intercepted.
 var (
 	controlMethod = "/" + fnpb.BeamFnControl_ServiceDesc.ServiceName + "/Control"
 	stateMethod   = "/" + fnpb.BeamFnState_ServiceDesc.ServiceName + "/State"
 )
 
-// workers are those of this process that are up.
+// workers holds the connected workers of this process.
 type workers struct {
 	mu   sync.Mutex
 	byID map[workerID]*worker
 }
 
-// workerID tells workers apart: several runners may have some in one process. A runner whose services have several
-// addresses gets its questions as it does without this package.
+// workerID includes the address, because one process may have workers of several runners. If a runner serves control
+// and state at different addresses, its state requests are not cached.
 type workerID struct{ id, address string }
 
-// dial connects as the SDK's DefaultDial does: it waits until the runner is there.
+// dial connects like the SDK's DefaultDial: it blocks until the connection is ready.
 func (w *workers) dial(ctx context.Context, endpoint string, timeout time.Duration) (*grpc.ClientConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -76,7 +76,7 @@ func (w *workers) dial(ctx context.Context, endpoint string, timeout time.Durati
 	}
 }
 
-// intercept looks into the streams of instructions and of questions about state.
+// intercept wraps the control and state streams.
 func (w *workers) intercept(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := open(ctx, d, conn, method, o...)
 	if err != nil {

@@ -10,37 +10,37 @@ import (
 	"google.golang.org/grpc"
 )
 
-// questions is the stream of a worker's questions about state, and of their answers, the runner's and ours.
+// stateStream intercepts a worker's state stream, and merges the responses from the cache with those from the runner.
 type questions struct {
 	grpc.ClientStream
 	w       *worker
 	answers chan *fnpb.StateResponse
-	over    chan struct{} // closed when the runner's half has ended
-	err     error         // why; it is set before
+	over    chan struct{} // closed when the stream from the runner has ended
+	err     error         // the cause; set before done is closed
 	sending sync.Mutex
 	mu      struct {
 		sync.Mutex
 		last  int
-		reads map[string]read  // by request: what may be kept of its answer
-		told  map[string]*told // by request: who waits for its answer
+		reads map[string]read  // by request id: reads whose responses may be cached
+		told  map[string]*told // by request id: unacknowledged writes
 	}
 }
 
-// read is a question that the runner answers to a bundle.
+// read is a bundle's read request that was forwarded to the runner.
 type read struct {
 	b  *bundle
 	of *fnpb.StateKey_BagUserState
 }
 
-// told are changes of a bundle that the runner is told of.
+// writeBack tracks the state changes of a bundle that were sent to the runner.
 type told struct {
-	open int // that it has not confirmed
+	open int // the number of unacknowledged requests
 	err  error
-	done chan struct{} // where somebody waits: closed when open is 0
+	done chan struct{} // set by a waiter; closed when unacked reaches 0
 }
 
 func newQuestions(stream grpc.ClientStream, w *worker) *questions {
-	// As many answers wait as there are functions that do, at most. The SDK takes them at once.
+	// Each blocked DoFn has at most one pending response, and the SDK reads responses promptly.
 	q := &questions{ClientStream: stream, w: w, answers: make(chan *fnpb.StateResponse, 64), over: make(chan struct{})}
 	q.mu.reads = map[string]read{}
 	q.mu.told = map[string]*told{}
@@ -48,7 +48,7 @@ func newQuestions(stream grpc.ClientStream, w *worker) *questions {
 	return q
 }
 
-// SendMsg answers a question, or hands it on.
+// SendMsg answers a state request from the cache, or forwards it to the runner.
 func (q *questions) SendMsg(m any) error {
 	r, ok := m.(*fnpb.StateRequest)
 	if !ok {
@@ -58,12 +58,12 @@ func (q *questions) SendMsg(m any) error {
 	if a != nil {
 		select {
 		case q.answers <- a:
-		case <-q.over: // who receives hears of it
+		case <-q.over: // RecvMsg reports the error
 		}
 		return nil
 	}
 	if len(first) > 0 {
-		// They need not be confirmed before r goes: the runner takes them in their order.
+		// The writes need no acknowledgement before r is sent, because the runner handles requests in order.
 		if err := q.tell(first, b.told); err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (q *questions) send(m any) error {
 	return q.ClientStream.SendMsg(m)
 }
 
-// RecvMsg gives the next answer.
+// RecvMsg returns the next response.
 func (q *questions) RecvMsg(m any) error {
 	select {
 	case r := <-q.answers:
@@ -99,13 +99,13 @@ func (q *questions) RecvMsg(m any) error {
 	}
 }
 
-// tell tells the runner of changes.
+// sendWrites sends state changes to the runner.
 func (q *questions) tell(changes []*fnpb.StateRequest, t *told) error {
 	q.mu.Lock()
 	t.open += len(changes)
 	for _, r := range changes {
 		q.mu.last++
-		r.Id = "c" + strconv.Itoa(q.mu.last) // the SDK's begin with r
+		r.Id = "c" + strconv.Itoa(q.mu.last) // the SDK's own ids begin with "r"
 		q.mu.told[r.Id] = t
 	}
 	q.mu.Unlock()
@@ -119,7 +119,7 @@ func (q *questions) tell(changes []*fnpb.StateRequest, t *told) error {
 
 var errLost = errors.New("the state stream was lost")
 
-// tell tells the runner of the last changes, and waits until it has confirmed them all.
+// flush sends the remaining changes, and waits until the runner has acknowledged all changes of the bundle.
 func (b *bundle) tell(changes []*fnpb.StateRequest) error {
 	if b.lost {
 		return errLost
@@ -147,7 +147,7 @@ func (b *bundle) tell(changes []*fnpb.StateRequest) error {
 	}
 }
 
-// receive takes the runner's answers until the stream ends.
+// receive reads the runner's responses until the stream ends.
 func (q *questions) receive() {
 	for {
 		r := new(fnpb.StateResponse)
@@ -161,12 +161,12 @@ func (q *questions) receive() {
 		}
 		select {
 		case q.answers <- r:
-		case <-q.Context().Done(): // nobody receives any more
+		case <-q.Context().Done(): // the SDK has stopped receiving
 		}
 	}
 }
 
-// took looks at an answer of the runner, and reports whether it is one to us.
+// handleResponse caches the result of a read, and reports whether r acknowledges one of the cache's own writes.
 func (q *questions) took(r *fnpb.StateResponse) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

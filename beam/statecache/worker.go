@@ -6,13 +6,13 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 )
 
-// What is kept.
+// The limits of the cache.
 const (
-	// most is how many bytes a worker keeps. Above half of it, it lets go of what no bundle uses.
+	// maxCacheBytes limits a worker's cache. Above half of it, scopes that no bundle uses are evicted.
 	most = 128 << 20
-	// mostOfOne is the largest state that is kept.
+	// maxEntryBytes is the size of the largest state that is cached.
 	mostOfOne = 1 << 20
-	// overhead is about what a state costs beside its name and its values.
+	// overhead approximates the memory of an entry apart from its address and values.
 	overhead = 256
 )
 
@@ -20,14 +20,19 @@ func (c *content) size() int {
 	return overhead + len(c.at.transform) + len(c.at.state) + len(c.at.window) + len(c.at.key) + len(c.data)
 }
 
-// worker is what one worker keeps. A key is one bundle's at a time, so that nobody else changes what a bundle has kept.
+// worker is the write-back state cache of one SDK worker.
+//
+// A bundle observes the same state as it would without the cache, because a runner gives a key to one bundle at a time,
+// so nothing else changes a cached entry. A bundle's response is sent only after the runner has acknowledged all its
+// writes, and becomes an error if a write fails, so a successful bundle never loses one. Entries outlive a bundle only
+// under its cache token, and are discarded if the bundle fails, because the runner never commits its writes.
 type worker struct {
 	most int
 	mu   struct {
 		sync.Mutex
-		bundles map[string]*bundle // by instruction
+		bundles map[string]*bundle // by instruction id
 		shelves map[string]*shelf  // by cache token
-		bytes   int                // of all shelves
+		bytes   int                // of all scopes
 	}
 }
 
@@ -38,42 +43,42 @@ func newWorker() *worker {
 	return w
 }
 
-// shelf is what is good under one cache token, or for one bundle that has none.
+// scope holds the entries that are valid under one cache token, or for one bundle that has no token.
 type shelf struct {
 	states  map[place]*content
 	bytes   int
-	bundles int // that use it
+	bundles int // the number of running bundles that use it
 }
 
-// place is where a state is.
+// address identifies a state cell.
 type place struct{ transform, state, window, key string }
 
-// content is all that a state holds: encoded values, one behind the other.
+// entry is the complete content of a state cell: its concatenated encoded values.
 type content struct {
 	at   place
 	data []byte
-	// ahead is how many bytes at the end of data the runner does not have. cleared says that it is to forget what it
-	// has, filled that it may have something.
+	// unsent is the number of bytes at the end of data that the runner does not have yet. cleared says that a clear is
+	// pending, and runnerHasData that the runner's copy may be non-empty.
 	ahead           int
 	cleared, filled bool
-	changed         bool // it is among its bundle's changes
+	changed         bool // the entry is in its bundle's changes
 }
 
-// bundle is one that runs.
+// bundle is a running bundle.
 type bundle struct {
 	id    string
 	token string // "" if it has none
 	shelf *shelf
-	// changes are the states that it has changed: the runner is to hear of them before the bundle ends.
+	// changes are the modified entries, which must be written back before the bundle ends.
 	changes []*content
-	// via is the stream through which it asks, told what the runner was told there already. lost says that it was told
-	// something through an earlier stream, and nobody knows whether it has heard.
+	// via is the state stream that the bundle uses, and writes tracks the writes already sent on it. lost says that
+	// writes were sent on an earlier stream, so it is unknown whether the runner received them.
 	via  *questions
 	told *told
 	lost bool
 }
 
-// begin notes a bundle before the worker hears of it.
+// begin registers a bundle before the SDK receives its request.
 func (w *worker) begin(id string, r *fnpb.ProcessBundleRequest) {
 	b := &bundle{id: id}
 	for _, t := range r.GetCacheTokens() {
@@ -99,8 +104,8 @@ func (w *worker) countLocked(s *shelf, n int) {
 	w.mu.bytes += n
 }
 
-// end forgets a bundle. What it has kept is good for no other if it has failed or has no token. What lies on shelves that
-// nobody uses goes when there is too much.
+// end unregisters a bundle. Its scope is discarded if the bundle failed or has no cache token. If the cache is more
+// than half full, all unused scopes are evicted.
 func (w *worker) end(b *bundle, well bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,7 +128,7 @@ func (w *worker) end(b *bundle, well bool) {
 	}
 }
 
-// keepLocked keeps a state, if there is room.
+// insertLocked caches an entry if it fits.
 func (w *worker) keepLocked(b *bundle, c *content) bool {
 	if w.mu.bytes+c.size() > w.most || len(c.data) > mostOfOne {
 		return false
@@ -133,25 +138,25 @@ func (w *worker) keepLocked(b *bundle, c *content) bool {
 	return true
 }
 
-// releaseLocked lets go of a state.
+// evictLocked removes an entry.
 func (w *worker) releaseLocked(b *bundle, c *content) {
 	delete(b.shelf.states, c.at)
 	w.countLocked(b.shelf, -c.size())
 }
 
-// placeOf copies the name of a state.
+// addressOf returns the address for a state key. It copies the bytes.
 func placeOf(k *fnpb.StateKey_BagUserState) place {
 	return place{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}
 }
 
-// The answers to changes.
+// The responses to writes.
 var (
 	cleared  = &fnpb.StateResponse_Clear{Clear: new(fnpb.StateClearResponse)}
 	appended = &fnpb.StateResponse_Append{Append: new(fnpb.StateAppendResponse)}
 )
 
-// ask answers a question of a bundle. The answer is nil where the runner has to give it, after it was told of the
-// changes in first; b is nil where nothing is kept.
+// serve answers a state request from the cache. If the response is nil, the caller must send the writes in first, and
+// then forward r to the runner. b is nil if the request is not cacheable.
 func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateResponse, b *bundle, first []*fnpb.StateRequest) {
 	k := r.GetStateKey().GetBagUserState()
 	if k == nil {
@@ -183,7 +188,7 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 			}
 		}
 		w.countLocked(b.shelf, -len(c.data))
-		// a reader may yet have the old ones
+		// Do not reuse the buffer: an earlier response may still alias it.
 		c.data = nil
 		c.ahead = 0
 		c.cleared = true
@@ -215,7 +220,7 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 	return a, b, nil
 }
 
-// read keeps what the runner has answered to a bundle, if it is all.
+// read caches the runner's response to a read, if it holds the complete state.
 func (w *worker) read(b *bundle, k *fnpb.StateKey_BagUserState, r *fnpb.StateGetResponse) {
 	if len(r.GetContinuationToken()) > 0 {
 		return
@@ -228,7 +233,8 @@ func (w *worker) read(b *bundle, k *fnpb.StateKey_BagUserState, r *fnpb.StateGet
 	}
 }
 
-// tell makes the requests that tell the runner what has become of a state, like r, which is one about it. It knows then.
+// takeWrites returns the requests that bring the runner's copy of c up to date, and marks c as clean. r supplies the
+// instruction id and the state key.
 func (c *content) tell(r *fnpb.StateRequest) (all []*fnpb.StateRequest) {
 	if c.cleared && c.filled {
 		all = append(all, &fnpb.StateRequest{InstructionId: r.GetInstructionId(), StateKey: r.GetStateKey(),
@@ -245,13 +251,13 @@ func (c *content) tell(r *fnpb.StateRequest) (all []*fnpb.StateRequest) {
 	return all
 }
 
-// changes are the requests by which the runner hears of all that a bundle has changed and it does not know.
+// changes returns the requests that write back all of a bundle's unsent changes.
 func (w *worker) changes(b *bundle) (all []*fnpb.StateRequest) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, c := range b.changes {
 		if !c.changed {
-			continue // it has become too large, and was told at once
+			continue // it outgrew the cache, and was written back then
 		}
 		all = append(all, c.tell(&fnpb.StateRequest{InstructionId: b.id, StateKey: &fnpb.StateKey{Type: &fnpb.StateKey_BagUserState_{
 			BagUserState: &fnpb.StateKey_BagUserState{TransformId: c.at.transform, UserStateId: c.at.state, Window: []byte(c.at.window), Key: []byte(c.at.key)}}}})...)
@@ -259,7 +265,7 @@ func (w *worker) changes(b *bundle) (all []*fnpb.StateRequest) {
 	return all
 }
 
-// running is the bundle of an instruction, nil if it is none.
+// running returns the bundle of an instruction, or nil.
 func (w *worker) running(id string) *bundle {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,14 +11,14 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// bundle is a descriptor in the making.
+// bundleBuilder builds a bundle descriptor.
 type bundle struct {
 	*Bundle
 	b      *builder
-	coders []string // that it names
+	coders []string // the coders that the descriptor refers to
 }
 
-// emptyBundle begins a bundle.
+// emptyBundle starts a descriptor without transforms.
 func (b *builder) emptyBundle() *bundle {
 	return &bundle{b: b, Bundle: &Bundle{
 		coders: map[string]string{},
@@ -29,7 +29,7 @@ func (b *builder) emptyBundle() *bundle {
 	}}
 }
 
-// bundle begins one that reads collection input in an environment.
+// bundle starts a descriptor that reads the collection input in environment env.
 func (b *builder) bundle(input *Collection, env string) (*bundle, error) {
 	x := b.emptyBundle()
 	worker := input.worker
@@ -49,13 +49,12 @@ func (b *builder) bundle(input *Collection, env string) (*bundle, error) {
 	return x, nil
 }
 
-// can says whether the SDK of an environment names a capability.
+// hasCapability reports whether an environment's SDK declares a capability.
 func (b *builder) can(env, capability string) bool {
 	return slices.Contains(b.comps.GetEnvironments()[env].GetCapabilities(), capability)
 }
 
-// port adds an end that is the runner's, with the coder of its elements. What is in its
-// payload comes later.
+// port adds a data source or sink transform and records its coder. Its payload is set later, with the endpoint.
 func (x *bundle) port(u, id, worker string) string {
 	id = fresh(x.b.comps.GetTransforms(), id)
 	x.desc.Transforms[id] = &pipepb.PTransform{UniqueName: id, Spec: &pipepb.FunctionSpec{Urn: u}}
@@ -64,14 +63,14 @@ func (x *bundle) port(u, id, worker string) string {
 	return id
 }
 
-// sink has PCollection p leave the bundle as collection c.
+// sink adds a data sink that outputs PCollection p as collection c.
 func (x *bundle) sink(p string, c *Collection) {
 	id := x.port(urn.DataSink, "sink/"+c.ID, c.worker)
 	x.desc.Transforms[id].Inputs = map[string]string{"i0": p}
 	x.Sinks = append(x.Sinks, Sink{Transform: id, PCollection: p, Collection: c.ID})
 }
 
-// add adds a transform and all that it names.
+// add adds a transform and all components that it refers to.
 func (x *bundle) add(n *node) {
 	t := proto.CloneOf(n.t)
 	t.EnvironmentId = ""
@@ -103,7 +102,7 @@ func (x *bundle) add(n *node) {
 	}
 }
 
-// payload is n's, with state and timers in the coders of the wire.
+// payload returns n's ParDo payload, with wire coders for its state and timers.
 func (x *bundle) payload(n *node) []byte {
 	p := proto.CloneOf(n.pardo)
 	for _, s := range p.GetStateSpecs() {
@@ -119,7 +118,7 @@ func (x *bundle) payload(n *node) []byte {
 	return marshal(p)
 }
 
-// known is the coder of the wire for one that was checked.
+// wireCoder returns the wire coder for a coder that has been validated.
 func (x *bundle) known(id string) string {
 	to, err := x.b.wire.Known(id)
 	if err != nil {
@@ -129,7 +128,7 @@ func (x *bundle) known(id string) string {
 	return to
 }
 
-// outside adds a PCollection that comes from the runner, in the coder of the wire.
+// addExternal adds a PCollection that the runner supplies, with its wire coder.
 func (x *bundle) outside(p string) {
 	if x.desc.Pcollections[p] != nil {
 		return
@@ -140,9 +139,9 @@ func (x *bundle) outside(p string) {
 	x.windowing(c.GetWindowingStrategyId())
 }
 
-// told is PCollection p as a worker is told of it. SDKs take a coder of windowed values for that
-// of whole elements, with their header: where the elements themselves are windowed values, they
-// have to be told of both.
+// sdkPCollection returns PCollection p as the descriptor declares it. SDKs interpret a windowed value coder as the
+// coder of the whole element, header included. If the values are themselves windowed values, the coder therefore needs
+// a second, outer windowed value coder.
 func (x *bundle) told(p string) *pipepb.PCollection {
 	c := proto.CloneOf(x.b.comps.GetPcollections()[p])
 	switch x.b.wire.Proto(c.GetCoderId()).GetSpec().GetUrn() {
@@ -157,7 +156,7 @@ func (x *bundle) told(p string) *pipepb.PCollection {
 	return c
 }
 
-// inside adds a PCollection that stays within the worker.
+// addInternal adds a PCollection that stays within the worker.
 func (x *bundle) inside(p string) {
 	if x.desc.Pcollections[p] != nil {
 		return
@@ -184,13 +183,13 @@ func (x *bundle) environment(id string) {
 	}
 }
 
-// finish is the bundle, with the coders that it names.
+// finish adds the referenced coders and returns the bundle.
 func (x *bundle) finish() *Bundle {
 	x.desc.Coders = x.b.wire.Closure(x.coders...)
 	return x.Bundle
 }
 
-// strategy is a windowing strategy whose window coder is that of the wire.
+// strategy returns a copy of a windowing strategy with the wire's window coder.
 func (b *builder) strategy(id string) *pipepb.WindowingStrategy {
 	s := proto.CloneOf(b.comps.GetWindowingStrategies()[id])
 	window, err := b.wire.Window(s.GetWindowCoderId())
@@ -201,7 +200,7 @@ func (b *builder) strategy(id string) *pipepb.WindowingStrategy {
 	return s
 }
 
-// collection is PCollection p as it goes between steps.
+// collection returns the Collection that carries PCollection p between steps.
 func (b *builder) collection(p string) (*Collection, error) {
 	if c := b.plan.Collections[p]; c != nil {
 		return c, nil

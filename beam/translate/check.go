@@ -11,8 +11,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// check refuses what the nodes could not be run by: coders, windowing, environments,
-// payloads.
+// check validates the coders, windowing strategies, environments and payloads of all nodes.
 func (b *builder) check(*pipepb.Pipeline) error {
 	windowings := map[string]bool{}
 	for _, n := range b.nodes {
@@ -84,7 +83,7 @@ func (b *builder) checkNode(n *node) error {
 	return b.checkState(n)
 }
 
-// environment finds where n runs and refuses where nothing can.
+// resolveEnvironment determines n's environment, and rejects one that the runner cannot start.
 func (b *builder) environment(n *node) error {
 	envs := b.comps.GetEnvironments()
 	if n.env == "" && len(envs) == 1 {
@@ -104,7 +103,7 @@ func (b *builder) environment(n *node) error {
 	return nil
 }
 
-// neighbour is the environment of who makes what n reads, or of who reads what n makes.
+// neighbour returns the environment of a producer of n's inputs, or else of a consumer of its outputs.
 func (b *builder) neighbour(n *node) string {
 	for _, p := range n.mains {
 		if m := b.made[p]; m != nil && m.by != byRunner && m.env != "" {
@@ -121,7 +120,7 @@ func (b *builder) neighbour(n *node) string {
 	return ""
 }
 
-// protocols are those of user state.
+// protocols lists the supported user state protocols.
 var protocols = []string{urn.StateBag, urn.StateMultimap, urn.StateOrderedList}
 
 func (b *builder) checkState(n *node) error {
@@ -164,7 +163,7 @@ func (b *builder) checkState(n *node) error {
 	return nil
 }
 
-// stateForm is the protocol of a state, and its coders: a multimap's key comes first.
+// stateProtocol returns the protocol and the coders of a state spec. A multimap's key coder comes first.
 func stateForm(s *pipepb.StateSpec) (protocol string, coders []*string) {
 	protocol = s.GetProtocol().GetUrn()
 	byKind := ""
@@ -230,7 +229,7 @@ func (b *builder) checkRunner(n *node) error {
 	return nil
 }
 
-// checkGroup wants pairs to go in, and pairs with an iterable to come out.
+// checkGroup requires KV input and KV<key, iterable> output.
 func (b *builder) checkGroup(n *node) error {
 	in, err := b.wire.Coder(b.comps.GetPcollections()[n.mains[0]].GetCoderId())
 	if err != nil {

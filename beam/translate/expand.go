@@ -11,10 +11,10 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// maxComposites bounds how deep composites are within each other.
+// maxComposites limits the nesting depth of composite transforms.
 const maxComposites = 500
 
-// collect finds the leaves, from the roots down.
+// collect finds the leaf transforms, starting at the roots.
 func (b *builder) collect(p *pipepb.Pipeline) error {
 	all := b.comps.GetTransforms()
 	roots := p.GetRootTransformIds()
@@ -89,8 +89,8 @@ func (b *builder) walk(id string, seen map[string]bool, depth int) error {
 	return nil
 }
 
-// hollow is a composite without parts. It may hand its inputs on, and it may make a view
-// that others have from its input; it may not make anything.
+// checkEmptyComposite validates a composite without subtransforms. It may pass its inputs through, or be a CreateView
+// whose readers use its input directly. It may not produce a new PCollection.
 func (b *builder) hollow(t *pipepb.PTransform) error {
 	if t.GetSpec().GetUrn() == urn.CreateView {
 		return nil
@@ -105,7 +105,7 @@ func (b *builder) hollow(t *pipepb.PTransform) error {
 	return nil
 }
 
-// leaf adds a transform that is run as it is, or in the parts of a splittable DoFn.
+// leaf adds a node for a leaf transform, or the expansion of a splittable DoFn.
 func (b *builder) leaf(id string, t *pipepb.PTransform, by runs, kind Kind) error {
 	t = proto.CloneOf(t)
 	t.Subtransforms = nil
@@ -120,7 +120,7 @@ func (b *builder) leaf(id string, t *pipepb.PTransform, by runs, kind Kind) erro
 	return b.split(n)
 }
 
-// pcollection adds one like another, with a coder of its own.
+// pcollection adds a PCollection with the given coder, and the windowing and boundedness of like.
 func (b *builder) pcollection(id, name, coder string, like *pipepb.PCollection) string {
 	id = fresh(b.comps.GetPcollections(), id)
 	b.comps.Pcollections[id] = &pipepb.PCollection{
@@ -129,7 +129,7 @@ func (b *builder) pcollection(id, name, coder string, like *pipepb.PCollection) 
 	return id
 }
 
-// fresh is id, or a longer one that m does not have.
+// fresh returns id, extended if necessary so that it is not a key of m.
 func fresh[V any](m map[string]V, id string) string {
 	for {
 		if _, taken := m[id]; !taken {
@@ -139,7 +139,7 @@ func fresh[V any](m map[string]V, id string) string {
 	}
 }
 
-// part adds a node that is part of transform id.
+// part adds a node of the expansion of transform id.
 func (b *builder) part(id, suffix, u string, t *pipepb.PTransform, payload []byte, inputs, outputs map[string]string) error {
 	how := transforms[u]
 	p := &pipepb.PTransform{
@@ -155,8 +155,8 @@ func (b *builder) part(id, suffix, u string, t *pipepb.PTransform, payload []byt
 	return err
 }
 
-// split makes of a splittable DoFn the steps of its processing: each element gets a
-// restriction, restrictions are split and sized, and then processed where there is room.
+// split expands a splittable DoFn into its three phases: pair each element with a restriction, split and size the
+// restrictions, and process them. The restrictions are rebalanced across tasks before the last phase.
 func (b *builder) split(n *node) error {
 	if n.stateful() {
 		return refuse(n.t, "a DoFn cannot both be splittable and use state or timers; split first, and keep the state in a downstream DoFn")
@@ -191,9 +191,9 @@ func (b *builder) split(n *node) error {
 	return b.part(n.id, "Process", urn.SDFProcess, n.t, payload, with(ready), n.t.GetOutputs())
 }
 
-// lift makes of a combine by key one that combines before its elements travel, if that is
-// no other result: not where windows merge, where a trigger counts elements, or where the
-// combine has side inputs.
+// lift performs combiner lifting: it expands a CombinePerKey so that it pre-combines before the shuffle. It declines
+// where that could change the result: if windows merge, if a trigger counts elements, or if the combine has side
+// inputs.
 func (b *builder) lift(id string, t *pipepb.PTransform) (bool, error) {
 	if len(t.GetInputs()) != 1 || len(t.GetOutputs()) != 1 || t.GetEnvironmentId() == "" {
 		return false, nil

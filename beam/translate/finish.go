@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// finish makes the plan of the vertices.
+// finish turns the vertices into the steps of the plan.
 func (b *builder) finish(*pipepb.Pipeline) error {
 	b.plan = &Plan{Collections: map[string]*Collection{}, Environments: map[string]*pipepb.Environment{}, Wire: b.wire}
 	for _, v := range b.sortedVertices() {
@@ -27,7 +27,7 @@ func (b *builder) finish(*pipepb.Pipeline) error {
 	return nil
 }
 
-// runner is the step of one of the runner's nodes.
+// runner returns the step for a runner node.
 func (b *builder) runner(v *vertex) (*Step, error) {
 	n := v.nodes[0]
 	s := &Step{Name: n.name, Kind: n.kind, Transform: n.id, Inputs: n.mains}
@@ -67,7 +67,7 @@ func (b *builder) runner(v *vertex) (*Step, error) {
 	return s, nil
 }
 
-// leaving is the PCollections of v that others read.
+// outputs returns the PCollections of v that other steps read.
 func (b *builder) leaving(v *vertex) (found []string) {
 	for _, n := range v.nodes {
 		for _, p := range values(n.t.GetOutputs()) {
@@ -80,7 +80,7 @@ func (b *builder) leaving(v *vertex) (found []string) {
 	return found
 }
 
-// stage is the step of a stage.
+// stage returns the step for a fused stage.
 func (b *builder) stage(v *vertex) (*Step, error) {
 	first := v.nodes[0]
 	step := &Step{Name: first.name, Kind: Run, Transform: first.id, Inputs: []string{v.input}, Stage: &Stage{Environment: v.env}}
@@ -121,7 +121,7 @@ func (b *builder) stage(v *vertex) (*Step, error) {
 	return step, err
 }
 
-// describe adds what the runner must know of n.
+// describe adds n's side inputs, state, timers and requirements to the stage.
 func (b *builder) describe(st *Stage, n *node) error {
 	st.Transforms = append(st.Transforms, Transform{ID: n.id, Name: n.name, URN: n.t.GetSpec().GetUrn()})
 	if n.pardo == nil {
@@ -153,7 +153,7 @@ func (b *builder) describe(st *Stage, n *node) error {
 				return refuse(n.t, "its state %q: %v", local, err)
 			}
 			if len(ids) == 1 {
-				s.Value = nil // of a set only the keys are written
+				s.Value = nil // a set stores only keys
 			}
 		}
 		st.States = append(st.States, s)
@@ -172,7 +172,7 @@ func (b *builder) describe(st *Stage, n *node) error {
 	return nil
 }
 
-// describeSides adds n's side inputs, as transform id asks for them.
+// describeSides adds n's side inputs under the transform id that state requests will use.
 func (b *builder) describeSides(st *Stage, id string, n *node) error {
 	for _, local := range sorted(n.sides) {
 		c, err := b.collection(n.sides[local])
@@ -188,7 +188,7 @@ func (b *builder) describeSides(st *Stage, id string, n *node) error {
 	return nil
 }
 
-// truncate is the bundle that ends the restrictions of process when the job is drained.
+// truncate returns the bundle that truncates the restrictions of process when the job is drained.
 func (b *builder) truncate(st *Stage, process *node, in *Collection) (*Bundle, error) {
 	t := proto.CloneOf(process.t)
 	t.UniqueName = process.t.GetUniqueName() + "/Truncate"

@@ -8,27 +8,26 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// vertex is a step that is being made: a node of the runner, or the nodes of a stage.
+// vertex is a step under construction: a runner node, or the nodes of a stage.
 type vertex struct {
 	at    int
 	nodes []*node
 	stage bool
 	env   string
-	input string // of a stage
-	// root says that the first node must stay alone at the input, sides that a node of
-	// the stage has side inputs, rewindows that one changes windows.
+	input string // a stage's main input
+	// root says that the first node must be the only reader of the input, sides that a node has side inputs, and
+	// rewindows that a node changes windows.
 	root, sides, rewindows bool
 	after                  map[*vertex]bool
 }
 
-// place is an input, and the environment that reads it.
+// siblingKey identifies the stages that sibling fusion may combine: same input, same environment.
 type place struct{ input, env string }
 
-// fuse gives each node, in order, a vertex: that of who makes what it reads, that of
-// another reader, or one of its own.
+// fuse assigns each node, in topological order, to a vertex: that of its producer (producer-consumer fusion), that of
+// another consumer of its input (sibling fusion), or a new one.
 //
-// An edge is only added to a vertex that the other end does not reach, so steps never
-// depend on each other in a circle, whatever is fused.
+// An edge is added only if its target cannot reach its source, so fusion never creates a cycle.
 func (b *builder) fuse(*pipepb.Pipeline) error {
 	beside := map[place]*vertex{}
 	for _, n := range b.nodes {
@@ -47,7 +46,7 @@ func (b *builder) fuse(*pipepb.Pipeline) error {
 			}
 		}
 		if v.stage {
-			n.env = v.env // a flatten's own says nothing
+			n.env = v.env // a Flatten's own environment is irrelevant
 		}
 		v.nodes = append(v.nodes, n)
 		v.sides = v.sides || len(n.sides) > 0
@@ -59,13 +58,13 @@ func (b *builder) fuse(*pipepb.Pipeline) error {
 			}
 		}
 		if v.sides {
-			delete(beside, place{v.input, v.env}) // others shall not wait for its sides
+			delete(beside, place{v.input, v.env}) // siblings must not wait for its side inputs
 		}
 	}
 	return nil
 }
 
-// fits is the stage that n can be fused into, behind what makes its input.
+// producerStage returns the stage that produces n's input if n can be fused into it, or else nil.
 func (b *builder) fits(n *node) *vertex {
 	if len(n.mains) == 0 || n.root {
 		return nil
@@ -75,7 +74,7 @@ func (b *builder) fits(n *node) *vertex {
 		return nil
 	}
 	if n.by == byRunner {
-		// A flatten needs nobody where all it reads is made by one worker.
+		// A Flatten needs no operator if one stage produces all its inputs.
 		if n.kind != Flatten {
 			return nil
 		}
@@ -101,18 +100,18 @@ func (b *builder) fits(n *node) *vertex {
 	return v
 }
 
-// awaits says whether v's input is held back for side input p as it is. What is not to
-// wait for a side that may never be ready must be no part of such a stage.
+// awaits reports whether v's input is already blocked on side input p. A transform that should not wait for a side
+// input, which may never become ready, must not be fused into such a stage.
 func (v *vertex) awaits(p string) bool {
 	return len(v.nodes) > 0 && slices.Contains(values(v.nodes[0].sides), p)
 }
 
-// unbounded says whether PCollection p may go on without end.
+// unbounded reports whether PCollection p is unbounded.
 func (b *builder) unbounded(p string) bool {
 	return b.comps.GetPcollections()[p].GetIsBounded() == pipepb.IsBounded_UNBOUNDED
 }
 
-// reaches says whether target depends on v.
+// reaches reports whether target depends on v.
 func (v *vertex) reaches(target *vertex) bool {
 	seen := map[*vertex]bool{}
 	for todo := []*vertex{v}; len(todo) > 0; {
@@ -131,13 +130,13 @@ func (v *vertex) reaches(target *vertex) bool {
 	return false
 }
 
-// global says whether all of PCollection p is in the global window.
+// global reports whether PCollection p is in the global window.
 func (b *builder) global(p string) bool {
 	s := b.comps.GetWindowingStrategies()[b.comps.GetPcollections()[p].GetWindowingStrategyId()]
 	return s.GetWindowFn().GetUrn() == urn.GlobalWindows
 }
 
-// sortedVertices is the vertices in an order in which what one reads comes before it.
+// sortedVertices returns the vertices in topological order.
 func (b *builder) sortedVertices() []*vertex {
 	waits := make([]int, len(b.vertices))
 	for _, v := range b.vertices {

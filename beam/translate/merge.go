@@ -7,21 +7,19 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Merging has a worker merge the windows of a group, where the function that does is not
-// one of Beam's own.
+// Merging describes how a worker merges the windows of a GroupByKey with a custom window function.
 type Merging struct {
 	Environment string
-	// Bundle reads pairs of bytes, which the runner chooses, and the windows that there
-	// are. For each it returns the same bytes with a pair: the windows that stay, and pairs
-	// of a new window and those that go into it.
+	// Bundle runs merge_windows. Its input is KV<nonce, windows>, where the runner chooses the nonce. Its output is
+	// KV<nonce, KV<unmerged windows, iterable<KV<merged window, source windows>>>>.
 	Bundle *Bundle
-	// Input and Output are the runner's coders of whole elements. They are in the global
-	// window; the windows are encoded as in elements.
+	// Input and Output are the runner coders of the bundle's windowed values, which are in the global window. The
+	// windows to merge have the same encoding as in element headers.
 	Input, Output *coder.Coder
 }
 
-// merging is how n, which groups collection c, merges windows; nil if they do not merge,
-// or if the runner does it.
+// merging returns the Merging for the GroupByKey n with input c. It returns nil if the windows do not merge, or if the
+// runner merges them itself.
 func (b *builder) merging(n *node, c *Collection) (*Merging, error) {
 	w := c.Windowing
 	if w.GetMergeStatus() != pipepb.MergeStatus_NEEDS_MERGE || w.GetWindowFn().GetUrn() == urn.SessionWindows {
@@ -43,7 +41,7 @@ func (b *builder) merging(n *node, c *Collection) (*Merging, error) {
 	return m, b.mergeBundle(m, w)
 }
 
-// mergeBundle makes m's bundle for windows of strategy w.
+// mergeBundle builds m's bundle for the windows of strategy w.
 func (b *builder) mergeBundle(m *Merging, w *pipepb.WindowingStrategy) error {
 	one := w.GetWindowCoderId()
 	many := b.wire.Add("windows "+one, urn.CoderIterable, one)

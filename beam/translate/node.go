@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// node is a leaf of the pipeline.
+// node is a leaf transform of the pipeline.
 type node struct {
 	id    string
 	name  string // unique and stable
@@ -18,35 +18,35 @@ type node struct {
 	by    runs
 	kind  Kind
 	env   string
-	mains []string          // PCollections, by the order of their local names
-	sides map[string]string // by local name
+	mains []string          // main inputs, sorted by local name
+	sides map[string]string // side inputs, by local name
 	pardo *pipepb.ParDoPayload
-	// root says that nothing may be before it in its stage.
+	// root says that the node must be the first in its stage.
 	root bool
-	at   int // in the order of the plan
+	at   int // position in topological order
 }
 
-// stateful says whether n keeps state or timers by key.
+// stateful reports whether n has user state or timers.
 func (n *node) stateful() bool {
 	return len(n.pardo.GetStateSpecs())+len(n.pardo.GetTimerFamilySpecs()) > 0
 }
 
-// rewindows says whether elements leave n in other windows than they came.
+// rewindows reports whether n changes the windows of its elements.
 func (n *node) rewindows() bool {
 	u := n.t.GetSpec().GetUrn()
 	return u == urn.WindowInto || u == urn.MapWindows || u == urn.MergeWindows
 }
 
-// builder makes a plan. Its comps are its own and grow.
+// builder builds a plan. It owns comps, a copy of the pipeline's components, and adds to it.
 type builder struct {
 	comps *pipepb.Components
 	wire  *coder.Wire
 	nodes []*node
 	names map[string]int
-	// made is who makes a PCollection, used who reads it as main input, sided as side.
+	// producer, consumers and sideConsumers are indexed by PCollection.
 	made        map[string]*node
 	used, sided map[string][]*node
-	// whole has the outputs of test streams whose elements only the SDK can take apart.
+	// whole has the TestStream outputs whose elements only the SDK can parse.
 	whole map[string]bool
 
 	vertices []*vertex
@@ -54,7 +54,7 @@ type builder struct {
 	plan     *Plan
 }
 
-// New makes the plan of a pipeline.
+// New translates a pipeline into a plan.
 func New(p *pipepb.Pipeline) (*Plan, error) {
 	b := &builder{
 		comps: proto.CloneOf(p.GetComponents()), names: map[string]int{}, home: map[*node]*vertex{}, whole: map[string]bool{},
@@ -101,7 +101,7 @@ func (b *builder) node(id string, t *pipepb.PTransform, by runs, kind Kind) (*no
 	return n, nil
 }
 
-// unique is name, or what tells it from one that is already there.
+// unique returns name, with a suffix if it is already in use.
 func (b *builder) unique(name, id string) string {
 	if name == "" {
 		name = id
@@ -113,7 +113,7 @@ func (b *builder) unique(name, id string) string {
 	return b.unique(name+"#", id)
 }
 
-// connect finds who makes and who reads each PCollection.
+// connect finds the producer and the consumers of each PCollection.
 func (b *builder) connect(*pipepb.Pipeline) error {
 	b.made = map[string]*node{}
 	b.used = map[string][]*node{}
@@ -148,7 +148,7 @@ func (b *builder) connect(*pipepb.Pipeline) error {
 	return nil
 }
 
-// values is m's values by the order of its keys.
+// values returns m's values, sorted by key.
 func values(m map[string]string) (all []string) {
 	for _, k := range sorted(m) {
 		all = append(all, m[k])
@@ -156,11 +156,10 @@ func values(m map[string]string) (all []string) {
 	return all
 }
 
-// inputs is all that n reads.
+// inputs returns n's main and side inputs.
 func (n *node) inputs() []string { return append(slices.Clone(n.mains), values(n.sides)...) }
 
-// order sorts the nodes so that what they read comes before them; of those that may come
-// next, the first of the pipeline does.
+// order sorts the nodes topologically, breaking ties by their order in the pipeline.
 func (b *builder) order(*pipepb.Pipeline) error {
 	for i, n := range b.nodes {
 		n.at = i
@@ -199,7 +198,7 @@ func (b *builder) order(*pipepb.Pipeline) error {
 	return nil
 }
 
-// heap has the smallest number first.
+// heap is a priority queue that pops the smallest number first.
 type heap []int
 
 func (h *heap) push(v int) {

@@ -8,22 +8,22 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// Plan is how a pipeline runs.
+// Plan is the execution plan of a pipeline.
 type Plan struct {
-	// Steps are in an order in which what a step reads comes before it.
+	// Steps are in topological order.
 	Steps []*Step
-	// Collections are what goes between steps, by id.
+	// Collections are the PCollections that pass between steps, by id.
 	Collections map[string]*Collection
-	// Environments are those in which stages run, by id.
+	// Environments are the environments that stages use, by id.
 	Environments map[string]*pipepb.Environment
 	// Wire has all coders.
 	Wire *coder.Wire
 }
 
-// Kind is what a step does.
+// Kind is the kind of a step.
 type Kind uint8
 
-// The kinds of steps. All but Run are the runner's own.
+// The kinds of steps. The runner itself executes all but Run.
 const (
 	Run Kind = iota
 	Impulse
@@ -37,16 +37,16 @@ var kinds = [...]string{"stage", "impulse", "group", "flatten", "reshuffle", "te
 
 func (k Kind) String() string { return kinds[k] }
 
-// Exchange is how a step's input comes to its tasks.
+// Exchange is how a step's input is partitioned among its tasks.
 type Exchange uint8
 
 // The exchanges.
 const (
-	// Forward leaves elements where they are.
+	// Forward leaves elements in their task.
 	Forward Exchange = iota
-	// ByKey brings all elements of a key to one task.
+	// ByKey sends all elements of a key to the same task.
 	ByKey
-	// Spread deals elements out to all tasks.
+	// Spread rebalances elements across all tasks.
 	Spread
 )
 
@@ -54,127 +54,121 @@ var exchanges = [...]string{"forward", "by key", "spread"}
 
 func (e Exchange) String() string { return exchanges[e] }
 
-// Step becomes an operator.
+// Step is a part of the plan that becomes one operator.
 type Step struct {
-	// Name is unique in the plan and stable, see the invariants.
+	// Name is unique in the plan and stable across submissions: see invariant 5.
 	Name string
 	Kind Kind
-	// Transform is the id of the transform, of a stage's first one.
+	// Transform is the id of the transform or, for a stage, of its first transform.
 	Transform string
-	// Inputs and Outputs are collections. Only a Flatten has several inputs, of which one
-	// may be there twice; sides are not among them.
+	// Inputs and Outputs are collection ids, without side inputs. Only a Flatten has several inputs, and they may repeat.
 	Inputs, Outputs []string
-	// Exchange is how the inputs come.
+	// Exchange is the partitioning of the inputs.
 	Exchange Exchange
 
-	Stage *Stage   // of a Run
-	Merge *Merging // of a Group whose windows a worker merges
-	// Tags are a test stream's outputs by their tags; Test is its payload, with elements as
-	// they are on the wire.
+	Stage *Stage   // set for Run
+	Merge *Merging // set for a Group whose windows a worker merges
+	// Tags maps a TestStream's tags to its outputs. Test is its payload, with elements in the wire encoding.
 	Tags   map[string]string
 	Test   *pipepb.TestStreamPayload
 	played map[string]testCoding // by tag
-	// Duplicates says that a reshuffle may repeat elements.
+	// Duplicates says that a reshuffle may duplicate elements.
 	Duplicates bool
 }
 
-// Collection is a PCollection as it goes between steps.
+// Collection is a PCollection that passes between steps.
 type Collection struct {
 	ID, Name string
-	// Value is the runner's twin of the elements' coder, Windowed that of the coder of
-	// whole elements; worker is the id of the latter for workers.
+	// Value is the runner coder of the values, and Windowed that of the windowed values. sdkCoder is the id of the
+	// coder that workers use for the windowed values.
 	Value, Windowed *coder.Coder
 	worker          string
-	// Windowing is the strategy by which a group that reads it works. Its window coder is
-	// the one of the wire.
+	// Windowing is the windowing strategy, with the wire's window coder.
 	Windowing *pipepb.WindowingStrategy
-	// Python says that the strategy is of Python's SDK, see window.CompilePython.
+	// Python says that the strategy comes from the Python SDK: see window.CompilePython.
 	Python  bool
 	Bounded bool
 }
 
-// Stage is what a worker runs.
+// Stage is a fused set of transforms that a worker executes.
 type Stage struct {
 	Environment string
 	Transforms  []Transform
 	Bundle      *Bundle
-	// Truncate is the bundle that ends restrictions when the job is drained: its input
-	// and its output are the stage's input. Only a stage that splits has it, and only if
-	// its SDK says that it can.
+	// Truncate is the bundle that truncates restrictions when the job is drained. Its input and its output are both the
+	// stage's input. Only a splittable stage has it, and only if its SDK has the capability.
 	Truncate *Bundle
 
 	Sides  []Side
 	States []State
 	Timers []Timer
 
-	// Keyed says that the input is pairs whose key's state the stage keeps.
+	// Keyed says that the input is a KV, and that the stage has state or timers for each key.
 	Keyed bool
 	// Splittable is the id of the transform that processes sized restrictions, or "".
 	Splittable string
-	// Unbounded says that the splittable transform may go on without end.
+	// Unbounded says that the splittable transform's output is unbounded.
 	Unbounded bool
-	// StableInput wants a failed bundle to be tried again with the very same elements,
-	// SortedInput each key's elements in the order of their time.
+	// StableInput requires that a failed bundle is retried with exactly the same elements. SortedInput requires each
+	// key's elements in timestamp order.
 	StableInput, SortedInput bool
-	// Finalises says that workers want to hear that a bundle was committed.
+	// Finalises says that a transform requests bundle finalization.
 	Finalises bool
 }
 
 // Transform is one of a stage's transforms.
 type Transform struct{ ID, Name, URN string }
 
-// Bundle is a stage's form for workers.
+// Bundle is the template of a stage's ProcessBundleDescriptor.
 type Bundle struct {
 	desc *fnpb.ProcessBundleDescriptor
-	// Source is the id of the transform that stands for the runner's input.
+	// Source is the id of the data source transform.
 	Source string
 	Sinks  []Sink
-	// Backed says that the input is of a group, and that its iterables may end in tokens,
-	// for which the worker then asks the state service.
+	// Backed says that the input comes from a GroupByKey and has state-backed iterables, whose remainder the worker
+	// reads over the state channel.
 	Backed bool
 	timers bool
-	coders map[string]string // of the ports, by transform
+	coders map[string]string // the coder of each data source and sink, by transform id
 }
 
 // Sink is an output of a bundle.
 type Sink struct {
-	// Transform is the id that stands for the runner, PCollection what it takes, and
-	// Collection what that becomes; "" where it is for the step itself.
+	// Transform is the id of the data sink, PCollection its input, and Collection the collection that it feeds.
+	// Collection is "" if the step itself consumes the output.
 	Transform, PCollection, Collection string
 }
 
 // Side is a side input.
 type Side struct {
-	// Transform and Local name it in the requests of workers.
+	// Transform and Local identify the side input in state requests.
 	Transform, Local string
 	Collection       string
-	// Access is the URN of the form in which it is read.
+	// Access is the URN of the access pattern.
 	Access string
-	// Mapping makes of a window of the main input the side's.
+	// Mapping maps a main input window to a side input window.
 	Mapping *pipepb.FunctionSpec
 }
 
 // State is a user state of a transform.
 type State struct {
 	Transform, Local string
-	// Protocol is the URN of the requests.
+	// Protocol is the URN of the user state protocol.
 	Protocol string
-	// Key is the coder of a multimap's keys, Value that of elements: the runner's twins,
-	// nil where there is none.
+	// Key is the runner coder of a multimap's keys, and Value that of the elements. Each is nil if the state has none.
 	Key, Value *coder.Coder
 }
 
-// Timer is a family of timers of a transform.
+// Timer is a timer family of a transform.
 type Timer struct {
 	Transform, Family string
 	Domain            pipepb.TimeDomain_Enum
 	Coder             *coder.Coder
-	// Expiration says that the runner sets this timer itself, to the end of the state.
+	// Expiration marks the OnWindowExpiration timer, which the runner itself sets for the window's expiry.
 	Expiration bool
 }
 
-// Descriptor is what a worker is told of the bundle under an id, with the services at
-// endpoint.
+// Descriptor returns the bundle's descriptor with the given id, and with all services at endpoint.
 func (b *Bundle) Descriptor(id string, endpoint *pipepb.ApiServiceDescriptor) *fnpb.ProcessBundleDescriptor {
 	d := proto.CloneOf(b.desc)
 	d.Id = id
@@ -188,7 +182,7 @@ func (b *Bundle) Descriptor(id string, endpoint *pipepb.ApiServiceDescriptor) *f
 	return d
 }
 
-// marshal encodes what was made or read here, which cannot fail but by a fault of ours.
+// marshal encodes a message that this package built or decoded, so a failure is a bug.
 func marshal(m proto.Message) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {

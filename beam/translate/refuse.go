@@ -13,11 +13,11 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// Refusal is what the runner cannot do, or what is wrong in a pipeline.
+// Refusal is an error about an unsupported feature or an invalid pipeline.
 type Refusal struct {
-	// URN and Transform say of what and where; either may be "".
+	// URN and Transform identify the feature and its location. Either may be "".
 	URN, Transform string
-	// Why says what is refused and what to do.
+	// Why says what is wrong and what to do.
 	Why string
 }
 
@@ -34,23 +34,23 @@ func (r *Refusal) Error() string {
 	return b.String()
 }
 
-// refuse is a refusal of transform t.
+// reject returns a Refusal for transform t.
 func refuse(t *pipepb.PTransform, format string, args ...any) error {
 	return &Refusal{URN: t.GetSpec().GetUrn(), Transform: t.GetUniqueName(), Why: fmt.Sprintf(format, args...)}
 }
 
-// runs says who runs a transform.
+// executor says who executes a transform.
 type runs uint8
 
 const (
 	unknown runs = iota
 	byRunner
 	bySDK
-	byEither // a leaf, if it has no subtransforms
+	byEither // the SDK if it has no subtransforms, otherwise a composite
 	never
 )
 
-// transforms is the table of what is run. What is not in it is a composite.
+// transforms lists the known primitives. Any other transform is treated as a composite.
 var transforms = map[string]struct {
 	by   runs
 	kind Kind
@@ -79,16 +79,16 @@ var transforms = map[string]struct {
 	urn.Read:                               {by: never},
 }
 
-// requirements are those that stages keep.
+// requirements lists the pipeline requirements that the runner supports.
 var requirements = []string{
 	urn.RequiresStatefulProcessing, urn.RequiresBundleFinalization, urn.RequiresStableInput,
 	urn.RequiresTimeSortedInput, urn.RequiresSplittableDoFn, urn.RequiresOnWindowExpiration,
 }
 
-// environments are those in which workers can be had.
+// environments lists the kinds of environment in which the runner can start workers.
 var environments = []string{urn.EnvDocker, urn.EnvProcess, urn.EnvExternal, urn.EnvAnyof}
 
-// checkRequirements refuses what no stage keeps.
+// checkRequirements rejects unsupported requirements.
 func checkRequirements(p *pipepb.Pipeline) error {
 	var errs []error
 	for _, r := range p.GetRequirements() {
@@ -99,7 +99,7 @@ func checkRequirements(p *pipepb.Pipeline) error {
 	return errors.Join(errs...)
 }
 
-// checkEnvironment refuses an environment without a way to get workers.
+// checkEnvironment rejects an environment in which the runner cannot start workers.
 func checkEnvironment(id string, e *pipepb.Environment) *Refusal {
 	if !slices.Contains(environments, e.GetUrn()) {
 		return &Refusal{URN: e.GetUrn(), Why: fmt.Sprintf("environment %q is of an unknown kind; set environment_type to LOOPBACK, EXTERNAL, PROCESS or DOCKER", id)}
@@ -119,5 +119,5 @@ func checkEnvironment(id string, e *pipepb.Environment) *Refusal {
 	return &Refusal{URN: e.GetUrn(), Why: fmt.Sprintf("environment %q: none of its choices is docker, process or external", id)}
 }
 
-// sorted is m's keys in an order that is always the same.
+// sorted returns m's keys in sorted order.
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

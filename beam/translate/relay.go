@@ -11,10 +11,9 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// relay has the inputs of the runner's nodes come in the encoding of their output. SDKs do
-// not promise that they are alike (Python flattens strings into what may be anything). It
-// puts a flatten of one input in between, which any SDK runs: what a worker reads with one
-// coder it writes with another.
+// alignCoders makes the inputs of each runner node use the encoding of its output. SDKs do not guarantee this (Python
+// may flatten strings into a PCollection of any type). Where the coders differ, it inserts a Flatten with one input,
+// which every SDK supports: the worker decodes with one coder and encodes with the other.
 func (b *builder) relay(*pipepb.Pipeline) error {
 	for _, n := range slices.Clone(b.nodes) {
 		if n.by == byRunner && n.kind == TestStream {
@@ -44,7 +43,7 @@ func (b *builder) relay(*pipepb.Pipeline) error {
 	return nil
 }
 
-// wanted is the coder that an input of n shall have.
+// inputCoder returns the coder that an input of n must have.
 func (b *builder) wanted(n *node, in, out string) string {
 	if n.kind != Group {
 		return out
@@ -57,7 +56,7 @@ func (b *builder) wanted(n *node, in, out string) string {
 	return b.wire.Add("input of "+n.id, urn.CoderKV, pair[0], value)
 }
 
-// alike refuses collections with other windows, which the runner hands on as they are.
+// checkSameWindows rejects an input and output with different window coders, because the runner copies windows as bytes.
 func (b *builder) alike(n *node, in, out *pipepb.PCollection) error {
 	all := b.comps.GetWindowingStrategies()
 	x := all[in.GetWindowingStrategyId()].GetWindowCoderId()
@@ -68,7 +67,7 @@ func (b *builder) alike(n *node, in, out *pipepb.PCollection) error {
 	return nil
 }
 
-// transcode puts a node before n's input.
+// transcode inserts a transcoding node before an input of n.
 func (b *builder) transcode(n *node, local, want string) error {
 	from := n.t.GetInputs()[local]
 	if _, err := b.wire.Known(want); err != nil {
@@ -79,7 +78,7 @@ func (b *builder) transcode(n *node, local, want string) error {
 		env = b.neighbour(n)
 	}
 	if m := b.made[from]; m != nil && m.by != byRunner {
-		env = m.env // it is fused with who makes it
+		env = m.env // so that it is fused with the producer
 	}
 	if b.comps.GetEnvironments()[env] == nil {
 		return refuse(n.t, "its input %q has a different coder than its output, and no adjacent environment has an SDK that could re-encode it", local)
@@ -97,11 +96,10 @@ func (b *builder) transcode(n *node, local, want string) error {
 	return err
 }
 
-// relayTest has the elements of a test stream leave in the coder that its payload names, in which
-// its events have them. Python's SDK gives the PCollection another one if its readers want keys:
-// the flatten that reads the former writes the latter. Go's SDK always names the pipeline's
-// first coder. Elements whose parts only the SDK tells from each other leave in one piece, with
-// their length in front, and are taken apart in the same way.
+// alignTestStream makes a TestStream emit its elements in the coder that its payload names, in which the events store
+// them. The Python SDK gives the output PCollection another coder if its consumers need keys, so a Flatten transcodes
+// between the two. The Go SDK always names the pipeline's first coder, so its outputs are left alone. An element whose
+// components only the SDK can delimit is emitted whole with a length prefix, and is transcoded in the same way.
 func (b *builder) relayTest(n *node) error {
 	test := new(pipepb.TestStreamPayload)
 	if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), test); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// These begin the capability by which an environment says of which SDK it is.
+// Prefixes of the capability that identifies an environment's SDK.
 const (
 	baseGo     = "beam:version:sdk_base:go"
 	basePython = "beam:version:sdk_base:apache/beam_python"
@@ -21,17 +21,17 @@ func isOf(e *pipepb.Environment, base string) bool {
 	return slices.ContainsFunc(e.GetCapabilities(), func(c string) bool { return strings.HasPrefix(c, base) })
 }
 
-// testCoding is how the elements of a test stream's output are stored in its events.
+// testCoding is the encoding of a TestStream output's elements in its events.
 type testCoding struct {
-	// twin is of elements that are stored as the wire has them, as Go's SDK does; own of those
-	// that are stored as if nothing followed, as Java's and Python's do.
+	// runner is set if elements are stored in the wire encoding, as the Go SDK does. original is set if they are stored
+	// in the outer context, as the Java and Python SDKs do.
 	twin, own *coder.Coder
-	// whole elements need no more than their length in front.
+	// whole elements only need a length prefix.
 	whole bool
 }
 
-// wire is an element as workers read it. Python's WindowedValueHolder stays what it is: a pickle, which only its own
-// DirectRunner takes apart (transform_evaluator.py).
+// wire converts an element to the wire encoding. Python's WindowedValueHolder is not unwrapped: it is a pickle that
+// only Python's DirectRunner interprets (transform_evaluator.py).
 func (p testCoding) wire(element []byte) ([]byte, error) {
 	if p.whole {
 		return coder.AppendBytes(nil, element), nil
@@ -46,7 +46,7 @@ func (p testCoding) wire(element []byte) ([]byte, error) {
 	return element, err
 }
 
-// testStream reads the events of a test stream.
+// testStream reads the events of a TestStream.
 func (b *builder) testStream(n *node, s *Step) error {
 	s.Tags = n.t.GetOutputs()
 	s.Test = new(pipepb.TestStreamPayload)
@@ -68,8 +68,7 @@ func (b *builder) testStream(n *node, s *Step) error {
 	return nil
 }
 
-// Event brings an event of a test stream into the form of the wire, and puts in the tag where
-// SDKs leave it out, since there is one output only.
+// Event converts a TestStream event to the wire encoding. It fills in the tag, which SDKs omit if there is only one output.
 func (s *Step) Event(e *pipepb.TestStreamPayload_Event) error {
 	if mark := e.GetWatermarkEvent(); mark != nil {
 		return s.tagged(&mark.Tag)
@@ -104,7 +103,7 @@ func (s *Step) tagged(tag *string) error {
 	return nil
 }
 
-// stored is how elements of PCollection p are stored.
+// storedCoding returns the encoding of the elements of PCollection p in the events.
 func (b *builder) stored(n *node, p string) (testCoding, error) {
 	if b.whole[p] {
 		return testCoding{whole: true}, nil
@@ -122,7 +121,7 @@ func (b *builder) stored(n *node, p string) (testCoding, error) {
 	return testCoding{own: own}, err
 }
 
-// reader is an environment in which PCollection p is read, or "".
+// consumerEnvironment returns the environment of a consumer of PCollection p, or "".
 func (b *builder) reader(p string) string {
 	for _, m := range append(slices.Clone(b.used[p]), b.sided[p]...) {
 		if m.env != "" {
@@ -132,8 +131,7 @@ func (b *builder) reader(p string) string {
 	return ""
 }
 
-// Played says whether a test stream is in the plan: it drives the job's clock, and its events have
-// an order.
+// Played reports whether the plan has a TestStream, which drives the job's clock and whose events must stay in order.
 func (p *Plan) Played() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == TestStream })
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 )
 
-// String draws the plan, step by step.
+// String formats the plan, step by step.
 func (p *Plan) String() string {
 	var b strings.Builder
 	for i, s := range p.Steps {
@@ -72,7 +72,7 @@ func (p *Plan) stage(b *strings.Builder, s *Stage) {
 	}
 }
 
-// describe is a collection with its coder and windows.
+// describe formats a collection with its coder and window function.
 func (p *Plan) describe(id string) string {
 	c := p.Collections[id]
 	text := id + " " + c.Value.String() + " in " + short(c.Windowing.GetWindowFn().GetUrn())
@@ -89,7 +89,7 @@ func optional(before string, c *coder.Coder) string {
 	return before + c.String()
 }
 
-// short is a urn without what all have.
+// short returns a URN without its common prefix and suffix.
 func short(u string) string {
 	for _, prefix := range []string{"beam:transform:", "beam:side_input:", "beam:user_state:", "beam:window_fn:"} {
 		if rest, ok := strings.CutPrefix(u, prefix); ok {

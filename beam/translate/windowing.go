@@ -10,13 +10,13 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// maxTriggers bounds a trigger's tree.
+// Limits on a trigger tree.
 const (
 	maxTriggers     = 1000
 	maxTriggerDepth = 50
 )
 
-// checkWindowing refuses a strategy by which nothing could be grouped.
+// checkWindowing rejects a strategy that GroupByKey cannot execute.
 func checkWindowing(s *pipepb.WindowingStrategy) error {
 	if err := checkWindowFn(s.GetWindowFn()); err != nil {
 		return err
@@ -38,7 +38,7 @@ func checkWindowing(s *pipepb.WindowingStrategy) error {
 	return checkTrigger(s.GetTrigger(), maxTriggerDepth, &left)
 }
 
-// checkWindowFn reads what the runner computes with. Other functions are the SDK's.
+// checkWindowFn validates the window functions that the runner evaluates. Custom functions are left to the SDK.
 func checkWindowFn(f *pipepb.FunctionSpec) error {
 	bad := func(err error) error { return fmt.Errorf("window function %s: its payload: %w", f.GetUrn(), err) }
 	switch f.GetUrn() {
@@ -72,7 +72,7 @@ func checkWindowFn(f *pipepb.FunctionSpec) error {
 	return nil
 }
 
-// parts are a trigger's subtriggers.
+// subtriggers returns a trigger's subtriggers, and whether its kind is known.
 func parts(t *pipepb.Trigger) (sub []*pipepb.Trigger, known bool) {
 	switch t := t.GetTrigger().(type) {
 	case nil, *pipepb.Trigger_Never_, *pipepb.Trigger_Always_, *pipepb.Trigger_Default_, *pipepb.Trigger_ElementCount_,
@@ -94,7 +94,7 @@ func parts(t *pipepb.Trigger) (sub []*pipepb.Trigger, known bool) {
 	return nil, false
 }
 
-// checkTrigger refuses triggers that are not known, and trees without end.
+// checkTrigger rejects unknown triggers, and trees that exceed the limits.
 func checkTrigger(t *pipepb.Trigger, depth int, left *int) error {
 	*left--
 	if depth == 0 || *left < 0 {
@@ -112,7 +112,7 @@ func checkTrigger(t *pipepb.Trigger, depth int, left *int) error {
 	return nil
 }
 
-// each says whether a trigger must see each element, which a lifted combine keeps from it.
+// needsEveryElement reports whether a trigger must see each element, which combiner lifting would prevent.
 func each(t *pipepb.Trigger) bool {
 	switch t.GetTrigger().(type) {
 	case *pipepb.Trigger_Always_, *pipepb.Trigger_ElementCount_:

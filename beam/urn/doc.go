@@ -1,4 +1,3 @@
-// Package urn has the names that Beam's model gives to transforms, coders, environments,
-// requirements and metrics. A test holds them against the model's own list, so an
-// upgrade of Beam that brings new ones is noticed.
+// Package urn has the URNs of Beam's transforms, coders, environments, requirements and metrics. A test compares them
+// with the list in Beam's model, so it fails when an upgrade of Beam adds one.
 package urn

@@ -26,7 +26,7 @@ const (
 	RoleGoWorkerBinary      = "beam:artifact:role:go_worker_binary:v1"
 )
 
-// What a pipeline asks of its runner.
+// Requirements that a pipeline places on its runner.
 const (
 	RequiresStatefulProcessing = "beam:requirement:pardo:stateful:v1"
 	RequiresBundleFinalization = "beam:requirement:pardo:finalization:v1"
@@ -36,7 +36,7 @@ const (
 	RequiresOnWindowExpiration = "beam:requirement:pardo:on_window_expiration:v1"
 )
 
-// What an SDK can do.
+// SDK capabilities.
 const (
 	ProtocolLegacyProgressReporting         = "beam:protocol:progress_reporting:v0"
 	ProtocolProgressReporting               = "beam:protocol:progress_reporting:v1"
@@ -51,7 +51,7 @@ const (
 	ProtocolOrderedListState                = "beam:protocol:ordered_list_state:v1"
 )
 
-// What a runner can do.
+// Runner capabilities.
 const (
 	RunnerMonitoringInfoShortIds           = "beam:protocol:monitoring_info_short_ids:v1"
 	RunnerControlResponseElementsEmbedding = "beam:protocol:control_response_elements_embedding:v1"

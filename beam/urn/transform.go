@@ -1,6 +1,6 @@
 package urn
 
-// Transforms: what a runner runs itself or hands to a worker.
+// Transforms, executed either by the runner or by a worker.
 const (
 	ParDo                              = "beam:transform:pardo:v1"
 	Flatten                            = "beam:transform:flatten:v1"
@@ -35,7 +35,7 @@ const (
 	GroupIntoBatches                   = "beam:transform:group_into_batches:v1"
 )
 
-// What stands for the runner in the descriptor of a bundle.
+// The transforms that connect a bundle descriptor to the data channel.
 const (
 	DataSource = "beam:runner:source:v1"
 	DataSink   = "beam:runner:sink:v1"
@@ -49,7 +49,7 @@ const (
 	SessionWindows = "beam:window_fn:session_windows:v1"
 )
 
-// Forms of a side input.
+// Access patterns of side inputs.
 const (
 	SideInputIterable = "beam:side_input:iterable:v1"
 	SideInputMultimap = "beam:side_input:multimap:v1"

@@ -8,25 +8,24 @@ import (
 	"sort"
 )
 
-// entry is a window of a key that merges: it keeps the slot in which its state is
-// while it grows. Closed ones are remembered until they expire, and merge no more.
+// entry is one of a key's merging windows. It keeps its slot as the window grows. A closed entry no longer merges, and
+// is retained until it expires.
 type entry struct {
 	w      Window
 	slot   int64
 	closed bool
 }
 
-// active is the set of a key's windows: the open ones by their starts, then those that
-// are closed.
+// activeSet is a key's active window set: the open windows sorted by start, followed by the closed ones.
 type active struct {
-	next    int64 // the next slot
+	next    int64 // the next unused slot
 	entries []entry
 }
 
-// gone is the slot of an entry that has merged into another, until sort.
+// mergedAway is the slot of an entry that has merged into another. The next sort removes the entry.
 const gone = -1
 
-// sort brings the entries in their order.
+// sort removes merged entries and restores the order.
 func (a *active) sort() {
 	a.entries = slices.DeleteFunc(a.entries, func(e entry) bool { return e.slot == gone })
 	if len(a.entries) == 0 {
@@ -43,13 +42,13 @@ func (a *active) sort() {
 	})
 }
 
-// from is the index of the first entry that is closed or starts after t. Open sessions
-// do not overlap, so the one before it is the only one that can have t.
+// search returns the index of the first entry that is closed or starts after t. Open sessions do not overlap, so only
+// the preceding entry can contain t.
 func (a *active) from(t Time) int {
 	return sort.Search(len(a.entries), func(i int) bool { return a.entries[i].closed || a.entries[i].w.Start > t })
 }
 
-// covering is the index of the open session that covers w, or -1.
+// covering returns the index of the open session that covers w, or -1.
 func (a *active) covering(w Window) int {
 	if i := a.from(w.Start) - 1; i >= 0 && w.End <= a.entries[i].w.End {
 		return i
@@ -57,17 +56,17 @@ func (a *active) covering(w Window) int {
 	return -1
 }
 
-// activeForm is the first byte of a set; a reader refuses any other.
+// activeSetVersion is the first byte of an encoded set. parse rejects any other version.
 const activeForm = 1
 
 // append encodes the set:
 //
-//	form byte, next slot uvarint
+//	version byte, next slot uvarint
 //	entries: slot<<1 | closed uvarint, kind byte, end varint, and
-//	    of an interval  end-start uvarint
-//	    of an opaque one  length uvarint, data
+//	    for an interval       end-start uvarint
+//	    for an opaque window  length uvarint, data
 //
-// An empty set is no bytes, so slots begin anew when a key has no windows.
+// An empty set encodes to no bytes, so slot numbers restart when a key has no windows.
 func (a *active) append(b []byte) []byte {
 	if len(a.entries) == 0 {
 		return b
@@ -127,7 +126,7 @@ func (a *active) parse(b []byte) error {
 	return nil
 }
 
-// end reads a window's end, which may be one after the end of time.
+// end reads a window's exclusive end, which may be MaxTime+1.
 func (r *reader) end() Time {
 	t := Time(r.varint())
 	if t < MinTime || t > MaxTime+1 {
@@ -136,7 +135,7 @@ func (r *reader) end() Time {
 	return t
 }
 
-// slotIndex is the index of the entry with the slot, or -1.
+// slotIndex returns the index of the entry with the given slot, or -1.
 func (a *active) slotIndex(slot Window) int {
 	for i := range a.entries {
 		if a.entries[i].slot == int64(slot.Start) {
@@ -146,25 +145,25 @@ func (a *active) slotIndex(slot Window) int {
 	return -1
 }
 
-// home is the index of the entry that an element of w belongs to after merging: the
-// open one that covers the interval, or else the one that is equal to it.
+// entryFor returns the index of the entry that receives elements of w after merging: the open session that covers w, or
+// else the entry equal to w. It returns -1 if there is none.
 func (a *active) home(w Window, sessions bool) int {
 	if sessions {
 		if i := a.covering(w); i >= 0 {
 			return i
 		}
 	}
-	// Open ones come first; of sessions, only a closed one can be it.
+	// No open session matched, so only a closed one can, and closed entries come last.
 	if n := len(a.entries); sessions && (n == 0 || !a.entries[n-1].closed) {
 		return -1
 	}
 	return slices.IndexFunc(a.entries, func(e entry) bool { return e.w == w })
 }
 
-// remove drops an entry; the order of the others is kept.
+// remove deletes an entry and preserves the order of the others.
 func (a *active) remove(i int) { a.entries = append(a.entries[:i], a.entries[i+1:]...) }
 
-// add makes an entry with a slot of its own.
+// add appends an entry with a new slot.
 func (a *active) add(w Window) int {
 	a.entries = append(a.entries, entry{w: w, slot: a.next})
 	a.next++

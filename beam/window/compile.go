@@ -12,15 +12,14 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// ErrUnsupported is what Compile's errors wrap for what Beam names but does not define.
+// ErrUnsupported is wrapped by errors about features that Beam names but does not define.
 var ErrUnsupported = errors.New("window: not supported")
 
-// ErrInvalid is what Compile's errors wrap for a strategy that contradicts itself.
+// ErrInvalid is wrapped by errors about an inconsistent strategy.
 var ErrInvalid = errors.New("window: invalid windowing strategy")
 
-// Compile checks a strategy and compiles it. What the message leaves unspecified is as
-// the SDKs have it by default: discarding, end of window, panes if not empty at the
-// end, and always on time.
+// Compile validates and compiles a strategy. Unspecified fields get the SDKs' defaults: discarding mode, output at the
+// end of the window, a final pane only if it is not empty, and always an on-time pane.
 func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	if p.GetWindowFn() == nil {
 		return nil, fmt.Errorf("no window function: %w", ErrInvalid)
@@ -89,16 +88,15 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 		return nil, err
 	}
 	s.open = s.Trigger.nodes[0].op == afterProcessingTime
-	// A bag that outlives its pane would hide that an element is its pane's first.
+	// The fast path recognises a pane's first element by an empty bag, so the bag must not outlive its pane.
 	s.direct = s.OutputTime == EndOfWindow && s.Trigger.waits(s.Merging) && (!s.Accumulating || s.Lateness == 0)
 	s.onePane = fn.Native() || !s.Merging
 	return s, nil
 }
 
-// CompilePython is Compile for a strategy of Python's SDK. That writes into each one that the
-// last pane is to leave in any case, and means a pane of what is left: its own runners keep what
-// comes after a trigger has finished, and let no pane go without elements but one that the
-// trigger asks for.
+// CompilePython is Compile for a strategy from the Python SDK. That SDK always sets EMIT_ALWAYS, but means a final pane
+// of the remaining elements: its own runners retain elements that arrive after a trigger has finished, and emit an
+// empty pane only if the trigger fires.
 func CompilePython(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	s, err := Compile(p)
 	if err == nil && s.CloseAlways {
@@ -166,7 +164,7 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 	return f, nil
 }
 
-// millis refuses what time cannot hold.
+// millis converts to milliseconds, and rejects values outside the timestamp range.
 func millis(s int64, ns int32) (Time, error) {
 	if s > int64(MaxTime/1000) || s < int64(MinTime/1000) {
 		return 0, fmt.Errorf("%d s exceeds the maximum timestamp", s)

@@ -1,66 +1,60 @@
-// Package window has the semantics of Beam's GroupByKey: windows, triggers, panes,
-// late data and holds, as a machine without goroutines, clocks or I/O.
+// Package window implements the semantics of Beam's GroupByKey: windows, triggers, panes, late data and watermark
+// holds. It is a state machine without goroutines, clocks or I/O.
 //
-// Words:
+// Terms:
 //
-//   - strategy: a PCollection's windowing as Beam's model describes it, compiled
-//     once, see [Compile].
-//   - window: a value that can be compared: global, interval, or opaque, that is the
-//     bytes of a window function in an SDK with the window's last instant.
-//   - slot: the name under which a window's state is kept. For windows that do not
-//     merge it is the window; a session keeps its slot while it grows.
-//   - bag: the encoded values (or accumulators) that wait in a slot for a pane.
-//   - note: the small rest of a slot's state: the trigger's, the last pane's, the hold.
-//   - end of a window: the first watermark after its last instant. Expiry: the first
-//     watermark after its last instant plus the allowed lateness; from then on the
-//     window's elements are dropped as late and its state is gone.
-//   - hold: a time that the output watermark must not pass, because an element with
-//     that time may still leave.
+//   - strategy: a PCollection's windowing strategy, compiled once by [Compile].
+//   - window: a comparable value. It is global, an interval, or opaque: the encoding of an SDK's custom window together
+//     with its maximum timestamp.
+//   - slot: the state namespace of a window (Beam's state address window). A non-merging window is its own slot; a
+//     session keeps its slot as it grows.
+//   - bag: the encoded values or accumulators that a slot buffers for the next pane.
+//   - metadata: the rest of a slot's state: trigger state, the previous pane, and the hold.
+//   - end of a window: the first watermark after its maximum timestamp.
+//   - expiry: the first watermark after the maximum timestamp plus the allowed lateness. The window's state is then
+//     garbage-collected, and further elements are dropped as late.
+//   - hold: a timestamp that the output watermark must not pass, because output with that timestamp may still be
+//     emitted.
 //
-// Who calls a [Machine]: one goroutine, for one key after another. The caller makes
-// its [State] stand for a key, and then hands in that key's elements and timers.
+// One goroutine calls a [Machine], for one key at a time. The caller sets the current key of its [State], and then
+// passes in that key's elements and timers.
 //
-// What the caller promises:
+// The caller guarantees:
 //
-//  1. The watermark does not go back, also not after a restore.
-//  2. When the watermark has advanced, all event timers that are due fire before the
-//     output watermark moves, and the output watermark passes neither a hold, nor the
-//     input watermark. [Machine.Advance] is told both.
-//  3. A timer fires once; one that was deleted or set again does not fire for its old
-//     time. Event timers that are due go before processing timers that are due.
-//  4. Elements of a key that came together are handed in together if the window
-//     function merges ([Machine.Elements]): their windows are merged before the first
-//     of them is added, with one question to the SDK.
+//  1. The watermark never decreases, even across a restore.
+//  2. When the watermark advances, all due event-time timers fire before the output watermark moves. The output
+//     watermark passes neither a hold nor the input watermark. [Machine.Advance] receives both watermarks.
+//  3. A timer fires once, and a deleted or replaced timer does not fire for its old time. Due event-time timers fire
+//     before due processing-time timers.
+//  4. If the window function merges, a key's elements that arrived together are passed in one call
+//     ([Machine.Elements]). Their windows are merged, with one request to the SDK, before the first element is added.
 //
-// What the machine promises:
+// The machine guarantees:
 //
-//  1. An element is in a pane, or counted as late, or counted as closed: its window's
-//     trigger had finished.
-//  2. Triggers are asked after each element, so how elements are cut into batches
-//     does not show (but for closed sessions, see promise 4 above).
-//  3. A pane's time is not before the output watermark, unless all its elements were
-//     late.
-//  4. Nothing is kept of a window that has expired.
-//  5. With a trigger that only waits for the watermark, output times at the end of the
-//     window and no merging, an element on time costs one append, and the first one
-//     of a window a timer. Notes are written when there is something to note.
+//  1. Every element is emitted in a pane, or counted as dropped because it was late or because its window's trigger had
+//     finished.
+//  2. Triggers are evaluated after each element, so batch boundaries do not affect the output (except for closed
+//     sessions: see the caller's guarantee 4).
+//  3. A pane's timestamp is not before the output watermark, unless all its elements were late.
+//  4. An expired window leaves no state.
+//  5. If the trigger only waits for the watermark, the output time is the end of the window, and windows do not merge,
+//     an on-time element costs one append, plus one timer for the first element of a window. Metadata is written only
+//     when needed.
 //
-// Where Beam's documents are silent this package does as Beam's Java runners do
-// (ReduceFnRunner, WatermarkHold, the trigger state machines), with four exceptions.
-// A processing-time trigger's timer fires when its time is reached, not only when it
-// has passed. A finished trigger in all merged windows stays finished when their
-// merged window was not there before. And a strategy whose whole trigger is a
-// processing-time trigger does not close its windows: what comes after it has fired
-// leaves when the window expires. Java and Python refuse to build such a pipeline,
-// since closing would lose data; Go builds it, and its own test wants the rest. Nor do
-// strategies of Python's SDK, see [CompilePython].
+// Where Beam's documentation is silent, this package follows Beam's Java runners (ReduceFnRunner, WatermarkHold, the
+// trigger state machines), with four exceptions:
 //
-// Retracting panes are not in Beam's model but by name: nothing says how a
-// retraction travels, so a strategy that asks for them is refused.
+//   - A processing-time trigger fires when its time is reached, not only when it has passed.
+//   - A trigger that has finished in all merging windows stays finished if the merged window is new.
+//   - If the whole trigger is a processing-time trigger, it does not close the window: elements that arrive after it
+//     has fired are emitted at expiry. Java and Python reject such a pipeline, because closing would lose data. Go
+//     accepts it, and its own test expects the remaining elements.
+//   - Strategies from the Python SDK do not close windows either: see [CompilePython].
 //
-// Triggers behind a GroupByKey (Beam's continuation triggers) are the SDK's matter:
-// each PCollection's strategy comes with its trigger. A side input with several panes
-// of a window shows the latest of them if its strategy accumulates, and all of them
-// together if it discards, which is what appending or replacing by
-// [Strategy.Accumulating] gives.
+// Beam's model names the retracting accumulation mode but does not define how retractions propagate, so a strategy that
+// uses it is rejected.
+//
+// The SDK computes the continuation triggers downstream of a GroupByKey: each PCollection's strategy includes its
+// trigger. If a side input has several panes in a window, it shows the latest pane in accumulating mode and all panes
+// in discarding mode. The caller gets this by replacing or appending according to [Strategy.Accumulating].
 package window

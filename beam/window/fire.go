@@ -1,6 +1,6 @@
 package window
 
-// EventTimer is called when the input watermark has reached a slot's event timer.
+// EventTimer is called when the input watermark has reached a slot's event-time timer.
 func (m *Machine) EventTimer(slot Window) error {
 	w, at, ok, err := m.find(slot)
 	if err != nil || !ok {
@@ -9,7 +9,7 @@ func (m *Machine) EventTimer(slot Window) error {
 	m.r.timer = true
 	defer func() { m.r.timer = false }()
 	if m.in <= w.Last() {
-		// The window has grown since; merging has set the timer again.
+		// The window has grown since the timer was set, and merging has set a new timer.
 		return nil
 	}
 	if err := m.load(slot, w); err != nil {
@@ -20,7 +20,7 @@ func (m *Machine) EventTimer(slot Window) error {
 		if !m.s.direct {
 			return nil
 		}
-		// elements that left no note have set the timer
+		// The fast path set the timer, and wrote no metadata.
 		n.dirty = true
 		n.phase = ending
 	}
@@ -45,8 +45,8 @@ func (m *Machine) EventTimer(slot Window) error {
 	return m.save(slot)
 }
 
-// holdEnd holds the output watermark at the window's end if elements wait beyond it.
-// Before the end there was no need: the input watermark held it.
+// holdEnd holds the output watermark at the window's maximum timestamp if elements are still buffered after the
+// window's end. Until then the input watermark had the same effect.
 func (m *Machine) holdEnd(slot, w Window) error {
 	n := &m.n
 	if m.s.OutputTime != EndOfWindow || !n.dirty || n.held || w.Last() < m.out {
@@ -76,7 +76,7 @@ func (m *Machine) Timer(slot Window, d Domain) error {
 		return nil
 	}
 	n.waking[d-ProcessingTime] = false
-	// When the window has expired, the event timer that is due makes its last pane.
+	// If the window has expired, the due event-time timer emits the final pane.
 	if !m.s.Expired(w, m.in) && !n.trig.fin[0] && m.r.shouldFire(0) {
 		if err := m.fire(slot, w); err != nil {
 			return err
@@ -88,8 +88,8 @@ func (m *Machine) Timer(slot Window, d Domain) error {
 	return m.save(slot)
 }
 
-// find is the window of a slot and, if windows merge, the index of its entry. A timer
-// of a slot that is no more is not ok.
+// find returns the window of a slot and, if windows merge, the index of its entry. ok is false if the slot no longer
+// exists.
 func (m *Machine) find(slot Window) (w Window, at int, ok bool, err error) {
 	if !m.s.Merging {
 		return slot, -1, true, nil
@@ -103,7 +103,7 @@ func (m *Machine) find(slot Window) (w Window, at int, ok bool, err error) {
 	return m.act.entries[at].w, at, true, nil
 }
 
-// close marks the entry of a window that merges when its trigger has finished.
+// close marks a merging window's entry as closed if its trigger has finished.
 func (m *Machine) close(at int) error {
 	if at < 0 || !m.n.closed {
 		return nil
@@ -112,7 +112,7 @@ func (m *Machine) close(at int) error {
 	return m.saveWindows()
 }
 
-// fire tells the trigger, which should fire, and lets the pane go.
+// fire runs the trigger's onFire and emits the pane. The caller has checked shouldFire.
 func (m *Machine) fire(slot, w Window) error {
 	n := &m.n
 	m.r.onFire(0)
@@ -136,8 +136,8 @@ func (m *Machine) fire(slot, w Window) error {
 	return nil
 }
 
-// expire lets the last pane go and forgets the window. After a trigger has finished that
-// pane is for what has come since.
+// expire emits the final pane and garbage-collects the window. If the trigger has finished without closing the window,
+// that pane has the elements that arrived since.
 func (m *Machine) expire(slot, w Window, at int) error {
 	n, st := &m.n, m.c.State
 	if !n.closed {
@@ -161,7 +161,7 @@ func (m *Machine) expire(slot, w Window, at int) error {
 	return m.saveWindows()
 }
 
-// forget deletes a slot's note, the timers in processing time, and the hold.
+// clearSlot deletes a slot's metadata, processing-time timers and hold.
 func (m *Machine) forget(slot Window, n *note) error {
 	st := m.c.State
 	for i, on := range n.waking {
@@ -182,8 +182,7 @@ func (m *Machine) forget(slot Window, n *note) error {
 	return nil
 }
 
-// emit lets a pane go, if it has something new or is wanted though it has not, and
-// releases the hold.
+// emit emits a pane if it has new elements or the strategy requires it even when empty, and releases the hold.
 func (m *Machine) emit(slot, w Window, last, clears bool) error {
 	n := &m.n
 	p := m.nextPane(w, last)
@@ -206,8 +205,8 @@ func (m *Machine) emit(slot, w Window, last, clears bool) error {
 	return m.c.State.ClearHold(slot)
 }
 
-// nextPane is the pane that leaves now, if one does. Once a pane was not early, or
-// the output watermark is past the window, all are late.
+// nextPane returns the pane info for a firing at this moment. A pane is late if an earlier pane was not early, or if
+// the output watermark has passed the window.
 func (m *Machine) nextPane(w Window, last bool) Pane {
 	n := &m.n
 	p := Pane{First: !n.paned, Last: last}

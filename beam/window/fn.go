@@ -7,9 +7,9 @@ import (
 
 // Fn is a window function.
 type Fn struct {
-	// URN is its name in Beam's model.
+	// URN identifies the function in Beam's model.
 	URN string
-	// Payload is what the SDK needs for its own window functions.
+	// Payload is the function's serialized form, which the SDK needs for a custom function.
 	Payload []byte
 	// Size is the length of fixed and sliding windows, and the gap of sessions.
 	Size Time
@@ -31,11 +31,11 @@ const (
 	custom
 )
 
-// Native says whether this package can assign and merge the windows without the SDK.
+// Native reports whether this package can assign and merge the windows without the SDK.
 func (f *Fn) Native() bool { return f.form != custom }
 
-// Assign appends the windows of an element at t, the latest first. The function is
-// native; a session's window is its element's alone, before merging.
+// Assign appends the windows of an element with timestamp t, latest first. f must be native. For sessions it appends
+// the element's own window, before merging.
 func (f *Fn) Assign(dst []Window, t Time) []Window {
 	switch f.form {
 	case global:
@@ -53,15 +53,14 @@ func (f *Fn) Assign(dst []Window, t Time) []Window {
 	panic("window: windows of " + f.URN + " are assigned by its SDK")
 }
 
-// span is the window that starts at s; none ends after the global window.
+// span returns the window that starts at s, clipped to the end of the global window.
 func (f *Fn) span(s Time) Window { return Span(s, min(s+f.Size, EndOfGlobal+1)) }
 
 // ErrNoMapping is returned by SideWindow where Beam defines no window.
 var ErrNoMapping = errors.New("window: no side input window is defined")
 
-// SideWindow is the window of a side input, windowed by f, that belongs to the main
-// input's window: the earliest one that has its last instant. Functions that are not
-// native map windows in their SDK (map_windows).
+// SideWindow maps a main input window to the window of a side input that is windowed by f: the earliest one that
+// contains the main window's maximum timestamp. Custom functions map windows in their SDK (map_windows).
 func (f *Fn) SideWindow(main Window) (Window, error) {
 	last := main.Last()
 	switch {

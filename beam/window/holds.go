@@ -2,8 +2,8 @@ package window
 
 import "container/heap"
 
-// Holds is a set of times in which a time may be several times, with their minimum:
-// the holds of a stage, of windows and of timers. The zero value is empty.
+// Holds is a multiset of timestamps that tracks its minimum: the watermark holds of a stage's windows and timers. The
+// zero value is empty.
 type Holds struct {
 	n    map[Time]int
 	heap timeHeap
@@ -20,7 +20,7 @@ func (h *Holds) Add(t Time) {
 	h.n[t]++
 }
 
-// Remove takes back a hold that was added.
+// Remove releases a hold that was added.
 func (h *Holds) Remove(t Time) {
 	if h.n[t] <= 0 {
 		panic("window: a hold was removed that was not there: " + t.String())
@@ -31,7 +31,7 @@ func (h *Holds) Remove(t Time) {
 	}
 }
 
-// Bound is the watermark that may be passed on when the input's is in.
+// Bound returns the output watermark for the input watermark in.
 func (h *Holds) Bound(in Time) Time {
 	if len(h.heap) > 0 {
 		return min(in, h.heap[0])
@@ -39,7 +39,7 @@ func (h *Holds) Bound(in Time) Time {
 	return in
 }
 
-// timeHeap has each time once, also those whose count is 0 until they are at the top.
+// timeHeap holds each timestamp once. A timestamp whose count is 0 is removed lazily, when it reaches the top.
 type timeHeap []Time
 
 func (h timeHeap) Len() int           { return len(h) }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Domain is the clock that a timer goes by.
+// Domain is the time domain of a timer.
 type Domain uint8
 
 const (
@@ -13,8 +13,8 @@ const (
 	EventTime Domain = iota
 	// ProcessingTime is the wall clock, or TestStream's.
 	ProcessingTime
-	// SynchronizedTime is the earliest of the processing times of all that is
-	// upstream: by it, all elements up to then have come.
+	// SynchronizedTime is the minimum processing time of all upstream stages: every element that was produced before it
+	// has arrived.
 	SynchronizedTime
 )
 
@@ -23,61 +23,58 @@ func (d Domain) String() string {
 	return [...]string{"event", "processing", "synchronised"}[d]
 }
 
-// Bags keeps the values of the current key, by slot.
+// Bags stores the values of the current key, by slot.
 type Bags interface {
 	// Append adds a value to a bag, copying it, and returns the bag's new length.
 	Append(slot Window, value []byte) (n int, err error)
-	// Join moves what is in the bag of from to the end of the bag of into.
+	// Join moves the values in the bag of from to the end of the bag of into.
 	Join(into, from Window) error
-	// Clear empties a bag, which may be empty.
+	// Clear empties a bag, which may already be empty.
 	Clear(slot Window) error
 }
 
-// Notes keeps small state of the current key.
+// MetaStore stores the window metadata of the current key.
 type Notes interface {
-	// Note is a slot's note, or nothing; the machine reads it before its next call.
+	// Meta returns a slot's metadata, or no bytes. The result need only be valid until the machine's next call.
 	Note(slot Window) ([]byte, error)
-	// SetNote keeps a copy of b for a slot; nothing deletes what is there.
+	// SetMeta stores a copy of b as a slot's metadata. An empty b deletes it.
 	SetNote(slot Window, b []byte) error
-	// Windows is the set of the key's windows, if they merge; as Note.
+	// Windows returns the key's active window set, if windows merge. The result is valid as for Meta.
 	Windows() ([]byte, error)
-	// SetWindows keeps a copy of b as that set; nothing deletes what is there.
+	// SetWindows stores a copy of b as the active window set. An empty b deletes it.
 	SetWindows(b []byte) error
 }
 
-// Timers keeps the current key's timers and holds. Each slot has at most one timer of
-// each domain and one hold.
+// Timers stores the current key's timers and holds. A slot has at most one timer per domain, and one hold.
 type Timers interface {
-	// SetTimer asks for a call when the clock has reached at. It replaces the timer
-	// that the slot has in the domain.
+	// SetTimer sets a timer for the given time. It replaces the slot's timer in that domain.
 	SetTimer(slot Window, d Domain, at Time) error
-	// DeleteTimer takes a timer back. There may be none.
+	// DeleteTimer deletes the slot's timer in that domain, if there is one.
 	DeleteTimer(slot Window, d Domain) error
 	// SetHold holds the output watermark at or before a time; it replaces the
 	// slot's hold.
 	SetHold(slot Window, at Time) error
-	// ClearHold takes a hold back.
+	// ClearHold releases the slot's hold.
 	ClearHold(slot Window) error
 }
 
-// State is the keyed state under a machine.
+// State is the keyed state that a Machine uses.
 type State interface {
 	Bags
 	Notes
 	Timers
 }
 
-// Output is a pane that leaves. Its values are in the slot's bag.
+// Output is an emitted pane. Its values are in the slot's bag.
 type Output struct {
-	// Window and Time are those of the group.
+	// Window and Time are the window and timestamp of the output element.
 	Window Window
 	Time   Time
-	// Pane is its place among the window's panes.
+	// Pane is the pane info.
 	Pane Pane
-	// Slot has the values.
+	// Slot identifies the bag that has the values.
 	Slot Window
-	// Clears says that the bag is cleared when Emit has returned, so Emit may as
-	// well take it away.
+	// Clears says that the bag is cleared after Emit returns, so Emit may consume it.
 	Clears bool
 }
 
@@ -85,44 +82,44 @@ type Output struct {
 type Merged struct {
 	// Into is the new window, which may be one of From.
 	Into Window
-	// From has the windows that are part of it. A window is in one Merged at most.
+	// From lists the windows that merge. A window appears in at most one Merged.
 	From []Window
 }
 
-// Merger merges windows of an SDK's function: merge_windows, run in a bundle.
+// Merger merges the windows of a custom window function by running merge_windows in a bundle.
 type Merger interface {
-	// Merge is given all windows of a key and returns those that are to be merged.
+	// Merge receives all open windows of a key and returns the merges to perform.
 	Merge(windows []Window) ([]Merged, error)
 }
 
-// Config is what a Machine works with.
+// Config configures a Machine.
 type Config struct {
 	// Strategy is the windowing of the machine's input.
 	Strategy *Strategy
-	// State keeps what is to be kept for the current key.
+	// State stores the state of the current key.
 	State State
-	// Emit takes a pane of the current key.
+	// Emit receives each pane of the current key.
 	Emit func(Output) error
-	// Merger is needed if windows of a function that is not native merge.
+	// Merger is required if the window function is custom and merging.
 	Merger Merger
-	// Compact may be set if values are accumulators: it is called when a bag has
-	// CompactAt of them, and may put one in their place. Default: none.
+	// Compact may be set if values are accumulators. It is called when a bag has CompactAt of them, and may replace
+	// them with one. Default: none.
 	Compact func(slot Window) error
-	// CompactAt is the bags' length at which Compact is called. Default: 64.
+	// CompactAt is the bag length at which Compact is called. Default: 64.
 	CompactAt int
 }
 
-// Dropped counts elements in windows that were dropped.
+// Dropped counts dropped elements, once for each of their windows.
 type Dropped struct {
-	// Late came when their window had expired.
+	// Late counts elements whose window had expired.
 	Late int64
-	// Closed came when their window's trigger had finished.
+	// Closed counts elements whose window's trigger had finished.
 	Closed int64
 }
 
 // Element is an element in one of its windows.
 type Element struct {
-	// Window is one of the element's windows, as assigned; it need not be merged.
+	// Window is one of the element's assigned windows, before merging.
 	Window Window
 	// Time is its event time.
 	Time Time
@@ -130,8 +127,12 @@ type Element struct {
 	Value []byte
 }
 
-// Machine groups by key and window. It is for one key at a time, the one that its
-// State stands for, and otherwise keeps only the clocks.
+// Machine groups elements by key and window and decides when panes fire, like Beam's ReduceFnRunner. The package
+// comment lists its guarantees.
+//
+// Between calls it retains only the clocks and the drop counters. Everything about a key is written to [State] before a
+// call returns, so one machine serves all keys, and a checkpoint of the keyed state is enough to resume every trigger
+// after a failure or a rescale.
 type Machine struct {
 	c Config
 	s *Strategy
@@ -141,15 +142,15 @@ type Machine struct {
 
 	dropped Dropped
 
-	n      note   // of the current slot
-	src    []note // of those that merge
+	n      note   // the current slot's metadata
+	src    []note // the metadata of the slots that are merging
 	r      run
-	was    []byte // the current note as it was read
+	was    []byte // the current metadata as it was read
 	now    []byte
 	act    active
-	wins   []byte // the set of windows as it was read
-	synced bool   // act is what wins says
-	closed bool   // act has closed windows, as mergeNew begins
+	wins   []byte // the active window set as it was read
+	synced bool   // active matches storedSet
+	closed bool   // active had closed windows when mergeNew began
 	cands  []cand
 	ask    []Window
 	from   []int
@@ -158,7 +159,7 @@ type Machine struct {
 	one    [1]Element
 }
 
-// New checks the configuration. The clocks are at the start of time.
+// New validates the configuration and returns a machine whose clocks are at MinTime.
 func New(c Config) (*Machine, error) {
 	s := c.Strategy
 	if s.Merging && !s.Fn.Native() && c.Merger == nil {
@@ -173,19 +174,18 @@ func New(c Config) (*Machine, error) {
 	return m, nil
 }
 
-// Advance tells the input watermark and how far the output watermark has come. It is
-// called before the timers of the new watermark fire, with the output watermark that
-// has been passed on, and again when that has moved.
+// Advance sets the input watermark and the last emitted output watermark. Call it before firing the timers of a new
+// input watermark, and again when the output watermark has moved.
 func (m *Machine) Advance(in, out Time) { m.in, m.out = in, out }
 
-// Clock tells processing time and synchronised processing time. It is called before
-// the first element, since delays begin with an element's processing time.
+// Clock sets processing time and synchronised processing time. Call it before the first element, because trigger delays
+// start at an element's processing time.
 func (m *Machine) Clock(proc, sync Time) { m.proc, m.sync = proc, sync }
 
-// Dropped is what has been dropped up to now.
+// Dropped returns the counts of dropped elements so far.
 func (m *Machine) Dropped() Dropped { return m.dropped }
 
-// Elements adds elements of the current key in their order.
+// Elements adds elements of the current key, in order.
 func (m *Machine) Elements(es []Element) error {
 	if m.s.Merging {
 		return m.mergeElements(es)
@@ -198,8 +198,7 @@ func (m *Machine) Elements(es []Element) error {
 	return nil
 }
 
-// Element adds one element of the current key in one of its windows. With windows
-// that merge, Elements is better.
+// Element adds one element of the current key in one of its windows. Prefer Elements if windows merge.
 func (m *Machine) Element(w Window, at Time, value []byte) error {
 	if m.s.Merging {
 		m.one[0] = Element{Window: w, Time: at, Value: value}
@@ -213,8 +212,8 @@ func (m *Machine) Element(w Window, at Time, value []byte) error {
 	return err
 }
 
-// add puts an element into a slot. It returns whether the window is closed, be it
-// that the element was dropped for that, or was its last one.
+// add adds an element to a slot. It reports whether the window is now closed: either it was closed and the element was
+// dropped, or the element finished the trigger.
 func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err error) {
 	if m.s.direct && m.in <= w.Last() {
 		return false, m.addDirect(slot, w, value)
@@ -232,7 +231,7 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 		return false, err
 	}
 	if m.s.direct && !n.found && size > 1 {
-		n.phase = ending // by elements that came on time, and left no note
+		n.phase = ending // the fast path set the timer, and wrote no metadata
 	}
 	n.dirty = true
 	if err := m.schedule(slot, w); err != nil {
@@ -252,14 +251,14 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 	return n.closed, m.save(slot)
 }
 
-// addDirect is add for an element on time when no trigger looks at elements.
+// addFast is the fast path of add, for an on-time element whose trigger ignores elements.
 func (m *Machine) addDirect(slot, w Window, value []byte) error {
 	size, err := m.append(slot, value)
 	if err != nil || size > 1 {
 		return err
 	}
-	// The first one looks for a note: of panes before a merge, or of the time before
-	// the watermark went back, which it should not.
+	// Only the first element checks for metadata. It exists if panes fired before a merge, or if the watermark has
+	// decreased, which should not happen.
 	if err := m.load(slot, w); err != nil || !m.n.found {
 		if err == nil {
 			err = m.c.State.SetTimer(slot, EventTime, w.Last()+1)
@@ -285,8 +284,8 @@ func (m *Machine) append(slot Window, value []byte) (int, error) {
 	return size, err
 }
 
-// schedule sets the event timer that the window needs now, if it is not set. One for
-// the end that has not fired yet stays, though the watermark may be past it.
+// schedule sets the event-time timer that the window needs, unless it is set. An end-of-window timer that has not fired
+// yet is left in place, even if the watermark has passed it.
 func (m *Machine) schedule(slot, w Window) error {
 	p := ending
 	if m.in > w.Last() {
@@ -298,7 +297,7 @@ func (m *Machine) schedule(slot, w Window) error {
 	return m.arm(slot, w, p)
 }
 
-// arm sets the event timer for the window's end or its expiry.
+// arm sets the event-time timer for the window's end or its expiry.
 func (m *Machine) arm(slot, w Window, p phase) error {
 	m.n.phase = p
 	at := w.Last() + 1
@@ -308,8 +307,8 @@ func (m *Machine) arm(slot, w Window, p phase) error {
 	return m.c.State.SetTimer(slot, EventTime, at)
 }
 
-// holdFor lets an element hold the output watermark, if that is not past it, and if
-// the window's end will come to release it.
+// holdFor adds an element's watermark hold, unless the output watermark has passed the element, or the window has
+// ended, so that no end-of-window timer would release the hold.
 func (m *Machine) holdFor(slot, w Window, at Time) error {
 	if m.s.OutputTime == EndOfWindow || m.in > w.Last() {
 		return nil
@@ -327,7 +326,7 @@ func (m *Machine) holdFor(slot, w Window, at Time) error {
 	return m.c.State.SetHold(slot, at)
 }
 
-// load reads the slot's note, and makes the triggers look at it.
+// load reads the slot's metadata and binds the trigger runner to it.
 func (m *Machine) load(slot, w Window) error {
 	if err := m.read(slot, &m.n); err != nil {
 		return err
@@ -358,7 +357,7 @@ func (m *Machine) read(slot Window, n *note) error {
 	return nil
 }
 
-// save writes the note, if it is another one than it was, and sets timers.
+// save updates the processing-time timers, and writes the metadata if it has changed.
 func (m *Machine) save(slot Window) error {
 	if m.s.Trigger.timed {
 		if err := m.wake(slot); err != nil {
@@ -372,7 +371,7 @@ func (m *Machine) save(slot Window) error {
 	return m.c.State.SetNote(slot, m.now)
 }
 
-// wake sets the timers in processing time to when a trigger may next fire.
+// updateProcessingTimers sets the processing-time timers to the next time at which a trigger may fire.
 func (m *Machine) wake(slot Window) error {
 	n := &m.n
 	for i, of := range [...]op{afterProcessingTime, afterSynchronized} {

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// cand is a window that may merge: that of an open entry, or a new one.
+// candidate is a window that may merge: an open entry's window, or a new one.
 type cand struct {
 	w     Window
-	entry int // or -1
+	entry int // index in the active set, or -1 for a new window
 }
 
-// moved says into which entry's window a window has merged.
+// redirect records the window into which another window has merged.
 type moved struct {
 	from, into Window
 }
@@ -25,7 +25,7 @@ func (m *Machine) mergeElements(es []Element) error {
 	if err := m.mergeNew(es); err != nil {
 		return err
 	}
-	// Homes are looked up before the first element may close one.
+	// Look up all target entries first, because adding an element may close one.
 	m.homes = m.homes[:0]
 	for i := range es {
 		at := -1
@@ -55,7 +55,7 @@ func (m *Machine) mergeElements(es []Element) error {
 	return m.saveWindows()
 }
 
-// home is the index of the entry for elements of w.
+// entryFor returns the index of the entry that receives elements of w.
 func (m *Machine) home(w Window) int {
 	for i := range m.moved {
 		if m.moved[i].from == w {
@@ -70,8 +70,7 @@ func (m *Machine) home(w Window) int {
 	return at
 }
 
-// mergeNew makes an entry for each window of the elements, after merging them with
-// the open ones. Elements of an expired window do not take part.
+// mergeNew merges the elements' windows with the open ones, so that each has an entry. It skips expired windows.
 func (m *Machine) mergeNew(es []Element) error {
 	m.cands = m.cands[:0]
 	m.moved = m.moved[:0]
@@ -99,7 +98,7 @@ func (m *Machine) mergeNew(es []Element) error {
 		}
 		return m.askMerger()
 	}
-	// Of the open sessions, only those between the new windows' ends take part.
+	// Only the open sessions within the range of the new windows can merge.
 	first, end := m.cands[0].w.Start, m.cands[0].w.End
 	for _, c := range m.cands {
 		first, end = min(first, c.w.Start), max(end, c.w.End)
@@ -126,8 +125,7 @@ func (m *Machine) mergeNew(es []Element) error {
 	return nil
 }
 
-// known says that a window needs no merging: an open entry has it, or a session that
-// covers it does, or it is a candidate already.
+// known reports whether w needs no merging: an open entry equals or covers it, or it is already a candidate.
 func (m *Machine) known(w Window) bool {
 	if i := m.act.home(w, m.s.Fn.form == sessions); i >= 0 && !m.act.entries[i].closed {
 		return true
@@ -135,7 +133,7 @@ func (m *Machine) known(w Window) bool {
 	return slices.ContainsFunc(m.cands, func(c cand) bool { return c.w == w })
 }
 
-// askMerger has the SDK merge the candidates.
+// mergeWithSDK has the SDK merge the candidates.
 func (m *Machine) askMerger() error {
 	m.ask = m.ask[:0]
 	for _, c := range m.cands {
@@ -160,7 +158,7 @@ func (m *Machine) askMerger() error {
 			group = append(group, left[i])
 			left = slices.Delete(left, i, i+1)
 		}
-		// The result may be a window that is there already.
+		// The result may be an existing window.
 		if i := slices.IndexFunc(left, func(c cand) bool { return c.w == g.Into }); i >= 0 {
 			group = append(group, left[i])
 			left = slices.Delete(left, i, i+1)
@@ -184,7 +182,7 @@ func (m *Machine) askMerger() error {
 	return nil
 }
 
-// mergeGroup makes one entry of the entries and new windows of a group.
+// mergeGroup merges the entries and new windows of a group into one entry.
 func (m *Machine) mergeGroup(into Window, group []cand) error {
 	m.from = m.from[:0]
 	for _, c := range group {
@@ -193,7 +191,7 @@ func (m *Machine) mergeGroup(into Window, group []cand) error {
 		}
 		m.from = append(m.from, c.entry)
 		if m.act.entries[c.entry].w == into {
-			// Its slot stays, as its panes go on.
+			// Keep this entry's slot, because its pane sequence continues.
 			k := len(m.from) - 1
 			m.from[0], m.from[k] = m.from[k], m.from[0]
 		}
@@ -204,7 +202,7 @@ func (m *Machine) mergeGroup(into Window, group []cand) error {
 	}
 	switch {
 	case len(m.from) == 0 && closed >= 0:
-		// The windows' elements are dropped.
+		// The result is a closed window, so these windows' elements are dropped.
 		for _, c := range group {
 			m.moved = append(m.moved, moved{from: c.w, into: into})
 		}
@@ -216,7 +214,7 @@ func (m *Machine) mergeGroup(into Window, group []cand) error {
 		return nil
 	}
 	if closed >= 0 {
-		// What is open becomes what was closed: it is open.
+		// Open windows merge into a window that was closed: discard the closed entry.
 		slot := slotName(m.act.entries[closed].slot)
 		if err := m.read(slot, &m.n); err != nil {
 			return err
@@ -240,7 +238,7 @@ func (m *Machine) mergeSlots(into Window) error {
 	src := m.src[:len(m.from)]
 	n, st := &m.n, m.c.State
 	keep := slotName(m.act.entries[m.from[0]].slot)
-	for k := len(src) - 1; k >= 0; k-- { // the first last, so that m.was is its note
+	for k := len(src) - 1; k >= 0; k-- { // in reverse, so that m.storedMeta belongs to the first
 		if err := m.read(slotName(m.act.entries[m.from[k]].slot), &src[k]); err != nil {
 			return err
 		}
@@ -255,10 +253,10 @@ func (m *Machine) mergeSlots(into Window) error {
 	}
 	for k := range src {
 		f := &src[k]
-		// A slot without a note has elements that came on time.
+		// A slot without metadata has on-time elements from the fast path.
 		n.dirty = n.dirty || f.dirty || !f.found
 		if f.phase == ending || !f.found {
-			next = ending // a timer that is due, perhaps, but has not fired
+			next = ending // the timer may be due, but has not fired
 		}
 		if f.held && (!n.held || m.s.OutputTime == Earliest && f.hold < n.hold || m.s.OutputTime == Latest && f.hold > n.hold) {
 			n.held = true
@@ -298,12 +296,12 @@ func (m *Machine) mergeSlots(into Window) error {
 		return err
 	}
 	if m.s.direct && !n.found && !n.paned && n.phase == ending && n.trig.zero() {
-		return nil // as if its elements had all come on time
+		return nil // the state is as if all elements had taken the fast path
 	}
 	return m.save(keep)
 }
 
-// loadWindows reads the key's windows, unless they are those that it has.
+// loadWindows reads the key's active window set. It skips parsing if the set is already loaded.
 func (m *Machine) loadWindows() error {
 	b, err := m.c.State.Windows()
 	if err != nil {
@@ -318,7 +316,7 @@ func (m *Machine) loadWindows() error {
 	return err
 }
 
-// saveWindows writes them, if they have changed.
+// saveWindows writes the active window set if it has changed.
 func (m *Machine) saveWindows() error {
 	if m.synced {
 		return nil

@@ -6,32 +6,32 @@ import (
 	"fmt"
 )
 
-// ErrCorrupt is what errors about kept state that cannot be read wrap.
+// ErrCorrupt is wrapped by errors about stored state that cannot be decoded.
 var ErrCorrupt = errors.New("window: corrupt state")
 
-// phase says which event timer of a slot is set.
+// phase says which event-time timer of a slot is set.
 type phase uint8
 
 const (
 	unset  phase = iota
-	ending       // for the window's end
-	dying        // for its expiry
+	ending       // at the window's end
+	dying        // at the window's expiry
 )
 
-// note is what is kept of a slot besides its bag.
+// slotMeta is a slot's state apart from its bag.
 type note struct {
-	found  bool // in the state; not encoded
-	dirty  bool // an element has come since the last pane
+	found  bool // it exists in the state; not encoded
+	dirty  bool // an element has arrived since the last pane
 	closed bool // the trigger has finished
 	phase  phase
 
-	paned bool // there was a pane
-	pane  Pane // the last one, but for First and Last
+	paned bool // a pane has been emitted
+	pane  Pane // the last pane, without First and Last
 
 	held bool
 	hold Time
 
-	waking [2]bool // timers that are set, by domain - 1
+	waking [2]bool // which processing-time timers are set, indexed by domain - 1
 	wake   [2]Time
 
 	trig triggers
@@ -43,7 +43,7 @@ func (n *note) reset(triggers int) {
 	n.trig.reset(triggers)
 }
 
-// The flags in a note's first two bytes.
+// The flags in the first two bytes of encoded metadata.
 const (
 	flagDirty  = 1 << 0
 	flagClosed = 1 << 1
@@ -57,16 +57,16 @@ const (
 	flagTrig  = 1 << 2
 )
 
-// append encodes the note:
+// append encodes the metadata:
 //
 //	flags, flags
-//	if paned:   index uvarint, non-speculative index varint
-//	if held:    hold varint
-//	if waking:  time varint, for each domain
-//	if trig:    finished bits, eight in a byte; then each value as uvarint
+//	if hasPane:   index uvarint, non-speculative index varint
+//	if held:      hold varint
+//	if timerSet:  time varint, for each domain
+//	if trig:      finished bits, eight in a byte; then each value as uvarint
 //
-// The triggers' number and kinds are the strategy's, see [Strategy.StateForm]. The
-// second byte's upper five bits are the form's number, which is 0.
+// The strategy determines the number and kinds of the triggers: see [Strategy.StateForm]. The upper five bits of the
+// second byte are the format version, which is 0.
 func (n *note) append(b []byte) []byte {
 	f0 := byte(n.phase)<<shiftPhase | byte(n.pane.Timing)<<shiftTime
 	var f1 byte
@@ -112,7 +112,7 @@ func (n *note) append(b []byte) []byte {
 	return b
 }
 
-// parse reads what append has written for the same nodes.
+// parse decodes what append wrote for the same trigger nodes.
 func (n *note) parse(b []byte, nodes []node) error {
 	n.reset(len(nodes))
 	r := reader{b: b}
@@ -172,7 +172,7 @@ func (n *note) parseTriggers(r *reader, nodes []node) {
 	}
 }
 
-// reader takes a state's fields off its front and remembers if one was not there.
+// reader decodes consecutive fields, and records whether any was missing or invalid.
 type reader struct {
 	b   []byte
 	bad bool
@@ -210,7 +210,7 @@ func (r *reader) varint() int64 {
 	return v
 }
 
-// time refuses what is not between the ends of time.
+// time reads a timestamp and checks its range.
 func (r *reader) time() Time {
 	t := Time(r.varint())
 	if t < MinTime || t > MaxTime {

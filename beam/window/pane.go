@@ -2,25 +2,25 @@ package window
 
 import "fmt"
 
-// Timing says how a pane stands to its window's end, in Beam's numbers.
+// Timing says when a pane fired relative to the end of its window. The values are Beam's.
 type Timing uint8
 
 const (
 	// Early is before the watermark has reached the window's end.
 	Early Timing = iota
-	// OnTime is the one pane of the end; there may be none.
+	// OnTime is the pane that fires at the window's end. A window has at most one.
 	OnTime
-	// Late is after it.
+	// Late is after the on-time pane or the window's end.
 	Late
-	// Unknown is an element's that no GroupByKey has made.
+	// Unknown is for an element that no GroupByKey produced.
 	Unknown
 )
 
-// Pane says which of a window's panes a group is.
+// Pane is Beam's PaneInfo: it identifies one firing of a window.
 type Pane struct {
 	// Timing is early, on time, or late.
 	Timing Timing
-	// First and Last say that no pane went before, and that none follows.
+	// First and Last mark the window's first and final pane.
 	First, Last bool
 	// Index counts the panes of a window from 0.
 	Index int64
@@ -28,7 +28,7 @@ type Pane struct {
 	NonSpeculative int64
 }
 
-// NoPane is the pane of an element that no GroupByKey has made.
+// NoPane is the pane of an element that no GroupByKey produced.
 var NoPane = Pane{Timing: Unknown, First: true, Last: true}
 
 // OnlyPane is the one pane of each window in bounded mode, see [Strategy.OnePane].

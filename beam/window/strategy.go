@@ -2,11 +2,11 @@ package window
 
 import "fmt"
 
-// OutputTime says how the time of a pane follows from its elements' times.
+// OutputTime is Beam's timestamp combiner: how a pane's timestamp derives from those of its elements.
 type OutputTime uint8
 
 const (
-	// EndOfWindow is the window's last instant.
+	// EndOfWindow is the window's maximum timestamp.
 	EndOfWindow OutputTime = iota
 	// Latest is the latest time in the pane.
 	Latest
@@ -21,17 +21,17 @@ type Strategy struct {
 	// Merging says whether windows of a key are to be merged. Sessions that an
 	// earlier GroupByKey has merged are not merged again.
 	Merging bool
-	// Trigger says when panes leave.
+	// Trigger determines when panes fire.
 	Trigger *Trigger
-	// Accumulating says that a pane has the elements of the panes before it as well.
+	// Accumulating says that a pane includes the elements of earlier panes.
 	Accumulating bool
-	// OutputTime is the panes' time.
+	// OutputTime determines the timestamp of a pane.
 	OutputTime OutputTime
-	// CloseAlways wants a last pane even if nothing new is in it.
+	// CloseAlways emits a final pane even if it has no new elements.
 	CloseAlways bool
-	// OnTimeAlways wants the on-time pane even if nothing new is in it.
+	// OnTimeAlways emits the on-time pane even if it has no new elements.
 	OnTimeAlways bool
-	// Lateness is how long a window is kept after its end.
+	// Lateness is the allowed lateness: how long a window is retained after its end.
 	Lateness Time
 	// OneWindow says that an element has exactly one window.
 	OneWindow bool
@@ -41,38 +41,36 @@ type Strategy struct {
 	// if any will do.
 	Environment string
 
-	direct  bool // see Trigger.waits: no note is needed before the window's end
+	direct  bool // no metadata is needed before the window's end: see Trigger.waits
 	onePane bool // see OnePane
-	open    bool // a finished trigger does not close the window, see the package's comment
-	rest    bool // the last pane is for what is left, see CompilePython
+	open    bool // a finished trigger does not close the window: see the package comment
+	rest    bool // the final pane is only for remaining elements: see CompilePython
 }
 
-// Expiry is the last instant at which the window's elements are taken: its state goes
-// when the watermark is after it. A stateful DoFn's window expires then as well.
+// Expiry returns the window's garbage collection time: once the watermark passes it, the window's state is deleted and
+// its elements are dropped. It also applies to the windows of a stateful DoFn.
 func (s *Strategy) Expiry(w Window) Time {
 	return min(w.Last().Plus(s.Lateness), EndOfGlobal)
 }
 
-// Expired says whether elements of w are late at this watermark, and so are dropped.
+// Expired reports whether elements of w are droppably late at this watermark.
 func (s *Strategy) Expired(w Window, watermark Time) bool { return s.Expiry(w) < watermark }
 
-// StateForm says which strategies read each other's state: those that have the same
-// form. It goes with the state, so that a changed pipeline is refused and not misread.
-// Sizes of windows, lateness and modes may change.
+// StateForm returns a fingerprint that is equal for strategies with compatible state. It is stored with the state, so
+// that a changed pipeline is rejected instead of misreading it. Window sizes, lateness and modes may change.
 func (s *Strategy) StateForm() string {
 	return fmt.Sprintf("beam-window 1 merging=%t %s %s", s.Merging, s.Fn.URN, s.Trigger)
 }
 
-// OnePane says that in batch mode each key and window has exactly one pane: OnlyPane. All
-// elements are there before any trigger is asked, so each trigger has the same to say. A
-// group is then the run of a sorted input, and no machine is needed. Windows that merge
-// must be native; Runs cuts sorted times into sessions.
+// OnePane reports whether, in batch mode, each key and window has exactly one pane: OnlyPane. All elements arrive
+// before any trigger is evaluated, so all triggers give the same result. A group is then a run of sorted input, and no
+// Machine is needed. Merging windows must be native; [Runs] splits sorted timestamps into sessions.
 func (s *Strategy) OnePane() bool { return s.onePane }
 
-// Early says that panes may leave before the end of their window.
+// Early reports whether panes may fire before the end of their window.
 func (s *Strategy) Early() bool { return !s.Trigger.waits(false) }
 
-// PaneTime is the time of the only pane with elements between the two times.
+// PaneTime returns the timestamp of the only pane, given the range of its elements' timestamps.
 func (s *Strategy) PaneTime(w Window, earliest, latest Time) Time {
 	switch s.OutputTime {
 	case Earliest:
@@ -83,14 +81,14 @@ func (s *Strategy) PaneTime(w Window, earliest, latest Time) Time {
 	return w.Last()
 }
 
-// Runs cuts the sorted times of a key into sessions.
+// Runs splits the sorted timestamps of a key into sessions.
 type Runs struct {
 	open bool
 	w    Window
 }
 
-// Add takes the next time, not before the ones before it, and its window. When it
-// starts a new session, it returns the one that is over.
+// Add adds the window of the next element in timestamp order. If the window starts a new session, Add returns the
+// completed one.
 func (r *Runs) Add(w Window) (over Window, ok bool) {
 	if r.open && w.Start < r.w.End {
 		r.w.End = max(r.w.End, w.End)
@@ -103,7 +101,7 @@ func (r *Runs) Add(w Window) (over Window, ok bool) {
 	return over, ok
 }
 
-// End returns the last session, if there was any, and begins anew.
+// End returns the last session, if any, and resets r.
 func (r *Runs) End() (over Window, ok bool) {
 	over = r.w
 	ok = r.open

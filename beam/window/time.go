@@ -2,16 +2,15 @@ package window
 
 import "github.com/weirflow/weir/beam/coder"
 
-// Time is a point in time as Beam counts it. A length of time has the same type.
+// Time is a Beam timestamp or duration, in milliseconds.
 type Time = coder.Millis
 
 const (
-	// MinTime is Beam's first instant: a watermark that has said nothing yet.
+	// MinTime is Beam's minimum timestamp: the initial watermark.
 	MinTime = coder.MinMillis
-	// MaxTime is Beam's last instant: the watermark of an input that has ended.
+	// MaxTime is Beam's maximum timestamp: the watermark of an input that has ended.
 	MaxTime = coder.MaxMillis
-	// EndOfGlobal is the last instant of the global window. No window lasts longer, and
-	// none is kept longer.
+	// EndOfGlobal is the maximum timestamp of the global window. No window ends or expires later.
 	EndOfGlobal = coder.GlobalEnd
 )
 

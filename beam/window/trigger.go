@@ -7,7 +7,7 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 )
 
-// maxTriggers bounds a tree of triggers: each costs state in every window.
+// maxTriggers limits the size of a trigger tree, because each trigger has state in every window.
 const maxTriggers = 1024
 
 // maxTriggerDepth bounds the tree's depth, since it is walked recursively.
@@ -36,21 +36,21 @@ var opNames = [...]string{
 	"end-of-window", "all", "any", "each", "or-finally", "repeat",
 }
 
-// node is one trigger of a tree, which is a slice in which subtrees are contiguous.
+// node is one trigger in a tree. The tree is a slice in preorder, so each subtree is contiguous.
 type node struct {
 	op    op
 	end   int // the index after the subtree
 	subs  []int
-	early int // of afterEndOfWindow: an index, or 0
-	late  int // of afterEndOfWindow: an index, or 0
+	early int // afterEndOfWindow: the index of the early trigger, or 0
+	late  int // afterEndOfWindow: the index of the late trigger, or 0
 	count int64
-	times []transform // of afterProcessingTime, in order
+	times []transform // afterProcessingTime: applied in order
 }
 
-// transform turns the time of an element's arrival into the time to fire at.
+// transform maps an element's arrival time to the firing time.
 type transform struct {
 	delay          Time
-	period, offset Time // if period > 0: to the next multiple
+	period, offset Time // if period > 0, align to the next multiple
 }
 
 func (t transform) apply(at Time) Time {
@@ -66,10 +66,10 @@ func (t transform) apply(at Time) Time {
 // Trigger is a compiled tree of triggers.
 type Trigger struct {
 	nodes []node
-	timed bool // has triggers in processing time
+	timed bool // it contains processing-time triggers
 }
 
-// compileTrigger checks and flattens a tree. No trigger is the default trigger.
+// compileTrigger validates and flattens a tree. A nil trigger is the default trigger.
 func compileTrigger(p *pipepb.Trigger) (*Trigger, error) {
 	t := &Trigger{}
 	if _, err := t.add(p, 0); err != nil {
@@ -182,8 +182,8 @@ func compileTransform(p *pipepb.TimestampTransform) (transform, error) {
 	}
 }
 
-// waits says that nothing fires before the window's end, and that elements before it
-// leave the triggers' state as it was at the start.
+// waits reports whether the trigger only waits for the watermark: before the window's end it never fires, and elements
+// do not change its state.
 func (t *Trigger) waits(merging bool) bool {
 	for i := 0; i < len(t.nodes); i++ {
 		switch n := &t.nodes[i]; n.op {
@@ -199,7 +199,7 @@ func (t *Trigger) waits(merging bool) bool {
 	return true
 }
 
-// busy says whether there is a trigger that fires or counts before the end in [i, end).
+// anyActive reports whether a trigger in [i, end) can fire or change state before the window's end.
 func (t *Trigger) busy(i, end int) bool {
 	for ; i < end; i++ {
 		switch t.nodes[i].op {
@@ -210,7 +210,7 @@ func (t *Trigger) busy(i, end int) bool {
 	return false
 }
 
-// String is the tree in words: repeat(any(count(2) end-of-window)).
+// String formats the tree, for example repeat(any(count(2) end-of-window)).
 func (t *Trigger) String() string {
 	var b strings.Builder
 	t.describe(&b, 0)

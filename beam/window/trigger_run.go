@@ -1,10 +1,10 @@
 package window
 
-// triggers is the state of a tree of triggers in one window.
+// triggerState is the state of a trigger tree in one window.
 type triggers struct {
-	// fin has the finished bit of each trigger.
+	// finished has the finished bit of each trigger.
 	fin []bool
-	// val has a count, or the time to fire at in the form of timeVal; 0 is neither.
+	// val has each trigger's element count, or its firing time encoded by timeVal; 0 means unset.
 	val []int64
 }
 
@@ -19,7 +19,7 @@ func (t *triggers) reset(n int) {
 	clear(t.val)
 }
 
-// zero says that nothing has happened yet.
+// zero reports whether the state is the initial one.
 func (t *triggers) zero() bool {
 	for i := range t.fin {
 		if t.fin[i] || t.val[i] != 0 {
@@ -29,22 +29,22 @@ func (t *triggers) zero() bool {
 	return true
 }
 
-// timeVal makes a time a positive number, so that 0 is no time.
+// timeVal encodes a time as a positive number, so that 0 can mean unset.
 func timeVal(t Time) int64   { return int64(t-MinTime) + 1 }
 func valTime(v int64) Time   { return Time(v-1) + MinTime }
 func validTime(v int64) bool { return v >= 1 && v <= timeVal(MaxTime) }
 
-// run lets a tree act on the state of one window.
+// triggerRunner evaluates a trigger tree against the state of one window.
 type run struct {
 	nodes   []node
 	st      *triggers
-	last    Time // the window's last instant
+	last    Time // the window's maximum timestamp
 	in      Time // the input watermark
 	proc    Time // processing time
 	sync    Time // synchronised processing time
 	merging bool
-	// timer says that a timer asks, and no element. Only then a time that is just
-	// reached has come, so that elements that came together leave together.
+	// timer says that a timer, not an element, caused the evaluation. Only then does a firing time equal to the current
+	// time count as reached, so that elements that arrived together are emitted in the same pane.
 	timer bool
 }
 
@@ -65,7 +65,7 @@ func (r *run) onElement(i int) {
 	case elementCount:
 		r.st.val[i]++
 	case afterProcessingTime, afterSynchronized:
-		// The first element's time counts: later ones would only be later.
+		// Only the first element sets the firing time.
 		if r.st.val[i] == 0 {
 			at := r.proc
 			for _, t := range n.times {
@@ -75,7 +75,7 @@ func (r *run) onElement(i int) {
 		}
 	case afterEndOfWindow, afterEach:
 		if r.merging {
-			// A merge may revive each of them, which then must know of the element.
+			// A merge may reactivate any subtrigger, so each must see the element.
 			for _, j := range n.subs {
 				r.onElement(j)
 			}
@@ -107,7 +107,7 @@ func (r *run) shouldFire(i int) bool {
 		at := valTime(r.st.val[i])
 		return r.st.val[i] != 0 && (r.proc > at || r.timer && r.proc == at)
 	case afterSynchronized:
-		// All workers are past the time at which the element came.
+		// All upstream stages are past the element's arrival time.
 		return r.st.val[i] != 0 && r.sync > valTime(r.st.val[i])
 	case afterEndOfWindow:
 		switch {
@@ -143,7 +143,7 @@ func (r *run) shouldFire(i int) bool {
 	return false
 }
 
-// onFire is called when the trigger should fire, or one above it does.
+// onFire is called when the trigger or one of its ancestors fires.
 func (r *run) onFire(i int) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount, afterProcessingTime, afterSynchronized:
@@ -161,7 +161,7 @@ func (r *run) onFire(i int) {
 			if r.shouldFire(j) {
 				r.onFire(j)
 			} else {
-				r.clear(j) // the pane that it waited with is gone
+				r.clear(j) // the elements that it has seen are emitted now
 			}
 		}
 		r.st.fin[i] = true
@@ -181,7 +181,7 @@ func (r *run) onFire(i int) {
 			r.onFire(until)
 			r.clear(main)
 		} else {
-			r.onFire(main) // until keeps its state: it looks at all panes together
+			r.onFire(main) // until keeps its state, because it spans all panes
 		}
 		r.st.fin[i] = r.st.fin[main] || r.st.fin[until]
 	case repeat:
@@ -204,7 +204,7 @@ func (r *run) fireEndOfWindow(i int, n *node) {
 		r.clear(n.early)
 		r.st.fin[n.early] = true
 		if n.late > 0 {
-			r.clear(n.late) // it has counted elements that leave now
+			r.clear(n.late) // the elements that it has counted are emitted now
 		} else {
 			r.st.fin[i] = true
 		}
@@ -216,17 +216,16 @@ func (r *run) fireEndOfWindow(i int, n *node) {
 	}
 }
 
-// clear forgets counts and times of a subtree, not what is finished.
+// clear resets the counts and firing times of a subtree, but not its finished bits.
 func (r *run) clear(i int) { clear(r.st.val[i:r.nodes[i].end]) }
 
-// restart makes a subtree what it was at the start.
+// restart resets a subtree to its initial state.
 func (r *run) restart(i int) {
 	r.clear(i)
 	clear(r.st.fin[i:r.nodes[i].end])
 }
 
-// merge makes the state, which is all zero, that of the window into which those with
-// the states of from have merged.
+// merge computes the state of subtree i in a merged window from the states in from. The state must start as zero.
 func (r *run) merge(i int, from []note) {
 	all := true
 	some := false
@@ -242,7 +241,7 @@ func (r *run) merge(i int, from []note) {
 	}
 	switch n := &r.nodes[i]; n.op {
 	case elementCount:
-		// One that had enough has them still.
+		// A count that was reached in any window is also reached in the merged one.
 		r.st.fin[i] = some
 		if !some {
 			r.st.val[i] = sum
@@ -266,7 +265,7 @@ func (r *run) merge(i int, from []note) {
 		}
 		r.st.fin[i] = finished
 	case afterEach:
-		// After the first that a merge has revived, the others have not begun.
+		// The subtriggers after the first unfinished one have not started.
 		for _, j := range n.subs {
 			r.merge(j, from)
 			if !r.st.fin[j] {
@@ -289,8 +288,8 @@ func (r *run) mergeEndOfWindow(i int, n *node, all bool, from []note) {
 		late = late && from[k].trig.fin[n.early]
 	}
 	if !late {
-		// One of them waits for its end, or the merged one does: so early firings
-		// go on, and late ones have not begun.
+		// A source window or the merged window has not reached its end, so early firings continue and late firings have
+		// not started.
 		r.merge(n.early, from)
 		r.st.fin[n.early] = false
 		return
@@ -302,8 +301,8 @@ func (r *run) mergeEndOfWindow(i int, n *node, all bool, from []note) {
 	r.st.fin[i] = n.late == 0
 }
 
-// wake is the first time at which a trigger in processing time (or in synchronised
-// processing time) may fire that could not yet: now, or later if a timer asks.
+// nextFiring returns the earliest time at which a trigger of the given kind (processing time or synchronised processing
+// time) becomes ready. The result may be the current time, unless a timer caused the evaluation.
 func (r *run) wake(of op) (at Time, ok bool) {
 	for i := range r.nodes {
 		v := r.st.val[i]

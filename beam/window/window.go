@@ -6,47 +6,47 @@ import (
 	"fmt"
 )
 
-// Kind says what a Window is.
+// Kind is the kind of a Window.
 type Kind uint8
 
 const (
-	// Global is the one window of all time; the zero Window.
+	// Global is the global window, and the zero Window.
 	Global Kind = iota
 	// Interval is a half-open span of time.
 	Interval
-	// Opaque is a window of an SDK's own window function.
+	// Opaque is a window of a custom window function in an SDK.
 	Opaque
-	// slotKind names the state of a window that merges, see slotName.
+	// slotKind is the state namespace of a merging window: see slotName.
 	slotKind
 )
 
-// Window is a window as a value: equal windows are equal by ==.
+// Window is a window. Windows are comparable with ==.
 type Window struct {
-	// Start is an interval's first instant.
+	// Start is an interval's inclusive start.
 	Start Time
-	// End is the instant after the last one; not set for the global window.
+	// End is the exclusive end. It is not set for the global window.
 	End Time
 	// Data is an opaque window's encoding by its SDK.
 	Data string
-	// Kind says which of the fields count.
+	// Kind determines which fields are used.
 	Kind Kind
 }
 
-// ErrBadWindow is what errors about the encodings of windows wrap.
+// ErrBadWindow is wrapped by errors about malformed window encodings.
 var ErrBadWindow = errors.New("window: bad encoding of a window")
 
-// Span is the interval from start to before end.
+// Span returns the interval window [start, end).
 func Span(start, end Time) Window { return Window{Start: start, End: end, Kind: Interval} }
 
-// Custom is the window that an SDK encodes as data, with its last instant.
+// Custom returns the opaque window with the given SDK encoding and maximum timestamp.
 func Custom(data string, last Time) Window {
 	return Window{End: min(last, MaxTime) + 1, Data: data, Kind: Opaque}
 }
 
-// slotName names state that stays where it is while its window grows.
+// slotName returns state namespace n, which stays the same while its window grows.
 func slotName(n int64) Window { return Window{Start: Time(n), Kind: slotKind} }
 
-// Last is the window's last instant, which Beam calls its maximum timestamp.
+// Last returns the window's maximum timestamp.
 func (w Window) Last() Time {
 	if w.Kind == Global {
 		return EndOfGlobal
@@ -54,7 +54,7 @@ func (w Window) Last() Time {
 	return w.End - 1
 }
 
-// String is [1,11), global, or the quoted encoding with its last instant.
+// String returns [1,11), global, or the quoted encoding with its maximum timestamp.
 func (w Window) String() string {
 	switch w.Kind {
 	case Global:
@@ -67,8 +67,7 @@ func (w Window) String() string {
 	return fmt.Sprintf("%q@%v", w.Data, w.Last())
 }
 
-// AppendKey appends an encoding under which state may be kept: one for each window,
-// and of intervals the one that ends first is the smallest. A slot's is one too.
+// AppendKey appends a unique encoding of a window or slot, for use in state keys. Intervals sort by their end.
 func (w Window) AppendKey(b []byte) []byte {
 	b = append(b, byte(w.Kind))
 	switch w.Kind {
@@ -84,7 +83,7 @@ func (w Window) AppendKey(b []byte) []byte {
 	return b
 }
 
-// ParseKey is what AppendKey has encoded; the error wraps ErrBadWindow.
+// ParseKey is the inverse of AppendKey. Its error wraps ErrBadWindow.
 func ParseKey(b []byte) (Window, error) {
 	if len(b) == 0 {
 		return Window{}, fmt.Errorf("empty: %w", ErrBadWindow)

@@ -11,26 +11,25 @@ import (
 	"github.com/weirflow/weir/beam/urn"
 )
 
-// choice is how workers of an environment are started. Exactly one of endpoint and command
-// is set.
+// choice is how the workers of an environment are started. Exactly one of endpoint and command is set.
 type choice struct {
-	endpoint string // of a worker pool
+	endpoint string // the address of an external worker pool
 	params   map[string]string
-	command  []string // what is run, before the worker's own arguments
+	command  []string // the command, without the worker's own arguments
 	env      map[string]string
-	image    string   // the command runs it in a container
-	mounts   []string // arguments by which the container has more of the host
+	image    string   // if set, command is the docker client that runs this image
+	mounts   []string // docker arguments that expose host files to the container
 	// capabilities are those of the environment that was chosen.
 	capabilities []string
 }
 
-// chooser knows what can be started here.
+// chooser selects a way to start an environment on this host.
 type chooser struct {
 	fallback *pipepb.Environment
 	lookPath func(string) (string, error)
 }
 
-// depth bounds how far environments that offer several nest.
+// maxDepth limits the nesting of ANYOF environments.
 const depth = 4
 
 func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
@@ -88,7 +87,7 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 			return r, fmt.Errorf("environment: %q selects the runner's default environment, but there is none; "+
 				"start the pipeline with --environment_type", e.GetUrn())
 		}
-		return c.choose(c.fallback, depth-1) // which may offer several, but not leave it to us again
+		return c.choose(c.fallback, depth-1) // the default may be an ANYOF, but not the default again
 	default:
 		return r, fmt.Errorf("environment: %q is not supported; use %s, %s, %s or %s", e.GetUrn(),
 			urn.EnvExternal, urn.EnvProcess, urn.EnvDocker, urn.EnvAnyof)
@@ -96,7 +95,7 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 	return r, nil
 }
 
-// any takes the first that can be started.
+// any selects the first alternative that can be started.
 func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) error) (choice, error) {
 	var p pipepb.AnyOfEnvironmentPayload
 	if err := read(&p); err != nil {
@@ -122,9 +121,9 @@ func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) 
 	return choice{}, fmt.Errorf("environment: none of the environments in %s can be started here: %w", urn.EnvAnyof, errors.Join(refused...))
 }
 
-// Workers is how many workers an environment gets in one place, where the pipeline asked
-// for a number, the option sdk_worker_parallelism. Zero leaves it to the runner: one for an
-// SDK that uses all cores by itself, as Go's and Java's do, one for each core for others.
+// Workers returns the number of workers per process for an environment. asked is the pipeline option
+// sdk_worker_parallelism. If it is zero, an SDK that uses all cores itself, as Go and Java do, gets one worker, and any
+// other gets one per core.
 func Workers(e *pipepb.Environment, asked, cores int) int {
 	switch {
 	case asked > 0:

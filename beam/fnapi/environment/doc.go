@@ -1,19 +1,18 @@
-// Package environment starts the SDK workers of a pipeline's environments and watches them.
+// Package environment starts and supervises the SDK workers of a pipeline's environments.
 //
-// Words: an environment is what the pipeline says its user code needs: a pool of workers
-// to ask (LOOPBACK, EXTERNAL), a command to run (PROCESS), an image (DOCKER), or several to
-// choose from (ANYOF). A [Pool] keeps a number of workers of one environment of one job.
-// A slot is the place of one of them: when its worker dies, another one takes it.
+// An environment says how to run the pipeline's user code: in an external worker pool (LOOPBACK, EXTERNAL), as a
+// command (PROCESS), in a container (DOCKER), or in any of several (ANYOF). A [Pool] maintains a fixed number of
+// workers for one environment of one job. Each worker runs in a slot, which replaces the worker when it dies.
 //
 // Invariants:
 //
-//  1. What can't be started here is refused by [New], with the environment's URN.
-//  2. A worker that is not up in StartTimeout fails the pool, with the last that it said.
-//     So does a slot that needs more than Restarts new workers in RestartWindow.
-//  3. A worker has an id of its own, also when it takes the place of another.
-//  4. When [Pool.Run] returns, no process that it started lives, nor a child of one, and
-//     pools of others were asked to stop what they have.
+//  1. [New] rejects an environment that cannot be started on this host, and names its URN.
+//  2. The pool fails, with the tail of the worker's log, if a worker does not connect within StartTimeout, or if a slot
+//     needs more than Restarts replacements within RestartWindow.
+//  3. Every worker has a new id, even when it replaces another.
+//  4. When [Pool.Run] returns, all processes that it started and their children have exited, and external worker pools
+//     have been asked to stop their workers.
 //
-// Goroutines: Run owns one for each slot, and those of processes' output. The other methods
-// of a Pool may be called from anywhere.
+// Run owns one goroutine per slot, and those that read process output. The other methods of a Pool are safe for
+// concurrent use.
 package environment

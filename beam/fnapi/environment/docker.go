@@ -14,12 +14,12 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// maxPull bounds how long an image may take to come, in StartTimeouts.
+// maxPull limits the duration of an image pull, in multiples of StartTimeout.
 const maxPull = 60
 
-// image has the image of the pool's containers ready before the first worker starts: `docker run` would pull it while
-// the worker's time to start runs, and an SDK's image has more than a gigabyte. As with `docker run`, one that is there is
-// not asked for again.
+// pullImage pulls the pool's container image before the first worker starts. Otherwise `docker run` would pull it
+// within the worker's start timeout, and an SDK image is larger than a gigabyte. Like `docker run`, it does not pull an
+// image that is already present.
 func (p *Pool) image(ctx context.Context) error {
 	name := p.choice.image
 	if name == "" {
@@ -42,7 +42,7 @@ func (p *Pool) image(ctx context.Context) error {
 			p.say("the image " + name + " has been pulled")
 			return nil
 		case ctx.Err() != nil:
-			return nil // as slot
+			return nil // cancellation is not an error, as in slot
 		case n == attempts || sleep(limit, pause) != nil:
 			return fmt.Errorf("environment %q: the image %s cannot be pulled: %w: %s; try `docker pull %s` on this host", p.c.ID, name, err, strings.TrimSpace(string(out)), name)
 		}
@@ -50,16 +50,16 @@ func (p *Pool) image(ctx context.Context) error {
 	}
 }
 
-// say tells the job's user something.
+// logInfo writes a message to the job's log.
 func (p *Pool) say(text string) {
 	if p.c.Log != nil {
 		p.c.Log(fnapi.LogEntry{Time: time.Now(), Level: slog.LevelInfo, Message: text})
 	}
 }
 
-// credentials are arguments of `docker run` by which a container has the Google credentials of who runs it, as with Beam's
-// own runners: the folder of gcloud, as Java's DockerEnvironmentFactory mounts it, and the file that
-// GOOGLE_APPLICATION_CREDENTIALS names, as Prism's environments.go does.
+// credentials returns the `docker run` arguments that give a container the current user's Google credentials, as Beam's
+// own runners do. It mounts the gcloud directory, like Java's DockerEnvironmentFactory, and the file in
+// GOOGLE_APPLICATION_CREDENTIALS, like Prism's environments.go.
 func credentials(getenv func(string) string) (args []string) {
 	mount := func(from, to string) bool {
 		if _, err := os.Stat(from); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// rented is a worker of somebody else's pool.
+// externalWorker is a worker in an external worker pool.
 type rented struct {
 	pool fnpb.BeamFnExternalWorkerPoolClient
 	id   string
@@ -22,14 +22,14 @@ type rented struct {
 func (r *rented) exited() <-chan struct{} { return nil }
 func (r *rented) why() error              { return nil }
 
-// stop asks the pool to end the worker. A pool that is gone has no worker either.
+// stop asks the pool to stop the worker. It ignores errors: if the pool is gone, so is the worker.
 func (r *rented) stop(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_, _ = r.pool.StopWorker(ctx, &fnpb.StopWorkerRequest{WorkerId: r.id})
 }
 
-// external starts workers by asking a pool.
+// external returns a starter that requests workers from an external worker pool.
 func (p *Pool) external() (starter, func(), error) {
 	conn, err := rpc.Connect(p.choice.endpoint, nil)
 	if err != nil {
@@ -41,11 +41,11 @@ func (p *Pool) external() (starter, func(), error) {
 		r, err := pool.StartWorker(ctx, &fnpb.StartWorkerRequest{
 			WorkerId: w.ID(), ControlEndpoint: here, LoggingEndpoint: here, ArtifactEndpoint: here, ProvisionEndpoint: here,
 			Params: p.choice.params,
-		}, grpc.WaitForReady(true)) // it may come up after us
+		}, grpc.WaitForReady(true)) // the pool may start after the runner
 		worker := &rented{pool, w.ID()}
 		switch {
 		case err != nil:
-			worker.stop(p.c.StopTimeout) // it may have been started, and the answer was lost
+			worker.stop(p.c.StopTimeout) // the worker may have started, and the response been lost
 		case r.GetError() != "":
 			err = errors.New(r.GetError())
 		}

@@ -18,42 +18,39 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// Config says which workers a pool keeps.
+// Config configures a Pool.
 type Config struct {
 	// Services are what the workers connect to.
 	Services *fnapi.Services
 	// Job and ID are the job's name, and the environment's id in its pipeline.
 	Job, ID string
-	// Place tells this process from others that start workers of the same job: worker
-	// ids begin with it. Needed where processes share a worker pool.
+	// Place distinguishes this process from others that start workers for the same job, and is the prefix of worker
+	// ids. It is required if processes share an external worker pool.
 	Place       string
 	Environment *pipepb.Environment
-	// Elsewhere says that the workers will be started on other hosts: what is not on this one
-	// is no reason to refuse.
+	// Elsewhere says that the workers will start on other hosts, so a command that is missing on this host is not an error.
 	Elsewhere bool
-	// Default is taken for environments that leave the choice to the runner. Without it
-	// they are refused.
+	// Default replaces an environment that leaves the choice to the runner. If it is nil, such an environment is rejected.
 	Default *pipepb.Environment
-	// Workers is how many there are, see [Workers]. 1.
+	// Workers is the number of workers: see [Workers]. Default: 1.
 	Workers int
-	// Directory is where each worker of a command gets a folder of its own, named by
-	// --semi_persist_dir and removed when the worker has ended. Beam's boot programs stage
-	// files there, and several in one folder disturb each other; other commands may not
-	// know the argument. The worker's process works there, and has its temporary files there.
-	// All of it is left out if this is empty.
+	// Directory is where each PROCESS worker gets its own directory, which is passed as --semi_persist_dir, serves as
+	// working and temporary directory, and is removed when the worker ends. Beam's boot programs stage files there, and
+	// conflict if they share a directory. If Directory is empty, none of this happens, because other commands may not
+	// accept the argument.
 	Directory string
-	// Provision, Artifacts and Log are handed to each worker.
+	// Provision, Artifacts and Log are passed to each worker.
 	Provision *fnpb.ProvisionInfo
 	Artifacts jobpb.ArtifactRetrievalServiceServer
 	Log       func(fnapi.LogEntry)
-	// StartTimeout is how long a worker may take until it is up, counted anew from each sign of
-	// life: Beam's boot programs install what a pipeline needs before they connect. In all it
-	// may take 15 times as long. One minute. A container's image is pulled before, and may take 60 times as long.
+	// StartTimeout is how long a worker may take to connect. It restarts on any activity of the worker, up to 15 times
+	// its length in total, because Beam's boot programs install a pipeline's dependencies before they connect. A
+	// container image is pulled beforehand, which may take 60 times as long. Default: one minute.
 	StartTimeout time.Duration
-	// StopTimeout is how long a worker may take to end what it does, and then to go, before
-	// it is killed. 3 seconds.
+	// StopTimeout is how long a worker may take to finish its bundles, and again to exit, before it is killed. Default:
+	// 3 seconds.
 	StopTimeout time.Duration
-	// Restarts is how many new workers a slot gets in RestartWindow. 4 in 10 minutes.
+	// Restarts is how many replacement workers a slot may start within RestartWindow. Default: 4 in 10 minutes.
 	Restarts      int
 	RestartWindow time.Duration
 
@@ -62,7 +59,7 @@ type Config struct {
 	}
 }
 
-// EnsureDefaults fills what is zero.
+// EnsureDefaults sets the defaults of zero fields.
 func (c *Config) EnsureDefaults() {
 	if c.Workers == 0 {
 		c.Workers = 1
@@ -88,7 +85,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what can't work.
+// Validate rejects an invalid configuration.
 func (c *Config) Validate() error {
 	if c.Services == nil || c.Workers < 0 || c.StartTimeout < 0 || c.StopTimeout < 0 || c.Restarts < 0 || c.RestartWindow < 0 {
 		return errors.New("environment: services are missing, or a number is negative")
@@ -96,7 +93,11 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Pool keeps the workers of one environment of one job.
+// Pool maintains the workers of one environment of one job.
+//
+// It hands out only workers that have connected, and replaces a dead worker after a backoff, so a harness crash costs
+// only the bundles that were running on it. A replacement has a new id, so late calls from its predecessor are
+// rejected. Restarts are limited, so a crash loop fails the job with the worker's log instead of stalling it.
 type Pool struct {
 	c      Config
 	choice choice
@@ -104,14 +105,14 @@ type Pool struct {
 		sync.Mutex
 		up      []*fnapi.Worker
 		err     error         // set when the pool has ended
-		changed chan struct{} // closed, and made anew, when up or err changes
+		changed chan struct{} // closed and replaced whenever up or err changes
 	}
 }
 
-// ErrStopped is why a pool has no workers that was stopped.
+// ErrStopped is returned by a pool that has been stopped.
 var ErrStopped = errors.New("environment: stopped")
 
-// number makes worker ids differ within this process.
+// workerSeq makes worker ids unique within this process.
 var number atomic.Uint64
 
 // New chooses how workers are started. It starts nothing; Run does.
@@ -132,8 +133,8 @@ func New(c Config) (*Pool, error) {
 	return p, nil
 }
 
-// Run keeps the workers until the context ends, nil then, or a slot can't be kept, which
-// ends all. It is called once.
+// Run maintains the workers until ctx ends, and then returns nil. If a slot fails, Run stops all workers and returns
+// the error. It must be called only once.
 func (p *Pool) Run(ctx context.Context) error {
 	start, stop, err := p.starter()
 	if err != nil {
@@ -175,8 +176,8 @@ func (p *Pool) changeLocked() {
 	p.mu.changed = make(chan struct{})
 }
 
-// Worker returns a worker that is up, the one with the fewest bundles. It waits for one
-// if there is none, until the pool has ended.
+// Worker returns the connected worker with the fewest bundles. If there is none, it waits until one connects or the
+// pool ends.
 func (p *Pool) Worker(ctx context.Context) (*fnapi.Worker, error) {
 	for {
 		w, changed, err := p.pick()
@@ -191,8 +192,7 @@ func (p *Pool) Worker(ctx context.Context) (*fnapi.Worker, error) {
 	}
 }
 
-// Pick is Worker without waiting: nil if none is up. The channel is closed when that may
-// have changed.
+// Pick is like Worker, but returns nil instead of waiting. The channel is closed when the result may have changed.
 func (p *Pool) Pick() (w *fnapi.Worker, changed <-chan struct{}, err error) { return p.pick() }
 
 func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
@@ -205,7 +205,7 @@ func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
 	var fewest int
 	for _, w := range p.mu.up {
 		if w.Err() != nil {
-			continue // its slot will notice
+			continue // its slot will replace it
 		}
 		if n, _ := w.Bundles(); best == nil || n < fewest {
 			best = w
@@ -215,7 +215,7 @@ func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
 	return best, p.mu.changed, nil
 }
 
-// name makes a worker's id. It goes into metadata and command lines: no blanks, no
+// newWorkerID returns a new worker id. Ids appear in gRPC metadata and command lines, so they contain no whitespace or
 // quotes.
 func (p *Pool) name() string {
 	raw := fmt.Sprintf("%s-%s-%s-%d", p.c.Place, p.c.Job, p.c.ID, number.Add(1))

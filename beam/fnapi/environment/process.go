@@ -18,28 +18,27 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// process is a worker that was started by a command. The docker client is one as well.
+// process is a worker that was started by a command, which may be the docker client.
 type process struct {
 	cmd  *exec.Cmd
-	kill func(timeout time.Duration) // what must be done besides, nil for nothing
-	idle chan struct{}               // it has said goodbye
+	kill func(timeout time.Duration) // an additional step to kill the worker, or nil
+	idle chan struct{}               // closed when it has printed goExitMessage
 	done chan struct{}
-	err  error // after done
+	err  error // set before done is closed
 	mu   struct {
 		sync.Mutex
-		reaped bool     // its id may be somebody else's
-		left   []string // folders that it does not remove itself
+		reaped bool     // its pid may have been reused
+		left   []string // directories that the worker leaves behind
 	}
 }
 
 func (p *process) exited() <-chan struct{} { return p.done }
 func (p *process) why() error              { return p.err }
 
-// goodbye is what a harness of Go's SDK prints when all that it had to do is done. Then it sleeps until it is killed.
+// goExitMessage is what the Go SDK harness prints when it has finished. It then sleeps until it is killed.
 const goodbye = "Worker exited successfully!"
 
-// stop waits for the process, which has no streams any more, and kills its group if it
-// does not go.
+// stop waits for the process, whose streams have ended, to exit, and kills its process group after the timeout.
 func (p *process) stop(timeout time.Duration) {
 	t := time.NewTimer(timeout)
 	defer t.Stop()
@@ -60,14 +59,14 @@ func (p *process) stop(timeout time.Duration) {
 	<-p.done
 }
 
-// killLocked kills the group of the process, which may have no members.
+// killLocked kills the process group, which may be empty.
 func (p *process) killLocked() {
 	p.mu.left = append(p.mu.left, programs(p.cmd.Process.Pid)...)
 	_ = unix.Kill(-p.cmd.Process.Pid, unix.SIGKILL)
 }
 
-// arguments are those of a worker of this pool: Beam's boot programs take them, and the
-// id without quotes. A container has directories of its own.
+// arguments returns a worker's command-line arguments in the form that Beam's boot programs expect, with the id
+// unquoted. A container has its own directories.
 func (c *choice) arguments(id, provision, dir string) []string {
 	own := []string{"--id=" + id, "--provision_endpoint=" + provision}
 	if c.image == "" {
@@ -83,10 +82,10 @@ func (c *choice) arguments(id, provision, dir string) []string {
 	return append(append(run, c.image), own...)
 }
 
-// container is the name of a worker's container.
+// container returns the name of a worker's container.
 func container(id string) string { return "weir-" + id }
 
-// folder makes the folder of a worker, if it gets one.
+// workerDir creates a worker's directory. It returns "" if the worker gets none.
 func (p *Pool) folder() (string, error) {
 	if p.c.Directory == "" || p.choice.image != "" {
 		return "", nil
@@ -104,8 +103,8 @@ func (p *Pool) folder() (string, error) {
 	return dir, nil
 }
 
-// process starts a worker by its command. The calling goroutine keeps its thread until
-// the process has ended.
+// process starts a worker by running its command. The calling goroutine must stay locked to its thread until the
+// process has exited.
 func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 	dir, err := p.folder()
 	if err != nil {
@@ -114,8 +113,8 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 	cmd := exec.Command(p.choice.command[0], p.choice.arguments(w.ID(), p.c.Services.Endpoint().GetUrl(), dir)...)
 	cmd.Env = os.Environ()
 	if dir != "" {
-		// What it leaves there goes with it, and of two workers each has its pipeline_options.json, which
-		// Beam's boot programs put where they are.
+		// Files that the worker leaves are then removed with the directory, and each worker has its own
+		// pipeline_options.json, which Beam's boot programs write to the working directory.
 		if cmd.Path, err = filepath.Abs(cmd.Path); err != nil {
 			return nil, fmt.Errorf("environment: locate %s: %w", p.choice.command[0], err)
 		}
@@ -140,7 +139,7 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 	}}
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = attributes()
-	// A child that has left the group may keep the output open.
+	// A child that has left the process group may keep the output pipe open.
 	cmd.WaitDelay = time.Second
 	if err := cmd.Start(); err != nil {
 		_ = os.RemoveAll(dir)
@@ -148,7 +147,7 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 	}
 	if p.choice.image != "" {
 		r.kill = func(timeout time.Duration) {
-			// The container is no child of the client.
+			// The container is not a child of the docker client, so it must be killed separately.
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
 			_ = exec.CommandContext(ctx, p.choice.command[0], "kill", container(w.ID())).Run()
@@ -170,10 +169,10 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 	return r, nil
 }
 
-// maxLine bounds a line of output. The rest of a longer one is a line of its own.
+// maxLine limits the length of an output line. A longer line is split.
 const maxLine = 8 << 10
 
-// lines cuts what is written into lines.
+// lineWriter splits its input into lines.
 type lines struct {
 	each func(string)
 	mu   struct {
@@ -212,7 +211,7 @@ func (l *lines) lineLocked(end []byte) {
 	}
 }
 
-// flush passes on a last line that was not ended.
+// flush emits a final line that has no newline.
 func (l *lines) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

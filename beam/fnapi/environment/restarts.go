@@ -2,20 +2,20 @@ package environment
 
 import "time"
 
-// restarts decides whether a slot gets another worker, and when. It has no clock.
+// restarts is the restart policy of a slot: whether to replace a dead worker, and after what delay. It has no clock.
 type restarts struct {
 	limit  int
 	window time.Duration
-	past   []time.Time // of restarts within the window
+	past   []time.Time // the times of the restarts within the window
 }
 
-// The pauses before a restart.
+// The range of the delay before a restart.
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 10 * time.Second
 )
 
-// next is asked when a worker has died at now.
+// next records that a worker died at now. It returns the delay before the restart, or false if the limit is reached.
 func (r *restarts) next(now time.Time) (pause time.Duration, ok bool) {
 	for len(r.past) > 0 && now.Sub(r.past[0]) >= r.window {
 		r.past = r.past[1:]

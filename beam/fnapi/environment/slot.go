@@ -11,21 +11,20 @@ import (
 	"github.com/weirflow/weir/beam/fnapi"
 )
 
-// running is a worker that was started.
+// workerHandle controls a worker that has been started.
 type running interface {
-	// exited is closed when it has ended by itself, nil where nobody can know.
+	// exited is closed when the worker has exited. It is nil if exits cannot be observed.
 	exited() <-chan struct{}
-	// why is the reason, after exited or stop, nil if nobody knows.
+	// exitErr returns the reason for the exit, after exited or stop, or nil if it is unknown.
 	why() error
-	// stop ends it and what it has started. It takes about as long as the timeout at
-	// most; the worker's streams have ended before.
+	// stop stops the worker and its children, and takes at most about the timeout. The worker's streams have already ended.
 	stop(timeout time.Duration)
 }
 
-// starter starts a worker, whose output goes where w says.
+// starter starts a worker, and sends its output to w's tail.
 type starter func(ctx context.Context, w *fnapi.Worker) (running, error)
 
-// starter is how this pool's workers are started; stop frees what that took.
+// starter returns the function that starts this pool's workers. stop releases its resources.
 func (p *Pool) starter() (start starter, stop func(), err error) {
 	if p.choice.endpoint != "" {
 		return p.external()
@@ -33,15 +32,15 @@ func (p *Pool) starter() (start starter, stop func(), err error) {
 	return p.process, func() {}, nil
 }
 
-// attempts bounds how often a worker is started until it is up.
+// attempts limits the attempts to start a worker or to pull an image.
 const attempts = 3
 
-// maxStart bounds how long a worker with signs of life may take to start, in StartTimeouts.
+// maxStart limits the start-up of a worker that shows activity, in multiples of StartTimeout.
 const maxStart = 15
 
-// slot keeps one worker.
+// slot keeps one worker running, and replaces it when it dies.
 func (p *Pool) slot(ctx context.Context, start starter) error {
-	// A process is killed by the system when the thread ends that has started it.
+	// The kernel kills a worker process when the thread that started it exits (Pdeathsig).
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	r := restarts{limit: p.c.Restarts, window: p.c.RestartWindow}
@@ -74,10 +73,10 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// errNotUp marks that a worker did not come up, which is not tried again.
+// errNotUp marks a worker that never connected. The slot does not retry after it.
 var errNotUp = errors.New("the worker did not start")
 
-// life is that of one worker, from its start until it has died, for the reason returned.
+// runWorker starts one worker, waits until it ends, and returns the reason.
 func (p *Pool) life(ctx context.Context, start starter) error {
 	w, run, err := p.bringUp(ctx, start)
 	if err != nil {
@@ -105,7 +104,7 @@ func (p *Pool) life(ctx context.Context, start starter) error {
 	p.changeLocked()
 	p.mu.Unlock()
 	run.stop(p.c.StopTimeout)
-	// Its process may have said more since, and said why it ended.
+	// Add the output that the process has printed since, and its exit status.
 	var known *fnapi.Error
 	if errors.As(err, &known) {
 		full := *known
@@ -118,8 +117,8 @@ func (p *Pool) life(ctx context.Context, start starter) error {
 	return err
 }
 
-// bringUp starts a worker and waits until it has connected. One that fails at once may be
-// tried again: a pool that is not there yet, a port that is taken.
+// bringUp starts a worker and waits until it has connected. It retries an immediate failure, such as a worker pool that
+// is not up yet, or a port that is in use.
 func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, running, error) {
 	limit, cancel := context.WithTimeout(ctx, p.c.StartTimeout)
 	defer cancel()
@@ -139,7 +138,7 @@ func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, runni
 	}
 }
 
-// try starts a worker once. The worker has ended if it returns an error.
+// startOnce makes one attempt to start a worker. If it returns an error, the worker has ended.
 func (p *Pool) try(ctx context.Context, start starter) (*fnapi.Worker, running, error) {
 	w, err := p.c.Services.Add(fnapi.WorkerOptions{
 		ID: p.name(), Job: p.c.Job, Environment: p.c.ID, Provision: p.c.Provision, Artifacts: p.c.Artifacts,
@@ -158,12 +157,12 @@ func (p *Pool) try(ctx context.Context, start starter) (*fnapi.Worker, running, 
 	if err = p.connected(ctx, w, run); err == nil {
 		return w, run, nil
 	}
-	run.stop(p.c.StopTimeout) // what it prints in the end is among its last words
+	run.stop(p.c.StopTimeout) // stop first, so that the error includes the final output
 	w.Fail(err)
 	return nil, nil, w.Err()
 }
 
-// connected waits until a worker has connected. The error says why it will not.
+// awaitConnection waits until a worker has connected, or returns the reason why it will not.
 func (p *Pool) connected(ctx context.Context, w *fnapi.Worker, run running) error {
 	late := func(after time.Duration, of string) error {
 		return fmt.Errorf("it has not connected to %s within %v of its %s", p.c.Services.Endpoint().GetUrl(), after, of)

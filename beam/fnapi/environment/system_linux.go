@@ -10,19 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes make a process the leader of a group, that dies with the thread that has
-// started it, and so with this process.
+// attributes make the process the leader of a new process group, and have the kernel kill it when the starting thread,
+// and therefore the runner, exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// wait waits for the end of the process, and ends its group while the process id is still
-// its own: nobody can have it before the process was waited for.
+// wait waits for the process to exit, and kills its group before reaping it, while its pid cannot have been reused.
 func (p *process) wait() error {
 	for {
 		err := unix.Waitid(unix.P_PID, p.cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
 		if !errors.Is(err, unix.EINTR) {
-			break // any other error comes again below
+			break // cmd.Wait reports any other error
 		}
 	}
 	p.mu.Lock()
@@ -32,8 +31,8 @@ func (p *process) wait() error {
 	return p.cmd.Wait()
 }
 
-// programs finds the folders in which Go's boot program has put copies of a worker's program, for the
-// processes of a group. They are below /tmp whatever TMPDIR says, and it leaves them.
+// binaryDirs returns the directories into which Go's boot program has copied the worker binary for the processes of a
+// group. The boot program creates them in /tmp regardless of TMPDIR, and never removes them.
 func programs(group int) (folders []string) {
 	all, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, exe := range all {

@@ -4,10 +4,10 @@ package environment
 
 import "syscall"
 
-// attributes make a process the leader of a group.
+// attributes make the process the leader of a new process group.
 func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// wait waits for the end of the process, and ends its group.
+// wait waits for the process to exit, and kills its group.
 func (p *process) wait() error {
 	err := p.cmd.Wait()
 	p.mu.Lock()
@@ -17,5 +17,5 @@ func (p *process) wait() error {
 	return err
 }
 
-// programs are found on Linux only.
+// binaryDirs is implemented only on Linux.
 func programs(int) []string { return nil }

@@ -445,7 +445,7 @@ func TestHostile(t *testing.T) {
 			if _, _, err := w.Staged(token); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), c.text) {
 				t.Errorf("Staged says %v", err)
 			}
-			// The Go SDK goes on with the old protocol, and hears there why it has failed.
+			// The Go SDK falls back to the legacy protocol, which reports the original failure.
 			legacy := jobpb.NewLegacyArtifactStagingServiceClient(w.conn)
 			if _, err := legacy.CommitManifest(ctx, &jobpb.CommitManifestRequest{StagingSessionToken: token}); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), c.text) {
 				t.Errorf("the old protocol says %v", err)
@@ -553,7 +553,7 @@ func TestSessions(t *testing.T) {
 		t.Error("a session is known after its end")
 	}
 	ends(w.open(t, ctx, token), codes.NotFound)
-	// A client that goes, and one that ends its stream too early. Both may try again.
+	// A client that disconnects, and one that ends its stream too early. Both may try again.
 	token = w.begin(t, fileOf(t, "w", ""))
 	brief, gone = context.WithCancel(ctx)
 	s := w.open(t, brief, token)
@@ -747,7 +747,7 @@ func FuzzDependency(f *testing.F) {
 				}
 			}
 		}
-		if w, err := known(d); err == nil {
+		if w, err := parseContentSpec(d); err == nil {
 			b := w.base(Hash{})
 			if b != filepath.Base(b) || !filepath.IsLocal(b) || b == "." || strings.ContainsAny(b, "/\\\x00") {
 				t.Errorf("%q becomes the name %q", w.path, b)

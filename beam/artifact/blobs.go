@@ -59,7 +59,7 @@ func OpenDir(path string) (*Dir, error) {
 }
 
 // jobDir returns the directory of a job's blobs.
-func (d *Dir) folder(job string) (string, error) {
+func (d *Dir) jobDir(job string) (string, error) {
 	if !isToken(job) {
 		return "", fmt.Errorf("artifact: %q is not a job token", job)
 	}
@@ -68,7 +68,7 @@ func (d *Dir) folder(job string) (string, error) {
 
 // Create creates a temporary file for a blob.
 func (d *Dir) Create(_ context.Context, job string) (Blob, error) {
-	folder, err := d.folder(job)
+	folder, err := d.jobDir(job)
 	if err != nil {
 		return nil, err
 	}
@@ -79,12 +79,12 @@ func (d *Dir) Create(_ context.Context, job string) (Blob, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &file{File: f, folder: folder}, nil
+	return &file{File: f, dir: folder}, nil
 }
 
 // Open opens the file of a blob.
 func (d *Dir) Open(_ context.Context, job string, h Hash) (io.ReadCloser, error) {
-	folder, err := d.folder(job)
+	folder, err := d.jobDir(job)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (d *Dir) Open(_ context.Context, job string, h Hash) (io.ReadCloser, error)
 
 // Remove removes a job's directory.
 func (d *Dir) Remove(_ context.Context, job string) error {
-	folder, err := d.folder(job)
+	folder, err := d.jobDir(job)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (d *Dir) Sweep(keep func(job string) bool) error {
 
 type file struct {
 	*os.File
-	folder string
+	dir    string
 	closed bool
 }
 
@@ -129,11 +129,11 @@ func (f *file) Commit(h Hash) error {
 	if err := f.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), filepath.Join(f.folder, h.String())); err != nil {
+	if err := os.Rename(f.Name(), filepath.Join(f.dir, h.String())); err != nil {
 		return err
 	}
 	f.closed = true
-	folder, err := os.Open(f.folder)
+	folder, err := os.Open(f.dir)
 	if err != nil {
 		return err
 	}

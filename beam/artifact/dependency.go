@@ -12,14 +12,14 @@ import (
 )
 
 // contentSpec is what a dependency's type payload says about its content.
-type wanted struct {
+type contentSpec struct {
 	path, url string
 	sum       *Hash // nil if no hash is specified
 	data      []byte
 }
 
 // base returns the last element of the path, or the hash if that element is not a valid file name.
-func (w *wanted) base(sum Hash) string {
+func (w *contentSpec) base(sum Hash) string {
 	b := w.path[strings.LastIndexAny(w.path, `/\`)+1:]
 	if b == "." || b == ".." || !isName(b) {
 		return sum.String()
@@ -28,7 +28,7 @@ func (w *wanted) base(sum Hash) string {
 }
 
 // parseContentSpec decodes a dependency's type payload.
-func known(d *pipepb.ArtifactInformation) (w wanted, err error) {
+func parseContentSpec(d *pipepb.ArtifactInformation) (w contentSpec, err error) {
 	var text string
 	switch d.GetTypeUrn() {
 	case urn.ArtifactFile:
@@ -45,12 +45,12 @@ func known(d *pipepb.ArtifactInformation) (w wanted, err error) {
 		w.data = p.GetData()
 	}
 	if err != nil {
-		return w, refuse(codes.InvalidArgument, "cannot decode its type payload")
+		return w, statusErrorf(codes.InvalidArgument, "cannot decode its type payload")
 	}
 	if text != "" {
 		h, ok := parseHash(text)
 		if !ok {
-			return w, refuse(codes.InvalidArgument, "its SHA-256 %.80q is not 64 hex digits", text)
+			return w, statusErrorf(codes.InvalidArgument, "its SHA-256 %.80q is not 64 hex digits", text)
 		}
 		w.sum = &h
 	}
@@ -64,7 +64,7 @@ func checkRole(d *pipepb.ArtifactInformation) error {
 	}
 	var p pipepb.ArtifactStagingToRolePayload
 	if err := proto.Unmarshal(d.GetRolePayload(), &p); err != nil {
-		return refuse(codes.InvalidArgument, "cannot decode its role payload")
+		return statusErrorf(codes.InvalidArgument, "cannot decode its role payload")
 	}
 	name := p.GetStagedName()
 	bad := !isName(name) || strings.HasPrefix(name, "/") || strings.HasPrefix(name, `\`)
@@ -72,7 +72,7 @@ func checkRole(d *pipepb.ArtifactInformation) error {
 		bad = bad || part == ".."
 	}
 	if bad {
-		return refuse(codes.InvalidArgument, "its staged name %.80q is not a path inside the worker's directory", name)
+		return statusErrorf(codes.InvalidArgument, "its staged name %.80q is not a path inside the worker's directory", name)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func isName(s string) bool {
 // describe formats a dependency for error messages.
 func describe(d *pipepb.ArtifactInformation) string {
 	text := fmt.Sprintf("type %.120q, role %.120q", d.GetTypeUrn(), d.GetRoleUrn())
-	if w, err := known(d); err == nil && w.path != "" {
+	if w, err := parseContentSpec(d); err == nil && w.path != "" {
 		text += fmt.Sprintf(", %.200q", w.path)
 	}
 	return text

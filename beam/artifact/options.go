@@ -91,14 +91,14 @@ func HTTP(client *http.Client, allow func(*url.URL) bool) func(context.Context, 
 		if err != nil {
 			return nil, err
 		}
-		answer, err := own.Do(r)
+		response, err := own.Do(r)
 		if err != nil {
 			return nil, err
 		}
-		if answer.StatusCode != http.StatusOK {
-			answer.Body.Close()
-			return nil, fmt.Errorf("the server responded with %s", answer.Status)
+		if response.StatusCode != http.StatusOK {
+			response.Body.Close()
+			return nil, fmt.Errorf("the server responded with %s", response.Status)
 		}
-		return answer.Body, nil
+		return response.Body, nil
 	}
 }

@@ -31,12 +31,12 @@ type retrievalService struct {
 
 // fileHash returns the hash of a dependency that this service has staged.
 func fileHash(d *pipepb.ArtifactInformation) (Hash, error) {
-	w, err := known(d)
+	w, err := parseContentSpec(d)
 	if err != nil {
 		return Hash{}, fmt.Errorf("%s: %w", describe(d), err)
 	}
 	if d.GetTypeUrn() != urn.ArtifactFile || w.sum == nil {
-		return Hash{}, refuse(codes.InvalidArgument, "%s: the artifact has no hash to look it up by", describe(d))
+		return Hash{}, statusErrorf(codes.InvalidArgument, "%s: the artifact has no hash to look it up by", describe(d))
 	}
 	return *w.sum, nil
 }
@@ -54,7 +54,7 @@ func (v *retrievalService) find(d *pipepb.ArtifactInformation) (Hash, error) {
 		return h, err
 	}
 	if !ss.files[h] {
-		return h, refuse(codes.NotFound, "artifact: the job has no artifact %s (%s)", h, describe(d))
+		return h, statusErrorf(codes.NotFound, "artifact: the job has no artifact %s (%s)", h, describe(d))
 	}
 	return h, nil
 }
@@ -76,7 +76,7 @@ func (v *retrievalService) ResolveArtifacts(_ context.Context, r *jobpb.ResolveA
 func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb.ArtifactRetrievalService_GetArtifactServer) error {
 	d := r.GetArtifact()
 	if slices.Contains(v.s.o.Keep, d.GetTypeUrn()) {
-		return refuse(codes.FailedPrecondition, "artifact: %s: its contents are not stored here: the worker must fetch them itself", describe(d))
+		return statusErrorf(codes.FailedPrecondition, "artifact: %s: its contents are not stored here: the worker must fetch them itself", describe(d))
 	}
 	h, err := v.find(d)
 	if err != nil {
@@ -84,7 +84,7 @@ func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb
 	}
 	f, err := v.s.blobs.Open(stream.Context(), v.token, h)
 	if err != nil {
-		return refuse(codes.Internal, "artifact: open %s: %v", h, err)
+		return statusErrorf(codes.Internal, "artifact: open %s: %v", h, err)
 	}
 	defer f.Close()
 	sums := sha256.New()
@@ -95,7 +95,7 @@ func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb
 		sums.Write(piece[:n])
 		end := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !end {
-			return refuse(codes.Internal, "artifact: read %s: %v", h, err)
+			return statusErrorf(codes.Internal, "artifact: read %s: %v", h, err)
 		}
 		if n > 0 {
 			if err := stream.Send(&jobpb.GetArtifactResponse{Data: piece[:n]}); err != nil {
@@ -107,7 +107,7 @@ func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb
 		}
 	}
 	if Hash(sums.Sum(nil)) != h {
-		return refuse(codes.DataLoss, "artifact: the contents of %s have changed since they were staged", h)
+		return statusErrorf(codes.DataLoss, "artifact: the contents of %s have changed since they were staged", h)
 	}
 	return nil
 }

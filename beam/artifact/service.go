@@ -26,18 +26,18 @@ import (
 var ErrClosed = errors.New("artifact: the service is closed")
 
 // statusError is an error with a gRPC status code.
-type problem struct {
+type statusError struct {
 	code codes.Code
 	text string
 }
 
-func (p *problem) Error() string { return p.text }
+func (p *statusError) Error() string { return p.text }
 
 // GRPCStatus lets gRPC find the code, even if the error is wrapped.
-func (p *problem) GRPCStatus() *status.Status { return status.New(p.code, p.text) }
+func (p *statusError) GRPCStatus() *status.Status { return status.New(p.code, p.text) }
 
-func refuse(code codes.Code, format string, args ...any) error {
-	return &problem{code, fmt.Sprintf(format, args...)}
+func statusErrorf(code codes.Code, format string, args ...any) error {
+	return &statusError{code, fmt.Sprintf(format, args...)}
 }
 
 // Dependencies maps environment ids to their dependencies.
@@ -134,7 +134,7 @@ func (s *Service) Begin(deps Dependencies) (token string, err error) {
 	for id, list := range deps {
 		n += len(list)
 		if n > s.o.Number {
-			return "", refuse(codes.ResourceExhausted, "artifact: the pipeline has more than %d dependencies", s.o.Number)
+			return "", statusErrorf(codes.ResourceExhausted, "artifact: the pipeline has more than %d dependencies", s.o.Number)
 		}
 		if len(list) == 0 {
 			continue
@@ -199,7 +199,7 @@ func (s *Service) Staged(token string) (Dependencies, int64, error) {
 		if ss.failure != nil {
 			why = ss.failure.Error()
 		}
-		return nil, 0, refuse(codes.FailedPrecondition, "artifact: the dependencies of the environments %s are not staged: %s",
+		return nil, 0, statusErrorf(codes.FailedPrecondition, "artifact: the dependencies of the environments %s are not staged: %s",
 			strings.Join(ids, ", "), why)
 	}
 	return maps.Clone(ss.staged), ss.bytes, nil
@@ -223,7 +223,7 @@ func (s *Service) End(ctx context.Context, token string) error {
 	}
 	ss.ended = true
 	if ss.cancel != nil {
-		ss.cancel(refuse(codes.Aborted, "artifact: the job was abandoned during staging"))
+		ss.cancel(statusErrorf(codes.Aborted, "artifact: the job was abandoned during staging"))
 	}
 	s.mu.Unlock()
 	// Wait for the staging stream, if any, to end before removing its files.
@@ -247,18 +247,18 @@ func (s *Service) sessionLocked(token string) (*session, error) {
 	if ss := s.mu.sessions[token]; ss != nil && !ss.ended {
 		return ss, nil
 	}
-	return nil, refuse(codes.NotFound, "artifact: no job is staged under this token: it has ended or expired, or the token is wrong")
+	return nil, statusErrorf(codes.NotFound, "artifact: no job is staged under this token: it has ended or expired, or the token is wrong")
 }
 
 // reserve adds n bytes to a session, or fails if that exceeds a limit. The caller holds the session's turn.
-func (s *Service) account(ss *session, n int64) error {
+func (s *Service) reserve(ss *session, n int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if ss.bytes+n > s.o.Job {
-		return refuse(codes.ResourceExhausted, "the job's artifacts exceed the limit of %d bytes", s.o.Job)
+		return statusErrorf(codes.ResourceExhausted, "the job's artifacts exceed the limit of %d bytes", s.o.Job)
 	}
 	if s.mu.bytes+n > s.o.All {
-		return refuse(codes.ResourceExhausted, "the artifacts of all jobs have reached the limit of %d bytes: try again when other jobs have ended", s.o.All)
+		return statusErrorf(codes.ResourceExhausted, "the artifacts of all jobs have reached the limit of %d bytes: try again when other jobs have ended", s.o.All)
 	}
 	ss.bytes += n
 	s.mu.bytes += n

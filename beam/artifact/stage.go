@@ -20,17 +20,17 @@ type stagingService struct {
 func (v *stagingService) ReverseArtifactRetrievalService(stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	defer context.AfterFunc(v.s.ctx, func() { cancel(refuse(codes.Unavailable, "%v", ErrClosed)) })()
-	c, err := v.s.converse(ctx, stream)
+	defer context.AfterFunc(v.s.ctx, func() { cancel(statusErrorf(codes.Unavailable, "%v", ErrClosed)) })()
+	c, err := v.s.openStream(ctx, stream)
 	if err != nil {
 		return err
 	}
-	defer v.s.part(c)
+	defer v.s.closeStream(c)
 	first, err := c.receive(ctx)
 	if err != nil {
 		return err
 	}
-	ss, err := v.s.enter(ctx, first.GetStagingToken(), cancel)
+	ss, err := v.s.acquire(ctx, first.GetStagingToken(), cancel)
 	if err != nil {
 		return err
 	}
@@ -40,16 +40,16 @@ func (v *stagingService) ReverseArtifactRetrievalService(stream jobpb.ArtifactSt
 
 // openStream starts the receiving and sending goroutines of a stream, so that its handler can select on the client, a
 // timeout and cancellation. They exit after the handler has returned.
-func (s *Service) converse(ctx context.Context, stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) (*conversation, error) {
+func (s *Service) openStream(ctx context.Context, stream jobpb.ArtifactStagingService_ReverseArtifactRetrievalServiceServer) (*clientStream, error) {
 	in := make(chan received)
 	out := make(chan *jobpb.ArtifactRequestWrapper)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
-		return nil, refuse(codes.Unavailable, "%v", ErrClosed)
+		return nil, statusErrorf(codes.Unavailable, "%v", ErrClosed)
 	}
 	if s.mu.streams >= s.o.Streams {
-		return nil, refuse(codes.ResourceExhausted, "artifact: %d clients are staging: try again", s.mu.streams)
+		return nil, statusErrorf(codes.ResourceExhausted, "artifact: %d clients are staging: try again", s.mu.streams)
 	}
 	s.mu.streams++
 	s.wg.Go(func() {
@@ -78,11 +78,11 @@ func (s *Service) converse(ctx context.Context, stream jobpb.ArtifactStagingServ
 			}
 		}
 	})
-	return &conversation{in: in, out: out, stall: s.o.Stall, timer: time.NewTimer(s.o.Stall)}, nil
+	return &clientStream{in: in, out: out, stall: s.o.Stall, timer: time.NewTimer(s.o.Stall)}, nil
 }
 
 // closeStream releases the resources of a stream.
-func (s *Service) part(c *conversation) {
+func (s *Service) closeStream(c *clientStream) {
 	c.timer.Stop()
 	s.mu.Lock()
 	s.mu.streams--
@@ -95,7 +95,7 @@ type received struct {
 }
 
 // clientStream is a staging stream with a stall timeout.
-type conversation struct {
+type clientStream struct {
 	in    <-chan received
 	out   chan<- *jobpb.ArtifactRequestWrapper
 	stall time.Duration
@@ -103,17 +103,17 @@ type conversation struct {
 }
 
 // progress restarts the stall timeout.
-func (c *conversation) progress() { c.timer.Reset(c.stall) }
+func (c *clientStream) progress() { c.timer.Reset(c.stall) }
 
-func (c *conversation) stalled() error {
-	return refuse(codes.DeadlineExceeded, "the client did not send the requested data within %v", c.stall)
+func (c *clientStream) stalled() error {
+	return statusErrorf(codes.DeadlineExceeded, "the client did not send the requested data within %v", c.stall)
 }
 
-func (c *conversation) receive(ctx context.Context) (*jobpb.ArtifactResponseWrapper, error) {
+func (c *clientStream) receive(ctx context.Context) (*jobpb.ArtifactResponseWrapper, error) {
 	select {
 	case r := <-c.in:
 		if errors.Is(r.err, io.EOF) {
-			return nil, refuse(codes.Aborted, "the client closed its stream before staging was complete")
+			return nil, statusErrorf(codes.Aborted, "the client closed its stream before staging was complete")
 		}
 		return r.m, r.err
 	case <-c.timer.C:
@@ -124,17 +124,17 @@ func (c *conversation) receive(ctx context.Context) (*jobpb.ArtifactResponseWrap
 }
 
 // request sends a request and restarts the stall timeout.
-func (c *conversation) ask(ctx context.Context, m *jobpb.ArtifactRequestWrapper) error {
+func (c *clientStream) request(ctx context.Context, m *jobpb.ArtifactRequestWrapper) error {
 	c.progress()
 	select {
 	case c.out <- m:
 		return nil
 	case r := <-c.in:
 		if r.err == nil {
-			return refuse(codes.InvalidArgument, "the client sent data that was not requested")
+			return statusErrorf(codes.InvalidArgument, "the client sent data that was not requested")
 		}
 		if errors.Is(r.err, io.EOF) {
-			return refuse(codes.Aborted, "the client closed its stream before staging was complete")
+			return statusErrorf(codes.Aborted, "the client closed its stream before staging was complete")
 		}
 		return r.err
 	case <-c.timer.C:
@@ -146,7 +146,7 @@ func (c *conversation) ask(ctx context.Context, m *jobpb.ArtifactRequestWrapper)
 
 // acquire finds a session and takes its turn. It cancels a stream that holds the turn: a client that reconnects has
 // given up its earlier stream.
-func (s *Service) enter(ctx context.Context, token string, cancel context.CancelCauseFunc) (*session, error) {
+func (s *Service) acquire(ctx context.Context, token string, cancel context.CancelCauseFunc) (*session, error) {
 	s.mu.Lock()
 	ss, err := s.sessionLocked(token)
 	if err != nil {
@@ -154,7 +154,7 @@ func (s *Service) enter(ctx context.Context, token string, cancel context.Cancel
 		return nil, err
 	}
 	if ss.cancel != nil {
-		ss.cancel(refuse(codes.Aborted, "artifact: another stream is staging this job"))
+		ss.cancel(statusErrorf(codes.Aborted, "artifact: another stream is staging this job"))
 	}
 	ss.cancel = cancel
 	s.mu.Unlock()
@@ -182,7 +182,7 @@ func (v *legacyService) failure(token string) error {
 	if err != nil {
 		return err
 	}
-	return refuse(codes.FailedPrecondition, "artifact: the job is already staged")
+	return statusErrorf(codes.FailedPrecondition, "artifact: the job is already staged")
 }
 
 // PutArtifact returns the reason why the client's staging failed.

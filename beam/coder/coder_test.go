@@ -67,7 +67,7 @@ func TestRefused(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("%v, not %q", err, c.want)
 			}
-			if _, err := NewWire(coders(c.text)).Known(c.id); err == nil {
+			if _, err := NewWire(coders(c.text)).SDKCoderID(c.id); err == nil {
 				t.Error("the wire has no error")
 			}
 		})
@@ -137,7 +137,7 @@ func TestAmbiguousRow(t *testing.T) {
 		}
 		all := map[string]*pipepb.Coder{"a": {Spec: &pipepb.FunctionSpec{Urn: urn.CoderRow, Payload: payload}}}
 		w := NewWire(all)
-		known, err := w.Known("a")
+		known, err := w.SDKCoderID("a")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,11 +194,11 @@ func TestWire(t *testing.T) {
 		{"shard", "sharded_key<length_prefix<my:coder<string_utf8>>>", "sharded_key<length_prefix<bytes>>"},
 		{"bare", "length_prefix<bytes>", "length_prefix<bytes>"},
 	} {
-		known, err := w.Known(c[0])
+		known, err := w.SDKCoderID(c[0])
 		if err != nil {
 			t.Fatal(err)
 		}
-		twin, err := w.Twin(c[0])
+		twin, err := w.RunnerCoderID(c[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +208,7 @@ func TestWire(t *testing.T) {
 		if got := shape(w.coders, twin); got != c[2] {
 			t.Errorf("%s: the runner has %s", c[0], got)
 		}
-		again, _ := w.Known(known)
+		again, _ := w.SDKCoderID(known)
 		if again != known {
 			t.Errorf("%s: %q of %q", c[0], again, known)
 		}
@@ -229,15 +229,15 @@ func TestWire(t *testing.T) {
 	if _, err := w.Windowed("pair", "s"); err == nil {
 		t.Error("a string is no window")
 	}
-	backed, err := w.Backed("group")
+	backed, err := w.StateBacked("group")
 	if got := shape(w.coders, backed); err != nil || got != "kv<length_prefix<my:coder<string_utf8>>, state_backed_iterable<length_prefix<other:coder>>>" {
 		t.Errorf("backed, a group is %s (%v)", got, err)
 	}
-	if again, err := w.Backed(backed); err != nil || again != backed {
+	if again, err := w.StateBacked(backed); err != nil || again != backed {
 		t.Errorf("%q of %q (%v)", again, backed, err)
 	}
 	for _, id := range []string{"pair", "list", "gone"} {
-		if _, err := w.Backed(id); err == nil {
+		if _, err := w.StateBacked(id); err == nil {
 			t.Errorf("%s is backed", id)
 		}
 	}
@@ -254,7 +254,7 @@ func TestTaken(t *testing.T) {
 	all := coders("x = my:coder")
 	all["weir prefixed x"] = coders("y = other:coder")["y"]
 	w := NewWire(all)
-	known, err := w.Known("x")
+	known, err := w.SDKCoderID("x")
 	if err != nil || shape(w.coders, known) != "length_prefix<my:coder>" {
 		t.Errorf("%q %v", known, err)
 	}

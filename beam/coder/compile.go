@@ -28,7 +28,7 @@ type Coder struct {
 	// opaque is the id of a component that only the SDK can decode.
 	opaque string
 	// ambiguous marks a row whose null bitmap the SDKs encode differently.
-	unsure bool
+	ambiguous bool
 
 	param *Header // the constant header of a param_windowed_value
 }
@@ -94,7 +94,7 @@ func (x *compiler) compile(id string, depth int) (*Coder, error) {
 		return nil, fmt.Errorf("coder %q: it is not in the pipeline's components", id)
 	}
 	x.done[id] = nil
-	c, err := x.one(id, p, depth)
+	c, err := x.compileProto(id, p, depth)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (x *compiler) compile(id string, depth int) (*Coder, error) {
 }
 
 // compileProto compiles p and its components.
-func (x *compiler) one(id string, p *pipepb.Coder, depth int) (*Coder, error) {
+func (x *compiler) compileProto(id string, p *pipepb.Coder, depth int) (*Coder, error) {
 	u := p.GetSpec().GetUrn()
 	known, ok := standard[u]
 	if !ok {
@@ -125,14 +125,14 @@ func (x *compiler) one(id string, p *pipepb.Coder, depth int) (*Coder, error) {
 		}
 		c.parts = append(c.parts, sub)
 	}
-	if err := c.form(p.GetSpec().GetPayload()); err != nil {
+	if err := c.setLayout(p.GetSpec().GetPayload()); err != nil {
 		return nil, fmt.Errorf("coder %q: %s: %w", id, u, err)
 	}
 	return finish(c)
 }
 
 // setLayout sets how the end of an element is found.
-func (c *Coder) form(payload []byte) error {
+func (c *Coder) setLayout(payload []byte) error {
 	switch c.kind {
 	case BytesKind, String:
 		c.op = opBytes
@@ -149,29 +149,29 @@ func (c *Coder) form(payload []byte) error {
 		c.op = opSequence
 	case ShardedKey:
 		c.op = opSequence
-		c.parts = []*Coder{length, c.parts[0]}
+		c.parts = []*Coder{bytesField, c.parts[0]}
 	case IntervalWindow:
 		c.op = opSequence
-		c.parts = []*Coder{eight, number}
+		c.parts = []*Coder{fixed8, varintField}
 	case CustomWindow:
 		c.op = opSequence
-		c.parts = []*Coder{eight, c.parts[0]}
+		c.parts = []*Coder{fixed8, c.parts[0]}
 	case Iterable:
 		c.op = opIterable
 	case StateBackedIterable:
-		c.op = opBacked
+		c.op = opStateBacked
 	case Nullable:
 		c.op = opNullable
 	case TimerKind, WindowedValue, ParamWindowedValue:
-		return c.windowed(payload)
+		return c.setWindowedLayout(payload)
 	case Row:
-		return c.schema(payload)
+		return c.setRowLayout(payload)
 	}
 	return nil
 }
 
 // setWindowedLayout is setLayout for coders that have a window component.
-func (c *Coder) windowed(payload []byte) error {
+func (c *Coder) setWindowedLayout(payload []byte) error {
 	w := c.parts[1]
 	if !w.kind.IsWindow() && w.kind != Opaque && w.kind != LengthPrefix {
 		return fmt.Errorf("its window coder %q has the URN %s, which is not a window coder", w.id, w.urn)
@@ -240,14 +240,14 @@ func finish(c *Coder) (*Coder, error) {
 
 // Built-in components, which have no coder id.
 var (
-	eight   = atom(opFixed, 8)
-	four    = atom(opFixed, 4)
-	two     = atom(opFixed, 2)
-	single  = atom(opFixed, 1)
-	truth   = atom(opBool, 1)
-	number  = atom(opVarint, -1)
-	length  = atom(opBytes, -1)
-	decimal = &Coder{kind: field, op: opSequence, size: -1, count: 3, depth: 1, parts: []*Coder{number, length}}
+	fixed8      = atom(opFixed, 8)
+	fixed4      = atom(opFixed, 4)
+	fixed2      = atom(opFixed, 2)
+	fixed1      = atom(opFixed, 1)
+	boolField   = atom(opBool, 1)
+	varintField = atom(opVarint, -1)
+	bytesField  = atom(opBytes, -1)
+	decimal     = &Coder{kind: field, op: opSequence, size: -1, count: 3, depth: 1, parts: []*Coder{varintField, bytesField}}
 )
 
 func atom(o op, size int) *Coder { return &Coder{kind: field, op: o, size: size, count: 1} }

@@ -6,7 +6,7 @@ func (c *Coder) Each(b []byte, f func(element []byte) error) (n int, err error) 
 	if c.kind != Iterable {
 		return 0, errWrongKind
 	}
-	many, err := count(b)
+	total, err := count(b)
 	if err != nil {
 		return 0, err
 	}
@@ -19,8 +19,8 @@ func (c *Coder) Each(b []byte, f func(element []byte) error) (n int, err error) 
 		n += l
 		return f(b[n-l : n : n])
 	}
-	if many != unknownCount {
-		if err := times(many, len(b), one); err != nil {
+	if total != unknownCount {
+		if err := repeat(total, len(b), one); err != nil {
 			return 0, err
 		}
 		return n, nil
@@ -36,18 +36,18 @@ func (c *Coder) Each(b []byte, f func(element []byte) error) (n int, err error) 
 		case chunk < 0:
 			return 0, errCount
 		}
-		if err := times(int(min(chunk, int64(len(b))+1)), len(b), one); err != nil {
+		if err := repeat(int(min(chunk, int64(len(b))+1)), len(b), one); err != nil {
 			return 0, err
 		}
 	}
 }
 
 // repeat calls one the given number of times. The limit keeps a huge count of zero-length elements from looping.
-func times(many, most int, one func() error) error {
-	if many > most {
+func repeat(total, limit int, one func() error) error {
+	if total > limit {
 		return errLong
 	}
-	for range many {
+	for range total {
 		if err := one(); err != nil {
 			return err
 		}

@@ -39,12 +39,12 @@ func (c *Coder) header(b []byte, h *Header) (n int, err error) {
 	if h.Time, n, err = Instant(b); err != nil {
 		return 0, err
 	}
-	windows, many, l, err := c.windows(b[n:])
+	windows, total, l, err := c.windows(b[n:])
 	if err != nil {
 		return 0, err
 	}
 	h.Windows = windows
-	h.Count = many
+	h.Count = total
 	n += l
 	if l, err = ReadPane(b[n:], &h.Pane); err != nil {
 		return 0, err
@@ -63,21 +63,21 @@ func (c *Coder) Windowless(b []byte) bool {
 const instantSize = 8
 
 // windows reads a list of windows whose coder is c.
-func (c *Coder) windows(b []byte) (raw []byte, many, n int, err error) {
+func (c *Coder) windows(b []byte) (raw []byte, total, n int, err error) {
 	if !c.kind.IsWindow() {
 		return nil, 0, 0, errOpaque
 	}
-	if many, err = count(b); err != nil {
+	if total, err = count(b); err != nil {
 		return nil, 0, 0, err
 	}
-	if many == unknownCount {
+	if total == unknownCount {
 		return nil, 0, 0, errCount
 	}
-	l, err := c.skipMany(b[4:], uint64(many))
+	l, err := c.skipMany(b[4:], uint64(total))
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	return b[4 : 4+l : 4+l], many, 4 + l, nil
+	return b[4 : 4+l : 4+l], total, 4 + l, nil
 }
 
 // Window is an encoded window.

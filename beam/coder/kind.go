@@ -64,17 +64,17 @@ func (k Kind) IsWindow() bool {
 type op uint8
 
 const (
-	opOpaque   op = iota
-	opFixed       // size bytes
-	opBool        // a byte that is 0 or 1
-	opVarint      // a varint
-	opBytes       // length-prefixed bytes
-	opSequence    // all parts, concatenated
-	opIterable    // a count, then that many of part 0
-	opBacked      // like opIterable, or chunks that end in a continuation token
-	opMap         // a count, then that many pairs of part 0 and part 1
-	opNullable    // a null marker, then part 0 unless null
-	opRow         // the parts are the fields, in encoding order
-	opTimer       // part 0 is the key, part 1 the window
-	opWindowed    // part 0 is the value, part 1 the window
+	opOpaque      op = iota
+	opFixed          // size bytes
+	opBool           // a byte that is 0 or 1
+	opVarint         // a varint
+	opBytes          // length-prefixed bytes
+	opSequence       // all parts, concatenated
+	opIterable       // a count, then that many of part 0
+	opStateBacked    // like opIterable, or chunks that end in a continuation token
+	opMap            // a count, then that many pairs of part 0 and part 1
+	opNullable       // a null marker, then part 0 unless null
+	opRow            // the parts are the fields, in encoding order
+	opTimer          // part 0 is the key, part 1 the window
+	opWindowed       // part 0 is the value, part 1 the window
 )

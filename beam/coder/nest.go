@@ -29,7 +29,7 @@ func (c *Coder) Nest(dst, b []byte) ([]byte, error) {
 			return append(dst, b...), err
 		}
 		if b[0] == 0 {
-			return nil, errRest
+			return nil, errTrailing
 		}
 		return c.parts[0].Nest(append(dst, b[:n]...), b[n:])
 	case c.opaque != "":
@@ -37,7 +37,7 @@ func (c *Coder) Nest(dst, b []byte) ([]byte, error) {
 	}
 	n, err := c.Skip(b)
 	if err == nil && n != len(b) {
-		err = errRest
+		err = errTrailing
 	}
 	if err != nil {
 		return nil, err

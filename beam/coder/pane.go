@@ -34,7 +34,7 @@ const (
 	paneLast     = 0x02
 	paneOneIndex = 0x10
 	paneIndexes  = 0x20
-	paneForm     = 0x70
+	paneEncoding = 0x70
 	paneMetadata = 0x80
 )
 
@@ -47,7 +47,7 @@ func ReadPane(b []byte, p *Pane) (n int, err error) {
 	*p = Pane{First: c&paneFirst != 0, Last: c&paneLast != 0, Timing: Timing(c >> 2 & 3)}
 	n = 1
 	var l int
-	switch c & paneForm {
+	switch c & paneEncoding {
 	case 0:
 		if p.Timing == Early {
 			p.OnTimeIndex = -1

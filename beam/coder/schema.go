@@ -22,7 +22,7 @@ const (
 var errType = errors.New("the runner does not support the type")
 
 // setRowLayout is setLayout for rows. A row that contains an unknown type is opaque.
-func (c *Coder) schema(payload []byte) error {
+func (c *Coder) setRowLayout(payload []byte) error {
 	s := new(pipepb.Schema)
 	if err := proto.Unmarshal(payload, s); err != nil {
 		return fmt.Errorf("its schema: %w", err)
@@ -33,7 +33,7 @@ func (c *Coder) schema(payload []byte) error {
 		*c = Coder{id: c.id, urn: c.urn, opaque: c.id}
 		return nil
 	}
-	if b.unsure {
+	if b.ambiguous {
 		c.opaque = c.id
 	}
 	return err
@@ -43,7 +43,7 @@ func (c *Coder) schema(payload []byte) error {
 type schemaCompiler struct {
 	left int
 	// ambiguous is set if any nested row has an ambiguous null bitmap.
-	unsure bool
+	ambiguous bool
 }
 
 // row makes c the row coder of schema s, with its fields in encoding order.
@@ -64,7 +64,7 @@ func (b *schemaCompiler) row(c *Coder, s *pipepb.Schema, depth int) error {
 	}
 	if !slices.IsSorted(order) && slices.ContainsFunc(fields, func(f *pipepb.Field) bool { return f.GetType().GetNullable() }) {
 		// Java orders the null bitmap by encoding position, Python by schema position.
-		c.unsure, b.unsure = true, true
+		c.ambiguous, b.ambiguous = true, true
 	}
 	for _, at := range order {
 		f, err := b.plain(fields[at].GetType(), depth+1)
@@ -118,11 +118,11 @@ func (b *schemaCompiler) plain(t *pipepb.FieldType, depth int) (*Coder, error) {
 	case *pipepb.FieldType_AtomicType:
 		return atomic(info.AtomicType)
 	case *pipepb.FieldType_ArrayType:
-		return b.many(opIterable, depth, info.ArrayType.GetElementType())
+		return b.container(opIterable, depth, info.ArrayType.GetElementType())
 	case *pipepb.FieldType_IterableType:
-		return b.many(opIterable, depth, info.IterableType.GetElementType())
+		return b.container(opIterable, depth, info.IterableType.GetElementType())
 	case *pipepb.FieldType_MapType:
-		return b.many(opMap, depth, info.MapType.GetKeyType(), info.MapType.GetValueType())
+		return b.container(opMap, depth, info.MapType.GetKeyType(), info.MapType.GetValueType())
 	case *pipepb.FieldType_RowType:
 		c := &Coder{kind: field}
 		if err := b.row(c, info.RowType.GetSchema(), depth); err != nil {
@@ -132,7 +132,7 @@ func (b *schemaCompiler) plain(t *pipepb.FieldType, depth int) (*Coder, error) {
 	case *pipepb.FieldType_LogicalType:
 		switch info.LogicalType.GetUrn() {
 		case logicalInstant:
-			return eight, nil
+			return fixed8, nil
 		case logicalDecimal:
 			return decimal, nil
 		}
@@ -141,7 +141,7 @@ func (b *schemaCompiler) plain(t *pipepb.FieldType, depth int) (*Coder, error) {
 	return nil, errType
 }
 
-func (b *schemaCompiler) many(o op, depth int, types ...*pipepb.FieldType) (*Coder, error) {
+func (b *schemaCompiler) container(o op, depth int, types ...*pipepb.FieldType) (*Coder, error) {
 	c := &Coder{kind: field, op: o}
 	for _, t := range types {
 		e, err := b.element(t, depth+1)
@@ -157,19 +157,19 @@ func (b *schemaCompiler) many(o op, depth int, types ...*pipepb.FieldType) (*Cod
 func atomic(t pipepb.AtomicType) (*Coder, error) {
 	switch t {
 	case pipepb.AtomicType_BYTE:
-		return single, nil
+		return fixed1, nil
 	case pipepb.AtomicType_INT16:
-		return two, nil
+		return fixed2, nil
 	case pipepb.AtomicType_INT32, pipepb.AtomicType_INT64:
-		return number, nil
+		return varintField, nil
 	case pipepb.AtomicType_FLOAT:
-		return four, nil
+		return fixed4, nil
 	case pipepb.AtomicType_DOUBLE:
-		return eight, nil
+		return fixed8, nil
 	case pipepb.AtomicType_STRING, pipepb.AtomicType_BYTES:
-		return length, nil
+		return bytesField, nil
 	case pipepb.AtomicType_BOOLEAN:
-		return truth, nil
+		return boolField, nil
 	}
 	return nil, fmt.Errorf("%w %v", errType, t)
 }

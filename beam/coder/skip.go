@@ -20,7 +20,7 @@ func (c *Coder) Skip(b []byte) (int, error) {
 		return c.skipSequence(b)
 	case opIterable:
 		return c.skipIterable(b, false)
-	case opBacked:
+	case opStateBacked:
 		return c.skipIterable(b, true)
 	case opMap:
 		return c.skipMap(b)
@@ -77,7 +77,7 @@ func (c *Coder) Whole(b []byte) error {
 	}
 	n, err := c.Skip(b)
 	if err == nil && n != len(b) {
-		return errRest
+		return errTrailing
 	}
 	return err
 }
@@ -132,20 +132,20 @@ func (c *Coder) skipSequence(b []byte) (n int, err error) {
 
 // skipMany returns the length of the given number of elements. Fixed-length elements are not examined; all others take
 // at least one byte each, which bounds the loop.
-func (c *Coder) skipMany(b []byte, many uint64) (n int, err error) {
+func (c *Coder) skipMany(b []byte, total uint64) (n int, err error) {
 	if c.size == 0 {
 		return 0, nil
 	}
-	if many > uint64(len(b)) {
+	if total > uint64(len(b)) {
 		return 0, errLong
 	}
 	if c.size > 0 && c.op != opBool {
-		if many > uint64(len(b)/c.size) {
+		if total > uint64(len(b)/c.size) {
 			return 0, errLong
 		}
-		return int(many) * c.size, nil
+		return int(total) * c.size, nil
 	}
-	for range many {
+	for range total {
 		l, err := c.Skip(b[n:])
 		if err != nil {
 			return 0, err
@@ -157,12 +157,12 @@ func (c *Coder) skipMany(b []byte, many uint64) (n int, err error) {
 
 // skipIterable skips a plain or state-backed iterable. Only the latter may end in a continuation token.
 func (c *Coder) skipIterable(b []byte, backed bool) (int, error) {
-	many, err := count(b)
+	total, err := count(b)
 	if err != nil {
 		return 0, err
 	}
-	if many != unknownCount {
-		n, err := c.parts[0].skipMany(b[4:], uint64(many))
+	if total != unknownCount {
+		n, err := c.parts[0].skipMany(b[4:], uint64(total))
 		if err != nil {
 			return 0, err
 		}
@@ -195,11 +195,11 @@ func (c *Coder) skipIterable(b []byte, backed bool) (int, error) {
 }
 
 func (c *Coder) skipMap(b []byte) (int, error) {
-	many, err := count(b)
+	total, err := count(b)
 	if err != nil {
 		return 0, err
 	}
-	if many == unknownCount {
+	if total == unknownCount {
 		return 0, errCount
 	}
 	key, value := c.parts[0], c.parts[1]
@@ -207,7 +207,7 @@ func (c *Coder) skipMap(b []byte) (int, error) {
 		return 4, nil
 	}
 	n := 4
-	for range many {
+	for range total {
 		k, err := key.Skip(b[n:])
 		if err != nil {
 			return 0, err
@@ -236,11 +236,11 @@ func (c *Coder) skipNullable(b []byte) (int, error) {
 // skipRow skips the field count, the null bitmap and the non-null fields. A row written with an older schema may have
 // fewer fields; a row with more fields is an error.
 func (c *Coder) skipRow(b []byte) (int, error) {
-	many, n, err := Varint(b)
+	total, n, err := Varint(b)
 	if err != nil {
 		return 0, err
 	}
-	if many < 0 || many > int64(len(c.parts)) {
+	if total < 0 || total > int64(len(c.parts)) {
 		return 0, errRow
 	}
 	nulls, l, err := Bytes(b[n:])
@@ -248,11 +248,11 @@ func (c *Coder) skipRow(b []byte) (int, error) {
 		return 0, err
 	}
 	n += l
-	if c.unsure && len(nulls) > 0 {
-		return 0, errUnsure
+	if c.ambiguous && len(nulls) > 0 {
+		return 0, errAmbiguousNulls
 	}
 	for i, f := range c.parts {
-		if i >= int(many) {
+		if i >= int(total) {
 			break
 		}
 		if i/8 < len(nulls) && nulls[i/8]&(1<<(i%8)) != 0 {

@@ -128,7 +128,7 @@ func examples(t testing.TB) map[string]example {
 func TestStandard(t *testing.T) {
 	for name, e := range examples(t) {
 		t.Run(name, func(t *testing.T) {
-			if e.c.Opaque() != "" && !e.c.unsure {
+			if e.c.Opaque() != "" && !e.c.ambiguous {
 				t.Fatalf("%s is opaque", e.c.Opaque())
 			}
 			if e.outer {
@@ -150,7 +150,7 @@ func TestStandard(t *testing.T) {
 	}
 }
 
-// ends wants to see the end of an element with something behind it, and with each byte
+// ends checks the end of an element with trailing data, and with each byte
 // that is missing an error.
 func ends(t *testing.T, c *Coder, encoded []byte) {
 	n, err := c.Skip(append(bytes.Clone(encoded), 0xff, 0xff))

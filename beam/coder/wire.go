@@ -12,20 +12,20 @@ import (
 // Wire derives the wire coders, which the runner and the workers share, from a pipeline's coders. It adds them to its
 // own copy of the components. Bundle descriptors must include them: see [Wire.Closure].
 type Wire struct {
-	coders map[string]*pipepb.Coder
-	known  map[string]string
-	twins  map[string]string
-	done   map[string]*Coder
-	bytes  string
+	coders    map[string]*pipepb.Coder
+	sdkIDs    map[string]string
+	runnerIDs map[string]string
+	compiled  map[string]*Coder
+	bytes     string
 }
 
 // NewWire returns a Wire for the coders of a pipeline's components.
 func NewWire(coders map[string]*pipepb.Coder) *Wire {
 	w := &Wire{
-		coders: maps.Clone(coders),
-		known:  map[string]string{},
-		twins:  map[string]string{},
-		done:   map[string]*Coder{},
+		coders:    maps.Clone(coders),
+		sdkIDs:    map[string]string{},
+		runnerIDs: map[string]string{},
+		compiled:  map[string]*Coder{},
 	}
 	if w.coders == nil {
 		w.coders = map[string]*pipepb.Coder{}
@@ -35,40 +35,40 @@ func NewWire(coders map[string]*pipepb.Coder) *Wire {
 
 // SDKCoderID returns the id of the coder that workers use in place of id: each opaque component is wrapped in a length
 // prefix. It returns id itself if no component is opaque.
-func (w *Wire) Known(id string) (string, error) {
-	if to, ok := w.known[id]; ok {
+func (w *Wire) SDKCoderID(id string) (string, error) {
+	if to, ok := w.sdkIDs[id]; ok {
 		return to, nil
 	}
 	if _, err := Compile(w.coders, id); err != nil {
 		return "", err
 	}
-	return w.prefixed(id, w.known, w.wrap), nil
+	return w.prefixed(id, w.sdkIDs, w.wrap), nil
 }
 
 // RunnerCoderID returns the id of the coder with which the runner reads what workers encode with [Wire.SDKCoderID]. It
 // has length-prefixed bytes in place of each opaque component.
-func (w *Wire) Twin(id string) (string, error) {
-	known, err := w.Known(id)
+func (w *Wire) RunnerCoderID(id string) (string, error) {
+	known, err := w.SDKCoderID(id)
 	if err != nil {
 		return "", err
 	}
-	return w.prefixed(known, w.twins, nil), nil
+	return w.prefixed(known, w.runnerIDs, nil), nil
 }
 
 // Coder returns the compiled runner coder for id.
 func (w *Wire) Coder(id string) (*Coder, error) {
-	if c := w.done[id]; c != nil {
+	if c := w.compiled[id]; c != nil {
 		return c, nil
 	}
-	twin, err := w.Twin(id)
+	runnerID, err := w.RunnerCoderID(id)
 	if err != nil {
 		return nil, err
 	}
-	c, err := Compile(w.coders, twin)
+	c, err := Compile(w.coders, runnerID)
 	if err != nil {
 		return nil, err
 	}
-	w.done[id] = c
+	w.compiled[id] = c
 	return c, nil
 }
 
@@ -89,7 +89,7 @@ func (w *Wire) prefixed(id string, memo map[string]string, opaque func(string) s
 	switch {
 	case kind == LengthPrefix:
 		if opaque == nil {
-			to = w.twinPrefix(id, p)
+			to = w.prefixedBytes(id, p)
 		}
 	case kind == Opaque || kind == Row && w.opaqueRow(id):
 		if opaque != nil {
@@ -125,7 +125,7 @@ func (w *Wire) replaced(id string, p *pipepb.Coder, memo map[string]string, opaq
 }
 
 // prefixedBytes returns a coder of length-prefixed bytes.
-func (w *Wire) twinPrefix(id string, p *pipepb.Coder) string {
+func (w *Wire) prefixedBytes(id string, p *pipepb.Coder) string {
 	if w.bytes == "" {
 		w.bytes = w.wrap(w.Add("bytes", urn.CoderBytes))
 	}
@@ -143,7 +143,7 @@ func (w *Wire) opaqueRow(id string) bool {
 
 // Windowed adds the windowed value coder that workers use for whole elements, and returns its id.
 func (w *Wire) Windowed(value, window string) (string, error) {
-	v, err := w.Known(value)
+	v, err := w.SDKCoderID(value)
 	if err != nil {
 		return "", err
 	}
@@ -158,8 +158,8 @@ func (w *Wire) Windowed(value, window string) (string, error) {
 
 // StateBacked is [Wire.SDKCoderID] for the output of a GroupByKey. It replaces the plain iterable with a state-backed
 // one, which may end in a continuation token ([AppendToken]). Complete iterables have the same encoding in both.
-func (w *Wire) Backed(id string) (string, error) {
-	known, err := w.Known(id)
+func (w *Wire) StateBacked(id string) (string, error) {
+	known, err := w.SDKCoderID(id)
 	if err != nil {
 		return "", err
 	}
@@ -168,11 +168,11 @@ func (w *Wire) Backed(id string) (string, error) {
 		return "", errWrongKind
 	}
 	key, list := pair.GetComponentCoderIds()[0], pair.GetComponentCoderIds()[1]
-	switch many := w.coders[list]; standard[many.GetSpec().GetUrn()].kind {
+	switch total := w.coders[list]; standard[total.GetSpec().GetUrn()].kind {
 	case StateBackedIterable:
 		return known, nil
 	case Iterable:
-		backed := w.Add("backed "+list, urn.CoderStateBackedIterable, many.GetComponentCoderIds()...)
+		backed := w.Add("backed "+list, urn.CoderStateBackedIterable, total.GetComponentCoderIds()...)
 		return w.Add("backed "+known, urn.CoderKV, key, backed), nil
 	}
 	return "", errWrongKind
@@ -184,7 +184,7 @@ func (w *Wire) Window(id string) (string, error) {
 	if _, err := Compile(w.coders, id); err != nil {
 		return "", err
 	}
-	return w.Known(w.window(id))
+	return w.SDKCoderID(w.window(id))
 }
 
 // window wraps coder id, which must compile, in custom_window if it is opaque or length-prefixed.

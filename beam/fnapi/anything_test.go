@@ -50,13 +50,13 @@ func (s *strict) State(q *StateCall) {
 	s.asked = append(s.asked, q)
 }
 
-func (s *strict) Room() {
+func (s *strict) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.call()
 }
 
-func (s *strict) Aside() { s.Room() }
+func (s *strict) Spill() { s.Resume() }
 
 func (s *strict) Done(r *Result, err error) {
 	s.mu.Lock()
@@ -177,7 +177,7 @@ func TestAnything(t *testing.T) {
 		answers.Wait()
 		_ = f.conn.Close()
 		s.Close() // waits for the streams' goroutines, which may still count
-		for _, b := range []*budget{w.output, w.asking} {
+		for _, b := range []*budget{w.outputBudget, w.stateBudget} {
 			if n := b.used.Load(); n != 0 {
 				r.Errorf("%d bytes are still counted", n)
 			}

@@ -71,8 +71,8 @@ type counter struct {
 func (c *counter) Output(_ string, k *Chunk)    { c.bytes += len(k.Data); k.Release() }
 func (c *counter) Timers(_, _ string, k *Chunk) { k.Release() }
 func (c *counter) State(q *StateCall)           { q.Fail(errors.ErrUnsupported) }
-func (c *counter) Room()                        {}
-func (c *counter) Aside()                       {}
+func (c *counter) Resume()                      {}
+func (c *counter) Spill()                       {}
 func (c *counter) Done(_ *Result, err error)    { c.done <- err }
 
 // BenchmarkRead compares this package's reading of a message of 1 MiB with the usual one.

@@ -28,4 +28,4 @@ func (b *budget) release(n int64) {
 }
 
 // exceeded reports whether reading must pause.
-func (b *budget) over() bool { return b.used.Load() > b.limit }
+func (b *budget) exceeded() bool { return b.used.Load() > b.limit }

@@ -23,10 +23,10 @@ type Sink interface {
 	// ended need no reply.
 	State(q *StateCall)
 	// Resume signals that Send may continue after it has reported backpressure.
-	Room()
+	Resume()
 	// Spill asks the sink to release its chunks, if necessary by writing them to disk, and may block for that. It is
 	// called when nothing has been released for Options.SpillAfter, and the worker's stream is blocked.
-	Aside()
+	Spill()
 	// Done is the last call. Exactly one of r and err is nil, and err is an *Error. If the input is still open, the
 	// sender must call Abandon, because the worker may be waiting for more input.
 	Done(r *Result, err error)
@@ -62,26 +62,26 @@ type Bundle struct {
 	sink Sink
 
 	// These fields belong to the sending goroutine.
-	pending []pending // one for each input
-	early   *outbound // input that may still be embedded in the request; nil once the request is sent
-	size    int       // bytes in embedding
-	closed  bool
+	pending   []pending // one for each input
+	embedding *outbound // input that may still be embedded in the request; nil once the request is sent
+	embedSize int       // bytes in embedding
+	closed    bool
 
-	queued  atomic.Int64 // bytes queued for the worker
-	waiting atomic.Bool  // Send has reported backpressure
-	gone    atomic.Bool  // a copy of mu.ended that the sender reads without the lock
+	queued   atomic.Int64 // bytes queued for the worker
+	waiting  atomic.Bool  // Send has reported backpressure
+	hasEnded atomic.Bool  // a copy of mu.ended that the sender reads without the lock
 
 	mu struct {
 		sync.Mutex
-		bundleEnd
-		calls     int  // sink calls in progress
-		over      bool // the bundle has succeeded or failed
-		told      bool // Done has been called, or is being called
-		responded bool // the response has arrived, with or without an error
-		result    *Result
-		err       error
-		output    account // unreleased chunks
-		asked     account // state requests whose responses have not been sent
+		completion
+		calls      int  // sink calls in progress
+		ended      bool // the bundle has succeeded or failed
+		doneCalled bool // Done has been called, or is being called
+		responded  bool // the response has arrived, with or without an error
+		result     *Result
+		err        error
+		output     account // unreleased chunks
+		state      account // state requests whose responses have not been sent
 	}
 }
 
@@ -93,19 +93,19 @@ func embeds(capabilities []string) bool {
 // never calls the sink. The caller must limit the number of concurrent bundles per worker.
 func (w *Worker) Begin(d *Descriptor, o BundleOptions, sink Sink) (*Bundle, error) {
 	b := &Bundle{w: w, d: d, o: o, sink: sink, pending: make([]pending, len(d.inputs))}
-	b.mu.bundleEnd = newEnding(d.outputs)
+	b.mu.completion = newCompletion(d.outputs)
 	w.mu.Lock()
 	if err := w.mu.err; err != nil {
 		w.mu.Unlock()
 		return nil, err
 	}
-	b.id = w.numberLocked()
+	b.id = w.nextIDLocked()
 	w.mu.bundles[b.id] = b
-	w.mu.answers[b.id] = b.response
+	w.mu.callbacks[b.id] = b.response
 	w.mu.descriptors[d.ID()] = d
 	w.mu.Unlock()
 	if w.embeds {
-		b.early = new(outbound)
+		b.embedding = new(outbound)
 	} else {
 		b.request(nil)
 	}
@@ -134,7 +134,7 @@ func (b *Bundle) Abandon(cause error) {
 		cause = ErrClosed
 	}
 	b.end(nil, b.wrap(cause, false))
-	b.drop()
+	b.abandonInput()
 }
 
 // wrap returns an Error for the bundle.
@@ -150,13 +150,13 @@ func (b *Bundle) wrap(cause error, lost bool) *Error {
 	return e
 }
 
-func (b *Bundle) ended() bool { return b.gone.Load() }
+func (b *Bundle) ended() bool { return b.hasEnded.Load() }
 
 // enter begins a sink call, and leave ends it. Done is deferred until no call is in progress.
 func (b *Bundle) enter() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.mu.over {
+	if b.mu.ended {
 		return false
 	}
 	b.mu.calls++
@@ -166,41 +166,41 @@ func (b *Bundle) enter() bool {
 func (b *Bundle) leave() {
 	b.mu.Lock()
 	b.mu.calls--
-	b.tellAndUnlock()
+	b.notifyDoneAndUnlock()
 }
 
 // end ends the bundle. Only the first call has an effect.
 func (b *Bundle) end(r *Result, err error) {
 	b.mu.Lock()
-	if !b.mu.over {
-		b.mu.over = true
+	if !b.mu.ended {
+		b.mu.ended = true
 		b.mu.result = r
 		b.mu.err = err
-		b.gone.Store(true)
+		b.hasEnded.Store(true)
 	}
-	b.tellAndUnlock()
+	b.notifyDoneAndUnlock()
 }
 
-func (b *Bundle) tellAndUnlock() {
-	if !b.mu.over || b.mu.calls > 0 || b.mu.told {
+func (b *Bundle) notifyDoneAndUnlock() {
+	if !b.mu.ended || b.mu.calls > 0 || b.mu.doneCalled {
 		b.mu.Unlock()
 		return
 	}
-	b.mu.told = true
+	b.mu.doneCalled = true
 	r := b.mu.result
 	err := b.mu.err
 	forget := b.mu.responded
 	b.mu.Unlock()
 	b.waive()
 	if forget {
-		b.forget()
+		b.unregister()
 	}
 	b.sink.Done(r, err)
 }
 
 // unregister removes a bundle that has ended and has its response from the worker. An abandoned bundle stays registered
 // until the response arrives, because the worker is still busy with it.
-func (b *Bundle) forget() {
+func (b *Bundle) unregister() {
 	b.w.mu.Lock()
 	delete(b.w.mu.bundles, b.id)
 	b.w.mu.Unlock()

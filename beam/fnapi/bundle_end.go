@@ -7,20 +7,20 @@ import (
 )
 
 // completion tracks what must still arrive before a bundle has succeeded.
-type bundleEnd struct {
-	streams  []Stream
-	last     []bool // whether each stream has ended
-	open     int    // the number of streams that have not ended
-	response *fnpb.ProcessBundleResponse
-	names    bool // the short ids of the metrics are resolved
+type completion struct {
+	streams     []Stream
+	last        []bool // whether each stream has ended
+	open        int    // the number of streams that have not ended
+	response    *fnpb.ProcessBundleResponse
+	idsResolved bool // the short ids of the metrics are resolved
 }
 
-func newEnding(outputs []Stream) bundleEnd {
-	return bundleEnd{streams: outputs, last: make([]bool, len(outputs)), open: len(outputs)}
+func newCompletion(outputs []Stream) completion {
+	return completion{streams: outputs, last: make([]bool, len(outputs)), open: len(outputs)}
 }
 
 // checkOpen returns an error if stream i has ended.
-func (e *bundleEnd) more(i int) error {
+func (e *completion) checkOpen(i int) error {
 	if e.last[i] {
 		return fmt.Errorf("output of %s after the end of its stream", e.streams[i])
 	}
@@ -28,7 +28,7 @@ func (e *bundleEnd) more(i int) error {
 }
 
 // end marks stream i as ended. The end may arrive twice concurrently: embedded in the response, and on the data channel.
-func (e *bundleEnd) end(i int) {
+func (e *completion) end(i int) {
 	if !e.last[i] {
 		e.last[i] = true
 		e.open--
@@ -36,23 +36,23 @@ func (e *bundleEnd) end(i int) {
 }
 
 // complete reports whether everything has arrived.
-func (e *bundleEnd) complete() bool { return e.open == 0 && e.response != nil && e.names }
+func (e *completion) complete() bool { return e.open == 0 && e.response != nil && e.idsResolved }
 
 // response handles the ProcessBundle response.
 func (b *Bundle) response(r *fnpb.InstructionResponse, err error) {
 	b.mu.Lock()
 	b.mu.responded = true
-	over := b.mu.over
+	ended := b.mu.ended
 	b.mu.Unlock()
 	switch {
-	case over:
-		b.forget()
+	case ended:
+		b.unregister()
 	case err != nil:
 		b.end(nil, b.wrap(err, true))
 	case r.GetError() != "":
-		b.end(nil, b.wrap(failed(r), false))
+		b.end(nil, b.wrap(instructionError(r), false))
 	case r.GetProcessBundle() == nil:
-		_ = b.w.garbage(r, "a bundle")
+		_ = b.w.wrongResponse(r, "a bundle")
 		b.end(nil, b.wrap(fmt.Errorf("the response is %T", r.GetResponse()), true))
 	default:
 		b.responded(r.GetProcessBundle())
@@ -65,17 +65,17 @@ func (b *Bundle) responded(r *fnpb.ProcessBundleResponse) {
 		return
 	}
 	b.mu.Lock()
-	b.mu.bundleEnd.response = r
+	b.mu.completion.response = r
 	b.mu.Unlock()
-	b.w.names(r.GetMonitoringData(), func(err error) {
+	b.w.resolveShortIDs(r.GetMonitoringData(), func(err error) {
 		if err != nil {
 			b.end(nil, b.wrap(err, true))
 			return
 		}
 		b.mu.Lock()
-		b.mu.names = true
+		b.mu.idsResolved = true
 		b.mu.Unlock()
-		b.check()
+		b.endIfComplete()
 	})
 }
 
@@ -97,7 +97,7 @@ func (b *Bundle) embedded(e *fnpb.Elements) error {
 }
 
 // endIfComplete ends the bundle successfully if everything has arrived.
-func (b *Bundle) check() {
+func (b *Bundle) endIfComplete() {
 	b.mu.Lock()
 	complete, r := b.mu.complete(), b.mu.response
 	b.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 type pending struct{ buf *[]byte }
 
 // queuedMessage is a message queued for the worker's data channel.
-type sending struct {
+type queuedMessage struct {
 	b       *Bundle
 	bytes   int64
 	message outbound
@@ -20,7 +20,7 @@ type sending struct {
 // Send sends elements to a data source, or timers to a timer family. It copies data, which must consist of whole
 // elements: the Go SDK cannot reassemble an element from two messages. Send never blocks. If it returns false, the
 // caller must pause until Sink.Resume. A bundle that has ended discards the data.
-func (b *Bundle) Send(to Stream, data []byte) (room bool) {
+func (b *Bundle) Send(to Stream, data []byte) (ok bool) {
 	i := find(b.d.inputs, []byte(to.Transform), []byte(to.Family))
 	if i < 0 {
 		panic(fmt.Sprintf("fnapi: descriptor %s has no input %s", b.d.ID(), to))
@@ -29,7 +29,7 @@ func (b *Bundle) Send(to Stream, data []byte) (room bool) {
 }
 
 // SendTo is Send with an index into the descriptor's Inputs.
-func (b *Bundle) SendTo(input int, data []byte) (room bool) {
+func (b *Bundle) SendTo(input int, data []byte) (ok bool) {
 	if b.ended() {
 		b.free()
 		return true
@@ -45,7 +45,7 @@ func (b *Bundle) SendTo(input int, data []byte) (room bool) {
 	if len(*p.buf) >= flushBytes {
 		b.flush(input)
 	}
-	return b.room()
+	return b.hasCapacity()
 }
 
 // append adds to the buffer, which grows in steps up to the message size.
@@ -80,8 +80,8 @@ func (b *Bundle) Flush() {
 			b.flush(i)
 		}
 	}
-	if b.early != nil {
-		b.late()
+	if b.embedding != nil {
+		b.stopEmbedding()
 	}
 }
 
@@ -95,24 +95,24 @@ func (b *Bundle) flush(i int) {
 
 // put queues a message, or retains it while the whole input may still be embedded in the request.
 func (b *Bundle) put(o outbound, n int) {
-	if b.early != nil {
-		b.early.slices = append(b.early.slices, o.slices...)
-		b.size += n
-		if b.size > b.w.s.o.Embed {
-			b.late()
+	if b.embedding != nil {
+		b.embedding.slices = append(b.embedding.slices, o.slices...)
+		b.embedSize += n
+		if b.embedSize > b.w.s.o.Embed {
+			b.stopEmbedding()
 		}
 		return
 	}
 	b.queued.Add(int64(n))
-	if !b.w.elements.put(sending{b, int64(n), o}) {
+	if !b.w.elements.put(queuedMessage{b, int64(n), o}) {
 		o.slices.Free()
 	}
 }
 
 // stopEmbedding sends the request without input, and moves the retained input to the data channel.
-func (b *Bundle) late() {
-	o, n := *b.early, b.size
-	b.early = nil
+func (b *Bundle) stopEmbedding() {
+	o, n := *b.embedding, b.embedSize
+	b.embedding = nil
 	b.request(nil)
 	if n > 0 {
 		b.put(o, n)
@@ -130,15 +130,15 @@ func (b *Bundle) CloseInput() {
 	if b.ended() {
 		b.free()
 	}
-	if b.early != nil {
-		n := b.size
+	if b.embedding != nil {
+		n := b.embedSize
 		for i := range b.pending {
 			if p := b.pending[i].buf; p != nil {
 				n += len(*p)
 			}
 		}
 		if n > b.w.s.o.Embed {
-			b.late()
+			b.stopEmbedding()
 		}
 	}
 	var o outbound
@@ -152,12 +152,12 @@ func (b *Bundle) CloseInput() {
 	for _, in := range b.d.inputs {
 		o.add(b.id, in, nil, true)
 	}
-	if b.early == nil {
+	if b.embedding == nil {
 		b.put(o, n)
 		return
 	}
-	all := append(b.early.slices, o.slices...)
-	b.early = nil
+	all := append(b.embedding.slices, o.slices...)
+	b.embedding = nil
 	b.request(elements(all))
 	all.Free()
 }
@@ -187,7 +187,7 @@ func elements(all mem.BufferSlice) *fnpb.Elements {
 }
 
 // hasCapacity reports whether the queued bytes are below the limit.
-func (b *Bundle) room() bool {
+func (b *Bundle) hasCapacity() bool {
 	limit := b.w.s.o.Outbound
 	if b.queued.Load() < limit {
 		return true
@@ -200,7 +200,7 @@ func (b *Bundle) room() bool {
 // sent records that n queued bytes have been sent, and lifts backpressure at half the limit.
 func (b *Bundle) sent(n int64) {
 	if b.queued.Add(-n) <= b.w.s.o.Outbound/2 && b.waiting.CompareAndSwap(true, false) && b.enter() {
-		b.sink.Room()
+		b.sink.Resume()
 		b.leave()
 	}
 }

@@ -47,7 +47,7 @@ func TestBundle(t *testing.T) {
 		{InstructionId: id, TransformId: "fn", TimerFamilyId: "early", Timers: []byte("t2"), IsLast: true},
 		{InstructionId: id, TransformId: "fn", TimerFamilyId: "late", IsLast: true},
 	}})
-	// The response, and with it the question for the metrics' names, before the last output.
+	// The response, and with it the request for metric metadata, before the last output.
 	f.respond(finished(id, &fnpb.ProcessBundleResponse{
 		ResidualRoots:        []*fnpb.DelayedBundleApplication{{Application: &fnpb.BundleApplication{Element: []byte("rest")}}},
 		RequiresFinalization: true,
@@ -291,7 +291,7 @@ func TestSplit(t *testing.T) {
 		t.Error(err)
 	}
 
-	// The worker goes with a question open.
+	// The worker exits with a request outstanding.
 	b.Split(nil, func(_ *fnpb.ProcessBundleSplitResponse, err error) { split <- err })
 	w.Fail(ErrClosed)
 	if err := within(t, split, "the split is answered"); !errors.Is(err, ErrClosed) {
@@ -299,7 +299,7 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-func TestRoom(t *testing.T) {
+func TestBackpressure(t *testing.T) {
 	s := serve(t, Options{Outbound: 3 << 20})
 	w := add(t, s, WorkerOptions{ID: "w1"})
 	b, sink := begin(t, w, plain(t))
@@ -319,9 +319,9 @@ func TestRoom(t *testing.T) {
 	within(t, sink.room, "there is room")
 }
 
-// What a bundle holds is put aside when others wait for their worker.
+// A bundle is asked to spill when it blocks other bundles of its worker.
 func TestAside(t *testing.T) {
-	s := serve(t, Options{Inbound: 1 << 20, Aside: time.Millisecond, Stall: time.Hour})
+	s := serve(t, Options{Inbound: 1 << 20, SpillAfter: time.Millisecond, Stall: time.Hour})
 	w := add(t, s, WorkerOptions{ID: "w1"})
 	f := work(t, s, w)
 	_, lazy := begin(t, w, plain(t))
@@ -361,7 +361,7 @@ func TestStall(t *testing.T) {
 	for range len(lazy.chunks) {
 		(<-lazy.chunks).Release() // late, and counted no more
 	}
-	if n := w.output.used.Load(); n != 0 {
+	if n := w.outputBudget.used.Load(); n != 0 {
 		t.Errorf("%d bytes are held", n)
 	}
 
@@ -401,7 +401,7 @@ func TestAskingOn(t *testing.T) {
 		for f.state.Send(&fnpb.StateRequest{Id: long, InstructionId: id}) == nil {
 		}
 	}()
-	within(t, w.Over(), "the worker has failed")
+	within(t, w.Done(), "the worker has failed")
 	_ = f.conn.Close()
 	<-stopped
 	if err := w.Err(); !strings.Contains(err.Error(), "has not read the responses") {

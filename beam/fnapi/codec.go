@@ -48,7 +48,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if q, ok := v.(*question); ok {
+	if q, ok := v.(*stateRequest); ok {
 		return q.unmarshal(data)
 	}
 	in, ok := v.(*inbound)

@@ -13,7 +13,7 @@ import (
 
 // stateRequest is a received StateRequest and its size. A DoFn that updates a value state sends three requests per
 // element, and the proto codec allocates ten objects for each, so bag state requests are parsed by hand.
-type question struct {
+type stateRequest struct {
 	request *fnpb.StateRequest
 	bytes   int
 }
@@ -58,7 +58,7 @@ var (
 	clearAll = &fnpb.StateRequest_Clear{Clear: new(fnpb.StateClearRequest)}
 )
 
-func (q *question) unmarshal(data mem.BufferSlice) error {
+func (q *stateRequest) unmarshal(data mem.BufferSlice) error {
 	b := data.Materialize() // a copy, which the request keeps
 	q.bytes = len(b)
 	r := new(bagRequest)
@@ -81,9 +81,9 @@ func (r *bagRequest) parse(b []byte) bool {
 		b = rest
 		switch num {
 		case stateID:
-			r.request.Id, ok = textOf(v)
+			r.request.Id, ok = aliasString(v)
 		case stateInstruction:
-			r.request.InstructionId, ok = textOf(v)
+			r.request.InstructionId, ok = aliasString(v)
 		case stateKey:
 			ok = r.request.StateKey == nil && r.parseKey(v)
 			r.request.StateKey = &r.key
@@ -133,9 +133,9 @@ func (r *bagRequest) parseKey(b []byte) bool {
 		b = rest
 		switch num {
 		case bagTransform:
-			r.bag.TransformId, ok = textOf(v)
+			r.bag.TransformId, ok = aliasString(v)
 		case bagState:
-			r.bag.UserStateId, ok = textOf(v)
+			r.bag.UserStateId, ok = aliasString(v)
 		case bagWindow:
 			r.bag.Window = v
 		case bagKey:
@@ -164,25 +164,25 @@ func nextField(b []byte) (num protowire.Number, v, rest []byte, ok bool) {
 }
 
 // aliasString returns b as a string without copying, and whether it is valid UTF-8. b must never be modified afterwards.
-func textOf(b []byte) (string, bool) {
+func aliasString(b []byte) (string, bool) {
 	return unsafe.String(unsafe.SliceData(b), len(b)), utf8.Valid(b)
 }
 
 // maxInline is the size up to which data is copied into the header, because a separate buffer would cost more.
-const bytesInHead = 1 << 10
+const maxInline = 1 << 10
 
 // stateReply is an encoded state response. Responses are frequent, so a short one fits in the inline buffer.
 type stateReply struct {
 	outbound
 	pieces [2]mem.Buffer
 	head   mem.SliceBuffer
-	room   [48]byte
+	inline [48]byte
 }
 
 // marshalStateResponse encodes r with the given id. It does not modify r, and does not copy large data.
-func marshalAnswer(id string, r *fnpb.StateResponse) *stateReply {
+func marshalStateResponse(id string, r *fnpb.StateResponse) *stateReply {
 	a := new(stateReply)
-	head := a.room[:0]
+	head := a.inline[:0]
 	if id != "" {
 		head = protowire.AppendTag(head, stateID, protowire.BytesType)
 		head = protowire.AppendString(head, id)
@@ -196,7 +196,7 @@ func marshalAnswer(id string, r *fnpb.StateResponse) *stateReply {
 		head = protowire.AppendTag(head, stateClear, protowire.BytesType)
 		head = append(head, 0)
 	case *fnpb.StateResponse_Get:
-		head, data = appendGot(head, of.Get)
+		head, data = appendGetResponse(head, of.Get)
 	default:
 		if r.GetError() != "" {
 			head = protowire.AppendTag(head, stateError, protowire.BytesType)
@@ -214,7 +214,7 @@ func marshalAnswer(id string, r *fnpb.StateResponse) *stateReply {
 }
 
 // appendGetResponse appends r to head. Large data is not copied, but returned as the second result.
-func appendGot(head []byte, r *fnpb.StateGetResponse) (start, end []byte) {
+func appendGetResponse(head []byte, r *fnpb.StateGetResponse) (start, end []byte) {
 	token, data := r.GetContinuationToken(), r.GetData()
 	size := 0
 	if len(token) > 0 {
@@ -233,7 +233,7 @@ func appendGot(head []byte, r *fnpb.StateGetResponse) (start, end []byte) {
 		head = protowire.AppendTag(head, getData, protowire.BytesType)
 		head = protowire.AppendVarint(head, uint64(len(data)))
 	}
-	if len(data) <= bytesInHead {
+	if len(data) <= maxInline {
 		return append(head, data...), nil
 	}
 	return head, data

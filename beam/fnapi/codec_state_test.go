@@ -41,7 +41,7 @@ func TestQuestion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var q question
+		var q stateRequest
 		if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, &q); err != nil || q.bytes != len(b) || !proto.Equal(want, q.request) {
 			t.Fatalf("%v: got %v of %d bytes, want %v of %d", err, q.request, q.bytes, want, len(b))
 		}
@@ -51,7 +51,7 @@ func TestQuestion(t *testing.T) {
 // What is answered is read as meant, and the answer is as it was.
 func TestAnswer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		bytes := rapid.OneOf(rapid.SliceOfN(rapid.Byte(), 0, 200), rapid.SliceOfN(rapid.Byte(), bytesInHead-5, bytesInHead+5))
+		bytes := rapid.OneOf(rapid.SliceOfN(rapid.Byte(), 0, 200), rapid.SliceOfN(rapid.Byte(), maxInline-5, maxInline+5))
 		answer := rapid.SampledFrom([]*fnpb.StateResponse{
 			{},
 			{Error: rapid.StringN(1, 50, -1).Draw(t, "error")},
@@ -61,7 +61,7 @@ func TestAnswer(t *testing.T) {
 		}).Draw(t, "answer")
 		was := proto.CloneOf(answer)
 		id := rapid.StringN(0, 9, 200).Draw(t, "id")
-		slices, err := newCodec().Marshal(&marshalAnswer(id, answer).outbound)
+		slices, err := newCodec().Marshal(&marshalStateResponse(id, answer).outbound)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func FuzzQuestion(f *testing.F) {
 		f.Add(append(b, b...)) // fields that come twice
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var q question
+		var q stateRequest
 		ours := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, &q)
 		want := new(fnpb.StateRequest)
 		theirs := proto.Unmarshal(b, want)

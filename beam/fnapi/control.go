@@ -22,13 +22,13 @@ func (c *controlService) Control(stream fnpb.BeamFnControl_ControlServer) error 
 	if err != nil {
 		return err
 	}
-	if err := w.enter(control); err != nil {
+	if err := w.openStream(controlStream); err != nil {
 		return err
 	}
 	err = c.s.stream(w,
-		func() error { return w.responses(stream) },
+		func() error { return w.readResponses(stream) },
 		func() error { return drain(stream.Context(), w.requests, stream.Send) })
-	return w.leave(control, err)
+	return w.closeStream(controlStream, err)
 }
 
 // GetProcessBundleDescriptor returns a descriptor that one of the calling worker's bundles refers to.
@@ -53,8 +53,8 @@ func drain[T any](ctx context.Context, o *outbox[T], send func(T) error) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return errOver
-		case <-o.full:
+			return errStreamEnded
+		case <-o.ready:
 		}
 		clear(batch)
 		batch = o.take(batch[:0], flushBytes)
@@ -71,7 +71,7 @@ func drain[T any](ctx context.Context, o *outbox[T], send func(T) error) error {
 }
 
 // recvError converts a receive error. It returns nil if the worker closed the stream.
-func ended(err error) error {
+func recvError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
@@ -79,20 +79,20 @@ func ended(err error) error {
 }
 
 // readResponses dispatches each response to its callback.
-func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
+func (w *Worker) readResponses(stream fnpb.BeamFnControl_ControlServer) error {
 	for {
 		r, err := stream.Recv()
 		if err != nil {
-			return ended(err)
+			return recvError(err)
 		}
 		id := r.GetInstructionId()
 		w.mu.Lock()
-		f := w.mu.answers[id]
-		delete(w.mu.answers, id)
-		issued, over := w.issuedLocked(id), w.mu.err != nil
+		f := w.mu.callbacks[id]
+		delete(w.mu.callbacks, id)
+		issued, ended := w.issuedLocked(id), w.mu.err != nil
 		w.mu.Unlock()
 		switch {
-		case over:
+		case ended:
 			return nil
 		case f == nil && issued:
 			return fmt.Errorf("a second response to instruction %s", id)
@@ -104,14 +104,14 @@ func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
 }
 
 // wrongResponse fails the worker because a response does not match the type of its request.
-func (w *Worker) garbage(r *fnpb.InstructionResponse, want string) error {
+func (w *Worker) wrongResponse(r *fnpb.InstructionResponse, want string) error {
 	err := fmt.Errorf("the response to instruction %s is %T, not a response to %s", r.GetInstructionId(), r.GetResponse(), want)
 	w.fail(err)
 	return w.wrap(err)
 }
 
 // instructionError returns the error in a response, truncated if it is long.
-func failed(r *fnpb.InstructionResponse) error {
+func instructionError(r *fnpb.InstructionResponse) error {
 	const limit = 16 << 10
 	text := r.GetError()
 	if len(text) > limit {

@@ -39,14 +39,14 @@ func (c *Chunk) Release() {
 	if c.buf != nil {
 		c.buf.Free()
 	}
-	c.b.discount(&c.b.mu.output, c.b.w.output, c.charge)
+	c.b.release(&c.b.mu.output, c.b.w.outputBudget, c.charge)
 }
 
 // Keep transfers ownership of the bytes to the caller. They no longer count against the worker's budget.
 func (c *Chunk) Keep() []byte {
 	data := c.Data
 	if !c.released.Swap(true) {
-		c.b.discount(&c.b.mu.output, c.b.w.output, c.charge)
+		c.b.release(&c.b.mu.output, c.b.w.outputBudget, c.charge)
 	}
 	return data
 }
@@ -58,12 +58,12 @@ type account struct {
 }
 
 // charge takes n bytes from the budget. The caller holds the bundle's lock.
-func (a *account) count(b *budget, n int64) {
+func (a *account) charge(b *budget, n int64) {
 	a.held += n
 	b.take(n)
 }
 
-func (b *Bundle) discount(a *account, from *budget, n int64) {
+func (b *Bundle) release(a *account, from *budget, n int64) {
 	b.mu.Lock()
 	waived := a.waived
 	if !waived {
@@ -78,11 +78,11 @@ func (b *Bundle) discount(a *account, from *budget, n int64) {
 // waive returns the bundle's shares to the worker's budgets when the bundle ends.
 func (b *Bundle) waive() {
 	b.mu.Lock()
-	output, asked := b.mu.output.held, b.mu.asked.held
-	b.mu.output, b.mu.asked = account{waived: true}, account{waived: true}
+	output, asked := b.mu.output.held, b.mu.state.held
+	b.mu.output, b.mu.state = account{waived: true}, account{waived: true}
 	b.mu.Unlock()
-	b.w.output.release(output)
-	b.w.asking.release(asked)
+	b.w.outputBudget.release(output)
+	b.w.stateBudget.release(asked)
 }
 
 type dataService struct {
@@ -100,23 +100,23 @@ func (d *dataService) Data(stream fnpb.BeamFnData_DataServer) error {
 	if err != nil {
 		return err
 	}
-	if err := w.enter(data); err != nil {
+	if err := w.openStream(dataStream); err != nil {
 		return err
 	}
 	err = d.s.stream(w,
 		func() error { return w.readElements(stream) },
 		func() error { return w.writeElements(stream) })
-	return w.leave(data, err)
+	return w.closeStream(dataStream, err)
 }
 
 // writeElements sends the queued messages, and coalesces small ones.
 func (w *Worker) writeElements(stream grpc.ServerStream) error {
-	var batch []sending
+	var batch []queuedMessage
 	for {
 		select {
 		case <-stream.Context().Done():
-			return errOver
-		case <-w.elements.full:
+			return errStreamEnded
+		case <-w.elements.ready:
 		}
 		clear(batch)
 		batch = w.elements.take(batch[:0], flushBytes)
@@ -134,10 +134,10 @@ func (w *Worker) writeElements(stream grpc.ServerStream) error {
 }
 
 func (w *Worker) readElements(stream grpc.ServerStream) error {
-	for w.pause(stream.Context(), w.output, func(b *Bundle) int64 { return b.mu.output.held }) {
+	for w.awaitBudget(stream.Context(), w.outputBudget, func(b *Bundle) int64 { return b.mu.output.held }) {
 		var in inbound
 		if err := stream.RecvMsg(&in); err != nil {
-			return ended(err)
+			return recvError(err)
 		}
 		err := w.deliver(&in)
 		in.buf.Free()
@@ -177,17 +177,17 @@ func (b *Bundle) deliver(p *part, buf mem.Buffer) error {
 	}
 	charge := int64(len(p.data) + overhead)
 	b.mu.Lock()
-	if b.mu.over {
+	if b.mu.ended {
 		b.mu.Unlock()
 		return nil
 	}
-	if err := b.mu.more(i); err != nil {
+	if err := b.mu.checkOpen(i); err != nil {
 		b.mu.Unlock()
 		return err
 	}
 	b.mu.calls++
 	if len(p.data) > 0 {
-		b.mu.output.count(b.w.output, charge)
+		b.mu.output.charge(b.w.outputBudget, charge)
 	}
 	b.mu.Unlock()
 	if len(p.data) > 0 {
@@ -208,21 +208,21 @@ func (b *Bundle) deliver(p *part, buf mem.Buffer) error {
 	}
 	b.leave()
 	if p.last {
-		b.check()
+		b.endIfComplete()
 	}
 	return nil
 }
 
 // awaitBudget blocks while the budget is exceeded. If nothing is released, it first asks the bundles to spill, and then
 // fails the one that holds the most. It returns false if the stream or the worker has ended.
-func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) int64) bool {
-	if !budget.over() {
+func (w *Worker) awaitBudget(ctx context.Context, budget *budget, held func(*Bundle) int64) bool {
+	if !budget.exceeded() {
 		return true
 	}
-	timer := time.NewTimer(w.s.o.Aside)
+	timer := time.NewTimer(w.s.o.SpillAfter)
 	defer timer.Stop()
 	asked, misses := false, 0
-	for budget.over() {
+	for budget.exceeded() {
 		select {
 		case <-ctx.Done():
 			return false
@@ -230,13 +230,13 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 			return false
 		case <-budget.freed:
 			asked = false
-			timer.Reset(w.s.o.Aside)
+			timer.Reset(w.s.o.SpillAfter)
 		case <-timer.C:
 			// Tolerate one miss: a bundle that is just ending is about to release its share.
 			if !asked {
 				asked = true
-				w.aside()
-			} else if w.stalled(held) {
+				w.requestSpill()
+			} else if w.failLargest(held) {
 				misses = 0
 			} else {
 				misses++
@@ -251,30 +251,30 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 }
 
 // requestSpill asks all bundles to spill their chunks.
-func (w *Worker) aside() {
+func (w *Worker) requestSpill() {
 	for _, b := range w.unanswered() {
 		if b.enter() {
-			b.sink.Aside()
+			b.sink.Spill()
 			b.leave()
 		}
 	}
 }
 
 // failLargest fails the bundle that holds the most. It returns false if no bundle holds anything.
-func (w *Worker) stalled(held func(*Bundle) int64) bool {
+func (w *Worker) failLargest(held func(*Bundle) int64) bool {
 	var worst *Bundle
-	var most int64
+	var largest int64
 	for _, b := range w.unanswered() {
 		b.mu.Lock()
 		n := held(b)
 		b.mu.Unlock()
-		if n > most {
+		if n > largest {
 			worst = b
-			most = n
+			largest = n
 		}
 	}
 	if worst != nil {
-		worst.end(nil, worst.wrap(fmt.Errorf("%w: %d bytes have been waiting for %v, and block the worker's other bundles", ErrStalled, most, w.s.o.Stall), false))
+		worst.end(nil, worst.wrap(fmt.Errorf("%w: %d bytes have been waiting for %v, and block the worker's other bundles", ErrStalled, largest, w.s.o.Stall), false))
 	}
 	return worst != nil
 }

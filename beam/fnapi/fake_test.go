@@ -224,10 +224,10 @@ func (r *recorder) take(stream string, c *Chunk) {
 func (r *recorder) Output(transform string, c *Chunk)         { r.take(transform, c) }
 func (r *recorder) Timers(transform, family string, c *Chunk) { r.take(transform+"/"+family, c) }
 func (r *recorder) State(q *StateCall)                        { r.state <- q }
-func (r *recorder) Room()                                     { r.room <- struct{}{} }
+func (r *recorder) Resume()                                   { r.room <- struct{}{} }
 func (r *recorder) Done(x *Result, err error)                 { r.done <- outcome{x, err} }
 
-func (r *recorder) Aside() {
+func (r *recorder) Spill() {
 	for r.yield && len(r.chunks) > 0 {
 		(<-r.chunks).Release()
 	}

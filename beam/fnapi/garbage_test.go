@@ -96,7 +96,7 @@ func TestGarbage(t *testing.T) {
 			}
 			c.do(f, id)
 			e := sink.badly(t)
-			within(t, w.Over(), "the worker has ended")
+			within(t, w.Done(), "the worker has ended")
 			if !e.Lost || e.Worker != w.ID() || e.Instruction != "1" || e.Job != "wordcount" {
 				t.Errorf("%#v", e)
 			}

@@ -10,7 +10,7 @@ import (
 
 // loggingGrace is how long the logging stream stays open after its worker has ended. The Java harness exits without
 // tearing down its DoFns if the runner closes that stream first.
-const lastWords = 30 * time.Second
+const loggingGrace = 30 * time.Second
 
 // maxEntry limits the length of a log message.
 const maxEntry = 16 << 10
@@ -66,25 +66,25 @@ func (l *loggingService) Logging(stream fnpb.BeamFnLogging_LoggingServer) error 
 	if err != nil {
 		return err
 	}
-	if err := w.enter(logging); err != nil {
+	if err := w.openStream(loggingStream); err != nil {
 		return err
 	}
 	limit := newLimiter(l.s.o.LogRate, time.Now())
-	err = l.s.streamFor(w, lastWords, func() error {
+	err = l.s.streamFor(w, loggingGrace, func() error {
 		for {
 			list, err := stream.Recv()
 			if err != nil {
-				return ended(err)
+				return recvError(err)
 			}
 			for _, e := range list.GetLogEntries() {
-				w.logged(e, limit)
+				w.handleLogEntry(e, limit)
 			}
 		}
 	})
-	return w.leave(logging, err)
+	return w.closeStream(loggingStream, err)
 }
 
-func (w *Worker) logged(e *fnpb.LogEntry, limit *limiter) {
+func (w *Worker) handleLogEntry(e *fnpb.LogEntry, limit *limiter) {
 	text := e.GetMessage()
 	if trace := e.GetTrace(); trace != "" {
 		text += "\n" + trace

@@ -11,12 +11,12 @@ import (
 )
 
 // maxShortIDs limits the number of metric short ids per worker.
-const maxNames = 100_000
+const maxShortIDs = 100_000
 
 // resolveShortIDs requests the metadata of unknown metric short ids, and then calls f, with an error if the worker is
 // lost. Short ids are specific to a worker. An id that the worker cannot resolve is not requested again, and its metric
 // is dropped.
-func (w *Worker) names(data map[string][]byte, f func(error)) {
+func (w *Worker) resolveShortIDs(data map[string][]byte, f func(error)) {
 	var unknown []string
 	w.mu.Lock()
 	for id := range data {
@@ -24,14 +24,14 @@ func (w *Worker) names(data map[string][]byte, f func(error)) {
 			unknown = append(unknown, id)
 		}
 	}
-	tooMany := len(w.mu.shortIDs)+len(unknown) > maxNames
+	tooMany := len(w.mu.shortIDs)+len(unknown) > maxShortIDs
 	w.mu.Unlock()
 	if len(unknown) == 0 {
 		f(nil)
 		return
 	}
 	if tooMany {
-		err := fmt.Errorf("the worker reports more than %d metrics", maxNames)
+		err := fmt.Errorf("the worker reports more than %d metrics", maxShortIDs)
 		w.fail(err)
 		f(err)
 		return
@@ -39,9 +39,9 @@ func (w *Worker) names(data map[string][]byte, f func(error)) {
 	slices.Sort(unknown)
 	r := &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_MonitoringInfos{
 		MonitoringInfos: &fnpb.MonitoringInfosMetadataRequest{MonitoringInfoId: unknown}}}
-	w.ask(r, func(r *fnpb.InstructionResponse, err error) {
+	w.call(r, func(r *fnpb.InstructionResponse, err error) {
 		if err == nil && r.GetError() == "" && r.GetMonitoringInfos() == nil {
-			err = w.garbage(r, "a request for metric names")
+			err = w.wrongResponse(r, "a request for metric names")
 		}
 		if err != nil {
 			f(err)

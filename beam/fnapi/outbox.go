@@ -6,34 +6,34 @@ import "sync"
 type outbox[T any] struct {
 	size func(T) int64
 	// ready is signalled when the queue has items.
-	full chan struct{}
-	mu   struct {
+	ready chan struct{}
+	mu    struct {
 		sync.Mutex
-		items []T
-		shut  bool
+		items  []T
+		closed bool
 	}
 }
 
 func newOutbox[T any](size func(T) int64) *outbox[T] {
-	return &outbox[T]{size: size, full: make(chan struct{}, 1)}
+	return &outbox[T]{size: size, ready: make(chan struct{}, 1)}
 }
 
 // put queues an item. It returns false, and drops the item, if the outbox is closed.
 func (o *outbox[T]) put(item T) bool {
 	o.mu.Lock()
-	if o.mu.shut {
+	if o.mu.closed {
 		o.mu.Unlock()
 		return false
 	}
 	o.mu.items = append(o.mu.items, item)
 	o.mu.Unlock()
-	o.ring()
+	o.signal()
 	return true
 }
 
-func (o *outbox[T]) ring() {
+func (o *outbox[T]) signal() {
 	select {
-	case o.full <- struct{}{}:
+	case o.ready <- struct{}{}:
 	default:
 	}
 }
@@ -58,7 +58,7 @@ func (o *outbox[T]) take(dst []T, limit int64) []T {
 	clear(o.mu.items[rest:])
 	o.mu.items = o.mu.items[:rest]
 	if rest > 0 {
-		o.ring()
+		o.signal()
 	}
 	return dst
 }
@@ -69,6 +69,6 @@ func (o *outbox[T]) close() []T {
 	defer o.mu.Unlock()
 	items := o.mu.items
 	o.mu.items = nil
-	o.mu.shut = true
+	o.mu.closed = true
 	return items
 }

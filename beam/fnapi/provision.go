@@ -90,23 +90,23 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 	if err != nil {
 		return err
 	}
-	if err := w.enter(health); err != nil {
+	if err := w.openStream(statusStream); err != nil {
 		return err
 	}
 	// The header tells the worker that the stream is ready for requests.
 	if err := stream.SendHeader(nil); err != nil {
-		return w.leave(health, err)
+		return w.closeStream(statusStream, err)
 	}
 	err = c.s.stream(w,
 		func() error {
 			for {
 				r, err := stream.Recv()
 				if err != nil {
-					return ended(err)
+					return recvError(err)
 				}
 				w.mu.Lock()
-				f := w.mu.health[r.GetId()]
-				delete(w.mu.health, r.GetId())
+				f := w.mu.statusCallbacks[r.GetId()]
+				delete(w.mu.statusCallbacks, r.GetId())
 				w.mu.Unlock()
 				switch {
 				case f == nil: // ignore an unsolicited response
@@ -118,7 +118,7 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 			}
 		},
 		func() error { return drain(stream.Context(), w.statuses, stream.Send) })
-	return w.leave(health, err)
+	return w.closeStream(statusStream, err)
 }
 
 // Status requests a human-readable status report, with stack dumps, from the worker. f is called from any goroutine and
@@ -126,7 +126,7 @@ func (c *statusService) WorkerStatus(stream fnpb.BeamFnWorkerStatus_WorkerStatus
 func (w *Worker) Status(f func(string, error)) {
 	w.mu.Lock()
 	err := w.mu.err
-	if err == nil && !w.mu.open[health] {
+	if err == nil && !w.mu.open[statusStream] {
 		err = w.wrap(errors.New("the worker has not opened its status stream"))
 	}
 	if err != nil {
@@ -134,8 +134,8 @@ func (w *Worker) Status(f func(string, error)) {
 		f("", err)
 		return
 	}
-	id := w.numberLocked()
-	w.mu.health[id] = f
+	id := w.nextIDLocked()
+	w.mu.statusCallbacks[id] = f
 	w.mu.Unlock()
 	w.statuses.put(&fnpb.WorkerStatusRequest{Id: id})
 }

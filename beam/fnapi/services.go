@@ -34,7 +34,7 @@ type Options struct {
 	Embed int
 	// SpillAfter is how long a worker may exceed Inbound without a release before its bundles are asked to spill.
 	// Default: Stall / 60.
-	Aside time.Duration
+	SpillAfter time.Duration
 	// Stall is how much longer it may do so before the bundle that holds the most fails. Default: one minute.
 	Stall time.Duration
 	// MaxMessage is the size limit of a received message, in bytes. Default: 1 GiB.
@@ -50,7 +50,7 @@ func (o *Options) EnsureDefaults() {
 	set(&o.Outbound, 4<<20)
 	set(&o.Embed, 64<<10)
 	set(&o.Stall, time.Minute)
-	set(&o.Aside, o.Stall/60)
+	set(&o.SpillAfter, o.Stall/60)
 	set(&o.MaxMessage, 1<<30)
 	set(&o.LogRate, 1000)
 }
@@ -67,7 +67,7 @@ func (o *Options) Validate() error {
 	if _, _, err := net.SplitHostPort(o.Address); err != nil {
 		return fmt.Errorf("fnapi: the advertised address: %w", err)
 	}
-	if o.Inbound < 0 || o.Outbound < 0 || o.Embed < 0 || o.Aside < 0 || o.Stall < 0 || o.MaxMessage < 0 || o.LogRate < 0 {
+	if o.Inbound < 0 || o.Outbound < 0 || o.Embed < 0 || o.SpillAfter < 0 || o.Stall < 0 || o.MaxMessage < 0 || o.LogRate < 0 {
 		return errors.New("fnapi: a size, duration or rate is negative")
 	}
 	return nil
@@ -209,7 +209,7 @@ func (s *Services) caller(ctx context.Context) (*Worker, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w := s.mu.workers[ids[0]]; w != nil {
-		w.tail.hear()
+		w.tail.signalActivity()
 		return w, nil
 	}
 	return nil, status.Errorf(codes.NotFound, "fnapi: no worker %q is expected here: its job has ended, or the id is wrong (quotes around it?)", ids[0])
@@ -217,30 +217,30 @@ func (s *Services) caller(ctx context.Context) (*Worker, error) {
 
 // errStreamEnded is returned by the send loop when its stream has ended. The receive loop notices at the same time, and
 // reports the cause.
-var errOver = errors.New("the stream has ended")
+var errStreamEnded = errors.New("the stream has ended")
 
 // stream runs the send and receive loops of a stream until one of them or the worker ends. The remaining loops exit
 // soon after the handler has returned.
-func (s *Services) stream(w *Worker, halves ...func() error) error {
-	return s.streamFor(w, 0, halves...)
+func (s *Services) stream(w *Worker, loops ...func() error) error {
+	return s.streamFor(w, 0, loops...)
 }
 
 // streamFor is like stream, but keeps the stream open for a grace period after the worker has ended.
-func (s *Services) streamFor(w *Worker, grace time.Duration, halves ...func() error) error {
-	ends := make(chan error, len(halves))
+func (s *Services) streamFor(w *Worker, grace time.Duration, loops ...func() error) error {
+	ends := make(chan error, len(loops))
 	s.mu.Lock()
 	if s.mu.closed {
 		s.mu.Unlock()
 		return nil
 	}
-	for _, half := range halves {
-		s.wg.Go(func() { ends <- half() })
+	for _, loop := range loops {
+		s.wg.Go(func() { ends <- loop() })
 	}
 	s.mu.Unlock()
 	for open := true; open; {
 		select {
 		case err := <-ends:
-			if !errors.Is(err, errOver) {
+			if !errors.Is(err, errStreamEnded) {
 				return err
 			}
 		case <-w.ended:

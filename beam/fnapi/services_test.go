@@ -113,7 +113,7 @@ func TestStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// An answer to nothing is no harm; when a question has come, the stream is there.
+	// An unsolicited response is ignored.
 	if err := stream.Send(&fnpb.WorkerStatusResponse{Id: "77"}); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestTail(t *testing.T) {
 	}
 }
 
-// A worker is told by Close that it may go.
+// Close makes a worker exit.
 func TestClose(t *testing.T) {
 	s := serve(t, Options{})
 	w := add(t, s, WorkerOptions{ID: "w1"})

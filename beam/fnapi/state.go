@@ -30,12 +30,12 @@ func (q *StateCall) Reply(r *fnpb.StateResponse) {
 		return
 	}
 	b := q.b
-	m := marshalAnswer(q.Request.GetId(), r)
+	m := marshalStateResponse(q.Request.GetId(), r)
 	more := int64(m.slices.Len()) - overhead // the request's charge covers a short response
 	if more > 0 {
 		b.mu.Lock()
-		if !b.mu.asked.waived {
-			b.mu.asked.count(b.w.asking, more)
+		if !b.mu.state.waived {
+			b.mu.state.charge(b.w.stateBudget, more)
 		}
 		b.mu.Unlock()
 	}
@@ -60,52 +60,52 @@ func (c *stateService) State(stream fnpb.BeamFnState_StateServer) error {
 	if err != nil {
 		return err
 	}
-	if err := w.enter(state); err != nil {
+	if err := w.openStream(stateStream); err != nil {
 		return err
 	}
 	err = c.s.stream(w,
-		func() error { return w.questions(stream) },
+		func() error { return w.readStateRequests(stream) },
 		func() error {
 			return drain(stream.Context(), w.replies, func(r reply) error {
 				err := stream.SendMsg(&r.message.outbound)
-				w.settled(r)
+				w.releaseReply(r)
 				return err
 			})
 		})
-	return w.leave(state, err)
+	return w.closeStream(stateStream, err)
 }
 
 // releaseReply releases the budget of a response that has been sent or dropped.
-func (w *Worker) settled(r reply) {
+func (w *Worker) releaseReply(r reply) {
 	if r.b != nil {
-		r.b.discount(&r.b.mu.asked, w.asking, r.charge)
+		r.b.release(&r.b.mu.state, w.stateBudget, r.charge)
 	} else {
-		w.asking.release(r.charge)
+		w.stateBudget.release(r.charge)
 	}
 }
 
-func (w *Worker) questions(stream fnpb.BeamFnState_StateServer) error {
-	var q question
-	for w.pause(stream.Context(), w.asking, func(b *Bundle) int64 { return b.mu.asked.held }) {
+func (w *Worker) readStateRequests(stream fnpb.BeamFnState_StateServer) error {
+	var q stateRequest
+	for w.awaitBudget(stream.Context(), w.stateBudget, func(b *Bundle) int64 { return b.mu.state.held }) {
 		if err := stream.RecvMsg(&q); err != nil {
-			return ended(err)
+			return recvError(err)
 		}
 		id := q.request.GetInstructionId()
 		w.mu.Lock()
 		b := w.mu.bundles[id]
-		issued, over := w.issuedLocked(id), w.mu.err != nil
+		issued, ended := w.issuedLocked(id), w.mu.err != nil
 		w.mu.Unlock()
 		switch {
-		case over:
+		case ended:
 			return nil
 		case b == nil && !issued:
 			return fmt.Errorf("a state request for the unknown instruction %.40q", id)
-		case b == nil || !b.ask(&q):
-			m := marshalAnswer(q.request.GetId(), &fnpb.StateResponse{Error: errDropped.Error()})
+		case b == nil || !b.deliverState(&q):
+			m := marshalStateResponse(q.request.GetId(), &fnpb.StateResponse{Error: errDropped.Error()})
 			r := reply{message: m, charge: int64(overhead + m.slices.Len())}
-			w.asking.take(r.charge) // a worker may keep sending requests and never read the responses
+			w.stateBudget.take(r.charge) // a worker may keep sending requests and never read the responses
 			if !w.replies.put(r) {
-				w.settled(r)
+				w.releaseReply(r)
 			}
 		}
 	}
@@ -113,15 +113,15 @@ func (w *Worker) questions(stream fnpb.BeamFnState_StateServer) error {
 }
 
 // deliverState passes a state request to the sink. It returns false if the bundle has ended.
-func (b *Bundle) ask(r *question) bool {
+func (b *Bundle) deliverState(r *stateRequest) bool {
 	q := &StateCall{Request: r.request, b: b, charge: int64(r.bytes + overhead)}
 	b.mu.Lock()
-	if b.mu.over {
+	if b.mu.ended {
 		b.mu.Unlock()
 		return false
 	}
 	b.mu.calls++
-	b.mu.asked.count(b.w.asking, q.charge)
+	b.mu.state.charge(b.w.stateBudget, q.charge)
 	b.mu.Unlock()
 	b.sink.State(q)
 	b.leave()

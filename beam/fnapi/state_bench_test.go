@@ -23,8 +23,8 @@ func (raw) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-// BenchmarkState asks questions about state as a function that keeps a value does: it reads, clears
-// and appends. As many are on their way as a stage has strands.
+// BenchmarkState sends state requests like a DoFn with a value state: it reads, clears
+// and appends. As many are in flight as a stage has shards.
 func BenchmarkState(b *testing.B) {
 	s := serve(b, Options{})
 	w := add(b, s, WorkerOptions{ID: "w1"})
@@ -72,7 +72,7 @@ func BenchmarkState(b *testing.B) {
 	}
 }
 
-// replier answers each question.
+// replier replies to each state request.
 type replier struct{ counter }
 
 func (*replier) State(q *StateCall) {

@@ -28,7 +28,7 @@ func (d *deaf) RecvMsg(m any) error {
 		return io.EOF
 	}
 	d.questions--
-	m.(*question).request = &fnpb.StateRequest{Id: "q", InstructionId: "1"}
+	m.(*stateRequest).request = &fnpb.StateRequest{Id: "q", InstructionId: "1"}
 	return nil
 }
 
@@ -68,15 +68,15 @@ func TestUnsentAnswers(t *testing.T) {
 			sink.badly(t)
 			asks := &deaf{ctx: t.Context(), questions: 3, closes: make(chan struct{}, 1)}
 			asks.closes <- struct{}{}
-			if err := w.questions(asks); err != nil {
+			if err := w.readStateRequests(asks); err != nil {
 				t.Fatal(err)
 			}
-			if w.asking.used.Load() == 0 {
+			if w.stateBudget.used.Load() == 0 {
 				t.Error("answers that wait do not count")
 			}
 			c.end(t, s, w)
 			s.Close() // waits for the stream's goroutines
-			if n := w.asking.used.Load(); n != 0 {
+			if n := w.stateBudget.used.Load(); n != 0 {
 				t.Errorf("%d bytes are still counted", n)
 			}
 		})

@@ -7,8 +7,8 @@ import (
 
 // Tail retains the last lines of a worker's output. The zero value is empty. It is safe for concurrent use.
 type Tail struct {
-	heard chan struct{} // see Worker.Activity
-	mu    struct {
+	activity chan struct{} // see Worker.Activity
+	mu       struct {
 		sync.Mutex
 		lines []string
 		bytes int
@@ -30,7 +30,7 @@ func (t *Tail) Add(line string) {
 	if len(line) > tailBytes/2 {
 		line = line[:tailBytes/2] + " …"
 	}
-	t.hear()
+	t.signalActivity()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.lines = append(t.mu.lines, line)
@@ -41,9 +41,9 @@ func (t *Tail) Add(line string) {
 	}
 }
 
-func (t *Tail) hear() {
+func (t *Tail) signalActivity() {
 	select {
-	case t.heard <- struct{}{}:
+	case t.activity <- struct{}{}:
 	default:
 	}
 }

@@ -37,11 +37,11 @@ type WorkerOptions struct {
 type kind uint8
 
 const (
-	control kind = iota
-	data
-	state
-	logging
-	health
+	controlStream kind = iota
+	dataStream
+	stateStream
+	loggingStream
+	statusStream
 	kinds
 )
 
@@ -50,7 +50,7 @@ func (k kind) String() string {
 }
 
 // callback receives the response to an instruction. Exactly one of its arguments is nil.
-type answer func(*fnpb.InstructionResponse, error)
+type callback func(*fnpb.InstructionResponse, error)
 
 // Worker is one SDK harness.
 //
@@ -65,49 +65,49 @@ type Worker struct {
 	ended       chan struct{} // closed when the worker has ended
 	bundleEnded chan struct{} // signalled when a bundle is unregistered
 
-	requests *outbox[*fnpb.InstructionRequest]
-	elements *outbox[sending]
-	replies  *outbox[reply]
-	statuses *outbox[*fnpb.WorkerStatusRequest]
-	output   *budget
-	asking   *budget
-	tail     *Tail
+	requests     *outbox[*fnpb.InstructionRequest]
+	elements     *outbox[queuedMessage]
+	replies      *outbox[reply]
+	statuses     *outbox[*fnpb.WorkerStatusRequest]
+	outputBudget *budget
+	stateBudget  *budget
+	tail         *Tail
 
 	mu struct {
 		sync.Mutex
-		err         error // set when the worker has ended
-		cut         bool  // bundles were running when it ended
-		open        [kinds]bool
-		ever        [kinds]bool
-		last        uint64 // the number of the last instruction
-		answers     map[string]answer
-		bundles     map[string]*Bundle
-		descriptors map[string]*Descriptor
-		shortIDs    map[string]*pipepb.MonitoringInfo
-		health      map[string]func(string, error)
+		err             error // set when the worker has ended
+		interrupted     bool  // bundles were running when it ended
+		open            [kinds]bool
+		everOpened      [kinds]bool
+		last            uint64 // the number of the last instruction
+		callbacks       map[string]callback
+		bundles         map[string]*Bundle
+		descriptors     map[string]*Descriptor
+		shortIDs        map[string]*pipepb.MonitoringInfo
+		statusCallbacks map[string]func(string, error)
 	}
 }
 
 func newWorker(s *Services, o WorkerOptions) *Worker {
 	w := &Worker{
 		s: s, o: o,
-		embeds:      embeds(o.Capabilities),
-		up:          make(chan struct{}),
-		ended:       make(chan struct{}),
-		bundleEnded: make(chan struct{}, 1),
-		requests:    newOutbox(func(*fnpb.InstructionRequest) int64 { return 0 }),
-		elements:    newOutbox(func(x sending) int64 { return x.bytes }),
-		replies:     newOutbox(func(r reply) int64 { return r.charge }),
-		statuses:    newOutbox(func(*fnpb.WorkerStatusRequest) int64 { return 0 }),
-		output:      newBudget(s.o.Inbound),
-		asking:      newBudget(s.o.Inbound),
-		tail:        &Tail{heard: make(chan struct{}, 1)},
+		embeds:       embeds(o.Capabilities),
+		up:           make(chan struct{}),
+		ended:        make(chan struct{}),
+		bundleEnded:  make(chan struct{}, 1),
+		requests:     newOutbox(func(*fnpb.InstructionRequest) int64 { return 0 }),
+		elements:     newOutbox(func(x queuedMessage) int64 { return x.bytes }),
+		replies:      newOutbox(func(r reply) int64 { return r.charge }),
+		statuses:     newOutbox(func(*fnpb.WorkerStatusRequest) int64 { return 0 }),
+		outputBudget: newBudget(s.o.Inbound),
+		stateBudget:  newBudget(s.o.Inbound),
+		tail:         &Tail{activity: make(chan struct{}, 1)},
 	}
-	w.mu.answers = make(map[string]answer)
+	w.mu.callbacks = make(map[string]callback)
 	w.mu.bundles = make(map[string]*Bundle)
 	w.mu.descriptors = make(map[string]*Descriptor)
 	w.mu.shortIDs = make(map[string]*pipepb.MonitoringInfo)
-	w.mu.health = make(map[string]func(string, error))
+	w.mu.statusCallbacks = make(map[string]func(string, error))
 	return w
 }
 
@@ -118,13 +118,13 @@ func (w *Worker) ID() string { return w.o.ID }
 func (w *Worker) Up() <-chan struct{} { return w.up }
 
 // Done returns a channel that is closed when the worker has ended. Err returns the reason.
-func (w *Worker) Over() <-chan struct{} { return w.ended }
+func (w *Worker) Done() <-chan struct{} { return w.ended }
 
 // Tail returns the tail of the worker's log. The code that starts the worker adds the output of its process.
 func (w *Worker) Tail() *Tail { return w.tail }
 
 // Activity is signalled whenever the worker shows activity: an RPC, a log entry, or a line of output.
-func (w *Worker) Heard() <-chan struct{} { return w.tail.heard }
+func (w *Worker) Activity() <-chan struct{} { return w.tail.activity }
 
 // Err returns the reason why the worker has ended, or nil.
 func (w *Worker) Err() error {
@@ -180,20 +180,20 @@ func (w *Worker) fail(cause error) {
 	}
 	err := w.wrap(cause)
 	w.mu.err = err
-	answers := w.mu.answers
+	callbacks := w.mu.callbacks
 	bundles := w.mu.bundles
-	statuses := w.mu.health
-	w.mu.cut = len(bundles) > 0
-	w.mu.answers = nil
+	statuses := w.mu.statusCallbacks
+	w.mu.interrupted = len(bundles) > 0
+	w.mu.callbacks = nil
 	w.mu.bundles = nil
-	w.mu.health = nil
+	w.mu.statusCallbacks = nil
 	close(w.ended)
 	w.mu.Unlock()
 	w.s.remove(w)
 	w.requests.close()
 	w.statuses.close()
 	for _, r := range w.replies.close() {
-		w.settled(r)
+		w.releaseReply(r)
 	}
 	for _, x := range w.elements.close() {
 		x.message.slices.Free()
@@ -201,7 +201,7 @@ func (w *Worker) fail(cause error) {
 	for _, b := range bundles {
 		b.end(nil, b.wrap(cause, true))
 	}
-	for _, f := range answers {
+	for _, f := range callbacks {
 		f(nil, err)
 	}
 	for _, f := range statuses {
@@ -216,30 +216,30 @@ func (w *Worker) wrap(cause error) *Error {
 
 // openStream registers a stream of the worker. Only one stream of each kind may be open at a time, and the control
 // stream cannot be reopened.
-func (w *Worker) enter(k kind) error {
+func (w *Worker) openStream(k kind) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case w.mu.err != nil:
 		return status.Errorf(codes.FailedPrecondition, "fnapi: worker %q has ended: %v", w.o.ID, w.mu.err)
-	case w.mu.open[k], k == control && w.mu.ever[k]:
+	case w.mu.open[k], k == controlStream && w.mu.everOpened[k]:
 		return status.Errorf(codes.AlreadyExists, "fnapi: worker %q already has a %s stream; a second worker needs another id", w.o.ID, k)
 	}
-	if k == control {
+	if k == controlStream {
 		close(w.up)
 	}
-	w.mu.open[k], w.mu.ever[k] = true, true
+	w.mu.open[k], w.mu.everOpened[k] = true, true
 	return nil
 }
 
 // closeStream unregisters a stream. The worker fails if a stream that its bundles depend on ends too early.
-func (w *Worker) leave(k kind, err error) error {
+func (w *Worker) closeStream(k kind, err error) error {
 	w.mu.Lock()
 	w.mu.open[k] = false
 	busy := len(w.mu.bundles) > 0
-	ended, cut := w.mu.err != nil, w.mu.cut
+	ended, cut := w.mu.err != nil, w.mu.interrupted
 	w.mu.Unlock()
-	if ended && cut && k == state {
+	if ended && cut && k == stateStream {
 		// The Go SDK interprets a clean end of this stream as empty state, and running DoFns would act on that.
 		return status.Errorf(codes.Aborted, "fnapi: worker %q was stopped while bundles were running: their state is no longer available", w.o.ID)
 	}
@@ -247,18 +247,18 @@ func (w *Worker) leave(k kind, err error) error {
 		return nil
 	}
 	switch {
-	case k == control && err == nil:
+	case k == controlStream && err == nil:
 		w.fail(errors.New("the worker has closed its control stream"))
-	case k == control, (k == data || k == state) && err != nil:
+	case k == controlStream, (k == dataStream || k == stateStream) && err != nil:
 		w.fail(fmt.Errorf("the %s stream broke: %w", k, err))
-	case (k == data || k == state) && busy:
+	case (k == dataStream || k == stateStream) && busy:
 		w.fail(fmt.Errorf("the worker closed its %s stream while a bundle was running", k))
 	}
 	return err
 }
 
 // nextIDLocked returns the id of the next instruction.
-func (w *Worker) numberLocked() string {
+func (w *Worker) nextIDLocked() string {
 	w.mu.last++
 	return strconv.FormatUint(w.mu.last, 10)
 }
@@ -270,15 +270,15 @@ func (w *Worker) issuedLocked(id string) bool {
 }
 
 // call sends an instruction. f is called exactly once, and immediately if the worker has ended.
-func (w *Worker) ask(r *fnpb.InstructionRequest, f answer) {
+func (w *Worker) call(r *fnpb.InstructionRequest, f callback) {
 	w.mu.Lock()
 	if err := w.mu.err; err != nil {
 		w.mu.Unlock()
 		f(nil, err)
 		return
 	}
-	r.InstructionId = w.numberLocked()
-	w.mu.answers[r.InstructionId] = f
+	r.InstructionId = w.nextIDLocked()
+	w.mu.callbacks[r.InstructionId] = f
 	w.mu.Unlock()
 	w.requests.put(r)
 }

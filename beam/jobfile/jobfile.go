@@ -20,7 +20,7 @@ const Magic = api.DocumentMagic + "beam\n"
 
 // The names of the zip entries.
 const (
-	aboutName    = "job.json"
+	headerName   = "job.json"
 	pipelineName = "pipeline.pb"
 	optionsName  = "options.pb"
 	artifactsDir = "artifacts/"
@@ -40,7 +40,7 @@ type header struct {
 }
 
 // formatVersion is the version that is written, and the latest that can be read.
-const form = 1
+const formatVersion = 1
 
 // Write writes the job file for r. It reads the artifacts from blobs under the record's staging token.
 func Write(ctx context.Context, w io.Writer, r *jobservice.Record, files []artifact.Hash, blobs artifact.Blobs) error {
@@ -53,14 +53,14 @@ func Write(ctx context.Context, w io.Writer, r *jobservice.Record, files []artif
 	part := func(name string) (io.Writer, error) {
 		return z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store, Modified: r.Created.UTC()})
 	}
-	said, err := json.Marshal(header{Form: form, ID: r.ID, Name: r.Name, Preparation: r.Preparation, Created: r.Created.UTC()})
+	encoded, err := json.Marshal(header{Form: formatVersion, ID: r.ID, Name: r.Name, Preparation: r.Preparation, Created: r.Created.UTC()})
 	if err != nil {
 		return fmt.Errorf("jobfile: %w", err)
 	}
 	for _, p := range []struct {
 		name string
 		data []byte
-	}{{aboutName, said}, {pipelineName, r.Pipeline}, {optionsName, r.Options}} {
+	}{{headerName, encoded}, {pipelineName, r.Pipeline}, {optionsName, r.Options}} {
 		to, err := part(p.name)
 		if err == nil {
 			_, err = to.Write(p.data)
@@ -120,16 +120,16 @@ func Read(r io.ReaderAt, size int64) (*File, error) {
 		return nil, fmt.Errorf("jobfile: %w", err)
 	}
 	p := &File{zip: z}
-	said, err := p.part(aboutName)
+	encoded, err := p.part(headerName)
 	if err != nil {
 		return nil, err
 	}
 	var a header
-	if err := json.Unmarshal(said, &a); err != nil {
-		return nil, fmt.Errorf("jobfile: %s: %w", aboutName, err)
+	if err := json.Unmarshal(encoded, &a); err != nil {
+		return nil, fmt.Errorf("jobfile: %s: %w", headerName, err)
 	}
-	if a.Form < 1 || a.Form > form {
-		return nil, fmt.Errorf("jobfile: it has format version %d, and this release reads up to %d: run it with the release that created it", a.Form, form)
+	if a.Form < 1 || a.Form > formatVersion {
+		return nil, fmt.Errorf("jobfile: it has format version %d, and this release reads up to %d: run it with the release that created it", a.Form, formatVersion)
 	}
 	p.Record = jobservice.Record{ID: a.ID, Name: a.Name, Preparation: a.Preparation, Created: a.Created, Token: token}
 	if p.Record.Pipeline, err = p.part(pipelineName); err != nil {
@@ -168,10 +168,10 @@ func (p *File) Open(_ context.Context, job string, h artifact.Hash) (io.ReadClos
 }
 
 // errReadOnly is returned for an attempt to modify a job file.
-var errFixed = errors.New("jobfile: it is read-only")
+var errReadOnly = errors.New("jobfile: it is read-only")
 
 // Create fails: artifacts are not staged where a job runs.
-func (p *File) Create(context.Context, string) (artifact.Blob, error) { return nil, errFixed }
+func (p *File) Create(context.Context, string) (artifact.Blob, error) { return nil, errReadOnly }
 
 // Remove does nothing, because the agent owns the file.
 func (p *File) Remove(context.Context, string) error { return nil }

@@ -13,7 +13,7 @@ import (
 
 // GetJobs lists the known jobs, oldest first.
 func (s *Service) GetJobs(ctx context.Context, _ *jobpb.GetJobsRequest) (*jobpb.GetJobsResponse, error) {
-	if err := s.opened(ctx); err != nil {
+	if err := s.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
@@ -56,7 +56,7 @@ func (s *Service) GetPipeline(ctx context.Context, r *jobpb.GetJobPipelineReques
 
 // Cancel requests cancellation, and returns the job's state after the request.
 func (s *Service) Cancel(ctx context.Context, r *jobpb.CancelJobRequest) (*jobpb.CancelJobResponse, error) {
-	now, err := s.ask(ctx, r.GetJobId(), cancelling, Running.Cancel)
+	now, err := s.requestStop(ctx, r.GetJobId(), cancelling, Running.Cancel)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (s *Service) Cancel(ctx context.Context, r *jobpb.CancelJobRequest) (*jobpb
 
 // Drain requests a drain, which stops the job's sources, and returns the job's state after the request.
 func (s *Service) Drain(ctx context.Context, r *jobpb.DrainJobRequest) (*jobpb.DrainJobResponse, error) {
-	now, err := s.ask(ctx, r.GetJobId(), draining, Running.Drain)
+	now, err := s.requestStop(ctx, r.GetJobId(), draining, Running.Drain)
 	if err != nil {
 		return nil, err
 	}
@@ -73,12 +73,12 @@ func (s *Service) Drain(ctx context.Context, r *jobpb.DrainJobRequest) (*jobpb.D
 }
 
 // requestStop moves a job to CANCELLING or DRAINING, and calls f on its runner.
-func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, context.Context) error) (State, error) {
+func (s *Service) requestStop(ctx context.Context, id string, to State, f func(Running, context.Context) error) (State, error) {
 	j, err := s.find(ctx, id)
 	if err != nil {
 		return 0, err
 	}
-	from, now, running, err := j.ask(to)
+	from, now, running, err := j.request(to)
 	if err != nil {
 		return 0, status.Errorf(codes.FailedPrecondition, "jobservice: job %s: %v", id, err)
 	}
@@ -90,7 +90,7 @@ func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, 
 	defer cancel()
 	if err := f(running, ctx); err != nil {
 		if from != to {
-			j.back(to, from, err)
+			j.revert(to, from, err)
 		}
 		if now := j.state().state; terminal(now) {
 			return now, nil
@@ -106,7 +106,7 @@ func (s *Service) GetStateStream(r *jobpb.GetJobStateRequest, stream jobpb.JobSe
 	if err != nil {
 		return err
 	}
-	return ended(j.follow(stream.Context(), j.state().seq-1, func(e event, _ uint64) error {
+	return streamError(j.follow(stream.Context(), j.state().seq-1, func(e event, _ uint64) error {
 		if e.state == jobpb.JobState_UNSPECIFIED {
 			return nil
 		}
@@ -120,7 +120,7 @@ func (s *Service) GetMessageStream(r *jobpb.JobMessagesRequest, stream jobpb.Job
 	if err != nil {
 		return err
 	}
-	return ended(j.follow(stream.Context(), 0, func(e event, lost uint64) error {
+	return streamError(j.follow(stream.Context(), 0, func(e event, lost uint64) error {
 		if lost > 0 {
 			if err := stream.Send(e.gap(lost)); err != nil {
 				return err
@@ -131,7 +131,7 @@ func (s *Service) GetMessageStream(r *jobpb.JobMessagesRequest, stream jobpb.Job
 }
 
 // streamError converts a context error to a gRPC status.
-func ended(err error) error {
+func streamError(err error) error {
 	if err == nil {
 		return nil
 	}

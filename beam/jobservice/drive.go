@@ -22,7 +22,7 @@ func (s *Service) drive(j *job, restored bool) {
 		}
 	}
 	j.mu.Unlock()
-	r, err := s.reach(ctx, j, restored)
+	r, err := s.startOrAttach(ctx, j, restored)
 	j.mu.Lock()
 	j.mu.abort = nil
 	state := j.mu.history.current().state
@@ -39,14 +39,14 @@ func (s *Service) drive(j *job, restored bool) {
 		j.Ended(End{State: failed, Cause: err})
 	case state == cancelling:
 		// The cancel request ended ctx, but the runner had already started the job.
-		s.again(s.ctx, j, "cancel", r.Cancel)
+		s.retryRequest(s.ctx, j, "cancel", r.Cancel)
 	case state == draining:
-		s.again(s.ctx, j, "drain", r.Drain)
+		s.retryRequest(s.ctx, j, "drain", r.Drain)
 	}
 }
 
 // retryRequest repeats a request that was acknowledged to a client, until it succeeds or the job ends.
-func (s *Service) again(ctx context.Context, j *job, what string, f func(context.Context) error) {
+func (s *Service) retryRequest(ctx context.Context, j *job, what string, f func(context.Context) error) {
 	for wait := s.c.Retry; ; wait = min(2*wait, 30*s.c.Retry) {
 		one, cancel := context.WithTimeout(ctx, s.c.Timeout)
 		err := f(one)
@@ -62,7 +62,7 @@ func (s *Service) again(ctx context.Context, j *job, what string, f func(context
 }
 
 // startOrAttach starts a new job, or reattaches to a restored one.
-func (s *Service) reach(ctx context.Context, j *job, restored bool) (Running, error) {
+func (s *Service) startOrAttach(ctx context.Context, j *job, restored bool) (Running, error) {
 	spec := j.spec
 	if !restored {
 		return s.begin(ctx, j, spec)
@@ -101,7 +101,7 @@ func (s *Service) begin(ctx context.Context, j *job, spec Job) (Running, error) 
 		j.mu.Lock()
 		j.mu.savepoint = at
 		j.mu.Unlock()
-		s.changed(j)
+		s.markDirty(j)
 		j.Message(jobpb.JobMessage_JOB_MESSAGE_BASIC, "the job starts from savepoint "+at)
 	}
 	r, err := s.c.Runner.Start(ctx, &spec, j)
@@ -129,13 +129,13 @@ func (s *Service) replace(ctx context.Context, j *job) (string, error) {
 	if old == nil {
 		return "", fmt.Errorf("jobservice: update: no job named %q is running: start without the update option", j.spec.Name)
 	}
-	from, _, r, err := old.ask(updating)
+	from, _, r, err := old.request(updating)
 	if err != nil {
 		return "", fmt.Errorf("jobservice: update job %s: %w", old.spec.ID, err)
 	}
 	at, err := r.Suspend(ctx)
 	if err != nil {
-		old.back(updating, from, err)
+		old.revert(updating, from, err)
 		return "", fmt.Errorf("jobservice: update: suspend job %s: %w", old.spec.ID, err)
 	}
 	select {

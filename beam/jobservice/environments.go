@@ -18,14 +18,14 @@ const maxDepth = 8
 // applied to the pipeline.
 func eachEnvironment(p *pipepb.Pipeline, f func(id string, env *pipepb.Environment)) error {
 	for id, env := range p.GetComponents().GetEnvironments() {
-		if err := eachOffered(id, env, 0, f); err != nil {
+		if err := eachAlternative(id, env, 0, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func eachOffered(id string, env *pipepb.Environment, depth int, f func(string, *pipepb.Environment)) error {
+func eachAlternative(id string, env *pipepb.Environment, depth int, f func(string, *pipepb.Environment)) error {
 	if env == nil {
 		return fmt.Errorf("environment %q is empty", id)
 	}
@@ -40,8 +40,8 @@ func eachOffered(id string, env *pipepb.Environment, depth int, f func(string, *
 	if err := proto.Unmarshal(env.GetPayload(), &any); err != nil {
 		return fmt.Errorf("environment %q: cannot decode the payload of %s: %w", id, urn.EnvAnyof, err)
 	}
-	for i, offered := range any.GetEnvironments() {
-		if err := eachOffered(fmt.Sprintf("%s[%d]", id, i), offered, depth+1, f); err != nil {
+	for i, alternative := range any.GetEnvironments() {
+		if err := eachAlternative(fmt.Sprintf("%s[%d]", id, i), alternative, depth+1, f); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (s *Service) newJob(spec Job, created time.Time) *job {
 }
 
 // notifyLocked wakes the streams that follow the job.
-func (j *job) spokeLocked() {
+func (j *job) notifyLocked() {
 	close(j.mu.changed)
 	j.mu.changed = make(chan struct{})
 }
@@ -59,12 +59,12 @@ func (j *job) State(to State) {
 func (j *job) enter(to State) {
 	j.mu.Lock()
 	from := j.mu.history.current().state
-	if next := reported(from, to); next != from {
+	if next := afterReport(from, to); next != from {
 		j.mu.history.addState(time.Now(), next)
-		j.spokeLocked()
+		j.notifyLocked()
 	}
 	j.mu.Unlock()
-	j.s.changed(j)
+	j.s.markDirty(j)
 }
 
 // Message adds a message to the history.
@@ -75,7 +75,7 @@ func (j *job) Message(i Importance, text string) {
 		return
 	}
 	j.mu.history.addMessage(time.Now(), i, text)
-	j.spokeLocked()
+	j.notifyLocked()
 }
 
 // Ended moves the job to its terminal state.
@@ -90,7 +90,7 @@ func (j *job) Ended(e End) {
 		return
 	}
 	now := time.Now()
-	next := reported(from, e.State)
+	next := afterReport(from, e.State)
 	if !terminal(next) {
 		next = e.State // The runner itself reported DRAINED or UPDATED.
 	}
@@ -105,10 +105,10 @@ func (j *job) Ended(e End) {
 	j.mu.metrics = e.Metrics
 	j.mu.running = nil
 	j.mu.history.addState(now, next)
-	j.spokeLocked()
+	j.notifyLocked()
 	j.mu.Unlock()
 	close(j.ended)
-	j.s.changed(j)
+	j.s.markDirty(j)
 }
 
 // state returns the latest state.
@@ -120,10 +120,10 @@ func (j *job) state() event {
 
 // request applies a state that a client requests, and returns the previous and the new state. r is nil if the runner
 // does not have the job yet; drive then acts on the new state.
-func (j *job) ask(to State) (from, now State, r Running, err error) {
+func (j *job) request(to State) (from, now State, r Running, err error) {
 	j.mu.Lock()
 	from = j.mu.history.current().state
-	now, ok := asked(from, to)
+	now, ok := afterRequest(from, to)
 	if !ok {
 		j.mu.Unlock()
 		return from, from, nil, fmt.Errorf("a job in state %v cannot become %v", from, to)
@@ -135,27 +135,27 @@ func (j *job) ask(to State) (from, now State, r Running, err error) {
 	}
 	if now != from {
 		j.mu.history.addState(time.Now(), now)
-		j.spokeLocked()
+		j.notifyLocked()
 	}
 	if to == cancelling && j.mu.abort != nil {
 		j.mu.abort(errCancelled)
 	}
 	j.mu.Unlock()
-	j.s.changed(j)
+	j.s.markDirty(j)
 	return from, now, r, nil
 }
 
 // revert undoes a request that the runner has rejected.
-func (j *job) back(to, from State, err error) {
+func (j *job) revert(to, from State, err error) {
 	j.mu.Lock()
 	if j.mu.history.current().state == to {
 		now := time.Now()
 		j.mu.history.addMessage(now, jobpb.JobMessage_JOB_MESSAGE_WARNING, fmt.Sprintf("the job is not %v: %v", to, err))
 		j.mu.history.addState(now, from)
-		j.spokeLocked()
+		j.notifyLocked()
 	}
 	j.mu.Unlock()
-	j.s.changed(j)
+	j.s.markDirty(j)
 }
 
 // follow calls send for each event after seq, until the job has ended, ctx ends, or send fails.

@@ -632,15 +632,15 @@ func TestBounds(t *testing.T) {
 	s := w.Service
 	now := time.Now()
 	w.prepare(t, "x", nil)
-	s.age(now.Add(59 * time.Minute))
+	s.expire(now.Add(59 * time.Minute))
 	s.mu.Lock()
 	n := len(s.mu.preparations)
 	s.mu.Unlock()
 	if n != 1 {
 		t.Errorf("%d preparations wait, want 1", n)
 	}
-	s.age(now.Add(2 * time.Hour))
-	s.age(now.Add(8 * 24 * time.Hour))
+	s.expire(now.Add(2 * time.Hour))
+	s.expire(now.Add(8 * 24 * time.Hour))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.mu.preparations) != 0 || len(s.mu.jobs) != 0 || len(s.mu.byPreparation) != 0 {

@@ -46,7 +46,7 @@ type Options struct {
 }
 
 // optionPrefix is the prefix of runner-specific options. Short names could collide with a pipeline's own options.
-const own = "weir_"
+const optionPrefix = "weir_"
 
 // option declares a pipeline option that the runner interprets.
 type option struct {
@@ -67,12 +67,12 @@ var options = []option{
 	{"sdk_worker_parallelism", jobpb.PipelineOptionType_INTEGER, "1", "the number of SDK workers per environment on each agent; 0 uses the runner's default",
 		func(o *Options, v *structpb.Value) (err error) { o.WorkerParallelism, err = count(v); return err }},
 	{"streaming", jobpb.PipelineOptionType_BOOLEAN, "false", "whether the pipeline is a streaming pipeline",
-		func(o *Options, v *structpb.Value) (err error) { o.Streaming, err = truth(v); return err }},
+		func(o *Options, v *structpb.Value) (err error) { o.Streaming, err = boolean(v); return err }},
 	{"update", jobpb.PipelineOptionType_BOOLEAN, "false", "replace the running job of the same name, and take over its state",
-		func(o *Options, v *structpb.Value) (err error) { o.Update, err = truth(v); return err }},
+		func(o *Options, v *structpb.Value) (err error) { o.Update, err = boolean(v); return err }},
 	{"experiments", jobpb.PipelineOptionType_ARRAY, "", "experiment flags, as name or name=value",
 		func(o *Options, v *structpb.Value) (err error) { o.Experiments, err = list(v); return err }},
-	{own + "mode", jobpb.PipelineOptionType_STRING, string(ModeAuto), "streaming (all tasks run concurrently), batch (stage by stage, with shuffle files), or auto",
+	{optionPrefix + "mode", jobpb.PipelineOptionType_STRING, string(ModeAuto), "streaming (all tasks run concurrently), batch (stage by stage, with shuffle files), or auto",
 		func(o *Options, v *structpb.Value) error {
 			s, err := text(v)
 			o.Mode = Mode(s)
@@ -84,11 +84,11 @@ var options = []option{
 			}
 			return err
 		}},
-	{own + "epoch_interval", jobpb.PipelineOptionType_STRING, "", "alias of " + own + "checkpoint_interval", setInterval},
-	{own + "checkpoint_interval", jobpb.PipelineOptionType_STRING, "", "the time between checkpoints, such as 1s; 0 uses the runner's default", setInterval},
-	{own + "state", jobpb.PipelineOptionType_STRING, "", "the checkpoint location: a directory or a bucket's URL",
+	{optionPrefix + "epoch_interval", jobpb.PipelineOptionType_STRING, "", "alias of " + optionPrefix + "checkpoint_interval", setInterval},
+	{optionPrefix + "checkpoint_interval", jobpb.PipelineOptionType_STRING, "", "the time between checkpoints, such as 1s; 0 uses the runner's default", setInterval},
+	{optionPrefix + "state", jobpb.PipelineOptionType_STRING, "", "the checkpoint location: a directory or a bucket's URL",
 		func(o *Options, v *structpb.Value) (err error) { o.State, err = text(v); return err }},
-	{own + "savepoint", jobpb.PipelineOptionType_STRING, "", "the savepoint to start the job from",
+	{optionPrefix + "savepoint", jobpb.PipelineOptionType_STRING, "", "the savepoint to start the job from",
 		func(o *Options, v *structpb.Value) (err error) { o.Savepoint, err = text(v); return err }},
 }
 
@@ -112,7 +112,7 @@ func ParseOptions(raw *structpb.Struct) (Options, error) {
 	// can have any name, so only prefixed ones are accepted.
 	goFlags := raw.GetFields()["beam:option:go_options:v1"].GetStructValue().GetFields()["options"].GetStructValue()
 	for name, v := range goFlags.GetFields() {
-		if strings.HasPrefix(name, own) {
+		if strings.HasPrefix(name, optionPrefix) {
 			values[name] = v
 		}
 	}
@@ -127,7 +127,7 @@ func ParseOptions(raw *structpb.Struct) (Options, error) {
 		}
 	}
 	for name := range values {
-		if strings.HasPrefix(name, own) && !slices.ContainsFunc(options, func(p option) bool { return p.name == name }) {
+		if strings.HasPrefix(name, optionPrefix) && !slices.ContainsFunc(options, func(p option) bool { return p.name == name }) {
 			return o, fmt.Errorf("jobservice: there is no pipeline option %.80q: DescribePipelineOptions lists the supported options", name)
 		}
 	}
@@ -141,7 +141,7 @@ func ParseOptions(raw *structpb.Struct) (Options, error) {
 		}
 	}
 	if o.Update && o.Savepoint != "" {
-		return o, fmt.Errorf("jobservice: the pipeline options update and %ssavepoint both set the job's initial state: use only one", own)
+		return o, fmt.Errorf("jobservice: the pipeline options update and %ssavepoint both set the job's initial state: use only one", optionPrefix)
 	}
 	return o, nil
 }
@@ -201,7 +201,7 @@ func count(v *structpb.Value) (int, error) {
 	return int(max(n, 0)), nil
 }
 
-func truth(v *structpb.Value) (bool, error) {
+func boolean(v *structpb.Value) (bool, error) {
 	switch k := v.GetKind().(type) {
 	case *structpb.Value_BoolValue:
 		return k.BoolValue, nil

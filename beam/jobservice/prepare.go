@@ -32,7 +32,7 @@ type preparation struct {
 
 // Prepare checks a pipeline and opens the session in which its artifacts are staged.
 func (s *Service) Prepare(ctx context.Context, r *jobpb.PrepareJobRequest) (*jobpb.PrepareJobResponse, error) {
-	if err := s.opened(ctx); err != nil {
+	if err := s.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	options, err := ParseOptions(r.GetPipelineOptions())
@@ -87,7 +87,7 @@ func (s *Service) Prepare(ctx context.Context, r *jobpb.PrepareJobRequest) (*job
 	s.mu.preparations = append(s.mu.preparations, p)
 	for total := s.preparedBytesLocked(); len(s.mu.preparations) > s.c.Prepared || total > s.c.PreparedBytes; {
 		total -= s.mu.preparations[0].bytes
-		s.forgetLocked(0)
+		s.dropPreparationLocked(0)
 	}
 	s.mu.Unlock()
 	s.kick()
@@ -107,7 +107,7 @@ func (s *Service) preparedBytesLocked() (n int) {
 
 // Run starts a prepared job. It is idempotent, so a client may retry it.
 func (s *Service) Run(ctx context.Context, r *jobpb.RunJobRequest) (*jobpb.RunJobResponse, error) {
-	if err := s.opened(ctx); err != nil {
+	if err := s.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	j, err := s.submit(ctx, r.GetPreparationId())

@@ -22,12 +22,12 @@ func TestStates(t *testing.T) {
 	for from := stopped; from <= updating; from++ {
 		fmt.Fprintf(&b, "%v:", from)
 		for _, to := range []State{starting, running, done, failed, cancelled} {
-			if next := reported(from, to); next != from {
+			if next := afterReport(from, to); next != from {
 				fmt.Fprintf(&b, " %v>%v", to, next)
 			}
 		}
 		for _, to := range []State{cancelling, draining, updating} {
-			if next, ok := asked(from, to); !ok {
+			if next, ok := afterRequest(from, to); !ok {
 				fmt.Fprintf(&b, " %v!", to)
 			} else if next != from {
 				fmt.Fprintf(&b, " %v?%v", to, next)

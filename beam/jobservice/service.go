@@ -76,7 +76,7 @@ func (s *Service) Serve(ctx context.Context) error {
 		// Store the final states, within one timeout.
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Timeout)
 		defer cancel()
-		if err := s.work(last); err != nil {
+		if err := s.syncStore(last); err != nil {
 			s.c.Log.Warn("jobservice: cannot update the records of Beam jobs", "error", err)
 		}
 	}()
@@ -90,8 +90,8 @@ func (s *Service) Serve(ctx context.Context) error {
 	close(s.ready)
 	var wait time.Duration
 	for {
-		err := s.work(ctx)
-		next := s.age(time.Now())
+		err := s.syncStore(ctx)
+		next := s.expire(time.Now())
 		if err == nil {
 			wait = 0
 		} else {
@@ -143,7 +143,7 @@ func (s *Service) restore(ctx context.Context) {
 
 // Found registers a job that was submitted elsewhere, and attaches to it. It ignores a job that is already known.
 func (s *Service) Found(ctx context.Context, r *Record) error {
-	if err := s.opened(ctx); err != nil {
+	if err := s.awaitReady(ctx); err != nil {
 		return err
 	}
 	return s.add(r)
@@ -187,7 +187,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // markDirty schedules a job's record to be stored.
-func (s *Service) changed(j *job) {
+func (s *Service) markDirty(j *job) {
 	s.mu.Lock()
 	if s.mu.jobs[j.spec.ID] == j {
 		s.mu.dirty[j] = true
@@ -204,7 +204,7 @@ func (s *Service) kick() {
 }
 
 // awaitReady waits until the store has been read.
-func (s *Service) opened(ctx context.Context) error {
+func (s *Service) awaitReady(ctx context.Context) error {
 	select {
 	case <-s.ctx.Done():
 		return errClosing
@@ -222,7 +222,7 @@ func (s *Service) opened(ctx context.Context) error {
 
 // find returns the job of an id.
 func (s *Service) find(ctx context.Context, id string) (*job, error) {
-	if err := s.opened(ctx); err != nil {
+	if err := s.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()

@@ -29,7 +29,7 @@ func terminal(s State) bool {
 
 // afterReport returns the next state of a job in state from whose runner reports state to. It returns from if the
 // report changes nothing.
-func reported(from, to State) State {
+func afterReport(from, to State) State {
 	if terminal(from) {
 		return from
 	}
@@ -55,7 +55,7 @@ func reported(from, to State) State {
 
 // afterRequest returns the next state of a job in state from when a client requests CANCELLING, DRAINING or UPDATING.
 // It returns from if the job is already stopping at least as quickly. ok is false if the transition is not allowed.
-func asked(from, to State) (s State, ok bool) {
+func afterRequest(from, to State) (s State, ok bool) {
 	switch to {
 	case cancelling:
 		if terminal(from) {

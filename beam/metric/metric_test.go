@@ -213,7 +213,7 @@ func TestTrie(t *testing.T) {
 	r.bound = 4
 	for _, step := range []struct{ path, want string }{
 		{"a/x", "a/x"},
-		{"a", "a/x"}, // a path that ends where another goes on is no leaf
+		{"a", "a/x"}, // a prefix of another path is not a leaf
 		{"a/x/1", "a/x/1"},
 		{"b/y", "a/x/1 b/y"},
 		{"b/z", "a/x/1 b/y b/z"},

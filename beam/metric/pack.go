@@ -13,30 +13,30 @@ import (
 )
 
 // userPrefix is the URN prefix of user-defined metrics.
-const ofUsers = "beam:metric:user:"
+const userPrefix = "beam:metric:user:"
 
 // Results are the metrics of a job or of a part of it.
 type Results struct{ Attempted, Committed []*pipepb.MonitoringInfo }
 
 // Pack serializes and compresses r into a string of at most limit bytes. To fit, it drops system metrics first, and
 // then user metrics from the end.
-func (r Results) Pack(most int) string {
+func (r Results) Pack(limit int) string {
 	for {
 		// Metrics that were decoded can always be encoded.
 		data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&jobpb.MetricResults{Attempted: r.Attempted, Committed: r.Committed})
 		if len(data) == 0 {
 			return ""
 		}
-		if packed := s2.Encode(nil, data); base64.StdEncoding.EncodedLen(len(packed)) <= most {
-			return base64.StdEncoding.EncodeToString(packed)
+		if compressed := s2.Encode(nil, data); base64.StdEncoding.EncodedLen(len(compressed)) <= limit {
+			return base64.StdEncoding.EncodeToString(compressed)
 		}
-		r = Results{fewer(r.Attempted), fewer(r.Committed)}
+		r = Results{shrink(r.Attempted), shrink(r.Committed)}
 	}
 }
 
 // shrink drops the system metrics or, if there are none, the second half of the user metrics.
-func fewer(all []*pipepb.MonitoringInfo) []*pipepb.MonitoringInfo {
-	users := slices.DeleteFunc(slices.Clone(all), func(m *pipepb.MonitoringInfo) bool { return !strings.HasPrefix(m.GetUrn(), ofUsers) })
+func shrink(all []*pipepb.MonitoringInfo) []*pipepb.MonitoringInfo {
+	users := slices.DeleteFunc(slices.Clone(all), func(m *pipepb.MonitoringInfo) bool { return !strings.HasPrefix(m.GetUrn(), userPrefix) })
 	if len(users) < len(all) {
 		return users
 	}
@@ -44,23 +44,23 @@ func fewer(all []*pipepb.MonitoringInfo) []*pipepb.MonitoringInfo {
 }
 
 // maxDecompressed limits the decompressed size that Unpack accepts.
-const maxUnpacked = 64 << 20
+const maxDecompressed = 64 << 20
 
 // Unpack is the inverse of Pack. An empty string holds no metrics.
 func Unpack(text string) (r Results, err error) {
 	if text == "" {
 		return r, nil
 	}
-	packed, err := base64.StdEncoding.DecodeString(text)
+	compressed, err := base64.StdEncoding.DecodeString(text)
 	if err == nil {
 		var n int
-		if n, err = s2.DecodedLen(packed); err == nil && n > maxUnpacked {
+		if n, err = s2.DecodedLen(compressed); err == nil && n > maxDecompressed {
 			err = fmt.Errorf("they would need %d bytes", n)
 		}
 	}
 	var data []byte
 	if err == nil {
-		data, err = s2.Decode(nil, packed)
+		data, err = s2.Decode(nil, compressed)
 	}
 	all := new(jobpb.MetricResults)
 	if err == nil {

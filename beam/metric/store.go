@@ -30,7 +30,7 @@ type Store struct {
 		sync.Mutex
 		attempted table
 		committed table
-		refused   int64
+		dropped   int64
 	}
 }
 
@@ -77,10 +77,10 @@ func (s *Store) Committed() []*pipepb.MonitoringInfo {
 }
 
 // Dropped returns the number of reports that were dropped: over the limit, malformed, or of an unknown type.
-func (s *Store) Refused() int64 {
+func (s *Store) Dropped() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.refused
+	return s.mu.dropped
 }
 
 // Get returns the value of a committed or attempted metric, nil if there is none.
@@ -114,14 +114,14 @@ func (s *Store) addLocked(t table, infos []*pipepb.MonitoringInfo) error {
 			err = s.putLocked(t, identity(m), entry{m.GetUrn(), m.GetLabels(), v})
 		}
 		if err != nil {
-			s.mu.refused++
+			s.mu.dropped++
 			errs = append(errs, fmt.Errorf("metric %.100q of %.200q: %w", m.GetUrn(), fmt.Sprint(m.GetLabels()), err))
 		}
 	}
-	return several(errs)
+	return joinErrors(errs)
 }
 
-func several(errs []error) error {
+func joinErrors(errs []error) error {
 	if n := len(errs) - maxErrors; n > 0 {
 		errs = append(errs[:maxErrors], fmt.Errorf("and %d more metrics", n))
 	}

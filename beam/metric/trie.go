@@ -19,9 +19,9 @@ type Trie struct {
 
 // node is immutable once it is in a Trie, because tries share subtrees.
 type node struct {
-	cut      bool // the paths below this node were dropped
-	leaves   int  // in this subtree, including truncated ones
-	children map[string]*node
+	truncated bool // the paths below this node were dropped
+	leaves    int  // in this subtree, including truncated ones
+	children  map[string]*node
 }
 
 // The bound of a trie that specifies none, and the largest bound that is accepted.
@@ -53,7 +53,7 @@ func decodeTrie(payload []byte) (Value, error) {
 
 func fromProto(p *pipepb.BoundedTrieNode) *node {
 	if p.GetTruncated() || len(p.GetChildren()) == 0 {
-		return &node{cut: p.GetTruncated(), leaves: 1}
+		return &node{truncated: p.GetTruncated(), leaves: 1}
 	}
 	n := &node{children: make(map[string]*node, len(p.GetChildren()))}
 	for name, child := range p.GetChildren() {
@@ -76,29 +76,29 @@ func (t Trie) trimmed() Trie {
 // has only leaves below it, and makes that node a leaf.
 func (n *node) trim() *node {
 	var largest string
-	most := 0
+	limit := 0
 	for _, name := range slices.Sorted(maps.Keys(n.children)) {
-		if size := n.children[name].leaves; size > most {
+		if size := n.children[name].leaves; size > limit {
 			largest = name
-			most = size
+			limit = size
 		}
 	}
-	if most <= 1 {
-		return &node{cut: true, leaves: 1}
+	if limit <= 1 {
+		return &node{truncated: true, leaves: 1}
 	}
 	r := &node{children: maps.Clone(n.children)}
 	child := r.children[largest].trim()
 	r.children[largest] = child
-	r.leaves = n.leaves - most + child.leaves
+	r.leaves = n.leaves - limit + child.leaves
 	return r
 }
 
 // merge returns the union of two subtrees. A path that is a prefix of another is not a leaf.
 func (n *node) merge(o *node) *node {
 	switch {
-	case n.cut || len(o.children) == 0 && !o.cut:
+	case n.truncated || len(o.children) == 0 && !o.truncated:
 		return n
-	case o.cut || len(n.children) == 0:
+	case o.truncated || len(n.children) == 0:
 		return o
 	}
 	r := &node{children: maps.Clone(n.children)}
@@ -140,7 +140,7 @@ func (t Trie) append(b []byte) ([]byte, error) {
 }
 
 func (n *node) proto() *pipepb.BoundedTrieNode {
-	p := &pipepb.BoundedTrieNode{Truncated: n.cut}
+	p := &pipepb.BoundedTrieNode{Truncated: n.truncated}
 	if len(n.children) > 0 {
 		p.Children = make(map[string]*pipepb.BoundedTrieNode, len(n.children))
 	}
@@ -158,7 +158,7 @@ func (t Trie) Paths() (all []Path) {
 	var walk func(n *node, to []string)
 	walk = func(n *node, to []string) {
 		if len(n.children) == 0 {
-			all = append(all, Path{slices.Clone(to), n.cut})
+			all = append(all, Path{slices.Clone(to), n.truncated})
 		}
 		for _, name := range slices.Sorted(maps.Keys(n.children)) {
 			walk(n.children[name], append(to, name))

@@ -48,14 +48,14 @@ func (b *bags) open(s state.Store, d state.Descriptor) (err error) {
 
 // bagChange is a bundle's uncommitted change to a bag. Each piece of added holds whole values, and is only ever
 // appended to.
-type change struct {
+type bagChange struct {
 	cleared bool
 	added   [][]byte
 	bytes   int
 }
 
 // add appends values. It takes ownership of data.
-func (c *change) add(data []byte) {
+func (c *bagChange) add(data []byte) {
 	c.bytes += len(data)
 	if n := len(c.added) - 1; n >= 0 && len(c.added[n])+len(data) <= pageBytes {
 		c.added[n] = append(c.added[n], data...)
@@ -64,14 +64,14 @@ func (c *change) add(data []byte) {
 	c.added = append(c.added, data[:len(data):len(data)])
 }
 
-func (c *change) clear() {
+func (c *bagChange) clear() {
 	clear(c.added)
 	c.cleared = true
 	c.added = c.added[:0]
 	c.bytes = 0
 }
 
-func (c *change) reset() {
+func (c *bagChange) reset() {
 	c.clear()
 	c.cleared = false
 }
@@ -81,7 +81,7 @@ var errToken = errors.New("the continuation token was not issued by this runner"
 // read returns the bag's values from a continuation token on, with the uncommitted change c applied, and the next
 // token, which is nil at the end. c may be nil. A token is a page number; the pieces of c are numbered after the stored
 // pages.
-func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, next []byte, err error) {
+func (b *bags) read(o stateKey, name string, c *bagChange, token []byte) (data, next []byte, err error) {
 	at := uint64(0)
 	if len(token) > 0 {
 		n := 0
@@ -100,7 +100,7 @@ func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, nex
 			}
 		}
 		for ; at < pages; at++ {
-			if len(data) >= answerBytes {
+			if len(data) >= responseBytes {
 				return data, binary.AppendUvarint(nil, at), nil
 			}
 			if p := b.pages.Find(o.hash, o.key, bagPage{name, uint32(at)}); p != nil {
@@ -112,7 +112,7 @@ func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, nex
 		return data, nil, nil
 	}
 	for i, piece := range c.added[at-pages:] {
-		if len(data) >= answerBytes {
+		if len(data) >= responseBytes {
 			return data, binary.AppendUvarint(nil, at+uint64(i)), nil
 		}
 		if data == nil {
@@ -126,7 +126,7 @@ func (b *bags) read(o stateKey, name string, c *change, token []byte) (data, nex
 
 // write applies a bundle's change, and reports whether the bag was empty before and is empty after. With keepTokens
 // each piece becomes a page of its own, so that continuation tokens already issued stay valid.
-func (b *bags) write(o stateKey, name string, c *change, whole bool) (was, is bool) {
+func (b *bags) write(o stateKey, name string, c *bagChange, keepTokens bool) (was, is bool) {
 	v := b.first.Find(o.hash, o.key, name)
 	was = v == nil
 	if c.cleared && !was {
@@ -145,7 +145,7 @@ func (b *bags) write(o stateKey, name string, c *change, whole bool) (was, is bo
 		v.Page = v.Page[:0]
 	}
 	for _, piece := range c.added {
-		if v.Pages == 0 || whole || int(v.Fill)+len(piece) > pageBytes {
+		if v.Pages == 0 || keepTokens || int(v.Fill)+len(piece) > pageBytes {
 			v.Pages++
 			v.Fill = 0
 		}

@@ -81,7 +81,7 @@ func BenchmarkGroup(b *testing.B) {
 		in, st, data := benchElements(b, benchCount, keys)
 		opt := &Options{}
 		opt.EnsureDefaults()
-		g := &grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
+		g := &groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
 		var all []flow.Batch[Keyed]
 		o, c := keyedOf(b, in, data, func(k *flow.Batch[Keyed]) error {
 			all = append(all, flow.Batch[Keyed]{Values: slices.Clone(k.Values), Hashes: keyOf.Hash(k.Values, nil)})

@@ -17,19 +17,19 @@ import (
 // from the last checkpoint, which preserves exactly-once results. A DoFn's external side effects may be repeated in
 // either case.
 type bundle struct {
-	of *work
+	spec *stageSpec
 	// input is retained for retries.
 	input    []piece
 	elements int
 	bytes    int
 	started  flow.Time
-	tries    int // including the current one
-	try      *try
+	attempts int // including the current one
+	attempt  *bundleAttempt
 	// buffered is the output that has not been emitted, and bufferedBytes its size. flushedEarly says that output or
 	// state changes were applied before the bundle ended, so it cannot be retried.
-	kept      []kept
-	keptBytes int
-	early     bool
+	buffered      []bufferedChunk
+	bufferedBytes int
+	flushedEarly  bool
 }
 
 // piece is a run of whole elements or timers for one input of a bundle.
@@ -40,15 +40,15 @@ type piece struct {
 }
 
 // bufferedChunk is a chunk of buffered output.
-type kept struct {
+type bufferedChunk struct {
 	outlet int
 	chunk  Chunk
 }
 
 // begin opens a bundle.
-func (o *stage) begin(of *work) error {
-	r := &bundle{of: of, started: o.Task.Now()}
-	if err := o.startTry(r); err != nil {
+func (o *stage) begin(of *stageSpec) error {
+	r := &bundle{spec: of, started: o.Task.Now()}
+	if err := o.startAttempt(r); err != nil {
 		return err
 	}
 	o.open = r
@@ -57,8 +57,8 @@ func (o *stage) begin(of *work) error {
 }
 
 // startAttempt starts an attempt of the bundle on a connected worker.
-func (o *stage) startTry(r *bundle) error {
-	d, err := r.of.descriptor()
+func (o *stage) startAttempt(r *bundle) error {
+	d, err := r.spec.descriptor()
 	if err != nil {
 		return err
 	}
@@ -71,11 +71,11 @@ func (o *stage) startTry(r *bundle) error {
 			return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err,
 				Message: fmt.Sprintf("stage %q has no worker: %v", o.step.Name, err)}
 		}
-		t := &try{o: o, of: r.of, w: w, shards: make([]*shard, o.shards)}
+		t := &bundleAttempt{o: o, spec: r.spec, w: w, shards: make([]*shard, o.shards)}
 		if err := t.begin(0, w, d); err == nil {
-			r.tries++
-			r.try = t
-			for _, p := range o.parts {
+			r.attempts++
+			r.attempt = t
+			for _, p := range o.features {
 				p.begin(t)
 			}
 			return nil
@@ -97,7 +97,7 @@ func (o *stage) worker() (*fnapi.Worker, error) {
 }
 
 // send sends input, and waits while the worker applies backpressure.
-func (o *stage) send(t *try, p piece) error {
+func (o *stage) send(t *bundleAttempt, p piece) error {
 	s := t.shard(p.shard)
 	if s == nil {
 		return nil
@@ -126,8 +126,8 @@ func (o *stage) finish() error {
 		return err
 	}
 	for {
-		for _, p := range o.parts {
-			if err := p.feed(o.held, o.Task.Now()); err != nil {
+		for _, p := range o.features {
+			if err := p.feed(o.inputWatermark, o.Task.Now()); err != nil {
 				return err
 			}
 		}
@@ -138,11 +138,11 @@ func (o *stage) finish() error {
 			return err
 		}
 	}
-	return o.settle()
+	return o.afterBundle()
 }
 
 // afterBundle schedules the next wake-up and advances the watermark. No bundle is open.
-func (o *stage) settle() error {
+func (o *stage) afterBundle() error {
 	if at := o.next(); at != flow.MaxTime {
 		o.Task.WakeAt(o, at)
 	}
@@ -152,7 +152,7 @@ func (o *stage) settle() error {
 		o.finalizations.barrier(flow.Barrier{Kind: flow.BarrierFinal})
 		o.finalize(0)
 	}
-	return o.pass()
+	return o.advanceWatermark()
 }
 
 // end ends the open bundle, if any, retries it if necessary, and emits its output.
@@ -164,7 +164,7 @@ func (o *stage) end() error {
 	o.busy = true
 	defer func() { o.busy = false }()
 	for {
-		t := r.try
+		t := r.attempt
 		for _, s := range t.shards {
 			if s != nil {
 				s.b.CloseInput()
@@ -174,7 +174,7 @@ func (o *stage) end() error {
 			return err
 		}
 		if t.err == nil {
-			return o.endWell(r)
+			return o.commit(r)
 		}
 		if err := o.retry(r); err != nil {
 			return err
@@ -183,7 +183,7 @@ func (o *stage) end() error {
 }
 
 // await waits for the end of an attempt whose input is closed.
-func (o *stage) await(t *try) error {
+func (o *stage) await(t *bundleAttempt) error {
 	if o.splittable != nil {
 		return o.splittable.await(t)
 	}
@@ -191,16 +191,16 @@ func (o *stage) await(t *try) error {
 }
 
 // commit emits the output and applies the state changes of a bundle that has succeeded.
-func (o *stage) endWell(r *bundle) error {
-	if err := o.flushKept(r); err != nil {
+func (o *stage) commit(r *bundle) error {
+	if err := o.flushOutput(r); err != nil {
 		return err
 	}
-	for _, p := range o.parts {
-		if err := p.end(r.try); err != nil {
+	for _, p := range o.features {
+		if err := p.end(r.attempt); err != nil {
 			return err
 		}
 	}
-	for _, s := range r.try.shards {
+	for _, s := range r.attempt.shards {
 		if s == nil {
 			continue
 		}
@@ -215,28 +215,28 @@ func (o *stage) endWell(r *bundle) error {
 
 // retry starts the next attempt of a failed bundle and resends all its input, or fails the task if it cannot.
 func (o *stage) retry(r *bundle) error {
-	err := r.try.err
+	err := r.attempt.err
 	what := fmt.Sprintf("stage %q: a bundle of %d elements", o.step.Name, r.elements)
-	if r.early {
-		return &flow.Failure{Domain: o.fault(err), Retryable: true, Cause: err,
+	if r.flushedEarly {
+		return &flow.Failure{Domain: o.failureDomain(err), Retryable: true, Cause: err,
 			Message: fmt.Sprintf("%s failed after %d bytes of its output had been sent downstream; the job resumes from its last checkpoint: %v", what, o.opt.Output, err)}
 	}
-	if r.tries >= o.opt.Tries {
+	if r.attempts >= o.opt.Tries {
 		return &flow.Failure{Domain: flow.DomainUser, Cause: errors.Join(err, operator.ErrUser),
-			Message: fmt.Sprintf("%s failed %d times; the last error: %v", what, r.tries, err)}
+			Message: fmt.Sprintf("%s failed %d times; the last error: %v", what, r.attempts, err)}
 	}
-	o.Log.Warn("a bundle failed; retrying", "stage", o.step.Name, "elements", r.elements, "try", r.tries, "error", err)
+	o.Log.Warn("a bundle failed; retrying", "stage", o.step.Name, "elements", r.elements, "try", r.attempts, "error", err)
 	o.Metrics.Retries.Add(1)
-	r.kept = nil
-	r.keptBytes = 0
+	r.buffered = nil
+	r.bufferedBytes = 0
 	if o.keys != nil {
 		o.keys.dropCacheTokens()
 	}
-	if err := o.startTry(r); err != nil {
+	if err := o.startAttempt(r); err != nil {
 		return err
 	}
 	for i := range r.input {
-		if err := o.send(r.try, r.input[i]); err != nil || r.try.done {
+		if err := o.send(r.attempt, r.input[i]); err != nil || r.attempt.done {
 			return err
 		}
 	}
@@ -244,7 +244,7 @@ func (o *stage) retry(r *bundle) error {
 }
 
 // failureDomain attributes a bundle failure to the user's code, unless the worker was lost and the cause is unknown.
-func (o *stage) fault(err error) flow.Domain {
+func (o *stage) failureDomain(err error) flow.Domain {
 	var e *fnapi.Error
 	if errors.As(err, &e) && e.Lost {
 		return flow.DomainExternal

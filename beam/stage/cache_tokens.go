@@ -16,8 +16,8 @@ type cacheToken struct {
 }
 
 // cacheTokensFor returns the cache tokens for a shard's bundle on worker w.
-func (k *keys) cacheTokensFor(strand int, w *fnapi.Worker) []*fnpb.ProcessBundleRequest_CacheToken {
-	c := &k.cacheTokens[strand]
+func (k *keyedState) cacheTokensFor(shardIndex int, w *fnapi.Worker) []*fnpb.ProcessBundleRequest_CacheToken {
+	c := &k.cacheTokens[shardIndex]
 	if c.worker != w {
 		// A worker outlives job attempts and serves all subtasks, so the token includes both.
 		k.lastToken++
@@ -30,4 +30,4 @@ func (k *keys) cacheTokensFor(strand int, w *fnapi.Worker) []*fnpb.ProcessBundle
 }
 
 // dropCacheTokens invalidates all tokens after a bundle has failed, because its worker may have cached uncommitted writes.
-func (k *keys) dropCacheTokens() { clear(k.cacheTokens) }
+func (k *keyedState) dropCacheTokens() { clear(k.cacheTokens) }

@@ -51,14 +51,14 @@ func paneOf(p window.Pane) coder.Pane {
 }
 
 // elementReader decodes the input elements of a GroupByKey.
-type members struct {
+type elementReader struct {
 	name     string       // the collection's name
 	windowed *coder.Coder // the windowed value coder
 	header   coder.Header
 }
 
 // read decodes an element, and calls f for each of its windows.
-func (m *members) read(k Keyed, f func(w window.Window, at window.Time, value string) error) error {
+func (m *elementReader) read(k Keyed, f func(w window.Window, at window.Time, value string) error) error {
 	b := asBytes(k.Value)
 	if _, err := m.windowed.ReadHeader(b, &m.header); err != nil {
 		return fmt.Errorf("collection %q: header of an element: %w", m.name, err)
@@ -80,9 +80,9 @@ func (m *members) read(k Keyed, f func(w window.Window, at window.Time, value st
 
 // groupWriter encodes the output of a GroupByKey.
 type groupWriter struct {
-	packer
+	chunkWriter
 	name    string // the step's name
-	most    int    // the size limit of a group's values, in bytes
+	limit   int    // the size limit of a group's values, in bytes
 	large   largeGroup
 	windows []byte
 }
@@ -90,8 +90,8 @@ type groupWriter struct {
 // begin encodes the start of a group's element: header, key and value count. The caller appends the values, and passes
 // the result to put.
 func (g *groupWriter) begin(key string, w window.Window, at window.Time, p window.Pane, count, bytes int) ([]byte, error) {
-	if bytes > g.most {
-		return nil, tooLarge(g.name, count, bytes, g.most)
+	if bytes > g.limit {
+		return nil, tooLarge(g.name, count, bytes, g.limit)
 	}
 	if count > math.MaxInt32 {
 		return nil, fmt.Errorf("step %q: a group has %d values, and its encoding allows at most %d: "+
@@ -99,7 +99,7 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 	}
 	g.windows = appendWindow(g.windows[:0], w)
 	h := coder.Header{Time: at, Windows: g.windows, Count: 1, Pane: paneOf(p)}
-	b := g.room()
+	b := g.buffer()
 	if need := len(b) + bytes + len(key) + 64; need > cap(b) {
 		// Small groups share a buffer, which doubles up to the chunk size.
 		b = append(make([]byte, 0, max(need, min(2*cap(b), chunkBytes))), b...)
@@ -110,9 +110,9 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 }
 
 // tooLarge returns the error for a group that exceeds the size limit.
-func tooLarge(step string, count, bytes, most int) error {
+func tooLarge(step string, count, bytes, limit int) error {
 	return fmt.Errorf("step %q: a group of %d values has %d bytes, and the limit is %d: "+
-		"combine the values, use shorter windows, or split the hot key into several keys", step, count, bytes, most)
+		"combine the values, use shorter windows, or split the hot key into several keys", step, count, bytes, limit)
 }
 
 // endLazy sends the element of a large group, whose values were sent ahead of it.

@@ -80,8 +80,8 @@ func (o *toKeyed) flush() error {
 // toChunks reassembles keyed elements into chunks, downstream of a RedistributeByKey.
 type toChunks struct {
 	operator.Base
-	out  operator.Output[Chunk]
-	pack packer
+	out    operator.Output[Chunk]
+	writer chunkWriter
 }
 
 func (o *toChunks) Inlet(flow.Port) any { return o }
@@ -90,18 +90,18 @@ func (o *toChunks) Outlet(flow.Outlet) operator.Attacher { return &o.out }
 
 func (o *toChunks) Open(ctx *operator.Context) error {
 	o.out.Metrics = ctx.Metrics
-	o.pack.out = &o.out
+	o.writer.out = &o.out
 	return o.Base.Open(ctx)
 }
 
 func (o *toChunks) Receive(b *flow.Batch[Keyed]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for i := range b.Values {
-		if err := o.pack.put(append(o.pack.room(), b.Values[i].Value...)); err != nil {
+		if err := o.writer.put(append(o.writer.buffer(), b.Values[i].Value...)); err != nil {
 			return err
 		}
 	}
-	return o.pack.flush()
+	return o.writer.flush()
 }
 
 // scatter splits chunks before a rebalance, so that every downstream subtask gets a share even if there are few
@@ -137,7 +137,7 @@ func (o *scatter) Receive(b *flow.Batch[Chunk]) error {
 
 // cut splits a chunk into twice as many parts as there are subtasks, to even out differences in cost.
 func (o *scatter) cut(c Chunk) error {
-	most := max(1, c.Count/int32(2*o.Parallelism))
+	limit := max(1, c.Count/int32(2*o.Parallelism))
 	from := 0
 	at := 0
 	count := int32(0)
@@ -148,7 +148,7 @@ func (o *scatter) cut(c Chunk) error {
 		}
 		at += n
 		count++
-		if count == most || at == len(c.Data) {
+		if count == limit || at == len(c.Data) {
 			o.batch.Values = append(o.batch.Values, Chunk{Data: c.Data[from:at:at], Count: count})
 			from = at
 			count = 0

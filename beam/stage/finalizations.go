@@ -21,12 +21,12 @@ const finalWait = 5 * time.Second
 // finalizations tracks the bundles that have requested finalization.
 type finalizations struct {
 	// open has the bundles since the last barrier, and uncommitted those of checkpoints that have not completed.
-	open   []*fnapi.Bundle
-	sealed []committing
-	warned bool // a warning about dropped bundles was logged
-	last   bool // the last barrier was the final one
+	open        []*fnapi.Bundle
+	uncommitted []committing
+	warned      bool // a warning about dropped bundles was logged
+	last        bool // the last barrier was the final one
 	// responses counts the outstanding finalize requests of all checkpoints.
-	answers sync.WaitGroup
+	responses sync.WaitGroup
 }
 
 type committing struct {
@@ -37,15 +37,15 @@ type committing struct {
 // add adds a bundle to the current checkpoint interval.
 func (f *finalizations) add(b *fnapi.Bundle, log *slog.Logger) {
 	f.open = append(f.open, b)
-	if len(f.open)+len(f.sealed) <= maxFinalizations {
+	if len(f.open)+len(f.uncommitted) <= maxFinalizations {
 		return
 	}
 	if !f.warned {
 		f.warned = true
 		log.Warn("too many bundles are waiting for their checkpoint to complete: the oldest will not be finalised; use a shorter checkpoint interval", "bundles", maxFinalizations)
 	}
-	if len(f.sealed) > 0 {
-		f.sealed = slices.Delete(f.sealed, 0, 1)
+	if len(f.uncommitted) > 0 {
+		f.uncommitted = slices.Delete(f.uncommitted, 0, 1)
 	} else {
 		f.open = slices.Delete(f.open, 0, 1)
 	}
@@ -55,32 +55,32 @@ func (f *finalizations) add(b *fnapi.Bundle, log *slog.Logger) {
 func (f *finalizations) barrier(b flow.Barrier) {
 	f.last = b.Kind == flow.BarrierFinal
 	for _, o := range f.open {
-		f.sealed = append(f.sealed, committing{b.Epoch, o})
+		f.uncommitted = append(f.uncommitted, committing{b.Epoch, o})
 	}
 	clear(f.open)
 	f.open = f.open[:0]
 }
 
 // committed finalises the bundles of all checkpoints up to e. report receives each outcome, from any goroutine.
-func (f *finalizations) committed(ctx context.Context, e flow.Epoch, tell func(error)) {
-	f.sealed = slices.DeleteFunc(f.sealed, func(s committing) bool {
+func (f *finalizations) committed(ctx context.Context, e flow.Epoch, report func(error)) {
+	f.uncommitted = slices.DeleteFunc(f.uncommitted, func(s committing) bool {
 		if s.epoch > e {
 			return false
 		}
-		f.answers.Add(1)
+		f.responses.Add(1)
 		s.b.Finalize(func(err error) {
-			tell(err)
-			f.answers.Done()
+			report(err)
+			f.responses.Done()
 		})
 		return true
 	})
-	if !f.last || len(f.sealed) > 0 {
+	if !f.last || len(f.uncommitted) > 0 {
 		return
 	}
 	over := make(chan struct{})
 	go func() {
 		// Every request completes, at the latest when its worker ends.
-		f.answers.Wait()
+		f.responses.Wait()
 		close(over)
 	}()
 	timer := time.NewTimer(finalWait)

@@ -23,7 +23,7 @@ type entry[K cmp.Ordered] struct {
 func (l *firstEntries[K]) add(key K, data []byte) {
 	l.entries = append(l.entries, entry[K]{key, data})
 	l.bytes += len(data)
-	if l.bytes > 4*answerBytes {
+	if l.bytes > 4*responseBytes {
 		l.cut()
 	}
 }
@@ -33,7 +33,7 @@ func (l *firstEntries[K]) cut() {
 	slices.SortFunc(l.entries, func(a, b entry[K]) int { return cmp.Compare(a.key, b.key) })
 	l.bytes = 0
 	for i := range l.entries {
-		if l.bytes >= answerBytes {
+		if l.bytes >= responseBytes {
 			clear(l.entries[i:])
 			l.entries = l.entries[:i]
 			l.more = true

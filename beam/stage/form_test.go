@@ -85,7 +85,7 @@ func FuzzElements(f *testing.F) {
 			t.Fatalf("got %x, %d dropped elements and %v; want %x, %d and an error for %x", all, cuts.dropped, err, want, dropped, rest)
 		}
 		// What was cut can be divided, to the last element.
-		m := members{name: "in", windowed: in.Windowed}
+		m := elementReader{name: "in", windowed: in.Windowed}
 		n := 0
 		by := &toKeyed{coder: in.Windowed, name: in.Name}
 		by.Context = opContext(t)

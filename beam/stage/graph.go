@@ -25,9 +25,9 @@ func Graph(plan *translate.Plan, o Options) (*graph.Graph, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	b := &builder{plan: plan, opt: &o, ids: map[flow.OperatorID]bool{}, ends: map[string][]graph.Edge{}, keyed: map[string]graph.Edge{},
+	b := &builder{plan: plan, opt: &o, ids: map[flow.OperatorID]bool{}, producers: map[string][]graph.Edge{}, keyed: map[string]graph.Edge{},
 		logs: map[string]flow.OperatorID{}, clocks: map[string]flow.OperatorID{}, views: map[string]graph.Edge{},
-		groups: map[string]string{}, whole: map[string]flow.OperatorID{},
+		groups: map[string]string{}, assemblers: map[string]flow.OperatorID{},
 		g: &graph.Graph{Name: o.Name, MaxParallelism: o.MaxParallelism}}
 	for _, s := range plan.Steps {
 		if err := b.step(s); err != nil {
@@ -49,7 +49,7 @@ type builder struct {
 	ids  map[flow.OperatorID]bool
 	// producers has the edges that deliver each collection's chunks; there are several after a Flatten. Their exchange
 	// is the default for a consumer that needs no particular partitioning.
-	ends map[string][]graph.Edge
+	producers map[string][]graph.Edge
 	// keyed has the edge that delivers each collection partitioned by key.
 	keyed map[string]graph.Edge
 	// logs and clocks have each collection's sideLog and clock operators.
@@ -58,8 +58,8 @@ type builder struct {
 	views map[string]graph.Edge
 	// groups maps a collection with state-backed iterables to the step that produces it, and assemblers to its
 	// groupAssembler.
-	groups map[string]string
-	whole  map[string]flow.OperatorID
+	groups     map[string]string
+	assemblers map[string]flow.OperatorID
 }
 
 func (b *builder) step(s *translate.Step) error {
@@ -78,7 +78,7 @@ func (b *builder) step(s *translate.Step) error {
 	case translate.TestStream:
 		return b.testStream(s)
 	}
-	return refuse(s, "", "the runner does not support %s yet", s.Kind)
+	return reject(s, "", "the runner does not support %s yet", s.Kind)
 }
 
 // add adds an operator and assigns its id.
@@ -139,7 +139,7 @@ func (b *builder) source(name string, i impulse, collections []string) {
 		},
 	})
 	for _, c := range collections {
-		b.ends[c] = []graph.Edge{{From: o.ID, Exchange: graph.Exchange{Kind: graph.Rebalance}}}
+		b.producers[c] = []graph.Edge{{From: o.ID, Exchange: graph.Exchange{Kind: graph.Rebalance}}}
 	}
 }
 
@@ -154,7 +154,7 @@ func (b *builder) flatten(s *translate.Step) error {
 		return nil
 	}
 	for _, c := range s.Outputs {
-		b.ends[c] = all
+		b.producers[c] = all
 	}
 	return nil
 }
@@ -167,10 +167,10 @@ func (b *builder) reshuffle(s *translate.Step) error {
 			Name: s.Name, Kind: "redistribute", Inputs: []graph.Input{b.byKey(in)}, Outputs: []graph.Output{chunks(in.Name)},
 			Impl: &operator.Impl{New: func() operator.Operator { return &toChunks{} }},
 		})
-		b.leave(o, s.Outputs, graph.Forward)
+		b.setProducer(o, s.Outputs, graph.Forward)
 		return nil
 	}
-	b.leave(b.scatter(s.Name, in), s.Outputs, graph.Rebalance)
+	b.setProducer(b.scatter(s.Name, in), s.Outputs, graph.Rebalance)
 	return nil
 }
 
@@ -183,9 +183,9 @@ func (b *builder) scatter(name string, in *translate.Collection) *graph.Operator
 }
 
 // setProducer records that outlet i of o produces collection i.
-func (b *builder) leave(o *graph.Operator, collections []string, x graph.ExchangeKind) {
+func (b *builder) setProducer(o *graph.Operator, collections []string, x graph.ExchangeKind) {
 	for i, c := range collections {
-		b.ends[c] = []graph.Edge{{From: o.ID, Output: flow.Outlet(i), Exchange: graph.Exchange{Kind: x}}}
+		b.producers[c] = []graph.Edge{{From: o.ID, Output: flow.Outlet(i), Exchange: graph.Exchange{Kind: x}}}
 	}
 }
 
@@ -219,21 +219,21 @@ func (b *builder) byKey(c *translate.Collection) graph.Input {
 
 // run adds a stage.
 func (b *builder) run(s *translate.Step) error {
-	if err := refuseStage(s); err != nil {
+	if err := checkStage(s); err != nil {
 		return err
 	}
 	in := b.plan.Collections[s.Inputs[0]]
 	if s.Stage.StableInput {
 		in = b.stableInput(s, in)
 	}
-	w := &work{opt: b.opt, step: s, bundle: s.Stage.Bundle, env: b.plan.Environments[s.Stage.Environment], from: in, outlets: map[string]int{}, shards: 1, testClock: b.plan.Played()}
+	w := &stageSpec{opt: b.opt, step: s, bundle: s.Stage.Bundle, env: b.plan.Environments[s.Stage.Environment], from: in, outlets: map[string]int{}, shards: 1, testClock: b.plan.Played()}
 	o := &graph.Operator{Name: s.Name, Kind: "stage", Attrs: attrs(s)}
 	if s.Stage.Keyed || s.Stage.SortedInput {
 		if err := b.keyedRun(w, o); err != nil {
 			return err
 		}
 	} else if w.lazyGroups = readsLazily(s) && b.groups[in.ID] != ""; w.lazyGroups {
-		o.Inputs = []graph.Input{{Name: in.Name, Type: chunkType, Edges: append([]graph.Edge(nil), b.ends[in.ID]...)}}
+		o.Inputs = []graph.Input{{Name: in.Name, Type: chunkType, Edges: append([]graph.Edge(nil), b.producers[in.ID]...)}}
 	} else {
 		o.Inputs = []graph.Input{b.input(in)}
 	}
@@ -253,7 +253,7 @@ func (b *builder) run(s *translate.Step) error {
 		o.Inputs = append(o.Inputs, b.side(s, p))
 	}
 	if b.opt.Restarts {
-		b.logged(s, w.sides, o.Inputs)
+		b.addSideLogs(s, w.sides, o.Inputs)
 	}
 	for i, sink := range s.Stage.Bundle.Sinks {
 		c := b.plan.Collections[sink.Collection]
@@ -272,17 +272,17 @@ func (b *builder) run(s *translate.Step) error {
 	if w.truncate != nil {
 		w.truncate.id = w.id + "/truncate"
 	}
-	b.leave(o, s.Outputs, graph.Forward)
+	b.setProducer(o, s.Outputs, graph.Forward)
 	return nil
 }
 
 // keyedRun partitions the input of a stateful stage by key.
-func (b *builder) keyedRun(w *work, o *graph.Operator) (err error) {
+func (b *builder) keyedRun(w *stageSpec, o *graph.Operator) (err error) {
 	if w.strategy, err = strategyOf(w.from); err != nil {
-		return refuse(w.step, w.from.Windowing.GetWindowFn().GetUrn(), "%v", err)
+		return reject(w.step, w.from.Windowing.GetWindowFn().GetUrn(), "%v", err)
 	}
 	if w.strategy.Merging {
-		return refuse(w.step, w.strategy.Fn.URN, "a DoFn with state or timers cannot use merging windows: "+
+		return reject(w.step, w.strategy.Fn.URN, "a DoFn with state or timers cannot use merging windows: "+
 			"give its input non-merging windows, or apply GroupByKey first")
 	}
 	if slices.Contains(w.env.GetCapabilities(), urn.ProtocolMultiCoreBundleProcessing) && len(w.step.Stage.States) > 0 {
@@ -296,14 +296,14 @@ func (b *builder) keyedRun(w *work, o *graph.Operator) (err error) {
 }
 
 // splittableRun rebalances the input of a splittable stage across all subtasks.
-func (b *builder) splittableRun(w *work, o *graph.Operator) {
+func (b *builder) splittableRun(w *stageSpec, o *graph.Operator) {
 	w.splits = true
 	from := b.scatter(w.step.Name+"/spread", w.from)
 	o.Inputs[0].Edges = []graph.Edge{{From: from.ID, Exchange: graph.Exchange{Kind: graph.Rebalance}}}
 	o.Unbounded = w.step.Stage.Unbounded
 	o.States = append(o.States, graph.State{Name: "rests", Kind: "value", Key: "uint64"})
 	if t := w.step.Stage.Truncate; t != nil {
-		w.truncate = &work{opt: w.opt, step: w.step, bundle: t, env: w.env, from: w.from, shards: 1,
+		w.truncate = &stageSpec{opt: w.opt, step: w.step, bundle: t, env: w.env, from: w.from, shards: 1,
 			coders: []*coder.Coder{w.from.Windowed}, outlets: map[string]int{t.Sinks[0].Transform: 0}}
 	}
 }
@@ -326,13 +326,13 @@ func attrs(s *translate.Step) []graph.Attr {
 func (b *builder) group(s *translate.Step) error {
 	in := b.plan.Collections[s.Inputs[0]]
 	if in.Value.Kind() != coder.KV {
-		return refuse(s, "", "its input does not consist of key-value pairs")
+		return reject(s, "", "its input does not consist of key-value pairs")
 	}
 	st, err := strategyOf(in)
 	if err != nil {
-		return refuse(s, in.Windowing.GetWindowFn().GetUrn(), "%v", err)
+		return reject(s, in.Windowing.GetWindowFn().GetUrn(), "%v", err)
 	}
-	g := &grouping{opt: b.opt, step: s, from: in, strategy: st}
+	g := &groupSpec{opt: b.opt, step: s, from: in, strategy: st}
 	if m := s.Merge; m != nil {
 		g.merge = &workerCall{opt: b.opt, what: fmt.Sprintf("step %q: merging windows by %s", s.Name, st.Fn.URN),
 			environment: m.Environment, env: b.plan.Environments[m.Environment], bundle: m.Bundle}
@@ -349,7 +349,7 @@ func (b *builder) group(s *translate.Step) error {
 	if g.merge != nil {
 		g.merge.id = string(o.ID)
 	}
-	b.leave(o, s.Outputs, graph.Forward)
+	b.setProducer(o, s.Outputs, graph.Forward)
 	for _, c := range s.Outputs {
 		if b.lazyGroups(c) {
 			g.lazyGroups = true

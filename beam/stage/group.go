@@ -13,7 +13,7 @@ import (
 )
 
 // groupSpec is the configuration that the subtasks of a GroupByKey share.
-type grouping struct {
+type groupSpec struct {
 	opt        *Options
 	step       *translate.Step
 	from       *translate.Collection
@@ -25,15 +25,15 @@ type grouping struct {
 // grouper is the streaming GroupByKey operator. It runs a window.Machine on keyed state.
 type grouper struct {
 	operator.Base
-	*grouping
+	*groupSpec
 	out     operator.Output[Chunk]
-	members members
+	reader  elementReader
 	group   groupWriter
 	state   groupState
 	machine *window.Machine
 	marks   *opwindow.Marks
 	// input and output are the watermarks.
-	input, passed window.Time
+	input, output window.Time
 	now           window.Time // the processing time last given to the machine
 	late          int64
 	hashes        []flow.Hash
@@ -41,7 +41,7 @@ type grouper struct {
 	elements      []window.Element
 }
 
-func newGrouper(g *grouping) *grouper { return &grouper{grouping: g} }
+func newGrouper(g *groupSpec) *grouper { return &grouper{groupSpec: g} }
 
 func (o *grouper) Inlet(flow.Port) any { return o }
 
@@ -55,8 +55,8 @@ func (o *grouper) Outlet(p flow.Outlet) operator.Attacher {
 func (o *grouper) Open(ctx *operator.Context) (err error) {
 	o.Context = ctx
 	o.out.Metrics = ctx.Metrics
-	o.members = members{name: o.from.Name, windowed: o.from.Windowed}
-	o.group = groupWriter{packer: packer{out: &o.out}, large: largeGroup{out: &o.out}, name: o.step.Name, most: o.opt.Group}
+	o.reader = elementReader{name: o.from.Name, windowed: o.from.Windowed}
+	o.group = groupWriter{chunkWriter: chunkWriter{out: &o.out}, large: largeGroup{out: &o.out}, name: o.step.Name, limit: o.opt.Group}
 	if err := o.state.open(ctx, o.strategy.StateForm()); err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func (o *grouper) Open(ctx *operator.Context) (err error) {
 		return err
 	}
 	o.input = coder.MillisOf(at)
-	o.passed = o.state.holds.Bound(o.input)
-	o.machine.Advance(o.input, o.passed)
+	o.output = o.state.holds.Bound(o.input)
+	o.machine.Advance(o.input, o.output)
 	o.clock()
 	o.wake()
 	return nil
@@ -101,22 +101,22 @@ func (o *grouper) Receive(b *flow.Batch[Keyed]) error {
 	if err != nil {
 		return err
 	}
-	o.count()
+	o.countDropped()
 	o.wake()
 	return o.group.flush()
 }
 
-func (o *grouper) take(vals []Keyed, came []flow.Hash) error {
+func (o *grouper) take(vals []Keyed, batchHashes []flow.Hash) error {
 	hashes := o.hashes
-	if len(came) == len(vals) {
-		hashes = came
+	if len(batchHashes) == len(vals) {
+		hashes = batchHashes
 	}
 	if o.strategy.Merging {
 		return o.takeByKey(vals, hashes)
 	}
 	for i := range vals {
-		o.state.at(hashes[i], vals[i].Key())
-		if err := o.members.read(vals[i], o.add); err != nil {
+		o.state.setKey(hashes[i], vals[i].Key())
+		if err := o.reader.read(vals[i], o.add); err != nil {
 			return err
 		}
 	}
@@ -146,11 +146,11 @@ func (o *grouper) takeByKey(vals []Keyed, hashes []flow.Hash) error {
 		first := o.order[i]
 		o.elements = o.elements[:0]
 		for ; i < len(o.order) && same(first, o.order[i]) == 0; i++ {
-			if err := o.members.read(vals[o.order[i]], collect); err != nil {
+			if err := o.reader.read(vals[o.order[i]], collect); err != nil {
 				return err
 			}
 		}
-		o.state.at(hashes[first], vals[first].Key())
+		o.state.setKey(hashes[first], vals[first].Key())
 		if err := o.machine.Elements(o.elements); err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (o *grouper) takeByKey(vals []Keyed, hashes []flow.Hash) error {
 }
 
 // countDropped adds the machine's newly dropped elements to the late-record metric.
-func (o *grouper) count() {
+func (o *grouper) countDropped() {
 	d := o.machine.Dropped()
 	o.Metrics.Late.Add(d.Late + d.Closed - o.late)
 	o.late = d.Late + d.Closed
@@ -197,27 +197,27 @@ func (o *grouper) Watermark(t flow.Time) (flow.Time, error) {
 	if err := o.fire(); err != nil {
 		return flow.MinTime, err
 	}
-	return min(t, o.passed.Time()), nil
+	return min(t, o.output.Time()), nil
 }
 
 // ProcessingTime fires the due timers, which may release holds and advance the watermark.
 func (o *grouper) ProcessingTime(flow.Time) error {
 	o.clock()
-	before := o.passed
+	before := o.output
 	if err := o.fire(); err != nil {
 		return err
 	}
-	if o.passed > before {
-		return o.Task.Advance(o, o.passed.Time())
+	if o.output > before {
+		return o.Task.Advance(o, o.output.Time())
 	}
 	return nil
 }
 
 // fire fires the event-time timers up to the input watermark, and then the due processing-time timers.
 func (o *grouper) fire() error {
-	o.machine.Advance(o.input, o.passed)
+	o.machine.Advance(o.input, o.output)
 	for {
-		slot, ok := o.state.due(window.EventTime, o.input.Time())
+		slot, ok := o.state.popDue(window.EventTime, o.input.Time())
 		if !ok {
 			break
 		}
@@ -227,7 +227,7 @@ func (o *grouper) fire() error {
 	}
 	for {
 		// Use the machine's time, not the clock: the machine would set a timer that became due since then again.
-		slot, ok := o.state.due(window.ProcessingTime, o.now.Time())
+		slot, ok := o.state.popDue(window.ProcessingTime, o.now.Time())
 		if !ok {
 			break
 		}
@@ -235,9 +235,9 @@ func (o *grouper) fire() error {
 			return err
 		}
 	}
-	o.passed = max(o.passed, o.state.holds.Bound(o.input))
-	o.machine.Advance(o.input, o.passed)
-	o.count()
+	o.output = max(o.output, o.state.holds.Bound(o.input))
+	o.machine.Advance(o.input, o.output)
+	o.countDropped()
 	o.wake()
 	return o.group.flush()
 }

@@ -13,10 +13,10 @@ import (
 // groupAssembler reassembles large groups for consumers that cannot read state-backed iterables.
 type groupAssembler struct {
 	operator.Base
-	from *translate.Collection
-	step string
-	most int
-	out  operator.Output[Chunk]
+	from  *translate.Collection
+	step  string
+	limit int
+	out   operator.Output[Chunk]
 	// values has the values received so far, by group name.
 	values map[string]*Chunk
 	batch  flow.Batch[Chunk]
@@ -44,8 +44,8 @@ func (o *groupAssembler) Receive(b *flow.Batch[Chunk]) error {
 				o.values[c.Rest] = all
 			}
 			all.Count += c.Count
-			if all.Data = append(all.Data, c.Data...); len(all.Data) > o.most {
-				return tooLarge(o.step, int(all.Count), len(all.Data), o.most)
+			if all.Data = append(all.Data, c.Data...); len(all.Data) > o.limit {
+				return tooLarge(o.step, int(all.Count), len(all.Data), o.limit)
 			}
 			continue
 		case c.Rest != "":
@@ -104,14 +104,14 @@ func (b *builder) lazyGroups(collection string) bool {
 // wholeGroups returns the edges that deliver a collection with all values inline.
 func (b *builder) wholeGroups(c *translate.Collection) []graph.Edge {
 	if g := b.groups[c.ID]; g != "" {
-		if b.whole[c.ID] == "" {
-			b.whole[c.ID] = b.add(&graph.Operator{
+		if b.assemblers[c.ID] == "" {
+			b.assemblers[c.ID] = b.add(&graph.Operator{
 				Name: c.Name + "/whole", Kind: "join groups", Outputs: []graph.Output{chunks(c.Name)},
-				Inputs: []graph.Input{{Name: c.Name, Type: chunkType, Edges: append([]graph.Edge(nil), b.ends[c.ID]...)}},
-				Impl:   &operator.Impl{New: func() operator.Operator { return &groupAssembler{from: c, step: g, most: b.opt.Group} }},
+				Inputs: []graph.Input{{Name: c.Name, Type: chunkType, Edges: append([]graph.Edge(nil), b.producers[c.ID]...)}},
+				Impl:   &operator.Impl{New: func() operator.Operator { return &groupAssembler{from: c, step: g, limit: b.opt.Group} }},
 			}).ID
 		}
-		return []graph.Edge{{From: b.whole[c.ID]}}
+		return []graph.Edge{{From: b.assemblers[c.ID]}}
 	}
-	return append([]graph.Edge(nil), b.ends[c.ID]...)
+	return append([]graph.Edge(nil), b.producers[c.ID]...)
 }

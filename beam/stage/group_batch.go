@@ -28,23 +28,23 @@ func (m *member) key() string { return m.Pair[:m.Cut] }
 // are sorted by their start, and merged while they are read.
 type sorter struct {
 	operator.Base
-	*grouping
-	out     operator.Output[Chunk]
-	members members
-	group   groupWriter
-	sort    *batch.Sorter[member]
-	table   groupTable
-	hashes  []flow.Hash
-	batch   flow.Batch[member]
-	window  []byte
-	ended   bool
+	*groupSpec
+	out    operator.Output[Chunk]
+	reader elementReader
+	group  groupWriter
+	sort   *batch.Sorter[member]
+	table  groupTable
+	hashes []flow.Hash
+	batch  flow.Batch[member]
+	window []byte
+	ended  bool
 
 	currentGroup
 }
 
 // currentGroup is the group that is being read from the sorted input.
 type currentGroup struct {
-	some             bool
+	active           bool
 	key, in          string
 	values           []byte
 	count            int
@@ -53,7 +53,7 @@ type currentGroup struct {
 	session          window.Window
 }
 
-func newSorter(g *grouping) *sorter { return &sorter{grouping: g} }
+func newSorter(g *groupSpec) *sorter { return &sorter{groupSpec: g} }
 
 func (o *sorter) Inlet(flow.Port) any { return o }
 
@@ -67,8 +67,8 @@ func (o *sorter) Outlet(p flow.Outlet) operator.Attacher {
 func (o *sorter) Open(ctx *operator.Context) (err error) {
 	o.Context = ctx
 	o.out.Metrics = ctx.Metrics
-	o.members = members{name: o.from.Name, windowed: o.from.Windowed}
-	o.group = groupWriter{packer: packer{out: &o.out}, large: largeGroup{out: &o.out}, name: o.step.Name, most: o.opt.Group}
+	o.reader = elementReader{name: o.from.Name, windowed: o.from.Windowed}
+	o.group = groupWriter{chunkWriter: chunkWriter{out: &o.out}, large: largeGroup{out: &o.out}, name: o.step.Name, limit: o.opt.Group}
 	memory := cmp.Or(ctx.Batch.Memory, batch.DefaultMemory)
 	o.table = newGroupTable(memory)
 	o.table.off = o.strategy.Merging
@@ -98,7 +98,7 @@ func (o *sorter) Receive(b *flow.Batch[Keyed]) error {
 	for i := range b.Values {
 		k := &b.Values[i]
 		m := member{Hash: uint64(hashes[i]), Cut: k.To - k.From, Pair: k.Value[k.From:]}
-		err := o.members.read(*k, func(w window.Window, at window.Time, _ string) error {
+		err := o.reader.read(*k, func(w window.Window, at window.Time, _ string) error {
 			o.window = w.AppendKey(o.window[:0])
 			m.At = at
 			return o.take(&m)
@@ -205,7 +205,7 @@ func (o *sorter) emitSorted(ctx context.Context, sorted *batch.Sorted[member]) e
 
 // next consumes the next member in sort order.
 func (o *sorter) next(m *member) error {
-	same := o.some && o.key == m.key()
+	same := o.active && o.key == m.key()
 	if o.strategy.Merging {
 		w, err := window.ParseKey([]byte(m.In))
 		if err != nil {
@@ -226,7 +226,7 @@ func (o *sorter) next(m *member) error {
 		}
 	}
 	if !same {
-		o.some = true
+		o.active = true
 		o.key = m.key()
 		o.in = m.In
 		o.earliest, o.latest = m.At, m.At
@@ -249,7 +249,7 @@ func (o *sorter) next(m *member) error {
 
 // end emits the current group.
 func (o *sorter) end() error {
-	if !o.some {
+	if !o.active {
 		return nil
 	}
 	w := o.session

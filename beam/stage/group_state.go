@@ -98,7 +98,7 @@ func (s *groupState) open(ctx *operator.Context, form string) (err error) {
 }
 
 // setKey sets the current key.
-func (s *groupState) at(h flow.Hash, key string) {
+func (s *groupState) setKey(h flow.Hash, key string) {
 	s.hash = h
 	s.key = key
 }
@@ -113,7 +113,7 @@ func (s *groupState) ref(w window.Window) *slot {
 }
 
 // dropIfEmpty removes the slot's entry if it is empty.
-func (s *groupState) drop(w window.Window, v *slot) {
+func (s *groupState) dropIfEmpty(w window.Window, v *slot) {
 	if v.empty() {
 		s.slots.Delete(s.hash, s.key, w)
 	}
@@ -208,7 +208,7 @@ func (s *groupState) Clear(w window.Window) error {
 	v.Last = 0
 	v.Fill = 0
 	v.Page = nil
-	s.drop(w, v)
+	s.dropIfEmpty(w, v)
 	for no := uint32(1); no <= last; no++ {
 		s.pages.Delete(s.hash, s.key, page{w, no})
 	}
@@ -216,7 +216,7 @@ func (s *groupState) Clear(w window.Window) error {
 }
 
 // Meta implements window.MetaStore.
-func (s *groupState) Note(w window.Window) ([]byte, error) {
+func (s *groupState) Meta(w window.Window) ([]byte, error) {
 	if v := s.slots.Find(s.hash, s.key, w); v != nil {
 		return v.Note, nil
 	}
@@ -224,10 +224,10 @@ func (s *groupState) Note(w window.Window) ([]byte, error) {
 }
 
 // SetMeta implements window.MetaStore.
-func (s *groupState) SetNote(w window.Window, b []byte) error {
+func (s *groupState) SetMeta(w window.Window, b []byte) error {
 	v := s.ref(w)
 	v.Note = append(v.Note[:0:0], b...)
-	s.drop(w, v)
+	s.dropIfEmpty(w, v)
 	return nil
 }
 
@@ -299,7 +299,7 @@ func (s *groupState) DeleteTimer(w window.Window, d window.Domain) error {
 	if old := *v.timer(d); old != unset {
 		v = s.ref(w)
 		*v.timer(d) = unset
-		s.drop(w, v)
+		s.dropIfEmpty(w, v)
 		s.remove(w, d, old)
 	}
 	return nil
@@ -307,14 +307,14 @@ func (s *groupState) DeleteTimer(w window.Window, d window.Domain) error {
 
 // popDue removes the next due timer in event time, or else in either processing-time domain, and makes its key current.
 // Synchronised processing time equals processing time here, because no stage holds it back.
-func (s *groupState) due(d window.Domain, upTo flow.Time) (window.Window, bool) {
+func (s *groupState) popDue(d window.Domain, upTo flow.Time) (window.Window, bool) {
 	var w window.Window
 	if d == window.EventTime {
 		h, k, slot, _, ok := s.event.Pop(upTo)
 		if !ok {
 			return w, false
 		}
-		s.at(h, k)
+		s.setKey(h, k)
 		w = slot
 		s.domain = d
 	} else {
@@ -322,14 +322,14 @@ func (s *groupState) due(d window.Domain, upTo flow.Time) (window.Window, bool) 
 		if !ok {
 			return w, false
 		}
-		s.at(h, k)
+		s.setKey(h, k)
 		w = t.Slot
 		s.domain = t.Domain
 	}
 	// The entry may be empty now. The machine then writes or clears it.
 	v := s.ref(w)
 	*v.timer(s.domain) = unset
-	s.drop(w, v)
+	s.dropIfEmpty(w, v)
 	return w, true
 }
 
@@ -353,6 +353,6 @@ func (s *groupState) ClearHold(w window.Window) error {
 	v = s.ref(w)
 	s.holds.Remove(coder.MillisOf(v.Hold))
 	v.Hold = unset
-	s.drop(w, v)
+	s.dropIfEmpty(w, v)
 	return nil
 }

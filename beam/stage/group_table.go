@@ -11,14 +11,14 @@ import (
 type groupTable struct {
 	limit int // in bytes
 	// off bypasses the table, for example because keys rarely repeat.
-	off     bool
-	slots   []uint32 // indexes into groups, plus one
-	groups  []groupEntry
-	bytes   []byte // keys and values; a value is preceded by the offset of the group's next value and by its length
-	windows []string
-	named   map[string]uint32
-	count   int
-	pair    []byte
+	off       bool
+	slots     []uint32 // indexes into groups, plus one
+	groups    []groupEntry
+	bytes     []byte // keys and values; a value is preceded by the offset of the group's next value and by its length
+	windows   []string
+	windowIDs map[string]uint32
+	count     int
+	pair      []byte
 }
 
 // groupEntry is the group of one key and window.
@@ -32,19 +32,19 @@ type groupEntry struct {
 }
 
 // maxTableValue is the size of the largest value that the table accepts.
-const maxGathered = 16 << 10
+const maxTableValue = 16 << 10
 
 func newGroupTable(memory int) groupTable {
-	return groupTable{limit: min(memory/8, 4<<20), named: map[string]uint32{}}
+	return groupTable{limit: min(memory/8, 4<<20), windowIDs: map[string]uint32{}}
 }
 
 // add adds a value. It returns false if the table is off or full, or the value is too large.
 func (g *groupTable) add(m *member, in []byte) bool {
 	value := m.Pair[m.Cut:]
-	if g.off || len(value) > maxGathered || len(g.bytes)+len(m.Pair)+len(g.groups)*groupEntryBytes+valueBytes > g.limit {
+	if g.off || len(value) > maxTableValue || len(g.bytes)+len(m.Pair)+len(g.groups)*groupEntryBytes+valueBytes > g.limit {
 		return false
 	}
-	p := g.find(m, g.name(in))
+	p := g.find(m, g.windowID(in))
 	at := uint32(len(g.bytes))
 	g.bytes = append(g.bytes, 0, 0, 0, 0)
 	g.bytes = binary.AppendUvarint(g.bytes, uint64(len(value)))
@@ -71,17 +71,17 @@ const (
 )
 
 // windowID interns a window. Most elements are in the same window as the previous one.
-func (g *groupTable) name(in []byte) uint32 {
+func (g *groupTable) windowID(in []byte) uint32 {
 	if n := len(g.groups); n > 0 {
 		if w := g.groups[n-1].window; g.windows[w] == string(in) {
 			return w
 		}
 	}
-	w, ok := g.named[string(in)]
+	w, ok := g.windowIDs[string(in)]
 	if !ok {
 		w = uint32(len(g.windows))
 		g.windows = append(g.windows, string(in))
-		g.named[g.windows[w]] = w
+		g.windowIDs[g.windows[w]] = w
 	}
 	return w
 }
@@ -145,7 +145,7 @@ func (g *groupTable) flush(f func(*member) error) error {
 		return nil
 	}
 	clear(g.slots)
-	clear(g.named)
+	clear(g.windowIDs)
 	g.groups = g.groups[:0]
 	g.bytes = g.bytes[:0]
 	g.windows = g.windows[:0]

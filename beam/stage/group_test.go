@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/state/memory"
 )
 
-// ticking is a task whose clock goes on while it is looked at.
+// ticking is a task whose clock advances on every read.
 type ticking struct{ *task }
 
 func (t ticking) Now() flow.Time {
@@ -31,7 +31,7 @@ func TestClockGoesOn(t *testing.T) {
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	o := newGrouper(&grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st})
+	o := newGrouper(&groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st})
 	var out []byte
 	k := open(t, o, memory.New(memory.Options{}), func(c Chunk) { out = append(out, c.Data...) })
 	for i, key := range []string{"a", "b"} {
@@ -46,7 +46,7 @@ func TestClockGoesOn(t *testing.T) {
 	}
 	o.Task = ticking{k}
 	for i, want := range []string{"a", "b"} {
-		k.now = window.Time(4 + i).Time() // it is 1 ms more when the machine is told
+		k.now = window.Time(4 + i).Time() // the machine sees 1 ms more
 		if err := o.ProcessingTime(k.now); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestSessionsOfGroups(t *testing.T) {
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	g := &grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
+	g := &groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
 	for _, o := range []operator.Operator{newGrouper(g), newSorter(g)} {
 		var out []byte
 		open(t, o, memory.New(memory.Options{}), func(c Chunk) { out = append(out, c.Data...) })

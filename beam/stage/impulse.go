@@ -26,7 +26,7 @@ func (impulse) Info() operator.SourceInfo {
 }
 
 func (i impulse) Enumerator() (operator.Enumerator, error) {
-	return &oneSplit{id: impulseSplit, dealt: i.element == nil}, nil
+	return &oneSplit{id: impulseSplit, assigned: i.element == nil}, nil
 }
 
 func (i impulse) Reader(*operator.ReaderContext) (operator.Reader[Chunk], error) {

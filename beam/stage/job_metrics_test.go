@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// What is committed goes on in a process that follows a dead one, from the total that the newest epoch has,
+// After a process has died, committed metrics resume from the total in the latest checkpoint,
 // and its commit, which is repeated.
 func TestTallyGoesOn(t *testing.T) {
 	committer := func(all *JobMetrics) *metricsCommitter {

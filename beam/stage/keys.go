@@ -27,7 +27,7 @@ import (
 // A window's state lives until the stage's output watermark passes the window's end plus the allowed lateness, that is,
 // until no timer holds it back. A processing-time timer therefore finds its state even if it fires because all input
 // has ended.
-type keys struct {
+type keyedState struct {
 	o        *stage
 	from     *translate.Collection
 	strategy *window.Strategy
@@ -42,24 +42,24 @@ type keys struct {
 	// expiring is the OnWindowExpiration timer family, or nil.
 	expiring *family
 	// expiries has a cleanup timer for each key and window that has state.
-	ends *state.Timers[string, string]
+	expiries *state.Timers[string, string]
 
 	marks *opwindow.Marks
 	input window.Time // the input watermark as the DoFn sees it: see eventTime
 
 	// timerWrites has the bundle's timer changes in arrival order. expired has the windows that expire when the bundle
 	// succeeds.
-	set         []timerChunk
-	setBytes    int
-	expired     []expired
-	fired       map[string]struct{} // the keys for which feed has put a timer into the bundle
-	inputs      []shardInput        // by shard
-	hashes      []flow.Hash
-	windows     map[string]liveWindow
-	header      coder.Header
-	windowsLeft []byte
-	cacheTokens []cacheToken // by shard
-	lastToken   int
+	timerWrites     []timerChunk
+	timerWriteBytes int
+	expired         []expired
+	fired           map[string]struct{} // the keys for which feed has put a timer into the bundle
+	inputs          []shardInput        // by shard
+	hashes          []flow.Hash
+	windows         map[string]liveWindow
+	header          coder.Header
+	windowsLeft     []byte
+	cacheTokens     []cacheToken // by shard
+	lastToken       int
 }
 
 // maxWindows limits the cache of decoded windows.
@@ -94,8 +94,8 @@ type expired struct {
 	window liveWindow
 }
 
-func newKeys(o *stage) *keys {
-	k := &keys{o: o, from: o.from, strategy: o.strategy, states: map[string]userState{}, windows: map[string]liveWindow{},
+func newKeyedState(o *stage) *keyedState {
+	k := &keyedState{o: o, from: o.from, strategy: o.strategy, states: map[string]userState{}, windows: map[string]liveWindow{},
 		fired: map[string]struct{}{}, inputs: make([]shardInput, o.shards), cacheTokens: make([]cacheToken, o.shards)}
 	for i := range o.step.Stage.Timers {
 		t := &o.step.Stage.Timers[i]
@@ -105,7 +105,7 @@ func newKeys(o *stage) *keys {
 }
 
 // open declares the states. inputs are the descriptor's input streams.
-func (k *keys) open(inputs []fnapi.Stream) (err error) {
+func (k *keyedState) open(inputs []fnapi.Stream) (err error) {
 	for i := range k.families {
 		f := &k.families[i]
 		f.input = slices.Index(inputs, fnapi.Stream{Transform: f.Transform, Family: f.Family})
@@ -130,7 +130,7 @@ func (k *keys) open(inputs []fnapi.Stream) (err error) {
 			return err
 		}
 	}
-	if k.ends, err = state.NewTimers[string, string](k.o.State, state.Descriptor{Operator: k.o.Operator, Name: "ends of windows"}); err != nil {
+	if k.expiries, err = state.NewTimers[string, string](k.o.State, state.Descriptor{Operator: k.o.Operator, Name: "ends of windows"}); err != nil {
 		return err
 	}
 	var at flow.Time
@@ -140,12 +140,14 @@ func (k *keys) open(inputs []fnapi.Stream) (err error) {
 }
 
 // keyForRead returns the stateKey for reading a key's state.
-func (k *keys) reader(key []byte) stateKey { return stateKey{keyHash(asString(key)), asString(key)} }
+func (k *keyedState) keyForRead(key []byte) stateKey {
+	return stateKey{keyHash(asString(key)), asString(key)}
+}
 
 // keyForWrite returns the stateKey for changing a key's state, and checks that this task owns the key. The result
 // aliases key.
-func (k *keys) owner(key []byte) (stateKey, error) {
-	o := k.reader(key)
+func (k *keyedState) keyForWrite(key []byte) (stateKey, error) {
+	o := k.keyForRead(key)
 	if g := flow.KeyGroupOf(o.hash, k.o.State.MaxParallelism()); !k.o.State.KeyGroups().Contains(g) {
 		return o, fmt.Errorf("the worker wrote state or set a timer for key %.40q, which is not in the bundle", key)
 	}
@@ -153,7 +155,7 @@ func (k *keys) owner(key []byte) (stateKey, error) {
 }
 
 // window decodes a window, and caches the result.
-func (k *keys) window(raw string) (liveWindow, error) {
+func (k *keyedState) window(raw string) (liveWindow, error) {
 	if w, known := k.windows[raw]; known {
 		return w, nil
 	}
@@ -171,19 +173,19 @@ func (k *keys) window(raw string) (liveWindow, error) {
 
 // scheduleExpiry sets the cleanup timer of a key and window. The global window needs none unless it has an expiration
 // callback, because its state ends with the job.
-func (k *keys) live(o stateKey, raw string) error {
+func (k *keyedState) scheduleExpiry(o stateKey, raw string) error {
 	w, err := k.window(raw)
 	if err == nil && (!w.global || k.expiring != nil) {
-		k.ends.Add(o.hash, o.key, w.raw, w.expiry)
+		k.expiries.Add(o.hash, o.key, w.raw, w.expiry)
 	}
 	return err
 }
 
 // begin discards the changes of an earlier attempt.
-func (k *keys) begin(*try) { k.forget() }
+func (k *keyedState) begin(*bundleAttempt) { k.discard() }
 
 // serve handles a request for user state.
-func (k *keys) answer(q *fnapi.StateCall) bool {
+func (k *keyedState) serve(q *fnapi.StateCall) bool {
 	var id string
 	switch s := q.Request.GetStateKey().GetType().(type) {
 	case *fnpb.StateKey_BagUserState_:
@@ -205,17 +207,17 @@ func (k *keys) answer(q *fnapi.StateCall) bool {
 	err := errNoState
 	var r *fnpb.StateResponse
 	if s != nil {
-		r, err = s.answer(q.Request)
+		r, err = s.serve(q.Request)
 	}
 	if err != nil {
 		err = fmt.Errorf("stage %q, state %q: %w", k.o.step.Name, id, err)
 		q.Fail(err)
-		k.o.open.try.fail(err) // the worker may already have received an acknowledgement
+		k.o.open.attempt.fail(err) // the worker may already have received an acknowledgement
 		return true
 	}
 	q.Reply(r)
 	if s.size() > k.o.opt.Output {
-		k.early()
+		k.flushEarly()
 	}
 	return true
 }
@@ -223,51 +225,51 @@ func (k *keys) answer(q *fnapi.StateCall) bool {
 var errNoState = errors.New("the stage has no state with this name")
 
 // addTimerWrites buffers timers that a worker has set or cleared.
-func (k *keys) changed(family int, data []byte) {
-	k.set = append(k.set, timerChunk{&k.families[family], data})
-	k.setBytes += len(data)
-	if k.setBytes > k.o.opt.Output {
-		k.early()
+func (k *keyedState) addTimerWrites(family int, data []byte) {
+	k.timerWrites = append(k.timerWrites, timerChunk{&k.families[family], data})
+	k.timerWriteBytes += len(data)
+	if k.timerWriteBytes > k.o.opt.Output {
+		k.flushEarly()
 	}
 }
 
 // flushEarly applies changes that are too large to buffer until the bundle ends. The bundle can then not be retried.
-func (k *keys) early() {
-	k.o.open.early = true
-	if err := k.keep(true); err != nil {
-		k.o.open.try.fail(err)
+func (k *keyedState) flushEarly() {
+	k.o.open.flushedEarly = true
+	if err := k.apply(true); err != nil {
+		k.o.open.attempt.fail(err)
 	}
 }
 
 // apply applies the bundle's state changes (see userState) and timer changes.
-func (k *keys) keep(whole bool) error {
+func (k *keyedState) apply(keepTokens bool) error {
 	for _, s := range k.order {
-		if err := s.keep(whole); err != nil {
+		if err := s.apply(keepTokens); err != nil {
 			return fmt.Errorf("stage %q: %w", k.o.step.Name, err)
 		}
 	}
-	for _, c := range k.set {
+	for _, c := range k.timerWrites {
 		if err := k.setTimers(c); err != nil {
 			return fmt.Errorf("stage %q, timers of family %q: %w", k.o.step.Name, c.family.Family, err)
 		}
 	}
-	k.forget()
+	k.discard()
 	return nil
 }
 
 // discard discards the bundle's buffered changes.
-func (k *keys) forget() {
+func (k *keyedState) discard() {
 	for _, s := range k.order {
-		s.forget()
+		s.discard()
 	}
-	clear(k.set)
-	k.set = k.set[:0]
-	k.setBytes = 0
+	clear(k.timerWrites)
+	k.timerWrites = k.timerWrites[:0]
+	k.timerWriteBytes = 0
 }
 
 // end applies the bundle's changes, and clears the windows that expire with it.
-func (k *keys) end(*try) error {
-	if err := k.keep(false); err != nil {
+func (k *keyedState) end(*bundleAttempt) error {
+	if err := k.apply(false); err != nil {
 		return err
 	}
 	for _, e := range k.expired {
@@ -279,7 +281,7 @@ func (k *keys) end(*try) error {
 }
 
 // setTimers sets or clears the timers of a chunk.
-func (k *keys) setTimers(c timerChunk) error {
+func (k *keyedState) setTimers(c timerChunk) error {
 	var t coder.Timer
 	for data := c.data; len(data) > 0; {
 		n, err := c.family.Coder.ReadTimer(data, &t)
@@ -287,7 +289,7 @@ func (k *keys) setTimers(c timerChunk) error {
 			return err
 		}
 		data = data[n:]
-		o, err := k.owner(t.Key)
+		o, err := k.keyForWrite(t.Key)
 		if err != nil {
 			return err
 		}
@@ -308,7 +310,7 @@ func (k *keys) setTimers(c timerChunk) error {
 			}
 			inClock := c.family.Domain == pipepb.TimeDomain_PROCESSING_TIME
 			if inClock {
-				t.Fire = k.clock(t.Fire)
+				t.Fire = k.toTaskTime(t.Fire)
 			}
 			k.timers.put(o, name, newTimer(&t, w, inClock))
 		}
@@ -318,7 +320,7 @@ func (k *keys) setTimers(c timerChunk) error {
 
 // toTaskTime converts a processing time from the worker's wall clock to the task's clock. The two differ if a
 // TestStream drives the job's clock.
-func (k *keys) clock(at coder.Millis) coder.Millis {
+func (k *keyedState) toTaskTime(at coder.Millis) coder.Millis {
 	if !k.o.testClock {
 		return at
 	}
@@ -326,28 +328,28 @@ func (k *keys) clock(at coder.Millis) coder.Millis {
 }
 
 // expire removes the state of an expired window.
-func (k *keys) expire(e expired) {
+func (k *keyedState) expire(e expired) {
 	for _, s := range k.order {
 		s.expire(e.owner, e.window.raw)
 	}
 	// The expiration callback may have written state, which sets the cleanup timer again.
-	k.ends.Delete(e.owner.hash, e.owner.key, e.window.raw, e.window.expiry)
+	k.expiries.Delete(e.owner.hash, e.owner.key, e.window.raw, e.window.expiry)
 }
 
 // hold returns the watermark hold.
-func (k *keys) hold() flow.Time {
+func (k *keyedState) hold() flow.Time {
 	at := k.timers.hold()
 	if k.sorted != nil {
 		at = min(at, k.sorted.hold(), k.input.Time())
 	}
-	if k.o.sides.behind() {
+	if k.o.sides.replaying() {
 		at = min(at, k.input.Time())
 	}
 	return at
 }
 
 // wake returns the time of the next processing-time timer.
-func (k *keys) wake() flow.Time {
+func (k *keyedState) wake() flow.Time {
 	if at, ok := k.timers.clock.Next(); ok {
 		return at
 	}

@@ -11,14 +11,14 @@ import (
 // are none, window expirations. A bundle gets at most one timer per key, because the first timer may clear the second
 // or set an earlier one, and not every SDK handles that. Once all input has ended, processing-time timers are due
 // immediately.
-func (k *keys) feed(at, now flow.Time) error {
+func (k *keyedState) feed(at, now flow.Time) error {
 	if s := k.o.sides; s != nil {
 		at = min(at, s.hold()) // elements that wait for a side input must precede later timers
-		if s.behind() {
+		if s.replaying() {
 			at, now = flow.MinTime, flow.MinTime
 		}
 	}
-	k.input = max(k.input, k.time(at)) // after a restart the input watermark starts from the minimum again
+	k.input = max(k.input, k.eventTime(at)) // after a restart the input watermark starts from the minimum again
 	upTo := k.input.Time()
 	if k.sorted != nil {
 		if some, err := k.sendSorted(); some || err != nil {
@@ -27,10 +27,10 @@ func (k *keys) feed(at, now flow.Time) error {
 		upTo = min(upTo, k.sorted.hold())
 	}
 	clear(k.fired)
-	for again := true; again; again = len(k.fired) == 0 && k.timers.renewed() {
+	for again := true; again; again = len(k.fired) == 0 && k.timers.startNextRound() {
 		due := now
-		if k.o.ended && at == flow.MaxTime && !k.o.clockStands {
-			due = k.timers.hurry(now)
+		if k.o.ended && at == flow.MaxTime && !k.o.clockFrozen {
+			due = k.timers.drain(now)
 		}
 		for _, q := range []struct {
 			timers *state.Timers[string, timerName]
@@ -44,45 +44,45 @@ func (k *keys) feed(at, now flow.Time) error {
 	if len(k.fired) > 0 {
 		return nil
 	}
-	return k.endWindows(min(k.input.Time(), k.hold()))
+	return k.expireWindows(min(k.input.Time(), k.hold()))
 }
 
 // maxDeferred limits the timers that feed skips because their key already has one in the bundle.
-const maxAside = 1000
+const maxDeferred = 1000
 
-func (k *keys) fire(q *state.Timers[string, timerName], upTo flow.Time) error {
+func (k *keyedState) fire(q *state.Timers[string, timerName], upTo flow.Time) error {
 	type later struct {
 		owner stateKey
 		name  timerName
 		at    flow.Time
 	}
-	var aside []later
+	var deferred []later
 	defer func() {
-		for _, l := range aside {
+		for _, l := range deferred {
 			q.Add(l.owner.hash, l.owner.key, l.name, l.at)
 		}
 	}()
-	for len(k.fired) < k.o.opt.BundleElements && len(aside) < maxAside {
+	for len(k.fired) < k.o.opt.BundleElements && len(deferred) < maxDeferred {
 		h, key, name, due, ok := q.Pop(upTo)
 		if !ok {
 			break
 		}
 		o := stateKey{h, key}
 		if _, busy := k.fired[key]; busy {
-			aside = append(aside, later{o, name, due})
+			deferred = append(deferred, later{o, name, due})
 			continue
 		}
 		k.fired[key] = struct{}{}
-		v := k.timers.taken(o, name)
-		if err := k.send(o, name, &v); err != nil {
+		v := k.timers.take(o, name)
+		if err := k.queueFired(o, name, &v); err != nil {
 			return err
 		}
 	}
-	return k.sent()
+	return k.flushFired()
 }
 
 // queueFired queues a timer to fire in the bundle.
-func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
+func (k *keyedState) queueFired(o stateKey, n timerName, v *timer) (err error) {
 	for i := range k.families {
 		f := &k.families[i]
 		if f.Family != n.Family {
@@ -94,7 +94,7 @@ func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 		}
 		s.count++
 		if len(s.data) >= chunkBytes {
-			return k.sent()
+			return k.flushFired()
 		}
 		return nil
 	}
@@ -102,7 +102,7 @@ func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 }
 
 // flushFired sends the queued timers to the bundle.
-func (k *keys) sent() error {
+func (k *keyedState) flushFired() error {
 	for i := range k.families {
 		f := &k.families[i]
 		for j, s := range f.firing {
@@ -119,9 +119,9 @@ func (k *keys) sent() error {
 }
 
 // expireWindows expires the windows whose expiry is before the given time.
-func (k *keys) endWindows(before flow.Time) error {
+func (k *keyedState) expireWindows(before flow.Time) error {
 	for n := 0; before > flow.MinTime && n < k.o.opt.BundleElements; n++ {
-		h, key, raw, _, ok := k.ends.Pop(before - 1)
+		h, key, raw, _, ok := k.expiries.Pop(before - 1)
 		if !ok {
 			break
 		}
@@ -135,9 +135,9 @@ func (k *keys) endWindows(before flow.Time) error {
 			continue
 		}
 		k.expired = append(k.expired, e)
-		if err := k.send(e.owner, timerName{Window: raw, Family: k.expiring.Family}, &timer{At: w.last, Out: w.last, Pane: noPane}); err != nil {
+		if err := k.queueFired(e.owner, timerName{Window: raw, Family: k.expiring.Family}, &timer{At: w.last, Out: w.last, Pane: noPane}); err != nil {
 			return err
 		}
 	}
-	return k.sent()
+	return k.flushFired()
 }

@@ -8,9 +8,9 @@ import (
 )
 
 // Receive puts elements into the bundle, and drops them from expired windows.
-func (k *keys) Receive(b *flow.Batch[Keyed]) error {
+func (k *keyedState) Receive(b *flow.Batch[Keyed]) error {
 	k.o.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	if s := k.o.sides; s != nil && !s.whole() {
+	if s := k.o.sides; s != nil && !s.allReady() {
 		c := Chunk{Count: int32(len(b.Values))}
 		for i := range b.Values {
 			c.Data = append(c.Data, b.Values[i].Value...)
@@ -36,7 +36,7 @@ func (k *keys) Receive(b *flow.Batch[Keyed]) error {
 }
 
 // ready puts elements whose side inputs are ready into the bundle.
-func (k *keys) ready(c Chunk) error {
+func (k *keyedState) ready(c Chunk) error {
 	var vals []Keyed
 	var hashes []flow.Hash
 	for all := asString(c.Data); len(all) > 0; {
@@ -57,7 +57,7 @@ type shardInput struct {
 }
 
 // takeElements puts elements into the shards of their keys.
-func (k *keys) takeElements(vals []Keyed, hashes []flow.Hash) error {
+func (k *keyedState) takeElements(vals []Keyed, hashes []flow.Hash) error {
 	size := 0
 	for i := range vals {
 		n := len(vals[i].Value)
@@ -70,10 +70,10 @@ func (k *keys) takeElements(vals []Keyed, hashes []flow.Hash) error {
 		s.data, room = room[:0:s.size], room[s.size:]
 		s.size = 0
 	}
-	look := k.input > coder.MinMillis || k.expiring != nil || k.sorted != nil
+	inspect := k.input > coder.MinMillis || k.expiring != nil || k.sorted != nil
 	for i := range vals {
 		s := &k.inputs[shardOf(hashes[i], len(k.inputs))]
-		if !look {
+		if !inspect {
 			s.data = append(s.data, vals[i].Value...)
 			s.count++
 			continue
@@ -110,7 +110,7 @@ func (k *keys) takeElements(vals []Keyed, hashes []flow.Hash) error {
 }
 
 // admit appends an element to dst with only its unexpired windows, or drops it if it has none.
-func (k *keys) admit(dst []byte, v Keyed, h flow.Hash) ([]byte, error) {
+func (k *keyedState) admit(dst []byte, v Keyed, h flow.Hash) ([]byte, error) {
 	n, err := k.from.Windowed.ReadHeader(asBytes(v.Value), &k.header)
 	if err != nil {
 		return nil, fmt.Errorf("collection %q: header of an element: %w", k.from.Name, err)
@@ -129,7 +129,7 @@ func (k *keys) admit(dst []byte, v Keyed, h flow.Hash) ([]byte, error) {
 			continue
 		}
 		if k.expiring != nil {
-			if err := k.live(stateKey{h, v.Key()}, asString(raw)); err != nil {
+			if err := k.scheduleExpiry(stateKey{h, v.Key()}, asString(raw)); err != nil {
 				return nil, err
 			}
 		}

@@ -28,7 +28,7 @@ func withSide(t *testing.T, store state.Store, restored flow.Epoch, splits bool)
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	w := &work{opt: opt, step: &translate.Step{Name: "stage", Stage: &translate.Stage{Keyed: !splits, Timers: []translate.Timer{
+	w := &stageSpec{opt: opt, step: &translate.Step{Name: "stage", Stage: &translate.Stage{Keyed: !splits, Timers: []translate.Timer{
 		{Family: "clock", Coder: timerCoder(t), Domain: pipepb.TimeDomain_PROCESSING_TIME}}}},
 		from: in, strategy: st, splits: splits, bundle: &translate.Bundle{}, shards: 1, sides: []*sidePort{{from: in, strategy: st, whole: true}}, err: errBegins}
 	w.once.Do(func() {})
@@ -55,7 +55,7 @@ func withSide(t *testing.T, store state.Store, restored flow.Epoch, splits bool)
 
 // ready has a bundle open whose worker takes anything.
 func ready(o *stage) *bundle {
-	o.open = &bundle{try: &try{done: true, shards: make([]*shard, o.shards)}}
+	o.open = &bundle{attempt: &bundleAttempt{done: true, shards: make([]*shard, o.shards)}}
 	return o.open
 }
 
@@ -80,8 +80,8 @@ func TestKeysWaitForSides(t *testing.T) {
 	if late := o.Metrics.Late.Load(); b.elements != 1 || late != 0 {
 		t.Errorf("%d elements are in the bundle, %d late", b.elements, late)
 	}
-	if o.keys.input != at || o.passed != at.Time() {
-		t.Errorf("then timers are at %v, the watermark at %v", o.keys.input, o.passed)
+	if o.keys.input != at || o.outputWatermark != at.Time() {
+		t.Errorf("then timers are at %v, the watermark at %v", o.keys.input, o.outputWatermark)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestRestoredWaitsForSides(t *testing.T) {
 			timer := coder.Timer{Key: coder.AppendBytes(nil, []byte("k")), Windows: appendWindow(nil, window.Span(0, 1000)), Count: 1,
 				Fire: 5, Hold: 100, Pane: coder.NoPane}
 			ready(o)
-			o.keys.changed(0, coder.AppendTimer(nil, &timer))
+			o.keys.addTimerWrites(0, coder.AppendTimer(nil, &timer))
 			if err := o.keys.end(nil); err != nil {
 				t.Fatal(err)
 			}

@@ -21,7 +21,7 @@ import (
 const groupInline = 1 << 20
 
 // groupSeq makes group names unique within a process. The names also include the pid.
-var uniqueNames atomic.Uint64
+var groupSeq atomic.Uint64
 
 // largeGroup sends the values of a large group.
 type largeGroup struct {
@@ -35,11 +35,11 @@ type largeGroup struct {
 // add sends concatenated values.
 func (r *largeGroup) add(values []byte, count int32) error {
 	if r.name == "" {
-		r.name = fmt.Sprintf("%d-%d", os.Getpid(), uniqueNames.Add(1))
+		r.name = fmt.Sprintf("%d-%d", os.Getpid(), groupSeq.Add(1))
 	}
 	r.data = append(r.data, values...)
 	r.count += count
-	if len(r.data) < answerBytes {
+	if len(r.data) < responseBytes {
 		return nil
 	}
 	return r.flush()
@@ -80,7 +80,7 @@ type largeGroups struct {
 }
 
 // store stores some values of a group.
-func (r *largeGroups) keep(c Chunk) error {
+func (r *largeGroups) store(c Chunk) error {
 	r.file.Dir = spillfile.Dir{FS: r.o.Batch.FS, Path: r.o.Batch.Dir}
 	at, err := r.file.Append(c.Data)
 	if err != nil {
@@ -100,10 +100,10 @@ func (r *largeGroups) close() error {
 }
 
 // begin implements feature.
-func (r *largeGroups) begin(*try) {}
+func (r *largeGroups) begin(*bundleAttempt) {}
 
 // end deletes the groups that the bundle has used.
-func (r *largeGroups) end(*try) error {
+func (r *largeGroups) end(*bundleAttempt) error {
 	for _, name := range r.used {
 		delete(r.by, name)
 	}
@@ -124,7 +124,7 @@ func (r *largeGroups) feed(_, _ flow.Time) error { return nil }
 func (r *largeGroups) wake() flow.Time { return flow.MaxTime }
 
 // serve handles a request for the values of a group.
-func (r *largeGroups) answer(q *fnapi.StateCall) bool {
+func (r *largeGroups) serve(q *fnapi.StateCall) bool {
 	k, ok := q.Request.GetStateKey().GetType().(*fnpb.StateKey_Runner_)
 	if !ok {
 		return false

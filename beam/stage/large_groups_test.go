@@ -44,7 +44,7 @@ func TestLargeGroups(t *testing.T) {
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	g := &grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st, lazyGroups: true}
+	g := &groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st, lazyGroups: true}
 	for _, o := range []operator.Operator{newGrouper(g), newSorter(g)} {
 		var came []Chunk
 		open(t, o, memory.New(memory.Options{}), func(c Chunk) { came = append(came, c) })
@@ -73,15 +73,15 @@ func TestLargeGroups(t *testing.T) {
 		want := bytes.Repeat(coder.AppendBytes(nil, []byte(value)), many)
 
 		fs := vfs.NewMem()
-		s := newStage(&work{opt: opt, step: &translate.Step{Name: "stage"}, from: out, lazyGroups: true})
+		s := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "stage"}, from: out, lazyGroups: true})
 		s.Context = opContext(t)
 		s.Batch = operator.Batch{FS: fs, Dir: "work"}
-		whole := &groupAssembler{from: out, most: opt.Group}
+		whole := &groupAssembler{from: out, limit: opt.Group}
 		var joined []Chunk
 		open(t, whole, nil, func(c Chunk) { joined = append(joined, c) })
 		name := ""
 		for _, c := range came {
-			if len(c.Data) > groupInline+2*answerBytes {
+			if len(c.Data) > groupInline+2*responseBytes {
 				t.Errorf("%T: a chunk of %d bytes", o, len(c.Data))
 			}
 			if err := whole.Receive(&flow.Batch[Chunk]{Values: []Chunk{c}}); err != nil {
@@ -89,7 +89,7 @@ func TestLargeGroups(t *testing.T) {
 			}
 			switch {
 			case c.Values:
-				if err := s.largeGroups.keep(c); err != nil {
+				if err := s.largeGroups.store(c); err != nil {
 					t.Fatal(err)
 				}
 			case c.Rest != "":

@@ -58,7 +58,7 @@ func (c *listChange) clear(s span) {
 	}
 }
 
-func (c *listChange) gone(at int64) bool {
+func (c *listChange) isCleared(at int64) bool {
 	return slices.ContainsFunc(c.cleared, func(s span) bool { return s.has(at) })
 }
 
@@ -117,7 +117,7 @@ func (l *lists) read(o stateKey, window string, c *listChange, s span, token []b
 	}
 	var found firstEntries[int64]
 	l.at.Each(o.hash, o.key, func(k sortKey, data []byte) bool {
-		if k.Window == window && s.has(k.At) && (c == nil || !c.gone(k.At) && c.added[k.At] == nil) {
+		if k.Window == window && s.has(k.At) && (c == nil || !c.isCleared(k.At) && c.added[k.At] == nil) {
 			found.add(k.At, data)
 		}
 		return true
@@ -127,7 +127,7 @@ func (l *lists) read(o stateKey, window string, c *listChange, s span, token []b
 			if !s.has(at) {
 				continue
 			}
-			if base, ok := l.at.Get(o.hash, o.key, sortKey{window, at}); ok && !c.gone(at) {
+			if base, ok := l.at.Get(o.hash, o.key, sortKey{window, at}); ok && !c.isCleared(at) {
 				added = slices.Concat(base, added)
 			}
 			found.add(at, added)
@@ -146,7 +146,7 @@ func (l *lists) read(o stateKey, window string, c *listChange, s span, token []b
 // write applies a bundle's change, and reports whether it added entries.
 func (l *lists) write(o stateKey, window string, c *listChange) (more bool) {
 	if len(c.cleared) > 0 {
-		l.clear(o, window, c.gone)
+		l.clear(o, window, c.isCleared)
 	}
 	for at, data := range c.added {
 		k := sortKey{window, at}

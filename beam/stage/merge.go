@@ -13,11 +13,11 @@ import (
 type merger struct {
 	what string
 	step *translate.Merging
-	ask  func(input []byte) ([]byte, error)
+	call func(input []byte) ([]byte, error)
 }
 
 func newMerger(e *workerCall, step *translate.Merging, task operator.Task) *merger {
-	return &merger{what: e.what, step: step, ask: func(input []byte) ([]byte, error) { return e.run(task, input) }}
+	return &merger{what: e.what, step: step, call: func(input []byte) ([]byte, error) { return e.run(task, input) }}
 }
 
 // Merge merges the windows of one key. The request's nonce is empty, because each bundle has only one request.
@@ -27,7 +27,7 @@ func (m *merger) Merge(windows []window.Window) ([]window.Merged, error) {
 	for _, w := range windows {
 		in = appendWindow(in, w)
 	}
-	out, err := m.ask(in)
+	out, err := m.call(in)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func TestMerger(t *testing.T) {
 	answer := coder.AppendVarint(coder.AppendUnknownCount(list(slices.Clone(head), c)), 1)
 	answer = coder.AppendVarint(list(appendWindow(answer, all), a, b), 0)
 	var asked []byte
-	m := &merger{what: "merging", step: step, ask: func(in []byte) ([]byte, error) { asked = in; return answer, nil }}
+	m := &merger{what: "merging", step: step, call: func(in []byte) ([]byte, error) { asked = in; return answer, nil }}
 	got, err := m.Merge([]window.Window{a, b, c})
 	if want := fmt.Sprint([]window.Merged{{Into: all, From: []window.Window{a, b}}}); err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v, want %s", got, err, want)
@@ -55,7 +55,7 @@ func TestMerger(t *testing.T) {
 	}
 	for n := range answer {
 		answer := answer[:n]
-		m.ask = func([]byte) ([]byte, error) { return answer, nil }
+		m.call = func([]byte) ([]byte, error) { return answer, nil }
 		if got, err := m.Merge([]window.Window{a}); err == nil {
 			t.Errorf("%x is taken for %v", answer, got)
 		}

@@ -28,16 +28,16 @@ func (m *multimaps) open(s state.Store, d state.Descriptor) (err error) {
 // mapChange is a bundle's uncommitted change to a map: an optional clear, followed by changes to entries.
 type mapChange struct {
 	cleared bool
-	entries map[string]*change // by bag name
+	entries map[string]*bagChange // by bag name
 }
 
-func (c *mapChange) entry(name string) *change {
+func (c *mapChange) entry(name string) *bagChange {
 	e := c.entries[name]
 	if e == nil {
 		if c.entries == nil {
-			c.entries = map[string]*change{}
+			c.entries = map[string]*bagChange{}
 		}
-		e = &change{cleared: c.cleared}
+		e = &bagChange{cleared: c.cleared}
 		c.entries[name] = e
 	}
 	return e
@@ -50,11 +50,11 @@ func (c *mapChange) clear() {
 }
 
 // windowPrefix returns the prefix of the names of a window's bags.
-func within(window string) string { return asString(coder.AppendBytes(nil, asBytes(window))) }
+func windowPrefix(window string) string { return asString(coder.AppendBytes(nil, asBytes(window))) }
 
 // read is bags.read for the values of one map key.
 func (m *multimaps) read(o stateKey, name string, c *mapChange, token []byte) (data, next []byte, err error) {
-	var e *change
+	var e *bagChange
 	if c != nil {
 		if e = c.entries[name]; e == nil && c.cleared {
 			return nil, nil, nil
@@ -70,7 +70,7 @@ func (m *multimaps) keys(o stateKey, window string, c *mapChange, token []byte) 
 		data = append(data, e.data...)
 	}
 	if more {
-		next = behind(keys[len(keys)-1].key)
+		next = tokenAfter(keys[len(keys)-1].key)
 	}
 	return data, next
 }
@@ -79,16 +79,16 @@ func (m *multimaps) keys(o stateKey, window string, c *mapChange, token []byte) 
 func (m *multimaps) entries(o stateKey, window string, c *mapChange, value *coder.Coder, token []byte) (data, next []byte, err error) {
 	keys, more := m.list(o, window, c, token)
 	for i, e := range keys {
-		if len(data) >= answerBytes {
-			return data, behind(keys[i-1].key), nil
+		if len(data) >= responseBytes {
+			return data, tokenAfter(keys[i-1].key), nil
 		}
 		data = append(data, e.data...)
-		if data, err = m.values(data, o, within(window)+e.key, c, value); err != nil {
+		if data, err = m.values(data, o, windowPrefix(window)+e.key, c, value); err != nil {
 			return nil, nil, err
 		}
 	}
 	if more {
-		next = behind(keys[len(keys)-1].key)
+		next = tokenAfter(keys[len(keys)-1].key)
 	}
 	return data, next, nil
 }
@@ -127,12 +127,12 @@ const maxValues = 256 << 20
 
 // tokenAfter returns the continuation token that resumes after key. It has a prefix, because a key may be empty but a
 // token may not.
-func behind(key string) []byte { return append([]byte{1}, key...) }
+func tokenAfter(key string) []byte { return append([]byte{1}, key...) }
 
 // list returns a map's keys after a continuation token in byte order, as many as fit into a response, and whether more
 // remain.
 func (m *multimaps) list(o stateKey, window string, c *mapChange, token []byte) (keys []entry[string], more bool) {
-	prefix := within(window)
+	prefix := windowPrefix(window)
 	var found firstEntries[string]
 	add := func(name string) {
 		if key := name[len(prefix):]; len(token) == 0 || key > asString(token[1:]) {
@@ -159,12 +159,12 @@ func (m *multimaps) list(o stateKey, window string, c *mapChange, token []byte) 
 }
 
 // write applies a bundle's change, and reports whether it added a map key.
-func (m *multimaps) write(o stateKey, window string, c *mapChange, whole bool) (more bool) {
+func (m *multimaps) write(o stateKey, window string, c *mapChange, keepTokens bool) (more bool) {
 	if c.cleared {
 		m.clear(o, window)
 	}
 	for name, e := range c.entries {
-		switch was, is := m.bags.write(o, name, e, whole); {
+		switch was, is := m.bags.write(o, name, e, keepTokens); {
 		case was && !is:
 			m.index.Put(o.hash, o.key, strings.Clone(name), true)
 			more = true
@@ -177,7 +177,7 @@ func (m *multimaps) write(o stateKey, window string, c *mapChange, whole bool) (
 
 // clear removes a window's map.
 func (m *multimaps) clear(o stateKey, window string) {
-	prefix := within(window)
+	prefix := windowPrefix(window)
 	var names []string
 	m.index.Each(o.hash, o.key, func(name string, _ bool) bool {
 		if strings.HasPrefix(name, prefix) {

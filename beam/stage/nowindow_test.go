@@ -23,9 +23,9 @@ func TestNoWindow(t *testing.T) {
 	for _, order := range []string{"-", "a", "-ab--c-", "a-b", "--", "ab-"} {
 		opt := &Options{Metrics: NewJobMetrics(100)}
 		opt.EnsureDefaults()
-		o := newStage(&work{opt: opt, step: &translate.Step{Name: "assign", Outputs: []string{"out"}}, coders: []*coder.Coder{in.Windowed}})
+		o := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "assign", Outputs: []string{"out"}}, coders: []*coder.Coder{in.Windowed}})
 		o.Context = opContext(t)
-		s := &shard{t: &try{o: o, of: o.work}, chunkers: []chunker{{coder: in.Windowed}}}
+		s := &shard{t: &bundleAttempt{o: o, spec: o.stageSpec}, chunkers: []chunker{{coder: in.Windowed}}}
 		var all, want, got []byte
 		for _, v := range order {
 			if v == '-' {

@@ -9,14 +9,14 @@ import (
 
 // oneSplit is the enumerator of a source with a single split, which is assigned once.
 type oneSplit struct {
-	id    string
-	dealt bool
+	id       string
+	assigned bool
 }
 
 func (e *oneSplit) Discover(context.Context) (operator.Discovery, error) {
 	d := operator.Discovery{Done: true}
-	if !e.dealt {
-		e.dealt = true
+	if !e.assigned {
+		e.assigned = true
 		d.Splits = []operator.Split{{ID: e.id, Size: 1}}
 	}
 	return d, nil
@@ -25,7 +25,7 @@ func (e *oneSplit) Discover(context.Context) (operator.Discovery, error) {
 func (*oneSplit) Finished([]string) {}
 
 func (e *oneSplit) Snapshot() ([]byte, error) {
-	if e.dealt {
+	if e.assigned {
 		return []byte{1}, nil
 	}
 	return []byte{0}, nil
@@ -35,7 +35,7 @@ func (e *oneSplit) Restore(data []byte) error {
 	if len(data) != 1 || data[0] > 1 {
 		return fmt.Errorf("stage: the state of a single-split source is %x, and must be one byte, 0 or 1", data)
 	}
-	e.dealt = data[0] == 1
+	e.assigned = data[0] == 1
 	return nil
 }
 

@@ -67,7 +67,7 @@ func (b *builder) panes(s *translate.Step, p *sidePort) graph.Edge {
 		Outputs: []graph.Output{{Name: in.Name, Type: keyedType, Impl: operator.EdgeOf[Keyed]()}},
 		Impl:    &operator.Impl{New: func() operator.Operator { return &keyless{from: p.from} }},
 	})
-	g := &grouping{opt: b.opt, step: s, from: p.from, strategy: p.strategy}
+	g := &groupSpec{opt: b.opt, step: s, from: p.from, strategy: p.strategy}
 	group := b.add(&graph.Operator{
 		Name: p.from.Name + "/panes", Kind: "group",
 		Inputs: []graph.Input{{Name: in.Name, Type: keyedType,

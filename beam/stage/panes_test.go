@@ -29,7 +29,7 @@ func TestSidePanes(t *testing.T) {
 		p := &sidePort{from: c, strategy: st, whole: true, panes: st.Early()}
 		opt := &Options{}
 		opt.EnsureDefaults()
-		o := newStage(&work{opt: opt, step: &translate.Step{Name: "stage"}, from: c, sides: []*sidePort{p}})
+		o := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "stage"}, from: c, sides: []*sidePort{p}})
 		o.Context = opContext(t)
 		o.Context.State, o.Context.Task = memory.New(memory.Options{}), &task{}
 		if err := o.sides.open(o.Context); err != nil {
@@ -37,7 +37,7 @@ func TestSidePanes(t *testing.T) {
 		}
 		passed := 0
 		o.sides.next = func(c Chunk) error { passed += int(c.Count); return nil }
-		group := newGrouper(&grouping{opt: opt, step: &translate.Step{Name: "panes"}, from: c, strategy: st})
+		group := newGrouper(&groupSpec{opt: opt, step: &translate.Step{Name: "panes"}, from: c, strategy: st})
 		log := newSideLog(p, 0)
 		var said []Chunk
 		open(t, log, memory.New(memory.Options{}), func(c Chunk) { said = append(said, c) })

@@ -30,7 +30,7 @@ type residuals struct {
 	due   *state.Timers[uint64, struct{}]
 	holds window.Holds
 	// untruncated counts the residuals that are not truncated.
-	fresh int
+	untruncated int
 }
 
 var hashOf = func() func(uint64) flow.Hash {
@@ -64,7 +64,7 @@ func (r *residuals) count(x *residual, n int) {
 		r.holds.Remove(at)
 	}
 	if !x.Truncated {
-		r.fresh += n
+		r.untruncated += n
 	}
 }
 
@@ -99,7 +99,7 @@ func (r *residuals) next(now flow.Time) (x residual, ok bool) {
 func (r *residuals) len() int { return r.cells.Len() }
 
 // makeAllDue makes all residuals due now.
-func (r *residuals) hurry(now flow.Time) {
+func (r *residuals) makeAllDue(now flow.Time) {
 	type entry struct {
 		h  flow.Hash
 		k  uint64

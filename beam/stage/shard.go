@@ -20,7 +20,7 @@ const maxShards = 32
 // because a DoFn spends most of its time waiting for state responses, and concurrent requests are much cheaper than
 // sequential ones.
 type shard struct {
-	t *try
+	t *bundleAttempt
 	b *fnapi.Bundle
 
 	// These fields belong to the task's goroutine.
@@ -33,9 +33,9 @@ type shard struct {
 func shardOf(h flow.Hash, n int) int { return int(uint32(h) % uint32(n)) }
 
 // begin starts shard i on a worker. It fails if the worker has ended.
-func (t *try) begin(i int, w *fnapi.Worker, d *fnapi.Descriptor) error {
+func (t *bundleAttempt) begin(i int, w *fnapi.Worker, d *fnapi.Descriptor) error {
 	s := &shard{t: t}
-	for _, c := range t.of.coders {
+	for _, c := range t.spec.coders {
 		s.chunkers = append(s.chunkers, chunker{coder: c})
 	}
 	for _, f := range t.o.step.Stage.Timers {
@@ -55,11 +55,11 @@ func (t *try) begin(i int, w *fnapi.Worker, d *fnapi.Descriptor) error {
 }
 
 // shard returns shard i, and starts it if necessary. It returns nil if the attempt has ended without that shard.
-func (t *try) shard(i int) *shard {
+func (t *bundleAttempt) shard(i int) *shard {
 	if s := t.shards[i]; s != nil || t.done {
 		return s
 	}
-	d, err := t.of.descriptor()
+	d, err := t.spec.descriptor()
 	if err == nil {
 		err = t.begin(i, t.w, d)
 	}
@@ -71,7 +71,7 @@ func (t *try) shard(i int) *shard {
 }
 
 // fail fails the attempt, and abandons all its running shards.
-func (t *try) fail(err error) {
+func (t *bundleAttempt) fail(err error) {
 	t.done = t.running == 0
 	if t.err != nil {
 		return
@@ -79,13 +79,13 @@ func (t *try) fail(err error) {
 	t.err = err
 	for _, s := range t.shards {
 		if s != nil && s.result == nil {
-			s.b.Abandon(errOther)
+			s.b.Abandon(errSiblingFailed)
 		}
 	}
 }
 
 // errSiblingFailed is the cause when a shard is abandoned because another has failed.
-var errOther = errors.New("another part of the bundle has failed")
+var errSiblingFailed = errors.New("another part of the bundle has failed")
 
 // ended handles the end of a shard.
 func (s *shard) ended(r *fnapi.Result, err error) {
@@ -98,7 +98,7 @@ func (s *shard) ended(r *fnapi.Result, err error) {
 	switch {
 	case err == nil:
 		t.done = t.running == 0
-	case errors.Is(err, errOther):
+	case errors.Is(err, errSiblingFailed):
 		t.done = t.running == 0
 	default:
 		t.fail(err)
@@ -140,7 +140,7 @@ func (s *shard) dropped() []*pipepb.MonitoringInfo {
 
 // Output implements fnapi.Sink.
 func (s *shard) Output(transform string, c *fnapi.Chunk) {
-	outlet, ok := s.t.of.outlets[transform]
+	outlet, ok := s.t.spec.outlets[transform]
 	if !ok {
 		panic(fmt.Sprintf("stage: output of %q, which is not in the descriptor", transform))
 	}
@@ -159,19 +159,19 @@ func (s *shard) Timers(transform, family string, c *fnapi.Chunk) {
 }
 
 // maxDeferredWrites limits the bytes of state writes that are acknowledged before the task has handled them.
-const maxQuiet = 1 << 20
+const maxDeferredWrites = 1 << 20
 
 // State implements fnapi.Sink. A write is acknowledged immediately, and handled with the next event, because the worker
 // blocks until it has the response. This is safe because the worker's later requests are queued after the write.
 func (s *shard) State(q *fnapi.StateCall) {
-	e := event{shard: s, asked: q}
+	e := event{shard: s, request: q}
 	switch r := q.Request; {
 	case r.GetAppend() != nil:
-		e.quiet = len(r.GetAppend().GetData()) + 256
+		e.deferredBytes = len(r.GetAppend().GetData()) + 256
 	case r.GetClear() != nil:
-		e.quiet = 256
+		e.deferredBytes = 256
 	}
-	if s.t.put(e) && e.quiet > 0 {
+	if s.t.put(e) && e.deferredBytes > 0 {
 		if q.Request.GetClear() != nil {
 			q.Reply(cleared)
 		} else {
@@ -181,10 +181,10 @@ func (s *shard) State(q *fnapi.StateCall) {
 }
 
 // Resume implements fnapi.Sink.
-func (s *shard) Room() { s.t.put(event{shard: s, room: true}) }
+func (s *shard) Resume() { s.t.put(event{shard: s, resume: true}) }
 
 // Spill implements fnapi.Sink.
-func (s *shard) Aside() { s.t.putAside() }
+func (s *shard) Spill() { s.t.spillQueue() }
 
 // Done implements fnapi.Sink.
 func (s *shard) Done(r *fnapi.Result, err error) {

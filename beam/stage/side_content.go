@@ -8,7 +8,7 @@ import (
 
 // responseBytes is the target size of a state response for a side input, user state or a large group. SDKs require
 // whole elements in each response.
-const answerBytes = 256 << 10
+const responseBytes = 256 << 10
 
 // sideContent is the materialized content of a side input, by encoded window.
 type sideContent struct {
@@ -36,7 +36,7 @@ type pages struct{ all [][]byte }
 // add appends a value. It does not preallocate pages, because there may be many keys.
 func (p *pages) add(value []byte) {
 	n := len(p.all)
-	if n == 0 || len(p.all[n-1])+len(value) > answerBytes && len(p.all[n-1]) > 0 {
+	if n == 0 || len(p.all[n-1])+len(value) > responseBytes && len(p.all[n-1]) > 0 {
 		p.all = append(p.all, append([]byte(nil), value...))
 		return
 	}
@@ -53,20 +53,20 @@ func (p *pages) page(token []byte) (data, next []byte, err error) {
 }
 
 // pageOf decodes a continuation token as a page number, and checks it against the number of pages.
-func pageOf(token []byte, many int) (int, error) {
+func pageOf(token []byte, pageCount int) (int, error) {
 	if len(token) == 0 {
 		return 0, nil
 	}
 	v, l, err := coder.Varint(token)
-	if err != nil || l != len(token) || v < 0 || v > int64(many) {
+	if err != nil || l != len(token) || v < 0 || v > int64(pageCount) {
 		return 0, fmt.Errorf("the continuation token %x was not issued by this runner", token)
 	}
 	return int(v), nil
 }
 
 // pageToken is the inverse of pageOf. It returns nil after the last page.
-func pageToken(n, many int) []byte {
-	if n >= many {
+func pageToken(n, pageCount int) []byte {
+	if n >= pageCount {
 		return nil
 	}
 	return coder.AppendVarint(nil, int64(n))

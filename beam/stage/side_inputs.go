@@ -39,10 +39,10 @@ func sidePorts(plan *translate.Plan, s *translate.Step) (ports []*sidePort, err 
 			c := plan.Collections[side.Collection]
 			st, err := strategyOf(c)
 			if err != nil {
-				return nil, refuse(s, c.Windowing.GetWindowFn().GetUrn(), "its side input %q: %v", side.Local, err)
+				return nil, reject(s, c.Windowing.GetWindowFn().GetUrn(), "its side input %q: %v", side.Local, err)
 			}
 			if u := st.Fn.URN; !c.Bounded && (!st.Fn.Native() || u == urn.SessionWindows) {
-				return nil, refuse(s, u, "its side input %q is unbounded, and the runner cannot map an element to one of its windows: "+
+				return nil, reject(s, u, "its side input %q is unbounded, and the runner cannot map an element to one of its windows: "+
 					"give the side input global, fixed or sliding windows", side.Local)
 			}
 			at = len(ports)
@@ -83,11 +83,11 @@ func (b *builder) side(s *translate.Step, p *sidePort) graph.Input {
 type sideInputs struct {
 	o *stage
 	// next receives the elements whose side inputs are ready.
-	next    func(Chunk) error
-	inputs  []*sideInput
-	by      map[sideName]*sideInput
-	waiting windowBuffers
-	header  coder.Header
+	next       func(Chunk) error
+	inputs     []*sideInput
+	by         map[sideName]*sideInput
+	pushedBack windowBuffers
+	header     coder.Header
 	// readyWindows caches the encoded windows of the last ready element, if readyKnown is set. It saves a check for
 	// each element.
 	readyWindows []byte
@@ -105,8 +105,8 @@ type sideInput struct {
 	sideContent
 	s *sideInputs
 	// watermark is the side input's watermark.
-	at     window.Time
-	header coder.Header
+	watermark window.Time
+	header    coder.Header
 }
 
 func newSides(o *stage) *sideInputs {
@@ -115,8 +115,8 @@ func newSides(o *stage) *sideInputs {
 	if o.keys != nil {
 		s.next = o.keys.ready
 	}
-	for _, p := range o.work.sides {
-		in := &sideInput{sidePort: p, s: s, at: window.MinTime, sideContent: sideContent{name: p.from.Name, whole: p.whole, windows: map[string]*windowContent{}}}
+	for _, p := range o.stageSpec.sides {
+		in := &sideInput{sidePort: p, s: s, watermark: window.MinTime, sideContent: sideContent{name: p.from.Name, whole: p.whole, windows: map[string]*windowContent{}}}
 		if p.byKey {
 			in.values = p.from.Value
 		}
@@ -133,18 +133,18 @@ func (s *sideInputs) open(ctx *operator.Context) error {
 		return nil
 	}
 	s.restored = ctx.Restored != 0
-	return s.waiting.open(ctx, "waiting")
+	return s.pushedBack.open(ctx, "waiting")
 }
 
 // replaying reports whether a side input is still being replayed after a restart. Its sideLog sends all stored elements
 // before the first watermark. Until then timers and residuals must wait, because they may read content from before the
 // restart.
-func (s *sideInputs) behind() bool {
+func (s *sideInputs) replaying() bool {
 	if s == nil || !s.restored {
 		return false
 	}
 	s.restored = slices.ContainsFunc(s.inputs, func(in *sideInput) bool {
-		return in.at == window.MinTime && !(in.panes && len(in.windows) > 0)
+		return in.watermark == window.MinTime && !(in.panes && len(in.windows) > 0)
 	})
 	return s.restored
 }
@@ -188,7 +188,7 @@ func (in *sideInput) take(data []byte) error {
 			if err != nil {
 				return fmt.Errorf("side input %q: window of an element: %w", in.name, err)
 			}
-			if in.at > w.Last() {
+			if in.watermark > w.Last() {
 				// The element is late, and the open bundle may already have read the window.
 				if err := in.s.o.finish(); err != nil {
 					return err
@@ -205,7 +205,7 @@ func (in *sideInput) take(data []byte) error {
 
 // advance sets a side input's watermark, and releases the elements that waited for it.
 func (s *sideInputs) advance(p flow.Port, t flow.Time) error {
-	s.inputs[p-1].at = coder.MillisOf(t)
+	s.inputs[p-1].watermark = coder.MillisOf(t)
 	return s.release()
 }
 
@@ -214,13 +214,13 @@ func (s *sideInputs) release() error {
 	if s.o.batchMode {
 		return nil
 	}
-	for _, w := range s.waiting.windows(s.ready) {
+	for _, w := range s.pushedBack.windows(s.ready) {
 		// Drop the buffer last: it holds the watermark, and so the side input windows, until all its elements are in a
 		// bundle.
-		if err := s.waiting.read(w, s.next); err != nil {
+		if err := s.pushedBack.read(w, s.next); err != nil {
 			return err
 		}
-		s.waiting.drop(w)
+		s.pushedBack.drop(w)
 	}
 	if s.o.open == nil {
 		s.sweep()
@@ -232,12 +232,12 @@ func (s *sideInputs) release() error {
 // ready reports whether all side inputs are ready for the main input window w.
 func (s *sideInputs) ready(w window.Window) bool {
 	for _, in := range s.inputs {
-		if in.at == window.MaxTime {
+		if in.watermark == window.MaxTime {
 			continue
 		}
 		// If Beam defines no side input window, wait for the side input to end. The worker reports the error on access.
 		v, err := in.strategy.Fn.SideWindow(w)
-		if err != nil || in.at <= v.Last() && !(in.panes && in.has(v)) {
+		if err != nil || in.watermark <= v.Last() && !(in.panes && in.has(v)) {
 			return false
 		}
 	}
@@ -245,7 +245,7 @@ func (s *sideInputs) ready(w window.Window) bool {
 }
 
 // evicted reports whether a side input window that the main input window w needs has been evicted.
-func (s *sideInputs) gone(w window.Window) bool {
+func (s *sideInputs) evicted(w window.Window) bool {
 	for _, in := range s.inputs {
 		if in.global() {
 			continue
@@ -258,13 +258,13 @@ func (s *sideInputs) gone(w window.Window) bool {
 }
 
 // allReady reports whether all side inputs are ready for every window.
-func (s *sideInputs) whole() bool {
-	return s.o.batchMode || !slices.ContainsFunc(s.inputs, func(in *sideInput) bool { return in.at < window.MaxTime || !in.global() })
+func (s *sideInputs) allReady() bool {
+	return s.o.batchMode || !slices.ContainsFunc(s.inputs, func(in *sideInput) bool { return in.watermark < window.MaxTime || !in.global() })
 }
 
 // admit returns the elements of a chunk whose side inputs are ready, and pushes back the others.
 func (s *sideInputs) admit(c Chunk) (Chunk, error) {
-	if s.whole() {
+	if s.allReady() {
 		return c, nil
 	}
 	main := s.o.from.Windowed
@@ -285,7 +285,7 @@ func (s *sideInputs) admit(c Chunk) (Chunk, error) {
 			out = out.with(c, from, at)
 			continue
 		}
-		ready, err := s.sort(e, head)
+		ready, err := s.admitElement(e, head)
 		if err != nil {
 			return out, err
 		}
@@ -312,7 +312,7 @@ func (out Chunk) with(c Chunk, from, to int) Chunk {
 
 // admitElement reports whether an element is ready in all its windows. Otherwise it explodes the windows, and
 // processes, pushes back or drops the element separately in each.
-func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
+func (s *sideInputs) admitElement(e []byte, head int) (ready bool, err error) {
 	own := s.o.from.Windowed.Part(1)
 	windows := s.header.Windows
 	ready = true
@@ -322,19 +322,19 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 			return false, fmt.Errorf("collection %q: window of an element: %w", s.o.from.Name, err)
 		}
 		windows = windows[n:]
-		ready = ready && s.ready(w) && !s.gone(w)
+		ready = ready && s.ready(w) && !s.evicted(w)
 	}
 	if ready {
 		return true, nil
 	}
-	group := s.waiting.first
+	group := s.pushedBack.first
 	if s.o.keys != nil {
 		// Buffer the element in its key's key group, so that it follows the key on rescaling.
 		key, _, _, err := s.o.from.Value.Split(e[head:])
 		if err != nil {
 			return false, fmt.Errorf("collection %q: key of an element: %w", s.o.from.Name, err)
 		}
-		group = flow.KeyGroupOf(keyHash(string(key)), s.waiting.groups.many)
+		group = flow.KeyGroupOf(keyHash(string(key)), s.pushedBack.groups.total)
 	}
 	h := s.header
 	h.Count = 1
@@ -347,12 +347,12 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 		h.Windows, windows = windows[:n], windows[n:]
 		alone := append(coder.AppendHeader(nil, &h), e[head:]...)
 		switch {
-		case s.gone(w):
+		case s.evicted(w):
 			s.o.Metrics.Late.Add(1)
 		case s.ready(w):
 			err = s.next(Chunk{Data: alone, Count: 1})
 		default:
-			s.waiting.add(group, w, alone, 1, h.Time)
+			s.pushedBack.add(group, w, alone, 1, h.Time)
 		}
 		if err != nil {
 			return false, err
@@ -363,12 +363,12 @@ func (s *sideInputs) sort(e []byte, head int) (ready bool, err error) {
 
 // sweep evicts the side input windows that no future or pushed-back element can read.
 func (s *sideInputs) sweep() {
-	now := min(coder.MillisOf(s.o.held), s.waiting.hold())
+	now := min(coder.MillisOf(s.o.inputWatermark), s.pushedBack.hold())
 	if s.o.splittable != nil {
 		now = min(now, coder.MillisOf(s.o.splittable.hold())) // residuals still read their side inputs
 	}
 	if s.o.keys != nil {
-		now = min(now, coder.MillisOf(s.o.passed)) // so do timers, which fire before the output watermark advances
+		now = min(now, coder.MillisOf(s.o.outputWatermark)) // so do timers, which fire before the output watermark advances
 	}
 	if s.o.batchMode || now <= s.swept {
 		return
@@ -389,13 +389,13 @@ func (s *sideInputs) sweep() {
 }
 
 // begin implements feature.
-func (s *sideInputs) begin(*try) {}
+func (s *sideInputs) begin(*bundleAttempt) {}
 
 // end implements feature.
-func (s *sideInputs) end(*try) error { s.sweep(); return nil }
+func (s *sideInputs) end(*bundleAttempt) error { s.sweep(); return nil }
 
 // hold implements feature.
-func (s *sideInputs) hold() flow.Time { return s.waiting.hold().Time() }
+func (s *sideInputs) hold() flow.Time { return s.pushedBack.hold().Time() }
 
 // feed implements feature.
 func (s *sideInputs) feed(_, _ flow.Time) error { return nil }
@@ -404,7 +404,7 @@ func (s *sideInputs) feed(_, _ flow.Time) error { return nil }
 func (s *sideInputs) wake() flow.Time { return flow.MaxTime }
 
 // serve implements feature.
-func (s *sideInputs) answer(q *fnapi.StateCall) bool {
+func (s *sideInputs) serve(q *fnapi.StateCall) bool {
 	r := s.reply(q.Request)
 	if r != nil {
 		q.Reply(r)

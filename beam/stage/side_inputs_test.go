@@ -20,7 +20,7 @@ import (
 	"github.com/weirflow/weir/state/memory"
 )
 
-// sideRig is a stage with side inputs, each behind its log, and what has passed it.
+// sideRig is a stage with side inputs, each downstream of its sideLog, and its output.
 type sideRig struct {
 	t      *rapid.T
 	main   *translate.Collection
@@ -36,7 +36,7 @@ type sideRig struct {
 
 // start starts all operators, with what their stores have.
 func (r *sideRig) start(epoch flow.Epoch) {
-	w := &work{opt: &Options{}, step: &translate.Step{Name: "stage"}, from: r.main, sides: r.ports}
+	w := &stageSpec{opt: &Options{}, step: &translate.Step{Name: "stage"}, from: r.main, sides: r.ports}
 	w.opt.EnsureDefaults()
 	r.stage = newStage(w)
 	r.stage.Context = r.context(r.stage, r.stores[0], epoch)
@@ -160,7 +160,7 @@ func shownElements(t rapid.TB, c *translate.Collection, data []byte) (all []show
 }
 
 // Each element of the main input passes once, sees all that there is of its side inputs, and is
-// not behind the watermark; whatever comes first, and wherever the job starts again.
+// not before the watermark; whatever comes first, and wherever the job starts again.
 func TestSidesWait(t *testing.T) {
 	strategies := []*pipepb.WindowingStrategy{global, fixed, sliding,
 		strategy(urn.FixedWindows, &pipepb.FixedWindowsPayload{Size: durationpb.New(3e9)}, nil)}
@@ -238,8 +238,8 @@ func TestSidesWait(t *testing.T) {
 		if fmt.Sprint(sent) != fmt.Sprint(r.passed) {
 			t.Fatalf("sent %v, passed %v", sent, r.passed)
 		}
-		if r.top != flow.MaxTime || r.stage.sides.waiting.pages.Len() > 0 {
-			t.Fatalf("in the end the watermark is %v, and %d pages are left", r.top, r.stage.sides.waiting.pages.Len())
+		if r.top != flow.MaxTime || r.stage.sides.pushedBack.pages.Len() > 0 {
+			t.Fatalf("in the end the watermark is %v, and %d pages are left", r.top, r.stage.sides.pushedBack.pages.Len())
 		}
 	})
 }
@@ -274,11 +274,11 @@ func TestSideAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &sidePort{from: c, strategy: st, names: []sideName{{"t", "in"}, {"u", "in"}}, whole: true, byKey: true}
-	w := &work{opt: &Options{}, step: &translate.Step{Name: "stage"}, from: c, sides: []*sidePort{p}}
+	w := &stageSpec{opt: &Options{}, step: &translate.Step{Name: "stage"}, from: c, sides: []*sidePort{p}}
 	o := newBatchStage(w)
 	o.Context = opContext(t)
 	in := o.sides.inputs[0]
-	big := strings.Repeat("v", answerBytes/2-10)
+	big := strings.Repeat("v", responseBytes/2-10)
 	for i := range 9 {
 		if err := in.take(element(st, window.Time(i/8*1000), fmt.Sprint(i%3), big)); err != nil {
 			t.Fatal(err)
@@ -293,7 +293,7 @@ func TestSideAnswers(t *testing.T) {
 				t.Fatal(r.GetError())
 			}
 			n += len(r.GetGet().GetData())
-			if len(r.GetGet().GetData()) > answerBytes {
+			if len(r.GetGet().GetData()) > responseBytes {
 				t.Errorf("an answer of %d bytes", len(r.GetGet().GetData()))
 			}
 			token = r.GetGet().GetContinuationToken()

@@ -25,18 +25,18 @@ type sideLog struct {
 	from *sidePort
 	// retention is how long after its end a window may still be read: by late elements, or by elements that wait for a
 	// later window of another side input.
-	later  window.Time
-	out    operator.Output[Chunk]
-	header coder.Header
+	retention window.Time
+	out       operator.Output[Chunk]
+	header    coder.Header
 	// chunks stores the forwarded chunks, each under the end of its latest window.
 	chunks windowBuffers
 	replay bool
 	// watermark is the watermark of port 1.
-	at window.Time
+	watermark window.Time
 }
 
 func newSideLog(p *sidePort, later window.Time) *sideLog {
-	return &sideLog{from: p, later: later, at: window.MinTime}
+	return &sideLog{from: p, retention: later, watermark: window.MinTime}
 }
 
 func (o *sideLog) Inlet(p flow.Port) any {
@@ -84,7 +84,7 @@ func (o *sideLog) Receive(b *flow.Batch[Chunk]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for _, c := range b.Values {
 		if o.from.panes {
-			if err := o.keepPanes(c.Data); err != nil {
+			if err := o.storePanes(c.Data); err != nil {
 				return err
 			}
 			continue
@@ -99,7 +99,7 @@ func (o *sideLog) Receive(b *flow.Batch[Chunk]) error {
 }
 
 // storePanes stores the latest pane of each window.
-func (o *sideLog) keepPanes(data []byte) error {
+func (o *sideLog) storePanes(data []byte) error {
 	for len(data) > 0 {
 		x, n, err := o.from.readPane(data, &o.header)
 		if err != nil {
@@ -150,13 +150,13 @@ func (o *sideLog) AsideFirst() bool { return false }
 
 // AsideWatermark records the watermark of the reading stage's inputs.
 func (o *sideLog) AsideWatermark(_ flow.Port, t flow.Time) error {
-	o.at = coder.MillisOf(t)
+	o.watermark = coder.MillisOf(t)
 	return nil
 }
 
 // Barrier evicts the windows that can no longer be read.
 func (o *sideLog) Barrier(flow.Barrier) ([]byte, error) {
-	for _, w := range o.chunks.windows(func(w window.Window) bool { return w.Last().Plus(o.later) < o.at }) {
+	for _, w := range o.chunks.windows(func(w window.Window) bool { return w.Last().Plus(o.retention) < o.watermark }) {
 		o.chunks.drop(w)
 	}
 	return nil, nil
@@ -185,8 +185,8 @@ func (o *clock) Receive(b *flow.Batch[Chunk]) error {
 	return nil
 }
 
-// addSideLogs routes a stage's side inputs through sideLogs. ins are all its input ports, the main input first.
-func (b *builder) logged(s *translate.Step, ports []*sidePort, ins []graph.Input) {
+// addSideLogs routes a stage's side inputs through a sideLog each. ins are all its input ports, the main input first.
+func (b *builder) addSideLogs(s *translate.Step, ports []*sidePort, ins []graph.Input) {
 	main := b.plan.Collections[s.Inputs[0]]
 	var clocks []graph.Edge
 	later := window.Time(0)

@@ -58,7 +58,7 @@ func (q *sortedInput) hold() flow.Time {
 }
 
 // sendSorted puts into the bundle the elements that no other element or timer can still precede.
-func (k *keys) sendSorted() (some bool, err error) {
+func (k *keyedState) sendSorted() (some bool, err error) {
 	upTo := k.input.Time()
 	if upTo == flow.MinTime {
 		return false, nil
@@ -84,7 +84,7 @@ func (k *keys) sendSorted() (some bool, err error) {
 }
 
 // eventTime returns the DoFn's event time for the input watermark at.
-func (k *keys) time(at flow.Time) coder.Millis {
+func (k *keyedState) eventTime(at flow.Time) coder.Millis {
 	m := coder.MillisOf(at)
 	if k.sorted != nil && m > coder.MinMillis && m < coder.MaxMillis {
 		m = m.Plus(-k.strategy.Lateness)

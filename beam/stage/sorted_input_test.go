@@ -32,7 +32,7 @@ func TestSortedInput(t *testing.T) {
 		last := map[string]window.Time{}
 		feed := func(to flow.Time) {
 			for {
-				b := &bundle{try: &try{done: true, shards: make([]*shard, k.o.shards)}}
+				b := &bundle{attempt: &bundleAttempt{done: true, shards: make([]*shard, k.o.shards)}}
 				k.o.open = b
 				if err := k.feed(to, 0); err != nil {
 					r.Fatal(err)

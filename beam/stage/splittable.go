@@ -14,8 +14,8 @@ import (
 // The range of the delay before a barrier asks the worker to split the open bundle. The request is repeated with
 // backoff, because the worker may be at a point where it cannot split.
 const (
-	splitWait     = 100 * time.Millisecond
-	splitWaitMost = 5 * time.Second
+	splitWait    = 100 * time.Millisecond
+	maxSplitWait = 5 * time.Second
 )
 
 // splittable is the feature of a stage whose first transform is a splittable DoFn.
@@ -33,29 +33,29 @@ type splittable struct {
 	source    string // the id of the data source transform
 	residuals residuals
 	// draining says that the job is being drained, so restrictions are truncated before they are processed.
-	stopping bool
+	draining bool
 
 	// The state of the open bundle:
-	closed   bool // its input is closed
-	last     bool // its restrictions have been truncated
-	asked    bool // a split request is outstanding
-	ended    *event
-	returned returned
-	later    []delayed // the residuals of a successful attempt
+	closed           bool // its input is closed
+	inputTruncated   bool // its restrictions have been truncated
+	splitPending     bool // a split request is outstanding
+	ended            *event
+	splits           splitResults
+	pendingResiduals []delayed // the residuals of a successful attempt
 }
 
 func (s *splittable) open(ctx *operator.Context) error { return s.residuals.open(ctx) }
 
 // begin implements feature.
-func (s *splittable) begin(*try) {
-	s.asked = false
+func (s *splittable) begin(*bundleAttempt) {
+	s.splitPending = false
 	s.ended = nil
-	s.returned = newReturned()
-	s.later = nil
+	s.splits = newSplitResults()
+	s.pendingResiduals = nil
 }
 
 // serve implements feature.
-func (s *splittable) answer(*fnapi.StateCall) bool { return false }
+func (s *splittable) serve(*fnapi.StateCall) bool { return false }
 
 // hold implements feature.
 func (s *splittable) hold() flow.Time { return s.residuals.holds.Bound(coder.MaxMillis).Time() }
@@ -72,12 +72,12 @@ func (s *splittable) wake() flow.Time {
 }
 
 // end stores the bundle's residuals.
-func (s *splittable) end(*try) error {
-	for _, d := range s.later {
+func (s *splittable) end(*bundleAttempt) error {
+	for _, d := range s.pendingResiduals {
 		s.residuals.add(d.residual, d.due)
 	}
 	s.closed = false
-	s.later = nil
+	s.pendingResiduals = nil
 	return nil
 }
 
@@ -90,8 +90,8 @@ func (s *splittable) receive(c Chunk) error {
 			return err
 		}
 	}
-	if !s.stopping && (o.open == nil || !s.closed) {
-		return s.take(o.work, c)
+	if !s.draining && (o.open == nil || !s.closed) {
+		return s.take(o.stageSpec, c)
 	}
 	_, hold, err := earliest(o.from.Windowed, c.Data)
 	if err != nil {
@@ -104,10 +104,10 @@ func (s *splittable) receive(c Chunk) error {
 }
 
 // take puts a chunk into the bundle, and closes the bundle's input when it is full.
-func (s *splittable) take(of *work, c Chunk) error {
+func (s *splittable) take(of *stageSpec, c Chunk) error {
 	o := s.o
 	if o.open == nil {
-		s.last = s.stopping && of == o.work
+		s.inputTruncated = s.draining && of == o.stageSpec
 		if err := o.begin(of); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (s *splittable) take(of *work, c Chunk) error {
 	if err := o.put(piece{data: c.Data}, int(c.Count)); err != nil {
 		return err
 	}
-	if r.try.done || r.elements >= o.opt.BundleElements || r.bytes >= o.opt.BundleBytes {
+	if r.attempt.done || r.elements >= o.opt.BundleElements || r.bytes >= o.opt.BundleBytes {
 		s.close()
 	}
 	return s.step() // the attempt may have ended during backpressure
@@ -128,7 +128,7 @@ func (s *splittable) close() {
 		return
 	}
 	s.closed = true
-	for _, t := range s.o.open.try.shards {
+	for _, t := range s.o.open.attempt.shards {
 		t.b.CloseInput()
 	}
 }
@@ -136,13 +136,13 @@ func (s *splittable) close() {
 // step commits or retries the open bundle if its attempt has ended.
 func (s *splittable) step() error {
 	o := s.o
-	for o.open != nil && o.open.try.done && !o.busy && !o.sending {
+	for o.open != nil && o.open.attempt.done && !o.busy && !o.sending {
 		r := o.open
-		if r.try.err == nil {
-			if err := o.endWell(r); err != nil {
+		if r.attempt.err == nil {
+			if err := o.commit(r); err != nil {
 				return err
 			}
-			return o.settle()
+			return o.afterBundle()
 		}
 		o.busy = true
 		err := o.retry(r)
@@ -169,7 +169,7 @@ func (s *splittable) tick(now flow.Time) error {
 		return nil
 	}
 	s.close()
-	if o.step.Stage.Unbounded && o.open.of == o.work {
+	if o.step.Stage.Unbounded && o.open.spec == o.stageSpec {
 		// Checkpoint the bundle, to emit its output and advance the watermark.
 		s.split()
 		o.Task.WakeAt(o, now.Add(o.opt.BundleAge))
@@ -180,18 +180,18 @@ func (s *splittable) tick(now flow.Time) error {
 // resume starts a bundle of the due residuals, if there are any.
 func (s *splittable) resume(now flow.Time) error {
 	o := s.o
-	for !s.closed && !o.sides.behind() {
+	for !s.closed && !o.sides.replaying() {
 		x, ok := s.residuals.next(now)
 		if !ok {
 			break
 		}
-		of := o.work
-		if s.stopping && !x.Truncated {
+		of := o.stageSpec
+		if s.draining && !x.Truncated {
 			if of = s.truncate(&x); of == nil {
 				continue
 			}
 		}
-		if o.open != nil && o.open.of != of {
+		if o.open != nil && o.open.spec != of {
 			s.residuals.add(x, now)
 			break
 		}
@@ -202,30 +202,30 @@ func (s *splittable) resume(now flow.Time) error {
 	if o.open != nil {
 		return nil
 	}
-	return o.settle() // the residuals that held the watermark may be gone
+	return o.afterBundle() // the residuals that held the watermark may be gone
 }
 
 // split asks the worker to checkpoint: to return all unprocessed work.
 func (s *splittable) split() {
 	r := s.o.open
-	t := r.try
-	if s.asked || t.done {
+	t := r.attempt
+	if s.splitPending || t.done {
 		return
 	}
-	s.asked = true
+	s.splitPending = true
 	want := map[string]*fnpb.ProcessBundleSplitRequest_DesiredSplit{s.source: {EstimatedInputElements: int64(r.elements)}}
 	t.shards[0].b.Split(want, func(r *fnpb.ProcessBundleSplitResponse, err error) {
-		t.put(event{split: true, returned: r, err: err})
+		t.put(event{split: true, splitResponse: r, err: err})
 	})
 }
 
 // onSplitResponse handles a split response. The bundle may have ended before it arrived.
-func (s *splittable) answered(r *bundle, t *try, e *event) {
-	s.asked = false
+func (s *splittable) onSplitResponse(r *bundle, t *bundleAttempt, e *event) {
+	s.splitPending = false
 	if e.err != nil {
 		// The worker cannot split now. If the bundle has failed, its final response says so.
 		s.o.Log.Debug("a worker could not split a bundle", "stage", s.o.step.Name, "error", e.err)
-	} else if err := s.returned.split(e.returned, s.source); err != nil {
+	} else if err := s.splits.split(e.splitResponse, s.source); err != nil {
 		t.fail(err)
 	}
 	if last := s.ended; last != nil {
@@ -236,31 +236,31 @@ func (s *splittable) answered(r *bundle, t *try, e *event) {
 
 // check computes the residuals of a successful attempt.
 func (s *splittable) check(r *bundle, res *fnapi.Result) (err error) {
-	if r.of != s.o.work {
+	if r.spec != s.o.stageSpec {
 		return s.truncated(r, res)
 	}
-	if err := s.returned.ended(res, s.source); err != nil {
+	if err := s.splits.ended(res, s.source); err != nil {
 		return err
 	}
-	s.later, err = s.returned.residuals(r.input, s.o.from.Windowed, s.o.step.Stage.Splittable, s.o.Task.Now())
-	for i := range s.later {
-		s.later[i].Truncated = s.last
+	s.pendingResiduals, err = s.splits.residuals(r.input, s.o.from.Windowed, s.o.step.Stage.Splittable, s.o.Task.Now())
+	for i := range s.pendingResiduals {
+		s.pendingResiduals[i].Truncated = s.inputTruncated
 	}
 	return err
 }
 
 // await waits for the bundle to end, as a barrier requires, and requests splits until it does.
-func (s *splittable) await(t *try) error {
+func (s *splittable) await(t *bundleAttempt) error {
 	o := s.o
-	if o.batchMode || t.of != o.work {
+	if o.batchMode || t.spec != o.stageSpec {
 		return o.wait(func() bool { return t.done })
 	}
-	for after := splitWait; !t.done; after = min(2*after, splitWaitMost) {
+	for after := splitWait; !t.done; after = min(2*after, maxSplitWait) {
 		late := false
 		timer := time.AfterFunc(after, func() {
 			o.Task.Mail(func() error { late = true; return nil })
 		})
-		err := o.wait(func() bool { return t.done || late && !s.asked })
+		err := o.wait(func() bool { return t.done || late && !s.splitPending })
 		timer.Stop()
 		if err != nil {
 			return err

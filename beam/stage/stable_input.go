@@ -17,10 +17,10 @@ type stableInput struct {
 	out    operator.Output[Chunk]
 	chunks windowBuffers
 	// uncommitted has the buffers of checkpoints that have not completed. open is the number of the current buffer.
-	sealed []epochBuffer
-	open   int64
+	uncommitted []epochBuffer
+	open        int64
 	// input and output are the watermarks.
-	at, told flow.Time
+	input, output flow.Time
 }
 
 type epochBuffer struct {
@@ -36,11 +36,11 @@ func (b *builder) stableInput(s *translate.Step, c *translate.Collection) *trans
 	o := b.add(&graph.Operator{
 		Name: s.Name + "/stable input", Kind: "stable input", Inputs: []graph.Input{b.input(c)}, Outputs: []graph.Output{chunks(c.Name)},
 		NoChain: true, // see builder.run
-		Impl:    &operator.Impl{New: func() operator.Operator { return &stableInput{at: flow.MinTime, told: flow.MinTime} }},
+		Impl:    &operator.Impl{New: func() operator.Operator { return &stableInput{input: flow.MinTime, output: flow.MinTime} }},
 	})
 	held := *c
 	held.ID = c.ID + "/stable for " + s.Name
-	b.leave(o, []string{held.ID}, graph.Forward)
+	b.setProducer(o, []string{held.ID}, graph.Forward)
 	return &held
 }
 
@@ -55,10 +55,10 @@ func (o *stableInput) Open(ctx *operator.Context) error {
 		return err
 	}
 	for _, w := range o.chunks.windows(func(window.Window) bool { return true }) {
-		o.sealed = append(o.sealed, epochBuffer{ctx.Restored, w}) // they were restored from a completed checkpoint
+		o.uncommitted = append(o.uncommitted, epochBuffer{ctx.Restored, w}) // they were restored from a completed checkpoint
 		o.open = max(o.open, int64(w.Start)+1)
 	}
-	if len(o.sealed) > 0 {
+	if len(o.uncommitted) > 0 {
 		ctx.Task.WakeAt(o, ctx.Task.Now())
 	}
 	return nil
@@ -71,26 +71,26 @@ func (o *stableInput) ProcessingTime(flow.Time) error { return o.Committed(o.Res
 func (o *stableInput) Receive(b *flow.Batch[Chunk]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	for _, c := range b.Values {
-		o.chunks.add(o.chunks.first, epochWindow(o.open), c.Data, c.Count, coder.MillisOf(o.at))
+		o.chunks.add(o.chunks.first, epochWindow(o.open), c.Data, c.Count, coder.MillisOf(o.input))
 	}
 	return nil
 }
 
 // Watermark holds the watermark back for buffered elements.
 func (o *stableInput) Watermark(t flow.Time) (flow.Time, error) {
-	o.at = t
-	return o.passed(), nil
+	o.input = t
+	return o.outputWatermark(), nil
 }
 
-func (o *stableInput) passed() flow.Time {
-	o.told = max(o.told, min(o.at, o.chunks.hold().Time()))
-	return o.told
+func (o *stableInput) outputWatermark() flow.Time {
+	o.output = max(o.output, min(o.input, o.chunks.hold().Time()))
+	return o.output
 }
 
 // Barrier assigns the current buffer to the barrier's checkpoint.
 func (o *stableInput) Barrier(b flow.Barrier) ([]byte, error) {
 	if w := epochWindow(o.open); o.chunks.buffers[w] != nil {
-		o.sealed = append(o.sealed, epochBuffer{b.Epoch, w})
+		o.uncommitted = append(o.uncommitted, epochBuffer{b.Epoch, w})
 		o.open++
 	}
 	return nil, nil
@@ -100,7 +100,7 @@ func (o *stableInput) Barrier(b flow.Barrier) ([]byte, error) {
 func (o *stableInput) Committed(e flow.Epoch) error {
 	done := 0
 	var b flow.Batch[Chunk]
-	for _, p := range o.sealed {
+	for _, p := range o.uncommitted {
 		if p.epoch > e {
 			break
 		}
@@ -117,8 +117,8 @@ func (o *stableInput) Committed(e flow.Epoch) error {
 	if done == 0 {
 		return nil
 	}
-	o.sealed = append(o.sealed[:0], o.sealed[done:]...)
-	return o.Task.Advance(o, o.passed())
+	o.uncommitted = append(o.uncommitted[:0], o.uncommitted[done:]...)
+	return o.Task.Advance(o, o.outputWatermark())
 }
 
 // Holding reports whether elements await a checkpoint, in which case the task must not finish.

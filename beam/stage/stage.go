@@ -16,7 +16,7 @@ import (
 )
 
 // stageSpec is the configuration that all subtasks of a stage share.
-type work struct {
+type stageSpec struct {
 	opt        *Options
 	id         flow.OperatorID
 	step       *translate.Step
@@ -33,7 +33,7 @@ type work struct {
 	// splits says that the first transform is a splittable DoFn. truncate is the spec of the bundle that truncates its
 	// restrictions, or nil if the SDK cannot truncate.
 	splits   bool
-	truncate *work
+	truncate *stageSpec
 	// testClock says that a TestStream drives the job's clock.
 	testClock bool
 
@@ -44,7 +44,7 @@ type work struct {
 
 // descriptor returns the stage's bundle descriptor. It is built lazily, because the services' address is not known when
 // a graph is only inspected.
-func (w *work) descriptor() (*fnapi.Descriptor, error) {
+func (w *stageSpec) descriptor() (*fnapi.Descriptor, error) {
 	w.once.Do(func() {
 		d := w.bundle.Descriptor(string(w.id), w.opt.Workers.services.Endpoint())
 		w.desc, w.err = fnapi.NewDescriptor(w.step.Name, d)
@@ -59,25 +59,25 @@ func (w *work) descriptor() (*fnapi.Descriptor, error) {
 // bundle's output does not become late. See bundle for retries.
 type stage struct {
 	operator.Base
-	*work
-	outs  []operator.Output[Chunk]
-	parts []part
+	*stageSpec
+	outs     []operator.Output[Chunk]
+	features []feature
 	// sides, keys and splittable are also in features. Each is nil if the stage lacks that feature.
 	sides       *sideInputs
 	largeGroups *largeGroups // also a feature; nil if groups arrive whole
-	keys        *keys
+	keys        *keyedState
 	splittable  *splittable
 	// open is the open bundle, or nil.
 	open *bundle
 	// busy says that a call is waiting for the worker, so nested calls from the mailbox must not end the bundle.
 	busy bool
 	// outputWatermark is the last emitted watermark. inputWatermark may be ahead of it while a bundle is open.
-	passed, held flow.Time
-	ended        bool // all input has ended
+	outputWatermark, inputWatermark flow.Time
+	ended                           bool // all input has ended
 	// clockFrozen says that a TestStream drives the job's clock and has not released it, so processing-time timers wait
 	// for it. clockSeen says that a barrier has carried the TestStream's time; the next barrier without a time releases
 	// the clock.
-	clockStands, clockStood bool
+	clockFrozen, clockSeen bool
 	// sending says that output is being sent downstream. Meanwhile the worker's events stay in the queue, where their
 	// bytes count against its budget.
 	sending       bool
@@ -89,29 +89,29 @@ type stage struct {
 	batchMode bool
 }
 
-func newStage(w *work) *stage {
-	o := &stage{work: w, outs: make([]operator.Output[Chunk], len(w.coders)), passed: flow.MinTime, held: flow.MinTime, clockStands: w.testClock, counts: epochMetrics{all: w.opt.Metrics}}
+func newStage(w *stageSpec) *stage {
+	o := &stage{stageSpec: w, outs: make([]operator.Output[Chunk], len(w.coders)), outputWatermark: flow.MinTime, inputWatermark: flow.MinTime, clockFrozen: w.testClock, counts: epochMetrics{all: w.opt.Metrics}}
 	if w.strategy != nil {
-		o.keys = newKeys(o)
-		o.parts = append(o.parts, o.keys)
+		o.keys = newKeyedState(o)
+		o.features = append(o.features, o.keys)
 	}
 	if w.splits {
 		o.splittable = &splittable{o: o, source: w.bundle.Source}
-		o.parts = append(o.parts, o.splittable)
+		o.features = append(o.features, o.splittable)
 	}
 	if len(w.sides) > 0 {
 		o.sides = newSides(o)
-		o.parts = append(o.parts, o.sides)
+		o.features = append(o.features, o.sides)
 	}
 	if w.lazyGroups {
 		o.largeGroups = &largeGroups{o: o}
-		o.parts = append(o.parts, o.largeGroups)
+		o.features = append(o.features, o.largeGroups)
 	}
 	return o
 }
 
 // newBatchStage returns a stage for batch mode.
-func newBatchStage(w *work) *stage {
+func newBatchStage(w *stageSpec) *stage {
 	o := newStage(w)
 	o.batchMode = true
 	return o
@@ -153,7 +153,7 @@ func (o *stage) Open(ctx *operator.Context) error {
 	for i := range o.outs {
 		o.outs[i].Metrics = ctx.Metrics
 	}
-	o.mail = func() error { return o.blamed(o.handleMail()) }
+	o.mail = func() error { return o.attribute(o.handleMail()) }
 	if err := o.Base.Open(ctx); err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (o *stage) Receive(b *flow.Batch[Chunk]) error {
 	for i := range b.Values {
 		c := b.Values[i]
 		if c.Values {
-			if err := o.largeGroups.keep(c); err != nil {
+			if err := o.largeGroups.store(c); err != nil {
 				return err
 			}
 			continue
@@ -219,7 +219,7 @@ func (o *stage) take(p piece, count int) error {
 	if err := o.put(p, count); err != nil {
 		return err
 	}
-	if r := o.open; r.try.done || r.elements >= o.opt.BundleElements || r.bytes >= o.opt.BundleBytes {
+	if r := o.open; r.attempt.done || r.elements >= o.opt.BundleElements || r.bytes >= o.opt.BundleBytes {
 		return o.finish()
 	}
 	return nil
@@ -228,7 +228,7 @@ func (o *stage) take(p piece, count int) error {
 // put puts a piece into the open bundle, and opens one if necessary.
 func (o *stage) put(p piece, count int) error {
 	if o.open == nil {
-		if err := o.begin(o.work); err != nil {
+		if err := o.begin(o.stageSpec); err != nil {
 			return err
 		}
 	}
@@ -236,29 +236,29 @@ func (o *stage) put(p piece, count int) error {
 	r.input = append(r.input, p)
 	r.elements += count
 	r.bytes += len(p.data)
-	return o.send(r.try, p)
+	return o.send(r.attempt, p)
 }
 
 // Watermark holds t back while a bundle is open, because the bundle's output may be earlier than t.
 func (o *stage) Watermark(t flow.Time) (flow.Time, error) {
-	o.held = t
+	o.inputWatermark = t
 	if o.open != nil && (t != flow.MaxTime || o.splittable != nil) {
-		return o.passed, nil
+		return o.outputWatermark, nil
 	}
 	err := o.finish()
-	return o.passed, err
+	return o.outputWatermark, err
 }
 
 // advanceWatermark advances the output watermark as far as the features' holds allow. It never decreases.
-func (o *stage) pass() error {
-	t := o.held
-	for _, p := range o.parts {
+func (o *stage) advanceWatermark() error {
+	t := o.inputWatermark
+	for _, p := range o.features {
 		t = min(t, p.hold())
 	}
-	if t <= o.passed {
+	if t <= o.outputWatermark {
 		return nil
 	}
-	o.passed = t
+	o.outputWatermark = t
 	return o.Task.Advance(o, t)
 }
 
@@ -300,10 +300,10 @@ func (o *stage) next() flow.Time {
 	if o.open != nil {
 		at = o.open.started.Add(o.opt.BundleAge)
 	}
-	if o.sides.behind() {
+	if o.sides.replaying() {
 		return at // timers and residuals wait for the replay
 	}
-	for _, p := range o.parts {
+	for _, p := range o.features {
 		at = min(at, p.wake())
 	}
 	return at
@@ -311,8 +311,8 @@ func (o *stage) next() flow.Time {
 
 // Barrier ends the bundle, so that nothing is in flight in a checkpoint.
 func (o *stage) Barrier(b flow.Barrier) ([]byte, error) {
-	o.clockStood = o.clockStood || b.Clock != 0
-	o.clockStands = o.testClock && (b.Clock != 0 || !o.clockStood)
+	o.clockSeen = o.clockSeen || b.Clock != 0
+	o.clockFrozen = o.testClock && (b.Clock != 0 || !o.clockSeen)
 	if err := o.finish(); err != nil {
 		return nil, err
 	}
@@ -353,7 +353,7 @@ func (o *stage) finalize(e flow.Epoch) {
 // Close abandons the open bundle.
 func (o *stage) Close() (err error) {
 	if o.open != nil {
-		err = o.open.try.abandon(fmt.Errorf("stage %q: its task has ended", o.step.Name))
+		err = o.open.attempt.abandon(fmt.Errorf("stage %q: its task has ended", o.step.Name))
 		o.open = nil
 	}
 	if o.largeGroups != nil {
@@ -364,7 +364,7 @@ func (o *stage) Close() (err error) {
 
 // attribute adds this operator to an error from the mailbox. Such an error does not pass through the operator chain,
 // which would otherwise do so.
-func (o *stage) blamed(err error) error {
+func (o *stage) attribute(err error) error {
 	if err == nil {
 		return nil
 	}

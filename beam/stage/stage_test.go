@@ -284,7 +284,7 @@ func TestGroups(t *testing.T) {
 			}
 			opt := &Options{}
 			opt.EnsureDefaults()
-			g := &grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
+			g := &groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
 			rapid.Check(t, func(r *rapid.T) {
 				var streamed, sorted []byte
 				store := memory.New(memory.Options{})
@@ -344,7 +344,7 @@ func TestGroupTooLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &grouping{opt: &Options{Group: 100}, step: &translate.Step{Name: "my group"}, from: in, strategy: st}
+	g := &groupSpec{opt: &Options{Group: 100}, step: &translate.Step{Name: "my group"}, from: in, strategy: st}
 	for _, o := range []operator.Operator{newGrouper(g), newSorter(g)} {
 		open(t, o, memory.New(memory.Options{}), func(Chunk) { t.Error("a chunk leaves") })
 		e := element(st, 0, "k", strings.Repeat("v", 40))
@@ -384,7 +384,7 @@ func TestTriggers(t *testing.T) {
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	g := &grouping{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
+	g := &groupSpec{opt: opt, step: &translate.Step{Name: "group"}, from: in, strategy: st}
 	var out []byte
 	leaves := func(want ...string) {
 		t.Helper()
@@ -430,7 +430,7 @@ func TestTriggers(t *testing.T) {
 	}
 	store = reopen(t, store)
 	start()
-	watermark(100, 100) // what comes first after a restart is behind
+	watermark(100, 100) // the first watermark after a restart is lower
 	watermark(600, 300)
 	if k.wake != window.Time(5).Time() {
 		t.Errorf("to be woken at %v after the restart", k.wake)

@@ -30,7 +30,7 @@ type testStream struct {
 
 // testEvent is an event: records, or an advance of the clock.
 type testEvent struct {
-	plays   []testRecord
+	records []testRecord
 	advance coder.Millis
 }
 
@@ -63,9 +63,9 @@ func (b *builder) testStream(s *translate.Step) error {
 			Name: s.Name + "/" + strconv.Itoa(i), Kind: "output", Parallelism: 1,
 			Inputs:  []graph.Input{{Type: testRecordType, Edges: []graph.Edge{{From: src.ID}}}},
 			Outputs: []graph.Output{chunks(b.plan.Collections[c].Name)},
-			Impl:    &operator.Impl{New: func() operator.Operator { return &testOutput{output: int32(i), passed: flow.MinTime} }},
+			Impl:    &operator.Impl{New: func() operator.Operator { return &testOutput{output: int32(i), watermark: flow.MinTime} }},
 		})
-		b.leave(o, []string{c}, graph.Rebalance)
+		b.setProducer(o, []string{c}, graph.Rebalance)
 	}
 	return nil
 }
@@ -80,11 +80,11 @@ func eventOf(e *pipepb.TestStreamPayload_Event, output func(tag string) int) tes
 	switch e := e.GetEvent().(type) {
 	case *pipepb.TestStreamPayload_Event_ElementEvent:
 		if at := output(e.ElementEvent.GetTag()); at >= 0 {
-			return testEvent{plays: elementsOf(int32(at), e.ElementEvent.GetElements())}
+			return testEvent{records: elementsOf(int32(at), e.ElementEvent.GetElements())}
 		}
 	case *pipepb.TestStreamPayload_Event_WatermarkEvent:
 		if at := output(e.WatermarkEvent.GetTag()); at >= 0 {
-			return testEvent{plays: []testRecord{{Output: int32(at), Watermark: coder.Millis(e.WatermarkEvent.GetNewWatermark()).Time()}}}
+			return testEvent{records: []testRecord{{Output: int32(at), Watermark: coder.Millis(e.WatermarkEvent.GetNewWatermark()).Time()}}}
 		}
 	case *pipepb.TestStreamPayload_Event_ProcessingTimeEvent:
 		return testEvent{advance: coder.Millis(max(0, e.ProcessingTimeEvent.GetAdvanceDuration()))}
@@ -93,18 +93,18 @@ func eventOf(e *pipepb.TestStreamPayload_Event, output func(tag string) int) tes
 }
 
 // elementsOf encodes elements in the global window, in chunks.
-func elementsOf(output int32, all []*pipepb.TestStreamPayload_TimestampedElement) (plays []testRecord) {
+func elementsOf(output int32, all []*pipepb.TestStreamPayload_TimestampedElement) (records []testRecord) {
 	p := testRecord{Output: output}
 	for i, e := range all {
 		h := coder.Header{Time: coder.Millis(e.GetTimestamp()), Count: 1, Pane: coder.NoPane}
 		p.Data = append(coder.AppendHeader(p.Data, &h), e.GetEncodedElement()...)
 		p.Count++
 		if i == len(all)-1 || p.Count == chunkCount || len(p.Data) >= chunkBytes {
-			plays = append(plays, p)
+			records = append(records, p)
 			p = testRecord{Output: output}
 		}
 	}
-	return plays
+	return records
 }
 
 // Info implements operator.Source.
@@ -117,9 +117,9 @@ func (*testStream) Enumerator() (operator.Enumerator, error) { return &oneSplit{
 
 // Reader implements operator.Source.
 func (t *testStream) Reader(ctx *operator.ReaderContext) (operator.Reader[testRecord], error) {
-	r := &testReader{script: &listedEvents{t.events}, now: ctx.Now, marks: make([]flow.Time, t.outputs)}
+	r := &testReader{eventSource: &listedEvents{t.events}, now: ctx.Now, marks: make([]flow.Time, t.outputs)}
 	if t.service != "" {
-		r.script = askEvents(ctx, t)
+		r.eventSource = newServedEvents(ctx, t)
 	}
 	return r, nil
 }
@@ -130,10 +130,10 @@ const testSplit = "events"
 // testOutput is the operator for one output of a TestStream.
 type testOutput struct {
 	operator.Base
-	output int32
-	passed flow.Time
-	out    operator.Output[Chunk]
-	batch  flow.Batch[Chunk]
+	output    int32
+	watermark flow.Time
+	out       operator.Output[Chunk]
+	batch     flow.Batch[Chunk]
 }
 
 func (o *testOutput) Inlet(flow.Port) any { return o }
@@ -159,8 +159,8 @@ func (o *testOutput) Receive(b *flow.Batch[testRecord]) error {
 		if err := o.flush(); err != nil {
 			return err
 		}
-		o.passed = max(o.passed, p.Watermark)
-		if err := o.Task.Advance(o, o.passed); err != nil {
+		o.watermark = max(o.watermark, p.Watermark)
+		if err := o.Task.Advance(o, o.watermark); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (o *testOutput) flush() error {
 // Watermark returns the watermark that the events have set, until the source ends.
 func (o *testOutput) Watermark(t flow.Time) (flow.Time, error) {
 	if t == flow.MaxTime {
-		o.passed = t
+		o.watermark = t
 	}
-	return o.passed, nil
+	return o.watermark, nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // eventSource supplies the events of a TestStream.
-type script interface {
+type eventSource interface {
 	// next returns the next event. ok is false if it is not available yet, and over is true if there are no more.
 	next() (e testEvent, over, ok bool, err error)
 	close()
@@ -34,7 +34,7 @@ func (*listedEvents) close() {}
 // testReader plays the events. After the last one it advances all outputs to the final watermark, and then releases the
 // clock, so that remaining processing-time timers can fire.
 type testReader struct {
-	script
+	eventSource
 	now func() flow.Time
 	has bool
 	// played counts the events played, including the final watermark. The first skip events were played before a
@@ -43,13 +43,13 @@ type testReader struct {
 	// started is the clock's initial time, or 0 before the first read.
 	started, clock coder.Millis
 	marks          []flow.Time // by output
-	told           bool        // the clock has been frozen, and the initial watermarks sent
+	initialised    bool        // the clock has been frozen, and the initial watermarks sent
 	ended          bool        // the last event was played
-	freed          bool        // the clock has been released
+	released       bool        // the clock has been released
 }
 
 // maxClock is the latest time of the clock. It leaves headroom, so that delays can still be added to it.
-const farthest = coder.MaxMillis / 2
+const maxClock = coder.MaxMillis / 2
 
 func (r *testReader) Add(s operator.Split) error {
 	if s.ID != testSplit {
@@ -74,7 +74,7 @@ func (r *testReader) Add(s operator.Split) error {
 }
 
 // step consumes the next event, if it is available.
-func (r *testReader) step() (plays []testRecord, ok bool, err error) {
+func (r *testReader) step() (records []testRecord, ok bool, err error) {
 	e, over, ok, err := r.next()
 	if err != nil || !ok {
 		return nil, false, err
@@ -84,13 +84,13 @@ func (r *testReader) step() (plays []testRecord, ok bool, err error) {
 		r.ended = true
 		return r.watermarks(flow.MaxTime), true, nil
 	}
-	r.clock = min(r.clock.Plus(e.advance), farthest)
-	for _, p := range e.plays {
+	r.clock = min(r.clock.Plus(e.advance), maxClock)
+	for _, p := range e.records {
 		if p.Count == 0 {
 			r.marks[p.Output] = max(r.marks[p.Output], p.Watermark)
 		}
 	}
-	return e.plays, true, nil
+	return e.records, true, nil
 }
 
 // watermarks returns a watermark record for each output, raised to at least least.
@@ -116,21 +116,21 @@ func (r *testReader) Read(into *operator.Records[testRecord], _ int) (operator.S
 		}
 	}
 	switch {
-	case !r.told:
-		r.told = true
+	case !r.initialised:
+		r.initialised = true
 		if r.started == 0 {
 			r.started = coder.MillisOf(r.now())
 			r.clock = r.started
 		}
 		into.Values = append(into.Values, r.watermarks(flow.MinTime)...)
 	case !r.ended:
-		plays, ok, err := r.step()
+		records, ok, err := r.step()
 		if err != nil || !ok {
 			return operator.WaitForWake, err
 		}
-		into.Values = append(into.Values, plays...)
-	case !r.freed:
-		r.freed = true
+		into.Values = append(into.Values, records...)
+	case !r.released:
+		r.released = true
 		return operator.Settled(0), nil
 	default:
 		r.has, into.Done = false, true

@@ -17,7 +17,7 @@ import (
 )
 
 // eventsMethod is the RPC with which a TestStreamService streams its events, always from the first.
-const eventsOf = "/org.apache.beam.model.interactive.v1.TestStreamService/Events"
+const eventsMethod = "/org.apache.beam.model.interactive.v1.TestStreamService/Events"
 
 // servedEvents supplies events from a TestStreamService, such as that of Python's interactive runner. The RPC starts on
 // first use. Only a few events are buffered; flow control holds back the others.
@@ -33,7 +33,7 @@ type servedEvents struct {
 	err    error          // valid once events is closed
 }
 
-func askEvents(ctx *operator.ReaderContext, t *testStream) *servedEvents {
+func newServedEvents(ctx *operator.ReaderContext, t *testStream) *servedEvents {
 	s := &servedEvents{t: t, wake: ctx.Wake, events: make(chan testEvent, 16)}
 	s.ctx, s.end = context.WithCancel(ctx.Context)
 	return s
@@ -71,7 +71,7 @@ func (s *servedEvents) stream() error {
 		return err
 	}
 	defer func() { _ = conn.Close() }() // All events have arrived, or the error is already known.
-	stream, err := conn.NewStream(s.ctx, &grpc.StreamDesc{ServerStreams: true}, eventsOf, grpc.MaxCallRecvMsgSize(elementBytes))
+	stream, err := conn.NewStream(s.ctx, &grpc.StreamDesc{ServerStreams: true}, eventsMethod, grpc.MaxCallRecvMsgSize(elementBytes))
 	if err != nil {
 		return err
 	}

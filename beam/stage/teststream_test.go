@@ -20,9 +20,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// TestTestStreamGoesOn reads events, and goes on from each position: the clock is where it was,
+// TestTestStreamResumes reads events, and resumes from each position: the clock is where it was,
 // outputs hear of their watermarks once more, and the events that are left follow.
-func TestTestStreamGoesOn(t *testing.T) {
+func TestTestStreamResumes(t *testing.T) {
 	element := &pipepb.TestStreamPayload_TimestampedElement{EncodedElement: []byte("e"), Timestamp: 1}
 	src := &testStream{outputs: 2, step: &translate.Step{Outputs: []string{"a", "b"}, Tags: map[string]string{"a": "a", "b": "b", "nobody reads it": "c"}}}
 	for _, e := range []*pipepb.TestStreamPayload_Event{
@@ -72,7 +72,7 @@ func TestTestStreamGoesOn(t *testing.T) {
 	}
 	const mark = "1970-01-01T00:00:00.005Z"
 	const zero = "1970-01-01T00:00:00Z"
-	far := farthest.Time()
+	far := maxClock.Time()
 	want := []string{
 		"1000000: 0 0 min 1 0 min", "1000000: 1 0 " + mark, "1007000:", "1007000: 0 2 " + zero, "1007000:",
 		fmt.Sprintf("%d:", far), fmt.Sprintf("%d: 0 0 max 1 0 max", far), "0:",
@@ -178,7 +178,7 @@ func TestTestStreamService(t *testing.T) {
 	if err != nil || len(marks) != many+2 || marks[many] != coder.Millis(many-1).Time() || marks[many+1] != flow.MaxTime {
 		t.Errorf("%v, %v", marks, err)
 	}
-	if got, want := <-asked, eventsOf+" \x0a\x03out"; got != want {
+	if got, want := <-asked, eventsMethod+" \x0a\x03out"; got != want {
 		t.Errorf("asked %q, want %q", got, want)
 	}
 	marks, err = read(binary.AppendUvarint(binary.AppendVarint(nil, 5), many-1))

@@ -15,9 +15,9 @@ type timers struct {
 	set                 *state.Cells[string, timerName, timer]
 	event, clock, holds *state.Timers[string, timerName]
 	// nextRound replaces clock for timers that are set while those in clock are being drained: see drain.
-	late    *state.Timers[string, timerName]
-	hurried bool
-	rounds  int
+	nextRound *state.Timers[string, timerName]
+	draining  bool
+	rounds    int
 }
 
 type timerName struct {
@@ -39,14 +39,14 @@ type timer struct {
 
 // noOutput is the Out of a timer whose output timestamp is beyond the maximum timestamp, which is how the Java SDK
 // marks a timer that may not emit output. It is not a whole millisecond, so no Beam timestamp equals it.
-const silent = flow.MaxTime - 1
+const noOutput = flow.MaxTime - 1
 
 // newTimer converts a timer that a worker has set in a window. An event-time timer fires no later than the window's
 // expiry. It needs no hold if its output timestamp is its firing time, because it fires before the watermark advances.
 func newTimer(t *coder.Timer, w liveWindow, clock bool) timer {
 	v := timer{At: t.Fire.Time(), Clock: clock, Out: t.Hold.Time(), Hold: flow.MaxTime, Pane: coder.AppendPane(nil, &t.Pane)}
 	if t.Hold > coder.MaxMillis {
-		v.Out = silent
+		v.Out = noOutput
 	}
 	switch {
 	case clock:
@@ -71,7 +71,7 @@ func (t *timers) open(s state.Store, op flow.OperatorID) (err error) {
 		}
 		return q
 	}
-	t.event, t.clock, t.holds, t.late = queue("event timers"), queue("processing timers"), queue("holds"), queue("late processing timers")
+	t.event, t.clock, t.holds, t.nextRound = queue("event timers"), queue("processing timers"), queue("holds"), queue("late processing timers")
 	return err
 }
 
@@ -80,8 +80,8 @@ func (t *timers) queue(v *timer) *state.Timers[string, timerName] {
 	switch {
 	case !v.Clock:
 		return t.event
-	case t.hurried:
-		return t.late
+	case t.draining:
+		return t.nextRound
 	}
 	return t.clock
 }
@@ -104,7 +104,7 @@ func (t *timers) put(o stateKey, n timerName, v timer) {
 
 func (t *timers) unqueue(o stateKey, n timerName, v timer) {
 	t.queue(&v).Delete(o.hash, o.key, n, v.At)
-	if v.Clock && t.hurried {
+	if v.Clock && t.draining {
 		t.clock.Delete(o.hash, o.key, n, v.At)
 	}
 	if v.Hold != flow.MaxTime {
@@ -122,7 +122,7 @@ func (t *timers) remove(o stateKey, n timerName) {
 }
 
 // take removes and returns a timer whose name was popped from its queue.
-func (t *timers) taken(o stateKey, n timerName) timer {
+func (t *timers) take(o stateKey, n timerName) timer {
 	set := t.set.Find(o.hash, o.key, n)
 	if set == nil {
 		panic(fmt.Sprintf("stage: a timer %q of family %q is due and not set", n.Tag, n.Family))
@@ -143,22 +143,22 @@ const maxRounds = 10
 // infinity to fire any timers" in SparkExecutableStageFunction; processPendingProcessingTimeTimers in DoFnOperator).
 // Timers that the drained ones set fire in the next round. After maxRounds they wait for their time, because a timer
 // that always sets another may be polling or calling an external system.
-func (t *timers) hurry(now flow.Time) flow.Time {
+func (t *timers) drain(now flow.Time) flow.Time {
 	if t.rounds == maxRounds {
 		return now
 	}
-	t.hurried = true
+	t.draining = true
 	return flow.MaxTime
 }
 
 // startNextRound queues the timers that drained timers have set, and reports whether there are any.
-func (t *timers) renewed() (some bool) {
-	if !t.hurried {
+func (t *timers) startNextRound() (some bool) {
+	if !t.draining {
 		return false
 	}
-	t.hurried = false
+	t.draining = false
 	for {
-		h, key, name, at, ok := t.late.Pop(flow.MaxTime)
+		h, key, name, at, ok := t.nextRound.Pop(flow.MaxTime)
 		if !ok {
 			break
 		}
@@ -183,7 +183,7 @@ func (t *timers) hold() flow.Time {
 func appendFired(dst []byte, o stateKey, n timerName, v *timer) ([]byte, error) {
 	t := coder.Timer{Key: asBytes(o.key), Tag: asBytes(n.Tag), Windows: asBytes(n.Window), Count: 1,
 		Fire: coder.MillisOf(v.At), Hold: coder.MillisOf(v.Out)}
-	if v.Out == silent {
+	if v.Out == noOutput {
 		t.Hold = coder.MaxMillis + 1
 	}
 	if _, err := coder.ReadPane(v.Pane, &t.Pane); err != nil {

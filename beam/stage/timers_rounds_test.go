@@ -25,13 +25,13 @@ func TestTimersHurryAtTheEnd(t *testing.T) {
 		k.o.open = &bundle{}
 		timer := coder.Timer{Key: coder.AppendBytes(nil, []byte(key)), Windows: appendWindow(nil, window.Span(0, 1000)), Count: 1,
 			Fire: coder.MillisOf(clock.now.Add(time.Hour)), Hold: 999, Pane: coder.NoPane}
-		k.changed(0, coder.AppendTimer(nil, &timer))
+		k.addTimerWrites(0, coder.AppendTimer(nil, &timer))
 		if err := k.end(nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	fired := func() (keys string) {
-		b := &bundle{try: &try{done: true, shards: make([]*shard, k.o.shards)}}
+		b := &bundle{attempt: &bundleAttempt{done: true, shards: make([]*shard, k.o.shards)}}
 		k.o.open = b
 		if err := k.feed(flow.MaxTime, clock.now); err != nil {
 			t.Fatal(err)
@@ -48,11 +48,11 @@ func TestTimersHurryAtTheEnd(t *testing.T) {
 	if got := fired(); got != "" {
 		t.Errorf("%s fires before the end", got)
 	}
-	k.o.ended, k.o.clockStands = true, true
+	k.o.ended, k.o.clockFrozen = true, true
 	if got := fired(); got != "" {
 		t.Errorf("%s fires though the clock stands", got)
 	}
-	k.o.clockStands = false
+	k.o.clockFrozen = false
 	want := "ab"
 	for round := range maxRounds {
 		if got := fired(); got != want {
@@ -75,13 +75,13 @@ func TestTimersHurryAtTheEnd(t *testing.T) {
 func TestClockStands(t *testing.T) {
 	k, _ := openKeys(t, memory.New(memory.Options{}), pairs(t, fixed), &translate.Stage{Keyed: true})
 	for _, played := range []bool{false, true} {
-		k.o.testClock, k.o.clockStood = played, false
+		k.o.testClock, k.o.clockSeen = played, false
 		got := ""
 		for _, at := range []flow.Time{0, 5, 6, 0, 0} {
 			if _, err := k.o.Barrier(flow.Barrier{Clock: at}); err != nil {
 				t.Fatal(err)
 			}
-			got += fmt.Sprint(k.o.clockStands, " ")
+			got += fmt.Sprint(k.o.clockFrozen, " ")
 		}
 		if want := map[bool]string{false: "false false false false false ", true: "true true true false false "}[played]; got != want {
 			t.Errorf("played %t: %s", played, got)

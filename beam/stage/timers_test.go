@@ -36,7 +36,7 @@ type modelTimer struct {
 }
 
 // Timers fire once, when they are due and not before, those of a key in the order of their times;
-// one that is set anew or taken back fires no more; the watermark passes none of their holds.
+// a replaced or cleared timer does not fire; the watermark passes none of their holds.
 func TestTimers(t *testing.T) {
 	from, c := pairs(t, fixed), timerCoder(t)
 	st := &translate.Stage{Keyed: true, Timers: []translate.Timer{
@@ -82,7 +82,7 @@ func TestTimers(t *testing.T) {
 					}
 				}
 				k.o.open = &bundle{}
-				k.changed(f, coder.AppendTimer(nil, &timer))
+				k.addTimerWrites(f, coder.AppendTimer(nil, &timer))
 				if err := k.end(nil); err != nil {
 					r.Fatal(err)
 				}
@@ -97,10 +97,10 @@ func TestTimers(t *testing.T) {
 }
 
 // fireTimers has all fire that is due, and holds it against the model.
-func fireTimers(r *rapid.T, k *keys, set map[string]modelTimer, input, now flow.Time) {
+func fireTimers(r *rapid.T, k *keyedState, set map[string]modelTimer, input, now flow.Time) {
 	last := map[string]modelTimer{}
 	for {
-		b := &bundle{try: &try{done: true, shards: make([]*shard, k.o.shards)}}
+		b := &bundle{attempt: &bundleAttempt{done: true, shards: make([]*shard, k.o.shards)}}
 		k.o.open = b
 		if err := k.feed(input, now); err != nil {
 			r.Fatal(err)
@@ -162,17 +162,17 @@ func TestTimersSeeTheirSides(t *testing.T) {
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	o := newStage(&work{opt: opt, step: &translate.Step{Name: "stateful", Stage: &translate.Stage{Keyed: true}}, from: in, strategy: st, shards: 1,
+	o := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "stateful", Stage: &translate.Stage{Keyed: true}}, from: in, strategy: st, shards: 1,
 		sides: []*sidePort{{from: in, strategy: st, whole: true}}})
 	side := o.sides.inputs[0]
 	if err := side.add(string(appendWindow(nil, window.Span(0, 1000))), []byte("value")); err != nil {
 		t.Fatal(err)
 	}
 	for _, passed := range []window.Time{0, 1000, 5000} {
-		o.held, o.passed = window.Time(5000).Time(), passed.Time()
+		o.inputWatermark, o.outputWatermark = window.Time(5000).Time(), passed.Time()
 		o.sides.sweep()
 		if kept := len(side.windows) == 1; kept != (passed <= 999) {
-			t.Errorf("the watermark has come to %v and was passed on up to %v: kept %t", o.held, o.passed, kept)
+			t.Errorf("the watermark has come to %v and was passed on up to %v: kept %t", o.inputWatermark, o.outputWatermark, kept)
 		}
 	}
 }
@@ -183,11 +183,11 @@ func TestPlayedClock(t *testing.T) {
 	k, clock := openKeys(t, memory.New(memory.Options{}), pairs(t, fixed), &translate.Stage{Keyed: true})
 	at := coder.Millis(time.Now().UnixMilli())
 	clock.now = (at - 20_000).Time()
-	if got := k.clock(at); got != at {
+	if got := k.toTaskTime(at); got != at {
 		t.Errorf("without a test stream %v becomes %v", at, got)
 	}
 	k.o.testClock = true
-	if got := k.clock(at); got > at-20_000 {
+	if got := k.toTaskTime(at); got > at-20_000 {
 		t.Errorf("with a test stream %v becomes %v", at, got)
 	}
 }

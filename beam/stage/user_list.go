@@ -13,13 +13,13 @@ type listState struct {
 	value *coder.Coder
 }
 
-func (s *listState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
+func (s *listState) serve(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 	k := r.GetStateKey().GetOrderedListUserState()
 	if k == nil {
-		return nil, wrong(r)
+		return nil, unsupportedRequest(r)
 	}
 	if get := r.GetGet(); get != nil {
-		return got(s.lists.read(s.k.reader(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()),
+		return getResponse(s.lists.read(s.k.keyForRead(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()),
 			spanOf(k.GetRange()), get.GetContinuationToken()))
 	}
 	c, err := s.of(k.GetKey(), k.GetWindow())
@@ -35,13 +35,13 @@ func (s *listState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 		c.clear(spanOf(k.GetRange()))
 		return cleared, nil
 	}
-	return nil, wrong(r)
+	return nil, unsupportedRequest(r)
 }
 
-func (s *listState) keep(bool) error {
+func (s *listState) apply(bool) error {
 	for _, c := range s.all[:s.used] {
 		if s.lists.write(c.owner, c.window, &c.change) {
-			if err := s.k.live(c.owner, c.window); err != nil {
+			if err := s.k.scheduleExpiry(c.owner, c.window); err != nil {
 				return err
 			}
 		}
@@ -49,7 +49,7 @@ func (s *listState) keep(bool) error {
 	return nil
 }
 
-func (s *listState) forget() { s.reset(func(c *listChange) { *c = listChange{} }) }
+func (s *listState) discard() { s.reset(func(c *listChange) { *c = listChange{} }) }
 
 func (s *listState) expire(o stateKey, window string) {
 	s.lists.clear(o, window, func(int64) bool { return true })

@@ -42,7 +42,7 @@ func (m userModel) under(prefix string) (found []string) {
 	return found
 }
 
-// asker asks a state as a worker does, with as many questions as it takes.
+// asker reads a state as a worker does, following continuation tokens.
 type asker struct {
 	t *rapid.T
 	s userState
@@ -53,7 +53,7 @@ type asker struct {
 
 func (a asker) do(k *fnpb.StateKey, r *fnpb.StateRequest) *fnpb.StateResponse {
 	r.StateKey = k
-	got, err := a.s.answer(r)
+	got, err := a.s.serve(r)
 	if err != nil {
 		a.t.Fatalf("%v: %v", r, err)
 	}
@@ -64,7 +64,7 @@ func (a asker) get(k *fnpb.StateKey) (all []byte) {
 	var token []byte
 	for {
 		r := a.do(k, &fnpb.StateRequest{Request: &fnpb.StateRequest_Get{Get: &fnpb.StateGetRequest{ContinuationToken: token}}}).GetGet()
-		if len(r.GetData()) > answerBytes+max(answerBytes+64, a.whole) {
+		if len(r.GetData()) > responseBytes+max(responseBytes+64, a.whole) {
 			a.t.Fatalf("an answer of %d bytes", len(r.GetData()))
 		}
 		all = append(all, r.GetData()...)

@@ -15,23 +15,23 @@ import (
 // userState is one declared state of a stage's DoFn. A bundle's changes are buffered until the bundle succeeds.
 type userState interface {
 	// serve handles a state request.
-	answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error)
+	serve(r *fnpb.StateRequest) (*fnpb.StateResponse, error)
 	// size approximates the bytes of the buffered changes.
 	size() int
 	// apply writes the buffered changes to keyed state. With keepTokens, the bundle's continuation tokens stay valid.
-	keep(whole bool) error
+	apply(keepTokens bool) error
 	// discard discards the buffered changes.
-	forget()
+	discard()
 	// expire removes the state of a key and window.
 	expire(o stateKey, window string)
 }
 
 // newUserState declares a user state in the engine's keyed state.
-func newUserState(s *translate.State, k *keys) (userState, error) {
+func newUserState(s *translate.State, k *keyedState) (userState, error) {
 	d := state.Descriptor{Operator: k.o.Operator, Name: "user " + s.Local}
 	switch s.Protocol {
 	case urn.StateBag:
-		u := &bagState{changes: changes[change]{k: k}}
+		u := &bagState{changes: changes[bagChange]{k: k}}
 		return u, u.bags.open(k.o.State, d)
 	case urn.StateMultimap:
 		u := &mapState{changes: changes[mapChange]{k: k}, value: s.Value}
@@ -44,12 +44,12 @@ func newUserState(s *translate.State, k *keys) (userState, error) {
 }
 
 // keyWindow identifies a state cell.
-type place struct{ key, window string }
+type keyWindow struct{ key, window string }
 
 // changes has a bundle's changes, in the order in which their cells were first changed.
 type changes[C any] struct {
-	k     *keys
-	at    map[place]*changed[C]
+	k     *keyedState
+	at    map[keyWindow]*changed[C]
 	all   []*changed[C] // entries beyond used are free for reuse
 	used  int
 	bytes int
@@ -63,7 +63,7 @@ type changed[C any] struct {
 
 // find returns the change of a cell, or nil.
 func (s *changes[C]) find(key, window []byte) *C {
-	if c := s.at[place{string(key), string(window)}]; c != nil {
+	if c := s.at[keyWindow{string(key), string(window)}]; c != nil {
 		return &c.change
 	}
 	return nil
@@ -71,15 +71,15 @@ func (s *changes[C]) find(key, window []byte) *C {
 
 // of returns the change of a cell, and creates it if necessary.
 func (s *changes[C]) of(key, window []byte) (*C, error) {
-	if c := s.at[place{string(key), string(window)}]; c != nil {
+	if c := s.at[keyWindow{string(key), string(window)}]; c != nil {
 		return &c.change, nil
 	}
-	o, err := s.k.owner(key)
+	o, err := s.k.keyForWrite(key)
 	if err != nil {
 		return nil, err
 	}
 	if s.at == nil {
-		s.at = map[place]*changed[C]{}
+		s.at = map[keyWindow]*changed[C]{}
 	}
 	if s.used == len(s.all) {
 		s.all = append(s.all, new(changed[C]))
@@ -90,7 +90,7 @@ func (s *changes[C]) of(key, window []byte) (*C, error) {
 	o.key = strings.Clone(o.key)
 	c.owner = o
 	c.window = string(window)
-	s.at[place{o.key, c.window}] = c
+	s.at[keyWindow{o.key, c.window}] = c
 	return &c.change, nil
 }
 
@@ -118,7 +118,7 @@ var (
 	cleared  = &fnpb.StateResponse{Response: &fnpb.StateResponse_Clear{Clear: &fnpb.StateClearResponse{}}}
 )
 
-func got(data, next []byte, err error) (*fnpb.StateResponse, error) {
+func getResponse(data, next []byte, err error) (*fnpb.StateResponse, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -126,23 +126,23 @@ func got(data, next []byte, err error) (*fnpb.StateResponse, error) {
 }
 
 // unsupportedRequest returns the error for a request that this kind of state does not support.
-func wrong(r *fnpb.StateRequest) error {
+func unsupportedRequest(r *fnpb.StateRequest) error {
 	return fmt.Errorf("this kind of state does not support a request %T for %T", r.GetRequest(), r.GetStateKey().GetType())
 }
 
 // bagState implements userState for bags, on which SDKs also build value and combining state.
 type bagState struct {
-	changes[change]
+	changes[bagChange]
 	bags bags
 }
 
-func (s *bagState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
+func (s *bagState) serve(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 	k := r.GetStateKey().GetBagUserState()
 	if k == nil {
-		return nil, wrong(r)
+		return nil, unsupportedRequest(r)
 	}
 	if get := r.GetGet(); get != nil {
-		return got(s.bags.read(s.k.reader(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken()))
+		return getResponse(s.bags.read(s.k.keyForRead(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken()))
 	}
 	c, err := s.of(k.GetKey(), k.GetWindow())
 	if err != nil {
@@ -160,13 +160,13 @@ func (s *bagState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 		c.clear()
 		return cleared, nil
 	}
-	return nil, wrong(r)
+	return nil, unsupportedRequest(r)
 }
 
-func (s *bagState) keep(whole bool) error {
+func (s *bagState) apply(keepTokens bool) error {
 	for _, c := range s.all[:s.used] {
-		if was, is := s.bags.write(c.owner, c.window, &c.change, whole); was && !is {
-			if err := s.k.live(c.owner, c.window); err != nil {
+		if was, is := s.bags.write(c.owner, c.window, &c.change, keepTokens); was && !is {
+			if err := s.k.scheduleExpiry(c.owner, c.window); err != nil {
 				return err
 			}
 		}
@@ -174,7 +174,7 @@ func (s *bagState) keep(whole bool) error {
 	return nil
 }
 
-func (s *bagState) forget() { s.reset((*change).reset) }
+func (s *bagState) discard() { s.reset((*bagChange).reset) }
 
 func (s *bagState) expire(o stateKey, window string) { s.bags.clear(o, window) }
 
@@ -185,20 +185,20 @@ type mapState struct {
 	value *coder.Coder
 }
 
-func (s *mapState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
+func (s *mapState) serve(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 	if k, entries := wholeMap(r.GetStateKey()); k != nil {
 		if get := r.GetGet(); get != nil {
 			if entries {
 				if s.value == nil {
-					return nil, wrong(r)
+					return nil, unsupportedRequest(r)
 				}
-				return got(s.maps.entries(s.k.reader(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), s.value, get.GetContinuationToken()))
+				return getResponse(s.maps.entries(s.k.keyForRead(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), s.value, get.GetContinuationToken()))
 			}
-			data, next := s.maps.keys(s.k.reader(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken())
-			return got(data, next, nil)
+			data, next := s.maps.keys(s.k.keyForRead(k.GetKey()), asString(k.GetWindow()), s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken())
+			return getResponse(data, next, nil)
 		}
 		if r.GetClear() == nil {
-			return nil, wrong(r)
+			return nil, unsupportedRequest(r)
 		}
 		c, err := s.of(k.GetKey(), k.GetWindow())
 		if err != nil {
@@ -212,11 +212,11 @@ func (s *mapState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 	}
 	k := r.GetStateKey().GetMultimapUserState()
 	if k == nil {
-		return nil, wrong(r)
+		return nil, unsupportedRequest(r)
 	}
-	name := within(asString(k.GetWindow())) + string(k.GetMapKey())
+	name := windowPrefix(asString(k.GetWindow())) + string(k.GetMapKey())
 	if get := r.GetGet(); get != nil {
-		return got(s.maps.read(s.k.reader(k.GetKey()), name, s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken()))
+		return getResponse(s.maps.read(s.k.keyForRead(k.GetKey()), name, s.find(k.GetKey(), k.GetWindow()), get.GetContinuationToken()))
 	}
 	c, err := s.of(k.GetKey(), k.GetWindow())
 	if err != nil {
@@ -233,13 +233,13 @@ func (s *mapState) answer(r *fnpb.StateRequest) (*fnpb.StateResponse, error) {
 		e.clear()
 		return cleared, nil
 	}
-	return nil, wrong(r)
+	return nil, unsupportedRequest(r)
 }
 
-func (s *mapState) keep(whole bool) error {
+func (s *mapState) apply(keepTokens bool) error {
 	for _, c := range s.all[:s.used] {
-		if s.maps.write(c.owner, c.window, &c.change, whole) {
-			if err := s.k.live(c.owner, c.window); err != nil {
+		if s.maps.write(c.owner, c.window, &c.change, keepTokens) {
+			if err := s.k.scheduleExpiry(c.owner, c.window); err != nil {
 				return err
 			}
 		}
@@ -247,6 +247,6 @@ func (s *mapState) keep(whole bool) error {
 	return nil
 }
 
-func (s *mapState) forget() { s.reset(func(c *mapChange) { *c = mapChange{} }) }
+func (s *mapState) discard() { s.reset(func(c *mapChange) { *c = mapChange{} }) }
 
 func (s *mapState) expire(o stateKey, window string) { s.maps.clear(o, window) }

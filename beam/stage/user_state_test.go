@@ -22,7 +22,7 @@ import (
 )
 
 // openKeys is the part of a stage with the states and timers, without workers.
-func openKeys(t testing.TB, store state.Store, from *translate.Collection, st *translate.Stage) (*keys, *task) {
+func openKeys(t testing.TB, store state.Store, from *translate.Collection, st *translate.Stage) (*keyedState, *task) {
 	t.Helper()
 	s, err := window.Compile(from.Windowing)
 	if err != nil {
@@ -30,7 +30,7 @@ func openKeys(t testing.TB, store state.Store, from *translate.Collection, st *t
 	}
 	opt := &Options{}
 	opt.EnsureDefaults()
-	o := newStage(&work{opt: opt, step: &translate.Step{Name: "stateful", Stage: st}, from: from, strategy: s, shards: 2})
+	o := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "stateful", Stage: st}, from: from, strategy: s, shards: 2})
 	ctx := opContext(t)
 	k := &task{wake: flow.MaxTime}
 	ctx.Task, ctx.State = k, store
@@ -41,7 +41,7 @@ func openKeys(t testing.TB, store state.Store, from *translate.Collection, st *t
 	return o.keys, k
 }
 
-// What states of all kinds answer is what a map would, over bundles that end well, fail and
+// Every kind of state behaves like a reference map, across bundles that succeed, fail and
 // are tried again, or are too large to wait for their end, and over restarts.
 func TestUserState(t *testing.T) {
 	text, err := coder.Compile(map[string]*pipepb.Coder{"s": {Spec: &pipepb.FunctionSpec{Urn: urn.CoderString}}}, "s")
@@ -73,7 +73,7 @@ type userStates struct {
 	*rapid.T
 	store     *memory.Store
 	open      func()
-	keys      *keys
+	keys      *keyedState
 	kept, now userModel // when the last bundle ended, and now
 }
 
@@ -88,7 +88,7 @@ func (d *userStates) step() {
 	case "end":
 		d.end()
 	case "fail":
-		if !d.keys.o.open.early {
+		if !d.keys.o.open.flushedEarly {
 			d.keys.begin(nil)
 			d.now = d.kept.clone()
 		}
@@ -99,7 +99,7 @@ func (d *userStates) step() {
 	}
 	for _, s := range d.keys.states {
 		if s.size() > d.keys.o.opt.Output {
-			d.keys.early()
+			d.keys.flushEarly()
 		}
 	}
 }
@@ -123,7 +123,7 @@ type userCell struct {
 func (d *userStates) somewhere(kind string) userCell {
 	key := rapid.SampledFrom([]string{"a", "b"}).Draw(d.T, "key")
 	win := appendWindow(nil, window.Span(window.Time(rapid.IntRange(0, 1).Draw(d.T, "window")*1000), 2000))
-	size := rapid.SampledFrom([]int{0, 1, 40, pageBytes - 2, pageBytes + 1, answerBytes}).Draw(d.T, "size")
+	size := rapid.SampledFrom([]int{0, 1, 40, pageBytes - 2, pageBytes + 1, responseBytes}).Draw(d.T, "size")
 	return userCell{asker{d.T, d.keys.states[kind], 0}, []byte(key), win, fmt.Sprintf("%s/%s/%x/", kind, key, win), strings.Repeat("v", size)}
 }
 
@@ -241,10 +241,10 @@ func (d *userStates) over() {
 		n += b.first.Resident().Entries() + b.pages.Resident().Entries()
 	}
 	for _, key := range []string{"a", "b"} {
-		o := d.keys.reader([]byte(key))
+		o := d.keys.keyForRead([]byte(key))
 		n += int64(maps.maps.index.Len(o.hash, o.key) + list.lists.at.Len(o.hash, o.key))
 	}
-	if n != 0 || d.keys.ends.Len() != 0 {
-		d.Fatalf("%d entries are left, and %d windows", n, d.keys.ends.Len())
+	if n != 0 || d.keys.expiries.Len() != 0 {
+		d.Fatalf("%d entries are left, and %d windows", n, d.keys.expiries.Len())
 	}
 }

@@ -30,7 +30,7 @@ type windowBuffers struct {
 // groupNumbers finds a representative number for each key group.
 type groupNumbers struct {
 	of    func(uint64) flow.Hash
-	many  int
+	total int
 	found map[flow.KeyGroup]uint64
 	tried uint64 // all smaller numbers have been examined
 }
@@ -40,7 +40,7 @@ func (g *groupNumbers) number(k flow.KeyGroup) uint64 {
 		if n, ok := g.found[k]; ok {
 			return n
 		}
-		of := flow.KeyGroupOf(g.of(g.tried), g.many)
+		of := flow.KeyGroupOf(g.of(g.tried), g.total)
 		if _, ok := g.found[of]; !ok {
 			g.found[of] = g.tried
 		}
@@ -76,7 +76,7 @@ func (p *windowBuffers) open(ctx *operator.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	p.groups = groupNumbers{of: hash, many: ctx.State.MaxParallelism(), found: map[flow.KeyGroup]uint64{}}
+	p.groups = groupNumbers{of: hash, total: ctx.State.MaxParallelism(), found: map[flow.KeyGroup]uint64{}}
 	p.first = ctx.State.KeyGroups().First
 	p.pages, err = state.NewCells[uint64, bufferPageID, bufferPage](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name})
 	if err != nil {
@@ -84,7 +84,7 @@ func (p *windowBuffers) open(ctx *operator.Context, name string) error {
 	}
 	p.buffers = map[window.Window]*windowBuffer{}
 	p.pages.Each(func(_ flow.Hash, key uint64, id bufferPageID, s *bufferPage) bool {
-		p.note(id, bufferPageRef{id.No, key}, coder.MillisOf(s.Hold))
+		p.indexPage(id, bufferPageRef{id.No, key}, coder.MillisOf(s.Hold))
 		return true
 	})
 	for _, l := range p.buffers {
@@ -93,7 +93,7 @@ func (p *windowBuffers) open(ctx *operator.Context, name string) error {
 	return nil
 }
 
-func (p *windowBuffers) note(id bufferPageID, r bufferPageRef, hold window.Time) {
+func (p *windowBuffers) indexPage(id bufferPageID, r bufferPageRef, hold window.Time) {
 	l := p.buffers[id.Window]
 	if l == nil {
 		l = &windowBuffer{hold: hold, last: map[uint64]uint64{}}
@@ -124,7 +124,7 @@ func (p *windowBuffers) add(g flow.KeyGroup, w window.Window, data []byte, count
 	}
 	id := bufferPageID{w, p.next}
 	p.pages.Put(hash, key, id, bufferPage{Data: slices.Clone(data), Count: count, Hold: hold.Time()})
-	p.note(id, bufferPageRef{id.No, key}, hold)
+	p.indexPage(id, bufferPageRef{id.No, key}, hold)
 }
 
 // read calls f for each page of a buffer, oldest first. f may retain the chunk.

@@ -46,7 +46,7 @@ func (e *workerCall) run(task operator.Task, input []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		out, err := e.try(task, w, d, input)
+		out, err := e.attempt(task, w, d, input)
 		switch {
 		case err == nil:
 			return out, nil
@@ -59,7 +59,7 @@ func (e *workerCall) run(task operator.Task, input []byte) ([]byte, error) {
 	}
 }
 
-func (e *workerCall) try(task operator.Task, w *fnapi.Worker, d *fnapi.Descriptor, input []byte) ([]byte, error) {
+func (e *workerCall) attempt(task operator.Task, w *fnapi.Worker, d *fnapi.Descriptor, input []byte) ([]byte, error) {
 	a := &callResult{task: task}
 	b, err := w.Begin(d, fnapi.BundleOptions{}, a)
 	if err != nil {
@@ -96,10 +96,10 @@ func (*callResult) State(q *fnapi.StateCall) {
 	q.Fail(errors.New("stage: the runner's own bundles have no state"))
 }
 
-func (*callResult) Room() {}
+func (*callResult) Resume() {}
 
 // Spill implements fnapi.Sink. There is nothing to spill.
-func (*callResult) Aside() {}
+func (*callResult) Spill() {}
 
 func (a *callResult) Done(_ *fnapi.Result, err error) {
 	a.task.Mail(func() error {

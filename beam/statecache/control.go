@@ -12,14 +12,14 @@ import (
 type control struct {
 	grpc.ClientStream
 	w       *worker
-	over    func()
+	onEnd   func()
 	sending sync.Mutex
 }
 
 // RecvMsg registers each bundle that starts.
 func (c *control) RecvMsg(m any) error {
 	if err := c.ClientStream.RecvMsg(m); err != nil {
-		c.over()
+		c.onEnd()
 		return err
 	}
 	if r, ok := m.(*fnpb.InstructionRequest); ok && r.GetProcessBundle() != nil {
@@ -41,12 +41,12 @@ func (c *control) SendMsg(m any) error {
 		return c.send(r)
 	}
 	changes := c.w.changes(b)
-	if r.GetError() != "" || len(changes) == 0 && b.told == nil && !b.lost {
+	if r.GetError() != "" || len(changes) == 0 && b.writes == nil && !b.lost {
 		c.w.end(b, r.GetError() == "")
 		return c.send(r)
 	}
 	go func() {
-		err := b.tell(changes)
+		err := b.flush(changes)
 		if err != nil {
 			r = &fnpb.InstructionResponse{InstructionId: r.GetInstructionId(),
 				Error: fmt.Sprintf("the runner did not accept all state changes of the bundle: %v", err)}

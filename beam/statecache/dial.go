@@ -97,10 +97,10 @@ func (w *workers) intercept(ctx context.Context, d *grpc.StreamDesc, conn *grpc.
 			w.byID = map[workerID]*worker{}
 		}
 		w.byID[id] = k
-		return &control{ClientStream: stream, w: k, over: func() { w.forget(id, k) }}, nil
+		return &control{ClientStream: stream, w: k, onEnd: func() { w.forget(id, k) }}, nil
 	case stateMethod:
 		if k := w.byID[id]; k != nil {
-			return newQuestions(stream, k), nil
+			return newStateStream(stream, k), nil
 		}
 	}
 	return stream, nil

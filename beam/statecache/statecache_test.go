@@ -18,11 +18,11 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// runner is one as simple as it can be: what a bundle changes is kept beside the states until the bundle has ended well.
+// runner is a minimal runner: it buffers a bundle's changes until the bundle succeeds.
 type runner struct {
 	mu      sync.Mutex
-	states  map[place]string
-	changed map[string]map[place]string // by instruction
+	states  map[address]string
+	changed map[string]map[address]string // by instruction
 	asked   int
 	refuses bool // changes of state
 }
@@ -32,7 +32,7 @@ func (r *runner) answer(q *fnpb.StateRequest) *fnpb.StateResponse {
 	defer r.mu.Unlock()
 	r.asked++
 	k := q.GetStateKey().GetBagUserState()
-	at := placeOf(k)
+	at := addressOf(k)
 	mine := r.changed[q.GetInstructionId()]
 	if mine == nil {
 		return &fnpb.StateResponse{Id: q.GetId(), Error: "no such bundle"}
@@ -99,7 +99,7 @@ func (p *pipe) RecvMsg(m any) error {
 	return nil
 }
 
-// harness is a worker as the SDK's, with one question at a time.
+// harness imitates the SDK harness, with one state request at a time.
 type harness struct {
 	t              *testing.T
 	r              *runner
@@ -157,7 +157,7 @@ func (h *harness) begin(id, token string) {
 			Type: &fnpb.ProcessBundleRequest_CacheToken_UserState_{UserState: new(fnpb.ProcessBundleRequest_CacheToken_UserState)}}}
 	}
 	h.r.mu.Lock()
-	h.r.changed[id] = map[place]string{}
+	h.r.changed[id] = map[address]string{}
 	h.r.mu.Unlock()
 	h.toControl <- &fnpb.InstructionRequest{InstructionId: id, Request: &fnpb.InstructionRequest_ProcessBundle{ProcessBundle: b}}
 	if err := h.control.RecvMsg(new(fnpb.InstructionRequest)); err != nil {
@@ -193,12 +193,12 @@ func (h *harness) ask(q *fnpb.StateRequest) *fnpb.StateResponse {
 	return a
 }
 
-func keyOf(at place) *fnpb.StateKey {
+func keyOf(at address) *fnpb.StateKey {
 	return &fnpb.StateKey{Type: &fnpb.StateKey_BagUserState_{BagUserState: &fnpb.StateKey_BagUserState{
 		TransformId: at.transform, UserStateId: at.state, Window: []byte(at.window), Key: []byte(at.key)}}}
 }
 
-func (h *harness) read(id string, at place) string {
+func (h *harness) read(id string, at address) string {
 	var all []byte
 	var token []byte
 	for {
@@ -210,11 +210,11 @@ func (h *harness) read(id string, at place) string {
 	}
 }
 
-func (h *harness) clear(id string, at place) {
+func (h *harness) clear(id string, at address) {
 	h.ask(&fnpb.StateRequest{InstructionId: id, StateKey: keyOf(at), Request: &fnpb.StateRequest_Clear{Clear: new(fnpb.StateClearRequest)}})
 }
 
-func (h *harness) add(id string, at place, data string) {
+func (h *harness) add(id string, at address, data string) {
 	h.ask(&fnpb.StateRequest{InstructionId: id, StateKey: keyOf(at), Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: []byte(data)}}})
 }
 
@@ -224,10 +224,10 @@ func TestRandom(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
-			r := &runner{states: map[place]string{}, changed: map[string]map[place]string{}}
+			r := &runner{states: map[address]string{}, changed: map[string]map[address]string{}}
 			h := start(t, r)
-			h.w.most = []int{0, 3000, 20_000, most}[random.IntN(4)]
-			want, snapshot := map[place]string{}, map[place]string{}
+			h.w.limit = []int{0, 3000, 20_000, maxCacheBytes}[random.IntN(4)]
+			want, snapshot := map[address]string{}, map[address]string{}
 			token := 0
 			for n := range 60 {
 				id := fmt.Sprint(n)
@@ -248,7 +248,7 @@ func TestRandom(t *testing.T) {
 				}
 				mine := maps.Clone(want)
 				for range random.IntN(30) {
-					at := place{"t", "s", fmt.Sprint(random.IntN(2)), fmt.Sprint(random.IntN(5))}
+					at := address{"t", "s", fmt.Sprint(random.IntN(2)), fmt.Sprint(random.IntN(5))}
 					switch random.IntN(4) {
 					case 0:
 						h.clear(id, at)
@@ -281,18 +281,18 @@ func TestRandom(t *testing.T) {
 					}
 				}
 			}
-			if h.w.mu.bytes > h.w.most || len(h.w.mu.bundles) > 0 {
+			if h.w.mu.bytes > h.w.limit || len(h.w.mu.bundles) > 0 {
 				t.Errorf("%d bytes are kept, and %d bundles", h.w.mu.bytes, len(h.w.mu.bundles))
 			}
 		})
 	}
 }
 
-// A value is asked for once, and told once for each bundle.
+// A value is read once, and written back once per bundle.
 func TestQuestions(t *testing.T) {
-	r := &runner{states: map[place]string{}, changed: map[string]map[place]string{}}
+	r := &runner{states: map[address]string{}, changed: map[string]map[address]string{}}
 	h := start(t, r)
-	at := place{"t", "sum", "", "k"}
+	at := address{"t", "sum", "", "k"}
 	for n := range 3 {
 		id := fmt.Sprint(n)
 		h.begin(id, "token")
@@ -311,14 +311,14 @@ func TestQuestions(t *testing.T) {
 
 // What grows too large is the runner's alone.
 func TestLarge(t *testing.T) {
-	r := &runner{states: map[place]string{}, changed: map[string]map[place]string{}}
+	r := &runner{states: map[address]string{}, changed: map[string]map[address]string{}}
 	h := start(t, r)
-	at := place{"t", "all", "", "k"}
+	at := address{"t", "all", "", "k"}
 	h.begin("1", "token")
 	h.clear("1", at)
 	var want []string
 	for i := range 5 {
-		v := strings.Repeat(fmt.Sprint(i), mostOfOne/3)
+		v := strings.Repeat(fmt.Sprint(i), maxEntryBytes/3)
 		h.add("1", at, v)
 		want = append(want, v)
 	}
@@ -329,9 +329,9 @@ func TestLarge(t *testing.T) {
 
 // A bundle whose changes the runner refuses has failed.
 func TestRefused(t *testing.T) {
-	r := &runner{states: map[place]string{}, changed: map[string]map[place]string{}}
+	r := &runner{states: map[address]string{}, changed: map[string]map[address]string{}}
 	h := start(t, r)
-	at := place{"t", "sum", "", "k"}
+	at := address{"t", "sum", "", "k"}
 	h.begin("1", "token")
 	h.clear("1", at)
 	h.add("1", at, "1")

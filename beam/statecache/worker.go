@@ -9,15 +9,15 @@ import (
 // The limits of the cache.
 const (
 	// maxCacheBytes limits a worker's cache. Above half of it, scopes that no bundle uses are evicted.
-	most = 128 << 20
+	maxCacheBytes = 128 << 20
 	// maxEntryBytes is the size of the largest state that is cached.
-	mostOfOne = 1 << 20
+	maxEntryBytes = 1 << 20
 	// overhead approximates the memory of an entry apart from its address and values.
 	overhead = 256
 )
 
-func (c *content) size() int {
-	return overhead + len(c.at.transform) + len(c.at.state) + len(c.at.window) + len(c.at.key) + len(c.data)
+func (c *entry) size() int {
+	return overhead + len(c.addr.transform) + len(c.addr.state) + len(c.addr.window) + len(c.addr.key) + len(c.data)
 }
 
 // worker is the write-back state cache of one SDK worker.
@@ -27,55 +27,55 @@ func (c *content) size() int {
 // writes, and becomes an error if a write fails, so a successful bundle never loses one. Entries outlive a bundle only
 // under its cache token, and are discarded if the bundle fails, because the runner never commits its writes.
 type worker struct {
-	most int
-	mu   struct {
+	limit int
+	mu    struct {
 		sync.Mutex
 		bundles map[string]*bundle // by instruction id
-		shelves map[string]*shelf  // by cache token
+		scopes  map[string]*scope  // by cache token
 		bytes   int                // of all scopes
 	}
 }
 
 func newWorker() *worker {
-	w := &worker{most: most}
+	w := &worker{limit: maxCacheBytes}
 	w.mu.bundles = map[string]*bundle{}
-	w.mu.shelves = map[string]*shelf{}
+	w.mu.scopes = map[string]*scope{}
 	return w
 }
 
 // scope holds the entries that are valid under one cache token, or for one bundle that has no token.
-type shelf struct {
-	states  map[place]*content
+type scope struct {
+	states  map[address]*entry
 	bytes   int
 	bundles int // the number of running bundles that use it
 }
 
 // address identifies a state cell.
-type place struct{ transform, state, window, key string }
+type address struct{ transform, state, window, key string }
 
 // entry is the complete content of a state cell: its concatenated encoded values.
-type content struct {
-	at   place
+type entry struct {
+	addr address
 	data []byte
 	// unsent is the number of bytes at the end of data that the runner does not have yet. cleared says that a clear is
 	// pending, and runnerHasData that the runner's copy may be non-empty.
-	ahead           int
-	cleared, filled bool
-	changed         bool // the entry is in its bundle's changes
+	unsent                 int
+	cleared, runnerHasData bool
+	changed                bool // the entry is in its bundle's changes
 }
 
 // bundle is a running bundle.
 type bundle struct {
 	id    string
 	token string // "" if it has none
-	shelf *shelf
+	scope *scope
 	// changes are the modified entries, which must be written back before the bundle ends.
-	changes []*content
+	changes []*entry
 	// via is the state stream that the bundle uses, and writes tracks the writes already sent on it. lost says that
 	// writes were sent on an earlier stream, so it is unknown whether the runner received them.
-	via  *questions
-	told *told
-	lost bool
+	via    *stateStream
+	writes *writeBack
+	lost   bool
 }
 
 // begin registers a bundle before the SDK receives its request.
@@ -88,65 +88,65 @@ func (w *worker) begin(id string, r *fnpb.ProcessBundleRequest) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if b.shelf = w.mu.shelves[b.token]; b.shelf == nil {
-		b.shelf = &shelf{states: map[place]*content{}}
+	if b.scope = w.mu.scopes[b.token]; b.scope == nil {
+		b.scope = &scope{states: map[address]*entry{}}
 		if b.token != "" {
-			w.mu.shelves[b.token] = b.shelf
-			w.countLocked(b.shelf, overhead+len(b.token))
+			w.mu.scopes[b.token] = b.scope
+			w.countLocked(b.scope, overhead+len(b.token))
 		}
 	}
-	b.shelf.bundles++
+	b.scope.bundles++
 	w.mu.bundles[id] = b
 }
 
-func (w *worker) countLocked(s *shelf, n int) {
+func (w *worker) countLocked(s *scope, n int) {
 	s.bytes += n
 	w.mu.bytes += n
 }
 
 // end unregisters a bundle. Its scope is discarded if the bundle failed or has no cache token. If the cache is more
 // than half full, all unused scopes are evicted.
-func (w *worker) end(b *bundle, well bool) {
+func (w *worker) end(b *bundle, succeeded bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.mu.bundles, b.id)
-	b.shelf.bundles--
-	if !well && w.mu.shelves[b.token] == b.shelf {
-		delete(w.mu.shelves, b.token)
+	b.scope.bundles--
+	if !succeeded && w.mu.scopes[b.token] == b.scope {
+		delete(w.mu.scopes, b.token)
 	}
-	if b.shelf.bundles == 0 && w.mu.shelves[b.token] != b.shelf {
-		w.mu.bytes -= b.shelf.bytes
+	if b.scope.bundles == 0 && w.mu.scopes[b.token] != b.scope {
+		w.mu.bytes -= b.scope.bytes
 	}
-	if w.mu.bytes <= w.most/2 {
+	if w.mu.bytes <= w.limit/2 {
 		return
 	}
-	for token, s := range w.mu.shelves {
+	for token, s := range w.mu.scopes {
 		if s.bundles == 0 {
 			w.mu.bytes -= s.bytes
-			delete(w.mu.shelves, token)
+			delete(w.mu.scopes, token)
 		}
 	}
 }
 
 // insertLocked caches an entry if it fits.
-func (w *worker) keepLocked(b *bundle, c *content) bool {
-	if w.mu.bytes+c.size() > w.most || len(c.data) > mostOfOne {
+func (w *worker) insertLocked(b *bundle, c *entry) bool {
+	if w.mu.bytes+c.size() > w.limit || len(c.data) > maxEntryBytes {
 		return false
 	}
-	b.shelf.states[c.at] = c
-	w.countLocked(b.shelf, c.size())
+	b.scope.states[c.addr] = c
+	w.countLocked(b.scope, c.size())
 	return true
 }
 
 // evictLocked removes an entry.
-func (w *worker) releaseLocked(b *bundle, c *content) {
-	delete(b.shelf.states, c.at)
-	w.countLocked(b.shelf, -c.size())
+func (w *worker) evictLocked(b *bundle, c *entry) {
+	delete(b.scope.states, c.addr)
+	w.countLocked(b.scope, -c.size())
 }
 
 // addressOf returns the address for a state key. It copies the bytes.
-func placeOf(k *fnpb.StateKey_BagUserState) place {
-	return place{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}
+func addressOf(k *fnpb.StateKey_BagUserState) address {
+	return address{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}
 }
 
 // The responses to writes.
@@ -157,7 +157,7 @@ var (
 
 // serve answers a state request from the cache. If the response is nil, the caller must send the writes in first, and
 // then forward r to the runner. b is nil if the request is not cacheable.
-func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateResponse, b *bundle, first []*fnpb.StateRequest) {
+func (w *worker) serve(r *fnpb.StateRequest, via *stateStream) (a *fnpb.StateResponse, b *bundle, first []*fnpb.StateRequest) {
 	k := r.GetStateKey().GetBagUserState()
 	if k == nil {
 		return nil, nil, nil
@@ -168,11 +168,11 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 		return nil, nil, nil
 	}
 	if b.via != via {
-		b.lost = b.lost || b.told != nil
+		b.lost = b.lost || b.writes != nil
 		b.via = via
-		b.told = nil
+		b.writes = nil
 	}
-	c := b.shelf.states[place{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}]
+	c := b.scope.states[address{k.GetTransformId(), k.GetUserStateId(), string(k.GetWindow()), string(k.GetKey())}]
 	a = &fnpb.StateResponse{Id: r.GetId()}
 	switch of := r.GetRequest().(type) {
 	case *fnpb.StateRequest_Get:
@@ -183,14 +183,14 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 		return a, b, nil
 	case *fnpb.StateRequest_Clear:
 		if c == nil {
-			if c = (&content{at: placeOf(k), filled: true}); !w.keepLocked(b, c) {
+			if c = (&entry{addr: addressOf(k), runnerHasData: true}); !w.insertLocked(b, c) {
 				return nil, b, nil
 			}
 		}
-		w.countLocked(b.shelf, -len(c.data))
+		w.countLocked(b.scope, -len(c.data))
 		// Do not reuse the buffer: an earlier response may still alias it.
 		c.data = nil
-		c.ahead = 0
+		c.unsent = 0
 		c.cleared = true
 		a.Response = cleared
 	case *fnpb.StateRequest_Append:
@@ -198,17 +198,17 @@ func (w *worker) ask(r *fnpb.StateRequest, via *questions) (a *fnpb.StateRespons
 		if c == nil {
 			return nil, b, nil
 		}
-		if len(c.data)+len(data) > mostOfOne || w.mu.bytes+len(data) > w.most {
-			first = c.tell(r)
-			w.releaseLocked(b, c)
-			if b.told == nil {
-				b.told = new(told)
+		if len(c.data)+len(data) > maxEntryBytes || w.mu.bytes+len(data) > w.limit {
+			first = c.takeWrites(r)
+			w.evictLocked(b, c)
+			if b.writes == nil {
+				b.writes = new(writeBack)
 			}
 			return nil, b, first
 		}
 		c.data = append(c.data, data...)
-		c.ahead += len(data)
-		w.countLocked(b.shelf, len(data))
+		c.unsent += len(data)
+		w.countLocked(b.scope, len(data))
 		a.Response = appended
 	default:
 		return nil, b, nil
@@ -225,27 +225,27 @@ func (w *worker) read(b *bundle, k *fnpb.StateKey_BagUserState, r *fnpb.StateGet
 	if len(r.GetContinuationToken()) > 0 {
 		return
 	}
-	c := &content{at: placeOf(k), data: r.GetData()[:len(r.GetData()):len(r.GetData())], filled: len(r.GetData()) > 0}
+	c := &entry{addr: addressOf(k), data: r.GetData()[:len(r.GetData()):len(r.GetData())], runnerHasData: len(r.GetData()) > 0}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.bundles[b.id] == b && b.shelf.states[c.at] == nil {
-		w.keepLocked(b, c)
+	if w.mu.bundles[b.id] == b && b.scope.states[c.addr] == nil {
+		w.insertLocked(b, c)
 	}
 }
 
 // takeWrites returns the requests that bring the runner's copy of c up to date, and marks c as clean. r supplies the
 // instruction id and the state key.
-func (c *content) tell(r *fnpb.StateRequest) (all []*fnpb.StateRequest) {
-	if c.cleared && c.filled {
+func (c *entry) takeWrites(r *fnpb.StateRequest) (all []*fnpb.StateRequest) {
+	if c.cleared && c.runnerHasData {
 		all = append(all, &fnpb.StateRequest{InstructionId: r.GetInstructionId(), StateKey: r.GetStateKey(),
 			Request: &fnpb.StateRequest_Clear{Clear: new(fnpb.StateClearRequest)}})
 	}
-	if c.ahead > 0 {
+	if c.unsent > 0 {
 		all = append(all, &fnpb.StateRequest{InstructionId: r.GetInstructionId(), StateKey: r.GetStateKey(),
-			Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: c.data[len(c.data)-c.ahead:]}}})
+			Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: c.data[len(c.data)-c.unsent:]}}})
 	}
-	c.filled = len(c.data) > 0
-	c.ahead = 0
+	c.runnerHasData = len(c.data) > 0
+	c.unsent = 0
 	c.cleared = false
 	c.changed = false
 	return all
@@ -259,8 +259,8 @@ func (w *worker) changes(b *bundle) (all []*fnpb.StateRequest) {
 		if !c.changed {
 			continue // it outgrew the cache, and was written back then
 		}
-		all = append(all, c.tell(&fnpb.StateRequest{InstructionId: b.id, StateKey: &fnpb.StateKey{Type: &fnpb.StateKey_BagUserState_{
-			BagUserState: &fnpb.StateKey_BagUserState{TransformId: c.at.transform, UserStateId: c.at.state, Window: []byte(c.at.window), Key: []byte(c.at.key)}}}})...)
+		all = append(all, c.takeWrites(&fnpb.StateRequest{InstructionId: b.id, StateKey: &fnpb.StateKey{Type: &fnpb.StateKey_BagUserState_{
+			BagUserState: &fnpb.StateKey_BagUserState{TransformId: c.addr.transform, UserStateId: c.addr.state, Window: []byte(c.addr.window), Key: []byte(c.addr.key)}}}})...)
 	}
 	return all
 }

@@ -12,15 +12,15 @@ import (
 )
 
 // bundleBuilder builds a bundle descriptor.
-type bundle struct {
+type bundleBuilder struct {
 	*Bundle
 	b      *builder
 	coders []string // the coders that the descriptor refers to
 }
 
 // emptyBundle starts a descriptor without transforms.
-func (b *builder) emptyBundle() *bundle {
-	return &bundle{b: b, Bundle: &Bundle{
+func (b *builder) emptyBundle() *bundleBuilder {
+	return &bundleBuilder{b: b, Bundle: &Bundle{
 		coders: map[string]string{},
 		desc: &fnpb.ProcessBundleDescriptor{
 			Transforms: map[string]*pipepb.PTransform{}, Pcollections: map[string]*pipepb.PCollection{},
@@ -30,32 +30,32 @@ func (b *builder) emptyBundle() *bundle {
 }
 
 // bundle starts a descriptor that reads the collection input in environment env.
-func (b *builder) bundle(input *Collection, env string) (*bundle, error) {
+func (b *builder) bundle(input *Collection, env string) (*bundleBuilder, error) {
 	x := b.emptyBundle()
-	worker := input.worker
-	if m := b.made[input.ID]; m.by == byRunner && m.kind == Group && b.can(env, urn.CoderStateBackedIterable) {
-		pair, err := b.wire.Backed(b.comps.GetPcollections()[input.ID].GetCoderId())
+	worker := input.sdkCoder
+	if m := b.producer[input.ID]; m.executor == byRunner && m.kind == Group && b.hasCapability(env, urn.CoderStateBackedIterable) {
+		pair, err := b.wire.StateBacked(b.comps.GetPcollections()[input.ID].GetCoderId())
 		if err == nil {
 			worker, err = b.wire.Windowed(pair, input.Windowing.GetWindowCoderId())
 		}
 		if err != nil {
-			return nil, refuse(m.t, "%v", err)
+			return nil, reject(m.t, "%v", err)
 		}
 		x.Backed = true
 	}
 	x.Source = x.port(urn.DataSource, "source/"+input.ID, worker)
 	x.desc.Transforms[x.Source].Outputs = map[string]string{"i0": input.ID}
-	x.outside(input.ID)
+	x.addExternal(input.ID)
 	return x, nil
 }
 
 // hasCapability reports whether an environment's SDK declares a capability.
-func (b *builder) can(env, capability string) bool {
+func (b *builder) hasCapability(env, capability string) bool {
 	return slices.Contains(b.comps.GetEnvironments()[env].GetCapabilities(), capability)
 }
 
 // port adds a data source or sink transform and records its coder. Its payload is set later, with the endpoint.
-func (x *bundle) port(u, id, worker string) string {
+func (x *bundleBuilder) port(u, id, worker string) string {
 	id = fresh(x.b.comps.GetTransforms(), id)
 	x.desc.Transforms[id] = &pipepb.PTransform{UniqueName: id, Spec: &pipepb.FunctionSpec{Urn: u}}
 	x.Bundle.coders[id] = worker
@@ -64,14 +64,14 @@ func (x *bundle) port(u, id, worker string) string {
 }
 
 // sink adds a data sink that outputs PCollection p as collection c.
-func (x *bundle) sink(p string, c *Collection) {
-	id := x.port(urn.DataSink, "sink/"+c.ID, c.worker)
+func (x *bundleBuilder) sink(p string, c *Collection) {
+	id := x.port(urn.DataSink, "sink/"+c.ID, c.sdkCoder)
 	x.desc.Transforms[id].Inputs = map[string]string{"i0": p}
 	x.Sinks = append(x.Sinks, Sink{Transform: id, PCollection: p, Collection: c.ID})
 }
 
 // add adds a transform and all components that it refers to.
-func (x *bundle) add(n *node) {
+func (x *bundleBuilder) add(n *node) {
 	t := proto.CloneOf(n.t)
 	t.EnvironmentId = ""
 	if x.b.comps.GetEnvironments()[n.env] != nil {
@@ -92,35 +92,35 @@ func (x *bundle) add(n *node) {
 	}
 	x.desc.Transforms[n.id] = t
 	for _, p := range values(n.sides) {
-		x.outside(p)
+		x.addExternal(p)
 	}
 	for _, p := range n.mains {
-		x.inside(p)
+		x.addInternal(p)
 	}
 	for _, p := range values(t.GetOutputs()) {
-		x.inside(p)
+		x.addInternal(p)
 	}
 }
 
 // payload returns n's ParDo payload, with wire coders for its state and timers.
-func (x *bundle) payload(n *node) []byte {
+func (x *bundleBuilder) payload(n *node) []byte {
 	p := proto.CloneOf(n.pardo)
 	for _, s := range p.GetStateSpecs() {
-		_, ids := stateForm(s)
+		_, ids := stateProtocol(s)
 		for _, id := range ids {
-			*id = x.known(*id)
+			*id = x.wireCoder(*id)
 		}
 	}
 	for _, s := range p.GetTimerFamilySpecs() {
-		s.TimerFamilyCoderId = x.known(s.GetTimerFamilyCoderId())
+		s.TimerFamilyCoderId = x.wireCoder(s.GetTimerFamilyCoderId())
 		x.timers = true
 	}
 	return marshal(p)
 }
 
 // wireCoder returns the wire coder for a coder that has been validated.
-func (x *bundle) known(id string) string {
-	to, err := x.b.wire.Known(id)
+func (x *bundleBuilder) wireCoder(id string) string {
+	to, err := x.b.wire.SDKCoderID(id)
 	if err != nil {
 		panic("translate: a coder was not checked: " + err.Error())
 	}
@@ -129,12 +129,12 @@ func (x *bundle) known(id string) string {
 }
 
 // addExternal adds a PCollection that the runner supplies, with its wire coder.
-func (x *bundle) outside(p string) {
+func (x *bundleBuilder) addExternal(p string) {
 	if x.desc.Pcollections[p] != nil {
 		return
 	}
-	c := x.told(p)
-	c.CoderId = x.known(c.GetCoderId())
+	c := x.sdkPCollection(p)
+	c.CoderId = x.wireCoder(c.GetCoderId())
 	x.desc.Pcollections[p] = c
 	x.windowing(c.GetWindowingStrategyId())
 }
@@ -142,7 +142,7 @@ func (x *bundle) outside(p string) {
 // sdkPCollection returns PCollection p as the descriptor declares it. SDKs interpret a windowed value coder as the
 // coder of the whole element, header included. If the values are themselves windowed values, the coder therefore needs
 // a second, outer windowed value coder.
-func (x *bundle) told(p string) *pipepb.PCollection {
+func (x *bundleBuilder) sdkPCollection(p string) *pipepb.PCollection {
 	c := proto.CloneOf(x.b.comps.GetPcollections()[p])
 	switch x.b.wire.Proto(c.GetCoderId()).GetSpec().GetUrn() {
 	case urn.CoderWindowedValue, urn.CoderParamWindowedValue:
@@ -157,17 +157,17 @@ func (x *bundle) told(p string) *pipepb.PCollection {
 }
 
 // addInternal adds a PCollection that stays within the worker.
-func (x *bundle) inside(p string) {
+func (x *bundleBuilder) addInternal(p string) {
 	if x.desc.Pcollections[p] != nil {
 		return
 	}
-	c := x.told(p)
+	c := x.sdkPCollection(p)
 	x.coders = append(x.coders, c.GetCoderId())
 	x.desc.Pcollections[p] = c
 	x.windowing(c.GetWindowingStrategyId())
 }
 
-func (x *bundle) windowing(id string) {
+func (x *bundleBuilder) windowing(id string) {
 	if x.desc.WindowingStrategies[id] != nil {
 		return
 	}
@@ -177,14 +177,14 @@ func (x *bundle) windowing(id string) {
 	x.environment(s.GetEnvironmentId())
 }
 
-func (x *bundle) environment(id string) {
+func (x *bundleBuilder) environment(id string) {
 	if e := x.b.comps.GetEnvironments()[id]; e != nil {
 		x.desc.Environments[id] = e
 	}
 }
 
 // finish adds the referenced coders and returns the bundle.
-func (x *bundle) finish() *Bundle {
+func (x *bundleBuilder) finish() *Bundle {
 	x.desc.Coders = x.b.wire.Closure(x.coders...)
 	return x.Bundle
 }
@@ -207,11 +207,11 @@ func (b *builder) collection(p string) (*Collection, error) {
 	}
 	pc := b.comps.GetPcollections()[p]
 	c := &Collection{ID: p, Name: pc.GetUniqueName(), Windowing: b.strategy(pc.GetWindowingStrategyId())}
-	c.Python = isOf(b.comps.GetEnvironments()[c.Windowing.GetEnvironmentId()], basePython)
+	c.Python = hasSDK(b.comps.GetEnvironments()[c.Windowing.GetEnvironmentId()], basePython)
 	c.Bounded = pc.GetIsBounded() != pipepb.IsBounded_UNBOUNDED
 	var err error
-	if c.worker, err = b.wire.Windowed(pc.GetCoderId(), c.Windowing.GetWindowCoderId()); err == nil {
-		c.Windowed, err = b.wire.Coder(c.worker)
+	if c.sdkCoder, err = b.wire.Windowed(pc.GetCoderId(), c.Windowing.GetWindowCoderId()); err == nil {
+		c.Windowed, err = b.wire.Coder(c.sdkCoder)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("pipeline: PCollection %q: %w", p, err)

@@ -17,12 +17,12 @@ func (b *builder) check(*pipepb.Pipeline) error {
 	for _, n := range b.nodes {
 		for _, p := range append(n.inputs(), values(n.t.GetOutputs())...) {
 			pc := b.comps.GetPcollections()[p]
-			if _, err := b.wire.Known(pc.GetCoderId()); err != nil {
-				return refuse(n.t, "PCollection %q: %v", p, err)
+			if _, err := b.wire.SDKCoderID(pc.GetCoderId()); err != nil {
+				return reject(n.t, "PCollection %q: %v", p, err)
 			}
 			if id := pc.GetWindowingStrategyId(); !windowings[id] {
 				if err := b.checkWindowing(id); err != nil {
-					return refuse(n.t, "PCollection %q: windowing strategy %q: %v", p, id, err)
+					return reject(n.t, "PCollection %q: windowing strategy %q: %v", p, id, err)
 				}
 				windowings[id] = true
 			}
@@ -54,13 +54,13 @@ func (b *builder) checkWindowing(id string) error {
 }
 
 func (b *builder) checkNode(n *node) error {
-	if n.by == byRunner {
+	if n.executor == byRunner {
 		return b.checkRunner(n)
 	}
 	if len(n.mains) != 1 {
-		return refuse(n.t, "it has %d main inputs, not 1", len(n.mains))
+		return reject(n.t, "it has %d main inputs, not 1", len(n.mains))
 	}
-	if err := b.environment(n); err != nil {
+	if err := b.resolveEnvironment(n); err != nil {
 		return err
 	}
 	if n.pardo == nil {
@@ -68,23 +68,23 @@ func (b *builder) checkNode(n *node) error {
 	}
 	for _, local := range sorted(n.pardo.GetSideInputs()) {
 		if n.t.GetInputs()[local] == "" {
-			return refuse(n.t, "its side input %q is not one of its inputs", local)
+			return reject(n.t, "its side input %q is not one of its inputs", local)
 		}
 		switch u := n.pardo.GetSideInputs()[local].GetAccessPattern().GetUrn(); u {
 		case urn.SideInputIterable:
 		case urn.SideInputMultimap:
 			if c, err := b.wire.Coder(b.comps.GetPcollections()[n.sides[local]].GetCoderId()); err != nil || c.Kind() != coder.KV {
-				return refuse(n.t, "its side input %q is read by key, but does not consist of key-value pairs", local)
+				return reject(n.t, "its side input %q is read by key, but does not consist of key-value pairs", local)
 			}
 		default:
-			return refuse(n.t, "its side input %q has the access pattern %q; only %s and %s are supported", local, u, urn.SideInputIterable, urn.SideInputMultimap)
+			return reject(n.t, "its side input %q has the access pattern %q; only %s and %s are supported", local, u, urn.SideInputIterable, urn.SideInputMultimap)
 		}
 	}
 	return b.checkState(n)
 }
 
 // resolveEnvironment determines n's environment, and rejects one that the runner cannot start.
-func (b *builder) environment(n *node) error {
+func (b *builder) resolveEnvironment(n *node) error {
 	envs := b.comps.GetEnvironments()
 	if n.env == "" && len(envs) == 1 {
 		n.env = sorted(envs)[0]
@@ -94,7 +94,7 @@ func (b *builder) environment(n *node) error {
 	}
 	e := envs[n.env]
 	if e == nil {
-		return refuse(n.t, "its environment %q is not in the components", n.env)
+		return reject(n.t, "its environment %q is not in the components", n.env)
 	}
 	if r := checkEnvironment(n.env, e); r != nil {
 		r.Transform = n.t.GetUniqueName()
@@ -106,13 +106,13 @@ func (b *builder) environment(n *node) error {
 // neighbour returns the environment of a producer of n's inputs, or else of a consumer of its outputs.
 func (b *builder) neighbour(n *node) string {
 	for _, p := range n.mains {
-		if m := b.made[p]; m != nil && m.by != byRunner && m.env != "" {
+		if m := b.producer[p]; m != nil && m.executor != byRunner && m.env != "" {
 			return m.env
 		}
 	}
 	for _, p := range values(n.t.GetOutputs()) {
-		for _, m := range b.used[p] {
-			if m.by != byRunner && m.env != "" {
+		for _, m := range b.consumers[p] {
+			if m.executor != byRunner && m.env != "" {
 				return m.env
 			}
 		}
@@ -126,45 +126,45 @@ var protocols = []string{urn.StateBag, urn.StateMultimap, urn.StateOrderedList}
 func (b *builder) checkState(n *node) error {
 	for _, local := range sorted(n.pardo.GetStateSpecs()) {
 		s := n.pardo.GetStateSpecs()[local]
-		p, ids := stateForm(s)
+		p, ids := stateProtocol(s)
 		if !slices.Contains(protocols, p) {
-			return refuse(n.t, "its state %q uses the protocol %q; only %v are supported", local, p, protocols)
+			return reject(n.t, "its state %q uses the protocol %q; only %v are supported", local, p, protocols)
 		}
 		if len(ids) == 0 {
-			return refuse(n.t, "its state %q is of an unknown kind", local)
+			return reject(n.t, "its state %q is of an unknown kind", local)
 		}
 		for _, id := range ids {
-			if _, err := b.wire.Known(*id); err != nil {
-				return refuse(n.t, "its state %q: %v", local, err)
+			if _, err := b.wire.SDKCoderID(*id); err != nil {
+				return reject(n.t, "its state %q: %v", local, err)
 			}
 		}
 	}
 	for _, family := range sorted(n.pardo.GetTimerFamilySpecs()) {
 		s := n.pardo.GetTimerFamilySpecs()[family]
 		if d := s.GetTimeDomain(); d != pipepb.TimeDomain_EVENT_TIME && d != pipepb.TimeDomain_PROCESSING_TIME {
-			return refuse(n.t, "its timer %q is in the time domain %v; only event time and processing time are supported", family, d)
+			return reject(n.t, "its timer %q is in the time domain %v; only event time and processing time are supported", family, d)
 		}
 		c, err := b.wire.Coder(s.GetTimerFamilyCoderId())
 		if err == nil && c.Kind() != coder.TimerKind {
 			err = fmt.Errorf("coder %q is not a timer coder", s.GetTimerFamilyCoderId())
 		}
 		if err != nil {
-			return refuse(n.t, "its timer %q: %v", family, err)
+			return reject(n.t, "its timer %q: %v", family, err)
 		}
 	}
 	if f := n.pardo.GetOnWindowExpirationTimerFamilySpec(); f != "" && n.pardo.GetTimerFamilySpecs()[f] == nil {
-		return refuse(n.t, "its window expiration callback uses the timer %q, which it does not declare", f)
+		return reject(n.t, "its window expiration callback uses the timer %q, which it does not declare", f)
 	}
 	if n.root && n.t.GetSpec().GetUrn() == urn.ParDo && (n.stateful() || n.pardo.GetRequiresTimeSortedInput()) {
 		if c, err := b.wire.Coder(b.comps.GetPcollections()[n.mains[0]].GetCoderId()); err != nil || c.Kind() != coder.KV {
-			return refuse(n.t, "it uses state, timers or per-key ordering, but its input does not consist of key-value pairs")
+			return reject(n.t, "it uses state, timers or per-key ordering, but its input does not consist of key-value pairs")
 		}
 	}
 	return nil
 }
 
 // stateProtocol returns the protocol and the coders of a state spec. A multimap's key coder comes first.
-func stateForm(s *pipepb.StateSpec) (protocol string, coders []*string) {
+func stateProtocol(s *pipepb.StateSpec) (protocol string, coders []*string) {
 	protocol = s.GetProtocol().GetUrn()
 	byKind := ""
 	switch spec := s.GetSpec().(type) {
@@ -201,26 +201,26 @@ func (b *builder) checkRunner(n *node) error {
 	switch n.kind {
 	case Impulse:
 		if ins != 0 || outs != 1 {
-			return refuse(n.t, "it has %d inputs and %d outputs, not 0 and 1", ins, outs)
+			return reject(n.t, "it has %d inputs and %d outputs, not 0 and 1", ins, outs)
 		}
 	case TestStream:
 		test := new(pipepb.TestStreamPayload)
 		if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), test); err != nil {
-			return refuse(n.t, "its payload is not a TestStreamPayload")
+			return reject(n.t, "its payload is not a TestStreamPayload")
 		}
 		if e := test.GetEndpoint(); e.GetUrl() != "" && (len(test.GetEvents()) > 0 || e.GetAuthentication() != nil) {
-			return refuse(n.t, "its events come from the service at %s: the service must not require authentication, and the pipeline must not contain events too", e.GetUrl())
+			return reject(n.t, "its events come from the service at %s: the service must not require authentication, and the pipeline must not contain events too", e.GetUrl())
 		}
 		if ins != 0 {
-			return refuse(n.t, "it has %d inputs, not 0", ins)
+			return reject(n.t, "it has %d inputs, not 0", ins)
 		}
 	case Flatten:
 		if outs != 1 {
-			return refuse(n.t, "it has %d outputs, not 1", outs)
+			return reject(n.t, "it has %d outputs, not 1", outs)
 		}
 	default:
 		if ins != 1 || outs != 1 {
-			return refuse(n.t, "it has %d inputs and %d outputs, not 1 and 1", ins, outs)
+			return reject(n.t, "it has %d inputs and %d outputs, not 1 and 1", ins, outs)
 		}
 	}
 	if n.kind == Group {
@@ -233,17 +233,17 @@ func (b *builder) checkRunner(n *node) error {
 func (b *builder) checkGroup(n *node) error {
 	in, err := b.wire.Coder(b.comps.GetPcollections()[n.mains[0]].GetCoderId())
 	if err != nil {
-		return refuse(n.t, "%v", err)
+		return reject(n.t, "%v", err)
 	}
 	if in.Kind() != coder.KV {
-		return refuse(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
+		return reject(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
 	}
 	out, err := b.wire.Coder(b.comps.GetPcollections()[values(n.t.GetOutputs())[0]].GetCoderId())
 	if err != nil {
-		return refuse(n.t, "%v", err)
+		return reject(n.t, "%v", err)
 	}
 	if out.Kind() != coder.KV || out.Part(1).Kind() != coder.Iterable && out.Part(1).Kind() != coder.StateBackedIterable {
-		return refuse(n.t, "its output does not consist of pairs of a key and an iterable: give it the coders %s and %s", urn.CoderKV, urn.CoderIterable)
+		return reject(n.t, "its output does not consist of pairs of a key and an iterable: give it the coders %s and %s", urn.CoderKV, urn.CoderIterable)
 	}
 	return nil
 }

@@ -39,10 +39,10 @@ func (b *builder) collect(p *pipepb.Pipeline) error {
 	}
 	tests := 0
 	for _, n := range b.nodes {
-		if n.by == byRunner && n.kind == TestStream {
+		if n.executor == byRunner && n.kind == TestStream {
 			tests++
 			if tests > 1 {
-				return refuse(n.t, "a pipeline can have only one test stream; put all events into one")
+				return reject(n.t, "a pipeline can have only one test stream; put all events into one")
 			}
 		}
 	}
@@ -56,9 +56,9 @@ func (b *builder) walk(id string, seen map[string]bool, depth int) error {
 	case t == nil:
 		return &Refusal{Why: fmt.Sprintf("transform id %q is referenced, but is not in the pipeline's components", id)}
 	case seen[id]:
-		return refuse(t, "it is part of two composites, or of itself")
+		return reject(t, "it is part of two composites, or of itself")
 	case depth > maxComposites:
-		return refuse(t, "composites are nested more than %d deep", maxComposites)
+		return reject(t, "composites are nested more than %d deep", maxComposites)
 	}
 	seen[id] = true
 	u := t.GetSpec().GetUrn()
@@ -69,7 +69,7 @@ func (b *builder) walk(id string, seen map[string]bool, depth int) error {
 	}
 	how := transforms[u]
 	if how.by == never && len(t.GetSubtransforms()) == 0 {
-		return refuse(t, "no SDK runs this primitive any more; submit without use_deprecated_read, so that it becomes a splittable DoFn")
+		return reject(t, "no SDK runs this primitive any more; submit without use_deprecated_read, so that it becomes a splittable DoFn")
 	}
 	if how.by == byEither && len(t.GetSubtransforms()) == 0 {
 		how.by = bySDK
@@ -84,21 +84,21 @@ func (b *builder) walk(id string, seen map[string]bool, depth int) error {
 		}
 	}
 	if len(t.GetSubtransforms()) == 0 {
-		return b.hollow(t)
+		return b.checkEmptyComposite(t)
 	}
 	return nil
 }
 
 // checkEmptyComposite validates a composite without subtransforms. It may pass its inputs through, or be a CreateView
 // whose readers use its input directly. It may not produce a new PCollection.
-func (b *builder) hollow(t *pipepb.PTransform) error {
+func (b *builder) checkEmptyComposite(t *pipepb.PTransform) error {
 	if t.GetSpec().GetUrn() == urn.CreateView {
 		return nil
 	}
 	inputs := values(t.GetInputs())
 	for _, out := range values(t.GetOutputs()) {
 		if !slices.Contains(inputs, out) {
-			return refuse(t, "the runner does not support this transform, and it has no subtransforms; "+
+			return reject(t, "the runner does not support this transform, and it has no subtransforms; "+
 				"expand it when the pipeline is constructed, for example with an expansion service")
 		}
 	}
@@ -106,7 +106,7 @@ func (b *builder) hollow(t *pipepb.PTransform) error {
 }
 
 // leaf adds a node for a leaf transform, or the expansion of a splittable DoFn.
-func (b *builder) leaf(id string, t *pipepb.PTransform, by runs, kind Kind) error {
+func (b *builder) leaf(id string, t *pipepb.PTransform, by executor, kind Kind) error {
 	t = proto.CloneOf(t)
 	t.Subtransforms = nil
 	n, err := b.node(id, t, by, kind)
@@ -159,10 +159,10 @@ func (b *builder) part(id, suffix, u string, t *pipepb.PTransform, payload []byt
 // restrictions, and process them. The restrictions are rebalanced across tasks before the last phase.
 func (b *builder) split(n *node) error {
 	if n.stateful() {
-		return refuse(n.t, "a DoFn cannot both be splittable and use state or timers; split first, and keep the state in a downstream DoFn")
+		return reject(n.t, "a DoFn cannot both be splittable and use state or timers; split first, and keep the state in a downstream DoFn")
 	}
 	if len(n.mains) != 1 || b.comps.GetPcollections()[n.mains[0]] == nil {
-		return refuse(n.t, "a ParDo must have one main input in the pipeline's components, not %d", len(n.mains))
+		return reject(n.t, "a ParDo must have one main input in the pipeline's components, not %d", len(n.mains))
 	}
 	main := ""
 	like := b.comps.GetPcollections()[n.mains[0]]
@@ -207,12 +207,12 @@ func (b *builder) lift(id string, t *pipepb.PTransform) (bool, error) {
 		return false, nil
 	}
 	left := maxTriggers
-	if checkTrigger(windowing.GetTrigger(), maxTriggerDepth, &left) != nil || each(windowing.GetTrigger()) {
+	if checkTrigger(windowing.GetTrigger(), maxTriggerDepth, &left) != nil || needsEveryElement(windowing.GetTrigger()) {
 		return false, nil
 	}
 	combine := new(pipepb.CombinePayload)
 	if err := proto.Unmarshal(t.GetSpec().GetPayload(), combine); err != nil {
-		return false, refuse(t, "its payload is not a CombinePayload")
+		return false, reject(t, "its payload is not a CombinePayload")
 	}
 	key, acc := kv.GetComponentCoderIds()[0], combine.GetAccumulatorCoderId()
 	single := b.wire.Add("accumulator of "+id, urn.CoderKV, key, acc)

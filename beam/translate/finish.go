@@ -36,7 +36,7 @@ func (b *builder) runner(v *vertex) (*Step, error) {
 			return nil, err
 		}
 	}
-	s.Outputs = b.leaving(v)
+	s.Outputs = b.outputs(v)
 	switch n.kind {
 	case Group:
 		s.Exchange = ByKey
@@ -49,13 +49,13 @@ func (b *builder) runner(v *vertex) (*Step, error) {
 		if n.t.GetSpec().GetUrn() == urn.RedistributeByKey {
 			s.Exchange = ByKey
 			if b.plan.Collections[n.mains[0]].Value.Kind() != coder.KV {
-				return nil, refuse(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
+				return nil, reject(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
 			}
 		}
 		if u := n.t.GetSpec().GetUrn(); u != urn.Reshuffle {
 			p := new(pipepb.RedistributePayload)
 			if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), p); err != nil {
-				return nil, refuse(n.t, "its payload is not a RedistributePayload")
+				return nil, reject(n.t, "its payload is not a RedistributePayload")
 			}
 			s.Duplicates = p.GetAllowDuplicates()
 		}
@@ -68,11 +68,11 @@ func (b *builder) runner(v *vertex) (*Step, error) {
 }
 
 // outputs returns the PCollections of v that other steps read.
-func (b *builder) leaving(v *vertex) (found []string) {
+func (b *builder) outputs(v *vertex) (found []string) {
 	for _, n := range v.nodes {
 		for _, p := range values(n.t.GetOutputs()) {
-			outside := func(m *node) bool { return b.home[m] != v }
-			if slices.ContainsFunc(b.used[p], outside) || len(b.sided[p]) > 0 {
+			outside := func(m *node) bool { return b.vertexOf[m] != v }
+			if slices.ContainsFunc(b.consumers[p], outside) || len(b.sideConsumers[p]) > 0 {
 				found = append(found, p)
 			}
 		}
@@ -100,7 +100,7 @@ func (b *builder) stage(v *vertex) (*Step, error) {
 			return nil, err
 		}
 	}
-	for _, p := range b.leaving(v) {
+	for _, p := range b.outputs(v) {
 		c, err := b.collection(p)
 		if err != nil {
 			return nil, err
@@ -112,7 +112,7 @@ func (b *builder) stage(v *vertex) (*Step, error) {
 	switch {
 	case st.Splittable != "":
 		step.Exchange = Spread
-		if b.can(v.env, urn.SDFTruncate) {
+		if b.hasCapability(v.env, urn.SDFTruncate) {
 			st.Truncate, err = b.truncate(st, first, in)
 		}
 	case st.Keyed || st.SortedInput:
@@ -142,15 +142,15 @@ func (b *builder) describe(st *Stage, n *node) error {
 		s := State{Transform: n.id, Local: local}
 		spec := n.pardo.GetStateSpecs()[local]
 		var ids []*string
-		s.Protocol, ids = stateForm(spec)
+		s.Protocol, ids = stateProtocol(spec)
 		last, err := b.wire.Coder(*ids[len(ids)-1])
 		if err != nil {
-			return refuse(n.t, "its state %q: %v", local, err)
+			return reject(n.t, "its state %q: %v", local, err)
 		}
 		s.Value = last
 		if s.Protocol == urn.StateMultimap {
 			if s.Key, err = b.wire.Coder(*ids[0]); err != nil {
-				return refuse(n.t, "its state %q: %v", local, err)
+				return reject(n.t, "its state %q: %v", local, err)
 			}
 			if len(ids) == 1 {
 				s.Value = nil // a set stores only keys
@@ -162,7 +162,7 @@ func (b *builder) describe(st *Stage, n *node) error {
 		spec := n.pardo.GetTimerFamilySpecs()[family]
 		c, err := b.wire.Coder(spec.GetTimerFamilyCoderId())
 		if err != nil {
-			return refuse(n.t, "its timer %q: %v", family, err)
+			return reject(n.t, "its timer %q: %v", family, err)
 		}
 		st.Timers = append(st.Timers, Timer{
 			Transform: n.id, Family: family, Domain: spec.GetTimeDomain(), Coder: c,

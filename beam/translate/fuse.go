@@ -18,31 +18,31 @@ type vertex struct {
 	// root says that the first node must be the only reader of the input, sides that a node has side inputs, and
 	// rewindows that a node changes windows.
 	root, sides, rewindows bool
-	after                  map[*vertex]bool
+	successors             map[*vertex]bool
 }
 
 // siblingKey identifies the stages that sibling fusion may combine: same input, same environment.
-type place struct{ input, env string }
+type siblingKey struct{ input, env string }
 
 // fuse assigns each node, in topological order, to a vertex: that of its producer (producer-consumer fusion), that of
 // another consumer of its input (sibling fusion), or a new one.
 //
 // An edge is added only if its target cannot reach its source, so fusion never creates a cycle.
 func (b *builder) fuse(*pipepb.Pipeline) error {
-	beside := map[place]*vertex{}
+	siblings := map[siblingKey]*vertex{}
 	for _, n := range b.nodes {
-		v := b.fits(n)
-		if v == nil && n.by != byRunner && !n.root && len(n.sides) == 0 {
-			v = beside[place{n.mains[0], n.env}]
+		v := b.producerStage(n)
+		if v == nil && n.executor != byRunner && !n.root && len(n.sides) == 0 {
+			v = siblings[siblingKey{n.mains[0], n.env}]
 		}
 		if v == nil {
-			v = &vertex{at: len(b.vertices), after: map[*vertex]bool{}, env: n.env, stage: n.by != byRunner, root: n.root}
+			v = &vertex{at: len(b.vertices), successors: map[*vertex]bool{}, env: n.env, stage: n.executor != byRunner, root: n.root}
 			if v.stage {
 				v.input = n.mains[0]
 			}
 			b.vertices = append(b.vertices, v)
 			if v.stage && !v.root && len(n.sides) == 0 {
-				beside[place{v.input, v.env}] = v
+				siblings[siblingKey{v.input, v.env}] = v
 			}
 		}
 		if v.stage {
@@ -51,35 +51,35 @@ func (b *builder) fuse(*pipepb.Pipeline) error {
 		v.nodes = append(v.nodes, n)
 		v.sides = v.sides || len(n.sides) > 0
 		v.rewindows = v.rewindows || n.rewindows()
-		b.home[n] = v
+		b.vertexOf[n] = v
 		for _, p := range n.inputs() {
-			if m := b.home[b.made[p]]; m != v {
-				m.after[v] = true
+			if m := b.vertexOf[b.producer[p]]; m != v {
+				m.successors[v] = true
 			}
 		}
 		if v.sides {
-			delete(beside, place{v.input, v.env}) // siblings must not wait for its side inputs
+			delete(siblings, siblingKey{v.input, v.env}) // siblings must not wait for its side inputs
 		}
 	}
 	return nil
 }
 
 // producerStage returns the stage that produces n's input if n can be fused into it, or else nil.
-func (b *builder) fits(n *node) *vertex {
+func (b *builder) producerStage(n *node) *vertex {
 	if len(n.mains) == 0 || n.root {
 		return nil
 	}
-	v := b.home[b.made[n.mains[0]]]
+	v := b.vertexOf[b.producer[n.mains[0]]]
 	if !v.stage {
 		return nil
 	}
-	if n.by == byRunner {
+	if n.executor == byRunner {
 		// A Flatten needs no operator if one stage produces all its inputs.
 		if n.kind != Flatten {
 			return nil
 		}
 		for _, p := range n.mains {
-			if b.home[b.made[p]] != v {
+			if b.vertexOf[b.producer[p]] != v {
 				return nil
 			}
 		}
@@ -89,7 +89,7 @@ func (b *builder) fits(n *node) *vertex {
 		return nil
 	}
 	for _, p := range n.sides {
-		side := b.home[b.made[p]]
+		side := b.vertexOf[b.producer[p]]
 		if side == v || v.reaches(side) || !v.awaits(p) && (b.unbounded(p) || b.unbounded(v.input)) {
 			return nil
 		}
@@ -117,7 +117,7 @@ func (v *vertex) reaches(target *vertex) bool {
 	for todo := []*vertex{v}; len(todo) > 0; {
 		at := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		for next := range at.after {
+		for next := range at.successors {
 			if next == target {
 				return true
 			}
@@ -138,14 +138,14 @@ func (b *builder) global(p string) bool {
 
 // sortedVertices returns the vertices in topological order.
 func (b *builder) sortedVertices() []*vertex {
-	waits := make([]int, len(b.vertices))
+	inDegree := make([]int, len(b.vertices))
 	for _, v := range b.vertices {
-		for next := range v.after {
-			waits[next.at]++
+		for next := range v.successors {
+			inDegree[next.at]++
 		}
 	}
 	ready := &heap{}
-	for i, n := range waits {
+	for i, n := range inDegree {
 		if n == 0 {
 			ready.push(i)
 		}
@@ -154,9 +154,9 @@ func (b *builder) sortedVertices() []*vertex {
 	for len(*ready) > 0 {
 		v := b.vertices[ready.pop()]
 		done = append(done, v)
-		for next := range v.after {
-			waits[next.at]--
-			if waits[next.at] == 0 {
+		for next := range v.successors {
+			inDegree[next.at]--
+			if inDegree[next.at] == 0 {
 				ready.push(next.at)
 			}
 		}

@@ -31,7 +31,7 @@ func (b *builder) merging(n *node, c *Collection) (*Merging, error) {
 		m.Environment = sorted(envs)[0]
 	}
 	if envs[m.Environment] == nil {
-		return nil, refuse(n.t, "its windows are merged by %s, whose environment %q is not in the components", w.GetWindowFn().GetUrn(), m.Environment)
+		return nil, reject(n.t, "its windows are merged by %s, whose environment %q is not in the components", w.GetWindowFn().GetUrn(), m.Environment)
 	}
 	if r := checkEnvironment(m.Environment, envs[m.Environment]); r != nil {
 		r.Transform = n.t.GetUniqueName()

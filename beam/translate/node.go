@@ -12,15 +12,15 @@ import (
 
 // node is a leaf transform of the pipeline.
 type node struct {
-	id    string
-	name  string // unique and stable
-	t     *pipepb.PTransform
-	by    runs
-	kind  Kind
-	env   string
-	mains []string          // main inputs, sorted by local name
-	sides map[string]string // side inputs, by local name
-	pardo *pipepb.ParDoPayload
+	id       string
+	name     string // unique and stable
+	t        *pipepb.PTransform
+	executor executor
+	kind     Kind
+	env      string
+	mains    []string          // main inputs, sorted by local name
+	sides    map[string]string // side inputs, by local name
+	pardo    *pipepb.ParDoPayload
 	// root says that the node must be the first in its stage.
 	root bool
 	at   int // position in topological order
@@ -44,20 +44,20 @@ type builder struct {
 	nodes []*node
 	names map[string]int
 	// producer, consumers and sideConsumers are indexed by PCollection.
-	made        map[string]*node
-	used, sided map[string][]*node
+	producer                 map[string]*node
+	consumers, sideConsumers map[string][]*node
 	// whole has the TestStream outputs whose elements only the SDK can parse.
 	whole map[string]bool
 
 	vertices []*vertex
-	home     map[*node]*vertex
+	vertexOf map[*node]*vertex
 	plan     *Plan
 }
 
 // New translates a pipeline into a plan.
 func New(p *pipepb.Pipeline) (*Plan, error) {
 	b := &builder{
-		comps: proto.CloneOf(p.GetComponents()), names: map[string]int{}, home: map[*node]*vertex{}, whole: map[string]bool{},
+		comps: proto.CloneOf(p.GetComponents()), names: map[string]int{}, vertexOf: map[*node]*vertex{}, whole: map[string]bool{},
 	}
 	if b.comps == nil {
 		b.comps = new(pipepb.Components)
@@ -67,7 +67,7 @@ func New(p *pipepb.Pipeline) (*Plan, error) {
 		return nil, err
 	}
 	for _, do := range []func(*pipepb.Pipeline) error{
-		b.collect, b.connect, b.order, b.check, b.relay, b.connect, b.order, b.fuse, b.finish,
+		b.collect, b.connect, b.order, b.check, b.alignCoders, b.connect, b.order, b.fuse, b.finish,
 	} {
 		if err := do(p); err != nil {
 			return nil, err
@@ -77,13 +77,13 @@ func New(p *pipepb.Pipeline) (*Plan, error) {
 }
 
 // node adds a leaf.
-func (b *builder) node(id string, t *pipepb.PTransform, by runs, kind Kind) (*node, error) {
-	n := &node{id: id, name: b.unique(t.GetUniqueName(), id), t: t, by: by, kind: kind, env: t.GetEnvironmentId()}
+func (b *builder) node(id string, t *pipepb.PTransform, by executor, kind Kind) (*node, error) {
+	n := &node{id: id, name: b.unique(t.GetUniqueName(), id), t: t, executor: by, kind: kind, env: t.GetEnvironmentId()}
 	switch u := t.GetSpec().GetUrn(); u {
 	case urn.ParDo, urn.SDFPair, urn.SDFSplit, urn.SDFProcess, urn.SDFTruncate:
 		n.pardo = new(pipepb.ParDoPayload)
 		if err := proto.Unmarshal(t.GetSpec().GetPayload(), n.pardo); err != nil {
-			return nil, refuse(t, "its payload is not a ParDoPayload")
+			return nil, reject(t, "its payload is not a ParDoPayload")
 		}
 		n.root = n.stateful() || n.pardo.GetRequiresTimeSortedInput() || n.pardo.GetRequiresStableInput() || u == urn.SDFProcess
 	}
@@ -115,33 +115,33 @@ func (b *builder) unique(name, id string) string {
 
 // connect finds the producer and the consumers of each PCollection.
 func (b *builder) connect(*pipepb.Pipeline) error {
-	b.made = map[string]*node{}
-	b.used = map[string][]*node{}
-	b.sided = map[string][]*node{}
+	b.producer = map[string]*node{}
+	b.consumers = map[string][]*node{}
+	b.sideConsumers = map[string][]*node{}
 	for _, n := range b.nodes {
 		for _, local := range sorted(n.t.GetOutputs()) {
 			p := n.t.GetOutputs()[local]
 			if b.comps.GetPcollections()[p] == nil {
-				return refuse(n.t, "its output %q is PCollection %q, which is not in the pipeline's components", local, p)
+				return reject(n.t, "its output %q is PCollection %q, which is not in the pipeline's components", local, p)
 			}
-			if other := b.made[p]; other != nil {
-				return refuse(n.t, "its output %q is PCollection %q, which %q also produces", local, p, other.name)
+			if other := b.producer[p]; other != nil {
+				return reject(n.t, "its output %q is PCollection %q, which %q also produces", local, p, other.name)
 			}
-			b.made[p] = n
+			b.producer[p] = n
 		}
 	}
 	for _, n := range b.nodes {
 		for _, p := range n.mains {
-			b.used[p] = append(b.used[p], n)
+			b.consumers[p] = append(b.consumers[p], n)
 		}
 		for _, local := range sorted(n.sides) {
-			b.sided[n.sides[local]] = append(b.sided[n.sides[local]], n)
+			b.sideConsumers[n.sides[local]] = append(b.sideConsumers[n.sides[local]], n)
 		}
 	}
 	for _, n := range b.nodes {
 		for _, p := range append(slices.Clone(n.mains), values(n.sides)...) {
-			if b.made[p] == nil {
-				return refuse(n.t, "it reads PCollection %q, which no transform produces", p)
+			if b.producer[p] == nil {
+				return reject(n.t, "it reads PCollection %q, which no transform produces", p)
 			}
 		}
 	}
@@ -164,10 +164,10 @@ func (b *builder) order(*pipepb.Pipeline) error {
 	for i, n := range b.nodes {
 		n.at = i
 	}
-	waits := map[*node]int{}
+	inDegree := map[*node]int{}
 	ready := &heap{}
 	for _, n := range b.nodes {
-		if waits[n] = len(n.inputs()); waits[n] == 0 {
+		if inDegree[n] = len(n.inputs()); inDegree[n] == 0 {
 			ready.push(n.at)
 		}
 	}
@@ -176,9 +176,9 @@ func (b *builder) order(*pipepb.Pipeline) error {
 		n := b.nodes[ready.pop()]
 		done = append(done, n)
 		for _, p := range values(n.t.GetOutputs()) {
-			for _, next := range append(slices.Clone(b.used[p]), b.sided[p]...) {
-				waits[next]--
-				if waits[next] == 0 {
+			for _, next := range append(slices.Clone(b.consumers[p]), b.sideConsumers[p]...) {
+				inDegree[next]--
+				if inDegree[next] == 0 {
 					ready.push(next.at)
 				}
 			}
@@ -186,8 +186,8 @@ func (b *builder) order(*pipepb.Pipeline) error {
 	}
 	if len(done) < len(b.nodes) {
 		for _, n := range b.nodes {
-			if waits[n] > 0 {
-				return refuse(n.t, "it depends on its own output, or is downstream of such a cycle")
+			if inDegree[n] > 0 {
+				return reject(n.t, "it depends on its own output, or is downstream of such a cycle")
 			}
 		}
 	}

@@ -69,9 +69,9 @@ type Step struct {
 	Stage *Stage   // set for Run
 	Merge *Merging // set for a Group whose windows a worker merges
 	// Tags maps a TestStream's tags to its outputs. Test is its payload, with elements in the wire encoding.
-	Tags   map[string]string
-	Test   *pipepb.TestStreamPayload
-	played map[string]testCoding // by tag
+	Tags    map[string]string
+	Test    *pipepb.TestStreamPayload
+	codings map[string]testCoding // by tag
 	// Duplicates says that a reshuffle may duplicate elements.
 	Duplicates bool
 }
@@ -82,7 +82,7 @@ type Collection struct {
 	// Value is the runner coder of the values, and Windowed that of the windowed values. sdkCoder is the id of the
 	// coder that workers use for the windowed values.
 	Value, Windowed *coder.Coder
-	worker          string
+	sdkCoder        string
 	// Windowing is the windowing strategy, with the wire's window coder.
 	Windowing *pipepb.WindowingStrategy
 	// Python says that the strategy comes from the Python SDK: see window.CompilePython.

@@ -27,7 +27,7 @@ func ports(t *testing.T, plan *Plan, d *fnpb.ProcessBundleDescriptor, s *Step, b
 			t.Fatal(err)
 		}
 		backed := b.Backed && id == b.Source
-		if port.GetApiServiceDescriptor().GetUrl() != "here" || !backed && plan.Collections[collection].worker != port.GetCoderId() {
+		if port.GetApiServiceDescriptor().GetUrl() != "here" || !backed && plan.Collections[collection].sdkCoder != port.GetCoderId() {
 			t.Errorf("%s: the port %s is %v", s.Name, id, port)
 		}
 		c, err := coder.Compile(d.Coders, port.GetCoderId())

@@ -17,7 +17,7 @@ const (
 	basePython = "beam:version:sdk_base:apache/beam_python"
 )
 
-func isOf(e *pipepb.Environment, base string) bool {
+func hasSDK(e *pipepb.Environment, base string) bool {
 	return slices.ContainsFunc(e.GetCapabilities(), func(c string) bool { return strings.HasPrefix(c, base) })
 }
 
@@ -25,7 +25,7 @@ func isOf(e *pipepb.Environment, base string) bool {
 type testCoding struct {
 	// runner is set if elements are stored in the wire encoding, as the Go SDK does. original is set if they are stored
 	// in the outer context, as the Java and Python SDKs do.
-	twin, own *coder.Coder
+	runner, original *coder.Coder
 	// whole elements only need a length prefix.
 	whole bool
 }
@@ -36,10 +36,10 @@ func (p testCoding) wire(element []byte) ([]byte, error) {
 	if p.whole {
 		return coder.AppendBytes(nil, element), nil
 	}
-	if p.own != nil {
-		return p.own.Nest(nil, element)
+	if p.original != nil {
+		return p.original.Nest(nil, element)
 	}
-	end, err := p.twin.Skip(element)
+	end, err := p.runner.Skip(element)
 	if err == nil && end != len(element) {
 		err = coder.ErrMalformed
 	}
@@ -51,18 +51,18 @@ func (b *builder) testStream(n *node, s *Step) error {
 	s.Tags = n.t.GetOutputs()
 	s.Test = new(pipepb.TestStreamPayload)
 	if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), s.Test); err != nil {
-		return refuse(n.t, "its payload is not a TestStreamPayload")
+		return reject(n.t, "its payload is not a TestStreamPayload")
 	}
-	s.played = map[string]testCoding{}
+	s.codings = map[string]testCoding{}
 	for tag, p := range s.Tags {
 		var err error
-		if s.played[tag], err = b.stored(n, p); err != nil {
-			return refuse(n.t, "the output %q: %v", tag, err)
+		if s.codings[tag], err = b.storedCoding(n, p); err != nil {
+			return reject(n.t, "the output %q: %v", tag, err)
 		}
 	}
 	for _, e := range s.Test.GetEvents() {
 		if err := s.Event(e); err != nil {
-			return refuse(n.t, "%v", err)
+			return reject(n.t, "%v", err)
 		}
 	}
 	return nil
@@ -71,17 +71,17 @@ func (b *builder) testStream(n *node, s *Step) error {
 // Event converts a TestStream event to the wire encoding. It fills in the tag, which SDKs omit if there is only one output.
 func (s *Step) Event(e *pipepb.TestStreamPayload_Event) error {
 	if mark := e.GetWatermarkEvent(); mark != nil {
-		return s.tagged(&mark.Tag)
+		return s.resolveTag(&mark.Tag)
 	}
 	add := e.GetElementEvent()
 	if add == nil {
 		return nil
 	}
-	if err := s.tagged(&add.Tag); err != nil {
+	if err := s.resolveTag(&add.Tag); err != nil {
 		return err
 	}
 	for i, element := range add.GetElements() {
-		wire, err := s.played[add.Tag].wire(element.GetEncodedElement())
+		wire, err := s.codings[add.Tag].wire(element.GetEncodedElement())
 		if err != nil {
 			return fmt.Errorf("its element %d of the output %q: %w", i+1, add.GetTag(), err)
 		}
@@ -90,7 +90,7 @@ func (s *Step) Event(e *pipepb.TestStreamPayload_Event) error {
 	return nil
 }
 
-func (s *Step) tagged(tag *string) error {
+func (s *Step) resolveTag(tag *string) error {
 	if _, ok := s.Tags[*tag]; ok {
 		return nil
 	}
@@ -104,26 +104,26 @@ func (s *Step) tagged(tag *string) error {
 }
 
 // storedCoding returns the encoding of the elements of PCollection p in the events.
-func (b *builder) stored(n *node, p string) (testCoding, error) {
+func (b *builder) storedCoding(n *node, p string) (testCoding, error) {
 	if b.whole[p] {
 		return testCoding{whole: true}, nil
 	}
 	id := b.comps.GetPcollections()[p].GetCoderId()
 	env := b.comps.GetEnvironments()[n.t.GetEnvironmentId()]
 	if env == nil {
-		env = b.comps.GetEnvironments()[b.reader(p)]
+		env = b.comps.GetEnvironments()[b.consumerEnvironment(p)]
 	}
-	if isOf(env, baseGo) {
-		twin, err := b.wire.Coder(id)
-		return testCoding{twin: twin}, err
+	if hasSDK(env, baseGo) {
+		runner, err := b.wire.Coder(id)
+		return testCoding{runner: runner}, err
 	}
 	own, err := coder.Compile(b.comps.GetCoders(), id)
-	return testCoding{own: own}, err
+	return testCoding{original: own}, err
 }
 
 // consumerEnvironment returns the environment of a consumer of PCollection p, or "".
-func (b *builder) reader(p string) string {
-	for _, m := range append(slices.Clone(b.used[p]), b.sided[p]...) {
+func (b *builder) consumerEnvironment(p string) string {
+	for _, m := range append(slices.Clone(b.consumers[p]), b.sideConsumers[p]...) {
 		if m.env != "" {
 			return m.env
 		}

@@ -73,7 +73,7 @@ func checkWindowFn(f *pipepb.FunctionSpec) error {
 }
 
 // subtriggers returns a trigger's subtriggers, and whether its kind is known.
-func parts(t *pipepb.Trigger) (sub []*pipepb.Trigger, known bool) {
+func subtriggers(t *pipepb.Trigger) (sub []*pipepb.Trigger, known bool) {
 	switch t := t.GetTrigger().(type) {
 	case nil, *pipepb.Trigger_Never_, *pipepb.Trigger_Always_, *pipepb.Trigger_Default_, *pipepb.Trigger_ElementCount_,
 		*pipepb.Trigger_AfterProcessingTime_, *pipepb.Trigger_AfterSynchronizedProcessingTime_:
@@ -100,7 +100,7 @@ func checkTrigger(t *pipepb.Trigger, depth int, left *int) error {
 	if depth == 0 || *left < 0 {
 		return fmt.Errorf("the trigger has more than %d parts, or is nested more than %d deep", maxTriggers, maxTriggerDepth)
 	}
-	sub, known := parts(t)
+	sub, known := subtriggers(t)
 	if !known {
 		return fmt.Errorf("trigger %T is unknown", t.GetTrigger())
 	}
@@ -113,14 +113,14 @@ func checkTrigger(t *pipepb.Trigger, depth int, left *int) error {
 }
 
 // needsEveryElement reports whether a trigger must see each element, which combiner lifting would prevent.
-func each(t *pipepb.Trigger) bool {
+func needsEveryElement(t *pipepb.Trigger) bool {
 	switch t.GetTrigger().(type) {
 	case *pipepb.Trigger_Always_, *pipepb.Trigger_ElementCount_:
 		return true
 	}
-	sub, _ := parts(t)
+	sub, _ := subtriggers(t)
 	for _, s := range sub {
-		if each(s) {
+		if needsEveryElement(s) {
 			return true
 		}
 	}

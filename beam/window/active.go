@@ -17,17 +17,17 @@ type entry struct {
 }
 
 // activeSet is a key's active window set: the open windows sorted by start, followed by the closed ones.
-type active struct {
+type activeSet struct {
 	next    int64 // the next unused slot
 	entries []entry
 }
 
 // mergedAway is the slot of an entry that has merged into another. The next sort removes the entry.
-const gone = -1
+const mergedAway = -1
 
 // sort removes merged entries and restores the order.
-func (a *active) sort() {
-	a.entries = slices.DeleteFunc(a.entries, func(e entry) bool { return e.slot == gone })
+func (a *activeSet) sort() {
+	a.entries = slices.DeleteFunc(a.entries, func(e entry) bool { return e.slot == mergedAway })
 	if len(a.entries) == 0 {
 		a.next = 0
 	}
@@ -44,20 +44,20 @@ func (a *active) sort() {
 
 // search returns the index of the first entry that is closed or starts after t. Open sessions do not overlap, so only
 // the preceding entry can contain t.
-func (a *active) from(t Time) int {
+func (a *activeSet) search(t Time) int {
 	return sort.Search(len(a.entries), func(i int) bool { return a.entries[i].closed || a.entries[i].w.Start > t })
 }
 
 // covering returns the index of the open session that covers w, or -1.
-func (a *active) covering(w Window) int {
-	if i := a.from(w.Start) - 1; i >= 0 && w.End <= a.entries[i].w.End {
+func (a *activeSet) covering(w Window) int {
+	if i := a.search(w.Start) - 1; i >= 0 && w.End <= a.entries[i].w.End {
 		return i
 	}
 	return -1
 }
 
 // activeSetVersion is the first byte of an encoded set. parse rejects any other version.
-const activeForm = 1
+const activeSetVersion = 1
 
 // append encodes the set:
 //
@@ -67,11 +67,11 @@ const activeForm = 1
 //	    for an opaque window  length uvarint, data
 //
 // An empty set encodes to no bytes, so slot numbers restart when a key has no windows.
-func (a *active) append(b []byte) []byte {
+func (a *activeSet) append(b []byte) []byte {
 	if len(a.entries) == 0 {
 		return b
 	}
-	b = append(b, activeForm)
+	b = append(b, activeSetVersion)
 	b = binary.AppendUvarint(b, uint64(a.next))
 	for _, e := range a.entries {
 		v := uint64(e.slot) << 1
@@ -93,14 +93,14 @@ func (a *active) append(b []byte) []byte {
 	return b
 }
 
-func (a *active) parse(b []byte) error {
+func (a *activeSet) parse(b []byte) error {
 	a.next = 0
 	a.entries = a.entries[:0]
 	if len(b) == 0 {
 		return nil
 	}
 	r := reader{b: b}
-	r.bad = r.byte() != activeForm
+	r.bad = r.byte() != activeSetVersion
 	a.next = int64(r.uvarint())
 	for len(r.b) > 0 && !r.bad {
 		v := r.uvarint()
@@ -136,7 +136,7 @@ func (r *reader) end() Time {
 }
 
 // slotIndex returns the index of the entry with the given slot, or -1.
-func (a *active) slotIndex(slot Window) int {
+func (a *activeSet) slotIndex(slot Window) int {
 	for i := range a.entries {
 		if a.entries[i].slot == int64(slot.Start) {
 			return i
@@ -147,7 +147,7 @@ func (a *active) slotIndex(slot Window) int {
 
 // entryFor returns the index of the entry that receives elements of w after merging: the open session that covers w, or
 // else the entry equal to w. It returns -1 if there is none.
-func (a *active) home(w Window, sessions bool) int {
+func (a *activeSet) entryFor(w Window, sessions bool) int {
 	if sessions {
 		if i := a.covering(w); i >= 0 {
 			return i
@@ -161,10 +161,10 @@ func (a *active) home(w Window, sessions bool) int {
 }
 
 // remove deletes an entry and preserves the order of the others.
-func (a *active) remove(i int) { a.entries = append(a.entries[:i], a.entries[i+1:]...) }
+func (a *activeSet) remove(i int) { a.entries = append(a.entries[:i], a.entries[i+1:]...) }
 
 // add appends an entry with a new slot.
-func (a *active) add(w Window) int {
+func (a *activeSet) add(w Window) int {
 	a.entries = append(a.entries, entry{w: w, slot: a.next})
 	a.next++
 	return len(a.entries) - 1

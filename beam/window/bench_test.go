@@ -35,9 +35,9 @@ func (f *flat) Clear(slot Window) error {
 	return nil
 }
 
-func (f *flat) Note(slot Window) ([]byte, error) { return f.notes[f.key][slot], nil }
+func (f *flat) Meta(slot Window) ([]byte, error) { return f.notes[f.key][slot], nil }
 
-func (f *flat) SetNote(slot Window, b []byte) error {
+func (f *flat) SetMeta(slot Window, b []byte) error {
 	if len(b) == 0 {
 		delete(f.notes[f.key], slot)
 		return nil

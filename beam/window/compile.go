@@ -42,15 +42,15 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	switch st := p.GetMergeStatus(); st {
 	case pipepb.MergeStatus_NON_MERGING, pipepb.MergeStatus_ALREADY_MERGED:
 	case pipepb.MergeStatus_NEEDS_MERGE:
-		if fn.form < sessions {
+		if fn.kind < sessions {
 			return nil, fmt.Errorf("%s does not merge windows, but is declared as merging: %w", fn.URN, ErrInvalid)
 		}
 		s.Merging = true
 	case pipepb.MergeStatus_UNSPECIFIED:
-		if fn.form == custom {
+		if fn.kind == custom {
 			return nil, fmt.Errorf("%s: unspecified whether its windows merge: %w", fn.URN, ErrInvalid)
 		}
-		s.Merging = fn.form == sessions
+		s.Merging = fn.kind == sessions
 	default:
 		return nil, fmt.Errorf("%s: merge status %v: %w", fn.URN, st, ErrUnsupported)
 	}
@@ -87,9 +87,9 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	if s.Trigger, err = compileTrigger(p.GetTrigger()); err != nil {
 		return nil, err
 	}
-	s.open = s.Trigger.nodes[0].op == afterProcessingTime
+	s.neverCloses = s.Trigger.nodes[0].op == afterProcessingTime
 	// The fast path recognises a pane's first element by an empty bag, so the bag must not outlive its pane.
-	s.direct = s.OutputTime == EndOfWindow && s.Trigger.waits(s.Merging) && (!s.Accumulating || s.Lateness == 0)
+	s.fastPath = s.OutputTime == EndOfWindow && s.Trigger.waits(s.Merging) && (!s.Accumulating || s.Lateness == 0)
 	s.onePane = fn.Native() || !s.Merging
 	return s, nil
 }
@@ -100,7 +100,7 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 func CompilePython(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	s, err := Compile(p)
 	if err == nil && s.CloseAlways {
-		s.CloseAlways, s.open, s.rest = false, true, true
+		s.CloseAlways, s.neverCloses, s.finalIfRemaining = false, true, true
 	}
 	return s, err
 }
@@ -122,7 +122,7 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form = fixed
+		f.kind = fixed
 		size = p.GetSize()
 		period = p.GetSize()
 		offset = p.GetOffset()
@@ -131,7 +131,7 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form = sliding
+		f.kind = sliding
 		size = p.GetSize()
 		period = p.GetPeriod()
 		offset = p.GetOffset()
@@ -140,11 +140,11 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 		if err := proto.Unmarshal(f.Payload, &p); err != nil {
 			return bad(err)
 		}
-		f.form = sessions
+		f.kind = sessions
 		size = p.GetGapSize()
 		period = p.GetGapSize()
 	default:
-		f.form = custom
+		f.kind = custom
 		return f, nil
 	}
 	var err error

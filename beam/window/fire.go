@@ -6,8 +6,8 @@ func (m *Machine) EventTimer(slot Window) error {
 	if err != nil || !ok {
 		return err
 	}
-	m.r.timer = true
-	defer func() { m.r.timer = false }()
+	m.runner.timer = true
+	defer func() { m.runner.timer = false }()
 	if m.in <= w.Last() {
 		// The window has grown since the timer was set, and merging has set a new timer.
 		return nil
@@ -15,19 +15,19 @@ func (m *Machine) EventTimer(slot Window) error {
 	if err := m.load(slot, w); err != nil {
 		return err
 	}
-	n := &m.n
+	n := &m.meta
 	if !n.found {
-		if !m.s.direct {
+		if !m.s.fastPath {
 			return nil
 		}
 		// The fast path set the timer, and wrote no metadata.
 		n.dirty = true
-		n.phase = ending
+		n.phase = endTimer
 	}
 	if m.s.Expired(w, m.in) {
 		return m.expire(slot, w, at)
 	}
-	if !n.closed && !n.trig.fin[0] && m.r.shouldFire(0) {
+	if !n.closed && !n.trig.finished[0] && m.runner.shouldFire(0) {
 		if err := m.fire(slot, w); err != nil {
 			return err
 		}
@@ -38,7 +38,7 @@ func (m *Machine) EventTimer(slot Window) error {
 	if err := m.holdEnd(slot, w); err != nil {
 		return err
 	}
-	n.phase = unset
+	n.phase = noTimer
 	if err := m.schedule(slot, w); err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (m *Machine) EventTimer(slot Window) error {
 // holdEnd holds the output watermark at the window's maximum timestamp if elements are still buffered after the
 // window's end. Until then the input watermark had the same effect.
 func (m *Machine) holdEnd(slot, w Window) error {
-	n := &m.n
+	n := &m.meta
 	if m.s.OutputTime != EndOfWindow || !n.dirty || n.held || w.Last() < m.out {
 		return nil
 	}
@@ -66,18 +66,18 @@ func (m *Machine) Timer(slot Window, d Domain) error {
 	if err != nil || !ok {
 		return err
 	}
-	m.r.timer = true
-	defer func() { m.r.timer = false }()
+	m.runner.timer = true
+	defer func() { m.runner.timer = false }()
 	if err := m.load(slot, w); err != nil {
 		return err
 	}
-	n := &m.n
+	n := &m.meta
 	if !n.found || n.closed {
 		return nil
 	}
-	n.waking[d-ProcessingTime] = false
+	n.timerSet[d-ProcessingTime] = false
 	// If the window has expired, the due event-time timer emits the final pane.
-	if !m.s.Expired(w, m.in) && !n.trig.fin[0] && m.r.shouldFire(0) {
+	if !m.s.Expired(w, m.in) && !n.trig.finished[0] && m.runner.shouldFire(0) {
 		if err := m.fire(slot, w); err != nil {
 			return err
 		}
@@ -97,26 +97,26 @@ func (m *Machine) find(slot Window) (w Window, at int, ok bool, err error) {
 	if err := m.loadWindows(); err != nil {
 		return Window{}, 0, false, err
 	}
-	if at = m.act.slotIndex(slot); at < 0 {
+	if at = m.active.slotIndex(slot); at < 0 {
 		return Window{}, 0, false, nil
 	}
-	return m.act.entries[at].w, at, true, nil
+	return m.active.entries[at].w, at, true, nil
 }
 
 // close marks a merging window's entry as closed if its trigger has finished.
 func (m *Machine) close(at int) error {
-	if at < 0 || !m.n.closed {
+	if at < 0 || !m.meta.closed {
 		return nil
 	}
-	m.act.entries[at].closed, m.synced = true, false
+	m.active.entries[at].closed, m.synced = true, false
 	return m.saveWindows()
 }
 
 // fire runs the trigger's onFire and emits the pane. The caller has checked shouldFire.
 func (m *Machine) fire(slot, w Window) error {
-	n := &m.n
-	m.r.onFire(0)
-	finished := n.trig.fin[0] && !m.s.open
+	n := &m.meta
+	m.runner.onFire(0)
+	finished := n.trig.finished[0] && !m.s.neverCloses
 	clears := finished || !m.s.Accumulating
 	if err := m.emit(slot, w, finished, clears); err != nil {
 		return err
@@ -129,9 +129,9 @@ func (m *Machine) fire(slot, w Window) error {
 	}
 	if finished {
 		n.closed = true
-		n.paned = false
+		n.hasPane = false
 		n.pane = Pane{}
-		n.trig.reset(len(m.r.nodes))
+		n.trig.reset(len(m.runner.nodes))
 	}
 	return nil
 }
@@ -139,9 +139,9 @@ func (m *Machine) fire(slot, w Window) error {
 // expire emits the final pane and garbage-collects the window. If the trigger has finished without closing the window,
 // that pane has the elements that arrived since.
 func (m *Machine) expire(slot, w Window, at int) error {
-	n, st := &m.n, m.c.State
+	n, st := &m.meta, m.c.State
 	if !n.closed {
-		if n.dirty || !n.trig.fin[0] && (!m.s.rest || m.r.shouldFire(0)) {
+		if n.dirty || !n.trig.finished[0] && (!m.s.finalIfRemaining || m.runner.shouldFire(0)) {
 			if err := m.emit(slot, w, true, true); err != nil {
 				return err
 			}
@@ -150,21 +150,21 @@ func (m *Machine) expire(slot, w Window, at int) error {
 			return err
 		}
 	}
-	if err := m.forget(slot, n); err != nil {
+	if err := m.clearSlot(slot, n); err != nil {
 		return err
 	}
 	if at < 0 {
 		return nil
 	}
-	m.act.remove(at)
+	m.active.remove(at)
 	m.synced = false
 	return m.saveWindows()
 }
 
 // clearSlot deletes a slot's metadata, processing-time timers and hold.
-func (m *Machine) forget(slot Window, n *note) error {
+func (m *Machine) clearSlot(slot Window, n *slotMeta) error {
 	st := m.c.State
-	for i, on := range n.waking {
+	for i, on := range n.timerSet {
 		if on {
 			if err := st.DeleteTimer(slot, ProcessingTime+Domain(i)); err != nil {
 				return err
@@ -177,21 +177,21 @@ func (m *Machine) forget(slot Window, n *note) error {
 		}
 	}
 	if n.found {
-		return st.SetNote(slot, nil)
+		return st.SetMeta(slot, nil)
 	}
 	return nil
 }
 
 // emit emits a pane if it has new elements or the strategy requires it even when empty, and releases the hold.
 func (m *Machine) emit(slot, w Window, last, clears bool) error {
-	n := &m.n
+	n := &m.meta
 	p := m.nextPane(w, last)
 	if n.dirty || p.Timing == OnTime && m.s.OnTimeAlways || last && m.s.CloseAlways {
 		at := w.Last()
 		if n.held {
 			at = n.hold
 		}
-		n.paned = true
+		n.hasPane = true
 		n.pane = p
 		if err := m.c.Emit(Output{Window: w, Time: at, Pane: p, Slot: slot, Clears: clears}); err != nil {
 			return err
@@ -208,10 +208,10 @@ func (m *Machine) emit(slot, w Window, last, clears bool) error {
 // nextPane returns the pane info for a firing at this moment. A pane is late if an earlier pane was not early, or if
 // the output watermark has passed the window.
 func (m *Machine) nextPane(w Window, last bool) Pane {
-	n := &m.n
-	p := Pane{First: !n.paned, Last: last}
+	n := &m.meta
+	p := Pane{First: !n.hasPane, Last: last}
 	early := true
-	if n.paned {
+	if n.hasPane {
 		p.Index, p.NonSpeculative = n.pane.Index+1, n.pane.NonSpeculative+1
 		early = n.pane.Timing == Early
 	}

@@ -18,13 +18,13 @@ type Fn struct {
 	// Offset shifts the starts of fixed and sliding windows.
 	Offset Time
 
-	form form
+	kind fnKind
 }
 
-type form uint8
+type fnKind uint8
 
 const (
-	global form = iota
+	global fnKind = iota
 	fixed
 	sliding
 	sessions
@@ -32,12 +32,12 @@ const (
 )
 
 // Native reports whether this package can assign and merge the windows without the SDK.
-func (f *Fn) Native() bool { return f.form != custom }
+func (f *Fn) Native() bool { return f.kind != custom }
 
 // Assign appends the windows of an element with timestamp t, latest first. f must be native. For sessions it appends
 // the element's own window, before merging.
 func (f *Fn) Assign(dst []Window, t Time) []Window {
-	switch f.form {
+	switch f.kind {
 	case global:
 		return append(dst, Window{})
 	case fixed:
@@ -64,11 +64,11 @@ var ErrNoMapping = errors.New("window: no side input window is defined")
 func (f *Fn) SideWindow(main Window) (Window, error) {
 	last := main.Last()
 	switch {
-	case f.form == global:
+	case f.kind == global:
 		return Window{}, nil
-	case main.Kind == Global, f.form == sessions, f.form == custom:
+	case main.Kind == Global, f.kind == sessions, f.kind == custom:
 		return Window{}, fmt.Errorf("%s for a main window %v: %w", f.URN, main, ErrNoMapping)
-	case f.form == fixed:
+	case f.kind == fixed:
 		return f.span(floor(last, f.Size, f.Offset)), nil
 	}
 	s := floor(last-f.Size, f.Period, f.Offset) + f.Period

@@ -32,7 +32,7 @@ func FuzzNote(f *testing.F) {
 	f.Add([]byte{0x2c, 3, 2, 1, 18, 20, 22})
 	tr := fuzzTriggers(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var n, again note
+		var n, again slotMeta
 		if err := n.parse(b, tr.nodes); err != nil {
 			if !errors.Is(err, ErrCorrupt) {
 				t.Fatal(err)
@@ -52,11 +52,11 @@ func FuzzNote(f *testing.F) {
 
 // FuzzActive does the same with sets of windows.
 func FuzzActive(f *testing.F) {
-	a := active{next: 9, entries: []entry{{w: Span(1, 11), slot: 3}, {w: Custom("ab", 7), slot: 8, closed: true}, {slot: 0}}}
+	a := activeSet{next: 9, entries: []entry{{w: Span(1, 11), slot: 3}, {w: Custom("ab", 7), slot: 8, closed: true}, {slot: 0}}}
 	f.Add(a.append(nil))
 	f.Add([]byte{1, 1, 0, 1, 2, 200, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var a, again active
+		var a, again activeSet
 		if err := a.parse(b); err != nil {
 			if !errors.Is(err, ErrCorrupt) {
 				t.Fatal(err)
@@ -97,12 +97,12 @@ func TestNoteRoundTrip(t *testing.T) {
 	tr := fuzzTriggers(t)
 	at := rapid.Map(rapid.Int64Range(int64(MinTime), int64(MaxTime)), func(v int64) Time { return Time(v) })
 	rapid.Check(t, func(rt *rapid.T) {
-		var n, again note
+		var n, again slotMeta
 		n.reset(len(tr.nodes))
 		n.found = true
 		n.dirty, n.closed = rapid.Bool().Draw(rt, "dirty"), rapid.Bool().Draw(rt, "closed")
 		n.phase = phase(rapid.IntRange(0, 2).Draw(rt, "phase"))
-		if n.paned = rapid.Bool().Draw(rt, "paned"); n.paned {
+		if n.hasPane = rapid.Bool().Draw(rt, "paned"); n.hasPane {
 			n.pane.Timing = Timing(rapid.IntRange(0, 2).Draw(rt, "timing"))
 			n.pane.Index = rapid.Int64Range(0, 1<<40).Draw(rt, "index")
 			n.pane.NonSpeculative = rapid.Int64Range(-1, n.pane.Index).Draw(rt, "other index")
@@ -110,13 +110,13 @@ func TestNoteRoundTrip(t *testing.T) {
 		if n.held = rapid.Bool().Draw(rt, "held"); n.held {
 			n.hold = at.Draw(rt, "hold")
 		}
-		for d := range n.waking {
-			if n.waking[d] = rapid.Bool().Draw(rt, "waking"); n.waking[d] {
-				n.wake[d] = at.Draw(rt, "wake")
+		for d := range n.timerSet {
+			if n.timerSet[d] = rapid.Bool().Draw(rt, "waking"); n.timerSet[d] {
+				n.timerAt[d] = at.Draw(rt, "wake")
 			}
 		}
 		for i := range tr.nodes {
-			n.trig.fin[i] = rapid.Bool().Draw(rt, "finished")
+			n.trig.finished[i] = rapid.Bool().Draw(rt, "finished")
 			switch tr.nodes[i].op {
 			case elementCount:
 				n.trig.val[i] = rapid.Int64Range(0, 1<<50).Draw(rt, "count")
@@ -148,7 +148,7 @@ func TestForm(t *testing.T) {
 	if got, want := s.StateForm(), "beam-window 1 merging=true beam:window_fn:session_windows:v1 each(count(3) repeat(processing-time(delay 5)))"; got != want {
 		t.Errorf("form %q, want %q", got, want)
 	}
-	a := active{next: 9, entries: []entry{{w: Span(1, 11), slot: 3}, {slot: 0}, {w: Custom("ab", 7), slot: 8, closed: true}}}
+	a := activeSet{next: 9, entries: []entry{{w: Span(1, 11), slot: 3}, {slot: 0}, {w: Custom("ab", 7), slot: 8, closed: true}}}
 	for _, c := range []struct {
 		what string
 		got  []byte

@@ -67,9 +67,9 @@ func (m *memory) Clear(slot Window) error {
 	return nil
 }
 
-func (m *memory) Note(slot Window) ([]byte, error) { return m.notes[m.at(slot)], nil }
+func (m *memory) Meta(slot Window) ([]byte, error) { return m.notes[m.at(slot)], nil }
 
-func (m *memory) SetNote(slot Window, b []byte) error {
+func (m *memory) SetMeta(slot Window, b []byte) error {
 	if len(b) == 0 {
 		delete(m.notes, m.at(slot))
 	} else {
@@ -169,7 +169,7 @@ func newDriver(t testing.TB, s *Strategy) *driver {
 	return d
 }
 
-// restart goes on with a machine that has only the state and the clocks.
+// restart continues with a machine that has only the state and the clocks.
 func (d *driver) restart(t testing.TB) {
 	t.Helper()
 	m, err := New(Config{Strategy: d.s, State: d.st, Merger: letters{}, Emit: func(o Output) error {

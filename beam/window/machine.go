@@ -34,11 +34,11 @@ type Bags interface {
 }
 
 // MetaStore stores the window metadata of the current key.
-type Notes interface {
+type MetaStore interface {
 	// Meta returns a slot's metadata, or no bytes. The result need only be valid until the machine's next call.
-	Note(slot Window) ([]byte, error)
+	Meta(slot Window) ([]byte, error)
 	// SetMeta stores a copy of b as a slot's metadata. An empty b deletes it.
-	SetNote(slot Window, b []byte) error
+	SetMeta(slot Window, b []byte) error
 	// Windows returns the key's active window set, if windows merge. The result is valid as for Meta.
 	Windows() ([]byte, error)
 	// SetWindows stores a copy of b as the active window set. An empty b deletes it.
@@ -61,7 +61,7 @@ type Timers interface {
 // State is the keyed state that a Machine uses.
 type State interface {
 	Bags
-	Notes
+	MetaStore
 	Timers
 }
 
@@ -142,21 +142,21 @@ type Machine struct {
 
 	dropped Dropped
 
-	n      note   // the current slot's metadata
-	src    []note // the metadata of the slots that are merging
-	r      run
-	was    []byte // the current metadata as it was read
-	now    []byte
-	act    active
-	wins   []byte // the active window set as it was read
-	synced bool   // active matches storedSet
-	closed bool   // active had closed windows when mergeNew began
-	cands  []cand
-	ask    []Window
-	from   []int
-	moved  []moved
-	homes  []int
-	one    [1]Element
+	meta         slotMeta   // the current slot's metadata
+	sourceMeta   []slotMeta // the metadata of the slots that are merging
+	runner       triggerRunner
+	storedMeta   []byte // the current metadata as it was read
+	scratch      []byte
+	active       activeSet
+	storedSet    []byte // the active window set as it was read
+	synced       bool   // active matches storedSet
+	hasClosed    bool   // active had closed windows when mergeNew began
+	candidates   []candidate
+	mergeRequest []Window
+	from         []int
+	redirects    []redirect
+	targets      []int
+	one          [1]Element
 }
 
 // New validates the configuration and returns a machine whose clocks are at MinTime.
@@ -169,8 +169,8 @@ func New(c Config) (*Machine, error) {
 		c.CompactAt = 64
 	}
 	m := &Machine{c: c, s: s, in: MinTime, out: MinTime, proc: MinTime, sync: MinTime}
-	m.r = run{nodes: s.Trigger.nodes, merging: s.Merging}
-	m.n.reset(len(m.r.nodes))
+	m.runner = triggerRunner{nodes: s.Trigger.nodes, merging: s.Merging}
+	m.meta.reset(len(m.runner.nodes))
 	return m, nil
 }
 
@@ -215,13 +215,13 @@ func (m *Machine) Element(w Window, at Time, value []byte) error {
 // add adds an element to a slot. It reports whether the window is now closed: either it was closed and the element was
 // dropped, or the element finished the trigger.
 func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err error) {
-	if m.s.direct && m.in <= w.Last() {
-		return false, m.addDirect(slot, w, value)
+	if m.s.fastPath && m.in <= w.Last() {
+		return false, m.addFast(slot, w, value)
 	}
 	if err := m.load(slot, w); err != nil {
 		return false, err
 	}
-	n := &m.n
+	n := &m.meta
 	if n.closed {
 		m.dropped.Closed++
 		return true, nil
@@ -230,8 +230,8 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 	if err != nil {
 		return false, err
 	}
-	if m.s.direct && !n.found && size > 1 {
-		n.phase = ending // the fast path set the timer, and wrote no metadata
+	if m.s.fastPath && !n.found && size > 1 {
+		n.phase = endTimer // the fast path set the timer, and wrote no metadata
 	}
 	n.dirty = true
 	if err := m.schedule(slot, w); err != nil {
@@ -240,9 +240,9 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 	if err := m.holdFor(slot, w, at); err != nil {
 		return false, err
 	}
-	if !n.trig.fin[0] {
-		m.r.onElement(0)
-		if m.r.shouldFire(0) {
+	if !n.trig.finished[0] {
+		m.runner.onElement(0)
+		if m.runner.shouldFire(0) {
 			if err := m.fire(slot, w); err != nil {
 				return false, err
 			}
@@ -252,24 +252,24 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 }
 
 // addFast is the fast path of add, for an on-time element whose trigger ignores elements.
-func (m *Machine) addDirect(slot, w Window, value []byte) error {
+func (m *Machine) addFast(slot, w Window, value []byte) error {
 	size, err := m.append(slot, value)
 	if err != nil || size > 1 {
 		return err
 	}
 	// Only the first element checks for metadata. It exists if panes fired before a merge, or if the watermark has
 	// decreased, which should not happen.
-	if err := m.load(slot, w); err != nil || !m.n.found {
+	if err := m.load(slot, w); err != nil || !m.meta.found {
 		if err == nil {
 			err = m.c.State.SetTimer(slot, EventTime, w.Last()+1)
 		}
 		return err
 	}
-	if m.n.closed {
+	if m.meta.closed {
 		m.dropped.Closed++
 		return m.c.State.Clear(slot)
 	}
-	m.n.dirty = true
+	m.meta.dirty = true
 	if err := m.schedule(slot, w); err != nil {
 		return err
 	}
@@ -287,11 +287,11 @@ func (m *Machine) append(slot Window, value []byte) (int, error) {
 // schedule sets the event-time timer that the window needs, unless it is set. An end-of-window timer that has not fired
 // yet is left in place, even if the watermark has passed it.
 func (m *Machine) schedule(slot, w Window) error {
-	p := ending
+	p := endTimer
 	if m.in > w.Last() {
-		p = dying
+		p = expiryTimer
 	}
-	if m.n.phase == p || m.n.phase == ending {
+	if m.meta.phase == p || m.meta.phase == endTimer {
 		return nil
 	}
 	return m.arm(slot, w, p)
@@ -299,9 +299,9 @@ func (m *Machine) schedule(slot, w Window) error {
 
 // arm sets the event-time timer for the window's end or its expiry.
 func (m *Machine) arm(slot, w Window, p phase) error {
-	m.n.phase = p
+	m.meta.phase = p
 	at := w.Last() + 1
-	if p == dying {
+	if p == expiryTimer {
 		at = m.s.Expiry(w) + 1
 	}
 	return m.c.State.SetTimer(slot, EventTime, at)
@@ -314,7 +314,7 @@ func (m *Machine) holdFor(slot, w Window, at Time) error {
 		return nil
 	}
 	at = min(at, w.Last())
-	n := &m.n
+	n := &m.meta
 	switch {
 	case at < m.out:
 		return nil
@@ -328,30 +328,30 @@ func (m *Machine) holdFor(slot, w Window, at Time) error {
 
 // load reads the slot's metadata and binds the trigger runner to it.
 func (m *Machine) load(slot, w Window) error {
-	if err := m.read(slot, &m.n); err != nil {
+	if err := m.read(slot, &m.meta); err != nil {
 		return err
 	}
-	m.look(w)
+	m.bindRunner(w)
 	return nil
 }
 
-func (m *Machine) look(w Window) {
-	m.r.st = &m.n.trig
-	m.r.last = w.Last()
-	m.r.in, m.r.proc, m.r.sync = m.in, m.proc, m.sync
+func (m *Machine) bindRunner(w Window) {
+	m.runner.st = &m.meta.trig
+	m.runner.last = w.Last()
+	m.runner.in, m.runner.proc, m.runner.sync = m.in, m.proc, m.sync
 }
 
-func (m *Machine) read(slot Window, n *note) error {
-	b, err := m.c.State.Note(slot)
+func (m *Machine) read(slot Window, n *slotMeta) error {
+	b, err := m.c.State.Meta(slot)
 	if err != nil {
 		return err
 	}
-	m.was = append(m.was[:0], b...)
+	m.storedMeta = append(m.storedMeta[:0], b...)
 	if len(b) == 0 {
-		n.reset(len(m.r.nodes))
+		n.reset(len(m.runner.nodes))
 		return nil
 	}
-	if err := n.parse(b, m.r.nodes); err != nil {
+	if err := n.parse(b, m.runner.nodes); err != nil {
 		return fmt.Errorf("%v: %w", slot, err)
 	}
 	return nil
@@ -360,39 +360,39 @@ func (m *Machine) read(slot Window, n *note) error {
 // save updates the processing-time timers, and writes the metadata if it has changed.
 func (m *Machine) save(slot Window) error {
 	if m.s.Trigger.timed {
-		if err := m.wake(slot); err != nil {
+		if err := m.updateProcessingTimers(slot); err != nil {
 			return err
 		}
 	}
-	m.now = m.n.append(m.now[:0])
-	if bytes.Equal(m.now, m.was) {
+	m.scratch = m.meta.append(m.scratch[:0])
+	if bytes.Equal(m.scratch, m.storedMeta) {
 		return nil
 	}
-	return m.c.State.SetNote(slot, m.now)
+	return m.c.State.SetMeta(slot, m.scratch)
 }
 
 // updateProcessingTimers sets the processing-time timers to the next time at which a trigger may fire.
-func (m *Machine) wake(slot Window) error {
-	n := &m.n
+func (m *Machine) updateProcessingTimers(slot Window) error {
+	n := &m.meta
 	for i, of := range [...]op{afterProcessingTime, afterSynchronized} {
 		d := ProcessingTime + Domain(i)
-		at, ok := m.r.wake(of)
-		if n.closed || n.trig.fin[0] {
+		at, ok := m.runner.nextFiring(of)
+		if n.closed || n.trig.finished[0] {
 			ok = false
 		}
 		var err error
 		switch {
-		case ok && !(n.waking[i] && n.wake[i] == at):
+		case ok && !(n.timerSet[i] && n.timerAt[i] == at):
 			err = m.c.State.SetTimer(slot, d, at)
-		case !ok && n.waking[i]:
+		case !ok && n.timerSet[i]:
 			err = m.c.State.DeleteTimer(slot, d)
 			at = 0
 		}
 		if err != nil {
 			return err
 		}
-		n.waking[i] = ok
-		n.wake[i] = at
+		n.timerSet[i] = ok
+		n.timerAt[i] = at
 	}
 	return nil
 }

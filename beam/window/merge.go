@@ -7,13 +7,13 @@ import (
 )
 
 // candidate is a window that may merge: an open entry's window, or a new one.
-type cand struct {
+type candidate struct {
 	w     Window
 	entry int // index in the active set, or -1 for a new window
 }
 
 // redirect records the window into which another window has merged.
-type moved struct {
+type redirect struct {
 	from, into Window
 }
 
@@ -26,20 +26,20 @@ func (m *Machine) mergeElements(es []Element) error {
 		return err
 	}
 	// Look up all target entries first, because adding an element may close one.
-	m.homes = m.homes[:0]
+	m.targets = m.targets[:0]
 	for i := range es {
 		at := -1
 		if !m.s.Expired(es[i].Window, m.in) {
-			at = m.home(es[i].Window)
+			at = m.entryFor(es[i].Window)
 		}
-		m.homes = append(m.homes, at)
+		m.targets = append(m.targets, at)
 	}
-	for i, at := range m.homes {
+	for i, at := range m.targets {
 		if at < 0 {
 			m.dropped.Late++
 			continue
 		}
-		e, h := &es[i], m.act.entries[at]
+		e, h := &es[i], m.active.entries[at]
 		if h.closed {
 			m.dropped.Closed++
 			continue
@@ -49,21 +49,21 @@ func (m *Machine) mergeElements(es []Element) error {
 			return err
 		}
 		if closed {
-			m.act.entries[at].closed, m.synced = true, false
+			m.active.entries[at].closed, m.synced = true, false
 		}
 	}
 	return m.saveWindows()
 }
 
 // entryFor returns the index of the entry that receives elements of w.
-func (m *Machine) home(w Window) int {
-	for i := range m.moved {
-		if m.moved[i].from == w {
-			w = m.moved[i].into
+func (m *Machine) entryFor(w Window) int {
+	for i := range m.redirects {
+		if m.redirects[i].from == w {
+			w = m.redirects[i].into
 			break
 		}
 	}
-	at := m.act.home(w, m.s.Fn.form == sessions)
+	at := m.active.entryFor(w, m.s.Fn.kind == sessions)
 	if at < 0 {
 		panic(fmt.Sprintf("window: no window for an element of %v", w))
 	}
@@ -72,86 +72,86 @@ func (m *Machine) home(w Window) int {
 
 // mergeNew merges the elements' windows with the open ones, so that each has an entry. It skips expired windows.
 func (m *Machine) mergeNew(es []Element) error {
-	m.cands = m.cands[:0]
-	m.moved = m.moved[:0]
+	m.candidates = m.candidates[:0]
+	m.redirects = m.redirects[:0]
 	for i := range es {
 		w := es[i].Window
-		if m.s.Fn.form == sessions && (w.Kind != Interval || w.Start >= w.End) {
+		if m.s.Fn.kind == sessions && (w.Kind != Interval || w.Start >= w.End) {
 			return fmt.Errorf("%v is not a session window: %w", w, ErrInvalid)
 		}
 		if m.s.Expired(w, m.in) || m.known(w) {
 			continue
 		}
-		m.cands = append(m.cands, cand{w: w, entry: -1})
+		m.candidates = append(m.candidates, candidate{w: w, entry: -1})
 	}
-	if len(m.cands) == 0 {
+	if len(m.candidates) == 0 {
 		return nil
 	}
 	m.synced = false
-	n := len(m.act.entries)
-	m.closed = n > 0 && m.act.entries[n-1].closed
-	if m.s.Fn.form != sessions {
-		for i, e := range m.act.entries {
+	n := len(m.active.entries)
+	m.hasClosed = n > 0 && m.active.entries[n-1].closed
+	if m.s.Fn.kind != sessions {
+		for i, e := range m.active.entries {
 			if !e.closed {
-				m.cands = append(m.cands, cand{w: e.w, entry: i})
+				m.candidates = append(m.candidates, candidate{w: e.w, entry: i})
 			}
 		}
-		return m.askMerger()
+		return m.mergeWithSDK()
 	}
 	// Only the open sessions within the range of the new windows can merge.
-	first, end := m.cands[0].w.Start, m.cands[0].w.End
-	for _, c := range m.cands {
+	first, end := m.candidates[0].w.Start, m.candidates[0].w.End
+	for _, c := range m.candidates {
 		first, end = min(first, c.w.Start), max(end, c.w.End)
 	}
-	for i := max(m.act.from(first)-1, 0); i < m.act.from(end); i++ {
-		m.cands = append(m.cands, cand{w: m.act.entries[i].w, entry: i})
+	for i := max(m.active.search(first)-1, 0); i < m.active.search(end); i++ {
+		m.candidates = append(m.candidates, candidate{w: m.active.entries[i].w, entry: i})
 	}
-	slices.SortFunc(m.cands, func(a, b cand) int {
+	slices.SortFunc(m.candidates, func(a, b candidate) int {
 		if a.w.Start != b.w.Start {
 			return int(min(max(a.w.Start-b.w.Start, -1), 1))
 		}
 		return int(min(max(a.w.End-b.w.End, -1), 1))
 	})
-	for from, to := 0, 1; from < len(m.cands); from, to = to, to+1 {
-		into := m.cands[from].w
-		for ; to < len(m.cands) && m.cands[to].w.Start < into.End; to++ {
-			into.End = max(into.End, m.cands[to].w.End)
+	for from, to := 0, 1; from < len(m.candidates); from, to = to, to+1 {
+		into := m.candidates[from].w
+		for ; to < len(m.candidates) && m.candidates[to].w.Start < into.End; to++ {
+			into.End = max(into.End, m.candidates[to].w.End)
 		}
-		if err := m.mergeGroup(into, m.cands[from:to]); err != nil {
+		if err := m.mergeGroup(into, m.candidates[from:to]); err != nil {
 			return err
 		}
 	}
-	m.act.sort()
+	m.active.sort()
 	return nil
 }
 
 // known reports whether w needs no merging: an open entry equals or covers it, or it is already a candidate.
 func (m *Machine) known(w Window) bool {
-	if i := m.act.home(w, m.s.Fn.form == sessions); i >= 0 && !m.act.entries[i].closed {
+	if i := m.active.entryFor(w, m.s.Fn.kind == sessions); i >= 0 && !m.active.entries[i].closed {
 		return true
 	}
-	return slices.ContainsFunc(m.cands, func(c cand) bool { return c.w == w })
+	return slices.ContainsFunc(m.candidates, func(c candidate) bool { return c.w == w })
 }
 
 // mergeWithSDK has the SDK merge the candidates.
-func (m *Machine) askMerger() error {
-	m.ask = m.ask[:0]
-	for _, c := range m.cands {
-		m.ask = append(m.ask, c.w)
+func (m *Machine) mergeWithSDK() error {
+	m.mergeRequest = m.mergeRequest[:0]
+	for _, c := range m.candidates {
+		m.mergeRequest = append(m.mergeRequest, c.w)
 	}
-	merged, err := m.c.Merger.Merge(m.ask)
+	merged, err := m.c.Merger.Merge(m.mergeRequest)
 	if err != nil {
 		return err
 	}
-	left := slices.Clone(m.cands)
-	group := make([]cand, 0, len(m.cands))
+	left := slices.Clone(m.candidates)
+	group := make([]candidate, 0, len(m.candidates))
 	for k, g := range merged {
 		if slices.ContainsFunc(merged[:k], func(o Merged) bool { return o.Into == g.Into }) {
 			return fmt.Errorf("%s merged windows into %v twice: %w", m.s.Fn.URN, g.Into, ErrInvalid)
 		}
 		group = group[:0]
 		for _, w := range g.From {
-			i := slices.IndexFunc(left, func(c cand) bool { return c.w == w })
+			i := slices.IndexFunc(left, func(c candidate) bool { return c.w == w })
 			if i < 0 {
 				return fmt.Errorf("%s merged %v into %v, but that window was not a merge candidate or was merged twice: %w", m.s.Fn.URN, w, g.Into, ErrInvalid)
 			}
@@ -159,7 +159,7 @@ func (m *Machine) askMerger() error {
 			left = slices.Delete(left, i, i+1)
 		}
 		// The result may be an existing window.
-		if i := slices.IndexFunc(left, func(c cand) bool { return c.w == g.Into }); i >= 0 {
+		if i := slices.IndexFunc(left, func(c candidate) bool { return c.w == g.Into }); i >= 0 {
 			group = append(group, left[i])
 			left = slices.Delete(left, i, i+1)
 		}
@@ -170,7 +170,7 @@ func (m *Machine) askMerger() error {
 			return err
 		}
 		for _, c := range group {
-			m.moved = append(m.moved, moved{from: c.w, into: g.Into})
+			m.redirects = append(m.redirects, redirect{from: c.w, into: g.Into})
 		}
 	}
 	for i := range left {
@@ -178,108 +178,108 @@ func (m *Machine) askMerger() error {
 			return err
 		}
 	}
-	m.act.sort()
+	m.active.sort()
 	return nil
 }
 
 // mergeGroup merges the entries and new windows of a group into one entry.
-func (m *Machine) mergeGroup(into Window, group []cand) error {
+func (m *Machine) mergeGroup(into Window, group []candidate) error {
 	m.from = m.from[:0]
 	for _, c := range group {
 		if c.entry < 0 {
 			continue
 		}
 		m.from = append(m.from, c.entry)
-		if m.act.entries[c.entry].w == into {
+		if m.active.entries[c.entry].w == into {
 			// Keep this entry's slot, because its pane sequence continues.
 			k := len(m.from) - 1
 			m.from[0], m.from[k] = m.from[k], m.from[0]
 		}
 	}
 	closed := -1
-	if m.closed {
-		closed = slices.IndexFunc(m.act.entries, func(e entry) bool { return e.slot != gone && e.closed && e.w == into })
+	if m.hasClosed {
+		closed = slices.IndexFunc(m.active.entries, func(e entry) bool { return e.slot != mergedAway && e.closed && e.w == into })
 	}
 	switch {
 	case len(m.from) == 0 && closed >= 0:
 		// The result is a closed window, so these windows' elements are dropped.
 		for _, c := range group {
-			m.moved = append(m.moved, moved{from: c.w, into: into})
+			m.redirects = append(m.redirects, redirect{from: c.w, into: into})
 		}
 		return nil
 	case len(m.from) == 0:
-		m.act.add(into)
+		m.active.add(into)
 		return nil
-	case len(m.from) == 1 && m.act.entries[m.from[0]].w == into:
+	case len(m.from) == 1 && m.active.entries[m.from[0]].w == into:
 		return nil
 	}
 	if closed >= 0 {
 		// Open windows merge into a window that was closed: discard the closed entry.
-		slot := slotName(m.act.entries[closed].slot)
-		if err := m.read(slot, &m.n); err != nil {
+		slot := slotName(m.active.entries[closed].slot)
+		if err := m.read(slot, &m.meta); err != nil {
 			return err
 		}
 		if err := m.c.State.DeleteTimer(slot, EventTime); err != nil {
 			return err
 		}
-		if err := m.forget(slot, &m.n); err != nil {
+		if err := m.clearSlot(slot, &m.meta); err != nil {
 			return err
 		}
-		m.act.entries[closed].slot = gone
+		m.active.entries[closed].slot = mergedAway
 	}
 	return m.mergeSlots(into)
 }
 
 // mergeSlots merges the state of the entries m.from into the slot of the first.
 func (m *Machine) mergeSlots(into Window) error {
-	for len(m.src) < len(m.from) {
-		m.src = append(m.src, note{})
+	for len(m.sourceMeta) < len(m.from) {
+		m.sourceMeta = append(m.sourceMeta, slotMeta{})
 	}
-	src := m.src[:len(m.from)]
-	n, st := &m.n, m.c.State
-	keep := slotName(m.act.entries[m.from[0]].slot)
+	src := m.sourceMeta[:len(m.from)]
+	n, st := &m.meta, m.c.State
+	keep := slotName(m.active.entries[m.from[0]].slot)
 	for k := len(src) - 1; k >= 0; k-- { // in reverse, so that m.storedMeta belongs to the first
-		if err := m.read(slotName(m.act.entries[m.from[k]].slot), &src[k]); err != nil {
+		if err := m.read(slotName(m.active.entries[m.from[k]].slot), &src[k]); err != nil {
 			return err
 		}
 	}
-	n.reset(len(m.r.nodes))
+	n.reset(len(m.runner.nodes))
 	n.found = src[0].found
-	n.waking = src[0].waking
-	n.wake = src[0].wake
-	next := dying
+	n.timerSet = src[0].timerSet
+	n.timerAt = src[0].timerAt
+	next := expiryTimer
 	if m.in <= into.Last() {
-		next = ending
+		next = endTimer
 	}
 	for k := range src {
 		f := &src[k]
 		// A slot without metadata has on-time elements from the fast path.
 		n.dirty = n.dirty || f.dirty || !f.found
-		if f.phase == ending || !f.found {
-			next = ending // the timer may be due, but has not fired
+		if f.phase == endTimer || !f.found {
+			next = endTimer // the timer may be due, but has not fired
 		}
 		if f.held && (!n.held || m.s.OutputTime == Earliest && f.hold < n.hold || m.s.OutputTime == Latest && f.hold > n.hold) {
 			n.held = true
 			n.hold = f.hold
 		}
 		if k == 0 {
-			if m.act.entries[m.from[0]].w == into {
-				n.paned = f.paned
+			if m.active.entries[m.from[0]].w == into {
+				n.hasPane = f.hasPane
 				n.pane = f.pane
 			}
 			continue
 		}
-		slot := slotName(m.act.entries[m.from[k]].slot)
+		slot := slotName(m.active.entries[m.from[k]].slot)
 		if err := st.Join(keep, slot); err != nil {
 			return err
 		}
 		if err := st.DeleteTimer(slot, EventTime); err != nil {
 			return err
 		}
-		if err := m.forget(slot, f); err != nil {
+		if err := m.clearSlot(slot, f); err != nil {
 			return err
 		}
-		m.act.entries[m.from[k]].slot = gone
+		m.active.entries[m.from[k]].slot = mergedAway
 	}
 	if n.held && m.s.OutputTime == EndOfWindow {
 		n.hold = into.Last()
@@ -289,13 +289,13 @@ func (m *Machine) mergeSlots(into Window) error {
 			return err
 		}
 	}
-	m.look(into)
-	m.r.merge(0, src)
-	m.act.entries[m.from[0]].w = into
+	m.bindRunner(into)
+	m.runner.merge(0, src)
+	m.active.entries[m.from[0]].w = into
 	if err := m.arm(keep, into, next); err != nil {
 		return err
 	}
-	if m.s.direct && !n.found && !n.paned && n.phase == ending && n.trig.zero() {
+	if m.s.fastPath && !n.found && !n.hasPane && n.phase == endTimer && n.trig.zero() {
 		return nil // the state is as if all elements had taken the fast path
 	}
 	return m.save(keep)
@@ -307,11 +307,11 @@ func (m *Machine) loadWindows() error {
 	if err != nil {
 		return err
 	}
-	if m.synced && bytes.Equal(b, m.wins) {
+	if m.synced && bytes.Equal(b, m.storedSet) {
 		return nil
 	}
-	m.wins = append(m.wins[:0], b...)
-	err = m.act.parse(b)
+	m.storedSet = append(m.storedSet[:0], b...)
+	err = m.active.parse(b)
 	m.synced = err == nil
 	return err
 }
@@ -321,13 +321,13 @@ func (m *Machine) saveWindows() error {
 	if m.synced {
 		return nil
 	}
-	m.act.sort()
-	m.now = m.act.append(m.now[:0])
-	if !bytes.Equal(m.now, m.wins) {
-		if err := m.c.State.SetWindows(m.now); err != nil {
+	m.active.sort()
+	m.scratch = m.active.append(m.scratch[:0])
+	if !bytes.Equal(m.scratch, m.storedSet) {
+		if err := m.c.State.SetWindows(m.scratch); err != nil {
 			return err
 		}
-		m.wins = append(m.wins[:0], m.now...)
+		m.storedSet = append(m.storedSet[:0], m.scratch...)
 	}
 	m.synced = true
 	return nil

@@ -129,7 +129,7 @@ func drawSteps(t *rapid.T, s *Strategy, timersFirst ...bool) []step {
 }
 
 type took struct {
-	late bool // behind the input watermark
+	late bool // before the input watermark
 	n    int  // windows
 }
 
@@ -169,7 +169,7 @@ func play(t *rapid.T, tb testing.TB, s *Strategy, steps []step, restarts ...bool
 }
 
 // TestPanes has what is true of all strategies: no element is lost or twice, panes
-// count up, none is behind the output watermark that was not late before, and nothing
+// count up, none is before the output watermark that was not late before, and nothing
 // is kept.
 func TestPanes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -248,7 +248,7 @@ func TestPanes(t *testing.T) {
 		if total != found+int(n.Late+n.Closed) {
 			rt.Fatalf("%d elements, %d in panes, dropped %+v", total, found, n)
 		}
-		if s.open && n.Closed > 0 {
+		if s.neverCloses && n.Closed > 0 {
 			rt.Fatalf("an open strategy has closed %d", n.Closed)
 		}
 	})
@@ -272,13 +272,13 @@ func TestRestart(t *testing.T) {
 func TestDirect(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawStrategy(rt, look{fns: []string{"global", "fixed", "sliding", "sessions", "custom", "merging-custom"}})
-		if !s.direct {
+		if !s.fastPath {
 			rt.Skip("not a strategy that has it")
 		}
 		steps := drawSteps(rt, s)
 		short, _ := play(rt, t, s, steps)
 		slow := *s
-		slow.direct = false
+		slow.fastPath = false
 		long, _ := play(rt, t, &slow, steps)
 		show := func(gs []group) string { return strings.Join(lines(gs), "\n") }
 		if a, b := show(short.groups), show(long.groups); a != b || short.m.Dropped() != long.m.Dropped() {
@@ -301,7 +301,7 @@ func TestDefaultModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawStrategy(rt, look{fns: []string{"global", "fixed", "sliding"}})
 		s.Trigger, _ = compileTrigger(nil)
-		s.open, s.direct = false, s.OutputTime == EndOfWindow && !s.Accumulating && rapid.Bool().Draw(rt, "direct")
+		s.neverCloses, s.fastPath = false, s.OutputTime == EndOfWindow && !s.Accumulating && rapid.Bool().Draw(rt, "direct")
 		s.CloseAlways = false
 		steps := drawSteps(rt, s, true)
 		d, _ := play(rt, t, s, steps)

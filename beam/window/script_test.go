@@ -52,7 +52,7 @@ func TestScripts(t *testing.T) {
 					return err.Error() + "\n"
 				}
 				d, was = newDriver(t, s), Dropped{}
-				fmt.Fprintf(&b, "%s merging=%t direct=%t one-pane=%t\n", s.Trigger, s.Merging, s.direct, s.OnePane())
+				fmt.Fprintf(&b, "%s merging=%t direct=%t one-pane=%t\n", s.Trigger, s.Merging, s.fastPath, s.OnePane())
 				return b.String()
 			case "add":
 				key := "k"

@@ -41,10 +41,10 @@ type Strategy struct {
 	// if any will do.
 	Environment string
 
-	direct  bool // no metadata is needed before the window's end: see Trigger.waits
-	onePane bool // see OnePane
-	open    bool // a finished trigger does not close the window: see the package comment
-	rest    bool // the final pane is only for remaining elements: see CompilePython
+	fastPath         bool // no metadata is needed before the window's end: see Trigger.waits
+	onePane          bool // see OnePane
+	neverCloses      bool // a finished trigger does not close the window: see the package comment
+	finalIfRemaining bool // the final pane is only for remaining elements: see CompilePython
 }
 
 // Expiry returns the window's garbage collection time: once the watermark passes it, the window's state is deleted and

@@ -191,7 +191,7 @@ func (t *Trigger) waits(merging bool) bool {
 			return false
 		case afterEndOfWindow:
 			// Late firings see no element before the end, unless windows merge.
-			if n.late > 0 && !merging && !t.busy(n.early, n.late) {
+			if n.late > 0 && !merging && !t.anyActive(n.early, n.late) {
 				i = n.end - 1
 			}
 		}
@@ -200,7 +200,7 @@ func (t *Trigger) waits(merging bool) bool {
 }
 
 // anyActive reports whether a trigger in [i, end) can fire or change state before the window's end.
-func (t *Trigger) busy(i, end int) bool {
+func (t *Trigger) anyActive(i, end int) bool {
 	for ; i < end; i++ {
 		switch t.nodes[i].op {
 		case always, elementCount, afterProcessingTime, afterSynchronized:

@@ -1,28 +1,28 @@
 package window
 
 // triggerState is the state of a trigger tree in one window.
-type triggers struct {
+type triggerState struct {
 	// finished has the finished bit of each trigger.
-	fin []bool
+	finished []bool
 	// val has each trigger's element count, or its firing time encoded by timeVal; 0 means unset.
 	val []int64
 }
 
-func (t *triggers) reset(n int) {
-	if cap(t.fin) < n {
-		t.fin = make([]bool, n)
+func (t *triggerState) reset(n int) {
+	if cap(t.finished) < n {
+		t.finished = make([]bool, n)
 		t.val = make([]int64, n)
 	}
-	t.fin = t.fin[:n]
+	t.finished = t.finished[:n]
 	t.val = t.val[:n]
-	clear(t.fin)
+	clear(t.finished)
 	clear(t.val)
 }
 
 // zero reports whether the state is the initial one.
-func (t *triggers) zero() bool {
-	for i := range t.fin {
-		if t.fin[i] || t.val[i] != 0 {
+func (t *triggerState) zero() bool {
+	for i := range t.finished {
+		if t.finished[i] || t.val[i] != 0 {
 			return false
 		}
 	}
@@ -35,9 +35,9 @@ func valTime(v int64) Time   { return Time(v-1) + MinTime }
 func validTime(v int64) bool { return v >= 1 && v <= timeVal(MaxTime) }
 
 // triggerRunner evaluates a trigger tree against the state of one window.
-type run struct {
+type triggerRunner struct {
 	nodes   []node
-	st      *triggers
+	st      *triggerState
 	last    Time // the window's maximum timestamp
 	in      Time // the input watermark
 	proc    Time // processing time
@@ -48,19 +48,19 @@ type run struct {
 	timer bool
 }
 
-func (r *run) ended() bool { return r.in > r.last }
+func (r *triggerRunner) ended() bool { return r.in > r.last }
 
 // unfinished is the index of the first unfinished subtrigger, or 0.
-func (r *run) unfinished(n *node) int {
+func (r *triggerRunner) unfinished(n *node) int {
 	for _, j := range n.subs {
-		if !r.st.fin[j] {
+		if !r.st.finished[j] {
 			return j
 		}
 	}
 	return 0
 }
 
-func (r *run) onElement(i int) {
+func (r *triggerRunner) onElement(i int) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount:
 		r.st.val[i]++
@@ -84,7 +84,7 @@ func (r *run) onElement(i int) {
 		}
 	case afterAll:
 		for _, j := range n.subs {
-			if !r.st.fin[j] {
+			if !r.st.finished[j] {
 				r.onElement(j)
 			}
 		}
@@ -95,7 +95,7 @@ func (r *run) onElement(i int) {
 	}
 }
 
-func (r *run) shouldFire(i int) bool {
+func (r *triggerRunner) shouldFire(i int) bool {
 	switch n := &r.nodes[i]; n.op {
 	case always:
 		return true
@@ -113,20 +113,20 @@ func (r *run) shouldFire(i int) bool {
 		switch {
 		case n.early == 0:
 			return r.ended()
-		case !r.st.fin[n.early]:
+		case !r.st.finished[n.early]:
 			return r.ended() || r.shouldFire(n.early)
 		}
 		return n.late > 0 && r.shouldFire(n.late)
 	case afterAll:
 		for _, j := range n.subs {
-			if !r.st.fin[j] && !r.shouldFire(j) {
+			if !r.st.finished[j] && !r.shouldFire(j) {
 				return false
 			}
 		}
 		return true
 	case afterAny:
 		for _, j := range n.subs {
-			if r.st.fin[j] || r.shouldFire(j) {
+			if r.st.finished[j] || r.shouldFire(j) {
 				return true
 			}
 		}
@@ -144,18 +144,18 @@ func (r *run) shouldFire(i int) bool {
 }
 
 // onFire is called when the trigger or one of its ancestors fires.
-func (r *run) onFire(i int) {
+func (r *triggerRunner) onFire(i int) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount, afterProcessingTime, afterSynchronized:
 		r.st.val[i] = 0
-		r.st.fin[i] = true
+		r.st.finished[i] = true
 	case afterEndOfWindow:
 		r.fireEndOfWindow(i, n)
 	case afterAll:
 		for _, j := range n.subs {
 			r.onFire(j)
 		}
-		r.st.fin[i] = true
+		r.st.finished[i] = true
 	case afterAny:
 		for _, j := range n.subs {
 			if r.shouldFire(j) {
@@ -164,7 +164,7 @@ func (r *run) onFire(i int) {
 				r.clear(j) // the elements that it has seen are emitted now
 			}
 		}
-		r.st.fin[i] = true
+		r.st.finished[i] = true
 	case afterEach:
 		if j := r.unfinished(n); j > 0 {
 			r.onFire(j)
@@ -174,7 +174,7 @@ func (r *run) onFire(i int) {
 				r.clear(j)
 			}
 		}
-		r.st.fin[i] = r.unfinished(n) == 0
+		r.st.finished[i] = r.unfinished(n) == 0
 	case orFinally:
 		main, until := n.subs[0], n.subs[1]
 		if r.shouldFire(until) {
@@ -183,57 +183,57 @@ func (r *run) onFire(i int) {
 		} else {
 			r.onFire(main) // until keeps its state, because it spans all panes
 		}
-		r.st.fin[i] = r.st.fin[main] || r.st.fin[until]
+		r.st.finished[i] = r.st.finished[main] || r.st.finished[until]
 	case repeat:
 		j := n.subs[0]
 		r.onFire(j)
-		if r.st.fin[j] {
+		if r.st.finished[j] {
 			r.restart(j)
 		}
 	}
 }
 
-func (r *run) fireEndOfWindow(i int, n *node) {
+func (r *triggerRunner) fireEndOfWindow(i int, n *node) {
 	switch {
 	case n.early == 0:
-		r.st.fin[i] = true
-	case !r.st.fin[n.early] && !r.ended():
+		r.st.finished[i] = true
+	case !r.st.finished[n.early] && !r.ended():
 		r.onFire(n.early)
 		r.restart(n.early) // early firings repeat
-	case !r.st.fin[n.early]:
+	case !r.st.finished[n.early]:
 		r.clear(n.early)
-		r.st.fin[n.early] = true
+		r.st.finished[n.early] = true
 		if n.late > 0 {
 			r.clear(n.late) // the elements that it has counted are emitted now
 		} else {
-			r.st.fin[i] = true
+			r.st.finished[i] = true
 		}
 	case n.late > 0:
 		r.onFire(n.late)
 		r.restart(n.late) // so do late ones
 	default:
-		r.st.fin[i] = true
+		r.st.finished[i] = true
 	}
 }
 
 // clear resets the counts and firing times of a subtree, but not its finished bits.
-func (r *run) clear(i int) { clear(r.st.val[i:r.nodes[i].end]) }
+func (r *triggerRunner) clear(i int) { clear(r.st.val[i:r.nodes[i].end]) }
 
 // restart resets a subtree to its initial state.
-func (r *run) restart(i int) {
+func (r *triggerRunner) restart(i int) {
 	r.clear(i)
-	clear(r.st.fin[i:r.nodes[i].end])
+	clear(r.st.finished[i:r.nodes[i].end])
 }
 
 // merge computes the state of subtree i in a merged window from the states in from. The state must start as zero.
-func (r *run) merge(i int, from []note) {
+func (r *triggerRunner) merge(i int, from []slotMeta) {
 	all := true
 	some := false
 	sum := int64(0)
 	first := int64(0)
 	for k := range from {
 		f := &from[k].trig
-		all, some = all && f.fin[i], some || f.fin[i]
+		all, some = all && f.finished[i], some || f.finished[i]
 		sum += f.val[i]
 		if v := f.val[i]; v != 0 && (first == 0 || v < first) {
 			first = v
@@ -242,12 +242,12 @@ func (r *run) merge(i int, from []note) {
 	switch n := &r.nodes[i]; n.op {
 	case elementCount:
 		// A count that was reached in any window is also reached in the merged one.
-		r.st.fin[i] = some
+		r.st.finished[i] = some
 		if !some {
 			r.st.val[i] = sum
 		}
 	case afterProcessingTime, afterSynchronized:
-		r.st.fin[i] = all
+		r.st.finished[i] = all
 		if !all {
 			r.st.val[i] = first
 		}
@@ -258,55 +258,55 @@ func (r *run) merge(i int, from []note) {
 		for _, j := range n.subs {
 			r.merge(j, from)
 			if n.op == afterAll {
-				finished = finished && r.st.fin[j]
+				finished = finished && r.st.finished[j]
 			} else {
-				finished = finished || r.st.fin[j]
+				finished = finished || r.st.finished[j]
 			}
 		}
-		r.st.fin[i] = finished
+		r.st.finished[i] = finished
 	case afterEach:
 		// The subtriggers after the first unfinished one have not started.
 		for _, j := range n.subs {
 			r.merge(j, from)
-			if !r.st.fin[j] {
+			if !r.st.finished[j] {
 				break
 			}
 		}
-		r.st.fin[i] = r.unfinished(n) == 0
+		r.st.finished[i] = r.unfinished(n) == 0
 	case repeat:
 		r.merge(n.subs[0], from)
 	}
 }
 
-func (r *run) mergeEndOfWindow(i int, n *node, all bool, from []note) {
+func (r *triggerRunner) mergeEndOfWindow(i int, n *node, all bool, from []slotMeta) {
 	if n.early == 0 {
-		r.st.fin[i] = all && r.ended()
+		r.st.finished[i] = all && r.ended()
 		return
 	}
 	late := r.ended()
 	for k := range from {
-		late = late && from[k].trig.fin[n.early]
+		late = late && from[k].trig.finished[n.early]
 	}
 	if !late {
 		// A source window or the merged window has not reached its end, so early firings continue and late firings have
 		// not started.
 		r.merge(n.early, from)
-		r.st.fin[n.early] = false
+		r.st.finished[n.early] = false
 		return
 	}
-	r.st.fin[n.early] = true
+	r.st.finished[n.early] = true
 	if n.late > 0 {
 		r.merge(n.late, from)
 	}
-	r.st.fin[i] = n.late == 0
+	r.st.finished[i] = n.late == 0
 }
 
 // nextFiring returns the earliest time at which a trigger of the given kind (processing time or synchronised processing
 // time) becomes ready. The result may be the current time, unless a timer caused the evaluation.
-func (r *run) wake(of op) (at Time, ok bool) {
+func (r *triggerRunner) nextFiring(of op) (at Time, ok bool) {
 	for i := range r.nodes {
 		v := r.st.val[i]
-		if r.nodes[i].op != of || v == 0 || r.st.fin[i] {
+		if r.nodes[i].op != of || v == 0 || r.st.finished[i] {
 			continue
 		}
 		t, now := valTime(v), r.proc

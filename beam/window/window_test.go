@@ -241,7 +241,7 @@ func TestNoSession(t *testing.T) {
 	}
 }
 
-// TestCorruptState has what is told instead of going on with it.
+// TestCorruptState checks that corrupt state is reported.
 func TestCorruptState(t *testing.T) {
 	s := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("sessions", 0, 0, 0, 5)})
 	st := newMemory()
@@ -265,7 +265,7 @@ func TestCorruptState(t *testing.T) {
 func TestWatermarkGoesBack(t *testing.T) {
 	s := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("fixed", 10, 0, 0, 0), AllowedLateness: 100,
 		OnTimeBehavior: pipepb.OnTimeBehavior_FIRE_IF_NONEMPTY})
-	if !s.direct {
+	if !s.fastPath {
 		t.Fatal("not the short way")
 	}
 	d := newDriver(t, s)

@@ -30,7 +30,7 @@ type chooser struct {
 }
 
 // maxDepth limits the nesting of ANYOF environments.
-const depth = 4
+const maxDepth = 4
 
 func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 	r := choice{capabilities: e.GetCapabilities()}
@@ -83,11 +83,11 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 	case urn.EnvAnyof:
 		return c.any(e, level, read)
 	case urn.EnvDefault, "":
-		if c.fallback == nil || level >= depth-1 {
+		if c.fallback == nil || level >= maxDepth-1 {
 			return r, fmt.Errorf("environment: %q selects the runner's default environment, but there is none; "+
 				"start the pipeline with --environment_type", e.GetUrn())
 		}
-		return c.choose(c.fallback, depth-1) // the default may be an ANYOF, but not the default again
+		return c.choose(c.fallback, maxDepth-1) // the default may be an ANYOF, but not the default again
 	default:
 		return r, fmt.Errorf("environment: %q is not supported; use %s, %s, %s or %s", e.GetUrn(),
 			urn.EnvExternal, urn.EnvProcess, urn.EnvDocker, urn.EnvAnyof)
@@ -101,10 +101,10 @@ func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) 
 	if err := read(&p); err != nil {
 		return choice{}, err
 	}
-	if level >= depth {
-		return choice{}, fmt.Errorf("environment: %s is nested more than %d deep", urn.EnvAnyof, depth)
+	if level >= maxDepth {
+		return choice{}, fmt.Errorf("environment: %s is nested more than %d deep", urn.EnvAnyof, maxDepth)
 	}
-	var refused []error
+	var errs []error
 	for _, option := range p.GetEnvironments() {
 		r, err := c.choose(option, level+1)
 		if err == nil {
@@ -113,12 +113,12 @@ func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) 
 			}
 			return r, nil
 		}
-		refused = append(refused, err)
+		errs = append(errs, err)
 	}
-	if len(refused) == 0 {
+	if len(errs) == 0 {
 		return choice{}, fmt.Errorf("environment: %s lists no environments", urn.EnvAnyof)
 	}
-	return choice{}, fmt.Errorf("environment: none of the environments in %s can be started here: %w", urn.EnvAnyof, errors.Join(refused...))
+	return choice{}, fmt.Errorf("environment: none of the environments in %s can be started here: %w", urn.EnvAnyof, errors.Join(errs...))
 }
 
 // Workers returns the number of workers per process for an environment. asked is the pipeline option

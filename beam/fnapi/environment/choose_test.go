@@ -22,7 +22,7 @@ func TestChoose(t *testing.T) {
 		return environ(t, urn.EnvAnyof, &pipepb.AnyOfEnvironmentPayload{Environments: of}, "any")
 	}
 	endless := docker
-	for range 2 * depth {
+	for range 2 * maxDepth {
 		endless = anyOf(endless)
 	}
 	byDefault := &pipepb.Environment{Urn: urn.EnvDefault}
@@ -116,7 +116,7 @@ func TestRestarts(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	var got []string
-	l := &lines{each: func(line string) { got = append(got, line) }}
+	l := &lineWriter{each: func(line string) { got = append(got, line) }}
 	long := strings.Repeat("x", maxLine+1)
 	for _, w := range []string{"a", "b\n\nc\nd", "\n", long, "\ne"} {
 		if n, err := l.Write([]byte(w)); n != len(w) || err != nil {

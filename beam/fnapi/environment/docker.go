@@ -20,7 +20,7 @@ const maxPull = 60
 // pullImage pulls the pool's container image before the first worker starts. Otherwise `docker run` would pull it
 // within the worker's start timeout, and an SDK image is larger than a gigabyte. Like `docker run`, it does not pull an
 // image that is already present.
-func (p *Pool) image(ctx context.Context) error {
+func (p *Pool) pullImage(ctx context.Context) error {
 	name := p.choice.image
 	if name == "" {
 		return nil
@@ -29,7 +29,7 @@ func (p *Pool) image(ctx context.Context) error {
 	if exec.CommandContext(ctx, docker, "image", "inspect", "--format", "{{.Id}}", name).Run() == nil {
 		return nil
 	}
-	p.say("the image " + name + " is not on this host yet: pulling it, which may take minutes")
+	p.logInfo("the image " + name + " is not on this host yet: pulling it, which may take minutes")
 	limit, cancel := context.WithTimeout(ctx, maxPull*p.c.StartTimeout)
 	defer cancel()
 	pause := firstPause
@@ -39,7 +39,7 @@ func (p *Pool) image(ctx context.Context) error {
 		out, err := cmd.CombinedOutput()
 		switch {
 		case err == nil:
-			p.say("the image " + name + " has been pulled")
+			p.logInfo("the image " + name + " has been pulled")
 			return nil
 		case ctx.Err() != nil:
 			return nil // cancellation is not an error, as in slot
@@ -51,7 +51,7 @@ func (p *Pool) image(ctx context.Context) error {
 }
 
 // logInfo writes a message to the job's log.
-func (p *Pool) say(text string) {
+func (p *Pool) logInfo(text string) {
 	if p.c.Log != nil {
 		p.c.Log(fnapi.LogEntry{Time: time.Now(), Level: slog.LevelInfo, Message: text})
 	}

@@ -101,7 +101,7 @@ func fakeWorker(mode string) int {
 	}
 	if _, err := control.Recv(); err != nil {
 		if mode == "polite" {
-			fmt.Println(goodbye)
+			fmt.Println(goExitMessage)
 			<-time.After(time.Hour)
 		}
 		return 0
@@ -188,8 +188,8 @@ type sink chan error
 func (sink) Output(_ string, c *fnapi.Chunk)    { c.Release() }
 func (sink) Timers(_, _ string, c *fnapi.Chunk) { c.Release() }
 func (sink) State(q *fnapi.StateCall)           { q.Fail(errors.ErrUnsupported) }
-func (sink) Room()                              {}
-func (sink) Aside()                             {}
+func (sink) Resume()                            {}
+func (sink) Spill()                             {}
 func (s sink) Done(_ *fnapi.Result, err error)  { s <- err }
 
 func descriptor(t *testing.T) *fnapi.Descriptor {
@@ -222,7 +222,7 @@ func TestProcess(t *testing.T) {
 		if err := <-done; !errors.As(err, &e) || !e.Lost {
 			t.Error(err)
 		}
-		<-w.Over()
+		<-w.Done()
 	}
 	if ids[0] == ids[1] || strings.ContainsAny(ids[0], " '\"") {
 		t.Errorf("ids %q", ids)
@@ -238,7 +238,7 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// Two workers go when they are told.
+// Two workers exit when the pool stops.
 func TestStop(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "workers")
 	p, stop := run(t, Config{Environment: self(t, "work"), Workers: 2, StopTimeout: patience, Directory: dir})
@@ -310,7 +310,7 @@ func TestNotUp(t *testing.T) {
 type starting chan struct{}
 
 func (starting) exited() <-chan struct{} { return nil }
-func (starting) why() error              { return nil }
+func (starting) exitErr() error          { return nil }
 func (s starting) stop(time.Duration)    { close(s) }
 
 // A worker may take long to start while there are signs of life.
@@ -332,7 +332,7 @@ func TestLongStart(t *testing.T) {
 			p := &Pool{c: Config{Services: s}}
 			p.c.EnsureDefaults()
 			began := time.Now()
-			_, _, err = p.bringUp(t.Context(), func(_ context.Context, w *fnapi.Worker) (running, error) {
+			_, _, err = p.bringUp(t.Context(), func(_ context.Context, w *fnapi.Worker) (workerHandle, error) {
 				r := make(starting)
 				go func() {
 					for range c.lines {

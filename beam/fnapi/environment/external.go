@@ -14,16 +14,16 @@ import (
 )
 
 // externalWorker is a worker in an external worker pool.
-type rented struct {
+type externalWorker struct {
 	pool fnpb.BeamFnExternalWorkerPoolClient
 	id   string
 }
 
-func (r *rented) exited() <-chan struct{} { return nil }
-func (r *rented) why() error              { return nil }
+func (r *externalWorker) exited() <-chan struct{} { return nil }
+func (r *externalWorker) exitErr() error          { return nil }
 
 // stop asks the pool to stop the worker. It ignores errors: if the pool is gone, so is the worker.
-func (r *rented) stop(timeout time.Duration) {
+func (r *externalWorker) stop(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_, _ = r.pool.StopWorker(ctx, &fnpb.StopWorkerRequest{WorkerId: r.id})
@@ -36,13 +36,13 @@ func (p *Pool) external() (starter, func(), error) {
 		return nil, nil, fmt.Errorf("environment %q: worker pool %s: %w", p.c.ID, p.choice.endpoint, err)
 	}
 	pool := fnpb.NewBeamFnExternalWorkerPoolClient(conn)
-	start := func(ctx context.Context, w *fnapi.Worker) (running, error) {
+	start := func(ctx context.Context, w *fnapi.Worker) (workerHandle, error) {
 		here := p.c.Services.Endpoint()
 		r, err := pool.StartWorker(ctx, &fnpb.StartWorkerRequest{
 			WorkerId: w.ID(), ControlEndpoint: here, LoggingEndpoint: here, ArtifactEndpoint: here, ProvisionEndpoint: here,
 			Params: p.choice.params,
 		}, grpc.WaitForReady(true)) // the pool may start after the runner
-		worker := &rented{pool, w.ID()}
+		worker := &externalWorker{pool, w.ID()}
 		switch {
 		case err != nil:
 			worker.stop(p.c.StopTimeout) // the worker may have started, and the response been lost

@@ -113,7 +113,7 @@ type Pool struct {
 var ErrStopped = errors.New("environment: stopped")
 
 // workerSeq makes worker ids unique within this process.
-var number atomic.Uint64
+var workerSeq atomic.Uint64
 
 // New chooses how workers are started. It starts nothing; Run does.
 func New(c Config) (*Pool, error) {
@@ -141,7 +141,7 @@ func (p *Pool) Run(ctx context.Context) error {
 		return p.end(err)
 	}
 	defer stop()
-	if err := p.image(ctx); err != nil {
+	if err := p.pullImage(ctx); err != nil {
 		return p.end(err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -217,8 +217,8 @@ func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
 
 // newWorkerID returns a new worker id. Ids appear in gRPC metadata and command lines, so they contain no whitespace or
 // quotes.
-func (p *Pool) name() string {
-	raw := fmt.Sprintf("%s-%s-%s-%d", p.c.Place, p.c.Job, p.c.ID, number.Add(1))
+func (p *Pool) newWorkerID() string {
+	raw := fmt.Sprintf("%s-%s-%s-%d", p.c.Place, p.c.Job, p.c.ID, workerSeq.Add(1))
 	return strings.TrimLeft(strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '-', r == '.':

@@ -27,16 +27,16 @@ type process struct {
 	err  error // set before done is closed
 	mu   struct {
 		sync.Mutex
-		reaped bool     // its pid may have been reused
-		left   []string // directories that the worker leaves behind
+		reaped       bool     // its pid may have been reused
+		leftoverDirs []string // directories that the worker leaves behind
 	}
 }
 
 func (p *process) exited() <-chan struct{} { return p.done }
-func (p *process) why() error              { return p.err }
+func (p *process) exitErr() error          { return p.err }
 
 // goExitMessage is what the Go SDK harness prints when it has finished. It then sleeps until it is killed.
-const goodbye = "Worker exited successfully!"
+const goExitMessage = "Worker exited successfully!"
 
 // stop waits for the process, whose streams have ended, to exit, and kills its process group after the timeout.
 func (p *process) stop(timeout time.Duration) {
@@ -61,7 +61,7 @@ func (p *process) stop(timeout time.Duration) {
 
 // killLocked kills the process group, which may be empty.
 func (p *process) killLocked() {
-	p.mu.left = append(p.mu.left, programs(p.cmd.Process.Pid)...)
+	p.mu.leftoverDirs = append(p.mu.leftoverDirs, binaryDirs(p.cmd.Process.Pid)...)
 	_ = unix.Kill(-p.cmd.Process.Pid, unix.SIGKILL)
 }
 
@@ -86,7 +86,7 @@ func (c *choice) arguments(id, provision, dir string) []string {
 func container(id string) string { return "weir-" + id }
 
 // workerDir creates a worker's directory. It returns "" if the worker gets none.
-func (p *Pool) folder() (string, error) {
+func (p *Pool) workerDir() (string, error) {
 	if p.c.Directory == "" || p.choice.image != "" {
 		return "", nil
 	}
@@ -105,8 +105,8 @@ func (p *Pool) folder() (string, error) {
 
 // process starts a worker by running its command. The calling goroutine must stay locked to its thread until the
 // process has exited.
-func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
-	dir, err := p.folder()
+func (p *Pool) process(_ context.Context, w *fnapi.Worker) (workerHandle, error) {
+	dir, err := p.workerDir()
 	if err != nil {
 		return nil, err
 	}
@@ -127,10 +127,10 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 		}
 	}
 	r := &process{cmd: cmd, idle: make(chan struct{}), done: make(chan struct{})}
-	said := sync.OnceFunc(func() { close(r.idle) })
-	out := &lines{each: func(line string) {
-		if line == goodbye {
-			defer said()
+	markIdle := sync.OnceFunc(func() { close(r.idle) })
+	out := &lineWriter{each: func(line string) {
+		if line == goExitMessage {
+			defer markIdle()
 		}
 		w.Tail().Add(line)
 		if p.c.Log != nil {
@@ -157,7 +157,7 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 		defer close(r.done)
 		err := r.wait()
 		out.flush()
-		for _, folder := range append(r.mu.left, dir) {
+		for _, folder := range append(r.mu.leftoverDirs, dir) {
 			_ = os.RemoveAll(folder)
 		}
 		if err != nil {
@@ -173,7 +173,7 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 const maxLine = 8 << 10
 
 // lineWriter splits its input into lines.
-type lines struct {
+type lineWriter struct {
 	each func(string)
 	mu   struct {
 		sync.Mutex
@@ -182,19 +182,19 @@ type lines struct {
 }
 
 // Write never fails.
-func (l *lines) Write(b []byte) (int, error) {
+func (l *lineWriter) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(b)
 	for len(b) > 0 {
 		end := bytes.IndexByte(b, '\n')
-		switch room := maxLine - len(l.mu.rest); {
-		case end >= 0 && end <= room:
+		switch space := maxLine - len(l.mu.rest); {
+		case end >= 0 && end <= space:
 			l.lineLocked(b[:end])
 			b = b[end+1:]
-		case len(b) > room:
-			l.lineLocked(b[:room])
-			b = b[room:]
+		case len(b) > space:
+			l.lineLocked(b[:space])
+			b = b[space:]
 		default:
 			l.mu.rest = append(l.mu.rest, b...)
 			b = nil
@@ -203,7 +203,7 @@ func (l *lines) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-func (l *lines) lineLocked(end []byte) {
+func (l *lineWriter) lineLocked(end []byte) {
 	line := string(append(l.mu.rest, end...))
 	l.mu.rest = l.mu.rest[:0]
 	if line != "" {
@@ -212,7 +212,7 @@ func (l *lines) lineLocked(end []byte) {
 }
 
 // flush emits a final line that has no newline.
-func (l *lines) flush() {
+func (l *lineWriter) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lineLocked(nil)

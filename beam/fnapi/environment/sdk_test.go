@@ -26,7 +26,7 @@ func init() {
 	register.Emitter1[[]byte]()
 }
 
-// pair puts what the side input has behind each element.
+// pair appends the side input to each element.
 func pair(element []byte, side func(*[]byte) bool, emit func([]byte)) {
 	var s []byte
 	for side(&s) {
@@ -117,8 +117,8 @@ type collect struct {
 
 func (c *collect) Output(_ string, k *fnapi.Chunk)    { c.bytes = append(c.bytes, k.Data...); k.Release() }
 func (c *collect) Timers(_, _ string, k *fnapi.Chunk) { k.Release() }
-func (c *collect) Room()                              {}
-func (c *collect) Aside()                             {}
+func (c *collect) Resume()                            {}
+func (c *collect) Spill()                             {}
 
 // State answers with a side input of two elements, in two pages.
 func (c *collect) State(q *fnapi.StateCall) {

@@ -12,17 +12,17 @@ import (
 )
 
 // workerHandle controls a worker that has been started.
-type running interface {
+type workerHandle interface {
 	// exited is closed when the worker has exited. It is nil if exits cannot be observed.
 	exited() <-chan struct{}
 	// exitErr returns the reason for the exit, after exited or stop, or nil if it is unknown.
-	why() error
+	exitErr() error
 	// stop stops the worker and its children, and takes at most about the timeout. The worker's streams have already ended.
 	stop(timeout time.Duration)
 }
 
 // starter starts a worker, and sends its output to w's tail.
-type starter func(ctx context.Context, w *fnapi.Worker) (running, error)
+type starter func(ctx context.Context, w *fnapi.Worker) (workerHandle, error)
 
 // starter returns the function that starts this pool's workers. stop releases its resources.
 func (p *Pool) starter() (start starter, stop func(), err error) {
@@ -45,7 +45,7 @@ func (p *Pool) slot(ctx context.Context, start starter) error {
 	defer runtime.UnlockOSThread()
 	r := restarts{limit: p.c.Restarts, window: p.c.RestartWindow}
 	for {
-		err := p.life(ctx, start)
+		err := p.runWorker(ctx, start)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -77,7 +77,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 var errNotUp = errors.New("the worker did not start")
 
 // runWorker starts one worker, waits until it ends, and returns the reason.
-func (p *Pool) life(ctx context.Context, start starter) error {
+func (p *Pool) runWorker(ctx context.Context, start starter) error {
 	w, run, err := p.bringUp(ctx, start)
 	if err != nil {
 		return err
@@ -87,10 +87,10 @@ func (p *Pool) life(ctx context.Context, start starter) error {
 	p.changeLocked()
 	p.mu.Unlock()
 	select {
-	case <-w.Over():
+	case <-w.Done():
 		err = w.Err()
 	case <-run.exited():
-		err = run.why()
+		err = run.exitErr()
 		w.Fail(err)
 		err = w.Err()
 	case <-ctx.Done():
@@ -109,7 +109,7 @@ func (p *Pool) life(ctx context.Context, start starter) error {
 	if errors.As(err, &known) {
 		full := *known
 		full.Log = w.Tail().String()
-		if e := run.why(); e != nil && !errors.Is(known.Cause, e) {
+		if e := run.exitErr(); e != nil && !errors.Is(known.Cause, e) {
 			full.Cause = errors.Join(known.Cause, e)
 		}
 		err = &full
@@ -119,12 +119,12 @@ func (p *Pool) life(ctx context.Context, start starter) error {
 
 // bringUp starts a worker and waits until it has connected. It retries an immediate failure, such as a worker pool that
 // is not up yet, or a port that is in use.
-func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, running, error) {
+func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, workerHandle, error) {
 	limit, cancel := context.WithTimeout(ctx, p.c.StartTimeout)
 	defer cancel()
 	pause := firstPause
 	for n := 1; ; n++ {
-		w, run, err := p.try(ctx, start)
+		w, run, err := p.startOnce(ctx, start)
 		if err == nil {
 			return w, run, nil
 		}
@@ -139,9 +139,9 @@ func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, runni
 }
 
 // startOnce makes one attempt to start a worker. If it returns an error, the worker has ended.
-func (p *Pool) try(ctx context.Context, start starter) (*fnapi.Worker, running, error) {
+func (p *Pool) startOnce(ctx context.Context, start starter) (*fnapi.Worker, workerHandle, error) {
 	w, err := p.c.Services.Add(fnapi.WorkerOptions{
-		ID: p.name(), Job: p.c.Job, Environment: p.c.ID, Provision: p.c.Provision, Artifacts: p.c.Artifacts,
+		ID: p.newWorkerID(), Job: p.c.Job, Environment: p.c.ID, Provision: p.c.Provision, Artifacts: p.c.Artifacts,
 		Capabilities: p.choice.capabilities, Log: p.c.Log,
 	})
 	if err != nil {
@@ -154,7 +154,7 @@ func (p *Pool) try(ctx context.Context, start starter) (*fnapi.Worker, running, 
 		w.Fail(err)
 		return nil, nil, w.Err()
 	}
-	if err = p.connected(ctx, w, run); err == nil {
+	if err = p.awaitConnection(ctx, w, run); err == nil {
 		return w, run, nil
 	}
 	run.stop(p.c.StopTimeout) // stop first, so that the error includes the final output
@@ -163,12 +163,12 @@ func (p *Pool) try(ctx context.Context, start starter) (*fnapi.Worker, running, 
 }
 
 // awaitConnection waits until a worker has connected, or returns the reason why it will not.
-func (p *Pool) connected(ctx context.Context, w *fnapi.Worker, run running) error {
+func (p *Pool) awaitConnection(ctx context.Context, w *fnapi.Worker, run workerHandle) error {
 	late := func(after time.Duration, of string) error {
 		return fmt.Errorf("it has not connected to %s within %v of its %s", p.c.Services.Endpoint().GetUrl(), after, of)
 	}
-	most := maxStart * p.c.StartTimeout
-	ctx, cancel := context.WithTimeoutCause(ctx, most, late(most, "start"))
+	limit := maxStart * p.c.StartTimeout
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, late(limit, "start"))
 	defer cancel()
 	silence := time.NewTimer(p.c.StartTimeout)
 	defer silence.Stop()
@@ -176,14 +176,14 @@ func (p *Pool) connected(ctx context.Context, w *fnapi.Worker, run running) erro
 		select {
 		case <-w.Up():
 			return nil
-		case <-w.Heard():
+		case <-w.Activity():
 			silence.Reset(p.c.StartTimeout)
 		case <-silence.C:
 			return late(p.c.StartTimeout, "last activity")
-		case <-w.Over():
+		case <-w.Done():
 			return w.Err()
 		case <-run.exited():
-			return run.why()
+			return run.exitErr()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -33,7 +33,7 @@ func (p *process) wait() error {
 
 // binaryDirs returns the directories into which Go's boot program has copied the worker binary for the processes of a
 // group. The boot program creates them in /tmp regardless of TMPDIR, and never removes them.
-func programs(group int) (folders []string) {
+func binaryDirs(group int) (folders []string) {
 	all, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, exe := range all {
 		program, err := os.Readlink(exe)

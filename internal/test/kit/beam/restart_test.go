@@ -162,7 +162,7 @@ func TestOutputThatWaits(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
 	j := &beamtest.Job{Pipeline: beam.NewPipeline(), Parallelism: 1, Stage: stage.Options{Output: burstSize},
-		Services: fnapi.Options{Inbound: burstSize, Aside: time.Millisecond, Stall: time.Hour}}
+		Services: fnapi.Options{Inbound: burstSize, SpillAfter: time.Millisecond, Stall: time.Hour}}
 	s := j.Pipeline.Root()
 	collect(s, beam.ParDo(s, cut, beam.Reshuffle(s, beam.ParDo(s, burst, beam.Impulse(s)))))
 	var want []string

@@ -15,16 +15,16 @@ import (
 
 // splitResults accumulates the input that a worker has returned from a bundle, in split responses and in the final
 // response: a suffix of whole elements, and the residuals of partly processed elements.
-type returned struct {
+type splitResults struct {
 	// first is the index of the first element that the worker does not process.
 	first      int64
 	remainders []*fnpb.DelayedBundleApplication
 }
 
-func newReturned() returned { return returned{first: math.MaxInt64} }
+func newSplitResults() splitResults { return splitResults{first: math.MaxInt64} }
 
 // split records a split response for the data source transform source.
-func (r *returned) split(s *fnpb.ProcessBundleSplitResponse, source string) error {
+func (r *splitResults) split(s *fnpb.ProcessBundleSplitResponse, source string) error {
 	for _, c := range s.GetChannelSplits() {
 		if id := c.GetTransformId(); id != source && id != "" { // the Java SDK leaves the id empty
 			return fmt.Errorf("the worker split the input of %q, but the bundle's input is %q", c.GetTransformId(), source)
@@ -44,7 +44,7 @@ func (r *returned) split(s *fnpb.ProcessBundleSplitResponse, source string) erro
 // ended records the bundle's final response. Every element that the worker has read counts as processed, whatever an
 // earlier split response said: if the split of a nearly finished element fails, the Go SDK returns that whole element,
 // yet continues to process it.
-func (r *returned) ended(res *fnapi.Result, source string) error {
+func (r *splitResults) ended(res *fnapi.Result, source string) error {
 	r.remainders = append(r.remainders, res.Residuals...)
 	for _, m := range res.Metrics {
 		if m.GetUrn() != urn.MetricDataChannelReadIndex || m.GetLabels()["PTRANSFORM"] != source {
@@ -67,7 +67,7 @@ type delayed struct {
 
 // residuals returns all the work that remains from a bundle with this input. c is the coder of the elements, and
 // transform is the id of the splittable transform.
-func (r *returned) residuals(input []piece, c *coder.Coder, transform string, now flow.Time) (all []delayed, err error) {
+func (r *splitResults) residuals(input []piece, c *coder.Coder, transform string, now flow.Time) (all []delayed, err error) {
 	for _, d := range r.remainders {
 		a := d.GetApplication()
 		if a.GetTransformId() != transform {

@@ -19,14 +19,14 @@ import (
 )
 
 // stage stages all dependencies of a session. The caller holds the session's turn.
-func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error {
+func (s *Service) stage(ctx context.Context, c *clientStream, ss *session) error {
 	s.mu.Lock()
 	done := ss.staged != nil
 	s.mu.Unlock()
 	if done {
 		return nil
 	}
-	staged, files, err := s.take(ctx, c, ss)
+	staged, files, err := s.stageAll(ctx, c, ss)
 	s.mu.Lock()
 	if err == nil && ss.ended {
 		err = context.Cause(ctx)
@@ -44,14 +44,14 @@ func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error
 	}
 	s.release(ss)
 	// Remove the partial data even if the client has disconnected.
-	if gone := s.blobs.Remove(context.WithoutCancel(ctx), ss.token); gone != nil {
-		return fmt.Errorf("%w; removing the staged artifacts also failed: %w", err, gone)
+	if removeErr := s.blobs.Remove(context.WithoutCancel(ctx), ss.token); removeErr != nil {
+		return fmt.Errorf("%w; removing the staged artifacts also failed: %w", err, removeErr)
 	}
 	return err
 }
 
 // stageAll resolves and stores all dependencies of a session.
-func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Dependencies, map[Hash]bool, error) {
+func (s *Service) stageAll(ctx context.Context, c *clientStream, ss *session) (Dependencies, map[Hash]bool, error) {
 	staged := Dependencies{}
 	files := map[Hash]bool{}
 	n := 0
@@ -62,11 +62,11 @@ func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Depen
 		}
 		n += len(list)
 		if n > s.o.Number {
-			return nil, nil, refuse(codes.ResourceExhausted, "artifact: environment %q: the pipeline has more than %d dependencies", id, s.o.Number)
+			return nil, nil, statusErrorf(codes.ResourceExhausted, "artifact: environment %q: the pipeline has more than %d dependencies", id, s.o.Number)
 		}
 		staged[id] = make([]*pipepb.ArtifactInformation, len(list))
 		for i, d := range list {
-			staged[id][i], err = s.one(ctx, c, ss, files, d)
+			staged[id][i], err = s.stageOne(ctx, c, ss, files, d)
 			if err != nil {
 				return nil, nil, fmt.Errorf("artifact: environment %q, dependency %d (%s): %w", id, i, describe(d), err)
 			}
@@ -76,8 +76,8 @@ func (s *Service) take(ctx context.Context, c *conversation, ss *session) (Depen
 }
 
 // resolve asks the client to resolve dependencies.
-func (c *conversation) resolve(ctx context.Context, deps []*pipepb.ArtifactInformation) ([]*pipepb.ArtifactInformation, error) {
-	err := c.ask(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_ResolveArtifact{
+func (c *clientStream) resolve(ctx context.Context, deps []*pipepb.ArtifactInformation) ([]*pipepb.ArtifactInformation, error) {
+	err := c.request(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_ResolveArtifact{
 		ResolveArtifact: &jobpb.ResolveArtifactsRequest{Artifacts: deps, PreferredUrns: []string{urn.ArtifactFile}}}})
 	if err != nil {
 		return nil, err
@@ -88,17 +88,17 @@ func (c *conversation) resolve(ctx context.Context, deps []*pipepb.ArtifactInfor
 	}
 	list := m.GetResolveArtifactResponse().GetReplacements()
 	if len(list) == 0 {
-		return nil, refuse(codes.InvalidArgument, "the client sent an empty response")
+		return nil, statusErrorf(codes.InvalidArgument, "the client sent an empty response")
 	}
 	return list, nil
 }
 
 // stageOne stores one dependency, and returns the form that workers receive.
-func (s *Service) one(ctx context.Context, c *conversation, ss *session, files map[Hash]bool, d *pipepb.ArtifactInformation) (*pipepb.ArtifactInformation, error) {
+func (s *Service) stageOne(ctx context.Context, c *clientStream, ss *session, files map[Hash]bool, d *pipepb.ArtifactInformation) (*pipepb.ArtifactInformation, error) {
 	if err := checkRole(d); err != nil {
 		return nil, err
 	}
-	want, err := known(d)
+	want, err := parseContentSpec(d)
 	if err != nil {
 		return nil, err
 	}
@@ -109,28 +109,28 @@ func (s *Service) one(ctx context.Context, c *conversation, ss *session, files m
 			sum = *want.sum // The content was already staged for another environment.
 			break
 		}
-		err := c.ask(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_GetArtifact{
+		err := c.request(ctx, &jobpb.ArtifactRequestWrapper{Request: &jobpb.ArtifactRequestWrapper_GetArtifact{
 			GetArtifact: &jobpb.GetArtifactRequest{Artifact: d}}})
 		if err != nil {
 			return nil, err
 		}
-		if sum, err = s.keep(ctx, ss, want, c.chunks(ctx)); err != nil {
+		if sum, err = s.store(ctx, ss, want, c.chunks(ctx)); err != nil {
 			return nil, err
 		}
 	case urn.ArtifactEmbedded:
-		if sum, err = s.keep(ctx, ss, want, reader(bytes.NewReader(want.data))); err != nil {
+		if sum, err = s.store(ctx, ss, want, reader(bytes.NewReader(want.data))); err != nil {
 			return nil, err
 		}
 	case urn.ArtifactURL:
 		if s.o.Fetch == nil {
-			return nil, refuse(codes.InvalidArgument, "%q is not fetched, because the configuration does not allow URLs: use a file instead", want.url)
+			return nil, statusErrorf(codes.InvalidArgument, "%q is not fetched, because the configuration does not allow URLs: use a file instead", want.url)
 		}
 		if sum, err = s.fetch(ctx, ss, want); err != nil {
 			return nil, err
 		}
 	default:
 		if !slices.Contains(s.o.Keep, d.GetTypeUrn()) {
-			return nil, refuse(codes.InvalidArgument, "a dependency of this type has no contents to stage, and the client did not resolve it to a file: stage the file itself")
+			return nil, statusErrorf(codes.InvalidArgument, "a dependency of this type has no contents to stage, and the client did not resolve it to a file: stage the file itself")
 		}
 		return d, nil
 	}
@@ -142,19 +142,19 @@ func (s *Service) one(ctx context.Context, c *conversation, ss *session, files m
 	return &pipepb.ArtifactInformation{TypeUrn: urn.ArtifactFile, TypePayload: payload, RoleUrn: d.GetRoleUrn(), RolePayload: d.GetRolePayload()}, nil
 }
 
-func (s *Service) fetch(ctx context.Context, ss *session, want wanted) (Hash, error) {
+func (s *Service) fetch(ctx context.Context, ss *session, want contentSpec) (Hash, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.o.FetchTimeout)
 	defer cancel()
 	body, err := s.o.Fetch(ctx, want.url)
 	if err != nil {
-		return Hash{}, refuse(codes.InvalidArgument, "fetch %q: %v", want.url, err)
+		return Hash{}, statusErrorf(codes.InvalidArgument, "fetch %q: %v", want.url, err)
 	}
 	defer body.Close()
-	return s.keep(ctx, ss, want, reader(body))
+	return s.store(ctx, ss, want, reader(body))
 }
 
 // chunks returns a function that yields the chunks of the requested artifact, and then io.EOF.
-func (c *conversation) chunks(ctx context.Context) func() ([]byte, error) {
+func (c *clientStream) chunks(ctx context.Context) func() ([]byte, error) {
 	last := false
 	return func() ([]byte, error) {
 		if last {
@@ -165,7 +165,7 @@ func (c *conversation) chunks(ctx context.Context) func() ([]byte, error) {
 			return nil, err
 		}
 		if m.GetResolveArtifactResponse() != nil {
-			return nil, refuse(codes.InvalidArgument, "the client sent a resolve response when the contents were requested")
+			return nil, statusErrorf(codes.InvalidArgument, "the client sent a resolve response when the contents were requested")
 		}
 		last = m.GetIsLast()
 		data := m.GetGetArtifactResponse().GetData()
@@ -190,10 +190,10 @@ func reader(r io.Reader) func() ([]byte, error) {
 }
 
 // store writes a blob from the chunks that next yields until io.EOF, and verifies its hash.
-func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func() ([]byte, error)) (Hash, error) {
+func (s *Service) store(ctx context.Context, ss *session, want contentSpec, next func() ([]byte, error)) (Hash, error) {
 	b, err := s.blobs.Create(ctx, ss.token)
 	if err != nil {
-		return Hash{}, refuse(codes.Internal, "create the artifact: %v", err)
+		return Hash{}, statusErrorf(codes.Internal, "create the artifact: %v", err)
 	}
 	defer b.Abort()
 	var size int64
@@ -208,22 +208,22 @@ func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func(
 		}
 		size += int64(len(data))
 		if size > s.o.Size {
-			return Hash{}, refuse(codes.ResourceExhausted, "it exceeds the limit of %d bytes", s.o.Size)
+			return Hash{}, statusErrorf(codes.ResourceExhausted, "it exceeds the limit of %d bytes", s.o.Size)
 		}
-		if err := s.account(ss, int64(len(data))); err != nil {
+		if err := s.reserve(ss, int64(len(data))); err != nil {
 			return Hash{}, err
 		}
 		sums.Write(data)
 		if _, err := b.Write(data); err != nil {
-			return Hash{}, refuse(codes.Internal, "write the artifact: %v", err)
+			return Hash{}, statusErrorf(codes.Internal, "write the artifact: %v", err)
 		}
 	}
 	sum := Hash(sums.Sum(nil))
 	if want.sum != nil && *want.sum != sum {
-		return Hash{}, refuse(codes.InvalidArgument, "its %d bytes have the SHA-256 %s, but the pipeline specifies %s", size, sum, want.sum)
+		return Hash{}, statusErrorf(codes.InvalidArgument, "its %d bytes have the SHA-256 %s, but the pipeline specifies %s", size, sum, want.sum)
 	}
 	if err := b.Commit(sum); err != nil {
-		return Hash{}, refuse(codes.Internal, "store the artifact: %v", err)
+		return Hash{}, statusErrorf(codes.Internal, "store the artifact: %v", err)
 	}
 	return sum, nil
 }

@@ -35,15 +35,15 @@ func (r *Refusal) Error() string {
 }
 
 // reject returns a Refusal for transform t.
-func refuse(t *pipepb.PTransform, format string, args ...any) error {
+func reject(t *pipepb.PTransform, format string, args ...any) error {
 	return &Refusal{URN: t.GetSpec().GetUrn(), Transform: t.GetUniqueName(), Why: fmt.Sprintf(format, args...)}
 }
 
 // executor says who executes a transform.
-type runs uint8
+type executor uint8
 
 const (
-	unknown runs = iota
+	unknown executor = iota
 	byRunner
 	bySDK
 	byEither // the SDK if it has no subtransforms, otherwise a composite
@@ -52,7 +52,7 @@ const (
 
 // transforms lists the known primitives. Any other transform is treated as a composite.
 var transforms = map[string]struct {
-	by   runs
+	by   executor
 	kind Kind
 }{
 	urn.Impulse:                            {by: byRunner, kind: Impulse},

@@ -46,7 +46,7 @@ func TestReturned(t *testing.T) {
 			}
 			input = append(input, p)
 		}
-		r := newReturned()
+		r := newSplitResults()
 		first, cut := n, map[int]bool{}
 		for range rapid.IntRange(0, 3).Draw(t, "splits") {
 			to := first
@@ -115,7 +115,7 @@ func TestRemainders(t *testing.T) {
 	at := func(ms int64) *timestamppb.Timestamp { return timestamppb.New(time.UnixMilli(ms)) }
 	d := &fnpb.DelayedBundleApplication{RequestedTimeDelay: durationpb.New(3 * time.Microsecond), Application: &fnpb.BundleApplication{
 		TransformId: "sdf", Element: element(st, 100, "k", "v"), OutputWatermarks: map[string]*timestamppb.Timestamp{"a": at(900), "b": at(700)}}}
-	r := newReturned()
+	r := newSplitResults()
 	r.remainders = append(r.remainders, d)
 	rests, err := r.residuals(nil, in.Windowed, "sdf", 10)
 	if err != nil || len(rests) != 1 || rests[0].due != 13 || rests[0].Hold != window.Time(700).Time() {
@@ -168,8 +168,8 @@ func TestRests(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.add(residual{Data: []byte{50}, Count: 1, Hold: ms(50), Truncated: true}, ms(50))
-	if r.len() != 51 || r.fresh != 50 || hold() != 50 {
-		t.Errorf("%d, %d fresh, hold %v", r.len(), r.fresh, hold())
+	if r.len() != 51 || r.untruncated != 50 || hold() != 50 {
+		t.Errorf("%d, %d fresh, hold %v", r.len(), r.untruncated, hold())
 	}
 	for i := range 51 {
 		if _, ok := r.next(ms(window.Time(i)) - 1); ok {
@@ -180,7 +180,7 @@ func TestRests(t *testing.T) {
 			t.Fatalf("%d: %v %v", i, x, ok)
 		}
 	}
-	if r.len() != 0 || r.fresh != 0 || hold() != window.MaxTime {
-		t.Errorf("%d, %d fresh, hold %v", r.len(), r.fresh, hold())
+	if r.len() != 0 || r.untruncated != 0 || hold() != window.MaxTime {
+		t.Errorf("%d, %d fresh, hold %v", r.len(), r.untruncated, hold())
 	}
 }

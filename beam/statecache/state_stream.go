@@ -11,18 +11,18 @@ import (
 )
 
 // stateStream intercepts a worker's state stream, and merges the responses from the cache with those from the runner.
-type questions struct {
+type stateStream struct {
 	grpc.ClientStream
-	w       *worker
-	answers chan *fnpb.StateResponse
-	over    chan struct{} // closed when the stream from the runner has ended
-	err     error         // the cause; set before done is closed
-	sending sync.Mutex
-	mu      struct {
+	w         *worker
+	responses chan *fnpb.StateResponse
+	done      chan struct{} // closed when the stream from the runner has ended
+	err       error         // the cause; set before done is closed
+	sending   sync.Mutex
+	mu        struct {
 		sync.Mutex
-		last  int
-		reads map[string]read  // by request id: reads whose responses may be cached
-		told  map[string]*told // by request id: unacknowledged writes
+		last   int
+		reads  map[string]read       // by request id: reads whose responses may be cached
+		writes map[string]*writeBack // by request id: unacknowledged writes
 	}
 }
 
@@ -33,38 +33,38 @@ type read struct {
 }
 
 // writeBack tracks the state changes of a bundle that were sent to the runner.
-type told struct {
-	open int // the number of unacknowledged requests
-	err  error
-	done chan struct{} // set by a waiter; closed when unacked reaches 0
+type writeBack struct {
+	unacked int // the number of unacknowledged requests
+	err     error
+	done    chan struct{} // set by a waiter; closed when unacked reaches 0
 }
 
-func newQuestions(stream grpc.ClientStream, w *worker) *questions {
+func newStateStream(stream grpc.ClientStream, w *worker) *stateStream {
 	// Each blocked DoFn has at most one pending response, and the SDK reads responses promptly.
-	q := &questions{ClientStream: stream, w: w, answers: make(chan *fnpb.StateResponse, 64), over: make(chan struct{})}
+	q := &stateStream{ClientStream: stream, w: w, responses: make(chan *fnpb.StateResponse, 64), done: make(chan struct{})}
 	q.mu.reads = map[string]read{}
-	q.mu.told = map[string]*told{}
+	q.mu.writes = map[string]*writeBack{}
 	go q.receive() // ends with the stream
 	return q
 }
 
 // SendMsg answers a state request from the cache, or forwards it to the runner.
-func (q *questions) SendMsg(m any) error {
+func (q *stateStream) SendMsg(m any) error {
 	r, ok := m.(*fnpb.StateRequest)
 	if !ok {
 		return q.send(m)
 	}
-	a, b, first := q.w.ask(r, q)
+	a, b, first := q.w.serve(r, q)
 	if a != nil {
 		select {
-		case q.answers <- a:
-		case <-q.over: // RecvMsg reports the error
+		case q.responses <- a:
+		case <-q.done: // RecvMsg reports the error
 		}
 		return nil
 	}
 	if len(first) > 0 {
 		// The writes need no acknowledgement before r is sent, because the runner handles requests in order.
-		if err := q.tell(first, b.told); err != nil {
+		if err := q.sendWrites(first, b.writes); err != nil {
 			return err
 		}
 	}
@@ -76,16 +76,16 @@ func (q *questions) SendMsg(m any) error {
 	return q.send(r)
 }
 
-func (q *questions) send(m any) error {
+func (q *stateStream) send(m any) error {
 	q.sending.Lock()
 	defer q.sending.Unlock()
 	return q.ClientStream.SendMsg(m)
 }
 
 // RecvMsg returns the next response.
-func (q *questions) RecvMsg(m any) error {
+func (q *stateStream) RecvMsg(m any) error {
 	select {
-	case r := <-q.answers:
+	case r := <-q.responses:
 		to, ok := m.(*fnpb.StateResponse)
 		if !ok {
 			return fmt.Errorf("statecache: a state response cannot be received into %T", m)
@@ -94,19 +94,19 @@ func (q *questions) RecvMsg(m any) error {
 		to.Error = r.GetError()
 		to.Response = r.GetResponse()
 		return nil
-	case <-q.over:
+	case <-q.done:
 		return q.err
 	}
 }
 
 // sendWrites sends state changes to the runner.
-func (q *questions) tell(changes []*fnpb.StateRequest, t *told) error {
+func (q *stateStream) sendWrites(changes []*fnpb.StateRequest, t *writeBack) error {
 	q.mu.Lock()
-	t.open += len(changes)
+	t.unacked += len(changes)
 	for _, r := range changes {
 		q.mu.last++
 		r.Id = "c" + strconv.Itoa(q.mu.last) // the SDK's own ids begin with "r"
-		q.mu.told[r.Id] = t
+		q.mu.writes[r.Id] = t
 	}
 	q.mu.Unlock()
 	for _, r := range changes {
@@ -120,20 +120,20 @@ func (q *questions) tell(changes []*fnpb.StateRequest, t *told) error {
 var errLost = errors.New("the state stream was lost")
 
 // flush sends the remaining changes, and waits until the runner has acknowledged all changes of the bundle.
-func (b *bundle) tell(changes []*fnpb.StateRequest) error {
+func (b *bundle) flush(changes []*fnpb.StateRequest) error {
 	if b.lost {
 		return errLost
 	}
-	if b.told == nil {
-		b.told = new(told)
+	if b.writes == nil {
+		b.writes = new(writeBack)
 	}
-	q, t := b.via, b.told
-	if err := q.tell(changes, t); err != nil {
+	q, t := b.via, b.writes
+	if err := q.sendWrites(changes, t); err != nil {
 		return err
 	}
 	done := make(chan struct{})
 	q.mu.Lock()
-	if t.open == 0 {
+	if t.unacked == 0 {
 		close(done)
 	} else {
 		t.done = done
@@ -142,41 +142,41 @@ func (b *bundle) tell(changes []*fnpb.StateRequest) error {
 	select {
 	case <-done:
 		return t.err
-	case <-q.over:
+	case <-q.done:
 		return q.err
 	}
 }
 
 // receive reads the runner's responses until the stream ends.
-func (q *questions) receive() {
+func (q *stateStream) receive() {
 	for {
 		r := new(fnpb.StateResponse)
 		if err := q.ClientStream.RecvMsg(r); err != nil {
 			q.err = err
-			close(q.over)
+			close(q.done)
 			return
 		}
-		if q.took(r) {
+		if q.handleResponse(r) {
 			continue
 		}
 		select {
-		case q.answers <- r:
+		case q.responses <- r:
 		case <-q.Context().Done(): // the SDK has stopped receiving
 		}
 	}
 }
 
 // handleResponse caches the result of a read, and reports whether r acknowledges one of the cache's own writes.
-func (q *questions) took(r *fnpb.StateResponse) bool {
+func (q *stateStream) handleResponse(r *fnpb.StateResponse) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t := q.mu.told[r.GetId()]; t != nil {
-		delete(q.mu.told, r.GetId())
+	if t := q.mu.writes[r.GetId()]; t != nil {
+		delete(q.mu.writes, r.GetId())
 		if r.GetError() != "" {
 			t.err = errors.New(r.GetError())
 		}
-		t.open--
-		if t.open == 0 && t.done != nil {
+		t.unacked--
+		if t.unacked == 0 && t.done != nil {
 			close(t.done)
 		}
 		return true

@@ -13,8 +13,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Output that was put aside comes back in its place, and its file goes with it, or with the try. If
-// it can't be read the try has failed.
+// Spilled output is read back in order. Its file is removed then, or when the attempt is abandoned. If
+// the file cannot be read, the attempt fails.
 func TestAside(t *testing.T) {
 	in := pairs(t, global)
 	st, err := window.Compile(global)
@@ -25,20 +25,20 @@ func TestAside(t *testing.T) {
 	opt := &Options{}
 	opt.EnsureDefaults()
 	for _, how := range []string{"read", "given up", "broken"} {
-		o := newStage(&work{opt: opt, step: &translate.Step{Name: "stage", Outputs: []string{"out"}}, coders: []*coder.Coder{in.Windowed}})
+		o := newStage(&stageSpec{opt: opt, step: &translate.Step{Name: "stage", Outputs: []string{"out"}}, coders: []*coder.Coder{in.Windowed}})
 		o.Context = opContext(t)
 		o.Batch = operator.Batch{FS: fs, Dir: "work"}
-		y := &try{o: o, of: o.work}
-		y.aside.file.Dir = spillfile.Dir{FS: fs, Path: "work"}
+		y := &bundleAttempt{o: o, spec: o.stageSpec}
+		y.spill.file.Dir = spillfile.Dir{FS: fs, Path: "work"}
 		s := &shard{t: y, chunkers: []chunker{{coder: in.Windowed}}}
-		o.open = &bundle{of: o.work, try: y}
+		o.open = &bundle{spec: o.stageSpec, attempt: y}
 		var events []event
 		for _, v := range []string{"a", "b", "c"} {
-			at, err := y.aside.file.Append(element(st, 0, "k", v))
+			at, err := y.spill.file.Append(element(st, 0, "k", v))
 			if err != nil {
 				t.Fatal(err)
 			}
-			events = append(events, event{shard: s, aside: at})
+			events = append(events, event{shard: s, spilled: at})
 		}
 		y.putBack(events[1:])
 		y.putBack(events[:1])
@@ -47,14 +47,14 @@ func TestAside(t *testing.T) {
 		case "given up":
 			err = y.abandon(nil)
 		case "broken":
-			other := spillfile.File{Dir: y.aside.file.Dir}
-			if y.mu.queue[1].aside, err = other.Append([]byte("a block of another file")); err != nil {
+			other := spillfile.File{Dir: y.spill.file.Dir}
+			if y.mu.queue[1].spilled, err = other.Append([]byte("a block of another file")); err != nil {
 				t.Fatal(err)
 			}
 			fallthrough
 		default:
 			err = o.drain()
-			for _, k := range o.open.kept {
+			for _, k := range o.open.buffered {
 				got += string(k.chunk.Data[len(k.chunk.Data)-1:])
 			}
 		}

@@ -14,23 +14,23 @@ import (
 // alignCoders makes the inputs of each runner node use the encoding of its output. SDKs do not guarantee this (Python
 // may flatten strings into a PCollection of any type). Where the coders differ, it inserts a Flatten with one input,
 // which every SDK supports: the worker decodes with one coder and encodes with the other.
-func (b *builder) relay(*pipepb.Pipeline) error {
+func (b *builder) alignCoders(*pipepb.Pipeline) error {
 	for _, n := range slices.Clone(b.nodes) {
-		if n.by == byRunner && n.kind == TestStream {
-			if err := b.relayTest(n); err != nil {
+		if n.executor == byRunner && n.kind == TestStream {
+			if err := b.alignTestStream(n); err != nil {
 				return err
 			}
 		}
-		if n.by != byRunner || len(n.mains) == 0 {
+		if n.executor != byRunner || len(n.mains) == 0 {
 			continue
 		}
 		out := b.comps.GetPcollections()[values(n.t.GetOutputs())[0]]
 		for _, local := range sorted(n.t.GetInputs()) {
 			in := b.comps.GetPcollections()[n.t.GetInputs()[local]]
-			if err := b.alike(n, in, out); err != nil {
+			if err := b.checkSameWindows(n, in, out); err != nil {
 				return err
 			}
-			want := b.wanted(n, in.GetCoderId(), out.GetCoderId())
+			want := b.inputCoder(n, in.GetCoderId(), out.GetCoderId())
 			if b.wire.Same(in.GetCoderId(), want) {
 				continue
 			}
@@ -44,7 +44,7 @@ func (b *builder) relay(*pipepb.Pipeline) error {
 }
 
 // inputCoder returns the coder that an input of n must have.
-func (b *builder) wanted(n *node, in, out string) string {
+func (b *builder) inputCoder(n *node, in, out string) string {
 	if n.kind != Group {
 		return out
 	}
@@ -57,12 +57,12 @@ func (b *builder) wanted(n *node, in, out string) string {
 }
 
 // checkSameWindows rejects an input and output with different window coders, because the runner copies windows as bytes.
-func (b *builder) alike(n *node, in, out *pipepb.PCollection) error {
+func (b *builder) checkSameWindows(n *node, in, out *pipepb.PCollection) error {
 	all := b.comps.GetWindowingStrategies()
 	x := all[in.GetWindowingStrategyId()].GetWindowCoderId()
 	y := all[out.GetWindowingStrategyId()].GetWindowCoderId()
 	if !b.wire.Same(x, y) {
-		return refuse(n.t, "its input's windows are encoded by %q, those of its output by %q; use the same windows for both", x, y)
+		return reject(n.t, "its input's windows are encoded by %q, those of its output by %q; use the same windows for both", x, y)
 	}
 	return nil
 }
@@ -70,18 +70,18 @@ func (b *builder) alike(n *node, in, out *pipepb.PCollection) error {
 // transcode inserts a transcoding node before an input of n.
 func (b *builder) transcode(n *node, local, want string) error {
 	from := n.t.GetInputs()[local]
-	if _, err := b.wire.Known(want); err != nil {
-		return refuse(n.t, "its input %q: %v", local, err)
+	if _, err := b.wire.SDKCoderID(want); err != nil {
+		return reject(n.t, "its input %q: %v", local, err)
 	}
 	env := n.t.GetEnvironmentId()
 	if b.comps.GetEnvironments()[env] == nil {
 		env = b.neighbour(n)
 	}
-	if m := b.made[from]; m != nil && m.by != byRunner {
+	if m := b.producer[from]; m != nil && m.executor != byRunner {
 		env = m.env // so that it is fused with the producer
 	}
 	if b.comps.GetEnvironments()[env] == nil {
-		return refuse(n.t, "its input %q has a different coder than its output, and no adjacent environment has an SDK that could re-encode it", local)
+		return reject(n.t, "its input %q has a different coder than its output, and no adjacent environment has an SDK that could re-encode it", local)
 	}
 	name := fmt.Sprintf("%s/Transcode %s", n.t.GetUniqueName(), local)
 	to := b.pcollection(n.id+"/"+local, name, want, b.comps.GetPcollections()[from])
@@ -100,10 +100,10 @@ func (b *builder) transcode(n *node, local, want string) error {
 // them. The Python SDK gives the output PCollection another coder if its consumers need keys, so a Flatten transcodes
 // between the two. The Go SDK always names the pipeline's first coder, so its outputs are left alone. An element whose
 // components only the SDK can delimit is emitted whole with a length prefix, and is transcoded in the same way.
-func (b *builder) relayTest(n *node) error {
+func (b *builder) alignTestStream(n *node) error {
 	test := new(pipepb.TestStreamPayload)
 	if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), test); err != nil {
-		return refuse(n.t, "its payload is not a TestStreamPayload")
+		return reject(n.t, "its payload is not a TestStreamPayload")
 	}
 	stored := test.GetCoderId()
 	if b.wire.Proto(stored) == nil {
@@ -111,17 +111,17 @@ func (b *builder) relayTest(n *node) error {
 	}
 	own, err := coder.Compile(b.comps.GetCoders(), stored)
 	if err != nil {
-		return refuse(n.t, "its elements: %v", err)
+		return reject(n.t, "its elements: %v", err)
 	}
 	for _, tag := range sorted(n.t.GetOutputs()) {
 		p := n.t.GetOutputs()[tag]
 		env := n.t.GetEnvironmentId()
 		if b.comps.GetEnvironments()[env] == nil {
-			env = b.reader(p)
+			env = b.consumerEnvironment(p)
 		}
 		e := b.comps.GetEnvironments()[env]
 		pc := b.comps.GetPcollections()[p]
-		if e == nil || isOf(e, baseGo) || own.Nests() && b.wire.Same(stored, pc.GetCoderId()) {
+		if e == nil || hasSDK(e, baseGo) || own.Nests() && b.wire.Same(stored, pc.GetCoderId()) {
 			continue
 		}
 		leaves := stored

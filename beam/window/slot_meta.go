@@ -13,48 +13,48 @@ var ErrCorrupt = errors.New("window: corrupt state")
 type phase uint8
 
 const (
-	unset  phase = iota
-	ending       // at the window's end
-	dying        // at the window's expiry
+	noTimer     phase = iota
+	endTimer          // at the window's end
+	expiryTimer       // at the window's expiry
 )
 
 // slotMeta is a slot's state apart from its bag.
-type note struct {
+type slotMeta struct {
 	found  bool // it exists in the state; not encoded
 	dirty  bool // an element has arrived since the last pane
 	closed bool // the trigger has finished
 	phase  phase
 
-	paned bool // a pane has been emitted
-	pane  Pane // the last pane, without First and Last
+	hasPane bool // a pane has been emitted
+	pane    Pane // the last pane, without First and Last
 
 	held bool
 	hold Time
 
-	waking [2]bool // which processing-time timers are set, indexed by domain - 1
-	wake   [2]Time
+	timerSet [2]bool // which processing-time timers are set, indexed by domain - 1
+	timerAt  [2]Time
 
-	trig triggers
+	trig triggerState
 }
 
-func (n *note) reset(triggers int) {
+func (n *slotMeta) reset(triggers int) {
 	trig := n.trig
-	*n = note{trig: trig}
+	*n = slotMeta{trig: trig}
 	n.trig.reset(triggers)
 }
 
 // The flags in the first two bytes of encoded metadata.
 const (
-	flagDirty  = 1 << 0
-	flagClosed = 1 << 1
-	flagPaned  = 1 << 2
-	flagHeld   = 1 << 3
-	shiftPhase = 4 // two bits
-	shiftTime  = 6 // two bits: the last pane's timing
+	flagDirty   = 1 << 0
+	flagClosed  = 1 << 1
+	flagHasPane = 1 << 2
+	flagHeld    = 1 << 3
+	shiftPhase  = 4 // two bits
+	shiftTime   = 6 // two bits: the last pane's timing
 
-	flagWake0 = 1 << 0
-	flagWake1 = 1 << 1
-	flagTrig  = 1 << 2
+	flagTimer0 = 1 << 0
+	flagTimer1 = 1 << 1
+	flagTrig   = 1 << 2
 )
 
 // append encodes the metadata:
@@ -67,7 +67,7 @@ const (
 //
 // The strategy determines the number and kinds of the triggers: see [Strategy.StateForm]. The upper five bits of the
 // second byte are the format version, which is 0.
-func (n *note) append(b []byte) []byte {
+func (n *slotMeta) append(b []byte) []byte {
 	f0 := byte(n.phase)<<shiftPhase | byte(n.pane.Timing)<<shiftTime
 	var f1 byte
 	set := func(f *byte, on bool, bit byte) {
@@ -77,31 +77,31 @@ func (n *note) append(b []byte) []byte {
 	}
 	set(&f0, n.dirty, flagDirty)
 	set(&f0, n.closed, flagClosed)
-	set(&f0, n.paned, flagPaned)
+	set(&f0, n.hasPane, flagHasPane)
 	set(&f0, n.held, flagHeld)
-	set(&f1, n.waking[0], flagWake0)
-	set(&f1, n.waking[1], flagWake1)
+	set(&f1, n.timerSet[0], flagTimer0)
+	set(&f1, n.timerSet[1], flagTimer1)
 	trig := !n.trig.zero()
 	set(&f1, trig, flagTrig)
 	b = append(b, f0, f1)
-	if n.paned {
+	if n.hasPane {
 		b = binary.AppendUvarint(b, uint64(n.pane.Index))
 		b = binary.AppendVarint(b, n.pane.NonSpeculative)
 	}
 	if n.held {
 		b = binary.AppendVarint(b, int64(n.hold))
 	}
-	for d, on := range n.waking {
+	for d, on := range n.timerSet {
 		if on {
-			b = binary.AppendVarint(b, int64(n.wake[d]))
+			b = binary.AppendVarint(b, int64(n.timerAt[d]))
 		}
 	}
 	if !trig {
 		return b
 	}
-	for i := 0; i < len(n.trig.fin); i += 8 {
+	for i := 0; i < len(n.trig.finished); i += 8 {
 		var bits byte
-		for k, on := range n.trig.fin[i:min(i+8, len(n.trig.fin))] {
+		for k, on := range n.trig.finished[i:min(i+8, len(n.trig.finished))] {
 			set(&bits, on, 1<<k)
 		}
 		b = append(b, bits)
@@ -113,22 +113,22 @@ func (n *note) append(b []byte) []byte {
 }
 
 // parse decodes what append wrote for the same trigger nodes.
-func (n *note) parse(b []byte, nodes []node) error {
+func (n *slotMeta) parse(b []byte, nodes []node) error {
 	n.reset(len(nodes))
 	r := reader{b: b}
 	f0, f1 := r.byte(), r.byte()
 	n.found = true
 	n.dirty = f0&flagDirty != 0
 	n.closed = f0&flagClosed != 0
-	n.paned = f0&flagPaned != 0
+	n.hasPane = f0&flagHasPane != 0
 	n.held = f0&flagHeld != 0
 	n.phase = phase(f0 >> shiftPhase & 3)
 	n.pane.Timing = Timing(f0 >> shiftTime)
-	n.waking = [2]bool{f1&flagWake0 != 0, f1&flagWake1 != 0}
-	if n.phase > dying || f1 > flagWake0|flagWake1|flagTrig {
+	n.timerSet = [2]bool{f1&flagTimer0 != 0, f1&flagTimer1 != 0}
+	if n.phase > expiryTimer || f1 > flagTimer0|flagTimer1|flagTrig {
 		r.bad = true
 	}
-	if n.paned {
+	if n.hasPane {
 		n.pane.Index, n.pane.NonSpeculative = int64(r.uvarint()), r.varint()
 		if n.pane.Index < 0 || n.pane.NonSpeculative < -1 || n.pane.NonSpeculative > n.pane.Index {
 			r.bad = true
@@ -137,9 +137,9 @@ func (n *note) parse(b []byte, nodes []node) error {
 	if n.held {
 		n.hold = r.time()
 	}
-	for d, on := range n.waking {
+	for d, on := range n.timerSet {
 		if on {
-			n.wake[d] = r.time()
+			n.timerAt[d] = r.time()
 		}
 	}
 	if f1&flagTrig != 0 {
@@ -151,11 +151,11 @@ func (n *note) parse(b []byte, nodes []node) error {
 	return nil
 }
 
-func (n *note) parseTriggers(r *reader, nodes []node) {
+func (n *slotMeta) parseTriggers(r *reader, nodes []node) {
 	for i := 0; i < len(nodes); i += 8 {
 		bits := r.byte()
-		for k := range n.trig.fin[i:min(i+8, len(nodes))] {
-			n.trig.fin[i+k] = bits>>k&1 != 0
+		for k := range n.trig.finished[i:min(i+8, len(nodes))] {
+			n.trig.finished[i+k] = bits>>k&1 != 0
 		}
 	}
 	for i := range nodes {

@@ -9,7 +9,7 @@ import (
 
 // syncStore writes changed records to the store, deletes expired ones, and removes the artifacts of jobs that have
 // ended. It runs on Serve's goroutine.
-func (s *Service) work(ctx context.Context) error {
+func (s *Service) syncStore(ctx context.Context) error {
 	for {
 		s.mu.Lock()
 		var next *job
@@ -23,7 +23,7 @@ func (s *Service) work(ctx context.Context) error {
 		if next == nil && len(deleted) == 0 && len(orphans) == 0 {
 			return nil
 		}
-		if err := s.once(ctx, next, &deleted, &orphans); err != nil {
+		if err := s.syncOnce(ctx, next, &deleted, &orphans); err != nil {
 			s.mu.Lock()
 			if next != nil {
 				s.mu.dirty[next] = true
@@ -37,7 +37,7 @@ func (s *Service) work(ctx context.Context) error {
 }
 
 // syncOnce stores j, if it is not nil, and processes both lists. It removes the completed entries from them.
-func (s *Service) once(ctx context.Context, j *job, deleted, orphans *[]string) error {
+func (s *Service) syncOnce(ctx context.Context, j *job, deleted, orphans *[]string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.c.Timeout)
 	defer cancel()
 	if j != nil {
@@ -69,10 +69,10 @@ func (s *Service) once(ctx context.Context, j *job, deleted, orphans *[]string) 
 
 // expire drops the preparations and ended jobs that exceed the retention limits, and returns the delay until the next
 // check.
-func (s *Service) age(now time.Time) time.Duration {
+func (s *Service) expire(now time.Time) time.Duration {
 	s.mu.Lock()
 	for len(s.mu.preparations) > 0 && now.Sub(s.mu.preparations[0].at) >= s.c.PreparedTime {
-		s.forgetLocked(0)
+		s.dropPreparationLocked(0)
 	}
 	var ended []*job
 	for _, j := range s.mu.jobs {
@@ -100,7 +100,7 @@ func (s *Service) age(now time.Time) time.Duration {
 }
 
 // dropPreparationLocked removes a preparation, and queues its artifacts for removal.
-func (s *Service) forgetLocked(i int) {
+func (s *Service) dropPreparationLocked(i int) {
 	s.mu.orphans = append(s.mu.orphans, s.mu.preparations[i].token)
 	s.mu.preparations = slices.Delete(s.mu.preparations, i, i+1)
 }

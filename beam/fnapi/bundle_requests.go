@@ -9,13 +9,13 @@ import (
 func (b *Bundle) Split(desired map[string]*fnpb.ProcessBundleSplitRequest_DesiredSplit, f func(*fnpb.ProcessBundleSplitResponse, error)) {
 	r := &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_ProcessBundleSplit{
 		ProcessBundleSplit: &fnpb.ProcessBundleSplitRequest{InstructionId: b.id, DesiredSplits: desired}}}
-	b.w.ask(r, func(r *fnpb.InstructionResponse, err error) {
-		if err = b.refused(r, err); err != nil {
+	b.w.call(r, func(r *fnpb.InstructionResponse, err error) {
+		if err = b.responseError(r, err); err != nil {
 			f(nil, err)
 			return
 		}
 		if r.GetProcessBundleSplit() == nil {
-			f(nil, b.w.garbage(r, "a split"))
+			f(nil, b.w.wrongResponse(r, "a split"))
 			return
 		}
 		f(r.GetProcessBundleSplit(), nil)
@@ -27,39 +27,39 @@ func (b *Bundle) Split(desired map[string]*fnpb.ProcessBundleSplitRequest_Desire
 func (b *Bundle) Finalize(f func(error)) {
 	r := &fnpb.InstructionRequest{Request: &fnpb.InstructionRequest_FinalizeBundle{
 		FinalizeBundle: &fnpb.FinalizeBundleRequest{InstructionId: b.id}}}
-	b.w.ask(r, func(r *fnpb.InstructionResponse, err error) {
-		if err = b.refused(r, err); err == nil && r.GetFinalizeBundle() == nil {
-			err = b.w.garbage(r, "a finalization")
+	b.w.call(r, func(r *fnpb.InstructionResponse, err error) {
+		if err = b.responseError(r, err); err == nil && r.GetFinalizeBundle() == nil {
+			err = b.w.wrongResponse(r, "a finalization")
 		}
 		f(err)
 	})
 }
 
 // responseError returns the error, if any, of a response to a request about the bundle.
-func (b *Bundle) refused(r *fnpb.InstructionResponse, err error) error {
+func (b *Bundle) responseError(r *fnpb.InstructionResponse, err error) error {
 	switch {
 	case err != nil:
 		return b.wrap(err, true)
 	case r.GetError() != "":
-		return b.wrap(failed(r), false)
+		return b.wrap(instructionError(r), false)
 	}
 	return nil
 }
 
 // abandonInput discards an abandoned bundle's buffered input, and tells the worker that the input has ended.
-func (b *Bundle) drop() {
+func (b *Bundle) abandonInput() {
 	b.free()
 	if b.closed {
 		return
 	}
-	if b.early != nil {
+	if b.embedding != nil {
 		// The request has not been sent yet.
 		b.closed = true
-		b.early = nil
+		b.embedding = nil
 		b.w.mu.Lock()
-		delete(b.w.mu.answers, b.id)
+		delete(b.w.mu.callbacks, b.id)
 		b.w.mu.Unlock()
-		b.forget()
+		b.unregister()
 		return
 	}
 	b.CloseInput()

@@ -6,7 +6,7 @@ import (
 )
 
 // chunkWriter collects elements that the runner itself encodes, and sends them as chunks.
-type packer struct {
+type chunkWriter struct {
 	out   *operator.Output[Chunk]
 	buf   []byte
 	count int32
@@ -14,10 +14,10 @@ type packer struct {
 }
 
 // buffer returns the buffer to which the caller appends the next element, before passing it to put.
-func (p *packer) room() []byte { return p.buf }
+func (p *chunkWriter) buffer() []byte { return p.buf }
 
 // put takes back the buffer, extended by one element.
-func (p *packer) put(b []byte) error {
+func (p *chunkWriter) put(b []byte) error {
 	p.buf = b
 	p.count++
 	if p.count < chunkCount && len(p.buf) < chunkBytes {
@@ -27,7 +27,7 @@ func (p *packer) put(b []byte) error {
 }
 
 // flush sends the collected elements. The chunk takes ownership of the buffer.
-func (p *packer) flush() error {
+func (p *chunkWriter) flush() error {
 	if p.count == 0 {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // reject returns the error for a step that cannot run. u is the unsupported URN, or "" for the step's own transform.
-func refuse(s *translate.Step, u, format string, args ...any) error {
+func reject(s *translate.Step, u, format string, args ...any) error {
 	if u == "" {
 		u = urns[s.Kind]
 		if s.Stage != nil && len(s.Stage.Transforms) > 0 {
@@ -24,9 +24,9 @@ var urns = map[translate.Kind]string{
 }
 
 // checkStage rejects what stages do not support, so that nothing is silently ignored.
-func refuseStage(s *translate.Step) error {
+func checkStage(s *translate.Step) error {
 	if st := s.Stage; !st.Keyed && !st.SortedInput && s.Exchange == translate.ByKey {
-		return refuse(s, "", "stages do not support the input exchange %s yet", s.Exchange)
+		return reject(s, "", "stages do not support the input exchange %s yet", s.Exchange)
 	}
 	return nil
 }

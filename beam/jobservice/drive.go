@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // drive starts a job on its runner or reattaches to it, and then applies a cancel or drain that was requested
@@ -47,15 +50,17 @@ func (s *Service) drive(j *job, restored bool) {
 
 // retryRequest repeats a request that was acknowledged to a client, until it succeeds or the job ends.
 func (s *Service) retryRequest(ctx context.Context, j *job, what string, f func(context.Context) error) {
-	for wait := s.c.Retry; ; wait = min(2*wait, 30*s.c.Retry) {
+	backoff := s.backoff()
+	for {
 		one, cancel := context.WithTimeout(ctx, s.c.Timeout)
 		err := f(one)
 		cancel()
 		if err == nil || terminal(j.state().state) {
 			return
 		}
-		j.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING, fmt.Sprintf("%s the job, retrying in %v: %v", what, wait, err))
-		if !sleep(ctx, wait) {
+		wait := backoff.Next()
+		j.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING, fmt.Sprintf("%s the job, retrying in %v: %v", what, wait.Round(time.Millisecond), err))
+		if retry.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
@@ -68,7 +73,8 @@ func (s *Service) startOrAttach(ctx context.Context, j *job, restored bool) (Run
 		return s.begin(ctx, j, spec)
 	}
 	was := j.state().state
-	for wait := s.c.Retry; ; wait = min(2*wait, 30*s.c.Retry) {
+	backoff := s.backoff()
+	for {
 		r, err := s.c.Runner.Attach(ctx, &spec, j)
 		switch {
 		case err == nil:
@@ -82,8 +88,9 @@ func (s *Service) startOrAttach(ctx context.Context, j *job, restored bool) (Run
 		case errors.Is(err, ErrUnknownJob):
 			return s.begin(ctx, j, spec)
 		}
+		wait := backoff.Next()
 		s.c.Log.Warn("jobservice: a Beam job's runner cannot be reached", "job", spec.ID, "error", err, "again in", wait)
-		if !sleep(ctx, wait) {
+		if retry.Sleep(ctx, wait) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 var (
@@ -88,16 +90,15 @@ func (s *Service) Serve(ctx context.Context) error {
 		s.c.Restored()
 	}
 	close(s.ready)
-	var wait time.Duration
+	backoff := s.backoff()
 	for {
 		err := s.syncStore(ctx)
 		next := s.expire(time.Now())
 		if err == nil {
-			wait = 0
+			backoff.Reset()
 		} else {
-			wait = min(max(2*wait, s.c.Retry), 30*s.c.Retry)
-			next = wait
-			s.c.Log.Warn("jobservice: records of Beam jobs are not up to date", "error", err, "again in", wait)
+			next = backoff.Next()
+			s.c.Log.Warn("jobservice: records of Beam jobs are not up to date", "error", err, "again in", next)
 		}
 		timer := time.NewTimer(next)
 		select {
@@ -111,6 +112,9 @@ func (s *Service) Serve(ctx context.Context) error {
 	}
 }
 
+// backoff returns the backoff for requests to the runner and the store.
+func (s *Service) backoff() retry.Backoff { return retry.Backoff{Min: s.c.Retry, Max: 30 * s.c.Retry} }
+
 // wakeUnless returns the wake channel, or nil after an error, so that new work does not cut the backoff short.
 func (s *Service) wakeUnless(err error) <-chan struct{} {
 	if err != nil {
@@ -122,13 +126,15 @@ func (s *Service) wakeUnless(err error) <-chan struct{} {
 // restore reads the store.
 func (s *Service) restore(ctx context.Context) {
 	var records []*Record
-	for wait := s.c.Retry; ; wait = min(2*wait, 30*s.c.Retry) {
+	backoff := s.backoff()
+	for {
 		var err error
 		if records, err = s.c.Store.All(ctx); err == nil {
 			break
 		}
+		wait := backoff.Next()
 		s.c.Log.Warn("jobservice: the records of Beam jobs cannot be read", "error", err, "again in", wait)
-		if !sleep(ctx, wait) {
+		if retry.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
@@ -172,18 +178,6 @@ func (s *Service) add(r *Record) error {
 		s.wg.Go(func() { s.drive(j, true) })
 	}
 	return nil
-}
-
-// sleep waits, and reports whether the context still lives.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // markDirty schedules a job's record to be stored.

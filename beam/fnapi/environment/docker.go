@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/beam/fnapi"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // maxPull limits the duration of an image pull, in multiples of StartTimeout.
@@ -32,7 +33,7 @@ func (p *Pool) pullImage(ctx context.Context) error {
 	p.logInfo("the image " + name + " is not on this host yet: pulling it, which may take minutes")
 	limit, cancel := context.WithTimeout(ctx, maxPull*p.c.StartTimeout)
 	defer cancel()
-	pause := firstPause
+	backoff := retry.Backoff{Min: 2 * firstPause, Max: lastPause}
 	for n := 1; ; n++ {
 		cmd := exec.CommandContext(limit, docker, "pull", "--quiet", name)
 		cmd.WaitDelay = time.Second
@@ -43,10 +44,9 @@ func (p *Pool) pullImage(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return nil // cancellation is not an error, as in slot
-		case n == attempts || sleep(limit, pause) != nil:
+		case n == attempts || backoff.Wait(limit) != nil:
 			return fmt.Errorf("environment %q: the image %s cannot be pulled: %w: %s; try `docker pull %s` on this host", p.c.ID, name, err, strings.TrimSpace(string(out)), name)
 		}
-		pause *= 4
 	}
 }
 

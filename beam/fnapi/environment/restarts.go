@@ -1,6 +1,10 @@
 package environment
 
-import "time"
+import (
+	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
+)
 
 // restarts is the restart policy of a slot: whether to replace a dead worker, and after what delay. It has no clock.
 type restarts struct {
@@ -23,10 +27,8 @@ func (r *restarts) next(now time.Time) (pause time.Duration, ok bool) {
 	if len(r.past) >= r.limit {
 		return 0, false
 	}
-	pause = firstPause
-	for range r.past {
-		pause = min(lastPause, 4*pause)
-	}
+	// The delay doubles twice with each restart, because a slot has only a few.
+	pause = retry.Backoff{Min: firstPause, Max: lastPause}.Limit(1 + 2*len(r.past))
 	r.past = append(r.past, now)
 	return pause, true
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/beam/fnapi"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // workerHandle controls a worker that has been started.
@@ -56,20 +57,9 @@ func (p *Pool) slot(ctx context.Context, start starter) error {
 		if !ok {
 			return fmt.Errorf("environment %q: more than %d workers have died within %v; the last error: %w", p.c.ID, p.c.Restarts, p.c.RestartWindow, err)
 		}
-		if sleep(ctx, pause) != nil {
+		if retry.Sleep(ctx, pause) != nil {
 			return nil
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
 	}
 }
 
@@ -122,7 +112,7 @@ func (p *Pool) runWorker(ctx context.Context, start starter) error {
 func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, workerHandle, error) {
 	limit, cancel := context.WithTimeout(ctx, p.c.StartTimeout)
 	defer cancel()
-	pause := firstPause
+	backoff := retry.Backoff{Min: 2 * firstPause, Max: lastPause}
 	for n := 1; ; n++ {
 		w, run, err := p.startOnce(ctx, start)
 		if err == nil {
@@ -131,10 +121,9 @@ func (p *Pool) bringUp(ctx context.Context, start starter) (*fnapi.Worker, worke
 		if ctx.Err() != nil {
 			return nil, nil, context.Cause(ctx)
 		}
-		if n == attempts || sleep(limit, pause) != nil {
+		if n == attempts || backoff.Wait(limit) != nil {
 			return nil, nil, fmt.Errorf("%w: %w", errNotUp, err)
 		}
-		pause *= 4
 	}
 }
 

@@ -7,9 +7,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -281,29 +278,15 @@ func TestGoSDK(t *testing.T) {
 
 // TestTypes stages each type of dependency that can be.
 func TestTypes(t *testing.T) {
-	web := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/away" {
-			http.Redirect(rw, r, "http://elsewhere.invalid/", http.StatusFound)
-			return
-		}
-		_, _ = io.WriteString(rw, "of the web")
-	}))
-	defer web.Close()
-	host, err := url.Parse(web.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fetch := HTTP(web.Client(), func(u *url.URL) bool { return u.Host == host.Host })
-	w := start(t, Options{Fetch: fetch, Keep: []string{urn.ArtifactMaven}})
+	w := start(t, Options{})
 	of := func(kind string, m proto.Message) *pipepb.ArtifactInformation {
 		return staging(t, &pipepb.ArtifactInformation{TypeUrn: kind, TypePayload: encode(t, m)}, "lib/a.jar")
 	}
-	maven := of(urn.ArtifactMaven, &pipepb.MavenPayload{Artifact: "a:b:1"})
 	pypi := of(urn.ArtifactPyPI, &pipepb.PyPIPayload{ArtifactId: "b"})
 	embedded := of(urn.ArtifactEmbedded, &pipepb.EmbeddedFilePayload{Data: []byte("embedded")})
 	token, err := w.Begin(Dependencies{
 		"go":   {fileOf(t, `C:\go\worker.exe`, ""), fileOf(t, "../..", "")},
-		"java": {embedded, of(urn.ArtifactURL, &pipepb.ArtifactUrlPayload{Url: web.URL + "/a.jar"}), of(urn.ArtifactDeferred, &pipepb.DeferredArtifactPayload{Key: "k"}), maven},
+		"java": {embedded, of(urn.ArtifactDeferred, &pipepb.DeferredArtifactPayload{Key: "k"})},
 		// The same again, which is not sent twice, and one that its client resolves.
 		"python": {fileOf(t, "x", hashOf([]byte("again"))), fileOf(t, "y", hashOf([]byte("again"))), pypi},
 		"none":   {},
@@ -358,25 +341,20 @@ func TestTypes(t *testing.T) {
 	}
 	want := Dependencies{
 		"go":     {fileOf(t, "worker.exe", hashOf([]byte("0"))), fileOf(t, hashOf([]byte("again")), hashOf([]byte("again")))},
-		"java":   {jar(hashOf([]byte("embedded")), "embedded"), jar("a.jar", "of the web"), jar(hashOf([]byte("0")), "0"), maven},
+		"java":   {jar(hashOf([]byte("embedded")), "embedded"), jar(hashOf([]byte("0")), "0")},
 		"python": {fileOf(t, "x", hashOf([]byte("again"))), fileOf(t, "y", hashOf([]byte("again"))), jar(hashOf([]byte("embedded")), "embedded")},
 	}
 	if diff := cmp.Diff(want, deps, protocmp.Transform()); diff != "" {
 		t.Errorf("staged (-want +got):\n%s", diff)
 	}
-	for text, part := range map[string]string{"file:///etc/passwd": "scheme", "http://other.invalid/": "does not allow", web.URL + "/away": "does not allow"} {
-		if _, err := fetch(ctx, text); err == nil || !strings.Contains(err.Error(), part) {
-			t.Errorf("fetch %s: %v, want %q", text, err, part)
-		}
-	}
 	// What was staged is known to a process that comes after.
-	other := start(t, Options{Keep: []string{urn.ArtifactMaven}})
+	other := start(t, Options{})
 	if err := other.Adopt(token, deps, 27); err != nil {
 		t.Fatal(err)
 	}
 	v := other.Retrieval(token)
 	r, err := v.ResolveArtifacts(ctx, &jobpb.ResolveArtifactsRequest{Artifacts: deps["java"]})
-	if err != nil || len(r.GetReplacements()) != 4 {
+	if err != nil || len(r.GetReplacements()) != 2 {
 		t.Errorf("resolve: %v, %v", r, err)
 	}
 	if err := other.Adopt(token, deps, 27); err == nil {
@@ -418,8 +396,6 @@ func TestHostile(t *testing.T) {
 		{name: "too much for all", o: Options{All: 3}, deps: []*pipepb.ArtifactInformation{fileOf(t, "w", good)}, get: get(piece("data", true)),
 			code: codes.ResourceExhausted, text: "of all jobs"},
 		{name: "url", deps: []*pipepb.ArtifactInformation{url}, code: codes.InvalidArgument, text: "does not allow URLs"},
-		{name: "url that fails", o: Options{Fetch: func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("no route") }},
-			deps: []*pipepb.ArtifactInformation{url}, code: codes.InvalidArgument, text: "no route"},
 		{name: "pypi", deps: []*pipepb.ArtifactInformation{{TypeUrn: urn.ArtifactPyPI, RoleUrn: urn.RolePipRequirementsFile}}, code: codes.InvalidArgument,
 			text: `type "beam:artifact:type:pypi:v1", role "beam:artifact:role:pip_requirements_file:v1"): a dependency of this type has no contents`},
 		{name: "unknown", deps: []*pipepb.ArtifactInformation{{TypeUrn: "new:v9"}}, code: codes.InvalidArgument, text: `"new:v9"`},
@@ -549,7 +525,10 @@ func TestSessions(t *testing.T) {
 		t.Fatal(err)
 	}
 	ends(second, codes.Aborted)
-	if w.Known(token) {
+	w.mu.Lock()
+	known := w.mu.sessions[token] != nil
+	w.mu.Unlock()
+	if known {
 		t.Error("a session is known after its end")
 	}
 	ends(w.open(t, ctx, token), codes.NotFound)
@@ -693,29 +672,17 @@ func TestEndAgain(t *testing.T) {
 	check(nil, 0, 0)
 }
 
-// TestSweep removes what nobody knows, and nothing else.
-func TestSweep(t *testing.T) {
+// TestDirRejectsInvalidTokens checks that a job token cannot name another path.
+func TestDirRejectsInvalidTokens(t *testing.T) {
 	d, err := OpenDir(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	keep, drop := strings.Repeat("a", 32), strings.Repeat("b", 32)
-	for _, job := range []string{keep, drop} {
-		if _, err := d.Create(t.Context(), job); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Mkdir(filepath.Join(d.path, "other"), 0o700); err != nil {
+	valid := strings.Repeat("a", 32)
+	if _, err := d.Create(t.Context(), valid); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Sweep(func(job string) bool { return job == keep }); err != nil {
-		t.Fatal(err)
-	}
-	entries, err := os.ReadDir(d.path)
-	if err != nil || len(entries) != 2 || entries[0].Name() != keep || entries[1].Name() != "other" {
-		t.Errorf("there are %v, %v", entries, err)
-	}
-	for _, job := range []string{"", "..", "../" + keep, strings.ToUpper(keep)} {
+	for _, job := range []string{"", "..", "../" + valid, strings.ToUpper(valid)} {
 		if _, err := d.Create(t.Context(), job); err == nil {
 			t.Errorf("a blob of %q is created", job)
 		}

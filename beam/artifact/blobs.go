@@ -100,22 +100,6 @@ func (d *Dir) Remove(_ context.Context, job string) error {
 	return os.RemoveAll(folder)
 }
 
-// Sweep removes the directories of jobs for which keep returns false, such as those left by a killed process. It
-// ignores entries that are not job directories.
-func (d *Dir) Sweep(keep func(job string) bool) error {
-	entries, err := os.ReadDir(d.path)
-	if err != nil {
-		return fmt.Errorf("artifact: list the artifact directory: %w", err)
-	}
-	var errs []error
-	for _, e := range entries {
-		if isToken(e.Name()) && !keep(e.Name()) {
-			errs = append(errs, os.RemoveAll(filepath.Join(d.path, e.Name())))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 type file struct {
 	*os.File
 	dir    string

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	jobpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/jobmanagement_v1"
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
@@ -62,9 +61,6 @@ func (v *retrievalService) find(d *pipepb.ArtifactInformation) (Hash, error) {
 // ResolveArtifacts returns its input unchanged, because artifacts are resolved during staging.
 func (v *retrievalService) ResolveArtifacts(_ context.Context, r *jobpb.ResolveArtifactsRequest) (*jobpb.ResolveArtifactsResponse, error) {
 	for _, d := range r.GetArtifacts() {
-		if slices.Contains(v.s.o.Keep, d.GetTypeUrn()) {
-			continue
-		}
 		if _, err := v.find(d); err != nil {
 			return nil, err
 		}
@@ -75,9 +71,6 @@ func (v *retrievalService) ResolveArtifacts(_ context.Context, r *jobpb.ResolveA
 // GetArtifact sends the bytes of a file.
 func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb.ArtifactRetrievalService_GetArtifactServer) error {
 	d := r.GetArtifact()
-	if slices.Contains(v.s.o.Keep, d.GetTypeUrn()) {
-		return statusErrorf(codes.FailedPrecondition, "artifact: %s: its contents are not stored here: the worker must fetch them itself", describe(d))
-	}
 	h, err := v.find(d)
 	if err != nil {
 		return err

@@ -205,13 +205,6 @@ func (s *Service) Staged(token string) (Dependencies, int64, error) {
 	return maps.Clone(ss.staged), ss.bytes, nil
 }
 
-// Known reports whether a session has this token. It is meant for [Dir.Sweep].
-func (s *Service) Known(token string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.sessions[token] != nil
-}
-
 // End deletes a session and its artifacts, once the job has ended or was never run. A stream that is staging the
 // session fails. End may be retried after an error; the session's bytes count against the limits until it succeeds.
 func (s *Service) End(ctx context.Context, token string) error {

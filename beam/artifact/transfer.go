@@ -122,17 +122,10 @@ func (s *Service) stageOne(ctx context.Context, c *clientStream, ss *session, fi
 			return nil, err
 		}
 	case urn.ArtifactURL:
-		if s.o.Fetch == nil {
-			return nil, statusErrorf(codes.InvalidArgument, "%q is not fetched, because the configuration does not allow URLs: use a file instead", want.url)
-		}
-		if sum, err = s.fetch(ctx, ss, want); err != nil {
-			return nil, err
-		}
+		// Fetching would let a client reach addresses that only this host can reach.
+		return nil, statusErrorf(codes.InvalidArgument, "%q is not fetched, because the runner does not allow URLs: use a file instead", want.url)
 	default:
-		if !slices.Contains(s.o.Keep, d.GetTypeUrn()) {
-			return nil, statusErrorf(codes.InvalidArgument, "a dependency of this type has no contents to stage, and the client did not resolve it to a file: stage the file itself")
-		}
-		return d, nil
+		return nil, statusErrorf(codes.InvalidArgument, "a dependency of this type has no contents to stage, and the client did not resolve it to a file: stage the file itself")
 	}
 	files[sum] = true
 	payload, err := proto.MarshalOptions{Deterministic: true}.Marshal(&pipepb.ArtifactFilePayload{Path: want.base(sum), Sha256: sum.String()})
@@ -140,17 +133,6 @@ func (s *Service) stageOne(ctx context.Context, c *clientStream, ss *session, fi
 		return nil, fmt.Errorf("encode the file's payload: %w", err)
 	}
 	return &pipepb.ArtifactInformation{TypeUrn: urn.ArtifactFile, TypePayload: payload, RoleUrn: d.GetRoleUrn(), RolePayload: d.GetRolePayload()}, nil
-}
-
-func (s *Service) fetch(ctx context.Context, ss *session, want contentSpec) (Hash, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.o.FetchTimeout)
-	defer cancel()
-	body, err := s.o.Fetch(ctx, want.url)
-	if err != nil {
-		return Hash{}, statusErrorf(codes.InvalidArgument, "fetch %q: %v", want.url, err)
-	}
-	defer body.Close()
-	return s.store(ctx, ss, want, reader(body))
 }
 
 // chunks returns a function that yields the chunks of the requested artifact, and then io.EOF.

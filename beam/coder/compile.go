@@ -60,9 +60,6 @@ func (c *Coder) String() string {
 	return name + "<" + strings.Join(parts, ", ") + ">"
 }
 
-// Fixed returns the length of an element in the nested context, if that length is constant.
-func (c *Coder) Fixed() (size int, ok bool) { return c.size, c.size >= 0 }
-
 // Opaque returns the id of the first component that only the SDK can decode reliably, or "" if there is none.
 func (c *Coder) Opaque() string { return c.opaque }
 

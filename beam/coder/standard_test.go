@@ -162,7 +162,7 @@ func ends(t *testing.T, c *Coder, encoded []byte) {
 			t.Errorf("cut at %d, its end is at %d (%v)", i, n, err)
 		}
 	}
-	if fixed, ok := c.Fixed(); ok && fixed != len(encoded) {
+	if fixed := c.size; fixed >= 0 && fixed != len(encoded) {
 		t.Errorf("%d bytes, though all elements have %d", len(encoded), fixed)
 	}
 }

@@ -22,7 +22,7 @@ type Sink interface {
 	// State delivers a state request, to be answered eventually with its Reply method. Requests of a bundle that has
 	// ended need no reply.
 	State(q *StateCall)
-	// Resume signals that Send may continue after it has reported backpressure.
+	// Resume signals that SendTo may continue after it has reported backpressure.
 	Resume()
 	// Spill asks the sink to release its chunks, if necessary by writing them to disk, and may block for that. It is
 	// called when nothing has been released for Options.SpillAfter, and the worker's stream is blocked.
@@ -68,7 +68,7 @@ type Bundle struct {
 	closed    bool
 
 	queued   atomic.Int64 // bytes queued for the worker
-	waiting  atomic.Bool  // Send has reported backpressure
+	waiting  atomic.Bool  // SendTo has reported backpressure
 	hasEnded atomic.Bool  // a copy of mu.ended that the sender reads without the lock
 
 	mu struct {

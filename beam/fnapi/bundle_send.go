@@ -17,18 +17,9 @@ type queuedMessage struct {
 	message outbound
 }
 
-// Send sends elements to a data source, or timers to a timer family. It copies data, which must consist of whole
-// elements: the Go SDK cannot reassemble an element from two messages. Send never blocks. If it returns false, the
-// caller must pause until Sink.Resume. A bundle that has ended discards the data.
-func (b *Bundle) Send(to Stream, data []byte) (ok bool) {
-	i := find(b.d.inputs, []byte(to.Transform), []byte(to.Family))
-	if i < 0 {
-		panic(fmt.Sprintf("fnapi: descriptor %s has no input %s", b.d.ID(), to))
-	}
-	return b.SendTo(i, data)
-}
-
-// SendTo is Send with an index into the descriptor's Inputs.
+// SendTo sends elements or timers to the stream at an index of the descriptor's Inputs. It copies data, which must
+// consist of whole elements: the Go SDK cannot reassemble an element from two messages. SendTo never blocks. If it
+// returns false, the caller must pause until Sink.Resume. A bundle that has ended discards the data.
 func (b *Bundle) SendTo(input int, data []byte) (ok bool) {
 	if b.ended() {
 		b.free()

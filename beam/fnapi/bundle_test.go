@@ -27,7 +27,7 @@ func TestBundle(t *testing.T) {
 	f := work(t, s, w)
 	id := f.bundle()
 	d, err := fnpb.NewBeamFnControlClient(f.conn).GetProcessBundleDescriptor(f.ctx, &fnpb.GetProcessBundleDescriptorRequest{ProcessBundleDescriptorId: "d1"})
-	if err != nil || !proto.Equal(d, b.d.Proto()) {
+	if err != nil || !proto.Equal(d, b.d.proto) {
 		t.Fatalf("descriptor: %v, %v", d, err)
 	}
 	want := map[string]string{"source": "abcd", "fn/early": "", "fn/late": "t1"}

@@ -73,14 +73,8 @@ func NewDescriptor(name string, d *fnpb.ProcessBundleDescriptor) (*Descriptor, e
 // ID is the descriptor's id.
 func (d *Descriptor) ID() string { return d.proto.GetId() }
 
-// Proto is the descriptor as the worker gets it. It must not be changed.
-func (d *Descriptor) Proto() *fnpb.ProcessBundleDescriptor { return d.proto }
-
 // Inputs returns the input streams: elements first, then timers. The caller must not modify them.
 func (d *Descriptor) Inputs() []Stream { return d.inputs }
-
-// Outputs returns the output streams: elements first, then timers. The caller must not modify them.
-func (d *Descriptor) Outputs() []Stream { return d.outputs }
 
 // find returns the index of a stream, or -1.
 func find(streams []Stream, transform, family []byte) int {

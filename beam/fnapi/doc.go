@@ -10,7 +10,7 @@
 //   - A chunk is a part of such a stream, as the worker sent it.
 //
 // [Services] serves the workers of all jobs on one port. [Services.Add] registers a worker before package environment
-// starts it. [Worker.Begin] starts a bundle; the caller sends input with [Bundle.Send] and receives output in a [Sink].
+// starts it. [Worker.Begin] starts a bundle; the caller sends input with [Bundle.SendTo] and receives output in a [Sink].
 //
 // Invariants:
 //
@@ -23,7 +23,7 @@
 //  4. Unreleased data from a worker is limited to Options.Inbound plus one message. If nothing is released for
 //     Options.SpillAfter, the worker's bundles are asked to spill. After Options.Stall the bundle that holds the most
 //     fails, so that one stuck consumer cannot block the others for ever. Data queued for a worker is limited by
-//     backpressure: Send tells the sender when to pause.
+//     backpressure: SendTo tells the sender when to pause.
 //  5. Elements are opaque bytes. This package never decodes them.
 //
 // Services and Worker are safe for concurrent use. The sending methods of a Bundle belong to one goroutine. A Sink is

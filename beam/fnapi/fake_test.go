@@ -3,6 +3,7 @@ package fnapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -290,4 +291,13 @@ func describe(t testing.TB, timers bool) *Descriptor {
 		t.Fatal(err)
 	}
 	return d
+}
+
+// Send is SendTo for the input with the given name.
+func (b *Bundle) Send(to Stream, data []byte) (ok bool) {
+	i := find(b.d.inputs, []byte(to.Transform), []byte(to.Family))
+	if i < 0 {
+		panic(fmt.Sprintf("fnapi: descriptor %s has no input %s", b.d.ID(), to))
+	}
+	return b.SendTo(i, data)
 }

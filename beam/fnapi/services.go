@@ -27,7 +27,7 @@ type Options struct {
 	Address string
 	// Inbound limits the unreleased bytes per worker, separately for output and for state requests. Default: 64 MiB.
 	Inbound int64
-	// Outbound is how many bytes a bundle may queue before Send reports backpressure. Default: 4 MiB.
+	// Outbound is how many bytes a bundle may queue before SendTo reports backpressure. Default: 4 MiB.
 	Outbound int64
 	// Embed is the size up to which a bundle's input is embedded in its request, if the worker supports that. Default:
 	// 64 KiB.

@@ -33,7 +33,7 @@ func TestDescriptor(t *testing.T) {
 	if diff := cmp.Diff([]Stream{{Transform: "source"}, {"fn", "early"}, {"fn", "late"}}, d.Inputs()); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]Stream{{Transform: "sink"}, {"fn", "early"}, {"fn", "late"}}, d.Outputs()); diff != "" {
+	if diff := cmp.Diff([]Stream{{Transform: "sink"}, {"fn", "early"}, {"fn", "late"}}, d.outputs); diff != "" {
 		t.Error(diff)
 	}
 	for want, p := range map[string]*fnpb.ProcessBundleDescriptor{

@@ -531,9 +531,7 @@ func TestRestart(t *testing.T) {
 		}
 		return errors.New("not this one")
 	}
-	restored := make(chan bool, 1)
-	second := serve(t, Config{Store: store, Runner: runner, Restored: func() { restored <- true }})
-	<-restored
+	second := serve(t, Config{Store: store, Runner: runner})
 	for range 3 {
 		tries[<-attached]++
 	}

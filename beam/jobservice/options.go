@@ -18,15 +18,9 @@ type Config struct {
 	Artifacts *artifact.Service
 	// Store persists their records. If it is nil, records last only as long as the process.
 	Store Store
-	// Endpoint is the host:port of the artifact staging service. Default: the address at which the client called this
-	// service, which it can evidently reach.
-	Endpoint string
 	// Check may reject a valid pipeline that cannot run here, for example because an environment cannot be started.
 	// Optional.
 	Check func(*pipepb.Pipeline, Options) error
-	// Restored is called once the store has been read and its jobs' artifacts adopted. Any other stored artifacts are
-	// then orphans. Optional.
-	Restored func()
 	// Prepared and PreparedBytes limit the number and the total size of preparations that have not been run; the oldest
 	// are evicted first. Each expires after PreparedTime. Defaults: 100, 256 MiB, one hour.
 	Prepared      int

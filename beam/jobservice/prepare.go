@@ -59,12 +59,11 @@ func (s *Service) Prepare(ctx context.Context, r *jobpb.PrepareJobRequest) (*job
 			return nil, status.Errorf(codes.InvalidArgument, "jobservice: job %q: %v", name, err)
 		}
 	}
-	endpoint := s.c.Endpoint
-	if endpoint == "" {
-		md, _ := metadata.FromIncomingContext(ctx)
-		if a := md.Get(":authority"); len(a) == 1 {
-			endpoint = a[0]
-		}
+	// Artifacts are staged at the address that the client has called, which it can evidently reach.
+	var endpoint string
+	md, _ := metadata.FromIncomingContext(ctx)
+	if a := md.Get(":authority"); len(a) == 1 {
+		endpoint = a[0]
 	}
 	p := &preparation{
 		id: newID("prepared " + name), job: newID(name), name: name, at: time.Now(), bytes: proto.Size(r),

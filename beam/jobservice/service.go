@@ -86,9 +86,6 @@ func (s *Service) Serve(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if s.c.Restored != nil {
-		s.c.Restored()
-	}
 	close(s.ready)
 	backoff := s.backoff()
 	for {

@@ -10,7 +10,7 @@
 //     record N, so a merged list is as long as the longest input. Which subtrees of a trie are truncated depends on
 //     when it exceeded its bound. For bundle progress, the later report wins.
 //  2. A malformed payload returns an error and changes nothing. It never causes a panic.
-//  3. A [Store] holds a limited number of metrics. Further ones are counted and dropped.
+//  3. A [Store] holds a limited number of metrics. Further ones are dropped with an error.
 //
 // The package starts no goroutines. A Store is safe for concurrent use.
 //

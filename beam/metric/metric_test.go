@@ -2,6 +2,7 @@ package metric
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -270,4 +271,28 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%v was read as %v: %v", v, back, err)
 		}
 	})
+}
+
+// Paths returns the members in sorted order. Path.Cut marks a truncated one.
+func (t Trie) Paths() (all []Path) {
+	if t.root == nil {
+		return nil
+	}
+	var walk func(n *node, to []string)
+	walk = func(n *node, to []string) {
+		if len(n.children) == 0 {
+			all = append(all, Path{slices.Clone(to), n.truncated})
+		}
+		for _, name := range slices.Sorted(maps.Keys(n.children)) {
+			walk(n.children[name], append(to, name))
+		}
+	}
+	walk(t.root, nil)
+	return all
+}
+
+// Path is a member of a Trie.
+type Path struct {
+	Names []string
+	Cut   bool
 }

@@ -30,7 +30,6 @@ type Store struct {
 		sync.Mutex
 		attempted table
 		committed table
-		dropped   int64
 	}
 }
 
@@ -76,13 +75,6 @@ func (s *Store) Committed() []*pipepb.MonitoringInfo {
 	return s.mu.committed.infos()
 }
 
-// Dropped returns the number of reports that were dropped: over the limit, malformed, or of an unknown type.
-func (s *Store) Dropped() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.dropped
-}
-
 // Get returns the value of a committed or attempted metric, nil if there is none.
 func (s *Store) Get(committed bool, u string, labels map[string]string) Value {
 	s.mu.Lock()
@@ -114,7 +106,6 @@ func (s *Store) addLocked(t table, infos []*pipepb.MonitoringInfo) error {
 			err = s.putLocked(t, identity(m), entry{m.GetUrn(), m.GetLabels(), v})
 		}
 		if err != nil {
-			s.mu.dropped++
 			errs = append(errs, fmt.Errorf("metric %.100q of %.200q: %w", m.GetUrn(), fmt.Sprint(m.GetLabels()), err))
 		}
 	}

@@ -28,7 +28,7 @@ func Graph(plan *translate.Plan, o Options) (*graph.Graph, error) {
 	b := &builder{plan: plan, opt: &o, ids: map[flow.OperatorID]bool{}, producers: map[string][]graph.Edge{}, keyed: map[string]graph.Edge{},
 		logs: map[string]flow.OperatorID{}, clocks: map[string]flow.OperatorID{}, views: map[string]graph.Edge{},
 		groups: map[string]string{}, assemblers: map[string]flow.OperatorID{},
-		g: &graph.Graph{Name: o.Name, MaxParallelism: o.MaxParallelism}}
+		g: &graph.Graph{Name: o.Name}}
 	for _, s := range plan.Steps {
 		if err := b.step(s); err != nil {
 			return nil, err

@@ -27,7 +27,7 @@ type groupEntry struct {
 	key, keyEnd      uint32
 	window           uint32
 	first, last      uint32 // offsets of values
-	size, count      uint32
+	count            uint32
 	earliest, latest window.Time
 }
 
@@ -57,7 +57,6 @@ func (g *groupTable) add(m *member, in []byte) bool {
 		binary.LittleEndian.PutUint32(g.bytes[p.last:], at)
 	}
 	p.last = at
-	p.size += uint32(len(value))
 	p.count++
 	p.earliest, p.latest = min(p.earliest, m.At), max(p.latest, m.At)
 	g.count++

@@ -26,8 +26,6 @@ type Options struct {
 	// Restarts says that the job takes checkpoints and runs in streaming mode, so side inputs, which subtasks hold only
 	// in memory, must be replayed after a restart. Default: false.
 	Restarts bool
-	// MaxParallelism is the graph's maximum parallelism. Default: the engine's.
-	MaxParallelism int
 	// Metrics, if set, receives the metrics that workers report.
 	Metrics *JobMetrics
 }

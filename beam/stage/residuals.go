@@ -29,8 +29,6 @@ type residuals struct {
 	cells *state.Cells[uint64, struct{}, residual]
 	due   *state.Timers[uint64, struct{}]
 	holds window.Holds
-	// untruncated counts the residuals that are not truncated.
-	untruncated int
 }
 
 var hashOf = func() func(uint64) flow.Hash {
@@ -51,21 +49,10 @@ func (r *residuals) open(ctx *operator.Context) (err error) {
 		return err
 	}
 	r.cells.Each(func(_ flow.Hash, _ uint64, _ struct{}, x *residual) bool {
-		r.count(x, 1)
+		r.holds.Add(coder.MillisOf(x.Hold))
 		return true
 	})
 	return nil
-}
-
-func (r *residuals) count(x *residual, n int) {
-	if at := coder.MillisOf(x.Hold); n > 0 {
-		r.holds.Add(at)
-	} else {
-		r.holds.Remove(at)
-	}
-	if !x.Truncated {
-		r.untruncated += n
-	}
 }
 
 // add stores x until it is due.
@@ -78,7 +65,7 @@ func (r *residuals) add(x residual, due flow.Time) {
 		}
 		r.cells.Put(h, r.last, struct{}{}, x)
 		r.due.Add(h, r.last, struct{}{}, due)
-		r.count(&x, 1)
+		r.holds.Add(coder.MillisOf(x.Hold))
 		return
 	}
 }
@@ -91,7 +78,7 @@ func (r *residuals) next(now flow.Time) (x residual, ok bool) {
 	}
 	x = *r.cells.Find(h, k, struct{}{})
 	r.cells.Delete(h, k, struct{}{})
-	r.count(&x, -1)
+	r.holds.Remove(coder.MillisOf(x.Hold))
 	return x, true
 }
 

@@ -168,19 +168,19 @@ func TestRests(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.add(residual{Data: []byte{50}, Count: 1, Hold: ms(50), Truncated: true}, ms(50))
-	if r.len() != 51 || r.untruncated != 50 || hold() != 50 {
-		t.Errorf("%d, %d fresh, hold %v", r.len(), r.untruncated, hold())
+	if r.len() != 51 || hold() != 50 {
+		t.Errorf("%d, hold %v", r.len(), hold())
 	}
 	for i := range 51 {
 		if _, ok := r.next(ms(window.Time(i)) - 1); ok {
 			t.Fatalf("%d is there too early", i)
 		}
 		x, ok := r.next(ms(window.Time(i)))
-		if !ok || x.Data[0] != byte(i) {
+		if !ok || x.Data[0] != byte(i) || x.Truncated != (i == 50) {
 			t.Fatalf("%d: %v %v", i, x, ok)
 		}
 	}
-	if r.len() != 0 || r.untruncated != 0 || hold() != window.MaxTime {
-		t.Errorf("%d, %d fresh, hold %v", r.len(), r.untruncated, hold())
+	if r.len() != 0 || hold() != window.MaxTime {
+		t.Errorf("%d, hold %v", r.len(), hold())
 	}
 }

@@ -67,7 +67,7 @@ func (x *bundleBuilder) port(u, id, worker string) string {
 func (x *bundleBuilder) sink(p string, c *Collection) {
 	id := x.port(urn.DataSink, "sink/"+c.ID, c.sdkCoder)
 	x.desc.Transforms[id].Inputs = map[string]string{"i0": p}
-	x.Sinks = append(x.Sinks, Sink{Transform: id, PCollection: p, Collection: c.ID})
+	x.Sinks = append(x.Sinks, Sink{Transform: id, Collection: c.ID})
 }
 
 // add adds a transform and all components that it refers to.

@@ -12,7 +12,7 @@ import (
 
 // finish turns the vertices into the steps of the plan.
 func (b *builder) finish(*pipepb.Pipeline) error {
-	b.plan = &Plan{Collections: map[string]*Collection{}, Environments: map[string]*pipepb.Environment{}, Wire: b.wire}
+	b.plan = &Plan{Collections: map[string]*Collection{}, Environments: map[string]*pipepb.Environment{}}
 	for _, v := range b.sortedVertices() {
 		step := b.runner
 		if v.stage {
@@ -30,7 +30,7 @@ func (b *builder) finish(*pipepb.Pipeline) error {
 // runner returns the step for a runner node.
 func (b *builder) runner(v *vertex) (*Step, error) {
 	n := v.nodes[0]
-	s := &Step{Name: n.name, Kind: n.kind, Transform: n.id, Inputs: n.mains}
+	s := &Step{Name: n.name, Kind: n.kind, Inputs: n.mains}
 	for _, p := range append(slices.Clone(n.mains), values(n.t.GetOutputs())...) {
 		if _, err := b.collection(p); err != nil {
 			return nil, err
@@ -83,7 +83,7 @@ func (b *builder) outputs(v *vertex) (found []string) {
 // stage returns the step for a fused stage.
 func (b *builder) stage(v *vertex) (*Step, error) {
 	first := v.nodes[0]
-	step := &Step{Name: first.name, Kind: Run, Transform: first.id, Inputs: []string{v.input}, Stage: &Stage{Environment: v.env}}
+	step := &Step{Name: first.name, Kind: Run, Inputs: []string{v.input}, Stage: &Stage{Environment: v.env}}
 	st := step.Stage
 	b.plan.Environments[v.env] = b.comps.GetEnvironments()[v.env]
 	in, err := b.collection(v.input)
@@ -182,7 +182,7 @@ func (b *builder) describeSides(st *Stage, id string, n *node) error {
 		spec := n.pardo.GetSideInputs()[local]
 		st.Sides = append(st.Sides, Side{
 			Transform: id, Local: local, Collection: c.ID,
-			Access: spec.GetAccessPattern().GetUrn(), Mapping: spec.GetWindowMappingFn(),
+			Access: spec.GetAccessPattern().GetUrn(),
 		})
 	}
 	return nil

@@ -83,7 +83,7 @@ func (b *builder) mergeBundle(m *Merging, w *pipepb.WindowingStrategy) error {
 		}
 		sink := x.port(urn.DataSink, "sink/merged", worker)
 		x.desc.Transforms[sink].Inputs = map[string]string{"i0": end.id}
-		x.Sinks = []Sink{{Transform: sink, PCollection: end.id}}
+		x.Sinks = []Sink{{Transform: sink}}
 	}
 	x.desc.Transforms[fresh(x.desc.Transforms, "merge")] = &pipepb.PTransform{
 		UniqueName: "merge", EnvironmentId: m.Environment,

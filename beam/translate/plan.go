@@ -16,8 +16,6 @@ type Plan struct {
 	Collections map[string]*Collection
 	// Environments are the environments that stages use, by id.
 	Environments map[string]*pipepb.Environment
-	// Wire has all coders.
-	Wire *coder.Wire
 }
 
 // Kind is the kind of a step.
@@ -59,8 +57,6 @@ type Step struct {
 	// Name is unique in the plan and stable across submissions: see invariant 5.
 	Name string
 	Kind Kind
-	// Transform is the id of the transform or, for a stage, of its first transform.
-	Transform string
 	// Inputs and Outputs are collection ids, without side inputs. Only a Flatten has several inputs, and they may repeat.
 	Inputs, Outputs []string
 	// Exchange is the partitioning of the inputs.
@@ -134,9 +130,9 @@ type Bundle struct {
 
 // Sink is an output of a bundle.
 type Sink struct {
-	// Transform is the id of the data sink, PCollection its input, and Collection the collection that it feeds.
-	// Collection is "" if the step itself consumes the output.
-	Transform, PCollection, Collection string
+	// Transform is the id of the data sink, and Collection the collection that it feeds. Collection is "" if the step
+	// itself consumes the output.
+	Transform, Collection string
 }
 
 // Side is a side input.
@@ -146,8 +142,6 @@ type Side struct {
 	Collection       string
 	// Access is the URN of the access pattern.
 	Access string
-	// Mapping maps a main input window to a side input window.
-	Mapping *pipepb.FunctionSpec
 }
 
 // State is a user state of a transform.

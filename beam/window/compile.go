@@ -24,12 +24,7 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	if p.GetWindowFn() == nil {
 		return nil, fmt.Errorf("no window function: %w", ErrInvalid)
 	}
-	s := &Strategy{
-		Lateness:    Time(p.GetAllowedLateness()),
-		OneWindow:   p.GetAssignsToOneWindow(),
-		Coder:       p.GetWindowCoderId(),
-		Environment: p.GetEnvironmentId(),
-	}
+	s := &Strategy{Lateness: Time(p.GetAllowedLateness())}
 	if s.Lateness < 0 {
 		return nil, fmt.Errorf("allowed lateness of %d ms: %w", s.Lateness, ErrInvalid)
 	}

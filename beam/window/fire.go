@@ -117,12 +117,11 @@ func (m *Machine) fire(slot, w Window) error {
 	n := &m.meta
 	m.runner.onFire(0)
 	finished := n.trig.finished[0] && !m.s.neverCloses
-	clears := finished || !m.s.Accumulating
-	if err := m.emit(slot, w, finished, clears); err != nil {
+	if err := m.emit(slot, w, finished); err != nil {
 		return err
 	}
 	n.dirty = false
-	if clears {
+	if finished || !m.s.Accumulating {
 		if err := m.c.State.Clear(slot); err != nil {
 			return err
 		}
@@ -142,7 +141,7 @@ func (m *Machine) expire(slot, w Window, at int) error {
 	n, st := &m.meta, m.c.State
 	if !n.closed {
 		if n.dirty || !n.trig.finished[0] && (!m.s.finalIfRemaining || m.runner.shouldFire(0)) {
-			if err := m.emit(slot, w, true, true); err != nil {
+			if err := m.emit(slot, w, true); err != nil {
 				return err
 			}
 		}
@@ -183,7 +182,7 @@ func (m *Machine) clearSlot(slot Window, n *slotMeta) error {
 }
 
 // emit emits a pane if it has new elements or the strategy requires it even when empty, and releases the hold.
-func (m *Machine) emit(slot, w Window, last, clears bool) error {
+func (m *Machine) emit(slot, w Window, last bool) error {
 	n := &m.meta
 	p := m.nextPane(w, last)
 	if n.dirty || p.Timing == OnTime && m.s.OnTimeAlways || last && m.s.CloseAlways {
@@ -193,7 +192,7 @@ func (m *Machine) emit(slot, w Window, last, clears bool) error {
 		}
 		n.hasPane = true
 		n.pane = p
-		if err := m.c.Emit(Output{Window: w, Time: at, Pane: p, Slot: slot, Clears: clears}); err != nil {
+		if err := m.c.Emit(Output{Window: w, Time: at, Pane: p, Slot: slot}); err != nil {
 			return err
 		}
 	}

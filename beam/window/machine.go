@@ -74,8 +74,6 @@ type Output struct {
 	Pane Pane
 	// Slot identifies the bag that has the values.
 	Slot Window
-	// Clears says that the bag is cleared after Emit returns, so Emit may consume it.
-	Clears bool
 }
 
 // Merged is one result of merging windows.
@@ -102,11 +100,6 @@ type Config struct {
 	Emit func(Output) error
 	// Merger is required if the window function is custom and merging.
 	Merger Merger
-	// Compact may be set if values are accumulators. It is called when a bag has CompactAt of them, and may replace
-	// them with one. Default: none.
-	Compact func(slot Window) error
-	// CompactAt is the bag length at which Compact is called. Default: 64.
-	CompactAt int
 }
 
 // Dropped counts dropped elements, once for each of their windows.
@@ -164,9 +157,6 @@ func New(c Config) (*Machine, error) {
 	s := c.Strategy
 	if s.Merging && !s.Fn.Native() && c.Merger == nil {
 		return nil, fmt.Errorf("windows of %s merge, which requires its SDK's merge_windows: %w", s.Fn.URN, ErrUnsupported)
-	}
-	if c.CompactAt <= 0 {
-		c.CompactAt = 64
 	}
 	m := &Machine{c: c, s: s, in: MinTime, out: MinTime, proc: MinTime, sync: MinTime}
 	m.runner = triggerRunner{nodes: s.Trigger.nodes, merging: s.Merging}
@@ -226,7 +216,7 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 		m.dropped.Closed++
 		return true, nil
 	}
-	size, err := m.append(slot, value)
+	size, err := m.c.State.Append(slot, value)
 	if err != nil {
 		return false, err
 	}
@@ -253,7 +243,7 @@ func (m *Machine) add(slot, w Window, at Time, value []byte) (closed bool, err e
 
 // addFast is the fast path of add, for an on-time element whose trigger ignores elements.
 func (m *Machine) addFast(slot, w Window, value []byte) error {
-	size, err := m.append(slot, value)
+	size, err := m.c.State.Append(slot, value)
 	if err != nil || size > 1 {
 		return err
 	}
@@ -274,14 +264,6 @@ func (m *Machine) addFast(slot, w Window, value []byte) error {
 		return err
 	}
 	return m.save(slot)
-}
-
-func (m *Machine) append(slot Window, value []byte) (int, error) {
-	size, err := m.c.State.Append(slot, value)
-	if err == nil && m.c.Compact != nil && size >= m.c.CompactAt {
-		err = m.c.Compact(slot)
-	}
-	return size, err
 }
 
 // schedule sets the event-time timer that the window needs, unless it is set. An end-of-window timer that has not fired

@@ -28,9 +28,6 @@ type Pane struct {
 	NonSpeculative int64
 }
 
-// NoPane is the pane of an element that no GroupByKey produced.
-var NoPane = Pane{Timing: Unknown, First: true, Last: true}
-
 // OnlyPane is the one pane of each window in bounded mode, see [Strategy.OnePane].
 var OnlyPane = Pane{Timing: OnTime, First: true, Last: true}
 

@@ -458,3 +458,31 @@ func TestHolds(t *testing.T) {
 		}
 	})
 }
+
+// Runs splits the sorted timestamps of a key into sessions.
+type Runs struct {
+	open bool
+	w    Window
+}
+
+// Add adds the window of the next element in timestamp order. If the window starts a new session, Add returns the
+// completed one.
+func (r *Runs) Add(w Window) (over Window, ok bool) {
+	if r.open && w.Start < r.w.End {
+		r.w.End = max(r.w.End, w.End)
+		return Window{}, false
+	}
+	over = r.w
+	ok = r.open
+	r.w = w
+	r.open = true
+	return over, ok
+}
+
+// End returns the last session, if any, and resets r.
+func (r *Runs) End() (over Window, ok bool) {
+	over = r.w
+	ok = r.open
+	*r = Runs{}
+	return over, ok
+}

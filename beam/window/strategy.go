@@ -33,13 +33,6 @@ type Strategy struct {
 	OnTimeAlways bool
 	// Lateness is the allowed lateness: how long a window is retained after its end.
 	Lateness Time
-	// OneWindow says that an element has exactly one window.
-	OneWindow bool
-	// Coder is the id of the windows' coder.
-	Coder string
-	// Environment is the id of the environment that has the window function; empty
-	// if any will do.
-	Environment string
 
 	fastPath         bool // no metadata is needed before the window's end: see Trigger.waits
 	onePane          bool // see OnePane
@@ -64,7 +57,7 @@ func (s *Strategy) StateForm() string {
 
 // OnePane reports whether, in batch mode, each key and window has exactly one pane: OnlyPane. All elements arrive
 // before any trigger is evaluated, so all triggers give the same result. A group is then a run of sorted input, and no
-// Machine is needed. Merging windows must be native; [Runs] splits sorted timestamps into sessions.
+// Machine is needed. Merging windows must be native.
 func (s *Strategy) OnePane() bool { return s.onePane }
 
 // Early reports whether panes may fire before the end of their window.
@@ -79,32 +72,4 @@ func (s *Strategy) PaneTime(w Window, earliest, latest Time) Time {
 		return min(latest, w.Last())
 	}
 	return w.Last()
-}
-
-// Runs splits the sorted timestamps of a key into sessions.
-type Runs struct {
-	open bool
-	w    Window
-}
-
-// Add adds the window of the next element in timestamp order. If the window starts a new session, Add returns the
-// completed one.
-func (r *Runs) Add(w Window) (over Window, ok bool) {
-	if r.open && w.Start < r.w.End {
-		r.w.End = max(r.w.End, w.End)
-		return Window{}, false
-	}
-	over = r.w
-	ok = r.open
-	r.w = w
-	r.open = true
-	return over, ok
-}
-
-// End returns the last session, if any, and resets r.
-func (r *Runs) End() (over Window, ok bool) {
-	over = r.w
-	ok = r.open
-	*r = Runs{}
-	return over, ok
 }

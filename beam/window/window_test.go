@@ -2,7 +2,6 @@ package window
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -156,51 +155,13 @@ func TestCompile(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, s, err)
 		}
 	}
-	merged := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("sessions", 0, 0, 0, 5), MergeStatus: pipepb.MergeStatus_ALREADY_MERGED, EnvironmentId: "e", WindowCoderId: "c"})
-	if merged.Merging || merged.Environment != "e" || merged.Coder != "c" {
+	merged := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("sessions", 0, 0, 0, 5), MergeStatus: pipepb.MergeStatus_ALREADY_MERGED})
+	if merged.Merging {
 		t.Errorf("already merged: %+v", merged)
 	}
 	custom := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("custom", 0, 0, 0, 0), MergeStatus: pipepb.MergeStatus_NEEDS_MERGE})
 	if _, err := New(Config{Strategy: custom}); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("a machine without a merger: %v", err)
-	}
-}
-
-// TestCompact has a caller that makes one accumulator of many.
-func TestCompact(t *testing.T) {
-	s := compileFor(t, &pipepb.WindowingStrategy{WindowFn: fnOf("global", 0, 0, 0, 0)})
-	st := newMemory()
-	var got []string
-	compacted := 0
-	m, err := New(Config{Strategy: s, State: st, CompactAt: 4,
-		Compact: func(slot Window) error {
-			compacted++
-			k := st.at(slot)
-			sum := 0
-			for _, v := range st.bags[k] {
-				var n int
-				fmt.Sscan(v, &n)
-				sum += n
-			}
-			st.bags[k] = []string{fmt.Sprint(sum)}
-			return nil
-		},
-		Emit: func(o Output) error { got = st.bags[st.at(o.Slot)]; return nil },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 11 {
-		if err := m.Element(Window{}, 0, []byte(fmt.Sprint(i))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	m.Advance(MaxTime, 0)
-	if err := m.EventTimer(Window{}); err != nil {
-		t.Fatal(err)
-	}
-	if want := []string{"45", "10"}; !slices.Equal(got, want) || compacted != 3 {
-		t.Errorf("%v after %d times, want %v", got, compacted, want)
 	}
 }
 

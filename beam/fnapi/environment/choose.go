@@ -25,7 +25,6 @@ type choice struct {
 
 // chooser selects a way to start an environment on this host.
 type chooser struct {
-	fallback *pipepb.Environment
 	lookPath func(string) (string, error)
 }
 
@@ -83,11 +82,8 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 	case urn.EnvAnyof:
 		return c.any(e, level, read)
 	case urn.EnvDefault, "":
-		if c.fallback == nil || level >= maxDepth-1 {
-			return r, fmt.Errorf("environment: %q selects the runner's default environment, but there is none; "+
-				"start the pipeline with --environment_type", e.GetUrn())
-		}
-		return c.choose(c.fallback, maxDepth-1) // the default may be an ANYOF, but not the default again
+		return r, fmt.Errorf("environment: %q selects the runner's default environment, but there is none; "+
+			"start the pipeline with --environment_type", e.GetUrn())
 	default:
 		return r, fmt.Errorf("environment: %q is not supported; use %s, %s, %s or %s", e.GetUrn(),
 			urn.EnvExternal, urn.EnvProcess, urn.EnvDocker, urn.EnvAnyof)

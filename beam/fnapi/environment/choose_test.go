@@ -27,34 +27,30 @@ func TestChoose(t *testing.T) {
 	}
 	byDefault := &pipepb.Environment{Urn: urn.EnvDefault}
 	for _, c := range []struct {
-		name     string
-		e        *pipepb.Environment
-		have     string // what is on the path
-		fallback *pipepb.Environment
-		want     string // the arguments, or a part of the error
+		name string
+		e    *pipepb.Environment
+		have string // what is on the path
+		want string // the arguments, or a part of the error
 	}{
-		{"docker", docker, "docker", nil, "/bin/docker run --rm --network=host --name=weir-w beam:1 --id=w --provision_endpoint=h:2"},
-		{"no docker", docker, "", nil, "beam:env:docker:v1 needs a docker client"},
-		{"no image", environ(t, urn.EnvDocker, &pipepb.DockerPayload{}), "docker", nil, "names no image"},
-		{"process", process, "boot", nil, "/bin/boot --id=w --provision_endpoint=h:2 --semi_persist_dir=/d"},
-		{"no command", process, "", nil, "the command of beam:env:process:v1"},
-		{"external", external, "", nil, "h:1"},
-		{"no pool", environ(t, urn.EnvExternal, &pipepb.ExternalPayload{}), "", nil, "names no worker pool"},
+		{"docker", docker, "docker", "/bin/docker run --rm --network=host --name=weir-w beam:1 --id=w --provision_endpoint=h:2"},
+		{"no docker", docker, "", "beam:env:docker:v1 needs a docker client"},
+		{"no image", environ(t, urn.EnvDocker, &pipepb.DockerPayload{}), "docker", "names no image"},
+		{"process", process, "boot", "/bin/boot --id=w --provision_endpoint=h:2 --semi_persist_dir=/d"},
+		{"no command", process, "", "the command of beam:env:process:v1"},
+		{"external", external, "", "h:1"},
+		{"no pool", environ(t, urn.EnvExternal, &pipepb.ExternalPayload{}), "", "names no worker pool"},
 		{"authentication", environ(t, urn.EnvExternal, &pipepb.ExternalPayload{Endpoint: &pipepb.ApiServiceDescriptor{
-			Url: "h:1", Authentication: &pipepb.AuthenticationSpec{Urn: "beam:oauth"}}}), "", nil, "requires authentication beam:oauth"},
-		{"garbage", &pipepb.Environment{Urn: urn.EnvProcess, Payload: []byte{0xff}}, "", nil, "payload of beam:env:process:v1"},
-		{"the first of any", anyOf(docker, process, external), "boot", nil, "/bin/boot --id=w --provision_endpoint=h:2 --semi_persist_dir=/d"},
-		{"none of any", anyOf(docker, process), "", nil, "none of the environments in beam:env:anyof:v1"},
-		{"nothing of any", anyOf(), "", nil, "lists no environments"},
-		{"any of any", anyOf(anyOf(external)), "", nil, "h:1"},
-		{"endless", endless, "docker", nil, "is nested more than"},
-		{"default", byDefault, "docker", docker, "/bin/docker run --rm --network=host --name=weir-w beam:1 --id=w --provision_endpoint=h:2"},
-		{"default is any", byDefault, "", anyOf(docker, external), "h:1"},
-		{"no default", byDefault, "", nil, "selects the runner's default environment, but there is none"},
-		{"default of default", byDefault, "", byDefault, "selects the runner's default environment, but there is none"},
-		{"unknown", &pipepb.Environment{Urn: "beam:env:moon:v1"}, "", nil, `"beam:env:moon:v1" is not supported`},
+			Url: "h:1", Authentication: &pipepb.AuthenticationSpec{Urn: "beam:oauth"}}}), "", "requires authentication beam:oauth"},
+		{"garbage", &pipepb.Environment{Urn: urn.EnvProcess, Payload: []byte{0xff}}, "", "payload of beam:env:process:v1"},
+		{"the first of any", anyOf(docker, process, external), "boot", "/bin/boot --id=w --provision_endpoint=h:2 --semi_persist_dir=/d"},
+		{"none of any", anyOf(docker, process), "", "none of the environments in beam:env:anyof:v1"},
+		{"nothing of any", anyOf(), "", "lists no environments"},
+		{"any of any", anyOf(anyOf(external)), "", "h:1"},
+		{"endless", endless, "docker", "is nested more than"},
+		{"no default", byDefault, "", "selects the runner's default environment, but there is none"},
+		{"unknown", &pipepb.Environment{Urn: "beam:env:moon:v1"}, "", `"beam:env:moon:v1" is not supported`},
 	} {
-		got, err := chooser{c.fallback, func(name string) (string, error) {
+		got, err := chooser{func(name string) (string, error) {
 			if name != c.have {
 				return "", errors.New("not found")
 			}

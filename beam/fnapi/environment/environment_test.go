@@ -245,7 +245,7 @@ func TestStop(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for up := 0; up < 2; {
-		_, changed, err := p.Pick()
+		_, changed, err := p.pick()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,8 +30,6 @@ type Config struct {
 	Environment *pipepb.Environment
 	// Elsewhere says that the workers will start on other hosts, so a command that is missing on this host is not an error.
 	Elsewhere bool
-	// Default replaces an environment that leaves the choice to the runner. If it is nil, such an environment is rejected.
-	Default *pipepb.Environment
 	// Workers is the number of workers: see [Workers]. Default: 1.
 	Workers int
 	// Directory is where each PROCESS worker gets its own directory, which is passed as --semi_persist_dir, serves as
@@ -121,7 +119,7 @@ func New(c Config) (*Pool, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	how, err := chooser{c.Default, c.testing.lookPath}.choose(c.Environment, 0)
+	how, err := chooser{c.testing.lookPath}.choose(c.Environment, 0)
 	if err != nil {
 		return nil, fmt.Errorf("job %q, environment %q: %w", c.Job, c.ID, err)
 	}
@@ -191,9 +189,6 @@ func (p *Pool) Worker(ctx context.Context) (*fnapi.Worker, error) {
 		}
 	}
 }
-
-// Pick is like Worker, but returns nil instead of waiting. The channel is closed when the result may have changed.
-func (p *Pool) Pick() (w *fnapi.Worker, changed <-chan struct{}, err error) { return p.pick() }
 
 func (p *Pool) pick() (*fnapi.Worker, <-chan struct{}, error) {
 	p.mu.Lock()

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -24,19 +25,12 @@ type Options struct {
 
 // EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
-	set(&o.Size, 2<<30)
-	set(&o.Job, 8<<30)
-	set(&o.All, 64<<30)
-	set(&o.Number, 10_000)
-	set(&o.Streams, 256)
-	set(&o.Stall, 2*time.Minute)
-}
-
-func set[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
+	o.Size = cmp.Or(o.Size, 2<<30)
+	o.Job = cmp.Or(o.Job, 8<<30)
+	o.All = cmp.Or(o.All, 64<<30)
+	o.Number = cmp.Or(o.Number, 10_000)
+	o.Streams = cmp.Or(o.Streams, 256)
+	o.Stall = cmp.Or(o.Stall, 2*time.Minute)
 }
 
 // Validate rejects invalid options.

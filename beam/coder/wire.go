@@ -3,6 +3,7 @@ package coder
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 
@@ -239,16 +240,9 @@ func (w *Wire) put(name string, c *pipepb.Coder) string {
 }
 
 func same(a, b *pipepb.Coder) bool {
-	if a.GetSpec().GetUrn() != b.GetSpec().GetUrn() || len(a.GetComponentCoderIds()) != len(b.GetComponentCoderIds()) ||
-		string(a.GetSpec().GetPayload()) != string(b.GetSpec().GetPayload()) {
-		return false
-	}
-	for i, id := range a.GetComponentCoderIds() {
-		if id != b.GetComponentCoderIds()[i] {
-			return false
-		}
-	}
-	return true
+	return a.GetSpec().GetUrn() == b.GetSpec().GetUrn() &&
+		string(a.GetSpec().GetPayload()) == string(b.GetSpec().GetPayload()) &&
+		slices.Equal(a.GetComponentCoderIds(), b.GetComponentCoderIds())
 }
 
 // Proto returns the definition of coder id, or nil.

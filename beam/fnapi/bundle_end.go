@@ -61,7 +61,7 @@ func (b *Bundle) response(r *fnpb.InstructionResponse, err error) {
 
 func (b *Bundle) responded(r *fnpb.ProcessBundleResponse) {
 	if err := b.embedded(r.GetElements()); err != nil {
-		b.w.fail(err)
+		b.w.Fail(err)
 		return
 	}
 	b.mu.Lock()

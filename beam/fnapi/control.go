@@ -106,7 +106,7 @@ func (w *Worker) readResponses(stream fnpb.BeamFnControl_ControlServer) error {
 // wrongResponse fails the worker because a response does not match the type of its request.
 func (w *Worker) wrongResponse(r *fnpb.InstructionResponse, want string) error {
 	err := fmt.Errorf("the response to instruction %s is %T, not a response to %s", r.GetInstructionId(), r.GetResponse(), want)
-	w.fail(err)
+	w.Fail(err)
 	return w.wrap(err)
 }
 

@@ -241,7 +241,7 @@ func (w *Worker) awaitBudget(ctx context.Context, budget *budget, held func(*Bun
 			} else {
 				misses++
 				if misses > 1 {
-					w.fail(fmt.Errorf("the worker sends state requests, but has not read the responses for %v", w.s.o.Stall))
+					w.Fail(fmt.Errorf("the worker sends state requests, but has not read the responses for %v", w.s.o.Stall))
 				}
 			}
 			timer.Reset(w.s.o.Stall)

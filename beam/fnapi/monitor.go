@@ -32,7 +32,7 @@ func (w *Worker) resolveShortIDs(data map[string][]byte, f func(error)) {
 	}
 	if tooMany {
 		err := fmt.Errorf("the worker reports more than %d metrics", maxShortIDs)
-		w.fail(err)
+		w.Fail(err)
 		f(err)
 		return
 	}

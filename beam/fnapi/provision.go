@@ -1,6 +1,7 @@
 package fnapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,11 +35,11 @@ func (w *Worker) provision() *fnpb.ProvisionInfo {
 		info = proto.Clone(w.o.Provision).(*fnpb.ProvisionInfo)
 	}
 	here := w.s.Endpoint()
-	set(&info.ControlEndpoint, here)
-	set(&info.LoggingEndpoint, here)
-	set(&info.ArtifactEndpoint, here)
+	info.ControlEndpoint = cmp.Or(info.ControlEndpoint, here)
+	info.LoggingEndpoint = cmp.Or(info.LoggingEndpoint, here)
+	info.ArtifactEndpoint = cmp.Or(info.ArtifactEndpoint, here)
 	if slices.Contains(w.o.Capabilities, urn.ProtocolWorkerStatus) {
-		set(&info.StatusEndpoint, here)
+		info.StatusEndpoint = cmp.Or(info.StatusEndpoint, here)
 	}
 	for _, c := range []string{urn.RunnerMonitoringInfoShortIds, urn.RunnerControlResponseElementsEmbedding} {
 		if !slices.Contains(info.RunnerCapabilities, c) {

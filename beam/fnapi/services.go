@@ -1,6 +1,7 @@
 package fnapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,20 +47,13 @@ type Options struct {
 
 // EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
-	set(&o.Inbound, 64<<20)
-	set(&o.Outbound, 4<<20)
-	set(&o.Embed, 64<<10)
-	set(&o.Stall, time.Minute)
-	set(&o.SpillAfter, o.Stall/60)
-	set(&o.MaxMessage, 1<<30)
-	set(&o.LogRate, 1000)
-}
-
-func set[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
+	o.Inbound = cmp.Or(o.Inbound, 64<<20)
+	o.Outbound = cmp.Or(o.Outbound, 4<<20)
+	o.Embed = cmp.Or(o.Embed, 64<<10)
+	o.Stall = cmp.Or(o.Stall, time.Minute)
+	o.SpillAfter = cmp.Or(o.SpillAfter, o.Stall/60)
+	o.MaxMessage = cmp.Or(o.MaxMessage, 1<<30)
+	o.LogRate = cmp.Or(o.LogRate, 1000)
 }
 
 // Validate rejects invalid options.
@@ -169,7 +163,7 @@ func (s *Services) close(cause error) {
 	s.mu.workers = make(map[string]*Worker)
 	s.mu.Unlock()
 	for _, w := range workers {
-		w.fail(errors.Join(ErrClosed, cause))
+		w.Fail(errors.Join(ErrClosed, cause))
 	}
 }
 

@@ -170,9 +170,7 @@ func (w *Worker) Settle(ctx context.Context) {
 
 // Fail ends the worker on behalf of its owner: its process has exited, it does not respond, or it is no longer needed
 // ([ErrClosed]). Its bundles fail and its streams end, which makes the SDK harness exit.
-func (w *Worker) Fail(cause error) { w.fail(cause) }
-
-func (w *Worker) fail(cause error) {
+func (w *Worker) Fail(cause error) {
 	w.mu.Lock()
 	if w.mu.err != nil {
 		w.mu.Unlock()
@@ -248,11 +246,11 @@ func (w *Worker) closeStream(k kind, err error) error {
 	}
 	switch {
 	case k == controlStream && err == nil:
-		w.fail(errors.New("the worker has closed its control stream"))
+		w.Fail(errors.New("the worker has closed its control stream"))
 	case k == controlStream, (k == dataStream || k == stateStream) && err != nil:
-		w.fail(fmt.Errorf("the %s stream broke: %w", k, err))
+		w.Fail(fmt.Errorf("the %s stream broke: %w", k, err))
 	case (k == dataStream || k == stateStream) && busy:
-		w.fail(fmt.Errorf("the worker closed its %s stream while a bundle was running", k))
+		w.Fail(fmt.Errorf("the worker closed its %s stream while a bundle was running", k))
 	}
 	return err
 }

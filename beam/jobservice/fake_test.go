@@ -1,6 +1,7 @@
 package jobservice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -165,7 +166,7 @@ func serve(t *testing.T, c Config) *world {
 			t.Fatal(err)
 		}
 	}
-	set(&c.Retry, 5*time.Millisecond)
+	c.Retry = cmp.Or(c.Retry, 5*time.Millisecond)
 	s, err := New(c)
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package jobservice
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"time"
@@ -43,27 +44,20 @@ type Config struct {
 
 // EnsureDefaults sets the defaults of zero fields.
 func (c *Config) EnsureDefaults() {
-	set(&c.Prepared, 100)
-	set(&c.PreparedBytes, 256<<20)
-	set(&c.PreparedTime, time.Hour)
-	set(&c.Ended, 200)
-	set(&c.EndedBytes, 256<<20)
-	set(&c.EndedTime, 7*24*time.Hour)
-	set(&c.History, 1<<20)
-	set(&c.Timeout, time.Minute)
-	set(&c.Retry, time.Second)
+	c.Prepared = cmp.Or(c.Prepared, 100)
+	c.PreparedBytes = cmp.Or(c.PreparedBytes, 256<<20)
+	c.PreparedTime = cmp.Or(c.PreparedTime, time.Hour)
+	c.Ended = cmp.Or(c.Ended, 200)
+	c.EndedBytes = cmp.Or(c.EndedBytes, 256<<20)
+	c.EndedTime = cmp.Or(c.EndedTime, 7*24*time.Hour)
+	c.History = cmp.Or(c.History, 1<<20)
+	c.Timeout = cmp.Or(c.Timeout, time.Minute)
+	c.Retry = cmp.Or(c.Retry, time.Second)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	if c.Store == nil {
 		c.Store = noStore{}
-	}
-}
-
-func set[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
 	}
 }
 

@@ -34,7 +34,15 @@ func (p *chunkWriter) flush() error {
 	p.batch.Values = append(p.batch.Values[:0], Chunk{Data: p.buf, Count: p.count})
 	p.buf = nil
 	p.count = 0
-	err := p.out.Send(&p.batch)
-	p.batch.Reset()
+	return sendBatch(p.out, &p.batch)
+}
+
+// sendBatch sends b unless it is empty, and resets it for reuse.
+func sendBatch[T any](out *operator.Output[T], b *flow.Batch[T]) error {
+	if len(b.Values) == 0 {
+		return nil
+	}
+	err := out.Send(b)
+	b.Reset()
 	return err
 }

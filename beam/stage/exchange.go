@@ -68,14 +68,7 @@ func firstKeyed(c *coder.Coder, name, all string) (Keyed, error) {
 	return Keyed{Value: all[:head+n], From: uint32(head), To: uint32(head + len(key))}, nil
 }
 
-func (o *toKeyed) flush() error {
-	if len(o.batch.Values) == 0 {
-		return nil
-	}
-	err := o.out.Send(&o.batch)
-	o.batch.Reset()
-	return err
-}
+func (o *toKeyed) flush() error { return sendBatch(&o.out, &o.batch) }
 
 // toChunks reassembles keyed elements into chunks, downstream of a RedistributeByKey.
 type toChunks struct {
@@ -130,9 +123,7 @@ func (o *scatter) Receive(b *flow.Batch[Chunk]) error {
 			return err
 		}
 	}
-	err := o.out.Send(&o.batch)
-	o.batch.Reset()
-	return err
+	return sendBatch(&o.out, &o.batch)
 }
 
 // cut splits a chunk into twice as many parts as there are subtasks, to even out differences in cost.

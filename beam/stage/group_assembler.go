@@ -56,12 +56,7 @@ func (o *groupAssembler) Receive(b *flow.Batch[Chunk]) error {
 		}
 		o.batch.Values = append(o.batch.Values, c)
 	}
-	if len(o.batch.Values) == 0 {
-		return nil
-	}
-	err := o.out.Send(&o.batch)
-	o.batch.Reset()
-	return err
+	return sendBatch(&o.out, &o.batch)
 }
 
 // assemble returns a group's element with its values inline.

@@ -52,9 +52,7 @@ func (r *largeGroup) flush() error {
 	r.batch.Values = append(r.batch.Values[:0], Chunk{Data: r.data, Count: r.count, Rest: r.name, Values: true})
 	r.data = nil
 	r.count = 0
-	err := r.out.Send(&r.batch)
-	r.batch.Reset()
-	return err
+	return sendBatch(r.out, &r.batch)
 }
 
 // end completes the group's element, which ends after the key, with a continuation token, and sends it.
@@ -65,9 +63,7 @@ func (r *largeGroup) end(element []byte) error {
 	element = coder.AppendToken(coder.AppendUnknownCount(element), []byte(r.name))
 	r.batch.Values = append(r.batch.Values[:0], Chunk{Data: element, Count: 1, Rest: r.name})
 	r.name = ""
-	err := r.out.Send(&r.batch)
-	r.batch.Reset()
-	return err
+	return sendBatch(r.out, &r.batch)
 }
 
 // largeGroups is the stage feature that serves state-backed iterables. It stores a group's values in a file until the

@@ -1,6 +1,7 @@
 package stage
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -32,24 +33,12 @@ type Options struct {
 
 // EnsureDefaults sets the defaults of zero fields.
 func (o *Options) EnsureDefaults() {
-	if o.BundleElements == 0 {
-		o.BundleElements = 10_000
-	}
-	if o.BundleBytes == 0 {
-		o.BundleBytes = 4 << 20
-	}
-	if o.BundleAge == 0 {
-		o.BundleAge = time.Second
-	}
-	if o.Output == 0 {
-		o.Output = 32 << 20
-	}
-	if o.Tries == 0 {
-		o.Tries = 4
-	}
-	if o.Group == 0 {
-		o.Group = elementBytes
-	}
+	o.BundleElements = cmp.Or(o.BundleElements, 10_000)
+	o.BundleBytes = cmp.Or(o.BundleBytes, 4<<20)
+	o.BundleAge = cmp.Or(o.BundleAge, time.Second)
+	o.Output = cmp.Or(o.Output, 32<<20)
+	o.Tries = cmp.Or(o.Tries, 4)
+	o.Group = cmp.Or(o.Group, elementBytes)
 }
 
 // Validate rejects invalid options.

@@ -50,9 +50,7 @@ func (o *keyless) Receive(b *flow.Batch[Chunk]) error {
 			all = all[head+n:]
 		}
 	}
-	err := o.out.Send(&o.batch)
-	o.batch.Reset()
-	return err
+	return sendBatch(&o.out, &o.batch)
 }
 
 // panes adds the operators that group a side input, and returns the edge that delivers its panes.

@@ -167,14 +167,7 @@ func (o *testOutput) Receive(b *flow.Batch[testRecord]) error {
 	return o.flush()
 }
 
-func (o *testOutput) flush() error {
-	if len(o.batch.Values) == 0 {
-		return nil
-	}
-	err := o.out.Send(&o.batch)
-	o.batch.Reset()
-	return err
-}
+func (o *testOutput) flush() error { return sendBatch(&o.out, &o.batch) }
 
 // Watermark returns the watermark that the events have set, until the source ends.
 func (o *testOutput) Watermark(t flow.Time) (flow.Time, error) {

@@ -8,7 +8,6 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 	"github.com/weirflow/weir/beam/window"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/flow/keyhash"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/state"
 )
@@ -71,12 +70,8 @@ type windowBuffer struct {
 type bufferPageRef struct{ no, key uint64 }
 
 // open declares the state under the given name, and rebuilds the index from it.
-func (p *windowBuffers) open(ctx *operator.Context, name string) error {
-	hash, err := keyhash.For[uint64]()
-	if err != nil {
-		return err
-	}
-	p.groups = groupNumbers{of: hash, total: ctx.State.MaxParallelism(), found: map[flow.KeyGroup]uint64{}}
+func (p *windowBuffers) open(ctx *operator.Context, name string) (err error) {
+	p.groups = groupNumbers{of: hashOf, total: ctx.State.MaxParallelism(), found: map[flow.KeyGroup]uint64{}}
 	p.first = ctx.State.KeyGroups().First
 	p.pages, err = state.NewCells[uint64, bufferPageID, bufferPage](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name})
 	if err != nil {

@@ -85,13 +85,18 @@ func (b *builder) transcode(n *node, local, want string) error {
 	}
 	name := fmt.Sprintf("%s/Transcode %s", n.t.GetUniqueName(), local)
 	to := b.pcollection(n.id+"/"+local, name, want, b.comps.GetPcollections()[from])
+	n.t.Inputs[local] = to
+	return b.addTranscoder(n.id+"/transcode "+local, name, env, from, to)
+}
+
+// addTranscoder adds a Flatten that a worker in env runs to re-encode the PCollection from as the PCollection to.
+func (b *builder) addTranscoder(id, name, env, from, to string) error {
 	t := &pipepb.PTransform{
 		UniqueName: name, Spec: &pipepb.FunctionSpec{Urn: urn.Flatten}, EnvironmentId: env,
 		Inputs: map[string]string{"i0": from}, Outputs: map[string]string{"i0": to},
 	}
-	id := fresh(b.comps.GetTransforms(), n.id+"/transcode "+local)
+	id = fresh(b.comps.GetTransforms(), id)
 	b.comps.Transforms[id] = t
-	n.t.Inputs[local] = to
 	_, err := b.node(id, t, bySDK, Run)
 	return err
 }
@@ -131,14 +136,8 @@ func (b *builder) alignTestStream(n *node) error {
 		name := fmt.Sprintf("%s/Transcode %s", n.t.GetUniqueName(), tag)
 		from := b.pcollection(n.id+"/"+tag, name, leaves, pc)
 		b.whole[from] = !own.Nests()
-		t := &pipepb.PTransform{
-			UniqueName: name, Spec: &pipepb.FunctionSpec{Urn: urn.Flatten}, EnvironmentId: env,
-			Inputs: map[string]string{"i0": from}, Outputs: map[string]string{"i0": p},
-		}
-		id := fresh(b.comps.GetTransforms(), n.id+"/transcode "+tag)
-		b.comps.Transforms[id] = t
 		n.t.Outputs[tag] = from
-		if _, err := b.node(id, t, bySDK, Run); err != nil {
+		if err := b.addTranscoder(n.id+"/transcode "+tag, name, env, from, p); err != nil {
 			return err
 		}
 	}

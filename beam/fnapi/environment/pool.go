@@ -1,6 +1,7 @@
 package environment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,21 +60,11 @@ type Config struct {
 
 // EnsureDefaults sets the defaults of zero fields.
 func (c *Config) EnsureDefaults() {
-	if c.Workers == 0 {
-		c.Workers = 1
-	}
-	if c.StartTimeout == 0 {
-		c.StartTimeout = time.Minute
-	}
-	if c.StopTimeout == 0 {
-		c.StopTimeout = 3 * time.Second
-	}
-	if c.Restarts == 0 {
-		c.Restarts = 4
-	}
-	if c.RestartWindow == 0 {
-		c.RestartWindow = 10 * time.Minute
-	}
+	c.Workers = cmp.Or(c.Workers, 1)
+	c.StartTimeout = cmp.Or(c.StartTimeout, time.Minute)
+	c.StopTimeout = cmp.Or(c.StopTimeout, 3*time.Second)
+	c.Restarts = cmp.Or(c.Restarts, 4)
+	c.RestartWindow = cmp.Or(c.RestartWindow, 10*time.Minute)
 	switch {
 	case c.testing.lookPath != nil:
 	case c.Elsewhere:

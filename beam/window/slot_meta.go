@@ -18,7 +18,7 @@ const (
 	expiryTimer       // at the window's expiry
 )
 
-// slotMeta is a slot's state apart from its bag.
+// slotMeta is a slot's state apart from its bag. docs/format/beam-window.md calls its encoding a note.
 type slotMeta struct {
 	found  bool // it exists in the state; not encoded
 	dirty  bool // an element has arrived since the last pane

@@ -55,10 +55,15 @@ type Failure struct {
 	// Cause is the underlying error in the process where the failure happened. It is nil once the failure has been sent
 	// to another process.
 	Cause error
+	// Explanation is the structure of Message, if Cause does not supply it. It is sent to other processes. Read it with
+	// [Explain].
+	Explanation *Explanation
 }
 
 // Error returns one line with the task, the operator and the message. It does not include the stack trace.
-func (f *Failure) Error() string {
+func (f *Failure) Error() string { return f.location() + f.Text() }
+
+func (f *Failure) location() string {
 	var b strings.Builder
 	if f.Task != (TaskID{}) {
 		fmt.Fprintf(&b, "task %s: ", f.Task)
@@ -71,7 +76,6 @@ func (f *Failure) Error() string {
 	case f.Operator != "":
 		fmt.Fprintf(&b, "operator %q: ", string(f.Operator))
 	}
-	b.WriteString(f.Text())
 	return b.String()
 }
 
@@ -89,10 +93,33 @@ func (f *Failure) Text() string {
 // Unwrap returns the cause.
 func (f *Failure) Unwrap() error { return f.Cause }
 
+// Explain returns the structure of the text of Error.
+func (f *Failure) Explain() Explanation {
+	e := f.ExplainText()
+	e.Parts = append(part(PartLocation, f.location()), e.Parts...)
+	return e
+}
+
+// ExplainText returns the structure of [Failure.Text].
+func (f *Failure) ExplainText() Explanation {
+	if f.Explanation != nil {
+		return Quote(f.Text(), *f.Explanation)
+	}
+	return Quote(f.Text(), explain(f.Cause))
+}
+
+// WithContext returns a copy of the failure whose message has context around it, as in [Explanation.WithContext].
+func (f *Failure) WithContext(before, after string) *Failure {
+	g := *f
+	g.Explanation = new(f.ExplainText().WithContext(before, after))
+	g.Message = g.Explanation.String()
+	return &g
+}
+
 // FailureOf converts any error to a Failure. If the error wraps a Failure, the result has that failure's location,
 // domain, retryability and stack, with the text of the whole error. Any other error becomes an internal failure; since
-// it is unknown whether a retry can help, it is retried as often as the job's restart policy allows. FailureOf(nil)
-// returns nil.
+// it is unknown whether a retry can help, it is retried as often as the job's restart policy allows. The result has
+// the code and the remedies of the error. FailureOf(nil) returns nil.
 func FailureOf(err error) *Failure {
 	if err == nil {
 		return nil
@@ -101,13 +128,14 @@ func FailureOf(err error) *Failure {
 		return f
 	}
 	if f, ok := errors.AsType[*Failure](err); ok {
-		g := *f
-		g.Message = err.Error()
-		g.Cause = err
-		// Error says the place in front; it need not stand in the middle too.
-		if before, ok := strings.CutSuffix(g.Message, f.Error()); ok {
-			g.Message = before + f.Text()
+		e := Explain(err)
+		if f.location() != "" { // Error puts the location in front, so the message need not have it.
+			e = e.withoutLocation()
 		}
+		g := *f
+		g.Message = e.String()
+		g.Explanation = &e
+		g.Cause = err
 		return &g
 	}
 	return &Failure{Message: err.Error(), Cause: err, Retryable: true}

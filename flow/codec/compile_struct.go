@@ -56,8 +56,9 @@ func (c *compiler) structFields(n *node, t reflect.Type, base uintptr, path stri
 			continue
 		}
 		if !sf.IsExported() {
-			return c.refuse(at, sf.Type, "is not exported, so it would be lost when sent to another process; "+
-				"export the field, tag it `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
+			return &TypeError{Type: c.root, Path: at, Part: sf.Type, Unexported: true,
+				Reason: "is not exported, so it would be lost when sent to another process; " +
+					"export the field, tag it `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler"}
 		}
 		fn, err := c.compile(sf.Type, at)
 		if err != nil {

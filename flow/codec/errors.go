@@ -12,6 +12,8 @@ type TypeError struct {
 	Path   string       // the field path to the part; empty for the type itself
 	Part   reflect.Type // the part's type
 	Reason string       // what is wrong with it and what to do
+	// Unexported indicates that the part is rejected because it is a field that is not exported.
+	Unexported bool
 }
 
 // Error names the type, the path and the reason.

@@ -257,11 +257,10 @@ func (c *Coordinator) CommitFailed(epoch flow.Epoch, now flow.Time, cause error)
 	if err != nil {
 		return nil, err
 	}
-	f := *flow.FailureOf(cause)
-	f.Message = fmt.Sprintf("committing %s: %s", e.barrier, f.Text())
+	f := flow.FailureOf(cause).WithContext(fmt.Sprintf("committing %s: ", e.barrier), "")
 	f.Cause = cause
 	c.remove(e, now)
-	return append(c.close(now, "the attempt failed", nil), Fail{epoch, &f}), nil
+	return append(c.close(now, "the attempt failed", nil), Fail{epoch, f}), nil
 }
 
 // Stop says that the attempt is over: tasks failed, or the job was cancelled.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
@@ -33,7 +32,7 @@ func NewKey[T any, K comparable](of func(T) K) (Key[T, K], error) {
 // of a key, so none can be omitted when the key is stored.
 func CheckKey(t reflect.Type) error {
 	_, err := codec.Of(t)
-	if e, ok := errors.AsType[*codec.TypeError](err); ok && strings.HasPrefix(e.Reason, "is not exported") {
+	if e, ok := errors.AsType[*codec.TypeError](err); ok && e.Unexported {
 		return fmt.Errorf("type %s cannot be used as a state key: its field %s is not exported, and would be lost when state is stored; export it, or use another key", e.Type, e.Path)
 	}
 	if err != nil {

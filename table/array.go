@@ -1,6 +1,7 @@
 package table
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -14,12 +15,15 @@ type Element struct {
 // arraySpace is the white space of an array literal. Other spaces, such as U+00A0, are part of an unquoted element.
 const arraySpace = " \t\r\n\v\f"
 
+// ErrArray matches, with errors.Is, the error for a string that does not have the syntax of an array.
+var ErrArray = errors.New("not a valid array")
+
 // Elements parses an array in PostgreSQL's text format, such as {1,NULL,"a b"}. A [Vector] also stores arrays in this
 // format.
 func Elements(s string) ([]Element, error) {
 	s = strings.TrimSpace(s)
 	whole := s
-	bad := func() error { return fmt.Errorf("%.40q is not a valid array: use the form {1,2}", whole) }
+	bad := func() error { return fmt.Errorf("%.40q is %w: use the form {1,2}", whole, ErrArray) }
 	if len(s) < 2 || s[0] != '{' || s[len(s)-1] != '}' {
 		return nil, bad()
 	}

@@ -25,6 +25,8 @@ const MaxDigits = 38
 var (
 	// ErrDigits is returned if a result has more than MaxDigits digits.
 	ErrDigits = errors.New("the result has more than 38 digits")
+	// ErrRange matches, with errors.Is, the error for a number that is too large for its type.
+	ErrRange = errors.New("out of range")
 	// ErrZero is returned for a division by zero.
 	ErrZero = errors.New("division by zero")
 )
@@ -356,7 +358,7 @@ func (a Number) Fit(t Type) (Number, error) {
 	}
 	r, err := a.Round(int32(t.Scale))
 	if err == nil && t.Digits < MaxDigits && !r.fits(t.Digits) {
-		err = fmt.Errorf("%s has more than %d digits before the decimal point, and does not fit into %s", a, t.Digits-t.Scale, t)
+		err = errorOf(ErrRange, "%s has more than %d digits before the decimal point, and does not fit into %s", a, t.Digits-t.Scale, t)
 	}
 	return r, err
 }
@@ -488,3 +490,16 @@ func (a Number) String() string {
 	at := len(digits) - int(a.Scale)
 	return sign + digits[:at] + "." + digits[at:]
 }
+
+// errorOf returns an error that wraps kind, but does not include its text.
+func errorOf(kind error, format string, args ...any) error {
+	return &kindError{fmt.Sprintf(format, args...), kind}
+}
+
+type kindError struct {
+	text string
+	kind error
+}
+
+func (e *kindError) Error() string { return e.text }
+func (e *kindError) Unwrap() error { return e.kind }

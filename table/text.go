@@ -136,7 +136,7 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 		v.Integers[i] = n
 		if err != nil {
 			if errors.Is(err, strconv.ErrRange) {
-				return fmt.Errorf("%.40s is out of range for type %s", trimmed, t)
+				return fmt.Errorf("%.40s is %w for type %s", trimmed, ErrRange, t)
 			}
 			return bad()
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // Pool is the memory that the queries of a process share.
@@ -234,7 +236,10 @@ type ExhaustedError struct {
 }
 
 // Error names the operator, the sizes and the remedies.
-func (e *ExhaustedError) Error() string {
+func (e *ExhaustedError) Error() string { return e.Explain().String() }
+
+// Explain returns the error with its code and its remedy.
+func (e *ExhaustedError) Explain() flow.Explanation {
 	text := fmt.Sprintf("out of memory: %s needs %s and cannot spill to disk; the query may use %s", e.Operator, megabytes(e.Requested),
 		megabytes(e.Limit))
 	if e.Query >= 1e6 {
@@ -243,11 +248,11 @@ func (e *ExhaustedError) Error() string {
 	if e.Others >= 1e6 {
 		text += fmt.Sprintf("; other queries and tables in this process hold %s", megabytes(e.Others))
 	}
-	text += ": increase --memory"
+	remedy := flow.RaiseMemory.Remedy()
 	if e.Remedy != "" {
-		text += ", or " + e.Remedy
+		remedy.After = ", or " + e.Remedy
 	}
-	return text
+	return flow.Explanation{Code: flow.CodeOutOfMemory, Parts: []flow.Part{{Text: text}}}.Advise(remedy)
 }
 
 // Is reports whether target is ErrExhausted.

@@ -23,6 +23,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/flow"
 )
 
 var (
@@ -119,9 +121,9 @@ func (f *File) writeError(err error) error {
 		remedy = "set TMPDIR to a writable directory with more free space"
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		err = fmt.Errorf("%w after %.1f MB (%w)", ErrDiskFull, float64(f.size)/1e6, err)
+		err = flow.CodeDiskFull.Wrap(fmt.Errorf("%w after %.1f MB (%w)", ErrDiskFull, float64(f.size)/1e6, err))
 	}
-	return fmt.Errorf("spilling to %s: %w: %s, or increase --memory", f.Dir.path(), err, remedy)
+	return flow.Advise(fmt.Errorf("spilling to %s: %w", f.Dir.path(), err), flow.RaiseMemory.Remedy().Prefix("%s, or ", remedy))
 }
 
 // Read returns the data of a block. It reuses the capacity of buf, which may be nil.

@@ -141,8 +141,9 @@ func (o *recordMerger) Open(ctx *operator.Context) error {
 }
 
 func errChanged(what string) error {
-	return fmt.Errorf("%w: the %s of the sort has changed since the checkpoint, which holds sorted runs: "+
-		"finish the job with the previous program, or run it again with --fresh", operator.ErrUser, what)
+	return flow.CodeStateUnusable.Wrap(
+		fmt.Errorf("%w: the %s of the sort has changed since the checkpoint, which holds sorted runs", operator.ErrUser, what),
+		flow.StartFresh.Remedy().Prefix("finish the job with the previous program, or "))
 }
 
 func (o *recordMerger) Inlet(flow.Port) any                    { return &o.runs }

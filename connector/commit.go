@@ -133,7 +133,7 @@ func (c *repeater) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) 
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.limits.kind, epoch, c.ctx.Name, err)
+		return commitError(c.limits.kind, epoch, c.ctx.Name, err)
 	}
 	return nil
 }
@@ -323,4 +323,9 @@ func Committer[P any](ctx *operator.CommitterContext, s Sink[P]) (operator.Commi
 		return nil, errors.New("connector: Committer requires Sink.Begin")
 	}
 	return s.Committer(ctx)
+}
+
+// commitError adds the kind of a sink and the context to the error of a commit.
+func commitError(kind string, epoch flow.Epoch, sink string, err error) error {
+	return fmt.Errorf("%s: %w", kind, flow.During(fmt.Sprintf("committing checkpoint %d of %q", epoch, sink), err))
 }

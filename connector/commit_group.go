@@ -55,8 +55,7 @@ func (*marker) CommitShared(ctx context.Context, target claim.Target, members []
 	failed := func(member int, err error) error {
 		c := g.markers[member]
 		all := members[member].Committables
-		return &commitgroup.Error{Index: member,
-			Err: fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, all[len(all)-1].Epoch, c.ctx.Name, err)}
+		return &commitgroup.Error{Index: member, Err: commitError(c.kind, all[len(all)-1].Epoch, c.ctx.Name, err)}
 	}
 	transactions, err := claim.Transactions(members, decodePrepared)
 	if err != nil {
@@ -71,8 +70,8 @@ func (*marker) CommitShared(ctx context.Context, target claim.Target, members []
 		if !mends(err) && !errors.Is(err, ErrReplaced) && !errors.Is(err, ErrUnknown) && !errors.Is(err, resync.ErrUndecided) {
 			// Every restart repeats this commit.
 			s := shares[slices.Index(claim.Members(shares), member)]
-			err = fmt.Errorf("%w. No rows of this checkpoint were written; to resume without them, set the commit marker %q to %q",
-				err, s.Origin, mark{s.Last().Attempt, s.Last().Epoch, "-"})
+			err = flow.Advise(err, flow.SkipCheckpoint.Remedy().Prefix("no rows of this checkpoint were written; ").
+				Suffix("set the commit marker %q to %q", s.Origin, mark{s.Last().Attempt, s.Last().Epoch, "-"}))
 		}
 		return failed(member, err)
 	}

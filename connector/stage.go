@@ -244,7 +244,7 @@ func appendRows(dst []byte, c *codec.Type, rows *flow.Rows) (_ []byte, err error
 func readStaged(ctx context.Context, staging operator.Staging, f stagedRows, form *rowForm, each func(*flow.Rows) error) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("reading the staged file %q: %w", f.File.Blob, err)
+			err = flow.During(fmt.Sprintf("reading the staged file %q", f.File.Blob), err)
 		}
 	}()
 	if staging == nil {

@@ -255,7 +255,7 @@ func (c committer[T]) Commit(_ context.Context, epoch flow.Epoch, prepared [][]b
 	}
 	slices.SortStableFunc(tokens, func(a, b token) int { return cmp.Compare(a.Subtask, b.Subtask) })
 	if err := c.sink.commit(tokens); err != nil {
-		return fmt.Errorf("collect: committing checkpoint %d: %w", epoch, err)
+		return fmt.Errorf("collect: %w", flow.During(fmt.Sprintf("committing checkpoint %d", epoch), err))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -59,7 +60,9 @@ func isMissing(err error) bool {
 
 // lost returns the error for a file of a checkpoint that does not exist.
 func (c *committer) lost(name string) error {
-	return changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM; %s", name, c.w.rewrite())
+	return flow.CodeTargetDiverged.Wrap(changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM",
+		name),
+		c.w.rewrite())
 }
 
 // inspect derives the partition values and the statistics of a file.

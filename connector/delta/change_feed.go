@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 )
 
 // ChangeFeed reads the table's change data feed. Each record is a row that was inserted or deleted, or the image of a row
@@ -191,7 +192,8 @@ func (f *finder) sizeOf(ctx context.Context, uri string) (int64, error) {
 	stat, err := f.log.Stat(ctx, path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return 0, changed(f.log.at, "the removed file %s no longer exists, probably because of VACUUM; %s", path, f.r.reread())
+		return 0, flow.CodePositionLost.Wrap(changed(f.log.at, "the removed file %s no longer exists, probably because of VACUUM", path),
+			f.r.reread())
 	case err != nil:
 		return 0, fmt.Errorf("delta: reading the size of %s: %w", path, err)
 	}
@@ -205,8 +207,8 @@ func (f *finder) checkFeed(p *poll) error {
 	if p.metaData.enabled(feedProperty) {
 		return nil
 	}
-	return fmt.Errorf("delta: version %d of %s %w; set the table property delta.enableChangeDataFeed to true, and %s",
-		p.Version, f.log.at, errNoFeed, f.r.reread())
+	return flow.CodeSourceChanged.Wrap(fmt.Errorf("delta: version %d of %s %w", p.Version, f.log.at, errNoFeed),
+		f.r.reread().Prefix("set the table property delta.enableChangeDataFeed to true, and "))
 }
 
 // checkPartitioning returns an error unless a file of the feed has the values of exactly the given partition columns.
@@ -219,6 +221,7 @@ func (f *finder) checkPartitioning(file *plannedFile, partitions map[string]stri
 	if same {
 		return nil
 	}
-	return changed(f.log.at, "version %d changes rows of %s, for which the log lacks the values of the table's current partition columns; %s",
-		file.change.Version, file.Path, f.r.reread())
+	return flow.CodeSourceChanged.Wrap(changed(f.log.at, "version %d changes rows of %s, for which the log lacks the values of the "+
+		"table's current partition columns", file.change.Version, file.Path),
+		f.r.reread())
 }

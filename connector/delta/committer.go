@@ -18,9 +18,9 @@ import (
 )
 
 // rewrite returns the remedy for a sink that cannot continue. SQL jobs lack --replace-results.
-func (w *writing) rewrite() string {
-	return "start the job from scratch (--fresh) to write its rows again, " + w.either(
-		"after deleting those that the table still has with another engine", "with --replace-results if the table still has some of them")
+func (w *writing) rewrite() flow.Remedy {
+	return flow.StartFresh.Remedy().Suffix(" to write its rows again, %s", w.either(
+		"after deleting those that the table still has with another engine", "with --replace-results if the table still has some of them"))
 }
 
 // appID returns the application id of a sink's commit marker.
@@ -185,8 +185,9 @@ func (c *committer) isCommitted(ctx context.Context, epoch flow.Epoch, files []f
 	case err != nil:
 		return false, fmt.Errorf("delta: checking whether checkpoint %d is committed to %s: %w", epoch, c.log.at, err)
 	case time.Since(stat.Modified) > max(s.metaData.txnRetention(), s.metaData.tombstoneRetention()):
-		return false, changed(c.log.at, "the job's commit marker may have expired (delta.setTransactionRetentionDuration), "+
-			"so it is unknown whether the table has the rows of checkpoint %d; %s", epoch, c.w.rewrite())
+		return false, flow.CodeTargetDiverged.Wrap(changed(c.log.at, "the job's commit marker may have expired "+
+			"(delta.setTransactionRetentionDuration), so it is unknown whether the table has the rows of checkpoint %d", epoch),
+			c.w.rewrite())
 	}
 	return false, nil
 }

@@ -108,8 +108,8 @@ func (c *committer) checkFiles(s *state, files []dataFile) error {
 			}
 		}
 		if reason := files[i].mismatch(st, at); reason != "" {
-			return c.rejected("does not accept the job's file %s, which %s; change the table back, or correct the job and %s",
-				files[i].Path, reason, c.w.rewrite())
+			return flow.CodeTargetRejected.Wrap(c.rejected("does not accept the job's file %s, which %s", files[i].Path, reason),
+				c.w.rewrite().Prefix("change the table back, or correct the job and "))
 		}
 	}
 	return nil

@@ -121,8 +121,9 @@ func (c *committer) reload(ctx context.Context) (*state, error) {
 	}
 	_, marked := s.txns[c.app]
 	if mayHaveExpired := !marked && s.metaData.txnRetention() != forever; c.marker(s) < c.seen.Marker && !mayHaveExpired {
-		return nil, changed(c.log.at, "it has the job's checkpoints only up to %d, although the job has committed checkpoint %d, "+
-			"so it was restored from a backup, or another job has the same name; %s", c.marker(s), c.seen.Marker, c.w.rewrite())
+		return nil, flow.CodeTargetDiverged.Wrap(changed(c.log.at, "it has the job's checkpoints only up to %d, although the job has "+
+			"committed checkpoint %d, so it was restored from a backup, or another job has the same name", c.marker(s), c.seen.Marker),
+			c.w.rewrite())
 	}
 	return s, nil
 }

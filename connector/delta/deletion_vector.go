@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 )
 
 // vectorLocation is a deletion vector as a split stores it: a range of a file, or else the vector itself.
@@ -102,7 +103,9 @@ func (r *reading) deletedRows(ctx context.Context, v *vectorLocation) ([]int64, 
 	rows, err := lake.ReadVector(ctx, l, v.Path, v.Offset, v.Size, v.Rows)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, changed(l.at, "the deletion vector %s no longer exists, probably because of VACUUM; %s", v.Path, r.reread())
+		return nil, flow.CodePositionLost.Wrap(changed(l.at, "the deletion vector %s no longer exists, probably because of VACUUM",
+			v.Path),
+			r.reread())
 	case err != nil:
 		return nil, fmt.Errorf("delta: reading %s: %w", v.Path, err)
 	}

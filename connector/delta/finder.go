@@ -15,10 +15,10 @@ import (
 )
 
 // reread returns the remedy for a source that cannot continue.
-func (r *reading) reread() string {
-	const remedy = "start the job from scratch (--fresh) to read the table's current rows"
+func (r *reading) reread() flow.Remedy {
+	remedy := flow.StartFresh.Remedy().Suffix(" to read the table's current rows")
 	if r.version != newest || r.start != nil || !r.time.IsZero() { // It would reach the same version again.
-		return "remove the source's starting version or timestamp, and " + remedy
+		return remedy.Prefix("remove the source's starting version or timestamp, and ")
 	}
 	return remedy
 }
@@ -111,8 +111,8 @@ func (f *finder) appendAll(ctx context.Context, p *poll, from, to version) error
 	for v := from; v <= to; v++ {
 		c, err := f.log.readCommit(ctx, v)
 		if errors.Is(err, fs.ErrNotExist) {
-			return changed(f.log.at, "a log cleanup has deleted version %d before the job read it; %s, and make "+
-				"delta.logRetentionDuration longer than the job's downtime", v, f.r.reread())
+			return flow.CodePositionLost.Wrap(changed(f.log.at, "a log cleanup has deleted version %d before the job read it", v),
+				f.r.reread().Suffix(", and make delta.logRetentionDuration longer than the job's downtime"))
 		}
 		if err == nil {
 			err = f.append(ctx, p, c)
@@ -138,8 +138,9 @@ func (f *finder) append(ctx context.Context, p *poll, c *commit) error {
 		case a.Add != nil && a.Add.DataChange:
 			p.files = append(p.files, plannedFile{add: *a.Add})
 		case a.Remove != nil && a.Remove.DataChange:
-			return changed(f.log.at, "version %d deletes or updates rows, but only appended rows can be followed; %s, "+
-				"or use a new job that reads the table's change data feed", c.version, f.r.reread())
+			return flow.CodeSourceChanged.Wrap(changed(f.log.at,
+				"version %d deletes or updates rows, but only appended rows can be followed", c.version),
+				f.r.reread().Suffix(", or use a new job that reads the table's change data feed"))
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 )
 
 // position is a version of one particular table. The number alone does not suffice: a table that is recreated, or
@@ -89,13 +90,13 @@ func (l *log) advance(ctx context.Context, from position, apply func(*commit) er
 
 // reload returns the latest version of the table, which must descend from the given position. remedy completes the
 // error if it does not.
-func (l *log) reload(ctx context.Context, from position, remedy string) (*state, error) {
+func (l *log) reload(ctx context.Context, from position, remedy flow.Remedy) (*state, error) {
 	s, err := l.load(ctx, newest, time.Time{})
 	switch {
 	case from.Version == newest:
 		return s, err
 	case errors.Is(err, ErrNoTable):
-		return nil, changed(l.at, "it was dropped or moved; put it back, or %s", remedy)
+		return nil, flow.CodePositionLost.Wrap(changed(l.at, "it was dropped or moved"), remedy.Prefix("put it back, or "))
 	case err != nil:
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func (l *log) reload(ctx context.Context, from position, remedy string) (*state,
 		return nil, err
 	}
 	if cause := divergence(from, s.position, hash); cause != "" {
-		return nil, changed(l.at, "%s; %s", cause, remedy)
+		return nil, flow.CodePositionLost.Wrap(changed(l.at, "%s", cause), remedy)
 	}
 	return s, nil
 }

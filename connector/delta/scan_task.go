@@ -51,9 +51,10 @@ func (f *finder) mappingsOf(s *schema, mode mappingMode) (mappings, error) {
 		}
 		if was := f.columns[name]; was != nil {
 			if path := was.Lost(all[name]); path != "" {
-				return nil, changed(f.log.at, "the column %q, which the job reads, was renamed, dropped or replaced; "+
-					"adapt the job to the table's columns %q and, unless a top-level column was only renamed or dropped, %s",
-					path, s.names(), f.r.reread())
+				return nil, flow.CodeSourceChanged.Wrap(changed(f.log.at,
+					"the column %q, which the job reads, was renamed, dropped or replaced", path),
+					f.r.reread().Prefix("adapt the job to the table's columns %q and, unless a top-level column was only renamed or "+
+						"dropped, ", s.names()))
 			}
 		}
 	}
@@ -127,9 +128,10 @@ func (r *reading) view(ctx context.Context, note []byte) (v *parquet.View, err e
 		m, planned := task.Columns[name]
 		switch {
 		case !planned:
-			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("delta: the job has unread files of %s that were "+
-				"planned for the columns %q, and was edited to read %q; undo the edit until it has read them, or %s",
-				r.location, slices.Sorted(maps.Keys(task.Columns)), name, r.reread())}
+			return nil, &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("delta: the job has unread "+
+				"files of %s that were planned for the columns %q, and was edited to read %q", r.location,
+				slices.Sorted(maps.Keys(task.Columns)), name),
+				r.reread().Prefix("undo the edit until it has read them, or "))}
 		case m == nil:
 			continue
 		case task.Mode == byID:

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/restclient"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 )
 
@@ -267,11 +268,11 @@ type registration struct {
 	op          operation
 	root, query string
 	lease       *object.Lease // nil on a local disk
-	remedy      string        // for a job whose table has changed
+	remedy      flow.Remedy   // for a job whose table has changed
 }
 
 // resolve looks up a table and requests its credentials. known is the location that the job has used so far, or "".
-func (c *Catalog) resolve(ctx context.Context, name string, op operation, known, remedy string) (*registration, error) {
+func (c *Catalog) resolve(ctx context.Context, name string, op operation, known string, remedy flow.Remedy) (*registration, error) {
 	r := &registration{catalog: c, name: name, op: op, root: known, remedy: remedy}
 	err := c.client.Retry(ctx, name, func(ctx context.Context) error {
 		t, err := r.lookUp(ctx)
@@ -301,10 +302,12 @@ func (r *registration) lookUp(ctx context.Context) (*tableInfo, error) {
 	switch {
 	case r.root == "":
 	case restclient.Status(err) == http.StatusNotFound:
-		return nil, changed(r.name, "it was dropped or renamed in the catalog; restore it under that name, or %s", r.remedy)
+		return nil, flow.CodeSourceChanged.Wrap(changed(r.name, "it was dropped or renamed in the catalog"),
+			r.remedy.Prefix("restore it under that name, or "))
 	case err == nil && t.root() != r.root:
-		return nil, changed(r.name, "the name now refers to the table in %s, but the job has used the one in %s; "+
-			"restore that table under the name, or %s", t.root(), r.root, r.remedy)
+		return nil, flow.CodeSourceChanged.Wrap(changed(r.name,
+			"the name now refers to the table in %s, but the job has used the one in %s", t.root(), r.root),
+			r.remedy.Prefix("restore that table under the name, or "))
 	}
 	return t, err
 }

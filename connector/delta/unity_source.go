@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/internal/restclient"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
@@ -90,8 +91,8 @@ func (e *catalogEnumerator) Restore(data []byte) error {
 		return nil
 	}
 	if err := unpack.Unmarshal(data, &e.saved); err != nil {
-		return fmt.Errorf("delta: the saved position in %s cannot be read; if the job has read the table by its path, %s: %w",
-			e.r.location, e.r.reread(), err)
+		return flow.CodeStateUnusable.Wrap(fmt.Errorf("delta: the saved position in %s cannot be read: %w", e.r.location, err),
+			e.r.reread().Prefix("if the job has read the table by its path, "))
 	}
 	return nil
 }

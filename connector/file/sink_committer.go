@@ -186,7 +186,7 @@ func (c *committer) failed(epoch flow.Epoch, err error) error {
 	// The same files are looked at again after a restart: what is wrong with them
 	// stays wrong until a person sees to it.
 	retry := !errors.Is(err, ErrLost) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrDamaged)
-	return external(retry, fmt.Errorf("file: committing checkpoint %d: %w", epoch, err))
+	return external(retry, fmt.Errorf("file: %w", flow.During(fmt.Sprintf("committing checkpoint %d", epoch), err)))
 }
 
 func (c *committer) decode(data []byte) (prepared, error) {

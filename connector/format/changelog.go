@@ -109,5 +109,6 @@ func (w *imageWriter) decodeKey(image []byte, into []table.Vector, row int) erro
 	return cmp.Or(decodeNulls(nil, into, row), w.keys.Decode(image, w.keyVectors, row))
 }
 
-var errTruncate = errors.New("the source table was truncated, and the event does not say which rows that deleted; " +
-	"start the job with --fresh from the next offset ('scan.startup.mode' = 'specific-offsets')")
+var errTruncate = flow.CodeSourceChanged.Wrap(errors.New("the source table was truncated, and the event does not say which rows that "+
+	"deleted"),
+	flow.StartFresh.Remedy().Suffix(" from the next offset ('scan.startup.mode' = 'specific-offsets')"))

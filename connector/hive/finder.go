@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
@@ -98,7 +99,8 @@ func (f *finder) hasSeen(name string) bool {
 // checkUnchanged rejects a table that is not the one for which the scan was planned, or that it has begun to read.
 func (f *finder) checkUnchanged(t *metastore.Table) error {
 	if f.at != nil && (f.at.Table != t.String() || f.at.Created != t.Created.Unix()) {
-		return rejected("the job has read another table, or the table was dropped and recreated; start the job from scratch (--fresh)")
+		return flow.CodeSourceChanged.Wrap(rejected("the job has read another table, or the table was dropped and recreated"),
+			flow.StartFresh.Remedy())
 	}
 	place := func(t *metastore.Table, name string) (column, key int) {
 		is := func(c metastore.Column) bool { return c.Name == name }

@@ -201,8 +201,8 @@ func (c *committer) reload(ctx context.Context, roots ...string) error {
 	was.Columns, is.Columns = 0, 0 // Columns may be added.
 	sameFields := now.storage.Format != "text" || slices.Equal(now.from[:min(len(now.from), len(c.to.from))], c.to.from)
 	if was != is || !sameFields || !now.Created.Equal(c.to.Created) || slices.ContainsFunc(append(roots, c.to.root), func(r string) bool { return r != now.root }) {
-		return rejected("it was recreated, or given another location or format, while the job wrote to it; " +
-			"undo the change, or start the job from scratch (--fresh)")
+		return flow.CodeTargetDiverged.Wrap(rejected("it was recreated, or given another location or format, while the job wrote to it"),
+			flow.StartFresh.Remedy().Prefix("undo the change, or "))
 	}
 	c.to = now
 	return nil

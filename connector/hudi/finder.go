@@ -162,11 +162,11 @@ func (f *finder) appendedBy(ctx context.Context, c *commit) (files []file.Find, 
 
 // changed returns the error that ends a following source. cause has one verb, for name, and advice follows the remedy.
 func (f *finder) changed(cause, advice, name string) error {
-	remedy := "start the job from scratch (--fresh) to read the table's current rows"
+	remedy := flow.StartFresh.Remedy().Suffix(" to read the table's current rows%s", advice)
 	if f.r.asOf != "" {
-		remedy = "remove the source's starting instant, and " + remedy
+		remedy = remedy.Prefix("remove the source's starting instant, and ")
 	}
-	return fmt.Errorf("%w: %s; %s%s", ErrChanged, fmt.Sprintf(cause, name), remedy, advice)
+	return flow.CodeSourceChanged.Wrap(fmt.Errorf("%w: %s", ErrChanged, fmt.Sprintf(cause, name)), remedy)
 }
 
 // Snapshot implements file.Finder.

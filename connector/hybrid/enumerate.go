@@ -57,7 +57,7 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		}
 		d, err := e.inner.Discover(ctx)
 		if err != nil {
-			return operator.Discovery{}, fmt.Errorf("hybrid: phase %d: %w", e.phase, err)
+			return operator.Discovery{}, inPhase(e.phase, err)
 		}
 		d.Splits = slices.Clone(d.Splits)
 		if err := e.markOverlap(ctx, &d); err != nil {
@@ -112,11 +112,11 @@ func (e *enumerator[T]) enter(ctx context.Context) error {
 	}
 	inner, err := src.Enumerator()
 	if err != nil {
-		return fmt.Errorf("hybrid: phase %d: %w", e.phase, err)
+		return inPhase(e.phase, err)
 	}
 	if e.restored != nil {
 		if err := inner.Restore(e.restored); err != nil {
-			return errors.Join(fmt.Errorf("hybrid: phase %d: %w", e.phase, err), inner.Close())
+			return errors.Join(inPhase(e.phase, err), inner.Close())
 		}
 	}
 	e.inner = inner
@@ -186,7 +186,7 @@ func (e *enumerator[T]) Snapshot() ([]byte, error) {
 	if e.inner != nil {
 		var err error
 		if p.Inner, err = e.inner.Snapshot(); err != nil {
-			return nil, fmt.Errorf("hybrid: phase %d: %w", e.phase, err)
+			return nil, inPhase(e.phase, err)
 		}
 		p.Begun = true
 	}
@@ -234,7 +234,7 @@ func (e *enumerator[T]) Close() error {
 	inner := e.inner
 	e.inner = nil
 	if err := inner.Close(); err != nil {
-		return fmt.Errorf("hybrid: phase %d: %w", e.phase, err)
+		return inPhase(e.phase, err)
 	}
 	return nil
 }

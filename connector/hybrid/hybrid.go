@@ -34,6 +34,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -191,4 +192,9 @@ func parseID(s string) (phase int, id string, err error) {
 		return 0, "", fmt.Errorf("hybrid: split %q names no phase", s)
 	}
 	return phase, id, nil
+}
+
+// inPhase adds the number of a phase to an error of its source.
+func inPhase(phase int, err error) error {
+	return flow.During(fmt.Sprintf("hybrid: phase %d", phase), err)
 }

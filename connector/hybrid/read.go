@@ -77,7 +77,7 @@ func (r *reader[T]) enter(number int) (*phase[T], error) {
 	}
 	inner, err := src.Reader(r.ctx)
 	if err != nil {
-		return nil, fmt.Errorf("hybrid: phase %d: %w", number, err)
+		return nil, inPhase(number, err)
 	}
 	p := &phase[T]{
 		number: number, inner: inner, single: src.Info().Assign == operator.AssignOnDemand,
@@ -100,7 +100,7 @@ func (p *phase[T]) feed() error {
 		}
 		s.ID = id
 		if err := p.inner.Add(s); err != nil {
-			return fmt.Errorf("hybrid: phase %d: %w", p.number, err)
+			return inPhase(p.number, err)
 		}
 		p.waiting = p.waiting[1:]
 		p.held[id] = ours
@@ -132,7 +132,7 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 	r.now = p
 	status, err := p.inner.Read(into, limit)
 	if err != nil {
-		return status, fmt.Errorf("hybrid: phase %d: %w", p.number, err)
+		return status, inPhase(p.number, err)
 	}
 	id := into.Split
 	ours, ok := p.held[id]
@@ -183,7 +183,7 @@ func (r *reader[T]) Snapshot() ([]operator.Split, error) {
 		p := r.phases[number]
 		splits, err := p.inner.Snapshot()
 		if err != nil {
-			return nil, fmt.Errorf("hybrid: phase %d: %w", number, err)
+			return nil, inPhase(number, err)
 		}
 		for _, s := range splits {
 			s.ID = splitID(number, s.ID)
@@ -219,7 +219,7 @@ func (r *reader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
 	for number, p := range r.phases {
 		if inner, ok := p.inner.(operator.EpochReader); ok {
 			if err := inner.Committed(e, of[number]); err != nil {
-				return fmt.Errorf("hybrid: phase %d: %w", number, err)
+				return inPhase(number, err)
 			}
 		}
 	}

@@ -41,8 +41,9 @@ func (t *lakeTable) inspectAll(ctx context.Context, files []*newFile) error {
 		group.Go(func() error {
 			switch err := f.inspect(gctx, t); {
 			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
-				return fmt.Errorf("iceberg: %w: the job's file %s was deleted before the job committed it to %s, probably by "+
-					"remove_orphan_files; restore the file, or %s", ErrConflict, f.e.File.Path, t.name, fromScratch)
+				return flow.CodeTargetDiverged.Wrap(fmt.Errorf("iceberg: %w: the job's file %s was deleted before the job committed it "+
+					"to %s, probably by remove_orphan_files", ErrConflict, f.e.File.Path, t.name),
+					fromScratch.Prefix("restore the file, or "))
 			case err != nil:
 				return fmt.Errorf("iceberg: inspecting %s: %w", f.e.File.Path, err)
 			}
@@ -120,8 +121,9 @@ func (f *newFile) inspect(ctx context.Context, t *lakeTable) error {
 	}
 	sp := t.spec(f.spec)
 	if sp == nil {
-		return fmt.Errorf("%w: the partition spec %d, for which the file was written, was removed from %s; %s",
-			ErrConflict, f.spec, t.name, fromScratch)
+		return flow.CodeTargetDiverged.Wrap(fmt.Errorf("%w: the partition spec %d, for which the file was written, was removed from %s",
+			ErrConflict, f.spec, t.name),
+			fromScratch)
 	}
 	f.e.partition = make(tuple, len(sp.Fields))
 	for i, part := range sp.Fields {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -153,8 +154,9 @@ func (t *lakeTable) changedDeletes(ctx context.Context, parent, s *snapshot) (ad
 func (f *finder) changesOf(ctx context.Context, t *lakeTable, s *snapshot) ([]file.Find, error) {
 	parent := t.parent(s)
 	if parent == nil {
-		return nil, fmt.Errorf("iceberg: %w: the parent of snapshot %d of %s has expired, so the rows that it deletes are unknown; "+
-			"retain snapshots for longer, and %s", ErrConflict, s.ID, t.name, f.r.reread())
+		return nil, flow.CodePositionLost.Wrap(fmt.Errorf("iceberg: %w: the parent of snapshot %d of %s has expired, so the rows that "+
+			"it deletes are unknown", ErrConflict, s.ID, t.name),
+			f.r.reread().Prefix("retain snapshots for longer, and "))
 	}
 	p, err := f.plan(t, s, false)
 	if err != nil {

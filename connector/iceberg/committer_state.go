@@ -9,6 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 )
 
@@ -144,9 +145,10 @@ func (c *committer) checkPosition(t *lakeTable) error {
 		return c.checkOtherWriters(t)
 	}
 	if !c.w.ignoreRollbacks {
-		return fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and lacks the rows of the job's snapshot %d, which the job "+
-			"will not write again; make that snapshot current again, continue without those rows by setting %s, or %s",
-			ErrConflict, t.name, c.state.Snapshot, c.w.option("iceberg.IgnoreRollbacks()", "'ignore-rollbacks' = 'true'"), fromScratch)
+		return flow.CodeTargetDiverged.Wrap(fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and lacks the rows of the job's "+
+			"snapshot %d, which the job will not write again", ErrConflict, t.name, c.state.Snapshot),
+			fromScratch.Prefix("make that snapshot current again, continue without those rows by setting %s, or ", c.w.option(
+				"iceberg.IgnoreRollbacks()", "'ignore-rollbacks' = 'true'")))
 	}
 	c.warn("the table was rolled back or replaced; the job continues without the rows that it removed", "snapshot", c.state.Snapshot)
 	c.state.Snapshot, c.state.Sequence = 0, 0
@@ -171,13 +173,14 @@ func (c *committer) checkFiles(s *schema, files []*newFile) error {
 			switch {
 			case s.column(id) != nil:
 			case f.e.File.Content == equals:
-				return fmt.Errorf("iceberg: %w: the key column %q was dropped from %s; write to another table, and %s",
-					ErrConflict, name, c.w.name, fromScratch)
+				return flow.CodeTargetDiverged.Wrap(fmt.Errorf("iceberg: %w: the key column %q was dropped from %s", ErrConflict, name,
+					c.w.name),
+					fromScratch.Prefix("write to another table, and "))
 			case at < 0: // The user has removed it from the job too.
 			case s.find(name) != nil:
-				return fmt.Errorf("iceberg: %w: the column %q of %s was dropped and replaced by another one, which would be null in "+
-					"the rows that the job has written but not committed; to accept that, resume the job once without the column "+
-					"and then add it again; otherwise %s", ErrConflict, name, c.w.name, fromScratch)
+				return flow.CodeTargetDiverged.Wrap(fmt.Errorf("iceberg: %w: the column %q of %s was dropped and replaced by another "+
+					"one, which would be null in the rows that the job has written but not committed", ErrConflict, name, c.w.name),
+					fromScratch.Prefix("to accept that, resume the job once without the column and then add it again; otherwise "))
 			default:
 				c.warnOnce(fmt.Sprintf("the column %q was dropped from the table, so its values are discarded", name))
 			}

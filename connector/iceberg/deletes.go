@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -173,8 +174,9 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 	defer c.Close() // It was only read.
 	s := t.snapshot(id)
 	if s == nil {
-		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and %s",
-			ErrConflict, id, t.name, fromScratch)
+		return flow.CodePositionLost.Wrap(fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read", ErrConflict, id,
+			t.name),
+			fromScratch.Prefix("retain snapshots for longer, and "))
 	}
 	files := map[string][]entry{}
 	vectors := map[string]*entry{}
@@ -272,8 +274,9 @@ func (d *deletes) openStore(ctx context.Context) (lake.Store, error) {
 func (d *deletes) unreadable(f *dataFile, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
-		return fmt.Errorf("iceberg: %w: the delete file %s no longer exists, probably because snapshot %d of %s has expired; "+
-			"retain snapshots for longer, and %s", ErrConflict, f.Path, d.of, d.t.name, fromScratch)
+		return flow.CodePositionLost.Wrap(fmt.Errorf("iceberg: %w: the delete file %s no longer exists, probably because snapshot %d of "+
+			"%s has expired", ErrConflict, f.Path, d.of, d.t.name),
+			fromScratch.Prefix("retain snapshots for longer, and "))
 	case err != nil:
 		return fmt.Errorf("iceberg: reading the delete file %s: %w", f.Path, err)
 	}

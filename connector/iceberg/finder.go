@@ -122,8 +122,9 @@ func (f *finder) plan(t *lakeTable, s *snapshot, added bool) (*plan, error) {
 	}
 	for id, now := range p.nested {
 		if was := f.Nested[id]; was != nil && was.Lost(now) != "" {
-			return nil, fmt.Errorf("iceberg: %w: the field %q of %s, whose column the job reads, was renamed, dropped or replaced; "+
-				"rename it back, or adapt the query and %s", ErrConflict, was.Lost(now), t.name, f.r.reread())
+			return nil, flow.CodeSourceChanged.Wrap(fmt.Errorf("iceberg: %w: the field %q of %s, whose column the job reads, was "+
+				"renamed, dropped or replaced", ErrConflict, was.Lost(now), t.name),
+				f.r.reread().Prefix("rename it back, or adapt the query and "))
 		}
 	}
 	f.Nested = p.nested
@@ -154,9 +155,10 @@ func (f *finder) appended(ctx context.Context, t *lakeTable) (all []file.Find, e
 		case f.r.feed:
 			files, err = f.changesOf(ctx, t, s)
 		default:
-			err = fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an append-only table can be "+
-				"followed; to read the table's current contents, %s, or use a new job that reads the table's change feed",
-				ErrConflict, s.ID, t.name, s.operation(), f.r.reread())
+			err = flow.CodeSourceChanged.Wrap(fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an "+
+				"append-only table can be followed", ErrConflict, s.ID, t.name, s.operation()),
+				f.r.reread().Prefix("to read the table's current contents, ").Suffix(", or use a new job that reads the table's change "+
+					"feed"))
 		}
 		if err != nil {
 			return nil, err
@@ -192,19 +194,21 @@ func (f *finder) unread(ctx context.Context, t *lakeTable) ([]*snapshot, error) 
 	}
 	switch relation {
 	case rolledBack:
-		return nil, fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and no longer contains snapshot %d, which the job has read; "+
-			"make that snapshot current again, or %s", ErrConflict, t.name, *f.ID, f.r.reread())
+		return nil, flow.CodePositionLost.Wrap(fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and no longer contains snapshot "+
+			"%d, which the job has read", ErrConflict, t.name, *f.ID),
+			f.r.reread().Prefix("make that snapshot current again, or "))
 	case expiredGap:
-		return nil, fmt.Errorf("iceberg: %w: snapshots of %s after %d have expired before the job could read them; "+
-			"retain snapshots for longer, and %s", ErrConflict, t.name, *f.ID, f.r.reread())
+		return nil, flow.CodePositionLost.Wrap(fmt.Errorf("iceberg: %w: snapshots of %s after %d have expired before the job could read "+
+			"them", ErrConflict, t.name, *f.ID),
+			f.r.reread().Prefix("retain snapshots for longer, and "))
 	}
 	return later, nil
 }
 
 // reread returns the remedy for a source that cannot continue.
-func (r *reading) reread() string {
+func (r *reading) reread() flow.Remedy {
 	if r.pinned() { // It would reach the same snapshot again.
-		return "remove the source's starting snapshot or timestamp, and " + fromScratch
+		return fromScratch.Prefix("remove the source's starting snapshot or timestamp, and ")
 	}
 	return fromScratch
 }

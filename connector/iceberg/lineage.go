@@ -3,6 +3,8 @@ package iceberg
 import (
 	"fmt"
 	"slices"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // lineage is the relation of a snapshot to the table's current snapshot.
@@ -58,16 +60,18 @@ func (m *metadata) parent(s *snapshot) *snapshot {
 }
 
 // fromScratch is the remedy for a job whose state does not match the table.
-const fromScratch = "restart the job from scratch (--fresh)"
+var fromScratch = flow.StartFresh.Remedy()
 
 // recreated returns the error for a table whose UUID is not the one that the job has used so far.
 func recreated(name string) error {
-	return fmt.Errorf("iceberg: %w: %s is not the table that the job has used so far: it was dropped and recreated, "+
-		"or another table was renamed to that name; restore the original table, or %s", ErrConflict, name, fromScratch)
+	return flow.CodeStateUnusable.Wrap(fmt.Errorf("iceberg: %w: %s is not the table that the job has used so far: it was dropped and "+
+		"recreated, or another table was renamed to that name", ErrConflict, name),
+		fromScratch.Prefix("restore the original table, or "))
 }
 
 // dropped returns the error for a table that the job has used, but that no longer exists.
 func dropped(name string, cause error) error {
-	return fmt.Errorf("iceberg: %w: %s was dropped or renamed after the job had started; restore it under that name, or %s: %w",
-		ErrConflict, name, fromScratch, cause)
+	return flow.CodeStateUnusable.Wrap(fmt.Errorf("iceberg: %w: %s was dropped or renamed after the job had started: %w", ErrConflict,
+		name, cause),
+		fromScratch.Prefix("restore it under that name, or "))
 }

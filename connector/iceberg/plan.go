@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -87,8 +88,9 @@ func (n *note) checkPlanned(t *lakeTable, r *reading) error {
 				continue
 			}
 			if r.sql && c.simple() == "" && n.Nested[id] == nil || c.hasDefault() && !slices.Contains(n.Defaulted, name) {
-				return user("the job has unread files of %s that were planned before it was edited to read %q; "+
-					"undo the edit until it has read them, or %s", t.name, name, fromScratch)
+				return flow.CodeStateUnusable.Wrap(user("the job has unread files of %s that were planned before it was edited to read %q",
+					t.name, name),
+					fromScratch.Prefix("undo the edit until it has read them, or "))
 			}
 			break
 		}

@@ -139,8 +139,10 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 			return r.failure(fmt.Sprintf("looking up topic %q", p.Topic), t.Err)
 		}
 		if none := (kadm.TopicID{}); t.ID != none && p.ID != none && t.ID != p.ID {
-			return fmt.Errorf("kafka: topic %q was deleted and recreated since the job read it: offset %d of %s belongs to the old topic (id %s, now %s); restart the job from scratch to read the new topic: %w",
-				p.Topic, p.Next, p.partition(), kadm.TopicID(p.ID), t.ID, &flow.Failure{Domain: flow.DomainExternal, Cause: kerr.InconsistentTopicID})
+			return flow.CodePositionLost.Wrap(fmt.Errorf("kafka: topic %q was deleted and recreated since the job read it: offset %d of "+
+				"%s belongs to the old topic (id %s, now %s): %w", p.Topic, p.Next, p.partition(), kadm.TopicID(p.ID), t.ID,
+				&flow.Failure{Domain: flow.DomainExternal, Cause: kerr.InconsistentTopicID}),
+				flow.StartFresh.Remedy().Suffix(" to read the new topic"))
 		}
 		start, ok := starts.Lookup(p.Topic, p.Partition)
 		if !ok || start.Err != nil {
@@ -164,13 +166,16 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 }
 
 func lostPosition(p Partition, f *flow.Failure) error {
-	return fmt.Errorf("kafka: reading %s: the offset to resume from is out of range: "+
-		"records were deleted by retention before they were read, or lost by the brokers; "+
-		"restart the job from scratch with another start position, increase the topic's retention, or set kafka.IfLost to continue without them: %w", p, f)
+	return flow.CodePositionLost.Wrap(fmt.Errorf("kafka: reading %s: the offset to resume from is out of range: records were deleted by "+
+		"retention before they were read, or lost by the brokers: %w", p, f),
+		flow.StartFresh.Remedy().Suffix(" with another start position, increase the topic's retention, or set kafka.IfLost to continue "+
+			"without them"))
 }
 
 // cutOff is the error of a log that has lost what was read of it, and has other records there by now.
 func cutOff(p Partition, cut *kgo.ErrDataLoss, f *flow.Failure) error {
-	return fmt.Errorf("kafka: reading %s: the brokers have lost the records from offset %d onwards, which the job had read up to offset %d, for example after a disk failure or an unclean leader election; "+
-		"other records may now have these offsets. Restart the job from scratch, or set kafka.IfLost to continue from offset %d: %w", p, cut.ResetTo, cut.ConsumedTo, cut.ResetTo, f)
+	return flow.CodePositionLost.Wrap(fmt.Errorf("kafka: reading %s: the brokers have lost the records from offset %d onwards, which "+
+		"the job had read up to offset %d, for example after a disk failure or an unclean leader election; other records may now have "+
+		"these offsets: %w", p, cut.ResetTo, cut.ConsumedTo, f),
+		flow.StartFresh.Remedy().Suffix(", or set kafka.IfLost to continue from offset %d", cut.ResetTo))
 }

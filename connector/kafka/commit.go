@@ -93,7 +93,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 	for _, data := range prepared {
 		s, err := decodeStaged(data)
 		if err != nil {
-			return fmt.Errorf("kafka: committing checkpoint %d: %w", epoch, err)
+			return fmt.Errorf("kafka: %w", flow.During(fmt.Sprintf("committing checkpoint %d", epoch), err))
 		}
 		if s.Records == 0 {
 			continue
@@ -113,7 +113,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 			at.attempt = max(at.attempt, s.Attempt)
 		}
 		if err := c.try(ctx, o, func(ctx context.Context) error { return c.write(ctx, o, at, parts[o]) }); err != nil {
-			return fmt.Errorf("kafka: committing checkpoint %d of %q: %w", epoch, c.ctx.Name, err)
+			return fmt.Errorf("kafka: %w", flow.During(fmt.Sprintf("committing checkpoint %d of %q", epoch, c.ctx.Name), err))
 		}
 	}
 	return nil
@@ -141,8 +141,9 @@ func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) 
 			slow++
 		}
 		if slow == tries {
-			return fmt.Errorf("writing the records of the checkpoint takes longer than the transaction timeout of %v; set a longer kafka.TransactionTimeout, and restart the job: %w",
-				c.transaction, &flow.Failure{Domain: flow.DomainUser, Cause: err})
+			return flow.CodeTargetRejected.Wrap(fmt.Errorf("writing the records of the checkpoint takes longer than the transaction "+
+				"timeout of %v: %w", c.transaction, &flow.Failure{Domain: flow.DomainUser, Cause: err}),
+				flow.Restart.Remedy().Prefix("set a longer kafka.TransactionTimeout"))
 		}
 		if n == tries || ctx.Err() != nil || !again {
 			return c.classify(err)
@@ -191,13 +192,16 @@ func (c *committer) classify(err error) error {
 		return fmt.Errorf("the brokers aborted the transaction: either it exceeded kafka.TransactionTimeout (%v), or another producer uses the transactional id %q: %w",
 			c.transaction, c.name(c.own), f)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("a topic for which records are staged no longer exists on the brokers %q; recreate it, and restart the job: %w", c.brokers, f)
+		return flow.CodeTargetRejected.Wrap(fmt.Errorf("a topic for which records are staged no longer exists on the brokers %q: %w",
+			c.brokers, f),
+			flow.Restart.Remedy().Prefix("recreate it"))
 	case errors.Is(err, kerr.InvalidTransactionTimeout):
 		f.Domain = flow.DomainUser
 		return fmt.Errorf("kafka.TransactionTimeout is %v, which is more than the brokers allow (transaction.max.timeout.ms): %w", c.transaction, f)
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return fmt.Errorf("the brokers %q denied access; grant the job's user WRITE on the transactional id %q, READ on the consumer group of the same name, and WRITE, READ and DESCRIBE_CONFIGS on the sink's topics, and restart the job: %w",
-			c.brokers, c.name(c.own), f)
+		return flow.CodeTargetRejected.Wrap(fmt.Errorf("the brokers %q denied access: %w", c.brokers, f),
+			flow.Restart.Remedy().Prefix("grant the job's user WRITE on the transactional id %q, READ on the consumer group of the same "+
+				"name, and WRITE, READ and DESCRIBE_CONFIGS on the sink's topics", c.name(c.own)))
 	case refusal(err) != "":
 		return fmt.Errorf("no records of this checkpoint were written; they will be written when the cause is fixed and the job is restarted: %w", f)
 	case errors.Is(err, errStaged), errors.Is(err, checkpoint.ErrCorrupt):

@@ -95,12 +95,13 @@ func (s *sink[T]) encodeOne(v T, count *int64) (Message, error) {
 	m, err := s.encode(v)
 	*count++
 	if err != nil {
-		return m, fmt.Errorf("kafka: encoding record %d of this subtask: %w", *count, &flow.Failure{Domain: flow.DomainUser, Cause: err})
+		return m, fmt.Errorf("kafka: %w", flow.During(fmt.Sprintf("encoding record %d of this subtask", *count),
+			&flow.Failure{Domain: flow.DomainUser, Cause: err}))
 	}
 	if m.Topic == "" {
 		if m.Topic = s.topic; m.Topic == "" {
-			return m, fmt.Errorf("kafka: record %d of this subtask: neither the sink nor the message names a topic: %w",
-				*count, &flow.Failure{Domain: flow.DomainUser, Message: "set Message.Topic in the encoder, or give the sink a topic"})
+			return m, fmt.Errorf("kafka: %w", flow.During(fmt.Sprintf("record %d of this subtask", *count), &flow.Failure{Domain: flow.DomainUser,
+				Message: "neither the sink nor the message names a topic: set Message.Topic in the encoder, or give the sink a topic"}))
 		}
 	}
 	return m, nil

@@ -289,7 +289,7 @@ func (c *committer) produce(ctx context.Context, s *session, f stagedFile, stamp
 		err = fmt.Errorf("%w: it has %d records, expected %d", errStaged, n, f.Records)
 	}
 	if err != nil {
-		return fmt.Errorf("reading the staged file %q: %w", f.File.Blob, cause(ctx, err))
+		return flow.During(fmt.Sprintf("reading the staged file %q", f.File.Blob), cause(ctx, err))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -78,7 +77,7 @@ type applier struct {
 	live, pending bitset
 	// final indicates that a change is rejected instead of postponed, with advice after the server's error.
 	final  bool
-	advice string
+	advice flow.Remedy
 
 	added   int64 // rows inserted, less those deleted
 	updated int64 // the last value of updatedVariable
@@ -245,7 +244,7 @@ func (a *applier) change(ctx context.Context, s statement, first int, rows []row
 		if my, _ := errors.AsType[*gomysql.MyError](err); my.Code == errSubqueryRows {
 			err = errors.New("another row of the table has the same value in a unique index")
 		}
-		return refuse(i, fmt.Errorf("%w%s", err, a.advice))
+		return refuse(i, flow.Advise(err, a.advice))
 	})
 }
 

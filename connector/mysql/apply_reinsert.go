@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // reinsert resolves the conflicts of rows that exchange unique values. It copies the rows of the pending upserts to a
@@ -34,7 +36,7 @@ func (a *applier) reinsert(ctx context.Context) error {
 		}
 	}
 	if err != nil || obstacle != "" {
-		a.advice = "; if rows have only exchanged unique values, " + obstacle + ", and restart the job"
+		a.advice = flow.Restart.Remedy().Prefix("if rows have only exchanged unique values, %s", obstacle)
 		return err
 	}
 	for _, step := range []struct {
@@ -51,7 +53,7 @@ func (a *applier) reinsert(ctx context.Context) error {
 	err = a.do(ctx, "SAVEPOINT weir", "SET SESSION foreign_key_checks = 0",
 		"DELETE "+table+" FROM "+rows+" JOIN "+table+" USING ("+keys+") WHERE weir_exists")
 	if err := errors.Join(err, a.do(ctx, "SET SESSION foreign_key_checks = DEFAULT")); deniesPrivilege(err) {
-		a.advice = "; if rows have only exchanged unique values, grant DELETE on the table, and restart the job"
+		a.advice = flow.Restart.Remedy().Prefix("if rows have only exchanged unique values, grant DELETE on the table")
 		return nil
 	} else if err != nil {
 		return err

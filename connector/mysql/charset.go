@@ -10,6 +10,8 @@ import (
 	"sync"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // The server converts the strings of a query's result to UTF-8, but the binlog has them in the character set of their
@@ -190,8 +192,8 @@ func (c *session) queryCharset(ctx context.Context, name string) (*charset, erro
 	maxLength, _ := strconv.Atoi(length) // 0 if the server does not have the character set
 	all := codeRanges(name, maxLength)
 	if all == nil {
-		return nil, userFailure("strings in the character set %s cannot be read from the binlog; convert the column to utf8mb4, "+
-			"and start the job with --fresh", name)
+		return nil, flow.CodeBadRecord.Wrap(userFailure("strings in the character set %s cannot be read from the binlog", name),
+			flow.StartFresh.Remedy().Prefix("convert the column to utf8mb4, and "))
 	}
 	t := &codeTable{long: map[uint32]rune{}, gb18030: name == "gb18030"}
 	for _, ranges := range all {
@@ -206,8 +208,9 @@ func (c *session) queryCharset(ctx context.Context, name string) (*charset, erro
 			code, codeErr := strconv.ParseUint(row[0], 10, 32)
 			text, textErr := hex.DecodeString(row[1])
 			if codeErr != nil || textErr != nil || utf8.RuneCount(text) != 1 {
-				return nil, userFailure("the server converts the code %s to the bytes %s, which are not one character; "+
-					"convert the column to utf8mb4, and start the job with --fresh", row[0], row[1])
+				return nil, flow.CodeBadRecord.Wrap(userFailure("the server converts the code %s to the bytes %s, which are not one "+
+					"character", row[0], row[1]),
+					flow.StartFresh.Remedy().Prefix("convert the column to utf8mb4, and "))
 			}
 			r, _ := utf8.DecodeRune(text)
 			t.add(uint32(code), r)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
@@ -55,7 +56,8 @@ func (s databaseSource) open(ctx context.Context, position []byte, t *replica.Tr
 		err = json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored)
 	}
 	if err != nil {
-		return nil, userFailure("the position in the checkpoint cannot be decoded; %s: %w", resnapshot, err)
+		return nil, flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err),
+			dbrow.Resnapshot)
 	}
 	l := &databaseLog{tracker: t, tables: map[replica.Name]*replicatedTable{}}
 	if l.binlog, err = s.follow(ctx, at.Log, task.Log); err != nil {

@@ -32,11 +32,14 @@ func (s *server) failure(doing string, err error) error {
 		advice += ": "
 	}
 	f.Cause = fmt.Errorf("mysql: %s (%s, database %q): %s%w", doing, s.address, s.database, advice, err)
+	if violatesForeignKey(err) {
+		f.Cause = flow.CodeTargetRejected.Wrap(f.Cause, dbrow.ForeignKeyRemedies...)
+	}
 	return f
 }
 
 func userFailure(format string, args ...any) error {
-	return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("mysql: "+format, args...)}
+	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.During("mysql", fmt.Errorf(format, args...))}
 }
 
 // adviceOn says what to do about an error of the server. The numbers are those of both servers' lists of errors.
@@ -54,8 +57,6 @@ func adviceOn(code uint16) string {
 		return "the table does not exist; create it first, or correct the name"
 	case 1153:
 		return "a row is larger than the server accepts; raise max_allowed_packet"
-	case 1451, 1452:
-		return dbrow.ForeignKeyAdvice
 	case 1290, 1792, 1836:
 		return "the server is read-only: it is a replica, or read_only is on"
 	case 3105, 1906:

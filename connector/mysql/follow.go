@@ -91,7 +91,7 @@ func (a *about) goesOn(from place) error {
 }
 
 func gapped(why string) error {
-	cause := fmt.Errorf("%w: %s. To continue, %s", ErrGap, why, resnapshot+dbrow.WithoutSavepoint)
+	cause := flow.CodePositionLost.Wrap(fmt.Errorf("%w: %s", ErrGap, why), dbrow.ResnapshotAfterGap.Prefix("to continue, "))
 	return &flow.Failure{Domain: flow.DomainExternal, Cause: cause}
 }
 

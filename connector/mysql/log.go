@@ -307,8 +307,8 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent, types []b
 	r := &relation{sourceTable: t, key: e.PrimaryKey}
 	names := e.ColumnNameString()
 	if len(names) != int(e.ColumnCount) {
-		return nil, userFailure("the binlog no longer contains the column names of table %v: run SET GLOBAL binlog_row_metadata = FULL, "+
-			"and %s", t.name, resnapshot)
+		return nil, flow.CodeSourceChanged.Wrap(userFailure("the binlog no longer contains the column names of table %v", t.name),
+			dbrow.Resnapshot.Prefix("run SET GLOBAL binlog_row_metadata = FULL, and "))
 	}
 	missing := map[string]dbrow.Field{}
 	for _, f := range t.Fields {
@@ -335,8 +335,8 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent, types []b
 	}
 	for _, f := range missing {
 		if !t.there[strings.ToLower(f.Column)] { // else it was added later than this place in the log
-			return nil, userFailure("column %q of table %v was dropped; %s and restart the job, which resumes from this position",
-				f.Column, t.name, t.Exclusion())
+			return nil, flow.CodeSourceChanged.Wrap(userFailure("column %q of table %v was dropped", f.Column, t.name),
+				flow.Restart.Remedy().Prefix("%s", t.Exclusion()).Suffix(", which resumes from this position"))
 		}
 	}
 	return r, nil

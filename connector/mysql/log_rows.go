@@ -91,8 +91,9 @@ func whole(bits []byte, n int) bool {
 }
 
 func partial(of name, variable, value string) error {
-	return userFailure("a session changed table %v with a different %s than the server's, so the binlog contains partial rows: "+
-		"make all sessions use %s, and %s", of, variable, value, resnapshot)
+	return flow.CodeSourceChanged.Wrap(userFailure("a session changed table %v with a different %s than the server's, so the binlog "+
+		"contains partial rows", of, variable),
+		dbrow.Resnapshot.Prefix("make all sessions use %s, and ", value))
 }
 
 // update adds both halves. An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.

@@ -11,6 +11,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 type rowPointer = unsafe.Pointer
@@ -80,7 +81,8 @@ func (d *decoder) columnsOf(t *sourceTable, e *replication.TableMapEvent, types 
 		case gomysql.MYSQL_TYPE_STRING:
 			collation = c.short(meta, collation, ofLabels[i], enums[i], sets[i])
 		case gomysql.MYSQL_TYPE_TIMESTAMP, gomysql.MYSQL_TYPE_DATETIME, gomysql.MYSQL_TYPE_TIME:
-			return nil, userFailure("it has temporal columns in the storage format of very old servers; run ALTER TABLE … FORCE, and %s", resnapshot)
+			return nil, flow.CodeSourceChanged.Wrap(userFailure("it has temporal columns in the storage format of very old servers"),
+				dbrow.Resnapshot.Prefix("run ALTER TABLE … FORCE, and "))
 		default:
 			return nil, fmt.Errorf("the binlog has a column of the unknown type %d", c.kind)
 		}

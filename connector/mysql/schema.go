@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -126,7 +127,8 @@ func (d *decoder) storeSchema() (err error) {
 func (d *decoder) loadSchema() error {
 	var stored map[string]*ddl.Table
 	if err := json.Unmarshal([]byte(cmp.Or(d.Schema, "{}")), &stored); err != nil {
-		return userFailure("the table definitions in the job's checkpoint cannot be decoded; %s: %w", resnapshot, err)
+		return flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the job's checkpoint cannot be decoded: %w", err),
+			dbrow.Resnapshot)
 	}
 	d.schema.Server = d.about.dialect()
 	for _, t := range d.tables {
@@ -151,7 +153,7 @@ func (d *decoder) completeSchema(ctx context.Context, c *session) (err error) {
 		missing := t.Undefined()
 		if len(missing) > 0 && t.Definition.Engine != "" {
 			d.logger.Warn("mysql: the job reads columns that its snapshot did not include, so unchanged rows lack their values; "+
-				"to read them, "+resnapshot, "table", t.Name.String(), "columns", strings.Join(missing, ","))
+				"to read them, "+dbrow.Resnapshot.String(), "table", t.Name.String(), "columns", strings.Join(missing, ","))
 		}
 		complete = complete && len(missing) == 0
 	}

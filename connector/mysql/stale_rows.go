@@ -39,8 +39,9 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 	}
 	err = a.do(ctx, "CREATE TEMPORARY TABLE "+a.temporary("keys")+" (UNIQUE ("+keys+")) SELECT "+keys+" FROM "+table+" LIMIT 0")
 	if deniesPrivilege(err) {
-		return 0, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf(
-			"%w: looking for them needs a temporary table: %s, and restart the job", resync.ErrUndecided, a.grantTemporary())}
+		return 0, &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeTargetRejected.Wrap(fmt.Errorf("%w: looking for them needs a "+
+			"temporary table", resync.ErrUndecided),
+			flow.Restart.Remedy().Prefix("%s", a.grantTemporary()))}
 	} else if err != nil {
 		return 0, err
 	}

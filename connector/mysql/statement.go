@@ -9,7 +9,9 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -106,9 +108,6 @@ func sessionSettings(b []byte) (mode ddl.Mode, collation uint64) {
 	return mode, 0
 }
 
-// resnapshot is the remedy for changes that the binlog does not record.
-const resnapshot = "restart the job with --fresh to take a new snapshot"
-
 // enforce fails for the first finding that the source's options do not skip, and otherwise logs them.
 func (d *decoder) enforce(s ddl.Statement, findings []ddl.Finding) error {
 	if len(findings) == 0 {
@@ -120,9 +119,10 @@ func (d *decoder) enforce(s ddl.Statement, findings []ddl.Finding) error {
 	text := operator.Excerpt(strings.Join(strings.Fields(s.Text[:min(len(s.Text), 4096)]), " "), 300)
 	for _, f := range findings {
 		i := slices.IndexFunc(d.tables, func(t *sourceTable) bool { return t.name.qualified() == f.Table })
-		if remedy := d.remedy(d.tables[i], f.Effect); remedy != "" {
-			return userFailure("the binlog does not record how a statement changes the rows of table %v: %s. The statement is: %s. To continue, %s",
-				f.Table, f.Reason, text, remedy)
+		if remedies := d.remedies(d.tables[i], f.Effect); remedies != nil {
+			remedies[0] = remedies[0].Prefix("to continue, ")
+			return flow.CodeSourceChanged.Wrap(userFailure("the binlog does not record how a statement changes the rows of table %v: %s. "+
+				"The statement is: %s", f.Table, f.Reason, text), remedies...)
 		}
 	}
 	for _, f := range findings {
@@ -135,26 +135,28 @@ func (d *decoder) enforce(s ddl.Statement, findings []ddl.Finding) error {
 	return nil
 }
 
-// remedy returns what the user can do about an effect on a table, or "" if the job continues.
-func (s *source) remedy(t *sourceTable, effect ddl.Effect) string {
+// remedies returns what the user can do about an effect on a table, or nil if the job continues.
+func (s *source) remedies(t *sourceTable, effect ddl.Effect) []flow.Remedy {
 	switch {
 	case effect == ddl.RowsReplaced && !s.skipTruncate:
-		return resnapshot + "; or set " + t.option(skipTruncateOption) + " to ignore such statements and keep the rows that they remove"
+		return []flow.Remedy{dbrow.Resnapshot.
+			Suffix("; or set %s to ignore such statements and keep the rows that they remove", t.option(skipTruncateOption))}
 	case effect == ddl.ValuesChanged && !s.skipAlter:
-		return resnapshot + "; or, if you know that no value changed, set " + t.option(skipAlterOption) + " to ignore such statements"
+		return []flow.Remedy{dbrow.Resnapshot.
+			Suffix("; or, if you know that no value changed, set %s to ignore such statements", t.option(skipAlterOption))}
 	case effect == ddl.CascadeAdded && !s.skipCascades:
-		return "change the key's action to RESTRICT and " + resnapshot + "; or set " + t.option(skipCascadesOption) +
-			" to accept that its changes are missed"
+		return []flow.Remedy{dbrow.Resnapshot.Prefix("change the key's action to RESTRICT and ").
+			Suffix("; or set %s to accept that its changes are missed", t.option(skipCascadesOption))}
 	case effect == ddl.ColumnDropped && t.SQL(): // SQL cannot keep the state of a changelog source whose columns change.
-		return t.Exclusion() + " and the query, unless it exists again, and " + resnapshot
+		return []flow.Remedy{dbrow.Resnapshot.Prefix("%s and the query, unless it exists again, and ", t.Exclusion())}
 	case effect == ddl.ColumnDropped:
-		return t.Exclusion() + " and restart the job; or, if the column exists again, " + resnapshot
+		return []flow.Remedy{{Before: t.Exclusion(), Action: flow.Restart}, dbrow.Resnapshot.Prefix("or, if the column exists again, ")}
 	case effect == ddl.ColumnRenamed:
-		return "make the job read the columns by their current names, and " + resnapshot
+		return []flow.Remedy{dbrow.Resnapshot.Prefix("make the job read the columns by their current names, and ")}
 	case effect == ddl.StatementFormat:
-		return "make all sessions use binlog_format = ROW, and " + resnapshot
+		return []flow.Remedy{dbrow.Resnapshot.Prefix("make all sessions use binlog_format = ROW, and ")}
 	}
-	return ""
+	return nil
 }
 
 // checkIndirectWrite handles DML in statement format that names no captured table as its target. A view, a trigger or a

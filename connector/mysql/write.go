@@ -140,19 +140,20 @@ func (t *transaction) rejecting(records reflect.Value, refuse func(int, error) e
 	return func(i int, err error) error {
 		record := records.Index(i)
 		change := "the row "
-		remedy := "change the table so that it accepts the row, and restart the job"
+		remedies := []flow.Remedy{{Before: "change the table so that it accepts the row", Action: flow.Restart}}
 		if t.isDeletion(record) {
 			change = "the deletion of the key "
 		}
 		if violatesForeignKey(err) {
-			remedy = dbrow.ForeignKeyAdvice
+			remedies = dbrow.ForeignKeyRemedies
 		}
 		values, invalid := t.literals(record, t.isDeletion(record))
 		if invalid != nil {
 			change = "a row"
 		}
-		return userFailure("table %v rejects %s%s: %w; %s (commit markers are in the column mark of table %v)",
-			t.shape.table, change, operator.Excerpt(string(values), 120), err, remedy, t.shape.epochs)
+		err = userFailure("table %v rejects %s%s: %w", t.shape.table, change, operator.Excerpt(string(values), 120), err)
+		markers := fmt.Sprintf(" (commit markers are in the column mark of table %v)", t.shape.epochs)
+		return flow.Explain(flow.CodeTargetRejected.Wrap(err, remedies...)).WithContext("", markers).Wrap(err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 // xaBufferBytes bounds the memory for the row events of undecided XA transactions. Tests lower it.
@@ -113,8 +114,9 @@ func (d *decoder) prepareXA(onePhase bool) error {
 		d.xa.committing = t
 		return nil
 	case len(d.Prepared) >= maxPreparedXA:
-		return userFailure("more than %d XA transactions that changed the captured tables are prepared at the same time; "+
-			"commit or roll back those that XA RECOVER lists, and %s", maxPreparedXA, resnapshot)
+		return flow.CodeSourceChanged.Wrap(userFailure("more than %d XA transactions that changed the captured tables are prepared at "+
+			"the same time", maxPreparedXA),
+			dbrow.Resnapshot.Prefix("commit or roll back those that XA RECOVER lists, and "))
 	default:
 		d.Prepared = append(slices.Clip(d.Prepared), t.preparedXA)
 		if d.xa.buffered == nil {

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 // tableBaseline is the state of a table with which the job's rows are known to agree. Logical replication reports no
@@ -154,10 +157,11 @@ func (b *tableBaseline) needsProbe(now *tableState, p *partitionState, altered s
 func (b *tableBaseline) advance(now *tableState, fields []string, p *policy) error {
 	switch {
 	case now.Named != 0 && now.Named != b.OID:
-		return userFailure("table %s was replaced by another table of the same name, whose rows the job has not read: %s",
-			b.Configured, resnapshot)
+		return flow.CodeSourceChanged.Wrap(userFailure("table %s was replaced by another table of the same name, whose rows the job has "+
+			"not read", b.Configured),
+			dbrow.Resnapshot)
 	case now.OID == 0:
-		return userFailure("table %s was dropped: create it again, and %s", b.Name, resnapshot)
+		return flow.CodeSourceChanged.Wrap(userFailure("table %s was dropped", b.Name), dbrow.Resnapshot.Prefix("create it again, and "))
 	case now.Named == 0 && now.Name != b.Name:
 		p.warn(fmt.Sprintf("table %s was renamed to %s; the job continues to read it", b.Name, now.Name))
 	}
@@ -240,9 +244,9 @@ func (b *tableBaseline) advanceColumns(now *tableState, fields []string, p *poli
 func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 	byName := slices.IndexFunc(now.Columns, func(n columnState) bool { return n.Name == c.Name })
 	byNum := slices.IndexFunc(now.Columns, func(n columnState) bool { return n.Num == c.Num })
-	then := "the program and restart the job, which resumes from its position"
+	then := flow.Remedy{Before: "the program", Action: flow.Restart, After: ", which resumes from its position"}
 	if p.sql { // SQL cannot keep the state of a changelog source whose columns change.
-		then = "the SQL, and " + resnapshot
+		then = dbrow.Resnapshot.Prefix("the SQL, and ")
 	}
 	switch {
 	case byName >= 0 && byName == byNum:
@@ -251,9 +255,10 @@ func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 		return p.diverged(alteration, "column %q of table %s was replaced by another column of the same name, whose values are not in the WAL",
 			c.Name, now.Name)
 	case byNum >= 0:
-		return userFailure("column %q of table %s was renamed to %q: rename it in %s", c.Name, now.Name, now.Columns[byNum].Name, then)
+		return flow.CodeSourceChanged.Wrap(userFailure("column %q of table %s was renamed to %q", c.Name, now.Name, now.Columns[byNum].Name),
+			then.Prefix("rename it in "))
 	}
-	return userFailure("column %q of table %s was dropped: remove it from %s", c.Name, now.Name, then)
+	return flow.CodeSourceChanged.Wrap(userFailure("column %q of table %s was dropped", c.Name, now.Name), then.Prefix("remove it from "))
 }
 
 // advanceUse records whether the job reads the column from now on.

@@ -61,7 +61,7 @@ func (*committer) CommitTogether(ctx context.Context, members []commitgroup.Memb
 	})
 	if err != nil {
 		all := members[commitgroup.IndexOf(err, 0)].Committables
-		return fmt.Errorf("postgres: committing checkpoint %d: %w", all[len(all)-1].Epoch, err)
+		return fmt.Errorf("postgres: %w", flow.During(fmt.Sprintf("committing checkpoint %d", all[len(all)-1].Epoch), err))
 	}
 	for _, shares := range transactions {
 		tables := dbrow.Targets(g.table(shares[0].Member), len(shares))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/flow"
 )
 
 // databaseCatalog keeps the tables of a replication in step with the system catalogs. Like the watcher of single tables, it
@@ -32,7 +33,8 @@ func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCata
 	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}}
 	var stored []*replicatedTable
 	if err := json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored); err != nil {
-		return nil, userFailure("the table definitions in the checkpoint cannot be decoded: %s: %w", resnapshot, err)
+		return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
+			dbrow.Resnapshot)
 	}
 	for _, table := range stored {
 		w.database.tables[table.Baseline.OID] = table
@@ -221,8 +223,8 @@ func (c *databaseCatalog) refresh(ctx context.Context) error {
 		if c.starting {
 			return userFailure("publication %q does not exist: create it, or omit %s", s.publication, s.optionName("postgres.Publication", "publication"))
 		}
-		return userFailure("publication %q was dropped, so changes are missing: run SELECT pg_drop_replication_slot('%s'), and %s",
-			s.publication, s.slot, resnapshot)
+		return flow.CodePositionLost.Wrap(userFailure("publication %q was dropped, so changes are missing", s.publication),
+			dbrow.Resnapshot.Prefix("run SELECT pg_drop_replication_slot('%s'), and ", s.slot))
 	}
 	if err := c.forgetReplaced(now); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
@@ -56,7 +57,8 @@ type loggedRelation struct {
 func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.Tracker, task *operator.ReaderContext) (_ replica.Log, err error) {
 	l := &databaseLog{relations: map[uint32]*loggedRelation{}}
 	if err := unpack.Unmarshal(position, &l.at); err != nil {
-		return nil, userFailure("the position in the checkpoint cannot be decoded: %s: %w", resnapshot, err)
+		return nil, flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err),
+			dbrow.Resnapshot)
 	}
 	if l.catalog, err = s.newDatabaseCatalog(l.at, t); err != nil {
 		return nil, err

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-)
 
-// resnapshot is the remedy for rows that the job can no longer reconcile with the table. The flag exists both in weir
-// sql and in programs.
-const resnapshot = "restart the job with --fresh to take a new snapshot"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+)
 
 // operation is a class of operations that can change rows without logical replication reporting it.
 type operation uint8
@@ -54,7 +53,8 @@ func (p *policy) diverged(o operation, format string, args ...any) error {
 	if o == alteration && p.sql { // Inferred columns change with the table, which is an edit of the job.
 		condition += " and CREATE TABLE declares the columns with their previous types"
 	}
-	return userFailure("%s: %s, or set %s to continue with the rows that the job has%s", cause, resnapshot, option, condition)
+	return flow.CodeSourceChanged.Wrap(userFailure("%s", cause),
+		dbrow.Resnapshot.Suffix(", or set %s to continue with the rows that the job has%s", option, condition))
 }
 
 // checkStorage returns an error if the WAL cannot contain the changes of all rows that a query of the table returns.
@@ -69,8 +69,9 @@ func (t *tableState) checkStorage() error {
 			return userFailure("%s is a foreign table, whose changes are not in the WAL: run ALTER TABLE %s DETACH PARTITION %s",
 				t.describe(p.OID, p.Name), t.Name, p.Name)
 		case p.Unlogged:
-			return userFailure("%s is unlogged, so its changes are not in the WAL: run ALTER TABLE %s SET LOGGED, and %s",
-				t.describe(p.OID, p.Name), p.Name, resnapshot)
+			return flow.CodeSourceChanged.Wrap(userFailure("%s is unlogged, so its changes are not in the WAL", t.describe(p.OID,
+				p.Name)),
+				dbrow.Resnapshot.Prefix("run ALTER TABLE %s SET LOGGED, and ", p.Name))
 		}
 	}
 	return nil

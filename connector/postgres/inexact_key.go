@@ -59,8 +59,9 @@ func (u *upsert) checkKeyLengths(ctx context.Context) error {
 		err := u.tx.QueryRow(ctx, fmt.Sprintf("SELECT %s FROM %s AS rows WHERE char_length(%[1]s) > %[3]d LIMIT 1",
 			quoted(pgx.Identifier{column}), u.changed(), limit)).Scan(&key)
 		if err == nil {
-			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %s rejects the key %q: %w; widen the column, and restart the job",
-				quoted(u.table), operator.Excerpt(key, 60), dbrow.LongKeyError(column, utf8.RuneCountInString(key), limit))}
+			return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeTargetRejected.Wrap(fmt.Errorf("table %s rejects the key %q: %w",
+				quoted(u.table), operator.Excerpt(key, 60), dbrow.LongKeyError(column, utf8.RuneCountInString(key), limit)),
+				flow.Restart.Remedy().Prefix("widen the column"))}
 		} else if !errors.Is(err, pgx.ErrNoRows) {
 			return fmt.Errorf("checking the length of the keys: %w", err)
 		}

@@ -235,9 +235,10 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 	d.old, d.new = d.old[:0], d.new[:0]
 	form := b[0]
 	if r.whole && what != 'I' && form != 'O' {
-		return userFailure("an update or a deletion of table %s was logged without the whole old row, which SQL needs to retract it: "+
-			"run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %s; if the table is partitioned, first alter each partition in the same way",
-			r.baseline.Name, resnapshot)
+		return flow.CodeSourceChanged.Wrap(
+			userFailure("an update or a deletion of table %s was logged without the whole old row, which SQL needs to retract it", r.baseline.Name),
+			dbrow.Resnapshot.Prefix("run ALTER TABLE %s REPLICA IDENTITY FULL, and ", r.baseline.Name).
+				Suffix("; if the table is partitioned, first alter each partition in the same way"))
 	}
 	if what != 'I' && form != 'N' { // how the row was: whole ('O'), or its key ('K')
 		if d.old, b, err = tuple(d.old, b[1:]); err != nil {

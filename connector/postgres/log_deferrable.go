@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 // A deferrable primary key may be duplicated within a transaction: UPDATE t SET id = id + 1 moves row 1 to key 2 before
@@ -90,8 +91,9 @@ func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool, to
 	if what != 'I' && !d.held.drop(r.identity(d.old, false)) {
 		key := r.identity(d.old, true)
 		if _, released := d.held.released[xxh3.Hash(key)]; released || len(d.held.released) >= maxReleasedKeys {
-			return userFailure("table %s has a deferrable primary key, and a transaction has moved more of its rows than the source "+
-				"can reorder in memory; %s", quoted(r.name), resnapshot)
+			return flow.CodeSourceChanged.Wrap(userFailure("table %s has a deferrable primary key, and a transaction has moved more of "+
+				"its rows than the source can reorder in memory", quoted(r.name)),
+				dbrow.Resnapshot)
 		}
 		if what == 'U' && bytes.Equal(key, r.identity(d.new, true)) {
 			d.emitChange(r, 'U', d.old, d.new, to)

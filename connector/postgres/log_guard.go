@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"github.com/jackc/pglogrepl"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 // guard compares the replication stream with the baselines. It finds the operations that the system catalogs no longer
@@ -99,8 +102,9 @@ func (g *guard) admit(r *relation) error {
 	r.admitted = true
 	if r.baseline == nil {
 		if from.baseline != nil {
-			return userFailure("the publication has sent changes of table %s as changes of its parent %s: remove the parent from the "+
-				"publication, and %s", from.baseline.Name, r.title, resnapshot)
+			return flow.CodeSourceChanged.Wrap(userFailure("the publication has sent changes of table %s as changes of its parent %s",
+				from.baseline.Name, r.title),
+				dbrow.Resnapshot.Prefix("remove the parent from the publication, and "))
 		}
 		return nil
 	}
@@ -187,7 +191,8 @@ func (g *guard) inspect(r *relation, what byte, old, updated []value) error {
 		}
 		const cause = "an update or a deletion was logged without the old value of column %q, which was not in the replica identity of %s"
 		if r.whole || !g.skipAlter {
-			return userFailure(cause+": run ALTER TABLE %[2]s REPLICA IDENTITY FULL, and %s", n.lacks[0], n.relation, resnapshot)
+			return flow.CodeSourceChanged.Wrap(userFailure(cause, n.lacks[0], n.relation),
+				dbrow.Resnapshot.Prefix("run ALTER TABLE %s REPLICA IDENTITY FULL, and ", n.relation))
 		}
 		for _, name := range n.lacks {
 			r.baseline.logged(name, nil).Identity = false

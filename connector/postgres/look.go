@@ -131,7 +131,7 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 }
 
 func userFailure(format string, args ...any) error {
-	return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("postgres: "+format, args...)}
+	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.During("postgres", fmt.Errorf(format, args...))}
 }
 
 // checkServer refuses a server that keeps no log that can be read.
@@ -146,6 +146,11 @@ func checkServer(version int, level string) error {
 	return nil
 }
 
+// lacksPublication reports whether the object that does not exist is a publication. PostgreSQL has one code for all kinds of object.
+func lacksPublication(pg *pgconn.PgError) bool {
+	return pg.Code == "42704" && strings.Contains(pg.Message, "publication")
+}
+
 // sourceAdvice says what to do about an error of the server that a source gets.
 func sourceAdvice(pg *pgconn.PgError) string {
 	switch pg.Code {
@@ -158,8 +163,8 @@ func sourceAdvice(pg *pgconn.PgError) string {
 	case "55006":
 		return "the replication slot is in use; stop its other consumer (see active_pid in pg_replication_slots), because each job needs its own slot"
 	case "42704":
-		if strings.Contains(pg.Message, "publication") {
-			return "the publication was dropped, so changes are missing: drop the job's slot with pg_drop_replication_slot, and " + resnapshot
+		if lacksPublication(pg) {
+			return "the publication was dropped, so changes are missing"
 		}
 	case "42P01":
 		return "the table does not exist; create it first, or correct the name"

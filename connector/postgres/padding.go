@@ -45,7 +45,7 @@ func (s *source) keepPaddingOf(from place, log *slog.Logger) {
 			if c.padded() && slices.Contains(dbrow.Columns(t.Fields), c.Name) {
 				log.Warn(fmt.Sprintf("postgres: the job continues to read column %q of table %s, a %s, as in its snapshot: %s; "+
 					"set '%s' = '%s' on all of the job's PostgreSQL tables to accept that, or %s",
-					c.Name, quoted(t.name), c.SQL, how, paddingOption, value, resnapshot))
+					c.Name, quoted(t.name), c.SQL, how, paddingOption, value, dbrow.Resnapshot))
 			}
 		}
 	}

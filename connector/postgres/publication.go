@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
 )
 
 // checkPublication returns an error unless the source's publication sends all changes that the job reads.
@@ -23,7 +24,7 @@ func (s *source) checkPublication(tables []*tableState) error {
 		replace := fmt.Sprintf("ALTER PUBLICATION %s DROP TABLE %s; %s", name, t.Name, add)
 		switch {
 		case t.Publication == "":
-			return userFailure("publication %s was dropped: %s", name, resnapshot)
+			return flow.CodeSourceChanged.Wrap(userFailure("publication %s was dropped", name), dbrow.Resnapshot)
 		case !p.DML || !p.Truncate && !s.skipTruncate:
 			return userFailure("publication %s omits some changes: "+
 				"run ALTER PUBLICATION %[1]s SET (publish = 'insert, update, delete, truncate'), or %s", name, other)

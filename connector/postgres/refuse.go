@@ -12,8 +12,11 @@ import (
 // refuse hands over a record that the table does not take. What becomes of it is the user's choice: it returns an error where the job is to
 // fail.
 func (w *writer[T]) refuse(r *refused, raw []byte, t flow.Time) error {
-	where := fmt.Sprintf("record %d of this subtask: the field for column %q of table %s", r.record, w.fields[r.column].Column, quoted(w.table))
-	err := error(&flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("postgres: %s: %w", where, r.err)})
+	record := fmt.Sprintf("record %d of this subtask", r.record)
+	field := fmt.Sprintf("the field for column %q of table %s", w.fields[r.column].Column, quoted(w.table))
+	where := record + ": " + field
+	cause := flow.During(record, fmt.Errorf("%s: %w", field, r.err))
+	err := error(&flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("postgres: %w", cause)})
 	if w.task.Bad == nil {
 		return err
 	}

@@ -94,7 +94,8 @@ func (s *slot) goesOn(name string, at place) error {
 
 // gap returns the error of a job that needs a new snapshot.
 func gap(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s; %s", ErrGap, why, resnapshot+dbrow.WithoutSavepoint)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: flow.CodePositionLost.Wrap(fmt.Errorf("%w: %s", ErrGap, why),
+		dbrow.ResnapshotAfterGap)}
 }
 
 // muchLog is how much log a slot may hold back before people are told.

@@ -62,7 +62,8 @@ func (s *source) newWatcher(at place, log *slog.Logger) (*watcher, error) {
 	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked}
 	if at.Tables != "" {
 		if err := json.Unmarshal([]byte(at.Tables), &w.baselines); err != nil {
-			return nil, userFailure("the table definitions in the checkpoint cannot be decoded: %s: %w", resnapshot, err)
+			return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
+				dbrow.Resnapshot)
 		}
 	}
 	return w, nil
@@ -233,8 +234,8 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 			return temporarySlotLost()
 		}
 		if now.Publication == "" {
-			return userFailure("publication %s was dropped, so changes are missing: run SELECT pg_drop_replication_slot('%s'), and %s",
-				publication, s.slot, resnapshot)
+			return flow.CodePositionLost.Wrap(userFailure("publication %s was dropped, so changes are missing", publication),
+				dbrow.Resnapshot.Prefix("run SELECT pg_drop_replication_slot('%s'), and ", s.slot))
 		}
 		fields := dbrow.Columns(t.Fields)
 		for j, c := range now.Columns {

@@ -17,7 +17,8 @@ func Driver() connector.Driver {
 			return nil, err
 		}
 		if len(d.Schema.Key) == 0 {
-			return nil, &connector.OptionError{Option: "connector", Reason: "is redis, which stores rows by key: add PRIMARY KEY (column) NOT ENFORCED to the column list"}
+			return nil, flow.CodeKeyRequired.Wrap(&connector.OptionError{Option: "connector", Reason: "is redis, which stores rows by key"},
+				flow.AddPrimaryKey.Remedy())
 		}
 		ttl, err := d.Duration("ttl")
 		prefix := cmp.Or(d.Option("key-prefix"), d.Name+":")

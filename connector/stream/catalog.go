@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -138,7 +139,9 @@ func (v driver) archive(ctx context.Context, d *connector.Definition) (*connecto
 func (s *sourceConfig) archiveEnds(info streams.Info) (map[int32]int64, error) {
 	ends, err := connector.OffsetsOf(s.after)
 	if err != nil || info.ID != s.afterID {
-		return nil, permanent("stream %q does not continue its Iceberg table, because one of them has been replaced; %s", s.name, freshRemedy)
+		return nil, flow.CodePositionLost.Wrap(permanent("stream %q does not continue its Iceberg table, because one of them has been "+
+			"replaced", s.name),
+			freshRemedy)
 	}
 	for _, r := range info.Ranges {
 		if end, ok := ends[r.Partition]; ok && (end < r.Start || end > r.End) {

@@ -107,8 +107,9 @@ func (c *committer) readMarker(ctx context.Context, server *client.Client, strea
 	}
 	w.ID = info.ID
 	if err == nil && c.isOwn(w) && w.Expected.Checkpoint < c.state.Committed && (!c.Claimed || w.Expected.Run == c.Run) {
-		return w, permanent("stream %q has the job's output only up to checkpoint %d, but the job has committed checkpoint %d, "+
-			"as after a restore of the streams from a backup; %s", stream, w.Expected.Checkpoint, c.state.Committed, freshRemedy)
+		return w, flow.CodeTargetDiverged.Wrap(permanent("stream %q has the job's output only up to checkpoint %d, but the job has "+
+			"committed checkpoint %d, as after a restore of the streams from a backup", stream, w.Expected.Checkpoint, c.state.Committed),
+			freshRemedy)
 	}
 	return w, err
 }
@@ -241,7 +242,9 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 	case errors.Is(err, claim.ErrReplaced):
 		return w, permanent("stream %q: %w; give each job its own name", w.Stream, err)
 	case err != nil:
-		return w, permanent("stream %q: %w, so it is unknown whether checkpoint %d was written; %s", w.Stream, err, checkpoint, freshRemedy)
+		return w, flow.CodeTargetDiverged.Wrap(permanent("stream %q: %w, so it is unknown whether checkpoint %d was written", w.Stream,
+			err, checkpoint),
+			freshRemedy)
 	case !written:
 		w.Next.Attempt, w.Next.Checkpoint, w.Next.Run = uint64(at.Attempt), uint64(at.Epoch), c.Next(origin, now, at).Run
 		for _, p := range output {

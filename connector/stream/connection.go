@@ -219,16 +219,19 @@ func permanent(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf(format, args...)}
 }
 
-const freshRemedy = "to continue with what the stream has now, start the job with empty state (--fresh), which may repeat earlier output"
+var freshRemedy = flow.Remedy{Before: "to continue with what the stream has now, ", Action: flow.StartFresh,
+	After: ", which may repeat earlier output"}
 
 // describe returns a stream, which must have an ID unless that is empty.
 func describe(ctx context.Context, c *client.Client, name, id string) (streams.Info, error) {
 	info, err := c.Stream(ctx, name)
 	if id != "" && hasCode(err, api.CodeNotFound) {
-		return info, permanent("%s, but the job has used stream %q before; %s", withoutHint(err), name, freshRemedy)
+		return info, flow.CodePositionLost.Wrap(permanent("%s, but the job has used stream %q before", withoutHint(err), name),
+			freshRemedy)
 	}
 	if id != "" && err == nil && info.ID != id {
-		return info, permanent("stream %q has been deleted and created again, or is in another cluster; %s", name, freshRemedy)
+		return info, flow.CodePositionLost.Wrap(permanent("stream %q has been deleted and created again, or is in another cluster", name),
+			freshRemedy)
 	}
 	return info, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -136,7 +137,7 @@ func (f *fetcher) fetch(ctx context.Context, interrupt context.CancelFunc) error
 	return f.retry(ctx, f.task.Log, requestTimeout, func(ctx context.Context, c *client.Client) error {
 		frames, err := c.ReadBatches(ctx, splits[0].Stream, request)
 		if hasCode(err, api.CodeConflict, api.CodeNotFound) {
-			return permanent("cannot continue reading: %s; %s", withoutHint(err), freshRemedy)
+			return flow.CodePositionLost.Wrap(permanent("cannot continue reading: %s", withoutHint(err)), freshRemedy)
 		}
 		var batches map[int][]batch.Batch
 		if err == nil {

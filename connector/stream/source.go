@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
@@ -276,8 +277,9 @@ func (e *enumerator) Restore(data []byte) error {
 	case e.state.Stream != e.config.name: // the engine has required consent to drop the positions
 		e.state = enumeratorState{}
 	case e.state.End != e.config.end():
-		return permanent("the end of the source of stream %q has changed from %s to %s; change it back, or start the job with empty state (--fresh)",
-			e.config.name, e.state.End, e.config.end())
+		return flow.CodeStateUnusable.Wrap(permanent("the end of the source of stream %q has changed from %s to %s", e.config.name,
+			e.state.End, e.config.end()),
+			flow.StartFresh.Remedy().Prefix("change it back, or "))
 	}
 	return nil
 }

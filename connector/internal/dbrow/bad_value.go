@@ -2,6 +2,7 @@ package dbrow
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,7 +74,8 @@ func (s *converter) handle(c *table.Chunk, i int, bad *badValue) (skip bool, err
 			s.task.Metrics.Bad.Add(1)
 		}
 		if policy == FailOnBadValues || policy == NullBadValues && !s.nullable(v.column) {
-			return false, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("%s. %s", s.describe(c, i, v, bad), s.remedy(v.column))}
+			return false, &flow.Failure{Domain: flow.DomainUser,
+				Cause: flow.CodeBadRecord.Wrap(errors.New(s.describe(c, i, v, bad)), s.remedies(v.column)...)}
 		}
 		if !s.warned[v.column] {
 			s.warned[v.column] = true
@@ -149,29 +151,29 @@ func (s *Shape) literal(c *table.Chunk, i, j int, bad *badValue) string {
 	return quote(c.Columns[j].Text(s.Columns[j].Type, i))
 }
 
-// remedy lists the edits of the table's definition after which a column's bad value can be read.
-func (s *Shape) remedy(column int) string {
-	text := "To continue, add '" + badValuesOption + "' = 'skip' to the table's options to leave such rows out"
+// remedies lists the edits of the table's definition after which a column's bad value can be read.
+func (s *Shape) remedies(column int) []flow.Remedy {
+	skip := flow.Remedy{Before: "to continue, add '" + badValuesOption + "' = 'skip' to the table's options to leave such rows out"}
 	if s.nullable(column) {
-		text += ", or '" + badValuesOption + "' = 'null' to read such values as NULL"
+		skip.Before += ", or '" + badValuesOption + "' = 'null' to read such values as NULL"
 	} else if s.provider.BadValues == NullBadValues {
-		text = "The column is NOT NULL or part of the primary key, so the value cannot be read as NULL. " +
+		skip.Before = "the column is NOT NULL or part of the primary key, so the value cannot be read as NULL. " +
 			"To leave such rows out, set '" + badValuesOption + "' = 'skip'"
 		if s.provider.Capture != nil {
-			text += " and start the job with --fresh"
+			skip = flow.StartFresh.Remedy().Prefix("%s and ", skip.Before)
 		}
 	}
 	if s.Columns[column].Type.Kind == table.Text {
-		return text
+		return []flow.Remedy{skip}
 	}
-	text += ". To keep such values, declare the column as text"
+	keep := flow.Remedy{Before: "to keep such values, declare the column as text"}
 	if kind := s.Columns[column].Type.Kind; kind == table.Int16 || kind == table.Int32 {
-		text += " or as a wider integer type"
+		keep.Before += " or as a wider integer type"
 	}
 	if s.provider.Capture != nil {
-		text += ", after which a job with state needs --fresh"
+		keep = flow.StartFresh.Remedy().Prefix("%s and, if the job has state, ", keep.Before)
 	}
-	return text
+	return []flow.Remedy{skip, keep}
 }
 
 // without returns a chunk without the given rows, which are in ascending order.

@@ -117,9 +117,9 @@ func (t *tableReader) upserts(c *table.Chunk, skipped []int) (dropped []int, _ e
 	for row := range c.Rows {
 		switch keyless := slices.ContainsFunc(t.key, func(k int) bool { return c.Columns[k].Null(row) }); {
 		case keyless && !slices.Contains(skipped, row):
-			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("table %s: a change has NULL or a bad value in the "+
-				"primary key %q; declare the key that the database table has, with types that hold its values, and start the job with --fresh",
-				t.provider.Name, t.provider.Of.Key)}
+			return nil, &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeBadRecord.Wrap(fmt.Errorf("table %s: a change has NULL "+
+				"or a bad value in the primary key %q", t.provider.Name, t.provider.Of.Key),
+				flow.StartFresh.Remedy().Prefix("declare the key that the database table has, with types that hold its values, and "))}
 		case keyless, t.change(row).Kind == flow.UpdatedFrom && row+1 < c.Rows && t.sameKey(c, row, row+1):
 			dropped = append(dropped, row)
 		}

@@ -48,10 +48,10 @@ func (t *tableReader) completeUnchanged(c *table.Chunk) error {
 			continue
 		}
 		if !t.provider.Capture.Reselect {
-			return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("table %s: the WAL omits the large value of column %q from an "+
-				"update that has not changed it. To continue, add '%s' = 'reselect' to the table's options, which queries the current "+
-				"value; or run ALTER TABLE … REPLICA IDENTITY FULL, and start the job with --fresh",
-				t.provider.Name, t.Columns[unchanged.column].Name, unchangedOption)}
+			return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeSourceChanged.Wrap(fmt.Errorf("table %s: the WAL omits the "+
+				"large value of column %q from an update that has not changed it", t.provider.Name, t.Columns[unchanged.column].Name),
+				flow.StartFresh.Remedy().Prefix("to continue, add '%s' = 'reselect' to the table's options, which queries the current "+
+					"value; or run ALTER TABLE … REPLICA IDENTITY FULL, and ", unchangedOption))}
 		}
 		if incomplete == nil {
 			incomplete = map[string][]int{}

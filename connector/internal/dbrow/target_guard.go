@@ -147,11 +147,12 @@ func (g *TargetGuard) checkRows(ctx context.Context, db resync.Database) (int64,
 // mismatch returns the error that stops the job, or logs a warning. cause completes a sentence about the table.
 func (g *TargetGuard) mismatch(cause string) error {
 	t := g.tracker.Target
-	text := fmt.Sprintf("table %s %s. To write the whole result again, restart the job with --fresh", t.Table, cause)
+	text := fmt.Sprintf("table %s %s", t.Table, cause)
+	rewrite := flow.StartFresh.Remedy().Prefix("to write the whole result again, ")
 	if !g.job.Snapshot || t.Policy == resync.Keep {
 		if text != g.warned {
 			g.warned = text
-			g.job.Log.Warn(t.Package + ": " + text + ", provided that its sources still have all input")
+			g.job.Log.Warn(fmt.Sprintf("%s: %s; %s, provided that its sources still have all input", t.Package, text, rewrite))
 		}
 		return nil
 	}
@@ -159,7 +160,8 @@ func (g *TargetGuard) mismatch(cause string) error {
 	if t.SQL {
 		keep = "the table option '" + resync.Option + "' = 'keep'"
 	}
-	return &flow.Failure{Domain: flow.DomainUser, Cause: mismatchError(text + "; to continue with the table as it is, set " + keep)}
+	return &flow.Failure{Domain: flow.DomainUser,
+		Cause: flow.CodeTargetDiverged.Wrap(mismatchError(text), rewrite.Suffix("; to continue with the table as it is, set %s", keep))}
 }
 
 // Targets names the n tables of a transaction in a message.

@@ -124,8 +124,9 @@ func (s *stagedTable) definitions() (versions []*Table, _ error) {
 	return versions, nil
 }
 
-var errCorrupt error = rejection{&flow.Failure{Domain: flow.DomainExternal, Cause: errors.New(
-	"the staged rows are corrupt; check the checkpoint storage, and restart the job with --fresh")}}
+var errCorrupt error = rejection{&flow.Failure{Domain: flow.DomainExternal, Cause: flow.CodeStateUnusable.Wrap(errors.New(
+	"the staged rows are corrupt"),
+	flow.StartFresh.Remedy().Prefix("check the checkpoint storage, and "))}}
 
 // load reads each segment once. It keeps the runs of the last in memory, and spills the others.
 func (s *changeSet) load(ctx context.Context, staging operator.Staging, parts []*prepared) error {

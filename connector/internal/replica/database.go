@@ -143,11 +143,13 @@ func (c *databaseCommitter) Recover(ctx context.Context, restored flow.Epoch) er
 			return err
 		case c.context.Anew || restored == 0:
 		case now.Epoch < c.state.Epoch:
-			return failure("the target has the job's checkpoints up to %d, but the job has written checkpoint %d, as after a restore of "+
-				"the target from a backup: restart the job with --fresh to load all tables again", now.Epoch, c.state.Epoch)
+			return flow.CodeTargetDiverged.Wrap(failure("the target has the job's checkpoints up to %d, but the job has written "+
+				"checkpoint %d, as after a restore of the target from a backup", now.Epoch, c.state.Epoch),
+				flow.StartFresh.Remedy().Suffix(" to load all tables again"))
 		case now.Epoch > restored:
-			return failure("the target has checkpoint %d of the job, which resumes from the earlier checkpoint %d: "+
-				"restart the job with --fresh to load all tables again", now.Epoch, restored)
+			return flow.CodeTargetDiverged.Wrap(failure("the target has checkpoint %d of the job, which resumes from the earlier "+
+				"checkpoint %d", now.Epoch, restored),
+				flow.StartFresh.Remedy().Suffix(" to load all tables again"))
 		}
 		return c.db.SetMarker(ctx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
 	})
@@ -235,11 +237,13 @@ func (c *databaseCommitter) lock(ctx context.Context, o claim.Origin, at claim.M
 	case errors.Is(err, claim.ErrReplaced) && exists:
 		err = failure("%w: only one instance of a job may run at a time, so give the other instance a different name", err)
 	case err != nil:
-		err = failure("%w from table weir_epochs of the target: restart the job with --fresh and %s to load all tables again", claim.ErrUnknown,
-			c.job.option("WITH ('stale-rows' = 'delete')", "DeleteStaleRows"))
+		err = flow.CodeTargetDiverged.Wrap(failure("%w from table weir_epochs of the target", claim.ErrUnknown),
+			flow.StartFresh.Remedy().Suffix(" and %s to load all tables again", c.job.option("WITH ('stale-rows' = 'delete')",
+				"DeleteStaleRows")))
 	case !written && o == c.Own && now.Epoch < c.state.Epoch:
-		err = failure("the target has lost checkpoint %d of the job, as after a failover to a standby that lagged: "+
-			"restart the job with --fresh to load all tables again", c.state.Epoch)
+		err = flow.CodeTargetDiverged.Wrap(failure("the target has lost checkpoint %d of the job, as after a failover to a standby that "+
+			"lagged", c.state.Epoch),
+			flow.StartFresh.Remedy().Suffix(" to load all tables again"))
 	}
 	return now, written, err
 }

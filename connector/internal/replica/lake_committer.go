@@ -208,8 +208,9 @@ func (p *lakePlan) open(ctx context.Context) error {
 	case existing.Marker >= p.epoch && (!p.recovered || opened):
 		return nil
 	case existing.Marker > p.restored && p.recovered && !opened:
-		return reject("table %s of the target has checkpoint %d of the job, which resumes from the earlier checkpoint %d: "+
-			"restart the job with --fresh to load all tables again", t.Target, existing.Marker, p.restored)
+		return flow.CodeTargetDiverged.Wrap(reject("table %s of the target has checkpoint %d of the job, which resumes from the earlier "+
+			"checkpoint %d", t.Target, existing.Marker, p.restored),
+			flow.StartFresh.Remedy().Suffix(" to load all tables again"))
 	default:
 		steps = p.target.steps(p.before, t)
 	}

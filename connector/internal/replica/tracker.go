@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // Tracker knows the tables of a job, and converts what a [Log] reads into records.
@@ -48,7 +50,8 @@ type trackerState struct {
 func NewTracker(j *Job, state string, log *slog.Logger) (*Tracker, error) {
 	t := &Tracker{Job: j, log: orDiscard(log), tables: map[Name]*Captured{}, blocked: map[Name]string{}}
 	if err := json.Unmarshal([]byte(cmp.Or(state, "{}")), &t.state); err != nil {
-		return nil, failure("the table definitions in the checkpoint cannot be decoded; restart the job with --fresh: %w", err)
+		return nil, flow.CodeStateUnusable.Wrap(failure("the table definitions in the checkpoint cannot be decoded: %w", err),
+			flow.StartFresh.Remedy())
 	}
 	for _, c := range t.state.Tables {
 		c.tracker, t.tables[c.Name] = t, c
@@ -263,7 +266,9 @@ func (t *Tracker) check(next *Table) error {
 // block handles a table that cannot be replicated. One that has just appeared waits, because its next statement often
 // corrects it.
 func (t *Tracker) block(n Name, replicated bool, problem error) error {
-	text := strings.TrimPrefix(strings.TrimPrefix(problem.Error(), "postgres: "), "mysql: ")
+	e := flow.Explain(problem)
+	e.Parts = slices.DeleteFunc(slices.Clone(e.Parts), func(p flow.Part) bool { return p.Kind == flow.PartContext })
+	text := e.String()
 	if replicated && !t.isSignal(n) {
 		return failure("table %s cannot be replicated: %s; or %s", n, text, t.Exclusion(n))
 	}

@@ -133,10 +133,10 @@ func (t Target) Permit(stale string, owned bool) error {
 	if t.Policy == Delete || owned {
 		return nil
 	}
-	return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("%w: table %s has %s that the job's new result lacks. "+
-		"An earlier run of this job or another writer may have written them, so nothing was changed. "+
-		"Restart the job with %s to delete them, or with %s to keep them",
-		ErrUndecided, t.Table, stale, t.setting(Delete), t.setting(Keep))}
+	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeTargetDiverged.Wrap(
+		fmt.Errorf("%w: table %s has %s that the job's new result lacks. "+
+			"An earlier run of this job or another writer may have written them, so nothing was changed", ErrUndecided, t.Table, stale),
+		flow.Remedy{Action: flow.SetOption, Option: t.setting(Delete)}.Suffix(" to delete them, or with %s to keep them", t.setting(Keep)))}
 }
 
 // Record is stored beside a sink's commit marker, and is updated in the same transactions; see docs/format/connector.md.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -191,7 +192,7 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 		to.Number.Low += uint64(bytes)
 		if to.Number.Low > uint64(most) {
 			return parse.Errorf(a.Place, a.Name, "stores all values of a group, and one group needs more than %d MB", most>>20).
-				Instead("increase --memory, group by more columns, or filter the rows first")
+				WithRemedy("", flow.RaiseMemory.Remedy().Suffix(", group by more columns, or filter the rows first"))
 		}
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
@@ -95,7 +96,8 @@ func withinMemory(kernel function.Kernel, total *int64) function.Kernel {
 		}
 		*total += int64(len(to.Texts[i]))
 		if *total > limit {
-			return fmt.Errorf("the values of one batch of rows need more than %d MB; use shorter values, or increase --memory", limit>>20)
+			return flow.Advise(fmt.Errorf("the values of one batch of rows need more than %d MB", limit>>20),
+				flow.RaiseMemory.Remedy().Prefix("use shorter values, or "))
 		}
 		return nil
 	}

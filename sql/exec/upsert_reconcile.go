@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -119,10 +120,9 @@ func (m *upsertMaterializer) checkKey() (err error) {
 	}
 	m.sent.Each(func(_ flow.Hash, key string, _ struct{}, row *string) bool {
 		if !hasKey(*row, columns, keyNames, key) {
-			err = &flow.Failure{Domain: flow.DomainUser,
-				Message: "the job's state was written with other columns or another primary key than " +
-					"the target has now: run the job once with its previous SQL and edit it afterwards, " +
-					"or start with empty state (--fresh)"}
+			err = &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeStateUnusable.Wrap(
+				errors.New("the job's state was written with other columns or another primary key than the target has now"),
+				flow.StartFresh.Remedy().Prefix("run the job once with its previous SQL and edit it afterwards, or "))}
 		}
 		return false
 	})

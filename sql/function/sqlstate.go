@@ -2,7 +2,6 @@ package function
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
@@ -17,7 +16,7 @@ func SQLState(err error) string {
 		return known.SQLState
 	case errors.Is(err, table.ErrZero):
 		return parse.DivisionByZero
-	case errors.Is(err, errRange), errors.Is(err, table.ErrDigits), strings.Contains(err.Error(), "and does not fit into numeric"):
+	case errors.Is(err, errRange), errors.Is(err, table.ErrDigits), errors.Is(err, table.ErrRange):
 		return parse.NumericValueOutOfRange
 	case errors.Is(err, ErrTime):
 		return parse.DatetimeFieldOverflow
@@ -31,15 +30,13 @@ func SQLState(err error) string {
 
 // InputState returns PostgreSQL's code for an error of [table.Vector.SetText].
 func InputState(t table.Type, err error) string {
-	switch message := err.Error(); { // The quoted input precedes the reason.
+	switch {
 	case SQLState(err) != "":
 		return SQLState(err)
-	case t.Element != nil && !strings.HasSuffix(message, "}"):
+	case t.Element != nil && !errors.Is(err, table.ErrArray):
 		return InputState(*t.Element, err)
 	case t.Kind >= table.Date && t.Kind <= table.Interval:
 		return parse.InvalidDatetimeFormat
-	case !strings.HasPrefix(message, `"`) && t.Kind >= table.Int16 && t.Kind <= table.Decimal:
-		return parse.NumericValueOutOfRange
 	}
 	return parse.InvalidTextRepresentation
 }

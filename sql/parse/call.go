@@ -59,7 +59,7 @@ func (p *parser) call() Expr {
 		}
 		c.Args = list(p, p.expr)
 		if p.tok.is("=>") {
-			p.failAt(p.tok, "pass the arguments by position", "is not supported in the arguments of this function")
+			p.failUnsupported(p.tok, "pass the arguments by position", "is not supported in the arguments of this function")
 		}
 		if c.Name == "substring" && len(c.Args) == 1 {
 			p.substring(c)
@@ -165,7 +165,7 @@ func (p *parser) window() *Window {
 			w.From, w.To = p.bound(), Bound{Kind: "current row"}
 		}
 		if p.tok.is("exclude") {
-			p.failAt(p.tok, "", "is not supported")
+			p.failUnsupported(p.tok, "", "is not supported")
 		}
 	}
 	p.expect(")")

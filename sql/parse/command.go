@@ -130,7 +130,7 @@ func (p *parser) command() Command {
 	case p.oneOf("describe", "desc", "summarize"):
 		return p.statement()
 	case p.oneOf(unsupportedCommands...):
-		p.failAt(p.tok, "", "is not supported in a database")
+		p.failUnsupported(p.tok, "", "is not supported in a database")
 		return nil
 	}
 	for _, try := range []func(Place) Command{p.transactionCommand, p.sessionCommand, p.cursorCommand, p.definitionCommand} {
@@ -199,7 +199,7 @@ func (p *parser) transactionCommand(at Place) Command {
 	case p.takeAll("set", "transaction"):
 		t.Action = "set"
 		if p.tok.is("snapshot") {
-			p.failAt(p.tok, "use one transaction for all statements", "is not supported")
+			p.failUnsupported(p.tok, "use one transaction for all statements", "is not supported")
 		}
 	case p.take("savepoint"):
 		t.Action, t.Savepoint = "savepoint", p.name("a name for the savepoint")
@@ -330,7 +330,7 @@ func (p *parser) setParameter(at Place) Command {
 	case p.take("schema"):
 		s.Name = "search_path"
 	case p.oneOf("role", "authorization", "constraints"):
-		p.failAt(p.tok, "", "is not supported in SET")
+		p.failUnsupported(p.tok, "", "is not supported in SET")
 	default:
 		s.Name = p.settingKey()
 		if !p.take("to") {
@@ -350,7 +350,7 @@ func (p *parser) cursorCommand(at Place) Command {
 		_ = p.take("insensitive") || p.take("asensitive")
 		p.takeAll("no", "scroll")
 		if p.tok.is("scroll") {
-			p.failAt(p.tok, "remove it: cursors only move forward", "is not supported")
+			p.failUnsupported(p.tok, "remove it: cursors only move forward", "is not supported")
 		}
 		p.expect("cursor")
 		d.Hold = !p.takeAll("without", "hold") && p.takeAll("with", "hold")
@@ -367,7 +367,7 @@ func (p *parser) cursorCommand(at Place) Command {
 		} else if p.take("all") {
 			f.Count = -1
 		} else if p.tok.is("-") || p.oneOf("prior", "first", "last", "absolute", "relative", "backward") && p.ahead.kind != end && !p.ahead.is(";") {
-			p.failAt(p.tok, "use FORWARD", "is not supported, because cursors only move forward")
+			p.failUnsupported(p.tok, "use FORWARD", "is not supported, because cursors only move forward")
 		}
 		_ = p.take("from") || p.take("in")
 		f.Name = p.name("the name of a cursor")

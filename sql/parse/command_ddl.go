@@ -12,7 +12,7 @@ func (p *parser) objectKind() ObjectKind {
 		return ObjectKind(t.value)
 	case p.oneOf("aggregate", "domain", "extension", "function", "policy", "procedure", "publication", "role", "rule", "sequence",
 		"subscription", "trigger", "type", "user"):
-		p.failAt(t, "", "is not supported as a kind of object")
+		p.failUnsupported(t, "", "is not supported as a kind of object")
 	}
 	p.unexpected("TABLE, VIEW, MATERIALIZED VIEW, INDEX, SOURCE, SINK, SECRET, SCHEMA, DATABASE or CATALOG")
 	return ""
@@ -72,7 +72,7 @@ func (p *parser) stringValue() string {
 // withData parses WITH DATA.
 func (p *parser) withData() {
 	if !p.takeAll("with", "data") && p.tok.is("with") && p.ahead.is("no") {
-		p.failAt(p.ahead, "remove WITH NO DATA", "is not supported")
+		p.failUnsupported(p.ahead, "remove WITH NO DATA", "is not supported")
 	}
 }
 
@@ -81,12 +81,12 @@ func (p *parser) createCommand(at Place) Command {
 	temporary := p.take("temporary") || p.take("temp")
 	p.take("unlogged")
 	if p.tok.is("unique") {
-		p.failAt(p.tok, "use a primary key, or an index without UNIQUE", "is not supported for an index")
+		p.failUnsupported(p.tok, "use a primary key, or an index without UNIQUE", "is not supported for an index")
 	}
 	first := p.tok
 	kind := p.objectKind()
 	if replace && kind != "view" && kind != "materialized view" && kind != "secret" || temporary && kind != "view" && kind != "table" {
-		p.failAt(first, "remove OR REPLACE or TEMPORARY", "is not supported with this modifier")
+		p.failUnsupported(first, "remove OR REPLACE or TEMPORARY", "is not supported with this modifier")
 	}
 	if kind == "index" {
 		return p.createIndex(at)
@@ -148,12 +148,12 @@ func (p *parser) createIndex(at Place) Command {
 	p.expect("on")
 	x.Table = p.path("the name of a table")
 	if p.take("using") && !p.take("btree") && !p.take("hash") {
-		p.failAt(p.tok, "use btree", "is not supported as an index method")
+		p.failUnsupported(p.tok, "use btree", "is not supported as an index method")
 	}
 	p.expect("(")
 	x.Columns = list(p, func() string {
 		if p.tok.is("(") || p.ahead.is("(") {
-			p.failAt(p.tok, "select the expression in a materialized view, and index that", "is not supported in an index")
+			p.failUnsupported(p.tok, "select the expression in a materialized view, and index that", "is not supported in an index")
 		}
 		name := p.name("the name of a column")
 		_ = p.take("asc") || p.take("desc") // An index is read in both directions.
@@ -168,7 +168,7 @@ func (p *parser) createIndex(at Place) Command {
 		x.Options = p.utilityOptions()
 	}
 	if p.tok.is("where") {
-		p.failAt(p.tok, "filter the rows in a materialized view, and index that", "is not supported in an index")
+		p.failUnsupported(p.tok, "filter the rows in a materialized view, and index that", "is not supported in an index")
 	}
 	return x
 }
@@ -217,15 +217,15 @@ func (p *parser) alter(at Place) Command {
 		t, first := &CreateTable{}, p.tok
 		p.tableElement(t)
 		if len(t.Columns) == 0 || t.Key != nil || t.Columns[0].Like != nil {
-			p.failAt(first, "create a new table, and copy the rows", "is not supported as an addition to a table")
+			p.failUnsupported(first, "create a new table, and copy the rows", "is not supported as an addition to a table")
 		} else {
 			a.Column = &t.Columns[0]
 		}
 	default:
-		p.failAt(p.tok, "use RENAME TO, SET SCHEMA, ADD COLUMN, ADD PRIMARY KEY, ALTER COLUMN, SET (…) or RESET (…)", "is not supported in ALTER")
+		p.failUnsupported(p.tok, "use RENAME TO, SET SCHEMA, ADD COLUMN, ADD PRIMARY KEY, ALTER COLUMN, SET (…) or RESET (…)", "is not supported in ALTER")
 	}
 	if p.tok.is(",") {
-		p.failAt(p.tok, "use one statement for each action", "is not supported in ALTER")
+		p.failUnsupported(p.tok, "use one statement for each action", "is not supported in ALTER")
 	}
 	return a
 }
@@ -242,11 +242,11 @@ func (p *parser) columnConstraint(c *ColumnDefinition) bool {
 		}
 		p.expect("as")
 		if p.tok.is("(") {
-			p.failAt(p.tok, "compute the column in a view", "is not supported in GENERATED")
+			p.failUnsupported(p.tok, "compute the column in a view", "is not supported in GENERATED")
 		}
 		p.expect("identity")
 		if p.tok.is("(") {
-			p.failAt(p.tok, "remove the options, and set the first value with ALTER COLUMN … RESTART WITH", "is not supported for an identity column")
+			p.failUnsupported(p.tok, "remove the options, and set the first value with ALTER COLUMN … RESTART WITH", "is not supported for an identity column")
 		}
 		c.Identity = true
 	case p.take("constraint"):

@@ -46,7 +46,7 @@ func (p *parser) insertRows(m *Modify) {
 	if m.Overriding = p.takeAll("overriding", "system"); m.Overriding {
 		p.expect("value")
 	} else if p.tok.is("overriding") {
-		p.failAt(p.ahead, "omit the identity column", "is not supported after OVERRIDING")
+		p.failUnsupported(p.ahead, "omit the identity column", "is not supported after OVERRIDING")
 	}
 	switch at := p.position(); {
 	case p.takeAll("default", "values"):

@@ -49,7 +49,7 @@ func (p *parser) lockingFollows() bool {
 // locking parses a locking clause of a query.
 func (p *parser) locking(q *Query) {
 	if q.Locking != nil {
-		p.failAt(p.tok, "name all tables in one", "is not supported as a second locking clause")
+		p.failUnsupported(p.tok, "name all tables in one", "is not supported as a second locking clause")
 	}
 	q.Locking, p.database.locking = &Locking{Place: p.position()}, append(p.database.locking, q)
 	p.advance()
@@ -64,7 +64,7 @@ func (p *parser) locking(q *Query) {
 	}
 	q.Locking.NoWait = p.take("nowait")
 	if p.tok.is("skip") {
-		p.failAt(p.tok, "remove SKIP LOCKED to wait for the lock, or use NOWAIT", "is not supported, because a lock covers a whole table")
+		p.failUnsupported(p.tok, "remove SKIP LOCKED to wait for the lock, or use NOWAIT", "is not supported, because a lock covers a whole table")
 	}
 }
 

@@ -37,9 +37,9 @@ func (p *parser) addConstraint(a *Alter) {
 		p.name("the constraint's name")
 	}
 	if !p.takeAll("primary", "key") {
-		p.failAt(p.tok, "remove it: the only constraints are PRIMARY KEY and NOT NULL", "is not supported as a constraint")
+		p.failUnsupported(p.tok, "remove it: the only constraints are PRIMARY KEY and NOT NULL", "is not supported as a constraint")
 	} else if p.tok.is("using") {
-		p.failAt(p.tok, "list the columns", "is not supported for a primary key")
+		p.failUnsupported(p.tok, "list the columns", "is not supported for a primary key")
 	}
 	a.Action = "add primary key"
 	a.Key = p.names("the name of a column")
@@ -64,6 +64,6 @@ func (p *parser) alterColumn(a *Alter) {
 			a.Value = p.expr()
 		}
 	default:
-		p.failAt(p.tok, "use SET DEFAULT, DROP DEFAULT or RESTART, or create a new table and copy the rows", "is not supported in ALTER COLUMN")
+		p.failUnsupported(p.tok, "use SET DEFAULT, DROP DEFAULT or RESTART, or create a new table and copy the rows", "is not supported in ALTER COLUMN")
 	}
 }

@@ -1,8 +1,10 @@
 package parse
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
+
+	"github.com/weirflow/weir/flow"
 )
 
 // Place is a position in SQL text. Lines and columns count from 1.
@@ -37,16 +39,34 @@ type Error struct {
 	Advice string // the remedy
 	// SQLState is PostgreSQL's code for the error, or "" if the phase that fails decides it.
 	SQLState string
+
+	code   flow.Code
+	remedy flow.Remedy // Advice as data, if it has an action
+	// quoted are the errors that Reason quotes. They are not causes for errors.Is.
+	quoted []flow.Explanation
 }
 
 // Errorf returns an error whose reason continues a sentence that begins with word, if word is not empty.
 func Errorf(at Place, word, format string, args ...any) *Error {
-	return &Error{Place: at, Word: word, Reason: fmt.Sprintf(format, args...)}
+	var quoted []flow.Explanation
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			quoted = append(quoted, flow.Explain(err))
+		}
+	}
+	return &Error{Place: at, Word: word, Reason: fmt.Sprintf(format, args...), quoted: quoted}
 }
 
 // Instead adds a remedy to the error.
 func (e *Error) Instead(format string, args ...any) *Error {
-	e.Advice = fmt.Sprintf(format, args...)
+	return e.WithRemedy(e.code, flow.Remedy{Before: fmt.Sprintf(format, args...)})
+}
+
+// WithRemedy sets the code of the error, which may be empty, and a remedy that each interface words in its own terms.
+func (e *Error) WithRemedy(code flow.Code, r flow.Remedy) *Error {
+	e.code = code
+	e.remedy = r
+	e.Advice = r.String()
 	return e
 }
 
@@ -56,17 +76,21 @@ func (e *Error) WithState(code string) *Error {
 	return e
 }
 
-func (e *Error) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: ", e.Place)
+func (e *Error) Error() string { return e.Explain().String() }
+
+// Explain returns the structure of the error, in which the position is context.
+func (e *Error) Explain() flow.Explanation {
+	message := e.Reason
 	if e.Word != "" {
-		fmt.Fprintf(&b, "%q ", truncateToken(e.Word))
+		message = fmt.Sprintf("%q %s", truncateToken(e.Word), e.Reason)
 	}
-	b.WriteString(e.Reason)
-	if e.Advice != "" {
-		b.WriteString("; " + e.Advice)
+	remedy := e.remedy
+	if remedy.Action == "" {
+		remedy.Before = e.Advice
 	}
-	return b.String()
+	x := flow.Quote(message, e.quoted...).WithContext(e.Place.String()+": ", "").Advise(remedy)
+	x.Code = cmp.Or(e.code, x.Code)
+	return x
 }
 
 // truncateToken truncates a token for a message.

@@ -70,13 +70,13 @@ func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 	switch t.value {
 	case "==", "@", "!":
 		if t.is("@") && p.ahead.is("@") {
-			p.failAt(t, "match the text with ILIKE or a regular expression", "is not supported, because there is no text search")
+			p.failUnsupported(t, "match the text with ILIKE or a regular expression", "is not supported, because there is no text search")
 		} else if t.kind == sign {
 			p.unexpected("another operator")
 		}
 	case "overlaps":
 		if _, isRow := x.(*Row); isRow && p.ahead.is("(") {
-			p.failAt(t, "write start1 < end2 AND start2 < end1", "is not supported")
+			p.failUnsupported(t, "write start1 < end2 AND start2 < end1", "is not supported")
 		}
 	case "is":
 		if least >= bindsIs {

@@ -107,7 +107,7 @@ func (p *parser) copyTo(at Place) *Copy {
 // copyTarget parses the TO clause of COPY.
 func (p *parser) copyTarget(c *Copy) *Copy {
 	if p.tok.is("from") {
-		p.failAt(p.tok, "write INSERT INTO name SELECT * FROM 'path'", "is not supported in COPY")
+		p.failUnsupported(p.tok, "write INSERT INTO name SELECT * FROM 'path'", "is not supported in COPY")
 	}
 	p.expect("to")
 	if p.tok.kind != text {

@@ -102,7 +102,7 @@ func (p *parser) afterMatch(m *MatchRecognize) {
 
 func (p *parser) patternTerm() PatternTerm {
 	if slices.ContainsFunc([]string{"(", "|", "^", "{"}, p.tok.is) {
-		p.failAt(p.tok, "write a sequence of variables with quantifiers, and alternatives with OR in DEFINE", "is not supported in a pattern")
+		p.failUnsupported(p.tok, "write a sequence of variables with quantifiers, and alternatives with OR in DEFINE", "is not supported in a pattern")
 	}
 	t := PatternTerm{Place: p.position(), Variable: p.name("a pattern variable")}
 	switch {

@@ -194,12 +194,12 @@ func (p *parser) fail(err *Error) {
 
 // failAt fails at a token.
 func (p *parser) failAt(t token, advice, format string, args ...any) {
-	err := Errorf(t.Place, t.raw, format, args...)
-	err.Advice = advice
-	if strings.HasPrefix(format, "is not supported") {
-		err.SQLState = FeatureNotSupported
-	}
-	p.fail(err)
+	p.fail(Errorf(t.Place, t.raw, format, args...).Instead("%s", advice))
+}
+
+// failUnsupported fails at a token that begins a feature which is not supported.
+func (p *parser) failUnsupported(t token, advice, format string, args ...any) {
+	p.fail(Errorf(t.Place, t.raw, format, args...).Instead("%s", advice).WithState(FeatureNotSupported))
 }
 
 // tooComplex fails at the current token, because the text exceeds a limit.

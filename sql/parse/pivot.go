@@ -62,7 +62,7 @@ func (p *parser) pivotValues(v *Pivot) {
 		v.Values = list(p, p.namedExpr)
 		p.expect(")")
 	} else if p.tok.is(",") {
-		p.failAt(p.tok, "combine the columns in one expression, such as a || '_' || b", "is not supported here")
+		p.failUnsupported(p.tok, "combine the columns in one expression, such as a || '_' || b", "is not supported here")
 	}
 }
 

@@ -75,7 +75,7 @@ func (p *parser) collation() {
 	p.advance()
 	p.takeSystemSchema()
 	if t := p.tok; !slices.Contains([]string{"default", "c", "posix", "ucs_basic"}, strings.ToLower(p.label("the name of a collation"))) {
-		p.failAt(t, "remove COLLATE: strings are sorted by their bytes", "is not supported as a collation")
+		p.failUnsupported(t, "remove COLLATE: strings are sorted by their bytes", "is not supported as a collation")
 	}
 }
 

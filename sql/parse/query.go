@@ -20,7 +20,7 @@ func (p *parser) withClause() *Query {
 			_ = p.take("materialized") || p.takeAll("not", "materialized") // The planner decides.
 			p.expect("(")
 			if p.oneOf("insert", "update", "delete") {
-				p.failAt(p.tok, "run it as a statement of its own in the same transaction", "is not supported in WITH")
+				p.failUnsupported(p.tok, "run it as a statement of its own in the same transaction", "is not supported in WITH")
 			}
 			w.Query = p.query()
 			p.expect(")")
@@ -174,7 +174,7 @@ func (p *parser) selectClause() *Select {
 		p.unexpected("* or the columns")
 	}
 	if p.tok.is("into") {
-		p.failAt(p.tok, "write CREATE TABLE name AS SELECT …", "is not supported in SELECT")
+		p.failUnsupported(p.tok, "write CREATE TABLE name AS SELECT …", "is not supported in SELECT")
 	}
 	p.clauses(s)
 	return s

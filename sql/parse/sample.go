@@ -26,7 +26,7 @@ func (p *parser) sample(from From) From {
 		p.expect(")")
 	}
 	if p.tok.is("repeatable") {
-		p.failAt(p.tok, "filter by a hash of a key instead, such as md5(id::text) < '2'", "is not supported")
+		p.failUnsupported(p.tok, "filter by a hash of a key instead, such as md5(id::text) < '2'", "is not supported")
 	}
 	d := &Derived{Place: at, Query: SelectAll(from)}
 	random := &Call{Place: at, Name: "random"}

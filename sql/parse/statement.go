@@ -82,7 +82,7 @@ func (p *parser) statement() Statement {
 	}
 	for _, w := range []string{"merge", "truncate", "begin", "commit", "alter"} {
 		if p.tok.is(w) {
-			p.failAt(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
+			p.failUnsupported(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
 				"COPY, REPLICATE, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 		}
 	}
@@ -106,7 +106,7 @@ func (p *parser) create() Statement {
 		return v
 	}
 	if p.tok.is("materialized") {
-		p.failAt(p.tok, "connect to a database, or use CREATE VIEW and INSERT INTO a table to store its rows",
+		p.failUnsupported(p.tok, "connect to a database, or use CREATE VIEW and INSERT INTO a table to store its rows",
 			"is not supported without a database")
 	}
 	if !replace && !temporary && p.take("catalog") {
@@ -241,7 +241,7 @@ func (p *parser) tableElement(t *CreateTable) {
 		p.key(t, at, p.names("the name of a column"))
 		return
 	case p.tok.is("unique") || p.tok.is("check") || p.tok.is("foreign"):
-		p.failAt(p.tok, "remove it", "is not supported, because it would not be enforced")
+		p.failUnsupported(p.tok, "remove it", "is not supported, because it would not be enforced")
 	}
 	written := p.tok
 	c := ColumnDefinition{Place: at, Name: p.name("the name of a column")}
@@ -276,7 +276,7 @@ func (p *parser) tableElement(t *CreateTable) {
 			p.advance()
 		case p.database != nil && p.columnConstraint(&c):
 		case p.tok.is("default") || p.tok.is("references") || p.tok.is("unique") || p.tok.is("check"):
-			p.failAt(p.tok, "remove it", "is not supported")
+			p.failUnsupported(p.tok, "remove it", "is not supported")
 		default:
 			t.Columns = append(t.Columns, c)
 			return

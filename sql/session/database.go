@@ -249,4 +249,4 @@ func (n *Session) Evaluable(p *logical.Project) ([]logical.Item, error) {
 }
 
 // Mask returns an error whose message contains none of the secrets that the session has used.
-func (n *Session) Mask(err error) error { return n.substituted.set().Error(err) }
+func (n *Session) Mask(err error) error { return n.substituted.maskError(err) }

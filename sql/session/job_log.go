@@ -46,19 +46,18 @@ func (h *noticeHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h *noticeHandler) WithGroup(string) slog.Handler      { return h }
 
 func (h *noticeHandler) Handle(_ context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, "sdk.OutOfOrder") {
-		return nil // reportDroppedRows reports late rows, with the remedy in SQL.
-	}
 	var details []string
 	text, cause := r.Message, ""
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "err" {
+	for a := range r.Attrs {
+		switch {
+		case a.Key == "code" && a.Value.Any() == flow.CodeLateRecords:
+			return nil // reportDroppedRows reports late rows, with the remedy in SQL.
+		case a.Key == "err":
 			cause = ": " + a.Value.String()
-		} else {
+		default:
 			details = append(details, a.String())
 		}
-		return true
-	})
+	}
 	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}

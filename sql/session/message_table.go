@@ -68,7 +68,7 @@ func openFormats(t *parse.CreateTable, driver *connector.Driver, d *connector.De
 	switch name := formatName(t); {
 	case driver.Upsert && t.Key == nil:
 		return nil, parse.Errorf(t.Place, d.Name, "has no primary key, which upserts require").
-			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table")
+			WithRemedy(flow.CodeKeyRequired, flow.AddPrimaryKey.Remedy())
 	case driver.Name == "file" && !slices.Contains([]string{"", "json", "raw", "debezium-json", "canal-json"}, name):
 		return nil, &connector.OptionError{Option: "format",
 			Reason: fmt.Sprintf("is %q, but unbounded files can be read only as json, raw, debezium-json or canal-json", name)}

@@ -28,8 +28,9 @@ import (
 // beside the checkpoints or by compiling the SQL as that version did, and verifies it against the checkpoint's graph.
 
 // errVersion1Edited is the error for a checkpoint whose plan cannot be recovered.
-var errVersion1Edited = errors.New("its checkpoint was written by an earlier release of Weir with different SQL, or by a Go program. " +
-	"Run the job once with the SQL that wrote the checkpoint, and edit it afterwards; or start with empty state (--fresh)")
+var errVersion1Edited = flow.CodeStateUnusable.Wrap(
+	errors.New("its checkpoint was written by an earlier release of Weir with different SQL, or by a Go program"),
+	flow.StartFresh.Remedy().Prefix("run the job once with the SQL that wrote the checkpoint, and edit it afterwards; or "))
 
 // version1Options compile SQL as version 1 did, with its operator ids.
 func version1Options() compile.Options {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/sql/parse"
 )
@@ -56,4 +57,22 @@ func (s *substituted) set() *mask.Set {
 }
 
 // maskIn replaces *err with an error whose message contains no substituted value.
-func (s *substituted) maskIn(err *error) { *err = s.set().Error(*err) }
+func (s *substituted) maskIn(err *error) { *err = s.maskError(*err) }
+
+// maskError masks an error, and keeps its structure unless a secret spans two of its parts.
+func (s *substituted) maskError(err error) error {
+	secrets := s.set()
+	masked := secrets.Error(err)
+	if err == nil || masked.Error() == err.Error() {
+		return err
+	}
+	e := flow.Explain(err)
+	e.Parts = slices.Clone(e.Parts)
+	for i := range e.Parts {
+		p := &e.Parts[i]
+		for _, text := range []*string{&p.Text, &p.Remedy.Before, &p.Remedy.Option, &p.Remedy.After} {
+			*text = secrets.String(*text)
+		}
+	}
+	return flow.Quote(masked.Error(), e).Wrap(masked)
+}

@@ -83,7 +83,7 @@ func (n *Session) checkChangelog(sink *physical.Operator) error {
 			Instead("%s, or write to a table that accepts updates, such as one with connector = '%s'", sink.AppendOnlyRemedy(), upserts)
 	case driver.ByKey && len(sink.Sink.Key) == 0:
 		return parse.Errorf(at, "", "%s emits retractions, but table %s has no primary key to apply them by", what, name).
-			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table, or %s", sink.AppendOnlyRemedy())
+			WithRemedy(flow.CodeKeyRequired, flow.AddPrimaryKey.Remedy().Suffix(", or %s", sink.AppendOnlyRemedy()))
 	}
 	return nil
 }

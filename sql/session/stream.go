@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/format"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/parse"
@@ -128,12 +129,15 @@ func atOption(t *parse.CreateTable, err error) error {
 	if !ok {
 		return err
 	}
-	for _, given := range t.Options {
-		if given.Key == o.Option {
-			return parse.Errorf(given.Place, given.Key, "%s", o.Reason)
-		}
+	at := t.Place
+	if i := slices.IndexFunc(t.Options, func(given parse.Option) bool { return given.Key == o.Option }); i >= 0 {
+		at = t.Options[i].Place
 	}
-	return parse.Errorf(t.Place, o.Option, "%s", o.Reason)
+	located, e := parse.Errorf(at, o.Option, "%s", o.Reason), flow.Explain(err)
+	if remedies := e.Remedies(); remedies != nil {
+		return located.WithRemedy(e.Code, remedies[0])
+	}
+	return located
 }
 
 // connect opens a table that is read through its connector.

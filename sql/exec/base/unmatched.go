@@ -38,7 +38,8 @@ func (s *cdcInputs) Unmatched(input int) error {
 	if !s.ReadsCDC(input) {
 		return nil
 	}
-	return &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("table %s has updated or deleted a row that the job "+
-		"never received with these values, so the result would be wrong. A statement that is not logged row by row, such as "+
-		"ALTER TABLE, has changed the table. Restart the job with --fresh to take a new snapshot", s.cdcTables[input])}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: flow.CodeSourceChanged.Wrap(fmt.Errorf("table %s has updated or deleted a "+
+		"row that the job never received with these values, so the result would be wrong. A statement that is not logged row by row, "+
+		"such as ALTER TABLE, has changed the table", s.cdcTables[input]),
+		flow.StartFresh.Remedy().Suffix(" to take a new snapshot"))}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/opgraph"
@@ -47,7 +48,7 @@ func Build(b *opgraph.Builder, n *logical.TableLookup) ([]graph.Edge, error) {
 	t, ok := n.Table.Table.(Table)
 	if !ok || t.LookupOptions() == nil {
 		return nil, parse.Errorf(n.Place, n.Table.TableName(), "no longer has the option 'lookup.cache'").
-			Instead("restore the option, or start the job with --fresh")
+			WithRemedy(flow.CodeStateUnusable, flow.StartFresh.Remedy().Prefix("restore the option, or "))
 	}
 	options := t.LookupOptions()
 	columns := keyColumns(n)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )
@@ -65,6 +66,9 @@ type Error struct {
 	Message, Detail, Hint string
 	// Position counts the characters of the statement's text from 1. It is 0 if the error has none.
 	Position int
+
+	// origin is the structure of the error from which this one was converted, with remedies that can be worded again.
+	origin *flow.Explanation
 }
 
 // Errorf returns an error with a SQLSTATE.
@@ -75,6 +79,7 @@ func Errorf(code, format string, args ...any) *Error {
 // WithHint sets the remedy of the error.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	e.Hint = fmt.Sprintf(format, args...)
+	e.origin = nil
 	return e
 }
 

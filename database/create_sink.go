@@ -2,10 +2,12 @@ package database
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/physical"
 )
@@ -31,7 +33,7 @@ func (r *resolver) createSink(ctx context.Context, s *parse.CreateSink) error {
 	target := &metadata.Object{Name: o.Name}
 	if s.Into != nil {
 		target, err = r.find(s.Place, s.Into, metadata.External)
-	} else if err = r.defineTarget(ctx, target, s, d, plan); err != nil && (strings.Contains(err.Error(), "PRIMARY KEY (column)") || strings.Contains(err.Error(), "has type numeric")) {
+	} else if err = r.defineTarget(ctx, target, s, d, plan); needsColumnDefinition(err) {
 		return withSinkRemedy(err)
 	}
 	if err != nil {
@@ -126,13 +128,16 @@ func (r *resolver) keyOfUpdates(ctx context.Context, d *definition, plan *physic
 	return names, nil
 }
 
-// withSinkRemedy rewrites the advice of an error about the target of a sink with options, which has no column definitions.
-func withSinkRemedy(err error) *Error {
-	e := jobError(inPhase(err, bindError))
-	const advice, remedy = "add PRIMARY KEY (column) NOT ENFORCED to the table", "set the option '" + keyOption + "' = 'column, …'"
-	e.Message, e.Hint = strings.Replace(e.Message, advice, remedy, 1), strings.Replace(e.Hint, advice, remedy, 1)
-	if strings.Contains(e.Message, "has type numeric, which") {
-		e.Hint = "give it a precision in the sink's query, as in CREATE SINK name AS SELECT total::numeric(38, 2) AS total, …"
+// needsColumnDefinition reports whether an error would be corrected in the column definitions of a table.
+func needsColumnDefinition(err error) bool {
+	code := flow.CodeOf(err)
+	if e, ok := errors.AsType[*Error](err); ok {
+		code = e.explanation().Code
 	}
-	return e
+	return code == flow.CodeKeyRequired || code == flow.CodeUnsupportedType
+}
+
+// withSinkRemedy converts an error about the target of a sink with options, which has no column definitions.
+func withSinkRemedy(err error) *Error {
+	return wording{ownTarget: true}.reword(jobError(inPhase(err, bindError)))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/checkpoint/store"
@@ -15,8 +14,6 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/mempool"
-	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -37,12 +34,19 @@ func clientError(err error, text, phase string) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	e := Errorf(stateOf(err, "XX000"), "%s", metadata.WithoutReferences(err.Error()))
-	if at, ok := errors.AsType[*parse.Error](err); ok {
+	e := Errorf(stateOf(err, "XX000"), "")
+	origin := flow.Explain(err)
+	at, inText := errors.AsType[*parse.Error](err)
+	if inText {
+		bare := *at
+		bare.Word = metadata.WithoutReferences(at.Word) // before it is truncated
+		origin = bare.Explain()
+	}
+	e.Message = metadata.WithoutReferences(origin.Message())
+	e.Hint = wording{}.hint(origin.Remedies())
+	e.origin = &origin
+	if inText {
 		e.Code = cmp.Or(at.SQLState, stateOf(err, phase))
-		e.Hint = metadata.WithoutReferences(at.Advice)
-		bare := parse.Error{Place: at.Place, Word: metadata.WithoutReferences(at.Word), Reason: metadata.WithoutReferences(at.Reason)}
-		e.Message = strings.TrimPrefix(bare.Error(), at.Place.String()+": ")
 		if at.Line > 0 && text != "" {
 			e.Position = utf8.RuneCountInString(text[:at.In(text)]) + 1
 		}
@@ -51,11 +55,6 @@ func clientError(err error, text, phase string) *Error {
 	} else if e.Code == "57014" {
 		e.Message = "canceling statement due to user request"
 	}
-	if f, ok := errors.AsType[*flow.Failure](err); ok { // The ids of tasks and operators mean nothing to a client.
-		e.Message = strings.Replace(e.Message, metadata.WithoutReferences(f.Error()), metadata.WithoutReferences(f.Text()), 1)
-	}
-	const option, remedy = "increase --memory", "increase the memory of the SQL server"
-	e.Message, e.Hint = strings.Replace(e.Message, option, remedy, 1), strings.Replace(e.Hint, option, remedy, 1)
 	return e
 }
 
@@ -67,25 +66,17 @@ func stateOf(err error, otherwise string) string {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "57014"
-	case errors.Is(err, mempool.ErrExhausted):
-		return "53200"
-	case isDiskFull(err):
-		return "53100"
 	case errors.Is(err, confine.ErrDenied):
 		return "42501"
 	}
-	return otherwise
-}
-
-func isDiskFull(err error) bool {
-	// Some failures of a job have only the text of their cause.
-	return errors.Is(err, spillfile.ErrDiskFull) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error())
+	return cmp.Or(sqlStates[flow.CodeOf(err)], otherwise)
 }
 
 // isTemporary reports whether a restart of a job may repair an error.
 func isTemporary(err error) bool {
 	f, ok := errors.AsType[*flow.Failure](err)
-	return ok && f.Retryable && !errors.Is(err, mempool.ErrExhausted) || isDiskFull(err) || errors.Is(err, store.ErrTemporary) ||
+	code := flow.CodeOf(err)
+	return ok && f.Retryable && code != flow.CodeOutOfMemory || code == flow.CodeDiskFull || errors.Is(err, store.ErrTemporary) ||
 		errors.Is(err, store.ErrFenced) // A server that has been replaced may have started the job before it found out.
 }
 

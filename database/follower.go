@@ -207,7 +207,8 @@ func (f *follower) persist(attempt func(again bool) error) error {
 	for wait, again := 50*time.Millisecond, false; ; wait, again = min(2*wait, time.Second), true {
 		err := attempt(again)
 		f.d.checkFenced(err)
-		if err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || !isDiskFull(err) && time.Since(start) > restartPatience {
+		overdue := flow.CodeOf(err) != flow.CodeDiskFull && time.Since(start) > restartPatience
+		if err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || overdue {
 			if again {
 				f.d.stalled(nil)
 			}

@@ -98,7 +98,7 @@ func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool)
 		if changed, ok := errors.AsType[*Error](err); ok && changed.Code == parse.DatatypeMismatch {
 			failures[o.ID] = changed
 		} else if err != nil && readable >= 0 && open(members[readable]) == nil && open(o) != nil { // The connection works.
-			failures[o.ID] = jobError(inPhase(err, bindError))
+			failures[o.ID] = w.d.wordingOf(s.catalog, o).reword(jobError(inPhase(err, bindError)))
 		}
 	}
 	return failures

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -173,9 +172,8 @@ func (w *worker) retry(attempt func() error) {
 			wait = 100 * time.Millisecond
 		}
 		failing := w.clientError(err)
-		if w.object.Kind == metadata.Sink && failing.Hint == "" && !isTemporary(err) {
-			failing.Hint = "the sink retries by itself, and ALTER SINK … SET changes its options; if its target can never accept a row, " +
-				"correct the data or the view, and " + w.restartRemedy()
+		if w.object.Kind == metadata.Sink && !isTemporary(err) {
+			w.adviseOnRetries(failing)
 		}
 		w.setFailing(&failedAttempt{failing, began})
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
@@ -185,46 +183,25 @@ func (w *worker) retry(attempt func() error) {
 	}
 }
 
-// freshStart matches the advice of a connector to start its job with empty state.
-var freshStart = regexp.MustCompile(`(?:re)?start (?:the job |it )?(?:from scratch |with empty state |with )\(?--fresh\)?`)
-
-// jobDetails matches the parts of an error that a client cannot use: the steps of the engine, its records as Go values, a flag, and
-// the advice to skip a checkpoint, with which a target would differ from its view for ever.
-var jobDetails = regexp.MustCompile(strings.Join([]string{
-	`discovering splits: `, `hybrid: phase \d+: `, `committing checkpoint \d+(?: of "[^"]*")?: `, `reading the staged file "[^"]*": `,
-	` \(without --from\)`, `record \d+ of this subtask: `, `; at record \d+ of this subtask's input: (?s:.*)`,
-	`, and restart the job \(commit markers .*`, `(?:\. No rows of this checkpoint were written; t|\. T)o resume without .*`,
-}, "|"))
-
-// clientError converts the failure of a source's or a sink's job, whose remedies are those of the command line.
+// clientError converts the failure of a source's or a sink's job.
 func (w *worker) clientError(err error) *Error {
-	e := *jobError(err)
 	name := w.catalog.QualifiedName(w.object)
 	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
 		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
 			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
 	}
-	remedy := w.restartRemedy()
-	e.Message = jobDetails.ReplaceAllLiteralString(e.Message, "")
-	e.Message = strings.Replace(e.Message, "Restart the job with the table option", "Run ALTER SINK "+name+" SET (…) with the table option", 1)
-	if e.Message = freshStart.ReplaceAllLiteralString(e.Message, remedy); strings.Contains(e.Message, "--fresh") {
-		e.Hint = "instead of a start with --fresh, " + remedy
-	} else {
-		e.Message = strings.ReplaceAll(e.Message, ", and restart the job", "") // The worker does that.
-	}
-	return &e
+	return w.d.wordingOf(w.catalog, w.object).reword(jobError(err))
 }
 
-// restartRemedy says how the job of a source or a sink is started with empty state.
-func (w *worker) restartRemedy() string {
-	switch name := w.catalog.QualifiedName(w.object); {
-	case w.object.HasConnector() && canRefresh(w.object):
-		return "run REFRESH SOURCE " + name
-	case w.object.Kind == metadata.Sink && w.d.canRewrite(w.object):
-		return "run REFRESH SINK " + name
-	default:
-		return "drop " + name + " and create it again"
+// adviseOnRetries adds the ways out to the error of a sink, unless its hint already has one.
+func (w *worker) adviseOnRetries(e *Error) {
+	remedies := e.explanation().Remedies()
+	if e.Hint != "" && remedies == nil || slices.ContainsFunc(remedies, startsFresh) {
+		return
 	}
+	e.Hint = w.d.wordingOf(w.catalog, w.object).hint(append(remedies, flow.StartFresh.Remedy().Prefix(
+		"the sink retries by itself, and ALTER SINK … SET changes its options; if its target can never accept a row, "+
+			"correct the data or the view, and ")))
 }
 
 func (w *worker) setFailing(attempt *failedAttempt) {

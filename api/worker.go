@@ -250,8 +250,26 @@ type Failure struct {
 	Stack     string
 	// Lost is set if the task failed because it could not read an upstream output.
 	Lost *Lost `msgpack:",omitempty"`
+	// Explanation is the structure of Message. It is nil if Message has neither a code nor parts, or is from an earlier release.
+	Explanation *Explanation `msgpack:",omitempty"`
 	// Cause is the original error, for a scheduler in the same process. It is not serialized.
 	Cause error `msgpack:"-"`
+}
+
+// Explanation is a flow.Explanation: the code of an error, and its text divided into parts.
+type Explanation struct {
+	Code  string
+	Parts []Part
+}
+
+// Part is a flow.Part. The fields after Text are those of its flow.Remedy.
+type Part struct {
+	Kind   uint8
+	Text   string
+	Before string `msgpack:",omitempty"`
+	Action string `msgpack:",omitempty"`
+	Option string `msgpack:",omitempty"`
+	After  string `msgpack:",omitempty"`
 }
 
 // Lost is an output that could not be read.
@@ -298,6 +316,8 @@ type Decline struct {
 	// Deferred makes the message a progress report: a source task is still reading the transaction that the barrier
 	// waits for. The checkpoint is not aborted, and its timeout starts again.
 	Deferred bool `msgpack:",omitempty"`
+	// Code is the flow.Code of the error that Reason describes, if it has one.
+	Code string `msgpack:",omitempty"`
 }
 
 // RequestSplit is sent by a source subtask that can accept another split.

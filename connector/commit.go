@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
@@ -265,7 +266,7 @@ func (c *marker) try(ctx context.Context, start func(context.Context) (transacti
 			return final(err)
 		}
 		c.ctx.Log.Warn(c.kind+": transaction failed, retrying", "sink", c.ctx.Name, "err", err, "try", t.tries)
-		if !sleep(ctx, pause) {
+		if retry.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
 	}

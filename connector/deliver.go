@@ -12,6 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -193,7 +194,7 @@ func (d *delivery) deliver(b *batch) error {
 		if t.tries == 1 {
 			d.log.Warn(d.kind+": write failed, retrying", "err", err, "fails_after", d.patience)
 		}
-		if !sleep(d.ctx, pause) {
+		if retry.Sleep(d.ctx, pause) != nil {
 			return context.Cause(d.ctx)
 		}
 	}

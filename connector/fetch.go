@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -167,10 +168,10 @@ func (f *fetching) run(s *split, from position) {
 		}
 		pause := f.poll
 		if string(p.next) != string(p.start) {
-			pause = min(pause, time.Millisecond<<min(empty, 20)) // a filter may have left nothing of a page, or of many
+			pause = min(pause, retry.Backoff{Min: time.Millisecond, Max: pause}.Limit(empty+1)) // a filter may have left nothing of a page, or of many
 		}
 		empty++
-		if !sleep(f.ctx, pause) {
+		if retry.Sleep(f.ctx, pause) != nil {
 			return
 		}
 	}
@@ -243,7 +244,10 @@ func (f *fetching) permit(s *split) bool {
 	}
 	f.mu.next = at.Add(f.every)
 	f.mu.Unlock()
-	return sleep(f.ctx, at.Sub(now))
+	if !at.After(now) {
+		return f.ctx.Err() == nil
+	}
+	return retry.Sleep(f.ctx, at.Sub(now)) == nil
 }
 
 // grantLocked gives permits to those who wait.
@@ -344,7 +348,7 @@ func (f *fetching) again(s *split, t *trouble, err error) bool {
 		}
 		f.mu.Unlock()
 	}
-	return sleep(f.ctx, pause)
+	return retry.Sleep(f.ctx, pause) == nil
 }
 
 func (f *fetching) fail(err error) {

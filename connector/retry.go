@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"runtime/debug"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // How long to wait before a call is tried again: from shortPause on, twice as long each time, up to longPause.
@@ -107,8 +107,7 @@ func (t *trouble) pause(err error, patience time.Duration) (time.Duration, bool)
 	if t.tries == 1 {
 		t.since = now
 	}
-	d := min(shortPause<<min(t.tries-1, 10), longPause)
-	d = max(d/2+rand.N(d/2+1), pauseOf(err))
+	d := max(retry.Backoff{Min: shortPause, Max: longPause}.Delay(t.tries), pauseOf(err))
 	_, gone := errors.AsType[*lost](err)
 	return d, !gone && mends(err) && now.Sub(t.since) < patience
 }
@@ -166,20 +165,5 @@ func await(work *sync.WaitGroup, log *slog.Logger, kind string) {
 	case <-ended:
 	case <-timer.C:
 		log.Error(kind + ": a call is still running 10 s after its context ended; the connector's functions must return when their context ends")
-	}
-}
-
-// sleep waits, and reports false where ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

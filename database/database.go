@@ -206,13 +206,3 @@ func signal(c chan<- struct{}) {
 	default:
 	}
 }
-
-// sleep waits for some time, or returns the cause with which ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/table"
@@ -204,7 +205,8 @@ const restartPatience = 30 * time.Second
 // persist calls attempt until it succeeds, or fails in a way that a restart of the job does not repair.
 func (f *follower) persist(attempt func(again bool) error) error {
 	start := time.Now()
-	for wait, again := 50*time.Millisecond, false; ; wait, again = min(2*wait, time.Second), true {
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
+	for again := false; ; again = true {
 		err := attempt(again)
 		f.d.checkFenced(err)
 		overdue := flow.CodeOf(err) != flow.CodeDiskFull && time.Since(start) > restartPatience
@@ -215,7 +217,7 @@ func (f *follower) persist(attempt func(again bool) error) error {
 			return err
 		}
 		f.d.stalled(fmt.Errorf("the job of %s %s: %w", f.object.Kind, f.object.Name, err))
-		if err := sleep(f.ctx, wait); err != nil {
+		if err := backoff.Wait(f.ctx); err != nil {
 			return err
 		}
 	}

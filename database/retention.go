@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 
 // maintain runs until the database ends.
 func (d *database) maintain() {
-	for sleep(d.ctx, maintenanceInterval) == nil {
+	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
 		if err := errors.Join(d.checkClaim(), d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}

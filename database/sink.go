@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sql/evolve"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session"
@@ -173,7 +174,7 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		w.setFailing(nil)
 		s.release()
 		s = nil
-		err = sleep(ctx, interval-time.Since(start))
+		err = retry.Sleep(ctx, interval-time.Since(start))
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/table"
 )
@@ -44,11 +45,12 @@ func (w *worker) dropSlot() {
 	ctx, cancel := context.WithTimeout(w.d.ctx, patience)
 	defer cancel()
 	// The server notices only after a while that the job has disconnected.
-	for wait := 50 * time.Millisecond; ; wait *= 2 {
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: patience}
+	for {
 		err := postgres.DropSlot(ctx, connector.Define(w.object.Name, table.Schema{}, options))
 		if err == nil {
 			return
-		} else if sleep(ctx, wait) != nil {
+		} else if backoff.Wait(ctx) != nil {
 			w.d.log.Error("the replication slot of a dropped source retains WAL: drop it with pg_drop_replication_slot", "slot", slot,
 				"err", mask.New(secrets...).Error(err))
 			return

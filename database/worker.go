@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/sql/session/host"
 )
@@ -161,7 +162,8 @@ const maxBackoff = 10 * time.Second
 // retry runs a job until it succeeds or the worker is stopped.
 func (w *worker) retry(attempt func() error) {
 	defer w.setFailing(nil)
-	for wait := 100 * time.Millisecond; ; wait = min(2*wait, maxBackoff) {
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: maxBackoff}
+	for {
 		began := time.Now()
 		err := attempt()
 		w.d.checkFenced(err)
@@ -169,15 +171,16 @@ func (w *worker) retry(attempt func() error) {
 			return
 		}
 		if w.failing.Load() == nil { // It has worked in the meantime.
-			wait = 100 * time.Millisecond
+			backoff.Reset()
 		}
+		wait := backoff.Next()
 		failing := w.clientError(err)
 		if w.object.Kind == metadata.Sink && !isTemporary(err) {
 			w.adviseOnRetries(failing)
 		}
 		w.setFailing(&failedAttempt{failing, began})
 		w.d.log.Warn("the job has failed, and is restarted", "object", w.object.Name, "after", wait, "err", err)
-		if sleep(w.ctx, wait) != nil {
+		if retry.Sleep(w.ctx, wait) != nil {
 			return
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
@@ -26,6 +25,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Config holds a cluster's addresses and the client's credentials.
@@ -157,20 +157,17 @@ type request struct {
 // do sends the request until a server has answered it, and returns a response of success.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	var last error
-	pause, started := c.config.Pause, time.Now()
+	started := time.Now()
+	backoff := retry.Backoff{Min: c.config.Pause, Max: longestPause}
 	for round := 0; round < c.rounds(r, last); round++ {
 		if round > 0 {
 			if c.config.Retrying != nil && !r.patient {
 				c.config.Retrying(last, time.Since(started))
 			}
-			timer := time.NewTimer(pause/2 + rand.N(pause))
-			select {
-			case <-ctx.Done():
-				timer.Stop()
+			// The factor makes the mean delay the configured pause, so that the rounds outlast an election.
+			if retry.Sleep(ctx, backoff.Next()*4/3) != nil {
 				return nil, fmt.Errorf("%w, after %w", ctx.Err(), last)
-			case <-timer.C:
 			}
-			pause = min(2*pause, max(longestPause, c.config.Pause))
 		}
 		first := int(c.first.Load())
 		for i := range c.addresses {

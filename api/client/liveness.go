@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // maxProbeInterval is the longest time for which a request runs without a probe of its server.
@@ -31,9 +33,7 @@ func (l *liveness) RoundTrip(r *http.Request) (*http.Response, error) {
 	probing := time.AfterFunc(interval, func() {
 		defer close(done)
 		for !l.silent(ctx, r.URL) {
-			select {
-			case <-time.After(interval):
-			case <-ctx.Done():
+			if retry.Sleep(ctx, interval) != nil {
 				return
 			}
 		}

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // FollowEvents calls emit for each of a job's events after the given sequence number, until the job has ended. If the
@@ -142,9 +142,7 @@ func (c *Client) follow(ctx context.Context, read func(patient bool, heard func(
 		if !errors.Is(err, errBroken) || broken == patientRounds {
 			return err
 		}
-		select {
-		case <-time.After(c.config.Pause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, c.config.Pause) != nil {
 			return ctx.Err()
 		}
 	}

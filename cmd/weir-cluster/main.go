@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
@@ -94,10 +95,8 @@ func watch(ctx context.Context, w io.Writer, n *localcluster.Node) {
 		case <-n.Ended():
 			fmt.Fprintf(w, "%s has exited and will be restarted in %s\n", n.Name, downFor)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, downFor) != nil {
 			return
-		case <-time.After(downFor):
 		}
 		if err := n.Start(ctx); err != nil {
 			fmt.Fprintln(w, "weir-cluster:", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -109,7 +110,7 @@ func (c *cluster) followAudit(ctx context.Context, cmd *cobra.Command, wanted fu
 			fmt.Fprintln(cmd.ErrOrStderr(), "weir audit log: "+now)
 		}
 		said = now
-		if err := pause(ctx, auditEvery); err != nil {
+		if err := retry.Sleep(ctx, auditEvery); err != nil {
 			return err
 		}
 	}

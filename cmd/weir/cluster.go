@@ -217,18 +217,6 @@ func (c *cluster) again(w io.Writer, first bool, show func(io.Writer) error) err
 	return show(w)
 }
 
-// pause waits, unless the context ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}
-
 // exactly wants n arguments, called what.
 func exactly(n int, what string) cobra.PositionalArgs { return between(n, n, what) }
 

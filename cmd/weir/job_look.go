@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -176,7 +177,7 @@ func newJobTopCmd() *cobra.Command {
 			if err := c.again(cmd.OutOrStdout(), first, func(w io.Writer) error { return c.showStats(w, &s) }); err != nil || !c.watch || s.Final {
 				return err
 			}
-			if err := pause(ctx, time.Second); err != nil {
+			if err := retry.Sleep(ctx, time.Second); err != nil {
 				return err
 			}
 		}

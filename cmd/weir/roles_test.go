@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
@@ -105,7 +106,7 @@ func (c *rolesCluster) until(done func() (bool, string)) {
 		if ok {
 			return
 		}
-		if pause(c.ctx, 20*time.Millisecond) != nil {
+		if retry.Sleep(c.ctx, 20*time.Millisecond) != nil {
 			c.t.Fatalf("waited in vain: %s", state)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // recordRequestInterval keeps producing and consuming below the default rate limit of a token.
@@ -78,7 +79,7 @@ func (s *consumer) run(ctx context.Context, out *recordPrinter) error {
 		if s.next = slices.DeleteFunc(s.next, s.pastEnd); len(s.next) == 0 || s.left == 0 {
 			return nil
 		}
-		if err := pause(ctx, recordRequestInterval-time.Since(requested)); err != nil {
+		if err := retry.Sleep(ctx, recordRequestInterval-time.Since(requested)); err != nil {
 			return err
 		}
 		requested = time.Now()
@@ -108,7 +109,7 @@ func (s *consumer) fetchWithRetries(ctx context.Context, out *recordPrinter) err
 		if !warned {
 			fmt.Fprintf(s.warnings, "retrying: %v\n", err)
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}

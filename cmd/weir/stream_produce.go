@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 func newStreamProduceCmd() *cobra.Command {
@@ -261,7 +262,7 @@ func (p *producer) finish(ctx context.Context, fault error) error {
 
 func (p *producer) flush(ctx context.Context) error {
 	if len(p.pending) > 0 {
-		if err := pause(ctx, recordRequestInterval-time.Since(p.sent)); err != nil {
+		if err := retry.Sleep(ctx, recordRequestInterval-time.Since(p.sent)); err != nil {
 			return err
 		}
 		p.sent = time.Now()

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/keystore"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // The time limits of one request, and of all its attempts.
@@ -118,18 +119,15 @@ func (r *registry) idOf(ctx context.Context, subject string, s sr.Schema, regist
 // request repeats a call while the registry is unavailable. Its error is a [flow.Failure].
 func request[T any](ctx context.Context, r *registry, doing string, call func() (T, error)) (T, error) {
 	start := time.Now()
-	for pause := 100 * time.Millisecond; ; pause *= 2 {
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: retryTimeout}
+	for {
 		result, err := call()
 		if err == nil {
 			return result, nil
 		}
 		failure := r.failure(doing, err)
-		if !failure.Retryable || time.Since(start)+pause > retryTimeout {
-			return result, failure
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		pause := backoff.Next()
+		if !failure.Retryable || time.Since(start)+pause > retryTimeout || retry.Sleep(ctx, pause) != nil {
 			return result, failure
 		}
 	}

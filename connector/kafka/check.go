@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Lost is the offset reset policy: it determines what a source does when the records at its position are no longer in
@@ -68,10 +69,8 @@ func (r *reader[T]) check(ctx context.Context, ps []position) error {
 		if f := flow.FailureOf(err); f != nil && !f.Retryable {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, checkEvery) != nil {
 			return nil
-		case <-time.After(checkEvery):
 		}
 	}
 }

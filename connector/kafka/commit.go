@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
@@ -58,7 +59,6 @@ type committer struct {
 	sessions map[origin]*session // usually one
 	refused  bool                // a topic has refused a record: transactions look first what topics take by now
 	room     int32               // the largest batch that staged records may need: other options may have held for them
-	wait     func(int) <-chan time.Time
 }
 
 // origin is whose epochs are written. Marks are kept for each: a job that was started
@@ -75,7 +75,6 @@ func newCommitter(o *sinkOptions, ctx *operator.CommitterContext) *committer {
 		sinkOptions: o, ctx: ctx, own: origin{string(ctx.Job), string(ctx.Operator)},
 		nonce:    strconv.FormatUint(rand.Uint64(), 36),
 		sessions: map[origin]*session{}, kept: map[origin]mark{},
-		wait: func(try int) <-chan time.Time { return time.After(time.Duration(try) * 200 * time.Millisecond) },
 	}
 }
 
@@ -119,6 +118,9 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 	return nil
 }
 
+// commitBackoff has the delays between the attempts of a commit.
+var commitBackoff = retry.Backoff{Min: 200 * time.Millisecond, Max: time.Second}
+
 // try calls fn until it succeeds, or fails in a way that another try does not mend.
 func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) error) error {
 	slow := 0 // tries that the brokers ended since they took too long
@@ -149,10 +151,8 @@ func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) 
 			return c.classify(err)
 		}
 		c.ctx.Log.Warn("kafka: writing the records of a checkpoint failed, retrying", "sink", c.ctx.Name, "err", err, "try", n)
-		select {
-		case <-c.wait(n):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := retry.Sleep(ctx, commitBackoff.Delay(n)); err != nil {
+			return err
 		}
 	}
 }

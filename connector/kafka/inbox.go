@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // pollRecords bounds what one poll takes out of the client, so that the inbox is
@@ -118,10 +119,7 @@ func (in *inbox) poll(ctx context.Context, client *kgo.Client, check func(contex
 		in.asked(fetches.NumRecords() < pollRecords || client.BufferedFetchRecords() == 0)
 		in.wake()
 		if fetches.Empty() {
-			select {
-			case <-time.After(errorPause):
-			case <-ctx.Done():
-			}
+			_ = retry.Sleep(ctx, errorPause) // The loop notices that ctx has ended.
 		}
 	}
 }

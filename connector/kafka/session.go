@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs"
 )
 
@@ -110,16 +111,15 @@ func (c *committer) seize(ctx context.Context, s *session) error {
 // concurrent repeats a request while the brokers are still ending the transaction
 // before, or look for the one that coordinates.
 func (s *session) concurrent(ctx context.Context, request func() error) error {
-	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for {
 		err := request()
 		if !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) &&
 			!errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.UnstableOffsetCommit) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(wait):
+		if err := backoff.Wait(ctx); err != nil {
+			return err
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -179,10 +180,7 @@ func (t *topics) takes(topic string) (takes, error) {
 		if t.task.Context.Err() != nil || !passing(err) || time.Since(began) >= t.clientOptions.outage {
 			return takes{}, err
 		}
-		select {
-		case <-t.task.Context.Done():
-		case <-time.After(checkEvery):
-		}
+		_ = retry.Sleep(t.task.Context, checkEvery) // The next request fails if the context has ended.
 	}
 }
 
@@ -244,10 +242,8 @@ func (o *clientOptions) topicID(ctx context.Context, adm *kadm.Client, topic str
 		default:
 			return t.ID, nil
 		}
-		select {
-		case <-ctx.Done():
-			return kadm.TopicID{}, context.Cause(ctx)
-		case <-time.After(checkEvery):
+		if err := retry.Sleep(ctx, checkEvery); err != nil {
+			return kadm.TopicID{}, err
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
@@ -321,10 +322,9 @@ func (e *snapshot) lock(ctx context.Context) error {
 			return fmt.Errorf("locking the tables briefly for the snapshot; %s: %w", blocker, err)
 		}
 		discovery.From(ctx).Log.Warn("mysql: waiting to lock the tables for the snapshot; "+blocker, "attempt", try, "of", lockings)
-		select {
-		case <-time.After(time.Second): // those who write have their turn
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		// Writers have their turn.
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

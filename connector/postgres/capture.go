@@ -18,6 +18,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 )
@@ -181,7 +182,7 @@ func (c *capture) withFreeSlots(ctx context.Context, conn *pgx.Conn, n int, crea
 			report = time.Now().Add(waitReportInterval)
 			c.job.Log.Warn("postgres: waiting for a replication slot; " + text)
 		}
-		if err := pause(ctx, 250*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 250*time.Millisecond); err != nil {
 			return err
 		}
 	}

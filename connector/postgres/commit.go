@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
@@ -36,7 +37,6 @@ type committer struct {
 	columns []string
 	claim.Claim
 	conn  *pgx.Conn // nil except in the first committer of a group
-	wait  func(try int) <-chan time.Time
 	guard *dbrow.TargetGuard
 }
 
@@ -60,7 +60,6 @@ func newCommitter(o *options, columns []string, ctx *operator.CommitterContext) 
 	return &committer{
 		options: o, ctx: ctx, columns: columns, guard: guard,
 		Claim: claim.Claim{Own: claim.Origin{Job: string(ctx.Job), Operator: string(ctx.Operator)}, Attempt: ctx.Attempt, Run: strconv.FormatUint(rand.Uint64(), 36)},
-		wait:  func(try int) <-chan time.Time { return time.After(time.Duration(try) * 200 * time.Millisecond) },
 	}
 }
 
@@ -153,6 +152,9 @@ func (c *committer) greet(ctx context.Context, conn *pgx.Conn, own bool) {
 	c.ctx.Tell(text)
 }
 
+// commitBackoff has the delays between the attempts of a commit.
+var commitBackoff = retry.Backoff{Min: 200 * time.Millisecond, Max: time.Second}
+
 // try calls fn until it succeeds, or fails in a way that another try does not mend.
 func (c *committer) try(ctx context.Context, fn func() error) error {
 	for n := 1; ; n++ {
@@ -165,10 +167,8 @@ func (c *committer) try(ctx context.Context, fn func() error) error {
 			return err
 		}
 		c.ctx.Log.Warn("postgres: writing the rows of a checkpoint failed, retrying", "sink", c.ctx.Name, "err", err, "try", n)
-		select {
-		case <-c.wait(n):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := retry.Sleep(ctx, commitBackoff.Delay(n)); err != nil {
+			return err
 		}
 	}
 }

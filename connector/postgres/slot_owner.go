@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // A replication slot has neither an owner nor a comment, so the job that owns it is recorded in a line of the comment on
@@ -116,7 +117,7 @@ func (c *capture) awaitOwnSlot(ctx context.Context, conn *pgx.Conn) (slot, error
 			logged = true
 			c.job.Log.Warn(fmt.Sprintf("postgres: waiting for the previous consumer of the replication slot %q to disconnect", c.slot))
 		}
-		if err := pause(ctx, 100*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return found, err
 		}
 	}

@@ -50,17 +50,6 @@ func (o *options) blockers(ctx context.Context, pid uint32) string {
 	return fmt.Sprintf("; the transaction of process %s must end first (see pg_stat_activity, or pg_prepared_xacts for 0)", pids)
 }
 
-// pause waits for d, or returns the cause with which ctx has ended.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
-}
-
 // disableTimeouts returns a statement that overrides the timeouts of the user or the database, for the session or, with
 // local, for the transaction. Not every version has all of them.
 func disableTimeouts(local bool) string {

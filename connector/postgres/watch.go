@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/table"
 )
 
@@ -155,7 +156,7 @@ func (w *watcher) covers(t transaction) bool {
 // cover checks the catalogs until a transaction is visible to a check.
 func (w *watcher) cover(ctx context.Context, t transaction) (err error) {
 	for n := 0; n < visibilityChecks && err == nil && !w.covers(t); n++ {
-		if err = pause(ctx, time.Until(w.last.Add(w.pause))); err == nil {
+		if err = retry.Sleep(ctx, time.Until(w.last.Add(w.pause))); err == nil {
 			err = w.check(ctx)
 		}
 	}

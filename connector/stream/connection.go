@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // CredentialsEnv is the environment variable that holds the default of [Connection.Credentials].
@@ -156,6 +157,7 @@ func (s *session) try(ctx context.Context, timeout time.Duration, send func(cont
 // retry repeats requests through an outage, such as a change of the leader. log may be nil.
 func (s *session) retry(ctx context.Context, log *slog.Logger, timeout time.Duration, send func(context.Context, *client.Client) error) error {
 	var failingSince time.Time
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
 	for tries := 1; ; tries++ {
 		err := s.try(ctx, timeout, send)
 		if err == nil || ctx.Err() != nil || !flow.FailureOf(err).Retryable {
@@ -172,9 +174,8 @@ func (s *session) retry(ctx context.Context, log *slog.Logger, timeout time.Dura
 		case tries == len(s.servers)+1 && log != nil:
 			log.Warn("the streams are unavailable; retrying", "err", err)
 		}
-		select {
-		case <-time.After(time.Duration(min(tries, 20)) * 50 * time.Millisecond):
-		case <-ctx.Done():
+		// Each server is tried once before the delay grows.
+		if retry.Sleep(ctx, backoff.Delay(tries-len(s.servers)+1)) != nil {
 			return err
 		}
 	}

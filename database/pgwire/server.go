@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/database"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // Options configure a [Server].
@@ -100,10 +101,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			return fmt.Errorf("accepting PostgreSQL connections: %w", err)
 		default: // for example, no file descriptor is free
 			s.options.Log.Warn("cannot accept a PostgreSQL connection", "error", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
+			_ = retry.Sleep(ctx, 100*time.Millisecond) // Accept fails if ctx has ended.
 		}
 	}
 }

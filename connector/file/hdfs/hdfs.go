@@ -33,6 +33,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 func init() { object.Register("hdfs", open) }
@@ -251,9 +252,8 @@ func (b *bucket) write(ctx context.Context, name string, data []byte, at int64) 
 		if !hdfs.IsErrReplicating(cerr) {
 			return fail(cmp.Or(err, cerr))
 		}
-		select { // All has been written; the namenode waits for the copies.
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		// All has been written; the namenode waits for the copies.
+		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fail(cerr)
 		}
 	}

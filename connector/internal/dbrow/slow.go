@@ -3,6 +3,8 @@ package dbrow
 import (
 	"context"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -18,13 +20,8 @@ func ReportSlow(ctx context.Context, delay time.Duration, report func(ctx contex
 	start, ended := time.Now(), make(chan struct{})
 	go func() {
 		defer close(ended)
-		for ; ; delay = ReportInterval {
-			select {
-			case <-time.After(delay):
-				report(ctx, time.Since(start).Round(time.Second))
-			case <-ctx.Done():
-				return
-			}
+		for ; retry.Sleep(ctx, delay) == nil; delay = ReportInterval {
+			report(ctx, time.Since(start).Round(time.Second))
 		}
 	}()
 	return func() { cancel(); <-ended }

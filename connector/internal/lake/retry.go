@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -43,8 +43,7 @@ func (r *Retry) Wait(ctx context.Context, cause error, retryAfter time.Duration)
 			"committing to the table %s failed %d times: %v; if other writers commit continuously, make them commit less often",
 			r.Table, r.failed, cause)}
 	}
-	delay := backoff(cmp.Or(r.Pause, firstBackoff), r.failed)
-	delay = max(delay/2+rand.N(delay/2+1), min(retryAfter, maxRetryAfter))
+	delay := max(backoff(cmp.Or(r.Pause, firstBackoff)).Delay(r.failed), min(retryAfter, maxRetryAfter))
 	if r.Log != nil {
 		level := slog.LevelWarn
 		if r.failed == 1 && retryAfter == 0 { // One conflict is routine in a table with several writers.
@@ -53,17 +52,13 @@ func (r *Retry) Wait(ctx context.Context, cause error, retryAfter time.Duration)
 		r.Log.Log(ctx, level, "a commit failed; retrying", "table", r.Table, "attempt", r.failed,
 			"after", delay.Round(time.Millisecond), "err", cause)
 	}
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return errors.Join(context.Cause(ctx), cause)
+	if err := retry.Sleep(ctx, delay); err != nil {
+		return errors.Join(err, cause)
 	}
+	return nil
 }
 
-// backoff returns the longest delay after the given number of failed attempts.
-func backoff(first time.Duration, failed int) time.Duration {
-	return min(first<<(failed-1), 100*first, maxBackoff)
+// backoff returns the delays that follow a first one.
+func backoff(first time.Duration) retry.Backoff {
+	return retry.Backoff{Min: min(first, maxBackoff), Max: min(100*first, maxBackoff)}
 }

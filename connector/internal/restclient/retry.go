@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // RetryAfter returns the delay that the catalog requested with an error, or 0.
@@ -51,10 +52,7 @@ func (c *Client) Retry(ctx context.Context, table string, request func(context.C
 		if log != nil {
 			log.Warn("a request to the catalog failed; retrying", "table", table, "retry-after", RetryAfter(err), "err", err)
 		}
-		select {
-		case <-time.After(RetryAfter(err)):
-		case <-ctx.Done():
-		}
+		_ = retry.Sleep(ctx, RetryAfter(err)) // The policy notices that ctx has ended.
 		return err
 	})
 }

@@ -1,12 +1,12 @@
 package pgcatalog
 
 import (
-	"context"
 	"math"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -124,14 +124,10 @@ func sleep(s *Snapshot, a arguments) (any, error) {
 	if !(seconds > 0) {
 		return "", nil
 	}
-	timer := time.NewTimer(time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return "", nil
-	case <-s.ctx.Done():
-		return nil, parse.Errorf(parse.Place{}, "pg_sleep", "was interrupted: %v", context.Cause(s.ctx)).WithState(parse.QueryCanceled)
+	if err := retry.Sleep(s.ctx, time.Duration(min(seconds, math.MaxInt32)*float64(time.Second))); err != nil {
+		return nil, parse.Errorf(parse.Place{}, "pg_sleep", "was interrupted: %v", err).WithState(parse.QueryCanceled)
 	}
+	return "", nil
 }
 
 // keywords returns the rows of pg_get_keywords, which are stored as JSON.

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // entryKind is the kind of a log entry.
@@ -184,7 +185,8 @@ func (s *Store) apply(ctx context.Context, sequence uint64, commit *entry) error
 func (s *Store) append(ctx context.Context, e *entry) error {
 	e.writer = s.writer
 	data := e.encode()
-	for wait, stalled := 10*time.Millisecond, false; ; wait, stalled = min(2*wait, time.Second), true {
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for {
 		err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), data)
 		if errors.Is(err, store.ErrExists) { // An earlier attempt may have stored it.
 			var found entry
@@ -194,7 +196,7 @@ func (s *Store) append(ctx context.Context, e *entry) error {
 		}
 		if err == nil {
 			s.next, s.logLength = s.next+1, s.logLength+uint64(len(data))
-			if stalled {
+			if backoff.Failures() > 0 {
 				s.o.Stalled(nil)
 			}
 			return nil
@@ -202,10 +204,8 @@ func (s *Store) append(ctx context.Context, e *entry) error {
 		if ctx.Err() == nil {
 			s.o.Stalled(err)
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(wait):
+		if err := backoff.Wait(ctx); err != nil {
+			return err
 		}
 	}
 }

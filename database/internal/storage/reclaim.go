@@ -2,8 +2,11 @@ package storage
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 const (
@@ -27,11 +30,10 @@ func (s *Store) reclaim(deleted []keyRange) {
 		return
 	}
 	s.running.Go(func() {
-		for attempt, pause := 0, 200*time.Millisecond; attempt < reclaimAttempts && len(deleted) > 0; attempt, pause = attempt+1, 2*pause {
-			select {
-			case <-s.background.Done():
+		backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: math.MaxInt64}
+		for attempt := 1; attempt <= reclaimAttempts && len(deleted) > 0; attempt++ {
+			if retry.Sleep(s.background, backoff.Limit(attempt)) != nil {
 				return
-			case <-time.After(pause):
 			}
 			before := len(deleted)
 			if deleted = slices.DeleteFunc(deleted, func(r keyRange) bool { return s.compact(s.background, r) }); len(deleted) < before {

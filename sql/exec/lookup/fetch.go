@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/parse"
@@ -34,9 +35,8 @@ func (j *join) fetch(conditions []table.Condition, into map[string]*entry) error
 			e.rows = nil
 			e.count = 0
 		}
-		select {
-		case <-time.After(time.Duration(min(attempt, 10)) * time.Second): // The first failure is usually an idle connection that was closed.
-		case <-ctx.Done():
+		// The first failure is usually an idle connection that was closed.
+		if retry.Sleep(ctx, time.Duration(min(attempt, 10))*time.Second) != nil {
 			return err
 		}
 	}

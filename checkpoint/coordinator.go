@@ -36,6 +36,7 @@ type Decline struct {
 	Task    flow.TaskID
 	Epoch   flow.Epoch
 	Reason  string
+	Code    flow.Code // of the error that Reason describes
 	// Deferred means that the task cannot do it yet, but is making progress: it is a source inside a transaction.
 	Deferred bool
 }
@@ -229,7 +230,7 @@ func (c *Coordinator) Decline(d Decline, now flow.Time) ([]Action, error) {
 		e.deadline = now.Add(c.opts.Timeout)
 		return nil, nil
 	}
-	acts := c.abort(e, now, fmt.Sprintf("task %s: %s", d.Task, d.Reason), nil, nil)
+	acts := c.abort(e, now, d.Code.Wrap(fmt.Errorf("task %s: %s", d.Task, d.Reason)), nil, nil)
 	return c.proceed(now, acts), nil
 }
 
@@ -284,7 +285,7 @@ func (c *Coordinator) Tick(now flow.Time) []Action {
 			e.deadline = now.Add(c.opts.Timeout)
 			acts = append(acts, Late{e.barrier, c.missing(e)})
 		default:
-			acts = c.abort(e, now, fmt.Sprintf("timed out after %s without an acknowledgement from %s",
+			acts = c.abort(e, now, fmt.Errorf("timed out after %s without an acknowledgement from %s",
 				c.opts.Timeout, joinTasks(c.missing(e))), c.missing(e), acts)
 		}
 	}

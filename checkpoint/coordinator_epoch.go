@@ -129,16 +129,16 @@ func (c *Coordinator) remove(e *epoch, now flow.Time) {
 }
 
 // abort gives up one epoch, and the attempt if that was one too many.
-func (c *Coordinator) abort(e *epoch, now flow.Time, reason string, missing []flow.TaskID, acts []Action) []Action {
+func (c *Coordinator) abort(e *epoch, now flow.Time, reason error, missing []flow.TaskID, acts []Action) []Action {
 	c.remove(e, now)
-	acts = append(acts, Abort{e.barrier, reason, missing})
+	acts = append(acts, Abort{e.barrier, reason.Error(), missing})
 	if e.barrier.Kind == flow.BarrierSavepoint {
 		return acts
 	}
 	c.aborts++
 	if tolerated := max(0, c.opts.TolerableFailures); c.aborts > tolerated {
-		f := &flow.Failure{Domain: flow.DomainInternal, Retryable: true, Message: fmt.Sprintf(
-			"checkpoint: %s was aborted (consecutive aborts: %d, tolerated: %d): %s",
+		f := &flow.Failure{Domain: flow.DomainInternal, Retryable: true, Cause: reason, Message: fmt.Sprintf(
+			"checkpoint: %s was aborted (consecutive aborts: %d, tolerated: %d): %v",
 			e.barrier, c.aborts, tolerated, reason)}
 		return append(c.close(now, "the attempt failed", acts), Fail{e.barrier.Epoch, f})
 	}

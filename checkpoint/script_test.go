@@ -159,7 +159,7 @@ func (r *script) runCoordinator(t *testing.T, d *datadriven.TestData, out *strin
 		var name, reason string
 		d.ScanArgs(t, "task", &name)
 		d.ScanArgs(t, "reason", &reason)
-		acts, err = r.co.Decline(Decline{flow.Attempt(attempt), flow.TaskID{Chain: flow.ChainID(name)}, flow.Epoch(epoch), reason,
+		acts, err = r.co.Decline(Decline{flow.Attempt(attempt), flow.TaskID{Chain: flow.ChainID(name)}, flow.Epoch(epoch), reason, "",
 			d.HasArg("deferred")}, r.now)
 	case "committed":
 		acts, err = r.co.Committed(flow.Epoch(epoch), r.now)

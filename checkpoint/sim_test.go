@@ -236,7 +236,7 @@ func (s *sim) take(i int, keep bool) error {
 		m.task.acked[m.barrier.Epoch] = true
 		acts, err = s.co.Ack(Ack{1, m.task.id, m.barrier.Epoch, slices.Clone(m.cs), nil}, s.now)
 	case "decline":
-		acts, err = s.co.Decline(Decline{1, m.task.id, m.barrier.Epoch, m.reason, false}, s.now)
+		acts, err = s.co.Decline(Decline{1, m.task.id, m.barrier.Epoch, m.reason, "", false}, s.now)
 	case "committed":
 		acts, err = s.co.Committed(m.barrier.Epoch, s.now)
 	}

@@ -70,7 +70,8 @@ func (r *batchReports) Ack(m *api.Ack) {
 // Decline fails the job, because the final checkpoint is the only one in batch mode.
 func (r *batchReports) Decline(m *api.Decline) {
 	r.on(m.Attempt, func(d batch.Deploy) {
-		r.s.apply(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the final checkpoint was declined: " + m.Reason}))
+		r.s.apply(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the final checkpoint was declined: " + m.Reason,
+			Explanation: &flow.Explanation{Code: flow.Code(m.Code)}}))
 	})
 }
 

@@ -139,12 +139,13 @@ func (src *batchSource) discovered(d operator.Discovery) {
 func (src *batchSource) discover() {
 	s, ctx := src.s, src.s.ctx
 	if err := src.enumerate(describeJob(ctx, &src.s.opt.Options, src.op)); err != nil && ctx.Err() == nil {
-		f := *flow.FailureOf(err)
+		f := *flow.FailureOf(err).WithContext("discovering splits: ", "")
 		if _, given := errors.AsType[*flow.Failure](err); !given {
 			f.Domain = flow.DomainExternal
 			f.Cause = err
 		}
-		f.Operator, f.Name, f.Message = src.op.ID, src.op.Name, "discovering splits: "+f.Text()
+		f.Operator = src.op.ID
+		f.Name = src.op.Name
 		s.post(func() { s.failJob(&f) })
 	}
 }

@@ -76,7 +76,21 @@ func (s *Scheduler) Ack(m *api.Ack) {
 // failureOf converts the failure in a task's report.
 func failureOf(id flow.TaskID, f *api.Failure) *flow.Failure {
 	return &flow.Failure{Task: id, Operator: flow.OperatorID(f.Operator), Name: f.Name, Domain: flow.Domain(f.Domain),
-		Retryable: f.Retryable, Message: f.Message, Record: f.Record, Position: f.Position, Stack: f.Stack, Cause: f.Cause}
+		Retryable: f.Retryable, Message: f.Message, Record: f.Record, Position: f.Position, Stack: f.Stack, Cause: f.Cause,
+		Explanation: explanationOf(f.Explanation)}
+}
+
+// explanationOf converts the structure of a task's failure, which may be nil.
+func explanationOf(m *api.Explanation) *flow.Explanation {
+	if m == nil {
+		return nil
+	}
+	e := &flow.Explanation{Code: flow.Code(m.Code)}
+	for _, p := range m.Parts {
+		e.Parts = append(e.Parts, flow.Part{Kind: flow.PartKind(p.Kind), Text: p.Text,
+			Remedy: flow.Remedy{Before: p.Before, Action: flow.Action(p.Action), Option: p.Option, After: p.After}})
+	}
+	return e
 }
 
 // committables returns the pre-committed output in an acknowledgement.
@@ -99,7 +113,7 @@ func (s *Scheduler) Decline(m *api.Decline) {
 			return
 		}
 		acts, err := s.cur.epochs.Decline(checkpoint.Decline{Attempt: flow.Attempt(m.Attempt), Task: taskID(m.Task),
-			Epoch: flow.Epoch(m.Epoch), Reason: m.Reason, Deferred: m.Deferred}, s.opt.Now())
+			Epoch: flow.Epoch(m.Epoch), Reason: m.Reason, Code: flow.Code(m.Code), Deferred: m.Deferred}, s.opt.Now())
 		s.warn(err)
 		s.applyEpochActions(acts)
 	})

@@ -172,8 +172,10 @@ func (c *committers) distribute(r *restored, res *checkpoint.Restore) error {
 			for _, other := range r.sources {
 				other.close()
 			}
-			f := *flow.FailureOf(err)
-			f.Operator, f.Name, f.Message, f.Cause = op, src.op.Name, "restoring the split enumerator: "+f.Text(), err
+			f := *flow.FailureOf(err).WithContext("restoring the split enumerator: ", "")
+			f.Operator = op
+			f.Name = src.op.Name
+			f.Cause = err
 			return &f
 		}
 		r.sources[op] = rs

@@ -310,7 +310,7 @@ func (s *Scheduler) changed(a job.Changed) {
 
 // failJob fails the attempt because of an error outside the tasks, such as in split discovery.
 func (s *Scheduler) failJob(op *graph.Operator, what string, err error) {
-	f := *flow.FailureOf(err)
+	f := flow.FailureOf(err).WithContext(what+": ", "")
 	if f.Cause == nil {
 		f.Cause = err
 	}
@@ -319,8 +319,9 @@ func (s *Scheduler) failJob(op *graph.Operator, what string, err error) {
 		f.Domain = flow.DomainExternal
 		f.Retryable = true
 	}
-	f.Operator, f.Name, f.Message = op.ID, op.Name, what+": "+f.Text()
-	s.step(job.CommitFailed{Attempt: s.machine.Attempt(), Failure: &f})
+	f.Operator = op.ID
+	f.Name = op.Name
+	s.step(job.CommitFailed{Attempt: s.machine.Attempt(), Failure: f})
 }
 
 var _ api.Scheduler = (*Scheduler)(nil)

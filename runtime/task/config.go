@@ -131,7 +131,7 @@ type Listener struct {
 	// yet known to be committed. If the snapshot was written asynchronously, the writing goroutine calls Ack.
 	Ack func(e flow.Epoch, prepared []checkpoint.Committable, s *checkpoint.TaskSnapshot)
 	// Decline reports that this task cannot complete the checkpoint.
-	Decline func(e flow.Epoch, reason string)
+	Decline func(e flow.Epoch, reason error)
 	// Defer reports that a source is still reading the transaction that the checkpoint's barrier waits for. It is
 	// repeated for as long as the source makes progress.
 	Defer func(e flow.Epoch)

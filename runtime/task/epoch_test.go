@@ -138,7 +138,7 @@ func newSaving(t *testing.T, names string, source func(*rig) operator.Operator, 
 			s.acked = append(s.acked, z)
 			ack(e, p, z)
 		}
-		c.Listener.Decline = func(e flow.Epoch, why string) { r.add("decline %d: %s", e, why) }
+		c.Listener.Decline = func(e flow.Epoch, why error) { r.add("decline %d: %s", e, why) }
 	}, gates...)
 	s.run()
 	s.take()

@@ -43,7 +43,8 @@ func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 	f.Operator = n.spec.ID
 	f.Name = n.spec.Name
 	f.Domain = flow.DomainUser
-	f.Message = fmt.Sprintf("panic: %v; at %s", p, doing)
+	f.Message = fmt.Sprintf("panic: %v", p)
+	f = f.WithContext("", "; at "+doing)
 	f.Record, f.Position = operator.InHand(doing), t.position(n, doing)
 	// The cause may be transient. If it is not, the same record fails again, and is recognized by its description.
 	f.Retryable = true
@@ -143,7 +144,7 @@ func (t *Task) failure(n *node, err error) error {
 	g := *f
 	f = &g
 	if c != nil && !errors.Is(err, operator.ErrBadRecord) {
-		f.Message = f.Text() + "; at " + doing
+		f = f.WithContext("", "; at "+doing)
 		f.Record = operator.InHand(doing)
 	}
 	if f.Position = t.position(c, doing); f.Position != "" {

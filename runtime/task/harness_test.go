@@ -195,7 +195,7 @@ func newRigWith(t *testing.T, names string, source func(*rig) operator.Operator,
 				}
 				r.add("ack %d %v", e, s)
 			},
-			Decline:         func(e flow.Epoch, _ string) { r.add("decline %d", e) },
+			Decline:         func(e flow.Epoch, _ error) { r.add("decline %d", e) },
 			RequestSplit:    func(flow.OperatorID) { r.add("request split") },
 			FinishedSplit:   func(_ flow.OperatorID, s string) { r.add("finished %s", s) },
 			SourceWatermark: func(_ flow.OperatorID, g string, at flow.Time) { r.add("group %s at %d", g, at) },

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/state"
@@ -54,7 +55,7 @@ func (t *Task) warnLate() {
 	for _, n := range t.nodes {
 		m := n.ctx.Metrics
 		if late := m.Late.Load(); late >= few && 10*late > m.RecordsIn.Load() && m.Remark("late", text) {
-			n.ctx.Log.Warn(text)
+			n.ctx.Log.Warn(text, "code", flow.CodeLateRecords)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (t *Task) barrier(channel int, b flow.Barrier) error {
 func (t *Task) apply(channel int, d checkpoint.Decision) error {
 	for _, e := range []flow.Epoch{d.Aborted, d.Dropped} {
 		if e != 0 {
-			t.cfg.Listener.Decline(e, "a newer barrier superseded it")
+			t.cfg.Listener.Decline(e, errors.New("a newer barrier superseded it"))
 		}
 	}
 	if d.Dropped != 0 {
@@ -208,7 +208,7 @@ func (t *Task) decline(e flow.Epoch, why error) {
 	t.aligner.Abort(e)
 	t.dropInFlight(e, why)
 	t.cfg.Log.Warn("checkpoint declined", "epoch", uint64(e), "err", why)
-	t.cfg.Listener.Decline(e, fmt.Sprintf("task %s: %v", t.cfg.ID, why))
+	t.cfg.Listener.Decline(e, fmt.Errorf("task %s: %w", t.cfg.ID, why))
 }
 
 // dropInFlight discards the logged records and the snapshot of an unaligned checkpoint.

@@ -91,7 +91,7 @@ func newLeaping(t *testing.T, c *cellar, edit func(*Config), gates ...int) *leap
 			l.acked[e] = s
 			ack(e, nil, s)
 		}
-		cfg.Listener.Decline = func(e flow.Epoch, why string) { r.add("decline %d: %s", e, why) }
+		cfg.Listener.Decline = func(e flow.Epoch, why error) { r.add("decline %d: %s", e, why) }
 		if edit != nil {
 			edit(cfg)
 		}

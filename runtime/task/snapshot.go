@@ -150,7 +150,7 @@ func (v *snapshotWriter) save(s *snapshot) {
 				return t.failed(f)
 			}
 			t.cfg.Log.Warn("snapshot was not saved", "epoch", uint64(s.barrier.Epoch), "err", err)
-			t.cfg.Listener.Decline(s.barrier.Epoch, fmt.Sprintf("task %s: saving its snapshot: %v", t.cfg.ID, err))
+			t.cfg.Listener.Decline(s.barrier.Epoch, fmt.Errorf("task %s: saving its snapshot: %w", t.cfg.ID, err))
 			return nil
 		})
 	}

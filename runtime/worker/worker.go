@@ -19,6 +19,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"runtime/pprof"
+	"slices"
 	"sync"
 	"time"
 
@@ -184,9 +185,23 @@ func finalState(attempt flow.Attempt, id flow.TaskID, err error) *api.TaskState 
 	case errors.As(err, &f):
 		m.State = api.Failed
 		m.Failure = &api.Failure{Operator: string(f.Operator), Name: f.Name, Domain: uint8(f.Domain), Retryable: f.Retryable,
-			Message: f.Text(), Record: f.Record, Position: f.Position, Stack: f.Stack, Cause: f.Cause}
+			Message: f.Text(), Record: f.Record, Position: f.Position, Stack: f.Stack, Cause: f.Cause,
+			Explanation: apiExplanation(f.ExplainText())}
 	default:
 		m.State = api.Cancelled
+	}
+	return m
+}
+
+// apiExplanation converts the structure of a failure for the scheduler. It returns nil if there is only a message.
+func apiExplanation(e flow.Explanation) *api.Explanation {
+	if e.Code == "" && !slices.ContainsFunc(e.Parts, func(p flow.Part) bool { return p.Kind != flow.PartMessage }) {
+		return nil
+	}
+	m := &api.Explanation{Code: string(e.Code)}
+	for _, p := range e.Parts {
+		m.Parts = append(m.Parts, api.Part{Kind: uint8(p.Kind), Text: p.Text,
+			Before: p.Remedy.Before, Action: string(p.Remedy.Action), Option: p.Remedy.Option, After: p.Remedy.After})
 	}
 	return m
 }
@@ -319,8 +334,8 @@ func (w *Worker) listener(attempt uint64, id flow.TaskID, read *restoreStats) ta
 			}
 			s.Ack(m)
 		},
-		Decline: func(e flow.Epoch, reason string) {
-			s.Decline(&api.Decline{Attempt: attempt, Task: at, Epoch: uint64(e), Reason: reason})
+		Decline: func(e flow.Epoch, reason error) {
+			s.Decline(&api.Decline{Attempt: attempt, Task: at, Epoch: uint64(e), Reason: reason.Error(), Code: string(flow.CodeOf(reason))})
 		},
 		Defer: func(e flow.Epoch) {
 			s.Decline(&api.Decline{Attempt: attempt, Task: at, Epoch: uint64(e), Deferred: true})

@@ -199,14 +199,10 @@ func (b *backend) commit(ctx context.Context, c registry.Command) (registry.Resu
 
 // plain returns the message of a registry error without its prefix and error class.
 func plain(err error) string {
-	_, text, ok := strings.Cut(err.Error(), "registry: ")
-	if !ok {
-		return err.Error()
+	if r, ok := errors.AsType[*registry.Rejection](err); ok {
+		return r.Reason.Error()
 	}
-	if _, rest, ok := strings.Cut(text, ": "); ok {
-		return rest
-	}
-	return text
+	return err.Error()
 }
 
 // sequence returns the sequence number of the nth event at a log index.

@@ -24,8 +24,11 @@ import (
 const (
 	relayTimeout = 2 * time.Second
 	maxRelayLine = 4 << 10
-	notLeader    = "the cluster has no leader with listen.postgres"
 )
+
+// errNoSQLLeader is the answer of an agent that is not the leader. The relay protocol has no codes, so its text is part of the
+// protocol and must not change.
+var errNoSQLLeader = errors.New("the cluster has no leader with listen.postgres")
 
 // relay is a connection to the SQL server of another agent.
 type relay struct {
@@ -71,7 +74,7 @@ func (s *sqlServer) dialOnce(ctx context.Context, from string) (net.Conn, error)
 		conn, dialErr := s.dialRelay(ctx, m, from)
 		if dialErr == nil {
 			return conn, nil
-		} else if dialErr.Error() != notLeader {
+		} else if !errors.Is(dialErr, errNoSQLLeader) {
 			err = dialErr
 		}
 	}
@@ -82,7 +85,7 @@ func (s *sqlServer) dialChild(from string) (net.Conn, error) {
 	if child := s.child.Load(); child != nil {
 		return child.Dial(from)
 	} else if !s.agent.Leads() {
-		return nil, errors.New(notLeader)
+		return nil, errNoSQLLeader
 	}
 	return nil, errors.New(*cmp.Or(s.problem.Load(), new("it is starting")))
 }
@@ -121,6 +124,8 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 	}
 	if err = cmp.Or(err, conn.SetDeadline(time.Time{})); err != nil {
 		err = fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
+	} else if string(reason) == errNoSQLLeader.Error()+"\n" {
+		err = errNoSQLLeader
 	} else if len(reason) > 1 {
 		err = errors.New(strings.TrimSpace(string(reason)))
 	}

@@ -71,11 +71,17 @@ func runningExecutors(v *registry.View, name string) ([]*registry.Alloc, error) 
 	return liveExecutors(v, name)
 }
 
+// rejectsUnknownRequest reports whether an executor does not know a request. The program of such an executor was built with
+// an earlier release, whose answers have no codes, so only the two wordings that releases have used identify the case.
+func rejectsUnknownRequest(err error) bool {
+	return strings.Contains(err.Error(), "this program does not know what") ||
+		strings.Contains(err.Error(), "this program does not support the request")
+}
+
 // askJSON sends a request to an executor and decodes the answer.
 func (b *backend) askJSON(ctx context.Context, v *registry.View, x *registry.Alloc, ask string, answer any) error {
 	text, err := b.a.askAt(ctx, v, x, ask, 0)
-	// Executors report errors as text. This phrase is the one with which earlier releases reject an unknown request.
-	if err != nil && strings.Contains(err.Error(), "this program does not know what") {
+	if err != nil && rejectsUnknownRequest(err) {
 		return api.Errorf(api.CodeConflict, "the job's program was built with an older release of Weir, which does not report this").
 			WithHint("build the program with this release and submit it again")
 	}

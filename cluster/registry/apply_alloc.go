@@ -11,17 +11,17 @@ import (
 func (cmd *PutAllocs) apply(c *change) error {
 	j := c.s.jobs[cmd.Job]
 	if j == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	if j.Index > cmd.At {
-		return fmt.Errorf("%w: job %s changed at index %d, after %d", ErrConflict, cmd.Job, j.Index, cmd.At)
+		return rejectf(ErrConflict, "job %s changed at index %d, after %d", cmd.Job, j.Index, cmd.At)
 	}
 	if err := cmd.checkStatus(j); err != nil {
 		return err
 	}
 	for _, id := range cmd.Stop {
 		if a := c.s.allocs[id]; a == nil || a.Alloc.Job != cmd.Job {
-			return fmt.Errorf("%w: allocation %.100q of job %s", ErrNotFound, id, cmd.Job)
+			return rejectf(ErrNotFound, "allocation %.100q of job %s", id, cmd.Job)
 		}
 	}
 	term, err := cmd.checkPlace(c, j)
@@ -40,13 +40,13 @@ func (cmd *PutAllocs) checkStatus(j *Job) error {
 	case "", api.JobPending, api.JobStarting, api.JobRunning, api.JobStopping,
 		api.JobFinished, api.JobStopped, api.JobCancelled, api.JobFailed:
 	default:
-		return fmt.Errorf("%w: %.40q is not a job status", ErrRefused, cmd.Status)
+		return rejectf(ErrRefused, "%.40q is not a job status", cmd.Status)
 	}
 	if j.Status.Ended() && (len(cmd.Place) > 0 || cmd.Status != "" && cmd.Status != j.Status) {
-		return fmt.Errorf("%w: job %s is %s", ErrRefused, j.Name, j.Status)
+		return rejectf(ErrRefused, "job %s is %s", j.Name, j.Status)
 	}
 	if cmd.Status.Ended() && len(cmd.Place) > 0 {
-		return fmt.Errorf("%w: job %s cannot be %s and be given executors", ErrRefused, j.Name, cmd.Status)
+		return rejectf(ErrRefused, "job %s cannot be %s and be given executors", j.Name, cmd.Status)
 	}
 	return nil
 }
@@ -58,14 +58,14 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 	for i := range cmd.Place {
 		if a := &cmd.Place[i]; a.Coordinator {
 			if a.Term <= j.Term {
-				return 0, fmt.Errorf("%w: a new coordinator of job %s has term %d, and the job had %d", ErrRefused, j.Name, a.Term, j.Term)
+				return 0, rejectf(ErrRefused, "a new coordinator of job %s has term %d, and the job had %d", j.Name, a.Term, j.Term)
 			}
 			term = a.Term
 			coordinators++
 		}
 	}
 	if coordinators > 1 {
-		return 0, fmt.Errorf("%w: job %s is given %d coordinators", ErrRefused, j.Name, coordinators)
+		return 0, rejectf(ErrRefused, "job %s is given %d coordinators", j.Name, coordinators)
 	}
 	seen := make(map[api.AllocID]bool, len(cmd.Place))
 	for i := range cmd.Place {
@@ -75,18 +75,18 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 		}
 		switch {
 		case seen[a.ID] || c.s.allocs[a.ID] != nil:
-			return 0, fmt.Errorf("%w: allocation %s already exists", ErrRefused, a.ID)
+			return 0, rejectf(ErrRefused, "allocation %s already exists", a.ID)
 		case a.Job != j.Name:
-			return 0, fmt.Errorf("%w: allocation %s belongs to job %.100q, but the decision is about job %s", ErrRefused, a.ID, a.Job, j.Name)
+			return 0, rejectf(ErrRefused, "allocation %s belongs to job %.100q, but the decision is about job %s", a.ID, a.Job, j.Name)
 		case a.Version != j.Spec().Version:
-			return 0, fmt.Errorf("%w: allocation %s has version %d, but job %s has version %d",
-				ErrConflict, a.ID, a.Version, j.Name, j.Spec().Version)
+			return 0, rejectf(ErrConflict, "allocation %s has version %d, but job %s has version %d",
+				a.ID, a.Version, j.Name, j.Spec().Version)
 		case a.Slots < 1:
-			return 0, fmt.Errorf("%w: allocation %s has %d slots", ErrRefused, a.ID, a.Slots)
+			return 0, rejectf(ErrRefused, "allocation %s has %d slots", a.ID, a.Slots)
 		case a.Term != term:
-			return 0, fmt.Errorf("%w: allocation %s has term %d, and job %s has %d", ErrRefused, a.ID, a.Term, j.Name, term)
+			return 0, rejectf(ErrRefused, "allocation %s has term %d, and job %s has %d", a.ID, a.Term, j.Name, term)
 		case a.Stop:
-			return 0, fmt.Errorf("%w: allocation %s is both new and marked to be stopped", ErrRefused, a.ID)
+			return 0, rejectf(ErrRefused, "allocation %s is both new and marked to be stopped", a.ID)
 		}
 		seen[a.ID] = true
 	}
@@ -96,27 +96,27 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 // checkCapacity checks that the target nodes are unchanged, are ready and have enough free slots.
 func (c *change) checkCapacity(cmd *PutAllocs) error {
 	if c.s.live+len(cmd.Place) > MaxAllocs {
-		return fmt.Errorf("%w: there are %d executors; the limit is %d", ErrLimit, c.s.live, MaxAllocs)
+		return rejectf(ErrLimit, "there are %d executors; the limit is %d", c.s.live, MaxAllocs)
 	}
 	free := map[api.NodeID]int{}
 	for i := range cmd.Place {
 		a := &cmd.Place[i]
 		n := c.s.nodes[a.Node]
 		if n == nil {
-			return fmt.Errorf("%w: node %.100q", ErrNotFound, a.Node)
+			return rejectf(ErrNotFound, "node %.100q", a.Node)
 		}
 		if n.Index > cmd.At {
-			return fmt.Errorf("%w: node %s changed at index %d, after %d", ErrConflict, n.Info.Name, n.Index, cmd.At)
+			return rejectf(ErrConflict, "node %s changed at index %d, after %d", n.Info.Name, n.Index, cmd.At)
 		}
 		if !n.Usable() {
-			return fmt.Errorf("%w: node %s is %s", ErrRefused, n.Info.Name, n.Status)
+			return rejectf(ErrRefused, "node %s is %s", n.Info.Name, n.Status)
 		}
 		if _, ok := free[a.Node]; !ok {
 			free[a.Node] = n.Info.Slots - c.s.used(n)
 		}
 		if a.Slots > free[a.Node] {
-			return fmt.Errorf("%w: allocation %s needs %d slots of node %s, which has %d free",
-				ErrConflict, a.ID, a.Slots, n.Info.Name, max(free[a.Node], 0))
+			return rejectf(ErrConflict, "allocation %s needs %d slots of node %s, which has %d free",
+				a.ID, a.Slots, n.Info.Name, max(free[a.Node], 0))
 		}
 		free[a.Node] -= a.Slots
 	}
@@ -223,13 +223,13 @@ func (c *change) stop(ids []api.AllocID) (n int) {
 
 func (cmd *UpdateAllocs) apply(c *change) error {
 	if c.s.nodes[cmd.Node] == nil {
-		return fmt.Errorf("%w: node %.100q: it has to register first", ErrNotFound, cmd.Node)
+		return rejectf(ErrNotFound, "node %.100q: it has to register first", cmd.Node)
 	}
 	for i := range cmd.Statuses {
 		switch state := cmd.Statuses[i].State; state {
 		case api.AllocPending, api.AllocRunning, api.AllocEnded, api.AllocFailed, api.AllocLost:
 		default:
-			return fmt.Errorf("%w: %.40q is not an allocation state", ErrRefused, state)
+			return rejectf(ErrRefused, "%.40q is not an allocation state", state)
 		}
 	}
 	changed := false

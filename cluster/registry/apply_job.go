@@ -26,15 +26,15 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 		return err
 	}
 	if len(cmd.Request) > MaxName {
-		return fmt.Errorf("%w: the request id has %d bytes; the limit is %d", ErrRefused, len(cmd.Request), MaxName)
+		return rejectf(ErrRefused, "the request id has %d bytes; the limit is %d", len(cmd.Request), MaxName)
 	}
 	was := c.s.jobs[spec.Name]
 	if was != nil && cmd.Request != "" {
 		for i := range was.Versions {
 			if v := &was.Versions[i]; v.Request == cmd.Request {
 				if !sameSpec(v.Spec, spec) {
-					return fmt.Errorf("%w: request %s already submitted a different specification of job %s: use a new id",
-						ErrRefused, cmd.Request, spec.Name)
+					return rejectf(ErrRefused, "request %s already submitted a different specification of job %s: use a new id",
+						cmd.Request, spec.Name)
 				}
 				c.result.Repeat = true
 				c.result.Version = v.Spec.Version
@@ -48,11 +48,11 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	}
 	switch {
 	case cmd.If != 0 && cmd.If != version:
-		return fmt.Errorf("%w: job %s has version %d and not %d", ErrConflict, spec.Name, version, cmd.If)
+		return rejectf(ErrConflict, "job %s has version %d and not %d", spec.Name, version, cmd.If)
 	case cmd.New && was != nil && !was.Status.Ended():
-		return fmt.Errorf("%w: job %s already exists and is %s: use another name, or replace the existing job", ErrRefused, spec.Name, was.Status)
+		return rejectf(ErrRefused, "job %s already exists and is %s: use another name, or replace the existing job", spec.Name, was.Status)
 	case spec.Artifact != "" && c.s.artifacts[spec.Artifact] == nil:
-		return fmt.Errorf("%w: program %s: upload it first", ErrNotFound, spec.Artifact)
+		return rejectf(ErrNotFound, "program %s: upload it first", spec.Artifact)
 	}
 	spec.Version = max(version+1, minVersion)
 	if spec.Submitted == 0 {
@@ -66,10 +66,10 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 		return err
 	}
 	if c.s.specs+size > MaxSpecs {
-		return fmt.Errorf("%w: the specifications of all jobs have %d bytes: delete some jobs that have ended", ErrLimit, c.s.specs)
+		return rejectf(ErrLimit, "the specifications of all jobs have %d bytes: delete some jobs that have ended", c.s.specs)
 	}
 	if (was == nil || was.Status.Ended()) && c.s.running() >= MaxJobs {
-		return fmt.Errorf("%w: there are %d active jobs, which is the limit", ErrLimit, MaxJobs)
+		return rejectf(ErrLimit, "there are %d active jobs, which is the limit", MaxJobs)
 	}
 
 	j := &Job{Name: spec.Name, Status: api.JobPending, Since: c.time}
@@ -122,14 +122,14 @@ func checkSpec(spec *api.JobSpec) error {
 	}
 	switch {
 	case spec.Parallelism < 1:
-		return fmt.Errorf("%w: job %s has a parallelism of %d", ErrRefused, spec.Name, spec.Parallelism)
+		return rejectf(ErrRefused, "job %s has a parallelism of %d", spec.Name, spec.Parallelism)
 	case spec.SlotsPerExecutor < 0 || spec.Memory < 0 || spec.CPUs < 0:
-		return fmt.Errorf("%w: job %s has a negative number of slots, bytes or processors", ErrRefused, spec.Name)
+		return rejectf(ErrRefused, "job %s has a negative number of slots, bytes or processors", spec.Name)
 	}
 	size, err := specSize(spec)
 	if err == nil && size > MaxSpec {
-		err = fmt.Errorf("%w: the specification of job %s has %d bytes, and the limit is %d: put large values into files",
-			ErrLimit, spec.Name, size, MaxSpec)
+		err = rejectf(ErrLimit, "the specification of job %s has %d bytes, and the limit is %d: put large values into files",
+			spec.Name, size, MaxSpec)
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func checkSpec(spec *api.JobSpec) error {
 func specSize(spec *api.JobSpec) (int, error) {
 	encoded, err := marshal(spec)
 	if err != nil {
-		return 0, fmt.Errorf("%w: specification of job %s: %w", ErrForm, spec.Name, err)
+		return 0, rejectf(ErrForm, "specification of job %s: %w", spec.Name, err)
 	}
 	return len(encoded), nil
 }
@@ -167,10 +167,10 @@ func (s *state) running() (n int) {
 func (cmd *SetWish) apply(c *change) error {
 	was := c.s.jobs[cmd.Job]
 	if was == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	if len(cmd.Where) > MaxText {
-		return fmt.Errorf("%w: the savepoint location has %d bytes; the limit is %d", ErrLimit, len(cmd.Where), MaxText)
+		return rejectf(ErrLimit, "the savepoint location has %d bytes; the limit is %d", len(cmd.Where), MaxText)
 	}
 	save := cmd.Save || cmd.Wish == api.WishSave
 	ended := was.Status.Ended()
@@ -178,28 +178,28 @@ func (cmd *SetWish) apply(c *change) error {
 	case api.WishRun:
 		switch {
 		case ended && save:
-			return fmt.Errorf("%w: job %s is %s: there is nothing to save", ErrRefused, cmd.Job, was.Status)
+			return rejectf(ErrRefused, "job %s is %s: there is nothing to save", cmd.Job, was.Status)
 		case !ended && was.Wish != api.WishRun:
-			return fmt.Errorf("%w: job %s already has a pending %s request: wait until it has ended", ErrRefused, cmd.Job, was.Wish)
+			return rejectf(ErrRefused, "job %s already has a pending %s request: wait until it has ended", cmd.Job, was.Wish)
 		case !ended && !save:
 			c.result.Repeat = true
 			return nil
 		case ended && c.s.running() >= MaxJobs:
-			return fmt.Errorf("%w: there are %d active jobs, which is the limit", ErrLimit, MaxJobs)
+			return rejectf(ErrLimit, "there are %d active jobs, which is the limit", MaxJobs)
 		}
 	case api.WishStop, api.WishSave, api.WishCancel:
 		switch {
 		case ended:
-			return fmt.Errorf("%w: job %s is already %s", ErrRefused, cmd.Job, was.Status)
+			return rejectf(ErrRefused, "job %s is already %s", cmd.Job, was.Status)
 		case was.Wish == cmd.Wish:
 			c.result.Repeat = true
 			c.result.Request = was.Save.Request
 			return nil
 		case was.Wish == api.WishCancel:
-			return fmt.Errorf("%w: job %s is being cancelled", ErrRefused, cmd.Job)
+			return rejectf(ErrRefused, "job %s is being cancelled", cmd.Job)
 		}
 	default:
-		return fmt.Errorf("%w: %.40q is not a valid desired state of a job", ErrRefused, cmd.Wish)
+		return rejectf(ErrRefused, "%.40q is not a valid desired state of a job", cmd.Wish)
 	}
 	j := was.clone()
 	j.Wish = cmd.Wish
@@ -225,16 +225,16 @@ func (cmd *SetWish) apply(c *change) error {
 func (cmd *SetScale) apply(c *change) error {
 	was := c.s.jobs[cmd.Job]
 	if was == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	s := cmd.Scale
 	switch {
 	case cmd.At != 0 && was.Index > cmd.At:
-		return fmt.Errorf("%w: job %s changed at index %d, after %d", ErrConflict, cmd.Job, was.Index, cmd.At)
+		return rejectf(ErrConflict, "job %s changed at index %d, after %d", cmd.Job, was.Index, cmd.At)
 	case s.Parallelism < 0 || s.Min < 0 || s.Max < s.Min:
-		return fmt.Errorf("%w: job %s cannot have a parallelism of %d between %d and %d", ErrRefused, cmd.Job, s.Parallelism, s.Min, s.Max)
+		return rejectf(ErrRefused, "job %s cannot have a parallelism of %d between %d and %d", cmd.Job, s.Parallelism, s.Min, s.Max)
 	case s.Max > 0 && s.Parallelism > 0 && (s.Parallelism < s.Min || s.Parallelism > s.Max):
-		return fmt.Errorf("%w: a parallelism of %d is not between %d and %d", ErrRefused, s.Parallelism, s.Min, s.Max)
+		return rejectf(ErrRefused, "a parallelism of %d is not between %d and %d", s.Parallelism, s.Min, s.Max)
 	case was.Scale == s:
 		c.result.Repeat = true
 		return nil
@@ -413,11 +413,11 @@ func (cmd *ForgetJob) apply(c *change) error {
 	j := c.s.jobs[cmd.Job]
 	switch {
 	case j == nil:
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	case !j.Status.Ended():
-		return fmt.Errorf("%w: job %s is %s: cancel it first", ErrRefused, cmd.Job, j.Status)
+		return rejectf(ErrRefused, "job %s is %s: cancel it first", cmd.Job, j.Status)
 	case c.hasLive(j):
-		return fmt.Errorf("%w: job %s is %s, and its executors are still shutting down", ErrRefused, cmd.Job, j.Status)
+		return rejectf(ErrRefused, "job %s is %s, and its executors are still shutting down", cmd.Job, j.Status)
 	}
 	c.remove(j)
 	c.addEvent(Event{Kind: EventJobRemoved, Text: "job " + cmd.Job + " was removed"})

@@ -3,7 +3,6 @@ package registry
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/weirflow/weir/api"
@@ -18,20 +17,20 @@ func (cmd *RegisterNode) apply(c *change) error {
 		return err
 	}
 	if info.Slots < 0 {
-		return fmt.Errorf("%w: node %s has %d slots", ErrRefused, info.Name, info.Slots)
+		return rejectf(ErrRefused, "node %s has %d slots", info.Name, info.Slots)
 	}
 	encoded, err := marshal(&info)
 	if err != nil {
-		return fmt.Errorf("%w: node %s: %w", ErrForm, info.Name, err)
+		return rejectf(ErrForm, "node %s: %w", info.Name, err)
 	}
 	if len(encoded) > MaxNode {
-		return fmt.Errorf("%w: the metadata of node %s has %d bytes, and the limit is %d: give it fewer or shorter tags",
-			ErrLimit, info.Name, len(encoded), MaxNode)
+		return rejectf(ErrLimit, "the metadata of node %s has %d bytes, and the limit is %d: give it fewer or shorter tags",
+			info.Name, len(encoded), MaxNode)
 	}
 	for _, other := range c.s.nodes {
 		if other.Info.Name == info.Name && other.Info.ID != info.ID && !other.Gone() {
-			return fmt.Errorf("%w: the name %s is used by another live node, at %s: give this node another name, "+
-				"or wait until the other one is marked lost", ErrRefused, info.Name, api.Shorten(other.Info.RPC, MaxName))
+			return rejectf(ErrRefused, "the name %s is used by another live node, at %s: give this node another name, "+
+				"or wait until the other one is marked lost", info.Name, api.Shorten(other.Info.RPC, MaxName))
 		}
 	}
 	was := c.s.nodes[info.ID]
@@ -63,12 +62,12 @@ func (cmd *RegisterNode) apply(c *change) error {
 		c.addEvent(Event{Kind: EventNode, Node: info.ID, Text: text})
 		return nil
 	case cmd.Life != 0 && cmd.Life < was.Life:
-		return fmt.Errorf("%w: the message is from start %d of the agent %s, but start %d has already registered", ErrRefused, cmd.Life, info.Name, was.Life)
+		return rejectf(ErrRefused, "the message is from start %d of the agent %s, but start %d has already registered", cmd.Life, info.Name, was.Life)
 	}
 	restarted := cmd.Life > was.Life
 	old, err := marshal(&was.Info)
 	if err != nil {
-		return fmt.Errorf("%w: node %s: %w", ErrForm, info.Name, err)
+		return rejectf(ErrForm, "node %s: %w", info.Name, err)
 	}
 	same := bytes.Equal(old, encoded)
 	if same && !restarted && (!cmd.Fresh || len(was.Allocs) == 0) {
@@ -99,7 +98,7 @@ func (c *change) evictNodeIfFull() error {
 		}
 	}
 	if oldest == nil {
-		return fmt.Errorf("%w: there are %d nodes, which is the limit", ErrLimit, MaxNodes)
+		return rejectf(ErrLimit, "there are %d nodes, which is the limit", MaxNodes)
 	}
 	delete(c.s.nodes, oldest.Info.ID)
 	return nil
@@ -108,13 +107,13 @@ func (c *change) evictNodeIfFull() error {
 func (cmd *SetNodeStatus) apply(c *change) error {
 	was := c.s.nodes[cmd.Node]
 	if was == nil {
-		return fmt.Errorf("%w: node %.100q", ErrNotFound, cmd.Node)
+		return rejectf(ErrNotFound, "node %.100q", cmd.Node)
 	}
 	if cmd.At != 0 && was.Index > cmd.At {
-		return fmt.Errorf("%w: node %s changed at index %d, after %d", ErrConflict, was.Info.Name, was.Index, cmd.At)
+		return rejectf(ErrConflict, "node %s changed at index %d, after %d", was.Info.Name, was.Index, cmd.At)
 	}
 	if cmd.DrainBy < 0 || cmd.DrainBy != 0 && cmd.Status != api.NodeDraining {
-		return fmt.Errorf("%w: the drain deadline %d is invalid for a node with the status %s", ErrRefused, cmd.DrainBy, cmd.Status)
+		return rejectf(ErrRefused, "the drain deadline %d is invalid for a node with the status %s", cmd.DrainBy, cmd.Status)
 	}
 	if was.Status == cmd.Status && (cmd.Status != api.NodeDraining || was.DrainBy == cmd.DrainBy) {
 		c.result.Repeat = true
@@ -133,15 +132,15 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 			return nil
 		}
 		if was.Gone() {
-			return fmt.Errorf("%w: node %s is %s: it must rejoin first", ErrRefused, was.Info.Name, was.Status)
+			return rejectf(ErrRefused, "node %s is %s: it must rejoin first", was.Info.Name, was.Status)
 		}
 	case api.NodeDrained:
 		if was.Status != api.NodeDraining || len(was.Allocs) > 0 {
-			return fmt.Errorf("%w: node %s is %s and runs %d executors: it is not drained",
-				ErrRefused, was.Info.Name, was.Status, len(was.Allocs))
+			return rejectf(ErrRefused, "node %s is %s and runs %d executors: it is not drained",
+				was.Info.Name, was.Status, len(was.Allocs))
 		}
 	default:
-		return fmt.Errorf("%w: %.40q is not a node status", ErrRefused, cmd.Status)
+		return rejectf(ErrRefused, "%.40q is not a node status", cmd.Status)
 	}
 	if was.Status == api.NodeLost && cmd.Status == api.NodeLeft || was.Status == api.NodeLeft && cmd.Status == api.NodeLost {
 		c.result.Repeat = true // lost and left are equivalent

@@ -13,11 +13,11 @@ const NoSavepoint = "no savepoint: "
 func (cmd *AddSavepoint) apply(c *change) error {
 	was := c.s.jobs[cmd.Job]
 	if was == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	sp := cmd.Savepoint
 	if len(sp.Where) > MaxText || cmd.Error == "" && sp.Where == "" {
-		return fmt.Errorf("%w: the savepoint location has %d bytes, and must have 1 to %d", ErrRefused, len(sp.Where), MaxText)
+		return rejectf(ErrRefused, "the savepoint location has %d bytes, and must have 1 to %d", len(sp.Where), MaxText)
 	}
 	if sp.Time == 0 {
 		sp.Time = c.time
@@ -54,11 +54,11 @@ func (cmd *AddSavepoint) apply(c *change) error {
 func (cmd *DeleteSavepoint) apply(c *change) error {
 	was := c.s.jobs[cmd.Job]
 	if was == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	at := slices.IndexFunc(was.Savepoints, func(o Savepoint) bool { return o.Where == cmd.Where })
 	if at < 0 {
-		return fmt.Errorf("%w: savepoint %.200q of job %s", ErrNotFound, cmd.Where, cmd.Job)
+		return rejectf(ErrNotFound, "savepoint %.200q of job %s", cmd.Where, cmd.Job)
 	}
 	j := was.clone()
 	j.Savepoints = slices.Delete(j.Savepoints, at, at+1)
@@ -71,17 +71,17 @@ func (cmd *PutArtifact) apply(c *change) error {
 		return err
 	}
 	if cmd.Size < 0 {
-		return fmt.Errorf("%w: program %s has %d bytes", ErrRefused, cmd.Hash, cmd.Size)
+		return rejectf(ErrRefused, "program %s has %d bytes", cmd.Hash, cmd.Size)
 	}
 	if was := c.s.artifacts[cmd.Hash]; was != nil {
 		if was.Size != cmd.Size {
-			return fmt.Errorf("%w: program %s has %d bytes, but is now reported with %d", ErrRefused, cmd.Hash, was.Size, cmd.Size)
+			return rejectf(ErrRefused, "program %s has %d bytes, but is now reported with %d", cmd.Hash, was.Size, cmd.Size)
 		}
 		c.result.Repeat = true
 		return nil
 	}
 	if len(c.s.artifacts) >= MaxArtifacts {
-		return fmt.Errorf("%w: there are %d programs: delete some that no job needs", ErrLimit, MaxArtifacts)
+		return rejectf(ErrLimit, "there are %d programs: delete some that no job needs", MaxArtifacts)
 	}
 	c.s.artifacts[cmd.Hash] = &Artifact{Hash: cmd.Hash, Size: cmd.Size, Name: api.Shorten(cmd.Name, MaxName), Time: c.time, By: c.by}
 	c.addEvent(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was uploaded"})
@@ -90,14 +90,14 @@ func (cmd *PutArtifact) apply(c *change) error {
 
 func (cmd *DeleteArtifact) apply(c *change) error {
 	if c.s.artifacts[cmd.Hash] == nil {
-		return fmt.Errorf("%w: program %.100q", ErrNotFound, cmd.Hash)
+		return rejectf(ErrNotFound, "program %.100q", cmd.Hash)
 	}
 	if job, used := c.s.usedBy(cmd.Hash); used {
-		return fmt.Errorf("%w: a version of job %s uses program %s", ErrRefused, job, cmd.Hash)
+		return rejectf(ErrRefused, "a version of job %s uses program %s", job, cmd.Hash)
 	}
 	for _, s := range byKey(c.s.schedules) {
 		if s.Spec.Job.Artifact == cmd.Hash {
-			return fmt.Errorf("%w: schedule %s runs program %s", ErrRefused, s.Name(), cmd.Hash)
+			return rejectf(ErrRefused, "schedule %s runs program %s", s.Name(), cmd.Hash)
 		}
 	}
 	delete(c.s.artifacts, cmd.Hash)
@@ -121,10 +121,10 @@ func (cmd *AddEvent) apply(c *change) error {
 		return err
 	}
 	if len(cmd.Node) > MaxName {
-		return fmt.Errorf("%w: an event's node id has %d bytes", ErrRefused, len(cmd.Node))
+		return rejectf(ErrRefused, "an event's node id has %d bytes", len(cmd.Node))
 	}
 	if cmd.Job != "" && c.s.jobs[cmd.Job] == nil {
-		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
+		return rejectf(ErrNotFound, "job %.100q", cmd.Job)
 	}
 	c.addEvent(Event{Kind: cmd.Kind, Job: cmd.Job, Node: cmd.Node, Text: cmd.Text})
 	return nil

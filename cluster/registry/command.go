@@ -217,8 +217,8 @@ func Encode(c Command, time int64, by string) ([]byte, error) {
 		return nil, fmt.Errorf("registry: encode %s: %w", c.kind(), err)
 	}
 	if len(data) > MaxEntry {
-		return nil, fmt.Errorf("%w: %s has %d bytes, and an entry can have at most %d: split it",
-			ErrLimit, c.kind(), len(data), MaxEntry)
+		return nil, rejectf(ErrLimit, "%s has %d bytes, and an entry can have at most %d: split it",
+			c.kind(), len(data), MaxEntry)
 	}
 	return data, nil
 }
@@ -233,23 +233,23 @@ func Check(data []byte) error {
 // decode decodes an entry. If the error is ErrNewer, e.Kind is valid.
 func decode(data []byte) (e entry, c Command, err error) {
 	if len(data) > MaxEntry {
-		return e, nil, fmt.Errorf("%w: %d bytes, and an entry has at most %d", ErrForm, len(data), MaxEntry)
+		return e, nil, rejectf(ErrForm, "%d bytes, and an entry has at most %d", len(data), MaxEntry)
 	}
 	if err := unmarshal(data, &e); err != nil {
-		return e, nil, fmt.Errorf("%w: entry: %w", ErrForm, err)
+		return e, nil, rejectf(ErrForm, "entry: %w", err)
 	}
 	if e.Level < 1 || e.Kind == "" || len(e.Kind) > MaxName || len(e.By) > MaxName {
-		return e, nil, fmt.Errorf("%w: entry: level %d, kind %.40q", ErrForm, e.Level, e.Kind)
+		return e, nil, rejectf(ErrForm, "entry: level %d, kind %.40q", e.Level, e.Kind)
 	}
 	if e.Level > Level {
-		return e, nil, fmt.Errorf("%w: %s has level %d, and this release supports up to %d: upgrade this server",
-			ErrNewer, e.Kind, e.Level, Level)
+		return e, nil, rejectf(ErrNewer, "%s has level %d, and this release supports up to %d: upgrade this server",
+			e.Kind, e.Level, Level)
 	}
 	if c = newCommand(e.Kind); c == nil {
-		return e, nil, fmt.Errorf("%w: the command %.40q is not supported by this release: upgrade this server", ErrNewer, e.Kind)
+		return e, nil, rejectf(ErrNewer, "the command %.40q is not supported by this release: upgrade this server", e.Kind)
 	}
 	if err := unmarshal(e.Body, c); err != nil {
-		return e, nil, fmt.Errorf("%w: %s: %w", ErrForm, e.Kind, err)
+		return e, nil, rejectf(ErrForm, "%s: %w", e.Kind, err)
 	}
 	return e, c, nil
 }

@@ -75,7 +75,7 @@ func (r *Registry) Apply(index uint64, data []byte) Result {
 	s := r.mu.s
 	result := Result{Index: index}
 	if index <= s.applied {
-		result.reject(fmt.Errorf("%w: entry %d comes after entry %d", ErrForm, index, s.applied))
+		result.reject(rejectf(ErrForm, "entry %d comes after entry %d", index, s.applied))
 		return result
 	}
 	s.applied = index
@@ -243,20 +243,20 @@ func appendBounded[T any](list []T, v T, most int) []T {
 // checkName validates the name of a job, node or allocation. Names are used in paths and file names.
 func checkName(what, name string) error {
 	if name == "" {
-		return fmt.Errorf("%w: %s has no name", ErrRefused, what)
+		return rejectf(ErrRefused, "%s has no name", what)
 	}
 	if len(name) > MaxName {
-		return fmt.Errorf("%w: the name of %s has %d characters; the limit is %d", ErrRefused, what, len(name), MaxName)
+		return rejectf(ErrRefused, "the name of %s has %d characters; the limit is %d", what, len(name), MaxName)
 	}
 	for _, r := range name {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-._", r) {
 			continue
 		}
-		return fmt.Errorf("%w: the name %.120q of %s contains %q: use letters, digits, dashes, dots and underscores",
-			ErrRefused, name, what, r)
+		return rejectf(ErrRefused, "the name %.120q of %s contains %q: use letters, digits, dashes, dots and underscores",
+			name, what, r)
 	}
 	if name[0] == '.' {
-		return fmt.Errorf("%w: the name %q of %s begins with a dot", ErrRefused, name, what)
+		return rejectf(ErrRefused, "the name %q of %s begins with a dot", name, what)
 	}
 	return nil
 }
@@ -265,7 +265,7 @@ func checkName(what, name string) error {
 func checkHash(hash string) error {
 	digits, ok := strings.CutPrefix(hash, "sha256:")
 	if !ok || len(digits) != 64 || strings.Trim(digits, "0123456789abcdef") != "" {
-		return fmt.Errorf("%w: %.100q is not a program hash: it must be sha256: and 64 hex digits", ErrRefused, hash)
+		return rejectf(ErrRefused, "%.100q is not a program hash: it must be sha256: and 64 hex digits", hash)
 	}
 	return nil
 }

@@ -229,7 +229,7 @@ func (w brokenWriter) Write([]byte) (int, error) { return 0, w.err }
 func TestResultCodes(t *testing.T) {
 	for code, kind := range codes {
 		var r Result
-		r.reject(fmt.Errorf("%w: because", kind))
+		r.reject(rejectf(kind, "because"))
 		if r.Code != code || r.Message != "because" || !errors.Is(r.Err(), kind) {
 			t.Errorf("%s: %+v, %v", code, r, r.Err())
 		}

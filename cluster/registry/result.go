@@ -3,7 +3,6 @@ package registry
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/weirflow/weir/api"
 )
@@ -23,6 +22,19 @@ var (
 	// ErrNewer: the entry or snapshot is from a newer release.
 	ErrNewer = errors.New("registry: of a newer release")
 )
+
+// Rejection is an error that has one of the classes above, which errors.Is matches.
+type Rejection struct{ Class, Reason error }
+
+func rejectf(class error, format string, args ...any) error {
+	return &Rejection{Class: class, Reason: fmt.Errorf(format, args...)}
+}
+
+// Error returns the class and the reason.
+func (r *Rejection) Error() string { return r.Class.Error() + ": " + r.Reason.Error() }
+
+// Unwrap returns the class and the reason.
+func (r *Rejection) Unwrap() []error { return []error{r.Class, r.Reason} }
 
 var codes = map[string]error{
 	"conflict": ErrConflict, "not_found": ErrNotFound, "refused": ErrRefused,
@@ -52,7 +64,7 @@ func (r *Result) Err() error {
 		return nil
 	}
 	if kind, ok := codes[r.Code]; ok {
-		return fmt.Errorf("%w: %s", kind, r.Message)
+		return rejectf(kind, "%s", r.Message)
 	}
 	return fmt.Errorf("registry: %s: %s", r.Code, r.Message)
 }
@@ -60,13 +72,13 @@ func (r *Result) Err() error {
 // reject records the reason for a rejection.
 func (r *Result) reject(err error) {
 	r.Message = err.Error()
+	if rejection, ok := err.(*Rejection); ok { //nolint:errorlint // the text of a wrapper is kept whole
+		r.Message = rejection.Reason.Error()
+	}
 	r.Code = "refused"
 	for code, kind := range codes {
 		if errors.Is(err, kind) {
 			r.Code = code
-			if text, ok := strings.CutPrefix(r.Message, kind.Error()+": "); ok {
-				r.Message = text
-			}
 		}
 	}
 }

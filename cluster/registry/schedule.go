@@ -125,12 +125,12 @@ func (cmd *PutSchedule) apply(c *change) error {
 	was := c.s.schedules[name]
 	switch {
 	case spec.Cron == "" || len(spec.Cron) > MaxText || len(spec.TimeZone) > MaxName:
-		return fmt.Errorf("%w: schedule %s needs a cron expression of 1 to %d bytes and a time zone of at most %d",
-			ErrRefused, name, MaxText, MaxName)
+		return rejectf(ErrRefused, "schedule %s needs a cron expression of 1 to %d bytes and a time zone of at most %d",
+			name, MaxText, MaxName)
 	case spec.Job.Artifact != "" && c.s.artifacts[spec.Job.Artifact] == nil:
-		return fmt.Errorf("%w: program %s: upload it first", ErrNotFound, spec.Job.Artifact)
+		return rejectf(ErrNotFound, "program %s: upload it first", spec.Job.Artifact)
 	case was == nil && len(c.s.schedules) >= MaxSchedules:
-		return fmt.Errorf("%w: the cluster already has %d schedules, which is the limit: delete one first", ErrLimit, MaxSchedules)
+		return rejectf(ErrLimit, "the cluster already has %d schedules, which is the limit: delete one first", MaxSchedules)
 	}
 	s := &Schedule{}
 	if was != nil {
@@ -160,7 +160,7 @@ func (c *change) putSchedule(s *Schedule) {
 func (c *change) schedule(name string) (*Schedule, error) {
 	s := c.s.schedules[name]
 	if s == nil {
-		return nil, fmt.Errorf("%w: schedule %.100q does not exist", ErrNotFound, name)
+		return nil, rejectf(ErrNotFound, "schedule %.100q does not exist", name)
 	}
 	return s.clone(), nil
 }
@@ -195,14 +195,14 @@ func (cmd *RunSchedule) apply(c *change) error {
 	active := j != nil && !j.Status.Ended()
 	if cmd.At == 0 {
 		if active {
-			return fmt.Errorf("%w: job %s is %s, and runs of a schedule cannot overlap: wait for it to end, or cancel it",
-				ErrConflict, cmd.Name, j.Status)
+			return rejectf(ErrConflict, "job %s is %s, and runs of a schedule cannot overlap: wait for it to end, or cancel it",
+				cmd.Name, j.Status)
 		}
 		return cmd.start(c, s)
 	}
 	last := max(cmd.Time, cmd.Missed.Last)
 	if s.Index > cmd.At || s.Paused || last <= s.Handled {
-		return fmt.Errorf("%w: schedule %s changed at %d, and has handled the times up to %d", ErrConflict, cmd.Name, s.Index, s.Handled)
+		return rejectf(ErrConflict, "schedule %s changed at %d, and has handled the times up to %d", cmd.Name, s.Index, s.Handled)
 	}
 	s.Handled = last
 	if cmd.Missed.Count > 0 {
@@ -300,7 +300,7 @@ func (c *change) followRun(name string) {
 
 func (s *state) addSchedule(x *Schedule) error {
 	if checkName("a job", x.Name()) != nil || s.schedules[x.Name()] != nil || len(s.schedules) >= MaxSchedules || len(x.Runs) > MaxRuns {
-		return fmt.Errorf("%w: schedule %.100q", ErrForm, x.Name())
+		return rejectf(ErrForm, "schedule %.100q", x.Name())
 	}
 	s.schedules[x.Name()] = x
 	return nil

@@ -123,7 +123,7 @@ func (f *frameWriter) write(b []byte) {
 func (f *frameWriter) frame(p *frame) {
 	body, err := marshal(p)
 	if err == nil && len(body) > maxFrame {
-		err = fmt.Errorf("%w: a record has %d bytes", ErrLimit, len(body))
+		err = rejectf(ErrLimit, "a record has %d bytes", len(body))
 	}
 	if f.err == nil {
 		f.err = err
@@ -171,16 +171,16 @@ func readState(in io.Reader) (*state, error) {
 	}
 	switch {
 	case string(magic[:7]) != snapshotMagic[:7]:
-		return nil, fmt.Errorf("%w: it does not have a snapshot header", ErrForm)
+		return nil, rejectf(ErrForm, "it does not have a snapshot header")
 	case string(magic) != snapshotMagic:
-		return nil, fmt.Errorf("%w: version %d, and this release reads 1: upgrade this server", ErrNewer, magic[7])
+		return nil, rejectf(ErrNewer, "version %d, and this release reads 1: upgrade this server", magic[7])
 	}
 	s := newState()
 	for count := uint64(0); ; count++ {
 		body, err := readFrame(in, count)
 		if err == nil && body == nil {
 			if count == 0 {
-				return nil, fmt.Errorf("%w: it is empty", ErrForm)
+				return nil, rejectf(ErrForm, "it is empty")
 			}
 			break
 		}
@@ -188,7 +188,7 @@ func readState(in io.Reader) (*state, error) {
 		if err == nil {
 			err = unmarshal(body, &p)
 			if err != nil {
-				err = fmt.Errorf("%w: %w", ErrForm, err)
+				err = rejectf(ErrForm, "%w", err)
 			}
 		}
 		if err == nil {
@@ -199,7 +199,7 @@ func readState(in io.Reader) (*state, error) {
 		}
 	}
 	if n, err := in.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: it has trailing data", ErrForm)
+		return nil, rejectf(ErrForm, "it has trailing data")
 	}
 	for _, j := range s.jobs {
 		s.sortByCreation(j.Allocs)
@@ -220,27 +220,27 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 		size = 8
 	}
 	if size > maxFrame {
-		return nil, fmt.Errorf("%w: %d bytes; the limit is %d", ErrForm, size, maxFrame)
+		return nil, rejectf(ErrForm, "%d bytes; the limit is %d", size, maxFrame)
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(in, body); err != nil {
 		return nil, truncated(err)
 	}
 	if crc32.Checksum(body, castagnoli) != sum {
-		return nil, fmt.Errorf("%w: checksum mismatch", ErrForm)
+		return nil, rejectf(ErrForm, "checksum mismatch")
 	}
 	if !isEnd {
 		return body, nil
 	}
 	if n := binary.LittleEndian.Uint64(body); n != count {
-		return nil, fmt.Errorf("%w: it has %d pieces, and %d were written", ErrForm, count, n)
+		return nil, rejectf(ErrForm, "it has %d pieces, and %d were written", count, n)
 	}
 	return nil, nil
 }
 
 func truncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is truncated", ErrForm)
+		return rejectf(ErrForm, "it is truncated")
 	}
 	return err
 }
@@ -249,12 +249,12 @@ func truncated(err error) error {
 // on, because checksums detect only corruption, not a faulty writer.
 func (s *state) add(p *frame, first bool) error {
 	if first != (p.Head != nil) {
-		return fmt.Errorf("%w: the head is missing, or not the first piece", ErrForm)
+		return rejectf(ErrForm, "the head is missing, or not the first piece")
 	}
 	switch {
 	case p.Head != nil:
 		if p.Head.Level > Level {
-			return fmt.Errorf("%w: level %d, and this release supports up to %d: upgrade this server", ErrNewer, p.Head.Level, Level)
+			return rejectf(ErrNewer, "level %d, and this release supports up to %d: upgrade this server", p.Head.Level, Level)
 		}
 		s.applied, s.index = p.Head.Applied, p.Head.Index
 		return nil
@@ -262,7 +262,7 @@ func (s *state) add(p *frame, first bool) error {
 		return s.addNode(p.Node)
 	case p.Artifact != nil:
 		if err := checkHash(p.Artifact.Hash); err != nil || s.artifacts[p.Artifact.Hash] != nil || len(s.artifacts) >= MaxArtifacts {
-			return fmt.Errorf("%w: program %.100q", ErrForm, p.Artifact.Hash)
+			return rejectf(ErrForm, "program %.100q", p.Artifact.Hash)
 		}
 		s.artifacts[p.Artifact.Hash] = p.Artifact
 		return nil
@@ -275,18 +275,18 @@ func (s *state) add(p *frame, first bool) error {
 	case p.Streams != nil || p.Fragment != nil:
 		return s.addStreams(p)
 	case len(p.Events) > MaxEvents:
-		return fmt.Errorf("%w: %d events", ErrForm, len(p.Events))
+		return rejectf(ErrForm, "%d events", len(p.Events))
 	case len(p.Events) > 0:
 		s.events = p.Events
 		return nil
 	}
-	return fmt.Errorf("%w: it contains nothing that this release can read: upgrade this server", ErrNewer)
+	return rejectf(ErrNewer, "it contains nothing that this release can read: upgrade this server")
 }
 
 func (s *state) addNode(n *Node) error {
 	err := checkName("a node", string(n.Info.ID))
 	if err != nil || s.nodes[n.Info.ID] != nil || len(s.nodes) >= MaxNodes {
-		return fmt.Errorf("%w: node %.100q", ErrForm, n.Info.ID)
+		return rejectf(ErrForm, "node %.100q", n.Info.ID)
 	}
 	s.nodes[n.Info.ID] = n
 	return nil
@@ -297,12 +297,12 @@ func (s *state) addJob(j *Job) error {
 	if err != nil || s.jobs[j.Name] != nil || len(s.jobs) >= 2*(MaxJobs+MaxEnded) ||
 		len(j.Versions) == 0 || len(j.Versions) > MaxVersions || j.Spec().Name != j.Name ||
 		len(j.Savepoints) > MaxSavepoints || len(j.Events) > MaxJobEvents {
-		return fmt.Errorf("%w: job %.100q", ErrForm, j.Name)
+		return rejectf(ErrForm, "job %.100q", j.Name)
 	}
 	for i := range j.Versions {
 		size, err := specSize(&j.Versions[i].Spec)
 		if err != nil {
-			return fmt.Errorf("%w: job %s: %w", ErrForm, j.Name, err)
+			return rejectf(ErrForm, "job %s: %w", j.Name, err)
 		}
 		j.bytes += size
 	}
@@ -316,7 +316,7 @@ func (s *state) addAlloc(a *Alloc) error {
 	j, n := s.jobs[a.Alloc.Job], s.nodes[a.Alloc.Node]
 	if checkName("an allocation", string(id)) != nil || s.allocs[id] != nil || a.Status.Alloc != id || j == nil ||
 		a.Live() && (n == nil || s.live >= MaxAllocs) {
-		return fmt.Errorf("%w: allocation %.100q of job %.100q on node %.100q", ErrForm, id, a.Alloc.Job, a.Alloc.Node)
+		return rejectf(ErrForm, "allocation %.100q of job %.100q on node %.100q", id, a.Alloc.Job, a.Alloc.Node)
 	}
 	a.Status.Job = nil
 	s.allocs[id] = a

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/google/btree"
@@ -62,11 +61,11 @@ func (cmd *ClaimStreams) apply(c *change) error {
 func (cmd *ChangeStreams) apply(c *change) error {
 	s := c.s
 	if cmd.Epoch != s.streams.Epoch || s.fragments == nil {
-		return fmt.Errorf("%w: the stream catalog is at epoch %d, not %d", ErrConflict, s.streams.Epoch, cmd.Epoch)
+		return rejectf(ErrConflict, "the stream catalog is at epoch %d, not %d", s.streams.Epoch, cmd.Epoch)
 	}
 	tooLarge := func(f Fragment) bool { return len(f.Record) > MaxFragment }
 	if s.fragments.Len()+len(cmd.Add) > MaxFragments || slices.ContainsFunc(slices.Concat(cmd.Add, cmd.Replace), tooLarge) {
-		return fmt.Errorf("%w: the stream catalog holds at most %d fragments of %d bytes", ErrLimit, MaxFragments, MaxFragment)
+		return rejectf(ErrLimit, "the stream catalog holds at most %d fragments of %d bytes", MaxFragments, MaxFragment)
 	}
 	s.streams.Last = max(s.streams.Last, cmd.Last)
 	for _, f := range cmd.Replace {
@@ -102,7 +101,7 @@ func (s *state) addStreams(p *frame) error {
 	case p.Streams == nil && s.fragments != nil && s.fragments.Len() < MaxFragments && len(p.Fragment.Record) <= MaxFragment:
 		s.fragments.ReplaceOrInsert(*p.Fragment)
 	default:
-		return fmt.Errorf("%w: the stream catalog is invalid", ErrForm)
+		return rejectf(ErrForm, "the stream catalog is invalid")
 	}
 	return nil
 }

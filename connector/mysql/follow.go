@@ -148,6 +148,7 @@ func (f *following) nextEvent(to dbrow.To) (int, error) {
 
 // lost tells of errors that the log is gone, or was never the job's.
 func lost(err error) error {
+	// MySQL has one code for a missing binlog and for a second reader with the same server id, so only the text tells.
 	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1236 && !strings.Contains(my.Message, "same server") {
 		return gapped("the server reports: " + my.Message)
 	}

@@ -29,8 +29,9 @@ import (
 
 // errVersion1Edited is the error for a checkpoint whose plan cannot be recovered.
 var errVersion1Edited = flow.CodeStateUnusable.Wrap(
-	errors.New("its checkpoint was written by an earlier release of Weir with different SQL, or by a Go program"),
-	flow.StartFresh.Remedy().Prefix("run the job once with the SQL that wrote the checkpoint, and edit it afterwards; or "))
+	errors.New("its checkpoint was written by an earlier release of Weir with different SQL, or by a Go program. "+
+		"Run the job once with the SQL that wrote the checkpoint, and edit it afterwards"),
+	flow.StartFresh.Remedy().Prefix("or "))
 
 // version1Options compile SQL as version 1 did, with its operator ids.
 func version1Options() compile.Options {

@@ -1,12 +1,15 @@
 package session
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/blackhole"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -32,5 +35,17 @@ func TestVariables(t *testing.T) {
 	t.Setenv("TEST_SQL_PASSWORD", "lovelace")
 	if err := run(t.Context(), t, text, &Session{Options: o}); err != nil || login != "ada:lovelace" {
 		t.Errorf("it got %q, and %v", login, err)
+	}
+}
+
+func TestMaskKeepsRemedies(t *testing.T) {
+	var s substituted
+	s.add("hunter2-secret")
+	err := s.maskError(flow.CodeSourceChanged.Wrap(errors.New("user hunter2-secret is gone"),
+		flow.StartFresh.Remedy().Prefix("create hunter2-secret, and ")))
+	e := flow.Explain(err)
+	if e.Code != flow.CodeSourceChanged || strings.Contains(e.Message(), "--fresh") || len(e.Remedies()) != 1 ||
+		strings.Contains(fmt.Sprintf("%v %#v", err, e), "hunter2") {
+		t.Errorf("got %#v", e)
 	}
 }

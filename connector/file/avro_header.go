@@ -24,7 +24,7 @@ func (c *avroCursor[T]) header() (schema []byte, codec string, after int64, err 
 		h := avroHeader{buf: buf}
 		if h.parse() {
 			if errors.Is(h.err, errNoAvro) {
-				return nil, "", 0, otherFormat(c.d.Path, "an Avro container file", buf)
+				return nil, "", 0, otherFormat(c.d.Path, "an Avro container file", buf, c.env.set.sql)
 			}
 			if h.err != nil {
 				return nil, "", 0, fmt.Errorf("%w: the Avro header: %w", errCorrupt, h.err)

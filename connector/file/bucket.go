@@ -40,7 +40,8 @@ func (b *bucket) told(path string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, object.ErrChanged):
-		err = fmt.Errorf("%w: %s was overwritten after it was discovered; write new data under new names, or set file.IgnoreChanged() to continue reading if the size is unchanged", ErrChanged, path)
+		err = fmt.Errorf("%w: %s was overwritten after it was discovered; write new data under new names, "+
+			"or set %s to continue reading if the size is unchanged", ErrChanged, path, ignoreChangedOption)
 	case errors.Is(err, store.ErrNotFound):
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	case errors.Is(err, store.ErrExists):

@@ -12,6 +12,7 @@ type signature struct {
 	binary bool // it could be the beginning of a text, too: control characters must follow
 	what   string
 	advice string
+	inSQL  string // the advice for a table, if it differs
 }
 
 const (
@@ -25,10 +26,10 @@ const (
 
 // signatures are those of file(1)'s database, for what people take for text or for one of the formats that are read here.
 var signatures = []signature{
-	{begins: "PAR1", binary: true, what: "a Parquet file", advice: "read it with file.Parquet"},
+	{begins: "PAR1", binary: true, what: "a Parquet file", advice: "read it with file.Parquet", inSQL: "read it with format = 'parquet'"},
 	{begins: "PARE", binary: true, what: "an encrypted Parquet file", advice: "write it without encryption"},
-	{begins: "Obj\x01", what: "an Avro file", advice: "read it with file.Avro"},
-	{begins: "ORC", binary: true, what: orcFile, advice: "read it with file.ORC"},
+	{begins: "Obj\x01", what: "an Avro file", advice: "read it with file.Avro", inSQL: "read it with format = 'avro'"},
+	{begins: "ORC", binary: true, what: orcFile, advice: "read it with file.ORC", inSQL: "read it with format = 'orc'"},
 	{begins: "ARROW1\x00\x00", what: "an Arrow (Feather) file", advice: "write it as Parquet"},
 	{begins: "\xfd7zXZ\x00", what: "compressed with xz", advice: decompressIt},
 	{begins: "\x04\x22\x4d\x18", what: "compressed with lz4", advice: decompressIt},
@@ -52,15 +53,15 @@ const (
 
 // formatOf tells what a file is by its first bytes, of which 512 are enough, and what to do with it. What is "" if it may be text, or nothing
 // that is known here.
-func formatOf(head []byte) (what, advice string) {
+func formatOf(head []byte, sql bool) (what, advice string) {
 	for _, s := range signatures {
 		if len(head) < s.at || !bytes.HasPrefix(head[s.at:], []byte(s.begins)) || s.binary && !controls(head) {
 			continue
 		}
 		if strings.HasPrefix(s.begins, "PK\x03\x04") {
-			return zipped(head)
+			return zipped(head, sql)
 		}
-		return s.what, s.advice
+		return s.what, term(sql && s.inSQL != "", s.advice, s.inSQL)
 	}
 	return "", ""
 }
@@ -76,16 +77,16 @@ func (s *settings) formatOf(head []byte) (what, advice string) {
 			}
 		}
 	}
-	return formatOf(head)
+	return formatOf(head, s.sql)
 }
 
 // zipped tells the documents that are zip archives from others, by the names of their first members.
-func zipped(head []byte) (what, advice string) {
+func zipped(head []byte, sql bool) (what, advice string) {
 	switch {
 	case bytes.Contains(head, []byte("opendocument.spreadsheet")):
 		return "a LibreOffice spreadsheet", saveAsCSV
 	case bytes.Contains(head, []byte("[Content_Types].xml")), bytes.Contains(head, []byte("_rels/.rels")), bytes.Contains(head, []byte("xl/")):
-		return "an Excel workbook, or another Office file", saveAsCSV
+		return "an Excel workbook, or another Office file", term(sql, saveAsCSV, "read it with format = 'xlsx'")
 	}
 	return "a zip archive", decompressIt
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"reflect"
 	"slices"
-	"strings"
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
@@ -229,13 +228,17 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 		var zero T
 		into.Values = append(into.Values, zero)
 		if reason := c.parse(rec, unsafe.Pointer(&into.Values[n])); reason != "" {
+			wide := c.table.wide
+			c.table.wide = false
 			into.Values[n] = zero
 			into.Values = into.Values[:n]
 			if c.Blank(rec, " \t") {
 				continue
 			}
 			if rec[0] == '#' && c.env.set.comment == 0 {
-				reason += "; set Comment('#') if such lines are comments"
+				reason += "; set " + term(c.env.set.sql, "Comment('#')", "comment = '#'") + " if such lines are comments"
+			} else if wide && c.env.set.sql && c.d.Start == 0 && 2 <= c.line && c.line <= 9 { // It may end a header of several rows.
+				reason += fmt.Sprintf("; if this row has the column names, set skip = %d", c.line-1)
 			}
 			if err := c.env.bad(c.where(), rec, reason); err != nil {
 				return false, err
@@ -299,7 +302,9 @@ func (c *csvCursor[T]) doubts() {
 	if n.either == "" || n.certain {
 		return
 	}
-	text := fmt.Sprintf("%s is semicolon-delimited and has numbers such as %s, whose point is read as a decimal point: set Decimal(',') if it is a thousands separator, or Decimal('.') otherwise", c.lines.d.Path, n.either)
+	text := fmt.Sprintf("%s is semicolon-delimited and has numbers such as %s, whose point is read as a decimal point: "+
+		"set %s if it is a thousands separator, or %s otherwise",
+		c.lines.d.Path, n.either, decimalOption(c.env.set.sql, ','), decimalOption(c.env.set.sql, '.'))
 	if c.env.ctx.Metrics.Remark("decimal", text) {
 		c.env.ctx.Log.Warn(text)
 	}
@@ -312,7 +317,8 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 		before := c.line
 		rec, more, done, err = c.next()
 		if errors.Is(err, errOpenRecord) {
-			return nil, false, false, c.unclosed(c.at, fmt.Sprintf("a quote is not closed within MaxRecord, %d bytes; %s", c.env.set.maxRecord, quotesAdvice))
+			return nil, false, false, c.unclosed(c.at, fmt.Sprintf("a quote is not closed within %s, %d bytes; %s",
+				c.env.set.maxRecordName(), c.env.set.maxRecord, c.env.set.quotesAdvice()))
 		}
 		if err != nil || !more {
 			return nil, more, done, err
@@ -346,7 +352,7 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 			c.firstLine = before + 1
 		}
 		if c.ended() {
-			return nil, false, false, c.unclosed(c.prev, "a quote is not closed before the end of the file; "+quotesAdvice)
+			return nil, false, false, c.unclosed(c.prev, "a quote is not closed before the end of the file; "+c.env.set.quotesAdvice())
 		}
 		c.extend()
 	}
@@ -354,8 +360,6 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 
 // endMark is Ctrl-Z, by which old programs end a file.
 const endMark = 0x1a
-
-const quotesAdvice = "set NoQuotes if quotes in this file are literal characters"
 
 // check tells what is wrong with a record of several lines, so that only its first
 // line is given up. What is wrong with its values is not looked at.
@@ -375,7 +379,7 @@ func (c *csvCursor[T]) check(rec []byte) string {
 		}
 		lines++
 	}
-	return fmt.Sprintf("a quote is closed only %d lines later, and each of those lines is a complete row; %s", lines-1, quotesAdvice)
+	return fmt.Sprintf("a quote is closed only %d lines later, and each of those lines is a complete row; %s", lines-1, c.env.set.quotesAdvice())
 }
 
 // unclosed gives up the first line of a record that begins at block[from].
@@ -400,8 +404,9 @@ func (c *csvCursor[T]) position() position {
 func (c *csvCursor[T]) parse(rec []byte, p unsafe.Pointer) string {
 	if c.quotes {
 		if reason := c.Cut(rec, &c.cells); reason != "" {
-			if c.single && strings.HasSuffix(reason, csv.NotClosed) {
-				reason += " on the same line, as SingleLine and Follow require; " + quotesAdvice
+			if c.single && c.cells.Unclosed {
+				reason += " on the same line, as " + term(c.env.set.sql, "SingleLine and Follow require", "single_line requires") + "; " +
+					c.env.set.quotesAdvice()
 			}
 			return reason
 		}

@@ -29,7 +29,7 @@ func (c *values) advice(f *field, v string) string {
 	case f.typ == timeType || f.typ.Kind() == reflect.Bool || c.decimal != 0:
 		return ""
 	}
-	return marksAdvice(v, f.typ.Kind() != reflect.Float64 && f.typ.Kind() != reflect.Float32)
+	return marksAdvice(v, f.typ.Kind() != reflect.Float64 && f.typ.Kind() != reflect.Float32, false)
 }
 
 // nullSpellings are those by which programs say that there is no value, in small letters.

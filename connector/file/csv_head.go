@@ -83,11 +83,12 @@ func (f *finder) look(l *lines) (*head, error) {
 	case f.long && f.columns != nil:
 		return &head{comma: f.commas[0], names: f.columns, rows: f.at[0]}, nil
 	case f.long:
-		return nil, refused(f.path, "has a line of more than %d bytes, the limit of MaxRecord, before any header row: is it a CSV file?", l.env.set.maxRecord)
+		return nil, refused(f.path, "has a line of more than %d bytes, the limit of %s, before any header row: is it a CSV file?",
+			l.env.set.maxRecord, f.maxRecordName())
 	case !f.ended:
 		return nil, unfit(fmt.Errorf("file: %s has no row in its first %d lines", f.path, l.line))
 	case !l.in.follows && l.line > 0 && l.line <= int64(f.skipRows) && f.rows == 0:
-		return nil, unfit(fmt.Errorf("file: %s ends at line %d, but SkipRows skips %d lines", f.path, l.line, f.skipRows))
+		return nil, unfit(fmt.Errorf("file: %s ends at line %d, but %s skips %d lines", f.path, l.line, term(f.sql, "SkipRows", "skip"), f.skipRows))
 	}
 	return nil, nil
 }

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -120,7 +121,7 @@ func (n *numerals) mark(v string) string {
 }
 
 // marksAdvice says which option reads v as a number, for messages.
-func marksAdvice(v string, whole bool) string {
+func marksAdvice(v string, whole, sql bool) string {
 	if !strings.ContainsAny(v, strings.Join(between[:], "")) {
 		return ""
 	}
@@ -135,13 +136,15 @@ func marksAdvice(v string, whole bool) string {
 	}
 	switch comma, point := reads(','), reads('.'); {
 	case comma && point && strings.IndexByte(v, ',') < 0:
-		return "for numbers with thousands separators set Decimal('.'), or Decimal(',') if they have a decimal comma"
+		return fmt.Sprintf("for numbers with thousands separators set %s, or %s if they have a decimal comma",
+			decimalOption(sql, '.'), decimalOption(sql, ','))
 	case comma && point:
-		return "set Decimal(',') if the comma is a decimal comma, or Decimal('.') if it is a thousands separator"
+		return fmt.Sprintf("set %s if the comma is a decimal comma, or %s if it is a thousands separator",
+			decimalOption(sql, ','), decimalOption(sql, '.'))
 	case comma:
-		return "set Decimal(',') for numbers with a decimal comma"
+		return "set " + decimalOption(sql, ',') + " for numbers with a decimal comma"
 	case point:
-		return "set Decimal('.') for numbers with thousands separators"
+		return "set " + decimalOption(sql, '.') + " for numbers with thousands separators"
 	}
 	return ""
 }

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"errors"
 	"fmt"
 )
 
@@ -18,22 +17,55 @@ type csvSettings struct {
 	trim       bool     // blanks around texts are left out
 	nulls      []string // stand for no value
 	decimal    byte     // 0: a point, and nothing between thousands
+
+	// sql makes messages name table options instead of Go options.
+	sql bool
 }
+
+// term returns the wording of an option for the interface by which the source was defined.
+func term(sql bool, inGo, inSQL string) string {
+	if sql {
+		return inSQL
+	}
+	return inGo
+}
+
+func (s *csvSettings) maxRecordName() string { return term(s.sql, "MaxRecord", "max_line_size") }
+
+func (s *csvSettings) quotesAdvice() string {
+	return "set " + term(s.sql, "NoQuotes", "quote = ''") + " if quotes in this file are literal characters"
+}
+
+// decimalOption returns the option that sets the decimal separator.
+func decimalOption(sql bool, mark byte) string {
+	return fmt.Sprintf(term(sql, "Decimal(%q)", "decimal_separator = %q"), mark)
+}
+
+// encodingOption returns the option that sets an encoding.
+func encodingOption(sql bool, name string) string {
+	return term(sql, fmt.Sprintf("file.Encoding(%q)", name), "encoding = '"+name+"'")
+}
+
+// ignoreChangedOption names the option for both interfaces, where the settings are not known.
+const ignoreChangedOption = "file.IgnoreChanged() (in SQL, ignore_changed = true)"
 
 func (s *csvSettings) validate() error {
 	switch {
 	case s.comma == '"' || s.comma == '\n' || s.comma == '\r':
-		return fmt.Errorf("file: Comma is %q, which is a line ending or the quote character and cannot be the delimiter", s.comma)
+		return fmt.Errorf("file: %s is %q, which is a line ending or the quote character and cannot be the delimiter",
+			term(s.sql, "Comma", "delim"), s.comma)
 	case s.skipRows < 0:
 		return fmt.Errorf("file: SkipRows is %d; it must not be negative", s.skipRows)
 	case s.escape != 0 && (s.escape == '"' || s.escape == s.comma || s.escape <= ' '):
-		return fmt.Errorf("file: Escape is %q, which already has a special meaning; doubled quotes inside quoted fields are supported without this option", s.escape)
+		return fmt.Errorf("file: %s is %q, which already has a special meaning; doubled quotes inside quoted fields are supported without this option",
+			term(s.sql, "Escape", "escape"), s.escape)
 	case s.comment != 0 && (s.comment == '"' || s.comment == s.comma || s.comment <= ' '):
-		return fmt.Errorf("file: Comment is %q, but data rows may begin with that character", s.comment)
+		return fmt.Errorf("file: %s is %q, but data rows may begin with that character", term(s.sql, "Comment", "comment"), s.comment)
 	case s.decimal != 0 && s.decimal != '.' && s.decimal != ',':
 		return fmt.Errorf("file: Decimal is %q; it must be ',' or '.'", s.decimal)
 	case s.decimal != 0 && s.decimal == s.comma && s.noQuotes:
-		return errors.New("file: Decimal and Comma are the same character, which is ambiguous with NoQuotes")
+		return fmt.Errorf("file: %s are the same character, which is ambiguous with %s",
+			term(s.sql, "Decimal and Comma", "decimal_separator and delim"), term(s.sql, "NoQuotes", "quote = ''"))
 	}
 	return nil
 }

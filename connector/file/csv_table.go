@@ -24,6 +24,8 @@ type csvTable struct {
 	least  int      // a row may lack the columns behind, which have no name
 	values values
 	wanted []wanted // all fields, and whether they have a column
+	sql    bool     // see csvSettings
+	wide   bool     // the last row was rejected because it has too many fields
 }
 
 // setter sets a field of the record at p.
@@ -33,7 +35,7 @@ type setter func(p unsafe.Pointer, value string) error
 func newCSVTable(fields []field, names []string, from string, set *csvSettings) (*csvTable, error) {
 	t := &csvTable{
 		names: make([]string, len(names)), set1: make([]setter, len(names)), empty: make([]setter, len(names)), fields: make([]*field, len(names)),
-		values: values{numerals: numerals{decimal: set.decimal}, nulls: set.nulls},
+		values: values{numerals: numerals{decimal: set.decimal}, nulls: set.nulls}, sql: set.sql,
 	}
 	for i, n := range names {
 		// The header's memory is not kept for the whole split.
@@ -125,7 +127,7 @@ func (t *csvTable) pad(n int, p unsafe.Pointer, padding bool) string {
 		return ""
 	}
 	if !padding {
-		return t.count(n, "; set NullPadding if rows may omit trailing values")
+		return t.count(n, "; set "+term(t.sql, "NullPadding", "null_padding = true")+" if rows may omit trailing values")
 	}
 	for i := n; i < t.least; i++ {
 		if set := t.set1[i]; set != nil {
@@ -138,6 +140,7 @@ func (t *csvTable) pad(n int, p unsafe.Pointer, padding bool) string {
 }
 
 func (t *csvTable) count(n int, advice string) string {
+	t.wide = n > len(t.set1)
 	fields := "fields"
 	if n == 1 {
 		fields = "field"

@@ -132,9 +132,10 @@ func (c *parquetRows) isPartition(name string) bool {
 
 // missingDataFile returns the error for a file that a table's metadata references, but that does not exist.
 func missingDataFile(path string) error {
-	return external(false, fmt.Errorf("%w: the data file %s is part of the table version that is being read, but no longer exists, "+
-		"probably because of VACUUM or snapshot expiry; read the current version by starting the job from scratch (--fresh), "+
-		"and give the table a retention period that is longer than the job's lag", ErrVanished, path))
+	return external(false, flow.CodePositionLost.Wrap(fmt.Errorf("%w: the data file %s is part of the table version that is being read, "+
+		"but no longer exists, probably because of VACUUM or snapshot expiry", ErrVanished, path),
+		flow.StartFresh.Remedy().Suffix(" to read the current version, and give the table a retention period that is longer than the "+
+			"job's lag")))
 }
 
 // resizedDataFile returns the error for a file whose size is not the one in its table's metadata.

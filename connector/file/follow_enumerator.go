@@ -119,7 +119,7 @@ func (e *followEnumerator) split(f found) (operator.Split, error) {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return operator.Split{}, external(true, fmt.Errorf("file: reading the metadata of %s: %w", f.path, err))
 	}
-	if _, advice := formatOf(head[:n]); codecIn(head[:n]) != plain || advice == decompressIt {
+	if _, advice := formatOf(head[:n], false); codecIn(head[:n]) != plain || advice == decompressIt {
 		return operator.Split{}, nil
 	}
 	// The number may have been another file's, which has ended.
@@ -166,8 +166,9 @@ func (e *followEnumerator) Snapshot() ([]byte, error) {
 func (e *followEnumerator) Restore(data []byte) error {
 	var f followed
 	if err := unpack.Unmarshal(data, &f); err != nil || f.Follows == "" {
-		return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read complete files from %q, without Follow: "+
-			"give the source another id (sdk.ID), or start from scratch (--fresh)", e.path)}
+		return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("file: the checkpoint belongs to a "+
+			"job that read complete files from %q, without Follow", e.path),
+			flow.StartFresh.Remedy().Prefix("give the source another id (sdk.ID), or "))}
 	}
 	e.known = f.Files
 	e.begun = true

@@ -53,8 +53,9 @@ func (r *followReader[T]) Add(s operator.Split) error {
 		return err
 	}
 	if d.File == nil {
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read %s as a complete file, without Follow: "+
-			"give the source another id (sdk.ID), or start from scratch (--fresh)", d.Path)}
+		return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("file: the checkpoint belongs to a "+
+			"job that read %s as a complete file, without Follow", d.Path),
+			flow.StartFresh.Remedy().Prefix("give the source another id (sdk.ID), or "))}
 	}
 	r.files = append(r.files, &growing[T]{held: held[T]{id: s.ID, data: d}, looked: flow.MinTime, gone: flow.MinTime})
 	r.tails.publish(s.ID, &d)

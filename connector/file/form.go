@@ -49,7 +49,7 @@ func (l *lines) learn(head []byte) error {
 	}
 	if _, l.mark = byMark(head); l.mark == 0 && l.env.set.encoding == "" {
 		if name := wide(head); name != "" {
-			return refused(l.d.Path, "is in UTF-16 without a byte order mark: read it with the option file.Encoding(%q)", name)
+			return refused(l.d.Path, "is in UTF-16 without a byte order mark: read it with the option %s", encodingOption(l.env.set.sql, name))
 		}
 	}
 	var err error
@@ -199,7 +199,7 @@ func (l *lines) look(record []byte) string {
 	case l.charset.decoder == nil:
 		// Far ahead at once, so that most records cost one comparison.
 		if l.valid = l.prev + validTo(l.block[l.prev:l.full]); l.at > l.valid {
-			return notUTF8(record, l.block[l.prev:l.full])
+			return notUTF8(record, l.block[l.prev:l.full], l.env.set.sql)
 		}
 	case !l.charset.unicode && bytes.Contains(record, []byte("\uFFFD")):
 		return fmt.Sprintf("it has bytes that are invalid in the encoding %s, which was detected or specified for the file", l.charset.name)

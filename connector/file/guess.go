@@ -64,7 +64,7 @@ func guess(text []byte) (name, label string) {
 const evidence = 4 << 10
 
 // notUTF8 says what is wrong with a record that is not UTF-8, and what to do. text goes on behind the record.
-func notUTF8(record, text []byte) string {
+func notUTF8(record, text []byte, sql bool) string {
 	text = text[:min(len(text), evidence)]
 	first := 0
 	for r, n := rune(0), 0; r != utf8.RuneError || n > 1; r, n = utf8.DecodeRune(record[first:]) {
@@ -87,5 +87,5 @@ func notUTF8(record, text []byte) string {
 		return what + ", although the surrounding text is valid UTF-8; correct the line"
 	}
 	name, label := guess(text)
-	return fmt.Sprintf("%s; it is probably %s: read it with the option file.Encoding(%q)", what, label, name)
+	return fmt.Sprintf("%s; it is probably %s: read it with the option %s", what, label, encodingOption(sql, name))
 }

@@ -170,8 +170,9 @@ func (in *input) check(offset int64) error {
 			in.modTime = written
 			return nil
 		}
-		return external(false, fmt.Errorf("%w: %s was overwritten with the same size while it was being read (byte %d); if its contents are unchanged, set file.IgnoreChanged() to continue reading, otherwise restart the job from scratch",
-			ErrChanged, in.path, offset))
+		return external(false, flow.CodeSourceChanged.Wrap(fmt.Errorf("%w: %s was overwritten with the same size while it was being "+
+			"read (byte %d)", ErrChanged, in.path, offset),
+			flow.StartFresh.Remedy().Prefix("if its contents are unchanged, set %s to continue reading, otherwise ", ignoreChangedOption)))
 	}
 	return external(false, fmt.Errorf("%w: %s %s while it was being read (byte %d): it had %d bytes when it was discovered and now has %d; write each file under a name that begins with '.' or '_' or ends in .tmp, and rename it when it is complete",
 		ErrChanged, in.path, what, offset, in.size, info.Size()))

@@ -320,7 +320,8 @@ func (l *lines) badLong(line, from int64, raw []byte) error {
 	if from == l.refused {
 		return nil
 	}
-	return l.env.bad(l.place(line, from), l.readable(raw), fmt.Sprintf("the line has more than %d bytes, the limit of MaxRecord", l.env.set.maxRecord))
+	return l.env.bad(l.place(line, from), l.readable(raw),
+		fmt.Sprintf("the line has more than %d bytes, the limit of %s", l.env.set.maxRecord, l.env.set.maxRecordName()))
 }
 
 // fill reads at least one byte more, or notes the end.

@@ -134,7 +134,8 @@ func (l *lister) add(path string, info fs.FileInfo) error {
 
 func (l *lister) take(f found) error {
 	if len(l.files) == l.limit {
-		return fmt.Errorf("%q has more than %d files, the limit of MaxFiles: move away the files that have been read, or raise the limit", l.path, l.limit)
+		return fmt.Errorf("%q has more than %d files, the limit of MaxFiles (in SQL, max_files): "+
+			"move away the files that have been read, or raise the limit", l.path, l.limit)
 	}
 	l.files = append(l.files, f)
 	return nil

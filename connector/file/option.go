@@ -34,8 +34,6 @@ type settings struct {
 	strict   bool                               // JSON Lines: unknown fields are bad
 	orTag    string                             // what else than a pointer makes a field optional, for messages
 
-	// sql makes messages name table options instead of Go options.
-	sql bool
 	// delimited indicates that lines may contain the control characters with which Hive separates values.
 	delimited bool
 	// convert, if set, makes lines of a file.

@@ -35,7 +35,7 @@ func ORC[T any](path string, opts ...ORCOption) operator.Source[T] {
 		s.err = fmt.Errorf("file: the records of an ORC source: %w", err)
 	}
 	s.open = func(in *input, d splitData, env *environment) (cursor[T], error) {
-		c, err := openORC(in, d)
+		c, err := openORC(in, d, false)
 		if err == nil && c.file.Rows > 0 {
 			err = c.addFields(fields)
 		}

@@ -35,8 +35,8 @@ type orcChunks struct {
 	selected []int32
 }
 
-func openORC(in *input, d splitData) (*orcChunks, error) {
-	f, err := openORCFile(in, d.Path, d.Size)
+func openORC(in *input, d splitData, sql bool) (*orcChunks, error) {
+	f, err := openORCFile(in, d.Path, d.Size, sql)
 	if err != nil {
 		return nil, err
 	}
@@ -51,12 +51,12 @@ func openORC(in *input, d splitData) (*orcChunks, error) {
 	return c, nil
 }
 
-func openORCFile(in io.ReaderAt, path string, size int64) (*orc.File, error) {
+func openORCFile(in io.ReaderAt, path string, size int64, sql bool) (*orc.File, error) {
 	f, err := orc.Open(in, size)
 	if errors.Is(err, orc.ErrCorrupt) {
 		head := make([]byte, min(size, glance))
 		if n, _ := in.ReadAt(head, 0); n == len(head) && !bytes.HasPrefix(head, []byte(orc.Magic)) {
-			return nil, otherFormat(path, orcFile, head)
+			return nil, otherFormat(path, orcFile, head, sql)
 		}
 		err = fmt.Errorf("%w; was the file copied completely?", err)
 	}

@@ -142,12 +142,12 @@ func (c *parquetRows) notParquet(err error) error {
 	if bytes.HasPrefix(head, []byte("PAR1")) {
 		return fmt.Errorf("%w; was the file copied completely?", err)
 	}
-	return otherFormat(c.d.Path, "a Parquet file", head)
+	return otherFormat(c.d.Path, "a Parquet file", head, c.env.set.sql)
 }
 
 // otherFormat is the error of a file that is not what its reader wants.
-func otherFormat(path, wanted string, head []byte) error {
-	what, advice := formatOf(head)
+func otherFormat(path, wanted string, head []byte, sql bool) error {
+	what, advice := formatOf(head, sql)
 	if what == "" {
 		return refused(path, "is not %s", wanted)
 	}

@@ -42,9 +42,6 @@ type environment struct {
 
 // bad hands over a bad record. raw may be of any length.
 func (e *environment) bad(where string, raw []byte, reason string) error {
-	if e.set.sql {
-		reason = sqlMessage(reason) + headerAdvice(where, reason)
-	}
 	return e.ctx.Bad(operator.BadRecord{
 		Operator: e.ctx.Name,
 		Where:    where,
@@ -101,9 +98,6 @@ func (r *reader[T]) Read(into *operator.Records[T], max int) (operator.Status, e
 		if err != nil {
 			if h.data.Named && errors.Is(err, ErrVanished) {
 				err = missingDataFile(h.data.Path)
-			}
-			if r.env.set.sql {
-				err = sqlError(err)
 			}
 			return operator.More, err
 		}

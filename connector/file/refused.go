@@ -19,6 +19,7 @@ func broken(where string, err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return err
 	}
-	return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: %s: %v; the rest of the file cannot be read: repair it and restart the job from scratch, "+
-		"or move it away and set file.IgnoreChanged() to resume from a checkpoint without it", where, err)}
+	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeBadRecord.Wrap(
+		fmt.Errorf("file: %s: %w; the rest of the file cannot be read", where, err), flow.StartFresh.Remedy().Prefix("repair it and ").
+			Suffix(", or move it away and set %s to resume from a checkpoint without it", ignoreChangedOption))}
 }

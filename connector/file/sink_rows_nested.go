@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/internal/format/parquet"
@@ -47,7 +48,8 @@ func parquetField(name string, t table.Type, nested bool) (_ parquet.Field, err 
 	f.Optional = true
 	switch {
 	case t.Kind == table.Decimal && t.Digits == 0:
-		err = fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", name)
+		err = flow.CodeUnsupportedType.Wrap(fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires", name),
+			flow.SetPrecision.Remedy())
 	case !nested:
 	case t.Kind == table.Array:
 		f = parquet.ListOf(name, inner(name, t.Item()))

@@ -65,7 +65,7 @@ func (o *tableOptions) tableHeader(f *finder, l *lines, known []string) (*head, 
 	}
 	comma, rows, width := f.delimiter()
 	if len(rows) == 0 {
-		return nil, refused(f.path, "has no row that can be parsed in its first lines; %s", quotesAdvice)
+		return nil, refused(f.path, "has no row that can be parsed in its first lines; %s", f.quotesAdvice())
 	}
 	if !hasHeader {
 		h := &head{comma: comma, names: known, rows: f.at[0]}

@@ -64,7 +64,7 @@ func (g *cellGuess) add(s string) {
 		g.nulls.add(s)
 	case numberKind(number) != 0: // A code, which is rightly text.
 		g.others.count = enoughText
-	case g.decimal == 0 && marksAdvice(s, false) != "":
+	case g.decimal == 0 && marksAdvice(s, false, true) != "":
 		g.marked.add(s)
 	case hasUnit(s):
 		g.units.add(s)
@@ -81,7 +81,7 @@ func (g *cellGuess) add(s string) {
 // hasUnit reports whether s is a number with a currency symbol or a percent sign.
 func hasUnit(s string) bool {
 	number := strings.TrimFunc(s, func(r rune) bool { return r == '%' || unicode.Is(unicode.Sc, r) || unicode.IsSpace(r) })
-	return len(number) < len(s) && (numberKind(number) != 0 || marksAdvice(number, false) != "")
+	return len(number) < len(s) && (numberKind(number) != 0 || marksAdvice(number, false, true) != "")
 }
 
 // dateName matches the names of columns that probably hold dates.
@@ -110,7 +110,7 @@ func (g *cellGuess) result(name string) (t table.Type, layouts []string, warning
 	case g.nulls.count > 0:
 		warning = fmt.Sprintf(asText+"the value %[1]q; set nullstr = '%[1]s' if it means NULL", g.nulls.example)
 	case g.marked.count > 0:
-		warning = asText + "separators in numbers; " + sqlMessage(marksAdvice(g.marked.example, false))
+		warning = asText + "separators in numbers; " + marksAdvice(g.marked.example, false, true)
 	case g.dates.count == 0:
 		warning = asText + "values of several types; declare the type, or convert the values with try_cast"
 	case g.typed.count > 0 || layouts == nil || g.layouts != nil:

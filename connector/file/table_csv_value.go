@@ -126,7 +126,7 @@ func parseAny(layouts []string, s string) (time.Time, bool) {
 func (p *cellParser) advice(s string) string {
 	k, marks := p.typ.Kind, ""
 	if isNumber(k) && p.decimal == 0 && numberKind(s) == 0 {
-		marks = marksAdvice(s, false)
+		marks = marksAdvice(s, false, true)
 	}
 	switch formats := fittingFormats(dateFormats, s); {
 	case isNullSpelling(s):

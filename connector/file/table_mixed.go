@@ -115,7 +115,7 @@ func partitionVector(d *splitData, c table.Column) (*table.Vector, error) {
 var placeholderName = regexp.MustCompile(`^_col\d+$`)
 
 func openMixedORC(in *input, d splitData, l *Layout, columns []table.Column) (*orcChunks, error) {
-	c, err := openORC(in, d)
+	c, err := openORC(in, d, true)
 	if err != nil {
 		return nil, err
 	}

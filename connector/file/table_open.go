@@ -62,7 +62,7 @@ func OpenDefined(ctx context.Context, d *connector.Definition) (*Table, error) {
 	}
 	t := &Table{options: o, checkNested: d.CheckNested}
 	if err := t.withFiles(ctx, o.declared != nil, t.describe); err != nil {
-		return nil, sqlError(err)
+		return nil, err
 	}
 	virtual := []table.Column{{Name: table.FileColumn, Type: table.Text.Of()}, {Name: table.SplitColumn, Type: table.Int64.Of()},
 		{Name: table.RowColumn, Type: table.Int64.Of()}}
@@ -252,7 +252,7 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", external(true, fmt.Errorf("file: reading the beginning of %s: %w", path, err))
 	}
-	what, advice := formatOf(head[:n])
+	what, advice := formatOf(head[:n], true)
 	switch head = bytes.TrimLeft(head[:n], " \t\r\n\ufeff"); {
 	case bytes.HasPrefix(head, []byte("PAR1")):
 		return "parquet", nil

@@ -2,16 +2,13 @@ package file
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -114,7 +111,7 @@ func CheckDefinition(d *connector.Definition) error {
 }
 
 func optionsOf(d *connector.Definition) (*tableOptions, error) {
-	o := &tableOptions{settings: settings{sql: true}, given: map[string]string{}}
+	o := &tableOptions{settings: settings{csvSettings: csvSettings{sql: true}}, given: map[string]string{}}
 	all, values := o.all(), d.Options("")
 	r := d.Reader()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -142,7 +139,7 @@ func optionsOf(d *connector.Definition) (*tableOptions, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	return o, sqlError(o.validate())
+	return o, o.validate()
 }
 
 func (t tableOption) name() string { return strings.Fields(t.names)[0] }
@@ -229,48 +226,4 @@ func (o *tableOptions) setNulls(r *connector.OptionReader, name string) {
 	if v := r.Option(name); !strings.HasPrefix(v, "[") || json.Unmarshal([]byte(v), &o.nulls) != nil {
 		o.nulls = []string{v}
 	}
-}
-
-// sqlAdvice translates the remedies in this package's messages from Go options to table options.
-var sqlAdvice = strings.NewReplacer(
-	"set NoQuotes", "set quote = ''", "with NoQuotes", "with quote = ''", "set NullPadding", "set null_padding = true",
-	"set Comment('#')", "set comment = '#'", "of MaxRecord", "of max_line_size", "within MaxRecord", "within max_line_size",
-	"of MaxFiles", "of max_files", "but SkipRows", "but skip", "SingleLine and Follow require", "single_line requires",
-	"set file.IgnoreChanged()", "set ignore_changed = true", "with file.Parquet", "with format = 'parquet'",
-	"with file.ORC", "with format = 'orc'",
-	"with file.Avro", "with format = 'avro'", "another Office file: "+saveAsCSV, "another Office file: read it with format = 'xlsx'",
-	"Decimal(',')", "decimal_separator = ','", "Decimal('.')", "decimal_separator = '.'",
-	"file: Comma is", "file: delim is", "file: Escape is", "file: escape is", "file: Comment is", "file: comment is",
-	"file: Decimal and Comma", "file: decimal_separator and delim",
-)
-
-var encodingAdvice = regexp.MustCompile(`file\.Encoding\("([^"]*)"\)`)
-
-func sqlMessage(text string) string {
-	return encodingAdvice.ReplaceAllString(sqlAdvice.Replace(text), "encoding = '$1'")
-}
-
-// earlyWideRow matches the position and the reason of a bad record that has more fields than the header, in lines 2 to 9.
-var earlyWideRow = regexp.MustCompile(`:([2-9]) it has \d+ fields, but there are \d+ columns$`)
-
-// headerAdvice returns the remedy for a bad record that may be the last row of a header with several rows, or "".
-func headerAdvice(where, reason string) string {
-	m := earlyWideRow.FindStringSubmatch(where + " " + reason)
-	if m == nil {
-		return ""
-	}
-	return fmt.Sprintf("; if this row has the column names, set skip = %d", m[1][0]-'1')
-}
-
-// sqlError returns an error whose remedy is a table option.
-func sqlError(err error) error {
-	if err == nil || sqlMessage(err.Error()) == err.Error() {
-		return err
-	}
-	translated := &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: sqlMessage(err.Error())}
-	if f, ok := errors.AsType[*flow.Failure](err); ok {
-		translated.Domain = f.Domain
-		translated.Retryable = f.Retryable
-	}
-	return translated
 }

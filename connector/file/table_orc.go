@@ -12,7 +12,7 @@ import (
 )
 
 func openORCTable(in *input, d splitData, columns []table.Column) (*orcChunks, error) {
-	c, err := openORC(in, d)
+	c, err := openORC(in, d, true)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func orcFileOf(set *settings, f found) (*orc.File, error) {
 		return nil, external(true, fmt.Errorf("file: opening %s to read its schema: %w", f.path, err))
 	}
 	defer in.Close()
-	file, err := openORCFile(in, f.path, f.size)
+	file, err := openORCFile(in, f.path, f.size, true)
 	if errors.Is(err, errCorrupt) {
 		return nil, fmt.Errorf("file: the footer of %s cannot be read: %w", f.path, err)
 	}

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
@@ -20,8 +21,9 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 			m = c.view.Nested[c.names[v.index]]
 		}
 		if err := leaves.field(field, want, m); err != nil {
-			return refused(c.d.Path, "does not match the table in the column %q: %v; if the table's schema was changed, "+
-				"start the job from scratch (--fresh); otherwise rewrite the file, or do not select the column", v.is.Name, err)
+			return flow.CodeSourceChanged.Wrap(refused(c.d.Path, "does not match the table in the column %q: %v", v.is.Name, err),
+				flow.StartFresh.Remedy().Prefix("if the table's schema was changed, ").Suffix("; otherwise rewrite the file, or do not "+
+					"select the column"))
 		}
 	case field == nil && stored.Equal(want), c.d.Named && storedAs(want, stored, s):
 	case c.d.Named && widens(stored, want),

@@ -165,7 +165,7 @@ func TestTextStringsStay(t *testing.T) {
 
 // asIs reports whether a file is read as plain text in UTF-8.
 func asIs(in []byte) bool {
-	what, _ := formatOf(in)
+	what, _ := formatOf(in, false)
 	name, _ := byMark(in)
 	return codecIn(in) == plain && what == "" && wide(in) == "" && (name == "" || name == "utf-8")
 }

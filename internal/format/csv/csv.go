@@ -135,16 +135,16 @@ type Cells struct {
 	Values []string
 	Empty  []int // columns with an empty text in quotes; other empty ones have no value
 	Quoted int   // how many are in quotes
+	// Unclosed indicates that the row was rejected because it ends within quotes.
+	Unclosed bool
 }
-
-// NotClosed ends the result of [Dialect.Cut] for a row that ends within quotes.
-const NotClosed = "has a quote that is not closed"
 
 // Cut makes values of a row. It returns what is wrong.
 func (d *Dialect) Cut(rec []byte, r *Cells) string {
 	r.Values = r.Values[:0]
 	r.Empty = r.Empty[:0]
 	r.Quoted = 0
+	r.Unclosed = false
 	for {
 		from := d.opening(rec, 0)
 		if from < 0 {
@@ -162,7 +162,8 @@ func (d *Dialect) Cut(rec []byte, r *Cells) string {
 		}
 		end := d.closing(rec, from)
 		if end < 0 {
-			return fmt.Sprintf("column %d %s", len(r.Values)+1, NotClosed)
+			r.Unclosed = true
+			return fmt.Sprintf("column %d has a quote that is not closed", len(r.Values)+1)
 		}
 		r.Quoted++
 		value := stringOf(rec[from:end])

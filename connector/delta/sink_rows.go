@@ -28,7 +28,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 // changeRows is [ChangeSink] for the rows of a definition.
 func changeRows(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], error) {
 	if len(d.Schema.Key) == 0 {
-		return nil, errors.New("delta: changes require a primary key: add PRIMARY KEY (column) NOT ENFORCED to the column list")
+		return nil, flow.CodeKeyRequired.Wrap(errors.New("delta: changes require a primary key"), flow.AddPrimaryKey.Remedy())
 	}
 	w, err := writingOf(d, d.Schema.Key)
 	if err != nil {
@@ -72,8 +72,8 @@ func checkStorable(c table.Column) error {
 	if lake.Storable(c.Type, types) {
 		return nil
 	}
-	return fmt.Errorf("the column %q has type %s, which cannot be written to Delta Lake: use a type such as text, timestamptz or numeric(18,2)",
-		c.Name, c.Type.Declaration())
+	return lake.Unstorable(c.Type, fmt.Errorf("the column %q has type %s, which cannot be written to Delta Lake",
+		c.Name, c.Type.Declaration()))
 }
 
 // rowValue is valueOf for a value of a row.

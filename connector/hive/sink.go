@@ -100,8 +100,8 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	}
 	for _, c := range w.columns {
 		if !lake.Storable(c.Type, storable) {
-			return nil, fmt.Errorf("hive: the column %q has type %s, which Hive does not support; use a type such as text or numeric(18,2)",
-				c.Name, c.Type.Declaration())
+			return nil, lake.Unstorable(c.Type, fmt.Errorf("hive: the column %q has type %s, which Hive does not support",
+				c.Name, c.Type.Declaration()))
 		}
 	}
 	for i, name := range w.partitionBy {

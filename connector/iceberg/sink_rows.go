@@ -53,8 +53,8 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if !lake.Storable(c.Type, types) {
-			return nil, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support: use a type such as text or numeric(18,2)",
-				c.Name, c.Type.Declaration())
+			return nil, lake.Unstorable(c.Type, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support",
+				c.Name, c.Type.Declaration()))
 		}
 	}
 	return w, w.learn()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -70,4 +71,13 @@ func (f *Field) mismatch(path string, t table.Type, names map[table.Kind]string)
 		}
 	}
 	return ""
+}
+
+// Unstorable adds the code and the remedy to the error for a column whose type a table format lacks.
+func Unstorable(t table.Type, err error) error {
+	remedy := flow.Remedy{Before: "use a type such as text, timestamptz or numeric(18,2)"}
+	if t.Kind == table.Decimal {
+		remedy = flow.SetPrecision.Remedy()
+	}
+	return flow.CodeUnsupportedType.Wrap(err, remedy)
 }

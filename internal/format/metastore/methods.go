@@ -70,6 +70,7 @@ func (c *Client) AlterTable(ctx context.Context, t *Table, key, expected string)
 		environment["expected_parameter_key"], environment["expected_parameter_value"] = key, expected
 	}
 	_, err := c.call(ctx, alterTable, Struct{1: t.Database, 2: t.Name, 3: t.Encode(), 4: Struct{1: MapOf(environment)}})
+	// Hive reports a failed comparison as a general exception, so only the text tells.
 	if e, ok := errors.AsType[*Exception](err); ok && strings.Contains(e.Message, "The table has been modified") {
 		return fmt.Errorf("%w: %w", ErrModified, err)
 	}

@@ -168,7 +168,8 @@ func (f *fetching) run(s *split, from position) {
 		}
 		pause := f.poll
 		if string(p.next) != string(p.start) {
-			pause = min(pause, retry.Backoff{Min: time.Millisecond, Max: pause}.Limit(empty+1)) // a filter may have left nothing of a page, or of many
+			// A filter may have left nothing of a page, or of many.
+			pause = min(pause, retry.Backoff{Min: time.Millisecond, Max: pause}.Limit(empty+1))
 		}
 		empty++
 		if retry.Sleep(f.ctx, pause) != nil {

@@ -15,6 +15,7 @@ import (
 func (l *Loaded) yaml(file string, data []byte) (wrong []error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal(data, &document); err != nil {
+		// The YAML parser has no error type, and begins each message with its own name.
 		return []error{fmt.Errorf("%s: %s", file, strings.TrimPrefix(err.Error(), "yaml: "))}
 	}
 	if len(document.Content) == 0 {

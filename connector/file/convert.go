@@ -94,7 +94,8 @@ func (l *lines) convertDocument() error {
 		case err == nil:
 			return nil
 		case limited.N == 0:
-			return refused(l.d.Path, "has more than %d bytes, the limit of %s, in record %d", l.env.set.maxRecord, l.env.set.maxRecordName(), record+1)
+			return refused(l.d.Path, "has more than %d bytes, the limit of %s, in record %d",
+				l.env.set.maxRecord, l.env.set.maxRecordName(), record+1)
 		default:
 			return unreadable(l.d.Path, err, fmt.Sprintf("is not valid JSON in record %d, after byte %d: %%v; correct the file", record+1, d.InputOffset()))
 		}

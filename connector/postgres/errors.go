@@ -89,7 +89,7 @@ func (o *options) advice(pg *pgconn.PgError) string {
 	case "25006":
 		return "the server is read-only: it is a standby, or default_transaction_read_only is on, which some providers set when the disk is full"
 	case "42501":
-		if strings.Contains(pg.Routine, "WithCheckOptions") { // execMain.c
+		if strings.Contains(pg.Routine, "WithCheckOptions") { // A policy has the code of a missing privilege (execMain.c).
 			return "a row-level security policy of the table rejects a row; change the policy, or write as a role that it does not apply to"
 		}
 		return "the user lacks a privilege: it needs INSERT on the table, for upserts also SELECT and UPDATE, and for changes DELETE; " +
@@ -101,7 +101,7 @@ func (o *options) advice(pg *pgconn.PgError) string {
 		if strings.Contains(pg.Message, "authentication failed") { // PgBouncer reports all its errors as 08P01.
 			return login
 		}
-		if strings.Contains(pg.Message, "query_timeout") {
+		if strings.Contains(pg.Message, "query_timeout") { // also from PgBouncer
 			return "the connection pooler cancels statements that exceed its query_timeout; the rows of a checkpoint are written in one transaction, so raise the timeout or shorten the checkpoint interval"
 		}
 	case "28":

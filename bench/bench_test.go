@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirflow/weir/bench/text"
 	"github.com/weirflow/weir/internal/base/invariants"
-	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/sdk/run"
 )
 
@@ -74,7 +74,7 @@ func TestCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds weir")
 	}
-	weir, err := localcluster.Build(t.Context(), t.TempDir(), "cmd/weir")
+	weir, err := program.Build(t.Context(), t.TempDir(), "cmd/weir")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -41,7 +42,7 @@ func runClusterStartup(ctx context.Context, o Options) (r Result, err error) {
 			return err
 		}
 		r.Figures = append(r.Figures, milliseconds("an agent alone, until it is ready", time.Since(start), 500))
-		if err := sleep(ctx, 5*time.Second); err != nil {
+		if err := retry.Sleep(ctx, 5*time.Second); err != nil {
 			return err
 		}
 		if mb, ok := residentMB(n.PID()); ok {
@@ -91,7 +92,7 @@ func (c *cluster) submitted(ctx context.Context, i int, r *Result) (time.Duratio
 	if _, err := h.cl.Cancel(ctx, h.name); err != nil {
 		return 0, err
 	}
-	return first, sleep(ctx, time.Second)
+	return first, retry.Sleep(ctx, time.Second)
 }
 
 // residentMB is the memory of a process that is resident, in MB (1e6 bytes); false where the system

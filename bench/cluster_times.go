@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -71,19 +72,7 @@ func (c *cluster) begin(ctx context.Context, o Options, parallelism int) (*heart
 	if err := h.beating(ctx, time.Now(), time.Minute); err != nil {
 		return nil, err
 	}
-	return h, sleep(ctx, warm)
-}
-
-// sleep waits for measured time to pass.
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return h, retry.Sleep(ctx, warm)
 }
 
 // beating waits for a result behind a moment.
@@ -99,7 +88,7 @@ func (h *heartJob) beating(ctx context.Context, after time.Time, within time.Dur
 		if time.Now().After(late) {
 			return fmt.Errorf("no result within %v\n%s", within, h.c.lastLines(ctx, h.name))
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -116,7 +105,7 @@ func (h *heartJob) gapAfter(ctx context.Context, do func() error, done func(cont
 		return 0, err
 	}
 	for late := from.Add(2 * time.Minute); ; {
-		if err := sleep(ctx, calm); err != nil {
+		if err := retry.Sleep(ctx, calm); err != nil {
 			return 0, err
 		}
 		to := time.Now()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // crowd is agents that are nothing but their reports, each with a connection and a goroutine of its
@@ -36,9 +37,7 @@ func newCrowd(ctx context.Context, s *Scale, leader string) *crowd {
 	for i := range s.Agents {
 		c.over.Go(func() {
 			// They do not all begin at once, as agents do not.
-			select {
-			case <-time.After(time.Duration(i) * heartbeat / time.Duration(s.Agents)):
-			case <-ctx.Done():
+			if retry.Sleep(ctx, time.Duration(i)*heartbeat/time.Duration(s.Agents)) != nil {
 				return
 			}
 			if err := c.agent(ctx, s.node(i), s.Tasks/s.Jobs, leader); err != nil && ctx.Err() == nil {
@@ -91,10 +90,7 @@ func (c *crowd) agent(ctx context.Context, n api.Node, slots int, leader string)
 			news = c.obey(o, has, slots)
 		}
 		if left := heartbeat - took; !news && left > 0 {
-			select {
-			case <-time.After(left):
-			case <-ctx.Done():
-			}
+			_ = retry.Sleep(ctx, left) // The loop ends with ctx.
 		}
 	}
 	return nil

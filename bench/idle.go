@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/bench/floor"
 	"github.com/weirflow/weir/connector/datagen"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )
@@ -70,17 +71,9 @@ func measureIdle(ctx context.Context, o Options, aggregations int) (cpu time.Dur
 		defer close(ended)
 		stop(run.Run(job, p, settings))
 	}()
-	wait := func(d time.Duration) error {
-		select {
-		case <-time.After(d):
-			return nil
-		case <-job.Done():
-			return context.Cause(job)
-		}
-	}
-	if err = wait(cmp.Or(o.warmUp, idleWarmUp)); err == nil {
+	if err = retry.Sleep(job, cmp.Or(o.warmUp, idleWarmUp)); err == nil {
 		began, before := time.Now(), processCPU()
-		err = wait(o.Settle)
+		err = retry.Sleep(job, o.Settle)
 		cpu = processCPU() - before
 		files = filesSince(settings.State, began)
 	}

@@ -17,6 +17,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
+// watermarkDelay is that of Flink's table, in bench/peers/flink/sql/source.sql.
+const watermarkDelay = 4 * time.Second
+
 var nexmarking = Case{
 	Name:     "nexmark",
 	What:     "the queries of Nexmark over the events of an auction house",
@@ -126,7 +129,7 @@ func buildNexmark(p *sdk.Pipeline, o Options, n int64, dir string) (sums, error)
 		if o.TimeBounds && o.Rate != 0 {
 			return nil, errors.New("the time bounds hold for the default rate: omit --rate")
 		}
-		events := nexmark.Source(p, nexmark.Config{Rate: o.Rate, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism))
+		events := nexmark.Source(p, nexmark.Config{Rate: o.Rate, Delay: watermarkDelay, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism))
 		if o.Query == "q10" {
 			return nil, nexmark.Q10SQL(p, events, dir)
 		}
@@ -141,7 +144,7 @@ func buildNexmark(p *sdk.Pipeline, o Options, n int64, dir string) (sums, error)
 	}
 	var events *sdk.Stream[nexmark.Event]
 	if o.Input == "" {
-		events = nexmark.Source(p, nexmark.Config{Rate: o.Rate}, datagen.Count(n), datagen.Splits(o.Parallelism))
+		events = nexmark.Source(p, nexmark.Config{Rate: o.Rate, Delay: watermarkDelay}, datagen.Count(n), datagen.Splits(o.Parallelism))
 	} else {
 		events = nexmark.Read(p, o.Input)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/scheduler/control"
 	"github.com/weirflow/weir/web/token"
 )
@@ -228,10 +229,8 @@ func (s *Scale) reports(ctx context.Context, c *cluster, settle time.Duration) (
 	reports := crowd.reports.Load()
 	cpu := CPUOf(server.PID())
 	start = time.Now()
-	select {
-	case <-time.After(settle):
-	case <-ctx.Done():
-		return r, context.Cause(ctx)
+	if err := retry.Sleep(ctx, settle); err != nil {
+		return r, err
 	}
 	wall := time.Since(start).Seconds()
 	n := crowd.reports.Load() - reports
@@ -252,10 +251,8 @@ func until(ctx context.Context, so func() (bool, error)) error {
 		if ok, err := so(); ok || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

@@ -37,10 +37,10 @@ type Person struct {
 	ID         int64    `json:"id"`
 	Name       string   `json:"name"`
 	Email      string   `json:"emailAddress"`
-	CreditCard string   `json:"creditCard" table:"creditcard"`
+	CreditCard string   `json:"creditCard"`
 	City       string   `json:"city"`
 	State      string   `json:"state"` // two letters
-	Time       sdk.Time `json:"-" table:"happened"`
+	Time       sdk.Time `json:"-"`
 	Extra      string   `json:"extra"` // fills the event up to 200 bytes on average
 }
 
@@ -49,9 +49,9 @@ type Auction struct {
 	ID          int64    `json:"id" parquet:"auction_id"`
 	Item        string   `json:"itemName" parquet:"auction_itemName"`
 	Description string   `json:"description" parquet:"auction_description"`
-	InitialBid  int64    `json:"initialBid" parquet:"auction_initialBid" table:"initialbid"`
+	InitialBid  int64    `json:"initialBid" parquet:"auction_initialBid"`
 	Reserve     int64    `json:"reserve" parquet:"auction_reserve"`
-	Time        sdk.Time `json:"-" parquet:"dateTime" table:"happened"`
+	Time        sdk.Time `json:"-" parquet:"dateTime"`
 	Expires     sdk.Time `json:"-" parquet:"auction_expires"`
 	Seller      int64    `json:"seller" parquet:"auction_seller"`     // a person's ID
 	Category    int64    `json:"category" parquet:"auction_category"` // 10 to 14
@@ -65,6 +65,6 @@ type Bid struct {
 	Price   int64    `json:"price" parquet:"bid_price"`     // in cents
 	Channel string   `json:"channel" parquet:"bid_channel"`
 	URL     string   `json:"url" parquet:"bid_url"`
-	Time    sdk.Time `json:"-" parquet:"dateTime" table:"happened"`
+	Time    sdk.Time `json:"-" parquet:"dateTime"`
 	Extra   string   `json:"extra" parquet:"extra"` // 54 to 81 bytes
 }

@@ -7,24 +7,24 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// flat is an event in Avro and Parquet. What an event lacks costs a byte in Avro, and in
-// Parquet next to nothing.
+// flat is an event in Avro, in Parquet and in SQL, where its columns are those of bench/peers/flink/sql/source.sql. What
+// an event lacks costs a byte in Avro, and in Parquet next to nothing.
 type flat struct {
 	Kind  int32     `avro:"event_type" parquet:"event_type"`
-	Time  time.Time `avro:"dateTime" parquet:"dateTime"`
+	Time  time.Time `avro:"dateTime" parquet:"dateTime" table:"happened"`
 	Extra string    `avro:"extra" parquet:"extra"`
 
-	PersonID   int64  `avro:"person_id" parquet:"person_id"`
+	PersonID   int64  `avro:"person_id" parquet:"person_id" table:"person_id"`
 	Name       string `avro:"person_name" parquet:"person_name"`
 	Email      string `avro:"person_emailAddress" parquet:"person_emailAddress"`
-	CreditCard string `avro:"person_creditCard" parquet:"person_creditCard"`
+	CreditCard string `avro:"person_creditCard" parquet:"person_creditCard" table:"creditcard"`
 	City       string `avro:"person_city" parquet:"person_city"`
 	State      string `avro:"person_state" parquet:"person_state"`
 
-	AuctionID   int64     `avro:"auction_id" parquet:"auction_id"`
+	AuctionID   int64     `avro:"auction_id" parquet:"auction_id" table:"auction_id"`
 	Item        string    `avro:"auction_itemName" parquet:"auction_itemName"`
 	Description string    `avro:"auction_description" parquet:"auction_description"`
-	InitialBid  int64     `avro:"auction_initialBid" parquet:"auction_initialBid"`
+	InitialBid  int64     `avro:"auction_initialBid" parquet:"auction_initialBid" table:"initialbid"`
 	Reserve     int64     `avro:"auction_reserve" parquet:"auction_reserve"`
 	Expires     time.Time `avro:"auction_expires" parquet:"auction_expires"` // 1970 where there is none
 	Seller      int64     `avro:"auction_seller" parquet:"auction_seller"`

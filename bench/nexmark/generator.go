@@ -37,6 +37,8 @@ type Config struct {
 	// Disorder is the number of events in a row whose order is mixed, with their times.
 	// Default 1: time never goes back. Not a multiple of 953.
 	Disorder int64
+	// Delay is the least by which the watermark of [Source] follows the events.
+	Delay time.Duration
 }
 
 func (c *Config) ensureDefaults() {
@@ -52,7 +54,7 @@ func (c *Config) ensureDefaults() {
 // Generator makes events. Its methods may be called from several goroutines.
 type Generator struct {
 	Config
-	delay  float64 // µs between two events
+	period float64 // µs between two events
 	texts  *texts
 	powers *[6*steps + 1]float64
 }
@@ -60,12 +62,12 @@ type Generator struct {
 // NewGenerator makes a generator.
 func NewGenerator(c Config) *Generator {
 	c.ensureDefaults()
-	return &Generator{Config: c, delay: 1e6 / c.Rate, texts: sharedTexts(), powers: powers()}
+	return &Generator{Config: c, period: 1e6 / c.Rate, texts: sharedTexts(), powers: powers()}
 }
 
 // Bound is how far an event's time may be behind that of one before it.
 func (g *Generator) Bound() time.Duration {
-	return time.Duration(float64(g.Disorder-1)*g.delay*float64(time.Microsecond)).Truncate(time.Millisecond) + time.Millisecond
+	return time.Duration(float64(g.Disorder-1)*g.period*float64(time.Microsecond)).Truncate(time.Millisecond) + time.Millisecond
 }
 
 // id is the number that decides what event n is: n itself, but for disorder.
@@ -78,7 +80,7 @@ func (g *Generator) id(n int64) int64 {
 
 // timeOf is the time of the event with this id, in whole milliseconds.
 func (g *Generator) timeOf(id int64) sdk.Time {
-	return g.Start + sdk.Time(int64(float64(id)*g.delay)/1000*1000)
+	return g.Start + sdk.Time(int64(float64(id)*g.period)/1000*1000)
 }
 
 // Fill sets all of out: to the events first, first+1 and so on.

@@ -15,7 +15,7 @@ func Source(p *sdk.Pipeline, c Config, opts ...datagen.Option) *sdk.Stream[Event
 	if c.Live {
 		source = Live[Event]{source}
 	}
-	return sdk.ReadTimed(p, source, sdk.OutOfOrder[Event](g.Bound(), nil), sdk.Name("events"))
+	return sdk.ReadTimed(p, source, sdk.OutOfOrder[Event](max(g.Bound(), c.Delay), nil), sdk.Name("events"))
 }
 
 // Live is a source that does not tell of its end before it is there. So SQL over it works as over a topic.

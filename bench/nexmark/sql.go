@@ -25,8 +25,8 @@ var auctionJoin = regexp.MustCompile(`ON (a\.id = b\.auction|b\.auction = a\.id)
 // timeBound holds for all bids at the default rate.
 const timeBound = "b.happened BETWEEN a.happened - INTERVAL '1' SECOND AND a.happened + INTERVAL '1' SECOND"
 
-// SQL adds a query by the text that Flink runs. The views that it reads there are streams here. With timeBounds, the joins
-// of bids and auctions also declare what the Go pipelines rely on: a bid is near its auction in time.
+// SQL adds a query by the text that Flink runs, over a table with the columns of Flink's. With timeBounds, the joins of
+// bids and auctions also declare what the Go pipelines rely on: a bid is near its auction in time.
 func SQL(p *sdk.Pipeline, events *sdk.Stream[Event], name string, timeBounds bool) (*sdk.Stream[table.Chunk], []table.Column, error) {
 	query, tables, err := prepare(p, events, name, timeBounds)
 	if err != nil {
@@ -62,28 +62,18 @@ func prepare(p *sdk.Pipeline, events *sdk.Stream[Event], name string, timeBounds
 	if err != nil {
 		return "", nil, fmt.Errorf("the text of %s: %w", name, err)
 	}
+	views, err := flink.Texts.ReadFile("sql/views.sql")
+	if err != nil {
+		return "", nil, fmt.Errorf("the views of %s: %w", name, err)
+	}
 	query := string(text)
 	if timeBounds {
 		query = auctionJoin.ReplaceAllString(query, "$0 AND "+timeBound)
 	}
-	tables := []sql.Option{
-		sql.TimedTable("person", of(events, PersonEvent, func(e *Event) *Person { return e.Person }), "happened"),
-		sql.TimedTable("auction", of(events, AuctionEvent, func(e *Event) *Auction { return e.Auction }), "happened"),
-		sql.TimedTable("bid", of(events, BidEvent, func(e *Event) *Bid { return &e.Bid }), "happened"),
-	}
+	tables := []sql.Option{sql.TimedTable("events", sdk.FilterMap(events, flatten), "happened")}
 	if name == "q13" {
 		side := datagen.New(func(i int64) sideRow { return sideRow{i, strconv.FormatInt(i, 10)} }, datagen.Count(10_000))
 		tables = append(tables, sql.Table("side", sdk.Read(p, side)))
 	}
-	return "CREATE VIEW clocked AS SELECT *, PROCTIME() AS now FROM bid;\n" + query, tables, nil
-}
-
-// of are the events of a kind.
-func of[T any](events *sdk.Stream[Event], kind Kind, part func(*Event) *T) *sdk.Stream[T] {
-	return sdk.FilterMap(events, func(e *Event, out *T) bool {
-		if e.Kind == kind {
-			*out = *part(e)
-		}
-		return e.Kind == kind
-	})
+	return string(views) + query, tables, nil
 }

@@ -96,7 +96,7 @@ func (r *rig) subscription(w workload) (*consumer, error) {
 // debezium starts Kafka Connect, which keeps running while its connector is stopped.
 func (r *rig) debezium(b broker) (_ *consumer, err error) {
 	r.Versions["Debezium"] = "3.7.1"
-	address := fmt.Sprint("http://127.0.0.1:", r.port+7)
+	address := fmt.Sprint("http://127.0.0.1:", r.port)
 	file := filepath.Join(r.dir, "connect.properties")
 	if err := os.WriteFile(file, []byte(strings.Join([]string{
 		"bootstrap.servers=" + b.address, "listeners=" + address, "plugin.discovery=service_load",

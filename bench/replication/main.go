@@ -4,8 +4,9 @@
 //
 //	replication pgbench|distinct|tables [TRANSACTIONS]
 //
-// It runs on Linux in the root of a checkout, uses bin/weir, and prints one line of JSON. Its servers use ten ports from
-// BENCH_PORT (default 19560), and keep their data in fixed directories, so a checkout can have only one run at a time.
+// It runs on Linux in the root of a checkout, uses bin/weir, and prints one line of JSON. Kafka Connect listens on
+// BENCH_PORT (default 19560). The servers keep their data in fixed directories, so a checkout can have only one run at
+// a time.
 package main
 
 import (
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/bench"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 var cases = map[string]func(*rig) error{
@@ -76,8 +78,8 @@ func measure(args []string) (err error) {
 	if err := errors.Join(os.RemoveAll(r.dir), os.MkdirAll(r.dir, 0o755)); err != nil {
 		return err
 	}
-	if r.source, err = r.startPostgres("source", r.port); err == nil {
-		r.target, err = r.startPostgres("target", r.port+2)
+	if r.source, err = r.startPostgres("source"); err == nil {
+		r.target, err = r.startPostgres("target")
 	}
 	if err == nil {
 		err = cases[args[0]](r)
@@ -107,10 +109,8 @@ func (r *rig) await(what string, interval time.Duration, holds func() (bool, err
 		if ok && err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w", what, errors.Join(context.Cause(ctx), err))
+		if cause := retry.Sleep(ctx, interval); cause != nil {
+			return fmt.Errorf("waiting for %s: %w", what, errors.Join(cause, err))
 		}
 	}
 }

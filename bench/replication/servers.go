@@ -16,57 +16,22 @@ import (
 	"syscall"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/bench/peers/server"
 )
 
-// script runs the script of a server, and returns what it prints.
-func (r *rig) script(env []string, command ...string) (string, error) {
-	cmd := exec.CommandContext(context.WithoutCancel(r.ctx), command[0], command[1:]...)
-	var said strings.Builder
-	cmd.Env = append(os.Environ(), env...)
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, &said)
-	}
-	return strings.TrimSpace(string(out)), nil
-}
-
-// startServer starts a server without data, which is removed after the run.
-func (r *rig) startServer(script, dir string, env ...string) (address string, err error) {
-	remove := func() error {
-		_, err := r.script(env, script, "clear", dir)
-		return err
-	}
-	if err := remove(); err != nil {
-		return "", err
-	}
-	r.cleanups = append(r.cleanups, remove)
-	return r.script(env, script, "start", dir)
-}
-
-func readPID(file string) (pid int, err error) {
-	text, err := os.ReadFile(file)
-	if err == nil {
-		_, err = fmt.Sscan(string(text), &pid)
-	}
-	return pid, err
-}
-
-func (r *rig) startPostgres(name string, port int) (*database, error) {
-	dir := ".cache/peers/postgres-" + name
-	url, err := r.startServer("scripts/postgres/server", dir, fmt.Sprint("POSTGRES_PORT=", port), "POSTGRES_BENCHMARK=1")
+func (r *rig) startPostgres(name string) (*database, error) {
+	s, err := server.Postgres(r.ctx, name)
+	r.cleanups = append(r.cleanups, s.Close)
 	if err != nil {
 		return nil, err
 	}
-	d, err := r.connect(url)
+	d, err := r.connect(s.Address)
 	if err != nil {
 		return nil, err
 	}
 	r.Versions["PostgreSQL"] = d.conn.PgConn().ParameterStatus("server_version")
-	home, err := os.ReadFile(dir + "/data")
-	if err == nil {
-		d.postmaster, err = readPID(strings.TrimSpace(string(home)) + "/data/postmaster.pid")
-	}
+	d.postmaster, err = s.Postmaster()
 	// Autovacuum would run during the turn of another consumer, and the interval would delay the start of a subscription.
 	return d, errors.Join(err, d.exec("ALTER SYSTEM SET autovacuum = off", "ALTER SYSTEM SET checkpoint_timeout = '1h'",
 		"ALTER SYSTEM SET wal_retrieve_retry_interval = '100ms'", "SELECT pg_reload_conf()"))
@@ -93,13 +58,11 @@ func (r *rig) newTarget(name string) (*database, error) {
 	return d, err
 }
 
-func (r *rig) startKafka() (b broker, err error) {
-	const dir = ".cache/peers/kafka"
-	r.Versions["Kafka"] = "4.4.0"
-	if b.address, err = r.startServer("scripts/kafka/broker", dir, fmt.Sprint("KAFKA_PORT=", r.port+4), "KAFKA_HEAP=1024", "KAFKA_BENCHMARK=1"); err == nil {
-		b.pid, err = readPID(dir + "/broker.pid")
-	}
-	return b, err
+func (r *rig) startKafka() (broker, error) {
+	r.Versions["Kafka"] = server.KafkaVersion
+	s, pid, err := server.Kafka(r.ctx, 1024)
+	r.cleanups = append(r.cleanups, s.Close)
+	return broker{address: s.Address, pid: pid}, err
 }
 
 type broker struct {

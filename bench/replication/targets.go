@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -199,9 +200,15 @@ type lake struct {
 }
 
 func (l lake) query(what, table string, row func([]byte) error) error {
-	out, err := l.script(nil, weirBinary, "sql", "-o", "json", "-e",
+	cmd := exec.CommandContext(l.ctx, weirBinary, "sql", "-o", "json", "-e",
 		fmt.Sprintf("CREATE CATALOG lake WITH (%s); SELECT %s FROM lake.public.%s", l.options, what, table))
-	for line := range bytes.Lines([]byte(out)) {
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("reading %s: %w: %s", table, err, &stderr)
+	}
+	for line := range bytes.Lines(out) {
 		err = errors.Join(err, row(line))
 	}
 	return err

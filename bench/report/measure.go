@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/bench/report/page"
 )
 
@@ -47,6 +49,8 @@ func measure(ctx context.Context, side page.Side, within time.Duration) page.Run
 	default:
 		if err := parse(lastLine(printed), &r); err != nil {
 			r.Error = fmt.Sprintf("it did not print a result: %v", err)
+		} else if n := cmp.Or(r.Result.Checkpoints, &bench.Checkpoints{}).Count; n < side.Checkpoints {
+			r.Error = fmt.Sprintf("it completed %d of the %d checkpoints that a run needs; raise EVENTS", n, side.Checkpoints)
 		}
 	}
 	return r
@@ -76,7 +80,7 @@ func brief(r page.Run) string {
 	if r.Error != "" {
 		return r.Error
 	}
-	if len(r.Result.Figures) > 0 {
+	if len(r.Result.Figures) > 0 && r.Result.CPUS == 0 {
 		return fmt.Sprintf("%d figures; others took %.2f cores", len(r.Result.Figures), r.Others)
 	}
 	if r.Result.EventsPerS == 0 {

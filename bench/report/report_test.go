@@ -40,6 +40,15 @@ func TestMeasure(t *testing.T) {
 	}
 }
 
+func TestTooFewCheckpoints(t *testing.T) {
+	for result, enough := range map[string]bool{`{}`: false, `{"checkpoints":{"count":2}}`: false, `{"checkpoints":{"count":3}}`: true} {
+		r := measure(t.Context(), page.Side{Command: []string{"echo", result}, Checkpoints: 3}, time.Minute)
+		if enough != (r.Error == "") {
+			t.Errorf("%s: the error is %q", result, r.Error)
+		}
+	}
+}
+
 func TestRowsShareARunWithinARound(t *testing.T) {
 	dir := t.TempDir()
 	counter := []string{"sh", "-c", `echo >>"$0"; echo "{\"events\":$(wc -l <"$0")}"`, filepath.Join(dir, "count")}
@@ -122,6 +131,9 @@ func TestRows(t *testing.T) {
 			}
 			if ours[0] == "bin/weir" && !slices.ContainsFunc(known, func(c bench.Case) bool { return c.Name == ours[2] }) {
 				t.Errorf("%s/%s: weir bench has no case %s", s.Name, r.Name, ours[2])
+			}
+			if s.Name == "sql-streams" && sqlRates[theirs[1]] == 0 {
+				t.Errorf("%s has no rate that sizes its run", r.Name)
 			}
 			if s.Name == "nexmark" {
 				if _, err := os.Stat(filepath.Join("../peers/flink/sql", theirs[1]+".sql")); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/bench/nexmark"
@@ -37,6 +38,12 @@ var (
 	p999       = page.Metric{Name: "p99.9, ms", Of: func(r bench.Result) float64 { return r.P999MS }, Less: true}
 )
 
+// What the README's lines compare.
+var (
+	cpuTime    = []page.Speed{{Name: "CPU time", Metric: cpu}}
+	throughput = []page.Speed{{Name: perCPU.Name, Metric: perCPU}, {Name: rate.Name, Metric: rate}}
+)
+
 func eventsPerCPU(r bench.Result) float64 {
 	if r.CPUS == 0 {
 		return 0
@@ -56,14 +63,15 @@ func sections(z sizes) []page.Section {
 	few := z.scaled(10_000_000)
 	sorted := z.scaled(10_000_000)
 	return slices.Concat(ofSQL(z), ofViews(z), ofState(z), besideFastest(), besideClients(), ofReplication(), ofStreamStorage(), []page.Section{
-		{Name: "nexmark", Title: "Nexmark: Go programs against Flink SQL", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
+		{Name: "nexmark", Title: "Nexmark: Go programs against Flink SQL", Metrics: []page.Metric{rate, perBusyCPU, memory}, NoRatio: memory.Name, Rows: queries,
 			Text: `**This table compares [hand-written Go programs](../bench/nexmark) with Flink SQL, so it does not compare equal work.** For SQL against SQL, see
-[the first table](#streams-sql-against-flink-sql), whose events, settings and runs of Flink also apply here. A program can use facts that the SQL does not declare: an
+[the first table](#streams-sql-against-flink-sql), whose settings apply here, except that every query has ` + fmt.Sprint(float64(z.events)/1e6) + ` million events and the checkpoint
+interval is 10 s. Most programs finish within that interval, and take only their final checkpoint. A program can use facts that the SQL does not declare: an
 auction's id is unique, and a bid after the auction's end does not count. So q3, q4, q9 and q20 store less state than Flink's joins,
 and q4 and q9 emit each winner once, where Flink emits an update for every leading bid. Weir runs in one process.
 
 q19 stores ten rows of strings for each auction, and spends a third of its time writing and compacting them.`},
-		{Name: "cases", Title: "Pipelines: Go programs against Flink DataStream", Metrics: []page.Metric{rate, perBusyCPU, memory},
+		{Name: "cases", Title: "Pipelines: Go programs against Flink DataStream", Metrics: []page.Metric{rate, perBusyCPU, memory}, NoRatio: memory.Name,
 			Text: "These are cases of `weir bench`, at parallelism 2. Flink runs the same pipelines in its DataStream API, except `wordcount`, where a Go\n" +
 				"program is compared with Flink SQL. State is in memory only, except in `keyed-durable`. In `group-batch`, both engines bring the\n" +
 				"records of each key together, and neither produces a total order.",
@@ -79,7 +87,7 @@ q19 stores ten rows of strings for each auction, and spends a third of its time 
 			}},
 		{Name: "latency", Title: "Latency", Metrics: []page.Metric{p50, p99, p999}, Text: "This is the time from generating a record to its arrival at the sink, through one exchange by key, at 10,000 records a second, without\ncheckpoints. Flink sends each record immediately (`execution.buffer-timeout.interval` is 0).",
 			Rows: []page.Row{row("latency", "", weir("latency", "--events", "100000"), flink("latency", "100000"))}},
-		{Name: "cluster", Title: "Clusters", Figures: true, Text: `The first two groups show the longest gap in a job's output when a process is killed or the job is rescaled. The job has a million keys,
+		{Name: "cluster", Title: "Clusters", Figures: true, NoRatio: "memory of an idle agent", Text: `The first two groups show the longest gap in a job's output when a process is killed or the job is rescaled. The job has a million keys,
 100,000 records a second and a checkpoint every second. The third group shows start-up times. An executor is compared with a TaskManager,
 which is killed twice: once with heartbeats every 0.5 s and immediate restarts, and once with Flink's default settings. The JobManager is not
 killed, because it needs ZooKeeper or Kubernetes for high availability. Flink rescales with its adaptive scheduler, configured without delays.`,
@@ -122,6 +130,18 @@ func scaling(workload, what string) page.Row {
 func row(name, what string, ours, theirs page.Side) page.Row {
 	theirs.Name = "Flink"
 	return page.Row{Name: name, What: what, Sides: []page.Side{ours, theirs}}
+}
+
+// checkpointInterval is that of both engines where SQL is compared with Flink SQL. The length of the runs is
+// proportional to it.
+const checkpointInterval = 500 * time.Millisecond
+
+// againstFlink is a row of Nexmark in which both engines must complete three checkpoints before the end of the input.
+func againstFlink(name, what, query, events string, ours page.Side) page.Row {
+	theirs := flink(query, events, fmt.Sprint("epoch=", checkpointInterval.Seconds()))
+	theirs.Checkpoints = 3
+	ours.Checkpoints = 4 // Weir also takes one at the end.
+	return row(name, what, ours, theirs)
 }
 
 func weir(args ...string) page.Side {

@@ -14,7 +14,7 @@ func besideFastest() []page.Section {
 	metrics := []page.Metric{cpu, memory}
 	return []page.Section{
 		{Name: "files", Title: "Files: Go programs against DuckDB and Polars", Metrics: metrics, Text: filesText,
-			Headline: page.Headline{Workload: "Go programs over files", Peers: "DuckDB and Polars", Speed: "CPU time"}, Rows: []page.Row{
+			Headlines: []page.Headline{{Workload: "Go programs over files", Peers: "DuckDB and Polars", Speeds: cpuTime}}, Rows: []page.Row{
 				table("group-100k", "20 M rows of Parquet, grouped by 100,000 keys", "group", "numbers-100k", "20000000"),
 				table("group-1M", "by a million keys", "group", "numbers-1M", "20000000"),
 				table("group-10M", "by ten million keys", "group", "numbers-10M", "20000000"),
@@ -31,7 +31,7 @@ func besideFastest() []page.Section {
 				sorted(),
 			}},
 		{Name: "streams", Title: "Streams: Go programs against timely dataflow", Metrics: metrics, Text: streamsText,
-			Headline: page.Headline{Workload: "Go programs over streams, state in memory only", Peers: "timely and differential dataflow", Speed: "CPU time"}, Rows: []page.Row{
+			Headlines: []page.Headline{{Workload: "Go programs over streams, state in memory only", Peers: "timely and differential dataflow", Speeds: cpuTime}}, Rows: []page.Row{
 				stream("sum-100k", "running sums of 100,000 keys", "keyed", "50000000", "100000", true),
 				stream("sum-10M", "of ten million keys", "keyed", "50000000", "10000000", true),
 				stream("window-10s", "sums in windows of 10 s", "window", "50000000", "100000", false),

@@ -30,8 +30,8 @@ func ofState(z sizes) []page.Section {
 			[]string{"--sql", "--time-bounds"}, nil))
 	}
 	return []page.Section{
-		{Name: "epochs", Title: "The cost of checkpoints", Metrics: metrics, Text: checkpointsText, Headline: page.Headline{
-			Workload: "Go programs, state on disk, a checkpoint every second", Peers: "Weir with state in memory only", Speed: "CPU time"}, Rows: []page.Row{
+		{Name: "epochs", Title: "The cost of checkpoints", Metrics: metrics, Text: checkpointsText, Headlines: []page.Headline{{
+			Workload: "Go programs, state on disk, a checkpoint every second", Peers: "Weir with state in memory only", Speeds: cpuTime}}, Rows: []page.Row{
 			sums("epochs-100k", "running sums of 100,000 keys", "50000000", "100000"),
 			sums("epochs-1M", "of a million keys, in 512 MB", "30000000", "1000000", "--memory", "512MB"),
 			sums("epochs-10M", "of ten million keys, in 2 GB", "30000000", "10000000", "--memory", "2GB"),
@@ -39,7 +39,7 @@ func ofState(z sizes) []page.Section {
 		}},
 		{Name: "idle", Title: "Idle jobs", Figures: true, Text: idleText, Rows: []page.Row{
 			{Name: "idle-jobs", Sides: []page.Side{weir("idle"), {Name: "Peer", Missing: "no other system is measured"}}}}},
-		{Name: "sql-state", Title: "SQL with more state than memory", Metrics: metrics, Text: largeStateText, Rows: []page.Row{
+		{Name: "sql-state", Title: "SQL with more state than memory", Metrics: metrics, NoRatio: memory.Name, Text: largeStateText, Rows: []page.Row{
 			large("join", "a regular join of two streams"), large("topn", "the top 3 rows of each key")}},
 		{Name: "sql-go", Title: "Nexmark: SQL against Go programs", Metrics: metrics, Text: sqlGoText, Rows: queries},
 	}
@@ -55,6 +55,6 @@ const largeStateText = `[The same streaming query](../bench/sql_state.go) runs w
 every 10 s. Keys are uniformly random, which is the worst case: in 128 MB most lookups of existing keys read from disk. The sum of the results is checked.`
 
 const sqlGoText = `Weir runs [the SQL](../bench/peers/flink/sql) and [the hand-written Go program](../bench/nexmark) of a query, with the settings of
-[the first table](#streams-sql-against-flink-sql). In q4, q9 and q20 the SQL also declares that a bid is within a second of its auction, which makes the join
+[the comparison of those programs with Flink](#nexmark-go-programs-against-flink-sql). In q4, q9 and q20 the SQL also declares that a bid is within a second of its auction, which makes the join
 an interval join. **The work is not equal.** The programs of q4 and q9 emit each winner once and then forget the auction, where the SQL emits every
 change and keeps the row. The program of q18 stores only a time and a price, where the SQL stores the row to retract it.`

@@ -17,6 +17,9 @@ func ofStreamStorage() []page.Section {
 	alone := page.Side{Missing: "no other system is measured"}
 	return []page.Section{{
 		Name: "stream-storage", Title: "Stream storage against Kafka, BookKeeper and the disk", Figures: true,
+		Headlines: []page.Headline{{Workload: "Stream storage: one broker, which syncs every write", Peers: "Kafka, which by default does not sync",
+			Row: "stream-default", Speeds: []page.Speed{{Name: "MB/s produced", Metric: page.Metric{Name: "produced"}},
+				{Name: "broker CPU time", Metric: page.Metric{Name: "broker CPU to produce and consume", Less: true}}}}},
 		Text: `One franz-go client, with its default batching and without compression, produces 500,000 keyed records of 1 kB to one broker and
 consumes them from the page cache. Client and broker share the cores. Weir syncs every write. Kafka does so only with ` + "`flush.messages=1`" + `;
 it has a heap of 2 GB, and is warmed up with one round. The scan is a Weir job, with the stream connector (unordered) or the Kafka connector.
@@ -35,11 +38,12 @@ with log-normal latencies whose median is 100 ms for an upload and 25 ms for oth
 			beside("stream-idle", "10,000 idle partitions", "idle", alone),
 		},
 	}, {
-		Name: "stream-features", Title: "Transactions, compaction and share groups against Kafka", Figures: true,
+		Name: "stream-features", Title: "Transactions, compaction and share groups against Kafka", Figures: true, NoRatio: "peak memory of the broker",
 		Text: `The client and the brokers are those of the previous section, and each broker is warmed up on the workload. For transactions and share
 groups, Kafka syncs every write to the topic and to its coordinator's topic. One producer writes 500,000 records of 1 kB to 8 partitions, in
 transactions of 1,000 records, and then commits one record at a time. Kafka answers a commit before it writes the markers, for which the next
-write then waits. The share group has one member, which accepts 500,000 records of 1 kB from 4 partitions.
+write then waits. Kafka (` + "`add.partitions.to.txn.retry.backoff.ms`" + `) and the client therefore retry after 1 ms, instead of 20 ms by default.
+The share group has one member, which accepts 500,000 records of 1 kB from 4 partitions.
 
 The compacted partition has 10 million keys in uncompressed records of 40 bytes, and a second record for every other key. Both brokers have
 files of 128 MiB and a key index of 128 MiB. The CPU time is per GB before compaction, and includes the idle time until it starts.

@@ -29,8 +29,9 @@ func recordOf(i int) *kgo.Record {
 }
 
 func (r *rig) client(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(r.brokers...), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.UnknownTopicRetries(-1))...)
+	defaults := []kgo.Opt{kgo.SeedBrokers(r.brokers...), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1),
+		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}
+	return kgo.NewClient(append(defaults, options...)...)
 }
 
 // create creates a topic, and returns its producer when all partitions have a leader.

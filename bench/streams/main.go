@@ -16,15 +16,14 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/weirflow/weir/bench"
+	"github.com/weirflow/weir/bench/peers/server"
 	"github.com/weirflow/weir/internal/test/localcluster"
 )
 
@@ -81,28 +80,17 @@ func (r *rig) reportMedian(what string, all []time.Duration) {
 	r.report(what, all[len(all)/2].Seconds()*1000, "ms")
 }
 
-// start starts one broker of the side.
-func (r *rig) start() error {
+// start starts one broker of the side. The properties apply to Kafka.
+func (r *rig) start(properties ...string) error {
 	if r.side == "weir" {
 		return r.startWeir(localcluster.Options{Streams: map[string]any{}})
 	}
-	const dir = ".cache/peers/kafka"
-	broker := func(action string) ([]byte, error) {
-		cmd := exec.CommandContext(context.WithoutCancel(r.ctx), "scripts/kafka/broker", action, dir)
-		cmd.Env = append(os.Environ(), "KAFKA_PORT=19292", "KAFKA_HEAP=2048", "KAFKA_BENCHMARK=1")
-		cmd.Stderr = os.Stderr
-		return cmd.Output()
-	}
-	r.Versions, r.stop = map[string]string{"Kafka": "4.4.0"}, func() error {
-		_, killErr := broker("kill")
-		_, clearErr := broker("clear")
-		return errors.Join(killErr, clearErr)
-	}
-	address, startErr := broker("start")
-	pid, readErr := os.ReadFile(dir + "/broker.pid")
-	r.brokers = strings.Fields(string(address))
-	_, err := fmt.Sscan(string(pid), &r.pid)
-	return cmp.Or(startErr, readErr, err)
+	kafka, pid, err := server.Kafka(r.ctx, 2048, properties...)
+	r.Versions = map[string]string{"Kafka": server.KafkaVersion}
+	r.brokers = []string{kafka.Address}
+	r.pid = pid
+	r.stop = kafka.Close
+	return err
 }
 
 func (r *rig) startWeir(o localcluster.Options) (err error) {

@@ -14,9 +14,16 @@ const (
 	txnRecords    = 1000
 )
 
+// transactional returns the options of a producer that retries after 1 ms, and then twice as late each time.
+func transactional(id string) []kgo.Opt {
+	return []kgo.Opt{kgo.TransactionalID(id), kgo.ConcurrentTransactionsBackoff(time.Millisecond),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return time.Millisecond << min(max(tries-1, 0), 7) })}
+}
+
 // transactions measures large transactions after one round that warms up the broker, and then those of one record.
 func (r *rig) transactions() error {
-	if err := r.start(); err != nil {
+	// A write retries until Kafka has completed the previous transaction. The default pause of 20 ms would be most of its time.
+	if err := r.start("add.partitions.to.txn.retry.backoff.ms=1"); err != nil {
 		return err
 	}
 	for round := range 2 {
@@ -28,7 +35,7 @@ func (r *rig) transactions() error {
 			r.report("transactions of 1 MB: broker CPU", cpu/gigabytes, "s/GB")
 		}
 	}
-	c, err := r.create("single", 1, kgo.TransactionalID("single"), kgo.ProducerLinger(0))
+	c, err := r.create("single", 1, append(transactional("single"), kgo.ProducerLinger(0))...)
 	if err != nil {
 		return err
 	}
@@ -47,7 +54,7 @@ func (r *rig) transactions() error {
 }
 
 func (r *rig) fillInTransactions(topic string) (wall, cpu float64, err error) {
-	c, err := r.create(topic, txnPartitions, kgo.TransactionalID(topic))
+	c, err := r.create(topic, txnPartitions, transactional(topic)...)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // producer creates a stream with one partition, and returns a client that writes to it.
@@ -57,7 +59,7 @@ func (r *rig) freshness() error {
 	if err != nil {
 		return err
 	}
-	samples, err := p.during(func() error { return r.sleep(3 * r.period) })
+	samples, err := p.during(func() error { return retry.Sleep(r.ctx, 3*r.period) })
 	if err != nil {
 		return err
 	}
@@ -106,7 +108,7 @@ func (p *probe) during(work func() error) (samples []time.Duration, _ error) {
 	mu.Lock()
 	defer mu.Unlock()
 	for deadline := time.Now().Add(time.Minute); errors.Join(err, failure) == nil && len(seen) < len(acknowledged) && time.Now().Before(deadline); {
-		err = errors.Join(poll(), p.r.sleep(5*time.Millisecond))
+		err = errors.Join(poll(), retry.Sleep(p.r.ctx, 5*time.Millisecond))
 	}
 	if err := errors.Join(err, failure); err != nil {
 		return nil, err

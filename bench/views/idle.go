@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 func (r *rig) idle() error {
@@ -25,11 +27,11 @@ func (r *rig) idle() error {
 			return err
 		}
 	}
-	if err := errors.Join(s.insert(rows), r.sleep(r.settle)); err != nil {
+	if err := errors.Join(s.insert(rows), retry.Sleep(r.ctx, r.settle)); err != nil {
 		return err
 	}
 	written := bytesWrittenBy(s.pid)
-	wall, cpu, err := s.timed(func() error { return r.sleep(5 * r.period) })
+	wall, cpu, err := s.timed(func() error { return retry.Sleep(r.ctx, 5*r.period) })
 	if err != nil {
 		return err
 	}

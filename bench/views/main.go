@@ -104,16 +104,6 @@ func (r *rig) reportLatency(what string, samples ...[]time.Duration) {
 	}
 }
 
-// sleep returns an error if the run is interrupted.
-func (r *rig) sleep(d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-r.ctx.Done():
-		return r.ctx.Err()
-	}
-}
-
 // repeat calls f, at most once in an interval, until the returned function is called. That returns the first error of f.
 func repeat(interval time.Duration, f func() error) (stop func() error) {
 	stopped := make(chan struct{})

@@ -10,22 +10,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/bench/nexmark"
 	"github.com/weirflow/weir/bench/peers/flink"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
-// nexmarkTables are those of bench/peers/flink/sql/events.sql, over flat Avro records.
-var nexmarkTables = []string{
-	`CREATE SOURCE events (kind integer NOT NULL, happened timestamp(3) NOT NULL, extra text NOT NULL,
+// nexmarkSource has the columns and the watermark of bench/peers/flink/sql/source.sql.
+const nexmarkSource = `CREATE SOURCE events (kind integer NOT NULL, happened timestamp(3) NOT NULL, extra text NOT NULL,
   person_id bigint, name text, email text, creditcard text, city text, state text,
   auction_id bigint, item text, description text, initialbid bigint, reserve bigint, expires timestamp(3), seller bigint, category bigint,
   auction bigint, bidder bigint, price bigint, channel text, url text,
-  WATERMARK FOR happened AS happened - INTERVAL '4' SECOND) WITH (connector = 'stream', format = 'avro')`,
-	"CREATE VIEW person AS SELECT person_id AS id, name, email, creditcard, city, state, happened, extra FROM events WHERE kind = 0",
-	`CREATE VIEW auction AS SELECT auction_id AS id, item, description, initialbid, reserve, happened, expires, seller, category, extra
-FROM events WHERE kind = 1`,
-	"CREATE VIEW bid AS SELECT auction, bidder, price, channel, url, happened, extra FROM events WHERE kind = 2",
-}
+  WATERMARK FOR happened AS happened - INTERVAL '4' SECOND) WITH (connector = 'stream', format = 'avro')`
 
 // record is an Avro record whose fields are appended in order. An optional field is a union of null and its type.
 type record []byte
@@ -67,6 +63,10 @@ func (r *rig) nexmark(query string, events int64) error {
 	if err != nil {
 		return fmt.Errorf("the text of %s: %w", query, err)
 	}
+	views, err := flink.Texts.ReadFile("sql/views.sql")
+	if err != nil {
+		return fmt.Errorf("the views of %s: %w", query, err)
+	}
 	s, err := r.startWeir()
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (r *rig) nexmark(query string, events int64) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.exec(nexmarkTables...), s.exec("CREATE MATERIALIZED VIEW result AS\n"+string(text)), client.BeginTransaction()); err != nil {
+	if err := errors.Join(s.exec(nexmarkSource, string(views), "CREATE MATERIALIZED VIEW result AS\n"+string(text)), client.BeginTransaction()); err != nil {
 		return err
 	}
 	var produced kgo.FirstErrPromise
@@ -94,11 +94,16 @@ func (r *rig) nexmark(query string, events int64) error {
 	if err := errors.Join(produced.Err(), s.awaitIdle(), s.expect(0, "SELECT count(*) FROM events")); err != nil {
 		return err
 	}
+	const checkpoint = "SELECT checkpoint FROM weir_catalog.status"
+	first, err := s.integer(checkpoint)
+	if err != nil {
+		return err
+	}
 	wall, cpu, err := s.timed(func() error {
 		err := client.EndTransaction(r.ctx, kgo.TryCommit)
 		// The view changes in the same checkpoint as its source.
 		for stored := int64(0); err == nil && stored <= events; {
-			if err = r.sleep(20 * time.Millisecond); err == nil {
+			if err = retry.Sleep(r.ctx, 20*time.Millisecond); err == nil {
 				stored, err = s.storedEvents()
 			}
 		}
@@ -107,6 +112,11 @@ func (r *rig) nexmark(query string, events int64) error {
 	if err != nil {
 		return err
 	}
+	last, err := s.integer(checkpoint)
+	if err != nil {
+		return err
+	}
+	r.Checkpoints = &bench.Checkpoints{Count: int(last - first)}
 	r.Events, r.WallS, r.CPUS, r.EventsPerS = events, wall.Seconds(), cpu.Seconds(), float64(events)/wall.Seconds()
 	r.PeakRSSMB = megabytesOf(s.pid, "status", "VmHWM:")
 	if rows, err := s.integer("SELECT count(*) FROM result"); err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // rangeRows is the number of rows of a range read.
@@ -197,6 +199,6 @@ func (d *reader) pointsDuringUpdates() (samples []time.Duration, _ error) {
 		samples = append(samples, time.Since(start))
 		return err
 	})
-	err = errors.Join(d.r.sleep(3*d.r.period), stopReading(), stopWriting()) // It includes a checkpoint of the view's job.
+	err = errors.Join(retry.Sleep(d.r.ctx, 3*d.r.period), stopReading(), stopWriting()) // It includes a checkpoint of the view's job.
 	return samples, err
 }

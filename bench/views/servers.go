@@ -4,17 +4,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	peer "github.com/weirflow/weir/bench/peers/server"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
@@ -44,7 +41,7 @@ func (r *rig) startWeir() (*server, error) {
 	}
 	s := &server{r: r, pid: n.PID(), kafka: n.Kafka}
 	for deadline := time.Now().Add(time.Minute); ; { // The SQL server starts after its agent.
-		if s.conn, err = r.connect(config); err == nil || time.Now().After(deadline) || r.sleep(50*time.Millisecond) != nil {
+		if s.conn, err = r.connect(config); err == nil || time.Now().After(deadline) || retry.Sleep(r.ctx, 50*time.Millisecond) != nil {
 			return s, err
 		}
 	}
@@ -80,28 +77,9 @@ func (r *rig) startPostgres() (_ *server, err error) {
 
 // runPostgres starts a server without data, which is removed after the run.
 func (r *rig) runPostgres() (url string, _ error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	script := func(action string) (string, error) {
-		cmd := exec.CommandContext(context.WithoutCancel(r.ctx), "scripts/postgres/server", action, ".cache/peers/postgres-views")
-		var said strings.Builder
-		cmd.Env = append(os.Environ(), fmt.Sprint("POSTGRES_PORT=", port), "POSTGRES_BENCHMARK=1")
-		cmd.Stderr = &said
-		out, err := cmd.Output()
-		if err != nil {
-			return "", fmt.Errorf("%s: %w: %s", cmd, err, &said)
-		}
-		return strings.TrimSpace(string(out)), nil
-	}
-	remove := func() error { _, err := script("clear"); return err }
-	if err := errors.Join(l.Close(), remove()); err != nil {
-		return "", err
-	}
-	r.cleanups = append(r.cleanups, remove)
-	return script("start")
+	s, err := peer.Postgres(r.ctx, "views")
+	r.cleanups = append(r.cleanups, s.Close)
+	return s.Address, err
 }
 
 // startBoth returns Weir and PostgreSQL, in that order.
@@ -179,7 +157,7 @@ func (s *server) timed(work func() error) (wall, cpu time.Duration, err error) {
 func (s *server) awaitIdle() error {
 	window := s.r.period / 8
 	for deadline := time.Now().Add(30 * time.Second); ; {
-		_, cpu, err := s.timed(func() error { return s.r.sleep(window) })
+		_, cpu, err := s.timed(func() error { return retry.Sleep(s.r.ctx, window) })
 		if err != nil || cpu <= window/20 || time.Now().After(deadline) {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // TestCases runs each case at a tiny size. The cases check their own results.
@@ -18,7 +18,7 @@ func TestCases(t *testing.T) {
 		t.Fatal("WEIR_POSTGRES is not set")
 	}
 	var err error
-	if o.binary, err = localcluster.Build(t.Context(), o.dir, "cmd/weir"); err != nil {
+	if o.binary, err = program.Build(t.Context(), o.dir, "cmd/weir"); err != nil {
 		t.Fatal(err)
 	}
 	for args, figures := range map[string]int{"reads": 6, "writes": 4, "freshness": 4, "idle": 5, "backfill": 5, "q5 5000": 0} {

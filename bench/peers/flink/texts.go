@@ -3,7 +3,8 @@ package flink
 
 import "embed"
 
-// Texts are sql/events.sql, which defines the tables, and a file for each query of Nexmark, such as sql/q5.sql.
+// Texts are sql/views.sql, which defines the views over the table of events, and a file for each query of Nexmark, such
+// as sql/q5.sql.
 //
 //go:embed sql/*.sql
 var Texts embed.FS

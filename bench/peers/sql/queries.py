@@ -91,9 +91,12 @@ def check(query: str, got: Rows, want: Rows) -> None:
 
 start, wait = (0.0, 0.0) if engine == "cluster" else min(cost("SELECT 1")[1:] for _ in range(3))
 total = {"results": 0, "cpu_s": 0.0, "wall_s": 0.0}
+figures = []
 for one, q in queries.items():
     result, cpu, wall = cost(q["query"])
     check(one, result, q["rows"])
     print(f"{one}: {cpu - start:.2f} s", file=sys.stderr)
+    figures.append({"what": one, "value": cpu - start, "unit": "CPU s"})
     total = {"results": total["results"] + len(result), "cpu_s": total["cpu_s"] + cpu - start, "wall_s": total["wall_s"] + wall - wait}
-print(json.dumps(total | {"start_cpu_s": start, "peak_rss_mb": resource.getrusage(who).ru_maxrss * 1024 / 1e6, "versions": versions}))
+peak = resource.getrusage(who).ru_maxrss * 1024 / 1e6
+print(json.dumps(total | {"start_cpu_s": start, "peak_rss_mb": peak, "figures": figures, "versions": versions}))

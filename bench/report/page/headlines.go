@@ -1,56 +1,130 @@
 package page
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 )
 
-// Headline describes a section's line in the README.
+// Headline describes a line of the README.
 type Headline struct {
-	Workload string // what Weir runs; empty: the section has no line
+	Workload string // what Weir runs
 	Peers    string // what it is compared with
-	Speed    string // the name of the section's first metric there, such as "CPU time"
+	// Row selects one row of a section of figures.
+	Row    string
+	Speeds []Speed
 }
 
-// Headlines returns the README's table. For each section with a [Headline] it has the geometric mean of all rows and
-// the worst row, both by the section's first metric, and the geometric mean of the memory ratios. A section without
-// runs keeps its line of old, the table so far. A section with a row that failed has no line.
+// Speed is what a [Headline] compares.
+type Speed struct {
+	Name string // such as "CPU time"
+	// Metric is that of the section's rows. In a section of figures, only Name and Less apply: the row's figures whose
+	// text ends with Name are compared.
+	Metric Metric
+}
+
+// shortQuery is the time in CPU seconds below which a query of a suite cannot be the worst. The start of Weir's process
+// is subtracted from each query, and varies by more than such a query takes.
+const shortQuery = 0.1
+
+// Headlines returns the README's table. For each [Headline] it has the geometric mean of all rows, the worst single
+// query, and the geometric mean of the memory ratios. A section without runs keeps its lines of old, the table so far.
+// A headline with a row that failed has no line.
 func Headlines(sections []Section, runs []Run, memory Metric, old string) string {
 	var b strings.Builder
-	header(&b, []string{"Weir", "compared with", "geometric mean of all rows", "worst row", "peak memory"})
+	header(&b, []string{"Weir", "compared with", "geometric mean", "worst query or case", "peak memory"})
 	for _, s := range sections {
-		h := s.Headline
-		if h.Workload == "" {
-			continue
-		}
-		name := fmt.Sprintf("[%s](docs/benchmarks.md#%s)", h.Workload, anchor(s.Title))
+		link := "(docs/benchmarks.md#" + anchor(s.Title) + ")"
 		if !s.measured(runs) {
 			for kept := range strings.Lines(old) {
-				if strings.HasPrefix(kept, "| "+name+" |") {
+				if strings.Contains(kept, link) {
 					b.WriteString(kept)
 				}
 			}
 			continue
 		}
-		speed := s.Metrics[0]
-		each := s.ratios(runs, speed)
-		mean := geometricMean(each)
-		if mean.median == 0 {
-			continue
+		var peak ratio
+		if !s.Figures && s.NoRatio != memory.Name {
+			peak = geometricMean(s.ratios(runs, memory))
 		}
-		worst := 0
-		for i, r := range each {
-			if speed.Less && r.median > each[worst].median || !speed.Less && r.median < each[worst].median {
-				worst = i
+		for _, h := range s.Headlines {
+			if means, worst, ok := s.compare(runs, h); ok {
+				line(&b, []string{"[" + h.Workload + "]" + link, h.Peers, means, worst, peak.String()})
 			}
 		}
-		line(&b, []string{name, h.Peers, fmt.Sprintf("%s %s, %d rows", h.Speed, mean, len(each)),
-			fmt.Sprintf("%s: %s", s.Rows[worst].Name, each[worst]), geometricMean(s.ratios(runs, memory)).String()})
 	}
 	return b.String()
 }
+
+// compare returns the means and the worst ratios of a headline, unless a result is missing.
+func (s Section) compare(runs []Run, h Headline) (means, worst string, ok bool) {
+	var allMeans, allWorst []string
+	for _, speed := range h.Speeds {
+		m := speed.Metric
+		var each, single []ratio
+		if s.Figures {
+			each = s.figureRatios(runs, h.Row, m.Name)
+			single = each
+		} else {
+			each = s.ratios(runs, m)
+			single = s.queryRatios(runs, m)
+		}
+		if len(each) == 0 || len(single) == 0 || geometricMean(each).median == 0 {
+			return "", "", false
+		}
+		mean := fmt.Sprintf("%s %s", speed.Name, geometricMean(each))
+		if len(s.Without) > 0 {
+			mean += fmt.Sprintf(", or %s %s", geometricMean(s.reduced().ratios(runs, m)), s.without())
+		}
+		byMedian := func(a, b ratio) int { return cmp.Compare(a.median, b.median) }
+		w := slices.MinFunc(single, byMedian)
+		if m.Less {
+			w = slices.MaxFunc(single, byMedian)
+		}
+		allMeans = append(allMeans, mean)
+		allWorst = append(allWorst, fmt.Sprintf("%s: %s", w.name, w))
+	}
+	return strings.Join(allMeans, "; "), strings.Join(allWorst, "; "), true
+}
+
+// figureRatios returns the ratios of a row's figures whose text ends with suffix.
+func (s Section) figureRatios(runs []Run, row, suffix string) (each []ratio) {
+	sides := all(runs, s, s.Rows[slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == row })])
+	for _, f := range distinct(sides...) {
+		if name, ok := strings.CutSuffix(f.What, ": "+suffix); ok {
+			each = append(each, ratioOf(sides, figure(f.What)).named(name))
+		}
+	}
+	return each
+}
+
+// queryRatios is like [Section.ratios], but replaces a suite by its queries, whose CPU times are the suite's figures.
+func (s Section) queryRatios(runs []Run, m Metric) (each []ratio) {
+	for _, r := range s.Rows {
+		sides := all(runs, s, r)
+		queries := distinct(sides...)
+		if len(queries) == 0 {
+			each = append(each, ratioOf(sides, m).named(r.Name))
+		}
+		for _, q := range queries {
+			if cpu := figure(q.What); sides[0].median(cpu.Of) >= shortQuery {
+				_, query, _ := strings.Cut(q.What, "-") // after the name of the suite, which several rows may run
+				each = append(each, ratioOf(sides, cpu).named(r.Name+", query "+query))
+			}
+		}
+	}
+	return each
+}
+
+// reduced returns the section without the rows that [Section.Without] names.
+func (s Section) reduced() Section {
+	s.Rows = slices.DeleteFunc(slices.Clone(s.Rows), func(r Row) bool { return slices.Contains(s.Without, r.Name) })
+	return s
+}
+
+func (s Section) without() string { return "without " + strings.Join(s.Without, " and ") }
 
 // anchor returns the fragment that GitHub gives a heading.
 func anchor(title string) string {
@@ -59,8 +133,14 @@ func anchor(title string) string {
 
 // ratio is Weir's figure divided by the best peer's. Its median is 0 if a side has no result.
 type ratio struct {
+	name   string    // of the row or the query, in a headline
 	median float64   // the ratio of the two medians
 	rounds []float64 // the ratio within each round
+}
+
+func (r ratio) named(name string) ratio {
+	r.name = name
+	return r
 }
 
 // String returns the ratio with its range over the rounds, if there were several.

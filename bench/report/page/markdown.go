@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,27 +23,29 @@ Weir and other engines run in turn on one machine, over the same input. One run 
   smallest for memory. For time and memory, below 1 is better for Weir; for throughput, above 1.
 * The range in parentheses is the lowest and the highest ratio within one round. A table without ranges has a single round,
   or only its medians were recorded.
+* Most tables have a single round. Identical runs on this machine have differed by up to a factor of 1.7, so a single
+  ratio between 0.6 and 1.7 does not show which engine is faster.
+* Memory has no ratio where it follows from each side's settings, such as the size of a JVM's heap.
 
 ` + "`make bench-report QUERIES=files` measures a section again and writes it here. `make bench-peers CASE=q5` runs one row, and\n" +
 	"prints each engine's command.\n"
 
-// results finds where a section's text ends, and its plots or its table begin.
-var results = regexp.MustCompile(`\n(!\[|\|)`)
-
-// Render returns the page, and its plots by file name. A section without runs keeps its results from old, the page so far.
+// Render returns the page, and its plots by file name. A section without runs stays as it is in old, the page so far,
+// with the text that describes how its figures were measured.
 func Render(sections []Section, m Machine, runs []Run, old string) (markdown string, plots map[string]string) {
 	var b strings.Builder
 	plots = map[string]string{}
 	b.WriteString(intro)
 	for _, s := range sections {
 		heading := fmt.Sprintf("\n## %s\n", s.Title)
+		if _, kept, ok := strings.Cut(old, heading); ok && len(s.Rows) > 0 && !s.measured(runs) {
+			kept, _, _ = strings.Cut(kept, "\n## ")
+			b.WriteString(heading + kept)
+			continue
+		}
 		fmt.Fprintf(&b, "%s\n%s\n", heading, s.Text)
 		if !s.measured(runs) {
-			_, kept, _ := strings.Cut(old, heading)
-			kept, _, _ = strings.Cut(kept, "\n## ")
-			if at := results.FindStringIndex(kept); at != nil {
-				b.WriteString(kept[at[0]:])
-			} else if len(s.Rows) > 0 {
+			if len(s.Rows) > 0 {
 				b.WriteString("\nNot measured yet.\n")
 			}
 			continue
@@ -100,7 +101,9 @@ func table(b *strings.Builder, s Section, runs []Run) {
 				head = append(head, one.Name)
 			}
 		}
-		head = append(head, "ratio")
+		if m.Name != s.NoRatio {
+			head = append(head, "ratio")
+		}
 	}
 	header(b, head)
 	for _, r := range s.Rows {
@@ -110,19 +113,28 @@ func table(b *strings.Builder, s Section, runs []Run) {
 			for _, one := range sides {
 				cells = append(cells, written(one.median(m.Of), number))
 			}
-			cells = append(cells, ratioOf(sides, m).String())
+			if m.Name != s.NoRatio {
+				cells = append(cells, ratioOf(sides, m).String())
+			}
 		}
 		line(b, cells)
 	}
-	if s.Headline.Workload == "" {
-		return
+	means := func(name string, of Section) {
+		cells := []string{name}
+		for _, m := range metrics {
+			cells = append(cells, make([]string, len(s.Rows[0].Sides))...)
+			if m.Name != s.NoRatio {
+				cells = append(cells, geometricMean(of.ratios(runs, m)).String())
+			}
+		}
+		line(b, cells)
 	}
-	means := []string{"geometric mean"}
-	for _, m := range metrics {
-		means = append(means, make([]string, len(s.Rows[0].Sides))...)
-		means = append(means, geometricMean(s.ratios(runs, m)).String())
+	if len(s.Headlines) > 0 {
+		means("geometric mean", s)
 	}
-	line(b, means)
+	if len(s.Without) > 0 {
+		means("geometric mean "+s.without(), s.reduced())
+	}
 }
 
 func title(r Row) string { return strings.TrimSuffix(fmt.Sprintf("**%s** %s", r.Name, r.What), " ") }
@@ -136,7 +148,11 @@ func Figures(s Section, runs []Run) string {
 		line(b, []string{title(r), "", "", ""})
 		for _, f := range distinct(sides...) {
 			m := figure(f.What)
-			line(b, []string{strings.TrimSuffix(f.What+", "+f.Unit, ", "), written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), ratioOf(sides, m).String()})
+			var times ratio
+			if f.What != s.NoRatio {
+				times = ratioOf(sides, m)
+			}
+			line(b, []string{strings.TrimSuffix(f.What+", "+f.Unit, ", "), written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), times.String()})
 		}
 	}
 	return b.String()

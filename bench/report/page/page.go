@@ -20,9 +20,13 @@ type Section struct {
 	Text    string // paragraphs in Markdown: what is compared, and how
 	Metrics []Metric
 	// Figures has a line for each of the results' [bench.Figure]s in place of one for each row.
-	Figures  bool
-	Rows     []Row // all have the same sides
-	Headline Headline
+	Figures bool
+	Rows    []Row // all have the same sides
+	// NoRatio names the metric or the figure that follows from a setting of each side, such as the size of a heap.
+	NoRatio string
+	// Without names rows that a second geometric mean leaves out.
+	Without   []string
+	Headlines []Headline
 }
 
 // Metric is a number that results have; 0 if they don't.
@@ -50,6 +54,8 @@ type Side struct {
 	Missing string
 	// Together indicates that Weir's command also measures this side, and reports it as the peer of each figure.
 	Together bool
+	// Checkpoints is the number of checkpoints that a run must complete.
+	Checkpoints int
 }
 
 // Run is one run of one side of a row.

@@ -2,6 +2,7 @@ package page
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,7 +50,7 @@ func TestRender(t *testing.T) {
 			{Name: "q2", Sides: both("q2")}, {Name: "alone", Sides: alone},
 		}},
 		{Name: "cluster", Title: "Clusters", Text: "What is killed.", Figures: true, Rows: []Row{{Name: "recovery", What: "how long", Sides: both("recovery")}}},
-		{Name: "files", Title: "Files", Text: "Three engines.", Metrics: speed[1:], Headline: Headline{Workload: "files"}, Rows: []Row{
+		{Name: "files", Title: "Files", Text: "Three engines.", Metrics: speed[1:], Headlines: []Headline{{Workload: "files"}}, Rows: []Row{
 			{Name: "group", Sides: three}, {Name: "sort", Sides: three},
 		}},
 		{Name: "left-out", Title: "Left out", Text: "Nobody ran it.", Metrics: speed, Rows: []Row{{Name: "q0", Sides: both("q0")}}},
@@ -105,8 +106,9 @@ func TestRender(t *testing.T) {
 func TestHeadlines(t *testing.T) {
 	sides := []Side{{Name: "Weir"}, {Name: "DuckDB"}, {Name: "Polars"}}
 	cpu := Metric{Of: func(r bench.Result) float64 { return r.CPUS }, Less: true}
-	sections := []Section{{Name: "files", Title: "Files: Go", Metrics: []Metric{cpu}, Headline: Headline{"files", "both", "CPU time"},
-		Rows: []Row{{Name: "group", Sides: sides}, {Name: "copy", Sides: sides}}}}
+	sections := []Section{{Name: "files", Title: "Files: Go", Metrics: []Metric{cpu},
+		Headlines: []Headline{{Workload: "files", Peers: "both", Speeds: []Speed{{"CPU time", cpu}}}},
+		Rows:      []Row{{Name: "group", Sides: sides}, {Name: "copy", Sides: sides}}}}
 	run := func(row, side string, cpu, mb float64) Run {
 		return Run{Section: "files", Row: row, Side: side, Result: bench.Result{CPUS: cpu, PeakRSSMB: mb}}
 	}
@@ -117,7 +119,7 @@ func TestHeadlines(t *testing.T) {
 		run("copy", "Weir", 2, 10), run("copy", "Polars", 1, 10), run("copy", "Weir", 14, 10), run("copy", "Polars", 1, 10),
 	}
 	const rule = "| --- |\n"
-	const want = "| [files](docs/benchmarks.md#files-go) | both | CPU time 2.0 (1.0–2.6), 2 rows | copy: 8.0 (2.0–14) | 2.0 (2.0–2.0) |\n"
+	const want = "| [files](docs/benchmarks.md#files-go) | both | CPU time 2.0 (1.0–2.6) | copy: 8.0 (2.0–14) | 2.0 (2.0–2.0) |\n"
 	got := Headlines(sections, runs, speed[1], "")
 	if !strings.HasSuffix(got, rule+want) {
 		t.Errorf("%s, want the line %s", got, want)
@@ -127,6 +129,44 @@ func TestHeadlines(t *testing.T) {
 	}
 	if partial := Headlines(sections, runs[:6], speed[1], got); !strings.HasSuffix(partial, rule) {
 		t.Errorf("a section with a missing row has a line: %s", partial)
+	}
+}
+
+// The worst is a query, not a suite, and not a query that is too short to measure. Memory that is a setting has no ratio.
+func TestWorstQuery(t *testing.T) {
+	cpu := Metric{Name: "CPU s", Of: func(r bench.Result) float64 { return r.CPUS }, Less: true}
+	sides := []Side{{Name: "Weir", Checkpoints: 3}, {Name: "Peer"}}
+	s := Section{Name: "s", Title: "S", Metrics: []Metric{cpu, speed[1]}, NoRatio: speed[1].Name, Without: []string{"b"},
+		Headlines: []Headline{{Workload: "SQL", Peers: "Peer", Speeds: []Speed{{"CPU time", cpu}}}},
+		Rows:      []Row{{Name: "a", Sides: sides}, {Name: "b", Sides: sides}}}
+	run := func(row, side string, queries ...float64) Run {
+		r := Run{Section: "s", Row: row, Side: side, Result: bench.Result{PeakRSSMB: 7, Checkpoints: &bench.Checkpoints{Count: 2 + len(queries)}}}
+		for i, q := range queries {
+			r.Result.CPUS += q
+			r.Result.Figures = append(r.Result.Figures, bench.Figure{What: fmt.Sprint(row, "-", i), Value: q})
+		}
+		return r
+	}
+	runs := []Run{run("a", "Weir", 0.05, 9, 10.95), run("a", "Peer", 0.001, 1, 18.999), run("b", "Weir", 4), run("b", "Peer", 1)}
+	got, _ := Render([]Section{s}, Machine{}, runs, "")
+	got += Headlines([]Section{s}, runs, speed[1], "")
+	for _, want := range []string{
+		"| **b** | 4.0 | 1.0 | 4.0 | 7.0 | 7.0 |\n", "| geometric mean without b |  |  | 1.0 |  |  |\n", "Weir completed 3 to 5 checkpoints",
+		"| CPU time 2.0, or 1.0 without b | a, query 1: 9.0 | – |\n",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in\n%s", want, got)
+		}
+	}
+}
+
+func TestHeadlineOfFigures(t *testing.T) {
+	s := Section{Name: "s", Title: "S", Figures: true, Rows: []Row{{Name: "r", Sides: []Side{{Name: "Weir"}, {Name: "Peer", Together: true}}}},
+		Headlines: []Headline{{Workload: "writes", Peers: "Peer", Row: "r", Speeds: []Speed{{"MB/s", Metric{Name: "produced"}}}}}}
+	runs := []Run{{Section: "s", Row: "r", Side: "Weir", Result: bench.Result{Figures: []bench.Figure{
+		{What: "one: produced", Value: 8, PeerValue: 1}, {What: "one: CPU", Value: 1, PeerValue: 100}, {What: "many: produced", Value: 1, PeerValue: 2}}}}}
+	if got, want := Headlines([]Section{s}, runs, speed[1], ""), "| Peer | MB/s 2.0 | many: 0.50 | – |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("the table is\n%s, want it to end in\n%s", got, want)
 	}
 }
 

@@ -29,7 +29,24 @@ func remarks(s Section, runs []Run) (notes []string) {
 		}
 	}
 	notes = append(notes, starts(s, runs)...)
+	notes = append(notes, checkpoints(s, runs)...)
 	return append(notes, settings(s, runs)...)
+}
+
+// checkpoints gives the number of checkpoints in the runs of each side that must complete some.
+func checkpoints(s Section, runs []Run) (notes []string) {
+	for _, one := range s.Rows[0].Sides {
+		var counts []int
+		for _, r := range runs {
+			if one.Checkpoints > 0 && r.Section == s.Name && r.Side == one.Name && r.Error == "" && r.Result.Checkpoints != nil {
+				counts = append(counts, r.Result.Checkpoints.Count)
+			}
+		}
+		if len(counts) > 0 {
+			notes = append(notes, fmt.Sprintf("%s completed %d to %d checkpoints in a run", one.Name, slices.Min(counts), slices.Max(counts)))
+		}
+	}
+	return notes
 }
 
 // starts tells what the start of each side's program takes, where all of them say so.

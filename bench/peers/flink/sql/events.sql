@@ -1,4 +1,5 @@
--- The events of the auction house, and the three views that the queries read.
+-- Nexmark's own definition of the events, with nested rows. Tests run the queries over it. The benchmarks use source.sql
+-- and views.sql.
 CREATE TABLE events (
   kind INT,
   person ROW<id BIGINT, name STRING, email STRING, creditCard STRING, city STRING, state STRING,

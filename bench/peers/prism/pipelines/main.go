@@ -32,6 +32,7 @@ import (
 	_ "github.com/apache/beam/sdks/v2/go/pkg/beam/runners/universal"
 
 	"github.com/weirflow/weir/beam/statecache"
+	"github.com/weirflow/weir/internal/base/retry"
 )
 
 // result is what is printed.
@@ -157,10 +158,8 @@ func listens(ctx context.Context, address string) error {
 		if err == nil {
 			return c.Close()
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("nobody listens: %w", err)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -16,6 +16,16 @@ import org.apache.flink.table.data.TimestampData;
 final class Events implements Serializable {
     static final int PERSON = 0, AUCTION = 1, BID = 2;
 
+    /** Where the columns of each kind begin. */
+    static final int[] FIRST_COLUMN = {3, 9, 17};
+
+    private static final StringData EMPTY = StringData.fromBytes(new byte[0]);
+    /** The values of the columns that an event's kind lacks. */
+    private static final Object[] BLANK = {null, null, null,
+        0L, EMPTY, EMPTY, EMPTY, EMPTY, EMPTY,
+        0L, EMPTY, EMPTY, 0L, 0L, TimestampData.fromEpochMillis(0), 0L, 0L,
+        0L, 0L, 0L, EMPTY, EMPTY};
+
     private static final int PERSONS = 1, AUCTIONS = 3, TOTAL = 50;
     private static final int FIRST_ID = 1000, FIRST_CATEGORY = 10, CATEGORIES = 5;
     private static final int IN_FLIGHT = 100, ACTIVE_PEOPLE = 1000, LEAD = 10, HOT = 100;
@@ -72,14 +82,23 @@ final class Events implements Serializable {
         this.start = start;
     }
 
-    /** Event n, as a row of the table in sql/events.sql. */
+    /** Event n, as a row of the table in sql/source.sql. */
     RowData make(long n) {
         SplittableRandom r = new SplittableRandom(n);
         int at = (int) (n % TOTAL);
-        int kind = at < PERSONS ? PERSON : at < PERSONS + AUCTIONS ? AUCTION : BID;
-        GenericRowData row = new GenericRowData(4);
+        return at < PERSONS ? person(n, r) : at < PERSONS + AUCTIONS ? auction(n, r) : bid(n, r);
+    }
+
+    /** A row with the columns of its kind. */
+    private RowData row(int kind, long n, StringData extra, Object... columns) {
+        GenericRowData row = new GenericRowData(BLANK.length);
+        for (int i = 0; i < BLANK.length; i++) {
+            int own = i - FIRST_COLUMN[kind];
+            row.setField(i, 0 <= own && own < columns.length ? columns[own] : BLANK[i]);
+        }
         row.setField(0, kind);
-        row.setField(1 + kind, kind == BID ? bid(n, r) : kind == AUCTION ? auction(n, r) : person(n, r));
+        row.setField(1, TimestampData.fromEpochMillis(millis(n)));
+        row.setField(2, extra);
         return row;
     }
 
@@ -90,8 +109,8 @@ final class Events implements Serializable {
         String city = pick(r, CITIES);
         String state = pick(r, STATES);
         int size = 8 + name.length() + email.length() + card.length() + city.length() + state.length();
-        return GenericRowData.of(lastPerson(n) + FIRST_ID, StringData.fromString(name), StringData.fromString(email),
-                StringData.fromString(card), StringData.fromString(city), StringData.fromString(state), time(n), extra(r, 200 - size));
+        return row(PERSON, n, extra(r, 200 - size), lastPerson(n) + FIRST_ID, StringData.fromString(name), StringData.fromString(email),
+                StringData.fromString(card), StringData.fromString(city), StringData.fromString(state));
     }
 
     private RowData auction(long n, SplittableRandom r) {
@@ -104,9 +123,9 @@ final class Events implements Serializable {
         String item = word(r, 20, ' ');
         String description = word(r, 100, ' ');
         long reserve = initial + price(r);
-        return GenericRowData.of(lastAuction(n) + FIRST_ID, StringData.fromString(item), StringData.fromString(description),
-                initial, reserve, time(n), TimestampData.fromEpochMillis(expires), seller, category,
-                extra(r, 500 - 48 - item.length() - description.length()));
+        return row(AUCTION, n, extra(r, 500 - 48 - item.length() - description.length()), lastAuction(n) + FIRST_ID,
+                StringData.fromString(item), StringData.fromString(description), initial, reserve,
+                TimestampData.fromEpochMillis(expires), seller, category);
     }
 
     private RowData bid(long n, SplittableRandom r) {
@@ -121,15 +140,11 @@ final class Events implements Serializable {
         long bidder = 2 * FIRST_ID + (r.nextInt(4) > 0 ? lastPerson(n) / HOT * HOT + 1 : anyPerson(n, r));
         long price = price(r);
         int channel = r.nextInt(2) > 0 ? r.nextInt(HOT_CHANNELS.length) : HOT_CHANNELS.length + r.nextInt(10_000);
-        return GenericRowData.of(auction + FIRST_ID, bidder, price, Texts.NAMES[channel], Texts.URLS[channel], time(n), extra(r, 100 - 32));
+        return row(BID, n, extra(r, 100 - 32), auction + FIRST_ID, bidder, price, Texts.NAMES[channel], Texts.URLS[channel]);
     }
 
     private long millis(long n) {
         return start + (long) (n * delay) / 1000;
-    }
-
-    private TimestampData time(long n) {
-        return TimestampData.fromEpochMillis(millis(n));
     }
 
     private static long lastPerson(long n) {

@@ -14,9 +14,9 @@ public final class Golden {
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSS");
     private static final List<String> KINDS = List.of("person", "auction", "bid");
     private static final List<List<String>> FIELDS = List.of(
-            List.of("id", "name", "emailAddress", "creditCard", "city", "state", "dateTime", "extra"),
-            List.of("id", "itemName", "description", "initialBid", "reserve", "dateTime", "expires", "seller", "category", "extra"),
-            List.of("auction", "bidder", "price", "channel", "url", "dateTime", "extra"));
+            List.of("dateTime", "extra", "id", "name", "emailAddress", "creditCard", "city", "state"),
+            List.of("dateTime", "extra", "id", "itemName", "description", "initialBid", "reserve", "expires", "seller", "category"),
+            List.of("dateTime", "extra", "auction", "bidder", "price", "channel", "url"));
 
     private Golden() {}
 
@@ -43,10 +43,9 @@ public final class Golden {
         if (want.get("event_type").asInt() != kind) {
             return "its kind is " + want.get("event_type") + ", and " + kind + " here";
         }
-        GenericRowData row = (GenericRowData) got.getField(1 + kind);
         List<String> names = FIELDS.get(kind);
         for (int i = 0; i < names.size(); i++) {
-            Object value = row.getField(i);
+            Object value = got.getField(i < 2 ? 1 + i : Events.FIRST_COLUMN[kind] + i - 2);
             String here = value instanceof TimestampData t ? TIME.format(t.toLocalDateTime()) : value.toString();
             String there = want.get(KINDS.get(kind)).get(names.get(i)).asText();
             if (!here.equals(there)) {

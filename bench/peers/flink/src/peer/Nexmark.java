@@ -24,7 +24,7 @@ record Nexmark(Path sql, String query, Path out) implements Job {
     public JobClient submit(StreamExecutionEnvironment env, long events) throws Exception {
         StreamTableEnvironment tables = StreamTableEnvironment.create(env);
         tables.createTemporarySystemFunction("count_char", CountChar.class);
-        String ddl = Files.readString(sql.resolve("events.sql"))
+        String ddl = (Files.readString(sql.resolve("source.sql")) + Files.readString(sql.resolve("views.sql")))
                 .replace("${events}", Long.toString(events))
                 .replace("${rate}", Double.toString(RATE))
                 .replace("${start}", Long.toString(START))

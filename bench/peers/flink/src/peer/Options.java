@@ -54,8 +54,9 @@ final class Options {
                 "table.exec.mini-batch.allow-latency", "2s",
                 "table.exec.mini-batch.size", "50000",
                 "table.optimizer.distinct-agg.split.enabled", "true"));
-        if (number("epoch") > 0) {
-            s.put("execution.checkpointing.interval", text("epoch") + "s");
+        long interval = Math.round(1000 * Double.parseDouble(text("epoch")));
+        if (interval > 0) {
+            s.put("execution.checkpointing.interval", interval + "ms");
             s.put("execution.checkpointing.mode", "EXACTLY_ONCE");
             s.put("execution.checkpointing.incremental", "true");
             // Without this the end waits for the next epoch.

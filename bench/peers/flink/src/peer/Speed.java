@@ -31,7 +31,8 @@ final class Speed {
                 }
             }
             String id = measure(c, job, events, result);
-            result.put("epochs", c.rest.get("/jobs/" + id + "/checkpoints").path("counts").path("completed").asInt());
+            int completed = c.rest.get("/jobs/" + id + "/checkpoints").path("counts").path("completed").asInt();
+            result.put("checkpoints", Map.of("count", completed));
         }
     }
 

@@ -10,4 +10,6 @@
 //	-->
 //
 // Whole files are left out: tests beside the code that they show hold them equal to it.
+//
+// [Steps] makes a shell script of a page's walk-through, which internal/test/system/manual runs.
 package pages

@@ -65,13 +65,18 @@ demo: ## run the clickstream example on its sample data
 	@bin/demo
 
 .PHONY: warehouse
-warehouse: build ## run a real-time warehouse until Ctrl-C; with CLUSTER=DIR, on the cluster of make cluster
+warehouse: server ## run a real-time warehouse until Ctrl-C; with CLUSTER=DIR, on the cluster of make cluster
 	@go build -o bin/warehouse ./examples/warehouse
 	@exec bin/warehouse --weir bin/weir --cluster '$(CLUSTER)'
 
 .PHONY: build
 build: ## build bin/weir
 	@go build -o bin/weir ./cmd/weir
+
+# server builds bin/weir without weir bench, which takes a sixth of the time to compile.
+.PHONY: server
+server:
+	@go build -tags nobench,$(tags) -o bin/weir ./cmd/weir
 
 .PHONY: bin/gotest
 bin/gotest:
@@ -121,7 +126,7 @@ RACED_SUITES ?= streams mysql cdc-model postgres database
 
 .PHONY: race-integration
 race-integration: bin/gotest ## run the integration tests of CDC, streams and views, or RACED_SUITES, with the race detector
-	$(call stage,build weir with the race detector,CGO_ENABLED=1 go build -race -o bin/weir-race ./cmd/weir)
+	$(call stage,build weir with the race detector,CGO_ENABLED=1 go build -race -tags nobench$(comma)$(tags) -o bin/weir-race ./cmd/weir)
 	@CGO_ENABLED=1 GORACE=halt_on_error=1 WEIR_BINARY=$(CURDIR)/bin/weir-race TEST_FLAGS='-race -timeout 2h' LANES=1 scripts/suites run $(RACED_SUITES)
 
 # Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
@@ -151,7 +156,7 @@ fuzz: ## run each fuzz function for FUZZ_TIME
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster
-cluster: build ## start a local cluster of 3 servers and 2 workers with TLS and tokens, until Ctrl-C
+cluster: server ## start a local cluster of 3 servers and 2 workers with TLS and tokens, until Ctrl-C
 	@go build -o bin/weir-cluster ./cmd/weir-cluster
 	@exec bin/weir-cluster -weir bin/weir
 

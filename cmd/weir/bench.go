@@ -1,3 +1,5 @@
+//go:build !nobench
+
 package main
 
 import (
@@ -15,6 +17,9 @@ import (
 	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/sdk/run"
 )
+
+// runBenchJob runs the job of a benchmark in an executor.
+func runBenchJob() { bench.Program() }
 
 func newBenchCmd() *cobra.Command {
 	var o bench.Options

@@ -23,7 +23,6 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/beam/jobfile"
-	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/internal/node/beam"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
@@ -41,7 +40,7 @@ func main() {
 		if len(os.Args) > 1 && os.Args[1] == api.SQLProgram {
 			os.Exit(sqljob.ExecutorMain(protocol, sqlDrivers(nil)))
 		}
-		bench.Program() // the only jobs that need no program of their own
+		runBenchJob() // the only jobs that need no program of their own
 	}
 	os.Exit(execute(os.Args[1:]))
 }

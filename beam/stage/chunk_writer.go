@@ -16,7 +16,7 @@ type chunkWriter struct {
 // buffer returns the buffer to which the caller appends the next element, before passing it to put.
 func (p *chunkWriter) buffer() []byte { return p.buf }
 
-// put takes back the buffer, extended by one element.
+// put stores the buffer, which the caller has extended by one element.
 func (p *chunkWriter) put(b []byte) error {
 	p.buf = b
 	p.count++

@@ -18,4 +18,4 @@ func (p *process) wait() error {
 }
 
 // binaryDirs is implemented only on Linux.
-func programs(int) []string { return nil }
+func binaryDirs(int) []string { return nil }

@@ -36,6 +36,8 @@ var neighbours = map[[2]string]string{
 	{"internal/engine/sharedsource", "operator"}: "the interface by which scans share a source is not public API",
 	{"cmd", "bench"}:                             "`weir bench` runs the cases of bench and compares them with their floors",
 	{"api", "internal/base/unpack"}:              "api/rpc checks the messages that it receives",
+	{"internal/base/mempool", "flow"}:            "its errors have a code and a remedy",
+	{"internal/base/spillfile", "flow"}:          "the same",
 	{"flow", "internal/base/octets"}:             "flow/jsonvalue reads numbers as connector/file does",
 }
 

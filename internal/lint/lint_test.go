@@ -51,6 +51,8 @@ var rules = []struct {
 	{"package docs", plain(PackageDocs)},
 	{"calls", plain(Calls)},
 	{"initializers", plain(Initializers)},
+	{"error texts", plain(ErrorTexts)},
+	{"paraphrases", plain(Paraphrases)},
 	{"builds", plain(Builds)},
 	{"suites", plain(Suites)},
 	{"file lengths", func(t *Tree) ([]string, []string, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/lake"
 )
 
@@ -61,7 +62,12 @@ func (w *writing) checkProperties() error {
 			return fmt.Errorf("delta: the sink cannot set the table property %s, only %s; create the table with another engine",
 				key, strings.Join(known, ", "))
 		}
-		if checked[known[i]] = strings.ToLower(w.properties[key]); !settable[known[i]].valid(checked[known[i]]) {
+		value := strings.ToLower(w.properties[key])
+		if on, ok := connector.ParseBool(value); ok && settable[known[i]].values == booleans {
+			value = strconv.FormatBool(on) // Other engines read only this spelling.
+		}
+		checked[known[i]] = value
+		if !settable[known[i]].valid(value) {
 			return fmt.Errorf("delta: the table property %s is %q, but must be %s", key, w.properties[key], settable[known[i]].values)
 		}
 	}

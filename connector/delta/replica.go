@@ -27,7 +27,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		return nil, &connector.OptionError{Option: "catalog", Reason: "cannot be the target of a replication, because the job cannot create or " +
 			"alter the tables of Unity Catalog; set path to a directory, and register its tables as external tables"}
 	}
-	widening := d.Option(wideningProperty) == "true"
+	widening, _ := connector.ParseBool(d.Option(wideningProperty)) // The sink rejects an invalid value.
 	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", TypeName: typeName,
 		Stores: func(t table.Type) bool { return lake.Storable(t, types) },
 		Widens: func(from, to string) bool { return widening && widensInAllReaders(from, to) },

@@ -33,7 +33,8 @@ func MetastoreOf(d *connector.Definition) (m Metastore, err error) {
 		return m, &connector.OptionError{Option: directory, Reason: fmt.Sprintf("must be a directory with a hive-site.xml: %v", err)}
 	}
 	for _, setting := range []string{"sasl.enabled", "use.SSL"} {
-		if option := "hive.metastore." + setting; strings.EqualFold(cmp.Or(d.Option(option), site[setting]), "true") {
+		option := "hive.metastore." + setting
+		if on, _ := connector.ParseBool(cmp.Or(d.Option(option), site[setting])); on {
 			return m, &connector.OptionError{Option: option, Reason: "is true, but Kerberos, SASL and TLS are not supported; " +
 				"connect to a server of the metastore that does not require them"}
 		}

@@ -197,15 +197,3 @@ func (l *Lease) State(now time.Duration) State {
 
 // Tenure counts how often the lease was acquired. Orders from an earlier tenure are no longer valid.
 func (l *Lease) Tenure() uint64 { return l.tenure }
-
-// Describe formats the state on one line, for logs and test scripts.
-func (l *Lease) Describe() string {
-	s := fmt.Sprintf("%v: %v, tenure %d", l.now, l.state, l.tenure)
-	switch {
-	case l.state == Held:
-		s += fmt.Sprintf(", over at %v", l.end())
-	case l.alive:
-		s += ", executors are dying"
-	}
-	return s + fmt.Sprintf(", next %v", l.Next())
-}

@@ -154,3 +154,15 @@ func TestClock(t *testing.T) {
 		t.Fatalf("%v, then %v", a, b)
 	}
 }
+
+// Describe formats the state on one line, for test scripts.
+func (l *Lease) Describe() string {
+	s := fmt.Sprintf("%v: %v, tenure %d", l.now, l.state, l.tenure)
+	switch {
+	case l.state == Held:
+		s += fmt.Sprintf(", over at %v", l.end())
+	case l.alive:
+		s += ", executors are dying"
+	}
+	return s + fmt.Sprintf(", next %v", l.Next())
+}

@@ -214,3 +214,24 @@ func (m *Machine) TaskState(id flow.TaskID) (TaskState, bool) {
 	}
 	return m.tasks[i].state, true
 }
+
+// Describe prints the machine for scripts: the job's state and each task's.
+func (m *Machine) Describe() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s attempt=%d", m.state, m.attempt)
+	for _, f := range []struct {
+		on   bool
+		name string
+	}{{m.stop, "stop"}, {m.cancel, "cancel"}, {m.suspend, "suspend"}, {m.triggered, "triggered"}, {m.final, "final"}} {
+		if f.on {
+			b.WriteString(" " + f.name)
+		}
+	}
+	if m.failures > 0 {
+		fmt.Fprintf(&b, " failures=%d", m.failures)
+	}
+	for _, t := range m.tasks {
+		fmt.Fprintf(&b, "\n  %s: %s", t.ID, t.state)
+	}
+	return b.String()
+}

@@ -266,3 +266,32 @@ func BenchmarkOnDemand(b *testing.B) {
 		b.Fatal("left over")
 	}
 }
+
+// Describe prints the assigner for scripts.
+func (a *Assigner) Describe() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s, found=%d finished=%d queued=%v", a.policy, a.found, a.found-a.open, a.Queued())
+	if len(a.waiting) > 0 {
+		fmt.Fprintf(&b, " waiting=%v", a.waiting)
+	}
+	if a.held {
+		b.WriteString(" held")
+	}
+	if a.noMore {
+		b.WriteString(" no-more")
+	}
+	if a.Done() {
+		b.WriteString(" done")
+	}
+	for i, t := range a.subtasks {
+		switch {
+		case !t.live:
+			fmt.Fprintf(&b, "\n  %d: not there", i)
+		case t.ended:
+			fmt.Fprintf(&b, "\n  %d: told the end", i)
+		default:
+			fmt.Fprintf(&b, "\n  %d: %v", i, ids(t.owned))
+		}
+	}
+	return b.String()
+}

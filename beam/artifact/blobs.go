@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // Hash is the SHA-256 of an artifact's bytes.
@@ -107,21 +109,9 @@ type file struct {
 }
 
 func (f *file) Commit(h Hash) error {
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), filepath.Join(f.dir, h.String())); err != nil {
-		return err
-	}
-	f.closed = true
-	folder, err := os.Open(f.dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	err := atomicfile.Commit(f.File, filepath.Join(f.dir, h.String()))
+	f.closed = err == nil
+	return err
 }
 
 func (f *file) Abort() {

@@ -28,7 +28,7 @@ func TestReadme(t *testing.T) {
 	script := regexp.MustCompile("(?s)```\n(kcat .*?)```").FindStringSubmatch(string(readme))[1]
 	script = strings.NewReplacer("127.0.0.1:9092", a.kafka, "weir sql", a.weir+" sql", "$PWD", t.TempDir()).Replace(script)
 	t.Setenv("WEIR_CONFIG", a.Contexts())
-	out := a.run("", "bash", "-ec", "cd ../../..\n"+script)
+	out := a.run("", "bash", "-ec", "cd ../../../..\n"+script)
 	if strings.Count(out, `{"page":"/`) != 3 || !regexp.MustCompile(`/\w*\W+\d+\W*\n`).MatchString(out[strings.LastIndex(out, "}"):]) {
 		t.Errorf("the example printed:\n%s", out)
 	}

@@ -127,7 +127,7 @@ func TestHarmfulOperations(t *testing.T) {
 			if s.count("journal WHERE id = 50") > 0 {
 				t.Error("a change that follows the operation was committed")
 			}
-			if strings.Contains(message, ": run ") {
+			if strings.Contains(message, ": run ") || strings.Contains(message, "; run ") {
 				s.applyRemedy(message)
 			}
 			j.startFresh().follows()

@@ -97,14 +97,13 @@ const (
 // NodeServer is where agents and servers dial each other.
 type NodeServer struct {
 	node Node
-	opt  Options
 	server
 }
 
 // NewNodeServer makes a server that Serve runs. A nil conf is for loopback only.
 func NewNodeServer(n Node, conf *tls.Config, opt Options) *NodeServer {
 	opt.EnsureDefaults()
-	s := &NodeServer{node: n, opt: opt}
+	s := &NodeServer{node: n}
 	s.server = newServer(conf, opt, 64, grpc.StatsHandler(&connections{node: n}))
 	s.grpc.RegisterService(&grpc.ServiceDesc{
 		ServiceName: nodeService, HandlerType: (*any)(nil),

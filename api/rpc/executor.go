@@ -14,9 +14,6 @@ type Executor struct {
 	peer  *peer
 }
 
-// Done is closed when the executor is gone.
-func (e *Executor) Done() <-chan struct{} { return e.peer.done }
-
 // Err says why it is gone, nil while it is not.
 func (e *Executor) Err() error {
 	select {

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/state"
 )
 
@@ -49,22 +50,9 @@ func printLines(w io.Writer, lines []checkpointLine) error {
 			fmt.Fprintf(t, "%s\t", l.Location)
 		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", l.Job, l.Epoch, l.Kind, l.Created.Format(time.RFC3339),
-			l.Attempt, l.Tasks, l.Files, size(l.Bytes), size(l.Added))
+			l.Attempt, l.Tasks, l.Files, size.Format(l.Bytes), size.Format(l.Added))
 	}
 	return t.Flush()
-}
-
-// size is bytes for people.
-func size(n int64) string {
-	switch {
-	case n >= 1<<30:
-		return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
-	case n >= 1<<20:
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	case n >= 1<<10:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return fmt.Sprintf("%d B", n)
 }
 
 // inspection is a manifest for programs.
@@ -188,7 +176,7 @@ func printManifest(w io.Writer, m *checkpoint.Manifest) error {
 	fmt.Fprintf(w, "job %q: %s %d of attempt %d, %s, by Weir %s\n", n.Job, n.Kind, n.Epoch, n.Attempt,
 		n.Created.Format(time.RFC3339), n.Engine)
 	fmt.Fprintf(w, "%d tasks, max-parallelism %d, %d files, %s, of which %s were new\n", n.Tasks, n.MaxParallelism, n.Files,
-		size(n.Bytes), size(n.Added))
+		size.Format(n.Bytes), size.Format(n.Added))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if len(n.States) > 0 {
 		fmt.Fprintln(w, "\nkeyed state")
@@ -219,7 +207,7 @@ func printManifest(w io.Writer, m *checkpoint.Manifest) error {
 				bytes += f.Size
 			}
 		}
-		fmt.Fprintf(t, "%d files, %s\tpause %s, took %s", files, size(bytes), micros(s.Pause), micros(s.Took))
+		fmt.Fprintf(t, "%d files, %s\tpause %s, took %s", files, size.Format(bytes), micros(s.Pause), micros(s.Took))
 		var records int64
 		for _, c := range s.Channels {
 			records += c.Records
@@ -260,7 +248,7 @@ func reportVerified(w io.Writer, outcome []verification, format string) error {
 		}
 	} else {
 		for _, v := range outcome {
-			fmt.Fprintf(w, "job %s, checkpoint %d: %d files, %s: ", v.Job, v.Epoch, v.Files, size(v.Bytes))
+			fmt.Fprintf(w, "job %s, checkpoint %d: %d files, %s: ", v.Job, v.Epoch, v.Files, size.Format(v.Bytes))
 			if len(v.Problems) == 0 {
 				fmt.Fprintln(w, "OK")
 				continue

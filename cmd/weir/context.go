@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/weirflow/weir/internal/base/atomicfile"
 )
 
 // clusterContext is a cluster that the user knows.
@@ -87,11 +89,7 @@ func writeContexts(f contexts) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return fmt.Errorf("writing contexts: %w", err)
 	}
-	temporary := name + ".new"
-	if err := os.WriteFile(temporary, data, 0o600); err != nil {
-		return fmt.Errorf("writing contexts: %w", err)
-	}
-	if err := os.Rename(temporary, name); err != nil {
+	if err := atomicfile.WriteFile(name, data, 0o600); err != nil {
 		return fmt.Errorf("writing contexts: %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -72,7 +73,7 @@ func printCheckpoints(t io.Writer, all []api.CheckpointInfo, locations bool) {
 		if i.Tasks == 0 {
 			fmt.Fprint(t, "\t-\t-\t-\t-") // not known
 		} else {
-			fmt.Fprintf(t, "\t%d\t%d\t%s\t%s", i.Tasks, i.Files, size(i.Bytes), size(i.AddedBytes))
+			fmt.Fprintf(t, "\t%d\t%d\t%s\t%s", i.Tasks, i.Files, size.Format(i.Bytes), size.Format(i.AddedBytes))
 		}
 		if i.Duration > 0 {
 			fmt.Fprintf(t, "\t%s\t%s", lasting(i.Duration), lasting(i.StartDelay))
@@ -95,6 +96,6 @@ func printCheckpointHistory(t io.Writer, h *api.CheckpointHistory) {
 			delay = lasting(i.StartDelay)
 		}
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%d\t%d/%d\t%s\t%s\t%s\t%s\n", i.Epoch, display.Line(i.Kind), display.Line(i.Status), moment(i.Triggered), i.Attempt,
-			i.Acknowledged, i.Tasks, lasting(i.Duration), delay, size(i.AddedBytes), dash(display.Line(i.Reason)))
+			i.Acknowledged, i.Tasks, lasting(i.Duration), delay, size.Format(i.AddedBytes), dash(display.Line(i.Reason)))
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -38,7 +39,7 @@ func newJobHistoryCmd() *cobra.Command {
 				if p.Lag != nil {
 					lag = lasting(*p.Lag)
 				}
-				fmt.Fprintf(t, "%s\t%.0f\t%.0f\t%s\t%.0f%%\t%.0f%%\t%s", moment(p.Time), p.RateIn, p.RateOut, lag, 100*p.Busiest, 100*p.Backpressured, size(p.StateBytes))
+				fmt.Fprintf(t, "%s\t%.0f\t%.0f\t%s\t%.0f%%\t%.0f%%\t%s", moment(p.Time), p.RateIn, p.RateOut, lag, 100*p.Busiest, 100*p.Backpressured, size.Format(p.StateBytes))
 				if wide {
 					fmt.Fprintf(t, "\t%d\t%d", p.Attempt, p.Epoch)
 				}

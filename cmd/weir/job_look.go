@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -207,7 +208,7 @@ func (c *cluster) showStats(w io.Writer, s *api.JobStats) error {
 				lag = lasting(s.Time - *o.Watermark)
 			}
 			fmt.Fprintf(t, "%s\t%d\t%.0f\t%.0f\t%.0f%%\t%.0f%%\t%.0f%%\t%s\t%s", display.Line(o.Name), o.Parallelism, o.RateIn, o.RateOut,
-				100*o.Busy, 100*o.Idle, 100*o.Backpressured, lag, size(o.StateBytes))
+				100*o.Busy, 100*o.Idle, 100*o.Backpressured, lag, size.Format(o.StateBytes))
 			if wide {
 				fmt.Fprintf(t, "\t%d\t%d\t%s\t%.0f%%", o.RecordsIn, o.RecordsOut, o.ID, 100*o.SelfBusy)
 			}

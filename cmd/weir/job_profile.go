@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 )
 
 func newJobProfileCmd() *cobra.Command {
@@ -52,7 +53,7 @@ operator. The command requires the admin role, because profiles can reveal memor
 		}
 		told := profiled{File: file, Kind: q.Kind, Bytes: n}
 		return c.show(cmd.OutOrStdout(), told, func(t *tabwriter.Writer, wide bool) {
-			fmt.Fprintf(t, "%s: %s\n", file, size(n))
+			fmt.Fprintf(t, "%s: %s\n", file, size.Format(n))
 			if wide {
 				fmt.Fprintf(t, "read in %s\n", time.Since(began).Round(time.Millisecond))
 			}

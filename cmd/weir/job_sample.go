@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -67,7 +68,7 @@ The command requires the data role, because it shows record contents.`,
 					at = moment(*r.Time)
 				}
 				if value == "" {
-					value = fmt.Sprintf("%s… (%s)", r.Start, size(int64(r.Bytes)))
+					value = fmt.Sprintf("%s… (%s)", r.Start, size.Format(int64(r.Bytes)))
 				}
 				fmt.Fprintf(t, "%s\t", at)
 				if wide {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"reflect"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 	"github.com/weirflow/weir/internal/engine/queryable"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
@@ -359,17 +359,5 @@ func toFile(name string, w io.Writer, write func(io.Writer) error) error {
 	if name == "-" {
 		return write(struct{ io.Writer }{w})
 	}
-	part := name + ".part"
-	f, err := os.Create(part)
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", name, err)
-	}
-	err = errors.Join(write(struct{ io.Writer }{f}), f.Close())
-	if err == nil {
-		err = os.Rename(part, name)
-	}
-	if err != nil {
-		os.Remove(part) // the error is the one to tell
-	}
-	return err
+	return atomicfile.Write(name, 0o666, func(f io.Writer) error { return write(struct{ io.Writer }{f}) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/streamlog"
 )
@@ -75,7 +76,7 @@ func printStreams(t *tabwriter.Writer, all ...streams.Info) {
 		for _, name := range slices.Sorted(maps.Keys(s.Config)) {
 			settings = append(settings, name+"="+s.Config[name])
 		}
-		fmt.Fprintf(t, "%s\t%d\t%d\t%s\t%s\n", s.Name, s.Partitions, s.Records, size(s.Bytes), dash(strings.Join(settings, ",")))
+		fmt.Fprintf(t, "%s\t%d\t%d\t%s\t%s\n", s.Name, s.Partitions, s.Records, size.Format(s.Bytes), dash(strings.Join(settings, ",")))
 	}
 }
 
@@ -213,7 +214,7 @@ func newStreamDescribeCmd() *cobra.Command {
 			printStreams(t, info)
 			fmt.Fprintln(t, "\nPARTITION\tSTART OFFSET\tEND OFFSET\tSIZE")
 			for _, r := range info.Ranges {
-				fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", r.Partition, r.Start, r.End, size(r.Bytes))
+				fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", r.Partition, r.Start, r.End, size.Format(r.Bytes))
 			}
 			if e := info.Export; e != nil {
 				fmt.Fprintf(t, "\nEXPORT LAG\tEXPORT ERROR\n%d\t%s\n", e.Lag, dash(display.Line(e.Error)))

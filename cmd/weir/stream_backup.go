@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/atomicfile"
 	"github.com/weirflow/weir/streamlog"
 )
 
@@ -47,22 +48,7 @@ func createDurably(name string, write func(io.Writer) error) error {
 	if err := checkAbsent(); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	f, err := os.CreateTemp(dir.Name(), filepath.Base(name)+".*.partial")
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(write(f), f.Sync(), f.Close(), checkAbsent()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return dir.Sync()
+	return atomicfile.Write(name, 0o600, func(w io.Writer) error { return errors.Join(write(w), checkAbsent()) })
 }
 
 func newStreamRestoreCmd() *cobra.Command {

@@ -21,6 +21,7 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/internal/base/size"
 )
 
 func newStreamProduceCmd() *cobra.Command {
@@ -255,7 +256,7 @@ func (p *producer) finish(ctx context.Context, fault error) error {
 		return cmp.Or(err, ctx.Err())
 	}
 	if errors.Is(fault, bufio.ErrTooLong) {
-		fault = fmt.Errorf("it is longer than %s; use a Kafka client for such records", size(streams.MaxProduceBytes))
+		fault = fmt.Errorf("it is longer than %s; use a Kafka client for such records", size.Format(streams.MaxProduceBytes))
 	}
 	return fmt.Errorf("line %d: %w", p.line+1, fault)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/streamlog/replica"
 )
@@ -76,13 +77,13 @@ func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
 	fmt.Fprintf(t, "Fragments\t%d (%d under-replicated, %d unavailable)\n\n", s.Fragments, s.UnderReplicated, s.Unavailable)
 	fmt.Fprintln(t, "AGENT\tZONE\tREPLICAS\tSIZE\tFREE\tSTATE")
 	for _, n := range s.Nodes {
-		state, free := "healthy", size(n.FreeBytes)
+		state, free := "healthy", size.Format(n.FreeBytes)
 		if n.Problem != "" && n.FreeBytes == 0 { // the agent may never have answered
 			free = "-"
 		}
 		if n.Draining {
 			state = "draining"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", n.Name, dash(n.Zone), n.Replicas, size(n.Bytes), free, display.Line(cmp.Or(n.Problem, state)))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", n.Name, dash(n.Zone), n.Replicas, size.Format(n.Bytes), free, display.Line(cmp.Or(n.Problem, state)))
 	}
 }

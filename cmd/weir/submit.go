@@ -18,6 +18,7 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -154,7 +155,7 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 		return err
 	default:
 		if s.dry {
-			fmt.Fprintf(cmd.ErrOrStderr(), "uploading the program for validation: %s\n", size(bytes))
+			fmt.Fprintf(cmd.ErrOrStderr(), "uploading the program for validation: %s\n", size.Format(bytes))
 		}
 		if _, err := cl.Upload(ctx, s.spec.Artifact, bytes, func() (io.ReadCloser, error) { return os.Open(b.path) }); err != nil {
 			return err

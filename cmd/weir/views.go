@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/obs/display"
 )
 
@@ -57,14 +58,14 @@ func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
 			}
 			rows, bytes, lag := "-", "-", "-"
 			if o.State != "" {
-				rows, bytes = strconv.FormatInt(o.Rows, 10), size(o.Bytes)
+				rows, bytes = strconv.FormatInt(o.Rows, 10), size.Format(o.Bytes)
 			}
 			if o.LagSeconds != nil {
 				lag = seconds(*o.LagSeconds).String()
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t", display.Line(d.Name), names[o.ID], o.Kind, state, rows, bytes, lag)
 			if wide {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t", size(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut)
+				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t", size.Format(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut)
 			}
 			var inputs []string
 			for _, id := range o.Inputs {

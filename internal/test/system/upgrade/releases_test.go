@@ -14,21 +14,43 @@ type release string
 // first is the first release. It has neither SQL nor lake tables, and its CDC positions are not a stored format.
 const first release = "22a0842"
 
+// hasStorage reports whether the release has stream storage, the SQL server and REPLICATE. All but the first two do.
+func (r release) hasStorage() bool { return r != first && r != "9ad30845" }
+
 // file returns the path of a file that the release has recorded.
 func (r release) file(name string) string { return filepath.Join("testdata", string(r), name) }
 
-// eachRelease runs a subtest for each recorded release.
-func eachRelease(t *testing.T, test func(*testing.T, release)) {
+// releases returns the recorded releases, in no particular order.
+func releases(t *testing.T) (all []release) {
 	t.Helper()
 	entries, err := os.ReadDir("testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(entries) < 2 {
-		t.Fatalf("testdata has %d releases, want at least 2", len(entries))
+	if len(entries) < 3 {
+		t.Fatalf("testdata has %d releases, want at least 3", len(entries))
 	}
 	for _, e := range entries {
-		t.Run(e.Name(), func(t *testing.T) { test(t, release(e.Name())) })
+		all = append(all, release(e.Name()))
+	}
+	return all
+}
+
+// eachRelease runs a subtest for each recorded release.
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Helper()
+	for _, r := range releases(t) {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// eachStorageRelease runs a subtest for each recorded release that stores streams and databases.
+func eachStorageRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Helper()
+	for _, r := range releases(t) {
+		if r.hasStorage() {
+			t.Run(string(r), func(t *testing.T) { test(t, r) })
+		}
 	}
 }
 

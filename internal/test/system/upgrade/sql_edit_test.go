@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // TestEditStoredSQL edits the SQL jobs that each release was killed in, either at once or after a run with their own text.
@@ -14,7 +16,7 @@ func TestEditStoredSQL(t *testing.T) {
 	if _, err := os.Stat(here); err != nil {
 		t.Skipf("the stored lake tables need Linux: %v", err)
 	}
-	weir := buildProgram(t, "cmd/weir")
+	weir := program.Path(t, "cmd/weir")
 	eachRelease(t, func(t *testing.T, r release) {
 		if r == first {
 			return

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/test/kit/released"
-	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 )
 
 // here is an absolute path of a process's working directory. Lake tables store absolute paths, and with this one they
@@ -28,7 +28,7 @@ func TestStoredSQL(t *testing.T) {
 	if _, err := os.Stat(here); err != nil {
 		t.Skipf("the stored lake tables need Linux: %v", err)
 	}
-	weir := buildProgram(t, "cmd/weir")
+	weir := program.Path(t, "cmd/weir")
 	if released.Update() {
 		for _, j := range sqlJobs {
 			t.Run("record/"+j.name, func(t *testing.T) { j.record(workspace{t, weir, t.TempDir()}) })
@@ -65,9 +65,9 @@ func (w workspace) resume(script, want string) {
 // storedTables resumes command tables, which was killed with files that were staged but not committed to its tables.
 func storedTables(t *testing.T, weir string) {
 	const archive = "tables.tar.zst"
-	program := buildProgram(t, "internal/test/system/upgrade/tables")
+	job := program.Path(t, "internal/test/system/upgrade/tables")
 	run := func(w workspace, args ...string) ([]byte, error) {
-		return w.command(program, append([]string{"-quiet", "-parallelism=2", "-state=state", "-epoch=100ms", "-dir=" + here}, args...)...).CombinedOutput()
+		return w.command(job, append([]string{"-quiet", "-parallelism=2", "-state=state", "-epoch=100ms", "-dir=" + here}, args...)...).CombinedOutput()
 	}
 	finish := func(w workspace) string {
 		if out, err := run(w); err != nil {
@@ -193,15 +193,6 @@ func (j sqlJob) record(w workspace) {
 type workspace struct {
 	t         *testing.T
 	weir, dir string
-}
-
-func buildProgram(t *testing.T, pkg string) string {
-	t.Helper()
-	program, err := localcluster.Build(t.Context(), t.TempDir(), pkg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return program
 }
 
 func (w workspace) must(err error) {

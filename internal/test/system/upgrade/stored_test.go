@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/internal/test/kit/released"
-	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/internal/test/program"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )
@@ -64,15 +64,21 @@ func TestStored(t *testing.T) {
 		writeStored(t)
 		return
 	}
-	undisturbed := map[run.Mode]Results{}
-	for _, mode := range []run.Mode{run.ModeStreaming, run.ModeBatch} {
+	undisturbed := uninterrupted(t, storedEvents, run.ModeStreaming, run.ModeBatch)
+	eachRelease(t, func(t *testing.T, r release) { resumeStored(t, r, undisturbed) })
+}
+
+// uninterrupted returns the results of the job in each mode.
+func uninterrupted(t *testing.T, events int64, modes ...run.Mode) map[run.Mode]Results {
+	results := map[run.Mode]Results{}
+	for _, mode := range modes {
 		dir := t.TempDir()
-		if err := Input(Config{Dir: dir, Events: storedEvents}); err != nil {
+		if err := Input(Config{Dir: dir, Events: events}); err != nil {
 			t.Fatal(err)
 		}
-		undisturbed[mode] = carryOut(t, dir, storedEvents, run.Options{Parallelism: 2, Mode: mode})
+		results[mode] = carryOut(t, dir, events, run.Options{Parallelism: 2, Mode: mode})
 	}
-	eachRelease(t, func(t *testing.T, r release) { resumeStored(t, r, undisturbed) })
+	return results
 }
 
 func resumeStored(t *testing.T, r release, undisturbed map[run.Mode]Results) {
@@ -128,15 +134,12 @@ func carryOut(t *testing.T, dir string, events int64, o run.Options) Results {
 
 // writeStored makes the archives.
 func writeStored(t *testing.T) {
-	program, err := localcluster.Build(t.Context(), t.TempDir(), "internal/test/system/upgrade/job")
-	if err != nil {
-		t.Fatal(err)
-	}
+	job := program.Path(t, "internal/test/system/upgrade/job")
 	for _, mode := range []run.Mode{run.ModeStreaming, run.ModeBatch} {
 		dir := t.TempDir()
 		err := Input(Config{Dir: dir, Events: storedEvents})
 		if err == nil {
-			err = start(t, program, dir, "-mode="+string(mode))
+			err = start(t, job, dir, "-mode="+string(mode))
 		}
 		r := Results{}
 		if err == nil {
@@ -151,7 +154,7 @@ func writeStored(t *testing.T) {
 	}
 	for _, s := range stored {
 		dir := t.TempDir()
-		s.leave(t, program, dir)
+		s.leave(t, job, dir)
 		folders := []string{"input", "results", "state/jobs"}
 		if strings.Contains(strings.Join(s.args, " "), "-savepoint") {
 			folders = []string{"input", "results", "savepoint"}

@@ -3,14 +3,10 @@
 package upgrade
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,106 +17,52 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// version is weir and the program job, as one version has them.
-type version struct{ name, weir, job string }
-
-// buildNow builds what is there now.
-func buildNow(t *testing.T) version {
-	t.Helper()
-	dir := t.TempDir()
-	weir, err := localcluster.Build(t.Context(), dir, "cmd/weir")
-	if err != nil {
-		t.Fatal(err)
-	}
-	program, err := localcluster.Build(t.Context(), dir, "internal/test/system/upgrade/job")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return version{"today's version", weir, program}
-}
-
-// buildRelease builds the release from the history of this repository, with the pipeline as it is
-// now: that it compiles there says that it calls nothing new.
-func buildRelease(t *testing.T, r release) version {
-	t.Helper()
-	dir := t.TempDir()
-	archive := exec.CommandContext(t.Context(), "git", "archive", string(r))
-	archive.Dir = root
-	var said bytes.Buffer
-	archive.Stderr = &said
-	out, err := archive.StdoutPipe()
-	if err == nil {
-		err = archive.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(extract(out, dir), archive.Wait()); err != nil {
-		t.Fatalf("git archive: %v\n%s", err, &said)
-	}
-	for _, pattern := range []string{"*.go", "job/*.go"} {
-		files, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range files {
-			if strings.HasSuffix(name, "_test.go") {
-				continue
-			}
-			to := filepath.Join(dir, "internal/test/system/upgrade", name)
-			data, err := os.ReadFile(name)
-			if err == nil {
-				err = errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, data, 0o644))
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	v := version{"release " + string(r), filepath.Join(dir, "bin/weir"), filepath.Join(dir, "bin/job")}
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", "bin/", "./cmd/weir", "./internal/test/system/upgrade/job")
-	build.Dir = dir
-	if text, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the release: %v\n%s", err, text)
-	}
-	return v
-}
-
-// TestVersions runs each release beside today's version, and after it.
+// TestVersions runs a release beside today's version, and after it. See [testedReleases] for which.
 func TestVersions(t *testing.T) {
 	now := buildNow(t)
-	eachRelease(t, func(t *testing.T, r release) {
-		old := buildRelease(t, r)
-		t.Run("back", func(t *testing.T) { back(t, old, now) })
-		t.Run("rolling", func(t *testing.T) { roll(t, old, now) })
-		if r != first {
-			t.Run("rolling SQL", func(t *testing.T) { rollSQL(t, old, now) })
-			t.Run("cdc", func(t *testing.T) { resumeCDC(t, old, now) })
-		}
-	})
+	// These runs change the working directory, so they precede the parallel subtests.
+	backResults := uninterrupted(t, storedEvents, run.ModeStreaming, run.ModeBatch)
+	rollResults := uninterrupted(t, rollingEvents, run.ModeStreaming)[run.ModeStreaming]
+	for _, r := range testedReleases(t) {
+		t.Run(string(r), func(t *testing.T) {
+			old := buildRelease(t, r)
+			parallel := func(name string, test func(t *testing.T, old, now version)) {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					test(t, old, now)
+				})
+			}
+			parallel("rolling", func(t *testing.T, old, now version) { roll(t, old, now, rollResults) })
+			parallel("back", func(t *testing.T, old, now version) { back(t, old, now, backResults) })
+			if r != first {
+				parallel("rolling SQL", rollSQL)
+				parallel("cdc", func(t *testing.T, old, now version) { onEachServer(t, old, now, database.resumeCDC) })
+			}
+			if r.hasStorage() {
+				parallel("rolling storage", rollStorage)
+				parallel("replicate", func(t *testing.T, old, now version) { onEachServer(t, old, now, database.resumeReplication) })
+			}
+		})
+	}
 }
 
-// back has the release go on with what today's version has left: whoever takes an upgrade back
-// keeps his jobs.
-func back(t *testing.T, release, now version) {
+// back resumes the jobs of today's version with the release, as after a rollback.
+func back(t *testing.T, release, now version, want map[run.Mode]Results) {
 	for _, l := range stored {
 		if l.again == nil {
 			continue
 		}
 		t.Run(l.name, func(t *testing.T) {
-			dir, alone := t.TempDir(), t.TempDir()
+			dir := t.TempDir()
 			l.leave(t, now.job, dir)
 			if err := start(t, release.job, dir, l.again...); err != nil {
 				t.Fatal(err)
 			}
 			got, err := Read(dir)
-			if err == nil {
-				err = Input(Config{Dir: alone, Events: storedEvents})
-			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d := got.Differences(carryOut(t, alone, storedEvents, run.Options{Parallelism: 2, Mode: l.mode})); d != "" {
+			if d := got.Differences(want[l.mode]); d != "" {
 				t.Error(d)
 			}
 		})
@@ -129,7 +71,7 @@ func back(t *testing.T, release, now version) {
 
 // roll upgrades a cluster of the release agent by agent while two jobs run: one is the
 // release's program, one today's. Halfway it goes back once, and begins again.
-func roll(t *testing.T, release, now version) {
+func roll(t *testing.T, release, now version, want Results) {
 	ctx, cancel := context.WithTimeout(t.Context(), 7*time.Minute)
 	defer cancel()
 	c, err := localcluster.Start(ctx, localcluster.Options{Binary: release.weir, Dir: filepath.Join(t.TempDir(), "c"), Servers: 3, Slots: 2, Log: t.Output()})
@@ -162,7 +104,7 @@ func roll(t *testing.T, release, now version) {
 		r.replace(ctx, n, now)
 	}
 	for _, j := range r.jobs {
-		r.finish(ctx, j)
+		r.finish(ctx, j, want)
 	}
 }
 
@@ -269,8 +211,8 @@ func (r *rolling) replace(ctx context.Context, n *localcluster.Node, v version) 
 	r.goesOn(ctx)
 }
 
-// finish has a job read the rest, and compares its results with those of a run of its own.
-func (r *rolling) finish(ctx context.Context, j *running) {
+// finish has a job read the rest, and compares its results with those of an uninterrupted run.
+func (r *rolling) finish(ctx context.Context, j *running, want Results) {
 	if err := os.WriteFile(filepath.Join(j.dir, "go"), nil, 0o666); err != nil {
 		r.t.Fatal(err)
 	}
@@ -279,11 +221,7 @@ func (r *rolling) finish(ctx context.Context, j *running) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	dir := r.t.TempDir()
-	if err := Input(Config{Dir: dir, Events: rollingEvents}); err != nil {
-		r.t.Fatal(err)
-	}
-	if d := got.Differences(carryOut(r.t, dir, rollingEvents, run.Options{Parallelism: 2})); d != "" {
+	if d := got.Differences(want); d != "" {
 		r.t.Errorf("job %s: %s", j.name, d)
 	}
 }

@@ -1,0 +1,198 @@
+//go:build integration
+
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirflow/weir/internal/test/localcluster"
+	"github.com/weirflow/weir/web/token"
+)
+
+// rollStorage upgrades three servers with replicated streams and materialized views, while clients write to both. When
+// two servers are upgraded and one of them has led, it rolls them back, and then upgrades all.
+func rollStorage(t *testing.T, old, now version) {
+	s := newSite(t, old.weir)
+	d := s.startDatabase(localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
+	for _, name := range []string{"numbers", "copied", "payments", "retries"} {
+		s.createStream(name, 2, nil)
+	}
+	for _, statement := range []string{
+		`CREATE TABLE inserted (n bigint)`, // It has no key, so that it would store a duplicate.
+		`CREATE INDEX ON inserted (n)`,
+		`CREATE SOURCE numbers (n bigint) WITH (connector = 'stream')`,
+		`CREATE MATERIALIZED VIEW joined AS SELECT n % 10 AS digit, count(*) AS pairs, sum(n) AS total FROM inserted JOIN numbers USING (n) GROUP BY 1`,
+		`CREATE MATERIALIZED VIEW largest AS SELECT digit, total FROM joined ORDER BY total DESC, digit LIMIT 3`,
+		`CREATE TABLE copied (n bigint) WITH (connector = 'stream')`,
+		`CREATE SINK copier INTO copied AS SELECT n FROM numbers`,
+	} {
+		d.exec(statement)
+	}
+	s.createProducer()
+	s.expect(committedRecords, s.sendBatch(0))
+	open := s.begin("spans the upgrade", 1)
+
+	l := startLoad(s)
+	replace := func(n *localcluster.Node, v version) {
+		t.Logf("%s gets %s", n.Name, v.name)
+		s.must(n.Stop(s.ctx))
+		n.Use(v.weir)
+		s.must(n.Start(s.ctx))
+		s.must(s.Ready(s.ctx))
+		s.awaitStreams()
+		l.awaitProgress()
+	}
+	servers := s.Servers()
+	l.awaitProgress()
+	for _, n := range servers[:2] {
+		replace(n, now)
+	}
+	// The rollback must find data that today's version has written.
+	s.eventually(func() error {
+		leader, err := s.Leader(s.ctx)
+		if err == nil && leader == servers[2] {
+			replace(leader, old)
+			return errors.New("no upgraded server has become the leader")
+		}
+		return err
+	})
+	l.awaitProgress()
+	s.begin("aborted", 2).abort()
+	s.connect("weir").verifyViews()
+	for _, n := range servers[:2] {
+		replace(n, old)
+	}
+	s.connect("weir").verifyViews()
+	for _, n := range servers {
+		replace(n, now)
+	}
+	l.stop()
+
+	open.commit()
+	if retried := s.sendBatch(0)[0]; retried.Offset != 0 {
+		t.Errorf("the retry of the batch at offset 0 was appended at offset %d", retried.Offset)
+	}
+	l.check()
+}
+
+// load writes increasing numbers to the stream numbers and to the table inserted.
+type load struct {
+	*site
+	stop func()
+
+	produced, inserted atomic.Int64
+	// The writers own these until stop has returned. An INSERT that has failed may have committed nevertheless.
+	records              []*kgo.Record
+	acknowledged, failed []string
+}
+
+func startLoad(s *site) *load {
+	ctx, cancel := context.WithCancel(s.ctx)
+	var writers sync.WaitGroup
+	l := &load{site: s, stop: func() {
+		cancel()
+		writers.Wait()
+	}}
+	producer := s.kafka()
+	s.t.Cleanup(l.stop)
+	writers.Go(func() { l.produceUntil(ctx, producer) })
+	writers.Go(func() { l.insertUntil(ctx) })
+	return l
+}
+
+// pause limits the rate of a writer, and reports whether it is to continue.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(10 * time.Millisecond):
+		return true
+	}
+}
+
+// produceUntil relies on the idempotent producer, which retries until a record is acknowledged.
+func (l *load) produceUntil(stop context.Context, producer *kgo.Client) {
+	for n := 0; pause(stop); n++ {
+		r := &kgo.Record{Topic: "numbers", Partition: int32(n % 2), Value: fmt.Appendf(nil, `{"n":%d}`, n)}
+		if err := producer.ProduceSync(l.ctx, r).FirstErr(); err != nil {
+			l.t.Errorf("producing the number %d: %v", n, err)
+			return
+		}
+		l.records = append(l.records, r)
+		l.produced.Add(1)
+	}
+}
+
+// insertUntil sends each number once, and connects to the next server after an error.
+func (l *load) insertUntil(stop context.Context) {
+	n := 0
+	for server := 0; pause(stop); server++ {
+		conn, err := pgconn.Connect(stop, l.Servers()[server%3].DatabaseURL(token.Submit))
+		if err != nil {
+			continue
+		}
+		for err == nil && pause(stop) {
+			n++
+			_, err = conn.Exec(l.ctx, fmt.Sprintf("INSERT INTO inserted VALUES (%d)", n)).ReadAll()
+			if err != nil {
+				l.failed = append(l.failed, strconv.Itoa(n))
+			} else {
+				l.acknowledged = append(l.acknowledged, strconv.Itoa(n))
+				l.inserted.Add(1)
+			}
+		}
+		_ = conn.Close(l.ctx) // The server may have closed it.
+	}
+}
+
+// awaitProgress waits until both writers have received more acknowledgements.
+func (l *load) awaitProgress() {
+	l.t.Helper()
+	produced := l.produced.Load()
+	inserted := l.inserted.Load()
+	l.eventually(func() error {
+		if l.produced.Load() < produced+30 || l.inserted.Load() < inserted+30 {
+			return fmt.Errorf("only %d more records and %d more rows are acknowledged", l.produced.Load()-produced, l.inserted.Load()-inserted)
+		}
+		return nil
+	})
+}
+
+// check expects every acknowledged record and row exactly once: in the streams, the table, the source and the sink.
+func (l *load) check() {
+	l.t.Logf("%d records and %d rows are acknowledged, and %d rows have failed", len(l.records), len(l.acknowledged), len(l.failed))
+	l.expect(committedRecords, l.records)
+	got := Results{}
+	l.readRecords(got, "numbers", "payments", "retries")
+	l.readOffsets(got, "billing")
+	l.must(l.compare(got, committedRecords, abortedRecords, groupOffsets))
+
+	d := l.connect("weir")
+	d.awaitReady()
+	rows := d.rows("TABLE inserted")
+	l.want.addAll("inserted", l.acknowledged)
+	for _, n := range l.failed {
+		if slices.Contains(rows, n) {
+			l.want.add("inserted", n)
+		}
+	}
+	l.must(l.compare(Results{}.addAll("inserted", rows), "inserted"))
+	l.eventually(func() error {
+		return errors.Join(
+			d.equal("TABLE numbers", fmt.Sprintf("SELECT * FROM generate_series(0, %d)", len(l.records)-1)),
+			d.equal("TABLE copied", "TABLE numbers"),
+		)
+	})
+	d.verifyViews()
+}

@@ -14,8 +14,11 @@ type release string
 // first is the first release. It has neither SQL nor lake tables, and its CDC positions are not a stored format.
 const first release = "22a0842"
 
+// second is the second release. Its checkpoints have no SQL plans.
+const second release = "9ad30845"
+
 // hasStorage reports whether the release has stream storage, the SQL server and REPLICATE. All but the first two do.
-func (r release) hasStorage() bool { return r != first && r != "9ad30845" }
+func (r release) hasStorage() bool { return r != first && r != second }
 
 // file returns the path of a file that the release has recorded.
 func (r release) file(name string) string { return filepath.Join("testdata", string(r), name) }

@@ -53,22 +53,30 @@ func TestEditStoredSQL(t *testing.T) {
 				renamed := strings.NewReplacer("TABLE ev", "TABLE events", "FROM ev ", "FROM events ",
 					"'1' SECOND) WITH", "'2' SECOND) WITH",
 					"TABLE small", "TABLE lookup", "JOIN small", "JOIN lookup").Replace(w.read("job.sql"))
-				if out, err := w.dryRun(renamed); err == nil || !strings.Contains(out, "Run the job once with the SQL that wrote") {
-					t.Errorf("the release has not stored what its tables read, so they cannot be renamed yet: %v\n%s", err, out)
+				if r == second {
+					w.storePlan(renamed)
 				}
-				job := w.start("job.sql")
-				job.await("a checkpoint with the plan", func() string {
-					if out, err := w.dryRun(renamed); err != nil {
-						return out
-					}
-					return ""
-				})
-				job.kill()
+				w.wantAccepted(renamed)
 				w.deliver()
 				w.resume("edited.sql", w.read("want.txt"))
 			})
 		}
 	})
+}
+
+// storePlan runs a job whose checkpoint has no plan, until it has taken one with which its tables can be renamed.
+func (w workspace) storePlan(renamed string) {
+	if out, err := w.dryRun(renamed); err == nil || !strings.Contains(out, "Run the job once with the SQL that wrote") {
+		w.t.Errorf("the release has not stored what its tables read, so they cannot be renamed yet: %v\n%s", err, out)
+	}
+	job := w.start("job.sql")
+	job.await("a checkpoint with the plan", func() string {
+		if out, err := w.dryRun(renamed); err != nil {
+			return out
+		}
+		return ""
+	})
+	job.kill()
 }
 
 // dryRun writes a script to edited.sql, and checks it against the job's checkpoint.

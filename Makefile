@@ -255,7 +255,7 @@ fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for 
 COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 
 .PHONY: released
-released: ## record COMMIT as a release: its API, names and stored jobs, against which later versions are tested
+released: ## record COMMIT as a release: its API, names, and stored jobs, streams and databases, against which later versions are tested
 	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/test' || { echo 'the source differs from $(COMMIT)'; exit 1; }
 	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored.*)$$' ./internal/test/system/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
 
@@ -276,7 +276,7 @@ release-check: ## build a release for this platform, install it, and use it outs
 lint: $(GOLANGCI) ## check formatting, go.mod and the rules of the source tree, and run linters and type checkers
 	$(call stage,gofmt,unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [[ -n $$unformatted ]]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi)
 	$(call stage,go mod tidy,go mod tidy -diff)
-	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/base/invariants)
+	$(call stage,golangci-lint,GOGC=400 GOMEMLIMIT=4GiB $(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/base/invariants)
 	$(call stage,shell$(comma) Python and TypeScript,scripts/lint/run)
 	$(call stage,rules of the tree,go test ./internal/lint)
 

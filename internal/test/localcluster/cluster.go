@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -74,7 +73,7 @@ func (o *Options) EnsureDefaults() {
 func (o *Options) Validate() error {
 	switch {
 	case o.Binary == "":
-		return errors.New("localcluster: name the path of weir (localcluster.Build makes one)")
+		return errors.New("localcluster: name the path of weir")
 	case o.Dir == "":
 		return errors.New("localcluster: name a directory")
 	case !slices.Contains([]int{1, 3, 5}, o.Servers):
@@ -101,18 +100,6 @@ type Cluster struct {
 		closed  bool
 	}
 	log sync.Mutex
-}
-
-// Build builds weir, or another package of this module, into the directory, with the go
-// command, and returns the path of the program.
-func Build(ctx context.Context, dir, pkg string) (string, error) {
-	out := filepath.Join(dir, filepath.Base(pkg))
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, "github.com/weirflow/weir/"+pkg)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("localcluster: build %s: %w\n%s", pkg, err, text)
-	}
-	return out, nil
 }
 
 // Start starts a cluster, and returns when somebody leads and all nodes are ready. If that is

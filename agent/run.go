@@ -231,7 +231,7 @@ func (r nonServer) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error)
 	return r.a.serve(ctx, q)
 }
 
-// serve authorizes and dispatches a read request from another agent.
+// serve authorises and dispatches a read request from another agent.
 func (a *Agent) serve(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	if q.Keys != nil || q.Audit != 0 || q.Decide != nil || q.Try != nil {
 		if err := a.requireServerPeer(ctx); err != nil {

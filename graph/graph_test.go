@@ -429,7 +429,7 @@ func checkCycles(t *rapid.T, g *Graph) {
 // Problems takes apart what [Graph.Validate] or [Build] returned.
 func Problems(err error) []*Error {
 	var out []*Error
-	switch e := err.(type) { //nolint:errorlint // This is the walk over the tree itself.
+	switch e := err.(type) {
 	case *Error:
 		out = append(out, e)
 	case interface{ Unwrap() []error }:

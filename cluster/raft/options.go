@@ -32,7 +32,7 @@ type Options struct {
 
 	// Expect is the number of servers to bootstrap with: 1, 3 or 5. Default: 1.
 	Expect int
-	// Heartbeat is the election timeout, which is randomized up to twice this value. A leader that has no contact with
+	// Heartbeat is the election timeout, which is randomised up to twice this value. A leader that has no contact with
 	// a quorum steps down after four fifths of it. Default: 500 ms.
 	Heartbeat time.Duration
 	// Alone replaces Heartbeat if the stored configuration has no other server, so that a single server elects itself

@@ -74,7 +74,7 @@ func (v stableStore) SetUint64(key []byte, value uint64) error {
 }
 func (v stableStore) GetUint64(key []byte) (uint64, error) { return v.j.current().GetUint64(key) }
 
-// content summarizes a server's stored state.
+// content summarises a server's stored state.
 type content struct {
 	// Last is the last index. Lost is the index of the first unreadable entry, or 0, and Err its error.
 	Last, Lost uint64

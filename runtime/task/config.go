@@ -64,7 +64,7 @@ type Config struct {
 	CancelTimeout time.Duration
 	// Hashes adds checksums to the record counts.
 	Hashes bool
-	// Rand, if set, randomizes the order in which gates are read.
+	// Rand, if set, randomises the order in which gates are read.
 	Rand *rand.Rand
 	// Batch holds the resources of operators in batch mode.
 	Batch operator.Batch

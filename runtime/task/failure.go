@@ -46,7 +46,7 @@ func (t *Task) panicked(p any, stack []byte) *flow.Failure {
 	f.Message = fmt.Sprintf("panic: %v", p)
 	f = f.WithContext("", "; at "+doing)
 	f.Record, f.Position = operator.InHand(doing), t.position(n, doing)
-	// The cause may be transient. If it is not, the same record fails again, and is recognized by its description.
+	// The cause may be transient. If it is not, the same record fails again, and is recognised by its description.
 	f.Retryable = true
 	if f.Position != "" {
 		f.Message += "; source at " + f.Position

@@ -26,7 +26,7 @@ func (s stored) Files(files []checkpoint.File) state.SavedFiles { return s.j.Fil
 
 func (s stored) Committed(e flow.Epoch) { s.j.Committed(e) }
 
-// storedTask is initialized at the first snapshot, when the task's state is open.
+// storedTask is initialised at the first snapshot, when the task's state is open.
 type storedTask struct{ t func() *store.Task }
 
 func (s storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles {

@@ -64,7 +64,7 @@ type Options struct {
 	Registry *obs.Registry
 	Log      *slog.Logger
 	Now      func() flow.Time
-	// Seed randomizes the order in which tasks read their inputs, for tests; 0 disables that.
+	// Seed randomises the order in which tasks read their inputs, for tests; 0 disables that.
 	Seed uint64
 	// Batch holds the resources of each task's operators in batch mode.
 	Batch operator.Batch

@@ -258,7 +258,7 @@ func (r *evaluation) blocked(j *Job, ch *JobChange, active []*Alloc, co *Alloc, 
 	}
 }
 
-// failures summarizes the recent executor failures of a job.
+// failures summarises the recent executor failures of a job.
 type failures struct {
 	tries int           // consecutive failures
 	last  *Alloc        // the executor that failed last

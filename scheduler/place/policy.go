@@ -242,7 +242,7 @@ func (h *heap[T]) down(i int) {
 	}
 }
 
-// list joins at most most parts with commas, and summarizes the others with rest.
+// list joins at most most parts with commas, and summarises the others with rest.
 func list(parts []string, most int, rest func(left []string) string) string {
 	if len(parts) <= most {
 		return strings.Join(parts, ", ")

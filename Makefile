@@ -23,7 +23,8 @@ BENCH_CASES       ?= wordcount keyed passthrough window latency
 # time, and is left out; profiles and the traces of panics don't need it.
 tags := disable_grpc_modules,grpcnotrace
 export CGO_ENABLED := 0
-export GOFLAGS := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(tags))
+goflags := -trimpath -gcflags=all=-dwarf=false -tags=$(tags)
+export GOFLAGS := $(strip $(filter-out $(goflags),$(GOFLAGS)) $(goflags))
 
 # Property tests try the same cases in each run, so that a change fails for what it changed. make properties tries others.
 export RAPID_SEED ?= 1
@@ -98,6 +99,10 @@ endif
 system: bin/gotest ## run the slow suites in full: crash recovery of jobs and clusters, and the benchmarks
 	$(call stage,slow suites,bin/gotest -timeout 15m $(shortened))
 	$(call stage,commands,bin/gotest -timeout 10m -run '$(commands)' ./cmd/weir)
+
+.PHONY: goflags
+goflags:
+	@echo $(GOFLAGS)
 
 .PHONY: raced
 raced:

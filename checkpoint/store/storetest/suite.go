@@ -144,18 +144,26 @@ func wrongSize(t *testing.T, st store.Storage) {
 	}
 }
 
+// wantExists retries temporary errors, because a server may reject the request and close the connection before the
+// client has sent the body.
+func wantExists(t *testing.T, st store.Storage, key string, data []byte) {
+	t.Helper()
+	err := store.RetryPolicy{}.Do(t.Context(), 0, func(ctx context.Context) error { return st.PutIfAbsent(ctx, key, data) })
+	want(t, err, store.ErrExists)
+}
+
 func putIfAbsent(t *testing.T, st store.Storage) {
 	ctx := t.Context()
 	if err := st.PutIfAbsent(ctx, "log/1", []byte("first")); err != nil {
 		t.Fatal(err)
 	}
-	want(t, st.PutIfAbsent(ctx, "log/1", []byte("second")), store.ErrExists)
-	want(t, st.PutIfAbsent(ctx, "log/1", []byte("first")), store.ErrExists)
+	wantExists(t, st, "log/1", []byte("second"))
+	wantExists(t, st, "log/1", []byte("first"))
 	if got := get(t, st, "log/1"); got != "first" {
 		t.Fatalf("%q", got)
 	}
 	put(t, st, "log/2", "put")
-	want(t, st.PutIfAbsent(ctx, "log/2", nil), store.ErrExists)
+	wantExists(t, st, "log/2", nil)
 	if err := st.Delete(ctx, "log/1"); err != nil {
 		t.Fatal(err)
 	}

@@ -80,7 +80,7 @@ func buildRelease(t *testing.T, r release) version {
 			extracted = true
 		}
 		// Another checkout may share the cache, so the program appears there in one step.
-		staging, err := os.MkdirTemp(cache, "building")
+		staging, err := os.MkdirTemp(cache, "building") //nolint:usetesting // It is renamed into the cache, so it must be on that file system.
 		w.must(err)
 		t.Cleanup(func() { w.must(os.RemoveAll(staging)) })
 		build := program.Go(t.Context(), "build", "-trimpath", "-o", filepath.Join(staging, "program"), "./"+pkg)

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/obs/metrics"
+	"github.com/weirflow/weir/runtime/executor"
 )
 
 // agentMetrics are the metrics that are updated by events. All others are read at each scrape; see Collect.
@@ -154,7 +155,7 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(raftLast, float64(s.Last))
 	gauge(raftCommit, float64(s.Commit))
 	gauge(raftApplied, float64(s.Applied))
-	gauge(raftDisk, float64(diskUse(a.dir("raft"))))
+	gauge(raftDisk, float64(executor.DiskUse(a.dir("raft"))))
 	contact := 0.0
 	if !leads && !s.Contact.IsZero() {
 		contact = time.Since(s.Contact).Seconds()

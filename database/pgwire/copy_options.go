@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/table"
 )
@@ -85,7 +86,7 @@ func (o *copyOptions) set(name, value string, columns []table.Column, in bool) (
 	upper := strings.ToUpper(name)
 	switch name {
 	case "delimiter", "null", "header":
-		if on, ok := parseBool(value); o.binary && (name != "header" || on || !ok) {
+		if on, ok := connector.ParseBool(value); o.binary && (name != "header" || on || !ok) {
 			return database.Errorf("42601", "cannot specify %s in BINARY mode", upper)
 		}
 	case "quote", "escape", "force_quote", "force_null", "force_not_null":
@@ -113,7 +114,7 @@ func (o *copyOptions) set(name, value string, columns []table.Column, in bool) (
 		var ok bool
 		if o.matchHeader = in && strings.EqualFold(value, "match"); o.matchHeader {
 			o.header = true
-		} else if o.header, ok = parseBool(value); !ok {
+		} else if o.header, ok = connector.ParseBool(value); !ok {
 			return badOption(`HEADER requires a Boolean value, or "match" in COPY FROM`)
 		}
 	case "force_quote", "force_null", "force_not_null":

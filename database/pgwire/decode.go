@@ -266,9 +266,3 @@ func setBinaryArray(v *table.Vector, t *table.Type, wire *pgcatalog.Type, i int,
 	v.Texts[i] = table.ArrayText(all)
 	return nil
 }
-
-func parseBool(s string) (value, ok bool) {
-	v := table.NewVector(table.InBools, 1)
-	err := v.SetText(table.Bool.Of(), 0, s)
-	return v.Bools[0], err == nil
-}

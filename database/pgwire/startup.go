@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database"
 )
 
@@ -181,7 +182,7 @@ func startupOptions(body []byte) (o database.ConnOptions, extensions []string, e
 		case name == "options":
 			switches = value
 		case name == "replication":
-			if on, ok := parseBool(value); on || !ok {
+			if on, ok := connector.ParseBool(value); on || !ok {
 				return o, nil, fatalf("0A000", "replication connections are not supported").WithHint("read changes with SUBSCRIBE")
 			}
 		case strings.HasPrefix(name, "_pq_."):

@@ -49,7 +49,7 @@ func (m *Manager) keep(a api.Alloc) *keptFiles {
 	if _, err := os.Stat(k.dir); err != nil {
 		return nil
 	}
-	k.bytes = sizeOf(k.dir)
+	k.bytes = DiskUse(k.dir)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.kept = append(m.mu.kept, k)
@@ -119,9 +119,9 @@ func (m *Manager) makeDir(dir string) error {
 	return nil
 }
 
-// sizeOf returns the total size of the files below dir. Hard links count in full, because their other owners are
+// DiskUse returns the total size of the files below dir. Hard links count in full, because their other owners are
 // unknown.
-func sizeOf(dir string) (sum int64) {
+func DiskUse(dir string) (sum int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if info, err := d.Info(); err == nil {

@@ -84,6 +84,24 @@ func TestFailingSourceIsRepaired(t *testing.T) {
 	c.want("SELECT state, rows FROM weir_catalog.objects WHERE name = 't'", "|null")
 }
 
+func TestMessagesHaveUsersNames(t *testing.T) {
+	s, dir, letters := newTestServer(t, inMemory(t)), t.TempDir(), t.TempDir()
+	c := s.connect()
+	c.exec("CREATE TABLE t (v text); INSERT INTO t VALUES ('@1/2.x'); CREATE VIEW w AS SELECT v FROM t")
+	c.fails("SELECT v::int FROM w", "22P02", "@1/2.x")
+	if plan := strings.Join(c.exec("EXPLAIN SELECT upper(v) FROM w WHERE v > '@1/2.y' GROUP BY 1"), "\n"); !strings.Contains(plan, "@1/2.y") {
+		t.Errorf("the plan lacks the literal:\n%s", plan)
+	}
+	c.exec("EXPLAIN CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM w")
+	c.exec("CREATE TABLE output (v text NOT NULL) WITH (connector = 'file', path = '" + t.TempDir() + "', format = 'json')")
+	c.fails("INSERT INTO output VALUES (NULL)", "22000", "of table output is NOT NULL")
+
+	writeFile(t, dir, "1.json", "not JSON\n")
+	c.exec("CREATE TABLE letters (source text) WITH (connector = 'file', path = '" + letters + "', format = 'json')")
+	c.exec("CREATE SOURCE clicks (k int)" + strings.TrimSuffix(monitored(dir, "json"), ")") + ", 'bad-records' = 'dead-letter', 'bad-records.table' = 'letters')")
+	c.eventually("SELECT source FROM letters", "clicks")
+}
+
 func TestBoundedSourceIsRefreshed(t *testing.T) {
 	s, dir := newTestServer(t, inMemory(t), func(o *Options) { o.testing.sliceBytes = 1 }), t.TempDir()
 	writeFile(t, dir, "a.csv", "x\n1\n1\n2\n")

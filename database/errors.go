@@ -38,11 +38,9 @@ func clientError(err error, text, phase string) *Error {
 	origin := flow.Explain(err)
 	at, inText := errors.AsType[*parse.Error](err)
 	if inText {
-		bare := *at
-		bare.Word = metadata.WithoutReferences(at.Word) // before it is truncated
-		origin = bare.Explain()
+		origin = at.Explain()
 	}
-	e.Message = metadata.WithoutReferences(origin.Message())
+	e.Message = origin.Message()
 	e.Hint = wording{}.hint(origin.Remedies())
 	e.origin = &origin
 	if inText {

@@ -306,7 +306,7 @@ func (r *resolver) explain(ctx context.Context, s *parse.ExplainCommand) (*Resul
 		}
 		return rows.result("EXPLAIN"), drain(ctx, result.Rows, func(c *table.Chunk) error {
 			for _, line := range c.Columns[0].Texts {
-				rows.add(metadata.WithoutReferences(line))
+				rows.add(line)
 			}
 			return nil
 		})
@@ -316,7 +316,7 @@ func (r *resolver) explain(ctx context.Context, s *parse.ExplainCommand) (*Resul
 			if err != nil {
 				return nil, inPhase(err, bindError)
 			}
-			for line := range strings.Lines(metadata.WithoutReferences(plan.Explain())) {
+			for line := range strings.Lines(plan.Explain()) {
 				rows.add(strings.TrimSuffix(line, "\n"))
 			}
 			return rows.result("EXPLAIN"), nil

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -95,7 +96,10 @@ func (s *testServer) connect() *testConn { return s.connectWith(ConnOptions{}) }
 
 func (s *testServer) connectWith(o ConnOptions) *testConn {
 	c := &testConn{t: s.t}
-	o.Notice = func(e *Error) { c.notices = append(c.notices, e.Message) }
+	o.Notice = func(e *Error) {
+		c.checkNames(e.Message)
+		c.notices = append(c.notices, e.Message)
+	}
 	var err error
 	if c.Conn, err = s.Connect(o); err != nil {
 		s.t.Fatal(err)
@@ -129,7 +133,23 @@ func (c *testConn) try(ctx context.Context, text string, args ...string) (rows [
 	if failed := c.Sync(ctx); err == nil {
 		err = failed
 	}
+	if err != nil {
+		c.checkNames(err.Error())
+	}
+	c.checkNames(rows...)
 	return rows, err
+}
+
+// storedName matches the schema by which a job refers to a relation. Users' ids begin at 16384.
+var storedName = regexp.MustCompile(`@(0|\d{5,})/\d+\.`)
+
+// checkNames fails the test if a client receives a name that only stored queries and plans should have.
+func (c *testConn) checkNames(texts ...string) {
+	for _, text := range texts {
+		if strings.Contains(text, "@") && storedName.MatchString(text) {
+			c.t.Errorf("the client has received a stored name: %.300s", text)
+		}
+	}
 }
 
 func (c *testConn) run(ctx context.Context, s *Statement, args ...string) (rows []string, _ error) {

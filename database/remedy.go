@@ -46,7 +46,7 @@ func (w wording) hint(remedies []flow.Remedy) string {
 			all = append(all, text)
 		}
 	}
-	return metadata.WithoutReferences(strings.Join(all, "; "))
+	return strings.Join(all, "; ")
 }
 
 func (w wording) remedy(r flow.Remedy) string {

@@ -52,7 +52,8 @@ func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*ses
 		o.Parallelism = cmp.Or(parallelism, 1)
 	}
 	if c := r.conn; c != nil {
-		o.Say, o.Now = func(text string) { c.notify("NOTICE", "00000", "%s", metadata.WithoutReferences(text)) }, c.now()
+		o.Say = func(text string) { c.notify("NOTICE", "00000", "%s", text) }
+		o.Now = c.now()
 	}
 	return session.NewDatabaseSession(o, timeZone, bounded)
 }

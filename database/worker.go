@@ -190,7 +190,7 @@ func (w *worker) retry(attempt func() error) {
 func (w *worker) clientError(err error) *Error {
 	name := w.catalog.QualifiedName(w.object)
 	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
-		return Errorf("55000", "%s cannot continue from its position: %s", name, metadata.WithoutReferences(rejected.Effects[0].Text)).
+		return Errorf("55000", "%s cannot continue from its position: %s", name, rejected.Effects[0].Text).
 			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
 	}
 	return w.d.wordingOf(w.catalog, w.object).reword(jobError(err))

@@ -96,8 +96,8 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	}
 	var got logical.Table
 	var err error
-	name, word := qualifiedName(t.Name), qualifiedName(t.Name)
-	word, ofConnector := strings.CutPrefix(word, logical.ConnectorSchema+".")
+	name, word := qualifiedName(t.Name), logical.WrittenName(t.Name...)
+	ofConnector := strings.HasPrefix(name, logical.ConnectorSchema+".")
 	a := t.Alias
 	if t.Name == nil {
 		name, word = "'"+t.Path+"'", t.Path
@@ -183,7 +183,7 @@ func declaredKinds(columns []parse.ColumnDefinition) map[string]table.Kind {
 // view binds a view of the catalog. An error in the view is reported where the view is used.
 func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope, error) {
 	if slices.Contains(p.views, v) {
-		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "is a view that refers to itself")
+		return nil, nil, parse.Errorf(t.Place, logical.WrittenName(t.Name...), "is a view that refers to itself")
 	}
 	p.views = append(p.views, v)
 	defer func() { p.views = p.views[:len(p.views)-1] }()
@@ -195,7 +195,7 @@ func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope
 		n = p.normalizeUpserts(n, s, v)
 	}
 	if inner, ok := errors.AsType[*parse.Error](err); ok {
-		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "cannot be read: in its definition, %v", inner).WithState(inner.SQLState)
+		return nil, nil, parse.Errorf(t.Place, logical.WrittenName(t.Name...), "cannot be read: in its definition, %v", inner).WithState(inner.SQLState)
 	}
 	return n, s, err
 }
@@ -248,7 +248,7 @@ func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, er
 	}
 	scan, ok := n.(*logical.Scan)
 	if !ok {
-		return nil, parse.Errorf(from.Place, qualifiedName(from.Name), "is a view now, and the stored plan reads it as a table")
+		return nil, parse.Errorf(from.Place, logical.WrittenName(from.Name...), "is a view now, and the stored plan reads it as a table")
 	}
 	return scan.Table, nil
 }

@@ -15,7 +15,7 @@ type HintedCatalog interface {
 func (p *binder) hintedTable(t *parse.Table) (_ logical.Node, _ *scope, err error) {
 	c, ok := p.catalog.(HintedCatalog)
 	if !ok || len(t.Name) == 1 && p.with[t.Name[0]] != nil {
-		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "has no options").Instead("remove the hint")
+		return nil, nil, parse.Errorf(t.Place, logical.WrittenName(t.Name...), "has no options").Instead("remove the hint")
 	}
 	defer func(plain Catalog) { p.catalog = plain }(p.catalog)
 	if p.catalog, err = c.WithOptions(t); err != nil {

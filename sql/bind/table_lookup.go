@@ -46,7 +46,7 @@ func (p *binder) isLookupTable(t *parse.Table, right logical.Node) bool {
 	is := direct != nil && external.IsLookup()
 	if warns && !is {
 		c.WarnOnce(fmt.Sprintf("%s is read once, so the join does not see later changes; to see them, join directly with a table "+
-			"that has the option 'lookup.cache'", cmp.Or(t.Path, qualifiedName(t.Name))))
+			"that has the option 'lookup.cache'", cmp.Or(t.Path, logical.WrittenName(t.Name...))))
 	}
 	return is
 }

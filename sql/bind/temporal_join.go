@@ -103,7 +103,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	case now:
 		if c, warns := p.catalog.(WarningCatalog); warns && logical.HasUnboundedInput(right) && !p.inDatabase() {
 			c.WarnOnce(fmt.Sprintf("the join with %s does not wait until that table's backlog has been read, so the first rows may miss "+
-				"their matches; for a deterministic result, join AS OF the event time", cmp.Or(t.Path, qualifiedName(t.Name))))
+				"their matches; for a deterministic result, join AS OF the event time", cmp.Or(t.Path, logical.WrittenName(t.Name...))))
 		}
 		if v != nil && upsertsOf(right) == nil {
 			right = v.latest(right)

@@ -40,7 +40,7 @@ func FileView(t *parse.CreateTable, as ViewOptions) (*parse.CreateView, error) {
 		}
 	}
 	if path == "" {
-		return nil, parse.Errorf(t.Place, "", "the table %s has no path", t.Name).
+		return nil, parse.Errorf(t.Place, "", "the table %s has no path", logical.WrittenName(t.Name...)).
 			Instead("write WITH (connector = 'file', path = 'folder/*.csv')")
 	}
 	return viewOver(t, &parse.Table{Place: t.Place, Path: path, Declared: !as.Inferred, Options: options}, as)

@@ -228,19 +228,22 @@ func (r *reporter) stillRead(source *physical.Operator) bool {
 
 // name refers to an operator in a message.
 func name(o *physical.Operator) string {
-	table := ""
+	table, identity := "", o.Identity
 	if scan, ok := o.Node.(*logical.Scan); ok {
 		table = scan.TableName()
+		if kind, ok := strings.CutSuffix(identity, " "+scan.Name); ok {
+			identity = kind + " " + table
+		}
 	} else if o.Sink != nil && o.Sink.Table == "" {
 		return "the query's output"
 	} else if o.Sink != nil {
-		table = o.Sink.Table
+		table = logical.WrittenName(o.Sink.Table)
 	}
 	if table != "" {
-		if o.Identity == "" || strings.Contains(o.Identity, strings.Trim(table, "'")+"'") && strings.ContainsAny(table, "./") {
+		if identity == "" || strings.Contains(identity, strings.Trim(table, "'")+"'") && strings.ContainsAny(table, "./") {
 			return table
 		}
-		return table + " (" + o.Identity + ")"
+		return table + " (" + identity + ")"
 	}
 	if n, ok := o.Node.(interface{ At() parse.Place }); ok && n.At().Line > 0 {
 		return fmt.Sprintf("%s (line %d)", describe(o), n.At().Line)

@@ -37,7 +37,7 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 		return nil, err
 	}
 	if src.Info().Unbounded && !b.Op.Unbounded {
-		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
+		return nil, parse.Errorf(n.Place, n.TableName(), "is unbounded, although its connector declared it as bounded")
 	}
 	if w, ok := src.(WatermarkSource); ok && t != nil {
 		t.supplied = w.WatermarkGenerator
@@ -59,7 +59,7 @@ func (b *build) validSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 	src, err := b.tableSource(n)
 	if v, ok := src.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
-			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
+			return nil, &parse.Error{Place: n.Place, Word: n.TableName(), Reason: "cannot be read: " + err.Error()}
 		}
 	}
 	return src, err
@@ -69,7 +69,7 @@ func (b *build) validSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], error) {
 	t, ok := n.Table.(Scanner)
 	if !ok {
-		return nil, parse.Errorf(n.Place, n.Name, "is a table that cannot be read")
+		return nil, parse.Errorf(n.Place, n.TableName(), "is a table that cannot be read")
 	}
 	r := table.ScanRequest{Columns: (&table.Schema{Columns: n.Columns()}).Names(), Limit: n.Limit}
 	for _, pushed := range n.Predicates {

@@ -3,6 +3,7 @@ package exec
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
@@ -72,7 +73,7 @@ func (b *build) sharedScan(s *sharedScan) ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.IDName = "scan " + b.Op.Node.(*logical.Scan).TableName()
+	o.IDName = "scan " + strings.TrimPrefix(b.Op.Node.(*logical.Scan).Name, logical.ConnectorSchema+".")
 	return b.Add(b.Describe(o), opgraph.ChunkEdge), nil
 }
 

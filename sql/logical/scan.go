@@ -2,6 +2,7 @@ package logical
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/weirflow/weir/sql/parse"
@@ -44,9 +45,16 @@ func (n *Values) Columns() []table.Column { return n.Schema }
 func (*Scan) Children() []*Node   { return nil }
 func (*Values) Children() []*Node { return nil }
 
-// TableName returns the name of the table as the user has written it. The catalog has the rows of a connector's table
-// in a hidden schema.
-func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, ConnectorSchema+".") }
+// TableName returns the name of the table as the user has written it.
+func (n *Scan) TableName() string { return WrittenName(n.Name) }
+
+// hiddenSchemas matches [ConnectorSchema], and the schema @id/columns by which a database's stored query refers to a relation.
+var hiddenSchemas = regexp.MustCompile(`^(` + ConnectorSchema + `\.)?(@\d+/\d+\.)?`)
+
+// WrittenName returns the qualified name of a table without the schemas that users do not write. Messages and plans show it.
+func WrittenName(parts ...string) string {
+	return hiddenSchemas.ReplaceAllString(strings.Join(parts, "."), "")
+}
 
 // ConnectorSchema is the hidden schema in which the view of a CREATE TABLE finds the table that its connector reads.
 // Stored plans contain its name.

@@ -20,7 +20,7 @@ func (o *Operator) Name() string {
 		return string(o.Kind) + " " + scan.TableName()
 	}
 	if o.Kind == SinkKind && o.Sink.Table != "" {
-		return string(o.Kind) + " " + o.Sink.Table
+		return string(o.Kind) + " " + logical.WrittenName(o.Sink.Table)
 	}
 	return string(o.Kind)
 }
@@ -47,7 +47,7 @@ func (o *Operator) Arguments() string {
 		add("build=%s", [2]string{"left", "right"}[o.Join.BuildSide])
 	}
 	if o.Kind == SinkKind && o.Sink.Table != "" {
-		add("%s", o.Sink.Table)
+		add("%s", logical.WrittenName(o.Sink.Table))
 	}
 	if o.Sink != nil && len(o.Sink.Key) > 0 {
 		add("key=[%s]", logical.ColumnNames(o.Columns(), o.Sink.Key))

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/compile"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/physical"
 )
@@ -79,8 +80,9 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 
 // targetTable returns the definition of the table that an INSERT writes.
 func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
-	name := n.declaredName(s.Table)
-	switch t := n.catalog.Table(name); {
+	declared := n.declaredName(s.Table)
+	name := logical.WrittenName(declared)
+	switch t := n.catalog.Table(declared); {
 	case t == nil:
 		return nil, parse.Errorf(s.Place, name, "is not a known table with a connector").
 			Instead("define it first: CREATE TABLE %s (…) WITH (connector = 'file', path = 'folder/', format = 'json')", name)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -72,7 +71,7 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	}
 	if until == "" {
 		h.skipOverlap = overlap != "none" && !h.Properties().Retracting
-		h.notices = n.notices("the history of " + strings.Join(t.Name, "."))
+		h.notices = n.notices("the history of " + logical.WrittenName(t.Name...))
 		return h, nil
 	}
 	if h.eventTime == nil {

@@ -27,7 +27,7 @@ func (n *Session) WithOptions(from *parse.Table) (_ bind.Catalog, err error) {
 	}
 	t := cmp.Or(n.catalog.Table(n.declaredName(from.Name)), n.catalog.ScannedTable(from.Name))
 	if t == nil {
-		return nil, parse.Errorf(from.Place, catalog.Name(from.Name), "has an OPTIONS hint, but is not a table with a connector").Instead("remove the hint")
+		return nil, parse.Errorf(from.Place, logical.WrittenName(from.Name...), "has an OPTIONS hint, but is not a table with a connector").Instead("remove the hint")
 	}
 	c := &hintedCatalog{Session: n, table: catalog.WithOptions(t, from.Options)}
 	c.view, err = n.tableView(c.table)

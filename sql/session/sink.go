@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/exec"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/table"
@@ -68,8 +69,8 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 
 // checkChangelog rejects a sink whose table cannot apply the retractions that it receives.
 func (n *Session) checkChangelog(sink *physical.Operator) error {
-	name := sink.Sink.Table
-	driver, err := n.sinkDriver(n.catalog.Table(name))
+	name := logical.WrittenName(sink.Sink.Table)
+	driver, err := n.sinkDriver(n.catalog.Table(sink.Sink.Table))
 	if err != nil || !sink.Retracting() {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -89,7 +90,7 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !catalog.NotNull(t, &c)})
 	}
 	if err := s.Validate(); err != nil && slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
-		return nil, nil, cmp.Or[error](checkKey(t), parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err))
+		return nil, nil, cmp.Or[error](checkKey(t), parse.Errorf(t.Place, logical.WrittenName(t.Name...), "is not a valid table: %v", err))
 	}
 	own = map[string]string{}
 	options := map[string]string{}
@@ -100,7 +101,7 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 			return nil, nil, err
 		}
 	}
-	return connector.Define(strings.Join(t.Name, "."), s, options), own, nil
+	return connector.Define(logical.WrittenName(t.Name...), s, options), own, nil
 }
 
 // checkKey returns an error if the primary key of a table names a computed column, or no column at all.

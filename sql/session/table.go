@@ -183,6 +183,6 @@ func (n *Session) Legacy() bool { return n.legacy }
 
 // withoutColumns returns the error for a table whose columns are neither declared nor known to its connector.
 func withoutColumns(t *parse.CreateTable) error {
-	return parse.Errorf(t.Place, strings.Join(t.Name, "."), "has no columns, and its connector cannot infer them").
+	return parse.Errorf(t.Place, logical.WrittenName(t.Name...), "has no columns, and its connector cannot infer them").
 		Instead("write CREATE TABLE name (column type, …) WITH (…)")
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -200,6 +199,7 @@ func (c *Catalog) Describe(o *Object) string { return string(o.Kind) + " " + c.Q
 
 // Reference returns the name by which a stored query refers to a relation, so that it is affected neither by a change of the
 // name nor by added columns. Its parts are @id/columns and the name that the query has used, which is the default alias.
+// Messages and plans show only the latter: see logical.WrittenName.
 func Reference(o *Object, written string) []string {
 	return []string{fmt.Sprintf("@%d/%d", o.ID, len(o.Columns)), written}
 }
@@ -216,11 +216,6 @@ func Referenced(parts []string) (id ID, columns int) {
 	}
 	return ID(n), columns
 }
-
-var referencePrefix = regexp.MustCompile(`@\d+/\d+\.`)
-
-// WithoutReferences removes the ids from the table names in a message or a plan.
-func WithoutReferences(text string) string { return referencePrefix.ReplaceAllString(text, "") }
 
 // QueryText returns a stored query with the current names of its relations.
 func (c *Catalog) QueryText(stored string) (string, error) {

@@ -134,7 +134,7 @@ func row(name, what string, ours, theirs page.Side) page.Row {
 
 // checkpointInterval is that of both engines where SQL is compared with Flink SQL. The length of the runs is
 // proportional to it.
-const checkpointInterval = 500 * time.Millisecond
+const checkpointInterval = time.Second
 
 // againstFlink is a row of Nexmark in which both engines must complete three checkpoints before the end of the input.
 func againstFlink(name, what, query, events string, ours page.Side) page.Row {

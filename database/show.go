@@ -56,25 +56,36 @@ func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
 	return rows.result("SHOW"), err
 }
 
-var (
-	// sensitiveValue matches the password in a URL or in a connection string.
-	sensitiveValue = regexp.MustCompile(`(?i)([^:/@\s]+:)[^/@\s][^@\s]*(@)|((?:password|secret|token|sig)[a-z_]*\s*=\s*)(?:'[^']*'|[^\s&;]+)`)
-)
+// sensitiveValue matches a password in a URL or in a connection string. One of its two groups is the password.
+var sensitiveValue = regexp.MustCompile(`(?i)[^:/@\s]+:([^/@\s][^@\s]*)@|(?:password|secret|token|sig)[a-z_]*\s*=\s*('[^']*'|[^\s&;]+)`)
 
+// withoutPasswords masks the passwords in a URL or in a connection string.
 func withoutPasswords(value string) string {
-	return sensitiveValue.ReplaceAllString(value, "$1$3***$2")
+	var shown strings.Builder
+	done := 0
+	for _, match := range sensitiveValue.FindAllStringSubmatchIndex(value, -1) {
+		from, to := max(match[2], match[4]), max(match[3], match[5])
+		shown.WriteString(value[done:from] + maskedPassword(value[from:to]))
+		done = to
+	}
+	return shown.String() + value[done:]
+}
+
+// maskedPassword returns a password if it is only a reference to a secret, which may be quoted, and otherwise a mask.
+func maskedPassword(password string) string {
+	if bare := strings.Trim(password, `'"`); bare != "" && secretReference.FindString(bare) == bare {
+		return password
+	}
+	return "***"
 }
 
 // shownOptions returns a WITH clause. It has no passwords, other than as references to secrets.
 func shownOptions(o *metadata.Object) string {
 	var all []string
 	for _, option := range o.Options {
-		value := option.Value
-		if !secretReference.MatchString(value) {
-			value = withoutPasswords(value)
-			if connector.IsSecretOption(option.Key) {
-				value = "***"
-			}
+		value := withoutPasswords(option.Value)
+		if connector.IsSecretOption(option.Key) {
+			value = maskedPassword(option.Value)
 		}
 		all = append(all, parse.QuoteString(option.Key)+" = "+parse.QuoteString(value))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // parameter is a run-time parameter.
@@ -122,8 +123,17 @@ type settings struct {
 	parallelism                           int
 }
 
-func (s *settings) get(name string) (string, bool) {
+// jobAliases has the settings of jobs that are other names of a parameter.
+var jobAliases = map[string]string{"table.local-time-zone": "timezone", "parallelism.default": "parallelism"}
+
+// parameterKey returns the key of a parameter in [parameters] and in the values of [settings].
+func parameterKey(name string) string {
 	name = strings.ToLower(name)
+	return cmp.Or(jobAliases[name], name)
+}
+
+func (s *settings) get(name string) (string, bool) {
+	name = parameterKey(name)
 	if value, ok := s.values[name]; ok {
 		return value, true
 	}
@@ -149,9 +159,28 @@ func unknownParameter(name string) *Error {
 	return Errorf("42704", "unrecognised configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
 }
 
-// with returns the settings with another value. A name with a dot is a user's own.
+// checkJobSetting rejects a setting of jobs that would have no effect in a database, or another one than in a job.
+func checkJobSetting(key, value string) error {
+	unsupported := Errorf("0A000", "the setting %q applies only to jobs, and not in a database", key)
+	switch {
+	case key == "table.local-time-zone" && function.IsOffset(value): // PostgreSQL and Flink give the sign opposite meanings.
+		return Errorf("22023", "invalid value for parameter %q: %.100q", key, value).WithHint("it must be the name of a zone, such as 'Europe/Berlin'")
+	case value == "", parameters[parameterKey(key)].name != "", !session.IsSetting(key): // RESET sets the empty value.
+		return nil
+	case key == "execution.checkpointing.mode" && strings.EqualFold(value, "EXACTLY_ONCE"):
+		return nil
+	case key == "table.exec.state.ttl":
+		return unsupported.WithHint("to bound the state of a view, filter by time: WHERE at > now() - INTERVAL '1 day'")
+	}
+	return unsupported.WithHint("remove the statement, or run the script as a job, with weir sql and without --database")
+}
+
+// with returns the settings with another value. A name with a dot is a user's own, unless it is a setting of jobs.
 func (s *settings) with(name, value string) (*settings, error) {
-	p, known := parameters[strings.ToLower(name)]
+	if err := checkJobSetting(strings.ToLower(name), value); err != nil {
+		return nil, err
+	}
+	p, known := parameters[parameterKey(name)]
 	if !known && (!strings.Contains(name, ".") || len(s.values) > 1000) {
 		return nil, unknownParameter(name)
 	} else if p.check != nil {
@@ -162,7 +191,7 @@ func (s *settings) with(name, value string) (*settings, error) {
 		value = canonical
 	}
 	values := maps.Clone(s.values)
-	values[strings.ToLower(name)] = value
+	values[parameterKey(name)] = value
 	return newSettings(values), nil
 }
 
@@ -225,8 +254,9 @@ func (c *Conn) setParameter(s *parse.SetParameter) (*Result, error) {
 	}
 	values := slices.Clone(s.Values)
 	if values == nil {
-		values = []string{c.initial.value(s.Name)}
-	} else if strings.EqualFold(s.Name, "search_path") {
+		return result, c.set(parameterKey(s.Name), c.initial.value(s.Name), s.Local)
+	}
+	if strings.EqualFold(s.Name, "search_path") {
 		for i, schema := range values {
 			values[i] = parse.QuoteName(schema)
 		}

@@ -134,6 +134,9 @@ func (c *Conn) allSettings() map[string]string {
 		delete(all, strings.ToLower(name))
 		all[name], _ = c.setting(name)
 	}
+	for alias := range jobAliases {
+		all[alias] = c.settings.value(alias)
+	}
 	return all
 }
 

@@ -124,6 +124,11 @@ func CheckJobName(name string) error {
 	return nil
 }
 
+// IsSetting reports whether a key is that of a setting of jobs.
+func IsSetting(key string) bool {
+	return key != "" && slices.ContainsFunc(settings, func(s setting) bool { return key == s.key || key == s.alias })
+}
+
 func findSetting(at parse.Place, key string) (*setting, error) {
 	var keys []string
 	for i := range settings {

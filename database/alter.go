@@ -231,6 +231,7 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 		return err
 	case o.Kind == metadata.MaterializedView && (s.Full || o.Failure != nil):
 		next := rebuilt(o.Version, r.d.newID())
+		next.AllowHistoryLoss = r.conn.allowsHistoryLoss()
 		r.warnAboutInputs(next, nil)
 		return r.build(next.Storage, update(o.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 			if view.Storage != o.Storage {

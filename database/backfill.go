@@ -3,7 +3,6 @@ package database
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"runtime"
 	"strings"
@@ -175,6 +174,9 @@ func (f *follower) readSnapshot() error {
 		return err
 	}
 	defer s.release()
+	if err := f.checkHistory(s); err != nil {
+		return err
+	}
 	f.position = s.epoch
 	f.held.Store(s.epoch)
 	if f.hasJob() {
@@ -263,24 +265,4 @@ func (f *follower) join() error {
 		f.d.followers[f.version.Storage] = f
 		return nil
 	})
-}
-
-// failureOf returns the error for reading a relation that has failed, or whose input has, or else nil.
-func failureOf(c *metadata.Catalog, o *metadata.Object) error {
-	failed := c.Failed(o)
-	if failed == nil {
-		return nil
-	}
-	err := Errorf(failed.Failure.SQLState, "%s has failed: %s", c.Describe(failed), failed.Failure.Message)
-	if failed != o {
-		err.Message = fmt.Sprintf("%s is not current, because %s", c.Describe(o), err.Message)
-	}
-	switch {
-	case failed.Next != nil && failed.Next.Failure == nil:
-		return err.WithHint("it is being built again; weir_catalog.objects shows the progress")
-	case failed.Kind == metadata.MaterializedView:
-		return err.WithHint("correct the data and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",
-			c.QualifiedName(failed))
-	}
-	return err.WithHint("correct the cause and run REFRESH SOURCE %s, or drop it", c.QualifiedName(failed))
 }

@@ -344,6 +344,7 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	r.warnAboutInputs(&d.version, d.added)
 	existing := r.catalog.Conflict(o)
 	o.Version, o.Storage = d.version, r.d.newID()
+	o.AllowHistoryLoss = r.conn.allowsHistoryLoss()
 	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
 	}
@@ -380,10 +381,14 @@ func (r *resolver) warnAboutInputs(v *metadata.Version, added map[metadata.ID]*m
 		switch input := cmp.Or(added[id], r.catalog.Get(id)); {
 		case input.Bounded:
 			r.conn.notify("NOTICE", "00000", "%s is bounded, and is stored as it was when it was read; REFRESH SOURCE %s reads it again", input.Name, r.catalog.QualifiedName(input))
-		case input.HasConnector() && input.AppendOnly && r.snapshot.stats[id].Floor > 0:
-			r.conn.notify("WARNING", "01000", "the result lacks the rows that %s has deleted after their retention", r.catalog.Describe(input))
+		case r.snapshot.hasExpiredRows(input):
+			r.warnOfExpiredRows(input)
 		}
 	}
+}
+
+func (r *resolver) warnOfExpiredRows(o *metadata.Object) {
+	r.conn.notify("WARNING", "01000", "the result lacks the rows that %s has deleted after their retention", r.catalog.Describe(o))
 }
 
 func (r *resolver) createIndex(s *parse.CreateIndex) error {

@@ -52,7 +52,7 @@ type database struct {
 	connections atomic.Int64
 	// committing is when the loop began its current epoch, in microseconds since 1970, or 0.
 	committing atomic.Int64
-	// retrying counts the sources whose jobs are failing.
+	// retrying counts the workers whose jobs are failing.
 	retrying atomic.Int64
 	locks    lockTable
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -14,8 +13,6 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/retry"
-	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/table"
 )
@@ -39,6 +36,8 @@ type follower struct {
 
 	// dirty indicates that the follower needs a step even if its inputs do not change.
 	dirty atomic.Bool
+	// aborted indicates that the job's last checkpoint must be requested again.
+	aborted atomic.Bool
 	// durable indicates that the version can recover. checkpointed is signalled when it is set.
 	durable      atomic.Bool
 	checkpointed chan struct{}
@@ -81,7 +80,12 @@ func (f *follower) hasJob() bool {
 // startJob starts the job, with empty state or from its checkpoint.
 func (f *follower) startJob(s *snapshot, fresh bool) error {
 	job := &dataflow.Job{Ended: f.changed}
-	job.Checkpointed = func() {
+	job.Checkpointed = func(complete bool) {
+		if !complete {
+			f.aborted.Store(true)
+			signal(f.d.wake)
+			return
+		}
 		position, ok := job.Durable()
 		f.state.Store(job.StateBytes())
 		if ok && f.ready.Load() {
@@ -159,9 +163,6 @@ func (f *follower) catchUp(s *snapshot) error {
 	return err
 }
 
-// errNoCheckpoint is the reason for building a view again.
-var errNoCheckpoint = errors.New("the checkpoint of its job is missing")
-
 // restore starts the job from its checkpoint, and brings it to a snapshot.
 //
 // What the job emits again has been stored before, so the changes that the view has logged since are subtracted. For a deterministic
@@ -197,30 +198,6 @@ func (f *follower) restore(s *snapshot) error {
 		f.checkpointAt = time.Now()
 	}
 	return f.catchUp(s)
-}
-
-// restartPatience is how long a job that fails for an external reason holds up its database.
-const restartPatience = 30 * time.Second
-
-// persist calls attempt until it succeeds, or fails in a way that a restart of the job does not repair.
-func (f *follower) persist(attempt func(again bool) error) error {
-	start := time.Now()
-	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
-	for again := false; ; again = true {
-		err := attempt(again)
-		f.d.checkFenced(err)
-		overdue := flow.CodeOf(err) != flow.CodeDiskFull && time.Since(start) > restartPatience
-		if err == nil || f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || overdue {
-			if again {
-				f.d.stalled(nil)
-			}
-			return err
-		}
-		f.d.stalled(fmt.Errorf("the job of %s %s: %w", f.object.Kind, f.object.Name, err))
-		if err := backoff.Wait(f.ctx); err != nil {
-			return err
-		}
-	}
 }
 
 // advance returns the changes of the version in the epoch after base.
@@ -283,31 +260,4 @@ func (f *follower) checkpoint(now time.Time) time.Time {
 		}
 	}
 	return f.checkpointAt
-}
-
-// failure returns the edit that marks the version as failed. A version that was ready is built again, unless its query or its data
-// is the cause.
-func (f *follower) failure(cause error) edit {
-	f.d.log.Error("the "+string(f.object.Kind)+" has failed", "object", f.object.Name, "err", cause)
-	_, inQuery := errors.AsType[*parse.Error](cause)
-	rebuild := !inQuery && (isTemporary(cause) || errors.Is(cause, errNoCheckpoint) || errors.Is(cause, errExpired))
-	failed, storage := jobError(cause), f.d.newID()
-	return func(c *metadata.Catalog) error {
-		updateVersion(c, f.version.Storage, func(v *metadata.Version) {
-			v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
-		})
-		if o := c.Get(f.object.ID); rebuild && o != nil && o.Storage == f.version.Storage && o.Ready && o.Next == nil {
-			c.Update(o.ID, func(o *metadata.Object) { o.Next = rebuilt(o.Version, storage) })
-		}
-		return nil
-	}
-}
-
-// rebuilt returns a version with the same definition and no rows.
-func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
-	v.Storage = storage
-	v.Ready = false
-	v.Since = 0
-	v.Failure = nil
-	return &v
 }

@@ -189,6 +189,9 @@ func (e *epoch) admit(requests []*request) (accepted, later []*request) {
 func (d *database) checkpointViews() (next time.Time) {
 	now := time.Now()
 	for _, f := range d.followers {
+		if f.aborted.Swap(false) {
+			f.checkpointAt = now.Add(time.Second)
+		}
 		switch {
 		case f.checkpointAt.IsZero():
 		case f.checkpointAt.After(now):

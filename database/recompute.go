@@ -42,7 +42,7 @@ func (r *resolver) planOf(ctx context.Context, v *metadata.Version) (*physical.P
 // for which either result is correct, such as ties in a ranking.
 func (r *resolver) divergences(v *metadata.Version, plan *physical.Plan) (reasons []string) {
 	for _, id := range v.Inputs {
-		if input := r.catalog.Get(id); input != nil && input.HasConnector() && input.AppendOnly && r.snapshot.stats[id].Floor > 0 {
+		if input := r.catalog.Get(id); input != nil && r.snapshot.hasExpiredRows(input) {
 			reasons = append(reasons, fmt.Sprintf("%s has deleted rows that were older than its retention", r.catalog.Describe(input)))
 		}
 	}

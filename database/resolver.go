@@ -158,6 +158,9 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 	if r.conn != nil {
 		t.pending, err = r.conn.txn.read(r.snapshot, o)
 		r.warnIfStale(o)
+		if o.Kind == metadata.External && r.snapshot.hasExpiredRows(o) { // The name stands for all rows of the external system.
+			r.warnOfExpiredRows(o)
+		}
 	}
 	return found, err
 }

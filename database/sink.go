@@ -57,6 +57,9 @@ func (r *resolver) refreshSink(at parse.Place, o *metadata.Object) error {
 			return err
 		}
 	}
+	if err := r.snapshot.historyLoss(r.catalog, o, o.Inputs); err != nil && !r.conn.allowsHistoryLoss() {
+		return err
+	}
 	r.warnAboutInputs(&o.Version, nil)
 	return r.resnapshot(o)
 }
@@ -126,7 +129,7 @@ func (w *worker) runSink(s *snapshot) (err error) {
 	ctx, ended := context.WithCancel(w.ctx)
 	defer ended()
 	checkpointed := make(chan struct{}, 1)
-	job := &dataflow.Job{Ended: ended, Checkpointed: func() { signal(checkpointed) }, Snapshot: w.d.canRewrite(w.object)}
+	job := &dataflow.Job{Ended: ended, Checkpointed: func(bool) { signal(checkpointed) }, Snapshot: w.d.canRewrite(w.object)}
 	_, stored := s.catalog.Stored(w.version.Storage)
 	fresh := stored != nil && stored.Resnapshot
 	options := w.jobOptions(fresh)

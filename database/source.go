@@ -108,7 +108,12 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 	defer recoverAs(&err)
 	o := w.jobOptions(fresh)
 	job := &dataflow.Job{}
-	job.Checkpointed = func() { w.setFailing(nil); w.state.Store(job.StateBytes()) }
+	job.Checkpointed = func(complete bool) {
+		if complete {
+			w.setFailing(nil)
+			w.state.Store(job.StateBytes())
+		}
+	}
 	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded}
 	in.Commit = func(_ context.Context, checkpoint uint64, all []dataflow.Delivery) error {
 		if err := w.commitSources(members, checkpoint, all); err != nil { // A repeat would find a part of the rows stored.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
@@ -164,7 +165,9 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 	defer n.substituted.maskIn(&err)
 	last, err := n.runner().LastGraph(ctx, o)
 	if err != nil {
-		return nil, fmt.Errorf("reading the checkpoints of job %s: %w", o.Job, err)
+		// As for the scheduler, any error of the storage may pass, such as one about expired credentials.
+		err = fmt.Errorf("reading the checkpoints of job %s: %w", o.Job, err)
+		return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
 	}
 	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last)
 	if err != nil {

@@ -29,8 +29,10 @@ import (
 
 // Job is the job of a view, a sink or some sources.
 type Job struct {
-	// Checkpointed, if set, is called when a checkpoint of the job is complete, and Ended when the job has ended. They must not block.
-	Checkpointed, Ended func()
+	// Checkpointed, if set, is called when a checkpoint of the job is complete or was aborted. It must not block.
+	Checkpointed func(complete bool)
+	// Ended, if set, is called when the job has ended. It must not block.
+	Ended func()
 	// Snapshot tells the job's sink that a start from empty state writes the whole result; see operator.SourceInfo.
 	Snapshot bool
 
@@ -62,13 +64,13 @@ func (j *Job) Start(ctx context.Context, h host.Host, p *graph.Plan, o host.Opti
 			j.durable.Store(j.pending.Load())
 			j.pending.Store(0)
 			if j.Checkpointed != nil {
-				j.Checkpointed()
+				j.Checkpointed(true)
 			}
 		},
 		Aborted: func(flow.Barrier, string) {
 			j.pending.Store(0)
 			if j.Checkpointed != nil {
-				j.Checkpointed()
+				j.Checkpointed(false)
 			}
 		},
 	}

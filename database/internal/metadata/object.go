@@ -107,6 +107,8 @@ type Version struct {
 	Job string `json:"job,omitempty"`
 	// Resnapshot indicates that a source must read its whole table again, or that a sink must write its whole result again.
 	Resnapshot bool `json:"resnapshot,omitempty"`
+	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.
+	AllowHistoryLoss bool `json:"allow_history_loss,omitempty"`
 
 	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.
 	Ready bool   `json:"ready,omitempty"`

@@ -1,0 +1,138 @@
+package database
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/state"
+)
+
+// errNoCheckpoint is the reason for building a view again.
+var errNoCheckpoint = errors.New("the checkpoint of its job is missing")
+
+// isDataLoss reports whether an error says that a file is missing or damaged, and not that the storage is unavailable.
+func isDataLoss(err error) bool {
+	return !errors.Is(err, store.ErrTemporary) && (errors.Is(err, store.ErrNotFound) || errors.Is(err, fs.ErrNotExist) ||
+		errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, state.ErrCorrupt))
+}
+
+// dataLossAttempts is how often a job must report a loss of data. A restart repairs the loss of a local copy.
+const dataLossAttempts = 5
+
+// persist calls attempt until it succeeds, or fails in a way that a restart of the job does not repair. It has no time limit,
+// because the job's checkpoint may be the only record of rows that its inputs have deleted.
+func (f *follower) persist(attempt func(again bool) error) error {
+	defer func() {
+		if f.failing.Load() != nil {
+			f.setFailing(nil)
+			f.d.stalled(nil)
+		}
+	}()
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
+	losses := 0
+	for again := false; ; again = true {
+		err := attempt(again)
+		if err == nil {
+			return nil
+		}
+		f.d.checkFenced(err)
+		if isDataLoss(err) {
+			losses++
+		}
+		if f.ctx.Err() != nil || !f.durable.Load() || !isTemporary(err) || losses == dataLossAttempts {
+			return err
+		}
+		f.setFailing(&failedAttempt{err: jobError(err)})
+		f.d.stalled(fmt.Errorf("the job of %s %s: %w", f.object.Kind, f.object.Name, err))
+		if err := backoff.Wait(f.ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// failure returns the edit that marks the version as failed. A version that was ready is built again if it has lost its state,
+// unless [worker.checkHistory] refuses that.
+func (f *follower) failure(cause error) edit {
+	f.d.log.Error("the "+string(f.object.Kind)+" has failed", "object", f.object.Name, "err", cause)
+	_, inQuery := errors.AsType[*parse.Error](cause)
+	rebuild := !inQuery && (isDataLoss(cause) || errors.Is(cause, errNoCheckpoint) || errors.Is(cause, errExpired))
+	failed, storage := jobError(cause), f.d.newID()
+	return func(c *metadata.Catalog) error {
+		updateVersion(c, f.version.Storage, func(v *metadata.Version) {
+			v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+		})
+		if o := c.Get(f.object.ID); rebuild && o != nil && o.Storage == f.version.Storage && o.Ready && o.Next == nil {
+			c.Update(o.ID, func(o *metadata.Object) { o.Next = rebuilt(o.Version, storage) })
+		}
+		return nil
+	}
+}
+
+// rebuilt returns a version with the same definition and no rows.
+func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
+	v.Storage = storage
+	v.Ready = false
+	v.Since = 0
+	v.Failure = nil
+	v.AllowHistoryLoss = false
+	return &v
+}
+
+// historyLossParameter is the parameter by which a session accepts that a rebuild loses history.
+const historyLossParameter = "allow_history_loss"
+
+func (c *Conn) allowsHistoryLoss() bool { return c.settings.value(historyLossParameter) == "on" }
+
+// hasExpiredRows reports whether a relation has deleted rows without retracting them.
+func (s *snapshot) hasExpiredRows(o *metadata.Object) bool {
+	return o.HasConnector() && o.AppendOnly && s.stats[o.ID].Floor > 0
+}
+
+// historyLoss returns an error if an object may have seen rows that a new job with some inputs can no longer read.
+func (s *snapshot) historyLoss(c *metadata.Catalog, o *metadata.Object, inputs []metadata.ID) error {
+	for _, source := range c.Upstream(o) {
+		if slices.Contains(inputs, source.ID) && s.hasExpiredRows(source) {
+			return Errorf("55000", "rebuilding %s would lose the rows that %s has deleted after their retention", c.Describe(o), c.Describe(source)).
+				WithHint("to accept the loss, run SET %s = on first", historyLossParameter)
+		}
+	}
+	return nil
+}
+
+// checkHistory refuses a replacement that loses history without consent. The backfill calls it with its snapshot, because rows may
+// expire after the statement, as when the server restarts.
+func (w *worker) checkHistory(s *snapshot) error {
+	o := s.catalog.Get(w.object.ID)
+	if o == nil || !o.Ready || w.version.AllowHistoryLoss {
+		return nil
+	}
+	return s.historyLoss(s.catalog, o, w.version.Inputs)
+}
+
+// failureOf returns the error for reading a relation that has failed, or whose input has, or else nil.
+func failureOf(c *metadata.Catalog, o *metadata.Object) error {
+	failed := c.Failed(o)
+	if failed == nil {
+		return nil
+	}
+	err := Errorf(failed.Failure.SQLState, "%s has failed: %s", c.Describe(failed), failed.Failure.Message)
+	if failed != o {
+		err.Message = fmt.Sprintf("%s is not current, because %s", c.Describe(o), err.Message)
+	}
+	switch {
+	case failed.Next != nil && failed.Next.Failure == nil:
+		return err.WithHint("it is being built again; weir_catalog.objects shows the progress")
+	case failed.Kind == metadata.MaterializedView:
+		return err.WithHint("correct the cause and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",
+			c.QualifiedName(failed))
+	}
+	return err.WithHint("correct the cause and run REFRESH SOURCE %s, or drop it", c.QualifiedName(failed))
+}

@@ -1,0 +1,163 @@
+package database
+
+import (
+	"context"
+	"io"
+	"iter"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/weirflow/weir/checkpoint/store"
+)
+
+// outage is a storage that refuses the keys with some text in them. Unlike a [faultyStorage], it is also that of the jobs.
+type outage struct {
+	store.Storage
+	keys    atomic.Pointer[string]
+	refused atomic.Int64
+}
+
+func (o *outage) refuses(key string) bool {
+	part := o.keys.Load()
+	return part != nil && strings.Contains(key, *part) && o.refused.Add(1) > 0
+}
+
+func (o *outage) List(ctx context.Context, prefix string) iter.Seq2[store.Info, error] {
+	if o.refuses(prefix) {
+		return func(yield func(store.Info, error) bool) { yield(store.Info{}, syscall.EACCES) }
+	}
+	return o.Storage.List(ctx, prefix)
+}
+
+func (o *outage) Put(ctx context.Context, key string, r io.Reader, size int64) error {
+	if o.refuses(key) {
+		return syscall.EACCES
+	}
+	return o.Storage.Put(ctx, key, r, size)
+}
+
+func (o *outage) PutFile(ctx context.Context, key, path string) error {
+	if o.refuses(key) {
+		return syscall.EACCES
+	}
+	return o.Storage.PutFile(ctx, key, path)
+}
+
+func (*outage) Close() error { return nil }
+
+func (o *outage) configure(t *testing.T) func(*Options) {
+	return func(options *Options) {
+		inMemory(t)(options)
+		var err error
+		if o.Storage, err = store.Open(t.Context(), options.Location); err != nil {
+			t.Fatal(err)
+		}
+		store.Register("outage", func(context.Context, *url.URL) (store.Storage, error) { return o, nil })
+		options.Location = "outage://"
+	}
+}
+
+// await returns when a condition holds.
+func (c *testConn) await(what string, holds func() bool) {
+	c.t.Helper()
+	for deadline := time.After(time.Minute); !holds(); {
+		select {
+		case <-deadline:
+			c.t.Fatal("timeout while waiting for " + what)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// background runs statements on a new connection, and returns a function that waits for their outcome.
+func (s *testServer) background(ctx context.Context, text string) func() error {
+	c, done := s.connect(), make(chan error, 1)
+	go func() {
+		_, err := c.try(ctx, text)
+		done <- err
+	}()
+	return func() error { return <-done }
+}
+
+// jobKeys returns the prefix of the checkpoints of an object.
+func (c *testConn) jobKeys(name string) string {
+	return "jobs/" + c.d.jobPrefix() + workerName(&c.lookup(c.d.catalog(), []string{name}).Version) + "/"
+}
+
+// expiredTotal creates a view that has counted two rows which its source has deleted.
+func expiredTotal(s *testServer, dir string) *testConn {
+	writeFile(s.t, dir, "1.json", `{"n": 1}`+"\n"+`{"n": 2}`)
+	c := s.connect()
+	c.exec("CREATE SOURCE numbers (n int)" + monitored(dir, "json") + "; ALTER SOURCE numbers SET (retention = '1 h')")
+	c.eventually("SELECT count(*) FROM numbers", "2")
+	c.exec("CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM numbers")
+	if err := c.d.expire(time.Now().Add(2 * time.Hour)); err != nil {
+		s.t.Fatal(err)
+	}
+	c.want("SELECT count(*) FROM numbers", "0")
+	return c
+}
+
+func TestOutageKeepsTotals(t *testing.T) {
+	var storage outage
+	s, dir := newTestServer(t, storage.configure(t)), t.TempDir()
+	c := expiredTotal(s, dir)
+	storage.keys.Store(new(c.jobKeys("total")))
+	c = s.restart()
+	c.await("retries", func() bool { return storage.refused.Load() > dataLossAttempts+1 })
+	c.want("SELECT state, error LIKE '%permission denied%' FROM weir_catalog.objects WHERE name = 'total'", "retrying|true")
+	c.want("TABLE total", "2")
+	storage.keys.Store(nil)
+	writeFile(t, dir, "2.json", `{"n": 3}`)
+	c.eventually("TABLE total", "3")
+	c.want("SELECT state, s.error FROM weir_catalog.objects, weir_catalog.status s WHERE name = 'total'", "ready|null")
+}
+
+func TestAbortedFirstCheckpointIsRepeated(t *testing.T) {
+	var storage outage
+	s := newTestServer(t, storage.configure(t))
+	c := s.connect()
+	c.exec("CREATE TABLE t AS SELECT 1 AS k")
+	storage.keys.Store(new("/blobs/"))
+	created := s.background(t.Context(), "CREATE MATERIALIZED VIEW v AS SELECT k, count(*) FROM t GROUP BY k")
+	c.await("a failed upload", func() bool { return storage.refused.Load() > 0 })
+	storage.keys.Store(nil)
+	if err := created(); err != nil {
+		t.Fatal(err)
+	}
+	s.restart().want("TABLE v", "1|1")
+}
+
+func TestRebuildNeedsConsentToLoseHistory(t *testing.T) {
+	s := newTestServer(t)
+	c := expiredTotal(s, t.TempDir())
+	c.exec("CREATE TABLE t AS SELECT 7 AS n; CREATE MATERIALIZED VIEW whole AS SELECT sum(n) FROM t")
+	c.fails("REFRESH MATERIALIZED VIEW total FULL", "55000", "SET allow_history_loss = on")
+	c.fails("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT count(*) AS n, max(n) FROM numbers", "55000", "source numbers has deleted")
+	c.want("TABLE total", "2")
+
+	lost := []string{c.jobKeys("total"), c.jobKeys("whole")}
+	s.stop()
+	for _, keys := range lost {
+		if err := os.RemoveAll(filepath.Join(s.options.Location, keys)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.start()
+	c = s.connect()
+	c.exec("INSERT INTO t VALUES (1)")
+	c.eventually("TABLE whole", "8")
+	c.await("the refusal", func() bool {
+		o := c.lookup(c.d.catalog(), []string{"total"})
+		return o.Next == nil || o.Next.Failure != nil
+	})
+	c.fails("TABLE total", "XX000", "checkpoint of its job is missing")
+	c.exec("SET allow_history_loss = on; REFRESH MATERIALIZED VIEW total")
+	c.want("TABLE total", "0")
+}

@@ -2,6 +2,8 @@ package database
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"net/url"
@@ -160,4 +162,35 @@ func TestRebuildNeedsConsentToLoseHistory(t *testing.T) {
 	c.fails("TABLE total", "XX000", "checkpoint of its job is missing")
 	c.exec("SET allow_history_loss = on; REFRESH MATERIALIZED VIEW total")
 	c.want("TABLE total", "0")
+}
+
+func TestMixedCopyIsRefused(t *testing.T) {
+	for older, consequence := range map[string]string{"databases": "skip records", "jobs": "read records twice"} {
+		t.Run(older, func(t *testing.T) {
+			s, dir, saved := newTestServer(t), t.TempDir(), t.TempDir()
+			c := s.connect()
+			ingest := func(n int) {
+				writeFile(t, dir, fmt.Sprint(n, ".json"), fmt.Sprintf(`{"n": %d}`, n))
+				c.eventually("SELECT count(*) FROM numbers", fmt.Sprint(n))
+			}
+			copyWhileStopped := func(to, from string) {
+				s.stop()
+				if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))); err != nil {
+					t.Fatal(err)
+				}
+				s.start()
+				c = s.connect()
+			}
+			c.exec("CREATE SOURCE numbers (n int)" + monitored(dir, "json"))
+			ingest(1)
+			copyWhileStopped(saved, filepath.Join(s.options.Location, older))
+			ingest(2)
+			ingest(3)
+			copyWhileStopped(filepath.Join(s.options.Location, older), saved)
+			for range 2 {
+				c.eventually("SELECT state FROM weir_catalog.objects WHERE error LIKE '%"+consequence+"; restore a copy%'", "retrying")
+				c = s.restart()
+			}
+		})
+	}
 }

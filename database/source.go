@@ -121,6 +121,14 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 		}
 		return nil
 	}
+	in.Marker = func() (marker uint64) {
+		latest := w.d.acquire()
+		defer latest.release()
+		for _, m := range members {
+			marker = max(marker, latest.stats[m.Storage].Marker)
+		}
+		return marker
+	}
 	if !in.Bounded {
 		o.Interval = positionInterval
 	}

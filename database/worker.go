@@ -193,7 +193,12 @@ func (w *worker) clientError(err error) *Error {
 		return Errorf("55000", "%s cannot continue from its position: %s", name, rejected.Effects[0].Text).
 			WithHint("undo the change of its secret or of the external system, or drop %s and create it again", name)
 	}
-	return w.d.wordingOf(w.catalog, w.object).reword(jobError(err))
+	words := w.d.wordingOf(w.catalog, w.object)
+	if errors.Is(err, dataflow.ErrPosition) {
+		return Errorf("XX001", "%s", jobError(err).Message).
+			WithHint("restore a copy of the storage that was taken while the SQL server was stopped, or %s", words.startFresh)
+	}
+	return words.reword(jobError(err))
 }
 
 // adviseOnRetries adds the ways out to the error of a sink, unless its hint already has one.

@@ -29,7 +29,11 @@ type Ingest struct {
 	Bounded bool
 	// Commit receives a delivery for each sink, in the order of their creation.
 	Commit func(ctx context.Context, checkpoint uint64, all []Delivery) error
+	// Marker returns the number of the last checkpoint that the database has committed.
+	Marker func() uint64
 
+	// delivered is that number as the job knows it, or 0. It belongs to the committers.
+	delivered  uint64
 	sinks      []*ingestSink
 	committing sync.RWMutex
 }
@@ -58,7 +62,7 @@ func (s *ingestSink) Writer(ctx *operator.WriterContext) (operator.Writer[table.
 }
 
 func (s *ingestSink) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
-	return &ingestCommitter{s, ctx.Staging}, nil
+	return &ingestCommitter{s, ctx.Staging, ctx.Anew}, nil
 }
 
 type ingestWriter struct {
@@ -117,6 +121,8 @@ func (w *ingestWriter) Close() error {
 type ingestCommitter struct {
 	sink    *ingestSink
 	staging operator.Staging
+	// fresh indicates that the job has started with empty state.
+	fresh bool
 }
 
 func (*ingestCommitter) Commit(context.Context, flow.Epoch, [][]byte) error {
@@ -158,5 +164,9 @@ func (c *ingestCommitter) CommitTogether(ctx context.Context, members []commitgr
 			}
 		}
 	}
-	return in.Commit(ctx, uint64(checkpoint), all)
+	if err := in.Commit(ctx, uint64(checkpoint), all); err != nil {
+		return err
+	}
+	in.delivered = uint64(checkpoint)
+	return nil
 }

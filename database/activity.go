@@ -148,6 +148,7 @@ func (b backends) List() (all []pgcatalog.Backend) {
 			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, connector.IsSecretOption, withoutPasswords)
 		}
 		one.Blocked = c.d.locks.blockers(c.id) != nil
+		one.Committing = c.committing.Load()
 		all = append(all, one)
 	}
 	return all

@@ -28,7 +28,7 @@ func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time)
 			failed.Detail = "The transaction has committed. weir_catalog.objects shows the state of its objects."
 			return &failed
 		}
-		if err := c.d.submit(c.d.ctx, &request{alone: true, apply: func(e *epoch) error { return e.edit(abandon(t.builds[i:])) }}, true); err != nil {
+		if err := c.d.edit(c.d.ctx, true, abandon(t.builds[i:])); err != nil {
 			failed.Detail = "The object may still exist: " + err.Error()
 		} else if len(t.edits) > 1 || len(t.writes) > 0 {
 			failed.Detail = "The other statements have committed, except for the objects whose backfill was not complete."

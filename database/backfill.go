@@ -52,7 +52,7 @@ func (d *database) recover() (requests []*request) {
 			mu.Lock()
 			if err == nil {
 				d.followers[w.version.Storage] = f
-			} else if w.ctx.Err() == nil {
+			} else if d.ctx.Err() == nil {
 				edits = append(edits, f.failure(err))
 			}
 			mu.Unlock()

@@ -24,6 +24,8 @@ type Conn struct {
 	connected time.Time
 	closed    chan struct{}
 	activity  activity
+	// committing indicates that the connection waits for a checkpoint or a backfill.
+	committing atomic.Bool
 
 	initial, settings *settings
 	// txn is nil between transactions.
@@ -236,6 +238,8 @@ func (c *Conn) commit(ctx context.Context) error {
 	c.txn = nil
 	c.settings = t.initial
 	began := time.Now()
+	c.committing.Store(true)
+	defer c.committing.Store(false)
 	if err := t.commit(ctx); err != nil {
 		return err
 	}

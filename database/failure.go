@@ -1,6 +1,7 @@
 package database
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -30,7 +31,9 @@ const dataLossAttempts = 5
 // persist calls attempt until it succeeds, or fails in a way that a restart of the job does not repair. It has no time limit,
 // because the job's checkpoint may be the only record of rows that its inputs have deleted.
 func (f *follower) persist(attempt func(again bool) error) error {
+	f.stepSince.Store(time.Now().UnixMicro())
 	defer func() {
+		f.busy.Add(int64(elapsedSince(f.stepSince.Swap(0))))
 		if f.failing.Load() != nil {
 			f.setFailing(nil)
 			f.d.stalled(nil)
@@ -61,6 +64,9 @@ func (f *follower) persist(attempt func(again bool) error) error {
 // failure returns the edit that marks the version as failed. A version that was ready is built again if it has lost its state,
 // unless [worker.checkHistory] refuses that.
 func (f *follower) failure(cause error) edit {
+	if errors.Is(context.Cause(f.ctx), errInterrupted) {
+		cause = errInterrupted
+	}
 	f.d.log.Error("the "+string(f.object.Kind)+" has failed", "object", f.object.Name, "err", cause)
 	_, inQuery := errors.AsType[*parse.Error](cause)
 	rebuild := !inQuery && (isDataLoss(cause) || errors.Is(cause, errNoCheckpoint) || errors.Is(cause, errExpired))

@@ -243,7 +243,6 @@ func (f *follower) advance(base *snapshot, inputs map[metadata.ID]*logged) (u *z
 	if f.job != nil && f.checkpointAt.IsZero() && (len(inputs) > 0 || !u.Empty()) {
 		f.checkpointAt = start.Add(cmp.Or(f.d.server.o.testing.checkpointInterval, checkpointInterval))
 	}
-	f.busy.Add(int64(time.Since(start)))
 	return u, nil
 }
 

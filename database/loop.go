@@ -27,6 +27,8 @@ type request struct {
 	apply func(*epoch) error
 	// alone requires an epoch without other changes.
 	alone bool
+	// edits, if set, are all that apply does. They may interrupt the views that they drop.
+	edits []edit
 	// finish, if set, is called once: when the outcome is known, or the request is withdrawn.
 	finish func()
 
@@ -56,6 +58,7 @@ func (d *database) submit(ctx context.Context, r *request, impatient bool) error
 	patience := cmp.Or(d.server.o.testing.stallPatience, stallPatience)
 	poll := time.NewTicker(patience / 8)
 	defer poll.Stop()
+	interrupted := false // Such a request has had an effect, so it is no longer withdrawn for its client.
 	for queue, cancelled := d.requests, ctx.Done(); ; {
 		select {
 		case queue <- r:
@@ -69,12 +72,19 @@ func (d *database) submit(ctx context.Context, r *request, impatient bool) error
 			withdraw(context.Cause(d.ctx))
 			return <-r.done
 		case <-poll.C:
+			if queue == nil && !r.taken.Load() && d.interrupt(r.edits) {
+				interrupted = true
+				cancelled = nil
+				continue
+			}
 			s := d.stall.Load()
 			if !impatient || s == nil || time.Since(s.since) < patience {
 				continue
 			}
-			withdraw(Errorf(stateOf(s.err, "58030"), "the database cannot commit: %v", s.err).
-				WithHint("nothing was written; correct the cause, and try again"))
+			if !interrupted {
+				withdraw(Errorf(stateOf(s.err, "58030"), "the database cannot commit: %v", s.err).
+					WithHint("nothing was written; correct the cause, and try again"))
+			}
 			select {
 			case err := <-r.done:
 				return err
@@ -88,7 +98,7 @@ func (d *database) submit(ctx context.Context, r *request, impatient bool) error
 
 // edit commits a change of the catalog. impatient is for [database.submit].
 func (d *database) edit(ctx context.Context, impatient bool, f edit) error {
-	return d.submit(ctx, &request{alone: true, apply: func(e *epoch) error { return e.edit(f) }}, impatient)
+	return d.submit(ctx, &request{alone: true, edits: []edit{f}, apply: func(e *epoch) error { return e.edit(f) }}, impatient)
 }
 
 // editVersion commits a change of the version with a storage id, if that still exists.

@@ -88,12 +88,12 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 			}
 		}
 	case "status":
-		rows = newRows("checkpoint bigint", "committed_at timestamptz", "error text")
+		rows = newRows("checkpoint bigint", "committed_at timestamptz", "error text", "waiting_for text")
 		cause := ""
 		if s := r.d.stall.Load(); s != nil {
 			cause = s.err.Error()
 		}
-		rows.add(int64(r.snapshot.epoch), orNull(r.snapshot.committed.UnixMicro()), orNull(cause))
+		rows.add(int64(r.snapshot.epoch), orNull(r.snapshot.committed.UnixMicro()), orNull(cause), orNull(r.awaitedViews()))
 	default:
 		return nil, nil
 	}
@@ -125,7 +125,7 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		read, total = building.read.Load(), building.total.Load()
 	}
 	to.add(append(row, state, orNull(cause), stored.Rows, stored.Bytes, w.state.Load(), orNull(r.snapshot.stats[o.ID].ChangedAt), r.lagOf(o, w),
-		time.Duration(w.busy.Load()).Seconds(), w.rowsIn.Load(), w.rowsOut.Load(), read, total, orNull(definition))...)
+		(time.Duration(w.busy.Load()) + w.stepTime()).Seconds(), w.rowsIn.Load(), w.rowsOut.Load(), read, total, orNull(definition))...)
 	return nil
 }
 
@@ -164,8 +164,26 @@ func (r *resolver) lagOf(o *metadata.Object, w *worker) any {
 			return nil
 		}
 	}
-	if since == 0 {
-		return 0.0
+	return elapsedSince(since).Seconds()
+}
+
+// blockingTime returns how long the current checkpoint has been waiting for a version of an object.
+func (d *database) blockingTime(o *metadata.Object) (longest time.Duration) {
+	for _, v := range o.Versions() {
+		if w := d.workerOf(v); w != nil {
+			longest = max(longest, w.stepTime())
+		}
 	}
-	return time.Since(time.UnixMicro(since)).Seconds()
+	return longest
+}
+
+// awaitedViews lists the views and indexes for which the current checkpoint waits.
+func (r *resolver) awaitedViews() string {
+	var names []string
+	for _, o := range r.catalog.Objects() {
+		if r.d.blockingTime(o) > 0 {
+			names = append(names, r.catalog.QualifiedName(o))
+		}
+	}
+	return strings.Join(names, ", ")
 }

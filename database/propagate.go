@@ -27,7 +27,7 @@ func (e *epoch) propagate() error {
 		if s, planned := steps[f]; planned || f == nil {
 			return s
 		}
-		if o := e.catalog.Get(f.object.ID); o == nil || o.VersionIn(f.version.Storage) == nil {
+		if !hasVersion(e.catalog, f.object.ID, f.version.Storage) {
 			return nil
 		}
 		// The changes of a replacement are computed for an epoch in which no timer takes effect.

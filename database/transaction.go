@@ -287,8 +287,11 @@ func (t *transaction) commit(ctx context.Context) error {
 		}
 	}
 	// The locks are held until the outcome is known, even if the client is not told.
-	return t.d.submit(ctx, &request{alone: len(t.edits) > 0 || t.unchanged != nil, finish: t.close,
-		apply: func(e *epoch) error { return t.apply(e, sealed, times) }}, true)
+	r := &request{alone: len(t.edits) > 0 || t.unchanged != nil, finish: t.close, apply: func(e *epoch) error { return t.apply(e, sealed, times) }}
+	if len(sealed) == 0 && t.unchanged == nil {
+		r.edits = t.edits
+	}
+	return t.d.submit(ctx, r, true)
 }
 
 // apply adds the transaction to an epoch.

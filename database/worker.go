@@ -24,11 +24,13 @@ type worker struct {
 	d *database
 	workerSpec
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	done   chan struct{}
 
 	// held is the epoch after which the worker may need the changes in its logs.
 	held atomic.Uint64
+	// stepSince is when the loop began to wait for the worker, in microseconds since 1970, or 0.
+	stepSince atomic.Int64
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
 	recovering                                atomic.Bool
@@ -102,7 +104,7 @@ func (d *database) reconcile(c *metadata.Catalog) {
 			w.resnapshot = spec.resnapshot
 			continue
 		}
-		w.cancel()
+		w.cancel(nil)
 		delete(d.followers, w.version.Storage)
 		delete(d.mu.workers, name)
 		if ok {
@@ -133,7 +135,7 @@ func (d *database) reconcile(c *metadata.Catalog) {
 // startLocked starts a worker, which waits for its predecessor if it has one.
 func (d *database) startLocked(spec workerSpec, after <-chan struct{}, run func(*worker)) {
 	w := &worker{d: d, workerSpec: spec, done: make(chan struct{})}
-	w.ctx, w.cancel = context.WithCancel(d.ctx)
+	w.ctx, w.cancel = context.WithCancelCause(d.ctx)
 	d.mu.workers[spec.name] = w
 	d.running.Go(func() {
 		defer close(w.done)

@@ -25,8 +25,8 @@ type Backend struct {
 	DatabaseID                                       metadata.ID
 	Database, User, Application, State, Query        string
 	Start, TransactionStart, QueryStart, StateChange time.Time
-	// Blocked indicates that it waits for a lock.
-	Blocked bool
+	// Blocked indicates that it waits for a lock, and Committing that it waits for a checkpoint.
+	Blocked, Committing bool
 }
 
 func activity(m *model, add func(row)) {
@@ -45,6 +45,8 @@ func activity(m *model, add func(row)) {
 		}
 		if b.Blocked {
 			r["wait_event_type"], r["wait_event"] = "Lock", "relation"
+		} else if b.Committing {
+			r["wait_event_type"], r["wait_event"] = "IPC", "CheckpointDone"
 		} else if b.State != "active" {
 			r["wait_event_type"], r["wait_event"] = "Client", "ClientRead"
 		}

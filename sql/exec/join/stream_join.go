@@ -45,7 +45,8 @@ type streamJoin struct {
 		hash     flow.Hash
 		key, row string
 		count    int64
-		matches  int64 // at least 1 if there are any, and exact if pairs are counted
+		matches  int64  // at least 1 if there are any, and exact if pairs are counted
+		rejected uint16 // counts the candidates that have not matched, and wraps around
 		err      error
 		visit    rowVisitor
 	}
@@ -251,6 +252,10 @@ func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
 	p := &s.probe
 	var match bool
 	if match, p.err = s.matches(p.side, p.row, other); !match {
+		p.rejected++
+		if p.rejected == 0 && p.err == nil { // There may be many pairs of which none is emitted.
+			p.err = s.Task.Context().Err()
+		}
 		return p.err == nil
 	}
 	if s.pairs[p.side] != nil {

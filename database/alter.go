@@ -146,6 +146,14 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 					return err
 				}
 			}
+		case o.Kind == metadata.MaterializedView:
+			if s.Action == "reset" {
+				option.Value = "fail"
+			}
+			var err error
+			if changed.SkipsFailingRows, err = skipsFailingRows(option); err != nil {
+				return err
+			}
 		case o.Definition == "":
 			return errorAt(option.Place, "22023", "the only option of %s is retention", r.catalog.Describe(o))
 		case o.Storage != 0 && slices.Contains(fixedOptions, option.Key):
@@ -166,6 +174,8 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
 		o.Retention = changed.Retention
 		o.Options = changed.Options
+		o.SkipsFailingRows = changed.SkipsFailingRows
+		o.DeriveFailures()
 		if o.Definition != "" {
 			o.Depends = changed.Depends
 		}
@@ -229,7 +239,7 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 	switch {
 	case err != nil:
 		return err
-	case o.Kind == metadata.MaterializedView && (s.Full || o.Failure != nil):
+	case o.Kind == metadata.MaterializedView && (s.Full || o.Stopped()):
 		next := rebuilt(o.Version, r.d.newID())
 		next.AllowHistoryLoss = r.conn.allowsHistoryLoss()
 		r.warnAboutInputs(next, nil)

@@ -332,10 +332,12 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	if o == nil {
 		return err
 	}
-	if others, err := takeRetention(o, r.withoutStorageParameters(s.Options)); err != nil {
+	others, err := takeRetention(o, r.withoutStorageParameters(s.Options))
+	for i := 0; i < len(others) && err == nil; i++ {
+		o.SkipsFailingRows, err = skipsFailingRows(others[i])
+	}
+	if err != nil {
 		return err
-	} else if others != nil {
-		return errorAt(others[0].Place, "22023", "the only option of a materialized view is retention")
 	}
 	d, _, err := r.planView(ctx, s.CreateView)
 	if err != nil {
@@ -350,6 +352,10 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	}
 	return r.build(o.Storage, both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		view.Retention = cmp.Or(o.Retention, view.Retention)
+		if others != nil {
+			view.SkipsFailingRows = o.SkipsFailingRows
+			view.DeriveFailures()
+		}
 		return replace(c, view, o.Version)
 	})))
 }

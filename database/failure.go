@@ -88,6 +88,7 @@ func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
 	v.Ready = false
 	v.Since = 0
 	v.Failure = nil
+	v.FailingRow = metadata.Failure{}
 	v.AllowHistoryLoss = false
 	return &v
 }
@@ -136,6 +137,9 @@ func failureOf(c *metadata.Catalog, o *metadata.Object) error {
 	switch {
 	case failed.Next != nil && failed.Next.Failure == nil:
 		return err.WithHint("it is being built again; weir_catalog.objects shows the progress")
+	case failed.Failure.Recoverable:
+		return err.WithHint("the view recovers when the rows in weir_catalog.failing_rows are corrected or deleted; to skip them, "+
+			"run ALTER MATERIALIZED VIEW %s SET ('%s' = 'skip')", c.QualifiedName(failed), badRecordsOption)
 	case failed.Kind == metadata.MaterializedView:
 		return err.WithHint("correct the cause and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",
 			c.QualifiedName(failed))

@@ -100,7 +100,8 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 		return err
 	}
 	o := f.jobOptions(fresh)
-	plan, err := n.PrepareMaterializations(f.ctx, []session.MaterializedQuery{{Name: "view", Query: q, Sink: f.collector}}, o)
+	view := session.MaterializedQuery{Name: "view", Query: q, Sink: f.collector, FailingRows: failureReports{f.collector}}
+	plan, err := n.PrepareMaterializations(f.ctx, []session.MaterializedQuery{view}, o)
 	if err != nil {
 		return err
 	}

@@ -87,6 +87,11 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 				rows.add(int64(o.ID), int64(id))
 			}
 		}
+	case "failing_rows":
+		rows = newRows("id bigint", "name text", "sqlstate text", "error text", "rows bigint")
+		for _, o := range r.catalog.Objects() {
+			r.describeFailingRows(rows, o)
+		}
 	case "status":
 		rows = newRows("checkpoint bigint", "committed_at timestamptz", "error text", "waiting_for text")
 		cause := ""

@@ -104,5 +104,5 @@ func (s *step) record(e *epoch) error {
 	default: // Nobody reads the version yet, but its recovery will need these changes.
 		e.publish(f.version.Storage, s.update.Changes, flow.MinTime)
 	}
-	return nil
+	return f.recordFailingRows(e)
 }

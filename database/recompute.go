@@ -41,6 +41,9 @@ func (r *resolver) planOf(ctx context.Context, v *metadata.Version) (*physical.P
 // divergences returns the reasons why the stored rows of a view may rightly differ from the batch result of its query. It omits those
 // for which either result is correct, such as ties in a ranking.
 func (r *resolver) divergences(v *metadata.Version, plan *physical.Plan) (reasons []string) {
+	if o, _ := r.catalog.Stored(v.Storage); o != nil && o.SkipsFailingRows {
+		reasons = append(reasons, "the view skips the rows for which an expression fails")
+	}
 	for _, id := range v.Inputs {
 		if input := r.catalog.Get(id); input != nil && r.snapshot.hasExpiredRows(input) {
 			reasons = append(reasons, fmt.Sprintf("%s has deleted rows that were older than its retention", r.catalog.Describe(input)))

@@ -92,6 +92,9 @@ func shownOptions(o *metadata.Object) string {
 	if o.Retention > 0 {
 		all = append(all, fmt.Sprintf("%s = '%s'", retentionOption, o.Retention))
 	}
+	if o.SkipsFailingRows {
+		all = append(all, parse.QuoteString(badRecordsOption)+" = 'skip'")
+	}
 	if all == nil {
 		return ""
 	}

@@ -188,7 +188,8 @@ func (w *worker) runSink(s *snapshot) (err error) {
 			} else {
 				w.consumed.CompareAndSwap(0, s.committed.UnixMicro())
 			}
-			return changed, nil
+			o := s.catalog.Get(w.object.ID)
+			return changed && (o == nil || s.catalog.Failed(o) == nil), nil // A view with failing rows has an incomplete result.
 		}); err != nil {
 			return err
 		}

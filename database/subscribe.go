@@ -175,10 +175,8 @@ func (s *subscription) wait(ctx context.Context, until time.Time) (err error) {
 			return false, Errorf("42P01", "%s %s was dropped", s.object.Kind, s.object.Name)
 		case !o.Extends(s.object.Columns):
 			return false, Errorf("0A000", "the columns of %s have changed", at.catalog.Describe(o)).WithHint("subscribe again, without AFTER")
-		case at.stats[id].Changed > s.position:
-			return true, nil
 		default:
-			return false, failureOf(at.catalog, o)
+			return at.stats[id].Changed > s.position, failureOf(at.catalog, o)
 		}
 	})
 	if err != nil {

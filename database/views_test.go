@@ -64,13 +64,12 @@ func TestFailedViewStopsNoOther(t *testing.T) {
 	c.exec("INSERT INTO t VALUES (6)")
 	c = s.restart()
 	c.want("TABLE other", "3")
-	c.fails("TABLE inverse", "22012", "REFRESH MATERIALIZED VIEW inverse")
+	c.fails("TABLE inverse", "22012", "ALTER MATERIALIZED VIEW inverse")
 	c.fails("TABLE above", "22012", "because materialized view inverse has failed")
 	c.fails("REFRESH MATERIALIZED VIEW inverse", "22012", "division by zero")
 	c.fails("CREATE MATERIALIZED VIEW again AS SELECT 1 / x AS y FROM t", "22012", "backfill")
 	c.fails("TABLE again", "42P01", "again")
 	c.exec("DELETE FROM t WHERE x = 0")
-	c.exec("REFRESH MATERIALIZED VIEW inverse")
 	c.want("TABLE above", "6")
 }
 

@@ -33,6 +33,7 @@ type worker struct {
 	stepSince atomic.Int64
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
+	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none
 	recovering                                atomic.Bool
 	busy, rowsIn, rowsOut, read, total, state atomic.Int64
 	consumed                                  atomic.Int64 // the time of the last snapshot that a sink has written
@@ -70,7 +71,7 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 	all := map[string]workerSpec{}
 	for _, o := range c.Objects() {
 		for _, v := range o.Versions() {
-			if v.Storage == 0 || o.Kind == metadata.Table || v.Failure != nil || v.Bounded && v.Ready && !v.Resnapshot {
+			if v.Storage == 0 || o.Kind == metadata.Table || v.Stopped() || v.Bounded && v.Ready && !v.Resnapshot {
 				continue
 			}
 			spec := all[workerName(v)]

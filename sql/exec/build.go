@@ -32,6 +32,8 @@ type Env struct {
 	// DeferErrors makes an expression fail the job only for a row that is not retracted before the next barrier. It is for
 	// results that are read only at barriers, so aggregations may also merge their updates until then.
 	DeferErrors bool
+	// FailingRows, if set together with DeferErrors, receives the rows that would fail the job at a barrier, which continues without them.
+	FailingRows FailingRows
 }
 
 // Build adds the operators of a plan to a graph, which may have other operators already. The plan's tables must be
@@ -46,6 +48,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b.Identified = env.Identified
 	b.Added = env.Added
 	b.deferErrors = env.DeferErrors
+	b.failingRows = env.FailingRows
 	b.ReadAtBarriers = env.DeferErrors
 	b.shared = p.SharedSources()
 	b.sharedScans = map[*physical.Operator]*sharedScan{}
@@ -77,6 +80,7 @@ type build struct {
 	gates []func() error
 	// deferErrors is [Env.DeferErrors].
 	deferErrors bool
+	failingRows FailingRows
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.

@@ -135,6 +135,8 @@ type MaterializedQuery struct {
 	// Columns, unless nil, are those to which the rows are converted by name.
 	Columns []table.Column
 	Sink    operator.Sink[table.Chunk]
+	// FailingRows may be set for the only query of a job; see [exec.Env].
+	FailingRows exec.FailingRows
 }
 
 // relationSink is the prefix of the identity of a materialization's sink.
@@ -173,7 +175,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 	if err != nil {
 		return nil, err
 	}
-	env := exec.Env{DeferErrors: true}
+	env := exec.Env{DeferErrors: true, FailingRows: all[0].FailingRows}
 	for _, m := range all {
 		env.Targets = append(env.Targets, exec.Gathered(m.Sink, n.Parallelism != 1))
 	}

@@ -19,6 +19,7 @@ type Collector struct {
 	changed          func()
 	flushed          chan *zset.Changes
 	started, pending atomic.Bool
+	failures         failureLedger
 	// Restored is what the job had emitted, and not flushed, at the checkpoint from which it has started.
 	Restored *zset.Changes
 }
@@ -30,6 +31,13 @@ func NewCollector(l *zset.Layout, dir string, changed func()) *Collector {
 
 // Pending reports whether the collector has received changes since the last flush.
 func (c *Collector) Pending() bool { return c.pending.Load() }
+
+// Touch records that the job has something for the next flush.
+func (c *Collector) Touch() {
+	if !c.pending.Swap(true) {
+		c.changed()
+	}
+}
 
 var sinkInfo = operator.SinkInfo{Kind: "relation", Guarantee: graph.ExactlyOnce}
 
@@ -72,9 +80,7 @@ type viewWriter struct {
 }
 
 func (w *viewWriter) Write(b *flow.Batch[table.Chunk]) error {
-	if !w.collector.pending.Swap(true) {
-		w.collector.changed()
-	}
+	w.collector.Touch()
 	return w.bufferWriter.Write(b)
 }
 
@@ -83,6 +89,7 @@ func (w *viewWriter) Prepare(b flow.Barrier) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	failing := w.collector.failures.settle(b)
 	if b.Kind == flow.BarrierFlush {
 		w.collector.pending.Store(false)
 		w.collector.flushed <- changes
@@ -92,7 +99,7 @@ func (w *viewWriter) Prepare(b flow.Barrier) ([]byte, error) {
 	if err := w.buffer.AddChanges(w.ctx.Context, changes); err != nil { // The next flush returns them.
 		return nil, err
 	}
-	return encodeDelivery(w.ctx, &Delivery{Changes: changes})
+	return encodeDelivery(w.ctx, &Delivery{Changes: changes, failing: failing})
 }
 
 type viewCommitter struct {
@@ -108,7 +115,9 @@ func (c *viewCommitter) Commit(ctx context.Context, _ flow.Epoch, prepared [][]b
 	c.collector.Restored.Close()
 	d := &Delivery{Changes: zset.NewChanges(c.collector.dir)}
 	c.collector.Restored = d.Changes
-	return d.decode(ctx, c.staging, prepared[0])
+	err := d.decode(ctx, c.staging, prepared[0])
+	c.collector.failures.restore(d.failing)
+	return err
 }
 
 func (*viewCommitter) Close() error { return nil }

@@ -25,6 +25,8 @@ type Delivery struct {
 	Watermark flow.Time
 	// Complete indicates that the job has started with empty state, so that the changes are all rows of the relation.
 	Complete bool
+	// failing is set for a view.
+	failing FailingRows
 }
 
 // committable is the stored form of a [Delivery]. Its blocks, each after its length, are either inline or in a staged file.
@@ -33,6 +35,7 @@ type committable struct {
 	File      *checkpoint.File `msgpack:"file,omitempty"`
 	Watermark int64            `msgpack:"watermark,omitempty"`
 	Complete  bool             `msgpack:"complete,omitempty"`
+	Failing   *FailingRows     `msgpack:"failing,omitempty"`
 }
 
 // inlineBytes is the size up to which changes are part of the manifest, which saves the fsync calls of a file.
@@ -40,6 +43,9 @@ const inlineBytes = 256 << 10
 
 func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
 	c := committable{Watermark: int64(d.Watermark), Complete: d.Complete}
+	if d.failing.Count != 0 {
+		c.Failing = &d.failing
+	}
 	write := func(to io.Writer) error {
 		var framed []byte
 		return d.Changes.Blocks(func(block string) error {
@@ -80,6 +86,9 @@ func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []
 	}
 	d.Watermark = max(d.Watermark, flow.Time(c.Watermark))
 	d.Complete = d.Complete || c.Complete
+	if c.Failing != nil {
+		d.failing = *c.Failing
+	}
 	from := io.NopCloser(bytes.NewReader(c.Inline))
 	size := int64(len(c.Inline))
 	if c.File != nil {

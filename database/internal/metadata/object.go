@@ -59,6 +59,8 @@ type Object struct {
 	// Retention is how long the changes can be subscribed to. For an append-only source it is how long the rows are stored. 0 is
 	// the default.
 	Retention time.Duration `json:"retention,omitempty"`
+	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
+	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// Options are those of the connector of a source, an external table or a sink, or of an external catalog.
 	Options []Option `json:"options,omitempty"`
 	// Sealed is the encrypted value of a secret.
@@ -113,14 +115,34 @@ type Version struct {
 	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.
 	Ready bool   `json:"ready,omitempty"`
 	Since uint64 `json:"since,omitempty"`
-	// Failure is the reason why the version is not maintained.
+	// Failure is the reason why the version cannot be read.
 	Failure *Failure `json:"failure,omitempty"`
+	// FailingRow is the error of one of the rows for which an expression of a materialized view fails, if there are any.
+	FailingRow Failure `json:"failing_row,omitzero"`
 }
 
-// Failure is an error that has stopped a job.
+// Stopped reports whether a failure has ended the job of the version.
+func (v *Version) Stopped() bool { return v.Failure != nil && !v.Failure.Recoverable }
+
+// Failure is the error of a job.
 type Failure struct {
 	SQLState string `json:"sqlstate"`
 	Message  string `json:"message"`
+	// Recoverable indicates that the job continues, and that the failure ends when its failing rows are retracted or skipped.
+	Recoverable bool `json:"recoverable,omitempty"`
+}
+
+// DeriveFailures sets the failures of a view's versions from their failing rows. A failing row ends a backfill.
+func (o *Object) DeriveFailures() {
+	for _, v := range o.Versions() {
+		switch {
+		case v.Stopped():
+		case v.FailingRow.Message == "" || o.SkipsFailingRows:
+			v.Failure = nil
+		default:
+			v.Failure = &Failure{SQLState: v.FailingRow.SQLState, Message: v.FailingRow.Message, Recoverable: v.Ready}
+		}
+	}
 }
 
 // Column is a column of a relation.

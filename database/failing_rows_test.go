@@ -1,0 +1,84 @@
+package database
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// A view must fail exactly while its query fails, and one that skips must equal its query over the other rows.
+func TestFailingRows(t *testing.T) {
+	queries := []string{"SELECT sum(v::int) AS n FROM %s", "SELECT k, 12 / v::int AS n FROM %s", "SELECT k FROM %s WHERE v::int > 1",
+		"SELECT v::int AS v, count(*) FROM %s GROUP BY 1", "SELECT x.k FROM %s x JOIN keys y ON x.v::int = y.k"}
+	for seed := range uint64(4) {
+		random := rand.New(rand.NewPCG(seed, 56))
+		s := newTestServer(t, inMemory(t), func(o *Options) { o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[seed%2] })
+		c := s.connect()
+		c.exec(fmt.Sprint("SET parallelism = ", 1+seed/2))
+		c.exec("CREATE TABLE t (k int PRIMARY KEY, v text); CREATE TABLE good (LIKE t); CREATE TABLE keys AS SELECT 1 AS k")
+		for i, query := range queries {
+			c.exec(fmt.Sprintf("CREATE MATERIALIZED VIEW strict%d AS "+query, i, "t"))
+			c.exec(fmt.Sprintf("CREATE MATERIALIZED VIEW lenient%d WITH ('bad-records' = 'skip') AS "+query, i, "t"))
+		}
+		for range 25 {
+			if random.IntN(8) == 0 {
+				c = s.restart()
+			}
+			c.exec(fmt.Sprintf("INSERT INTO t VALUES (%d, '%c') ON CONFLICT (k) DO UPDATE SET v = excluded.v", random.IntN(3), "12346xy"[random.IntN(7)]))
+			c.exec("DELETE FROM good; INSERT INTO good SELECT * FROM t WHERE v < 'a'")
+			bad := c.exec("SELECT count(*) FROM t WHERE v > 'a'")[0]
+			for i, query := range queries {
+				want := c.exec(fmt.Sprintf(query, "good"))
+				slices.Sort(want)
+				c.want(fmt.Sprint("TABLE lenient", i), want...)
+				c.want(fmt.Sprintf("SELECT coalesce(sum(rows), 0) FROM weir_catalog.failing_rows WHERE name = 'lenient%d'", i), bad)
+				if bad == "0" {
+					c.want(fmt.Sprint("TABLE strict", i), want...)
+				} else {
+					c.fails(fmt.Sprint("TABLE strict", i), "22P02", "failing_rows")
+				}
+			}
+		}
+	}
+}
+
+func TestSkippingKeepsTotals(t *testing.T) {
+	s, out := newTestServer(t, inMemory(t)), t.TempDir()
+	c := s.connect()
+	c.exec(`CREATE TABLE t (v text) APPEND ONLY; INSERT INTO t VALUES ('100');
+		CREATE MATERIALIZED VIEW parsed AS SELECT v::int AS n FROM t; CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM parsed`)
+	c.exec("CREATE SINK copied FROM parsed WITH (connector = 'file', path = '" + out + "/', format = 'json', 'commit-interval' = '10 ms')")
+	c.exec("INSERT INTO t SELECT 'x' || i FROM generate_series(1, 1000) s (i) UNION ALL SELECT '1'")
+	c.fails("TABLE total", "22P02", "ALTER MATERIALIZED VIEW parsed SET ('bad-records' = 'skip')")
+	c.want("SELECT count(*), sum(rows) FROM weir_catalog.failing_rows", "101|1000")
+	c = s.restart()
+	written := "SELECT n FROM '" + out + "/*.json*'"
+	c.want(written, "100")
+	c.fails("ALTER MATERIALIZED VIEW parsed SET ('bad-records' = 'dead-letter')", "22023", "'fail' or 'skip'")
+	c.exec("ALTER MATERIALIZED VIEW parsed SET ('bad-records' = 'skip')")
+	c.want("TABLE total", "101")
+	c.eventually(written, "1", "100")
+	c.exec("REFRESH MATERIALIZED VIEW parsed FULL")
+	c.want("TABLE total", "101")
+	c.exec("ALTER MATERIALIZED VIEW parsed RESET ('bad-records')")
+	c.fails("TABLE total", "22P02", "has failed")
+}
+
+func TestFailingRowExpires(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec("CREATE TABLE t (v text, until timestamptz); CREATE MATERIALIZED VIEW total AS SELECT sum(v::int) FROM t WHERE until > now()")
+	c.exec("INSERT INTO t VALUES ('1', now() + INTERVAL '1 hour'), ('x', now() + INTERVAL '500 ms')")
+	c.eventually("TABLE total", "1")
+}
+
+func TestFailedJobIsRebuiltOnRequest(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec("CREATE TABLE t (n int); CREATE MATERIALIZED VIEW total AS SELECT max(n * n) FROM t")
+	c.exec("INSERT INTO t VALUES (2), (2000000000)")
+	c.fails("TABLE total", "22003", "REFRESH MATERIALIZED VIEW total")
+	c.exec("DELETE FROM t WHERE n > 2")
+	c.exec("REFRESH MATERIALIZED VIEW total")
+	c.want("TABLE total", "4")
+}

@@ -58,7 +58,9 @@ type sqlServer struct {
 	problem  atomic.Pointer[string]
 	restarts atomic.Int64
 
-	relays struct {
+	// relayed has each *relayedSession of a server as a key.
+	relayed sync.Map
+	relays  struct {
 		sync.Mutex
 		all map[*relay]struct{}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/internal/node/sqljob/remote"
+	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 )
 
 // maxViewRow bounds the memory that a result takes in the agent.
@@ -49,7 +50,7 @@ func (s *sqlServer) Catalog(ctx context.Context) (api.Catalog, error) {
 
 // readCatalog returns the rows of some queries, which see one checkpoint.
 func (s *sqlServer) readCatalog(ctx context.Context, name, queries string) ([][]string, error) {
-	dial := func(context.Context) (net.Conn, error) { return s.dialChild(s.agent.node.Name) }
+	dial := func(context.Context) (net.Conn, error) { return s.dialChild(sqlserver.Monitor) }
 	session, err := remote.Connect(ctx, remote.Options{Dial: dial, Database: name, Password: s.ownPassword, MaxRow: maxViewRow})
 	if err != nil {
 		return nil, err

@@ -18,10 +18,11 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// A connection to a relay port begins with a line that has the client's address. The server answers with an empty
-// line and the PostgreSQL protocol follows, or with the reason why it cannot serve the client. Relays grant nothing:
-// the child authenticates each client.
+// A connection to a relay port begins with a line that has the client's address and, except in release 0.3.0,
+// relayVia and the id of the relaying agent. The server answers with an empty line and the PostgreSQL protocol follows,
+// or with the reason why it cannot serve the client. Relays grant nothing: the child authenticates each client.
 const (
+	relayVia     = " via "
 	relayTimeout = 2 * time.Second
 	maxRelayLine = 4 << 10
 )
@@ -117,7 +118,7 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 	}
 	var reason []byte
 	if err = conn.SetDeadline(time.Now().Add(relayTimeout)); err == nil {
-		_, err = fmt.Fprintln(conn, from)
+		_, err = fmt.Fprintln(conn, from+relayVia+string(a.node.ID))
 	}
 	if err == nil { // Nothing follows the line until the client speaks.
 		reason, err = bufio.NewReaderSize(conn, 2*maxRelayLine).ReadSlice('\n')
@@ -146,18 +147,42 @@ func (s *sqlServer) serveRelay(ctx context.Context, conn net.Conn) {
 		return
 	}
 	peer := peek(conn)
-	from, err := peer.input.ReadSlice('\n')
+	line, err := peer.input.ReadSlice('\n')
 	if err != nil {
 		return
 	}
-	child, err := s.dialChild(strings.TrimSpace(string(from)))
+	from, via, _ := strings.Cut(strings.TrimSpace(string(line)), relayVia)
+	child, err := s.dialChild(from)
 	if err != nil {
 		_, _ = fmt.Fprintln(conn, strings.ReplaceAll(api.Shorten(err.Error(), maxRelayLine), "\n", "; ")) // The peer tries again anyway.
 		return
 	}
 	defer child.Close()
+	session := &relayedSession{via: via, peer: conn, child: child}
+	s.relayed.Store(session, nil)
+	defer s.relayed.Delete(session)
 	if _, err := fmt.Fprintln(conn); err == nil && conn.SetDeadline(time.Time{}) == nil {
 		web.Relay(ctx, peer, peer, child)
+	}
+}
+
+// relayedSession is the session of a client that another agent has connected to the child.
+type relayedSession struct {
+	via         string // the agent's id
+	peer, child net.Conn
+}
+
+// endLostSessions ends the sessions that a lost agent has relayed, which would otherwise keep their locks until TCP gives up.
+// The agent's lease must have expired too, because gossip may suspect an agent that is only slow.
+func (s *sqlServer) endLostSessions() {
+	for key := range s.relayed.Range {
+		session := key.(*relayedSession)
+		if n := s.agent.raft.Registry().View().Node(api.NodeID(session.via)); n == nil || !n.Gone() {
+			continue
+		}
+		if m, ok := s.agent.member(session.via); !ok || m.Status != gossip.Alive {
+			_ = errors.Join(session.child.Close(), session.peer.SetDeadline(time.Now())) // The session may have ended meanwhile.
+		}
 	}
 }
 

@@ -123,6 +123,7 @@ func (a *Agent) reconcile(ctx context.Context) {
 		}
 		if a.database != nil {
 			a.database.dropStaleRelays()
+			a.database.endLostSessions()
 		}
 		select {
 		case <-tick.C:

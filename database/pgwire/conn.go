@@ -27,6 +27,8 @@ type conn struct {
 	db       *database.Conn
 	id       uint32
 	key      []byte
+	// reserved indicates that the connection has one of the reserved slots.
+	reserved bool
 	// database is the name of db's database.
 	database string
 

@@ -41,6 +41,8 @@ type Options struct {
 
 const (
 	defaultMaxConnections = 1000
+	// reservedConnections is the separate limit of the connections whose method Reserved returns true.
+	reservedConnections = 16
 	// spareStartups is how many more connections than MaxConnections may be in their start-up phase. Cancel requests
 	// never leave that phase.
 	spareStartups  = 100
@@ -58,7 +60,8 @@ type Server struct {
 
 	mu struct {
 		sync.Mutex
-		conns map[uint32]*conn // by process ID
+		conns    map[uint32]*conn // by process ID
+		reserved int              // of those
 	}
 }
 
@@ -144,7 +147,10 @@ func (s *Server) register(c *conn, keySize int) error {
 	rand.Read(c.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.mu.conns) >= s.options.MaxConnections {
+	if slot, ok := c.net.(interface{ Reserved() bool }); ok && slot.Reserved() && s.mu.reserved < reservedConnections {
+		c.reserved = true
+		s.mu.reserved++
+	} else if len(s.mu.conns)-s.mu.reserved >= s.options.MaxConnections {
 		return s.tooManyConnections()
 	}
 	c.id = uint32(c.db.ProcessID())
@@ -161,6 +167,9 @@ func (s *Server) unregister(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c.id)
+	if c.reserved {
+		s.mu.reserved--
+	}
 }
 
 // cancel handles a CancelRequest, which never has an answer.

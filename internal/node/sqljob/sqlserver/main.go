@@ -163,6 +163,9 @@ func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) er
 		}
 		from := strings.TrimRight(string(origin), "\x00")
 		if controlSize == 0 && from == heartbeat {
+			if c.config.AnswerHeartbeats {
+				_, _ = agent.Write([]byte{0}) // If the agent has died, the next read fails.
+			}
 			continue
 		}
 		conn, err := receivedSocket(control[:controlSize])
@@ -209,6 +212,9 @@ type relayed struct {
 
 // Encrypted tells pgwire that the client need not start TLS.
 func (relayed) Encrypted() bool { return true }
+
+// Reserved tells pgwire that the connection takes a reserved slot.
+func (r relayed) Reserved() bool { return r.from == Monitor }
 
 func (r relayed) RemoteAddr() net.Addr { return r.from }
 

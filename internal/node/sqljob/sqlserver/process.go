@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,7 @@ type Process struct {
 	cmd               *exec.Cmd
 	clients, requests *net.UnixConn
 	sending           sync.Mutex // keeps one message from extending the deadline of another
+	frozen            atomic.Bool
 }
 
 const (
@@ -41,6 +43,8 @@ const (
 	passWithin         = 10 * time.Second
 	maxFailure         = 4 << 10
 	heartbeatsPerLease = 6
+	// frozenAfter is the number of seconds without an answer to a heartbeat after which the child is killed.
+	frozenAfter = 10
 )
 
 // inherited are the prefixes of the agent's environment variables that the child gets: the settings of Go and the
@@ -113,10 +117,16 @@ func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func())
 	exited := make(chan struct{})
 	defer close(exited)
 	stopping.Go(func() { p.stop(ctx, exited) })
-	stopping.Go(func() { p.sendHeartbeats(config.Lease/heartbeatsPerLease, exited) })
+	stopping.Go(func() { p.sendHeartbeats(min(config.Lease/heartbeatsPerLease, time.Second), exited) })
+	stopping.Go(p.watch)
+	config.AnswerHeartbeats = true
 	failure := answer(newChannel(p.requests), config, a, ready)
 	_ = p.cmd.Process.Kill() // It has exited already, unless it broke the protocol.
-	if err := p.cmd.Wait(); failure == "" && err != nil {
+	err := p.cmd.Wait()
+	_ = p.clients.CloseRead() // It ends watch.
+	if p.frozen.Load() {
+		return fmt.Errorf("its process has not responded for %d s, and was killed", frozenAfter)
+	} else if failure == "" && err != nil {
 		return fmt.Errorf("its process has exited: %w", err)
 	} else if failure == "" {
 		return errors.New("its process has stopped")
@@ -128,13 +138,32 @@ func (p *Process) sendHeartbeats(every time.Duration, exited <-chan struct{}) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
+		_ = p.send(heartbeat, nil) // A child that has exited needs none.
 		select {
 		case <-exited:
 			return
 		case <-tick.C:
-			_ = p.send(heartbeat, nil) // A child that has exited needs none.
 		}
 	}
+}
+
+// watch kills a child that has stopped answering heartbeats. It counts single seconds, so that a pause of the whole host counts as
+// only one. The first answer has no deadline, because the program of release 0.3.0 sends none.
+func (p *Process) watch() {
+	answers := make([]byte, 64)
+	for silent := 0; silent < frozenAfter; {
+		switch _, err := p.clients.Read(answers); {
+		case err == nil:
+			silent = 0
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			silent++
+		default:
+			return
+		}
+		_ = p.clients.SetReadDeadline(time.Now().Add(time.Second)) // It fails only if the socket is closed.
+	}
+	p.frozen.Store(true)
+	_ = p.cmd.Process.Kill() // It may have exited meanwhile.
 }
 
 func (p *Process) stop(ctx context.Context, exited <-chan struct{}) {

@@ -10,6 +10,7 @@
 //  2. The child exits when the first socket is closed, which the kernel does when the agent dies.
 //  3. It also exits when nothing arrives there for [Config.Lease]. A frozen agent has lost the leadership by then,
 //     and its child would answer its remaining clients with stale data.
+//  4. The child answers each heartbeat with one byte on the first socket. The agent kills a child that has stopped answering.
 package sqlserver
 
 import (
@@ -45,9 +46,11 @@ type Config struct {
 	// TLS requires clients to use TLS, and Passwords requires them to authenticate.
 	TLS, Passwords bool
 	// Lease is how long the child outlasts the agent's latest heartbeat.
-	Lease    time.Duration
-	LogLevel slog.Level
-	LogJSON  bool
+	Lease time.Duration
+	// AnswerHeartbeats is not set by an agent of release 0.3.0, which reads no answers.
+	AnswerHeartbeats bool
+	LogLevel         slog.Level
+	LogJSON          bool
 }
 
 // Client identifies a connection.
@@ -133,3 +136,6 @@ const originSize = 128
 
 // heartbeat takes the place of the address in a message without a socket.
 const heartbeat = "heartbeat"
+
+// Monitor is the address of the connections by which the agent reads the catalog. They do not count against [Config.MaxConnections].
+const Monitor = "monitor"

@@ -54,10 +54,12 @@ func Findings(s *JobStats, points []JobPoint) (all []Finding) {
 		all = append(all, Finding{Kind: "restarts", Text: fmt.Sprintf("The job has restarted %d times in %s.", restarts, span(last.Time-first.Time)),
 			Hint: "The job's events show the cause of each restart."})
 	}
-	// Each of these three causes the symptoms of the following ones.
+	// Each of these causes the symptoms of the following ones.
 	if f := stalled(s, recent); f != nil {
 		all = append(all, *f)
 	} else if f := slow(s, recent); f != nil {
+		all = append(all, *f)
+	} else if f := heldByPartition(s); f != nil && last.Time-first.Time >= settled {
 		all = append(all, *f)
 	} else if f := heldUp(s); f != nil {
 		all = append(all, *f)
@@ -185,7 +187,7 @@ func heldUp(s *JobStats) *Finding {
 			continue
 		}
 		f := &Finding{Kind: "held", Operator: from.ID, Text: fmt.Sprintf("Source %s holds back the watermark: it has not emitted one yet.", from.Name),
-			Hint: "If the source can be idle, give it an idle timeout (WithIdle)."}
+			Hint: "If the source can be idle, " + idleTimeoutHint}
 		if from.Watermark != nil {
 			f.Text = fmt.Sprintf("Source %s holds back the watermark: its event time is %s behind that of other sources.", from.Name, span(newest-*from.Watermark))
 		}

@@ -68,6 +68,8 @@ type OperatorStats struct {
 	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
 	// CDC is present for a source of change data capture.
 	CDC *CDCStats `json:"cdc,omitempty"`
+	// Partitions is present for an unbounded source with watermarks.
+	Partitions *PartitionWatermarks `json:"partitions,omitempty"`
 	// Kind is the type of the operator, and Chain is the id of the chain that contains it.
 	Kind  string `json:"kind,omitempty"`
 	Chain string `json:"chain,omitempty"`
@@ -156,6 +158,7 @@ func (s *OperatorStats) add(o *OperatorStats) {
 	s.BacklogRecords = sumKnown(s.BacklogRecords, o.BacklogRecords)
 	s.BacklogBytes = sumKnown(s.BacklogBytes, o.BacklogBytes)
 	s.CDC = MergeCDCStats(s.CDC, o.CDC)
+	s.Partitions = MergePartitionWatermarks(s.Partitions, o.Partitions)
 }
 
 // sumKnown returns the sum of those values that are not nil, or nil if both are nil. It changes neither.

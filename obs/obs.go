@@ -30,9 +30,15 @@ type Operator struct {
 	// Bad counts records that could not be read or handled and were skipped or
 	// sent to the dead-letter output.
 	Bad atomic.Int64
+	// LastBad has the position and the error of the latest such record. It may quote the record.
+	LastBad atomic.Pointer[string]
 	// Watermark is the operator's current watermark, in microseconds since the Unix epoch. It is math.MinInt64 before
 	// the first watermark, and math.MaxInt64 at the end of the input.
 	Watermark atomic.Int64
+	// SlowestSplit is the id of the split with the lowest watermark, among those of a source that are neither idle nor a backfill.
+	// Unless it is nil, SlowestWatermark is that watermark, and FastestWatermark is the highest one of those splits.
+	SlowestSplit                       atomic.Pointer[string]
+	SlowestWatermark, FastestWatermark atomic.Int64
 	// Done and Total are a source's progress through bounded input, in units that the source chooses (bytes, offsets,
 	// records). Total is 0 for unbounded input.
 	Done  atomic.Int64

@@ -26,6 +26,7 @@ func (o *badOutput) refuse(ctx *Context, p BadPolicy, rec BadRecord, before int6
 	if err := p.Check(rec, bad, before+1); err != nil {
 		return asDomain(err, flow.DomainUser, false)
 	}
+	ctx.Metrics.LastBad.Store(new(rec.Where + ": " + rec.Reason))
 	if p.Mode == BadDeadLetter && o.out.Attached() {
 		rec.Raw = append([]byte(nil), rec.Raw...)
 		o.batch.Append(rec, rec.Time)

@@ -291,6 +291,7 @@ func (s *source) deliver() error {
 	}
 	if s.got.Done {
 		delete(s.splits, sp.id)
+		s.Metrics.SlowestSplit.CompareAndSwap(&sp.id, nil)
 		s.last = nil
 		s.Task.FinishedSplit(s.Operator, sp.id)
 		// What it reached stays true of the source until another split says more.
@@ -376,6 +377,7 @@ func (s *source) pulled(st Status, worked bool) Pulled {
 	if due {
 		s.sent, s.sentAt = s.watermark, now
 		p.Watermark = s.sent
+		s.publishSplits()
 	}
 	s.holdBack(p.Idle)
 	return p

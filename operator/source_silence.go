@@ -70,3 +70,25 @@ func (s *source) idle(now flow.Time, p *Pulled) bool {
 	}
 	return all
 }
+
+// publishSplits records which split holds back the watermark.
+func (s *source) publishSplits() {
+	var slowest *sourceSplit
+	fastest := flow.MinTime
+	for _, sp := range s.splits {
+		if sp.idle || sp.backfill {
+			continue
+		}
+		fastest = max(fastest, sp.watermark)
+		if slowest == nil || sp.watermark < slowest.watermark || sp.watermark == slowest.watermark && sp.id < slowest.id {
+			slowest = sp
+		}
+	}
+	if slowest == nil {
+		s.Metrics.SlowestSplit.Store(nil)
+		return
+	}
+	s.Metrics.SlowestWatermark.Store(int64(slowest.watermark))
+	s.Metrics.FastestWatermark.Store(int64(fastest))
+	s.Metrics.SlowestSplit.Store(&slowest.id)
+}

@@ -16,7 +16,7 @@ var layers = [][]string{
 		"internal/base/unscaled", "internal/base/retry", "internal/base/blockcodec", "internal/base/atomicfile",
 		"internal/test/program", "internal/test/ports", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",
-		"internal/format/csv", "internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort"},
+		"internal/format/csv", "internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort", "internal/engine/opstats"},
 	{"operator", "internal/engine/queryable", "internal/engine/sortop", "internal/engine/commitgroup", "internal/engine/sharedsource",
 		"internal/format/avrorow", "internal/format/protorow"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "streamlog/schemaregistry"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/engine/opstats"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/metrics"
 )
@@ -174,7 +175,7 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 	}
 	f.registry.MeasureBacklogs() // It may wait, so it follows the reads from which rates are computed.
 	for _, o := range all {
-		addRecordCounts(of[o.ID], o)
+		opstats.Add(of[o.ID], o)
 	}
 	for _, s := range of {
 		n := float64(s.Parallelism)
@@ -191,36 +192,4 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 		f.was = is
 	}
 	return of, least
-}
-
-// addRecordCounts adds a subtask's late records, bad records and backlog to the statistics of its operator.
-func addRecordCounts(s *api.OperatorStats, o *obs.Operator) {
-	s.LateRecords += o.Late.Load()
-	s.BadRecords += o.Bad.Load()
-	b := o.Backlog()
-	s.CDC = api.MergeCDCStats(s.CDC, cdcStats(b.Capture))
-	sum := &s.BacklogRecords
-	switch b.Unit {
-	case obs.BacklogUnknown:
-		return
-	case obs.BacklogBytes:
-		sum = &s.BacklogBytes
-	}
-	if *sum == nil {
-		*sum = new(int64)
-	}
-	**sum += b.Amount
-}
-
-// cdcStats converts a subtask's report, which may be nil, for the API.
-func cdcStats(c *obs.Capture) *api.CDCStats {
-	if c == nil {
-		return nil
-	}
-	s := &api.CDCStats{Lag: c.Lag.Microseconds(), Tables: c.Tables, SnapshotTables: c.SnapshotTables, BlockedTables: c.BlockedTables,
-		SnapshotReadRows: c.SnapshotRows, SnapshotEstimatedRows: c.SnapshotRowsEstimate}
-	if c.RetainedBytes >= 0 {
-		s.RetainedWALBytes = new(c.RetainedBytes)
-	}
-	return s
 }

@@ -63,7 +63,9 @@ func (s *sqlServer) readCatalog(ctx context.Context, name, queries string) ([][]
 const catalogQueries = `
 SELECT 'status', checkpoint, (extract(epoch FROM committed_at) * 1000000)::bigint, left(error, 4000) FROM weir_catalog.status;
 SELECT 'object', id, "schema", name, kind, state, left(error, 4000), "rows", bytes, state_bytes, (extract(epoch FROM changed_at) * 1000000)::bigint,
-	lag_seconds, busy_seconds, rows_in, rows_out, backfill_rows, backfill_total, left(definition, 8000)
+	lag_seconds, busy_seconds, rows_in, rows_out, backfill_rows, backfill_total, left(definition, 8000),
+	warning, bad_records, last_bad_record, late_records, (extract(epoch FROM "watermark") * 1000000)::bigint, watermark_held_by,
+	backlog_records, backlog_bytes, blocking_seconds
 FROM weir_catalog.objects WHERE "schema" IS NOT NULL AND kind <> 'secret' ORDER BY "schema", name LIMIT 10000;
 SELECT 'dependency', id, depends_on FROM weir_catalog.dependencies ORDER BY id, depends_on LIMIT 100000`
 
@@ -78,7 +80,9 @@ func (s *sqlServer) describe(ctx context.Context, name string) (api.Database, er
 		case "object":
 			o := api.DatabaseObject{Inputs: []string{}}
 			err = errors.Join(err, parseRow(row[1:], &o.ID, &o.Schema, &o.Name, &o.Kind, &o.State, &o.Error, &o.Rows, &o.Bytes, &o.StateBytes, &o.Changed,
-				&o.LagSeconds, &o.BusySeconds, &o.RowsIn, &o.RowsOut, &o.BackfillRows, &o.BackfillTotal, &o.Definition))
+				&o.LagSeconds, &o.BusySeconds, &o.RowsIn, &o.RowsOut, &o.BackfillRows, &o.BackfillTotal, &o.Definition,
+				&o.Warning, &o.BadRecords, &o.LastBadRecord, &o.LateRecords, &o.Watermark, &o.WatermarkHeldBy,
+				&o.BacklogRecords, &o.BacklogBytes, &o.BlockingSeconds))
 			index[o.ID], d.Objects = len(d.Objects), append(d.Objects, o)
 		case "dependency":
 			_, listed := index[row[2]]
@@ -101,6 +105,9 @@ func parseRow(row []string, targets ...any) (err error) {
 			*to = text
 		case *int64:
 			*to, err = strconv.ParseInt(text, 10, 64)
+		case **int64:
+			*to = new(int64)
+			**to, err = strconv.ParseInt(text, 10, 64)
 		case **float64:
 			*to = new(float64)
 			**to, err = strconv.ParseFloat(text, 64)

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -13,11 +14,10 @@ var (
 	databaseRestarts   = agentDesc("database_restarts_total", "Times that this server's SQL server has exited or failed to start.")
 	databaseCheckpoint = agentDesc("database_checkpoint", "Number of the database's latest checkpoint.", "database")
 	databaseFailing    = agentDesc("database_failing", "1 while the database cannot commit checkpoints; otherwise 0.", "database")
-	objectLag          = objectDesc("lag_seconds", "Time by which the object is behind its inputs. It is absent during a backfill and after a failure.")
 	objectState        = agentDesc("database_object_state", "1, with the current state of the table, source, materialized view, index or sink as a label.", "database", "schema", "name", "kind", "state")
 )
 
-// objectMetric is a metric that each stored object has.
+// objectMetric is a metric of the stored objects. Its value is NaN for an object that lacks it.
 type objectMetric struct {
 	desc  *prometheus.Desc
 	kind  prometheus.ValueType
@@ -40,6 +40,29 @@ var objectMetrics = []objectMetric{
 	{objectDesc("backfill_read_rows", "Rows that the object's backfill has read."), prometheus.GaugeValue, func(o *api.DatabaseObject) float64 { return float64(o.BackfillRows) }},
 	{objectDesc("backfill_expected_rows", "Rows that the object's backfill has to read in all."), prometheus.GaugeValue,
 		func(o *api.DatabaseObject) float64 { return float64(o.BackfillTotal) }},
+	{objectDesc("lag_seconds", "Time by which the object is behind its inputs. It is absent during a backfill and after a failure."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return orNaN(o.LagSeconds) }},
+	{objectDesc("bad_records", "Records that a source or sink has skipped since its job started, or the current failing rows of a view."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return float64(o.BadRecords) }},
+	{objectDesc("late_records_total", "Late rows that the object's job has dropped."), prometheus.CounterValue,
+		func(o *api.DatabaseObject) float64 { return float64(o.LateRecords) }},
+	{objectDesc("watermark_timestamp_seconds", "Watermark of the object or of its slowest input, as a Unix time."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return orNaN(o.Watermark) / 1e6 }},
+	{objectDesc("watermark_held", "1 while a partition holds back that watermark; otherwise 0."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return float64(min(len(o.WatermarkHeldBy), 1)) }},
+	{objectDesc("backlog_records", "Records that the source has not read yet, if it measures them."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return orNaN(o.BacklogRecords) }},
+	{objectDesc("backlog_bytes", "Bytes that the source has not read yet, if it measures them."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return orNaN(o.BacklogBytes) }},
+	{objectDesc("blocking_seconds", "Time for which the database's next checkpoint has been waiting for the object."), prometheus.GaugeValue,
+		func(o *api.DatabaseObject) float64 { return o.BlockingSeconds }},
+}
+
+func orNaN[T int64 | float64](value *T) float64 {
+	if value == nil {
+		return math.NaN()
+	}
+	return float64(*value)
 }
 
 // databaseCollector reads the metrics of the SQL server from its catalog.
@@ -47,7 +70,7 @@ type databaseCollector struct{ *sqlServer }
 
 // Describe lists the families.
 func (databaseCollector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{databaseServing, databaseRestarts, databaseCheckpoint, databaseFailing, objectState, objectLag} {
+	for _, d := range []*prometheus.Desc{databaseServing, databaseRestarts, databaseCheckpoint, databaseFailing, objectState} {
 		to <- d
 	}
 	for _, m := range objectMetrics {
@@ -82,11 +105,10 @@ func (c databaseCollector) Collect(to chan<- prometheus.Metric) {
 				continue
 			}
 			truth(objectState, true, d.Name, o.Schema, o.Name, o.Kind, o.State)
-			if o.LagSeconds != nil {
-				send(objectLag, prometheus.GaugeValue, *o.LagSeconds, d.Name, o.Schema, o.Name, o.Kind)
-			}
 			for _, m := range objectMetrics {
-				send(m.desc, m.kind, m.value(&o), d.Name, o.Schema, o.Name, o.Kind)
+				if value := m.value(&o); !math.IsNaN(value) {
+					send(m.desc, m.kind, value, d.Name, o.Schema, o.Name, o.Kind)
+				}
 			}
 		}
 	}

@@ -48,6 +48,24 @@ type DatabaseObject struct {
 	// BackfillRows is the number of rows that a backfill has read, of about BackfillTotal.
 	BackfillRows  int64 `json:"backfill_rows,omitempty"`
 	BackfillTotal int64 `json:"backfill_total,omitempty"`
+	// Warning says what delays the object although it has not failed, such as a lock for which a sink waits.
+	Warning string `json:"warning,omitempty"`
+	// BadRecords counts the records that a source or a sink has skipped since its job started, or the failing rows of a view.
+	BadRecords int64 `json:"bad_records,omitempty"`
+	// LastBadRecord is the error of the latest of them. It requires the role data.
+	LastBadRecord string `json:"last_bad_record,omitempty"`
+	// LateRecords counts the late rows that the job has dropped since it started.
+	LateRecords int64 `json:"late_records,omitempty"`
+	// Watermark is that of the object or its slowest input, in Unix microseconds.
+	Watermark *int64 `json:"watermark,omitempty"`
+	// WatermarkHeldBy names a partition that holds back the watermark.
+	WatermarkHeldBy string `json:"watermark_held_by,omitempty"`
+	// BacklogRecords is the number of records that a source has not read yet, if it measures that.
+	BacklogRecords *int64 `json:"backlog_records,omitempty"`
+	// BacklogBytes is the number of bytes that a source has not read yet, if it measures that.
+	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
+	// BlockingSeconds is how long the database's next checkpoint has been waiting for the object.
+	BlockingSeconds float64 `json:"blocking_seconds,omitempty"`
 	// Definition is the object's SQL. It requires the role data.
 	Definition string `json:"definition,omitempty"`
 }

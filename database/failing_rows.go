@@ -19,6 +19,10 @@ const badRecordsOption = "bad-records"
 // maxShownError is the size in bytes up to which an error that quotes a row is kept.
 const maxShownError = 1 << 10
 
+func shownError(err error) string {
+	return strings.ToValidUTF8(api.Shorten(err.Error(), maxShownError), "?")
+}
+
 // skipsFailingRows parses an option of a materialized view other than its retention.
 func skipsFailingRows(option parse.Option) (bool, error) {
 	skip := strings.EqualFold(option.Value, "skip")
@@ -39,7 +43,7 @@ func (r failureReports) Report(b flow.Barrier, cause error, count int64) {
 	if cause != nil {
 		failed := jobError(cause)
 		change.SQLState = failed.Code
-		change.Message = strings.ToValidUTF8(api.Shorten(failed.Error(), maxShownError), "?")
+		change.Message = shownError(failed)
 	}
 	r.ReportFailing(b, change)
 }

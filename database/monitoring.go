@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,9 +73,10 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 	var rows *rowsOf
 	switch name[len(name)-1] {
 	case "objects":
-		rows = newRows("id bigint", "schema text", "name text", "kind text", "state text", "error text", "rows bigint", "bytes bigint",
+		rows = newRows(append([]string{"id bigint", "schema text", "name text", "kind text", "state text", "error text", "rows bigint", "bytes bigint",
 			"state_bytes bigint", "changed_at timestamptz", "lag_seconds double", "busy_seconds double", "rows_in bigint", "rows_out bigint",
-			"backfill_rows bigint", "backfill_total bigint", "definition text")
+			"backfill_rows bigint", "backfill_total bigint", "definition text"}, diagnosticColumns...)...)
+		r.measureBacklogs()
 		for _, o := range r.catalog.Objects() {
 			if err := r.describeObject(rows, o); err != nil {
 				return nil, err
@@ -116,7 +118,7 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 	}
 	row := []any{int64(o.ID), schema, o.Name, string(o.Kind)}
 	if o.Storage == 0 {
-		to.add(append(append(append(row, ""), make([]any, 11)...), orNull(definition))...)
+		to.add(slices.Concat(row, []any{""}, make([]any, 11), []any{orNull(definition)}, make([]any, len(diagnosticColumns)))...)
 		return nil
 	}
 	w := cmp.Or(r.d.workerOf(&o.Version), &worker{})
@@ -129,8 +131,9 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		}
 		read, total = building.read.Load(), building.total.Load()
 	}
-	to.add(append(row, state, orNull(cause), stored.Rows, stored.Bytes, w.state.Load(), orNull(r.snapshot.stats[o.ID].ChangedAt), r.lagOf(o, w),
-		(time.Duration(w.busy.Load()) + w.stepTime()).Seconds(), w.rowsIn.Load(), w.rowsOut.Load(), read, total, orNull(definition))...)
+	row = append(row, state, orNull(cause), stored.Rows, stored.Bytes, w.state.Load(), orNull(r.snapshot.stats[o.ID].ChangedAt), r.lagOf(o, w),
+		(time.Duration(w.busy.Load()) + w.stepTime()).Seconds(), w.rowsIn.Load(), w.rowsOut.Load(), read, total, orNull(definition))
+	to.add(append(row, r.diagnostics(o, w)...)...)
 	return nil
 }
 

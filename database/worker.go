@@ -34,6 +34,7 @@ type worker struct {
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
 	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none
+	monitor                                   atomic.Pointer[jobMonitor]
 	recovering                                atomic.Bool
 	busy, rowsIn, rowsOut, read, total, state atomic.Int64
 	consumed                                  atomic.Int64 // the time of the last snapshot that a sink has written

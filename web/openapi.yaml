@@ -1715,6 +1715,33 @@ components:
           type: integer
         backfill_total:
           type: integer
+        warning:
+          description: "Warning says what delays the object although it has not failed, such as a lock for which a sink waits."
+          type: string
+        bad_records:
+          description: "BadRecords counts the records that a source or a sink has skipped since its job started, or the failing rows of a view."
+          type: integer
+        last_bad_record:
+          description: "LastBadRecord is the error of the latest of them. It requires the role data."
+          type: string
+        late_records:
+          description: "LateRecords counts the late rows that the job has dropped since it started."
+          type: integer
+        watermark:
+          description: "Watermark is that of the object or its slowest input, in Unix microseconds."
+          type: integer
+        watermark_held_by:
+          description: "WatermarkHeldBy names a partition that holds back the watermark."
+          type: string
+        backlog_records:
+          description: "BacklogRecords is the number of records that a source has not read yet, if it measures that."
+          type: integer
+        backlog_bytes:
+          description: "BacklogBytes is the number of bytes that a source has not read yet, if it measures that."
+          type: integer
+        blocking_seconds:
+          description: "BlockingSeconds is how long the database's next checkpoint has been waiting for the object."
+          type: number
         definition:
           description: "Definition is the object's SQL. It requires the role data."
           type: string
@@ -2480,6 +2507,9 @@ components:
         cdc:
           description: "CDC is present for a source of change data capture."
           $ref: "#/components/schemas/CDCStats"
+        partitions:
+          description: "Partitions is present for an unbounded source with watermarks."
+          $ref: "#/components/schemas/PartitionWatermarks"
         kind:
           description: "Kind is the type of the operator, and Chain is the id of the chain that contains it."
           type: string
@@ -2492,6 +2522,20 @@ components:
           description: "HeldBy is the id of the upstream source with the lowest watermark, which holds back this operator's watermark. It is empty if the job has only one source."
           type: string
       required: [id, name, parallelism, records_in, records_out, rate_in, rate_out, busy, idle, backpressured, busiest, state_bytes]
+    PartitionWatermarks:
+      description: "PartitionWatermarks is the range of the watermarks of a source's partitions that are not idle."
+      type: object
+      properties:
+        slowest:
+          description: "Slowest names the partition with the lowest watermark."
+          type: string
+        lowest:
+          description: "Lowest is the watermark of that partition, in microseconds since 1970. It is absent if the partition has had no record."
+          type: integer
+        highest:
+          description: "Highest is the highest watermark. It is absent if no partition has had a record."
+          type: integer
+      required: [slowest]
     RescaleRequest:
       description: "RescaleRequest requests a change of parallelism."
       type: object

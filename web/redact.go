@@ -122,6 +122,10 @@ func publicDatabase(d api.Database) api.Database {
 	}
 	d.Objects = mapped(d.Objects, func(o api.DatabaseObject) api.DatabaseObject {
 		o.Definition = ""
+		o.LastBadRecord = ""
+		if o.Warning != "" {
+			o.Warning = withheld
+		}
 		if o.Error != "" {
 			o.Error = withheld
 		}

@@ -392,3 +392,81 @@ tests:
             exp_annotations:
               summary: The object public.sales is not being updated
               description: weir views gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_blocking_seconds{database="weir",schema="public",name="sales",kind="materialized view"}', values: '0 0+50x20'}
+    alert_rule_test:
+      - {alertname: WeirViewBlocking, eval_time: 2m, exp_alerts: []}
+      - alertname: WeirViewBlocking
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: critical}
+            exp_annotations:
+              summary: All writes of the database are waiting for public.sales
+              description: Wait for the view, or drop it.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_lag_seconds{database="weir",schema="public",name="sales",kind="sink"}', values: '0+60x20'}
+    alert_rule_test:
+      - {alertname: WeirSinkLagging, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirSinkLagging
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The sink public.sales is more than 2 minutes behind
+              description: weir views says what the sink waits for.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_backlog_records{database="weir",schema="public",name="sales",kind="source"}', values: '0+5000x30'}
+    alert_rule_test:
+      - {alertname: WeirSourceBacklogGrowing, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirSourceBacklogGrowing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The backlog of the source public.sales is growing
+              description: Look for the busiest view in weir views -o wide.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_watermark_held{database="weir",schema="public",name="sales",kind="source"}', values: '0 1x20'}
+    alert_rule_test:
+      - {alertname: WeirWatermarkHeld, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirWatermarkHeld
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: A partition holds back the watermark of public.sales
+              description: weir views names the partition and the remedy.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_bad_records{database="weir",schema="public",name="sales",kind="materialized view"}', values: '0 0 3x20'}
+    alert_rule_test:
+      - {alertname: WeirViewBadRecords, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirViewBadRecords
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The object public.sales has new bad records
+              description: weir views shows the last one.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_database_object_late_records_total{database="weir",schema="public",name="sales",kind="materialized view"}', values: '0+5x20'}
+    alert_rule_test:
+      - {alertname: WeirViewLateRows, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirViewLateRows
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The object public.sales keeps dropping late rows
+              description: Increase the watermark delay of the source.

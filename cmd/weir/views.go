@@ -38,7 +38,7 @@ and change them.`,
 func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
 	fmt.Fprint(t, "DATABASE\tNAME\tKIND\tSTATE\tROWS\tSIZE\tLAG\t")
 	if wide {
-		fmt.Fprint(t, "KEYED STATE\tBUSY\tIN\tOUT\t")
+		fmt.Fprint(t, "KEYED STATE\tBUSY\tIN\tOUT\tWATERMARK\t")
 	}
 	fmt.Fprintln(t, "INPUTS")
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)).Round(time.Millisecond) }
@@ -65,19 +65,49 @@ func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t", display.Line(d.Name), names[o.ID], o.Kind, state, rows, bytes, lag)
 			if wide {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t", size.Format(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut)
+				watermark := "-"
+				if o.Watermark != nil {
+					watermark = time.UnixMicro(*o.Watermark).UTC().Format(time.RFC3339)
+				}
+				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%s\t", size.Format(o.StateBytes), seconds(o.BusySeconds), o.RowsIn, o.RowsOut, watermark)
 			}
 			var inputs []string
 			for _, id := range o.Inputs {
 				inputs = append(inputs, names[id])
 			}
 			fmt.Fprintln(t, dash(strings.Join(inputs, ", ")))
-			if o.Error != "" {
-				problems = append(problems, d.Name+": "+names[o.ID]+": "+o.Error)
+			for _, problem := range problemsOf(&o) {
+				problems = append(problems, d.Name+": "+names[o.ID]+": "+problem)
 			}
 		}
 	}
 	for _, problem := range problems {
 		fmt.Fprintf(t, "\n%s\n", display.Line(problem))
 	}
+}
+
+// problemsOf says what an object lacks or waits for.
+func problemsOf(o *api.DatabaseObject) (all []string) {
+	for _, text := range []string{o.Error, o.Warning} {
+		if text != "" {
+			all = append(all, text)
+		}
+	}
+	if o.BadRecords > 0 {
+		text := fmt.Sprint("bad records: ", o.BadRecords)
+		if o.LastBadRecord != "" {
+			text += "; the last one: " + o.LastBadRecord
+		}
+		all = append(all, text)
+	}
+	if o.LateRecords > 0 {
+		all = append(all, fmt.Sprint("late rows dropped: ", o.LateRecords))
+	}
+	if n := o.BacklogRecords; n != nil && *n > 0 {
+		all = append(all, fmt.Sprint("records not read yet: ", *n))
+	}
+	if n := o.BacklogBytes; n != nil && *n > 0 {
+		all = append(all, "not read yet: "+size.Format(*n))
+	}
+	return all
 }

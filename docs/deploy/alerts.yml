@@ -244,3 +244,55 @@ groups:
         annotations:
           summary: The object {{ $labels.schema }}.{{ $labels.name }} is not being updated
           description: weir views gives the reason.
+
+      - alert: WeirViewBlocking
+        expr: max by (database, schema, name) (weir_database_object_blocking_seconds) > 60
+        labels: {severity: critical}
+        annotations:
+          summary: All writes of the database are waiting for {{ $labels.schema }}.{{ $labels.name }}
+          description: Wait for the view, or drop it.
+
+      - alert: WeirSinkLagging
+        expr: max by (database, schema, name) (weir_database_object_lag_seconds{kind="sink"}) > 120
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The sink {{ $labels.schema }}.{{ $labels.name }} is more than 2 minutes behind
+          description: weir views says what the sink waits for.
+
+      - alert: WeirSourceBacklogGrowing
+        expr: |
+          (max by (database, schema, name) (weir_database_object_backlog_records) > 10000 and max by (database, schema, name) (weir_database_object_backlog_records) > max by (database, schema, name) (weir_database_object_backlog_records offset 10m))
+          or
+          (max by (database, schema, name) (weir_database_object_backlog_bytes) > 100e6 and max by (database, schema, name) (weir_database_object_backlog_bytes) > max by (database, schema, name) (weir_database_object_backlog_bytes offset 10m))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The backlog of the source {{ $labels.schema }}.{{ $labels.name }} is growing
+          description: Look for the busiest view in weir views -o wide.
+
+      - alert: WeirWatermarkHeld
+        expr: max by (database, schema, name) (weir_database_object_watermark_held{kind=~"source|external table"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A partition holds back the watermark of {{ $labels.schema }}.{{ $labels.name }}
+          description: weir views names the partition and the remedy.
+
+      - alert: WeirViewBadRecords
+        expr: |
+          max by (database, schema, name) (weir_database_object_bad_records) > max by (database, schema, name) (min_over_time(weir_database_object_bad_records[10m]))
+          or
+          (max by (database, schema, name) (weir_database_object_bad_records) > 0 unless max by (database, schema, name) (weir_database_object_bad_records offset 10m))
+        labels: {severity: warning}
+        annotations:
+          summary: The object {{ $labels.schema }}.{{ $labels.name }} has new bad records
+          description: weir views shows the last one.
+
+      - alert: WeirViewLateRows
+        expr: max by (database, schema, name) (increase(weir_database_object_late_records_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The object {{ $labels.schema }}.{{ $labels.name }} keeps dropping late rows
+          description: Increase the watermark delay of the source.

@@ -18,7 +18,7 @@ func (n *Session) sayJobLog(o host.Options) host.Options {
 	if !n.SayJobLog || o.Log != nil {
 		return o
 	}
-	notices := &noticeHandler{session: n}
+	notices := &noticeHandler{notice: func(text string) { n.say("%s", text) }}
 	log := slog.New(notices)
 	o.Log = log
 	// Sinks report the rows of earlier runs. That is no news for a one-off INSERT, which is expected to append.
@@ -31,12 +31,15 @@ func (n *Session) sayJobLog(o host.Options) host.Options {
 	return o
 }
 
-// noticeHandler passes warnings to a session. It omits the attributes that loggers inherit, such as task ids, which
+// WarningHandler returns a log handler that passes the warnings of a job to a function, in the form of notices.
+func WarningHandler(notice func(text string)) slog.Handler { return &noticeHandler{notice: notice} }
+
+// noticeHandler turns warnings into notices. It omits the attributes that loggers inherit, such as task ids, which
 // mean nothing to the author of a query.
 type noticeHandler struct {
-	mu      sync.Mutex // serializes the notices of concurrent tasks
-	session *Session
-	latest  string
+	mu     sync.Mutex // serializes the notices of concurrent tasks
+	notice func(text string)
+	latest string
 }
 
 func (*noticeHandler) Enabled(_ context.Context, level slog.Level) bool {
@@ -71,6 +74,6 @@ func (h *noticeHandler) say(text string, note bool) {
 	defer h.mu.Unlock()
 	if !note || !strings.HasPrefix(h.latest, text) {
 		h.latest = text
-		h.session.say("%s", text)
+		h.notice(text)
 	}
 }

@@ -58,7 +58,7 @@ var errEnded = errors.New("the job has ended")
 
 // Start runs a plan whose tables are the job's inputs, and returns when they can be pushed to. After an error the job has ended.
 func (j *Job) Start(ctx context.Context, h host.Host, p *graph.Plan, o host.Options) (err error) {
-	o.Listener = scheduler.Listener{
+	o.Listener = o.Listener.And(scheduler.Listener{
 		Acknowledged: func(_ flow.Barrier, tasks []checkpoint.TaskSnapshot) { j.stateBytes.Store(stateBytes(tasks)) },
 		Committed: func(flow.Barrier) {
 			j.durable.Store(j.pending.Load())
@@ -73,7 +73,7 @@ func (j *Job) Start(ctx context.Context, h host.Host, p *graph.Plan, o host.Opti
 				j.Checkpointed(false)
 			}
 		},
-	}
+	})
 	if j.job, err = h.NewJob(p, o); err != nil {
 		return err
 	}

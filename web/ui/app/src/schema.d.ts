@@ -1724,6 +1724,24 @@ export interface components {
             /** @description BackfillRows is the number of rows that a backfill has read, of about BackfillTotal. */
             backfill_rows?: number;
             backfill_total?: number;
+            /** @description Warning says what delays the object although it has not failed, such as a lock for which a sink waits. */
+            warning?: string;
+            /** @description BadRecords counts the records that a source or a sink has skipped since its job started, or the failing rows of a view. */
+            bad_records?: number;
+            /** @description LastBadRecord is the error of the latest of them. It requires the role data. */
+            last_bad_record?: string;
+            /** @description LateRecords counts the late rows that the job has dropped since it started. */
+            late_records?: number;
+            /** @description Watermark is that of the object or its slowest input, in Unix microseconds. */
+            watermark?: number;
+            /** @description WatermarkHeldBy names a partition that holds back the watermark. */
+            watermark_held_by?: string;
+            /** @description BacklogRecords is the number of records that a source has not read yet, if it measures that. */
+            backlog_records?: number;
+            /** @description BacklogBytes is the number of bytes that a source has not read yet, if it measures that. */
+            backlog_bytes?: number;
+            /** @description BlockingSeconds is how long the database's next checkpoint has been waiting for the object. */
+            blocking_seconds?: number;
             /** @description Definition is the object's SQL. It requires the role data. */
             definition?: string;
         };
@@ -2184,6 +2202,8 @@ export interface components {
             backlog_bytes?: number;
             /** @description CDC is present for a source of change data capture. */
             cdc?: components["schemas"]["CDCStats"];
+            /** @description Partitions is present for an unbounded source with watermarks. */
+            partitions?: components["schemas"]["PartitionWatermarks"];
             /** @description Kind is the type of the operator, and Chain is the id of the chain that contains it. */
             kind?: string;
             chain?: string;
@@ -2191,6 +2211,15 @@ export interface components {
             bottleneck?: boolean;
             /** @description HeldBy is the id of the upstream source with the lowest watermark, which holds back this operator's watermark. It is empty if the job has only one source. */
             held_by?: string;
+        };
+        /** @description PartitionWatermarks is the range of the watermarks of a source's partitions that are not idle. */
+        PartitionWatermarks: {
+            /** @description Slowest names the partition with the lowest watermark. */
+            slowest: string;
+            /** @description Lowest is the watermark of that partition, in microseconds since 1970. It is absent if the partition has had no record. */
+            lowest?: number;
+            /** @description Highest is the highest watermark. It is absent if no partition has had a record. */
+            highest?: number;
         };
         /** @description RescaleRequest requests a change of parallelism. */
         RescaleRequest: {

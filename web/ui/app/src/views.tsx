@@ -1,5 +1,5 @@
 import { get, type Database, type DatabaseObject, type Schemas } from "./api";
-import { ago, bytes, count, exact, rate, span } from "./format";
+import { ago, backlog, bytes, count, date, exact, rate, span } from "./format";
 import { useLive, useNow } from "./hooks";
 import { Lineage, progress, qualified } from "./lineage";
 import { Facts, Meter, Notice, Status } from "./parts";
@@ -116,6 +116,12 @@ function Objects({ database, reading, chosen }: { database: Database; reading: R
 
 function Row({ of: o, load, now, chosen, pick }: { of: DatabaseObject; load?: Load; now: number; chosen: boolean; pick: () => void }) {
   const done = progress(o);
+  const problems = [
+    o.error,
+    o.warning,
+    o.bad_records && `Bad records: ${exact.format(o.bad_records)}`,
+    o.late_records && `Late rows dropped: ${exact.format(o.late_records)}`,
+  ].filter(Boolean);
   return (
     <>
       <tr aria-current={chosen} class={o.error ? "bad" : undefined}>
@@ -136,9 +142,9 @@ function Row({ of: o, load, now, chosen, pick }: { of: DatabaseObject; load?: Lo
         <td class="number rest">{load && o.rows_in > 0 && rate(load.rowsIn)}</td>
         <td class="rest">{load && o.busy_seconds > 0 && <Meter of={load.busy} title="Busy" />}</td>
       </tr>
-      {o.error && (
-        <tr class="why bad">
-          <td colSpan={10}>{o.error}</td>
+      {problems.length > 0 && (
+        <tr class={o.error ? "why bad" : "why"}>
+          <td colSpan={10}>{problems.join(" · ")}</td>
         </tr>
       )}
     </>
@@ -156,6 +162,10 @@ function Details({ of: o }: { of: DatabaseObject }) {
           ["Backfill", progress(o) !== undefined ? `${exact.format(o.backfill_rows ?? 0)} of ${exact.format(o.backfill_total ?? 0)} rows` : undefined],
           ["Changes read", o.state && exact.format(o.rows_in)],
           ["Changes emitted", o.state && exact.format(o.rows_out)],
+          ["Backlog", backlog(o) || undefined],
+          ["Watermark", o.watermark === undefined ? undefined : date(o.watermark)],
+          ["Watermark held back by", o.watermark_held_by],
+          ["Last bad record", o.last_bad_record],
           ["Busy in total", o.state && span(o.busy_seconds * 1e6)],
         ]}
       />

@@ -1,0 +1,41 @@
+package database
+
+import (
+	"strings"
+	"testing"
+)
+
+const (
+	timedColumns = " (at timestamp, WATERMARK FOR at AS at)"
+	perMinute    = "CREATE MATERIALIZED VIEW minutes AS SELECT window_start, count(*) AS n FROM TUMBLE(clicks, at, INTERVAL '1 minute') GROUP BY 1"
+)
+
+func skipping(dir string) string {
+	return strings.TrimSuffix(monitored(dir, "json"), ")") + ", 'bad-records' = 'skip')"
+}
+
+func TestDroppedRowsAreCounted(t *testing.T) {
+	c, dir := newTestServer(t, inMemory(t)).connect(), t.TempDir()
+	click := func(minute string) string { return `{"at": "2026-01-01 10:` + minute + `:00"}` + "\n" }
+	writeFile(t, dir, "1.json", click("00")+"oops\n"+click("xx")+click("05"))
+	c.exec("CREATE SOURCE clicks" + timedColumns + skipping(dir))
+	c.exec(perMinute)
+	c.eventually("SELECT n FROM minutes", "1")
+	writeFile(t, dir, "2.json", click("00")+click("01")+click("01"))
+	c.eventually(`SELECT name, bad_records, last_bad_record LIKE '%10:xx%', late_records, to_char(watermark, 'HH24:MI:SS')
+		FROM weir_catalog.objects WHERE state = 'ready'`, "clicks|2|true|0|10:04:59", "minutes|0|null|3|10:04:59")
+}
+
+func TestEmptyPartitionIsNamed(t *testing.T) {
+	c := newTestServer(t, inMemory(t), withStreams(t)).connect()
+	c.exec("CREATE TABLE producer (k int PRIMARY KEY, at timestamp) WITH (connector = 'upsert-stream', stream = 'clicks', format = 'json', partitions = '2')")
+	c.exec("INSERT INTO producer VALUES (1, '2026-01-01 10:00')")
+	c.exec("INSERT INTO producer VALUES (1, '2026-01-01 10:05')")
+	c.exec("SET parallelism = 2; CREATE SOURCE clicks" + timedColumns + " WITH (connector = 'stream')")
+	c.exec(perMinute)
+	const held = "SELECT name, watermark, backlog_records FROM weir_catalog.objects WHERE warning LIKE 'Partition ' || watermark_held_by || '%idle-timeout%'"
+	c.eventually(held, "clicks|null|0", "minutes|null|null")
+	c.exec("ALTER SOURCE clicks SET ('scan.watermark.idle-timeout' = '100 ms')")
+	c.eventually("SELECT n FROM minutes", "1")
+	c.eventually(held)
+}

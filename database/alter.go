@@ -249,7 +249,10 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 			}
 			return replace(c, view, *next)
 		}))
-	case o.Kind == metadata.MaterializedView: // It is always current.
+	case o.Kind == metadata.MaterializedView: // It is always current with its stored inputs.
+		if len(o.Inputs) == 0 || slices.ContainsFunc(r.catalog.Upstream(o), func(input *metadata.Object) bool { return input.Bounded }) {
+			r.conn.notify("NOTICE", "00000", "nothing was read again: REFRESH SOURCE reads a bounded table again, and REFRESH MATERIALIZED VIEW … FULL a quoted path")
+		}
 		return failureOf(r.catalog, o)
 	case o.Kind == metadata.Sink:
 		return r.refreshSink(s.Place, o)

@@ -344,6 +344,10 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 		return err
 	}
 	r.warnAboutInputs(&d.version, d.added)
+	for _, path := range d.paths {
+		r.conn.notify("NOTICE", "00000", "the view reads %s only once; REFRESH MATERIALIZED VIEW %s FULL reads it again, and CREATE SOURCE can follow new files",
+			parse.QuoteString(withoutPasswords(path)), r.catalog.QualifiedName(o))
+	}
 	existing := r.catalog.Conflict(o)
 	o.Version, o.Storage = d.version, r.d.newID()
 	o.AllowHistoryLoss = r.conn.allowsHistoryLoss()

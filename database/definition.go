@@ -26,6 +26,8 @@ type definition struct {
 	added map[metadata.ID]*metadata.Object
 	// nows are the positions at which the query reads the current time.
 	nows []parse.Place
+	// paths are the files that it reads without an object of the catalog.
+	paths []string
 }
 
 // refer records a reference, and returns the object that it will have. o is the object that the catalog has, or nil.
@@ -355,8 +357,9 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	if o.AppendOnly {
 		if t.Watermark != nil {
 			o.EventTime = o.Columns[(&table.Schema{Columns: bound.Columns()}).Find(t.Watermark.Column)].Name
+			err = requireEventTime(&o)
 		}
-		return &o, nil
+		return &o, err
 	}
 	key := t.Key
 	if scans := plan.Scans(); key == nil && len(scans) == 1 {
@@ -372,4 +375,21 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 		o.Unique = false
 	}
 	return &o, nil
+}
+
+// requireEventTime declares the watermark column of a source as NOT NULL, so that a record without a time is a bad record. Once it
+// was stored, it would fail every window over the source.
+func requireEventTime(o *metadata.Object) error {
+	parsed, err := parse.Parse(o.Definition)
+	if err != nil || o.Kind != metadata.Source {
+		return err
+	}
+	t := parsed[0].(*parse.CreateTable)
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Name == o.EventTime && c.Physical() {
+			c.NotNull = true
+		}
+	}
+	o.Definition = parse.Print(t)
+	return nil
 }

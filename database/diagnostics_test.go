@@ -39,3 +39,23 @@ func TestEmptyPartitionIsNamed(t *testing.T) {
 	c.eventually("SELECT n FROM minutes", "1")
 	c.eventually(held)
 }
+
+func TestRecordWithoutTimeIsBad(t *testing.T) {
+	c, dir := newTestServer(t, inMemory(t)).connect(), t.TempDir()
+	writeFile(t, dir, "1.json", `{"at": "2026-01-01 10:00:00"}`+"\n{}\n"+`{"at": "2026-01-01 10:05:00"}`)
+	c.exec("CREATE SOURCE clicks" + timedColumns + skipping(dir))
+	c.exec(perMinute)
+	c.eventually("SELECT n, bad_records FROM minutes, weir_catalog.objects WHERE name = 'clicks'", "1|1")
+}
+
+func TestViewOverPathGetsNotice(t *testing.T) {
+	c, dir := newTestServer(t, inMemory(t)).connect(), t.TempDir()
+	writeFile(t, dir, "a.csv", "x\n1\n")
+	c.exec("CREATE MATERIALIZED VIEW v AS SELECT sum(x) FROM '" + dir + "/*.csv'")
+	c.noticed("REFRESH MATERIALIZED VIEW v FULL")
+	writeFile(t, dir, "b.csv", "x\n2\n")
+	c.exec("REFRESH MATERIALIZED VIEW v")
+	c.noticed("nothing was read again")
+	c.exec("REFRESH MATERIALIZED VIEW v FULL")
+	c.want("TABLE v", "3")
+}

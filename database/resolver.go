@@ -211,6 +211,9 @@ func (r *resolver) CheckPath(at parse.Place, path string) error {
 		return errorAt(at, "42501", "permission denied for %q: this connection may read only the objects of the catalog", path).
 			Instead("connect with a token that may submit jobs")
 	}
+	if d := r.definition; d != nil && !slices.Contains(d.paths, path) {
+		d.paths = append(d.paths, path)
+	}
 	return nil
 }
 

@@ -178,6 +178,7 @@ func (e *epoch) commit() error {
 	}
 	if e.catalog != e.base.catalog {
 		e.clearDropped()
+		e.recordRecoveries()
 	} else if len(e.stats) == 0 {
 		return nil
 	}

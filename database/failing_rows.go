@@ -69,11 +69,31 @@ func (f *follower) recordFailingRows(e *epoch) error {
 	if e.catalog.Get(f.object.ID).VersionIn(f.version.Storage).FailingRow == oldest {
 		return nil
 	}
+	if oldest.Message == "" { // After a rollback, release 0.3.0 would fail if it had to replay the rows.
+		f.checkpointAt = e.now
+	}
 	return e.edit(update(f.object.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
 		o.VersionIn(f.version.Storage).FailingRow = oldest
 		o.DeriveFailures()
 		return nil
 	}))
+}
+
+// recordRecoveries notes the views whose failure ends with the epoch.
+func (e *epoch) recordRecoveries() {
+	for _, was := range e.base.catalog.Objects() {
+		if now := e.catalog.Get(was.ID); was.Failure != nil && was.Kind == metadata.MaterializedView && now != nil && now.Failure == nil {
+			e.updateStats(now.ID, func(s *stats) { s.Recovered = e.number })
+		}
+	}
+}
+
+// lastRecovery returns the epoch before which the change log of a relation may have results that lack failing rows.
+func (s *snapshot) lastRecovery(o *metadata.Object) (epoch uint64) {
+	for _, view := range append(s.catalog.Upstream(o), o) {
+		epoch = max(epoch, s.stats[view.ID].Recovered)
+	}
+	return epoch
 }
 
 // describeFailingRows adds the rows of weir_catalog.failing_rows for an object.

@@ -11,7 +11,8 @@ import (
 // A view must fail exactly while its query fails, and one that skips must equal its query over the other rows.
 func TestFailingRows(t *testing.T) {
 	queries := []string{"SELECT sum(v::int) AS n FROM %s", "SELECT k, 12 / v::int AS n FROM %s", "SELECT k FROM %s WHERE v::int > 1",
-		"SELECT v::int AS v, count(*) FROM %s GROUP BY 1", "SELECT x.k FROM %s x JOIN keys y ON x.v::int = y.k"}
+		"SELECT v::int AS v, count(*) FROM %s GROUP BY 1", "SELECT x.k FROM %s x JOIN keys y ON x.v::int = y.k",
+		"SELECT v::int AS v, count(*) FROM %s GROUP BY ROLLUP (v::int)"}
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 56))
 		s := newTestServer(t, inMemory(t), func(o *Options) { o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[seed%2] })
@@ -59,6 +60,7 @@ func TestSkippingKeepsTotals(t *testing.T) {
 	c.fails("ALTER MATERIALIZED VIEW parsed SET ('bad-records' = 'dead-letter')", "22023", "'fail' or 'skip'")
 	c.exec("ALTER MATERIALIZED VIEW parsed SET ('bad-records' = 'skip')")
 	c.want("TABLE total", "101")
+	c.fails("VERIFY MATERIALIZED VIEW parsed", "22P02", "rows that it skips")
 	c.eventually(written, "1", "100")
 	c.exec("REFRESH MATERIALIZED VIEW parsed FULL")
 	c.want("TABLE total", "101")
@@ -81,4 +83,16 @@ func TestFailedJobIsRebuiltOnRequest(t *testing.T) {
 	c.exec("DELETE FROM t WHERE n > 2")
 	c.exec("REFRESH MATERIALIZED VIEW total")
 	c.want("TABLE total", "4")
+}
+
+func TestSubscriberGetsNoIncompleteResult(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec(`CREATE TABLE t AS SELECT 1 AS x UNION ALL SELECT 2;
+		CREATE MATERIALIZED VIEW parts AS SELECT 10 / x AS n FROM t; CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM parts`)
+	before := c.exec("SELECT checkpoint FROM weir_catalog.status")[0]
+	c.exec("UPDATE t SET x = 0 WHERE x = 2")
+	c.exec("UPDATE t SET x = 5 WHERE x = 0")
+	at := c.exec("SELECT checkpoint FROM weir_catalog.status")[0]
+	c.exec("BEGIN; DECLARE changes CURSOR FOR SUBSCRIBE total AFTER " + before + " WITH (progress)")
+	c.want("FETCH ALL FROM changes WITH (timeout = '50 ms')", before+"|0|null", at+"|-1|15", at+"|1|10", at+"|-1|10", at+"|1|12", at+"|0|null")
 }

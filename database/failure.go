@@ -138,7 +138,7 @@ func failureOf(c *metadata.Catalog, o *metadata.Object) error {
 	case failed.Next != nil && failed.Next.Failure == nil:
 		return err.WithHint("it is being built again; weir_catalog.objects shows the progress")
 	case failed.Failure.Recoverable:
-		return err.WithHint("the view recovers when the rows in weir_catalog.failing_rows are corrected or deleted; to skip them, "+
+		return err.WithHint("weir_catalog.failing_rows has the errors, and the view recovers when their rows are corrected or deleted; to skip those, "+
 			"run ALTER MATERIALIZED VIEW %s SET ('%s' = 'skip')", c.QualifiedName(failed), badRecordsOption)
 	case failed.Kind == metadata.MaterializedView:
 		return err.WithHint("correct the cause and run REFRESH MATERIALIZED VIEW %s, or correct the query with CREATE OR REPLACE MATERIALIZED VIEW",

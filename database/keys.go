@@ -47,6 +47,8 @@ type stats struct {
 	Oldest    int64  `json:"oldest,omitempty"`
 	// Floor is the last epoch whose changes are missing from the log.
 	Floor uint64 `json:"floor,omitempty"`
+	// Recovered is the last epoch with which a failure of a view has ended.
+	Recovered uint64 `json:"recovered,omitempty"`
 	// Watermark is the last one in the log, or 0.
 	Watermark flow.Time `json:"watermark,omitempty"`
 	// Sequence is the last value that a table's identity columns may have used.

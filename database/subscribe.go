@@ -28,6 +28,8 @@ type subscription struct {
 	snapshot *snapshot
 	scanner  *scanner
 	log      *logCursor
+	// recovered is the epoch as which the log's earlier ones are returned; see [snapshot.lastRecovery].
+	recovered uint64
 	// unreported indicates that the progress row of position is due.
 	unreported bool
 }
@@ -138,7 +140,8 @@ func (s *subscription) next(ctx context.Context, until time.Time) (*table.Chunk,
 
 // readBlock returns the next block of the log, or nil if that is empty.
 func (s *subscription) readBlock() *table.Chunk {
-	epoch, block := s.log.epoch(), s.log.take().block
+	epoch := max(s.log.epoch(), s.recovered)
+	block := s.log.take().block
 	var weights []int64
 	for block != "" {
 		var e zset.Entry
@@ -146,7 +149,7 @@ func (s *subscription) readBlock() *table.Chunk {
 		s.rows.Add(e.Row, false)
 		weights = append(weights, e.Weight)
 	}
-	if s.log.epoch() != epoch && s.log.Error() == nil {
+	if s.log.epoch() > epoch && s.log.Error() == nil {
 		s.position = epoch
 		s.unreported = s.progress
 	}
@@ -182,6 +185,7 @@ func (s *subscription) wait(ctx context.Context, until time.Time) (err error) {
 	if err != nil {
 		return err
 	}
+	s.recovered = s.snapshot.lastRecovery(s.snapshot.catalog.Get(id))
 	if s.log, err = s.snapshot.openLog(id, s.position); errors.Is(err, errExpired) {
 		err = s.expired(s.snapshot)
 	}

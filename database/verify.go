@@ -37,6 +37,9 @@ func (r *resolver) verify(ctx context.Context, s *parse.Verify) (*Result, error)
 	}
 	if err != nil {
 		return nil, err
+	} else if o.FailingRow.Message != "" {
+		return nil, Errorf(o.FailingRow.SQLState, "%s cannot be verified, because its query fails for the rows that it skips: %s",
+			committed.catalog.Describe(o), o.FailingRow.Message).WithHint("compare it with a query that excludes those rows")
 	}
 	plan, err := committed.planOf(ctx, &o.Version)
 	if err != nil {

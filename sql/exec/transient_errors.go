@@ -158,6 +158,10 @@ func (b *build) screenInputs() error {
 	switch n := b.Op.Node.(type) {
 	case *logical.Join:
 		exprs = [2][]logical.Expr{n.LeftKeys, n.RightKeys}
+	case *logical.Expand:
+		for _, key := range n.Keys {
+			exprs[0] = append(exprs[0], key.Expr)
+		}
 	case *logical.Aggregate:
 		exprs[0] = b.Op.ExchangeKeys(0)
 		for _, call := range n.Aggregates {

@@ -65,7 +65,7 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 			case o == nil:
 				return false, errSuperseded
 			case v.Failure != nil && !v.Ready:
-				return false, Errorf(v.Failure.SQLState, "the backfill of %s has failed: %s", s.catalog.Describe(o), v.Failure.Message)
+				return false, storedError("the backfill of "+s.catalog.Describe(o)+" has failed: ", v.Failure)
 			case v.Resnapshot:
 				w := cmp.Or(d.workerOf(v), &worker{})
 				if failing := w.failing.Load(); failing != nil && !failing.began.Before(began) { // An earlier attempt does not count.

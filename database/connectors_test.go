@@ -120,6 +120,8 @@ func TestBoundedSourceIsRefreshed(t *testing.T) {
 	writeFile(t, dir, "a.csv", "x\nfour\n")
 	c.fails("CREATE SOURCE bad (x int) WITH (connector = 'file', path = '"+dir+"/a.csv')", "22000", "four")
 	c.want("SHOW SOURCES")
+	writeFile(t, dir, "b.csv", "a,b\n1,2\n3,4,5\nx,6\n")
+	c.fails("SELECT * FROM '"+dir+"/b.csv'", "22000", "b.csv")
 }
 
 // linesIn returns the sorted lines of the committed files in a directory.

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -59,6 +60,16 @@ func clientError(err error, text, phase string) *Error {
 // jobError converts the failure of a job. Positions in a stored query mean nothing to a client.
 func jobError(err error) *Error { return clientError(err, "", dataError) }
 
+// stored returns the error as the catalog keeps it.
+func (e *Error) stored() *metadata.Failure {
+	return &metadata.Failure{SQLState: e.Code, Message: e.Message, Hint: e.Hint}
+}
+
+// storedError is the inverse of [Error.stored]. It adds a prefix to the message.
+func storedError(prefix string, f *metadata.Failure) *Error {
+	return Errorf(f.SQLState, "%s%s", prefix, f.Message).WithHint("%s", f.Hint)
+}
+
 // stateOf returns the SQLSTATE of the errors that are not about SQL.
 func stateOf(err error, otherwise string) string {
 	switch {
@@ -66,6 +77,8 @@ func stateOf(err error, otherwise string) string {
 		return "57014"
 	case errors.Is(err, confine.ErrDenied):
 		return "42501"
+	case errors.Is(err, operator.ErrBadRecord) && otherwise == "XX000":
+		return dataError
 	}
 	return cmp.Or(sqlStates[flow.CodeOf(err)], otherwise)
 }

@@ -73,7 +73,7 @@ func (f *follower) failure(cause error) edit {
 	failed, storage := jobError(cause), f.d.newID()
 	return func(c *metadata.Catalog) error {
 		updateVersion(c, f.version.Storage, func(v *metadata.Version) {
-			v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+			v.Failure = failed.stored()
 		})
 		if o := c.Get(f.object.ID); rebuild && o != nil && o.Storage == f.version.Storage && o.Ready && o.Next == nil {
 			c.Update(o.ID, func(o *metadata.Object) { o.Next = rebuilt(o.Version, storage) })
@@ -130,7 +130,7 @@ func failureOf(c *metadata.Catalog, o *metadata.Object) error {
 	if failed == nil {
 		return nil
 	}
-	err := Errorf(failed.Failure.SQLState, "%s has failed: %s", c.Describe(failed), failed.Failure.Message)
+	err := Errorf(failed.Failure.SQLState, "%s has failed: %s", c.Describe(failed), storedError("", failed.Failure))
 	if failed != o {
 		err.Message = fmt.Sprintf("%s is not current, because %s", c.Describe(o), err.Message)
 	}

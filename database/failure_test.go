@@ -140,7 +140,9 @@ func TestRebuildNeedsConsentToLoseHistory(t *testing.T) {
 	s := newTestServer(t)
 	c := expiredTotal(s, t.TempDir())
 	c.exec("CREATE TABLE t AS SELECT 7 AS n; CREATE MATERIALIZED VIEW whole AS SELECT sum(n) FROM t")
-	c.fails("REFRESH MATERIALIZED VIEW total FULL", "55000", "SET allow_history_loss = on")
+	if e := c.fails("REFRESH MATERIALIZED VIEW total FULL", "55000", "would lose"); !strings.Contains(e.Hint, "SET allow_history_loss = on") {
+		t.Errorf("the hint is %q", e.Hint)
+	}
 	c.fails("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT count(*) AS n, max(n) FROM numbers", "55000", "source numbers has deleted")
 	c.want("TABLE total", "2")
 

@@ -139,11 +139,11 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 
 func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) {
 	if o.Next != nil && o.Next.Failure != nil {
-		cause = "the replacement has failed: " + o.Next.Failure.Message
+		cause = storedError("the replacement has failed: ", o.Next.Failure).Error()
 	}
 	switch failed, failing := r.catalog.Failed(o), w.failing.Load(); {
 	case failed == o:
-		return "failed", o.Failure.Message
+		return "failed", storedError("", o.Failure).Error()
 	case failed != nil:
 		return "failed", fmt.Sprintf("%s has failed", r.catalog.Describe(failed))
 	case failing != nil:

@@ -117,7 +117,7 @@ func (w *worker) deliver() error {
 	}
 	failed := w.clientError(err)
 	return w.d.editVersion(w.ctx, w.version.Storage, func(v *metadata.Version) {
-		v.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+		v.Failure = failed.stored()
 	})
 }
 

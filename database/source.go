@@ -62,7 +62,7 @@ func (w *worker) ingest() error {
 			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						o.Failure = &metadata.Failure{SQLState: failed.Code, Message: failed.Error()}
+						o.Failure = failed.stored()
 						o.Resnapshot = false
 					})
 					return nil

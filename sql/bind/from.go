@@ -126,7 +126,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		return nil, nil, option
 	}
 	if err != nil {
-		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error(), SQLState: function.SQLState(err)}
+		return nil, nil, parse.Errorf(t.Place, word, "cannot be read: %v", err).WithState(function.SQLState(err))
 	}
 	n := &logical.Scan{Place: t.Place, Name: name, Table: got, From: t}
 	s := got.Schema()

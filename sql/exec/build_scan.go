@@ -59,7 +59,7 @@ func (b *build) validSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 	src, err := b.tableSource(n)
 	if v, ok := src.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
-			return nil, &parse.Error{Place: n.Place, Word: n.TableName(), Reason: "cannot be read: " + err.Error()}
+			return nil, parse.Errorf(n.Place, n.TableName(), "cannot be read: %v", err)
 		}
 	}
 	return src, err

@@ -128,6 +128,7 @@ func (v *Version) Stopped() bool { return v.Failure != nil && !v.Failure.Recover
 type Failure struct {
 	SQLState string `json:"sqlstate"`
 	Message  string `json:"message"`
+	Hint     string `json:"hint,omitempty"`
 	// Recoverable indicates that the job continues, and that the failure ends when its failing rows are retracted or skipped.
 	Recoverable bool `json:"recoverable,omitempty"`
 }

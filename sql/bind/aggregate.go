@@ -48,8 +48,7 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	// PostgreSQL would evaluate such an aggregate in the outer query.
-	if a.Arg != nil && containsExpr[*correlated](a.Arg) && !containsExpr[*logical.Column](a.Arg) {
+	if s.grouped.inner.isOuterAggregate(a.Arg, filter) {
 		return nil, parse.Errorf(e.Place, e.Name, "refers only to columns of the outer query").
 			Instead("move the aggregate to the outer query, or refer to a column of this one").WithState(parse.FeatureNotSupported)
 	}
@@ -61,6 +60,35 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	}
 	s.grouped.aggregates = append(s.grouped.aggregates, a)
 	return &aggregateColumn{e.Place, len(s.grouped.aggregates) - 1, a}, nil
+}
+
+// isOuterAggregate reports whether PostgreSQL would evaluate an aggregate in an outer query, because all columns in its
+// argument, its filter and their subqueries belong to outer queries. Both expressions may be nil.
+func (s *scope) isOuterAggregate(arg, filter logical.Expr) bool {
+	if s.p.revision0() {
+		return arg != nil && containsExpr[*correlated](arg) && !containsExpr[*logical.Column](arg)
+	}
+	var own, outer bool
+	var classify func(logical.Expr)
+	classify = func(e logical.Expr) {
+		switch e := e.(type) {
+		case *logical.Column:
+			own = true
+		case *correlated:
+			outer = true
+		case *subqueryColumn:
+			query := (*s.subqueries)[e.query].Node
+			for level := range s.level {
+				outer = outer || correlatedRefs(query, level) != nil
+			}
+			for _, reference := range correlatedRefs(query, s.level) {
+				logical.Visit(reference.Expr, classify)
+			}
+		}
+	}
+	logical.Visit(arg, classify)
+	logical.Visit(filter, classify)
+	return outer && !own
 }
 
 // newAggregate binds an aggregate call, and resolves its arguments in the scope in.
@@ -196,6 +224,10 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	case "string_agg":
 		a.DataType = table.Text.Of()
 		values = []logical.Expr{asText(args[0])}
+		if args[0].Type().Kind == table.Bytes && !in.p.revision0() {
+			a.DataType = table.Bytes.Of()
+			values[0] = args[0]
+		}
 		if len(args) > 1 {
 			separator, err := castTo(args[1], a.DataType)
 			if err != nil {

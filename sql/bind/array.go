@@ -197,5 +197,5 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	if e.All {
 		name = "all " + e.Op
 	}
-	return &logical.Call{Place: e.Place, Name: name, Args: []logical.Expr{x, a}, DataType: table.Bool.Of()}, nil
+	return s.p.revised(logical.BoolCall(e.Place, name, x, a), nil)
 }

@@ -61,7 +61,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case f.Typing == function.Variadic:
 		return s.variadic(e, args)
 	case f.Typing == function.OfArray:
-		return systemArrayCall(e, args)
+		return s.p.revised(systemArrayCall(e, args))
 	case f.Class == function.Table:
 		return s.setReturning(e, e.Name, args)
 	case f.Class == function.Window:
@@ -85,7 +85,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		}
 		args = []logical.Expr{today, args[0]}
 	}
-	return overloaded(e, args)
+	return s.p.scalarCall(e, f, args)
 }
 
 // rewrittenCall binds a call that stands for another expression. It returns nil for other calls.

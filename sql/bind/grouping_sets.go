@@ -209,12 +209,13 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 		name = items[i].Name
 	default:
 		x, err = s.bind(e)
-		if _, theirs := x.(*correlated); err != nil || theirs {
-			if at := aliasIndex(items, e); at >= 0 {
-				x = items[at].Expr
-				err = nil
-				result = true
-			}
+		_, theirs := x.(*correlated)
+		at := s.outputIndex(items, e)
+		onlyExact := at >= 0 && s.p.strictPostgres() && isNamed(e, items[at].Name) && !s.hasExactly(e)
+		if onlyExact || at >= 0 && (err != nil || theirs) {
+			x = items[at].Expr
+			err = nil
+			result = true
 		}
 	}
 	if err != nil {

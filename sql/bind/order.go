@@ -67,12 +67,13 @@ func ordinaryColumns(s table.Schema) []table.Column {
 }
 
 // inheritedOrder appends to n the columns by which its rows are ordered, and returns them as sort keys. The order is that
-// of a sorted subquery or, with ofFiles, of files. Without one, n is unchanged and there are no keys.
+// of a sorted subquery or, with ofFiles, of bounded files. Without one, n is unchanged and there are no keys.
 func (p *binder) inheritedOrder(n logical.Node, ofFiles bool) (logical.Node, []logical.SortKey) {
-	if wider, keys := p.carryOrder(n, ofFiles); keys != nil && !logical.HasUnboundedInput(wider) {
-		return wider, keys
+	unbounded := logical.HasUnboundedInput(n)
+	if unbounded && p.revision0() {
+		return n, nil
 	}
-	return n, nil
+	return p.carryOrder(n, ofFiles && !unbounded)
 }
 
 // inheritTimeOrder sorts the result of a streaming query, such as that of an INSERT, if a subquery is sorted by a time.
@@ -84,7 +85,7 @@ func (p *binder) inheritTimeOrder(at parse.Place, n logical.Node) logical.Node {
 	return &logical.Sort{Place: at, Input: wider, Keys: keys, Limit: -1, Visible: len(n.Columns()), Inherited: true}
 }
 
-// carryOrder is inheritedOrder for any input, including a stream.
+// carryOrder is inheritedOrder regardless of whether the input is bounded.
 func (p *binder) carryOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys []logical.SortKey) {
 	if p.legacy() {
 		return n, nil
@@ -114,8 +115,9 @@ func (p *binder) carryOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys 
 	return wider, keys
 }
 
-// inOrder binds a query, and sorts its result in the order that it inherits unless it has its own.
-func (p *binder) inOrder(q *parse.Query, ofFiles bool) (logical.Node, error) {
+// inOrder binds a query, and sorts its result in the order that it inherits unless it has its own. With numbered,
+// the caller needs the position of each row. Otherwise files need no sort, and a stream needs one only for LIMIT or OFFSET.
+func (p *binder) inOrder(q *parse.Query, numbered bool) (logical.Node, error) {
 	n, err := p.query(q)
 	if err != nil {
 		return nil, err
@@ -124,8 +126,8 @@ func (p *binder) inOrder(q *parse.Query, ofFiles bool) (logical.Node, error) {
 	if !ok {
 		sort = &logical.Sort{Place: q.Place, Input: n, Limit: -1, Visible: len(n.Columns())}
 	}
-	if sort.Keys == nil {
-		sort.Input, sort.Keys = p.inheritedOrder(sort.Input, ofFiles)
+	if sort.Keys == nil && (numbered || sort.Limit >= 0 || sort.Offset > 0 || !logical.HasUnboundedInput(n)) {
+		sort.Input, sort.Keys = p.inheritedOrder(sort.Input, numbered)
 	}
 	if sort.Keys == nil {
 		return n, nil

@@ -37,7 +37,7 @@ func (s *scope) operator(at parse.Place, op string, x, y logical.Expr) (logical.
 	case "=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from":
 		x, y = s.comparedWith(x, y), s.comparedWith(y, x)
 	}
-	return operator(at, op, x, y)
+	return s.p.resolveOperator(at, op, x, y)
 }
 
 // comparedWith returns x as it is compared with another expression: a literal loses its trailing spaces if that is padded.

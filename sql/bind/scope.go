@@ -65,7 +65,15 @@ func scopeOf(name string, columns []table.Column) *scope {
 }
 
 // find resolves a name in this query, or else in an enclosing one.
+//
+// In a database, an exact match in any query takes precedence. Elsewhere the nearest query does, because the names in
+// files differ in case by accident: id IN (SELECT id FROM 'a.csv') must not compare id with itself if that file has ID.
 func (s *scope) find(n *parse.Name) (logical.Expr, error) {
+	if s.parent != nil && s.p.strictPostgres() {
+		if x, err := s.searchOutwards(n, (*scope).lookupExactly); x != nil || err != nil {
+			return x, err
+		}
+	}
 	if x, err := s.searchOutwards(n, (*scope).lookup); x != nil || err != nil {
 		return x, err
 	}
@@ -155,6 +163,39 @@ func aliasIndex(items []logical.Item, e parse.Expr) int {
 		return i
 	}
 	return slices.IndexFunc(items, func(i logical.Item) bool { return strings.EqualFold(i.Name, n.Parts[0]) })
+}
+
+// outputIndex is like aliasIndex, but in a database a column with exactly that name hides an item that differs in case.
+func (s *scope) outputIndex(items []logical.Item, e parse.Expr) int {
+	i := aliasIndex(items, e)
+	if i < 0 || !s.p.strictPostgres() || isNamed(e, items[i].Name) {
+		return i
+	}
+	for of := s; of != nil; of = of.parent {
+		if of.hasExactly(e) {
+			return -1
+		}
+	}
+	return i
+}
+
+// isNamed reports whether e is exactly an unqualified name.
+func isNamed(e parse.Expr, name string) bool {
+	n, ok := e.(*parse.Name)
+	return ok && len(n.Parts) == 1 && n.Parts[0] == name
+}
+
+// hasExactly reports whether e is exactly the unqualified name of a column of this query.
+func (s *scope) hasExactly(e parse.Expr) bool {
+	return slices.ContainsFunc(s.names, func(c scopedColumn) bool { return !c.hidden && !c.shadowed && isNamed(e, c.Name) })
+}
+
+// lookupExactly is like lookup, for an unqualified name that does not differ in case.
+func (s *scope) lookupExactly(n *parse.Name) (none *logical.Column, _ error) {
+	if !s.hasExactly(n) {
+		return none, nil
+	}
+	return s.lookup(n)
 }
 
 // column resolves a name, which may be qualified, in this query.

@@ -291,7 +291,7 @@ func (s *scope) orderItem(e parse.Expr, items []logical.Item) (logical.Expr, err
 		}
 		return items[i].Expr, nil
 	}
-	if i := aliasIndex(items, e); i >= 0 {
+	if i := s.outputIndex(items, e); i >= 0 {
 		return items[i].Expr, nil
 	}
 	x, err := s.bind(e)
@@ -312,7 +312,7 @@ func (s *scope) sortColumns(by []parse.Order, items []logical.Item) (o order, _ 
 			o.keys = append(o.keys, i)
 			continue
 		}
-		if i := aliasIndex(items[:visible], key.Expr); i >= 0 {
+		if i := s.outputIndex(items[:visible], key.Expr); i >= 0 {
 			o.keys = append(o.keys, i)
 			continue
 		}

@@ -46,7 +46,9 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 			return nil, err
 		}
 		t, ok := commonType(args[0].Type(), args[1].Type())
-		if t.Kind == 0 || t.Kind == table.Date {
+		if t.Kind == table.Date && name == "generate_series" && s.p.strictPostgres() {
+			t = table.Instant.Of()
+		} else if t.Kind == 0 || t.Kind == table.Date {
 			t = table.Timestamp.Of()
 		}
 		step := t.Kind
@@ -94,7 +96,15 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		column(name, table.Int32.Of())
 		args = args[1:]
 		return out, wants(table.Int32, table.Bool)
-	case "regexp_split_to_table", "string_to_table":
+	case "string_to_table":
+		column(name, table.Text.Of())
+		err := firstError(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
+		if err == nil && !s.p.revision0() && (len(args) == 3 || logical.Nullable(args[1])) { // Table functions are strict.
+			out.Name = "unnest"
+			out.Args = []logical.Expr{&logical.Call{Place: at, Name: "string_to_array", Args: args, DataType: table.ArrayOf(table.Text.Of())}}
+		}
+		return out, err
+	case "regexp_split_to_table":
 		column(name, table.Text.Of())
 		return out, firstError(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
 	case "regexp_matches":

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/function"
@@ -96,10 +97,22 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 		if err := to.Value.SetText(t, 0, text); err != nil {
 			return nil, parse.Errorf(c.Place, "", "%v", err).WithState(function.InputState(t, err))
 		}
+		if hasLocalElements(t, text) { // The optimizer gives the cast the session's time zone.
+			return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{textConstant(c.Place, text)}, DataType: t}, nil
+		}
 		to.Local = t.Kind == table.Instant && !function.HasZone(text)
 		return to, nil
 	}
 	return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
+}
+
+// hasLocalElements reports whether a valid literal is an array with a timestamptz that has no time zone.
+func hasLocalElements(t table.Type, text string) bool {
+	if t.Kind != table.Array || t.Element.Kind != table.Instant {
+		return false
+	}
+	all, _ := table.Elements(text)
+	return slices.ContainsFunc(all, func(e table.Element) bool { return !e.Null && !function.HasZone(e.Text) })
 }
 
 // typedAsText gives an untyped literal the type text.

@@ -17,6 +17,8 @@ type Query struct {
 	Generation int `json:"generation"`
 	// Version1 indicates that the plan has the shape of a job that was stored without one.
 	Version1 bool `json:"version1,omitempty"`
+	// Revision is the revision of the SQL semantics in which the plan was compiled.
+	Revision int `json:"revision,omitempty"`
 	// Plan is the result of physical.Encode.
 	Plan json.RawMessage `json:"plan"`
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/jsonvalue"
@@ -165,6 +166,8 @@ func setFunctionOf(s *logical.TableFunction) setFunction {
 	switch s.Name {
 	case "generate_series", "range":
 		return seriesOf(s)
+	case "generate_series in zone", "range in zone":
+		return seriesInZone(s.Name == "range in zone")
 	case "unnest":
 		return unnest(s)
 	case "generate_subscripts":
@@ -270,30 +273,7 @@ func seriesOf(s *logical.TableFunction) setFunction {
 			}, nil
 		}
 	case table.Timestamp, table.Instant:
-		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
-			n := a[0].Integers[i]
-			last := a[1].Integers[i]
-			step := a[2].Intervals[i]
-			order := step.Order()
-			if order == 0 {
-				return nil, errStep
-			}
-			return func(to []table.Vector, at int) (bool, error) {
-				if order > 0 && n > last || order < 0 && n < last || open && n == last {
-					return false, nil
-				}
-				to[0].Integers[at] = n
-				next, ok := step.Add(n)
-				if !ok {
-					return true, function.ErrTime
-				}
-				if (next-n > 0) != (order > 0) {
-					return true, errStep
-				}
-				n = next
-				return true, nil
-			}, nil
-		}
+		return timeSeries(time.UTC, open)
 	}
 	return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
 		n := a[0].Integers[i]
@@ -314,6 +294,48 @@ func seriesOf(s *logical.TableFunction) setFunction {
 			next, ok, _ := function.IntegerOf("+", n, step)
 			n = next
 			over = !ok
+			return true, nil
+		}, nil
+	}
+}
+
+// seriesInZone is a series of timestamptz whose fourth argument is the session's time zone.
+func seriesInZone(open bool) setFunction {
+	var series setFunction
+	return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
+		if series == nil {
+			zone, err := function.FindZone(a[3].Texts[i])
+			if err != nil {
+				return nil, err
+			}
+			series = timeSeries(zone, open)
+		}
+		return series(a, i)
+	}
+}
+
+func timeSeries(zone *time.Location, open bool) setFunction {
+	return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
+		n := a[0].Integers[i]
+		last := a[1].Integers[i]
+		step := a[2].Intervals[i]
+		order := step.Order()
+		if order == 0 {
+			return nil, errStep
+		}
+		return func(to []table.Vector, at int) (bool, error) {
+			if order > 0 && n > last || order < 0 && n < last || open && n == last {
+				return false, nil
+			}
+			to[0].Integers[at] = n
+			next, ok := function.AddLocally(zone, n, step)
+			if !ok {
+				return true, function.ErrTime
+			}
+			if (next-n > 0) != (order > 0) {
+				return true, errStep
+			}
+			n = next
 			return true, nil
 		}, nil
 	}

@@ -195,10 +195,10 @@ func floatOf(op string, a, b float64) (float64, error) {
 		r = a / b
 	case "^":
 		if a < 0 && b != math.Trunc(b) {
-			return 0, errors.New("a negative number raised to a non-integer power has no real result")
+			return 0, errComplexPower
 		}
 		if a == 0 && b < 0 {
-			return 0, errors.New("zero raised to a negative power is undefined")
+			return 0, errPowerOfZero
 		}
 		r = math.Pow(a, b)
 	}

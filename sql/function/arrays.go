@@ -18,18 +18,24 @@ var arrayFunctions = []Function{
 	{Name: "array_append", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
 	{Name: "array_prepend", Signatures: "element array → array", Typing: OfArray, CalledOnNull: true, New: editArray},
 	{Name: "array_cat", Aliases: "array_concat", Signatures: "array array → array", Typing: OfArray, CalledOnNull: true, New: editArray},
-	{Name: "array_remove", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
-	{Name: "array_replace", Signatures: "array element element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
-	{Name: "array_position", Signatures: "array element → integer", Typing: OfArray, CalledOnNull: true, Result: Nullable, New: editArray},
-	{Name: "array_positions", Signatures: "array element → integer[]", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_remove", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true,
+		Revision: elementsByValue, New: editArray},
+	{Name: "array_replace", Signatures: "array element element → array", Typing: OfArray, CalledOnNull: true,
+		Revision: elementsByValue, New: editArray},
+	{Name: "array_position", Signatures: "array element → integer", Typing: OfArray, CalledOnNull: true, Result: Nullable,
+		Revision: elementsByValue, New: editArray},
+	{Name: "array_positions", Signatures: "array element → integer[]", Typing: OfArray, CalledOnNull: true,
+		Revision: elementsByValue, New: editArray},
 	{Name: "array_to_string", Aliases: "array_join", Signatures: "array text ?text → text", Typing: OfArray, CalledOnNull: true,
 		Kernel: arrayToString},
 	{Name: "string_to_array", Signatures: "text text ?text → array", Typing: OfArray, CalledOnNull: true, Kernel: stringToArray},
 	{Name: "trim_array", Signatures: "array integer → array", Typing: OfArray, Kernel: trimArray},
-	{Name: "array_distinct", Signatures: "array → array", Typing: OfArray, New: infallible(ofElements)},
+	{Name: "array_distinct", Signatures: "array → array", Typing: OfArray,
+		Revision: elementsByValue, New: infallible(ofElements)},
 	{Name: "array_sort", Signatures: "array → array", Typing: OfArray, New: infallible(ofElements)},
 	{Name: "array_reverse", Signatures: "array → array", Typing: OfArray, New: infallible(ofElements)},
-	{Name: "array_contains", Signatures: "array element → boolean", Typing: OfArray, New: infallible(ofElements)},
+	{Name: "array_contains", Signatures: "array element → boolean", Typing: OfArray,
+		Revision: elementsByValue, New: infallible(ofElements)},
 	{Name: "array_min", Signatures: "array → element", Typing: OfArray, Result: Nullable, New: infallible(ofElements)},
 	{Name: "array_max", Signatures: "array → element", Typing: OfArray, Result: Nullable, New: infallible(ofElements)},
 	{Name: "array_sum", Signatures: "array → sum", Typing: OfArray, Result: Nullable, New: infallible(ofElements)},
@@ -197,8 +203,33 @@ func pack(e *Call) (Kernel, error) {
 	}, nil
 }
 
+// elementEquality returns a function that makes a test for the elements that are not distinct from one. A test is valid
+// until the next one is made. It compares texts, unless [elementsByValue] affects the call.
+func elementEquality(e *Call) func(table.Element) func(table.Element) bool {
+	var wanted table.Element
+	test := func(x table.Element) bool { return x == wanted }
+	if e.Revised {
+		t := *e.Args[0].Type().Element
+		compare := ComparatorOf(t)
+		pair := table.NewVector(t.Kind.Store(), 2)
+		test = func(x table.Element) bool {
+			if x.Null || wanted.Null {
+				return x.Null == wanted.Null
+			}
+			_ = pair.SetText(t, 0, x.Text) // Stored arrays are valid.
+			_ = pair.SetText(t, 1, wanted.Text)
+			return compare(&pair, 0, &pair, 1) == 0
+		}
+	}
+	return func(x table.Element) func(table.Element) bool {
+		wanted = x
+		return test
+	}
+}
+
 // editArray returns the kernel of a function that treats a NULL element like any other, and a NULL array as empty.
 func editArray(e *Call) (Kernel, error) {
+	equalTo := elementEquality(e)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var arrays [][]table.Element
 		var elements []table.Element
@@ -230,15 +261,16 @@ func editArray(e *Call) (Kernel, error) {
 		case "array_cat":
 			array = append(array, arrays[1]...)
 		case "array_remove":
-			array = slices.DeleteFunc(array, func(x table.Element) bool { return x == elements[0] })
+			array = slices.DeleteFunc(array, equalTo(elements[0]))
 		case "array_replace":
+			matches := equalTo(elements[0])
 			for j, x := range array {
-				if x == elements[0] {
+				if matches(x) {
 					array[j] = elements[1]
 				}
 			}
 		case "array_position":
-			at := slices.Index(array, elements[0])
+			at := slices.IndexFunc(array, equalTo(elements[0]))
 			if null || at < 0 {
 				setNull(to, i)
 				return nil
@@ -247,8 +279,9 @@ func editArray(e *Call) (Kernel, error) {
 			return nil
 		case "array_positions":
 			var places []table.Element
+			matches := equalTo(elements[0])
 			for j, x := range array {
-				if x == elements[0] {
+				if matches(x) {
 					places = append(places, table.Element{Text: fmt.Sprint(j + 1)})
 				}
 			}
@@ -292,6 +325,7 @@ func arrayOrder(t table.Type) Comparator {
 func ofElements(e *Call) Kernel {
 	t := *e.Args[0].Type().Element
 	compare, store := ComparatorOf(t), t.Kind.Store()
+	equalTo := elementEquality(e)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		v, all, err := rowenc.ElementVector(t, a[0].Texts[i])
 		if err != nil {
@@ -325,7 +359,7 @@ func ofElements(e *Call) Kernel {
 		case "array_distinct":
 			var once []table.Element
 			for _, x := range all {
-				if !slices.Contains(once, x) {
+				if !slices.ContainsFunc(once, equalTo(x)) {
 					once = append(once, x)
 				}
 			}
@@ -345,13 +379,13 @@ func ofElements(e *Call) Kernel {
 		case "array_sum":
 			return sumElements(&v, len(all), t.Kind, e.DataType.Kind, to, i)
 		case "array_contains":
-			to.Bools[i] = slices.Contains(all, elementOf(t, a[1], i))
+			to.Bools[i] = slices.ContainsFunc(all, equalTo(elementOf(t, a[1], i)))
 			return nil
 		default: // contains and overlaps
 			others, err := table.Elements(a[1].Texts[i])
 			found := 0
 			for _, x := range others {
-				if !x.Null && slices.Contains(all, x) {
+				if !x.Null && slices.ContainsFunc(all, equalTo(x)) {
 					found++
 				}
 			}
@@ -366,17 +400,21 @@ func ofElements(e *Call) Kernel {
 	}
 }
 
-// quantified is x = ANY (array), and others such as x < ALL (array).
+// quantified is x = ANY (array), and others such as x < ALL (array). An empty array decides the result even if x is NULL.
 func quantified(e *Call) Kernel {
 	every := strings.HasPrefix(e.Name, "all ")
 	t := *e.Args[1].Type().Element
 	compare, is := ComparatorOf(t), Meets[e.Name[4:]]
 	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if a[1].Null(i) {
+			setNull(to, i)
+			return nil
+		}
 		v, all, err := rowenc.ElementVector(t, a[1].Texts[i])
 		null := false
 		for j := range all {
 			switch {
-			case v.Null(j):
+			case v.Null(j) || a[0].Null(i):
 				null = true
 			case is(compare(a[0], i, &v, j)) != every:
 				to.Bools[i] = !every

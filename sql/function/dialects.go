@@ -33,11 +33,12 @@ var dialectFunctions = []Function{
 	{Name: "str_to_map", Signatures: "text text text → map", Macros: []string{"s: str_to_map(s, ',', '=')"}, New: stringToMap},
 
 	{Name: "timestampdiff", Signatures: "text timestamp timestamp → bigint; text timestamptz timestamptz → bigint",
-		Check: checkSpanUnit, Kernel: wholeUnits},
+		Zone: localForMonths, Check: checkSpanUnit, Kernel: wholeUnits},
 	{Name: "date_diff", Aliases: "datediff", Signatures: "text timestamp timestamp → bigint; text timestamptz timestamptz → bigint",
-		Check: checkSpanUnit, Kernel: crossedBoundaries},
+		Zone: localForDates, Check: checkSpanUnit, Kernel: crossedBoundaries},
 	{Name: "timestampadd", Signatures: "text integer timestamp → timestamp; text integer timestamptz → timestamptz; " +
-		"text bigint timestamp → timestamp; text bigint timestamptz → timestamptz", Check: checkSpanUnit, Kernel: addUnits},
+		"text bigint timestamp → timestamp; text bigint timestamptz → timestamptz",
+		Zone: localForMonths, Check: checkSpanUnit, Kernel: addUnits},
 	{Name: "json_value", Signatures: "text text → text; jsonb text → text", Result: Nullable, Check: constantPattern, New: jsonValue},
 	{Name: "json_query", Signatures: "text text → text; jsonb text → text", Result: Nullable, Check: constantPattern, New: jsonValue},
 	{Name: "json_exists", Signatures: "text text → boolean; jsonb text → boolean", Check: constantPattern, New: jsonValue},

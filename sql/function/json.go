@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -202,6 +203,34 @@ func formatJSON(v any) string {
 		return "null"
 	}
 	return fmt.Sprint(v)
+}
+
+// concatJSON is the operator ||. It merges two objects, and otherwise concatenates its operands as arrays.
+func concatJSON(a []*table.Vector, to *table.Vector, i int) error {
+	var objects []map[string]any
+	var elements []any
+	for _, operand := range a {
+		v, err := parseJSON(operand.Texts[i])
+		if err != nil {
+			return err
+		}
+		switch v := v.(type) {
+		case []any:
+			elements = append(elements, v...)
+		case map[string]any:
+			objects = append(objects, v)
+			elements = append(elements, v)
+		default:
+			elements = append(elements, v)
+		}
+	}
+	if len(objects) < 2 {
+		to.Texts[i] = formatJSON(elements)
+		return nil
+	}
+	maps.Copy(objects[0], objects[1])
+	to.Texts[i] = formatJSON(objects[0])
+	return nil
 }
 
 // stripNulls removes the null members of objects.

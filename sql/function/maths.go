@@ -1,7 +1,6 @@
 package function
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -34,7 +33,7 @@ var mathFunctions = []Function{
 				x, base = a[1].Numbers[i].Float(), a[0].Numbers[i].Float()
 			}
 			if x <= 0 || base <= 0 {
-				return errors.New("cannot take the logarithm of zero or of a negative number")
+				return errLogarithm
 			}
 			to.Floats[i] = math.Log(x) / math.Log(base)
 			if base == 10 {
@@ -45,14 +44,7 @@ var mathFunctions = []Function{
 			}
 			return nil
 		}},
-	{Name: "div", Signatures: "numeric numeric → numeric", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		n, err := a[0].Numbers[i].Divide(a[1].Numbers[i])
-		if err == nil {
-			n, err = n.Truncate(0)
-		}
-		to.Numbers[i] = n
-		return err
-	}},
+	{Name: "div", Signatures: "numeric numeric → numeric", Revision: allCalls, New: infallible(integerQuotient)},
 	{Name: "gcd", Signatures: "bigint bigint → bigint", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		if to.Integers[i] = gcd(a[0].Integers[i], a[1].Integers[i]); to.Integers[i] < 0 {
 			return OutOfRange(table.Int64)
@@ -240,9 +232,9 @@ func numericKernel(name string, kind table.Kind) Kernel {
 			to.Floats[i] = r
 			switch {
 			case name == "ln" && x <= 0:
-				return errors.New("cannot take the logarithm of zero or of a negative number")
+				return errLogarithm
 			case name == "sqrt" && x < 0:
-				return errors.New("cannot take the square root of a negative number")
+				return errSquareRoot
 			case math.IsInf(r, 0) && !math.IsInf(x, 0):
 				return OutOfRange(kind)
 			}

@@ -45,7 +45,7 @@ var windowFunctions = []Function{
 	{Name: "nth_value", Class: Window, MinArgs: 2, MaxArgs: 2},
 	// It takes no OVER clause, but also depends on the rows before its own. Over a stream it becomes an operator.
 	{Name: "current_watermark", Signatures: "timestamp → timestamp; timestamptz → timestamptz", Volatile: true, CalledOnNull: true,
-		Result: Nullable, Kernel: noWatermark},
+		Result: Nullable, Zone: inAnyZone, Kernel: noWatermark},
 }
 
 // noWatermark is current_watermark over a bounded input.

@@ -20,7 +20,7 @@ func operators() (all []Function) {
 	}}, "not")
 	for op := range Meets {
 		add(Function{New: infallible(comparison)}, op)
-		add(Function{Result: Nullable, New: infallible(quantified)}, "any "+op, "all "+op)
+		add(Function{Result: Nullable, Revision: emptyArrays, New: infallible(quantified)}, "any "+op, "all "+op)
 	}
 	add(Function{New: infallible(arithmetic)}, "+", "-", "*", "/", "%", "^")
 	add(Function{New: byResultType}, "negative")
@@ -31,6 +31,8 @@ func operators() (all []Function) {
 	}}, "inverse")
 	add(Function{New: infallible(func(e *Call) Kernel { return castKernel(e.Args[0].Type(), e.DataType) })}, "cast")
 	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
+	add(Function{Kernel: concatJSON}, "jsonb concat")
+	add(Function{New: infallible(shiftInZone)}, AddInZone, SubtractInZone)
 	add(Function{New: castInZone(false)}, "cast in zone")
 	add(Function{Result: Nullable, New: castInZone(true)}, "try cast in zone")
 	add(Function{New: like}, "like", "ilike")
@@ -40,7 +42,7 @@ func operators() (all []Function) {
 	})}, "->", "->>")
 	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel { return jsonPath(e.Name == "#>>") })}, "#>", "#>>")
 	add(Function{Kernel: hasKey}, "?")
-	add(Function{New: infallible(containment)}, "contains", "overlaps")
+	add(Function{Revision: elementsByValue, New: infallible(containment)}, "contains", "overlaps")
 	add(Function{CalledOnNull: true, Result: NotNull, New: construct}, "array")
 	add(Function{Result: Nullable, New: infallible(subscript)}, "element")
 	add(Function{New: infallible(subscript)}, "slice")

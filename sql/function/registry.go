@@ -37,6 +37,12 @@ type Function struct {
 	Volatile bool
 	// Expands marks a function whose result can be far larger than its arguments. It is not computed during planning.
 	Expands bool
+	// Zone says how a call receives the session's time zone. A function whose signatures have a timestamptz must set it.
+	Zone func(*Call) ZoneUse
+	// PrefersInstant marks a function for which PostgreSQL converts a date to a timestamptz rather than a timestamp.
+	PrefersInstant bool
+	// Revision is set if the function has other results in revision 0 of the SQL semantics. It requires New.
+	Revision Revision
 
 	// Check, if set, rejects constant arguments when a query is bound.
 	Check func(*Call) error
@@ -89,6 +95,8 @@ type Call struct {
 	Name     string
 	Args     []Argument
 	DataType table.Type
+	// Revised indicates that the call has the function's [RevisedName] in its plan.
+	Revised bool
 }
 
 // Argument describes an argument of a [Call].
@@ -131,7 +139,7 @@ func (f *Function) Overloads() []Signature { return f.overloads }
 var registry = sync.OnceValue(func() map[string]*Function {
 	byName := map[string]*Function{}
 	for _, f := range slices.Concat(operators(), conditionalFunctions, mathFunctions, stringFunctions, binaryFunctions, regexpFunctions,
-		timeFunctions, jsonFunctions, arrayFunctions, aggregateFunctions, windowFunctions, tableFunctions, dialectFunctions) {
+		timeFunctions, jsonFunctions, arrayFunctions, aggregateFunctions, windowFunctions, tableFunctions, dialectFunctions, numericFunctions) {
 		if f.Typing != OfArray && f.Signatures != "" {
 			f.overloads = parseSignatures(f.Signatures)
 		}
@@ -140,6 +148,9 @@ var registry = sync.OnceValue(func() map[string]*Function {
 				panic("function: two entries are named " + name)
 			}
 			byName[name] = &f
+		}
+		if f.Revision.Affects != nil {
+			byName[f.Name+revisedSuffix] = f.revised()
 		}
 	}
 	return byName

@@ -22,6 +22,12 @@ func TestRegistry(t *testing.T) {
 		if f.Class == Scalar && f.Typing != Variadic && f.Typing != Special && f.Signatures == "" {
 			t.Errorf("%s has no signature", name)
 		}
+		if strings.Contains(f.Signatures, "timestamptz") && f.Zone == nil {
+			t.Errorf("%s does not say how it receives the session's time zone", name)
+		}
+		if f.Revision.Affects != nil && f.New == nil {
+			t.Errorf("%s has a revision, which needs New", name)
+		}
 		if f.CallName != "" && Named(f.CallName) == nil {
 			t.Errorf("%s becomes the unknown function %s", name, f.CallName)
 		}

@@ -27,6 +27,9 @@ func HasZone(text string) bool {
 // castInZone casts between text and timestamptz in the time zone of its second argument. With try, an invalid text is NULL.
 func castInZone(try bool) func(*Call) (Kernel, error) {
 	return func(e *Call) (Kernel, error) {
+		if e.DataType.Kind == table.Array || e.Args[0].Type().Kind == table.Array {
+			return castArrayInZone(e, try), nil
+		}
 		known := zones{}
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			l, err := known.find(a[1].Texts[i])

@@ -18,6 +18,9 @@ var timePatterns = []string{
 	"IDDD", "ID", "WW", "IW", "W", "CC", "J", "Q", "RM", "TZH", "TZM", "TZ", "OF", "AD", "BC",
 }
 
+// eraPatterns are further patterns of to_char, which revision 0 lacks.
+var eraPatterns = []string{"A.D.", "B.C."}
+
 // formatElement is an element of a format string: a template pattern or literal text.
 type formatElement struct {
 	word     string // in upper case
@@ -27,8 +30,9 @@ type formatElement struct {
 	ordinal  bool // suffix TH
 }
 
-// parseTimeFormat parses a format string for times.
-func parseTimeFormat(pattern string) []formatElement {
+// parseTimeFormat parses a format string for times, which may have more patterns than the timePatterns.
+func parseTimeFormat(pattern string, more ...string) []formatElement {
+	words := slices.Concat(timePatterns, more)
 	var all []formatElement
 	plain := false
 	add := func(s string) {
@@ -56,7 +60,7 @@ func parseTimeFormat(pattern string) []formatElement {
 			continue
 		}
 		best := ""
-		for _, w := range timePatterns {
+		for _, w := range words {
 			if strings.HasPrefix(upper, w) && len(w) > len(best) {
 				best = w
 			}
@@ -104,6 +108,9 @@ func toChar(e *Call) (Kernel, error) {
 		return intervalToChar(e.Args[1])
 	}
 	forms, known := parseTimeFormat(pattern), zones{}
+	if e.Revised {
+		forms = parseTimeFormat(pattern, eraPatterns...)
+	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		t := time.UnixMicro(a[0].Integers[i]).UTC()
 		if len(a) > 2 { // The optimizer has added the session's time zone.
@@ -189,6 +196,8 @@ func (f *formatElement) write(t time.Time) string {
 		return f.name(s, 0)
 	case "AD", "BC":
 		return f.name("AD", 0)
+	case "A.D.", "B.C.":
+		return f.name("A.D.", 0)
 	case "Y,YYY":
 		return fmt.Sprintf("%d,%03d", year/1000, year%1000)
 	case "YYYY":

@@ -13,19 +13,19 @@ import (
 
 var timeFunctions = []Function{
 	{Name: "now", Aliases: "current_timestamp transaction_timestamp statement_timestamp", Signatures: "→ timestamptz", Typing: Clock,
-		Volatile: true, Kernel: wallClock},
+		Volatile: true, Zone: inAnyZone, Kernel: wallClock},
 	{Name: "localtimestamp", Signatures: "→ timestamp", Typing: Clock, Volatile: true},
 	{Name: "current_date", Signatures: "→ date", Typing: Clock, Volatile: true},
 	{Name: "localtime", Aliases: "current_time", Signatures: "→ time", Typing: Clock, Volatile: true},
-	{Name: "proctime", Signatures: "→ timestamptz", Volatile: true, Kernel: wallClock},
+	{Name: "proctime", Signatures: "→ timestamptz", Volatile: true, Zone: inAnyZone, Kernel: wallClock},
 	{Name: "date_trunc", Signatures: "text timestamp → timestamp; text timestamptz → timestamptz",
-		Check: checkUnit, New: infallible(unitKernel)},
+		Zone: localForDates, PrefersInstant: true, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_part", Signatures: "text timestamp → double; text timestamptz → double; text interval → double",
-		Check: checkUnit, New: infallible(unitKernel)},
+		Zone: localUnlessEpoch, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "extract", Signatures: "text timestamp → numeric; text timestamptz → numeric; text interval → numeric",
-		Check: checkUnit, New: infallible(unitKernel)},
+		Zone: localUnlessEpoch, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_bin", Signatures: "interval timestamp timestamp → timestamp; interval timestamptz timestamptz → timestamptz",
-		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		Zone: inAnyZone, PrefersInstant: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 			s := a[0].Intervals[i]
 			at := a[1].Integers[i]
 			from := a[2].Integers[i]
@@ -37,9 +37,9 @@ var timeFunctions = []Function{
 			return nil
 		}},
 	{Name: "date_format", Signatures: "timestamp text → text; timestamptz text → text",
-		Check: constantPattern, New: dateFormat},
+		Zone: inLocalTime, Check: constantPattern, New: dateFormat},
 	{Name: "age", Signatures: "timestamp timestamp → interval; timestamptz timestamptz → interval",
-		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		Zone: inLocalTime, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 			to.Intervals[i] = age(a[0].Integers[i], a[1].Integers[i])
 			return nil
 		}},
@@ -61,25 +61,16 @@ var timeFunctions = []Function{
 			return err
 		}},
 	{Name: "make_timestamptz", Signatures: "integer integer integer integer integer double ?text → timestamptz",
-		Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
-			if to.Integers[i], err = makeTimestamp(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i]); err != nil || len(a) < 7 {
-				return err
-			}
-			l, err := zones{}.find(a[6].Texts[i])
-			if err == nil {
-				to.Integers[i] = localToInstant(l, to.Integers[i])
-			}
-			return err
-		}},
+		Zone: takesZoneUnlessGiven, Revision: isoOffsets, New: infallible(makeInstant)},
 	{Name: "to_timestamp", Signatures: "double → timestamptz; text text → timestamptz",
-		Check: constantPattern, New: toTimestamp},
+		Zone: localUnlessParsed, Check: constantPattern, New: toTimestamp},
 	{Name: "to_date", Signatures: "text text → date", Macros: []string{"s: s::date"},
 		Check: constantPattern, New: infallible(fromChar)},
 	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; " +
 		"numeric text → text; double text → text; interval text → text",
-		Check: constantPattern, New: toChar},
+		Zone: takesZone, PrefersInstant: true, Revision: erasWithPeriods, Check: constantPattern, New: toChar},
 	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp",
-		New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
+		Zone: inAnyZone, PrefersInstant: true, New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
 	timeField("year"),
 	timeField("month"),
 	timeField("day"),
@@ -96,6 +87,7 @@ func wallClock(_ []*table.Vector, to *table.Vector, i int) error {
 // timeField returns Flink's function that extracts one field of a timestamp.
 func timeField(unit string) Function {
 	return Function{Name: unit, Signatures: "timestamp → bigint; timestamptz → bigint",
+		Zone: func(*Call) ZoneUse { return localIf(unit != "second") },
 		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 			n, _ := extractFromTime(unit, a[0].Integers[i]).Truncate(0)
 			to.Integers[i], _ = n.Integer()

@@ -3,7 +3,6 @@ package function
 import (
 	"errors"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/table"
@@ -120,7 +119,7 @@ func ScaleInterval(s table.Span, by float64, divides bool) (table.Span, error) {
 
 // unitKernel returns the kernel of a function whose first argument is a constant unit.
 func unitKernel(e *Call) Kernel {
-	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].Value.Texts[0]), "s")
+	unit := unitOf(e)
 	if e.Name == "date_trunc" {
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			to.Integers[i] = truncateTime(unit, a[1].Integers[i])

@@ -75,3 +75,15 @@ func Nullable(e Expr) bool {
 	}
 	return true
 }
+
+// WithoutZone returns the plain + or - for a call that adds or subtracts an interval in a time zone. It returns any other
+// call as it is.
+func WithoutZone(c *Call) *Call {
+	switch c.Name {
+	case function.AddInZone:
+		return &Call{Place: c.Place, Name: "+", Args: c.Args[:2:2], DataType: c.DataType}
+	case function.SubtractInZone:
+		return &Call{Place: c.Place, Name: "-", Args: c.Args[:2:2], DataType: c.DataType}
+	}
+	return c
+}

@@ -71,8 +71,9 @@ func (f *WindowFunction) resolveFrame(input Node) *parse.Error {
 			continue
 		}
 		bound, ok := definitionOf(input, b.Column).(*Call) // the sort key, plus or minus the offset
-		if ok = ok && len(bound.Args) == 2; ok {
-			_, b.Offset, ok = ColumnOffset(&Call{Name: bound.Name, Args: []Expr{&Column{}, bound.Args[1]}})
+		ok = ok && len(bound.Args) >= 2
+		if ok { // The frame has a fixed length, so its days have 24 hours in any zone.
+			_, b.Offset, ok = ColumnOffset(&Call{Name: WithoutZone(bound).Name, Args: []Expr{&Column{}, bound.Args[1]}})
 		}
 		if !ok {
 			return parse.Errorf(f.Place, f.Name, "requires a constant RANGE offset without months over a stream").

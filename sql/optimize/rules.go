@@ -16,6 +16,8 @@ type Options struct {
 	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as
 	// possible, the operators of that version, so that an edited job of that version can keep their state.
 	Conservative bool
+	// Revision0 selects revision 0 of the SQL semantics, in which the time zone applies to fewer expressions.
+	Revision0 bool
 	// Now is the value of now() in a bounded query. Default: the current time.
 	Now time.Time
 	// TimeZone is the name of the session's time zone, or "" for UTC.

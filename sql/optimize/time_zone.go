@@ -13,7 +13,7 @@ import (
 )
 
 // applyTimeZone makes the session's time zone explicit in the expressions that depend on it. All functions work in UTC, so
-// the plan then means the same in any session.
+// the plan then means the same in any session. The entry of a function says how it receives the zone.
 func applyTimeZone(n logical.Node, o *Options) (logical.Node, error) {
 	if o.TimeZone == "" {
 		return n, nil
@@ -23,14 +23,16 @@ func applyTimeZone(n logical.Node, o *Options) (logical.Node, error) {
 		return nil, err
 	}
 	z := &sessionZone{location: location, name: &logical.Const{Value: table.Vector{Texts: []string{o.TimeZone}}, DataType: table.Text.Of()}}
+	z.revision0 = o.Revision0
 	n = z.node(n)
 	return n, z.err
 }
 
 type sessionZone struct {
-	location *time.Location
-	name     logical.Expr
-	err      error
+	location  *time.Location
+	name      logical.Expr
+	revision0 bool
+	err       error
 }
 
 // offsetYear is the year whose offsets from UTC decide where the hours of a zone begin.
@@ -42,6 +44,10 @@ func (z *sessionZone) node(n logical.Node) logical.Node {
 		return logical.RewriteExprs(&logical.Project{Items: items}, z.expr).(*logical.Project).Items
 	}
 	switch n := n.(type) {
+	case *logical.Filter:
+		n.Predicate = z.withFixedBounds(n, n.Predicate)
+	case *logical.Join:
+		n.Residual = z.withFixedBounds(n, n.Residual)
 	case *logical.TableLookup:
 		n.Items, n.RightKeys = each(n.Items), logical.RewriteExprs(n.Join(), z.expr).(*logical.Join).RightKeys
 	case *logical.MatchRecognize:
@@ -59,7 +65,12 @@ func (z *sessionZone) series(n *logical.ProjectSet) logical.Node {
 	items := logical.Identity(n.Columns())
 	column := len(n.Input.Columns())
 	for _, f := range n.Functions {
-		if len(f.Args) == 3 && isInstant(f.Args[0]) && hasSpan(f.Args[2], func(s table.Span) bool { return s.Months != 0 || s.Days != 0 }) {
+		switch {
+		case len(f.Args) != 3 || !isInstant(f.Args[0]):
+		case !z.revision0 && !isElapsedTime(f.Args[2]):
+			f.Name += " in zone"
+			f.Args = append(slices.Clip(f.Args), z.name)
+		case z.revision0 && hasSpan(f.Args[2], hasDate):
 			f.Args, f.Columns = []logical.Expr{z.convert(f.Args[0]), z.convert(f.Args[1]), f.Args[2]}, slices.Clone(f.Columns)
 			f.Columns[0].Type = table.Timestamp.Of()
 			items[column].Expr = z.convert(logical.Identity(n.Columns())[column].Expr)
@@ -123,61 +134,74 @@ func (z *sessionZone) expr(e logical.Expr) logical.Expr {
 		if e.UDF == nil && (isInstant(e) || slices.ContainsFunc(e.Args, isInstant)) {
 			return z.call(*e)
 		}
+		if e.UDF == nil && !z.revision0 {
+			return z.arrayCall(*e)
+		}
 		return e
 	default:
 		return e
 	}
 }
 
+// withZone passes the name of the zone to a call, as its last argument.
+func (z *sessionZone) withZone(c logical.Call) logical.Expr {
+	c.Args = append(slices.Clip(c.Args), z.name)
+	return &c
+}
+
+func isCast(c *logical.Call) bool { return c.Name == "cast" || c.Name == "try cast" }
+
+func (z *sessionZone) castInZone(c logical.Call) logical.Expr {
+	c.Name += " in zone"
+	c.Args = c.Args[:1]
+	return z.withZone(c)
+}
+
+// call applies the zone to a call that takes or returns a timestamptz.
 func (z *sessionZone) call(c logical.Call) logical.Expr {
-	switch isCast := c.Name == "cast" || c.Name == "try cast"; {
-	case isCast && (c.DataType.Kind == table.Text || c.Args[0].Type().Kind == table.Text):
-		c.Name = c.Name + " in zone"
-		c.Args = []logical.Expr{c.Args[0], z.name}
-	case c.Name == "to_char", c.Name == "make_timestamptz" && len(c.Args) == 6:
-		c.Args = append(slices.Clip(c.Args), z.name)
+	switch f := function.Lookup(c.Name); {
+	case isCast(&c) && (c.DataType.Kind == table.Text || c.Args[0].Type().Kind == table.Text):
+		return z.castInZone(c)
+	case isCast(&c) && !c.DataType.Equal(c.Args[0].Type()):
+		return z.locally(c)
+	case (c.Name == "+" || c.Name == "-") && isInstant(&c):
+		return z.shift(c)
 	case c.Name == "date_trunc" && constantWord(c.Args[0]) == "hour": // A local hour may occur twice.
 		origin := time.Date(offsetYear, time.January, 1, 0, 0, 0, 0, z.location).UnixMicro()
 		c.Name, c.Args = "date_bin", []logical.Expr{
 			&logical.Const{Value: table.Vector{Intervals: []table.Span{{Micros: time.Hour.Microseconds()}}}, DataType: table.Interval.Of()},
 			c.Args[1], &logical.Const{Value: table.Vector{Integers: []int64{origin}}, DataType: table.Instant.Of()}}
-	case isCast && !c.DataType.Equal(c.Args[0].Type()), usesCalendar(&c):
-		return z.locally(c)
+	case f != nil && f.Zone != nil:
+		switch f.Zone(c.Described()) {
+		case function.ZoneLocal:
+			return z.locally(c)
+		case function.ZoneArgument:
+			return z.withZone(c)
+		}
 	}
 	return &c
 }
 
-// usesCalendar reports whether the result of a call over a timestamptz depends on the local date or time.
-func usesCalendar(c *logical.Call) bool {
-	switch c.Name {
-	case "date_format", "age", "year", "month", "day", "hour", "minute":
-		return true
-	case "extract", "date_part":
-		return constantWord(c.Args[0]) != "epoch"
-	case "date_trunc", "date_diff":
-		unit := constantWord(c.Args[0])
-		return unit != "hour" && unit != "minute" && !strings.HasSuffix(unit, "second")
-	case "timestampadd", "timestampdiff":
-		return slices.Contains([]string{"year", "quarter", "month"}, constantWord(c.Args[0]))
-	case "to_timestamp":
-		return len(c.Args) == 2 && !function.PatternHasZone(constantWord(c.Args[1]))
-	case "+", "-":
-		return slices.ContainsFunc(c.Args, hasMonths)
+// arrayCall applies the zone to a call that converts the elements of an array from or to timestamptz.
+func (z *sessionZone) arrayCall(c logical.Call) logical.Expr {
+	switch {
+	case isCast(&c) && (convertsInstants(c.Args[0].Type(), c.DataType) || convertsInstants(c.DataType, c.Args[0].Type())):
+		return z.castInZone(c)
+	case c.Name == "array_to_string" && hasInstants(c.Args[0].Type()):
+		texts := z.castInZone(logical.Call{Place: c.Place, Name: "cast", Args: c.Args, DataType: table.ArrayOf(table.Text.Of())})
+		c.Args = append([]logical.Expr{texts}, c.Args[1:]...)
 	}
-	return false
+	return &c
 }
 
-func hasMonths(e logical.Expr) bool {
-	return hasSpan(e, func(s table.Span) bool { return s.Months != 0 })
-}
+func hasInstants(t table.Type) bool { return t.Kind == table.Array && t.Element.Kind == table.Instant }
 
-// hasSpan reports whether an expression is an interval that is computed from a constant that passes a test.
-func hasSpan(e logical.Expr, test func(table.Span) bool) (has bool) {
-	logical.Visit(e, func(e logical.Expr) {
-		c, ok := e.(*logical.Const)
-		has = has || ok && c.DataType.Kind == table.Interval && !c.Null() && test(c.Value.Intervals[0])
-	})
-	return has && e.Type().Kind == table.Interval
+// convertsInstants reports whether one type is an array of timestamptz, and the other has texts or local times.
+func convertsInstants(one, other table.Type) bool {
+	if other.Kind == table.Array {
+		other = *other.Element
+	}
+	return hasInstants(one) && slices.Contains([]table.Kind{table.Text, table.Date, table.TimeOfDay, table.Timestamp}, other.Kind)
 }
 
 // constantWord returns a string constant in lower case and in the singular, or "".

@@ -47,13 +47,14 @@ type Relation struct {
 }
 
 // NewDatabaseSession returns a session for o.Database. With bounded, it reads streams up to their current end.
+// The session has revision 0, like a stored definition that names none, until the caller calls [Session.UseRevision].
 func NewDatabaseSession(o Options, timeZone string, bounded bool) (*Session, error) {
 	if bounded {
 		o.runtimeMode = "batch"
 	}
 	o.Given = map[string]logical.Table{}
 	err := setTimeZone(&o, timeZone)
-	return &Session{Options: o}, err
+	return &Session{Options: o, revision0: true}, err
 }
 
 // resolve adds the relation that the database has for a name to the session.
@@ -199,7 +200,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 // continuation returns the version with which a job follows the graph of its last checkpoint, which may be nil.
 func continuation(ctx context.Context, q jobSQL, last *graph.Graph) (v *version, edit *evolve.Result, err error) {
 	if last == nil {
-		v = &version{Query: evolve.Query{Digest: q.digest}}
+		v = &version{Query: q.query()}
 		v.plan, err = q.plan(compile.Options{})
 		return v, nil, err
 	}

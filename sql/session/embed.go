@@ -7,7 +7,6 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
-	"github.com/weirflow/weir/sql/evolve"
 	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -80,7 +79,7 @@ func (e *Embedded) add(g *graph.Graph) (_ *graph.Operator, err error) {
 	queries = append(queries, e)
 	versions := make([]*version, len(queries))
 	for i, q := range queries {
-		versions[i] = &version{evolve.Query{Digest: q.sql.digest}, q.plan}
+		versions[i] = &version{q.sql.query(), q.plan}
 	}
 	sql, err := storedSQL(versions...)
 	if err != nil {

@@ -30,6 +30,7 @@ type Session struct {
 
 	compiling  *compile.Options     // of the plan that is being compiled, or nil
 	legacy     bool                 // see [bind.LegacyCatalog]
+	revision0  bool                 // see [Session.UseRevision]
 	views      catalog.ViewOptions  // see [Session.useViews]
 	discovered []*parse.CreateTable // see [Session.Discover]
 	warned     map[string]bool      // the warnings about files that were shown

@@ -101,17 +101,15 @@ func (n *Session) reopen(ctx context.Context, p *physical.Plan) (*physical.Plan,
 	return p, compile.Resolve(ctx, n, p)
 }
 
-// continueFrom returns the version with which the SQL continues from a stored one, and how that affects the job.
-func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Options) (*version, *evolve.Result, error) {
-	if p := q.unchanged(ctx, stored); p != nil {
-		return &version{stored.Query, p}, &evolve.Result{Plan: p}, nil
-	}
+// edit compiles the SQL in the session's revision, and carries over as much state of a stored version as it can.
+func (q jobSQL) edit(ctx context.Context, stored *version, o evolve.Options) (*version, *evolve.Result, error) {
 	next, err := q.plan(compile.Options{})
 	if err != nil {
 		return nil, nil, err
 	}
 	o.Verifies = verifiesPositions
-	v := &version{Query: evolve.Query{Digest: q.digest, Generation: o.Generation}}
+	v := &version{Query: q.query()}
+	v.Generation = o.Generation
 	result := evolve.Reconcile(stored.plan, next, o)
 	// Sharing more lets a new consumer use a stored operator, and sharing less keeps it from widening one.
 	for _, sharing := range []physical.Sharing{physical.ShareEqual, physical.ShareNothing} {
@@ -132,6 +130,7 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
 			result = older
 			v.Version1 = true
+			v.Revision = 0
 		}
 	}
 	v.plan, err = q.session.reopen(ctx, result.Plan)
@@ -214,7 +213,7 @@ func (n *Session) resume(ctx context.Context, inserts []*parse.Insert, o host.Op
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the checkpoints at %s: %w", o.State.Location, err)
 	}
-	v := &version{Query: evolve.Query{Digest: q.digest}}
+	v := &version{Query: q.query()}
 	result := &evolve.Result{}
 	if last == nil {
 		v.plan, err = q.plan(compile.Options{})

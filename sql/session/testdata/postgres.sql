@@ -345,7 +345,7 @@ select n from (values (1), (2), (3)) v (n) where n < any (select 2) or n > all (
 
 select log(100), log(2.0, 64.0), cbrt(27), degrees(pi()), gcd(12, 18), lcm(4, 6), div(7, 2), scale(8.41), trim_scale(8.4100)
 ----
-2|6|3|180|6|12|3|2|8.41
+2|6.0000000000000000|3|180|6|12|3|2|8.41
 
 select sum(n) over (order by n rows between current row and unbounded preceding) from (values (1)) v (n)
 ----
@@ -445,3 +445,76 @@ it's|1997-01-31|true|1997-01-31 00:00:00
 select extract(epoch from interval '146120000 days'), extract(epoch from interval '-1 year -1 month 1.5 seconds')
 ----
 12624768000000.000000|-34149598.500000
+
+select null::int <> all ('{}'), null::int = any ('{}'), null::int = any ('{1}'), 1 = any (null::int[]), 1 < all ('{2,null}')
+----
+true|false|NULL|NULL|NULL
+
+select a from (values (1), (2)) l (a) left join (values (1)) r (b) on a = b where b <> all ('{}') order by a
+----
+1
+2
+
+select array_remove(array[0.00, 5.50, null], 0), array[10.00] @> array[10.0], array[1.0] && array[1.00], array[1.0, null] @> array[null::numeric]
+----
+{5.50,NULL}|true|true|false
+
+select array_position(array[2.50], 2.5), array_positions(array[1.0, null, 1], 1), array_position(array[1.0, null], null), array_replace(array[1.0, 2], 1, 3)
+----
+1|{1,3}|2|{3,2}
+
+select array[interval '1 day'] <@ array[interval '24 hours'], array_remove(array['-0'::float8, 'NaN', 1], 0)
+----
+true|{NaN,1}
+
+select '{"a":1,"b":{"c":1}}'::jsonb || '{"b":2.50}', '[1]' || '[[2]]'::jsonb, '{"a":1}'::jsonb || '[]', '1'::jsonb || 'null'::jsonb, '1'::jsonb || 'x'::text
+----
+{"a": 1, "b": 2.50}|[1, [2]]|[{"a": 1}]|[1, null]|1x
+
+select encode('\x01'::bytea || '\x05', 'hex'), timestamp '2026-01-01' + '1 day', '2' * interval '1 hour', interval '1 hour' - '1 minute', 6 & '3', 2 ^ '3'
+----
+0105|2026-01-02 00:00:00|02:00:00|00:59:00|2|8
+
+select trunc(0.29 * power(10::numeric, 2)), round(sqrt(6.25)), pg_typeof(sqrt(4)), pg_typeof(power(2, 3)), pg_typeof(power(2.0, 3::float8))
+----
+29|3|double precision|double precision|double precision
+
+select sqrt(2.0), sqrt(0.0), sqrt(0.0001), sqrt(12345678901234567890.0), exp(1.0), exp(0.0), exp(-20.5), exp(50.0)
+----
+1.414213562373095|0.000000000000000|0.01000000000000000|3513641828.8201443|2.7182818284590452|1.0000000000000000|0.000000001250152866386743|5184705528587072464087.5
+
+select ln(2.0), ln(1.0), ln(1.000001), ln(100000000000.0), log(1000.0), log(2, 8), log(0.5, 3)
+----
+0.6931471805599453|0.0000000000000000|0.0000009999995000003333|25.328436022934503|3.0000000000000000|3.0000000000000000|-1.5849625007211562
+
+select 10.0 ^ 18, 10.0 ^ (-18), 1.05 ^ 360, (-2.0) ^ 3, (-2.0) ^ (-3), 0.0 ^ 0, 0.0 ^ 2.5, power(2, 0.5), power(1.5, 15)
+----
+1000000000000000000.0|0.0000000000000000010000000000000000|42476396.408680020|-8.0000000000000000|-0.1250000000000000|1.0000000000000000|0.0000000000000000|1.4142135623730950|437.89389038085938
+
+select div(1999999999999999999, 1000000000000000000), div(-7.5, 2), div(99999999999999999999999999999999999999, 10.0)
+----
+1|-3|9999999999999999999999999999999999999
+
+select v from string_to_table('a,,b', ',', '') v
+----
+a
+NULL
+b
+
+select v from string_to_table('ab', null) v
+----
+a
+b
+
+select to_char(timestamp '2026-07-01 15:00', 'YYYY A.D. b.c. HH12 P.M.')
+----
+2026 A.D. a.d. 03 P.M.
+
+select make_timestamptz(2026, 7, 1, 12, 0, 0, z) from (values ('+02:00'), ('+0530'), ('-3'), ('+130'), ('UTC+2'), ('Asia/Tokyo')) v (z)
+----
+2026-07-01 10:00:00+00
+2026-07-01 06:30:00+00
+2026-07-01 15:00:00+00
+2026-07-01 10:30:00+00
+2026-07-01 14:00:00+00
+2026-07-01 03:00:00+00

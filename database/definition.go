@@ -96,6 +96,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	defining.definition = d
 	if forJob {
 		defining.job = &dataflow.Job{}
+		v.SQLRevision = session.Revision
 		v.Parallelism = r.conn.settings.parallelism
 		v.TimeZone = r.conn.settings.storedZone()
 	}

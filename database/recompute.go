@@ -80,12 +80,18 @@ func (r *resolver) checkRecomputation(ctx context.Context, at parse.Place, view 
 	}
 	reasons := r.divergences(&view.Version, plan)
 	here := view.Version
-	if here.TimeZone = r.conn.settings.storedZone(); here.TimeZone != view.TimeZone {
+	here.TimeZone = r.conn.settings.storedZone()
+	here.SQLRevision = session.Revision
+	if here.TimeZone != view.TimeZone || here.SQLRevision != view.SQLRevision {
+		reason := "the view has another time zone than the session"
+		if here.TimeZone == view.TimeZone {
+			reason = "the view keeps the SQL semantics of an earlier release until it is replaced"
+		}
 		local, err := r.planOf(ctx, &here)
 		if err != nil {
 			return err
 		} else if local.Explain() != plan.Explain() {
-			reasons = append(reasons, "the view has another time zone than the session")
+			reasons = append(reasons, reason)
 		}
 	}
 	switch {

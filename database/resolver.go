@@ -55,7 +55,11 @@ func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*ses
 		o.Say = func(text string) { c.notify("NOTICE", "00000", "%s", text) }
 		o.Now = c.now()
 	}
-	return session.NewDatabaseSession(o, timeZone, bounded)
+	n, err := session.NewDatabaseSession(o, timeZone, bounded)
+	if !r.detached { // Sources of any age may share a job, so their computed columns have revision 0.
+		n.UseRevision(session.Revision)
+	}
+	return n, err
 }
 
 // storedQuery returns the query of a version, and a session for it.
@@ -65,6 +69,7 @@ func (r *resolver) storedQuery(v *metadata.Version) (*session.Session, *parse.Qu
 		return nil, nil, err
 	}
 	n, err := r.session(v.TimeZone, v.Parallelism, r.job == nil)
+	n.UseRevision(v.SQLRevision)
 	return n, q, err
 }
 

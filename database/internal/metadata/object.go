@@ -89,6 +89,8 @@ type Version struct {
 	Inputs      []ID   `json:"inputs,omitempty"`
 	TimeZone    string `json:"time_zone,omitempty"`
 	Parallelism int    `json:"parallelism,omitempty"`
+	// SQLRevision is the revision of the SQL semantics that has decided the columns, the key and the rows of the job's query.
+	SQLRevision int `json:"sql_revision,omitempty"`
 
 	// Storage identifies the stored rows and the job. It is 0 if there is neither.
 	Storage ID `json:"storage,omitempty"`

@@ -83,7 +83,9 @@ func buildRelease(t *testing.T, r release) version {
 		staging, err := os.MkdirTemp(cache, "building") //nolint:usetesting // It is renamed into the cache, so it must be on that file system.
 		w.must(err)
 		t.Cleanup(func() { w.must(os.RemoveAll(staging)) })
-		build := program.Go(t.Context(), "build", "-trimpath", "-o", filepath.Join(staging, "program"), "./"+pkg)
+		// Without a version, the release would count as newer than today's build. One in parentheses is older than all others.
+		stamp := "-ldflags=-X main.release=v(" + string(r) + ")"
+		build := program.Go(t.Context(), "build", "-trimpath", stamp, "-o", filepath.Join(staging, "program"), "./"+pkg)
 		build.Dir = w.dir
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("building %s of %s: %v\n%s", pkg, v.name, err, out)

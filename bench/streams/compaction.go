@@ -117,7 +117,7 @@ func (r *rig) awaitCompaction(c *kgo.Client, topic string, size int64) (peak flo
 			time.Sleep(50 * time.Millisecond)
 			peak = max(peak, bench.RSSOf(r.pid))
 		}
-		idle := bench.CPUOf(r.pid)-before < 50*time.Millisecond
+		idle := bench.CPUOf(r.pid)-before < 200*time.Millisecond // An idle Kafka broker uses a few percent of a core.
 		if now, err := r.sizeOf(c, topic); err != nil || idle && now <= size {
 			return peak, err
 		}

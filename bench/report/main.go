@@ -31,7 +31,7 @@ func main() {
 	runs := flag.Int("runs", 5, "`N` runs of each side of a row, of which the median counts")
 	rows := flag.String("rows", "all", "`NAMES` of rows or of sections, such as \"q5 keyed beam\"")
 	events := flag.Int64("events", defaultEvents, "`N` events for each query of Nexmark; other rows have more or less in proportion")
-	within := flag.Duration("within", 15*time.Minute, "`TIME` after which a run is ended")
+	within := flag.Duration("within", time.Hour, "`TIME` after which a run is ended")
 	output := flag.String("output", "docs/benchmarks.md", "`FILE` of the page; plots go to the folder img beside it; empty: none is written")
 	results := flag.String("results", ".cache/bench/results.jsonl", "`FILE` for the results")
 	render := flag.Bool("render", false, "measure nothing, and write the page from the results that are there")

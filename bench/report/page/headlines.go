@@ -31,7 +31,7 @@ const shortQuery = 0.1
 
 // Headlines returns the README's table. For each [Headline] it has the geometric mean of all rows, the worst single
 // query, and the geometric mean of the memory ratios. A section without runs keeps its lines of old, the table so far.
-// A headline with a row that failed has no line.
+// A headline with a row that failed has no line, unless that row is one of [Section.Without].
 func Headlines(sections []Section, runs []Run, memory Metric, old string) string {
 	var b strings.Builder
 	header(&b, []string{"Weir", "compared with", "geometric mean", "worst query or case", "peak memory"})
@@ -72,7 +72,7 @@ func (s Section) compare(runs []Run, h Headline) (means, worst string, ok bool) 
 			single = s.queryRatios(runs, m)
 		}
 		if len(each) == 0 || len(single) == 0 || geometricMean(each).median == 0 {
-			return "", "", false
+			return s.compareReduced(runs, h)
 		}
 		mean := fmt.Sprintf("%s %s", speed.Name, geometricMean(each))
 		if len(s.Without) > 0 {
@@ -87,6 +87,17 @@ func (s Section) compare(runs []Run, h Headline) (means, worst string, ok bool) 
 		allWorst = append(allWorst, fmt.Sprintf("%s: %s", w.name, w))
 	}
 	return strings.Join(allMeans, "; "), strings.Join(allWorst, "; "), true
+}
+
+// compareReduced is [Section.compare] for a section that has no mean of all rows.
+func (s Section) compareReduced(runs []Run, h Headline) (means, worst string, ok bool) {
+	if len(s.Without) == 0 {
+		return "", "", false
+	}
+	rest := s.reduced()
+	rest.Without = nil
+	means, worst, ok = rest.compare(runs, h)
+	return means + " " + s.without() + "; no mean of all, because a run did not finish", worst, ok
 }
 
 // figureRatios returns the ratios of a row's figures whose text ends with suffix.

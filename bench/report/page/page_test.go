@@ -150,9 +150,11 @@ func TestWorstQuery(t *testing.T) {
 	runs := []Run{run("a", "Weir", 0.05, 9, 10.95), run("a", "Peer", 0.001, 1, 18.999), run("b", "Weir", 4), run("b", "Peer", 1)}
 	got, _ := Render([]Section{s}, Machine{}, runs, "")
 	got += Headlines([]Section{s}, runs, speed[1], "")
+	got += Headlines([]Section{s}, runs[:3], speed[1], "")
 	for _, want := range []string{
 		"| **b** | 4.0 | 1.0 | 4.0 | 7.0 | 7.0 |\n", "| geometric mean without b |  |  | 1.0 |  |  |\n", "Weir completed 3 to 5 checkpoints",
 		"| CPU time 2.0, or 1.0 without b | a, query 1: 9.0 | – |\n",
+		"| CPU time 1.0 without b; no mean of all, because a run did not finish | a, query 1: 9.0 | – |\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)

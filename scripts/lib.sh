@@ -165,10 +165,20 @@ runs() {
 # running SERVER holds while the process that launch has started lives.
 running() { runs "$dir/$1.pid" "${marker:-$dir/}"; }
 
+# await_free_port PORT waits until nothing listens on the port. A killed server loses its command line before the kernel has freed
+# its memory and closed its sockets, so the port may still accept connections when the process seems to be gone.
+await_free_port() {
+	for _ in {1..300}; do
+		answers "$1" || return 0
+		sleep 0.1
+	done
+	fail "another program listens on 127.0.0.1:$1"
+}
+
 # launch SERVER PORT COMMAND... starts a server in the background, unless it runs. The command must contain the directory.
 launch() {
 	running "$1" && return
-	! answers "$2" || fail "another program listens on 127.0.0.1:$2"
+	await_free_port "$2"
 	setsid "${@:3}" </dev/null >>"$dir/$1.log" 2>&1 &
 	echo $! >"$dir/$1.pid"
 }
@@ -189,8 +199,8 @@ finish() {
 	if running "$1"; then
 		kill "-$2" "$pid"
 		for _ in {1..600}; do
-			# A process loses its command line before its sockets, which the last of its threads closes.
-			running "$1" || [[ $(find "/proc/$pid/task" -mindepth 1 -maxdepth 1 2>/dev/null | wc -l) -gt 1 ]] || break
+			# A process loses its command line before its locks and sockets, which are closed once no thread is left but a zombie.
+			running "$1" || grep -qs '^State:.[^ZX]' "/proc/$pid"/task/*/status || break
 			sleep 0.05
 		done
 		! running "$1" || kill -KILL "$pid"

@@ -99,7 +99,7 @@ func (a *Agent) openStreams() (err error) {
 	if s.router != nil {
 		return s.prepareToLead()
 	}
-	open, err := s.openLog(s.options, nil)
+	open, err := s.openLog(context.Background(), s.options, nil)
 	if err == nil {
 		a.onClose(open.close)
 	}
@@ -144,6 +144,7 @@ func (s *streams) configureLog() (err error) {
 // prepareToLead creates the directory of the leader's temporary files, and looks for local streams to import.
 func (s *streams) prepareToLead() (err error) {
 	a := s.agent
+	s.meta.LeaderEpochs = true
 	location, _, _ := strings.Cut(s.config.Bucket, "?")
 	s.meta.Storage = crc32.ChecksumIEEE([]byte(s.config.Storage + strings.TrimSuffix(location, "/")))
 	if s.meta.Import, err = streamlog.Exists(journal.Dir{FS: vfs.Default, Path: s.options.Dir}); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -160,10 +161,13 @@ func (s *streams) prepareToLead() (err error) {
 }
 
 // openLog opens the log, and makes it available to the HTTP API and the metrics.
-func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openStreams, error) {
+func (s *streams) openLog(ctx context.Context, o streamlog.Options, replicas *replica.Store) (*openStreams, error) {
 	log, err := streamlog.Open(o)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.raiseEpoch(ctx, log); err != nil {
+		return nil, errors.Join(fmt.Errorf("raising the leader epoch: %w", err), log.Close())
 	}
 	registry, err := schemaregistry.Open(log)
 	if err != nil {

@@ -82,7 +82,7 @@ func (s *streams) leadEpoch(ctx context.Context, unclean bool) (served bool, err
 		return false, err
 	}
 	o.Dir = s.cache.Path
-	open, err := s.openLog(o, replicas)
+	open, err := s.openLog(ctx, o, replicas)
 	if err != nil {
 		return false, err
 	}

@@ -53,8 +53,8 @@ const (
 	maxDecoders      = 4
 )
 
-// LeaderEpoch is the leader epoch of every batch. Clients use the epoch to detect truncation, and a new leader never
-// truncates what a client may have read.
+// LeaderEpoch is the leader epoch in every batch, whatever [Log.CurrentEpoch] is. Clients use the epochs of batches to
+// detect truncation, and a new leader never truncates what a client may have read.
 const LeaderEpoch = 0
 
 // Options configure a [Log].

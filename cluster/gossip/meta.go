@@ -51,6 +51,8 @@ type Streams struct {
 	Kafka   string `json:"kafka,omitempty" msgpack:"k,omitempty"`
 	// Advertise is what Kafka clients are told instead of Kafka, if it differs.
 	Advertise string `json:"advertise,omitempty" msgpack:"d,omitempty"`
+	// LeaderEpochs means that the server reports the stored leader epoch to Kafka clients, and not always 0.
+	LeaderEpochs bool `json:"leader_epochs,omitempty" msgpack:"le,omitempty"`
 	// Storage is a checksum of the keys on which the servers must agree.
 	Storage uint32 `json:"storage,omitempty" msgpack:"g,omitempty"`
 	// Import means that the server had local streams when it started.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -53,7 +54,8 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 		envelope += 16 + len(t.Topic) + 48*len(t.Partitions)
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			f.parts = append(f.parts, fetchPart{name: name, offset: p.FetchOffset, maxBytes: int(p.PartitionMaxBytes), err: err})
+			f.parts = append(f.parts, fetchPart{name: name, offset: p.FetchOffset, maxBytes: int(p.PartitionMaxBytes),
+				err: cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))})
 		}
 	}
 	limit := r.fetchLimit(min(int(req.MaxBytes), maxFetch))

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,6 +25,7 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			found, err := r.findOffset(reader, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Timestamp)
+			err = cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition = p.Partition
 			out.ErrorCode = code(err)
@@ -56,15 +59,28 @@ func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, t
 	return reader.FirstAt(in, timestamp)
 }
 
+// checkEpoch rejects a request that was meant for an earlier or a later leader. A negative epoch matches any leader.
+func (s *Server) checkEpoch(known int32) error {
+	switch {
+	case known < 0 || known == s.leaderEpoch:
+		return nil
+	case known < s.leaderEpoch:
+		return kerr.FencedLeaderEpoch
+	}
+	return kerr.UnknownLeaderEpoch
+}
+
+// offsetForLeaderEpoch returns the current end for every epoch so far, because no leader has truncated the partition.
 func (r *request) offsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			offsets, err := r.log.Range(streamlog.Partition{Stream: t.Topic, Index: p.Partition})
+			err = cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))
 			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err), LeaderEpoch: -1, EndOffset: -1}
-			if err == nil && p.LeaderEpoch == streamlog.LeaderEpoch {
-				out.LeaderEpoch = streamlog.LeaderEpoch
+			if err == nil && p.LeaderEpoch >= 0 && p.LeaderEpoch <= r.leaderEpoch {
+				out.LeaderEpoch = p.LeaderEpoch
 				out.EndOffset = offsets.End
 			}
 			topic.Partitions = append(topic.Partitions, out)

@@ -70,7 +70,7 @@ func (r *request) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataRes
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
 	for i := range st.Partitions {
 		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: streamlog.LeaderEpoch, Replicas: replicas, ISR: replicas,
+			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: r.leaderEpoch, Replicas: replicas, ISR: replicas,
 		}
 	}
 	return t

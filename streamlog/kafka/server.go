@@ -90,6 +90,7 @@ type Server struct {
 	// earlierGroups are the groups that had offsets but no stored members when the server started.
 	earlierGroups []string
 	started       time.Time
+	leaderEpoch   int32
 }
 
 // NewServer returns a server for a log, which must stay open until Serve has returned.
@@ -106,6 +107,7 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
 		responses: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
 	}
+	s.leaderEpoch = log.CurrentEpoch()
 	var err error
 	s.shares, err = loadShares(log, s.warn)
 	return s, cmp.Or(err, s.quotas.load(log), s.restoreMembers())

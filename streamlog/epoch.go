@@ -1,0 +1,35 @@
+package streamlog
+
+import (
+	"context"
+	"strconv"
+)
+
+// properties has what the log records about itself, as decimal numbers.
+const properties Namespace = "properties of the log"
+
+const leaderEpochKey = "leader.epoch"
+
+// property returns 0 for a key that is not set.
+func (s *state) property(key string) int64 {
+	n, _ := strconv.ParseInt(string(s.values[properties][key]), 10, 64)
+	return n
+}
+
+func putNumber(in Namespace, key string, n int64) *valuesChange {
+	return &valuesChange{in, map[string][]byte{key: strconv.AppendInt(nil, n, 10)}}
+}
+
+// CurrentEpoch returns the leader epoch of all partitions (KIP-320). It is 0 until [Log.RaiseEpoch] is called.
+func (l *Log) CurrentEpoch() (epoch int32) {
+	l.inspect(func(s *state) { epoch = int32(s.property(leaderEpochKey)) })
+	return epoch
+}
+
+// RaiseEpoch durably raises the leader epoch by one, or to atLeast if that is higher. A new leader calls it once, before
+// it serves clients, some of which ignore a leader whose epoch has not risen.
+func (l *Log) RaiseEpoch(ctx context.Context, atLeast int32) error {
+	return l.execute(ctx, func(s *state) (*command, error) {
+		return &command{Values: putNumber(properties, leaderEpochKey, max(s.property(leaderEpochKey)+1, int64(atLeast)))}, nil
+	})
+}

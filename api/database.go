@@ -56,6 +56,8 @@ type DatabaseObject struct {
 	LastBadRecord string `json:"last_bad_record,omitempty"`
 	// LateRecords counts the late rows that the job has dropped since it started.
 	LateRecords int64 `json:"late_records,omitempty"`
+	// LastLateRecord says when the latest of them was due, and when it arrived.
+	LastLateRecord string `json:"last_late_record,omitempty"`
 	// Watermark is that of the object or its slowest input, in Unix microseconds.
 	Watermark *int64 `json:"watermark,omitempty"`
 	// WatermarkHeldBy names a partition that holds back the watermark.

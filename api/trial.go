@@ -51,6 +51,10 @@ func (s *JobSpec) AllowsDroppedState() bool { return s.Env[AllowDroppedStateEnv]
 // is a variable so that agents of every release pass it on.
 const FreshEnv = "WEIR_FRESH_SINCE"
 
+// HasRunEnv is the environment variable by which the leader tells a coordinator that its job has used its checkpoint
+// storage before, if it is set to 1.
+const HasRunEnv = "WEIR_JOB_HAS_RUN"
+
 // FreshSince returns the first version whose checkpoints the job may restore, or 0 if it may restore all.
 func (s *JobSpec) FreshSince() uint64 {
 	n, err := strconv.ParseUint(s.Env[FreshEnv], 10, 64)

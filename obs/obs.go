@@ -27,6 +27,9 @@ type Operator struct {
 	Bytes atomic.Int64
 	// Late counts records that arrived after their window had expired.
 	Late atomic.Int64
+	// LastLateDeadline is the watermark from which the latest such record was late, and LastLateWatermark is the watermark at
+	// its arrival. Both are 0 if the operator does not report them.
+	LastLateDeadline, LastLateWatermark atomic.Int64
 	// Bad counts records that could not be read or handled and were skipped or
 	// sent to the dead-letter output.
 	Bad atomic.Int64

@@ -204,6 +204,8 @@ func (p *parser) alter(at Place) Command {
 	case p.oneOf("set", "reset") && p.ahead.is("("):
 		a.Action = p.label("SET")
 		a.Options = p.utilityOptions()
+	case p.takeAll("reset", "watermark"):
+		a.Action = "reset watermark"
 	case p.take("alter"):
 		p.alterColumn(a)
 	case p.take("add"):

@@ -15,7 +15,8 @@ func (o Option) IsStorageParameter() bool {
 
 // HasConnector reports whether CREATE TABLE defines a table with a connector in a database.
 func (t *CreateTable) HasConnector() bool {
-	return t.Like != nil || slices.ContainsFunc(t.Options, func(o Option) bool { return o.Key != "retention" && !o.IsStorageParameter() })
+	own := []string{"retention", "row-retention", "scan.watermark.max-future"}
+	return t.Like != nil || slices.ContainsFunc(t.Options, func(o Option) bool { return !slices.Contains(own, o.Key) && !o.IsStorageParameter() })
 }
 
 // likeElement parses PostgreSQL's LIKE, which stands among the columns.

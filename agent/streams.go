@@ -130,6 +130,7 @@ func (s *streams) configureLog() (err error) {
 		Dir: a.dir(localStreamsDir), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
 		CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
 	}
+	s.options.Defaults = c.Defaults
 	if c.Bucket == "" {
 		return nil
 	}

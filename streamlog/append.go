@@ -25,7 +25,8 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 
 // AppendInTxn is like Append, and also accepts a transactional batch, whose header has the producer's epoch.
 func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, data []byte) (Appended, error) {
-	b, maxTimestamp, err := l.validate(to.Stream, data)
+	b, maxTimestamp, compressor, err := l.prepareProduced(ctx, to.Stream, data)
+	defer l.releaseCompressor(compressor)
 	if err != nil {
 		return Appended{}, err
 	}
@@ -89,7 +90,7 @@ func (l *Log) awaitStreamLocked(ctx context.Context, name string, ready func(con
 // AppendRecords stores records in several partitions of a stream atomically, and returns the offset of the first record
 // of each when they are durable. It matches both the name and the ID of the stream.
 func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]batch.Record) (map[int32]int64, error) {
-	batchSize := int(min(256<<10, to.Config.policy().maxBatch))
+	batchSize := int(min(256<<10, l.Defaults().under(to.Config).policy().maxBatch))
 	batches := map[int32][]batch.Batch{}
 	for i, list := range records {
 		batches[i] = batch.Pack(list, batchSize)

@@ -3,12 +3,13 @@ package streamlog
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/weirflow/weir/streamlog/batch"
 )
 
 // Config holds the settings of a stream that were set explicitly, by the names of Kafka's topic configuration.
@@ -24,6 +25,13 @@ type Setting struct {
 	Ratio bool
 	// Text means that the value is instead any string of up to Max bytes.
 	Text bool
+	// Boolean means that the value is instead true or false, in any case.
+	Boolean bool
+	// Broker is the name under which a Kafka broker has the default of the setting. It is empty if there can be no
+	// cluster-wide default.
+	Broker string
+	// Legacy means that Kafka 4 has removed the setting, which is therefore listed only where it is set.
+	Legacy bool
 }
 
 // The settings that Kafka does not have.
@@ -34,40 +42,6 @@ const (
 	// MirrorSource identifies the topic that a stream mirrors.
 	MirrorSource = "mirror.source"
 )
-
-const (
-	sharedFiles = "Affects only how soon compaction includes the latest records, because partitions share their files."
-	alwaysSyncs = "Has no effect: every write is synced before it is acknowledged."
-)
-
-var booleans = []string{"false", "true"}
-
-// Settings lists the keys of a [Config]. Stored streams depend on the defaults, which therefore must not change.
-var Settings = []Setting{
-	{Name: "cleanup.policy", Default: "delete", Values: []string{"delete", "compact", "compact,delete", "delete,compact"},
-		About: "With delete, retention removes the oldest records. With compact, a record is removed once a later one has the same key."},
-	{Name: "compression.type", Default: "producer", Values: []string{"producer"}, About: "Batches keep the compression that the producer chose."},
-	{Name: "confluent.key.schema.validation", Default: "false", Values: booleans, About: "Whether each key must match a schema of the subject STREAM-key."},
-	{Name: "confluent.value.schema.validation", Default: "false", Values: booleans, About: "Whether each value must match a schema of the subject STREAM-value."},
-	{Name: "delete.retention.ms", Default: "86400000", Max: math.MaxInt64, About: "How long a tombstone is retained after it was first compacted."},
-	{Name: "flush.messages", Default: "1", Min: 1, Max: math.MaxInt64, About: alwaysSyncs},
-	{Name: "flush.ms", Default: "0", Max: math.MaxInt64, About: alwaysSyncs},
-	{Name: IcebergInterval, Default: "60000", Min: 1000, Max: 86_400_000, About: "The time between two commits to the Iceberg table."},
-	{Name: IcebergLocation, Text: true, Max: 1024, About: "The absolute path or the URL of the Iceberg table to which the records are exported."},
-	{Name: "max.compaction.lag.ms", Default: "9223372036854775807", Min: 1, Max: math.MaxInt64, About: "The age of a record at which compaction is due."},
-	{Name: "max.message.bytes", Default: "1048588", Max: MaxBatch, About: "The maximum size of a batch after compression."},
-	{Name: "message.timestamp.type", Default: "CreateTime", Values: []string{"CreateTime", "LogAppendTime"},
-		About: "Whether a record has the producer's timestamp or the time at which it was appended."},
-	{Name: "min.cleanable.dirty.ratio", Default: "0.5", Ratio: true, About: "The share of uncompacted bytes at which compaction is due."},
-	{Name: "min.compaction.lag.ms", Default: "0", Max: math.MaxInt64, About: "How long a record is left out of compaction after it was appended."},
-	{Name: "min.insync.replicas", Default: "1", Values: []string{"1", "2"},
-		About: "Replicated storage acknowledges a write after two disks have synced it, with either value."},
-	{Name: MirrorSource, Text: true, Max: 1024, About: "Set by weir stream mirror. While it is set, no other client can write to the stream."},
-	{Name: "retention.bytes", Default: "-1", Min: -1, Max: math.MaxInt64, About: "How many bytes each partition retains; -1 means no limit."},
-	{Name: "retention.ms", Default: "-1", Min: -1, Max: math.MaxInt64, About: "How long a record is retained after it was appended; -1 means no limit."},
-	{Name: "segment.bytes", Default: "134217728", Min: 1, Max: math.MaxInt32, About: sharedFiles},
-	{Name: "segment.ms", Default: "604800000", Min: 1, Max: math.MaxInt64, About: sharedFiles},
-}
 
 func settingNamed(settings []Setting, name string) (Setting, bool) {
 	for _, s := range settings {
@@ -111,9 +85,15 @@ func (c Config) ValidateFor(settings []Setting) error {
 func (s Setting) validate(value string) error {
 	valid := slices.Contains(s.Values, strings.ReplaceAll(value, ", ", ","))
 	want := strings.Join(s.Values, " or ")
+	if slices.Contains(s.Values, "") { // It is the last one.
+		want += "empty"
+	}
 	if s.Text {
 		valid, want = int64(len(value)) <= s.Max && utf8.ValidString(value) && !strings.ContainsFunc(value, unicode.IsControl),
 			fmt.Sprintf("one line of up to %d bytes", s.Max)
+	} else if s.Boolean {
+		valid = strings.EqualFold(value, "true") || strings.EqualFold(value, "false")
+		want = "true or false"
 	} else if s.Ratio {
 		x, err := strconv.ParseFloat(value, 64)
 		valid = err == nil && len(value) <= 30 && 0 <= x && x <= 1
@@ -134,6 +114,10 @@ type policy struct {
 	appendTime, checksKeys, checksValues      bool
 	mirrors, exports                          bool
 
+	// These apply only to Kafka producers. maxPast and maxFuture are in milliseconds, and codec is -1 for the producer's.
+	maxPast, maxFuture, maxRecord int64
+	codec                         int
+
 	compacts                                            bool
 	dirtyRatio                                          float64
 	minCompactionLag, maxCompactionLag, tombstoneMillis int64
@@ -153,6 +137,13 @@ func (c Config) policy() policy {
 		compacts: c.HasPolicy("compact"), minCompactionLag: integer("min.compaction.lag.ms"), maxCompactionLag: integer("max.compaction.lag.ms"),
 		tombstoneMillis: integer("delete.retention.ms"), segmentBytes: integer("segment.bytes"), segmentMillis: integer("segment.ms"),
 	}
+	p.maxPast = min(integer("message.timestamp.before.max.ms"), integer(timestampDifference))
+	p.maxFuture = min(integer("message.timestamp.after.max.ms"), integer(timestampDifference))
+	if c[timestampDifference] != "" && c["message.timestamp.after.max.ms"] == "" {
+		p.maxFuture = integer(timestampDifference)
+	}
+	p.maxRecord = integer("max.decompressed.message.bytes")
+	p.codec = slices.Index(batch.Codecs[:], c.Get("compression.type"))
 	p.dirtyRatio, _ = strconv.ParseFloat(c.Get("min.cleanable.dirty.ratio"), 64)
 	if !c.HasPolicy("delete") {
 		p.retentionMillis, p.retentionBytes = -1, -1
@@ -170,4 +161,10 @@ func ValidateName(name string) error {
 		return fmt.Errorf("%w %.260q: use 1 to 249 ASCII letters, digits, dots, underscores and dashes", ErrInvalidName, name)
 	}
 	return nil
+}
+
+// IsInternalName reports whether Kafka has an internal topic with the name. No stream can be created with it, because a tool
+// that reads the topic would take an empty one for the truth.
+func IsInternalName(name string) bool {
+	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"}, name)
 }

@@ -36,6 +36,8 @@ type Log struct {
 	blocks   *blocks
 	decoders chan *batch.Decoder
 	lastFile atomic.Uint64
+	// compressors apply compression.type. Each holds its result until that has been queued.
+	compressors chan *batch.Rewriter
 	// schemaCheck is nil until the schema registry has started.
 	schemaCheck atomic.Pointer[SchemaCheck]
 	// wake tells the writer that there is a pending entry.
@@ -103,10 +105,14 @@ type Log struct {
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
 	l := newLog(o)
+	if err := errors.Join(o.Defaults.ValidateDefaults(), l.checkPromises(nil, o.Defaults)); err != nil {
+		return nil, fmt.Errorf("streams.defaults: %w", err)
+	}
 	if err := l.lockAndRecover(); err != nil {
 		l.stop()
 		return nil, errors.Join(err, l.closeFiles())
 	}
+	l.mu.state.configureDefaults(o.Defaults)
 	l.measureFreeSpace()
 	l.mu.txns = newTxnTable()
 	for _, t := range l.mu.state.txns.all {
@@ -129,7 +135,9 @@ func newLog(o Options) *Log {
 		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1), txnChanged: make(chan struct{}, 1),
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
 	}
+	l.compressors = make(chan *batch.Rewriter, cap(l.decoders))
 	for range cap(l.decoders) {
+		l.compressors <- new(batch.Rewriter)
 		l.decoders <- new(batch.Decoder)
 	}
 	l.ctx, l.stop = context.WithCancel(context.Background())

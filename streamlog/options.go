@@ -86,6 +86,8 @@ type Options struct {
 	BucketCache int
 	// MaintenanceInterval is the time between runs of retention, rewriting and scrubbing. Default: 30 s.
 	MaintenanceInterval time.Duration
+	// Defaults has the values of the settings that neither a stream nor [Log.ChangeDefaults] has set. Default: those of [Settings].
+	Defaults Config
 	// CheckLocation may reject a new value of the setting iceberg.location. It must not use the log. Default: all are accepted.
 	CheckLocation func(location string) error
 	// Now is the wall clock. Default: time.Now.

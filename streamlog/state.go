@@ -25,6 +25,8 @@ type state struct {
 	unreferenced map[string]bool
 	values       map[Namespace]map[string][]byte
 	txns         *txnTable
+	// defaults has those of the options, and a copy of those among the values.
+	defaults Defaults
 	// definitions counts the changes to the set of streams. It is not stored.
 	definitions int
 	redefined   chan struct{} // see [Log.Redefined]; nil while nobody waits
@@ -237,7 +239,8 @@ func (s *state) define(d definition) *stream {
 		}
 	}
 	s.countDefinition()
-	st.definition, st.policy = d, d.Config.policy()
+	st.definition = d
+	st.policy = s.defaults.under(d.Config).policy()
 	s.streams[d.Number] = st
 	s.byName[d.Name] = st
 	s.lastStream = max(s.lastStream, d.Number)

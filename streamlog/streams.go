@@ -93,6 +93,9 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 		if s.byName[st.Name] != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, st.Name)
 		}
+		if IsInternalName(st.Name) {
+			return nil, fmt.Errorf("%w %q: it is that of an internal topic of Kafka, which Weir does not have; choose another name", ErrInvalidName, st.Name)
+		}
 		return l.redefine(s, definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
 	})
 }
@@ -131,10 +134,7 @@ func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*comma
 	if int(next.Partitions-d.Partitions) > MaxPartitions-s.partitions {
 		return nil, fmt.Errorf("%w: all streams together may have %d, and already have %d", ErrInvalidPartitions, MaxPartitions, s.partitions)
 	}
-	if next.Config["min.insync.replicas"] == "2" && !l.Redundant() {
-		return nil, fmt.Errorf("%w: min.insync.replicas must be 1, because streams.storage is local", ErrInvalidConfig)
-	}
-	if err := cmp.Or(next.Config.Validate(), l.checkExport(s, d, next.Config)); err != nil || dryRun {
+	if err := cmp.Or(next.Config.Validate(), l.checkPromises(d.Config, next.Config), l.checkExport(s, d, next.Config)); err != nil || dryRun {
 		return nil, err
 	}
 	d.Partitions = next.Partitions

@@ -16,12 +16,21 @@ func (l *Log) CheckSchemasWith(check SchemaCheck) { l.schemaCheck.Store(&check) 
 
 // validate checks a batch against a stream's settings, and returns the greatest timestamp of its records.
 func (l *Log) validate(stream string, data []byte) (b batch.Batch, maxTimestamp int64, err error) {
-	var p policy
+	p, _ := l.policyOf(stream)
+	return l.validateFor(p, stream, data)
+}
+
+func (l *Log) policyOf(stream string) (p policy, exists bool) {
 	l.inspect(func(s *state) {
 		if st := s.byName[stream]; st != nil {
 			p = st.policy
+			exists = true
 		}
 	})
+	return p, exists
+}
+
+func (l *Log) validateFor(p policy, stream string, data []byte) (b batch.Batch, maxTimestamp int64, err error) {
 	var check func(key, value []byte) error
 	switch schemas := l.schemaCheck.Load(); {
 	case p.mirrors:

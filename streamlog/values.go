@@ -69,4 +69,7 @@ func (s *state) changeValues(c *valuesChange) {
 			delete(stored, key)
 		}
 	}
+	if c.Namespace == storedDefaults {
+		s.applyDefaults()
+	}
 }

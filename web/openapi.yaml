@@ -3053,6 +3053,10 @@ components:
           description: "Config holds the settings that were set explicitly."
           type: object
           additionalProperties: {type: string}
+        defaults:
+          description: "Defaults holds the cluster-wide defaults that apply, because Config lacks their settings."
+          type: object
+          additionalProperties: {type: string}
         ranges:
           description: "Ranges has an element for each partition. Lists omit it."
           type: array

@@ -21,6 +21,8 @@ type Streams struct {
 	MinFree    Size   `yaml:"min_free" about:"free disk space below which records are rejected"`
 	Buffers    Size   `yaml:"buffers" about:"memory for the requests and responses of Kafka clients"`
 
+	Defaults map[string]string `yaml:"defaults" about:"values of the settings that a stream does not set itself, such as retention.ms; they also apply to existing streams"`
+
 	Bucket      string `yaml:"bucket" about:"URL of a directory in object storage, such as s3://bucket/streams, to which older stream files are moved; by default all stay on the disk"`
 	LocalSize   Size   `yaml:"local_size" about:"size of the newest stream files that stay on the disk if there is a bucket; at most a quarter of streams.quota is used"`
 	BucketCache Size   `yaml:"bucket_cache" about:"memory for caching what is read from the bucket"`
@@ -70,6 +72,9 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 	}
 	if s.Buffers < minStreamBuffers {
 		wrong("streams.buffers", "%s must be at least %s", s.Buffers, minStreamBuffers)
+	}
+	if err := streamlog.Config(s.Defaults).ValidateDefaults(); err != nil {
+		wrong("streams.defaults", "%w", err)
 	}
 	s.checkBucket(wrong)
 }

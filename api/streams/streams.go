@@ -24,6 +24,8 @@ type Info struct {
 	Bytes int64 `json:"bytes"`
 	// Config holds the settings that were set explicitly.
 	Config map[string]string `json:"config"`
+	// Defaults holds the cluster-wide defaults that apply, because Config lacks their settings.
+	Defaults map[string]string `json:"defaults,omitempty"`
 	// Ranges has an element for each partition. Lists omit it.
 	Ranges []Range `json:"ranges,omitempty"`
 	// Sinks has the sinks of the jobs that have written to the stream. Lists omit it.

@@ -76,6 +76,9 @@ func printStreams(t *tabwriter.Writer, all ...streams.Info) {
 		for _, name := range slices.Sorted(maps.Keys(s.Config)) {
 			settings = append(settings, name+"="+s.Config[name])
 		}
+		for _, name := range slices.Sorted(maps.Keys(s.Defaults)) {
+			settings = append(settings, name+"="+s.Defaults[name]+"(default)")
+		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%s\t%s\n", s.Name, s.Partitions, s.Records, size.Format(s.Bytes), dash(strings.Join(settings, ",")))
 	}
 }

@@ -124,7 +124,7 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 		task: task, builders: make([]batch.Builder, max(info.Partitions, 1)), partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(info.Name),
 		next: prepared{Job: string(task.Job), Operator: string(task.Operator), Attempt: task.Attempt, Stream: info.Name, ID: info.ID},
 	}
-	if w.maxBatch, err = strconv.Atoi(info.Config["max.message.bytes"]); err != nil {
+	if w.maxBatch, err = strconv.Atoi(cmp.Or(info.Config["max.message.bytes"], info.Defaults["max.message.bytes"])); err != nil {
 		w.maxBatch = defaultMaxBatch
 	}
 	w.batchSize = min(batchBytes, writerBytes/len(w.builders), w.maxBatch)

@@ -1,11 +1,9 @@
 package kafka
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,47 +12,6 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-type configEntry = kmsg.DescribeConfigsResponseResourceConfig
-
-func configEntries(settings []streamlog.Setting, config streamlog.Config) (all []configEntry) {
-	for _, s := range settings {
-		e := configEntry{
-			Name: s.Name, Value: new(cmp.Or(config[s.Name], s.Default)), Documentation: new(s.About),
-			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeLong,
-		}
-		if _, set := config[s.Name]; set {
-			e.Source = kmsg.ConfigSourceDynamicTopicConfig
-		}
-		if len(s.Values) > 0 || s.Text {
-			e.ConfigType = kmsg.ConfigTypeString
-		} else if s.Ratio {
-			e.ConfigType = kmsg.ConfigTypeDouble
-		}
-		all = append(all, e)
-	}
-	return all
-}
-
-// brokerConfigs returns the settings that tools look for.
-func (s *Server) brokerConfigs() (all []configEntry) {
-	var defaults streamlog.Config
-	for _, c := range [][2]string{
-		{"auto.create.topics.enable", strconv.FormatBool(s.o.AutoCreate)},
-		{"default.replication.factor", "1"},
-		{"delete.topic.enable", "true"},
-		{"log.retention.bytes", defaults.Get("retention.bytes")},
-		{"log.retention.ms", defaults.Get("retention.ms")},
-		{"message.max.bytes", defaults.Get("max.message.bytes")},
-		{"num.partitions", strconv.Itoa(int(s.o.Partitions))},
-		{"transaction.max.timeout.ms", fmt.Sprint(streamlog.MaxTxnTimeout.Milliseconds())},
-	} {
-		all = append(all, configEntry{
-			Name: c[0], Value: &c[1], ReadOnly: true, Source: kmsg.ConfigSourceStaticBrokerConfig, ConfigType: kmsg.ConfigTypeString,
-		})
-	}
-	return all
-}
-
 func (r *request) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEntry, error) {
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
@@ -62,17 +19,11 @@ func (r *request) configsOf(kind kmsg.ConfigResourceType, name string) ([]config
 		if err != nil {
 			return nil, err
 		}
-		return configEntries(streamlog.Settings, st.Config), nil
+		return r.topicConfigs(st), nil
 	case kind == kmsg.ConfigResourceTypeGroupConfig:
-		all := configEntries(groupSettings, r.groupConfig(name))
-		for i := range all {
-			if all[i].Source != kmsg.ConfigSourceDefaultConfig {
-				all[i].Source = kmsg.ConfigSourceGroupConfig
-			}
-		}
-		return all, nil
+		return configEntries(groupSettings, configLayer{kmsg.ConfigSourceGroupConfig, r.groupConfig(name)}), nil
 	case kind == kmsg.ConfigResourceTypeBroker && name == "": // the dynamic defaults of all brokers
-		return nil, nil
+		return slices.DeleteFunc(r.brokerConfigs(), func(e configEntry) bool { return e.Source != kmsg.ConfigSourceDynamicDefaultBrokerConfig }), nil
 	case kind == kmsg.ConfigResourceTypeBroker && slices.ContainsFunc(r.brokers(), func(b kmsg.MetadataResponseBroker) bool { return fmt.Sprint(b.NodeID) == name }):
 		return r.brokerConfigs(), nil
 	}
@@ -94,8 +45,8 @@ func (r *request) describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Respons
 			if !req.IncludeDocumentation {
 				e.Documentation = nil
 			}
-			if req.IncludeSynonyms {
-				e.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+			if !req.IncludeSynonyms {
+				e.ConfigSynonyms = nil
 			}
 			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, e.Name) {
 				out.Configs = append(out.Configs, e)
@@ -137,11 +88,7 @@ func (r *request) alterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Response {
 				set[c.Name] = *c.Value
 			}
 		}
-		settings := streamlog.Settings
-		if in.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
-			settings = groupSettings
-		}
-		for _, s := range settings {
+		for _, s := range settingsOf(in.ResourceType) {
 			if _, ok := set[s.Name]; !ok {
 				reset = append(reset, s.Name)
 			}
@@ -182,7 +129,7 @@ func (r *request) incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsReque
 	return resp
 }
 
-// cleanupPolicy is the only setting whose value is a list.
+// cleanupPolicy is the only list whose items have an effect.
 const cleanupPolicy = "cleanup.policy"
 
 // editList appends items to a list with commas, or subtracts them.
@@ -191,6 +138,7 @@ func editList(list string, op kmsg.IncrementalAlterConfigOp, items string) strin
 	for item := range strings.SplitSeq(list, ",") {
 		set[strings.TrimSpace(item)] = true
 	}
+	delete(set, "")
 	for item := range strings.SplitSeq(items, ",") {
 		item = strings.TrimSpace(item)
 		if op == kmsg.IncrementalAlterConfigOpSubtract {
@@ -203,11 +151,14 @@ func editList(list string, op kmsg.IncrementalAlterConfigOp, items string) strin
 }
 
 func (r *request) configure(kind kmsg.ConfigResourceType, name string, set streamlog.Config, reset []string, dryRun bool) error {
-	detail := strings.TrimPrefix(describeChanges(set, reset), ", ")
-	if kind == kmsg.ConfigResourceTypeGroupConfig {
+	detail := strings.TrimPrefix(describeChanges(settingsOf(kind), set, reset), ", ")
+	switch {
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
 		return r.administer(UseGroup, name, detail, dryRun, func() error { return r.configureGroup(name, set, reset, dryRun) })
-	} else if kind != kmsg.ConfigResourceTypeTopic {
-		return errorf(kerr.InvalidRequest, "only topics and groups can be configured by a client; set the keys under streams in the agent's configuration")
+	case kind == kmsg.ConfigResourceTypeBroker && name == "":
+		return r.administer(Manage, "*", detail, dryRun, func() error { return r.configureDefaults(set, reset, dryRun) })
+	case kind != kmsg.ConfigResourceTypeTopic:
+		return errorf(kerr.InvalidRequest, "a client can configure only topics, groups and the defaults of all brokers (--entity-type brokers --entity-default)")
 	}
 	return r.alter(name, detail, dryRun, func(st *streamlog.Stream) error {
 		for _, key := range reset {
@@ -219,9 +170,9 @@ func (r *request) configure(kind kmsg.ConfigResourceType, name string, set strea
 }
 
 // describeChanges lists changes for the audit log, each after a comma.
-func describeChanges(set streamlog.Config, reset []string) string {
+func describeChanges(settings []streamlog.Setting, set streamlog.Config, reset []string) string {
 	var text strings.Builder
-	for _, s := range slices.Concat(streamlog.Settings, groupSettings) {
+	for _, s := range settings {
 		if value, ok := set[s.Name]; ok {
 			fmt.Fprintf(&text, ", %s=%.200s", s.Name, value)
 		} else if slices.Contains(reset, s.Name) {

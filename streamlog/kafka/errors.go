@@ -44,6 +44,7 @@ var kinds = []struct {
 	{share.ErrNotAcquired, kerr.InvalidRecordState},
 	{streamlog.ErrOffsetsFull, kerr.InvalidCommitOffsetSize},
 	{streamlog.ErrCorrupt, kerr.CorruptMessage},
+	{streamlog.ErrTimestamp, kerr.InvalidTimestamp},
 	{batch.ErrCorrupt, kerr.CorruptMessage},
 	{batch.ErrInvalid, kerr.InvalidRecord},
 	{batch.ErrTooLarge, kerr.MessageTooLarge},

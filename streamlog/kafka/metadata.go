@@ -49,7 +49,7 @@ func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 
 func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
 	err = streamlog.ErrNotFound
-	if r.may(Create, name) {
+	if r.may(Create, name) && !streamlog.IsInternalName(name) {
 		st, err = r.create(streamlog.Stream{Name: name, Partitions: r.o.Partitions}, false)
 	}
 	if errors.Is(err, streamlog.ErrExists) {

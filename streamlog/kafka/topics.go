@@ -27,7 +27,7 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 			out.TopicID = st.ID
 			out.NumPartitions = st.Partitions
 			out.ReplicationFactor = 1
-			for _, c := range configEntries(streamlog.Settings, st.Config) {
+			for _, c := range r.topicConfigs(st) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
 			}
 		}
@@ -63,7 +63,7 @@ func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.St
 }
 
 func (r *request) create(st streamlog.Stream, dryRun bool) (created streamlog.Stream, err error) {
-	detail := fmt.Sprintf("%d partitions%s", st.Partitions, describeChanges(st.Config, nil))
+	detail := fmt.Sprintf("%d partitions%s", st.Partitions, describeChanges(streamlog.Settings, st.Config, nil))
 	err = r.administer(Create, st.Name, detail, dryRun, func() (err error) {
 		created, err = r.log.Create(r.ctx, st, dryRun)
 		return err

@@ -110,9 +110,11 @@ func (m *mirror) attach(ctx context.Context, cluster string, from kadm.TopicDeta
 	return t, nil
 }
 
-// copiedSettings decide which records a topic accepts and retains.
+// copiedSettings decide which records a topic accepts and retains. They are copied even if they have their defaults,
+// because the cluster-wide defaults of Weir may differ.
 var copiedSettings = []string{"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
-	"min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.ms",
+	"min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.ms", "compression.type",
+	"max.decompressed.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms", "message.timestamp.difference.max.ms",
 	"confluent.key.schema.validation", "confluent.value.schema.validation"}
 
 func (m *mirror) create(ctx context.Context, name, source string, partitions int32) (streams.Info, error) {
@@ -131,9 +133,9 @@ func (m *mirror) create(ctx context.Context, name, source string, partitions int
 			value = strconv.Itoa(streamlog.MaxBatch)
 		}
 		copied := slices.Contains(copiedSettings, s.Key) && streamlog.Config{s.Key: value}.Validate() == nil
-		if copied && value != (streamlog.Config{}).Get(s.Key) {
+		if copied {
 			config[s.Key] = value
-		} else if !copied && s.Source == kmsg.ConfigSourceDynamicTopicConfig {
+		} else if s.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			m.Say(fmt.Sprintf("topic %q: the setting %q is not copied", name, s.Key+"="+value))
 		}
 	}

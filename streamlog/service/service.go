@@ -85,7 +85,7 @@ func (s *Service) find(name, id string) (streamlog.Stream, error) {
 }
 
 func (s *Service) describe(st streamlog.Stream) streams.Info {
-	info := streams.Info{Name: st.Name, ID: idOf(st), Partitions: st.Partitions, Config: st.Config}
+	info := streams.Info{Name: st.Name, ID: idOf(st), Partitions: st.Partitions, Config: st.Config, Defaults: s.Log.Defaults().Inherited(st.Config)}
 	for i := range st.Partitions {
 		p := streamlog.Partition{Stream: st.Name, Index: i}
 		stable, _ := s.Log.StableRange(p)

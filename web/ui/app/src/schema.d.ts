@@ -2529,6 +2529,10 @@ export interface components {
             config: {
                 [key: string]: string;
             };
+            /** @description Defaults holds the cluster-wide defaults that apply, because Config lacks their settings. */
+            defaults?: {
+                [key: string]: string;
+            };
             /** @description Ranges has an element for each partition. Lists omit it. */
             ranges?: components["schemas"]["StreamRange"][];
             /** @description Sinks has the sinks of the jobs that have written to the stream. Lists omit it. */

@@ -12,12 +12,37 @@ import (
 // other properties are those of the underlying source. begin is called once per reader. The function that it returns
 // may produce fewer or more records than it receives, and passes bad records to ctx.Bad.
 func Convert[A, B any](from operator.Source[A], begin func(ctx *operator.ReaderContext) func(read *operator.Records[A], into *operator.Records[B]) error) operator.Source[B] {
-	return &converted[A, B]{from, begin}
+	return ConvertWithPlaces(from, func(ctx *operator.ReaderContext, _ operator.PlaceReader) func(*operator.Records[A], *operator.Records[B]) error {
+		return begin(ctx)
+	})
+}
+
+// ConvertWithPlaces is like [Convert], and also gives begin the positions of the records in each read, such as their
+// files and lines. places is nil if the underlying reader does not know them.
+func ConvertWithPlaces[A, B any](from operator.Source[A],
+	begin func(ctx *operator.ReaderContext, places operator.PlaceReader) func(read *operator.Records[A], into *operator.Records[B]) error,
+) operator.Source[B] {
+	return &converted[A, B]{from: from, begin: begin}
+}
+
+// ConvertEach is like [Convert] for a function that turns each record into one, which keeps its timestamp and its position.
+func ConvertEach[A, B any](from operator.Source[A], f func(A) B) operator.Source[B] {
+	begin := func(*operator.ReaderContext, operator.PlaceReader) func(*operator.Records[A], *operator.Records[B]) error {
+		return func(read *operator.Records[A], into *operator.Records[B]) error {
+			for _, record := range read.Values {
+				into.Values = append(into.Values, f(record))
+			}
+			into.Times = append(into.Times, read.Times...)
+			return nil
+		}
+	}
+	return &converted[A, B]{from: from, begin: begin, oneToOne: true}
 }
 
 type converted[A, B any] struct {
-	from  operator.Source[A]
-	begin func(ctx *operator.ReaderContext) func(*operator.Records[A], *operator.Records[B]) error
+	from     operator.Source[A]
+	begin    func(*operator.ReaderContext, operator.PlaceReader) func(*operator.Records[A], *operator.Records[B]) error
+	oneToOne bool
 }
 
 func (c *converted[A, B]) Info() operator.SourceInfo { return c.from.Info() }
@@ -36,14 +61,24 @@ func (c *converted[A, B]) Reader(ctx *operator.ReaderContext) (operator.Reader[B
 	if err != nil {
 		return nil, err
 	}
-	return &convertedReader[A, B]{readerOf{r}, r, c.begin(ctx), operator.Records[A]{}}, nil
+	places, _ := r.(operator.PlaceReader)
+	return &convertedReader[A, B]{readerOf: readerOf{r}, from: r, make: c.begin(ctx, places), oneToOne: c.oneToOne}, nil
 }
 
 type convertedReader[A, B any] struct {
 	readerOf
-	from operator.Reader[A]
-	make func(*operator.Records[A], *operator.Records[B]) error
-	read operator.Records[A]
+	from     operator.Reader[A]
+	make     func(*operator.Records[A], *operator.Records[B]) error
+	read     operator.Records[A]
+	oneToOne bool
+}
+
+// Place implements [operator.PlaceReader].
+func (r *convertedReader[A, B]) Place(i int) string {
+	if inner, ok := r.from.(operator.PlaceReader); ok && r.oneToOne {
+		return inner.Place(i)
+	}
+	return r.readerOf.Place(i)
 }
 
 func (r *convertedReader[A, B]) Read(into *operator.Records[B], limit int) (operator.Status, error) {

@@ -33,13 +33,8 @@ func Driver() connector.Driver {
 		if format := d.Option("value.format", "format"); strings.HasPrefix(format, "debezium-") || strings.HasPrefix(format, "canal-") {
 			opts = append(opts, SourceOption(func(s *settings) { s.sequential = true })) // A deletion must not overtake its insertion.
 		}
-		return connector.Convert(Text(path, opts...), func(*operator.ReaderContext) func(*operator.Records[string], *operator.Records[connector.Message]) error {
-			return func(read *operator.Records[string], into *operator.Records[connector.Message]) error {
-				for _, line := range read.Values {
-					into.Values = append(into.Values, connector.Message{Value: []byte(line), Time: flow.MinTime})
-				}
-				return nil
-			}
+		return connector.ConvertEach(Text(path, opts...), func(line string) connector.Message {
+			return connector.Message{Value: []byte(line), Time: flow.MinTime}
 		}), nil
 	}}
 }

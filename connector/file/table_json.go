@@ -20,6 +20,8 @@ type jsonChunks struct {
 	vectors []table.Vector
 	// complete fails the scan at a key that is not a column, because the query expects to read all values.
 	complete bool
+	// declared indicates that the user has named the columns, and may have misspelt one.
+	declared bool
 }
 
 func openJSONLines(in *input, d splitData, env *environment) (*lines, error) {
@@ -35,7 +37,7 @@ func (t *Table) openJSON(in *input, d splitData, env *environment, columns []tab
 	if t.declared {
 		decoder = jsonrow.Declared
 	}
-	c := &jsonChunks{lines: l, columns: columns, complete: !t.declared && len(columns) == t.stored,
+	c := &jsonChunks{lines: l, columns: columns, declared: t.declared, complete: !t.declared && len(columns) == t.stored,
 		decoder: decoder(&table.Schema{Columns: t.schema.Columns[:t.stored]}, (&table.Schema{Columns: columns}).Names())}
 	if t.checkNested {
 		c.decoder.CheckNested()
@@ -47,6 +49,9 @@ func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, err
 	rows := 0
 	c.vectors = nullVectors(c.vectors, c.columns)
 	defer func() { into.Values = appendChunk(into.Values, c.vectors, rows) }()
+	if c.declared {
+		defer c.decoder.RemarkMissing(c.env.ctx.Metrics, c.env.ctx.Log)
+	}
 	for range rowsPerChunk {
 		line, more, done, err := c.next()
 		if err != nil || !more {

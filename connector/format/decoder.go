@@ -22,6 +22,8 @@ type Decoder struct {
 	key, value partDecoder
 	changes    changeReader // or nil
 	steps      []columnStep
+	objects    *jsonrow.Decoder     // reads the values if they are JSON objects
+	places     operator.PlaceReader // or nil
 
 	// The remaining fields describe the current batch.
 	chunk    table.Chunk
@@ -72,11 +74,15 @@ func (m *Mapping) NewDecoder(ctx context.Context, columns []string) (_ *Decoder,
 			return nil, err
 		}
 	}
-	switch {
+	switch plain, isJSON := m.value.codec.(*jsonCodec); {
 	case m.envelope != nil:
-		d.changes, err = m.envelope.reader(ctx, newImageWriter(d))
+		images := newImageWriter(d)
+		d.objects = images.rows
+		d.changes, err = m.envelope.reader(ctx, images)
 	case m.value.fields == nil:
 		d.value.decode = func([]byte, []table.Vector, int) error { return nil }
+	case isJSON:
+		d.objects, d.value.decode = plain.objectDecoder(m.value.fields, d.value.fields)
 	default:
 		d.value.decode, err = m.value.codec.decoder(ctx, m.value.fields, d.value.fields)
 	}
@@ -102,7 +108,7 @@ func (d *Decoder) Decode(messages []connector.Message, bad func(operator.BadReco
 			if errors.Is(err, jsonrow.ErrBlank) {
 				continue
 			}
-			if err := bad(badRecord(d.message, err)); err != nil {
+			if err := bad(d.badRecord(messages, i, err)); err != nil {
 				return table.Chunk{}, err
 			}
 		}
@@ -113,13 +119,26 @@ func (d *Decoder) Decode(messages []connector.Message, bad func(operator.BadReco
 	return d.finish(), nil
 }
 
+// DecodeFor is [Decoder.Decode] for the reader of a source. It also reports the columns that no JSON record has had. places,
+// which may be nil, has the positions of messages without a topic.
+func (d *Decoder) DecodeFor(ctx *operator.ReaderContext, messages []connector.Message, places operator.PlaceReader) (table.Chunk, error) {
+	d.places = places
+	if d.objects != nil {
+		defer d.objects.RemarkMissing(ctx.Metrics, ctx.Log)
+	}
+	return d.Decode(messages, ctx.Bad)
+}
+
 // Origins returns the index of the message of each row of the last chunk. The next call of Decode overwrites it.
 func (d *Decoder) Origins() []int32 { return d.origins }
 
-func badRecord(m *connector.Message, reason error) operator.BadRecord {
+func (d *Decoder) badRecord(messages []connector.Message, i int, reason error) operator.BadRecord {
+	m := &messages[i]
 	r := operator.BadRecord{Where: "a message", Reason: reason.Error(), Time: m.Time, Raw: bytes.Clone(m.Value[:min(len(m.Value), operator.MaxBadRaw)])}
 	if m.Topic != "" {
 		r.Where = fmt.Sprintf("partition %d of %q, offset %d", m.Partition, m.Topic, m.Offset)
+	} else if d.places != nil {
+		r.Where = cmp.Or(d.places.Place(i), r.Where)
 	}
 	return r
 }

@@ -27,19 +27,25 @@ func openJSON(o *options) codec {
 }
 
 func (c *jsonCodec) decoder(_ context.Context, all, read []table.Column) (decodeFunc, error) {
+	_, decode := c.objectDecoder(all, read)
+	return decode, nil
+}
+
+// objectDecoder returns the function that reads a key or a value, and the decoder that it uses.
+func (c *jsonCodec) objectDecoder(all, read []table.Column) (*jsonrow.Decoder, decodeFunc) {
 	d := jsonrow.Declared(&table.Schema{Columns: all}, names(read))
 	for i, column := range read {
 		if c.base64 && column.Type.Kind == table.Bytes {
 			d.Convert(i, convertStrings(jsonrow.CastTo(column.Type), setBinary))
 		}
 	}
-	return func(data []byte, into []table.Vector, row int) error {
+	return d, func(data []byte, into []table.Vector, row int) error {
 		err := d.Decode(data, into, row)
 		if err != nil && hasSchemaID(data) {
 			return errSchemaID
 		}
 		return err
-	}, nil
+	}
 }
 
 func (c *jsonCodec) encoder(all []table.Column) (encodeFunc, error) {

@@ -68,16 +68,18 @@ func read[T, R any](messages operator.Source[connector.Message], o Options, chan
 		err = cmp.Or(err, v.Validate())
 	}
 	type batch = operator.Records[connector.Message]
-	source := connector.Convert(messages, func(ctx *operator.ReaderContext) func(*batch, *operator.Records[R]) error {
+	source := connector.ConvertWithPlaces(messages, func(ctx *operator.ReaderContext, places operator.PlaceReader) func(*batch, *operator.Records[R]) error {
 		d, _ := t.NewDecoder(ctx.Context, t.schema.Names()) // It has succeeded before.
 		return func(from *batch, into *operator.Records[R]) error {
-			c, err := d.Decode(from.Values, ctx.Bad)
+			c, err := d.DecodeFor(ctx, from.Values, places)
 			for row := 0; row < c.Rows && err == nil; row++ {
 				m := &from.Values[d.origins[row]]
 				n := len(into.Values)
 				into.Append(*new(R), m.Time)
 				if reason := t.get(&c, row, reflect.ValueOf(rowOf(&into.Values[n], d.kinds[row])).Elem()); reason != nil {
-					into.Values, into.Times, err = into.Values[:n], into.Times[:min(n, len(into.Times))], ctx.Bad(badRecord(m, reason))
+					into.Values = into.Values[:n]
+					into.Times = into.Times[:min(n, len(into.Times))]
+					err = ctx.Bad(d.badRecord(from.Values, int(d.origins[row]), reason))
 				}
 			}
 			return err

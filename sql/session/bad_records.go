@@ -51,8 +51,18 @@ func invalidOption(option, reason string, args ...any) error {
 	return &connector.OptionError{Option: option, Reason: fmt.Sprintf(reason, args...)}
 }
 
-// newBadRecordHandling reads the options of a table. skip is the option to suggest for skipping bad records, or "" if the
-// table has none.
+// skipInPath says how to skip the bad records of files that a query names by their path.
+const skipInPath = "read the files with read_csv('…', ignore_errors = true) or read_json('…', ignore_errors = true)"
+
+// skipInTable says how to give a table or a source the option that skips its bad records.
+func (n *Session) skipInTable(option string) string {
+	if n.Database != nil {
+		return "add " + option + " to the options in its CREATE statement or, if it exists, run ALTER SOURCE … SET (" + option + ")"
+	}
+	return "add " + option + " to the options of the table"
+}
+
+// newBadRecordHandling reads the options of a table. skip says how to skip bad records, or is "" if the table has none.
 func newBadRecordHandling(options *connector.Definition, skip string) (*badRecordHandling, error) {
 	if i := slices.IndexFunc(badRecordOptions, func(name string) bool { return options.Option(name) != "" }); i >= 0 && skip == "" {
 		return nil, invalidOption(badRecordOptions[i], "applies only to tables over files, topics and streams; remove it")
@@ -72,7 +82,7 @@ func newBadRecordHandling(options *connector.Definition, skip string) (*badRecor
 	case p.MaxShare != 0:
 		r.Fail(badRecordsMaxShare, "requires 'bad-records' = 'skip' or 'dead-letter'")
 	case skip != "":
-		p.Remedy = "to continue past such records, add " + skip + " to the options of the table"
+		p.Remedy = "to continue past such records, " + skip
 	}
 	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}, mode != operator.BadFail || options.Option(badRecords) != ""}, r.Err()
 }

@@ -2,9 +2,11 @@ package session
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec"
@@ -16,7 +18,7 @@ import (
 const droppedReportInterval = 10 * time.Second
 
 // droppedRows reports the rows that the operators of a local job drop: those that arrive after the watermark, and the
-// bad records that a table skips.
+// bad records that a table skips. It also reports the declared columns that no record has, once each.
 type droppedRows struct {
 	registry  *obs.Registry
 	operators []*physical.Operator // those that can drop rows
@@ -24,6 +26,7 @@ type droppedRows struct {
 	// counters has the counters of all attempts of the job, and reported the total of each operator in the last report.
 	counters map[*obs.Operator]struct{}
 	reported map[string]int64
+	missing  []string
 }
 
 // reportDroppedRows reports the newly dropped rows of a job periodically. The returned function stops that, and reports the
@@ -35,8 +38,8 @@ func (n *Session) reportDroppedRows(p *physical.Plan, registry *obs.Registry, in
 			l.operators = append(l.operators, o)
 		}
 	}
-	if len(l.operators) == 0 {
-		return func() {}
+	if len(l.operators) == 0 && !p.Unbounded() {
+		return l.reportMissingColumns
 	}
 	done := make(chan struct{})
 	var running sync.WaitGroup
@@ -82,6 +85,17 @@ func (l *droppedRows) report(final bool) {
 		}
 	}
 	l.reported = totals
+	l.reportMissingColumns()
+}
+
+func (l *droppedRows) reportMissingColumns() {
+	missing := jsonrow.MissingColumns(l.registry)
+	for _, text := range missing {
+		if !slices.Contains(l.missing, text) {
+			l.say("%s", text)
+		}
+	}
+	l.missing = missing
 }
 
 // skippingScan returns the scan of an operator if its table skips bad records, and otherwise nil.

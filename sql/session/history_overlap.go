@@ -118,7 +118,7 @@ func (b *historyBatch) appendDecoded(ctx *operator.ReaderContext, d *format.Deco
 	if b.err != nil {
 		return chunks, b.err
 	}
-	c, err := d.Decode(b.messages, ctx.Bad)
+	c, err := d.DecodeFor(ctx, b.messages, nil)
 	if c.Rows == 0 {
 		return chunks, err
 	}

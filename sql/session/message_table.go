@@ -185,10 +185,10 @@ func (t *messageTable) decoder(ctx context.Context, columns []string) (d *format
 // Scan implements [connector.Table].
 func (t *messageTable) Scan(columns []string) operator.Source[table.Chunk] {
 	type messages = operator.Records[connector.Message]
-	return connector.Convert(t.messages, func(ctx *operator.ReaderContext) func(*messages, *operator.Records[table.Chunk]) error {
+	return connector.ConvertWithPlaces(t.messages, func(ctx *operator.ReaderContext, places operator.PlaceReader) func(*messages, *operator.Records[table.Chunk]) error {
 		d := t.decoder(ctx.Context, columns)
 		return func(read *messages, into *operator.Records[table.Chunk]) error {
-			c, err := d.Decode(read.Values, ctx.Bad)
+			c, err := d.DecodeFor(ctx, read.Values, places)
 			if t.upserts {
 				c.Gone = nil
 			}

@@ -159,7 +159,7 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	}
 	skip := ""
 	if driver.Open == nil {
-		skip = "'bad-records' = 'skip'"
+		skip = n.skipInTable("'bad-records' = 'skip'")
 	}
 	bad, err := newBadRecordHandling(options, skip)
 	if err != nil {

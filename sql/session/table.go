@@ -65,7 +65,11 @@ func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []tabl
 			return files, err
 		}
 	}
-	d, bad, err := fileDefinition(path, t.Options, declared)
+	skip := skipInPath
+	if t.Of != nil || t.Declared {
+		skip = n.skipInTable("ignore_errors = true")
+	}
+	d, bad, err := fileDefinition(path, skip, t.Options, declared)
 	if err == nil && t.Of == nil && !t.Declared && !n.legacy { // A table with a name may be written too.
 		err = file.CheckReading(d)
 	}
@@ -98,9 +102,9 @@ func (n *Session) WarnOnce(text string) {
 }
 
 // fileDefinition divides the options of files between their connector and the policy for bad records.
-func fileDefinition(path string, options []parse.Option, columns []table.Column) (*connector.Definition, *badRecordHandling, error) {
+func fileDefinition(path, skip string, options []parse.Option, columns []table.Column) (*connector.Definition, *badRecordHandling, error) {
 	all := optionMap(options)
-	bad, err := newBadRecordHandling(connector.Define("", table.Schema{}, all), "ignore_errors = true")
+	bad, err := newBadRecordHandling(connector.Define("", table.Schema{}, all), skip)
 	maps.DeleteFunc(all, func(key, _ string) bool {
 		return key == "connector" || slices.Contains(badRecordOptions, key) || strings.HasPrefix(key, lookupPrefix)
 	})
@@ -137,7 +141,7 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 		return nil, err
 	case driver == nil:
 		view, err := catalog.FileView(t, as)
-		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], t.Options, nil)
+		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], skipInPath, t.Options, nil)
 		return view, atOption(t, cmp.Or(err, invalid, file.CheckDefinition(d)))
 	case len(t.Columns) == 0 && driver.Open == nil:
 		return nil, withoutColumns(t)

@@ -26,6 +26,7 @@ type Decoder struct {
 	members *jsonvalue.Members
 	values  [][]byte // of the current object, by column of the schema
 	fields  []field
+	decoded bool // at least one object
 }
 
 // field is a column that is read.
@@ -33,6 +34,8 @@ type field struct {
 	table.Column
 	index int // in the schema
 	set   Setter
+	// found indicates that an object has had the key. The others say what [Decoder.RemarkMissing] has reported.
+	found, remarked, settled bool
 }
 
 // Declared returns a decoder of the given columns, which must exist in a schema that the user has declared.
@@ -56,7 +59,7 @@ func newDecoder(s *table.Schema, columns []string, members *jsonvalue.Members, s
 	d := &Decoder{members: members, values: make([][]byte, len(s.Columns))}
 	for _, name := range columns {
 		i := s.Find(name)
-		d.fields = append(d.fields, field{s.Columns[i], i, setterOf(s.Columns[i].Type)})
+		d.fields = append(d.fields, field{Column: s.Columns[i], index: i, set: setterOf(s.Columns[i].Type)})
 	}
 	return d
 }
@@ -86,6 +89,7 @@ func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 	for i := range d.fields {
 		f, v := &d.fields[i], &into[i]
 		value := d.values[f.index]
+		f.found = f.found || value != nil
 		if v.Nulls[row] = value == nil || value[0] == 'n'; !v.Nulls[row] {
 			if err := f.set(v, row, value); err != nil {
 				return fmt.Errorf("column %q: %w", f.Name, err)
@@ -94,5 +98,6 @@ func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 			return fmt.Errorf("column %q has no value, but is declared NOT NULL", f.Name)
 		}
 	}
+	d.decoded = true
 	return nil
 }

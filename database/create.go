@@ -174,8 +174,10 @@ func (r *resolver) defaultText(ctx context.Context, e parse.Expr, t table.Type) 
 	} else if parse.HasQuery(e) {
 		return "", errorAt(e.At(), "0A000", "cannot use a subquery in a DEFAULT expression")
 	}
-	_, err := r.evaluate(ctx, e, t)
-	return parse.Print(e), err
+	if _, err := r.evaluate(ctx, e, t); err != nil {
+		return "", err
+	}
+	return r.defaultWithOffsets(ctx, e, t)
 }
 
 // withoutStorageParameters returns the options that have an effect, and tells the client of the others.
@@ -308,6 +310,9 @@ func (r *resolver) createView(ctx context.Context, s *parse.CreateView) error {
 	return r.edit(both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		for _, dependent := range c.AllDependents(view.ID) {
 			if dependent.Kind != metadata.View && view.Query != d.version.Query {
+				if view.Query == d.written { // An earlier release has stored the same query, without offsets.
+					return nil
+				}
 				return Errorf("2BP01", "%s cannot be replaced, because %s is computed from it", c.Describe(view), c.Describe(dependent)).
 					WithHint("create a new view, and replace the materialized view with one that reads it")
 			}
@@ -354,6 +359,7 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
 	}
+	r.noteZoneChange(existing, &o.Version)
 	return r.build(o.Storage, both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		view.Retention = cmp.Or(o.Retention, view.Retention)
 		if others != nil {

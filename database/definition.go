@@ -18,6 +18,8 @@ import (
 // definition is a query that will be stored, with what it refers to.
 type definition struct {
 	version metadata.Version
+	// written is the query of a plain view before its literals get their offsets.
+	written string
 	// named has the object of each name in the query's own text.
 	named map[parse.Place]*metadata.Object
 	// used has those and the objects behind its plain views, as they were when it was planned.
@@ -137,6 +139,12 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	}
 	slices.Sort(v.Depends)
 	v.Query, v.Depends = parse.Print(stored), slices.Compact(v.Depends)
+	if !forJob {
+		d.written = v.Query
+		if v.Query, err = r.withOffsets(ctx, n, v.Query); err != nil {
+			return nil, nil, err
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(d.used)) {
 		if forJob && d.used[id].Kind != metadata.View && plan.Unbounded() {
 			v.Inputs = append(v.Inputs, id)
@@ -354,6 +362,7 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	o.Storage = r.d.newID()
 	o.Parallelism = r.conn.settings.parallelism
 	o.TimeZone = r.conn.settings.storedZone()
+	o.SQLRevision = session.Revision
 	o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting()
 	if o.AppendOnly {
 		if t.Watermark != nil {

@@ -26,6 +26,8 @@ type jobMonitor struct {
 	session *session.Session
 	// warning is the latest one since the job's last checkpoint, such as what a sink waits for.
 	warning atomic.Pointer[string]
+	// outdated caches the result of [resolver.isOutdated].
+	outdated atomic.Pointer[bool]
 }
 
 // monitored returns the options with which the worker's next job reports to a new monitor.
@@ -110,6 +112,7 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 	if logged := m.shown(m.warning.Load()); logged != "" {
 		warnings = append(warnings, logged)
 	}
+	warnings = append(warnings, r.definitionWarnings(o, m)...)
 	known := func(n *int64) any {
 		if n == nil {
 			return nil

@@ -40,7 +40,7 @@ func (g generator) query(relations []string, depth int) string {
 		return g.choose("count(*)", "sum(c)", "min(b)", "max(c)", "count(DISTINCT b)", "sum(b) FILTER (WHERE c > 1)", "round(avg(c))") + "::int"
 	}
 	order := "ORDER BY " + column() + g.choose("", " DESC") + ", a, b, c"
-	switch g.IntN(18) {
+	switch g.IntN(20) {
 	case 0:
 		return fmt.Sprintf("SELECT a, b + 1 AS b, coalesce(c, 0) AS c FROM %s x WHERE %s %s %s", from(), column(), g.choose("<", ">", "<>"), g.value())
 	case 1, 2:
@@ -72,6 +72,11 @@ func (g generator) query(relations []string, depth int) string {
 	case 15:
 		return fmt.Sprintf("SELECT x.a, y.b, y.c FROM %s x ASOF %s JOIN %s y ON %sx.%s %s y.b", from(), g.choose("", "LEFT"), from(),
 			g.choose("", "x.a = y.a AND "), column(), g.choose("<", "<=", ">", ">="))
+	case 17, 18: // The order of a subquery decides these.
+		return fmt.Sprintf(g.choose("SELECT * FROM (%s) s LIMIT 3", "WITH s AS (%s) SELECT * FROM s WHERE b > 0 LIMIT 2 OFFSET 1",
+			"SELECT a, (array_agg(b))[1] AS b, right(string_agg(abs(c)::text, ''), 3)::int AS c FROM (%s) s GROUP BY a",
+			"SELECT a, b, (row_number() OVER ())::int AS c FROM (%s) s", "SELECT a, b, lag(c) OVER () AS c FROM (%s) s"),
+			fmt.Sprintf("SELECT * FROM %s x %s%s", from(), order, g.choose("", " LIMIT 5")))
 	case 16: // These fail on rows that no committed state has.
 		return g.choose(
 			fmt.Sprintf("SELECT a, b, (SELECT 60 / count(*) FROM (SELECT 1 FROM %s y UNION ALL SELECT 1) z)::int AS c FROM %s x", from(), from()),

@@ -56,9 +56,7 @@ func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*ses
 		o.Now = c.now()
 	}
 	n, err := session.NewDatabaseSession(o, timeZone, bounded)
-	if !r.detached { // Sources of any age may share a job, so their computed columns have revision 0.
-		n.UseRevision(session.Revision)
-	}
+	n.UseRevision(session.Revision)
 	return n, err
 }
 

@@ -52,7 +52,7 @@ func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
 	}
 	text, err := r.createStatement(o)
 	rows := newRows("statement text")
-	rows.add(text)
+	rows.add(text + r.shownZone(o))
 	return rows.result("SHOW"), err
 }
 

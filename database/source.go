@@ -160,7 +160,8 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 			return nil, nil, err
 		}
 		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
-			Query: q, Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
+			Semantics: &session.Semantics{Revision: m.SQLRevision, TimeZone: m.TimeZone},
+			Query:     q, Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
 	return n, plan, err
@@ -168,6 +169,7 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 
 // selectSource adds a source to a session, and returns the query of its rows. exact is for [checkSourceColumns].
 func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object, exact bool) (*parse.Query, error) {
+	n.UseRevision(o.SQLRevision)
 	name, err := r.defineSource(ctx, n, o)
 	if err != nil {
 		return nil, err
@@ -266,6 +268,7 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 				if !c.Get(m.ID).Ready && !m.AppendOnly {
 					e.updateStats(m.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })
 				}
+				c.Update(m.ID, w.keepMissingColumns)
 				c.Update(m.ID, func(o *metadata.Object) { o.Ready, o.Resnapshot, o.Since = true, false, cmp.Or(o.Since, e.number) })
 			}
 			return nil

@@ -31,6 +31,8 @@ type Statement struct {
 	Bound logical.Node
 	// Columns, unless nil, are the columns to which the rows are converted by name.
 	Columns []table.Column
+	// Configure, if set, is called before the statement is bound. Its changes also apply to the statements that follow.
+	Configure func(*optimize.Options)
 }
 
 // Options configure [Compile].
@@ -58,6 +60,9 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 		o.Rules.Now = time.Now()
 	}
 	for i, s := range statements {
+		if s.Configure != nil {
+			s.Configure(&o.Rules)
+		}
 		o.Rules.SinkKey = s.Sink.Key
 		o.Rules.SinkRetracts = s.Retracts
 		o.Rules.EmitOnClose = s.Sink.Table != "" && s.Query != nil && s.Query.EmitOnClose

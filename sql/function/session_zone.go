@@ -17,6 +17,17 @@ func FormatInZone(l *time.Location, at int64) string {
 	return strings.TrimSuffix(strings.TrimSuffix(text, ":00"), ":00")
 }
 
+// FormatLocalTime formats the instant at which the clocks of a zone show a time.
+func FormatLocalTime(l *time.Location, clock int64) string {
+	return FormatInZone(l, localToInstant(l, clock))
+}
+
+// ArrayWithOffsets returns a valid array of timestamptz in which the local times of a zone have an offset.
+func ArrayWithOffsets(l *time.Location, array string) string {
+	text, _ := elementsInZone(l, array, table.Text.Of(), table.Instant.Of()) // The array is valid.
+	return text
+}
+
 // HasZone reports whether the text of a valid timestamptz fixes an instant by itself.
 func HasZone(text string) bool {
 	text = strings.TrimSpace(text)

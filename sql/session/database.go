@@ -136,6 +136,8 @@ type MaterializedQuery struct {
 	// Columns, unless nil, are those to which the rows are converted by name.
 	Columns []table.Column
 	Sink    operator.Sink[table.Chunk]
+	// Semantics, unless nil, replace those of the session, because the queries of one job may have different definers.
+	Semantics *Semantics
 	// FailingRows may be set for the only query of a job; see [exec.Env].
 	FailingRows exec.FailingRows
 }
@@ -155,9 +157,17 @@ func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuer
 	for i, m := range all {
 		statements[i] = compile.Statement{Query: m.Query, Unordered: true, Retracts: true, Columns: m.Columns,
 			Sink: physical.Sink{Table: relationSink + m.Name}}
+		if s := m.Semantics; s != nil {
+			statements[i].Configure = func(rules *optimize.Options) {
+				n.UseRevision(s.Revision)
+				rules.Revision0 = n.Revision0()
+				rules.TimeZone = s.TimeZone
+			}
+		}
 		texts[i] = m.Name + " " + parse.Print(m.Query)
 	}
 	return jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) {
+		defer func(own bool) { n.revision0 = own }(n.revision0)
 		o.Rules.BroadcastBytes = -1 // A flush barrier does not wait for build stages.
 		return n.compile(ctx, statements, o)
 	}}

@@ -10,6 +10,13 @@ import (
 // have other types, keys or values in another revision. Whoever stores SQL with its results must store the revision too.
 const Revision = 1
 
+// Semantics are the settings that decide the values of stored SQL.
+type Semantics struct {
+	Revision int
+	// TimeZone is "" for UTC.
+	TimeZone string
+}
+
 // UseRevision makes the session compile SQL in a revision.
 func (n *Session) UseRevision(revision int) { n.revision0 = revision == 0 }
 

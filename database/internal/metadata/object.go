@@ -101,6 +101,8 @@ type Version struct {
 	AppendOnly bool `json:"append_only,omitempty"`
 	// Bounded indicates that the input of a source ends.
 	Bounded bool `json:"bounded,omitempty"`
+	// MissingColumns has the warnings about the declared columns that no record of a bounded source had.
+	MissingColumns []string `json:"missing_columns,omitempty"`
 	// EventTime names the column of an append-only source or table to which its watermark applies.
 	EventTime string `json:"event_time,omitempty"`
 	// WatermarkDelay is how far the watermark of a table is behind its latest row, in microseconds.

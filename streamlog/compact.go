@@ -198,15 +198,17 @@ func (p *compactionPass) rewriteSpans(ctx context.Context, from int64) (done Ran
 }
 
 // rewriteBatch writes what remains of a batch from an offset on. It does not read a batch whose records are all superseded.
+// As in Kafka, the last record of the partition remains, even if it is a marker or an expired tombstone.
 func (p *compactionPass) rewriteBatch(ctx context.Context, f *file, at location, start int64) error {
 	indexed, later := at.end() > p.dirty.Start && at.end() <= p.dirty.End, at.end() > p.dirty.End
 	latest := p.keys.countLatest(Range{max(at.offset, start), at.end()})
-	if indexed && latest == 0 {
+	last := at.end() == p.cursor.End
+	if indexed && latest == 0 && !last {
 		return p.out.add(nil, at)
 	}
 	b, err := p.read(ctx, f, at)
 	switch {
-	case err != nil, indexed && latest == b.Count():
+	case err != nil, indexed && latest == b.Count(), last && b.Control():
 	case later: // It may begin an open transaction, and committed reads must get that far.
 		err = p.out.coverRemoved()
 	case b.Control(), p.cursor.aborted.contain(b):
@@ -228,7 +230,11 @@ func (p *compactionPass) keep(records []batch.Record, start int64, indexed bool)
 	}
 	for i := range records {
 		r := &records[i]
-		expired := r.Key != nil && r.Value == nil && r.Offset < p.expired
+		tombstone := r.Key != nil && r.Value == nil
+		expired := tombstone && r.Offset < min(p.expired, p.cursor.End-1)
+		if tombstone && r.Offset == p.dirty.Start-1 && p.dirty.Start < p.dirty.End {
+			p.tombstones = true // It may have outlasted its mark as the last record, and then needs a new one.
+		}
 		if r.Offset >= start && (indexed && p.keys.isLatest(r.Offset) || !indexed && !expired) {
 			kept |= 1 << i
 		}

@@ -31,7 +31,7 @@ func TestCompactionOfLargeBatches(t *testing.T) {
 		var want []string
 		for offset, pair := range written {
 			key, value, _ := strings.Cut(pair, "=")
-			if value != "" && !slices.ContainsFunc(written[offset+1:], func(later string) bool { return strings.HasPrefix(later, key+"=") }) {
+			if (value != "" || offset == len(written)-1) && !slices.ContainsFunc(written[offset+1:], func(later string) bool { return strings.HasPrefix(later, key+"=") }) {
 				want = append(want, fmt.Sprint(offset, ":", pair))
 			}
 		}

@@ -305,6 +305,9 @@ func (r *rig) consume(from Partition, asJob bool, size int) (all []keyed, err er
 			if err != nil || b.End() <= within.Start || asJob && b.Offset() > within.Start {
 				return all, fmt.Errorf("offset %d is missing: %w", within.Start, err)
 			}
+			if b.Count() == 0 && !asJob {
+				return all, fmt.Errorf("the batch at offset %d has no record", b.Offset())
+			}
 			aborted := slices.IndexFunc(e.Aborted, func(a AbortedTxn) bool { return a.Producer == b.Producer().ID && a.First < b.End() })
 			if aborted >= 0 && b.Control() {
 				e.Aborted = slices.Delete(e.Aborted, aborted, aborted+1)
@@ -409,7 +412,9 @@ func (m *txnModel) settle() {
 	}
 	m.cutPower()
 	for _, p := range m.all {
-		if got := m.check(p); p.name.Stream == "compacted" && len(got) != len(fold(map[string]string{}, got)) {
+		offsets, _ := m.Range(p.name)
+		got := slices.DeleteFunc(m.check(p), func(r keyed) bool { return r.value == "" && r.offset == offsets.End-1 })
+		if p.name.Stream == "compacted" && len(got) != len(fold(map[string]string{}, got)) {
 			m.violation("%s still has superseded records or tombstones", p.name)
 		}
 	}

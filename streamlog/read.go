@@ -25,6 +25,8 @@ type cursor struct {
 	compactions int
 	// minTimestamp lets the cursor skip the batches whose records are all older.
 	minTimestamp int64
+	// skipEmpty lets it skip the batches without records.
+	skipEmpty bool
 }
 
 func (r *Reader) newCursor(name Partition) (cursor, error) {
@@ -90,7 +92,7 @@ func (c *cursor) each(visit func(*file, location) error) error {
 			at := x.at(i)
 			if at.end() > c.limit {
 				return nil // compaction has merged the remaining offsets into a later batch, whose transaction the cursor does not know
-			} else if at.maxTimestamp >= c.minTimestamp {
+			} else if at.maxTimestamp >= c.minTimestamp && !(c.skipEmpty && at.size == batch.EmptySize) {
 				err = visit(s.file, at)
 			}
 			if err == nil {
@@ -121,18 +123,37 @@ type Extract struct {
 
 // Measure reports what [Reader.Read] would return, without reading records.
 func (r *Reader) Measure(from Partition, offset int64, maxBytes int) (Extract, error) {
-	return r.extract(new(cursor), from, offset, maxBytes, func(*file, location) error { return nil })
+	e, _, err := r.fetch(new(cursor), from, offset, maxBytes, func(*file, location) error { return nil })
+	return e, err
+}
+
+// fetch is like extract, but omits the batches without records. If there are no others, it returns a marker in their place.
+func (r *Reader) fetch(c *cursor, from Partition, offset int64, maxBytes int, visit func(*file, location) error) (Extract, batch.Batch, error) {
+	c.skipEmpty = true
+	e, err := r.extract(c, from, offset, maxBytes, visit)
+	if err != nil || e.Bytes > 0 || e.NextBytes > 0 || c.offset == offset {
+		return e, nil, err
+	}
+	marker := batch.GapMarker(offset, c.offset)
+	if len(marker) > maxBytes {
+		e.NextBytes = len(marker)
+		return e, nil, nil
+	}
+	e.Bytes = len(marker)
+	return e, marker, nil
 }
 
 // Read appends whole batches to dst, up to maxBytes. The first batch ends after the offset, and may begin before it. If
-// a later batch cannot be read, Read returns those before it, and the error is left for the next call.
+// a later batch cannot be read, Read returns those before it, and the error is left for the next call. Every batch
+// has a record: see [batch.GapMarker].
 func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([]byte, Extract, error) {
 	for before := len(dst); ; dst = dst[:before] {
 		var c cursor
-		e, err := r.extract(&c, from, offset, maxBytes, func(f *file, at location) (err error) {
+		e, marker, err := r.fetch(&c, from, offset, maxBytes, func(f *file, at location) (err error) {
 			dst, err = r.readBatch(dst, f, at)
 			return err
 		})
+		dst = append(dst, marker...)
 		if r.Committed && e.Bytes > 0 {
 			e.Aborted = c.aborted.overlapping(Range{offset, c.offset})
 		}
@@ -230,9 +251,11 @@ func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) 
 // extract opens the cursor c at an offset, and visits batches up to a size.
 func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
 	r.sparse = int64(maxBytes) <= r.log.blocks.size/4
+	skipEmpty := c.skipEmpty
 	if *c, err = r.newCursor(from); err != nil {
 		return e, err
 	}
+	c.skipEmpty = skipEmpty
 	c.offset = offset
 	if offset < c.Start || offset > c.End {
 		return Extract{Range: c.Range, Stable: c.stable}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)

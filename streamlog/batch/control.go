@@ -1,5 +1,7 @@
 package batch
 
+import "math"
+
 // Control reports whether the batch is a transaction marker, which has an offset but no record for applications.
 func (b Batch) Control() bool { return b.attributes()&controlBit != 0 }
 
@@ -31,4 +33,24 @@ func AppendEmpty(dst []byte, offset int64, n int32) []byte {
 	be.PutUint32(b[atLastDelta:], uint32(n-1))
 	b.updateChecksum()
 	return dst
+}
+
+// EmptySize is the size of a batch without records.
+const EmptySize = headerSize
+
+// GapMarker returns a batch that moves a Kafka consumer from an offset towards end, over offsets without records.
+//
+// It is a commit marker without a producer, because some clients cannot handle a response without any record: kafka-go
+// returns to offset 1, and kafkajs never advances. kafka-go also passes markers to the application, so the marker's record
+// lies just before the offset, where every client skips it. At offset 0 that is impossible, and it is the last of the gap.
+func GapMarker(offset, end int64) Batch {
+	first := offset - 1
+	if offset == 0 {
+		first = end - 1
+	}
+	b := TransactionMarker(NoProducer.ID, NoProducer.Epoch, true, -1)
+	b.Assign(first, 0)
+	be.PutUint32(b[atLastDelta:], uint32(min(end-first, math.MaxInt32)-1))
+	b.updateChecksum()
+	return b
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -21,6 +22,8 @@ type compactionWriter struct {
 	firstFile uint64
 	// work is the number of bytes that have been read since begin.
 	work int64
+	// due is the uptime at which the output is committed in any case, so that a leader that does not last loses little work.
+	due time.Duration
 
 	partition partitionID
 	// removed covers the offsets that have been passed, and that no location includes yet.
@@ -36,6 +39,7 @@ func (w *compactionWriter) begin(ctx context.Context) (err error) {
 	l.maintaining.Lock()
 	w.segments = &segmentWriter{log: l, listed: map[string][]spanInfo{}}
 	w.work = 0
+	w.due = max(l.uptime()*3/2, time.Second)
 	if need := 2 * l.o.ExtentSize; l.store.Free() < need+l.o.MinFree {
 		if err = l.reclaim(ctx); err == nil && l.store.Free() < need {
 			err = fmt.Errorf("%w: compaction needs %d free bytes; free disk space", ErrUnavailable, need)
@@ -45,7 +49,9 @@ func (w *compactionWriter) begin(ctx context.Context) (err error) {
 	return err
 }
 
-func (w *compactionWriter) full() bool { return w.segments != nil && w.work >= w.log.o.ExtentSize }
+func (w *compactionWriter) full() bool {
+	return w.segments != nil && (w.work >= w.log.o.ExtentSize || w.log.uptime() > w.due)
+}
 
 func (w *compactionWriter) beginStep(id partitionID, start int64) {
 	w.partition = id

@@ -12,15 +12,23 @@ func (l *Log) runMaintenance(ctx context.Context) {
 	l.periodically(ctx, l.Maintain, "stream maintenance failed, and will be retried")
 }
 
+// firstRunDivisor makes the first run of a periodic task early: by default, a second after the log was opened. After a
+// whole interval, a leader that is replaced often would never get to it.
+const firstRunDivisor = 30
+
+// uptime is the time since the log was opened. It is also the best guess of how long the log will stay open.
+func (l *Log) uptime() time.Duration { return time.Since(l.clock.started) }
+
 func (l *Log) periodically(ctx context.Context, run func(context.Context) error, failure string) {
-	ticker := time.NewTicker(l.o.MaintenanceInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(l.o.MaintenanceInterval / firstRunDivisor)
+	defer timer.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-timer.C:
 		case <-ctx.Done():
 			return
 		}
+		timer.Reset(l.o.MaintenanceInterval)
 		if err := run(ctx); err != nil && ctx.Err() == nil {
 			l.o.Log.Error(failure, "err", err)
 		}

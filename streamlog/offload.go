@@ -26,6 +26,8 @@ type Bucket interface {
 const (
 	uploadTimeout    = 30 * time.Minute
 	maxFailedUploads = 100
+	// wideSortUptime is how long a new leader sorts only one extent at a time, because it may not last for more.
+	wideSortUptime = 30 * time.Second
 )
 
 // runOffload has its own goroutine, so that slow uploads do not delay retention.
@@ -84,7 +86,8 @@ func (l *Log) prepareUpload(ctx context.Context) (*file, error) {
 		l.measureFreeSpace()
 		var plan offloadPlan
 		l.inspect(func(s *state) {
-			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, l.crowdedLocked(), l.checkSpaceLocked() != nil)
+			wide := l.crowdedLocked() && l.uptime() >= wideSortUptime
+			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, wide, l.checkSpaceLocked() != nil)
 		})
 		var err error
 		switch {

@@ -43,7 +43,7 @@ func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, dat
 	var join *txn
 	if b.Transactional() {
 		op.kind = kindTransactional
-		if join, err = l.joinTxnLocked(by, p, op); err != nil {
+		if join, err = l.joinTxnLocked(ctx, by, p, op); err != nil {
 			return Appended{}, err
 		}
 	}
@@ -55,6 +55,9 @@ func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, dat
 		op.offset, op.appendTime = original.Offset, original.AppendTime
 	} else {
 		if err := l.admitLocked(st, p, op); err != nil {
+			return Appended{}, err
+		}
+		if err := l.admitProducerLocked(ctx, p, op.producer.ID); err != nil {
 			return Appended{}, err
 		}
 		l.queueTxnLocked(join)
@@ -164,14 +167,7 @@ func (l *Log) admitLocked(st *stream, p *partition, op appendOp) error {
 	if int64(op.size) > st.policy.maxBatch {
 		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, op.size, st.Name, st.policy.maxBatch)
 	}
-	if err := l.checkSpaceLocked(); err != nil {
-		return err
-	}
-	if limit := l.o.testing.maxProducers; l.mu.state.producers >= limit && op.producer.ID >= 0 && p.Producers[op.producer.ID].Recent == nil {
-		return fmt.Errorf("%w: it tracks %d pairs of producer and partition, which is the limit; reuse producers instead of creating new ones",
-			ErrUnavailable, limit)
-	}
-	return nil
+	return l.checkSpaceLocked()
 }
 
 func (l *Log) enqueueLocked(policy policy, p *partition, op appendOp, b batch.Batch) {

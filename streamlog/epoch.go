@@ -10,9 +10,9 @@ const properties Namespace = "properties of the log"
 
 const leaderEpochKey = "leader.epoch"
 
-// property returns 0 for a key that is not set.
-func (s *state) property(key string) int64 {
-	n, _ := strconv.ParseInt(string(s.values[properties][key]), 10, 64)
+// number returns 0 for a key that is not set.
+func (s *state) number(in Namespace, key string) int64 {
+	n, _ := strconv.ParseInt(string(s.values[in][key]), 10, 64)
 	return n
 }
 
@@ -22,7 +22,7 @@ func putNumber(in Namespace, key string, n int64) *valuesChange {
 
 // CurrentEpoch returns the leader epoch of all partitions (KIP-320). It is 0 until [Log.RaiseEpoch] is called.
 func (l *Log) CurrentEpoch() (epoch int32) {
-	l.inspect(func(s *state) { epoch = int32(s.property(leaderEpochKey)) })
+	l.inspect(func(s *state) { epoch = int32(s.number(properties, leaderEpochKey)) })
 	return epoch
 }
 
@@ -30,6 +30,6 @@ func (l *Log) CurrentEpoch() (epoch int32) {
 // it serves clients, some of which ignore a leader whose epoch has not risen.
 func (l *Log) RaiseEpoch(ctx context.Context, atLeast int32) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
-		return &command{Values: putNumber(properties, leaderEpochKey, max(s.property(leaderEpochKey)+1, int64(atLeast)))}, nil
+		return &command{Values: putNumber(properties, leaderEpochKey, max(s.number(properties, leaderEpochKey)+1, int64(atLeast)))}, nil
 	})
 }

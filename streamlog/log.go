@@ -82,6 +82,8 @@ type Log struct {
 		// txns is ahead of the state's table by the commands in flight.
 		txns    *txnTable
 		catalog *Catalog
+		// activeUntil is likewise ahead of the table groupActivity.
+		activeUntil map[string]int64
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
 		// defining is the latest entry that creates, alters or deletes a stream.
@@ -114,10 +116,7 @@ func Open(o Options) (*Log, error) {
 	}
 	l.mu.state.configureDefaults(o.Defaults)
 	l.measureFreeSpace()
-	l.mu.txns = newTxnTable()
-	for _, t := range l.mu.state.txns.all {
-		l.mu.txns.apply(t)
-	}
+	l.loadClients()
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
 	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
 	l.goroutines.Go(func() { l.runCompaction(l.ctx) })

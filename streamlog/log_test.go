@@ -283,7 +283,7 @@ func TestIdempotence(t *testing.T) {
 func TestProducersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var o Options
-		o.testing.maxProducers = 2
+		o.Limits.Producers = 4 * producerCost // two, with their ids
 		r := newRig(t, o)
 		p := r.create("s", 1, nil)
 		send := func(id int64, sequence int32) error {

@@ -40,8 +40,7 @@ func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
 	defer l.recordDurable()
-	l.expireTxnIDs()
-	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub(ctx))
+	return errors.Join(l.applyRetention(ctx), l.expireClients(ctx), l.reclaim(ctx), l.scrub(ctx))
 }
 
 // reclaim deletes and rewrites files until none is worth it, or until retention is due again.

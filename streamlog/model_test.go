@@ -298,7 +298,7 @@ func (m *model) check() {
 		for p := range s.allPartitions() {
 			spans, producers = spans+len(p.spans), producers+len(p.Producers)
 		}
-		if s.spans != spans || s.producers != producers || s.partitions != 4 || s.offsetBytes != len(committed)*(storedOffset{}).cost("g") {
+		if s.spans != spans || s.ledgers.producers.Size("1") != int64(producers)*producerCost || s.partitions != 4 || s.ledgers.offsets.Size("g") != int64(len(committed))*(storedOffset{}).cost() {
 			m.t.Errorf("the totals have drifted: %+v", s)
 		}
 	})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // Offset is the committed position of a consumer group in a partition.
@@ -14,13 +16,13 @@ type Offset struct {
 	Metadata string
 }
 
-// CommitOffsets stores offsets of a group atomically, and returns when they are durable. They are kept until they or
-// their stream are deleted. If fence is not nil, it may reject the commit at the moment when its order among other
+// CommitOffsets stores offsets of a group atomically, and returns when they are durable. They are kept until they
+// expire or are deleted. If fence is not nil, it may reject the commit at the moment when its order among other
 // commits is decided; it must not use the log.
 func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset, fence func() error) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
-		// Idle consumers commit the same offsets again and again. An entry in flight may change them, however.
-		change, err := s.planOffsets(group, offsets, fence, l.mu.writing == nil && l.mu.pending.Size() == 0)
+		// Idle consumers commit the same offsets again and again. An entry in flight or a transaction may change them, however.
+		change, err := l.planOffsetsLocked(ctx, group, offsets, fence, l.mu.writing == nil && l.mu.pending.Size() == 0 && s.txns.staged[group] == nil)
 		if err != nil || len(change.Put) == 0 {
 			return nil, err
 		}
@@ -28,8 +30,11 @@ func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Parti
 	})
 }
 
-func (s *state) planOffsets(group string, offsets map[Partition]Offset, fence func() error, skipUnchanged bool) (offsetsChange, error) {
-	change, growth := offsetsChange{Group: group}, 0
+// planOffsetsLocked admits a commit, and records the owner and the activity of its group.
+func (l *Log) planOffsetsLocked(ctx context.Context, group string, offsets map[Partition]Offset, fence func() error, skipUnchanged bool) (offsetsChange, error) {
+	s := l.mu.state
+	change := offsetsChange{Group: group}
+	var growth int64
 	if fence != nil {
 		if err := fence(); err != nil {
 			return change, err
@@ -46,18 +51,21 @@ func (s *state) planOffsets(group string, offsets map[Partition]Offset, fence fu
 			continue
 		}
 		if exists {
-			growth -= old.cost(group)
+			growth -= old.cost()
 		}
-		growth += next.cost(group)
+		growth += next.cost()
 		change.Put = append(change.Put, next)
 	}
-	if growth > 0 && s.offsetBytes+growth > maxOffsetBytes {
-		return change, fmt.Errorf("%w: they have reached the limit of %d bytes; delete unused consumer groups", ErrOffsetsFull, maxOffsetBytes)
+	ledger := &s.ledgers.offsets
+	if err := ledger.Admit(l.offsetsLimit(), tenant.FromContext(ctx), ledger.Growth(group, growth)); err != nil {
+		return change, fmt.Errorf("%w: %w; delete unused consumer groups", ErrOffsetsFull, err)
 	}
+	l.claimLocked(ctx, groupOwners, group)
+	l.keepOffsetsLocked(group)
 	return change, nil
 }
 
-// DeleteOffsets deletes the offsets of a group in the given partitions, where they exist.
+// DeleteOffsets deletes the offsets of a group in the given partitions, including those of open transactions.
 func (l *Log) DeleteOffsets(ctx context.Context, group string, partitions []Partition) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
 		change := &offsetsChange{Group: group}
@@ -66,6 +74,7 @@ func (l *Log) DeleteOffsets(ctx context.Context, group string, partitions []Part
 				change.Delete = append(change.Delete, p.id)
 			}
 		}
+		l.mu.txns.staged.supersede(change)
 		return &command{Commit: change}, nil
 	})
 }
@@ -89,7 +98,7 @@ func (l *Log) Groups() []string {
 }
 
 // cost estimates the memory of an offset.
-func (o storedOffset) cost(group string) int { return 64 + len(group) + len(o.Metadata) }
+func (o storedOffset) cost() int64 { return 64 + int64(len(o.Metadata)) }
 
 func (s *state) changeOffsets(c *offsetsChange) {
 	for _, id := range c.Delete {
@@ -99,19 +108,22 @@ func (s *state) changeOffsets(c *offsetsChange) {
 		if s.partition(o.Partition) == nil {
 			continue
 		}
-		s.deleteOffset(c.Group, o.Partition)
+		growth := o.cost()
+		if old, ok := s.offsets[c.Group][o.Partition]; ok {
+			growth -= old.cost()
+		}
 		if s.offsets[c.Group] == nil {
 			s.offsets[c.Group] = map[partitionID]storedOffset{}
 		}
 		s.offsets[c.Group][o.Partition] = o
-		s.offsetBytes += o.cost(c.Group)
+		s.ledgers.offsets.Grow(c.Group, growth)
 	}
 }
 
 func (s *state) deleteOffset(group string, id partitionID) {
 	offsets := s.offsets[group]
 	if o, ok := offsets[id]; ok {
-		s.offsetBytes -= o.cost(group)
+		s.ledgers.offsets.Grow(group, -o.cost())
 		delete(offsets, id)
 	}
 	if len(offsets) == 0 {

@@ -48,8 +48,6 @@ const (
 	maxEntry         = 8 << 20 // Append blocks while the pending entry has this size
 	maxExtentBatches = 1 << 17 // the index of the active extent is in memory
 	maxSpanBatches   = 4096    // the index of a span is read as a whole
-	maxOffsetBytes   = 32 << 20
-	maxTxnBytes      = 32 << 20
 	maxDecoders      = 4
 )
 
@@ -90,22 +88,25 @@ type Options struct {
 	Defaults Config
 	// CheckLocation may reject a new value of the setting iceberg.location. It must not use the log. Default: all are accepted.
 	CheckLocation func(location string) error
+	// Limits bound the tables that clients fill.
+	Limits Limits
 	// Now is the wall clock. Default: time.Now.
 	Now func() time.Time
 	// Log receives reports of corruption and of failed writes. Default: nothing is logged.
 	Log *slog.Logger
 
 	testing struct {
-		maxSpans, maxProducers int
-		maxAborted, maxKeys    int
-		maxInline, splitBytes  int64
-		blockSize              int64
-		manualOffload          bool
+		maxSpans              int
+		maxAborted, maxKeys   int
+		maxInline, splitBytes int64
+		blockSize             int64
+		manualOffload         bool
 	}
 }
 
 // EnsureDefaults fills in the fields that are not set.
 func (o *Options) EnsureDefaults() {
+	o.Limits.EnsureDefaults()
 	o.FS = cmp.Or(o.FS, vfs.Default)
 	o.ExtentSize = min(cmp.Or(o.ExtentSize, 128<<20), 1<<30)
 	o.IndexCache = cmp.Or(o.IndexCache, 16<<20)
@@ -125,7 +126,6 @@ func (o *Options) EnsureDefaults() {
 	o.testing.splitBytes = cmp.Or(o.testing.splitBytes, splitBytes)
 	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)
 	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
-	o.testing.maxProducers = cmp.Or(o.testing.maxProducers, 500_000)
 	o.testing.maxAborted = cmp.Or(o.testing.maxAborted, 400_000)
 	o.testing.maxKeys = cmp.Or(o.testing.maxKeys, 6<<20) // in 128 MiB
 }

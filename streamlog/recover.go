@@ -56,6 +56,7 @@ func (l *Log) recoverFiles() error {
 		number := l.lastFile.Add(1)
 		l.mu.state = newState(fileName(number, extentSuffix))
 		l.mu.state.id = uuid.New()
+		l.mu.state.changeValues(putNumber(properties, offsetsExpiryKey, defaultOffsetsExpiry.Milliseconds()))
 		err = l.newExtent(number, l.mu.state.snapshot())()
 	}
 	if err != nil {

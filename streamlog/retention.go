@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"time"
 )
 
 // expiry says where retention cuts a partition: at the offset start or, if within is set, at a batch of that span.
@@ -103,30 +102,5 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			return nil, nil
 		}
 		return &command{Trim: trims}, nil
-	})
-}
-
-// How long a partition remembers an idle producer: normally as long as Kafka does, and when half of the limit is used,
-// still much longer than clients retry by default.
-const (
-	producerExpiry        = 24 * time.Hour
-	crowdedProducerExpiry = 15 * time.Minute
-)
-
-func (l *Log) expireProducers(ctx context.Context) error {
-	now, _ := l.clock.read()
-	return l.execute(ctx, func(s *state) (*command, error) {
-		cutoff := now - producerExpiry.Milliseconds()
-		if s.producers > l.o.testing.maxProducers/2 {
-			cutoff = now - crowdedProducerExpiry.Milliseconds()
-		}
-		for p := range s.allPartitions() {
-			for _, known := range p.Producers {
-				if known.latest().AppendTime < cutoff {
-					return &command{ExpireProducers: cutoff}, nil
-				}
-			}
-		}
-		return nil, nil
 	})
 }

@@ -30,7 +30,7 @@ type streamSnapshot struct {
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
 	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced)),
-		Txns: slices.Collect(maps.Values(s.txns.all))}
+		Txns: s.txns.commands()}
 	for _, st := range s.streams {
 		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins,
 			Txns: map[int]partitionTxns{}, Compaction: map[int]compactionState{}}
@@ -72,7 +72,7 @@ func (s *state) restore(from *snapshot) {
 			p.txns = stored.Txns[i]
 			p.compaction = stored.Compaction[i]
 			s.aborted += len(p.txns.Aborted)
-			s.producers += len(p.Producers)
+			s.chargeProducers(p, producerCost)
 		}
 	}
 	for i := range from.Offsets {
@@ -82,7 +82,7 @@ func (s *state) restore(from *snapshot) {
 		s.changeValues(&from.Values[i])
 	}
 	for _, t := range from.Txns {
-		s.txns.apply(t)
+		s.applyTxn(t)
 	}
 	s.swapFiles(&swap{Add: from.Files})
 	s.changeObjects(&objectsChange{Register: from.Unreferenced})

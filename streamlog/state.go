@@ -25,6 +25,7 @@ type state struct {
 	unreferenced map[string]bool
 	values       map[Namespace]map[string][]byte
 	txns         *txnTable
+	ledgers      ledgers
 	// defaults has those of the options, and a copy of those among the values.
 	defaults Defaults
 	// definitions counts the changes to the set of streams. It is not stored.
@@ -32,9 +33,9 @@ type state struct {
 	redefined   chan struct{} // see [Log.Redefined]; nil while nobody waits
 
 	// Totals, for the limits.
-	partitions, spans, producers, markers, aborted, offsetBytes, activeBatches int
-	sealedBytes                                                                int64
-	valueBytes                                                                 map[Namespace]int
+	partitions, spans, markers, aborted, activeBatches int
+	sealedBytes                                        int64
+	valueBytes                                         map[Namespace]int
 }
 
 type stream struct {
@@ -67,7 +68,7 @@ type partition struct {
 	spans []span
 	// inFlight lists the appends that have offsets but are not yet durable.
 	inFlight []appendOp
-	watchers []*Watcher
+	watchers []watch
 	// expired is where retention last wanted the partition to start. It is not stored.
 	expired int64
 	// exported is the offset up to which the stream's Iceberg table is known to have the records. It is not stored.
@@ -122,7 +123,7 @@ func (p *partition) spansFrom(offset int64) []span {
 }
 
 // apply executes the operations of the entry at a position of the active extent. It calls changed for each partition
-// that grows or is deleted. An operation on a stream that has been deleted in the meantime has no effect.
+// that grows, is trimmed or is deleted. An operation on a stream that has been deleted in the meantime has no effect.
 func (s *state) apply(position int64, operations []byte, changed func(*partition)) error {
 	for len(operations) > 0 {
 		if !isAppend(operations[0]) || len(operations) < appendOpSize {
@@ -161,17 +162,9 @@ func (s *state) applyAppend(p *partition, op appendOp) {
 	if op.kind != kindAppend {
 		s.trackTxn(&p.txns, op)
 	}
-	if op.producer.ID < 0 || op.isMarker() {
-		return
+	if op.producer.ID >= 0 {
+		s.trackProducer(p, op)
 	}
-	if p.Producers == nil {
-		p.Producers = map[int64]producer{}
-	}
-	known, ok := p.Producers[op.producer.ID]
-	if !ok {
-		s.producers++
-	}
-	p.Producers[op.producer.ID] = known.with(op)
 }
 
 func (s *state) setSpans(p *partition, spans []span) {
@@ -190,25 +183,21 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 	case c.Trim != nil:
 		for _, t := range c.Trim {
 			s.trim(t)
+			if p := s.partition(t.Partition); p != nil {
+				changed(p)
+			}
 		}
 	case c.Commit != nil:
+		s.txns.staged.supersede(c.Commit)
 		s.changeOffsets(c.Commit)
 	case c.ExpireProducers != 0:
-		for p := range s.allPartitions() {
-			s.producers -= len(p.Producers)
-			maps.DeleteFunc(p.Producers, func(id int64, known producer) bool {
-				return known.latest().AppendTime < c.ExpireProducers && p.txns.openIndex(id) < 0
-			})
-			s.producers += len(p.Producers)
-		}
+		s.expireProducers(c.ExpireProducers)
 	case c.Publish != nil:
 		s.publish(c.Publish, changed)
 	case c.Pin != nil:
 		s.applyPin(c.Pin)
 	case c.Txn != nil:
-		for _, committed := range s.txns.apply(c.Txn) {
-			s.changeOffsets(&committed)
-		}
+		s.applyTxn(c.Txn)
 	case c.Values != nil:
 		s.changeValues(c.Values)
 	case c.Swap != nil:
@@ -259,7 +248,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 	for _, p := range st.partitions {
 		s.setSpans(p, nil)
 		s.forgetAborted(p, p.End)
-		s.producers -= len(p.Producers)
+		s.chargeProducers(p, -producerCost)
 		s.partitions--
 		changed(p)
 	}

@@ -9,16 +9,11 @@ import (
 
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // MaxTxnTimeout is the longest timeout that a producer may choose for its transactions.
 const MaxTxnTimeout = time.Hour
-
-// How long an idle transactional id is kept: normally as long as in Kafka, and briefly when they approach their limit.
-const (
-	txnExpiry        = 7 * 24 * time.Hour
-	crowdedTxnExpiry = time.Hour
-)
 
 // InitProducer makes the caller the owner of a transactional id, fences the previous one and aborts its transaction.
 func (l *Log) InitProducer(ctx context.Context, by TxnProducer, timeout time.Duration) (ProducerEpoch, error) {
@@ -46,7 +41,7 @@ func (l *Log) AddToTxn(ctx context.Context, by TxnProducer, partitions []Partiti
 // CommitOffsetsInTxn is like [Log.CommitOffsets], but the offsets take effect when the transaction commits.
 func (l *Log) CommitOffsetsInTxn(ctx context.Context, by TxnProducer, group string, offsets map[Partition]Offset, fence func() error) error {
 	_, err := l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) {
-		change, err := l.mu.state.planOffsets(group, offsets, fence, false)
+		change, err := l.planOffsetsLocked(ctx, group, offsets, fence, false)
 		if err != nil {
 			return nil, err
 		}
@@ -77,12 +72,34 @@ func (l *Log) changeTxn(ctx context.Context, name string, decide func(now int64)
 		}
 	}
 	c, err := decide(l.appendTimeLocked())
+	if err == nil {
+		err = l.admitTxnLocked(ctx, c)
+	}
 	if err != nil {
 		return NoEpoch, err
 	}
 	l.queueTxnLocked(c)
 	owner := l.mu.txns.all[name].Status.Producer
 	return owner, l.awaitLocked(ctx, l.requestCommitLocked())
+}
+
+// admitTxnLocked charges a command, which may be nil, to the request's token. A transaction can always end.
+func (l *Log) admitTxnLocked(ctx context.Context, c *txn) error {
+	if c == nil {
+		return nil
+	}
+	all := &l.mu.state.ledgers
+	token := tenant.FromContext(ctx)
+	if l.mu.txns.all[c.Name] == nil {
+		if err := all.txnIDs.Admit(l.txnIDsLimit(), token, tenant.Cost(c.Name, txnIDCost)); err != nil {
+			return fmt.Errorf("%w: %w; reuse transactional ids instead of creating new ones", ErrUnavailable, err)
+		}
+	}
+	if err := all.openTxns.Admit(l.openTxnsLimit(), token, all.openTxns.Growth(c.Name, c.contentBytes())); err != nil {
+		return fmt.Errorf("%w: %w; end transactions sooner", ErrUnavailable, err)
+	}
+	l.claimLocked(ctx, txnOwners, c.Name)
+	return nil
 }
 
 // blockerLocked returns a large commit of a job that keeps a transaction, which may be nil, from writing its markers.
@@ -102,7 +119,11 @@ func (l *Log) queueTxnLocked(c *txn) {
 	}
 	if t := l.mu.txns.ongoing[c.Name]; t != nil && c.Status.State != TxnOngoing {
 		commit := c.Status.State == TxnCommitted
-		marker := batch.TransactionMarker(t.Status.Producer.ID, t.Status.Producer.Epoch, commit, c.Status.Since)
+		epoch := t.Status.Producer.Epoch
+		if c.Status.Producer != t.Status.Producer {
+			epoch++ // The marker fences the producer in its partition.
+		}
+		marker := batch.TransactionMarker(t.Status.Producer.ID, epoch, commit, c.Status.Since)
 		for _, id := range t.Partitions {
 			if p := l.mu.state.partition(id); p != nil {
 				op := p.nextAppend(marker, noTimestamp, c.Status.Since)
@@ -121,13 +142,18 @@ func (l *Log) queueTxnLocked(c *txn) {
 
 // joinTxnLocked verifies that a transactional batch belongs to an open transaction. It returns the command that must precede
 // the batch, or nil.
-func (l *Log) joinTxnLocked(by TxnProducer, p *partition, op appendOp) (*txn, error) {
+func (l *Log) joinTxnLocked(ctx context.Context, by TxnProducer, p *partition, op appendOp) (*txn, error) {
 	by.ProducerEpoch = ProducerEpoch{op.producer.ID, op.producer.Epoch}
 	c, err := l.mu.txns.extend(by, by.Version2, []partitionID{p.id}, nil, l.appendTimeLocked())
-	if err == nil && l.mu.state.aborted >= l.o.testing.maxAborted {
-		err = fmt.Errorf("%w: it must first delete the records of %d aborted transactions", ErrUnavailable, l.mu.state.aborted)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	// At the limit, only the partitions with more than their part of the aborted transactions wait.
+	s := l.mu.state
+	if limit := l.o.testing.maxAborted; s.aborted >= 2*limit || s.aborted >= limit && len(p.txns.Aborted)*s.partitions >= limit {
+		return nil, fmt.Errorf("%w: it must first delete the records of %d aborted transactions", ErrUnavailable, s.aborted)
+	}
+	return c, l.admitTxnLocked(ctx, c)
 }
 
 // runTxnTimeouts looks for expired transactions once a second, while any are open.
@@ -167,20 +193,4 @@ func (l *Log) abortExpired() (open bool) {
 		l.o.Log.Warn("aborting transactions that have exceeded transaction.timeout.ms", "count", len(names), "first", names[0])
 	}
 	return open
-}
-
-// expireTxnIDs deletes the transactional ids that have been idle for long.
-func (l *Log) expireTxnIDs() {
-	now, _ := l.clock.read()
-	l.inspect(func(*state) {
-		cutoff := now - txnExpiry.Milliseconds()
-		if l.mu.txns.bytes > maxTxnBytes/4 {
-			cutoff = now - crowdedTxnExpiry.Milliseconds()
-		}
-		for name, t := range l.mu.txns.all {
-			if t.Status.State != TxnOngoing && t.Status.Since < cutoff && l.mu.pending.Size() < maxEntry {
-				l.queueTxnLocked(&txn{Name: name})
-			}
-		}
-	})
 }

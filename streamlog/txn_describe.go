@@ -39,12 +39,10 @@ func (l *Log) PendingOffsets(group string) map[Partition]bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, pending := l.mu.state, map[Partition]bool{}
-	for _, t := range slices.AppendSeq(slices.Collect(maps.Values(s.txns.ongoing)), maps.Values(l.mu.txns.ongoing)) {
-		for _, c := range t.Offsets {
-			for i := 0; c.Group == group && i < len(c.Put); i++ {
-				if id := c.Put[i].Partition; s.partition(id) != nil {
-					pending[Partition{s.streams[id.Stream].Name, id.Index}] = true
-				}
+	for _, table := range []*txnTable{s.txns, l.mu.txns} {
+		for id := range table.staged[group] {
+			if s.partition(id) != nil {
+				pending[Partition{s.streams[id.Stream].Name, id.Index}] = true
 			}
 		}
 	}
@@ -81,6 +79,9 @@ func (l *Log) Producers(of Partition) (all []ProducerStatus, _ error) {
 	for _, id := range slices.Sorted(maps.Keys(p.Producers)) {
 		latest := p.Producers[id].latest()
 		s := ProducerStatus{ProducerEpoch{id, p.Producers[id].Epoch}, (latest.Sequence + latest.Count - 1) & math.MaxInt32, latest.AppendTime, -1}
+		if latest.Count == 0 {
+			s.LastSequence = -1
+		}
 		if at := p.txns.openIndex(id); at >= 0 {
 			s.TxnStart = p.txns.Open[at].First
 		}

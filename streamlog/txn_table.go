@@ -63,16 +63,15 @@ type txn struct {
 	Status     TxnStatus       `msgpack:"status"`
 	Partitions []partitionID   `msgpack:"partitions,omitempty"`
 	Offsets    []offsetsChange `msgpack:"offsets,omitempty"`
-
-	bytes int
 }
 
 // contentBytes estimates the memory of the partitions and offsets.
-func (t *txn) contentBytes() int {
-	n := 32 * len(t.Partitions)
+func (t *txn) contentBytes() int64 {
+	n := 32 * int64(len(t.Partitions))
 	for _, c := range t.Offsets {
+		n += 128 + int64(len(t.Name)+len(c.Group))
 		for _, o := range c.Put {
-			n += o.cost(c.Group)
+			n += 2 * o.cost()
 		}
 	}
 	return n
@@ -88,35 +87,54 @@ func (t *txn) find(id partitionID) (int, bool) {
 // for a request, or nil if the request changes nothing.
 type txnTable struct {
 	all, ongoing map[string]*txn
-	bytes        int
+	staged       stagedOffsets
 }
 
-func newTxnTable() *txnTable { return &txnTable{all: map[string]*txn{}, ongoing: map[string]*txn{}} }
+func newTxnTable() *txnTable {
+	return &txnTable{all: map[string]*txn{}, ongoing: map[string]*txn{}, staged: stagedOffsets{}}
+}
+
+func (s *state) applyTxn(c *txn) {
+	for _, committed := range s.txns.apply(c) {
+		s.changeOffsets(&committed)
+	}
+	ids := &s.ledgers.txnIDs
+	if c.Status.State == "" {
+		ids.Grow(c.Name, -ids.Size(c.Name))
+	} else if ids.Size(c.Name) == 0 {
+		ids.Grow(c.Name, txnIDCost)
+	}
+	if open := &s.ledgers.openTxns; c.Status.State == TxnOngoing {
+		open.Set(c.Name, ids.Owner(c.Name), open.Size(c.Name)+c.contentBytes())
+	} else {
+		open.Set(c.Name, "", 0)
+	}
+}
 
 // apply returns the offsets that the command commits.
 func (s *txnTable) apply(c *txn) (committed []offsetsChange) {
 	t := s.all[c.Name]
-	if t != nil {
-		s.bytes -= t.bytes
-		if c.Status.State == TxnCommitted {
-			committed = t.Offsets
-		}
+	if t != nil && c.Status.State != TxnOngoing {
+		committed = s.staged.end(t, c.Status.State == TxnCommitted)
 	}
 	delete(s.ongoing, c.Name)
 	if c.Status.State == "" {
 		delete(s.all, c.Name)
 		return nil
 	} else if t == nil || c.Status.State != TxnOngoing {
-		t = &txn{Name: c.Name, bytes: 192 + len(c.Name)}
+		t = &txn{Name: c.Name}
 	}
 	for _, id := range c.Partitions {
 		if at, found := t.find(id); !found {
 			t.Partitions = slices.Insert(t.Partitions, at, id)
 		}
 	}
-	t.Status, t.Offsets, t.bytes = c.Status, append(t.Offsets, c.Offsets...), t.bytes+c.contentBytes()
+	for _, change := range c.Offsets {
+		s.staged.add(c.Name, change)
+	}
+	t.Status = c.Status
+	t.Offsets = append(t.Offsets, c.Offsets...)
 	s.all[c.Name] = t
-	s.bytes += t.bytes
 	if t.Status.State == TxnOngoing {
 		s.ongoing[c.Name] = t
 	}
@@ -141,9 +159,9 @@ func (s *txnTable) owned(by TxnProducer) (*txn, error) {
 func (s *txnTable) initialise(by TxnProducer, timeout, now, unused int64) (*txn, error) {
 	c := &txn{Name: by.Name, Status: TxnStatus{ProducerEpoch{ID: unused}, by.ProducerEpoch, timeout, TxnEmpty, now}}
 	switch t := s.all[by.Name]; {
-	case t == nil && s.bytes > maxTxnBytes/2:
-		return nil, fmt.Errorf("%w: it has too many transactional ids; reuse them instead of creating new ones", ErrUnavailable)
 	case t == nil:
+	case by.ID < 0 && t.Status.State == TxnOngoing: // As in Kafka, the abort takes an epoch of its own.
+		c.Status.Producer = t.Status.Producer.next(unused).next(unused)
 	case by.ID < 0, by.ProducerEpoch == t.Status.Producer:
 		c.Status.Producer = t.Status.Producer.next(unused)
 	case by.ProducerEpoch == t.Status.Previous:
@@ -173,8 +191,6 @@ func (s *txnTable) extend(by TxnProducer, mayBegin bool, partitions []partitionI
 		return nil, fmt.Errorf("%w: %.100q has no open transaction that includes this partition or group", ErrTxnState, by.Name)
 	case open && added == nil && offsets == nil:
 		return c, nil
-	case s.bytes > maxTxnBytes:
-		return nil, fmt.Errorf("%w: the open transactions have too many partitions and offsets", ErrUnavailable)
 	case !open:
 		status.State = TxnOngoing
 		status.Since = now

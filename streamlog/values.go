@@ -64,6 +64,9 @@ func (s *state) changeValues(c *valuesChange) {
 	stored := s.values[c.Namespace]
 	for key, value := range c.Put {
 		s.valueBytes[c.Namespace] += valueCost(key, value) - valueCost(key, stored[key])
+		if ledger := s.ledgers.of(c.Namespace); ledger != nil {
+			ledger.Set(key, string(value), ledger.Size(key))
+		}
 		stored[key] = value
 		if len(value) == 0 {
 			delete(stored, key)

@@ -68,7 +68,8 @@ type assignedGroup struct {
 	owners map[topicPartition]*assignedMember
 	// changed means that the targets must be computed again.
 	changed bool
-	bytes   int
+	token   string
+	charge  charge
 	// departed has the member ids whose stored forms have yet to be deleted.
 	departed []string
 }
@@ -125,8 +126,10 @@ func (c *Coordinator) Reconcile(now time.Time, catalog *streamlog.Catalog, h Hea
 	if h.Member == "" && h.Epoch == JoinEpoch {
 		h.Member = c.newMemberID(h.Client.ID)
 	}
-	if c.bytes > MaxBytes && (h.Epoch == JoinEpoch || h.Epoch > 0 && h.Names != nil) {
-		return reply, fmt.Errorf("%w The members of all groups may take %d bytes", kerr.GroupMaxSizeReached, MaxBytes)
+	if h.Epoch == JoinEpoch || h.Epoch > 0 && h.Names != nil {
+		if err := c.usage.Admit(c.Limit, h.Client.Token, memberOverhead); err != nil {
+			return reply, fmt.Errorf("%w Stop some consumers: %w", kerr.GroupMaxSizeReached, err)
+		}
 	}
 	compiled, err := h.validate()
 	if err != nil {
@@ -215,6 +218,7 @@ func (g *assignedGroup) join(h *Heartbeat) (*assignedMember, error) {
 	default: // A member that joins consumes nothing.
 		g.detach(m)
 	}
+	g.token = h.Client.Token
 	m.Identity, m.client, m.epoch, g.members[h.Member] = h.Identity, h.Client, JoinEpoch, m
 	return m, nil
 }
@@ -299,12 +303,12 @@ func (c *Coordinator) settleAssigned(name string, g *assignedGroup) {
 	if g.typ == Consumer {
 		assignors[g.assignor()](g.sortedMembers())
 	}
-	c.bytes, g.bytes = c.bytes-g.bytes, 0
+	size := 0
 	for _, m := range g.members {
-		g.bytes += m.size()
+		size += m.size()
 	}
 	c.assigned[name] = g
-	c.bytes += g.bytes
+	c.recharge(&g.charge, charge{g.token, size})
 	if len(g.members) == 0 {
 		delete(c.assigned, name)
 	}

@@ -113,8 +113,8 @@ func TestConsumerGroup(t *testing.T) {
 			t.Fatalf("the members have %v partitions of %v", all, sizes)
 		}
 		c.Expire(time.Unix(1e6, 0))
-		if c.bytes != 0 || c.HasMembers("g") {
-			t.Fatalf("%d bytes remain", c.bytes)
+		if c.usage.Total != 0 || c.HasMembers("g") {
+			t.Fatalf("%d bytes remain", c.usage.Total)
 		}
 	})
 }

@@ -13,7 +13,8 @@
 //  1. Each join and each sync is answered exactly once, at the latest when the rebalance timeout has passed.
 //  2. While a group has members, only those of the current generation may commit offsets.
 //  3. A static instance id belongs to one member. Its previous member is fenced.
-//  4. Members, their metadata and their assignments take at most [MaxBytes].
+//  4. Members, their metadata and their assignments stay within [Coordinator.Limit]. A group is charged to the token of
+//     the member that joined it last.
 //  5. A member of a consumer group gets a partition only after its previous owner has revoked it or has been removed.
 //
 // A Coordinator has no goroutines, clocks or I/O. It may be used by one goroutine at a time.
@@ -27,10 +28,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
-// MaxBytes bounds the memory of all groups together.
-const MaxBytes = 32 << 20
+// DefaultBytes is the default memory of all groups together.
+const DefaultBytes = 128 << 20
 
 // State is the state of a group, as Kafka names it.
 type State string
@@ -46,11 +49,14 @@ const (
 
 // Coordinator holds the groups that have members.
 type Coordinator struct {
+	// Limit bounds the memory of the groups. Default: DefaultBytes, all of which one token may use.
+	Limit tenant.Limit
+
 	incarnation string
 	lastMember  uint64
 	groups      map[string]*group
 	assigned    map[string]*assignedGroup
-	bytes       int
+	usage       tenant.Usage
 	// wake is at or before the earliest timeout, or zero if there is none.
 	wake time.Time
 	// changes has the stored forms that the caller has yet to take.
@@ -59,7 +65,23 @@ type Coordinator struct {
 
 // NewCoordinator returns a coordinator without groups. Member ids contain the incarnation, which must be unique.
 func NewCoordinator(incarnation string) *Coordinator {
-	return &Coordinator{incarnation: incarnation, groups: map[string]*group{}, assigned: map[string]*assignedGroup{}, changes: map[string][]byte{}}
+	return &Coordinator{incarnation: incarnation, groups: map[string]*group{}, assigned: map[string]*assignedGroup{}, changes: map[string][]byte{},
+		Limit: tenant.Limit{Size: DefaultBytes, Share: 100}}
+}
+
+// Report returns the memory of the groups.
+func (c *Coordinator) Report() tenant.Report { return c.usage.Report(c.Limit) }
+
+// charge is the memory of a group, and the token that holds it.
+type charge struct {
+	token string
+	bytes int
+}
+
+func (c *Coordinator) recharge(old *charge, next charge) {
+	c.usage.Add(old.token, -int64(old.bytes))
+	c.usage.Add(next.token, int64(next.bytes))
+	*old = next
 }
 
 // Identity is how a request names its sender.
@@ -88,12 +110,11 @@ func (c *Coordinator) find(name string, id Identity, generation int32) (*group, 
 func (c *Coordinator) settle(g *group, now time.Time) {
 	g.completeJoin(now)
 	c.storeClassic(g)
-	c.bytes -= g.bytes
-	if g.bytes = g.size(); g.bytes == 0 {
+	c.recharge(&g.charge, charge{g.token, g.size()})
+	if g.charge.bytes == 0 {
 		delete(c.groups, g.name)
 		return
 	}
-	c.bytes += g.bytes
 	c.groups[g.name] = g
 	for t := range g.deadlines {
 		c.wakeBy(t)

@@ -11,8 +11,8 @@ import (
 
 const consumerProtocol = "consumer"
 
-// Client describes the connection of a member.
-type Client struct{ ID, Host string }
+// Client describes the connection of a member. Token is the name of its token, if it has one.
+type Client struct{ ID, Host, Token string }
 
 type protocol = kmsg.JoinGroupRequestProtocol
 
@@ -39,7 +39,8 @@ type group struct {
 	offered map[string]time.Time
 	// deadline ends the states Preparing and Completing.
 	deadline time.Time
-	bytes    int
+	token    string
+	charge   charge
 	// stored means that the group has a stored form, and replaced that a member has joined again since that was written.
 	stored, replaced bool
 }

@@ -147,8 +147,8 @@ func TestRandomClients(t *testing.T) {
 			}
 		}
 		s.run("wait 2m")
-		if s.waiting != 0 || s.bytes != 0 || len(s.Names()) != 0 || !s.Wake().IsZero() {
-			t.Fatalf("seed %d: %d requests and %d bytes remain after\n%s", seed, s.waiting, s.bytes, &s.out)
+		if s.waiting != 0 || s.usage.Total != 0 || len(s.Names()) != 0 || !s.Wake().IsZero() {
+			t.Fatalf("seed %d: %d requests and %d bytes remain after\n%s", seed, s.waiting, s.usage.Total, &s.out)
 		}
 	}
 	if stable == 0 {
@@ -158,16 +158,18 @@ func TestRandomClients(t *testing.T) {
 
 func TestMemoryIsBounded(t *testing.T) {
 	c, joined := NewCoordinator("x"), 0
-	req := &kmsg.JoinGroupRequest{SessionTimeoutMillis: 10_000, ProtocolType: "p", Protocols: []protocol{{Metadata: make([]byte, MaxBytes/4)}}}
-	for i := range 6 {
+	c.Limit.Size = 1 << 20
+	c.Limit.Share = 50
+	req := &kmsg.JoinGroupRequest{SessionTimeoutMillis: 10_000, ProtocolType: "p", Protocols: []protocol{{Metadata: make([]byte, c.Limit.Size/5)}}}
+	for i, token := range "aaaabb" {
 		req.Group = fmt.Sprint(i)
-		c.Join(time.Unix(1, 0), Client{}, req, func(r *kmsg.JoinGroupResponse) {
+		c.Join(time.Unix(1, 0), Client{Token: string(token)}, req, func(r *kmsg.JoinGroupResponse) {
 			if r.ErrorCode != kerr.GroupMaxSizeReached.Code {
 				joined++
 			}
 		})
 	}
 	if joined != 3 {
-		t.Errorf("%d members have joined, want 3", joined)
+		t.Errorf("%d members have joined, want two of the first token and one of the second", joined)
 	}
 }

@@ -43,6 +43,7 @@ func (c *Coordinator) Join(now time.Time, client Client, req *kmsg.JoinGroupRequ
 		reply(JoinError(code, req.MemberID))
 		return
 	}
+	g.token = client.Token
 	if m.Member == "" {
 		m.Member = c.newMemberID(client.ID)
 		if m.Instance == nil && req.Version >= 4 { // KIP-394: a client that retries must not leave members behind
@@ -97,7 +98,7 @@ func (c *Coordinator) admit(g *group, m, old *member, protocolType string) int16
 	case protocolType == "" || len(protocolType) > maxProtocolType || others > 0 && protocolType != g.protocolType,
 		len(m.protocols) > maxProtocols || len(g.supported(m.protocols, old)) == 0:
 		return kerr.InconsistentGroupProtocol.Code
-	case c.bytes+growth > MaxBytes:
+	case c.usage.Admit(c.Limit, m.client.Token, int64(growth)) != nil:
 		return kerr.GroupMaxSizeReached.Code
 	}
 	return 0

@@ -28,16 +28,17 @@ type storedClient struct {
 	Instance        *string `msgpack:"instance,omitempty"`
 	ClientID        string  `msgpack:"client"`
 	Host            string  `msgpack:"host"`
+	Token           string  `msgpack:"token,omitempty"`
 	SessionMillis   int64   `msgpack:"session"`
 	RebalanceMillis int64   `msgpack:"rebalance"`
 }
 
 func storeClient(id Identity, client Client, session, rebalance time.Duration) storedClient {
-	return storedClient{id.Member, id.Instance, client.ID, client.Host, session.Milliseconds(), rebalance.Milliseconds()}
+	return storedClient{id.Member, id.Instance, client.ID, client.Host, client.Token, session.Milliseconds(), rebalance.Milliseconds()}
 }
 
 func (s storedClient) fields() (id Identity, client Client, session, rebalance time.Duration) {
-	return Identity{s.Member, s.Instance}, Client{s.ClientID, s.Host},
+	return Identity{s.Member, s.Instance}, Client{s.ClientID, s.Host, s.Token},
 		time.Duration(s.SessionMillis) * time.Millisecond, time.Duration(s.RebalanceMillis) * time.Millisecond
 }
 
@@ -171,6 +172,7 @@ func (c *Coordinator) restoreClassic(now time.Time, name string, value []byte) e
 		for _, p := range stored.Protocols {
 			m.protocols = append(m.protocols, protocol{Name: p.Name, Metadata: p.Metadata})
 		}
+		g.token = m.client.Token
 		g.members = append(g.members, m)
 	}
 	c.settle(g, now)
@@ -195,6 +197,7 @@ func (c *Coordinator) restoreConsumer(now time.Time, value []byte) error {
 	m.Identity, m.client, m.sessionTimeout, m.rebalanceTimeout = s.Client.fields()
 	m.assigned, m.revoking = g.own(m, s.Assigned), g.own(m, s.Revoking)
 	m.target, m.expires, m.revokeBy = maps.Clone(m.assigned), now.Add(m.sessionTimeout), now.Add(m.rebalanceTimeout)
+	g.token = m.client.Token
 	g.members[m.Member] = m
 	g.epoch = max(g.epoch, m.epoch, m.previousEpoch, m.revokedIn)
 	g.changed = true

@@ -22,7 +22,7 @@ func (c *Coordinator) Sync(now time.Time, req *kmsg.SyncGroupRequest, reply func
 		code = kerr.InconsistentGroupProtocol.Code
 	case g.state == Preparing:
 		code = kerr.RebalanceInProgress.Code
-	case c.bytes+size > MaxBytes:
+	case c.usage.Admit(c.Limit, g.token, int64(size)) != nil:
 		code = kerr.GroupMaxSizeReached.Code
 	}
 	if code != 0 {

@@ -34,7 +34,7 @@ var plants = []struct{ name, file, old, new string }{
 	{"read beyond the last stable offset", "read.go", "c.limit = c.stable", "c.limit = p.End"},
 	{"take an abort for a commit", "txn_partition.go", "if op.kind == kindAbort {", "if false {"},
 	{"forget aborted transactions at a restart", "snapshot.go", "len(p.txns.Open)+len(p.txns.Aborted) > 0", "len(p.txns.Open) > 0"},
-	{"commit the offsets of an aborted transaction", "txn_table.go", "c.Status.State == TxnCommitted {", "c.Status.State != TxnOngoing {"},
+	{"commit the offsets of an aborted transaction", "txn_table.go", "c.Status.State == TxnCommitted)", "true)"},
 	{"accept a fenced producer", "txn_table.go", "case t.Status.Producer != by.ProducerEpoch:", "case false:"},
 	{"accept a write outside a transaction", "txn_table.go", "case !mayBegin && (!open || added != nil):", "case false:"},
 	{"keep the epoch at a timeout", "txn_coordinator.go", "t.Status.Producer, true}", "t.Status.Producer, false}"},

@@ -46,12 +46,17 @@ type connection struct {
 	// mutedUntil is when a throttled client may send its next request.
 	mutedUntil      time.Time
 	hasShareSession bool
+	fetchSessions   []*fetchSession
+	// charged is the context of requests once the connection has been charged to the token with the name token.
+	charged context.Context
+	token   string
 	// hangUp closes the socket.
 	hangUp func()
 
-	// queue holds the produce requests that wait for a commit, and unanswered counts them.
+	// queue holds the produce requests that wait for a commit, and unanswered counts them. The first one creates it.
 	queue      chan *produced
 	unanswered sync.WaitGroup
+	responder  sync.WaitGroup
 }
 
 // request is a request in progress.
@@ -69,7 +74,7 @@ type request struct {
 
 func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	ctx, cancel := context.WithCancelCause(serving)
-	c := &connection{Server: s, serving: serving, socket: socket, close: cancel, queue: make(chan *produced, maxInFlight)}
+	c := &connection{Server: s, serving: serving, socket: socket, close: cancel}
 	if s.o.TLS != nil {
 		c.socket = tls.Server(socket, s.o.TLS)
 	}
@@ -84,20 +89,16 @@ func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	defer c.hangUp()
 	defer context.AfterFunc(ctx, c.hangUp)()
 
-	var responder sync.WaitGroup
-	responder.Go(func() {
-		for p := range c.queue {
-			p.acknowledge()
-			c.unanswered.Done()
-		}
-	})
 	for ctx.Err() == nil {
 		if err := c.serveRequest(ctx); err != nil {
 			cancel(err)
 		}
 	}
-	close(c.queue)
-	responder.Wait()
+	if c.queue != nil {
+		close(c.queue)
+		c.responder.Wait()
+	}
+	c.releaseCharges()
 	for _, ordinary := range []error{io.EOF, context.Canceled, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(context.Cause(ctx), ordinary) {
 			return
@@ -114,6 +115,10 @@ func (c *connection) abandon(reason error) {
 
 // serveRequest reads and executes one request.
 func (c *connection) serveRequest(ctx context.Context) error {
+	ctx, err := c.identify(ctx)
+	if err != nil {
+		return err
+	}
 	if !c.mutedUntil.IsZero() {
 		_ = retry.Sleep(ctx, min(time.Until(c.mutedUntil), idleTimeout))
 	}

@@ -2,11 +2,11 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"slices"
+	"iter"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirflow/weir/streamlog"
@@ -15,85 +15,90 @@ import (
 const (
 	// maxFetch is the size of the records in one response, unless its first batch is larger.
 	maxFetch = 4<<20 - 128<<10
-	// smallFetch replaces maxFetch when memory is short. A Java consumer does not read its socket while it processes
-	// records, so a large response can occupy memory for long; a small one fits in the socket's buffer.
-	smallFetch    = 60 << 10
+	// smallFetch is the size up to which fetches have a budget of their own, so that the consumers at the end of their
+	// partitions do not wait for those with a backlog.
+	smallFetch = 60 << 10
+	// fetchPatience is how long a larger fetch waits for memory before it becomes a small one.
+	fetchPatience = time.Second
 	maxFetchWait  = 30 * time.Second
 	readCommitted = 1
 )
 
-// fetch is a fetch request in progress. It first measures the available batches by their index, then reserves memory,
-// and then reads them.
+// fetch is a fetch request in progress. It measures the available batches by their index, reserves memory, reads the
+// batches, and sends them.
 type fetch struct {
-	reader *streamlog.Reader
-	parts  []fetchPart
+	*request
+	session *fetchSession
+	reader  *streamlog.Reader
 	// bytes is the size of the measured batches. urgent means that waiting for more is pointless.
-	bytes  int
-	urgent bool
+	bytes              int
+	urgent, outOfRange bool
 }
 
-type fetchPart struct {
-	name     streamlog.Partition
-	offset   int64
-	maxBytes int
-	extract  streamlog.Extract
-	err      error
-}
-
-// fetch declines to create a fetch session (KIP-227), so clients name all their partitions in every request.
 func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
-	if req.SessionID != 0 && req.SessionEpoch > 0 {
-		return &kmsg.FetchResponse{ErrorCode: kerr.FetchSessionIDNotFound.Code}
-	}
 	r.releaseFrame()
-	f := fetch{reader: r.log.NewReader()}
-	f.reader.Committed = req.IsolationLevel == readCommitted
-	envelope := 32
-	for _, t := range req.Topics {
-		err := r.authorise(Consume, t.Topic)
-		envelope += 16 + len(t.Topic) + 48*len(t.Partitions)
-		for _, p := range t.Partitions {
-			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			f.parts = append(f.parts, fetchPart{name: name, offset: p.FetchOffset, maxBytes: int(p.PartitionMaxBytes),
-				err: cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))})
-		}
+	session, err := r.fetchSessionFor(req)
+	if err != nil {
+		return &kmsg.FetchResponse{ErrorCode: code(err)}
 	}
+	if session.id == 0 {
+		defer session.unwatch()
+	}
+	f := fetch{request: r, session: session, reader: r.log.NewReader()}
+	f.reader.Committed = session.committed
 	limit := r.fetchLimit(min(int(req.MaxBytes), maxFetch))
-	r.awaitRecords(&f, req, limit)
-	if slices.ContainsFunc(f.parts, func(p fetchPart) bool { return errors.Is(p.err, streamlog.ErrOutOfRange) }) {
-		if err := r.log.Confirm(r.ctx); err != nil { // the consumer may be ahead of a former leader, and would reset its offset
-			r.close(err)
-			return nil
-		}
+	f.await(req, limit)
+	if err := f.answer(limit); err != nil {
+		r.close(err)
 	}
-
-	// The records are in memory twice: as they were read, and in the encoded response.
-	memory, ok := r.responses.tryReserve(2 * bufferSize(f.bytes+envelope))
-	if !ok {
-		f.measure(min(limit, smallFetch))
-		var err error
-		if memory, err = r.fetchBudget(f.bytes).reserve(r.ctx, 2*bufferSize(f.bytes+envelope)); err != nil {
-			return nil // the connection is closed
-		}
-	}
-	defer memory.release()
-	records, out := newBuffer(f.bytes), newBuffer(f.bytes+envelope)
-	defer out.release()
-	defer records.release()
-	r.write(r.encode(out.bytes, r.readRecords(&f, req, records.bytes)), r.memory, memory)
 	return nil
 }
 
-// fetchBudget returns the budget for which a fetch waits after it has been reduced. Its first batch may still be large.
+func (f *fetch) answer(limit int) error {
+	if f.outOfRange { // The consumer may be ahead of a former leader, and would reset its offset.
+		if err := f.log.Confirm(f.ctx); err != nil {
+			return err
+		}
+	}
+	memory, err := f.reserve(limit)
+	if err != nil {
+		return err
+	}
+	records := newLoan(memory, f.bytes)
+	defer records.end()
+	parts := f.read(records)
+	if memory.from == f.largeFetches && len(records.data) > 0 {
+		f.lastLargeRead.Store(int64(time.Since(f.started)))
+	}
+	return f.send(parts, records)
+}
+
+// reserve gets the memory for the records. Slow consumers cannot keep that memory (see [loan]), but reads from an
+// unreachable bucket can. If no large read has succeeded lately, the fetch therefore shrinks instead of waiting.
+func (f *fetch) reserve(limit int) (reservation, error) {
+	if f.bytes > smallFetch {
+		if memory, ok := f.largeFetches.tryReserve(bufferSize(f.bytes)); ok {
+			return memory, nil
+		}
+		ctx, cancel := context.WithDeadline(f.ctx, f.started.Add(time.Duration(f.lastLargeRead.Load())+fetchPatience))
+		defer cancel()
+		if memory, err := f.largeFetches.reserve(ctx, bufferSize(f.bytes)); err == nil {
+			return memory, nil
+		}
+		f.measure(min(limit, smallFetch)) // The first batch may still be large.
+	}
+	return f.fetchBudget(f.bytes).reserve(f.ctx, bufferSize(f.bytes))
+}
+
 func (s *Server) fetchBudget(size int) *budget {
 	if size > smallFetch {
-		return s.responses
+		return s.largeFetches
 	}
 	return s.smallFetches
 }
 
-// awaitRecords measures until there are enough records, the client's time is up, or others need the request's memory.
-func (r *request) awaitRecords(f *fetch, req *kmsg.FetchRequest, limit int) {
+// await measures until there are enough records, the client's time is up, or others need the request's memory.
+func (f *fetch) await(req *kmsg.FetchRequest, limit int) {
 	ready := func() bool {
 		f.measure(limit)
 		return f.urgent || f.bytes >= int(req.MinBytes)
@@ -101,86 +106,95 @@ func (r *request) awaitRecords(f *fetch, req *kmsg.FetchRequest, limit int) {
 	if ready() || req.MaxWaitMillis <= 0 {
 		return
 	}
-	names := make([]streamlog.Partition, len(f.parts))
-	for i := range f.parts {
-		names[i] = f.parts[i].name
-	}
-	watcher := r.log.Watch(names)
-	defer watcher.Close()
+	f.session.watch(f.log)
 	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer timeout.Stop()
 	var contention <-chan time.Time
-	if r.memory.from != nil {
+	if f.memory.from != nil {
 		ticker := time.NewTicker(contentionInterval)
 		defer ticker.Stop()
 		contention = ticker.C
 	}
 	for done := ready(); !done; {
 		select {
-		case <-watcher.Changed():
+		case <-f.session.watcher.Changed():
 			done = ready()
 		case <-contention:
-			done = r.memory.wanted()
+			done = f.memory.wanted()
 		case <-timeout.C:
 			return
-		case <-r.ctx.Done():
+		case <-f.ctx.Done():
 			return
 		}
 	}
 }
 
-// measure divides the limit among the partitions in the client's order. The first batch is included even if it exceeds
-// the limits, so that the consumer makes progress (KIP-74).
+// inTurn yields the partitions with their indexes, beginning with the one whose turn it is.
+func (s *fetchSession) inTurn() iter.Seq2[int, *fetchPart] {
+	return func(yield func(int, *fetchPart) bool) {
+		for n := range s.parts {
+			if i := (s.first + n) % len(s.parts); !yield(i, &s.parts[i]) {
+				return
+			}
+		}
+	}
+}
+
+// measure divides the limit among the partitions. The first batch is included even if it exceeds the limits, so that the
+// consumer makes progress (KIP-74).
 func (f *fetch) measure(limit int) {
 	defer f.reader.Close()
 	f.bytes = 0
 	f.urgent = false
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.err == nil {
+	var checked *fetchPart
+	var denied error
+	for i, p := range f.session.inTurn() {
+		if w := f.session.watcher; w != nil && !w.TakeChange(i) && p.quiet {
+			continue
+		}
+		if checked == nil || checked.name.Stream != p.name.Stream {
+			checked = p
+			denied = f.authorise(Consume, p.name.Stream)
+		}
+		p.extract = streamlog.Extract{}
+		if p.err = cmp.Or(denied, f.checkEpoch(p.leaderEpoch)); p.err == nil {
 			p.extract, p.err = f.reader.Measure(p.name, p.offset, min(p.maxBytes, limit-f.bytes))
 		}
 		if f.bytes == 0 && p.extract.Bytes == 0 {
 			p.extract.Bytes = p.extract.NextBytes
 		}
+		p.quiet = p.err == nil && p.extract.Bytes == 0 && p.extract.NextBytes == 0
 		f.bytes += p.extract.Bytes
 		f.urgent = f.urgent || p.err != nil || p.extract.NextBytes > 0
+		f.outOfRange = f.outOfRange || errors.Is(p.err, streamlog.ErrOutOfRange)
 	}
 }
 
-func (r *request) readRecords(f *fetch, req *kmsg.FetchRequest, records []byte) *kmsg.FetchResponse {
+// read reads the measured batches, and returns the partitions about which the client has something to learn.
+func (f *fetch) read(into *loan) (parts []*fetchPart) {
 	defer f.reader.Close()
-	resp, parts := kmsg.NewPtrFetchResponse(), f.parts
-	for _, t := range req.Topics {
-		topic := kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))}
-		for i := range t.Partitions {
-			p := &parts[i]
-			out := &topic.Partitions[i]
-			start := len(records)
-			if p.extract.Bytes > 0 {
-				records, p.extract, p.err = f.reader.Read(records, p.name, p.offset, p.extract.Bytes)
-			}
-			if p.err != nil && !errors.Is(p.err, streamlog.ErrOutOfRange) {
-				p.extract.Range = streamlog.Range{Start: -1, End: -1}
-				p.extract.Stable = -1
-				r.warn("cannot serve a fetch", "client", r.socket.RemoteAddr(), "err", p.err) // the response has no message
-			}
-			out.Default()
-			out.Partition, out.ErrorCode, out.RecordBatches = p.name.Index, code(p.err), records[start:]
-			out.LogStartOffset = p.extract.Start
-			out.HighWatermark = p.extract.End
-			out.LastStableOffset = p.extract.Stable
-			if f.reader.Committed {
-				out.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, len(p.extract.Aborted))
-			}
-			for j, a := range p.extract.Aborted {
-				out.AbortedTransactions[j].ProducerID = a.Producer
-				out.AbortedTransactions[j].FirstOffset = a.First
-			}
+	starved := -1
+	for i, p := range f.session.inTurn() {
+		if p.extract.Bytes > 0 {
+			into.data, p.extract, p.err = f.reader.Read(into.data, p.name, p.offset, p.extract.Bytes)
+		} else if p.extract.NextBytes > 0 && starved < 0 {
+			starved = i
 		}
-		resp.Topics = append(resp.Topics, topic)
-		parts = parts[len(t.Partitions):]
+		if p.err != nil && !errors.Is(p.err, streamlog.ErrOutOfRange) {
+			p.extract = streamlog.Extract{Range: streamlog.Range{Start: -1, End: -1}, Stable: -1}
+			f.warn("cannot serve a fetch", "client", f.socket.RemoteAddr(), "err", p.err) // the response has no message
+		}
+		status := partitionStatus{p.extract.Range, p.extract.Stable, p.err == nil}
+		if p.extract.Bytes > 0 || p.err != nil || status != p.reported {
+			parts = append(parts, p)
+			p.reported = status
+		}
 	}
-	resp.ThrottleMillis = r.throttle(consumerRate, len(records))
-	return resp
+	// Without a session, the client rotates its partitions.
+	if starved >= 0 {
+		f.session.first = starved
+	} else if f.urgent {
+		f.session.first = (f.session.first + 1) % len(f.session.parts)
+	}
+	return parts
 }

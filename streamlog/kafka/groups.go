@@ -88,13 +88,14 @@ func matcher(filter []string) func(string) bool {
 
 // DeleteGroup deletes the positions of a group without members.
 func (s *Server) DeleteGroup(ctx context.Context, name string) error {
-	switch offsets := s.log.Offsets(name); {
+	partitions := slices.AppendSeq(slices.Collect(maps.Keys(s.log.PendingOffsets(name))), maps.Keys(s.log.Offsets(name)))
+	switch {
 	case len(s.DescribeGroup(name).Members) > 0:
 		return kerr.NonEmptyGroup
-	case len(offsets) == 0:
+	case len(partitions) == 0:
 		return s.deleteSharePositions(ctx, name, func(string) bool { return true })
 	default:
-		return s.log.DeleteOffsets(ctx, name, slices.Collect(maps.Keys(offsets)))
+		return s.log.DeleteOffsets(ctx, name, partitions)
 	}
 }
 

@@ -43,10 +43,19 @@ func (c *coordinator) with(f func(*group.Coordinator, time.Time)) {
 	}
 }
 
-// expireMembers removes the members that time out, until ctx ends.
+// expireMembers removes the members that time out, and the offsets of unused groups, until ctx ends.
 func (s *Server) expireMembers(ctx context.Context) {
+	for _, name := range s.log.Groups() {
+		if s.hasMembers(name) { // They may time out before the first check.
+			s.log.KeepOffsets(name)
+		}
+	}
+	check := time.NewTicker(s.log.OffsetsCheckInterval())
+	defer check.Stop()
 	for {
 		select {
+		case <-check.C:
+			s.log.ExpireOffsets(s.hasMembers)
 		case <-s.groups.timer.C:
 			s.groups.with((*group.Coordinator).Expire)
 			_, _ = s.queueMembers(ctx) // After an error, the next request stores the changes.
@@ -54,6 +63,11 @@ func (s *Server) expireMembers(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func (s *Server) hasMembers(name string) (has bool) {
+	s.groups.with(func(c *group.Coordinator, _ time.Time) { has = c.HasMembers(name) })
+	return has
 }
 
 const maxGroupName = 512
@@ -88,6 +102,9 @@ const rejoinDelay = 5 * time.Second
 
 // prepareJoin returns nil when a member of a type may join a group.
 func (r *request) prepareJoin(name string, typ group.Type) error {
+	if r.may(UseGroup, name) {
+		r.log.KeepOffsets(name)
+	}
 	if _, known := slices.BinarySearch(r.earlierGroups, name); known && time.Since(r.started) < rejoinDelay {
 		_ = retry.Sleep(r.ctx, rejoinDelay-time.Since(r.started))
 	}
@@ -96,7 +113,7 @@ func (r *request) prepareJoin(name string, typ group.Type) error {
 
 func (r *request) client() group.Client {
 	host, _, _ := net.SplitHostPort(r.socket.RemoteAddr().String())
-	return group.Client{ID: r.clientID, Host: "/" + host}
+	return group.Client{ID: r.clientID, Host: "/" + host, Token: r.token}
 }
 
 func (r *request) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {

@@ -19,9 +19,17 @@ type budget struct {
 	size    int64
 	free    *semaphore.Weighted
 	waiting atomic.Int32
+	mu      struct {
+		sync.Mutex
+		due map[*loan]bool
+	}
 }
 
-func newBudget(size int64) *budget { return &budget{size: size, free: semaphore.NewWeighted(size)} }
+func newBudget(size int64) *budget {
+	b := &budget{size: size, free: semaphore.NewWeighted(size)}
+	b.mu.due = map[*loan]bool{}
+	return b
+}
 
 // reservation is a part of a budget. The zero value holds nothing.
 type reservation struct {
@@ -39,15 +47,23 @@ func (b *budget) reserve(ctx context.Context, n int) (reservation, error) {
 	}
 	b.waiting.Add(1)
 	defer b.waiting.Add(-1)
+	if r, ok := b.tryReserve(int(size)); ok { // A loan may have fallen due without seeing this request.
+		return r, nil
+	}
 	if err := b.free.Acquire(ctx, size); err != nil {
 		return reservation{}, err
 	}
 	return reservation{b, size}, nil
 }
 
+// tryReserve does not wait, but ends as many due loans as necessary.
 func (b *budget) tryReserve(n int) (reservation, bool) {
-	if !b.free.TryAcquire(int64(n)) {
-		return reservation{}, false
+	for !b.free.TryAcquire(int64(n)) {
+		l := b.dueLoan()
+		if l == nil {
+			return reservation{}, false
+		}
+		l.end()
 	}
 	return reservation{b, int64(n)}, true
 }

@@ -77,8 +77,7 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	if req.Acks != 0 {
 		p.request = *r
 		r.memory = reservation{}
-		r.unanswered.Add(1)
-		r.queue <- p
+		r.acknowledgeLater(p)
 	} else if failure != nil {
 		r.close(fmt.Errorf("a write with acks=0 failed: %w", failure)) // as in Kafka, this is all that the client learns
 	}
@@ -118,6 +117,21 @@ func (r *request) appendBatch(by streamlog.TxnProducer, to streamlog.Partition, 
 
 // maxRejected bounds a connection's memory of rejected batches. On a new connection the producer retries in order.
 const maxRejected = 4096
+
+// acknowledgeLater starts the connection's second goroutine on demand, because most connections never produce.
+func (c *connection) acknowledgeLater(p *produced) {
+	if c.queue == nil {
+		c.queue = make(chan *produced, maxInFlight)
+		c.responder.Go(func() {
+			for p := range c.queue {
+				p.acknowledge()
+				c.unanswered.Done()
+			}
+		})
+	}
+	c.unanswered.Add(1)
+	c.queue <- p
+}
 
 // acknowledge responds when the batches are durable.
 func (p *produced) acknowledge() {

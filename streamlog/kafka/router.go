@@ -179,6 +179,8 @@ func (l *localLeader) serve(ctx context.Context, socket net.Conn) bool {
 
 // relay reports whether it has reached the leader, which then authenticates the client and applies its time limits.
 func (r *Router) relay(to *remoteLeader, socket net.Conn) bool {
+	r.connections.Add(1) // The second socket needs a descriptor too.
+	defer r.connections.Add(-1)
 	dialling, cancel := context.WithTimeout(to.ctx, leaderWait)
 	defer cancel()
 	leader, err := r.dial(dialling, to.address)

@@ -23,9 +23,11 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/group"
 )
 
 // Options configure a [Server].
@@ -47,8 +49,10 @@ type Options struct {
 	Partitions int32
 	// Memory is the budget in bytes for requests and responses. Default: 256 MiB.
 	Memory int64
-	// MaxConnections is the maximum number of open connections. Default: 4096.
+	// MaxConnections is the maximum number of open connections, if the process has the descriptors. Default: 100,000.
 	MaxConnections int64
+	// FetchSessions and GroupMembers are the memory in bytes for those. Default: 128 MiB each.
+	FetchSessions, GroupMembers int64
 	// Log receives the reasons for rejected writes and closed connections. Default: nothing is logged.
 	Log *slog.Logger
 	// Audit receives administrative changes and denied requests. Default: nothing is recorded.
@@ -59,7 +63,9 @@ type Options struct {
 func (o *Options) EnsureDefaults() {
 	o.Partitions = cmp.Or(o.Partitions, 1)
 	o.Memory = cmp.Or(o.Memory, 256<<20)
-	o.MaxConnections = cmp.Or(o.MaxConnections, 4096)
+	o.MaxConnections = connectionLimit(cmp.Or(o.MaxConnections, 100_000))
+	o.FetchSessions = cmp.Or(o.FetchSessions, 128<<20)
+	o.GroupMembers = cmp.Or(o.GroupMembers, group.DefaultBytes)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.BrokerID = cmp.Or(o.BrokerID, 1)
 	if o.Peers == nil {
@@ -83,7 +89,13 @@ type Server struct {
 	shares    *shares
 	quotas    quotas
 	// A request reserves from the budgets in this order, and at most once from each, which rules out deadlock.
-	frames, elements, responses, smallFetches *budget
+	frames, elements, responses, largeFetches, smallFetches *budget
+	// No request waits for these.
+	largeChunks, smallChunks *budget
+	// lastLargeRead is when a large fetch has last read its records, as the time since started.
+	lastLargeRead atomic.Int64
+
+	connectionTable, sessionTable sharedTable
 
 	// listings limits how many responses of unknown size are built at once, before their memory is reserved.
 	listings chan struct{}
@@ -105,8 +117,10 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 		acceptor: newAcceptor(o), log: log, host: host, port: port, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
 		groups: newCoordinator(), listings: make(chan struct{}, maxListings), started: time.Now(),
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
-		responses: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
+		responses: newBudget(o.Memory * 3 / 20), largeFetches: newBudget(o.Memory * 4 / 20), smallFetches: newBudget(o.Memory / 20),
+		largeChunks: newBudget(o.Memory / 40), smallChunks: newBudget(o.Memory / 40),
 	}
+	s.setLimits()
 	s.leaderEpoch = log.CurrentEpoch()
 	var err error
 	s.shares, err = loadShares(log, s.warn)

@@ -60,7 +60,7 @@ func startOn(t testing.TB, o Options, storage streamlog.Options) *broker {
 		if err := errors.Join(<-served, log.Close()); err != nil {
 			t.Error(err)
 		}
-		for i, budget := range []*budget{b.frames, b.elements, b.responses, b.smallFetches} {
+		for i, budget := range []*budget{b.frames, b.elements, b.responses, b.largeFetches, b.smallFetches, b.largeChunks, b.smallChunks} {
 			if !budget.free.TryAcquire(budget.size) {
 				t.Errorf("budget %d has a reservation that was never released", i)
 			}

@@ -153,7 +153,11 @@ func (f *shareFetch) reserve(s shareSource) (err error) {
 	var ok bool
 	if f.reserved, ok = f.responses.tryReserve(2 * bufferSize(max(f.maxBytes, e.NextBytes))); !ok {
 		f.maxBytes = min(f.maxBytes, smallFetch)
-		f.reserved, err = f.fetchBudget(e.NextBytes).reserve(f.ctx, 2*bufferSize(max(f.maxBytes, e.NextBytes)))
+		from := f.smallFetches
+		if e.NextBytes > smallFetch {
+			from = f.responses
+		}
+		f.reserved, err = from.reserve(f.ctx, 2*bufferSize(max(f.maxBytes, e.NextBytes)))
 	}
 	f.maxBytes = max(f.maxBytes, e.NextBytes)
 	f.records = newBuffer(f.maxBytes)

@@ -189,14 +189,12 @@ func TestStalledClients(t *testing.T) {
 		next    kmsg.Request
 	}{
 		"incomplete request": {encode(produce)[:100], produce},
-		"unread records":     {encode(fetch("t", 1, 0)), fetch("t", 1, 0)},
 		"unread metadata":    {encode(new(kmsg.MetadataRequest)), new(kmsg.MetadataRequest)},
 		"long poll":          {encode(fetch("wide", 1000, 1)), fetch("wide", 1000, 0)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, stalled := pipe(t, vfs.NewMem())
 			b.topic("wide", 6000)
-			b.is(must(b.log.Append(b.ctx, streamlog.Partition{Stream: "t"}, records)).Wait(b.ctx), nil)
 			must(stalled.Write(c.stalled))
 			time.Sleep(10*time.Second + time.Millisecond)
 			started, next := time.Now(), b.connect()

@@ -1,0 +1,97 @@
+package kafka
+
+import (
+	"io"
+	"net"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+func tokenIsItsName(token string) (Principal, bool) {
+	return Principal{Name: token, May: func(Action, string) bool { return true }}, true
+}
+
+func TestRequestsAreChargedToTheirToken(t *testing.T) {
+	b := start(t, Options{Authenticate: tokenIsItsName})
+	b.topic("t", 2)
+	login := kgo.SASL(plain.Auth{User: "user", Pass: "billing"}.AsMechanism())
+	b.begin(b.client(login, kgo.TransactionalID("p")), "x")
+	consumer := b.client(login, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+	b.is(consumer.CommitRecords(b.ctx, b.poll(consumer, 2)...), nil)
+	for i, table := range b.Tables() {
+		if table.Setting != "" {
+			b.eventually("the token holds all of "+table.Table, func() bool {
+				now := b.Tables()[i]
+				return now.Total > 0 && now.ByToken["billing"] == now.Total
+			})
+		}
+	}
+}
+
+func TestATokenCannotTakeAllConnections(t *testing.T) {
+	b := start(t, Options{Authenticate: tokenIsItsName, MaxConnections: 8})
+	as := func(token string) wire {
+		w := b.connect()
+		w.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+		w.call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00" + token)})
+		return w
+	}
+	for range 6 {
+		as("greedy").call(new(kmsg.MetadataRequest))
+	}
+	_, err := as("greedy").Read(make([]byte, 1))
+	b.is(err, io.EOF)
+	as("modest").call(new(kmsg.MetadataRequest))
+}
+
+// Both ends of each connection are in this process, and the race detector makes goroutines large, so this test has
+// only enough connections to measure them.
+func TestMemoryOfIdleConnections(t *testing.T) {
+	b := start(t, Options{})
+	b.equal(b.o.MaxConnections >= min(50_000, maxDescriptors()-1024), true)
+	used := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // The second one empties the pools.
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc + m.StackInuse)
+	}
+	n := min(5000, maxDescriptors()/3)
+	before := used()
+	for range n {
+		w := wire{must(net.Dial("tcp", b.addr))}
+		t.Cleanup(func() { w.Close() })
+		w.call(new(kmsg.ApiVersionsRequest))
+	}
+	each := (used() - before) / n
+	t.Logf("each of %d connections takes %d bytes", n, each)
+	b.equal(each < 32<<10, true)
+}
+
+func TestMembersKeepTheOffsetsOfTheirGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, w := pipe(t, vfs.NewMem())
+		go b.expireMembers(b.ctx)
+		for _, name := range []string{"abandoned", "g"} {
+			b.is(b.log.CommitOffsets(b.ctx, name, map[streamlog.Partition]streamlog.Offset{{Stream: "t"}: {}}, nil), nil)
+		}
+		joined := w.call(&kmsg.JoinGroupRequest{Group: "g", SessionTimeoutMillis: 600_000, ProtocolType: "p",
+			Protocols: make([]kmsg.JoinGroupRequestProtocol, 1)}).(*kmsg.JoinGroupResponse)
+		for time.Since(b.started) < 8*24*time.Hour {
+			w.call(&kmsg.SyncGroupRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation})
+			time.Sleep(9 * time.Minute)
+		}
+		b.equal(b.log.Groups(), "[g]")
+		time.Sleep(8 * 24 * time.Hour)
+		b.equal(b.log.Groups(), "[]")
+	})
+}

@@ -313,15 +313,11 @@ func (a *Agent) openRaft() error {
 	if err != nil {
 		return fmt.Errorf("raft, one port above listen.rpc: %w", err)
 	}
-	var alone time.Duration // the Raft timeout while there is only one server; see raft.Options
-	if c.Server.BootstrapExpect == 1 {
-		alone = 50 * time.Millisecond
-	}
 	ready := make(chan struct{})
 	a.raft, err = raft.Open(raft.Options{
 		ID: string(a.node.ID), Listener: l, Dial: a.o.Host.Dial, Advertise: a.advertised(l), Dir: a.dir("raft"),
 		ServerTLS: a.serverTLS(certs.Server), ClientTLS: a.clientTLS(certs.Server), Expect: c.Server.BootstrapExpect,
-		Alone:    alone,
+		Heartbeat: c.ElectionTimeout(), QuorumTimeout: time.Duration(c.Server.QuorumTimeout),
 		Registry: registry.New(), Logger: a.log, Now: a.o.Host.Wall,
 		Address: func(id string) (string, bool) {
 			m, ok := a.member(id)

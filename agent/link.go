@@ -82,23 +82,29 @@ type link struct {
 	tenure       uint64
 	client       *rpc.NodeClient
 	addr         string
+	silent       string        // the server of the latest heartbeat that has timed out
+	silentUntil  time.Duration // when dial tries that server again
 	dials        int
 	inFlight     int
 }
 
 // reportResult is the outcome of one heartbeat.
 type reportResult struct {
-	seq     uint64
-	had     uint64 // the heartbeat's Have
-	answers []api.Answer
-	leaving bool // the heartbeat's Leaving
-	orders  *api.Orders
-	from    string
-	err     error
+	seq      uint64
+	had      uint64 // the heartbeat's Have
+	answers  []api.Answer
+	leaving  bool // the heartbeat's Leaving
+	orders   *api.Orders
+	from     string
+	err      error
+	timedOut bool
 }
 
 // maxInFlight bounds the concurrent heartbeats: one long poll, and others that report changes.
 const maxInFlight = 3
+
+// silentPause is how long a server that has not answered is passed over. It outlasts an election.
+const silentPause = 2 * time.Second
 
 func newLink(o linkOptions) (*link, error) {
 	o.Lease.EnsureDefaults()
@@ -236,15 +242,19 @@ func (l *link) report(ctx context.Context) {
 		sent := time.Now()
 		o, err := client.Report(ctx, r)
 		l.opt.Reported(time.Since(sent), err)
-		l.results <- reportResult{r.Seq, r.Have, answers, leaving, o, from, err}
+		l.results <- reportResult{r.Seq, r.Have, answers, leaving, o, from, err, ctx.Err() != nil}
 	})
 }
 
-// dial connects to the next server, round robin.
+// dial connects to the next server, round robin. It passes over a silent one for a while, because each attempt there
+// takes a large part of the lease. Another server still redirects the agent to it if it leads.
 func (l *link) dial() bool {
 	all := l.opt.Servers()
 	if len(all) == 0 {
 		return false
+	}
+	if all[l.dials%len(all)] == l.silent && l.opt.Clock() < l.silentUntil {
+		l.dials++
 	}
 	addr := all[l.dials%len(all)]
 	l.dials++
@@ -276,6 +286,10 @@ func (l *link) handleResult(a reportResult) {
 	switch {
 	case a.err != nil:
 		l.opt.Log.Debug("heartbeat failed", "server", a.from, "err", a.err)
+		if a.timedOut {
+			l.silent = a.from
+			l.silentUntil = now + silentPause
+		}
 		if a.from == l.addr {
 			l.disconnect() // the next heartbeat goes to another server
 		}

@@ -45,7 +45,7 @@ func (c streamCatalog) Commit(ctx context.Context, change replica.Change) error 
 
 // Confirm implements replica.Catalog.
 func (c streamCatalog) Confirm(ctx context.Context, epoch uint64) error {
-	err := c.raft.Sync(ctx)
+	err := c.raft.Confirm(ctx)
 	if err == nil && c.raft.Registry().View().StreamCatalog().Epoch != epoch {
 		return journal.ErrFenced
 	}

@@ -107,6 +107,9 @@ func (c *Config) SQLLocations() []string {
 type Server struct {
 	Enabled         bool `yaml:"enabled" about:"makes this agent a server, which takes part in Raft"`
 	BootstrapExpect int  `yaml:"bootstrap_expect" about:"number of servers that form a new cluster: 1, 3 or 5; if unset, the server waits to be added to an existing cluster"`
+
+	ElectionTimeout Duration `yaml:"election_timeout" about:"time without contact from the leader after which the servers elect another, at most half of lease; defaults to 35% of lease, but from 500ms to 1.4s"`
+	QuorumTimeout   Duration `yaml:"quorum_timeout" about:"time without contact with a majority after which the leader steps down, at most server.election_timeout; defaults to 95% of that"`
 }
 
 // TLS is the files of the agent's identity; see weir tls.
@@ -164,7 +167,7 @@ func Default() Config {
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},
-		Lease:     Duration(3 * time.Second),
+		Lease:     Duration(4 * time.Second),
 		Heartbeat: Duration(150 * time.Millisecond),
 	}
 }
@@ -235,6 +238,7 @@ func (c *Config) Check() error {
 			wrong("sql.locations", "%w", err)
 		}
 	}
+	c.checkElection(wrong)
 	c.checkStreams(wrong)
 	c.checkDatabase(wrong)
 	c.checkTrust(wrong)

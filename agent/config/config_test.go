@@ -137,7 +137,7 @@ func TestCheck(t *testing.T) {
 		{"half a pair", one(func(c *Config) { c.TLS.CA = "x" }), "tls: certs: the CA, certificate and key must be set together"},
 		{"two servers", one(func(c *Config) { c.Server.BootstrapExpect = 2 }), "server.bootstrap_expect: 2"},
 		{"alone", one(func(c *Config) { c.Server = Server{} }), "join: "},
-		{"slow heartbeat", one(func(c *Config) { c.Heartbeat = c.Lease }), "heartbeat: 3s"},
+		{"slow heartbeat", one(func(c *Config) { c.Heartbeat = c.Lease }), "heartbeat: 4s"},
 		{"name", one(func(c *Config) { c.Name = "../x" }), "name: "},
 		{"level", one(func(c *Config) { c.Log.Level = "loud" }), "log.level: "},
 		{"address", one(func(c *Config) { c.Listen.Gossip = "x" }), "listen.gossip: "},

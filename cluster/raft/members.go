@@ -98,6 +98,10 @@ func (n *Node) Bootstrap(ctx context.Context, seen []Seen) error {
 	if errors.Is(err, hraft.ErrCantBootstrap) {
 		return nil // another server has contacted this one in the meantime
 	}
+	select {
+	case n.bootstrapped <- struct{}{}:
+	default:
+	}
 	return err
 }
 

@@ -30,6 +30,8 @@ type Node struct {
 
 	// inFlight is a semaphore that bounds concurrent library calls.
 	inFlight chan struct{}
+	// verifying admits one round of Confirm at a time, and bootstrapped wakes watchContact.
+	verifying, bootstrapped chan struct{}
 	// closing is closed when Close starts, and ended when the library has shut down.
 	closing, ended chan struct{}
 	wg             sync.WaitGroup
@@ -67,9 +69,8 @@ func Open(o Options) (_ *Node, err error) {
 	if err != nil {
 		return nil, errors.Join(err, n.storage.close(), o.Listener.Close())
 	}
-	if n.o.Alone != 0 && len(stored.Servers) <= 1 {
-		n.o.Heartbeat = n.o.Alone
-	}
+	n.bootstrapped = make(chan struct{}, 1)
+	n.verifying = make(chan struct{}, 1)
 	n.stream = newStreamLayer(&n.o)
 	n.network = &transport{incoming: make(chan hraft.RPC), NetworkTransport: hraft.NewNetworkTransportWithConfig(&hraft.NetworkTransportConfig{
 		Stream: n.stream, MaxPool: 3, Timeout: rpcTimeout, Logger: newLogger(o.Logger), ServerAddressProvider: n.provider(),
@@ -77,6 +78,8 @@ func Open(o Options) (_ *Node, err error) {
 		// entries: that follower then gets only heartbeats, and the leader cannot be closed.
 		MaxRPCsInFlight: 1,
 	})}
+	n.network.preVotePause = n.o.Heartbeat / 3
+	n.network.closing = n.closing
 	n.raft, err = hraft.NewRaft(n.o.config(), fsm{o.Registry}, n.storage.logs, n.storage.stable, n.storage.snapshots, n.network)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: start server %s: %w", o.ID, err), n.network.Close(), n.storage.close())
@@ -86,6 +89,7 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	n.raft.RegisterObserver(hraft.NewObserver(nil, false, n.catchUp.observe))
 	n.wg.Go(n.relay)
+	n.wg.Go(n.watchContact)
 	n.wg.Go(n.watchLeadership)
 	return n, nil
 }

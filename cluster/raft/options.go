@@ -15,6 +15,9 @@ import (
 	"github.com/weirflow/weir/cluster/registry"
 )
 
+// DefaultHeartbeat lets a leader survive a stall of one second.
+const DefaultHeartbeat = 1400 * time.Millisecond
+
 // Options configure a Node.
 type Options struct {
 	// ID identifies the server, and must stay the same for the lifetime of Dir.
@@ -32,12 +35,12 @@ type Options struct {
 
 	// Expect is the number of servers to bootstrap with: 1, 3 or 5. Default: 1.
 	Expect int
-	// Heartbeat is the election timeout, which is randomised up to twice this value. A leader that has no contact with
-	// a quorum steps down after four fifths of it. Default: 500 ms.
+	// Heartbeat is the election timeout: the time without contact from the leader after which the followers elect
+	// another. Default: DefaultHeartbeat.
 	Heartbeat time.Duration
-	// Alone replaces Heartbeat if the stored configuration has no other server, so that a single server elects itself
-	// quickly. It applies until the next Open. Default: Heartbeat.
-	Alone time.Duration
+	// QuorumTimeout is the time without contact with a quorum after which a leader steps down, at most Heartbeat.
+	// Default: 95 % of Heartbeat.
+	QuorumTimeout time.Duration
 	// SnapshotEvery is the number of entries after which a snapshot compacts the log. Default: 4096.
 	SnapshotEvery uint64
 	// SnapshotInterval is how often that threshold is checked. Default: 30 s.
@@ -76,7 +79,10 @@ func (o *Options) EnsureDefaults() {
 		o.Expect = 1
 	}
 	if o.Heartbeat == 0 {
-		o.Heartbeat = 500 * time.Millisecond
+		o.Heartbeat = DefaultHeartbeat
+	}
+	if o.QuorumTimeout == 0 {
+		o.QuorumTimeout = o.Heartbeat * 95 / 100
 	}
 	if o.SnapshotEvery == 0 {
 		o.SnapshotEvery = 4096
@@ -124,6 +130,8 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("raft: %d servers are expected: the number must be 1, 3 or 5", o.Expect)
 	case o.Heartbeat < 20*time.Millisecond || o.Heartbeat > time.Minute:
 		return fmt.Errorf("raft: a heartbeat of %s is not between 20 ms and 1 min", o.Heartbeat)
+	case o.QuorumTimeout < 5*time.Millisecond || o.QuorumTimeout > o.Heartbeat:
+		return fmt.Errorf("raft: a quorum timeout of %s is not between 5 ms and the heartbeat, %s", o.QuorumTimeout, o.Heartbeat)
 	case o.SnapshotInterval < 5*time.Millisecond:
 		return fmt.Errorf("raft: a snapshot interval of %s is below 5 ms", o.SnapshotInterval)
 	case (o.ServerTLS == nil) != (o.ClientTLS == nil):
@@ -146,8 +154,8 @@ func (o *Options) config() *hraft.Config {
 	c := hraft.DefaultConfig()
 	c.LocalID = hraft.ServerID(o.ID)
 	c.HeartbeatTimeout = o.Heartbeat
-	c.ElectionTimeout = o.Heartbeat
-	c.LeaderLeaseTimeout = o.Heartbeat * 4 / 5
+	c.ElectionTimeout = o.Heartbeat + 1 // checkLeaderNow needs the nanosecond
+	c.LeaderLeaseTimeout = o.QuorumTimeout
 	c.CommitTimeout = min(50*time.Millisecond, o.Heartbeat/4)
 	c.MaxAppendEntries = maxAppend
 	c.SnapshotInterval = o.SnapshotInterval

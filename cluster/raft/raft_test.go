@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	hraft "github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"github.com/weirflow/weir/api"
@@ -215,7 +214,6 @@ func TestLeaderDies(t *testing.T) {
 	killed := time.Now()
 	c.kill(leader.ID())
 	next := c.leader()
-	// It takes one to two heartbeats and a vote; a vote that is split costs as much again.
 	t.Logf("another leads after %s", time.Since(killed))
 	if term, ok := next.Leading(); !ok || term <= before {
 		t.Fatalf("it leads in term %d, after %d", term, before)
@@ -557,7 +555,7 @@ func TestCloseAnswers(t *testing.T) {
 // TestCloseWhenElected closes a new leader while it applies its log. Its barrier is then committed but not applied, and
 // the library never answers such a call after a shutdown.
 func TestCloseWhenElected(t *testing.T) {
-	c := newServers(t, func(o *Options) { o.Heartbeat, o.Alone = 50*time.Millisecond, 50*time.Millisecond })
+	c := newServers(t, func(o *Options) { o.Heartbeat = 50 * time.Millisecond })
 	n := c.start("a")
 	var filling sync.WaitGroup
 	for range 100 {
@@ -583,23 +581,11 @@ func TestCloseWhenElected(t *testing.T) {
 	}
 }
 
-// TestAlone: a server that was alone is as patient as others when it is started with some.
+// TestAlone: a single server does not wait for the election timeout, whether it is new or restarts.
 func TestAlone(t *testing.T) {
-	c := newServers(t, func(o *Options) { o.Alone = 50 * time.Millisecond })
-	for _, servers := range []hraft.Configuration{
-		{Servers: []hraft.Server{{ID: "a", Address: "127.0.0.1:1"}}},
-		{Servers: []hraft.Server{{ID: "b", Address: "127.0.0.1:1"}, {ID: "c", Address: "127.0.0.1:2"}}},
-	} {
-		id := string(servers.Servers[0].ID)
-		if n := c.open(id, nil); n.o.Heartbeat != n.o.Alone {
-			t.Errorf("%s before there is a cluster", n.o.Heartbeat)
-		}
-		if err := c.nodes[id].raft.BootstrapCluster(servers).Error(); err != nil {
-			t.Fatal(err)
-		}
-		c.kill(id)
-		if n := c.open(id, nil); (n.o.Heartbeat == n.o.Alone) != (len(servers.Servers) == 1) {
-			t.Errorf("%s for one of %d servers", n.o.Heartbeat, len(servers.Servers))
-		}
-	}
+	c := newServers(t, func(o *Options) { o.Heartbeat = time.Minute })
+	c.start("a")
+	c.kill("a")
+	c.open("a", nil)
+	c.leader()
 }

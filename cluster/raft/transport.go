@@ -2,6 +2,7 @@ package raft
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
@@ -13,10 +14,17 @@ type transport struct {
 	*hraft.NetworkTransport
 	// incoming delivers the requests of other servers, after [Node.relay] has inspected them.
 	incoming chan hraft.RPC
+	// requests numbers the AppendEntries requests in the order in which they are sent.
+	requests atomic.Uint64
+	// preVotePause is the delay before a refused pre-vote is repeated, unless closing is closed first.
+	preVotePause time.Duration
+	closing      <-chan struct{}
 
 	mu      sync.Mutex
 	term    uint64
 	matches map[hraft.ServerID]match
+	// accepted has the number of the latest request that each follower has accepted in the term.
+	accepted map[hraft.ServerID]uint64
 }
 
 // match is the last index that a follower has acknowledged, and the time of that acknowledgement.
@@ -30,17 +38,25 @@ func (t *transport) Consumer() <-chan hraft.RPC { return t.incoming }
 
 // AppendEntries sends entries to a follower, and records its match index.
 func (t *transport) AppendEntries(id hraft.ServerID, to hraft.ServerAddress, q *hraft.AppendEntriesRequest, a *hraft.AppendEntriesResponse) error {
-	err := t.NetworkTransport.AppendEntries(id, to, q, a)
-	if entry := q.PrevLogEntry + uint64(len(q.Entries)); err == nil && a.Success && entry > 0 { // 0 for a heartbeat
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if t.matches == nil || t.term != q.Term {
-			t.term = q.Term
-			t.matches = map[hraft.ServerID]match{}
-		}
+	request := t.requests.Add(1)
+	if err := t.NetworkTransport.AppendEntries(id, to, q, a); err != nil || !a.Success {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if q.Term < t.term {
+		return nil
+	}
+	if t.matches == nil || t.term != q.Term {
+		t.term = q.Term
+		t.matches = map[hraft.ServerID]match{}
+		t.accepted = map[hraft.ServerID]uint64{}
+	}
+	t.accepted[id] = max(t.accepted[id], request)
+	if entry := q.PrevLogEntry + uint64(len(q.Entries)); entry > 0 { // 0 for a heartbeat
 		t.matches[id] = match{entry, time.Now()}
 	}
-	return err
+	return nil
 }
 
 // matchIndex returns a follower's match index, or 0 if it has acknowledged nothing within the given time.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -77,4 +78,21 @@ func checkFresh(ctx context.Context, spec *api.JobSpec) ([]string, error) {
 			WithHint("submit it without --unchecked, or run weir checkpoint delete --state %s %s --all", spec.State, spec.Name)
 	}
 	return notes, nil
+}
+
+// hasRun reports whether the latest version of a job must find the commit log of an earlier attempt. The checkpoints of a job
+// that has finished may be deleted in order to run it again.
+func hasRun(j *registry.Job) bool {
+	latest := j.Spec()
+	for _, v := range slices.Backward(j.Versions) {
+		switch {
+		case latest.State == "" || v.Spec.State != latest.State || v.Spec.From != latest.From:
+			return false
+		case v.Ran:
+			return true
+		case v.Spec.FreshSince() > 0 || v.Over == api.JobFinished:
+			return false
+		}
+	}
+	return len(j.Versions) < registry.MaxVersions && j.Report.Epoch > 0 // The report belongs to one of these versions.
 }

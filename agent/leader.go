@@ -370,6 +370,9 @@ func makeOrders(v *registry.View, id api.NodeID) *cachedOrders {
 		}
 		as := api.Assignment{Alloc: a.Alloc, Job: scaledSpec(j, a.Alloc.Version), Wish: j.Wish, Savepoint: j.Save.Where, Term: j.Term}
 		as.Coordinator = v.Control(j.Name) // empty until the coordinator listens
+		if a.Alloc.Coordinator && a.Alloc.Version == j.Spec().Version && hasRun(j) {
+			as.Job = withEnv(as.Job, api.HasRunEnv, "1")
+		}
 		o.Allocs = append(o.Allocs, as)
 		if a.Alloc.Coordinator && a.Alloc.Term == j.Term && j.Save.Request != 0 {
 			switch j.Wish {

@@ -25,11 +25,12 @@ type pendingStatus struct {
 
 var errLeadershipLost = errors.New("this server is no longer the leader")
 
-// isCommitted reports whether the registry has these statuses, apart from epochs that are not due yet.
+// isCommitted reports whether the registry has these statuses, apart from epochs that are not due yet. A job's first
+// epoch is due at once: see [hasRun].
 func (c *contact) isCommitted(all []api.AllocStatus, now time.Time) bool {
 	lately := now.Sub(c.committedAt) < epochsEvery
 	return slices.EqualFunc(c.committed, all, func(a, b api.AllocStatus) bool {
-		return sameStatus(&a, &b) && (lately || epochOf(&a) == epochOf(&b))
+		return sameStatus(&a, &b) && (lately && epochOf(&a) > 0 || epochOf(&a) == epochOf(&b))
 	})
 }
 

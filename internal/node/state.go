@@ -51,6 +51,8 @@ type State struct {
 	// Version is the job's on its cluster. What versions before Since have kept is given up, as by
 	// Fresh, by the first attempt of one from there on. Default 0: there is none, and nothing is.
 	Version, Since uint64
+	// HasRun indicates that the job has used Location before, so that it must not start if it finds nothing there.
+	HasRun bool
 	// AllowDropped goes on without state of which the program has no operator.
 	AllowDropped bool
 	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
@@ -200,6 +202,9 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 		}
 		d.closers = append(d.closers, lock.Close)
 	}
+	if err := d.checkVisible(ctx); err != nil {
+		return err
+	}
 	if o.Since > 0 {
 		begun, err := d.job.Begun(ctx, o.Since)
 		if err != nil {
@@ -214,6 +219,18 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 	}
 	d.id = d.opt.Job + "-" + flow.JobID(word)
 	return nil
+}
+
+// checkVisible returns an error if a job that has run finds no commit log. It must precede the first write to the storage.
+func (d *durable) checkVisible(ctx context.Context) error {
+	if !d.opt.State.HasRun {
+		return nil
+	}
+	if visible, err := d.job.Begun(ctx, 0); visible || err != nil {
+		return err
+	}
+	return fmt.Errorf("the job has run before, but this host finds none of its checkpoints at %s, so it would repeat its output; "+
+		"make that location the same storage on all hosts, or submit the job with --fresh to start it with empty state", d.opt.State.Location)
 }
 
 // savepoint reads the one from which the job starts.

@@ -117,6 +117,7 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 	}
 	n.Metrics = node.Metrics(n.Registry)
 	n.Check = node.CheckTypes
+	n.State.HasRun = spec.Env[api.HasRunEnv] == "1"
 	n.Planned = func(p *graph.Plan) { x.asked.plan.Store(p) }
 	var secrets []string // Traces do not pass through the agent, which masks everything else.
 	for variable := range spec.Secrets {

@@ -65,7 +65,7 @@ SELECT 'status', checkpoint, (extract(epoch FROM committed_at) * 1000000)::bigin
 SELECT 'object', id, "schema", name, kind, state, left(error, 4000), "rows", bytes, state_bytes, (extract(epoch FROM changed_at) * 1000000)::bigint,
 	lag_seconds, busy_seconds, rows_in, rows_out, backfill_rows, backfill_total, left(definition, 8000),
 	warning, bad_records, last_bad_record, late_records, (extract(epoch FROM "watermark") * 1000000)::bigint, watermark_held_by,
-	backlog_records, backlog_bytes, blocking_seconds
+	backlog_records, backlog_bytes, blocking_seconds, last_late_record
 FROM weir_catalog.objects WHERE "schema" IS NOT NULL AND kind <> 'secret' ORDER BY "schema", name LIMIT 10000;
 SELECT 'dependency', id, depends_on FROM weir_catalog.dependencies ORDER BY id, depends_on LIMIT 100000`
 
@@ -82,7 +82,7 @@ func (s *sqlServer) describe(ctx context.Context, name string) (api.Database, er
 			err = errors.Join(err, parseRow(row[1:], &o.ID, &o.Schema, &o.Name, &o.Kind, &o.State, &o.Error, &o.Rows, &o.Bytes, &o.StateBytes, &o.Changed,
 				&o.LagSeconds, &o.BusySeconds, &o.RowsIn, &o.RowsOut, &o.BackfillRows, &o.BackfillTotal, &o.Definition,
 				&o.Warning, &o.BadRecords, &o.LastBadRecord, &o.LateRecords, &o.Watermark, &o.WatermarkHeldBy,
-				&o.BacklogRecords, &o.BacklogBytes, &o.BlockingSeconds))
+				&o.BacklogRecords, &o.BacklogBytes, &o.BlockingSeconds, &o.LastLateRecord))
 			index[o.ID], d.Objects = len(d.Objects), append(d.Objects, o)
 		case "dependency":
 			_, listed := index[row[2]]

@@ -65,6 +65,21 @@ func (m *jobMonitor) sum() (stats api.OperatorStats, lastBad string) {
 	return stats, lastBad
 }
 
+// lastLate describes the late row that has arrived at the highest watermark, or returns "".
+func (m *jobMonitor) lastLate() (text string) {
+	const layout = "2006-01-02 15:04:05.000"
+	highest := int64(flow.MinTime)
+	for _, o := range m.registry.Operators() {
+		if watermark := o.LastLateWatermark.Load(); o.Late.Load() > 0 && watermark > highest {
+			highest = watermark
+			due := time.UnixMicro(o.LastLateDeadline.Load()).UTC()
+			arrived := time.UnixMicro(watermark).UTC()
+			text = fmt.Sprintf("a row that was due by the watermark %s arrived %v later", due.Format(layout), arrived.Sub(due).Round(time.Millisecond))
+		}
+	}
+	return text
+}
+
 // measureBacklogs asks all sources for their backlogs at the same time.
 func (r *resolver) measureBacklogs() {
 	var measuring sync.WaitGroup
@@ -78,7 +93,7 @@ func (r *resolver) measureBacklogs() {
 
 // diagnosticColumns are the last columns of weir_catalog.objects.
 var diagnosticColumns = []string{"warning text", "bad_records bigint", "last_bad_record text", "late_records bigint", "watermark timestamptz",
-	"watermark_held_by text", "backlog_records bigint", "backlog_bytes bigint", "blocking_seconds double"}
+	"watermark_held_by text", "backlog_records bigint", "backlog_bytes bigint", "blocking_seconds double", "last_late_record text"}
 
 // slowStep is the duration of a step from which its view gets a warning.
 const slowStep = 2 * time.Second
@@ -100,7 +115,7 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 	}
 	var watermark, heldBy any
 	if slowest := r.slowestTimedInput(o); slowest != nil {
-		if t := r.snapshot.stats[slowest.ID].Watermark; t != flow.MaxTime {
+		if t := r.snapshot.stats[slowest.ID].Watermark; t != flow.MaxTime && t != flow.MinTime {
 			watermark = orNull(int64(t))
 		}
 		source, _ := r.d.monitorOf(slowest).sum()
@@ -120,7 +135,7 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 		return *n
 	}
 	return []any{orNull(strings.Join(warnings, " ")), stats.BadRecords, orNull(lastBad), stats.LateRecords, watermark,
-		heldBy, known(stats.BacklogRecords), known(stats.BacklogBytes), blocking.Seconds()}
+		heldBy, known(stats.BacklogRecords), known(stats.BacklogBytes), blocking.Seconds(), orNull(m.lastLate())}
 }
 
 // slowestTimedInput returns the relation whose watermark is that of an object, or nil.

@@ -24,6 +24,9 @@ func TestDroppedRowsAreCounted(t *testing.T) {
 	writeFile(t, dir, "2.json", click("00")+click("01")+click("01"))
 	c.eventually(`SELECT name, bad_records, last_bad_record LIKE '%10:xx%', late_records, to_char(watermark, 'HH24:MI:SS')
 		FROM weir_catalog.objects WHERE state = 'ready'`, "clicks|2|true|0|10:04:59", "minutes|0|null|3|10:04:59")
+	writeFile(t, dir, "3.json", click("02"))
+	c.eventually("SELECT last_late_record FROM weir_catalog.objects WHERE late_records = 4",
+		"a row that was due by the watermark 2026-01-01 10:02:59.999 arrived 2m0s later")
 }
 
 func TestEmptyPartitionIsNamed(t *testing.T) {

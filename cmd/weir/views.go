@@ -94,14 +94,10 @@ func problemsOf(o *api.DatabaseObject) (all []string) {
 		}
 	}
 	if o.BadRecords > 0 {
-		text := fmt.Sprint("bad records: ", o.BadRecords)
-		if o.LastBadRecord != "" {
-			text += "; the last one: " + o.LastBadRecord
-		}
-		all = append(all, text)
+		all = append(all, withExample("bad records: ", o.BadRecords, o.LastBadRecord))
 	}
 	if o.LateRecords > 0 {
-		all = append(all, fmt.Sprint("late rows dropped: ", o.LateRecords))
+		all = append(all, withExample("late rows dropped: ", o.LateRecords, o.LastLateRecord))
 	}
 	if n := o.BacklogRecords; n != nil && *n > 0 {
 		all = append(all, fmt.Sprint("records not read yet: ", *n))
@@ -110,4 +106,11 @@ func problemsOf(o *api.DatabaseObject) (all []string) {
 		all = append(all, "not read yet: "+size.Format(*n))
 	}
 	return all
+}
+
+func withExample(label string, count int64, last string) string {
+	if last == "" {
+		return fmt.Sprint(label, count)
+	}
+	return fmt.Sprint(label, count, "; the last one: ", last)
 }

@@ -128,7 +128,7 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			closesAt := base.ClosingWatermark(in.Key, o.keyTypes, o.spec.windowKeys)
 			if closesAt <= o.CurrentWatermark {
 				o.groups.Delete(h, in.Key, struct{}{})
-				o.Metrics.Late.Add(o.rowsIn(partials))
+				o.DropLate(o.rowsIn(partials), closesAt)
 				continue
 			}
 			o.Timers.Add(h, in.Key, struct{}{}, closesAt)

@@ -32,6 +32,14 @@ func (c *EventTime) OpenEventTime(ctx *operator.Context) (err error) {
 	return err
 }
 
+// DropLate counts rows that had to arrive before the watermark reached a deadline.
+func (c *EventTime) DropLate(rows int64, deadline flow.Time) {
+	m := c.ctx.Metrics
+	m.LastLateDeadline.Store(int64(deadline))
+	m.LastLateWatermark.Store(int64(c.CurrentWatermark))
+	m.Late.Add(rows)
+}
+
 const lateRemark = "late rows are dropped: to keep them, increase the delay in the table's WATERMARK FOR clause"
 
 // Barrier stores the watermark. It also adds a remark about late rows, which replaces the runtime's remark that names

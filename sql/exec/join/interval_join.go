@@ -43,7 +43,7 @@ func (j *intervalJoin) expiry(side int, at flow.Time) flow.Time {
 func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
 	at, ok := j.rowTime(side, row)
 	if ok && at.Plus(flow.Time(j.bounds.Lag[side])) <= j.CurrentWatermark {
-		j.Metrics.Late.Add(1)
+		j.DropLate(1, at.Plus(flow.Time(j.bounds.Lag[side])))
 		return nil
 	}
 	matched := false

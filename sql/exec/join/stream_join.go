@@ -159,7 +159,7 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	case s.windowed():
 		at := base.ClosingWatermark(key[1:], s.keyTypes, s.strategy.WatermarkKeys)
 		if at <= s.CurrentWatermark {
-			s.Metrics.Late.Add(1)
+			s.DropLate(1, at)
 			return nil
 		}
 		s.Timers.Add(h, key, struct{}{}, at)

@@ -42,7 +42,7 @@ func (j *temporalJoin) process(side int, h flow.Hash, key, row string) error {
 		return j.emit(side, row, noRow, 1)
 	case !ok:
 	case side == 0 && at.Plus(j.rowLag) <= j.CurrentWatermark:
-		j.Metrics.Late.Add(1)
+		j.DropLate(1, at.Plus(j.rowLag))
 	default:
 		rows := j.rows[side].Of(h, key)
 		if side == 1 || precedesAll(&rows, at) {

@@ -33,7 +33,7 @@ func (s *sequencer) bufferAll(records []rowenc.Encoded, hashes []flow.Hash) erro
 				Instead("filter out such rows first, with WHERE … IS NOT NULL")
 		}
 		if time.Plus(s.lag) <= s.CurrentWatermark {
-			s.Metrics.Late.Add(1)
+			s.DropLate(1, time.Plus(s.lag))
 			continue
 		}
 		s.scratch = sortkey.Append(s.scratch[:0], s.order, &values, i)

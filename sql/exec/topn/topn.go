@@ -184,12 +184,13 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 // scheduleClose sets the timer of a partition's window. If the window is closed, it counts the partition's rows in the
 // batch as late and returns false.
 func (t *topN) scheduleClose(h flow.Hash, key string, first int32) bool {
-	if at := base.ClosingWatermark(key[1:], t.partitionTypes, t.spec.watermarkKeys); at > t.CurrentWatermark {
+	at := base.ClosingWatermark(key[1:], t.partitionTypes, t.spec.watermarkKeys)
+	if at > t.CurrentWatermark {
 		t.Timers.Add(h, key, struct{}{}, at)
 		return true
 	}
 	for i := first; i >= 0; i = t.partitions.next[i] {
-		t.Metrics.Late.Add(1)
+		t.DropLate(1, at)
 	}
 	return false
 }

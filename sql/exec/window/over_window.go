@@ -46,7 +46,7 @@ func (c *windowOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		p := &b.Values[i]
 		at := base.ClosingWatermark(p.Key[1:], c.keys, c.watermarkKeys)
 		if at <= c.CurrentWatermark {
-			c.Metrics.Late.Add(1)
+			c.DropLate(1, at)
 			continue
 		}
 		c.Timers.Add(h, p.Key, struct{}{}, at)

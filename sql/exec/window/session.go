@@ -80,7 +80,7 @@ func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 	}
 	if current.Rows == nil {
 		if s.lastTime(&current) <= s.CurrentWatermark {
-			s.Metrics.Late.Add(1)
+			s.DropLate(1, s.lastTime(&current))
 			if len(rest) == 0 {
 				s.open.Delete(h, key, struct{}{})
 			}

@@ -166,6 +166,7 @@ function Details({ of: o }: { of: DatabaseObject }) {
           ["Watermark", o.watermark === undefined ? undefined : date(o.watermark)],
           ["Watermark held back by", o.watermark_held_by],
           ["Last bad record", o.last_bad_record],
+          ["Last late row", o.last_late_record],
           ["Busy in total", o.state && span(o.busy_seconds * 1e6)],
         ]}
       />

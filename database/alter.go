@@ -174,7 +174,11 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
 		o.Retention = changed.Retention
 		o.Options = changed.Options
-		o.SkipsFailingRows = changed.SkipsFailingRows
+		if slices.ContainsFunc(options, func(option parse.Option) bool { return option.Key == badRecordsOption }) {
+			for _, v := range o.Versions() {
+				v.SkipsFailingRows = changed.SkipsFailingRows
+			}
+		}
 		o.DeriveFailures()
 		if o.Definition != "" {
 			o.Depends = changed.Depends

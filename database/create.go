@@ -338,8 +338,9 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 		return err
 	}
 	others, err := takeRetention(o, r.withoutStorageParameters(s.Options))
+	skips := false
 	for i := 0; i < len(others) && err == nil; i++ {
-		o.SkipsFailingRows, err = skipsFailingRows(others[i])
+		skips, err = skipsFailingRows(others[i])
 	}
 	if err != nil {
 		return err
@@ -355,6 +356,7 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	}
 	existing := r.catalog.Conflict(o)
 	o.Version, o.Storage = d.version, r.d.newID()
+	o.SkipsFailingRows = skips
 	o.AllowHistoryLoss = r.conn.allowsHistoryLoss()
 	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
@@ -362,11 +364,11 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	r.noteZoneChange(existing, &o.Version)
 	return r.build(o.Storage, both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		view.Retention = cmp.Or(o.Retention, view.Retention)
-		if others != nil {
-			view.SkipsFailingRows = o.SkipsFailingRows
-			view.DeriveFailures()
+		next := o.Version
+		if others == nil {
+			next.SkipsFailingRows = view.SkipsFailingRows
 		}
-		return replace(c, view, o.Version)
+		return replace(c, view, next)
 	})))
 }
 

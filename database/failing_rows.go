@@ -19,8 +19,10 @@ const badRecordsOption = "bad-records"
 // maxShownError is the size in bytes up to which an error that quotes a row is kept.
 const maxShownError = 1 << 10
 
-func shownError(err error) string {
-	return strings.ToValidUTF8(api.Shorten(err.Error(), maxShownError), "?")
+func shownError(err error) string { return shownText(err.Error()) }
+
+func shownText(text string) string {
+	return strings.ToValidUTF8(api.Shorten(text, maxShownError), "?")
 }
 
 // skipsFailingRows parses an option of a materialized view other than its retention.
@@ -38,8 +40,8 @@ func skipsFailingRows(option parse.Option) (bool, error) {
 // failureReports implements exec.FailingRows.
 type failureReports struct{ *dataflow.Collector }
 
-func (r failureReports) Report(b flow.Barrier, cause error, count int64) {
-	change := dataflow.Cause{Rows: count}
+func (r failureReports) Report(b flow.Barrier, cause error, row string, count int64) {
+	change := dataflow.Cause{Row: shownText(row), Rows: count}
 	if cause != nil {
 		failed := jobError(cause)
 		change.SQLState = failed.Code
@@ -108,10 +110,10 @@ func (r *resolver) describeFailingRows(to *rowsOf, o *metadata.Object) {
 	}
 	rest := rows.Count
 	for _, c := range rows.Causes {
-		to.add(int64(o.ID), o.Name, c.SQLState, c.Message, c.Rows)
+		to.add(int64(o.ID), o.Name, c.SQLState, c.Message, c.Rows, c.Row)
 		rest -= c.Rows
 	}
 	if rest > 0 {
-		to.add(int64(o.ID), o.Name, unrecordedCause.SQLState, unrecordedCause.Message, rest)
+		to.add(int64(o.ID), o.Name, unrecordedCause.SQLState, unrecordedCause.Message, rest, nil)
 	}
 }

@@ -12,7 +12,8 @@ import (
 func TestFailingRows(t *testing.T) {
 	queries := []string{"SELECT sum(v::int) AS n FROM %s", "SELECT k, 12 / v::int AS n FROM %s", "SELECT k FROM %s WHERE v::int > 1",
 		"SELECT v::int AS v, count(*) FROM %s GROUP BY 1", "SELECT x.k FROM %s x JOIN keys y ON x.v::int = y.k",
-		"SELECT v::int AS v, count(*) FROM %s GROUP BY ROLLUP (v::int)"}
+		"SELECT v::int AS v, count(*) FROM %s GROUP BY ROLLUP (v::int)", "SELECT k, sum(v::int) OVER (ORDER BY k) FROM %s",
+		"SELECT k, i FROM %s, generate_series(1, v::int) s (i)"}
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 56))
 		s := newTestServer(t, inMemory(t), func(o *Options) { o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[seed%2] })
@@ -77,10 +78,10 @@ func TestFailingRowExpires(t *testing.T) {
 
 func TestFailedJobIsRebuiltOnRequest(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
-	c.exec("CREATE TABLE t (n int); CREATE MATERIALIZED VIEW total AS SELECT max(n * n) FROM t")
-	c.exec("INSERT INTO t VALUES (2), (2000000000)")
+	c.exec("CREATE TABLE t (n numeric(38)); CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM t")
+	c.exec("INSERT INTO t VALUES (4), (repeat('9', 38)::numeric), (repeat('9', 38)::numeric)")
 	c.fails("TABLE total", "22003", "REFRESH MATERIALIZED VIEW total")
-	c.exec("DELETE FROM t WHERE n > 2")
+	c.exec("DELETE FROM t WHERE n > 4")
 	c.exec("REFRESH MATERIALIZED VIEW total")
 	c.want("TABLE total", "4")
 }
@@ -95,4 +96,35 @@ func TestSubscriberGetsNoIncompleteResult(t *testing.T) {
 	at := c.exec("SELECT checkpoint FROM weir_catalog.status")[0]
 	c.exec("BEGIN; DECLARE changes CURSOR FOR SUBSCRIBE total AFTER " + before + " WITH (progress)")
 	c.want("FETCH ALL FROM changes WITH (timeout = '50 ms')", before+"|0|null", at+"|-1|15", at+"|1|10", at+"|-1|10", at+"|1|12", at+"|0|null")
+}
+
+func TestViewRecoversWhereverRowFails(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	c := s.connect()
+	c.exec(`CREATE TABLE t (k int, n int, v text, doc jsonb, at timestamp); CREATE TABLE u AS SELECT 1 AS k, 0 AS m;
+		INSERT INTO t VALUES (1, 1, '1', '[1]', '2026-01-01')`)
+	queries := []string{
+		"SELECT max(n * n) FROM t",
+		"SELECT n + n AS twice, count(*) FROM t GROUP BY 1",
+		"SELECT e FROM t, jsonb_array_elements_text(doc) x (e)",
+		"SELECT n, m FROM t JOIN u ON t.k = u.k AND v::int > m",
+		"SELECT n, m FROM t LEFT JOIN u ON t.k = u.k AND v::int > m",
+		"SELECT n, m FROM t FULL JOIN u ON t.k = u.k AND v::int > m",
+		"SELECT m FROM u WHERE NOT EXISTS (SELECT 1 FROM t WHERE t.k = u.k AND v::int > m)",
+		"SELECT window_start, count(*) FROM HOP(t, at, INTERVAL '1 minute', INTERVAL '2 minutes') GROUP BY 1",
+		"SELECT n FROM t WHERE ('300' || v || '-01-01')::timestamptz > now()",
+	}
+	for i, query := range queries {
+		c.exec(fmt.Sprintf("CREATE MATERIALIZED VIEW v%d AS %s", i, query))
+	}
+	c.exec(`INSERT INTO t VALUES (1, 2000000000, 'x', '{}', NULL)`)
+	c.want("SELECT input FROM weir_catalog.failing_rows WHERE name = 'v0'", `{"n": "2000000000"}`)
+	c.exec("INSERT INTO u VALUES (1, 5), (1, 5)")
+	c = s.restart()
+	c.exec("DELETE FROM u WHERE m = 0")
+	c.want("SELECT name FROM weir_catalog.objects WHERE kind = 'materialized view' AND id NOT IN (SELECT id FROM weir_catalog.failing_rows)")
+	c.exec("DELETE FROM t WHERE v = 'x'")
+	for i := range queries {
+		c.want(fmt.Sprint("VERIFY MATERIALIZED VIEW v", i))
+	}
 }

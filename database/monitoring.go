@@ -90,7 +90,7 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 			}
 		}
 	case "failing_rows":
-		rows = newRows("id bigint", "name text", "sqlstate text", "error text", "rows bigint")
+		rows = newRows("id bigint", "name text", "sqlstate text", "error text", "rows bigint", "input text")
 		for _, o := range r.catalog.Objects() {
 			r.describeFailingRows(rows, o)
 		}

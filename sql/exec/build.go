@@ -48,7 +48,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b.Identified = env.Identified
 	b.Added = env.Added
 	b.deferErrors = env.DeferErrors
-	b.failingRows = env.FailingRows
+	b.FailingRows = env.FailingRows
 	b.ReadAtBarriers = env.DeferErrors
 	b.shared = p.SharedSources()
 	b.sharedScans = map[*physical.Operator]*sharedScan{}
@@ -80,7 +80,6 @@ type build struct {
 	gates []func() error
 	// deferErrors is [Env.DeferErrors].
 	deferErrors bool
-	failingRows FailingRows
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.
@@ -116,7 +115,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Expand:
 		return aggregate.BuildExpand(b.Builder, n)
 	case *logical.ProjectSet:
-		return opgraph.Stateless(b.Builder, "each", func() (*projectSet, error) { return newProjectSet(n) })
+		return b.projectSet(n)
 	case *logical.TimeWindow:
 		return window.BuildAssign(b.Builder, n)
 	case *logical.SessionWindow:
@@ -129,7 +128,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Aggregate:
 		return aggregate.Build(b.Builder, n)
 	case *logical.Join:
-		return b.join(n)
+		return join.Build(b.Builder, b.stages, n)
 	case *logical.HashBuild:
 		return nil, join.BuildStage(b.Builder, b.stages, n)
 	case *logical.TemporalJoin:

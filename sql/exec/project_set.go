@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -24,6 +25,7 @@ type projectSet struct {
 	functions []setFunction
 	input     []table.Type
 	output    *base.ChangeBuilder
+	deferred  *base.DeferredErrors // or nil
 }
 
 // setFunction starts a set-returning function for row i of its arguments, none of which is NULL. The function that it
@@ -85,7 +87,7 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		}
 		var err error
 		if next[j], err = f(vectors[j], i); err != nil {
-			return err
+			return e.reject(c, i, err)
 		}
 	}
 	for number := int64(1); ; number++ {
@@ -140,6 +142,17 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		}
 	}
 }
+
+// reject handles a row whose arguments a function does not accept.
+func (e *projectSet) reject(c *table.Chunk, row int, err error) error {
+	if e.deferred == nil {
+		return err
+	}
+	return e.deferred.Defer(parse.Errorf(parse.Place{}, "", "%v", err), c, row, 1)
+}
+
+// Barrier reports the failing rows.
+func (e *projectSet) Barrier(b flow.Barrier) ([]byte, error) { return nil, e.deferred.Settle(b) }
 
 // truncateVector truncates a vector to n rows, and keeps its memory.
 func truncateVector(v *table.Vector, n int) {

@@ -19,7 +19,9 @@ type Collector struct {
 	changed          func()
 	flushed          chan *zset.Changes
 	started, pending atomic.Bool
-	failures         failureLedger
+	// touched indicates that an operator has had a failing row since the last flush began.
+	touched  atomic.Bool
+	failures failureLedger
 	// Restored is what the job had emitted, and not flushed, at the checkpoint from which it has started.
 	Restored *zset.Changes
 }
@@ -30,11 +32,13 @@ func NewCollector(l *zset.Layout, dir string, changed func()) *Collector {
 }
 
 // Pending reports whether the collector has received changes since the last flush.
-func (c *Collector) Pending() bool { return c.pending.Load() }
+func (c *Collector) Pending() bool { return c.pending.Load() || c.touched.Load() }
 
-// Touch records that the job has something for the next flush.
-func (c *Collector) Touch() {
-	if !c.pending.Swap(true) {
+// Touch records that an operator has a report for the next flush.
+func (c *Collector) Touch() { c.raise(&c.touched) }
+
+func (c *Collector) raise(flag *atomic.Bool) {
+	if !flag.Swap(true) {
 		c.changed()
 	}
 }
@@ -80,7 +84,7 @@ type viewWriter struct {
 }
 
 func (w *viewWriter) Write(b *flow.Batch[table.Chunk]) error {
-	w.collector.Touch()
+	w.collector.raise(&w.collector.pending)
 	return w.bufferWriter.Write(b)
 }
 

@@ -17,10 +17,11 @@ type FailingRows struct {
 	Causes []Cause `msgpack:"causes"`
 }
 
-// Cause is an error with the number of its rows. Message is empty if the error was not recorded.
+// Cause is an error with the values that cause it, and the number of such rows. Message is empty if the error was not recorded.
 type Cause struct {
 	SQLState string `msgpack:"sqlstate"`
 	Message  string `msgpack:"message"`
+	Row      string `msgpack:"row"`
 	Rows     int64  `msgpack:"rows"`
 }
 
@@ -32,7 +33,7 @@ func (f FailingRows) with(changes []Cause) FailingRows {
 	causes := slices.Clone(f.Causes)
 	for _, change := range changes {
 		f.Count += change.Rows
-		if i := slices.IndexFunc(causes, func(c Cause) bool { return c.Message == change.Message }); i >= 0 {
+		if i := slices.IndexFunc(causes, func(c Cause) bool { return c.Message == change.Message && c.Row == change.Row }); i >= 0 {
 			causes[i].Rows += change.Rows
 		} else if change.Message != "" {
 			causes = append(causes, change)

@@ -196,6 +196,7 @@ func (j *Job) Flush(c *Collector) (*zset.Changes, error) {
 	if err := j.Drain(); err != nil {
 		return nil, err
 	}
+	c.touched.Store(false)
 	j.job.Flush()
 	select {
 	case changes := <-c.flushed:

@@ -59,8 +59,6 @@ type Object struct {
 	// Retention is how long the changes can be subscribed to. For an append-only source it is how long the rows are stored. 0 is
 	// the default.
 	Retention time.Duration `json:"retention,omitempty"`
-	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
-	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// Options are those of the connector of a source, an external table or a sink, or of an external catalog.
 	Options []Option `json:"options,omitempty"`
 	// Sealed is the encrypted value of a secret.
@@ -113,6 +111,8 @@ type Version struct {
 	Job string `json:"job,omitempty"`
 	// Resnapshot indicates that a source must read its whole table again, or that a sink must write its whole result again.
 	Resnapshot bool `json:"resnapshot,omitempty"`
+	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
+	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.
 	AllowHistoryLoss bool `json:"allow_history_loss,omitempty"`
 
@@ -142,7 +142,7 @@ func (o *Object) DeriveFailures() {
 	for _, v := range o.Versions() {
 		switch {
 		case v.Stopped():
-		case v.FailingRow.Message == "" || o.SkipsFailingRows:
+		case v.FailingRow.Message == "" || v.SkipsFailingRows:
 			v.Failure = nil
 		default:
 			v.Failure = &Failure{SQLState: v.FailingRow.SQLState, Message: v.FailingRow.Message, Recoverable: v.Ready}

@@ -50,16 +50,24 @@ func buildPartitioned(b *opgraph.Builder, n *logical.Join, states []graph.State,
 // buildStreamJoin builds a StreamJoin, a WindowJoin or a LookupJoin.
 func buildStreamJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
 	strategy, appendOnly := b.Op.Join, b.Op.AppendOnly
+	report := b.FailingRows
 	model := newStreamJoin(n, strategy, appendOnly)
 	model.SetTTL(b.Op.StateTTL)
 	return buildPartitioned(b, n, model.states(), func() operator.Operator {
-		return newStreamJoin(n, strategy, appendOnly)
+		j := newStreamJoin(n, strategy, appendOnly)
+		j.reportTo(n, report)
+		return j
 	})
 }
 
 func buildIntervalJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
 	bounds := b.Op.Join.Interval
-	return buildPartitioned(b, n, timedJoinStates(), func() operator.Operator { return newIntervalJoin(n, bounds) })
+	report := b.FailingRows
+	return buildPartitioned(b, n, timedJoinStates(), func() operator.Operator {
+		j := newIntervalJoin(n, bounds)
+		j.reportTo(n, report)
+		return j
+	})
 }
 
 // BuildTemporal builds a TemporalJoin.

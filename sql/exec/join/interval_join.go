@@ -92,7 +92,7 @@ func (j *intervalJoin) probe(side int, h flow.Hash, key, row string, at flow.Tim
 	earliest, latest := j.matchRange(side, at)
 	others := j.rows[1-side].Of(h, key)
 	for c := others.Seek(j.entry(earliest, noRow)); c.Valid() && timeAt(&c) <= latest; {
-		match, err := j.matches(side, row, c.Value()[timePrefix:])
+		match, err := j.matches(side, row, c.Value()[timePrefix:], max(c.Count(), -c.Count()))
 		if err != nil || match && j.filtering() && side == 0 {
 			return match, err
 		}

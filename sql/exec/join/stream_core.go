@@ -24,8 +24,9 @@ type joinCore struct {
 
 	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
 	filter    eval.ChunkFunc
-	residual  eval.Program    // nil if matching keys are sufficient, or if there is a filter
-	candidate *rowenc.Builder // the pair for which residual is evaluated
+	residual  eval.Program         // nil if matching keys are sufficient, or if there is a filter
+	candidate *rowenc.Builder      // the pair for which residual is evaluated
+	deferred  *base.DeferredErrors // of the residual condition, or nil
 	hashes    []flow.Hash
 }
 
@@ -41,6 +42,25 @@ func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
 		c.residual, c.candidate = eval.Must(eval.Compile(residual, false)), rowenc.NewBuilder(slices.Concat(c.types[0], c.types[1]))
 	}
 	return c
+}
+
+// reportTo makes the join report the pairs for which its residual condition fails, unless report is nil. They do not match.
+func (c *joinCore) reportTo(j *logical.Join, report base.FailingRows) {
+	if report == nil {
+		return
+	}
+	c.deferred = base.NewDeferredErrors(slices.Concat(j.Left.Columns(), j.Right.Columns()), report)
+	if c.filter != nil {
+		c.filter = c.deferred.Wrap(c.filter)
+	}
+}
+
+// Barrier reports the failing pairs, and stores the watermark.
+func (c *joinCore) Barrier(b flow.Barrier) ([]byte, error) {
+	if err := c.deferred.Settle(b); err != nil {
+		return nil, err
+	}
+	return c.EventTime.Barrier(b)
 }
 
 // streamJoinInlet passes the rows of one side to a join.
@@ -117,7 +137,8 @@ func leftRight(side int, row, other string) (left, right string) {
 }
 
 // matches reports whether a row and one of the other side satisfy the residual condition, or are left to the filter.
-func (c *joinCore) matches(side int, row, other string) (bool, error) {
+// copies is the number of such pairs that begin to exist, or 0 if an error cannot be deferred.
+func (c *joinCore) matches(side int, row, other string, copies int64) (bool, error) {
 	if c.residual == nil {
 		return true, nil
 	}
@@ -127,6 +148,9 @@ func (c *joinCore) matches(side int, row, other string) (bool, error) {
 	c.candidate.Rows++
 	chunk := c.candidate.Lend()
 	v, err := c.residual(&chunk, nil)
+	if err != nil && copies != 0 {
+		return false, c.deferred.Defer(err, &chunk, 0, copies)
+	}
 	return err == nil && v.Bools[0] && !v.Null(0), err
 }
 

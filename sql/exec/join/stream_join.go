@@ -251,7 +251,7 @@ func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error
 func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
 	p := &s.probe
 	var match bool
-	if match, p.err = s.matches(p.side, p.row, other); !match {
+	if match, p.err = s.matches(p.side, p.row, other, p.count*count); !match {
 		p.rejected++
 		if p.rejected == 0 && p.err == nil { // There may be many pairs of which none is emitted.
 			p.err = s.Task.Context().Err()

@@ -38,7 +38,7 @@ func (s *streamJoin) lookUp(h flow.Hash, key, row string, sign int64) (err error
 	if sign > 0 {
 		s.sides[1].each(h, key, func(other string, count int64) bool {
 			var match bool
-			if match, err = s.matches(0, row, other); match {
+			if match, err = s.matches(0, row, other, 0); match { // A retraction does not evaluate the condition.
 				s.found = append(s.found, lookupMatch{strings.Clone(other), count})
 			}
 			return err == nil

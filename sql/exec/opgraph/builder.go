@@ -32,6 +32,8 @@ type Builder struct {
 	Unbounded bool
 	// ReadAtBarriers indicates that only the result at each barrier counts, and not the changes in between.
 	ReadAtBarriers bool
+	// FailingRows, if set, receives the rows for which an expression fails, and the job continues without them.
+	FailingRows base.FailingRows
 	// Identified, if set, is called for each graph operator that takes the state id of an operator of the plan, and
 	// Added for each graph operator.
 	Identified, Added func(*physical.Operator, *graph.Operator)

@@ -151,7 +151,7 @@ SCHEDULES ?= 10000
 .PHONY: view-model
 view-model: ## run SCHEDULES simulated schedules of a database with faults, and a tenth as many rounds of random views
 	$(call stage,view model,WEIR_SCHEDULES=$(SCHEDULES) WEIR_RANDOM_VIEWS=$$(($(SCHEDULES) / 10)) \
-		$(gotest) -count=1 -timeout 2h -tags $(tags) -run '^Test(SimulatedSchedules|RandomViews)$$' ./database)
+		$(gotest) -count=1 -timeout 2h -tags $(tags) -parallel 16 -run '^Test(SimulatedSchedules|SimulatedHistories|RandomViews)$$' ./database)
 
 FUZZ_TIME ?= 60s
 

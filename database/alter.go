@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -29,6 +30,8 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 			return err
 		}
 		return r.conn.withResolver(ctx, func(r *resolver) error { return r.alter(ctx, s) }) // It needs a later snapshot.
+	case s.Action == "reset watermark":
+		return r.resetWatermark(ctx, s.Place, o)
 	case s.Action == "add column" && o.Kind == metadata.Table:
 		return r.addColumn(ctx, s, o)
 	case s.Action == "add primary key" && o.Kind == metadata.Table:
@@ -57,7 +60,7 @@ func excludesWriters(s *parse.Alter) bool {
 	if c := s.Column; c != nil {
 		return c.NotNull || c.Default != nil || c.Identity || c.Type != nil && serialTypes[c.Type.Name] != 0
 	}
-	return s.Action == "add primary key" || s.Action == "restart"
+	return s.Action == "add primary key" || s.Action == "restart" || s.Action == "reset watermark"
 }
 
 // move returns the edit that gives an object another schema or name. Its indexes follow it.
@@ -154,6 +157,10 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 			if changed.SkipsFailingRows, err = skipsFailingRows(option); err != nil {
 				return err
 			}
+		case o.Kind == metadata.Table && isAppendOnlyOption(option): // The edit applies it.
+		case o.Kind == metadata.Table && o.AppendOnly:
+			return errorAt(option.Place, "22023", "the only options of %s are retention, '%s' and '%s'", r.catalog.Describe(o),
+				rowRetentionOption, exec.MaxFutureOption)
 		case o.Definition == "":
 			return errorAt(option.Place, "22023", "the only option of %s is retention", r.catalog.Describe(o))
 		case o.Storage != 0 && slices.Contains(fixedOptions, option.Key):
@@ -171,7 +178,7 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		}
 		r.warnIfMoved(o)
 	}
-	return r.edit(update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
+	return r.edit(update(o.ID, func(c *metadata.Catalog, o *metadata.Object) error {
 		o.Retention = changed.Retention
 		o.Options = changed.Options
 		if slices.ContainsFunc(options, func(option parse.Option) bool { return option.Key == badRecordsOption }) {
@@ -182,8 +189,9 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		o.DeriveFailures()
 		if o.Definition != "" {
 			o.Depends = changed.Depends
+			return nil
 		}
-		return nil
+		return setAppendOnlyOptions(c, o, options, s.Action == "reset")
 	}))
 }
 
@@ -245,7 +253,7 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 		return err
 	case o.Kind == metadata.MaterializedView && (s.Full || o.Stopped()):
 		next := rebuilt(o.Version, r.d.newID())
-		next.AllowHistoryLoss = r.conn.allowsHistoryLoss()
+		r.conn.setHistoryOptions(next)
 		r.warnAboutInputs(next, nil)
 		return r.build(next.Storage, update(o.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 			if view.Storage != o.Storage {
@@ -272,7 +280,11 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 
 // resnapshot restarts the job of a source or a sink with empty state.
 func (r *resolver) resnapshot(o *metadata.Object) error {
+	var options metadata.Version
+	r.conn.setHistoryOptions(&options)
 	return r.build(o.Storage, update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {
+		o.AllowHistoryLoss = options.AllowHistoryLoss
+		o.SkipsHistory = options.SkipsHistory
 		o.Resnapshot = o.Ready || o.Kind == metadata.Sink
 		o.Failure = nil
 		return nil

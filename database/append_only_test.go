@@ -70,3 +70,22 @@ func TestEmitOnWindowClose(t *testing.T) {
 		c.fails("CREATE MATERIALIZED VIEW v AS "+query+" EMIT ON WINDOW CLOSE", "0A000", "EMIT ON WINDOW CLOSE")
 	}
 }
+
+func TestFutureRowDoesNotCloseTable(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	c := s.connect()
+	c.exec("CREATE TABLE clicks" + timedColumns + " APPEND ONLY; INSERT INTO clicks VALUES ('2020-01-01 10:00')")
+	c.exec(perMinute + "; CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM minutes")
+	const mistyped = "INSERT INTO clicks VALUES (now() + INTERVAL '1 year')"
+	c.fails(mistyped, "23514", "scan.watermark.max-future")
+	c.exec("ALTER TABLE clicks SET ('scan.watermark.max-future' = '400 d'); " + mistyped)
+	const correct = "INSERT INTO clicks VALUES ('2020-01-01 10:00:30'), ('2020-01-01 10:01'), ('2020-01-01 10:05')"
+	c.fails(correct, "23514", "RESET WATERMARK")
+	c.exec("ALTER TABLE clicks RESET WATERMARK")
+	c.want("TABLE total", "null")
+	c = s.restart()
+	c.fails("INSERT INTO clicks VALUES ('2020-01-01 09:00')", "23514", "is late")
+	c.exec(correct)
+	c.want("TABLE total", "3")
+	c.want("VERIFY MATERIALIZED VIEW minutes")
+}

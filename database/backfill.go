@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"runtime"
 	"strings"
@@ -76,15 +77,21 @@ func (d *database) recover() (requests []*request) {
 	}}}
 }
 
-// build creates a version of a view or an index, and stays until that is dropped.
-func (w *worker) build() {
+// build creates a version of a view or an index, and stays until that is dropped. It returns only the errors that may pass.
+func (w *worker) build() error {
 	f := newFollower(w)
 	defer f.close()
-	if err := f.backfill(); err != nil && w.ctx.Err() == nil {
+	if err := f.backfill(); mayPass(err) && !f.joined.Load() {
+		return err
+	} else if err != nil && w.ctx.Err() == nil {
 		_ = w.submit(true, func(e *epoch) error { return e.edit(f.failure(err)) }) // It fails only if the worker is stopped.
 	}
 	<-w.ctx.Done()
+	return nil
 }
+
+// mayPass reports whether a backfill is repeated after an error.
+func mayPass(err error) bool { return err != nil && isTemporary(err) && !isDataLoss(err) }
 
 func (f *follower) backfill() (err error) {
 	defer recoverAs(&err)
@@ -108,17 +115,23 @@ func (f *follower) backfill() (err error) {
 		previous = took
 	}
 	f.busy.Add(int64(time.Since(start)))
+	f.setFailing(nil)
 	if err := f.join(); err != nil {
 		return err
 	}
 	for f.hasJob() && !f.durable.Load() {
 		select {
 		case <-f.checkpointed:
+		case err := <-f.left:
+			return err
 		case <-f.ctx.Done():
 			return context.Cause(f.ctx)
 		}
 	}
-	return f.promote()
+	if err := f.promote(); !errors.Is(err, errLeftLoop) {
+		return err
+	}
+	return <-f.left
 }
 
 // awaitInputs returns a snapshot in which all inputs of a version are ready.
@@ -140,20 +153,26 @@ func (w *worker) awaitInputs() (*snapshot, error) {
 // whose rows may look them up.
 func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 	var tables, streams []*metadata.Object
+	w.read.Store(0)
+	w.total.Store(0)
 	for _, id := range w.version.Inputs {
 		if input := s.catalog.Get(id); input.HasConnector() && input.AppendOnly && !isLookedUp(w.version, id) {
 			streams = append(streams, input)
 		} else {
 			tables = append(tables, input)
 		}
-		w.total.Add(s.stats[s.catalog.Get(id).Storage].Rows)
+		history, err := s.summaryOf(s.catalog.Get(id))
+		if err != nil {
+			return err
+		}
+		w.total.Add(history.Rows + s.stats[s.catalog.Get(id).Storage].Rows)
 	}
 	counted := func(id metadata.ID, block string, watermark flow.Time) error {
 		w.read.Add(zset.Count(block))
 		return push(id, block, watermark)
 	}
 	for _, input := range tables {
-		if err := s.rows(w.ctx, input, &input.Version, counted); err != nil {
+		if err := w.pushInput(s, input, counted); err != nil {
 			return err
 		}
 	}
@@ -161,11 +180,24 @@ func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 		return err
 	}
 	for _, input := range streams {
-		if err := s.rows(w.ctx, input, &input.Version, counted); err != nil {
+		if err := w.pushInput(s, input, counted); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// pushInput passes the expired and the stored rows of an input to push.
+func (w *worker) pushInput(s *snapshot, input *metadata.Object, push blockFunc) error {
+	if o, v := s.catalog.Stored(w.version.Storage); o != nil && o.Kind != metadata.Index {
+		warning, err := w.d.pushHistory(w.ctx, s, o, v, input, push)
+		if err != nil {
+			return err
+		} else if warning != "" {
+			w.incomplete.Store(&warning)
+		}
+	}
+	return s.rows(w.ctx, input, &input.Version, push)
 }
 
 func (f *follower) readSnapshot() error {
@@ -174,9 +206,6 @@ func (f *follower) readSnapshot() error {
 		return err
 	}
 	defer s.release()
-	if err := f.checkHistory(s); err != nil {
-		return err
-	}
 	f.position = s.epoch
 	f.held.Store(s.epoch)
 	if f.hasJob() {
@@ -263,6 +292,17 @@ func (f *follower) join() error {
 			f.checkpointAt = e.now
 		}
 		f.d.followers[f.version.Storage] = f
+		f.joined.Store(true)
 		return nil
 	})
+}
+
+// errLeftLoop refuses the promotion of a follower after [follower.leave].
+var errLeftLoop = errors.New("the backfill must be repeated")
+
+// leave returns a follower that has failed before its first checkpoint to its worker, which repeats the backfill.
+func (f *follower) leave(cause error) {
+	delete(f.d.followers, f.version.Storage)
+	f.joined.Store(false)
+	f.left <- cause
 }

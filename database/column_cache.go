@@ -82,7 +82,7 @@ func (c *columnCache) segments(t *storedTable, a *access, columns []int) []*segm
 	if t.pending != nil || !o.Ready || a.restricted() || a.layout.Append || stored.Rows < pieceRows || size > c.limit {
 		return nil
 	}
-	m, evicted := c.use(fmt.Sprint(t.d.id, o.Storage, columns), size)
+	m, evicted := c.use(fmt.Sprint(t.d.id, o.Storage, t.snapshot.stats[o.ID].RowFloor, columns), size) // Expiry is not in the change log.
 	for _, other := range evicted {
 		other.mu.Lock()
 		other.discard()
@@ -290,3 +290,5 @@ func (s *segmentScanner) read() (*table.Chunk, error) {
 	}
 	return c, err
 }
+
+func (s *segmentScanner) close() { s.rows.close() }

@@ -1,11 +1,15 @@
 package database
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"maps"
+	"sync/atomic"
 	"time"
 
+	"github.com/weirflow/weir/database/internal/expired"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/database/internal/zset"
@@ -31,6 +35,13 @@ type epoch struct {
 	claimed map[metadata.ID]map[string]bool
 	// owned are closed with the epoch.
 	owned []*zset.Changes
+	// summaries are those of the sources whose rows expire.
+	summaries map[metadata.ID]*expired.Summary
+
+	// Once abortable is set, any goroutine may call abort, which ends aborted. See [request.abortEpoch].
+	abortable atomic.Bool
+	abort     context.CancelFunc
+	aborted   context.Context
 }
 
 // logged is what an epoch appends to a change log. The changes have no row in common.
@@ -58,8 +69,10 @@ func (l *logged) each(id metadata.ID, f blockFunc) error {
 func (d *database) begin() *epoch {
 	base := d.acquire()
 	d.committing.Store(time.Now().UnixMicro())
+	aborted, abort := context.WithCancel(context.Background())
 	return &epoch{d: d, base: base, number: base.epoch + 1, now: time.Now(), catalog: base.catalog, stats: map[metadata.ID]stats{},
-		updates: map[metadata.ID][]*zset.Update{}, logs: map[metadata.ID]*logged{}, claimed: map[metadata.ID]map[string]bool{}}
+		updates: map[metadata.ID][]*zset.Update{}, logs: map[metadata.ID]*logged{}, claimed: map[metadata.ID]map[string]bool{},
+		abort: abort, aborted: aborted}
 }
 
 // edit changes a catalog. It is applied again whenever the catalog below it has changed, so it checks what it relies on.
@@ -142,6 +155,7 @@ func (e *epoch) publish(id metadata.ID, c *zset.Changes, watermark flow.Time) {
 func (e *epoch) clear(id metadata.ID) {
 	if _, used := e.base.stats[id]; used {
 		e.deleted = append(e.deleted, [2][]byte{keyOf(rowKeys, id), keyOf(rowKeys, id+1)}, [2][]byte{keyOf(logKeys, id), keyOf(logKeys, id+1)})
+		e.deleted = append(e.deleted, [2][]byte{keyOf(expiredKeys, id), keyOf(expiredKeys, id+1)})
 		e.stats[id] = stats{}
 	}
 	delete(e.updates, id)
@@ -173,7 +187,10 @@ func (e *epoch) commit() error {
 		e.base.release()
 		d.committing.Store(0)
 	}()
-	if err := e.propagate(); err != nil {
+	if err := e.propagate(); errors.Is(err, errEpochAborted) {
+		e.owned = nil // The requests are applied again.
+		return err
+	} else if err != nil {
 		return err
 	}
 	if e.catalog != e.base.catalog {
@@ -229,6 +246,9 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 		} else {
 			set(keyOf(statsKeys, id), s)
 		}
+	}
+	for id, summary := range e.summaries {
+		set(keyOf(expiredKeys, id), summary)
 	}
 	if e.catalog != e.base.catalog || e.base.epoch == 0 {
 		for _, o := range e.base.catalog.Objects() {

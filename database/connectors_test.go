@@ -59,7 +59,7 @@ func TestWindowsOverSource(t *testing.T) {
 	c.want("SELECT count(*), min(rows) FROM clicks RIGHT JOIN weir_catalog.objects ON true WHERE name = 'clicks' AND at IS NULL", "1|0")
 	c.want("SELECT s, n FROM late", "10|2", "20|2")
 	c.exec("CREATE MATERIALIZED VIEW partial AS SELECT count(*) FROM clicks")
-	c.noticed("lacks the rows")
+	c.noticed("lacks rows that source clicks has deleted")
 }
 
 func TestFailingSourceIsRepaired(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/sql/bind"
@@ -121,15 +122,24 @@ func (r *resolver) createCatalog(ctx context.Context, s *parse.CreateCatalog) er
 const retentionOption = "retention"
 
 // takeRetention sets the retention of an object, and returns the other options.
-func takeRetention(o *metadata.Object, options []parse.Option) (others []parse.Option, _ error) {
+func takeRetention(o *metadata.Object, options []parse.Option) (others []parse.Option, err error) {
 	for _, option := range options {
 		if option.Key != retentionOption {
 			others = append(others, option)
-		} else if o.Retention, _ = parseDuration(option.Value); o.Retention <= 0 || strings.Trim(option.Value, "0123456789") == "" {
-			return nil, errorAt(option.Place, "22023", "the retention must be a duration, such as '7 d'")
+		} else if o.Retention, err = durationOption(option); err != nil {
+			return nil, err
 		}
 	}
 	return others, nil
+}
+
+// durationOption parses a duration that has a unit.
+func durationOption(option parse.Option) (time.Duration, error) {
+	d, _ := parseDuration(option.Value)
+	if d <= 0 || strings.Trim(option.Value, "0123456789") == "" {
+		return 0, errorAt(option.Place, "22023", "the %s must be a duration, such as '7 d'", option.Key)
+	}
+	return d, nil
 }
 
 // serialTypes are the types that make an identity column.
@@ -237,7 +247,7 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 			return nil, err
 		}
 	}
-	if err := cmp.Or(checkColumns(s.Place, o.Columns), defineAppendOnly(o, s)); err != nil {
+	if err := cmp.Or(checkColumns(s.Place, o.Columns), defineAppendOnly(o, s), setAppendOnlyOptions(r.catalog, o, s.Options, false)); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(o.Columns, func(c metadata.Column) bool { return c.Padded }) {
@@ -357,7 +367,6 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	existing := r.catalog.Conflict(o)
 	o.Version, o.Storage = d.version, r.d.newID()
 	o.SkipsFailingRows = skips
-	o.AllowHistoryLoss = r.conn.allowsHistoryLoss()
 	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
 	}
@@ -396,17 +405,10 @@ func (r *resolver) build(storage metadata.ID, f edit) error {
 // warnAboutInputs tells the client where a new job does not read what its query seems to say.
 func (r *resolver) warnAboutInputs(v *metadata.Version, added map[metadata.ID]*metadata.Object) {
 	for _, id := range v.Inputs {
-		switch input := cmp.Or(added[id], r.catalog.Get(id)); {
-		case input.Bounded:
+		if input := cmp.Or(added[id], r.catalog.Get(id)); input.Bounded {
 			r.conn.notify("NOTICE", "00000", "%s is bounded, and is stored as it was when it was read; REFRESH SOURCE %s reads it again", input.Name, r.catalog.QualifiedName(input))
-		case r.snapshot.hasExpiredRows(input):
-			r.warnOfExpiredRows(input)
 		}
 	}
-}
-
-func (r *resolver) warnOfExpiredRows(o *metadata.Object) {
-	r.conn.notify("WARNING", "01000", "the result lacks the rows that %s has deleted after their retention", r.catalog.Describe(o))
 }
 
 func (r *resolver) createIndex(s *parse.CreateIndex) error {

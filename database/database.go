@@ -55,6 +55,9 @@ type database struct {
 	// retrying counts the workers whose jobs are failing.
 	retrying atomic.Int64
 	locks    lockTable
+	// restored is the epoch at which the database was opened, and checkedSinks has the names of the sinks that have started since.
+	restored     uint64
+	checkedSinks sync.Map
 
 	// followers are the views and indexes in the loop, by their storage. They belong to the loop.
 	followers map[metadata.ID]*follower
@@ -87,6 +90,7 @@ func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (
 	}
 	d.ctx, d.stop = context.WithCancelCause(s.ctx)
 	if d.mu.current, err = d.load(); err == nil {
+		d.restored = d.mu.current.epoch
 		err = d.deleteUnusedJobs(ctx)
 	}
 	if err != nil {

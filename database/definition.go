@@ -99,6 +99,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 	if forJob {
 		defining.job = &dataflow.Job{}
 		v.SQLRevision = session.Revision
+		r.conn.setHistoryOptions(v)
 		v.Parallelism = r.conn.settings.parallelism
 		v.TimeZone = r.conn.settings.storedZone()
 	}
@@ -367,9 +368,9 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	if o.AppendOnly {
 		if t.Watermark != nil {
 			o.EventTime = o.Columns[(&table.Schema{Columns: bound.Columns()}).Find(t.Watermark.Column)].Name
-			err = requireEventTime(&o)
+			o.ChecksEventTime = r.d.driverOf(&o).Open == nil // Only such a table can skip a bad record.
 		}
-		return &o, err
+		return &o, nil
 	}
 	key := t.Key
 	if scans := plan.Scans(); key == nil && len(scans) == 1 {
@@ -385,21 +386,4 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 		o.Unique = false
 	}
 	return &o, nil
-}
-
-// requireEventTime declares the watermark column of a source as NOT NULL, so that a record without a time is a bad record. Once it
-// was stored, it would fail every window over the source.
-func requireEventTime(o *metadata.Object) error {
-	parsed, err := parse.Parse(o.Definition)
-	if err != nil || o.Kind != metadata.Source {
-		return err
-	}
-	t := parsed[0].(*parse.CreateTable)
-	for i := range t.Columns {
-		if c := &t.Columns[i]; c.Name == o.EventTime && c.Physical() {
-			c.NotNull = true
-		}
-	}
-	o.Definition = parse.Print(t)
-	return nil
 }

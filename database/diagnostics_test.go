@@ -62,3 +62,13 @@ func TestViewOverPathGetsNotice(t *testing.T) {
 	c.exec("REFRESH MATERIALIZED VIEW v FULL")
 	c.want("TABLE v", "3")
 }
+
+func TestComputedEventTimeIsChecked(t *testing.T) {
+	c, dir := newTestServer(t, inMemory(t)).connect(), t.TempDir()
+	c.exec("CREATE TABLE clicks (s bigint, at AS to_timestamp(s), WATERMARK FOR at AS at)" + monitored(dir, "json"))
+	c.exec(perMinute)
+	writeFile(t, dir, "1.json", `{"s": 1}`+"\n"+`{"s": 99999999999}`+"\n{}\n"+`{"s": 100}`)
+	c.eventually("SELECT state FROM weir_catalog.objects WHERE error LIKE '%scan.watermark.max-future%'", "retrying")
+	c.exec("ALTER TABLE clicks SET ('bad-records' = 'skip')")
+	c.eventually("SELECT n, bad_records FROM minutes, weir_catalog.objects WHERE name = 'clicks'", "1|2")
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/table"
 )
 
 // The SQLSTATE of an error in SQL text that has none of its own depends on the phase.
@@ -75,6 +76,8 @@ func stateOf(err error, otherwise string) string {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "57014"
+	case errors.Is(err, table.ErrDigits):
+		return parse.NumericValueOutOfRange
 	case errors.Is(err, confine.ErrDenied):
 		return "42501"
 	case errors.Is(err, operator.ErrBadRecord) && otherwise == "XX000":

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint"
@@ -62,7 +61,7 @@ func (f *follower) persist(attempt func(again bool) error) error {
 }
 
 // failure returns the edit that marks the version as failed. A version that was ready is built again if it has lost its state,
-// unless [worker.checkHistory] refuses that.
+// unless [database.pushHistory] refuses that.
 func (f *follower) failure(cause error) edit {
 	if errors.Is(context.Cause(f.ctx), errInterrupted) {
 		cause = errInterrupted
@@ -90,38 +89,8 @@ func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
 	v.Failure = nil
 	v.FailingRow = metadata.Failure{}
 	v.AllowHistoryLoss = false
+	v.SkipsHistory = false
 	return &v
-}
-
-// historyLossParameter is the parameter by which a session accepts that a rebuild loses history.
-const historyLossParameter = "allow_history_loss"
-
-func (c *Conn) allowsHistoryLoss() bool { return c.settings.value(historyLossParameter) == "on" }
-
-// hasExpiredRows reports whether a relation has deleted rows without retracting them.
-func (s *snapshot) hasExpiredRows(o *metadata.Object) bool {
-	return o.HasConnector() && o.AppendOnly && s.stats[o.ID].Floor > 0
-}
-
-// historyLoss returns an error if an object may have seen rows that a new job with some inputs can no longer read.
-func (s *snapshot) historyLoss(c *metadata.Catalog, o *metadata.Object, inputs []metadata.ID) error {
-	for _, source := range c.Upstream(o) {
-		if slices.Contains(inputs, source.ID) && s.hasExpiredRows(source) {
-			return Errorf("55000", "rebuilding %s would lose the rows that %s has deleted after their retention", c.Describe(o), c.Describe(source)).
-				WithHint("to accept the loss, run SET %s = on first", historyLossParameter)
-		}
-	}
-	return nil
-}
-
-// checkHistory refuses a replacement that loses history without consent. The backfill calls it with its snapshot, because rows may
-// expire after the statement, as when the server restarts.
-func (w *worker) checkHistory(s *snapshot) error {
-	o := s.catalog.Get(w.object.ID)
-	if o == nil || !o.Ready || w.version.AllowHistoryLoss {
-		return nil
-	}
-	return s.historyLoss(s.catalog, o, w.version.Inputs)
 }
 
 // failureOf returns the error for reading a relation that has failed, or whose input has, or else nil.

@@ -4,66 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
-
-	"github.com/weirflow/weir/checkpoint/store"
 )
-
-// outage is a storage that refuses the keys with some text in them. Unlike a [faultyStorage], it is also that of the jobs.
-type outage struct {
-	store.Storage
-	keys    atomic.Pointer[string]
-	refused atomic.Int64
-}
-
-func (o *outage) refuses(key string) bool {
-	part := o.keys.Load()
-	return part != nil && strings.Contains(key, *part) && o.refused.Add(1) > 0
-}
-
-func (o *outage) List(ctx context.Context, prefix string) iter.Seq2[store.Info, error] {
-	if o.refuses(prefix) {
-		return func(yield func(store.Info, error) bool) { yield(store.Info{}, syscall.EACCES) }
-	}
-	return o.Storage.List(ctx, prefix)
-}
-
-func (o *outage) Put(ctx context.Context, key string, r io.Reader, size int64) error {
-	if o.refuses(key) {
-		return syscall.EACCES
-	}
-	return o.Storage.Put(ctx, key, r, size)
-}
-
-func (o *outage) PutFile(ctx context.Context, key, path string) error {
-	if o.refuses(key) {
-		return syscall.EACCES
-	}
-	return o.Storage.PutFile(ctx, key, path)
-}
-
-func (*outage) Close() error { return nil }
-
-func (o *outage) configure(t *testing.T) func(*Options) {
-	return func(options *Options) {
-		inMemory(t)(options)
-		var err error
-		if o.Storage, err = store.Open(t.Context(), options.Location); err != nil {
-			t.Fatal(err)
-		}
-		store.Register("outage", func(context.Context, *url.URL) (store.Storage, error) { return o, nil })
-		options.Location = "outage://"
-	}
-}
 
 // await returns when a condition holds.
 func (c *testConn) await(what string, holds func() bool) {
@@ -195,4 +141,21 @@ func TestMixedCopyIsRefused(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSinkAheadOfItsDatabaseIsRefused(t *testing.T) {
+	s, out, saved := newTestServer(t), t.TempDir(), t.TempDir()
+	c := s.connect()
+	c.exec("CREATE TABLE t (n int) APPEND ONLY")
+	c.exec("CREATE SINK copied FROM t WITH (connector = 'file', path = '" + out + "/', format = 'json', 'commit-interval' = '10 ms')")
+	rows := filepath.Join(s.options.Location, "databases")
+	err := os.CopyFS(saved, os.DirFS(rows))
+	c.exec("INSERT INTO t VALUES (1)")
+	c.eventually("SELECT n FROM '"+out+"/*.json*'", "1")
+	s.stop()
+	if err := errors.Join(err, os.RemoveAll(rows), os.CopyFS(rows, os.DirFS(saved))); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	s.connect().eventually("SELECT state FROM weir_catalog.objects WHERE error LIKE '%the database no longer has%'", "failed")
 }

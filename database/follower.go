@@ -33,6 +33,8 @@ type follower struct {
 	checkpointAt time.Time
 	// pushedLookup indicates that the last push was of an input that the job looks up.
 	pushedLookup bool
+	// stale indicates that the job has consumed an epoch that was aborted, and must be restored.
+	stale bool
 
 	// dirty indicates that the follower needs a step even if its inputs do not change.
 	dirty atomic.Bool
@@ -43,13 +45,16 @@ type follower struct {
 	checkpointed chan struct{}
 	// ready indicates that the version has replaced its predecessor, so that only its checkpoint limits what the logs must retain.
 	ready atomic.Bool
+	// joined indicates that a backfill has handed the follower to the loop. left receives the cause if the loop hands it back.
+	joined atomic.Bool
+	left   chan error
 	// mu keeps the worker from closing the job while the loop uses it, which can happen only when the database ends.
 	mu sync.Mutex
 }
 
 func newFollower(w *worker) *follower {
 	l := layoutOf(w.object, w.version)
-	return &follower{worker: w, layout: l, carry: zset.NewBuffer(l, w.d.dir), checkpointed: make(chan struct{}, 1)}
+	return &follower{worker: w, layout: l, carry: zset.NewBuffer(l, w.d.dir), checkpointed: make(chan struct{}, 1), left: make(chan error, 1)}
 }
 
 func (f *follower) close() {
@@ -201,21 +206,28 @@ func (f *follower) restore(s *snapshot) error {
 	return f.catchUp(s)
 }
 
-// advance returns the changes of the version in the epoch after base.
-func (f *follower) advance(base *snapshot, inputs map[metadata.ID]*logged) (u *zset.Update, _ error) {
+// advance returns the changes of the version in an epoch.
+func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Update, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	base := e.base
 	start := time.Now()
 	f.dirty.Store(true) // The output of this step need not wake the loop.
 	err := f.persist(func(again bool) (err error) {
 		defer recoverAs(&err)
 		if f.ctx.Err() != nil {
 			return context.Cause(f.ctx)
-		} else if again {
+		} else if e.aborted.Err() != nil {
+			return errEpochAborted
+		} else if again || f.stale {
+			f.stale = false
 			f.carry.Close()
 			err = f.restore(base)
 		} else {
 			err = f.catchUp(base)
+		}
+		if f.job != nil {
+			defer context.AfterFunc(e.aborted, f.job.Stop)()
 		}
 		for _, id := range f.version.Inputs {
 			if err == nil {
@@ -251,7 +263,7 @@ func (f *follower) advance(base *snapshot, inputs map[metadata.ID]*logged) (u *z
 func (f *follower) checkpoint(now time.Time) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.job.Checkpointing() || f.carry.Bytes() > 0 {
+	if f.stale || f.job.Checkpointing() || f.carry.Bytes() > 0 {
 		f.checkpointAt = now.Add(time.Second)
 	} else {
 		f.checkpointAt = (time.Time{})

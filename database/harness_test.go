@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -54,15 +55,21 @@ func inMemory(t testing.TB) func(*Options) {
 }
 
 func (s *testServer) start() {
-	var err error
+	if err := s.open(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *testServer) open() (err error) {
 	if s.host, err = local.NewHost(cmp.Or(s.stateMemory, 64<<20)); err != nil {
 		s.t.Fatal(err)
 	}
 	s.starts++
 	s.options.Host, s.options.Work = s.host, filepath.Join(s.dir, fmt.Sprint("work", s.starts))
 	if s.Server, err = Open(context.Background(), s.options); err != nil {
-		s.t.Fatal(err)
+		return errors.Join(err, s.host.Close())
 	}
+	return nil
 }
 
 // stop stores nothing, so it leaves what a crash would.

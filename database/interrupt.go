@@ -1,6 +1,7 @@
 package database
 
 import (
+	"errors"
 	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
@@ -49,4 +50,40 @@ func (d *database) interrupt(edits []edit) (stopped bool) {
 func hasVersion(c *metadata.Catalog, object, storage metadata.ID) bool {
 	o := c.Get(object)
 	return o != nil && o.VersionIn(storage) != nil
+}
+
+// A transaction that is cancelled while the views process it aborts its epoch. Nothing has been stored by then. The views return to
+// their checkpoints, as after a failure of their jobs, and the other requests of the epoch are applied again.
+
+var errEpochAborted = errors.New("a transaction of the epoch was cancelled")
+
+// abortEpoch aborts the epoch that has accepted the request, if that is slow. It has no effect once the views have finished.
+func (r *request) abortEpoch(cause error) {
+	if e := r.epoch.Load(); e != nil && e.abortable.Load() && time.Since(e.now) > interruptAfter {
+		r.cancelled.Store(&cause)
+		e.abort()
+	}
+}
+
+// withoutCancelled answers the cancelled requests of an aborted epoch, and returns the others.
+func (d *database) withoutCancelled(accepted []*request) (others []*request) {
+	for _, r := range accepted {
+		if cause := r.cancelled.Load(); cause != nil {
+			r.answer(*cause)
+		} else {
+			others = append(others, r)
+			d.putBack(r)
+		}
+	}
+	return others
+}
+
+// discard undoes a step of an aborted epoch.
+func (s *step) discard() {
+	if s.update != nil {
+		s.update.Close()
+	}
+	s.follower.stale = true
+	s.follower.dirty.Store(true)
+	signal(s.follower.d.wake)
 }

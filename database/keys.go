@@ -13,11 +13,12 @@ import (
 
 // The first byte of a key in the store. docs/format/database.md specifies the rest.
 const (
-	headerKey  = 'h'
-	objectKeys = 'c'
-	statsKeys  = 's'
-	rowKeys    = 'r'
-	logKeys    = 'l'
+	headerKey   = 'h'
+	objectKeys  = 'c'
+	statsKeys   = 's'
+	rowKeys     = 'r'
+	logKeys     = 'l'
+	expiredKeys = 'e'
 )
 
 // formatVersion is the version of the keys and values.
@@ -47,6 +48,8 @@ type stats struct {
 	Oldest    int64  `json:"oldest,omitempty"`
 	// Floor is the last epoch whose changes are missing from the log.
 	Floor uint64 `json:"floor,omitempty"`
+	// RowFloor is the last epoch whose rows an append-only table has deleted.
+	RowFloor uint64 `json:"row_floor,omitempty"`
 	// Recovered is the last epoch with which a failure of a view has ended.
 	Recovered uint64 `json:"recovered,omitempty"`
 	// Watermark is the last one in the log, or 0.

@@ -32,6 +32,12 @@ type request struct {
 	// finish, if set, is called once: when the outcome is known, or the request is withdrawn.
 	finish func()
 
+	// cancellable lets the end of the submitter's context abort a slow epoch. cancelled is then its cause.
+	cancellable bool
+	cancelled   atomic.Pointer[error]
+	// epoch is the last one that has accepted the request.
+	epoch atomic.Pointer[epoch]
+
 	taken atomic.Bool // by the loop, or by the withdrawal
 	done  chan error
 }
@@ -76,6 +82,10 @@ func (d *database) submit(ctx context.Context, r *request, impatient bool) error
 				interrupted = true
 				cancelled = nil
 				continue
+			}
+			if r.cancellable && ctx.Err() != nil && !interrupted {
+				withdraw(context.Cause(ctx))
+				r.abortEpoch(context.Cause(ctx))
 			}
 			s := d.stall.Load()
 			if !impatient || s == nil || time.Since(s.since) < patience {
@@ -143,6 +153,10 @@ func (d *database) run() error {
 			flushAt = time.Time{}
 		}
 		err := e.commit()
+		if errors.Is(err, errEpochAborted) {
+			waiting = append(d.withoutCancelled(accepted), waiting...)
+			continue
+		}
 		for _, r := range accepted {
 			r.answer(d.outcome(err))
 		}
@@ -181,18 +195,24 @@ func (e *epoch) admit(requests []*request) (accepted, later []*request) {
 		switch err := r.apply(e); {
 		case errors.Is(err, errNextEpoch):
 			later = append(later, r)
-			r.taken.Store(false)
-			if e.d.ctx.Err() != nil && r.taken.CompareAndSwap(false, true) { // Its own withdrawal may have failed.
-				r.answer(context.Cause(e.d.ctx))
-			}
+			e.d.putBack(r)
 		case err != nil:
 			r.answer(err)
 		default:
 			accepted = append(accepted, r)
+			r.epoch.Store(e)
 			e.alone = r.alone
 		}
 	}
 	return accepted, later
+}
+
+// putBack lets a later epoch take a request.
+func (d *database) putBack(r *request) {
+	r.taken.Store(false)
+	if d.ctx.Err() != nil && r.taken.CompareAndSwap(false, true) { // Its own withdrawal may have failed.
+		r.answer(context.Cause(d.ctx))
+	}
 }
 
 // checkpointViews starts the checkpoints that are due, and returns when the next one is.

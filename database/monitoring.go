@@ -141,6 +141,11 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 	if o.Next != nil && o.Next.Failure != nil {
 		cause = storedError("the replacement has failed: ", o.Next.Failure).Error()
 	}
+	if o.Next != nil {
+		if failing := cmp.Or(r.d.workerOf(o.Next), &worker{}).failing.Load(); failing != nil {
+			cause = "the backfill of the replacement is retrying: " + failing.err.Error()
+		}
+	}
 	switch failed, failing := r.catalog.Failed(o), w.failing.Load(); {
 	case failed == o:
 		return "failed", storedError("", o.Failure).Error()

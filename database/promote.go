@@ -16,7 +16,7 @@ func (f *follower) promote() (err error) {
 	s := f.d.acquire()
 	defer s.release()
 	o := s.catalog.Get(f.object.ID)
-	if o == nil || o.VersionIn(f.version.Storage) == nil {
+	if !hasVersion(s.catalog, f.object.ID, f.version.Storage) {
 		return nil // The worker is being stopped.
 	}
 	continues := o.Ready && o.Kind == metadata.MaterializedView && f.version.Extends(o.Columns)
@@ -36,6 +36,9 @@ func (f *follower) promote() (err error) {
 		}
 	}
 	return f.submit(true, func(e *epoch) (err error) {
+		if !f.joined.Load() {
+			return errLeftLoop
+		}
 		if continues && e.base.changedSince([]metadata.ID{f.version.Storage, o.ID}, s.epoch) {
 			err = errors.Join(buffer.AddChanges(f.ctx, difference), e.base.replay(f.ctx, []metadata.ID{f.version.Storage}, s.epoch, signed(1), nil),
 				e.base.replay(f.ctx, []metadata.ID{o.ID}, s.epoch, signed(-1), nil))

@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/weirflow/weir/database/internal/metadata"
@@ -54,6 +55,8 @@ func (e *epoch) propagate() error {
 			affected = append(affected, s)
 		}
 	}
+	// A version that is being built may have no checkpoint to return to.
+	e.abortable.Store(!slices.ContainsFunc(affected, func(s *step) bool { return !s.follower.ready.Load() }))
 	var running sync.WaitGroup
 	for _, s := range affected {
 		running.Go(func() { s.run(e) })
@@ -61,6 +64,12 @@ func (e *epoch) propagate() error {
 	running.Wait()
 	if e.d.ctx.Err() != nil {
 		return context.Cause(e.d.ctx)
+	}
+	if e.aborted.Err() != nil {
+		for _, s := range affected {
+			s.discard()
+		}
+		return errEpochAborted
 	}
 	for _, s := range affected {
 		if err := s.record(e); err != nil {
@@ -87,13 +96,16 @@ func (s *step) run(e *epoch) {
 		s.update = &zset.Update{}
 		return
 	}
-	s.update, s.err = f.advance(e.base, inputs)
+	s.update, s.err = f.advance(e, inputs)
 }
 
 // record adds the outcome of a step to its epoch.
 func (s *step) record(e *epoch) error {
 	f := s.follower
-	if s.err != nil {
+	if mayPass(s.err) && !f.ready.Load() && f.ctx.Err() == nil {
+		f.leave(s.err)
+		return nil
+	} else if s.err != nil {
 		return e.edit(f.failure(s.err))
 	}
 	e.store(f.version.Storage, s.update)

@@ -122,7 +122,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 			padded = append(padded, i)
 		}
 	}
-	unique := o.Unique && !slices.ContainsFunc(o.Key, func(c int) bool { return c >= width })
+	unique := o.Unique && (r.job == nil || !o.ReusesKeys) && !slices.ContainsFunc(o.Key, func(c int) bool { return c >= width })
 	if unique {
 		key = o.Key
 	}
@@ -161,11 +161,8 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 	if r.conn != nil {
 		t.pending, err = r.conn.txn.read(r.snapshot, o)
 		r.warnIfStale(o)
-		if o.Kind == metadata.External && r.snapshot.hasExpiredRows(o) { // The name stands for all rows of the external system.
-			r.warnOfExpiredRows(o)
-		}
 	}
-	return found, err
+	return found, cmp.Or(err, r.addHistory(t))
 }
 
 // warnIfStale tells the client about the failing sources of a relation.

@@ -2,15 +2,18 @@ package database
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/database/internal/expired"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/database/internal/zset"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/retry"
 )
 
@@ -24,7 +27,7 @@ const (
 // maintain runs until the database ends.
 func (d *database) maintain() {
 	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
-		if err := errors.Join(d.checkClaim(), d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
+		if err := errors.Join(d.checkClaim(), d.expireRows(time.Now()), d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}
 	}
@@ -54,6 +57,7 @@ type expiry struct {
 	oldest int64
 	// rows and bytes are those of an append-only source.
 	rows, bytes int64
+	summary     *expired.Summary
 }
 
 // expire deletes the changes that are older than their retention, and that no job needs.
@@ -70,13 +74,17 @@ func (d *database) expire(now time.Time) error {
 		if stats.Oldest == 0 || stats.Oldest >= cutoff.UnixMicro() || appendOnly && o.Retention == 0 {
 			continue
 		}
-		x, err := s.expired(id, cutoff, d.held(id), appendOnly)
+		held := d.held(id)
+		if o != nil && o.RowRetention > 0 { // The log tells the age of the rows.
+			held = min(held, stats.RowFloor)
+		}
+		x, err := s.expired(id, stats.Floor, cutoff, held)
+		if err == nil && x.floor > 0 && appendOnly {
+			err = x.summarize(d.ctx, s, o)
+		}
 		if err != nil {
 			return err
 		} else if x.floor > 0 {
-			if appendOnly {
-				x.storage = o.Storage
-			}
 			all = append(all, x)
 		}
 	}
@@ -84,6 +92,7 @@ func (d *database) expire(now time.Time) error {
 		return nil
 	}
 	return d.submit(d.ctx, &request{alone: true, apply: func(e *epoch) error {
+		e.summaries = map[metadata.ID]*expired.Summary{}
 		for _, x := range all {
 			// The log may have been cleared, or have got a new reader.
 			if now := e.base.stats[x.id]; now.Floor == s.stats[x.id].Floor && now.Oldest == s.stats[x.id].Oldest && d.held(x.id) >= x.floor {
@@ -107,25 +116,58 @@ func (d *database) held(id metadata.ID) uint64 {
 	return position
 }
 
-// expired finds the epochs of a log that are older than a time, up to a position.
-func (s *snapshot) expired(id metadata.ID, cutoff time.Time, position uint64, count bool) (x expiry, err error) {
-	c, err := s.openLog(id, s.stats[id].Floor)
+// expired finds the epochs of a log that are older than a time, after one position and up to another.
+func (s *snapshot) expired(id metadata.ID, after uint64, cutoff time.Time, position uint64) (x expiry, err error) {
+	c, err := s.openLog(id, after)
 	if err != nil {
 		return x, err
 	}
-	for x.id = id; c.Valid(); {
+	x.id = id
+	for c.Valid() {
 		epoch, r := c.epoch(), c.take()
 		if epoch > position || r.committed >= cutoff.UnixMicro() {
 			x.oldest = r.committed
 			break
 		}
-		for x.floor = epoch; count && r.block != ""; {
-			var e zset.Entry
-			e, r.block = zset.Cut(r.block)
-			x.rows, x.bytes = x.rows+e.Weight, x.bytes+e.Weight*int64(len(e.Row))
-		}
+		x.floor = epoch
 	}
 	return x, c.Close()
+}
+
+// blocks passes the blocks after a position that expire to f.
+func (x *expiry) blocks(ctx context.Context, s *snapshot, after uint64, f blockFunc) error {
+	c, err := s.openLog(x.id, after)
+	if err != nil {
+		return err
+	}
+	for err == nil && c.epoch() <= x.floor {
+		r := c.take()
+		err = cmp.Or(ctx.Err(), f(x.id, r.block, r.watermark))
+	}
+	return errors.Join(err, c.Close())
+}
+
+// summarize records the rows that an append-only source deletes.
+func (x *expiry) summarize(ctx context.Context, s *snapshot, o *metadata.Object) (err error) {
+	if x.summary, err = s.summaryOf(o); err != nil {
+		return err
+	}
+	x.storage = o.Storage
+	x.summary.Floor = x.floor
+	types := layoutOf(o, withPositions(o)).Types
+	rows := zset.NewDecoder(types, zset.All(len(types)))
+	return x.blocks(ctx, s, s.stats[o.ID].Floor, func(_ metadata.ID, block string, watermark flow.Time) error {
+		for block != "" {
+			var e zset.Entry
+			e, block = zset.Cut(block)
+			x.rows += e.Weight
+			x.bytes += e.Weight * int64(len(e.Row))
+			rows.Add(e.Row, false)
+		}
+		x.summary.Add(types, rows.Take())
+		x.summary.Watermark = max(x.summary.Watermark, watermark)
+		return nil
+	})
 }
 
 func (x *expiry) apply(e *epoch) {
@@ -138,6 +180,7 @@ func (x *expiry) apply(e *epoch) {
 		}
 	})
 	if x.storage != 0 {
+		e.summaries[x.id] = x.summary
 		e.updateStats(x.storage, func(s *stats) { s.Rows, s.Bytes = s.Rows-x.rows, s.Bytes-x.bytes })
 	}
 }

@@ -92,6 +92,7 @@ func shownOptions(o *metadata.Object) string {
 	if o.Retention > 0 {
 		all = append(all, fmt.Sprintf("%s = '%s'", retentionOption, o.Retention))
 	}
+	all = append(all, shownAppendOnlyOptions(o)...)
 	if o.SkipsFailingRows {
 		all = append(all, parse.QuoteString(badRecordsOption)+" = 'skip'")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -57,7 +58,9 @@ func (r *resolver) refreshSink(at parse.Place, o *metadata.Object) error {
 			return err
 		}
 	}
-	if err := r.snapshot.historyLoss(r.catalog, o, o.Inputs); err != nil && !r.conn.allowsHistoryLoss() {
+	next := o.Version
+	r.conn.setHistoryOptions(&next)
+	if err := r.checkHistory(o, &next); err != nil {
 		return err
 	}
 	r.warnAboutInputs(&o.Version, nil)
@@ -112,7 +115,7 @@ func (w *worker) deliver() error {
 	if err == nil {
 		err = w.runSink(s)
 	}
-	if _, v := w.d.catalog().Stored(w.version.Storage); w.ctx.Err() != nil || v == nil || v.Ready && !errors.Is(err, errNoCheckpoint) {
+	if _, v := w.d.catalog().Stored(w.version.Storage); w.ctx.Err() != nil || v == nil || v.Ready && !errors.Is(err, errNoCheckpoint) && !errors.Is(err, dataflow.ErrPosition) {
 		return err
 	}
 	failed := w.clientError(err)
@@ -139,6 +142,9 @@ func (w *worker) runSink(s *snapshot) (err error) {
 	}
 	defer func() { err = n.Mask(cmp.Or(job.Err(), err)); job.Close() }()
 	if err := job.Start(w.ctx, w.d.server.o.Host, prepared.Plan, w.monitored(n, options)); err != nil {
+		return err
+	}
+	if err := w.checkSinkPosition(job); err != nil {
 		return err
 	}
 	push := func(id metadata.ID, block string, watermark flow.Time) error {
@@ -194,6 +200,16 @@ func (w *worker) runSink(s *snapshot) (err error) {
 			return err
 		}
 	}
+}
+
+// checkSinkPosition refuses a checkpoint of an earlier process that is ahead of the database, as it may be in a copy of the storage.
+func (w *worker) checkSinkPosition(job *dataflow.Job) error {
+	_, checked := w.d.checkedSinks.Load(w.name)
+	if position, ok := job.Durable(); ok && !checked && position > w.d.restored {
+		return fmt.Errorf("%w: it has written changes that the database no longer has", dataflow.ErrPosition)
+	}
+	w.d.checkedSinks.Store(w.name, true)
+	return nil
 }
 
 // commitSink returns when the sink's target has all changes up to a position.

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/sql/session/host"
@@ -159,9 +160,13 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 		if err != nil {
 			return nil, nil, err
 		}
-		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: m.TableColumns(),
+		stored := &m.Version
+		if r.d.storesPositions(m) {
+			stored = withPositions(m)
+		}
+		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: stored.TableColumns(),
 			Semantics: &session.Semantics{Revision: m.SQLRevision, TimeZone: m.TimeZone},
-			Query:     q, Sink: in.Sink(layoutOf(m, &m.Version), m.EventTime != "")})
+			Query:     q, Sink: in.Sink(layoutOf(m, stored), m.EventTime != "")})
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
 	return n, plan, err
@@ -363,7 +368,15 @@ func (r *resolver) defineSource(ctx context.Context, n *session.Session, o *meta
 		return nil, err
 	}
 	name := metadata.Reference(o, t.Name[len(t.Name)-1])
-	return name, r.define(ctx, n, o, name)
+	t.Name = name
+	if o.ChecksEventTime && o.Option(exec.MaxFutureOption) == "" {
+		t.Options = append(t.Options, parse.Option{Place: t.Place, Key: exec.MaxFutureOption, Value: defaultMaxFuture.String()})
+	}
+	if r.d.storesPositions(o) {
+		addPositionColumns(t)
+	}
+	_, err = n.Define(ctx, t)
+	return name, err
 }
 
 func (r *resolver) define(ctx context.Context, n *session.Session, o *metadata.Object, name []string) error {

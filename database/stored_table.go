@@ -27,6 +27,8 @@ type storedTable struct {
 	padded   []int
 	// pending has the changes of the transaction, or is nil.
 	pending *pending
+	// history is nil if the stored rows are all that a query reads.
+	history *tableHistory
 }
 
 // Schema implements [logical.Table].
@@ -45,6 +47,10 @@ func (*storedTable) Properties() table.Properties { return table.Properties{} }
 func (t *storedTable) Statistics(columns ...string) table.Statistics {
 	stored := t.snapshot.stats[t.object.Storage]
 	s := table.Statistics{Rows: max(stored.Rows, 1), Bytes: stored.Bytes, Columns: make([]table.ColumnStatistics, len(columns))}
+	if t.history != nil {
+		s.Rows += t.history.summary.Rows
+		s.Bytes += t.history.summary.Rows * max(stored.Bytes/max(stored.Rows, 1), 8*int64(len(t.columns)))
+	}
 	for i, name := range columns {
 		if o := t.object; o.Unique && len(o.Key) == 1 && o.Columns[o.Key[0]].Name == name {
 			s.Columns[i].Distinct = s.Rows
@@ -59,7 +65,8 @@ func (t *storedTable) Supports(p table.Predicate) table.Support {
 		return table.Unsupported
 	}
 	column := t.object.Column(p.Conditions[0].Column)
-	if slices.Contains(t.object.Key, column) || slices.ContainsFunc(t.indexes(), func(o *metadata.Object) bool { return slices.Contains(o.Key, column) }) {
+	if t.history != nil || slices.Contains(t.object.Key, column) ||
+		slices.ContainsFunc(t.indexes(), func(o *metadata.Object) bool { return slices.Contains(o.Key, column) }) {
 		return table.Inexact
 	}
 	return table.Unsupported
@@ -76,7 +83,7 @@ func (t *storedTable) plan(predicates []table.Predicate, order []orderKey) acces
 
 // Source implements [exec.Scanner].
 func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
-	s := &tableSource{table: t, access: t.plan(r.Predicates, nil)}
+	s := &tableSource{table: t, access: t.plan(r.Predicates, nil), history: t.needsHistory(r.Predicates)}
 	for _, name := range r.Columns {
 		s.columns = append(s.columns, t.object.Column(name))
 	}
@@ -109,16 +116,21 @@ type tableSource struct {
 	splits  [][]*segment
 	// ranges, unless nil, are read by the only split, which has no segments.
 	ranges []keyRange
+	// history adds a last split for the expired rows.
+	history bool
 }
 
 func (*tableSource) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "relation"} }
 
 func (s *tableSource) Enumerator() (operator.Enumerator, error) {
+	if s.history {
+		return tableSplits(len(s.splits) + 1), nil
+	}
 	return tableSplits(len(s.splits)), nil
 }
 
-func (s *tableSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
-	return &tableReader{source: s}, nil
+func (s *tableSource) Reader(ctx *operator.ReaderContext) (operator.Reader[table.Chunk], error) {
+	return &tableReader{ctx: ctx.Context, source: s}, nil
 }
 
 // tableSplits is the enumerator of a number of splits.
@@ -137,10 +149,25 @@ func (tableSplits) Snapshot() ([]byte, error) { return nil, nil }
 func (tableSplits) Restore([]byte) error      { return nil }
 func (tableSplits) Close() error              { return nil }
 
+// splitScanner returns the chunks of a split, and then nil.
+type splitScanner interface {
+	next() (*table.Chunk, error)
+	close()
+}
+
+func (s *tableSource) open(ctx context.Context, split int) splitScanner {
+	t := s.table
+	if split == len(s.splits) {
+		return &historyScanner{ctx: ctx, source: s, rows: t.d.history(t.snapshot, t.object, t.history.summary)}
+	}
+	return &segmentScanner{rows: t.newScanner(&s.access, s.ranges, s.columns, split == 0), segments: s.splits[split]}
+}
+
 type tableReader struct {
+	ctx     context.Context
 	source  *tableSource
 	splits  []operator.Split
-	scanner *segmentScanner
+	scanner splitScanner
 }
 
 func (r *tableReader) Add(s operator.Split) error { r.splits = append(r.splits, s); return nil }
@@ -155,14 +182,13 @@ func (r *tableReader) Read(into *operator.Records[table.Chunk], _ int) (operator
 		if err != nil {
 			return operator.More, err
 		}
-		s := r.source
-		r.scanner = &segmentScanner{rows: s.table.newScanner(&s.access, s.ranges, s.columns, i == 0), segments: s.splits[i]}
+		r.scanner = r.source.open(r.ctx, i)
 	}
 	c, err := r.scanner.next()
 	if c != nil {
 		into.Values = append(into.Values, *c)
 	} else if err == nil {
-		r.scanner.rows.close()
+		r.scanner.close()
 		r.scanner = nil
 		r.splits = r.splits[1:]
 		into.Done = true
@@ -177,7 +203,7 @@ func (*tableReader) Pause(string, bool)                    {}
 
 func (r *tableReader) Close() error {
 	if r.scanner != nil {
-		r.scanner.rows.close()
+		r.scanner.close()
 	}
 	return nil
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/weirflow/weir/internal/test/kit/streamtest"
 )
 
-func withStreams(t *testing.T) func(*Options) {
-	server := streamtest.Start(t)
+func withStreams(t *testing.T) func(*Options) { return withStreamServer(streamtest.Start(t)) }
+
+func withStreamServer(server *streamtest.Server) func(*Options) {
 	connection := func() (stream.Connection, error) { return stream.Connection{Address: server.URL}, nil }
 	return func(o *Options) {
 		o.Drivers = append(o.Drivers, stream.Driver(connection), stream.UpsertDriver(connection))

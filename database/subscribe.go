@@ -87,6 +87,9 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 	}
 	sub.unreported = sub.progress
 	if withSnapshot {
+		if o.HasConnector() && r.snapshot.hasExpiredRows(o) {
+			r.conn.notify("WARNING", "01000", "the snapshot lacks the rows that %s has deleted after their retention", r.catalog.Describe(o))
+		}
 		t := &storedTable{snapshot: r.snapshot, catalog: r.catalog, object: o}
 		a := t.plan(nil, nil)
 		sub.snapshot = r.snapshot.retain()

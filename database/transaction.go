@@ -62,6 +62,8 @@ type transactionState struct {
 	checked, upserted map[metadata.ID]uint64
 	// sequences has the last values of the identity counters that the transaction has restarted.
 	sequences map[metadata.ID]int64
+	// watermarks has those that the transaction has reset.
+	watermarks map[metadata.ID]flow.Time
 }
 
 type savepoint struct {
@@ -73,7 +75,8 @@ type savepoint struct {
 // clone returns a state that later changes of s do not affect.
 func (s *transactionState) clone() transactionState {
 	c := transactionState{slices.Clip(s.edits), map[metadata.ID]*pending{}, slices.Clip(s.builds), slices.Clip(s.notices),
-		maps.Clone(s.storages), slices.Clip(s.rewritten), maps.Clone(s.checked), maps.Clone(s.upserted), maps.Clone(s.sequences)}
+		maps.Clone(s.storages), slices.Clip(s.rewritten), maps.Clone(s.checked), maps.Clone(s.upserted), maps.Clone(s.sequences),
+		maps.Clone(s.watermarks)}
 	for id, p := range s.writes {
 		c.writes[id] = &pending{rows: p.freeze(), bytes: p.bytes, shared: true, large: slices.Clip(p.large), columns: p.columns}
 	}
@@ -288,6 +291,7 @@ func (t *transaction) commit(ctx context.Context) error {
 	}
 	// The locks are held until the outcome is known, even if the client is not told.
 	r := &request{alone: len(t.edits) > 0 || t.unchanged != nil, finish: t.close, apply: func(e *epoch) error { return t.apply(e, sealed, times) }}
+	r.cancellable = t.sequences == nil // apply restarts them outside the epoch.
 	if len(sealed) == 0 && t.unchanged == nil {
 		r.edits = t.edits
 	}
@@ -346,6 +350,11 @@ func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, time
 		e.publish(id, u.Changes, watermarks[id])
 		if slices.ContainsFunc(catalog.Get(id).Columns, isIdentity) {
 			e.updateStats(id, func(s *stats) { s.Sequence = e.d.nextValues(id, 0) - 1 })
+		}
+	}
+	for id, watermark := range t.watermarks {
+		if catalog.Get(id) != nil {
+			e.updateStats(id, func(s *stats) { s.Watermark = watermark })
 		}
 	}
 	for _, id := range t.rewritten {

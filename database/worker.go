@@ -35,6 +35,7 @@ type worker struct {
 	failing                                   atomic.Pointer[failedAttempt]
 	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none
 	monitor                                   atomic.Pointer[jobMonitor]
+	incomplete                                atomic.Pointer[string] // the warning of a backfill that lacks expired rows
 	recovering                                atomic.Bool
 	busy, rowsIn, rowsOut, read, total, state atomic.Int64
 	consumed                                  atomic.Int64 // the time of the last snapshot that a sink has written
@@ -118,6 +119,7 @@ func (d *database) reconcile(c *metadata.Catalog) {
 		d.running.Go(func() {
 			defer close(deleted)
 			<-w.done
+			d.checkedSinks.Delete(name)
 			d.deleteJob(w)
 			w.dropSlot()
 			d.mu.Lock()
@@ -156,7 +158,7 @@ func (w *worker) run() {
 	case w.object.Kind == metadata.Sink:
 		w.retry(w.deliver)
 	default:
-		w.build()
+		w.retry(w.build)
 	}
 }
 

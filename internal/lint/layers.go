@@ -61,7 +61,7 @@ var sqlLayers = [][]string{
 	{"sql/compile", "sql/evolve", "sql/exec"},
 	{"sql/session"},
 	{"database/internal/zset", "database/internal/storage", "database/internal/metadata"},
-	{"database/internal/dataflow", "database/internal/pgcatalog"},
+	{"database/internal/dataflow", "database/internal/expired", "database/internal/pgcatalog"},
 	{"database"},
 	{"database/pgwire"},
 }

@@ -163,7 +163,10 @@ func openState(ctx context.Context, opt Options, as part) (d *durable, err error
 		}
 	}()
 	if opt.State.durable() {
-		if err := d.openJob(ctx, as); err != nil {
+		if err := d.openJob(ctx, as); err != nil && opt.State.Embedded {
+			// The owner uses the same storage, so any error of it may pass, such as one about expired credentials.
+			return d, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
+		} else if err != nil {
 			return d, err
 		}
 	} else if as != whole {

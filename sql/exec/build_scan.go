@@ -47,6 +47,9 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 		bad = *configured.BadRecords()
 	}
 	bad.Policy.Remedy = cmp.Or(bad.Policy.Remedy, "correct or remove the record")
+	if t != nil && bad.MaxFuture > 0 && b.Op.Unbounded {
+		src = checkEventTimes(src, n.Columns(), t.at, bad.MaxFuture)
+	}
 	rows := b.source(src, t, bad.Policy, b.Op.Await)
 	if bad.Table != "" {
 		err = b.deadLetters(n, b.Producer(rows[0]), &bad)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
@@ -25,6 +26,8 @@ type BadRecordTable interface {
 // BadRecords is how a scan handles bad records.
 type BadRecords struct {
 	Policy operator.BadPolicy
+	// MaxFuture, unless 0, makes a record bad if its event time is NULL, or further ahead of the clock than this.
+	MaxFuture time.Duration
 	// Table is the name of the dead-letter table, or "".
 	Table string
 	// Columns and Target belong to that table. A SELECT writes nothing, so it has neither and only counts the records.

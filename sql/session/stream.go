@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
@@ -15,6 +16,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/catalog"
+	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
@@ -73,7 +75,7 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 
 // ownOptions are those that SQL handles itself.
 var ownOptions = append([]string{"connector", "history", historyUntil, historyOverlap,
-	"scan.watermark.idle-timeout"}, badRecordOptions...)
+	"scan.watermark.idle-timeout", exec.MaxFutureOption}, badRecordOptions...)
 
 // definition returns the descriptor of a table for its connector, and separately the options that SQL handles itself.
 func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own map[string]string, err error) {
@@ -165,6 +167,9 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err != nil {
 		return nil, atOption(t, err)
 	}
+	if bad.handling.MaxFuture, err = maxFuture(t, driver, options); err != nil {
+		return nil, atOption(t, err)
+	}
 	d.CheckNested = bad.checksNested
 	opened, err := openTable(ctx, t, driver, d)
 	if err != nil {
@@ -202,6 +207,15 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	}
 	lookups, err := newLookupHandling(t.Options, opened, bad, reopener(d, driver.Open))
 	return &connectorTable{provider, properties, bad, lookups}, atOption(t, err)
+}
+
+// maxFuture reads the limit of a table's event times. A deletion has no event time, and a skipped update would leave a stale row.
+func maxFuture(t *parse.CreateTable, driver *connector.Driver, options *connector.Definition) (time.Duration, error) {
+	limit, err := options.Duration(exec.MaxFutureOption)
+	if limit != 0 && (t.Watermark == nil || driver.Open != nil || driver.Upsert || format.IsChangelog(formatName(t))) {
+		return 0, invalidOption(exec.MaxFutureOption, "applies only to append-only tables over files, topics and streams that have WATERMARK FOR; remove it")
+	}
+	return limit, err
 }
 
 func isFile(path string) bool {

@@ -227,6 +227,13 @@ func (j *Job) Checkpoint(position uint64) error {
 	return nil
 }
 
+// Stop ends the job without waiting. Any goroutine may call it after Start has returned.
+func (j *Job) Stop() {
+	if j.stop != nil {
+		j.stop()
+	}
+}
+
 // Close ends the job, and waits for that.
 func (j *Job) Close() {
 	if j.stop != nil {

@@ -59,6 +59,12 @@ type Object struct {
 	// Retention is how long the changes can be subscribed to. For an append-only source it is how long the rows are stored. 0 is
 	// the default.
 	Retention time.Duration `json:"retention,omitempty"`
+	// RowRetention is how long an append-only table keeps its rows, or 0 for ever.
+	RowRetention time.Duration `json:"row_retention,omitempty"`
+	// ReusesKeys indicates that a job may receive the key of an expired row again, without a retraction.
+	ReusesKeys bool `json:"reuses_keys,omitempty"`
+	// MaxFuture is how far the event time of a table's new row may be ahead of the clock. 0 is the default.
+	MaxFuture time.Duration `json:"max_future,omitempty"`
 	// Options are those of the connector of a source, an external table or a sink, or of an external catalog.
 	Options []Option `json:"options,omitempty"`
 	// Sealed is the encrypted value of a secret.
@@ -103,6 +109,8 @@ type Version struct {
 	MissingColumns []string `json:"missing_columns,omitempty"`
 	// EventTime names the column of an append-only source or table to which its watermark applies.
 	EventTime string `json:"event_time,omitempty"`
+	// ChecksEventTime indicates that a record of a source is bad if its event time is NULL or far in the future.
+	ChecksEventTime bool `json:"checks_event_time,omitempty"`
 	// WatermarkDelay is how far the watermark of a table is behind its latest row, in microseconds.
 	WatermarkDelay int64 `json:"watermark_delay,omitempty"`
 	// Lookups is the number of the first Inputs that the job looks up in processing time.
@@ -115,6 +123,8 @@ type Version struct {
 	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.
 	AllowHistoryLoss bool `json:"allow_history_loss,omitempty"`
+	// SkipsHistory makes the backfill read only the rows that the database stores.
+	SkipsHistory bool `json:"skips_history,omitempty"`
 
 	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.
 	Ready bool   `json:"ready,omitempty"`

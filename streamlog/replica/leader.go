@@ -306,7 +306,7 @@ func (l *leader) gather(p port, requests []*request, patience time.Duration, eno
 		p.send(l.stamp(r))
 	}
 	for len(requests) > 0 {
-		wait := requests[0].Op.timeout()
+		wait := requests[0].timeout()
 		if enough(replies) {
 			wait = patience
 		}

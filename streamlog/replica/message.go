@@ -39,6 +39,15 @@ const (
 	chunkSize = 4 << 20
 )
 
+// transferTime extends a timeout for a large entry, such as the snapshot of large tables.
+func transferTime(size int64) time.Duration {
+	return time.Duration(min(size, maxMessage)/(16<<20)) * time.Second
+}
+
+func (r *request) timeout() time.Duration {
+	return r.Op.timeout() + transferTime(max(int64(len(r.data)), r.End-r.Position))
+}
+
 func (op operation) timeout() time.Duration {
 	if op == opCreate || op == opAppend || op == opRead {
 		return quickTimeout

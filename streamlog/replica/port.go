@@ -119,7 +119,7 @@ func (p *networkPort) callLocal(r *request) reply {
 	if r.Op == opRead || r.Op == opAppend {
 		return s.leader.o.Disk.handle(r)
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, r.Op.timeout())
+	ctx, cancel := context.WithTimeout(s.ctx, r.timeout())
 	defer cancel()
 	done := make(chan reply, 1)
 	r.into = nil

@@ -29,7 +29,7 @@ const (
 	maxFields    = 16 << 10
 	// maxMessage exceeds the largest entry, which is the snapshot of a log at all its limits. It is also the memory for
 	// the requests that a disk is executing.
-	maxMessage = 256 << 20
+	maxMessage = 512 << 20
 
 	maxConnections = 8192
 	maxIdle        = 16
@@ -220,7 +220,7 @@ func (t *transport) call(address string, r *request) reply {
 }
 
 func (c connection) exchange(r *request, out *wireReply) error {
-	if err := errors.Join(c.SetDeadline(time.Now().Add(r.Op.timeout())), c.write(r, r.data)); err != nil {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(r.timeout())), c.write(r, r.data)); err != nil {
 		return err
 	}
 	size, err := c.readFields(out)

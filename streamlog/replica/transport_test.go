@@ -63,7 +63,7 @@ func TestTransport(t *testing.T) {
 		}
 	}
 	runtime.ReadMemStats(&after)
-	if after.TotalAlloc-before.TotalAlloc >= maxMessage {
+	if after.TotalAlloc-before.TotalAlloc >= maxMessage/2 {
 		t.Errorf("the requests have allocated %d bytes", after.TotalAlloc-before.TotalAlloc)
 	}
 }

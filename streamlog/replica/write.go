@@ -96,7 +96,7 @@ func (w *writer) replicate(entry []byte) bool {
 		if len(w.synced) < quorum {
 			return false
 		}
-		if !w.receive(quickTimeout) {
+		if !w.receive(quickTimeout + transferTime(int64(len(entry)))) {
 			w.dropBefore(end, errSilent)
 		}
 	}

@@ -131,6 +131,7 @@ func (s *streams) configureLog() (err error) {
 		CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
 	}
 	s.options.Defaults = c.Defaults
+	s.options.Limits = c.LogLimits()
 	if c.Bucket == "" {
 		return nil
 	}

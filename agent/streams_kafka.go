@@ -31,6 +31,7 @@ func (s *streams) listenKafka() (err error) {
 	s.kafka = kafka.Options{
 		Advertise: cmp.Or(c.Advertise, address), TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.auditKafka,
 		AutoCreate: c.AutoCreate, Partitions: int32(c.Partitions), Memory: int64(c.Buffers),
+		MaxConnections: int64(c.Limits.Connections), FetchSessions: int64(c.Limits.FetchSessions), GroupMembers: int64(c.Limits.GroupMembers),
 	}
 	if a.tokens != nil {
 		s.kafka.Authenticate = a.authenticateKafka

@@ -37,7 +37,7 @@ type streamCollector struct{ *streams }
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag, streamsCompactionFails, streamsOpenTxns, streamsUndeliverable,
-		streamExportLag, streamExportFails} {
+		streamsTableSize, streamsTableLimit, streamsTokenShare, streamExportLag, streamExportFails} {
 		to <- d
 	}
 }
@@ -67,6 +67,7 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		connections = c.router.Connections()
 	}
 	gauge(streamsServing, 1)
+	collectTables(to, open.server.Tables())
 	if open.Replicas != nil {
 		if status := open.Replicas.RecentStatus(); status != nil {
 			gauge(streamsUnderReplicated, int64(status.UnderReplicated))

@@ -30,6 +30,9 @@ type Streams struct {
 	ReplicaPort     int      `yaml:"replica_port" about:"port on the host of listen.rpc at which the leader reaches this agent's replicas; 0 lets the operating system choose"`
 	RepairDelay     Duration `yaml:"repair_delay" about:"how long an agent may be down before its replicas are restored on other agents"`
 	UncleanRecovery bool     `yaml:"unclean_recovery" about:"lets a new leader continue with the replicas that it can reach, even if that loses acknowledged records; set it only to recover from a disaster"`
+
+	Limits StreamLimits `yaml:"limits"`
+	Expiry StreamExpiry `yaml:"expiry"`
 }
 
 // The values of streams.storage.
@@ -77,6 +80,8 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 		wrong("streams.defaults", "%w", err)
 	}
 	s.checkBucket(wrong)
+	s.Limits.check(wrong)
+	s.Expiry.check(wrong)
 }
 
 func (c *Config) checkStreamStorage(wrong func(key, format string, args ...any)) {

@@ -29,6 +29,10 @@ func TestStreams(t *testing.T) {
 		{func(c *Config) { c.Streams.Storage = "s3" }, "must be local, replicated or bucket"},
 		{func(c *Config) { c.Streams.Advertise = "host1" }, `streams.advertise: "host1" is not host:port`},
 		{func(c *Config) { c.Streams.Partitions = 0 }, "streams.partitions: 0 must be"},
+		{func(c *Config) { c.Streams.Expiry.Offsets = "never" }, "<nil>"},
+		{func(c *Config) { c.Streams.Expiry.Offsets = "7d" }, `streams.expiry.offsets: "7d" must be never, or`},
+		{func(c *Config) { c.Streams.Limits.TokenShare = 0 }, "streams.limits.token_share: 0 must be"},
+		{func(c *Config) { c.Streams.Limits.Producers = 1 << 30 }, "a snapshot has room for 384MiB"},
 		{func(c *Config) { c.Streams.Buffers = 1 << 20 }, "must be at least 64MiB"},
 	} {
 		config := Default()

@@ -269,6 +269,29 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_streams_table_size{table="offsets"}', values: '70x6 90x10'}
+      - {series: 'weir_streams_table_limit{table="offsets"}', values: '100x17'}
+      - {series: 'weir_streams_token_share_used_ratio{table="offsets",token="billing"}', values: '0.7x6 0.9x10'}
+    alert_rule_test:
+      - {alertname: WeirStreamTableNearlyFull, eval_time: 8m, exp_alerts: []}
+      - {alertname: WeirStreamTokenShareNearlyUsed, eval_time: 8m, exp_alerts: []}
+      - alertname: WeirStreamTableNearlyFull
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {table: offsets, severity: warning}
+            exp_annotations:
+              summary: The table offsets of the streams is nearly full
+              description: At its limit, new Kafka clients are rejected. Delete unused entries, or raise the limit.
+      - alertname: WeirStreamTokenShareNearlyUsed
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {table: offsets, token: billing, severity: warning}
+            exp_annotations:
+              summary: The token billing has nearly used its share of the table offsets
+              description: Its application may be leaking groups, producers or connections.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_streams_rejecting{instance="s1"}', values: '0 0 1 1 1'}
       - {series: 'weir_streams_corrupt_files{instance="s1"}', values: '0 0 0 2 2'}
     alert_rule_test:

@@ -213,6 +213,22 @@ groups:
           summary: The streams on {{ $labels.instance }} cannot be compacted
           description: Superseded records accumulate. The agent's log gives the reason.
 
+      - alert: WeirStreamTableNearlyFull
+        expr: max by (table) (weir_streams_table_size / weir_streams_table_limit) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The table {{ $labels.table }} of the streams is nearly full
+          description: At its limit, new Kafka clients are rejected. Delete unused entries, or raise the limit.
+
+      - alert: WeirStreamTokenShareNearlyUsed
+        expr: max by (table, token) (weir_streams_token_share_used_ratio) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The token {{ $labels.token }} has nearly used its share of the table {{ $labels.table }}
+          description: Its application may be leaking groups, producers or connections.
+
       - alert: WeirStreamExportFailing
         expr: max by (stream) (weir_stream_export_failing) > 0
         for: 10m

@@ -185,6 +185,17 @@ func (l *Log) recordAppendLocked(p *partition, op appendOp, position int) {
 
 // checkSpaceLocked applies the limits on records. Commands are exempt, so that users can still delete data.
 func (l *Log) checkSpaceLocked() error {
+	if limit := l.o.testing.maxSpans; l.mu.state.spans >= limit {
+		return fmt.Errorf("%w until its index, which has %d spans in memory, has been packed; if that does not happen, finish the upgrade "+
+			"of all servers, or correct the error in the agent's log", ErrUnavailable, limit)
+	}
+	return l.checkDiskLocked()
+}
+
+// shortLocked reports whether records are rejected for lack of disk space.
+func (l *Log) shortLocked() bool { return l.checkDiskLocked() != nil }
+
+func (l *Log) checkDiskLocked() error {
 	remedy := "delete streams or records, lower their retention"
 	if l.mu.stats.BucketFailure != nil {
 		remedy = "files cannot be offloaded, so correct the error about the bucket in the agent's log"
@@ -196,8 +207,6 @@ func (l *Log) checkSpaceLocked() error {
 		return fmt.Errorf("%w: it has reached the limit on the number of its files; delete streams or records, or lower their retention", ErrUnavailable)
 	case l.mu.free < l.o.MinFree:
 		return fmt.Errorf("%w: the disk has less than %d bytes free (streams.min_free); %s, or free disk space", ErrUnavailable, l.o.MinFree, remedy)
-	case s.spans >= l.o.testing.maxSpans:
-		return fmt.Errorf("%w: its index has reached the limit of %d spans; %s, or use fewer partitions", ErrUnavailable, l.o.testing.maxSpans, remedy)
 	}
 	return nil
 }

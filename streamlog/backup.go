@@ -25,14 +25,23 @@ func (l *Log) Backup(ctx context.Context, to io.Writer) error {
 		trailer []byte
 	}
 	var members []member
+	var last member
+	var packs []*file
+	inState := map[string]bool{}
 	l.inspect(func(s *state) {
 		for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 			f := s.sealed[name]
 			members = append(members, member{f, f.Size, l.pinLocked(f), nil})
+			inState[name] = true
+			if f.Pack != nil && f.Pack.Archived > 0 {
+				packs = append(packs, f)
+			}
 		}
-		detach := journal.Entry{Metadata: (&command{Objects: &objectsChange{Detach: true}}).encode()}
-		members = append(members, member{s.active, s.active.Size, l.pinLocked(s.active), detach.Encode(s.active.Size)})
+		last = member{s.active, s.active.Size, l.pinLocked(s.active), nil}
+		l.mu.archiveReaders += min(len(packs), 1)
 	})
+	defer l.inspect(func(*state) { l.mu.archiveReaders -= min(len(packs), 1) })
+	defer last.unpin()
 	defer func() {
 		for _, m := range members {
 			m.unpin()
@@ -40,6 +49,15 @@ func (l *Log) Backup(ctx context.Context, to io.Writer) error {
 	}()
 	r, archive, now := l.newBackgroundReader(), tar.NewWriter(to), l.o.Now()
 	defer r.Close()
+	archived, err := r.listArchived(packs, inState)
+	if err != nil {
+		return err
+	}
+	for _, f := range archived {
+		members = append(members, member{f, f.Size, func() {}, nil})
+	}
+	last.trailer = detachEntry(archived).Encode(last.size)
+	members = append(members, last)
 	write := func(name string, m member) error {
 		err := archive.WriteHeader(&tar.Header{Name: name, Size: m.size + int64(len(m.trailer)), Mode: 0o600, ModTime: now})
 		if err == nil && m.file != nil {
@@ -52,7 +70,6 @@ func (l *Log) Backup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	// The first member names the last one, so no prefix of the archive can pass for a log.
-	last := members[len(members)-1]
 	end := journal.Entry{Metadata: durablePosition{last.file.Name, last.size + int64(len(last.trailer))}.encode()}
 	if err := write(durableFile, member{trailer: end.Encode(0)}); err != nil {
 		return err
@@ -63,6 +80,35 @@ func (l *Log) Backup(ctx context.Context, to io.Writer) error {
 		}
 	}
 	return archive.Close()
+}
+
+// listArchived returns the members of some packs that the state did not have.
+func (r *Reader) listArchived(packs []*file, inState map[string]bool) (archived []*file, _ error) {
+	for _, pack := range packs {
+		d, err := r.readDirectory(pack)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range d.files {
+			if !inState[f.Name] {
+				archived = append(archived, f)
+			}
+		}
+	}
+	return archived, nil
+}
+
+// detachEntry ends a backup. It returns the archived files to the state, because they are on the disk after a restore.
+func detachEntry(archived []*file) *journal.Entry {
+	entry := &journal.Entry{Metadata: (&command{Objects: &objectsChange{Detach: true}}).encode()}
+	for files := range slices.Chunk(archived, 1024) {
+		c := new(swap)
+		for _, f := range files {
+			c.Add = append(c.Add, fileInfo{Name: f.Name, Seal: f.Seal, Size: f.Size, MemberOf: f.MemberOf})
+		}
+		entry.Metadata = append(entry.Metadata, (&command{Swap: c}).encode()...)
+	}
+	return entry
 }
 
 var errNotBackup = errors.New("the data is not a backup of Weir's streams; if it is compressed, decompress it first")
@@ -94,7 +140,7 @@ func readBackup(from io.Reader, store func(name string, copyTo func(io.Writer) e
 		if h, err = archive.Next(); err != nil {
 			return fmt.Errorf("the backup is incomplete, and ends before %q: %w", end.extent, err)
 		}
-		if _, suffix, ok := parseFileName(h.Name); !ok || suffix != extentSuffix && suffix != segmentSuffix {
+		if _, suffix, ok := parseFileName(h.Name); !ok || suffix != extentSuffix && suffix != segmentSuffix && suffix != packSuffix {
 			return fmt.Errorf("the backup contains %.100q, which is not a stream file", h.Name)
 		}
 		if err := store(h.Name, func(w io.Writer) error { return journal.Copy(w, archive, 0, h.Size) }); err != nil {

@@ -53,7 +53,7 @@ func (l *Log) Compact(ctx context.Context) (err error) {
 			continue
 		}
 		c.out.release()
-		if !errors.Is(failure, ErrNotFound) && !errors.Is(failure, ErrOutOfRange) { // the records were deleted meanwhile
+		if !errors.Is(failure, ErrNotFound) && !errors.Is(failure, ErrOutOfRange) && !errors.Is(failure, errReplaced) { // deleted meanwhile
 			plan.partition.compactionFailed, err = time.Now(), cmp.Or(err, fmt.Errorf("compacting %s: %w", plan.name, failure))
 		}
 	}
@@ -156,6 +156,9 @@ func (p *compactionPass) rewrite(ctx context.Context) error {
 		if err != nil || done.End == 0 {
 			return err
 		}
+		if err := p.cutReferences(done); err != nil {
+			return err
+		}
 		step := compactionStep{Partition: p.partition.id, Range: rewrittenRange{Start: done.Start, End: done.End}, Horizon: p.horizon,
 			Purged: min(done.End, p.dirty.End)}
 		if next = done.End; next >= p.dirty.End && p.byKey {
@@ -165,6 +168,34 @@ func (p *compactionPass) rewrite(ctx context.Context) error {
 			}
 		}
 		if err := p.out.endStep(ctx, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cutReferences keeps the parts of references that lie beside a rewritten range.
+func (p *compactionPass) cutReferences(done Range) error {
+	var partial []span
+	var start int64
+	p.out.log.inspect(func(*state) {
+		start = p.partition.Start
+		from, to := overlapping(p.partition.spans, done)
+		for _, s := range p.partition.spans[from:to] {
+			if s.isReference() && (max(s.Start, start) < done.Start || s.End > done.End) {
+				partial = append(partial, s)
+			}
+		}
+	})
+	done.End = max(done.End, start)
+	for _, s := range partial {
+		if s.Start < start {
+			if err := p.out.cuts.countGarbage(p.reader, s, Range{0, start}); err != nil {
+				return err
+			}
+			s.Start = start
+		}
+		if err := p.out.cuts.cut(p.reader, s, done); err != nil {
 			return err
 		}
 	}

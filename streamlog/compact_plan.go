@@ -53,6 +53,8 @@ func (s *state) applyCompaction(step compactionStep) {
 		return
 	}
 	s.forgetAborted(p, step.Purged)
+	from, to := overlapping(p.spans, Range{step.Range.Start, step.Range.End})
+	s.dropSpans(p, from, to)
 	p.compactions++
 	c := &p.compaction
 	c.Clean, c.Horizon = max(c.Clean, step.Clean), max(c.Horizon, step.Horizon)
@@ -138,13 +140,18 @@ func (s *state) isDirty(p *partition, policy policy, horizon, now int64) (due, i
 			break
 		}
 		if sp.file == s.active && !inActive {
-			if inActive = int64(sp.Bytes) >= policy.segmentBytes || now-sp.FirstAppend >= min(policy.segmentMillis, policy.maxCompactionLag); !inActive {
+			if inActive = sp.Bytes >= policy.segmentBytes || now-sp.FirstAppend >= min(policy.segmentMillis, policy.maxCompactionLag); !inActive {
 				break
 			}
 		}
-		total += sp.bytesFrom(p.Start)
+		var young int64
+		if sp.isReference() && sp.End > clean && sp.LastAppend > horizon { // a reference can cover much more than the lag
+			young = int64(float64(sp.bytesFrom(clean)) * float64(sp.LastAppend-horizon) / float64(sp.LastAppend-sp.FirstAppend))
+		}
+		total += sp.bytesFrom(p.Start) - young
 		if sp.End > clean {
-			dirty, oldest = dirty+max(sp.bytesFrom(clean), 1), min(oldest, sp.FirstAppend)
+			dirty += max(sp.bytesFrom(clean)-young, 1)
+			oldest = min(oldest, sp.FirstAppend)
 		}
 	}
 	due = dirty > 0 && (float64(dirty) >= policy.dirtyRatio*float64(total) || now-oldest >= policy.maxCompactionLag)

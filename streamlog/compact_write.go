@@ -2,6 +2,7 @@ package streamlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -18,6 +19,8 @@ type compactionWriter struct {
 	log      *Log
 	segments *segmentWriter // nil before begin
 	steps    []compactionStep
+	// cuts is computed from the committed references, so a commit has at most one step for each partition.
+	cuts referenceCuts
 	// firstFile is at most the number of the first segment, and above those of all inputs.
 	firstFile uint64
 	// work is the number of bytes that have been read since begin.
@@ -41,7 +44,7 @@ func (w *compactionWriter) begin(ctx context.Context) (err error) {
 	w.work = 0
 	w.due = max(l.uptime()*3/2, time.Second)
 	if need := 2 * l.o.ExtentSize; l.store.Free() < need+l.o.MinFree {
-		if err = l.reclaim(ctx); err == nil && l.store.Free() < need {
+		if err = errors.Join(l.reclaim(ctx), l.reviewPacks(ctx)); err == nil && l.store.Free() < need {
 			err = fmt.Errorf("%w: compaction needs %d free bytes; free disk space", ErrUnavailable, need)
 		}
 	}
@@ -112,7 +115,7 @@ func (w *compactionWriter) commit(ctx context.Context) error {
 			}
 		}
 		l.mu.pending.applied = append(l.mu.pending.applied, func(s *state) { l.mu.stats.RewrittenBytes += segments.attach(s) })
-		return &command{Swap: &swap{Add: segments.sealed, Compacted: w.steps}}, nil
+		return &command{Swap: &swap{Add: segments.sealed, Compacted: w.steps, Packs: w.cuts.change()}}, nil
 	})
 }
 
@@ -122,6 +125,7 @@ func (w *compactionWriter) release() {
 		w.segments.close()
 		w.segments = nil
 		w.steps = nil
+		w.cuts = referenceCuts{}
 		w.log.maintaining.Unlock()
 	}
 }

@@ -10,7 +10,8 @@
 // snapshot of the state. A full extent is sealed with an index. A span is a run of consecutive batches of one partition
 // in one file. When retention has emptied most of a file, its remaining spans are rewritten into a segment, which is
 // sorted by partition. With a [Bucket], older files are offloaded: an object replaces the file, and only a copy of its
-// seal stays on the disk. docs/format/streams.md specifies the files. They are in a directory, or in a store of
+// seal stays on the disk. The spans of older files are not in memory but in packs, which pack.go explains.
+// docs/format/streams.md specifies the files. They are in a directory, or in a store of
 // package replica or bucketstore. Jobs write with a [Transaction], and read a [Version].
 //
 // The type state is the pure core. It changes only by applying durable journal entries, with the same code during
@@ -24,7 +25,7 @@
 //  3. Each sequence number of a producer is stored once, in order.
 //  4. A read verifies every byte that it returns, and never skips an offset. Corruption is an error for the affected
 //     batches, and never truncates the log.
-//  5. A file is deleted only if the durable state does not refer to it, and no backup has pinned it.
+//  5. A file is deleted only if the durable state does not refer to it, even through a pack, and no backup has pinned it.
 //  6. An offloaded file leaves the disk only after its object has been read back. An object is deleted only if the
 //     journal lists it as unreferenced.
 //  7. One entry has the outcome of a producer's transaction, all its markers and its offsets. A committed read returns no

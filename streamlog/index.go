@@ -61,7 +61,8 @@ type spanInfo struct {
 	Start, End              int64
 	MaxTimestamp            int64
 	FirstAppend, LastAppend int64
-	Bytes, Batches          uint32
+	Bytes                   int64
+	Batches                 uint32
 	// IndexPosition and IndexChecksum are set when the file is sealed.
 	IndexPosition, IndexChecksum uint32
 }
@@ -73,6 +74,9 @@ type span struct {
 	file *file
 	// index is nil once the file is sealed.
 	index index
+	// A reference has no file, but the id of a pack, and the number of packs on the longest way to a file. See pack.go.
+	pack  uint64
+	depth int32
 }
 
 // addBatch extends the last span by a batch, or appends a span for it.
@@ -86,7 +90,7 @@ func addBatch(spans []span, id partitionID, f *file, l location) []span {
 	s.End = l.end()
 	s.MaxTimestamp = max(s.MaxTimestamp, l.maxTimestamp)
 	s.LastAppend = l.appendTime
-	s.Bytes += l.size
+	s.Bytes += int64(l.size)
 	s.Batches++
 	s.index = s.index.add(l)
 	return spans
@@ -99,7 +103,7 @@ func (s *span) accepts(id partitionID, f *file, l location) bool {
 // bytesFrom estimates the size of the span's records from an offset on, assuming that they have equal sizes.
 func (s *span) bytesFrom(offset int64) int64 {
 	if offset <= s.Start {
-		return int64(s.Bytes)
+		return s.Bytes
 	}
 	return int64(float64(s.Bytes) * float64(s.End-offset) / float64(s.End-s.Start))
 }
@@ -112,7 +116,14 @@ type fileInfo struct {
 	Size int64 `msgpack:"size"`
 	// Object is the file's name in the bucket, if it has been offloaded. The disk then has only its index file.
 	Object string `msgpack:"object,omitempty"`
+	// MemberOf is the id of the pack that has the file's spans, if they are not in memory.
+	MemberOf uint64 `msgpack:"member_of,omitempty"`
+	// Pack is set if the file is a pack. Its Seal is then the position of its directory, and it never has an index file.
+	Pack *packInfo `msgpack:"pack,omitempty"`
 }
+
+// isResident reports whether the file has spans, and they are in memory.
+func (f *fileInfo) isResident() bool { return f.MemberOf == 0 && f.Pack == nil }
 
 // indexName is the name of the file that holds a copy of the seal.
 func (f *fileInfo) indexName() string {
@@ -121,13 +132,27 @@ func (f *fileInfo) indexName() string {
 }
 
 func (f *fileInfo) diskSize() int64 {
-	if f.Object != "" {
-		return journal.HeaderSize + f.Size - f.Seal
+	switch {
+	case f.Object == "":
+		return f.Size
+	case f.Pack != nil:
+		return 0
 	}
-	return f.Size
+	return journal.HeaderSize + f.Size - f.Seal
 }
 
-// file is an extent or a segment. Its name never changes; the log's lock guards the other fields.
+// bucketSize includes the archived members of a pack.
+func (f *fileInfo) bucketSize() (size int64) {
+	if f.Object != "" {
+		size = f.Size
+	}
+	if f.Pack != nil {
+		size += f.Pack.Archived
+	}
+	return size
+}
+
+// file is an extent, a segment or a pack. Its name never changes; the log's lock guards the other fields.
 type file struct {
 	fileInfo
 	// recordBytes is the size of all batches in the file, including deleted ones.
@@ -138,12 +163,19 @@ type file struct {
 	postponed int64
 	// scrubbed is the time of the latest verification in this process, in Unix milliseconds.
 	scrubbed int64
+	// reviewed is the time at which a pack was last searched for garbage in this process.
+	reviewed int64
+	// sorted means that a member of a pack can be offloaded as it is.
+	sorted bool
+	// listedIn is the pack from whose directory this record comes, or nil if it comes from the state. It never changes.
+	listedIn *file
 }
 
 // Suffixes of file names.
 const (
 	extentSuffix    = ".extent"
 	segmentSuffix   = ".segment"
+	packSuffix      = ".pack"
 	indexSuffix     = ".index"
 	temporarySuffix = ".tmp"
 )
@@ -155,6 +187,6 @@ func parseFileName(name string) (number uint64, suffix string, ok bool) {
 	digits, _, _ := strings.Cut(name, ".")
 	suffix = name[len(digits):]
 	number, err := strconv.ParseUint(digits, 10, 64)
-	known := suffix == extentSuffix || suffix == segmentSuffix || suffix == indexSuffix || suffix == temporarySuffix
+	known := suffix == extentSuffix || suffix == segmentSuffix || suffix == packSuffix || suffix == indexSuffix || suffix == temporarySuffix
 	return number, suffix, err == nil && known && name == fileName(number, suffix)
 }

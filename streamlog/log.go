@@ -30,12 +30,14 @@ type Log struct {
 	clock clock
 	store journal.Store
 	// dir is also the store, unless the options name another.
-	dir      journal.Dir
-	lock     io.Closer
-	indexes  *cache
-	blocks   *blocks
-	decoders chan *batch.Decoder
-	lastFile atomic.Uint64
+	dir     journal.Dir
+	lock    io.Closer
+	indexes *cache[[]byte]
+	// directories has those of packs, whose pages are in indexes.
+	directories *cache[*packDirectory]
+	blocks      *blocks
+	decoders    chan *batch.Decoder
+	lastFile    atomic.Uint64
 	// compressors apply compression.type. Each holds its result until that has been queued.
 	compressors chan *batch.Rewriter
 	// schemaCheck is nil until the schema registry has started.
@@ -44,6 +46,8 @@ type Log struct {
 	wake chan struct{}
 	// rolled tells runOffload that an extent has been sealed.
 	rolled chan struct{}
+	// indexGrown wakes runPacking.
+	indexGrown chan struct{}
 	// txnChanged wakes runTxnTimeouts.
 	txnChanged chan struct{}
 	// compacting serialises compaction. It is taken before maintaining.
@@ -56,6 +60,8 @@ type Log struct {
 	}
 	// maintaining serialises the rewriting and deletion of files. It is taken before mu.
 	maintaining sync.Mutex
+	// retained is guarded by maintaining.
+	retained map[partitionID]retained
 	// transactions is held for reading during a commit, so that Close can wait for its segments.
 	transactions sync.RWMutex
 	// durable guards durableFile. It is taken before mu.
@@ -95,6 +101,8 @@ type Log struct {
 		stats Stats
 		// pins counts the uploads and backups that need a file.
 		pins map[*file]int
+		// archiveReaders counts the backups that need archived files. No object is deleted meanwhile.
+		archiveReaders int
 		// settled is the latest append time of which a version has been read. New records get a later one.
 		settled int64
 		// creating names the segments that are being written.
@@ -103,7 +111,7 @@ type Log struct {
 }
 
 // Open recovers the log, or creates it. It starts goroutines for writing, maintenance, compaction, transaction
-// timeouts and offloading, which run until Close.
+// timeouts, packing and offloading, which run until Close.
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
 	l := newLog(o)
@@ -121,6 +129,9 @@ func Open(o Options) (*Log, error) {
 	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
 	l.goroutines.Go(func() { l.runCompaction(l.ctx) })
 	l.goroutines.Go(func() { l.runTxnTimeouts(l.ctx) })
+	if !o.testing.manualPacking {
+		l.goroutines.Go(func() { l.runPacking(l.ctx) })
+	}
 	if o.Bucket != nil && !o.testing.manualOffload {
 		signal(l.rolled)
 		l.goroutines.Go(func() { l.runOffload(l.ctx) })
@@ -130,7 +141,8 @@ func Open(o Options) (*Log, error) {
 
 func newLog(o Options) *Log {
 	l := &Log{
-		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newCache(o.IndexCache),
+		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newCache[[]byte](o.IndexCache),
+		directories: newCache[*packDirectory](2 * o.IndexCache), indexGrown: make(chan struct{}, 1),
 		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1), txnChanged: make(chan struct{}, 1),
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
 	}
@@ -244,7 +256,7 @@ type Stats struct {
 	// Commits counts the group commits, and CommitTime sums their durations.
 	Commits    int64
 	CommitTime time.Duration
-	// WrittenBytes counts the bytes of group commits, and RewrittenBytes those of segments.
+	// WrittenBytes counts the bytes of group commits, and RewrittenBytes those of segments and packs.
 	WrittenBytes, RewrittenBytes int64
 }
 
@@ -256,13 +268,12 @@ func (l *Log) Stats() Stats {
 	stats.DiskBytes = s.sealedBytes + s.active.Size
 	stats.OpenTxns = len(s.txns.ongoing)
 	stats.Rejecting = errors.Join(l.mu.failure, l.checkSpaceLocked())
+	stats.CorruptFiles = len(s.damaged)
 	if s.active.corrupt {
 		stats.CorruptFiles++
 	}
 	for _, f := range s.sealed {
-		if f.Object != "" {
-			stats.BucketBytes += f.Size
-		}
+		stats.BucketBytes += f.bucketSize()
 		if f.corrupt {
 			stats.CorruptFiles++
 		}

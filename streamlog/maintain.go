@@ -3,6 +3,8 @@ package streamlog
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/weirflow/weir/streamlog/journal"
@@ -35,12 +37,13 @@ func (l *Log) periodically(ctx context.Context, run func(context.Context) error,
 	}
 }
 
-// Maintain applies retention, reclaims disk space and scrubs one file. The log calls it periodically.
+// Maintain applies retention, packs the index, reclaims disk space and scrubs one file. The log calls it periodically.
 func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
 	defer l.recordDurable()
-	return errors.Join(l.applyRetention(ctx), l.expireClients(ctx), l.reclaim(ctx), l.scrub(ctx))
+	return errors.Join(l.applyRetention(ctx), l.expireClients(ctx), l.packIndex(ctx), l.reclaim(ctx), l.clipDeleted(ctx),
+		l.reviewPacks(ctx), l.scrub(ctx))
 }
 
 // reclaim deletes and rewrites files until none is worth it, or until retention is due again.
@@ -54,7 +57,8 @@ func (l *Log) reclaim(ctx context.Context) error {
 		l.measureFreeSpace()
 		var plan rewritePlan
 		l.inspect(func(s *state) {
-			plan = s.planRewrite(l.o.ExtentSize, l.mu.free/2, l.crowdedLocked(), l.checkSpaceLocked() != nil)
+			plan = s.planRewrite(rewriteLimits{extentSize: l.o.ExtentSize, step: l.o.ExtentSize, room: l.mu.free / 2,
+				crowded: l.crowdedLocked(), short: l.shortLocked()})
 		})
 		var err error
 		switch {
@@ -69,7 +73,13 @@ func (l *Log) reclaim(ctx context.Context) error {
 			return nil
 		}
 		if errors.Is(err, ErrCorrupt) {
-			l.inspect(func(s *state) { s.postponeCorrupt(plan.inputs) })
+			l.inspect(func(s *state) {
+				live, _ := s.usage()
+				postponeCorrupt(plan.inputs, live)
+			})
+		}
+		if err == nil && len(plan.spans) > 0 {
+			err = l.packIndex(ctx) // runPacking cannot get the lock
 		}
 		if err != nil {
 			return errors.Join(err, l.removeUnreferenced(ctx))
@@ -78,7 +88,9 @@ func (l *Log) reclaim(ctx context.Context) error {
 }
 
 // crowdedLocked reports whether the spans should be merged.
-func (l *Log) crowdedLocked() bool { return l.mu.state.spans > l.o.testing.maxSpans/8 }
+func (l *Log) crowdedLocked() bool {
+	return int64(l.mu.state.spans)+l.mu.state.packedSpans > int64(l.o.testing.maxSpans/8)
+}
 
 // removeUnreferenced deletes the files that were replaced or offloaded, and those that a crash or a failed rewrite left behind.
 func (l *Log) removeUnreferenced(ctx context.Context) error {
@@ -90,7 +102,10 @@ func (l *Log) removeUnreferenced(ctx context.Context) error {
 	err = l.inspectSettled(ctx, func(s *state) { // a swap or a roll may be about to refer to a listed file
 		needed[s.active.Name] = true
 		for _, f := range s.sealed {
-			needed[f.Name], needed[f.indexName()] = f.Object == "", true
+			if f.diskSize() > 0 {
+				needed[f.Name] = f.Object == ""
+				needed[f.indexName()] = true
+			}
 		}
 		for f := range l.mu.pins {
 			needed[f.Name], needed[f.indexName()], needed[journal.TemporaryName(f.Name)] = f.Object == "", true, true
@@ -120,20 +135,32 @@ const (
 	rescrubInterval = 10 * time.Minute
 )
 
-// scrub verifies the sealed file that has waited longest, so that corruption is found before a consumer needs the file.
-func (l *Log) scrub(ctx context.Context) error {
-	now, _ := l.clock.read()
-	var next *file
-	l.inspect(func(s *state) {
-		for _, f := range s.sealed {
+// nextToScrub returns the file that has waited longest, or nil. A corrupt pack comes first, because it can be rebuilt.
+func (s *state) nextToScrub(now int64) (next *file) {
+	for _, files := range []map[string]*file{s.sealed, s.damaged} {
+		for _, f := range files {
 			interval := scrubInterval
 			if f.corrupt {
 				interval = rescrubInterval
 			}
-			if !f.unlisted && f.scrubbed < now-interval.Milliseconds() && (next == nil || f.scrubbed < next.scrubbed) {
+			switch {
+			case f.unlisted || f.scrubbed >= now-interval.Milliseconds():
+			case f.corrupt && f.Pack != nil:
+				return f
+			case next == nil || f.scrubbed < next.scrubbed:
 				next = f
 			}
 		}
+	}
+	return next
+}
+
+// scrub verifies one sealed file, so that corruption is found before a consumer needs the file.
+func (l *Log) scrub(ctx context.Context) error {
+	now, _ := l.clock.read()
+	var next *file
+	l.inspect(func(s *state) {
+		next = s.nextToScrub(now)
 		if next != nil {
 			next.scrubbed = now
 		}
@@ -144,10 +171,34 @@ func (l *Log) scrub(ctx context.Context) error {
 	r := l.newBackgroundReader()
 	defer r.Close()
 	err := r.verify(ctx, next)
-	if err == nil {
-		l.inspect(func(*state) { next.corrupt = false })
-	} else if errors.Is(err, ErrCorrupt) {
+	switch {
+	case err == nil:
+		l.inspect(func(s *state) {
+			next.corrupt = false
+			delete(s.damaged, next.Name)
+		})
+		err = r.verifyAnyMember(ctx, next)
+	case errors.Is(err, ErrCorrupt) && next.Pack != nil:
+		if err := l.repairPack(ctx, next); err != nil {
+			return fmt.Errorf("rebuilding the corrupt pack %s, which must otherwise be restored from a backup: %w", l.path(next.Name), err)
+		}
+		l.o.Log.Info("rebuilt a corrupt pack of the stream index", "file", l.path(next.Name))
+	}
+	if errors.Is(err, ErrCorrupt) {
 		return nil // the reader has reported it
 	}
 	return err
+}
+
+// verifyAnyMember takes a sample if a file is a pack with archived members, which are too many to be scrubbed in turn.
+func (r *Reader) verifyAnyMember(ctx context.Context, f *file) error {
+	if f.Pack == nil || f.Pack.Archived == 0 {
+		return nil
+	}
+	d, err := r.readDirectory(f)
+	if err != nil {
+		return err
+	}
+	r.log.inspect(func(s *state) { f = s.member(d.files[rand.IntN(len(d.files))]) })
+	return r.verify(ctx, f)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -24,7 +23,7 @@ import (
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
-// TestModel compares the log with a model under random appends, transactions, deletions, maintenance, offloading, I/O errors and power
+// TestModel compares the log with a model under random appends, transactions, deletions, maintenance, packing, offloading, I/O errors and power
 // failures. The power fails at a random operation on the disk or the bucket,
 // and keeps a random part of what was not synced. A seed fixes the script,
 // but not how appends are grouped into commits. WEIR_STREAM_SEEDS is the number of seeds.
@@ -38,6 +37,9 @@ func TestModel(t *testing.T) {
 				m := &model{random: random, covered: covered, partitions: map[Partition]*modelPartition{}}
 				o := Options{ExtentSize: 2000 << random.IntN(6), IndexCache: 2000, BucketCache: 20_000, LocalBytes: 5000 * random.Int64N(2)}
 				o.testing.maxInline = 2000
+				if seed%3 > 0 {
+					o = withPacks(o, random)
+				}
 				m.rig = newRig(t, withBucket(o))
 				m.offloads = seed%2 == 1
 				m.recreate("a")
@@ -51,7 +53,7 @@ func TestModel(t *testing.T) {
 		})
 	}
 	t.Log(covered)
-	if covered["steps"] > 40 && len(covered) != 9 {
+	if covered["steps"] > 40 && len(covered) != 9+packSituations {
 		t.Errorf("some situations never arose: %v", covered)
 	}
 }
@@ -72,6 +74,8 @@ type model struct {
 	partitions map[Partition]*modelPartition
 	covered    map[string]int
 	offloads   bool
+	// rebuilt means that a pack has been repaired.
+	rebuilt bool
 
 	faults        sync.Mutex
 	crashed       *vfs.MemFS
@@ -99,6 +103,7 @@ func (m *model) step() {
 			m.covered["offload"]++
 		}
 	}
+	m.stepPacks()
 	name, p := m.pick()
 	switch n := m.random.IntN(20); {
 	case n < 2:
@@ -140,7 +145,9 @@ func (m *model) checkBackup() {
 	for _, st := range m.Streams() {
 		m.must(m.Delete(ctx, st))
 	}
-	m.must(errors.Join(m.Maintain(ctx), m.offload(ctx)))
+	m.must(m.Maintain(ctx))
+	m.collectGarbage(m.rebuilt)
+	m.must(m.offload(ctx))
 	if left := m.bucket().clone().objects; len(left) > 0 {
 		m.t.Fatalf("%d objects remain", len(left))
 	}
@@ -296,7 +303,7 @@ func (m *model) check() {
 	m.inspect(func(s *state) {
 		var spans, producers int
 		for p := range s.allPartitions() {
-			spans, producers = spans+len(p.spans), producers+len(p.Producers)
+			spans, producers = spans+countDirect(p.spans), producers+len(p.Producers)
 		}
 		if s.spans != spans || s.ledgers.producers.Size("1") != int64(producers)*producerCost || s.partitions != 4 || s.ledgers.offsets.Size("g") != int64(len(committed))*(storedOffset{}).cost() {
 			m.t.Errorf("the totals have drifted: %+v", s)

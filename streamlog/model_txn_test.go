@@ -36,7 +36,7 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 	t.Log(covered)
-	if covered["settled"] > 100 && len(covered) != 11 {
+	if covered["settled"] > 100 && len(covered) != 11+packSituations {
 		t.Errorf("some situations never arose: %v", covered)
 	}
 }
@@ -110,6 +110,9 @@ type txnModel struct {
 func newTxnModel(t *testing.T, random *rand.Rand, covered map[string]int) *txnModel {
 	o := Options{ExtentSize: 1000 << random.IntN(5), IndexCache: 1000, BucketCache: 20_000}
 	o.testing.maxKeys, o.testing.maxAborted = 4<<random.IntN(3), 24
+	if random.IntN(3) > 0 {
+		o = withPacks(o, random)
+	}
 	m := &txnModel{model: &model{rig: newRig(t, withBucket(o)), random: random, covered: covered, offloads: random.IntN(2) == 0}, offsets: map[Partition]Offset{}}
 	m.create("compacted", 2, Config{"cleanup.policy": "compact,delete", "min.cleanable.dirty.ratio": "0", "segment.ms": fmt.Sprint(1 << random.IntN(16)),
 		"min.compaction.lag.ms": fmt.Sprint(random.IntN(2) * 9000), "delete.retention.ms": fmt.Sprint(modelTombstones.Milliseconds())})
@@ -148,6 +151,7 @@ func (m *txnModel) request(send func() error) {
 }
 
 func (m *txnModel) step() {
+	m.stepPacks()
 	ctx, by, p := m.t.Context(), m.producers[m.random.IntN(len(m.producers))], m.pick()
 	switch n := m.random.IntN(50); {
 	case n < 20:
@@ -404,7 +408,7 @@ func (m *txnModel) checkState(p *txnPartition) {
 		_, stored, _ := s.lookup(p.name)
 		for situation, arose := range map[string]bool{"purge": p.name.Stream == "plain", "pinned": p.pinned > 0,
 			"several steps": len(stored.compaction.Rewritten) > 1,
-			"in the bucket": len(stored.spans) > 0 && stored.spans[0].file.Object != ""} {
+			"in the bucket": len(stored.spans) > 0 && stored.spans[0].file != nil && stored.spans[0].file.Object != ""} {
 			if arose && stored.compactions > 0 {
 				m.covered[situation]++
 			}
@@ -425,6 +429,13 @@ func (m *txnModel) settle() {
 		if p.name.Stream == "compacted" && len(got) != len(fold(map[string]string{}, got)) {
 			m.violation("%s still has superseded records or tombstones", p.name)
 		}
+	}
+	for _, st := range m.Streams() {
+		m.must(m.Delete(m.t.Context(), st))
+	}
+	m.collectGarbage(true)
+	if len(m.packs()) > 0 {
+		m.violation("packs have outlived all streams")
 	}
 	m.covered["settled"]++
 }

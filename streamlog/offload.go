@@ -87,12 +87,14 @@ func (l *Log) prepareUpload(ctx context.Context) (*file, error) {
 		var plan offloadPlan
 		l.inspect(func(s *state) {
 			wide := l.crowdedLocked() && l.uptime() >= wideSortUptime
-			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, wide, l.checkSpaceLocked() != nil)
+			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, wide, l.shortLocked())
 		})
 		var err error
 		switch {
 		case plan.sealActive:
 			err = l.sealActive(ctx)
+		case plan.sortPack != nil:
+			err = l.sortPacked(ctx, plan.sortPack)
 		case len(plan.inputs) > 0:
 			err = l.rewrite(ctx, plan.rewritePlan)
 		default:
@@ -135,8 +137,11 @@ func (l *Log) upload(ctx context.Context, f *file) error {
 	return l.changeObjects(ctx, objectsChange{Uploaded: map[string]string{f.Name: name}})
 }
 
-// writeIndexFile keeps the seal on the disk, so that neither recovery nor retention depends on the bucket.
+// writeIndexFile keeps the seal on the disk until the file is archived, so that recovery does not depend on the bucket.
 func (l *Log) writeIndexFile(f *file, r *Reader) error {
+	if f.Pack != nil {
+		return nil
+	}
 	var entry journal.Entry
 	_, seal := entry.Add(make([]byte, f.Size-f.Seal))
 	err := r.use(f, func(handle io.ReaderAt) error {
@@ -159,6 +164,9 @@ func (l *Log) changeObjects(ctx context.Context, c objectsChange) error {
 func (l *Log) deleteObjects(ctx context.Context) error {
 	var names map[string]bool
 	err := l.inspectSettled(ctx, func(s *state) {
+		if l.mu.archiveReaders > 0 {
+			return
+		}
 		names = maps.Clone(s.unreferenced)
 		for f := range l.mu.pins {
 			delete(names, f.Object)

@@ -1,48 +1,58 @@
 package streamlog
 
-import (
-	"cmp"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // offloadPlan is one step of moving files to the bucket. At most one of its parts is set.
 type offloadPlan struct {
 	// rewritePlan sorts extents by partition, so that a consumer does not download the batches of other partitions.
 	rewritePlan
-	upload *file
+	// sortPack is a pack that has such extents.
+	sortPack *file
+	upload   *file
+}
+
+// needsSorting reports whether a file has several partitions in the order of their arrival, or little besides commands.
+func needsSorting(f *file, u usage) bool {
+	return strings.HasSuffix(f.Name, extentSuffix) && (u.partitions != 1 || 2*u.bytes < f.Size)
 }
 
 // planOffload chooses the oldest file that is not among the newest keep bytes. Small files wait until they are merged,
 // and if the index is crowded, extents wait until enough of them can be sorted together. If space is short, nothing is
-// kept and nothing waits. The plan copies at most room bytes on the disk.
+// kept and nothing waits. The plan copies at most room bytes on the disk. A pack follows its members.
 func (s *state) planOffload(keep, extentSize, room int64, crowded, short bool) offloadPlan {
+	members := s.countMembers()
+	for id, f := range s.packs {
+		if f.Object == "" && !f.corrupt && members[id] == (memberCount{}) {
+			return offloadPlan{upload: f}
+		}
+	}
 	live, _ := s.usage()
 	var local []*file
 	excess := -keep
 	for _, f := range s.sealed {
-		if f.Object == "" && !f.corrupt && live[f].spans > 0 && (short || f.Size >= extentSize/mergeWidth) {
+		if f.Object == "" && !f.corrupt && (f.MemberOf != 0 || live[f].spans > 0 && (short || f.Size >= extentSize/mergeWidth)) {
 			local = append(local, f)
 			excess += f.Size
 		}
 	}
-	slices.SortFunc(local, func(a, b *file) int {
-		return cmp.Or(cmp.Compare(live[a].lastAppend, live[b].lastAppend), cmp.Compare(a.Name, b.Name))
-	})
-	var unsorted []string
+	sortByAge(local, live)
+	var unsorted []*file
 	for _, f := range local {
 		if excess <= 0 && !short {
 			break
 		}
 		excess -= f.Size
 		u := live[f]
-		if !strings.HasSuffix(f.Name, extentSuffix) || u.partitions == 1 && 2*u.bytes >= f.Size || u.bytes > room {
+		pack := s.packs[f.MemberOf]
+		if pack != nil && !pack.corrupt && !f.sorted && needsSorting(f, u) {
+			return offloadPlan{sortPack: pack}
+		}
+		if pack != nil || !needsSorting(f, u) || u.bytes > room {
 			return offloadPlan{upload: f}
 		}
-		unsorted = append(unsorted, f.Name)
+		unsorted = append(unsorted, f)
 		room -= u.bytes
 		if short || !crowded || len(unsorted) == mergeWidth || room < 2*extentSize {
-			slices.Sort(unsorted)
 			return offloadPlan{rewritePlan: rewritePlan{inputs: unsorted, spans: s.spansIn(unsorted)}}
 		}
 	}
@@ -67,6 +77,9 @@ func (s *state) changeObjects(c *objectsChange) {
 		clear(s.unreferenced)
 		for _, f := range s.sealed {
 			s.setObject(f, "")
+			if f.Pack != nil {
+				f.Pack.Archived = 0
+			}
 		}
 	}
 }

@@ -87,6 +87,8 @@ type command struct {
 	Objects *objectsChange `msgpack:"objects,omitempty"`
 	// Seal lists the spans of the file. The payload of its entry holds their indexes.
 	Seal *seal `msgpack:"seal,omitempty"`
+	// Directory ends a pack.
+	Directory *packDirectory `msgpack:"directory,omitempty"`
 }
 
 type definition struct {
@@ -122,6 +124,8 @@ type swap struct {
 	Remove []string   `msgpack:"remove"`
 	// Compacted lists the ranges in which the new files replace spans of files that remain.
 	Compacted []compactionStep `msgpack:"compacted,omitempty"`
+	// Packs is applied after the files have changed, and before Compacted.
+	Packs *packChange `msgpack:"packs,omitempty"`
 }
 
 type objectsChange struct {

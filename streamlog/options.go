@@ -55,6 +55,12 @@ const (
 // detect truncation, and a new leader never truncates what a client may have read.
 const LeaderEpoch = 0
 
+// Format is the newest format of the files that this release can open. Format 1 has added packs.
+const Format = 1
+
+// DefaultIndexMemory is the default of Options.IndexMemory.
+const DefaultIndexMemory = 256 << 20
+
 // Options configure a [Log].
 type Options struct {
 	// Store holds the files, if they are replicated or in a bucket. Default: the directory Dir.
@@ -74,7 +80,13 @@ type Options struct {
 	ExtentEntries int
 	// CommitInterval is the minimum time between the starts of two commits, unless the first was large. Default: 0.
 	CommitInterval time.Duration
-	// IndexCache is the memory in bytes for the indexes of sealed files. Default: 16 MiB.
+	// IndexMemory is the memory in bytes for the spans of recent files, and for caching and maintaining the packs that
+	// have the others. Default: 256 MiB.
+	IndexMemory int
+	// MayPack reports whether all servers that may open the log support [Format]. Until then, the first pack is not
+	// written. It must not use the log. Default: true.
+	MayPack func() bool
+	// IndexCache is the part of IndexMemory that caches the indexes of sealed files, in bytes. Default: a sixteenth.
 	IndexCache int
 	// Bucket receives the older sealed files. Default: all files stay on the disk.
 	Bucket Bucket
@@ -100,6 +112,8 @@ type Options struct {
 		maxAborted, maxKeys   int
 		maxInline, splitBytes int64
 		blockSize             int64
+		pack                  packLimits
+		manualPacking         bool
 		manualOffload         bool
 	}
 }
@@ -109,7 +123,13 @@ func (o *Options) EnsureDefaults() {
 	o.Limits.EnsureDefaults()
 	o.FS = cmp.Or(o.FS, vfs.Default)
 	o.ExtentSize = min(cmp.Or(o.ExtentSize, 128<<20), 1<<30)
-	o.IndexCache = cmp.Or(o.IndexCache, 16<<20)
+	o.IndexMemory = cmp.Or(o.IndexMemory, DefaultIndexMemory)
+	o.IndexCache = cmp.Or(o.IndexCache, o.IndexMemory/16)
+	if o.MayPack == nil {
+		o.MayPack = func() bool { return true }
+	}
+	// A span takes 120 bytes, twice that in a slice that has just grown, and once more while it is being packed.
+	o.testing.pack = cmp.Or(o.testing.pack, packLimits{spans: max(o.IndexMemory/512, 1), files: 1024, references: 8, pageSpans: 128})
 	o.BucketCache = cmp.Or(o.BucketCache, 64<<20)
 	if o.Quota > 0 {
 		o.LocalBytes = min(o.LocalBytes, o.Quota/4)
@@ -125,7 +145,7 @@ func (o *Options) EnsureDefaults() {
 	o.testing.maxInline = cmp.Or(o.testing.maxInline, maxEntry)
 	o.testing.splitBytes = cmp.Or(o.testing.splitBytes, splitBytes)
 	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)
-	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
+	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, o.IndexMemory/128)
 	o.testing.maxAborted = cmp.Or(o.testing.maxAborted, 400_000)
 	o.testing.maxKeys = cmp.Or(o.testing.maxKeys, 6<<20) // in 128 MiB
 }

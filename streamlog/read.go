@@ -50,6 +50,20 @@ func (r *Reader) cursorLocked(p *partition) cursor {
 
 // nextSpan returns the next span to visit, or one without a file at the end.
 func (c *cursor) nextSpan() (span, error) {
+	for {
+		s, err := c.nextInMemory()
+		if !s.isReference() {
+			return s, err
+		}
+		s, err = c.descend(s)
+		if s.exists() || err != nil && !errors.Is(err, errReplaced) {
+			return s, err
+		}
+	}
+}
+
+// nextInMemory is like nextSpan, but may return a reference.
+func (c *cursor) nextInMemory() (span, error) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	p := c.partition
@@ -293,15 +307,21 @@ func (r *Reader) Latest(in Partition) (Timestamped, error) {
 		// Deleted records do not count, and the first span may have some. Only its complete batches give a lower bound.
 		bound := int64(0)
 		var first span
-		r.log.inspect(func(*state) {
-			for _, s := range c.partition.spans {
+		include := func(spans []span) {
+			first = span{}
+			for _, s := range spans {
 				if s.Start > c.Start && s.End <= c.End {
 					bound = max(bound, s.MaxTimestamp)
-				} else if first.file == nil {
+				} else if !first.exists() {
 					first = s
 				}
 			}
-		})
+		}
+		r.log.inspect(func(*state) { include(c.partition.spans) })
+		for first.isReference() && first.Start <= c.Start {
+			children, _ := r.children(first, c.Start) // as for the index below
+			include(children)
+		}
 		if first.file != nil {
 			x, _ := r.readIndex(first) // the search reports the error if it needs the span
 			for i := range x.len() {

@@ -59,7 +59,7 @@ type blocks struct {
 	ctx    context.Context
 	bucket Bucket
 	size   int64
-	cache  *cache
+	cache  *cache[[]byte]
 	// slots has an element for each download.
 	slots chan struct{}
 	mu    struct {
@@ -75,7 +75,7 @@ type download struct {
 }
 
 func newBlocks(ctx context.Context, o *Options) *blocks {
-	b := &blocks{ctx: ctx, bucket: o.Bucket, size: o.testing.blockSize, cache: newCache(o.BucketCache), slots: make(chan struct{}, maxDownloads)}
+	b := &blocks{ctx: ctx, bucket: o.Bucket, size: o.testing.blockSize, cache: newCache[[]byte](o.BucketCache), slots: make(chan struct{}, maxDownloads)}
 	b.mu.downloads = map[cacheKey]*download{}
 	return b
 }
@@ -90,10 +90,10 @@ func (b *blocks) wait() {
 // keyAt returns the block that contains a position. A sparse read gets a small block unless the large one is cached:
 // with a large block for each of its partitions, a consumer would evict them before it has read them.
 func (b *blocks) keyAt(f *file, position int64, sparse bool) cacheKey {
-	large := cacheKey{f, position - position%b.size, b.size}
+	large := cacheKey{f.Name, position - position%b.size, b.size}
 	small := b.size / smallBlocks
 	if sparse && !b.cache.has(large) {
-		return cacheKey{f, position - position%small, small}
+		return cacheKey{f.Name, position - position%small, small}
 	}
 	return large
 }
@@ -155,7 +155,7 @@ func (b *blocks) start(key cacheKey, info fileInfo) *download {
 	go func() {
 		d.data = make([]byte, min(key.size, info.Size-key.position))
 		if _, d.err = (object{b.ctx, b.bucket, info.Object}).ReadAt(d.data, key.position); d.err == nil {
-			b.cache.put(key, d.data)
+			b.cache.put(key, d.data, len(d.data))
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()

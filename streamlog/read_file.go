@@ -69,17 +69,23 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	var known bool
 	r.log.inspect(func(s *state) {
 		if f.Object != "" {
-			name = fmt.Sprintf("the object %s (with its index %s)", f.Object, r.log.path(f.indexName()))
+			name = "the object " + f.Object
+			if f.Pack == nil && f.listedIn == nil {
+				name += fmt.Sprintf(" (with its index %s)", r.log.path(f.indexName()))
+			}
 		}
 		switch {
-		case missing && s.active != f && s.sealed[f.Name] != f:
+		case missing && !s.isCurrent(f):
 			err = errReplaced
 		case missing:
 			err = fmt.Errorf("%w: the file is missing", ErrCorrupt)
 		case errors.Is(err, syscall.EIO): // such as a bad sector
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		known, f.corrupt = f.corrupt, f.corrupt || errors.Is(err, ErrCorrupt)
+		known = f.corrupt
+		if errors.Is(err, ErrCorrupt) {
+			s.markCorrupt(f)
+		}
 	})
 	err = fmt.Errorf("reading %s: %w", name, err)
 	if errors.Is(err, ErrCorrupt) {
@@ -89,6 +95,19 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 		}
 	}
 	return err
+}
+
+// tolerate returns nil for the errors after which maintenance continues with the next partition. Once the bucket has
+// failed, the reader no longer waits for it.
+func (r *Reader) tolerate(err error) error {
+	switch {
+	case errors.Is(err, ErrBucket):
+		r.background = false
+		r.patience = 0
+	case !errors.Is(err, ErrCorrupt) && !errors.Is(err, errReplaced):
+		return err
+	}
+	return nil
 }
 
 // rejectCopy reports whether the open file has another copy to try.
@@ -115,7 +134,7 @@ func (r *Reader) open(f *file) error {
 	}
 	o := &offloadedFile{reader: r, file: f}
 	r.log.inspect(func(*state) { o.info = f.fileInfo })
-	if o.info.Object == "" {
+	if o.info.Object == "" || r.log.o.Bucket == nil { // a restored pack still names the objects of the original log
 		return err
 	}
 	if index, err := r.log.store.Open(f.indexName()); err == nil {
@@ -166,33 +185,43 @@ func (r *Reader) verify(ctx context.Context, f *file) error {
 	return r.copyFile(ctx, io.Discard, f, f.Size)
 }
 
-func (r *Reader) readSeal(f *file) (spans []spanInfo, err error) {
+func (r *Reader) readSeal(f *file) ([]spanInfo, error) {
+	c, err := r.readLastCommand(f)
+	if err != nil {
+		return nil, err
+	}
+	return c.Seal.Spans, nil
+}
+
+// readLastCommand returns the seal of a file, or the directory of a pack.
+func (r *Reader) readLastCommand(f *file) (c *command, err error) {
 	err = r.use(f, func(handle io.ReaderAt) error {
 		metadata, err := journal.ReadMetadata(handle, f.Size, f.Seal)
 		if err != nil {
 			return err
 		}
-		c, _, err := cutCommand(metadata)
+		c, _, err = cutCommand(metadata)
 		if err != nil {
 			return err
 		}
-		if c.Seal == nil {
+		if f.Pack == nil && c.Seal == nil || f.Pack != nil && c.Directory == nil {
 			return fmt.Errorf("%w: the entry at byte %d is not a seal", ErrCorrupt, f.Seal)
 		}
-		spans = c.Seal.Spans
 		return nil
 	})
-	return spans, err
+	return c, err
 }
 
 func (r *Reader) readIndex(s span) (index, error) {
 	if s.index != nil {
 		return s.index, nil
 	}
-	key := cacheKey{s.file, int64(s.IndexPosition), int64(s.Batches) * locationSize}
+	key := cacheKey{s.file.Name, int64(s.IndexPosition), int64(s.Batches) * locationSize}
 	if x := r.log.indexes.get(key); x != nil {
 		return x, nil
 	}
+	defer func(sparse bool) { r.sparse = sparse }(r.sparse)
+	r.sparse = !r.background // the index of an archived file is in its object
 	x := make(index, key.size)
 	err := r.use(s.file, func(handle io.ReaderAt) error {
 		err := journal.ReadAt(handle, x, int64(s.IndexPosition))
@@ -204,7 +233,7 @@ func (r *Reader) readIndex(s span) (index, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.log.indexes.put(key, x)
+	r.log.indexes.put(key, x, len(x))
 	return x, nil
 }
 

@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -36,7 +37,7 @@ func (l *Log) recoverFiles() error {
 	for _, name := range names {
 		if number, suffix, ok := parseFileName(name); ok {
 			l.lastFile.Store(max(l.lastFile.Load(), number))
-			segments = segments || suffix == segmentSuffix || suffix == indexSuffix
+			segments = segments || suffix == segmentSuffix || suffix == indexSuffix || suffix == packSuffix
 			if suffix == extentSuffix {
 				active = max(active, name)
 			}
@@ -65,7 +66,7 @@ func (l *Log) recoverFiles() error {
 	l.mu.state.active.Size = l.extent.Size()
 	l.markEnd()
 	l.recordDurable()
-	return l.loadSpans()
+	return l.loadSpans(names)
 }
 
 // replay applies the active extent, which begins with a snapshot.
@@ -91,17 +92,26 @@ func (l *Log) replay(name string) error {
 	return l.checkDurable(durablePosition{name, w.Size()})
 }
 
-// loadSpans reads the list of spans of each sealed file. A corrupt or missing file affects only its own records.
-func (l *Log) loadSpans() error {
+// loadSpans reads the list of spans of each sealed file that is not in a pack. A corrupt or missing file
+// affects only its own records.
+func (l *Log) loadSpans(stored []string) error {
+	slices.Sort(stored)
 	s, r := l.mu.state, l.newBackgroundReader()
 	defer r.Close()
 	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 		f := s.sealed[name]
-		if f.Object != "" && l.o.Bucket == nil {
-			return fmt.Errorf("some files have been offloaded to a bucket, such as %s; set streams.bucket to their location", f.Object)
+		if f.bucketSize() > 0 && l.o.Bucket == nil {
+			return fmt.Errorf("some files have been offloaded to a bucket, such as %s; set streams.bucket to their location", cmp.Or(f.Object, "those in "+name))
 		}
 		number, _, _ := parseFileName(name)
 		l.lastFile.Store(max(l.lastFile.Load(), number)) // the name of a missing file must not be reused
+		if !f.isResident() {
+			if _, found := slices.BinarySearch(stored, name); !found && f.Object == "" {
+				f.corrupt = true
+				l.o.Log.Error("a stream file is missing", "file", l.path(name))
+			}
+			continue
+		}
 		spans, err := r.readSeal(f)
 		if errors.Is(err, journal.ErrUnreachable) {
 			return fmt.Errorf("%w; start those agents or, if their disks are lost, set streams.unclean_recovery to continue without the file", err)

@@ -2,7 +2,6 @@ package streamlog
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 )
@@ -27,31 +26,59 @@ func (p *partition) expiry(policy policy, now int64) expiry {
 	if policy.retentionBytes >= 0 {
 		e.excess = -policy.retentionBytes
 		for i := range p.spans {
-			e.excess += int64(p.spans[i].Bytes)
+			e.excess += p.spans[i].Bytes
 		}
 	}
-	for _, s := range p.spans {
-		if s.LastAppend >= e.cutoff && int64(s.Bytes) > e.excess {
+	return e.across(p.spans)
+}
+
+// across advances over the spans that expire as a whole.
+func (e expiry) across(spans []span) expiry {
+	e.within = span{}
+	for _, s := range spans {
+		if s.LastAppend >= e.cutoff && s.Bytes > e.excess {
 			if s.FirstAppend < e.cutoff || e.excess > 0 {
 				e.within = s
 			}
 			break
 		}
-		e.start, e.excess = s.End, max(e.excess, 0)-int64(s.Bytes)
+		e.start, e.excess = s.End, max(e.excess, 0)-s.Bytes
 	}
 	return e
 }
 
-// refine returns the new start offset, given the index of the span within.
-func (e expiry) refine(x index) int64 {
+// refine returns the new start offset, and the append time of the batch there, or 0. After an error, the offset is that of
+// the span that could not be read, which expires later as a whole.
+func (e expiry) refine(r *Reader) (start, appendTime int64, _ error) {
+	for e.within.isReference() {
+		children, err := r.children(e.within, e.start)
+		if err != nil {
+			return e.start, 0, err
+		}
+		if e.excess > 0 { // the two totals differ in the deleted batches that they include
+			e.excess += referenceTo(e.within.pack, children).Bytes - e.within.Bytes
+		}
+		e = e.across(children)
+	}
+	if !e.within.exists() {
+		return e.start, 0, nil
+	}
+	x, err := r.readIndex(e.within)
 	for i := range x.len() {
 		at := x.at(i)
 		if at.appendTime >= e.cutoff && int64(at.size) > e.excess {
-			break
+			return e.start, at.appendTime, nil
 		}
 		e.start, e.excess = max(e.start, at.end()), max(e.excess, 0)-int64(at.size)
 	}
-	return e.start
+	return e.start, 0, err
+}
+
+// retained is a search of retention that has found nothing to delete. Repeating it would read from the bucket in each run.
+type retained struct{ start, excess, appendTime int64 }
+
+func (r retained) answers(e expiry) bool {
+	return r.appendTime != 0 && r.start == e.start && r.excess == max(e.excess, 0) && r.appendTime >= e.cutoff
 }
 
 // applyRetention advances the start offsets of all partitions.
@@ -66,25 +93,30 @@ func (l *Log) applyRetention(ctx context.Context) error {
 	l.inspect(func(s *state) {
 		for p := range s.allPartitions() {
 			policy := s.streams[p.id.Stream].policy
-			if e := p.expiry(policy, now); e.start > p.Start || e.within.file != nil {
+			if e := p.expiry(policy, now); e.start > p.Start || e.within.exists() {
 				candidates = append(candidates, candidate{trim{p.id, p.Start, now}, e})
 				policies[p.id.Stream] = policy
 			}
 		}
 	})
-	r := l.NewReader()
+	r := l.newBackgroundReader()
 	defer r.Close()
 	var trims []trim
+	earlier := l.retained
+	l.retained = map[partitionID]retained{}
 	for _, c := range candidates {
-		var x index
-		if c.expiry.within.file != nil {
-			var err error
-			if x, err = r.readIndex(c.expiry.within); err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrBucket) {
-				return err // a span whose index is unreadable expires later, as a whole
-			}
+		if known := earlier[c.Partition]; known.answers(c.expiry) {
+			l.retained[c.Partition] = known
+			continue
 		}
-		if start := c.expiry.refine(x); start > c.Start {
+		start, appendTime, err := c.expiry.refine(r)
+		if err := r.tolerate(err); err != nil {
+			return err
+		}
+		if start > c.Start {
 			trims = append(trims, trim{c.Partition, start, now})
+		} else if c.expiry.within.isReference() {
+			l.retained[c.Partition] = retained{start, max(c.expiry.excess, 0), appendTime}
 		}
 	}
 	return l.execute(ctx, func(s *state) (*command, error) {

@@ -26,10 +26,11 @@ func (l *Log) rewrite(ctx context.Context, plan rewritePlan) error {
 	if err := w.seal(); err != nil {
 		return err
 	}
-	return l.execute(ctx, func(*state) (*command, error) {
-		l.mu.pending.applied = append(l.mu.pending.applied, func(s *state) { l.mu.stats.RewrittenBytes += w.attach(s) })
-		return &command{Swap: &swap{Add: w.sealed, Remove: plan.inputs}}, nil
-	})
+	c := &swap{Add: w.sealed}
+	for _, f := range plan.inputs {
+		c.Remove = append(c.Remove, f.Name)
+	}
+	return l.commitSwap(ctx, c, func(s *state) { w.attach(s) })
 }
 
 // segmentWriter writes batches to a series of segments.
@@ -46,7 +47,11 @@ type segmentWriter struct {
 	entry   journal.Entry
 	spans   []span
 	batches int
+	// ended means that the next batch begins a new span.
+	ended bool
 }
+
+func (w *segmentWriter) endSpan() { w.ended = true }
 
 // segmentEntry is the amount of data between syncs. Larger syncs would delay those of the journal.
 const segmentEntry = 2 << 20
@@ -77,7 +82,12 @@ func (w *segmentWriter) add(from span, at location) error {
 	}
 	position, _ := w.entry.Add(w.batch)
 	at.position = uint32(w.writer.Size() + journal.HeaderSize + int64(position))
-	w.spans = addBatch(w.spans, from.Partition, nil, at)
+	if w.ended {
+		w.spans = append(w.spans, addBatch(nil, from.Partition, nil, at)...)
+		w.ended = false
+	} else {
+		w.spans = addBatch(w.spans, from.Partition, nil, at)
+	}
 	if at.offset < from.Start {
 		// The deleted part of a batch cannot be reclaimed. If it counted as waste, rewriting would never end.
 		w.spans[len(w.spans)-1].Start = from.Start
@@ -113,16 +123,20 @@ func (w *segmentWriter) seal() error {
 	if err != nil {
 		return err
 	}
-	handle, err := w.log.store.Open(w.name)
-	if err == nil {
-		err = errors.Join(journal.Verify(handle, info.Size), handle.Close())
-	}
-	if err != nil {
+	if err := verifyFile(w.log.store, info); err != nil {
 		return fmt.Errorf("verifying the new segment %s: %w", w.log.path(w.name), err)
 	}
 	w.sealed = append(w.sealed, info)
 	w.listed[w.name] = spans
 	return nil
+}
+
+func verifyFile(store journal.Store, info fileInfo) error {
+	handle, err := store.Open(info.Name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(journal.Verify(handle, info.Size), handle.Close())
 }
 
 // attach installs the spans of the segments after their commit, and returns the size of the segments.

@@ -41,6 +41,9 @@ func (l *Log) roll(ctx context.Context) error {
 	l.inspect(func(s *state) {
 		s.rolled(info, infos, fileName(number, extentSuffix))
 		s.active.Size = l.extent.Size()
+		if s.spans > l.o.testing.pack.spans {
+			signal(l.indexGrown)
+		}
 	})
 	l.recordDurable()
 	l.measureFreeSpace()

@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// snapshot is the stored form of the state. It omits the spans, which each sealed file lists itself.
+// snapshot is the stored form of the state. Of the spans it has only the references; each sealed file lists its own.
 type snapshot struct {
 	ID           [16]byte         `msgpack:"id"`
 	LastStream   uint32           `msgpack:"last_stream"`
 	Streams      []streamSnapshot `msgpack:"streams"`
 	Offsets      []offsetsChange  `msgpack:"offsets"`
 	Files        []fileInfo       `msgpack:"files"`
+	Packs        *packChange      `msgpack:"packs,omitempty"`
 	Unreferenced []string         `msgpack:"unreferenced,omitempty"`
 	Values       []valuesChange   `msgpack:"values,omitempty"`
 	Txns         []*txn           `msgpack:"txns,omitempty"`
@@ -51,6 +52,7 @@ func (s *state) snapshot() *snapshot {
 	for namespace, values := range s.values {
 		out.Values = append(out.Values, valuesChange{namespace, values})
 	}
+	out.Packs = s.snapshotPacks()
 	for _, f := range s.sealed {
 		out.Files = append(out.Files, f.fileInfo)
 	}
@@ -84,6 +86,6 @@ func (s *state) restore(from *snapshot) {
 	for _, t := range from.Txns {
 		s.applyTxn(t)
 	}
-	s.swapFiles(&swap{Add: from.Files})
+	s.swapFiles(&swap{Add: from.Files, Packs: from.Packs})
 	s.changeObjects(&objectsChange{Register: from.Unreferenced})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -21,6 +22,13 @@ type state struct {
 	offsets    map[string]map[partitionID]storedOffset // by group
 	sealed     map[string]*file
 	active     *file
+	// packs has those of the sealed files that are packs, by id.
+	packs   map[uint64]*file
+	garbage garbage
+	// packedSpans is the number of spans in all packs.
+	packedSpans int64
+	// damaged has archived files that are corrupt, by name. It is not stored.
+	damaged map[string]*file
 	// unreferenced names the objects that may exist, and that no file refers to.
 	unreferenced map[string]bool
 	values       map[Namespace]map[string][]byte
@@ -64,7 +72,7 @@ type partition struct {
 	txns       partitionTxns
 	compaction compactionState
 	id         partitionID
-	// spans are in offset order, and end after Start. Only an unreadable file leaves a gap between them.
+	// spans include references, are in offset order, and end after Start. Only an unreadable file leaves a gap between them.
 	spans []span
 	// inFlight lists the appends that have offsets but are not yet durable.
 	inFlight []appendOp
@@ -83,6 +91,7 @@ type partition struct {
 func newState(active string) *state {
 	return &state{
 		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
+		packs: map[uint64]*file{}, garbage: garbage{}, damaged: map[string]*file{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
 		values: map[Namespace]map[string][]byte{}, valueBytes: map[Namespace]int{}, txns: newTxnTable(),
 	}
@@ -94,6 +103,14 @@ func (s *state) partition(id partitionID) *partition {
 		return st.partitions[id.Index]
 	}
 	return nil
+}
+
+// startOf returns the offset before which a partition's records have been deleted.
+func (s *state) startOf(id partitionID) int64 {
+	if p := s.partition(id); p != nil {
+		return p.Start
+	}
+	return math.MaxInt64
 }
 
 func (s *state) lookup(name Partition) (*stream, *partition, error) {
@@ -152,7 +169,9 @@ func (s *state) apply(position int64, operations []byte, changed func(*partition
 }
 
 func (s *state) applyAppend(p *partition, op appendOp) {
-	s.setSpans(p, addBatch(p.spans, p.id, s.active, op.location))
+	s.spans -= len(p.spans)
+	p.spans = addBatch(p.spans, p.id, s.active, op.location)
+	s.spans += len(p.spans)
 	p.End, p.AppendTime = op.end(), op.appendTime
 	if len(p.inFlight) > 1 {
 		p.inFlight = p.inFlight[1:]
@@ -165,11 +184,6 @@ func (s *state) applyAppend(p *partition, op appendOp) {
 	if op.producer.ID >= 0 {
 		s.trackProducer(p, op)
 	}
-}
-
-func (s *state) setSpans(p *partition, spans []span) {
-	s.spans += len(spans) - len(p.spans)
-	p.spans = spans
 }
 
 func (s *state) applyCommand(c *command, changed func(*partition)) {
@@ -215,7 +229,7 @@ func (s *state) trim(t trim) {
 	if p != nil && t.Start > p.Start {
 		p.Start = min(t.Start, p.End)
 		s.forgetAborted(p, p.Start)
-		s.setSpans(p, slices.Delete(p.spans, 0, len(p.spans)-len(p.spansFrom(p.Start))))
+		s.dropSpans(p, 0, len(p.spans)-len(p.spansFrom(p.Start)))
 	}
 }
 
@@ -246,7 +260,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 		return
 	}
 	for _, p := range st.partitions {
-		s.setSpans(p, nil)
+		s.dropSpans(p, 0, len(p.spans))
 		s.forgetAborted(p, p.End)
 		s.chargeProducers(p, -producerCost)
 		s.partitions--
@@ -269,8 +283,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 func (s *state) swapFiles(c *swap) {
 	for _, name := range c.Remove {
 		if f := s.sealed[name]; f != nil {
-			s.sealedBytes -= f.diskSize()
-			delete(s.sealed, name)
+			s.forgetFile(f)
 			if f.Object != "" {
 				s.unreferenced[f.Object] = true
 			}
@@ -279,28 +292,46 @@ func (s *state) swapFiles(c *swap) {
 	for _, info := range c.Add {
 		s.sealed[info.Name] = &file{fileInfo: info}
 		s.sealedBytes += info.diskSize()
+		if info.Pack != nil {
+			s.packs[info.Pack.ID] = s.sealed[info.Name]
+			s.packedSpans += info.Pack.Spans
+		}
+	}
+	if c.Packs != nil {
+		s.changePacks(c.Packs)
 	}
 	for _, step := range c.Compacted {
 		s.applyCompaction(step)
 	}
 }
 
+func (s *state) forgetFile(f *file) {
+	s.sealedBytes -= f.diskSize()
+	delete(s.sealed, f.Name)
+	if f.Pack != nil {
+		delete(s.packs, f.Pack.ID)
+		s.packedSpans -= f.Pack.Spans
+	}
+}
+
 // attach makes partitions read from the spans of a sealed file, instead of any spans that they overlap.
 func (s *state) attach(f *file, spans []spanInfo) {
+	s.eachLive(f, spans, func(p *partition, live span) {
+		from, to := overlapping(p.spans, live.offsets())
+		s.replaceSpans(p, from, to, live)
+	})
+}
+
+// eachLive visits the spans of a seal that are neither deleted nor compacted, and sets the size of the file's batches.
+func (s *state) eachLive(f *file, spans []spanInfo, visit func(*partition, span)) {
 	number, _, _ := parseFileName(f.Name)
 	f.recordBytes = 0
 	for _, info := range spans {
-		f.recordBytes += int64(info.Bytes)
+		f.recordBytes += info.Bytes
 		p := s.partition(info.Partition)
-		if p == nil || info.End <= p.Start || p.compaction.outdates(number, Range{info.Start, info.End}) {
-			continue
+		if p != nil && info.End > p.Start && !p.compaction.outdates(number, Range{info.Start, info.End}) {
+			visit(p, span{spanInfo: info, file: f})
 		}
-		first := len(p.spans) - len(p.spansFrom(info.Start))
-		last := first
-		for last < len(p.spans) && p.spans[last].Start < info.End {
-			last++
-		}
-		s.setSpans(p, slices.Replace(p.spans, first, last, span{spanInfo: info, file: f}))
 	}
 }
 

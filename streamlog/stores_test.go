@@ -62,6 +62,7 @@ func TestSharedStores(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			o := withBucket(Options{ExtentSize: 20_000})
 			o.testing.maxInline = 100
+			o.testing.pack = packLimits{spans: 1, files: 2, references: 2, pageSpans: 2}
 			r, ctx := newRig(t, o), t.Context()
 			p, want, start := r.create("s", 2, nil), numbered(30, 1000), int64(0)
 			r.write(p, want...)
@@ -91,6 +92,9 @@ func TestSharedStores(t *testing.T) {
 				}
 				r.must(errors.Join(former.Close(), r.Confirm(ctx)))
 				r.expect(p, start, want[start:]...)
+			}
+			if len(r.packs()) == 0 {
+				t.Error("the index has not been packed")
 			}
 			var backup bytes.Buffer
 			r.must(r.Backup(ctx, &backup))

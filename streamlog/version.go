@@ -168,7 +168,7 @@ func (l *Log) Version(ctx context.Context, of Stream, at AsOf) (Version, error) 
 	if err != nil {
 		return Version{}, err
 	}
-	r := l.NewReader()
+	r := l.newBackgroundReader() // each partition may need a page from the bucket
 	defer r.Close()
 	for {
 		splits, err := r.splitsAt(of, pin.Starts, limit)
@@ -214,19 +214,30 @@ func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Ra
 		} else if err = st.checkVersion(limit); err != nil {
 			return
 		}
-		size := max(r.log.o.testing.splitBytes, int64(len(s.sealed))*r.log.o.ExtentSize/maxSplits)
+		stored := int64(len(s.sealed)) * r.log.o.ExtentSize
+		for _, f := range s.packs {
+			stored += f.Pack.Archived
+		}
+		size := max(r.log.o.testing.splitBytes, stored/maxSplits)
 		for i, p := range st.partitions {
 			whole := Range{p.Start, p.stable()}
 			if i < len(starts) {
 				whole.Start = max(whole.Start, starts[i])
 			}
 			if at := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].LastAppend > limit }); at < len(p.spans) {
-				straddling = append(straddling, p.spans[at])
+				straddling = append(straddling, p.spans[at].narrowed(Range{p.Start, p.End}))
 			}
 			splits = append(splits, p.split(whole, size))
 		}
 	})
 	for _, s := range straddling {
+		for s.isReference() {
+			children, err := r.children(s, s.Start)
+			if err != nil {
+				return nil, err
+			}
+			s = children[sort.Search(len(children)-1, func(i int) bool { return children[i].LastAppend > limit })]
+		}
 		x, err := r.readIndex(s)
 		if err != nil {
 			return nil, err

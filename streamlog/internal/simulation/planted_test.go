@@ -49,6 +49,10 @@ var plants = []struct{ name, file, old, new string }{
 	{"forget aborted transactions when records are deleted", "state.go", "s.forgetAborted(p, p.Start)", "s.forgetAborted(p, p.End)"},
 	{"fail a read whose file is deleted", "read.go", "err != nil && !errors.Is(err, errReplaced)", "err != nil"},
 	{"list a transaction whose marker was removed", "read.go", " || !c.compactedSince()", " || true"},
+
+	{"forget the references at a restart", "snapshot.go", "Packs: from.Packs", "Packs: nil"},
+	{"drop the rest of a compacted reference", "compact_write.go", "Packs: w.cuts.change()", "Packs: nil"},
+	{"take packed output of compaction for its input", "pack.go", " || r.File <= pack", ""},
 }
 
 // TestPlantedBugs checks that the simulations find each bug. Without WEIR_STREAM_PLANTS, it only checks that the bugs

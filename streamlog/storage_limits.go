@@ -1,0 +1,32 @@
+package streamlog
+
+import "github.com/weirflow/weir/streamlog/journal"
+
+// StorageLimits returns the share of each limit of the storage that is in use, by a name for metrics.
+func (l *Log) StorageLimits() map[string]float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.mu.state
+	unfinished := 0
+	for _, st := range s.streams {
+		for _, m := range st.markers {
+			if !m.Marker.Expendable {
+				unfinished++
+			}
+		}
+	}
+	usage := map[string]float64{
+		"partitions":           float64(s.partitions) / MaxPartitions,
+		"spans":                float64(s.spans) / float64(l.o.testing.maxSpans),
+		"aborted_transactions": float64(s.aborted) / float64(l.o.testing.maxAborted),
+		"commit_markers":       float64(unfinished) / maxMarkers,
+	}
+	used := float64(s.sealedBytes + s.active.Size)
+	if l.mu.free > journal.NoMoreFiles {
+		usage["disk"] = used / (used + float64(max(l.mu.free-l.o.MinFree, 0)))
+	}
+	if l.o.Quota > 0 {
+		usage["quota"] = used / float64(l.o.Quota)
+	}
+	return usage
+}

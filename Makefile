@@ -206,6 +206,13 @@ stream-model: ## compare stream storage with a model under STREAM_SEEDS random s
 	$(call stage,transactions and compaction,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog)
 	$(call stage,replication,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog/replica ./streamlog/bucketstore)
 
+TERABYTES  ?= 1000
+FILE_SPANS ?= 2
+
+.PHONY: stream-scale
+stream-scale: ## check the memory and the start of 10,000 partitions with as many files as TERABYTES have, scaled down to FILE_SPANS spans each
+	@WEIR_STREAM_TERABYTES=$(TERABYTES) WEIR_STREAM_FILE_SPANS=$(FILE_SPANS) go test -count=1 -v -timeout 1h -run '^TestScale$$' ./streamlog
+
 STREAM_RUNS ?= 50
 
 .PHONY: stream-chaos

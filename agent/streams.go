@@ -128,7 +128,7 @@ func (s *streams) configureLog() (err error) {
 	a, c := s.agent, s.config
 	s.options = streamlog.Options{
 		Dir: a.dir(localStreamsDir), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
-		CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
+		IndexMemory: int(c.IndexMemory), CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
 	}
 	s.options.Defaults = c.Defaults
 	s.options.Limits = c.LogLimits()
@@ -147,6 +147,8 @@ func (s *streams) configureLog() (err error) {
 func (s *streams) prepareToLead() (err error) {
 	a := s.agent
 	s.meta.LeaderEpochs = true
+	s.meta.Format = streamlog.Format
+	s.options.MayPack = s.allServersReadFormat
 	location, _, _ := strings.Cut(s.config.Bucket, "?")
 	s.meta.Storage = crc32.ChecksumIEEE([]byte(s.config.Storage + strings.TrimSuffix(location, "/")))
 	if s.meta.Import, err = streamlog.Exists(journal.Dir{FS: vfs.Default, Path: s.options.Dir}); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/replica"
 )
 
 var (
@@ -13,6 +14,7 @@ var (
 	streamsUnderReplicated = agentDesc("streams_under_replicated_fragments", "Fragments of stream files with fewer than three complete and reachable replicas.")
 	streamsDisk            = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
 	streamsBucket          = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
+	streamsStorageLimit    = agentDesc("streams_storage_limit_used_ratio", "Share of a limit of stream storage that is in use: disk, quota, fragments, spans, partitions, aborted_transactions or commit_markers.", "limit")
 	streamsOffloadFails    = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
 	streamsCompactionFails = agentDesc("streams_compaction_failing", "1 if the latest run of compaction has failed; otherwise 0.")
 	streamsOpenTxns        = agentDesc("streams_open_transactions", "Transactions of Kafka producers that have neither committed nor aborted.")
@@ -37,7 +39,7 @@ type streamCollector struct{ *streams }
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag, streamsCompactionFails, streamsOpenTxns, streamsUndeliverable,
-		streamsTableSize, streamsTableLimit, streamsTokenShare, streamExportLag, streamExportFails} {
+		streamsTableSize, streamsTableLimit, streamsTokenShare, streamsStorageLimit, streamExportLag, streamExportFails} {
 		to <- d
 	}
 }
@@ -68,10 +70,15 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 	}
 	gauge(streamsServing, 1)
 	collectTables(to, open.server.Tables())
+	limits := open.Log.StorageLimits()
 	if open.Replicas != nil {
 		if status := open.Replicas.RecentStatus(); status != nil {
 			gauge(streamsUnderReplicated, int64(status.UnderReplicated))
+			limits["fragments"] = float64(status.Fragments) / replica.MaxFragments
 		}
+	}
+	for name, used := range limits {
+		to <- prometheus.MustNewConstMetric(streamsStorageLimit, prometheus.GaugeValue, used, name)
 	}
 	gauge(streamsDisk, stats.DiskBytes)
 	gauge(streamsBucket, stats.BucketBytes)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"testing/synctest"
 	"time"
 )
 
@@ -38,6 +39,7 @@ func (r *rig) collectGarbage(all bool) {
 	})
 	for due := true; due; {
 		time.Sleep(reviewPause + time.Second)
+		synctest.Wait()
 		r.must(errors.Join(r.clipDeleted(r.t.Context()), r.reviewPacks(r.t.Context())))
 		suspect := false
 		r.inspect(func(s *state) {

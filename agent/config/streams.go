@@ -26,6 +26,7 @@ type Streams struct {
 	Bucket      string `yaml:"bucket" about:"URL of a directory in object storage, such as s3://bucket/streams, to which older stream files are moved; by default all stay on the disk"`
 	LocalSize   Size   `yaml:"local_size" about:"size of the newest stream files that stay on the disk if there is a bucket; at most a quarter of streams.quota is used"`
 	BucketCache Size   `yaml:"bucket_cache" about:"memory for caching what is read from the bucket"`
+	IndexMemory Size   `yaml:"index_memory" about:"memory for the index of the stream files; the index of older files is read from the disk or the bucket when it is needed"`
 
 	ReplicaPort     int      `yaml:"replica_port" about:"port on the host of listen.rpc at which the leader reaches this agent's replicas; 0 lets the operating system choose"`
 	RepairDelay     Duration `yaml:"repair_delay" about:"how long an agent may be down before its replicas are restored on other agents"`
@@ -41,6 +42,9 @@ const (
 	StorageReplicated = "replicated"
 	StorageBucket     = "bucket"
 )
+
+// minIndexMemory is enough for the spans of the active extent and of one that waits to be packed.
+const minIndexMemory Size = 64 << 20
 
 const minBucketCache Size = 16 << 20
 
@@ -78,6 +82,9 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 	}
 	if err := streamlog.Config(s.Defaults).ValidateDefaults(); err != nil {
 		wrong("streams.defaults", "%w", err)
+	}
+	if s.IndexMemory < minIndexMemory {
+		wrong("streams.index_memory", "%s must be at least %s", s.IndexMemory, minIndexMemory)
 	}
 	s.checkBucket(wrong)
 	s.Limits.check(wrong)

@@ -327,6 +327,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_streams_storage_limit_used_ratio{instance="s1",limit="spans"}', values: '0.2 0.9x8'}
+      - {series: 'weir_streams_storage_limit_used_ratio{instance="s1",limit="disk"}', values: '0.7x9'}
+    alert_rule_test:
+      - {alertname: WeirStreamStorageNearLimit, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirStreamStorageNearLimit
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {limit: spans, severity: warning}
+            exp_annotations:
+              summary: Stream storage is near its limit on spans
+              description: At the limit, writes are rejected. The manual has a remedy for each limit.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_streams_compaction_failing{instance="s1"}', values: '0 1x12'}
     alert_rule_test:
       - {alertname: WeirStreamCompactionFailing, eval_time: 9m, exp_alerts: []}

@@ -55,6 +55,8 @@ type Streams struct {
 	LeaderEpochs bool `json:"leader_epochs,omitempty" msgpack:"le,omitempty"`
 	// Storage is a checksum of the keys on which the servers must agree.
 	Storage uint32 `json:"storage,omitempty" msgpack:"g,omitempty"`
+	// Format is the newest format of stream files that the server can open.
+	Format int `json:"format,omitempty" msgpack:"sf,omitempty"`
 	// Import means that the server had local streams when it started.
 	Import bool `json:"import,omitempty" msgpack:"m,omitempty"`
 }

@@ -174,6 +174,14 @@ groups:
           summary: The streams on {{ $labels.instance }} reject records
           description: The quota is reached, or the disk is full or failing. The agent's log gives the reason.
 
+      - alert: WeirStreamStorageNearLimit
+        expr: max by (limit) (weir_streams_storage_limit_used_ratio) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Stream storage is near its limit on {{ $labels.limit }}
+          description: At the limit, writes are rejected. The manual has a remedy for each limit.
+
       - alert: WeirStreamsUnavailable
         expr: max(weir_streams_serving) == 0
         for: 1m

@@ -93,14 +93,14 @@ func (l *leader) improve(nodes []string, delay time.Duration) []string {
 	return better
 }
 
-// maxFragments is half of what the catalog can hold.
-const maxFragments = 250_000
+// MaxFragments is the number of fragments at which records are rejected. It is half of what the catalog can hold.
+const MaxFragments = 250_000
 
 // free returns the space that is left for a quorum of replicas.
 func (l *leader) free() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.mu.fragments) >= maxFragments {
+	if len(l.mu.fragments) >= MaxFragments {
 		return journal.NoMoreFiles
 	}
 	var free []int64

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
@@ -81,7 +82,7 @@ func TestJobDoesNotStartWithoutItsCheckpoints(t *testing.T) {
 	awaitJob := func(status api.JobStatus) {
 		t.Helper()
 		c.eventually(func() error {
-			job, err := c.Client(token.Submit).Job(c.ctx, "copy")
+			job, err := c.Client(token.Submit).Job(c.ctx, "copy", client.Wait{})
 			if err == nil && (job.Status != status || job.Epoch == 0) {
 				return fmt.Errorf("the job is %s at checkpoint %d: %s", job.Status, job.Epoch, job.Reason)
 			}

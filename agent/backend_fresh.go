@@ -96,3 +96,16 @@ func hasRun(j *registry.Job) bool {
 	}
 	return len(j.Versions) < registry.MaxVersions && j.Report.Epoch > 0 // The report belongs to one of these versions.
 }
+
+// checkVisible rejects a version whose coordinator would refuse to start, because of [hasRun]. old may be nil.
+func checkVisible(old *registry.Job, spec *api.JobSpec, t *api.Trial) error {
+	if old == nil || !t.Looked || t.Epoch > 0 || t.StoredVersion > 0 {
+		return nil
+	}
+	next := registry.Job{Report: old.Report, Versions: append(slices.Clip(old.Versions), registry.Version{Spec: *spec, Over: old.Status})}
+	if !hasRun(&next) {
+		return nil
+	}
+	return api.Errorf(api.CodeConflict, "job %q has run before, but an agent finds none of its checkpoints at %s", spec.Name, spec.State).
+		WithHint("make that location the same storage on all hosts, or submit the job with --fresh to start it with empty state")
+}

@@ -69,6 +69,7 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		} else {
 			t, failed := b.validateOnAnyAgent(ctx, v, &candidate)
 			notes, err = validationNotes(ctx, &candidate, old, t, failed)
+			err = cmp.Or(err, checkVisible(old, &candidate, &t))
 			s.Finished = t.Finished
 		}
 		if err != nil {

@@ -71,7 +71,7 @@ func TestRebuildReadsIcebergHistory(t *testing.T) {
 
 func TestJobDoesNotStartWithoutItsCheckpoints(t *testing.T) {
 	state := filepath.Join(t.TempDir(), "state")
-	c := start(t, localcluster.Options{Workers: 1})
+	c := start(t, localcluster.Options{})
 	submit := []string{"sql", "--submit", "--job", "copy", "--state", state, "-e", `CREATE TABLE a (n int) WITH (connector = 'datagen', 'rows-per-second' = '10');
 		CREATE TABLE b (n int) WITH (connector = 'blackhole'); INSERT INTO b SELECT n FROM a`}
 	run := func(args ...string) {
@@ -79,23 +79,23 @@ func TestJobDoesNotStartWithoutItsCheckpoints(t *testing.T) {
 		_, err := c.Run(c.ctx, args...)
 		c.must(err)
 	}
-	awaitJob := func(status api.JobStatus) {
+	awaitCheckpoint := func() {
 		t.Helper()
 		c.eventually(func() error {
 			job, err := c.Client(token.Submit).Job(c.ctx, "copy", client.Wait{})
-			if err == nil && (job.Status != status || job.Epoch == 0) {
+			if err == nil && (job.Status != api.JobRunning || job.Epoch == 0) {
 				return fmt.Errorf("the job is %s at checkpoint %d: %s", job.Status, job.Epoch, job.Reason)
 			}
 			return err
 		})
 	}
 	run(submit...)
-	awaitJob(api.JobRunning)
-	run("job", "cancel", "copy")
-	awaitJob(api.JobCancelled)
+	awaitCheckpoint()
+	c.must(c.leader().Stop(c.ctx))
 	c.must(os.Rename(state, state+".elsewhere"))
-	_, _ = c.Run(c.ctx, submit...) // It may see the failure.
-	c.awaitOutput("finds none of its checkpoints", "job", "status", "copy")
+	c.must(c.Nodes()[0].Start(c.ctx))
+	c.awaitOutput("this host finds none of its checkpoints", "job", "status", "copy")
+	c.awaitOutput("an agent finds none of its checkpoints", submit...)
 	run(append(submit, "--fresh")...)
-	awaitJob(api.JobRunning)
+	awaitCheckpoint()
 }

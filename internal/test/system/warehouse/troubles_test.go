@@ -28,7 +28,7 @@ import (
 var databaseSample = regexp.MustCompile(`(?m)^(weir_database_.*) (\S+)$`)
 
 func (c *cluster) databaseMetrics() map[string]float64 {
-	request, err := http.NewRequestWithContext(c.ctx, http.MethodGet, "http://"+c.leader().HTTP+"/metrics", nil)
+	request, err := http.NewRequestWithContext(c.ctx, http.MethodGet, c.leader().HTTP+"/metrics", nil)
 	c.must(err)
 	response, err := http.DefaultClient.Do(request)
 	c.must(err)

@@ -17,7 +17,7 @@ import (
 func (a *Agent) credentials() (map[string]string, error) {
 	c := &a.o.Config
 	all := map[string]string{"tls.key": c.TLS.Key, "gossip.key_file": c.Gossip.KeyFile, "token_file": c.TokenFile, "secrets_dir": c.SecretsDir,
-		"database.secret_key_file": c.Database.KeyFile}
+		"database.secret_key_file": c.Database.KeyFile, "streams.tls_key": c.Streams.TLSKey}
 	for key, path := range all {
 		var err error
 		if path == "" {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/cluster/raft"
@@ -26,7 +27,7 @@ const reconcileEvery = time.Second
 // Run runs the agent until ctx ends. It then kills the executors, leaves the cluster and closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
-	served := make(chan error, 8)
+	served := make(chan error, 8+config.MaxListeners)
 	a.wg.Go(func() { served <- a.outputs.serve() })
 	a.wg.Go(func() { served <- a.rpc.Serve(a.listener) })
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))

@@ -46,12 +46,12 @@ type streams struct {
 	meta   gossip.Streams
 
 	// A server has these. Unless the storage is local, it also has a router and a cache.
-	kafkaListener net.Listener
-	kafka         kafka.Options
-	options       streamlog.Options
-	bucket        streamBucket
-	router        *kafka.Router
-	cache         journal.Dir
+	kafkaPorts map[string]net.Listener // by the names of their listeners
+	kafka      kafka.Options
+	options    streamlog.Options
+	bucket     streamBucket
+	router     *kafka.Router
+	cache      journal.Dir
 
 	// Each agent with replicated storage has these.
 	replicaListener net.Listener
@@ -197,10 +197,16 @@ func (s *streams) serve(clients, peers context.Context, served chan<- error) {
 	if s.disk != nil {
 		a.wg.Go(func() { served <- s.disk.Serve(peers, s.replicaListener, a.log) })
 	}
-	if s.router != nil {
-		a.wg.Go(func() { served <- s.router.Serve(clients, s.kafkaListener) })
-	} else if open := s.open.Load(); open != nil {
-		a.wg.Go(func() { served <- open.server.Serve(clients, s.kafkaListener) })
+	var broker kafkaBroker = s.router
+	if open := s.open.Load(); s.router == nil && open != nil {
+		broker = open.server
+	}
+	for name, port := range s.kafkaPorts {
+		if name == "" {
+			a.wg.Go(func() { served <- broker.Serve(clients, port) })
+		} else {
+			a.wg.Go(func() { served <- broker.ServeListener(clients, name, port) })
+		}
 	}
 }
 
@@ -214,12 +220,17 @@ func (s *streams) forHTTP() (web.Streams, error) {
 
 // dialer returns a function that connects to an agent with one of some roles.
 func (a *Agent) dialer(roles ...certs.Role) func(context.Context, string) (net.Conn, error) {
+	return a.dialerWith(a.clientTLS(roles...))
+}
+
+// dialerWith is like dialer for a TLS configuration, which may be nil.
+func (a *Agent) dialerWith(security *tls.Config) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		socket, err := a.o.Host.dial(ctx, address)
-		if err != nil || a.id == nil {
+		if err != nil || security == nil {
 			return socket, err
 		}
-		secured := tls.Client(socket, a.clientTLS(roles...))
+		secured := tls.Client(socket, security)
 		if err := secured.HandshakeContext(ctx); err != nil {
 			return nil, errors.Join(err, socket.Close())
 		}

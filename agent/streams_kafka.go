@@ -1,61 +1,38 @@
 package agent
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"hash/crc32"
 	"log/slog"
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
-	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/streamlog/kafka"
+	"github.com/weirflow/weir/web/token"
 )
 
-// listenKafka opens the port of Kafka clients.
-func (s *streams) listenKafka() (err error) {
+// listenKafka opens the ports of Kafka clients.
+func (s *streams) listenKafka() error {
 	a, c := s.agent, s.config
-	if s.kafkaListener, err = a.o.Host.At(a.o.Config.Listen.Kafka); err != nil {
-		return fmt.Errorf("listen.kafka: %w", err)
-	}
-	a.closeListener(s.kafkaListener)
-	address := s.kafkaListener.Addr().String()
-	if config.AllAddresses(address) {
-		address = a.advertised(s.kafkaListener)
-	}
-	if config.AllAddresses(address) {
-		address = c.Advertise
-	}
 	s.kafka = kafka.Options{
-		Advertise: cmp.Or(c.Advertise, address), TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.auditKafka,
+		Log: a.log, Audit: a.auditKafka,
 		AutoCreate: c.AutoCreate, Partitions: int32(c.Partitions), Memory: int64(c.Buffers),
 		MaxConnections: int64(c.Limits.Connections), FetchSessions: int64(c.Limits.FetchSessions), GroupMembers: int64(c.Limits.GroupMembers),
 	}
 	if a.tokens != nil {
-		s.kafka.Authenticate = a.authenticateKafka
+		s.kafka.Authenticate = kafkaUsers{a.tokens}.authenticate
+		s.kafka.Users = kafkaUsers{a.tokens}
+	}
+	if err := s.openKafkaPorts(); err != nil {
+		return err
 	}
 	if c.Storage != config.StorageLocal {
-		s.meta.Kafka, s.meta.Advertise = address, c.Advertise
 		s.kafka.BrokerID = brokerID(a.node.Name)
-		s.kafka.Peers = a.brokers
-		s.router = kafka.NewRouter(s.kafka, a.leadingBroker, a.dialer(certs.Server))
+		s.kafka.Departed = a.formerBrokers
+		s.kafka.Replicas = s.kafkaReplicas
+		s.router = kafka.NewRouter(s.kafka, a.leadingBroker, a.dialerWith(forRelay(a.clientTLS(certs.Server))))
 	}
 	return nil
-}
-
-// brokerID derives an id from the name of a server. The Java client uses the ids above 2^30 for its coordinators.
-func brokerID(name string) int32 { return int32(1 + crc32.ChecksumIEEE([]byte(name))%(1<<30-1)) }
-
-func (a *Agent) brokers() map[int32]string {
-	all := map[int32]string{}
-	for _, m := range a.members() {
-		if m.Status == gossip.Alive && m.Streams.Kafka != "" {
-			all[brokerID(m.Node.Name)] = cmp.Or(m.Streams.Advertise, m.Streams.Kafka)
-		}
-	}
-	return all
 }
 
 // leadingBroker returns the Kafka address of the leader, or "" if that is this server or is unknown.
@@ -68,10 +45,36 @@ func (a *Agent) leadingBroker() string {
 	return m.Streams.Kafka
 }
 
-func (a *Agent) authenticateKafka(text string) (kafka.Principal, bool) {
-	entry, ok := a.tokens.Identify(text)
-	may := func(action kafka.Action, name string) bool { return entry.May(string(action), name) }
-	return kafka.Principal{Name: entry.Name, Role: string(entry.Role), May: may}, ok
+// kafkaUsers implements [kafka.Users].
+type kafkaUsers struct{ tokens *token.Set }
+
+func principalOf(e token.Entry) kafka.Principal {
+	may := func(action kafka.Action, name string) bool { return e.May(string(action), name) }
+	return kafka.Principal{Name: e.Name, Role: string(e.Role), May: may, Permissions: e.Permissions, Admin: e.Role == token.Admin, ID: e.SHA256, SCRAM: e.SCRAM}
+}
+
+func (u kafkaUsers) authenticate(text string) (kafka.Principal, bool) {
+	entry, ok := u.tokens.Identify(text)
+	return principalOf(entry), ok
+}
+
+// Named implements kafka.Users.
+func (u kafkaUsers) Named(name string) (kafka.Principal, bool) {
+	entry, ok := u.tokens.Named(name)
+	return principalOf(entry), ok
+}
+
+// All implements kafka.Users.
+func (u kafkaUsers) All() (all []kafka.Principal) {
+	for _, entry := range u.tokens.Valid() {
+		all = append(all, principalOf(entry))
+	}
+	return all
+}
+
+// Allows implements web.StoredGrants.
+func (o *openStreams) Allows(user, action, name string) bool {
+	return o.server.Allows(user, kafka.Action(action), name)
 }
 
 // auditKafka writes an event to the audit log, with the attributes of an HTTP request.

@@ -45,14 +45,19 @@ func (c *call) admit() error {
 			return err
 		}
 	}
+	// If only the leader knows the answer, it also applies the rate limit. The handler of a stream checks the grant again.
+	granted, known := c.may(c.route.grant, c.about)
 	switch {
-	case c.route.unmetered && c.who.May(c.route.grant, c.about):
+	case c.route.unmetered && (granted || !known):
 	case c.route.lookup:
 		if err := c.spend(1); err != nil {
 			return err
 		}
 	case !s.known.take(c.meter(), now):
 		return tooMany()
+	}
+	if granted || !known {
+		return nil
 	}
 	if c.route.grant != "" {
 		return c.requireGrant(c.route.role, c.route.grant, c.about)
@@ -63,10 +68,30 @@ func (c *call) admit() error {
 	return nil
 }
 
+// StoredGrants is implemented by [Streams] that store permissions, which add to those of the token file.
+type StoredGrants interface {
+	Allows(token, action, name string) bool
+}
+
+// may reports whether the caller has a permission. Only the server that has the streams open knows that a token lacks one.
+func (c *call) may(action, name string) (granted, known bool) {
+	if action == "" {
+		return false, true
+	}
+	if inFile := c.who.May(action, name); inFile || c.server.opts.Streams == nil {
+		return inFile, true
+	}
+	storage, err := c.server.opts.Streams()
+	grants, ok := storage.(StoredGrants)
+	return err == nil && ok && grants.Allows(c.who.Name, action, name), err == nil
+}
+
 // requireGrant checks an action on a stream or consumer group. The role, which allows it on all names, is for the message.
 func (c *call) requireGrant(role token.Role, action, name string) error {
-	if c.who.May(action, name) {
+	if granted, known := c.may(action, name); granted {
 		return nil
+	} else if !known {
+		return noLeader()
 	}
 	return api.Errorf(api.CodeForbidden, "the token %q has the role %s, but this request requires %s or the grant %.300q", c.who.Name, c.who.Role, role, action+":"+name)
 }

@@ -117,6 +117,11 @@ func stored(handle func(Streams, *call) (any, error)) func(*Server, *call) (any,
 			}
 			return nil, unavailable
 		}
+		if c.route.grant != "" {
+			if err := c.requireGrant(c.route.role, c.route.grant, c.about); err != nil {
+				return nil, err
+			}
+		}
 		if !c.route.records && c.route.id != "getStreamStatus" { // the status reports a failed confirmation itself
 			if err := storage.Confirm(c.ctx); err != nil {
 				return nil, err

@@ -162,6 +162,7 @@ func Default() Config {
 		Listen:  Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
 		Beam:    Beam{Parallelism: 1},
 		Streams: Streams{Storage: StorageLocal, RepairDelay: Duration(5 * time.Minute), Limits: defaultStreamLimits, Expiry: defaultStreamExpiry,
+			Auth: AuthBoth, TLSMinVersion: "1.3",
 			AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20, IndexMemory: 256 << 20},
 		Database:  Database{Memory: 1 << 30, MaxConnections: 1000},
 		Slots:     runtime.GOMAXPROCS(0),

@@ -3,12 +3,10 @@ package config
 import (
 	"math"
 	"net"
-	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/streamlog"
-	"github.com/weirflow/weir/web"
 )
 
 // Streams configures stream storage, which listen.kafka enables.
@@ -20,6 +18,13 @@ type Streams struct {
 	Quota      Size   `yaml:"quota" about:"total size of the stream files on the disk above which records are rejected; 0 means no limit"`
 	MinFree    Size   `yaml:"min_free" about:"free disk space below which records are rejected"`
 	Buffers    Size   `yaml:"buffers" about:"memory for the requests and responses of Kafka clients"`
+
+	Auth          string   `yaml:"auth" about:"how the clients of listen.kafka authenticate if the agent has TLS and tokens: sasl (a password), mtls (a certificate whose common name is that of a token) or both (any valid certificate, and a password)"`
+	Listeners     []string `yaml:"listeners" about:"further ports for Kafka clients, each as NAME://HOST:PORT?advertise=HOST:PORT&auth=sasl, where both parameters are optional; all servers need the same names"`
+	TLSMinVersion string   `yaml:"tls_min_version" about:"oldest version of TLS that Kafka clients may use: 1.2 or 1.3"`
+	TLSCert       string   `yaml:"tls_cert" about:"file with a certificate chain from any CA, which Kafka clients see instead of tls.cert"`
+	TLSKey        string   `yaml:"tls_key" about:"file with the private key of streams.tls_cert"`
+	TLSClientCA   string   `yaml:"tls_client_ca" about:"file with further CAs whose certificates Kafka clients may present"`
 
 	Defaults map[string]string `yaml:"defaults" about:"values of the settings that a stream does not set itself, such as retention.ms; they also apply to existing streams"`
 
@@ -56,21 +61,8 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 	if c.Listen.Kafka == "" {
 		return
 	}
-	if _, _, err := net.SplitHostPort(c.Listen.Kafka); err != nil {
-		wrong("listen.kafka", "%q is not host:port", c.Listen.Kafka)
-	} else if web.Exposure(web.Listen{Address: c.Listen.Kafka, TLS: c.TLS.Files().Given(), Tokens: c.TokenFile != ""}) != nil {
-		wrong("listen.kafka", "anyone who can reach %s could read and delete the streams: listen on 127.0.0.1, "+
-			"or configure both tls (see weir tls) and token_file (see weir token)", c.Listen.Kafka)
-	}
+	c.checkKafkaListeners(wrong)
 	s := &c.Streams
-	if s.Advertise != "" {
-		host, port, _ := net.SplitHostPort(s.Advertise)
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
-			wrong("streams.advertise", "%q is not host:port", s.Advertise)
-		}
-	} else if AllAddresses(c.Listen.Kafka) && c.Advertise == "" {
-		wrong("streams.advertise", "listen.kafka listens on all addresses: set the host:port at which Kafka clients can reach it")
-	}
 	if s.Partitions < 1 || s.Partitions > streamlog.MaxPartitions {
 		wrong("streams.partitions", "%d must be from 1 to %d", s.Partitions, streamlog.MaxPartitions)
 	}

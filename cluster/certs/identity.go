@@ -44,10 +44,11 @@ type Options struct {
 // certificates and CAs can be rotated without a restart. They authorize peers by role, and accept an agent's signature
 // only for executors, so a stolen agent key cannot join the Raft quorum.
 type Identity struct {
-	files Files
-	fixed bool // created by FromPEM: there are no files to reload
-	opts  Options
-	mu    struct {
+	files    Files
+	fixed    bool // created by FromPEM: there are no files to reload
+	external bool // belongs to an External
+	opts     Options
+	mu       struct {
 		sync.Mutex
 		credentials *credentials
 		checkedAt   time.Time
@@ -298,6 +299,9 @@ func (id *Identity) fileVersions() (all [3]fileVersion) {
 }
 
 func (id *Identity) read() (*credentials, error) {
+	if id.external {
+		return readExternal(id.files)
+	}
 	if err := CheckPrivate(id.files.Key); err != nil {
 		return nil, fmt.Errorf("certs: the key %w", err)
 	}

@@ -53,6 +53,8 @@ type Streams struct {
 	Advertise string `json:"advertise,omitempty" msgpack:"d,omitempty"`
 	// LeaderEpochs means that the server reports the stored leader epoch to Kafka clients, and not always 0.
 	LeaderEpochs bool `json:"leader_epochs,omitempty" msgpack:"le,omitempty"`
+	// Listeners has the advertised addresses of the further Kafka ports by their names, as a URL query.
+	Listeners string `json:"listeners,omitempty" msgpack:"j,omitempty"`
 	// Storage is a checksum of the keys on which the servers must agree.
 	Storage uint32 `json:"storage,omitempty" msgpack:"g,omitempty"`
 	// Format is the newest format of stream files that the server can open.
@@ -104,6 +106,7 @@ func longest(w *wireMeta) string {
 	parts := map[string]int{
 		"the name": len(w.Name), "the zone": len(w.Zone), "the rpc address": len(w.RPC), "the http address": len(w.HTTP),
 		"the version": len(w.Version), "the tags": len(w.Tags), "the raft address": len(w.Raft), "streams.advertise": len(w.Advertise),
+		"streams.listeners": len(w.Listeners),
 	}
 	names := slices.SortedFunc(maps.Keys(parts), func(x, y string) int {
 		return cmp.Or(cmp.Compare(parts[y], parts[x]), cmp.Compare(x, y))

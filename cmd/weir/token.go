@@ -50,6 +50,7 @@ func newTokenCreateCmd() *cobra.Command {
 	cmd.Flags().StringArrayVar(&granted, "grant", nil, "permission for Kafka clients beyond the role, as `ACTION:NAME`: "+
 		"consume, produce, create or manage with a stream, group with a consumer group, or transaction with a transactional id; "+
 		"a name that ends with * is a prefix; repeatable")
+	withSCRAM := cmd.Flags().Bool("scram", false, "let Kafka clients also use the token as a SCRAM password; all agents must run a release that supports SCRAM")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := token.ParseRole(role)
 		if err != nil {
@@ -69,7 +70,11 @@ func newTokenCreateCmd() *cobra.Command {
 			}
 			ends = time.Now().Add(d)
 		}
-		text, err := token.Create(*file, args[0], r, time.Now(), ends, grants...)
+		create := token.Create
+		if *withSCRAM {
+			create = token.CreateWithSCRAM
+		}
+		text, err := create(*file, args[0], r, time.Now(), ends, grants...)
 		if err != nil {
 			return err
 		}

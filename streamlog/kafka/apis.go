@@ -41,7 +41,7 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.SASLAuthenticate: serve(0, 2, (*request).saslAuthenticate, "b"),
 		kmsg.Metadata:         listing(serve(0, 12, (*request).metadata, "[ 16@10 s ] 1@4 1@8-10 1@8")),
 		kmsg.DescribeCluster:  serve(0, 1, (*request).describeCluster, "1 1@1"),
-		kmsg.DescribeLogDirs:  listing(serve(1, 4, (*request).describeLogDirs, "[ s { 4 } ]")),
+		kmsg.DescribeLogDirs:  listing(serve(0, 4, (*request).describeLogDirs, "[ s { 4 } ]")),
 
 		// librdkafka compresses only if version 0 is listed (KAFKA-18659). Old message formats are rejected by batch.
 		kmsg.Produce:              serve(0, 12, (*request).produce, "s@3 2 4 [ s [ 4 b ] ]"),
@@ -82,7 +82,8 @@ func listAPIs() map[kmsg.Key]*api {
 
 		kmsg.DescribeClientQuotas:         listing(serve(0, 1, (*request).describeClientQuotas, "[ s 1 s ] 1")),
 		kmsg.AlterClientQuotas:            serve(0, 1, (*request).alterClientQuotas, "[ [ s s ] [ s 8 1 ] ] 1"),
-		kmsg.DescribeUserSCRAMCredentials: serve(0, 0, (*request).describeUserSCRAMCredentials, "[ s ]"),
+		kmsg.DescribeUserSCRAMCredentials: listing(serve(0, 0, (*request).describeUserSCRAMCredentials, "[ s ]")),
+		kmsg.AlterUserSCRAMCredentials:    serve(0, 0, (*request).alterUserSCRAMCredentials, "[ s 1 ] [ s 1 4 b b ]"),
 
 		kmsg.CreateTopics:            serve(2, 7, (*request).createTopics, "[ s 4 2 [ 4 { 4 } ] [ s s ] ] 4 1"),
 		kmsg.DeleteTopics:            serve(1, 6, (*request).deleteTopics, "{@0-5 s } [@6 s 16 ] 4"),
@@ -92,11 +93,17 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.AlterConfigs:            serve(0, 2, (*request).alterConfigs, "[ 1 s [ s s ] ] 1"),
 		kmsg.IncrementalAlterConfigs: serve(0, 1, (*request).incrementalAlterConfigs, "[ 1 s [ s 1 s ] ] 1"),
 		kmsg.ListConfigResources:     listing(serve(1, 1, (*request).listConfigResources, "{ 1 }")),
-		kmsg.DescribeACLs:            serve(1, 3, (*request).describeACLs, "1 s 1 s s 1 1"),
+
+		kmsg.DescribeACLs: listing(serve(0, 3, (*request).describeACLs, "1 s 1@1 s s 1 1")),
+		kmsg.CreateACLs:   serve(0, 3, (*request).createACLs, "[ 1 s 1@1 s s 1 1 ]"),
+		kmsg.DeleteACLs:   listing(serve(0, 3, (*request).deleteACLs, "[ 1 s 1@1 s s 1 1 ]")),
 	}
 }
 
-func (*request) apiVersions(*kmsg.ApiVersionsRequest) kmsg.Response { return supportedVersions(0) }
+func (r *request) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
+	r.needsDeparted = hangsWithoutCoordinator(req.ClientSoftwareName, req.ClientSoftwareVersion)
+	return supportedVersions(0)
+}
 
 // features has the levels by which clients choose their protocols.
 var features = map[string]int16{"transaction.version": 2, "group.version": 1, "share.version": 1}

@@ -2,13 +2,13 @@ package kafka
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"strings"
+	"iter"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/internal/base/scram"
 )
 
 // Action is what a client needs permission for. Every client that has logged in may describe topics and groups.
@@ -29,6 +29,20 @@ type Principal struct {
 	Name, Role string
 	// May reports whether the principal may apply an action to the named topic or group.
 	May func(action Action, name string) bool
+	// Permissions lists what May allows, as actions and names. A name that ends with * is a prefix.
+	Permissions iter.Seq2[string, string]
+	// Admin allows changes to ACLs and passwords.
+	Admin bool
+	// ID distinguishes the token from earlier ones with the same name.
+	ID string
+	// SCRAM verifies the token itself as a password.
+	SCRAM map[scram.Mechanism]scram.Credential
+}
+
+// Users has the valid tokens.
+type Users interface {
+	Named(name string) (Principal, bool)
+	All() []Principal
 }
 
 // AuditEvent is an administrative change, or a request that was denied.
@@ -43,109 +57,44 @@ type AuditEvent struct {
 	Denied bool
 }
 
-// Steps of a login.
-const (
-	awaitingHandshake = iota
-	awaitingAuthenticate
-	awaitingBareToken // after version 0 of the handshake, the token arrives in a frame without a header
-	authenticated
-)
-
-type login struct {
-	step      int
-	deadline  time.Time
-	token     string
-	principal Principal
-	checked   time.Time
-	// denied is the time of the latest denial that was audited.
-	denied time.Time
-}
-
-// mechanism is the only SASL mechanism. SCRAM would need salted keys, and the token file holds only hashes.
-const mechanism = "PLAIN"
-
-func (c *connection) loggedIn() bool { return c.o.Authenticate == nil || c.login.step == authenticated }
-
-// checkLogin decides whether the connection may send a request.
-func (c *connection) checkLogin(key kmsg.Key) error {
-	switch {
-	case c.o.Authenticate == nil || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate:
-	case !c.loggedIn():
-		return errors.New("the client has not logged in; configure it for SASL/PLAIN, with a token as the password")
-	case time.Since(c.login.checked) > time.Second:
-		principal, ok := c.o.Authenticate(c.login.token)
-		if !ok {
-			return fmt.Errorf("the token %q has expired or was revoked", c.login.principal.Name)
-		}
-		c.login.principal = principal
-		c.login.checked = time.Now()
-	}
-	return nil
-}
-
-func (r *request) saslHandshake(req *kmsg.SASLHandshakeRequest) kmsg.Response {
-	resp := &kmsg.SASLHandshakeResponse{SupportedMechanisms: []string{mechanism}}
-	switch {
-	case r.loggedIn():
-		resp.ErrorCode = kerr.IllegalSaslState.Code
-		resp.SupportedMechanisms = nil
-	case req.Mechanism != mechanism:
-		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-	case req.Version == 0:
-		r.login.step = awaitingBareToken
-	default:
-		r.login.step = awaitingAuthenticate
-	}
-	return resp
-}
-
-func (r *request) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) kmsg.Response {
-	err := errorf(kerr.IllegalSaslState, "SaslAuthenticate must follow a successful SaslHandshake")
-	if r.login.step == awaitingAuthenticate {
-		err = r.authenticate(req.SASLAuthBytes)
-	}
-	r.respond(&kmsg.SASLAuthenticateResponse{ErrorCode: code(err), ErrorMessage: message(err)})
-	if err != nil {
-		r.close(err)
-	}
-	return nil
-}
-
-func (c *connection) authenticateBare(frame []byte) error {
-	if err := c.authenticate(frame); err != nil {
-		return err
-	}
-	c.write(make([]byte, 4), reservation{}, reservation{})
-	return nil
-}
-
-// authenticate checks a PLAIN message (RFC 4616). The token identifies its owner, so the user name is ignored.
-func (c *connection) authenticate(plain []byte) error {
-	if parts := strings.Split(string(plain), "\x00"); len(parts) == 3 {
-		if principal, ok := c.o.Authenticate(parts[2]); ok {
-			c.login = login{step: authenticated, token: parts[2], principal: principal, checked: time.Now()}
-			return nil
-		}
-	}
-	err := errorf(kerr.SaslAuthenticationFailed, "the password is not a valid token; create one with weir token create")
-	c.o.Audit(AuditEvent{Request: kmsg.SASLAuthenticate.Name(), From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
-	return err
-}
-
-func (c *connection) may(action Action, name string) bool {
-	return c.o.Authenticate == nil || c.login.principal.May(action, name)
+// may reports whether the client's token or an ACL allows an action.
+func (r *request) may(action Action, name string) bool {
+	who := &r.login.principal
+	return r.o.Authenticate == nil || who.May(action, name) || r.acls.allows(who.Name, action, kmsg.Key(r.body.Key()), name)
 }
 
 var denials = map[Action]*kerr.Error{UseGroup: kerr.GroupAuthorizationFailed, Transact: kerr.TransactionalIDAuthorizationFailed}
 
-// authorise returns an error if the client lacks a permission. It audits at most one denial a second, because one
-// request can cause thousands.
+// authorise returns an error if the client lacks a permission.
 func (r *request) authorise(action Action, name string) error {
 	if r.may(action, name) {
 		return nil
 	}
 	kind := cmp.Or(denials[action], kerr.TopicAuthorizationFailed)
 	err := errorf(kind, "the token %q lacks the permission %.300q; see weir token create --grant", r.login.principal.Name, string(action)+":"+name)
+	return r.deny(name, err)
+}
+
+// authoriseSecurity returns an error unless the client may describe or alter the ACLs and passwords. The grant manage:* is
+// not enough, because its owner could then give itself all others.
+func (r *request) authoriseSecurity(op kmsg.ACLOperation) error {
+	who := &r.login.principal
+	switch {
+	case r.o.Users == nil:
+		return errorf(kerr.SecurityDisabled, "clients do not log in, so there are no ACLs and no passwords; set token_file")
+	case r.maySecure(op):
+		return nil
+	}
+	return r.deny(clusterResource, errorf(kerr.ClusterAuthorizationFailed, "the token %q needs the role admin, or an ACL for %s on the cluster", who.Name, op))
+}
+
+func (r *request) maySecure(op kmsg.ACLOperation) bool {
+	who := &r.login.principal
+	return r.o.Users != nil && (who.Admin || r.acls.has(who.Name, kmsg.ACLResourceTypeCluster, clusterResource, op, kmsg.ACLOperationAlter))
+}
+
+// deny returns its error. It audits at most one denial a second, because one request can cause thousands.
+func (r *request) deny(name string, err error) error {
 	if time.Since(r.login.denied) > time.Second {
 		r.login.denied = time.Now()
 		r.audit(AuditEvent{Subject: name, Err: err, Denied: true})
@@ -168,10 +117,4 @@ func (r *request) administer(action Action, name, detail string, dryRun bool, ch
 func (r *request) audit(e AuditEvent) {
 	e.Request, e.Who, e.From = kmsg.NameForKey(r.body.Key()), r.login.principal, r.socket.RemoteAddr().String()
 	r.o.Audit(e)
-}
-
-// describeACLs answers as a Kafka broker without an authoriser does, which UIs expect.
-func (*request) describeACLs(*kmsg.DescribeACLsRequest) kmsg.Response {
-	err := errorf(kerr.SecurityDisabled, "Weir has no ACLs: permissions belong to tokens; see weir token list")
-	return &kmsg.DescribeACLsResponse{ErrorCode: code(err), ErrorMessage: message(err)}
 }

@@ -99,7 +99,7 @@ func (s *Server) brokerConfigs() []configEntry {
 	}
 	for _, c := range [][2]string{
 		{"auto.create.topics.enable", strconv.FormatBool(s.o.AutoCreate)},
-		{"default.replication.factor", strconv.Itoa(len(s.replicas()))},
+		{"default.replication.factor", strconv.Itoa(len(s.placement().all))},
 		{"delete.topic.enable", "true"},
 		{"log.cleanup.policy", "delete"},
 		{"num.partitions", strconv.Itoa(int(s.o.Partitions))},

@@ -41,6 +41,7 @@ type connection struct {
 	// close ends the connection for a reason.
 	close context.CancelCauseFunc
 	login login
+	origin
 	// rejected holds, for each partition, a batch that its producer will retry; see appendBatch.
 	rejected map[streamlog.Partition]rejection
 	// mutedUntil is when a throttled client may send its next request.
@@ -75,8 +76,9 @@ type request struct {
 func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	ctx, cancel := context.WithCancelCause(serving)
 	c := &connection{Server: s, serving: serving, socket: socket, close: cancel}
-	if s.o.TLS != nil {
-		c.socket = tls.Server(socket, s.o.TLS)
+	c.useListener(listenerName(serving))
+	if c.listener.TLS != nil {
+		c.socket = tls.Server(socket, c.listener.TLS)
 	}
 	c.in = bufio.NewReader(c.socket)
 	c.login.deadline = time.Now().Add(loginTimeout)
@@ -135,6 +137,9 @@ func (c *connection) serveRequest(ctx context.Context) error {
 	}
 	size := int(int32(binary.BigEndian.Uint32(head)))
 	key := kmsg.Key(binary.BigEndian.Uint16(head[4:]))
+	if key == relayKey && c.login.step == awaitingHandshake {
+		return c.readRelayHeader(size)
+	}
 	if err := c.admit(size, key); err != nil {
 		return err
 	}

@@ -2,8 +2,6 @@ package kafka
 
 import (
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,27 +9,15 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-// replicas lists only the leader, because files are replicated, not partitions.
-func (s *Server) replicas() []int32 { return []int32{s.o.BrokerID} }
-
-func (s *Server) brokers() []kmsg.MetadataResponseBroker {
-	all, peers := []kmsg.MetadataResponseBroker{{NodeID: s.o.BrokerID, Host: s.host, Port: s.port}}, s.o.Peers()
-	for _, id := range slices.Sorted(maps.Keys(peers)) {
-		if host, port, ok := splitAddress(peers[id]); ok && id != s.o.BrokerID {
-			all = append(all, kmsg.MetadataResponseBroker{NodeID: id, Host: host, Port: port})
-		}
-	}
-	return all
-}
-
 func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = r.brokers()
+	resp.Brokers = r.withDeparted(r.brokers())
+	placed := r.placement()
 	resp.ClusterID = &r.clusterID
 	resp.ControllerID = r.o.BrokerID
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, st := range r.log.Streams() {
-			resp.Topics = append(resp.Topics, r.topicMetadata(st, nil))
+			resp.Topics = append(resp.Topics, r.topicMetadata(st, placed, nil))
 		}
 	}
 	named := seen{}
@@ -41,7 +27,7 @@ func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 			st, err = r.autoCreate(st.Name)
 		}
 		if err != nil || !named.again(st.Name) {
-			resp.Topics = append(resp.Topics, r.topicMetadata(st, err))
+			resp.Topics = append(resp.Topics, r.topicMetadata(st, placed, err))
 		}
 	}
 	return resp
@@ -61,16 +47,15 @@ func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
 	return st, nil
 }
 
-func (r *request) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
+func (r *request) topicMetadata(st streamlog.Stream, placed placement, err error) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
-	replicas := r.replicas()
 	t.ErrorCode = code(err)
 	t.Topic = &st.Name
 	t.TopicID = st.ID
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
 	for i := range st.Partitions {
 		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: r.leaderEpoch, Replicas: replicas, ISR: replicas,
+			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: r.leaderEpoch, Replicas: placed.all, ISR: placed.inSync, OfflineReplicas: placed.offline,
 		}
 	}
 	return t

@@ -117,12 +117,3 @@ func (k *quotaKey) fails(c kmsg.DescribeClientQuotasRequestComponent) bool {
 	part := k.part(c.EntityType)
 	return part == nil || *part == "" || c.MatchType != kmsg.QuotasMatchTypeAny && *part != quotaName(c.Match)
 }
-
-// describeUserSCRAMCredentials reports that there are none. Kafka's tool asks for them whenever it shows the quotas of users.
-func (*request) describeUserSCRAMCredentials(req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
-	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	for _, u := range req.Users {
-		resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: kerr.ResourceNotFound.Code})
-	}
-	return resp
-}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -156,7 +155,7 @@ func (r *Router) route(ctx context.Context, socket net.Conn) {
 		if local := r.local.Load(); local != nil && local.serve(ctx, socket) {
 			return
 		}
-		if remote := r.remote.Load(); remote != nil && remote.address != "" && r.relay(remote, socket) {
+		if remote := r.remote.Load(); remote != nil && remote.address != "" && r.relay(remote, listenerName(ctx), socket) {
 			return
 		}
 		_ = retry.Sleep(ctx, leaderPoll)
@@ -178,7 +177,7 @@ func (l *localLeader) serve(ctx context.Context, socket net.Conn) bool {
 }
 
 // relay reports whether it has reached the leader, which then authenticates the client and applies its time limits.
-func (r *Router) relay(to *remoteLeader, socket net.Conn) bool {
+func (r *Router) relay(to *remoteLeader, listener string, socket net.Conn) bool {
 	r.connections.Add(1) // The second socket needs a descriptor too.
 	defer r.connections.Add(-1)
 	dialling, cancel := context.WithTimeout(to.ctx, leaderWait)
@@ -187,11 +186,16 @@ func (r *Router) relay(to *remoteLeader, socket net.Conn) bool {
 	if err != nil {
 		return false
 	}
-	client, closeBoth := socket, func() { _ = errors.Join(socket.Close(), leader.Close()) }
-	if r.o.TLS != nil {
-		client = tls.Server(socket, r.o.TLS)
-	}
+	closeBoth := func() { _ = errors.Join(socket.Close(), leader.Close()) }
 	defer context.AfterFunc(to.ctx, closeBoth)()
+	client, err := r.introduce(listener, socket, leader)
+	if err != nil {
+		if !errors.Is(err, io.EOF) {
+			r.warn("cannot relay a Kafka client", "client", socket.RemoteAddr(), "err", err)
+		}
+		closeBoth()
+		return true
+	}
 	var copying sync.WaitGroup
 	for _, pair := range [][2]net.Conn{{client, leader}, {leader, client}} {
 		copying.Go(func() {

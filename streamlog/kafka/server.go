@@ -38,6 +38,17 @@ type Options struct {
 	BrokerID int32
 	// Peers returns the advertised addresses of the other live brokers, by their ids. Default: there are none.
 	Peers func() map[int32]string
+	// Departed returns the ids of the brokers that are down, and may include others. Default: there are none.
+	Departed func() []int32
+	// Replicas returns the machines that store the log, of which this broker is the first. Default: only this broker.
+	Replicas func() []Replica
+	// Listeners has the further ports by their names, which are the same on all brokers.
+	Listeners map[string]Listener
+	// CertificateUser returns the name of the token that a verified certificate stands for. It requires Users.
+	// Default: clients log in with SASL.
+	CertificateUser func(tls.ConnectionState) string
+	// Users has the tokens that Authenticate knows. Default: there is no SCRAM, and there are no ACLs.
+	Users Users
 	// TLS secures the connections. Default: plain text.
 	TLS *tls.Config
 	// Authenticate identifies the owner of a token. It is called again while a connection is in use, so that revoking
@@ -82,8 +93,7 @@ const maxListings = 4
 type Server struct {
 	*acceptor
 	log       *streamlog.Log
-	host      string
-	port      int32
+	acls      aclTable
 	clusterID string
 	groups    *coordinator
 	shares    *shares
@@ -108,13 +118,12 @@ type Server struct {
 // NewServer returns a server for a log, which must stay open until Serve has returned.
 func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 	o.EnsureDefaults()
-	host, port, ok := splitAddress(o.Advertise)
-	if !ok {
+	if _, _, ok := splitAddress(o.Advertise); !ok {
 		return nil, fmt.Errorf("the advertised address %q is not host:port", o.Advertise)
 	}
 	id := log.ID()
 	s := &Server{
-		acceptor: newAcceptor(o), log: log, host: host, port: port, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
+		acceptor: newAcceptor(o), log: log, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
 		groups: newCoordinator(), listings: make(chan struct{}, maxListings), started: time.Now(),
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
 		responses: newBudget(o.Memory * 3 / 20), largeFetches: newBudget(o.Memory * 4 / 20), smallFetches: newBudget(o.Memory / 20),
@@ -124,7 +133,7 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 	s.leaderEpoch = log.CurrentEpoch()
 	var err error
 	s.shares, err = loadShares(log, s.warn)
-	return s, cmp.Or(err, s.quotas.load(log), s.restoreMembers())
+	return s, cmp.Or(err, s.quotas.load(log), s.acls.load(log), s.restoreMembers())
 }
 
 func splitAddress(address string) (host string, port int32, ok bool) {

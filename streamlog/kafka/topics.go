@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,7 +25,7 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 		if err == nil {
 			out.TopicID = st.ID
 			out.NumPartitions = st.Partitions
-			out.ReplicationFactor = 1
+			out.ReplicationFactor = int16(len(r.placement().all))
 			for _, c := range r.topicConfigs(st) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
 			}
@@ -48,9 +47,10 @@ func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.St
 	if st.Partitions == -1 {
 		st.Partitions = r.o.Partitions
 	}
+	placed := r.placement()
 	for _, a := range t.ReplicaAssignment {
 		st.Partitions = int32(len(t.ReplicaAssignment))
-		if !slices.Equal(a.Replicas, r.replicas()) {
+		if !placed.includes(a.Replicas) {
 			return st, errAssignment
 		}
 	}
@@ -88,13 +88,14 @@ func (r *request) deleteTopics(req *kmsg.DeleteTopicsRequest) kmsg.Response {
 
 func (r *request) createPartitions(req *kmsg.CreatePartitionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
+	placed := r.placement()
 	for _, t := range req.Topics {
 		err := r.alter(t.Topic, fmt.Sprintf("%d partitions", t.Count), req.ValidateOnly, func(st *streamlog.Stream) error {
 			if t.Count <= st.Partitions {
 				return errorf(kerr.InvalidPartitions, "topic %q already has %d partitions, and their number can only grow", st.Name, st.Partitions)
 			}
 			for _, a := range t.Assignment {
-				if !slices.Equal(a.Replicas, r.replicas()) {
+				if !placed.includes(a.Replicas) {
 					return errAssignment
 				}
 			}

@@ -23,14 +23,18 @@ type NodeStatus struct {
 	// Replicas and Bytes are what the catalog assigns to the node.
 	Replicas    int
 	Bytes, Free int64
+	// Behind means that one of those replicas is missing or incomplete.
+	Behind bool
 }
 
 func (l *leader) status(all []tracked, found inventory) Status {
 	s := Status{Fragments: len(all)}
 	replicas := map[string]int{}
 	sizes := map[string]int64{}
+	behind := map[string]bool{}
 	for _, f := range all {
-		complete := len(found.complete(f.fragment))
+		holders := found.complete(f.fragment)
+		complete := len(holders)
 		if complete < Factor || f.Open && f.degraded {
 			s.UnderReplicated++
 		}
@@ -39,13 +43,14 @@ func (l *leader) status(all []tracked, found inventory) Status {
 		}
 		for _, node := range f.Nodes {
 			replicas[node]++
+			behind[node] = behind[node] || !slices.Contains(holders, node)
 			sizes[node] += f.End - f.Start
 		}
 	}
 	l.locked(func() {
 		for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
 			if n := l.mu.nodes[id]; !n.Down || replicas[id] > 0 {
-				status := NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free}
+				status := NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free, behind[id]}
 				if status.Problem == nil && n.free < max(l.o.MinFree, 1) {
 					status.Problem = errors.New("its disk is full (streams.min_free)")
 				}

@@ -40,3 +40,17 @@ func checkGrants(grants []Grant) error {
 	}
 	return nil
 }
+
+// Permissions iterates over the action and the name of each grant, and of what the role allows on all names.
+func (e *Entry) Permissions(yield func(action, name string) bool) {
+	for action, role := range leastRole {
+		if e.Role.Allows(role) && !yield(action, "*") {
+			return
+		}
+	}
+	for _, g := range e.Grants {
+		if action, name, _ := strings.Cut(string(g), ":"); !yield(action, name) {
+			return
+		}
+	}
+}

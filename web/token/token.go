@@ -32,6 +32,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/weirflow/weir/internal/base/scram"
 )
 
 // Role says what the owner of a token may do. Each one includes those before it.
@@ -70,6 +72,8 @@ type Entry struct {
 	Ends time.Time `json:"ends,omitzero"`
 	// Grants add to the role. Releases without stream storage reject a file that has any.
 	Grants []Grant `json:"grants,omitempty"`
+	// SCRAM lets Kafka clients use the token as a SCRAM password. Releases up to 0.3.0 reject a file that has it.
+	SCRAM map[scram.Mechanism]scram.Credential `json:"scram,omitempty"`
 }
 
 // ended reports whether it is of no use at a time.
@@ -93,6 +97,15 @@ type content struct {
 // Create makes a token and adds it to the file, which is made if there is none. It is good until ends; for ever with the zero
 // time. It returns the token.
 func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) (string, error) {
+	return create(file, name, role, now, ends, grants, nil)
+}
+
+// CreateWithSCRAM is like Create, and also stores what verifies the token as a SCRAM password.
+func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants ...Grant) (string, error) {
+	return create(file, name, role, now, ends, grants, scram.Mechanisms)
+}
+
+func create(file, name string, role Role, now, ends time.Time, grants []Grant, mechanisms []scram.Mechanism) (string, error) {
 	if !nameForm().MatchString(name) {
 		return "", fmt.Errorf("token: the name %q must consist of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
@@ -105,6 +118,14 @@ func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) 
 	var secret [32]byte
 	_, _ = rand.Read(secret[:]) // it never returns an error
 	text := prefix + base64.RawURLEncoding.EncodeToString(secret[:])
+	credentials := map[scram.Mechanism]scram.Credential{}
+	for _, m := range mechanisms {
+		credential, err := m.FromPassword(text)
+		if err != nil {
+			return "", fmt.Errorf("token: %w", err)
+		}
+		credentials[m] = credential
+	}
 	err := change(file, func(c *content) error {
 		if slices.ContainsFunc(c.Tokens, func(e Entry) bool { return e.Name == name }) {
 			return fmt.Errorf("token: %s already has a token %q: revoke it first, or use another name", file, name)
@@ -113,7 +134,7 @@ func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) 
 			return fmt.Errorf("token: %s has reached the limit of %d tokens: revoke some", file, maxTokens)
 		}
 		sum := sha256.Sum256([]byte(text))
-		c.Tokens = append(c.Tokens, Entry{name, role, hex.EncodeToString(sum[:]), now.UTC().Truncate(time.Second), ends.UTC().Truncate(time.Second), grants})
+		c.Tokens = append(c.Tokens, Entry{name, role, hex.EncodeToString(sum[:]), now.UTC().Truncate(time.Second), ends.UTC().Truncate(time.Second), grants, credentials})
 		return nil
 	})
 	if err != nil {
@@ -167,6 +188,9 @@ func change(file string, do func(*content) error) (err error) {
 	data, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
 		return fmt.Errorf("token: encoding: %w", err)
+	}
+	if len(data) >= maxBytes {
+		return fmt.Errorf("token: %s would exceed %d bytes: revoke some tokens", file, maxBytes)
 	}
 	if _, err := f.Write(append(data, '\n')); err != nil {
 		return fmt.Errorf("token: writing %s: %w", temporary, err)
@@ -291,6 +315,27 @@ func (s *Set) Identify(text string) (Entry, bool) {
 	}
 	e := entries[found].Entry
 	return e, !e.ended(s.now())
+}
+
+// Named returns the valid token with a name. The caller must have authenticated its owner in another way.
+func (s *Set) Named(name string) (Entry, bool) {
+	entries := s.current()
+	for i := range entries {
+		if e := &entries[i].Entry; e.Name == name && !e.ended(s.now()) {
+			return *e, true
+		}
+	}
+	return Entry{}, false
+}
+
+// Valid returns the tokens that have not expired.
+func (s *Set) Valid() (all []Entry) {
+	for _, h := range s.current() {
+		if !h.ended(s.now()) {
+			all = append(all, h.Entry)
+		}
+	}
+	return all
 }
 
 func (s *Set) current() []hashed {

@@ -20,7 +20,7 @@ import (
 const (
 	franzPackage = "github.com/twmb/franz-go/pkg/kgo"
 
-	noSCRAM         = "Weir has no SCRAM; clients log in with a token"
+	noSCRAM         = "it needs a listener without a login beside one with SCRAM"
 	noInternalTopic = "it needs the internal topic __consumer_offsets, and Weir does not store offsets in a topic"
 )
 

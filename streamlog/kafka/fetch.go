@@ -157,7 +157,7 @@ func (f *fetch) measure(limit int) {
 			denied = f.authorise(Consume, p.name.Stream)
 		}
 		p.extract = streamlog.Extract{}
-		if p.err = cmp.Or(denied, f.checkEpoch(p.leaderEpoch)); p.err == nil {
+		if p.err = cmp.Or(denied, f.checkEpoch(p.name, p.leaderEpoch)); p.err == nil {
 			p.extract, p.err = f.reader.Measure(p.name, p.offset, min(p.maxBytes, limit-f.bytes))
 		}
 		if f.bytes == 0 && p.extract.Bytes == 0 {

@@ -24,8 +24,9 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	for _, t := range req.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			found, err := r.findOffset(reader, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Timestamp)
-			err = cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))
+			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
+			found, err := r.findOffset(reader, name, p.Timestamp)
+			err = cmp.Or(err, r.checkEpoch(name, p.CurrentLeaderEpoch))
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition = p.Partition
 			out.ErrorCode = code(err)
@@ -60,11 +61,14 @@ func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, t
 }
 
 // checkEpoch rejects a request that was meant for an earlier or a later leader. A negative epoch matches any leader.
-func (s *Server) checkEpoch(known int32) error {
-	switch {
-	case known < 0 || known == s.leaderEpoch:
+func (s *Server) checkEpoch(of streamlog.Partition, known int32) error {
+	if known < 0 || known == s.leaderEpoch {
 		return nil
-	case known < s.leaderEpoch:
+	}
+	if _, err := s.log.Range(of); err != nil {
+		return err
+	}
+	if known < s.leaderEpoch {
 		return kerr.FencedLeaderEpoch
 	}
 	return kerr.UnknownLeaderEpoch
@@ -76,8 +80,9 @@ func (r *request) offsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) km
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			offsets, err := r.log.Range(streamlog.Partition{Stream: t.Topic, Index: p.Partition})
-			err = cmp.Or(err, r.checkEpoch(p.CurrentLeaderEpoch))
+			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
+			offsets, err := r.log.Range(name)
+			err = cmp.Or(err, r.checkEpoch(name, p.CurrentLeaderEpoch))
 			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err), LeaderEpoch: -1, EndOffset: -1}
 			if err == nil && p.LeaderEpoch >= 0 && p.LeaderEpoch <= r.leaderEpoch {
 				out.LeaderEpoch = p.LeaderEpoch

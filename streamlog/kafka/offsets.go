@@ -44,8 +44,11 @@ func (r *request) newOffsetCommit(name string, mayCommit func(*group.Coordinator
 
 func (c *offsetCommit) add(name streamlog.Partition, offset int64, metadata *string, result *int16) {
 	o := streamlog.Offset{Offset: offset, Metadata: *cmp.Or(metadata, new(""))}
-	*result = cmp.Or(c.rejected, c.request.checkPartition(Consume, name))
-	if len(o.Metadata) > maxOffsetMetadata {
+	*result = cmp.Or(c.request.checkPartition(Consume, name), c.rejected)
+	if c.rejected == kerr.GroupAuthorizationFailed.Code {
+		*result = c.rejected
+	}
+	if *result == 0 && len(o.Metadata) > maxOffsetMetadata {
 		*result = kerr.OffsetMetadataTooLarge.Code
 	} else if *result == 0 {
 		c.offsets[name], c.results = o, append(c.results, result)
@@ -176,7 +179,7 @@ func (r *request) offsetDelete(req *kmsg.OffsetDeleteRequest) kmsg.Response {
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
 			out := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: r.checkPartition(Consume, name)}
-			if subscribed[t.Topic] {
+			if out.ErrorCode == 0 && subscribed[t.Topic] {
 				out.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			} else if out.ErrorCode == 0 {
 				names = append(names, name)

@@ -105,7 +105,7 @@ type Server struct {
 	// lastLargeRead is when a large fetch has last read its records, as the time since started.
 	lastLargeRead atomic.Int64
 
-	connectionTable, sessionTable sharedTable
+	connectionTable, sessionTable, shareSessionTable sharedTable
 
 	// listings limits how many responses of unknown size are built at once, before their memory is reserved.
 	listings chan struct{}

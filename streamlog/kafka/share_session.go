@@ -20,9 +20,10 @@ const (
 	closeSession = -1
 )
 
+// Estimates of the memory of a session, and of each of its partitions.
 const (
-	maxShareSessions     = 8192
-	maxSessionPartitions = 1_000_000
+	shareSessionSize     = 2048
+	shareSessionPartSize = 40
 )
 
 type shareMember struct{ group, member string }
@@ -110,14 +111,20 @@ func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
 		r.closeSessionLocked(r.ctx, r.shareMember)
 	} else if fetches {
 		r.partitions = mergePartitions(session.partitions, named, req.ForgottenTopicsData)
-		r.shares.mu.sessionPartitions += len(r.partitions) - len(session.partitions)
-		session.partitions = r.partitions
-		if r.shares.mu.sessionPartitions > maxSessionPartitions {
+		if err := r.chargeShareSession(session.owner, shareSessionPartSize*(len(r.partitions)-len(session.partitions))); err != nil {
 			r.closeSessionLocked(r.ctx, r.shareMember)
-			return kerr.ShareSessionLimitReached
+			return err
 		}
+		session.partitions = r.partitions
 	}
 	return err
+}
+
+func (s *Server) chargeShareSession(owner *connection, bytes int) error {
+	if err := s.shareSessionTable.add(owner.token, int64(bytes)); err != nil {
+		return errorf(kerr.ShareSessionLimitReached, "%v", err)
+	}
+	return nil
 }
 
 func mergePartitions(known, added []sharePartitionID, forgotten []kmsg.ShareFetchRequestForgottenTopicsData) []sharePartitionID {
@@ -143,8 +150,8 @@ func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, 
 	switch {
 	case epoch == openSession && mayOpen:
 		r.closeSessionLocked(r.ctx, r.shareMember)
-		if len(all) >= maxShareSessions {
-			return nil, kerr.ShareSessionLimitReached
+		if err := r.chargeShareSession(r.connection, shareSessionSize); err != nil {
+			return nil, err
 		}
 		session = &shareSession{owner: r.connection}
 		r.hasShareSession = true
@@ -166,7 +173,7 @@ func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
 		return
 	}
 	delete(s.shares.mu.sessions, of)
-	s.shares.mu.sessionPartitions -= len(session.partitions)
+	s.shareSessionTable.remove(session.owner.token, int64(shareSessionSize+shareSessionPartSize*len(session.partitions)))
 	if g == nil {
 		return
 	}

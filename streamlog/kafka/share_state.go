@@ -53,8 +53,6 @@ type shares struct {
 		// catalog is the one with which the groups were last compared.
 		catalog  *streamlog.Catalog
 		sessions map[shareMember]*shareSession
-		// sessionPartitions counts the partitions of all sessions.
-		sessionPartitions int
 	}
 }
 

@@ -45,12 +45,16 @@ func connectionLimit(wanted int64) int64 {
 func (s *Server) setLimits() {
 	s.connectionTable.limit = s.log.Limit("connections", s.o.MaxConnections)
 	s.sessionTable.limit = s.log.Limit("fetch_sessions", s.o.FetchSessions)
+	// A share consumer cannot do without its session, so it does not compete with those that can.
+	s.shareSessionTable.limit = s.sessionTable.limit
+	s.shareSessionTable.limit.Table = "share_sessions"
+	s.shareSessionTable.limit.Size /= 2
 	s.groups.with(func(c *group.Coordinator, _ time.Time) { c.Limit = s.log.Limit("group_members", s.o.GroupMembers) })
 }
 
 // Tables reports the use of the tables that clients fill, including those of the log.
 func (s *Server) Tables() []tenant.Report {
-	all := append(s.log.Tables(), s.connectionTable.report(), s.sessionTable.report())
+	all := append(s.log.Tables(), s.connectionTable.report(), s.sessionTable.report(), s.shareSessionTable.report())
 	s.groups.with(func(c *group.Coordinator, _ time.Time) { all = append(all, c.Report()) })
 	return all
 }

@@ -27,6 +27,7 @@ func TestRequestsAreChargedToTheirToken(t *testing.T) {
 	b.begin(b.client(login, kgo.TransactionalID("p")), "x")
 	consumer := b.client(login, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
 	b.is(consumer.CommitRecords(b.ctx, b.poll(consumer, 2)...), nil)
+	b.client(login, kgo.ShareGroup("queue"), kgo.ConsumeTopics("t"))
 	for i, table := range b.Tables() {
 		if table.Setting != "" {
 			b.eventually("the token holds all of "+table.Table, func() bool {

@@ -81,6 +81,7 @@ func TestFutureRowDoesNotCloseTable(t *testing.T) {
 	c.exec("ALTER TABLE clicks SET ('scan.watermark.max-future' = '400 d'); " + mistyped)
 	const correct = "INSERT INTO clicks VALUES ('2020-01-01 10:00:30'), ('2020-01-01 10:01'), ('2020-01-01 10:05')"
 	c.fails(correct, "23514", "RESET WATERMARK")
+	c.want("SELECT name FROM weir_catalog.objects WHERE warning LIKE '%RESET WATERMARK%'", "clicks", "minutes")
 	c.exec("ALTER TABLE clicks RESET WATERMARK")
 	c.want("TABLE total", "null")
 	c = s.restart()

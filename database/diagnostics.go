@@ -74,7 +74,7 @@ func (m *jobMonitor) lastLate() (text string) {
 			highest = watermark
 			due := time.UnixMicro(o.LastLateDeadline.Load()).UTC()
 			arrived := time.UnixMicro(watermark).UTC()
-			text = fmt.Sprintf("a row that was due by the watermark %s arrived %v later", due.Format(layout), arrived.Sub(due).Round(time.Millisecond))
+			text = fmt.Sprintf("a row that was due by the watermark %s arrived at the watermark %s", due.Format(layout), arrived.Format(layout))
 		}
 	}
 	return text
@@ -117,6 +117,9 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 	if slowest := r.slowestTimedInput(o); slowest != nil {
 		if t := r.snapshot.stats[slowest.ID].Watermark; t != flow.MaxTime && t != flow.MinTime {
 			watermark = orNull(int64(t))
+		}
+		if future := r.futureWatermark(slowest); future != "" {
+			warnings = append(warnings, future)
 		}
 		source, _ := r.d.monitorOf(slowest).sum()
 		if held := source.Partitions.Finding(r.catalog.QualifiedName(slowest)); held != nil {

@@ -26,7 +26,7 @@ func TestDroppedRowsAreCounted(t *testing.T) {
 		FROM weir_catalog.objects WHERE state = 'ready'`, "clicks|2|true|0|10:04:59", "minutes|0|null|3|10:04:59")
 	writeFile(t, dir, "3.json", click("02"))
 	c.eventually("SELECT last_late_record FROM weir_catalog.objects WHERE late_records = 4",
-		"a row that was due by the watermark 2026-01-01 10:02:59.999 arrived 2m0s later")
+		"a row that was due by the watermark 2026-01-01 10:02:59.999 arrived at the watermark 2026-01-01 10:04:59.999")
 }
 
 func TestEmptyPartitionIsNamed(t *testing.T) {

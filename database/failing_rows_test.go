@@ -105,6 +105,7 @@ func TestViewRecoversWhereverRowFails(t *testing.T) {
 		INSERT INTO t VALUES (1, 1, '1', '[1]', '2026-01-01')`)
 	queries := []string{
 		"SELECT max(n * n) FROM t",
+		"SELECT jsonb_object_agg(at, n) FILTER (WHERE k = 1) FROM t",
 		"SELECT n + n AS twice, count(*) FROM t GROUP BY 1",
 		"SELECT e FROM t, jsonb_array_elements_text(doc) x (e)",
 		"SELECT n, m FROM t JOIN u ON t.k = u.k AND v::int > m",

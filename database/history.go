@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,7 +73,7 @@ func (s *snapshot) summaryOf(o *metadata.Object) (*expired.Summary, error) {
 	return summary, err
 }
 
-// errRowsGone is wrapped by the error with which [historyRows] end if they were not exactly the expired rows.
+// errRowsGone is wrapped by the error with which [historyRows] end if they were only some of the expired rows.
 var errRowsGone = errors.New("deleted after their retention")
 
 // historyRows are the expired rows of a relation.
@@ -80,15 +81,15 @@ type historyRows struct {
 	// resolver is detached.
 	resolver *resolver
 	object   *metadata.Object
-	summary  *expired.Summary
-	types    []table.Type
-	found    expired.Digest
-	records  Rows // nil until the first call of Next
+	search   expired.Search
+	// archiveErr is the reason why the records lack those of the stream's Iceberg table.
+	archiveErr error
+	records    Rows // nil until the first call of Next
 }
 
 func (d *database) history(s *snapshot, o *metadata.Object, summary *expired.Summary) *historyRows {
-	return &historyRows{resolver: &resolver{d: d, snapshot: s, catalog: s.catalog, detached: true}, object: o, summary: summary,
-		types: layoutOf(o, withPositions(o)).Types}
+	return &historyRows{resolver: &resolver{d: d, snapshot: s, catalog: s.catalog, detached: true}, object: o,
+		search: expired.Search{Summary: summary, Types: layoutOf(o, withPositions(o)).Types}}
 }
 
 func (h *historyRows) gone(reason string, args ...any) error {
@@ -96,35 +97,58 @@ func (h *historyRows) gone(reason string, args ...any) error {
 }
 
 func (h *historyRows) Next(ctx context.Context) (*table.Chunk, error) {
-	for h.found != h.summary.Digest {
+	for !h.search.Complete() {
 		c, err := h.nextRecords(ctx)
-		switch {
-		case err != nil && (isTemporary(err) || ctx.Err() != nil):
+		if err != nil && (isTemporary(err) || ctx.Err() != nil) {
 			return nil, err
-		case err != nil:
-			return nil, h.gone(": they cannot be read again: %s", jobError(err).Message)
-		case c == nil && h.found.Rows < h.summary.Rows:
-			return nil, h.gone(": only %d of the %d are still in its topic or history", h.found.Rows, h.summary.Rows)
-		case c == nil:
-			return nil, h.gone(": the records at their offsets now give other rows")
+		} else if err != nil || c == nil {
+			return nil, h.incomplete(cmp.Or(err, h.archiveErr))
 		}
-		if rows := h.summary.Select(c); len(rows) > 0 {
-			h.found.Add(h.types, c, rows)
+		if rows := h.search.Take(c); len(rows) > 0 {
 			return pick(c, rows, len(h.object.Columns)), nil
 		}
 	}
-	if h.summary.Partial {
+	if h.search.Summary.Partial {
 		return nil, h.gone("")
 	}
 	return nil, nil
 }
 
+// incomplete returns the error for records that have ended without the expired rows. cause may be nil.
+func (h *historyRows) incomplete(cause error) error {
+	found := fmt.Sprintf("only %d of the %d can be read again", h.search.Found.Rows, h.search.Summary.Rows)
+	if cause != nil {
+		found += ": " + jobError(cause).Message
+	}
+	if h.search.IsSubset() {
+		return h.gone(": %s", found)
+	}
+	err := Errorf("55000", "the records at the offsets of the expired rows of %s are not those that it has ingested", h.resolver.catalog.Describe(h.object))
+	if cause != nil {
+		err.Detail = jobError(cause).Message
+	}
+	return err.WithHint("its topic may have been compacted or created again; to read only the stored rows, run SET %s = off", readHistoryParameter)
+}
+
+// checkPosition returns the error of a source whose offsets no longer refer to its topic.
+func (h *historyRows) checkPosition() error {
+	failing := cmp.Or(h.resolver.d.workerOf(&h.object.Version), &worker{}).failing.Load()
+	if failing != nil && failing.err.explanation().Code == flow.CodePositionLost {
+		return failing.err
+	}
+	return nil
+}
+
 func (h *historyRows) nextRecords(ctx context.Context) (_ *table.Chunk, err error) {
 	if h.records == nil {
-		// A source that has not asked for the Iceberg table of its stream may have a format that cannot read it.
+		if err := h.checkPosition(); err != nil {
+			return nil, err
+		}
+		// A source that has not asked for the Iceberg table of its stream may have columns that cannot read it.
 		archive := h.resolver.d.driverOf(h.object).Archive != nil && h.object.Option(archiveOption) == ""
 		h.records, err = h.open(ctx, archive)
 		if err != nil && archive {
+			h.archiveErr = err
 			h.records, err = h.open(ctx, false)
 		}
 		if err != nil {
@@ -176,7 +200,7 @@ func (h *historyRows) open(ctx context.Context, archive bool) (Rows, error) {
 		return nil, err
 	case isVolatile(bound):
 		return nil, errors.New("a computed column is not deterministic")
-	case !slices.EqualFunc(logical.ColumnTypes(bound.Columns()), h.types, func(a, b table.Type) bool { return a.Kind == b.Kind }):
+	case !slices.EqualFunc(logical.ColumnTypes(bound.Columns()), h.search.Types, func(a, b table.Type) bool { return a.Kind == b.Kind }):
 		return nil, errors.New("the types of its columns have changed")
 	}
 	_, rows, err := r.query(ctx, n, q)

@@ -20,10 +20,14 @@ type eventStream struct {
 
 func newEventStream(t *testing.T) *eventStream {
 	e := &eventStream{Server: streamtest.Start(t), t: t}
-	if _, err := e.service().Create(t.Context(), "events", streams.Spec{Partitions: 2}); err != nil {
-		t.Fatal(err)
-	}
+	e.create()
 	return e
+}
+
+func (e *eventStream) create() {
+	if _, err := e.service().Create(e.t.Context(), "events", streams.Spec{Partitions: 2}); err != nil {
+		e.t.Fatal(err)
+	}
 }
 
 func (e *eventStream) service() *service.Service { return &service.Service{Log: e.Log()} }
@@ -115,4 +119,23 @@ func TestRowsThatCannotBeComputedAgainAreGone(t *testing.T) {
 	c.exec("CREATE MATERIALIZED VIEW v AS SELECT max(lot) FROM events")
 	c.expireUntil(time.Now())
 	c.fails("REFRESH MATERIALIZED VIEW v FULL", "55000", "not deterministic")
+}
+
+func TestOtherRecordsAtTheSameOffsetsAreRefused(t *testing.T) {
+	for _, others := range [][]string{{`{"n": 2}`}, {`{"n": 2}`, `{"n": 3}`}} {
+		events := newEventStream(t)
+		c := newTestServer(t, inMemory(t), withStreamServer(events.Server)).connect()
+		events.produce(0, `{"n": 1}`, `{"n": 3}`)
+		c.exec("CREATE SOURCE events (n int) WITH (connector = 'stream', retention = '1 h')")
+		c.eventually("SELECT n FROM events", "1", "3")
+		c.expireUntil(time.Now())
+		w := c.d.workerOf(&c.lookup(c.d.catalog(), []string{"events"}).Version)
+		w.cancel(nil) // The source has not noticed the new stream yet.
+		<-w.done
+		events.Restore(nil)
+		events.create()
+		events.produce(0, others...)
+		c.fails("SELECT sum(n) FROM events", "55000", "SET read_history = off")
+		c.fails("CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM events", "55000", "not those that it has ingested")
+	}
 }

@@ -102,7 +102,11 @@ func (r *resolver) find(at parse.Place, name []string, kinds ...metadata.Kind) (
 	case o == nil:
 		return nil, errorAt(at, "42P01", "%s %q does not exist", what, strings.Join(name, "."))
 	case len(kinds) > 0 && !slices.Contains(kinds, o.Kind):
-		return nil, errorAt(at, "42809", "%s is not a %s", r.catalog.Describe(o), what)
+		article := "a"
+		if strings.ContainsAny(what[:1], "aeiou") {
+			article = "an"
+		}
+		return nil, errorAt(at, "42809", "%s is not %s %s", r.catalog.Describe(o), article, what)
 	default:
 		return o, nil
 	}

@@ -1,23 +1,38 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/physical"
 )
+
+const replaceSource = "create another source with 'bad-records' = 'skip', and move the views to it with CREATE OR REPLACE"
+
+// futureWatermark returns a warning if the watermark of a relation makes the rows of the present late, and otherwise "".
+func (r *resolver) futureWatermark(o *metadata.Object) string {
+	if t := r.snapshot.stats[o.ID].Watermark; t == flow.MaxTime || exec.CheckFuture(t, time.Now(), defaultMaxFuture) == nil {
+		return ""
+	}
+	remedy := "run ALTER TABLE " + r.catalog.QualifiedName(o) + " RESET WATERMARK"
+	if o.HasConnector() {
+		remedy = replaceSource
+	}
+	return "A row in the future has advanced the watermark of " + r.catalog.Describe(o) + ", so current rows are late; " + remedy + "."
+}
 
 // resetWatermark derives the watermark of a table from its latest row that is not in the future. The views that have closed windows
 // by the old watermark are built again. The transaction has the table's exclusive lock.
 func (r *resolver) resetWatermark(ctx context.Context, at parse.Place, o *metadata.Object) error {
 	if o.Kind != metadata.Table || o.EventTime == "" {
 		return errorAt(at, "42809", "%s is not an APPEND ONLY table with a watermark", r.catalog.Describe(o)).
-			Instead("to reset the watermark of a source, create another source with 'bad-records' = 'skip', and move the views to it")
+			Instead("for a source, %s", replaceSource)
 	} else if err := r.conn.checkAutocommit("RESET WATERMARK"); err != nil {
 		return err
 	}
@@ -69,6 +84,12 @@ func (r *resolver) rebuildIfTimed(ctx context.Context, at parse.Place, o, input 
 	} else if o.Kind == metadata.Sink {
 		return errorAt(at, "2BP01", "%s has written results by the old watermark", r.catalog.Describe(o)).Instead("drop the sink first")
 	}
+	for _, sink := range r.catalog.AllDependents(o.ID) {
+		if sink.Kind == metadata.Sink && sink.AppendOnly {
+			return errorAt(at, "2BP01", "%s cannot retract the results that it has written by the old watermark", r.catalog.Describe(sink)).
+				Instead("drop the sink first")
+		}
+	}
 	next := rebuilt(o.Version, r.d.newID())
 	r.conn.setHistoryOptions(next)
 	if err := r.checkHistory(o, next); err != nil {
@@ -77,7 +98,7 @@ func (r *resolver) rebuildIfTimed(ctx context.Context, at parse.Place, o, input 
 	r.conn.notify("NOTICE", "00000", "%s is built again with the new watermark", r.catalog.Describe(o))
 	return r.build(next.Storage, update(o.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		view.Failure = Errorf("55000", "the watermark of table %s was reset", input.Name).stored()
-		return cmp.Or(checkReplacement(c, view, next, true), replace(c, view, *next))
+		return replace(c, view, *next)
 	}))
 }
 

@@ -79,7 +79,7 @@ func hasTransientRows(o *physical.Operator) bool {
 func inputExprs(o *physical.Operator, input int) (all []logical.Expr) {
 	switch n := o.Node.(type) {
 	case *logical.Join, *logical.TemporalJoin:
-		return slices.Clone(o.ExchangeKeys(input))
+		return o.ExchangeKeys(input)
 	case *logical.TemporalFilter:
 		return []logical.Expr{n.Value, n.Unless}
 	case *logical.ExtremumFilter:
@@ -105,33 +105,57 @@ func inputExprs(o *physical.Operator, input int) (all []logical.Expr) {
 	return all
 }
 
-// requiredTime returns the input column in which an operator cannot process NULL, or -1.
-func requiredTime(o *physical.Operator) int {
+// inputCheck is an expression that must not fail for an input row. If ifNull is set, it is the error for NULL.
+type inputCheck struct {
+	expr   logical.Expr
+	ifNull string
+}
+
+// notNullChecks returns the values of its input in which an operator cannot process NULL.
+func notNullChecks(o *physical.Operator) (all []inputCheck) {
+	time := func(column int) []inputCheck {
+		return []inputCheck{{logical.Identity(o.Inputs[0].From.Columns())[column].Expr, "a row cannot be assigned to a window, because its time is NULL"}}
+	}
 	switch n := o.Node.(type) {
 	case *logical.TimeWindow:
-		return n.Column
+		return time(n.Column)
 	case *logical.SessionWindow:
-		return n.Column
+		return time(n.Column)
 	case *logical.TimeSort:
-		return n.Keys[0].Column
+		return time(n.Keys[0].Column)
 	case *logical.Over:
 		if n.Order == logical.EventTime {
-			return n.Keys[0].Column
+			return time(n.Keys[0].Column)
+		}
+	case *logical.Aggregate:
+		for _, call := range n.Aggregates {
+			if packed, ok := call.Arg.(*logical.Call); ok && call.Name == "jsonb_object_agg" {
+				key := packed.Args[0]
+				if call.Filter != nil {
+					empty := &logical.Const{DataType: key.Type(), Value: table.Vector{Texts: []string{""}}}
+					key = &logical.Case{When: []logical.When{{If: call.Filter, Then: key}}, Else: empty, DataType: key.Type()}
+				}
+				all = append(all, inputCheck{key, "a key of jsonb_object_agg is NULL"})
+			}
 		}
 	}
-	return -1
+	return all
 }
 
 // screenInputs drops the rows for which the keys, the arguments or the time of b.Op fail, before they reach it.
 func (b *build) screenInputs() error {
 	for i, input := range b.Op.Inputs {
-		exprs := slices.DeleteFunc(inputExprs(b.Op, i), func(e logical.Expr) bool { return e == nil || !mayFail(e) })
-		time := requiredTime(b.Op)
-		if len(exprs) == 0 && time < 0 || !hasTransientRows(input.From) && !b.reportsErrors(input.From) {
+		checks := notNullChecks(b.Op)
+		for _, e := range inputExprs(b.Op, i) {
+			if e != nil && mayFail(e) {
+				checks = append(checks, inputCheck{expr: e})
+			}
+		}
+		if checks == nil || !hasTransientRows(input.From) && !b.reportsErrors(input.From) {
 			continue
 		}
 		screen, err := opgraph.Chained(b.Builder, "screen", "Screen", b.Input(i), b.deferring(i, func() (*chunkMap, error) {
-			return newScreen(exprs, time)
+			return newScreen(checks)
 		}))
 		if err != nil {
 			return err
@@ -141,14 +165,24 @@ func (b *build) screenInputs() error {
 	return nil
 }
 
-func newScreen(exprs []logical.Expr, time int) (*chunkMap, error) {
+func newScreen(checks []inputCheck) (*chunkMap, error) {
+	exprs := make([]logical.Expr, len(checks))
+	for i, check := range checks {
+		exprs[i] = check.expr
+	}
 	programs, err := eval.CompileAll(exprs)
 	return &chunkMap{apply: func(c *table.Chunk) (table.Chunk, error) {
-		if time >= 0 && c.Columns[time].Nulls != nil && slices.ContainsFunc(eval.Selection(c), func(row int32) bool { return c.Columns[time].Null(int(row)) }) {
-			return *c, parse.Errorf(parse.Place{}, "", "a row cannot be assigned to a window, because its time is NULL")
+		for i, program := range programs {
+			v, err := program(c, c.Chosen)
+			if err != nil {
+				return *c, err
+			}
+			isNull := func(row int32) bool { return v.Null(int(row)) }
+			if checks[i].ifNull != "" && v.Nulls != nil && slices.ContainsFunc(eval.Selection(c), isNull) {
+				return *c, parse.Errorf(parse.Place{}, "", "%s", checks[i].ifNull)
+			}
 		}
-		_, err := eval.EvaluateAll(programs, c)
-		return *c, err
+		return *c, nil
 	}}, err
 }
 

@@ -26,6 +26,8 @@ type archivedTable struct {
 	names map[string]string
 	// undecoded indicates that the archive may have messages that the export has not decoded.
 	undecoded bool
+	// schemaless indicates a format without a registry. The export decodes none of its messages.
+	schemaless bool
 }
 
 // archivedMetadata has the kinds that the column of each stored metadata may have.
@@ -62,11 +64,12 @@ func (n *Session) withArchive(ctx context.Context, t *parse.CreateTable, driver 
 
 // mapColumns returns the archive's columns. It rejects a table whose rows would differ between the archive and the log.
 func (a *archivedTable) mapColumns(t *parse.CreateTable) (stored []table.Column, _ error) {
-	if !strings.HasSuffix(formatName(t), "-confluent") || a.messages.mapping.Changes() != flow.Appends {
-		return nil, invalidOption(archiveOption, "requires an append-only table with the format avro-confluent, protobuf-confluent or json-confluent")
+	if a.messages.mapping.Changes() != flow.Appends {
+		return nil, invalidOption(archiveOption, "requires an append-only table")
 	}
+	a.schemaless = !strings.HasSuffix(formatName(t), "-confluent")
 	for _, o := range t.Options {
-		if o.Key == "key.fields" || strings.HasSuffix(o.Key, ".schema") || strings.HasSuffix(o.Key, ".schema-id") {
+		if o.Key == "key.fields" || strings.HasSuffix(o.Key, ".schema") && !a.schemaless || strings.HasSuffix(o.Key, ".schema-id") {
 			return nil, invalidOption(o.Key, "does not apply to the Iceberg table; remove it, or remove '%s'", archiveOption)
 		}
 	}
@@ -195,7 +198,11 @@ func (a *archivedTable) decodedRows(r table.ScanRequest) operator.Source[table.C
 			for _, c := range read.Values {
 				messages, rows := a.takeUndecoded(&c, at)
 				c.Columns = c.Columns[:len(r.Columns)]
-				if c.Len() > 0 {
+				if a.schemaless {
+					if err := a.rejectDecoded(ctx, c.Len()); err != nil {
+						return err
+					}
+				} else if c.Len() > 0 {
 					into.Values = append(into.Values, c)
 				}
 				if messages == nil {
@@ -211,6 +218,14 @@ func (a *archivedTable) decodedRows(r table.ScanRequest) operator.Source[table.C
 			return nil
 		}
 	})
+}
+
+// rejectDecoded reports some messages of a schema registry as bad records, as the table's format does in the log.
+func (a *archivedTable) rejectDecoded(ctx *operator.ReaderContext, n int) (err error) {
+	for i := 0; i < n && err == nil; i++ {
+		err = ctx.Bad(operator.BadRecord{Where: a.archive.Location, Reason: "it has the format of the schema registry", Time: flow.MinTime})
+	}
+	return err
 }
 
 // takeUndecoded removes the rows that have a raw value from the selection of a chunk, and returns them as messages.

@@ -21,6 +21,8 @@ type Summary struct {
 	Digest
 	// Offsets is by partition.
 	Offsets map[int64]*Range `json:"offsets"`
+	// Last has the checksum of the last row of each partition.
+	Last    map[int64]uint32 `json:"last"`
 	Columns []Column         `json:"columns"`
 }
 
@@ -51,8 +53,10 @@ type Digest struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Add adds some rows of a chunk. It omits the values that an Iceberg table may spell differently, such as JSON and decimals.
-func (d *Digest) Add(types []table.Type, c *table.Chunk, rows []int32) {
+// add adds some rows of a chunk. It stores in last the checksum of each row that ends the range of its partition. A checksum omits
+// the values that an Iceberg table may spell differently, such as JSON and decimals.
+func (d *Digest) add(types []table.Type, c *table.Chunk, rows []int32, ranges map[int64]*Range, last map[int64]uint32) {
+	partitions, offsets := positions(c)
 	var encoded []byte
 	for _, row := range rows {
 		encoded = encoded[:0]
@@ -64,15 +68,53 @@ func (d *Digest) Add(types []table.Type, c *table.Chunk, rows []int32) {
 				encoded = rowenc.AppendValue(append(encoded, 1), t, v, int(row))
 			}
 		}
+		checksum := crc32.Checksum(encoded, castagnoli)
 		d.Rows++
-		d.Checksum += uint64(crc32.Checksum(encoded, castagnoli))
+		d.Checksum += uint64(checksum)
+		partition := partitions.Integers[row]
+		if _, seen := last[partition]; !seen || offsets.Integers[row] == ranges[partition][1] {
+			last[partition] = checksum
+		}
 	}
+}
+
+// Search collects the rows of a summary from the records of a topic.
+type Search struct {
+	Summary *Summary
+	Types   []table.Type
+	Found   Digest
+	last    map[int64]uint32
+}
+
+// Take returns the rows of a chunk without a selection vector that seem to be among the deleted ones.
+func (s *Search) Take(c *table.Chunk) []int32 {
+	if s.last == nil {
+		s.last = map[int64]uint32{}
+	}
+	rows := s.Summary.candidates(c)
+	s.Found.add(s.Types, c, rows, s.Summary.Offsets, s.last)
+	return rows
+}
+
+// Complete reports whether exactly the rows of the summary have been taken.
+func (s *Search) Complete() bool { return s.Found == s.Summary.Digest }
+
+// IsSubset reports whether the rows that an incomplete search has taken are the remains of the deleted ones. A topic deletes its oldest
+// records first, so each partition that has any of them must still end with the same row.
+func (s *Search) IsSubset() bool {
+	for partition, checksum := range s.last {
+		if s.Summary.Last[partition] != checksum {
+			return false
+		}
+	}
+	return s.Found.Rows < s.Summary.Rows
 }
 
 // Add adds the rows of a chunk without a selection vector.
 func (s *Summary) Add(types []table.Type, c *table.Chunk) {
 	if s.Offsets == nil {
 		s.Offsets = map[int64]*Range{}
+		s.Last = map[int64]uint32{}
 		s.Columns = make([]Column, len(types)-2)
 	}
 	partitions, offsets := positions(c)
@@ -93,16 +135,16 @@ func (s *Summary) Add(types []table.Type, c *table.Chunk) {
 			}
 		}
 	}
-	s.Digest.Add(types, c, placed)
+	s.add(types, c, placed, s.Offsets, s.Last)
 }
 
 func positions(c *table.Chunk) (partitions, offsets *table.Vector) {
 	return &c.Columns[len(c.Columns)-2], &c.Columns[len(c.Columns)-1]
 }
 
-// Select returns the rows of a chunk without a selection vector that may be among the deleted ones. The statistics exclude the records
+// candidates returns the rows of a chunk without a selection vector that may be among the deleted ones. The statistics exclude the records
 // that the source has skipped for their values, such as a missing event time.
-func (s *Summary) Select(c *table.Chunk) []int32 {
+func (s *Summary) candidates(c *table.Chunk) []int32 {
 	partitions, offsets := positions(c)
 	rows := make([]int32, 0, c.Rows)
 	for row := range c.Rows {

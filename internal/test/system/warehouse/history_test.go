@@ -37,6 +37,11 @@ func (c *cluster) awaitOutput(want string, args ...string) {
 }
 
 func TestRebuildReadsIcebergHistory(t *testing.T) {
+	t.Run("with a schema", func(t *testing.T) { rebuildFromHistory(t, "avro-confluent", "") })
+	t.Run("without a schema", func(t *testing.T) { rebuildFromHistory(t, "json", "(n numeric, note text NOT NULL)") })
+}
+
+func rebuildFromHistory(t *testing.T, format, columns string) {
 	lake := filepath.Join(t.TempDir(), "orders")
 	c := start(t, withStreams())
 	admin, conn := c.Client(token.Admin), c.connect(c.leader(), token.Submit)
@@ -52,19 +57,22 @@ func TestRebuildReadsIcebergHistory(t *testing.T) {
 	}
 	_, err := admin.CreateStream(c.ctx, "orders", streams.Spec{Partitions: 1, Config: map[string]string{"iceberg.location": lake, "iceberg.commit.interval.ms": "1000"}})
 	c.must(err)
-	c.exec(conn, "CREATE TABLE producer (n int, note text, at timestamptz) WITH (connector = 'stream', stream = 'orders', format = 'avro-confluent')")
-	c.exec(conn, "INSERT INTO producer SELECT i, 'é' || nullif(i, 3), now() FROM generate_series(1, 100) s (i)")
-	c.exec(conn, "CREATE SOURCE declared WITH (connector = 'stream', stream = 'orders', format = 'avro-confluent', retention = '1 ms')")
+	c.exec(conn, "CREATE TABLE producer (n int, note text, at timestamptz) WITH (connector = 'stream', stream = 'orders', format = '"+format+"')")
+	c.exec(conn, "INSERT INTO producer SELECT i, 'é' || i, now() FROM generate_series(1, 100) s (i)")
+	c.exec(conn, "CREATE SOURCE declared "+columns+" WITH (connector = 'stream', stream = 'orders', format = '"+format+"', retention = '1 ms')")
+	if columns != "" {
+		c.exec(conn, "CREATE TABLE orders "+columns+" WITH (connector = 'stream')")
+	}
 	c.exec(conn, "CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM orders JOIN declared USING (n)")
 	await("SELECT sum = 5050 FROM total")
 	c.exec(conn, "ALTER TABLE orders SET (retention = '1 ms'); REFRESH MATERIALIZED VIEW total FULL")
 	await("SELECT sum(rows) = 0 FROM weir_catalog.objects WHERE name IN ('orders', 'declared')")
-	c.awaitOutput("5050", "sql", "-o", "json", "-e", "CREATE TABLE lake WITH (connector = 'iceberg', path = '"+lake+"'); SELECT sum(n) FROM lake")
+	c.awaitOutput("5050", "sql", "-o", "json", "-e", "CREATE TABLE lake WITH (connector = 'iceberg', path = '"+lake+"'); SELECT sum(_offset + 1) FROM lake")
 	c.eventually(func() error {
 		_, err := admin.TruncateStream(c.ctx, "orders", streams.Positions{Items: []streams.Position{{Offset: 100}}})
 		return err
 	})
-	c.exec(conn, "INSERT INTO producer (n) VALUES (1000)")
+	c.exec(conn, "INSERT INTO producer (n, note) VALUES (1000, '')")
 	c.exec(conn, "REFRESH MATERIALIZED VIEW total FULL")
 	await("SELECT sum = 6050 AND (SELECT count(*) FROM orders) = 101 FROM total")
 }

@@ -30,6 +30,10 @@ func TestResultsOfPostgres(t *testing.T) {
 		{"SELECT extract(epoch FROM date_trunc('day', day))::bigint, day AT TIME ZONE 'Asia/Tokyo' FROM t WHERE id = 1", "1782878400|2026-07-01 13:00:00"},
 		{"SELECT g::text FROM t, generate_series(day, day + 7, term) g WHERE id = 2", "2026-10-26 00:00:00-04", "2026-11-02 00:00:00-05"},
 		{"SELECT id FROM t WHERE day::timestamptz > now() - interval '90000 days'", "1", "2"},
+		{"SELECT json_agg(name) FROM ranking", `["a", "e", "c"]`},
+		{"SELECT jsonb_object_agg('last', name) FROM ranking", `{"last": "c"}`},
+		{"SELECT sum(CASE WHEN id = 3 THEN 0.001 WHEN id = 1 THEN 0.5 ELSE 1 END) FROM t", "2.5"},
+		{"SELECT avg(CASE id WHEN 1 THEN interval '1 month 3 days' ELSE '0' END) FROM (SELECT id FROM t UNION ALL SELECT 9) s", "8 days 06:00:00"},
 		{"SELECT trunc(0.29 * power(points::numeric, 2)) FROM t", "1421", "2349", "29"},
 	} {
 		c.exec("DELETE FROM t WHERE id > 2; INSERT INTO t (id, name, points) VALUES (3, 'z', 99)")
@@ -43,6 +47,9 @@ func TestResultsOfPostgres(t *testing.T) {
 		{"UPDATE t SET doc = doc || $1 WHERE id = 1 RETURNING doc", `{"a":5}`, `{"a": 5}`},
 		{"SELECT count(*) FROM t WHERE owner <> ALL ($1)", "{}", "3"},
 		{"SELECT id FROM t WHERE day::timestamptz = ANY ($1)", `{"2026-07-01 00:00"}`, "1"},
+		{"SELECT date '2026-07-15' + $1::time", "08:00", "2026-07-15 08:00:00"},
+		{"SELECT $1::timestamp - timestamptz '2026-07-15'", "2026-07-15 08:00+00", "08:00:00"},
+		{"SELECT 1::numeric(8,2) = ANY ($1)", "{1.001}", "false"},
 		{"SELECT date '2026-07-15' - $1 * interval '1 day'", "7", "2026-07-08 00:00:00"},
 	} {
 		if got := c.exec(q.text, q.parameter); !slices.Equal(got, []string{q.want}) {
@@ -51,6 +58,24 @@ func TestResultsOfPostgres(t *testing.T) {
 	}
 	c.fails(`SELECT (SELECT count(*) FILTER (WHERE id > 1) FROM goals) FROM t`, "0A000", "outer query")
 	c.fails(`SELECT (SELECT max((SELECT id)) FROM goals) FROM t`, "0A000", "outer query")
+}
+
+func TestValuesOfPostgres(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	for _, e := range []struct{ zone, expressions, want string }{
+		{"UTC", "coalesce(NULL::numeric(8,2), '0.125'), 1::numeric(8,2) = ANY ('{1.001}'), ARRAY[1::numeric(8,2)] @> '{1.001}'", "0.125|false|false"},
+		{"UTC", "ARRAY[date '2026-07-01', timestamp '2026-07-01']::text[]", `{2026-07-01,"2026-07-01 00:00:00"}`},
+		{"UTC", "1.2247449::real::numeric, log(exp(10.00)), exp(ln(0.0001))", "1.22474|4.3429448190325183|0.00010000000000000000"},
+		{"UTC", "extract(epoch FROM date '2024-02-29'), date_part('julian', timestamp '2026-03-07 12:00')", "1709164800|2461107.5"},
+		{"UTC", "to_char(timestamp '1969-12-31 12:00', 'J:TZ')", "2440587:"},
+		{"UTC", "justify_days(interval '-1 month +1 hour'), interval '1 month 3 days' / 4", "-1 mons +01:00:00|8 days 06:00:00"},
+		{"UTC", `'"a"'::jsonb ->> 0, regexp_replace('ab', '.*', '-', 'g'), regexp_count('ab', '^a*')`, "a|--|1"},
+		{"America/New_York", "'2026-07-01' AT TIME ZONE 'UTC', to_jsonb(timestamptz '2026-07-01')", `2026-07-01 04:00:00|"2026-07-01T00:00:00-04:00"`},
+		{"Australia/Lord_Howe", "date_trunc('hour', timestamptz '2026-07-01 08:10')::text", "2026-07-01 08:00:00+10:30"},
+		{"America/Havana", "age(date '2026-03-08', date '2026-03-07')", "1 day 01:00:00"},
+	} {
+		c.want("SET TimeZone = '"+e.zone+"'; SELECT "+e.expressions, e.want)
+	}
 }
 
 func TestReplacementHasTheCurrentRevision(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
@@ -176,7 +177,7 @@ func (c *Conn) inferTypes(ctx context.Context, s *Statement, types []table.Type)
 	}
 	found := func(at parse.Place, t table.Type) {
 		if n := numbers[at]; n > 0 && types[n-1].Kind == 0 {
-			types[n-1] = table.Type{Kind: t.Kind, Element: t.Element} // The precision of a column would round the argument.
+			types[n-1] = table.Type{Kind: t.Kind, Element: bind.Unconstrained(t).Element} // The precision of a column would round the argument.
 		}
 	}
 	err = c.withResolver(ctx, func(r *resolver) error {
@@ -185,7 +186,9 @@ func (c *Conn) inferTypes(ctx context.Context, s *Statement, types []table.Type)
 			var plan logical.Node
 			if plan, err = r.bind(ctx, queries[i]); err == nil {
 				visitConstants(plan, func(c *logical.Const) {
-					if !c.Untyped {
+					if c.Declared != nil {
+						found(c.Place, *c.Declared)
+					} else if !c.Untyped {
 						found(c.Place, c.DataType)
 					}
 				})

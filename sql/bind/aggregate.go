@@ -147,6 +147,9 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 	if a.Distinct && a.Name == "count" {
 		a.Arg = canonical(a.Arg)
 	}
+	if a.Name == "avg" && a.Arg.Type().Kind == table.Interval && !s.p.revision0() {
+		a.DirectArg = boolean(e.Place, true)
+	}
 	return a, filter, typeAggregate(a)
 }
 
@@ -216,7 +219,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		keys = append(keys, x)
 		a.OrderBy = append(a.OrderBy, sortKey(i, o))
 	}
-	if observesOrder(e) && in.windows == nil { // The rows of a window are in its order.
+	if in.p.observesOrder(e) && in.windows == nil { // The rows of a window are in its order.
 		keys, a.OrderBy = slices.Clone(in.order.by), slices.Clone(in.order.keys)
 	}
 	var values []logical.Expr

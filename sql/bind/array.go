@@ -99,6 +99,39 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.arrayOf(e, args)
+}
+
+// castOperand binds the operand of a cast. As in PostgreSQL, the elements of ARRAY[…] are cast one by one, and not to their
+// common type first.
+func (s *scope) castOperand(e *parse.Cast) (logical.Expr, error) {
+	array, ok := e.X.(*parse.Array)
+	if !ok || array.Query != nil || e.Try || s.p.revision0() {
+		return s.bind(e.X)
+	}
+	args, err := s.bindAll(array.Elements)
+	if err != nil {
+		return nil, err
+	}
+	t, invalid := TypeOf(e.Type) // The cast reports that.
+	isPlain := func(t table.Type) bool {
+		return t.Kind != table.Array && t.Kind != table.JSON && logical.SystemTypeOf(t) == 0
+	}
+	needsCommonType := func(x logical.Expr) bool {
+		return !isPlain(x.Type()) || x.Type().Kind != 0 && !castable(x.Type().Kind, t.Element.Kind)
+	}
+	if invalid == nil && t.Kind == table.Array && isPlain(*t.Element) && !slices.ContainsFunc(args, needsCommonType) {
+		for i := range args {
+			if args[i], err = explicitCast(e, args[i], *t.Element); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return s.arrayOf(array, args)
+}
+
+// arrayOf returns an array of some elements, which it casts to their common type.
+func (s *scope) arrayOf(e *parse.Array, args []logical.Expr) (logical.Expr, error) {
 	all := make([]*logical.Expr, len(args))
 	for i := range args {
 		all[i] = &args[i]
@@ -171,7 +204,7 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	}
 	x, a := all[0], s.elementsComparedWith(all[1], all[0])
 	if a.Type().Kind == 0 {
-		if a, err = castTo(a, table.ArrayOf(typedAsText(x).Type())); err != nil {
+		if a, err = castTo(a, table.ArrayOf(s.p.typeBeside(a, typedAsText(x).Type()))); err != nil {
 			return nil, err
 		}
 	}

@@ -295,6 +295,7 @@ func (s *scope) in(e *parse.In, ofArray bool) (logical.Expr, error) {
 		if t, ok = commonType(t, x.Type()); !ok {
 			return nil, operandMismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
 		}
+		t = s.p.typeBeside(x, t)
 	}
 	// PostgreSQL converts a list of several values to real, although it compares one value as a double precision.
 	needsDouble := func(x logical.Expr) bool { return x.Type().Kind == table.Float64 || containsExpr[*logical.Column](x) }
@@ -414,6 +415,9 @@ func (p *binder) castToCommonType(what string, all []*logical.Expr) (t table.Typ
 		}
 		t = next
 	}
+	for _, e := range all {
+		t = p.typeBeside(*e, t)
+	}
 	if t.Kind == 0 {
 		t = table.Text.Of()
 	}
@@ -434,7 +438,7 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 		exact.Type = &parse.Type{Place: e.Type.Place, Name: e.Type.Name}
 		return s.call(&parse.Call{Place: e.Place, Name: "date_trunc", Args: []parse.Expr{&parse.String{Place: e.Place, Text: precisionUnits[args[0]]}, &exact}})
 	}
-	x, err := s.bind(e.X)
+	x, err := s.castOperand(e)
 	if err != nil {
 		return nil, err
 	}
@@ -445,6 +449,7 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	x = s.p.withSignificantDigits(e, x, t)
 	if e.Stored {
 		if _, err := fieldNames(e.Place, x.Type(), t, true); err != nil {
 			return nil, err
@@ -465,7 +470,11 @@ func explicitCast(e *parse.Cast, x logical.Expr, t table.Type) (logical.Expr, er
 	}
 	switch from := x.Type(); {
 	case from.Kind == 0:
-		return castTo(x, t)
+		typed, err := castTo(x, t)
+		if c, ok := typed.(*logical.Const); ok && c.Null() {
+			c.Declared = &t
+		}
+		return typed, err
 	case from.Equal(t):
 		return reshape(e.Place, x, t)
 	case !castable(from.Kind, t.Kind) && (from.Kind != table.JSON || t.Kind != table.Array):

@@ -33,6 +33,9 @@ func isPlainJSON(t table.Type) bool { return t.Kind == table.JSON && !hasShape(t
 
 // typedOperand casts an untyped literal or parameter to its [operandKind].
 func typedOperand(op string, x logical.Expr, other table.Type) (logical.Expr, error) {
+	if x.Type().Kind == 0 && hasNumerics(other) {
+		return castTo(x, Unconstrained(other))
+	}
 	kind := operandKind(op, other)
 	if x.Type().Kind != 0 || kind == 0 {
 		return x, nil
@@ -72,4 +75,26 @@ func operandKind(op string, other table.Type) table.Kind {
 		}
 	}
 	return 0
+}
+
+// Unconstrained returns a numeric type, or an array of one, without its precision and scale. It returns other types as they are.
+func Unconstrained(t table.Type) table.Type {
+	switch {
+	case t.Kind == table.Decimal:
+		return table.Decimal.Of()
+	case hasNumerics(t):
+		return table.ArrayOf(table.Decimal.Of())
+	}
+	return t
+}
+
+func hasNumerics(t table.Type) bool { return t.Kind == table.Array && t.Element.Kind == table.Decimal }
+
+// typeBeside returns the type that is left of t beside an expression. An untyped literal must not be rounded to the scale of a
+// column that it is compared or combined with.
+func (p *binder) typeBeside(e logical.Expr, t table.Type) table.Type {
+	if c, ok := e.(*logical.Const); ok && c.DataType.Kind == 0 && !c.Null() && !p.revision0() {
+		return Unconstrained(t)
+	}
+	return t
 }

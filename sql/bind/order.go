@@ -142,12 +142,15 @@ type rowOrder struct {
 }
 
 // observesOrder reports whether the result of a call depends on an order that the call does not specify.
-func observesOrder(c *parse.Call) bool {
+func (p *binder) observesOrder(c *parse.Call) bool {
 	if c.OrderBy != nil || c.Within != nil || c.Distinct {
 		return false
 	}
 	if w := c.Over; w != nil && (w.OrderBy != nil || w.Frame != "") {
 		return w.OrderBy == nil && w.Frame == "rows"
+	}
+	if c.Name == "json_agg" || c.Name == "json_object_agg" || c.Name == "jsonb_object_agg" { // The last of equal keys counts.
+		return !p.revision0()
 	}
 	return slices.Contains([]string{"string_agg", "listagg", "array_agg", "jsonb_agg", "first_value", "last_value", "nth_value",
 		"row_number", "lag", "lead", "ntile"}, c.Name)
@@ -169,11 +172,11 @@ func (p *binder) offerOrder(n logical.Node, q *parse.Select, by []parse.Order, i
 			return ok && f(c)
 		})
 	}
-	if !someCall(observesOrder) {
+	if !someCall(p.observesOrder) {
 		return n
 	}
 	to := outer
-	if q.GroupBy != nil || q.GroupAll || q.Having != nil || someCall(func(c *parse.Call) bool { return c.Over == nil && outer.isAggregate(c.Name) }) {
+	if q.GroupBy != nil || q.GroupAll || q.Having != nil || someCall(func(c *parse.Call) bool { return c.Over == nil && outer.isAggregate(p.aggregateName(outer, c)) }) {
 		to = inner
 	}
 	n, to.order.keys = p.inheritedOrder(n, true)
@@ -181,6 +184,14 @@ func (p *binder) offerOrder(n logical.Node, q *parse.Select, by []parse.Order, i
 		to.order.by = append(to.order.by, logical.Identity(n.Columns())[k.Column].Expr)
 	}
 	return n
+}
+
+// aggregateName returns the name by which a call is recognised as an aggregate that inherits an order.
+func (p *binder) aggregateName(s *scope, c *parse.Call) string {
+	if p.revision0() {
+		return c.Name
+	}
+	return s.standardName(c.Name)
 }
 
 // offerFilename adds the virtual column filename to the only table of a SELECT that uses the name for nothing else.

@@ -136,7 +136,7 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 		}
 		r.by, r.keys = append(r.by, typedAsText(x)), append(r.keys, sortKey(0, o))
 	}
-	if observesOrder(e) {
+	if s.p.observesOrder(e) {
 		r.by = slices.Clone(s.order.by)
 		r.keys = slices.Clone(s.order.keys)
 	}

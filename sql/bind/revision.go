@@ -2,6 +2,7 @@ package bind
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
@@ -41,12 +42,27 @@ func (p *binder) scalarCall(e *parse.Call, f *function.Function, args []logical.
 	hasTimestamp := slices.ContainsFunc(args, func(x logical.Expr) bool { return x.Type().Kind == table.Timestamp })
 	if f.PrefersInstant && !hasTimestamp && p.strictPostgres() {
 		for i, x := range args {
-			if x.Type().Kind == table.Date {
-				args[i], _ = castTo(x, table.Instant.Of()) // The cast of a date is not evaluated here.
+			if x.Type().Kind == table.Date || x.Type().Kind == 0 && f.Name == "timezone" && i == 1 {
+				var err error
+				if args[i], err = castTo(x, table.Instant.Of()); err != nil {
+					return nil, err
+				}
 			}
 		}
 	}
+	if f.Name == "extract" && len(args) == 2 && args[1].Type().Kind == table.Date && !p.revision0() {
+		return fieldOfDate(e, args)
+	}
 	return p.revised(overloaded(e, args))
+}
+
+// fieldOfDate binds extract over a date, whose fields have no fraction.
+func fieldOfDate(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	x, err := overloaded(e, args)
+	if err != nil || !strings.EqualFold(args[0].(*logical.Const).Value.Texts[0], "epoch") {
+		return x, err
+	}
+	return callOfType(e.Place, "trunc", table.Decimal.Of(), x)
 }
 
 // selectsNumeric reports whether some arguments select the numeric variant of a function. Integers and untyped literals
@@ -72,4 +88,12 @@ func callOfType(at parse.Place, name string, t table.Type, args ...logical.Expr)
 		c.Args = append(c.Args, x)
 	}
 	return c, nil
+}
+
+// withSignificantDigits rounds a real that a query casts to a numeric, as PostgreSQL does. It returns other operands as they are.
+func (p *binder) withSignificantDigits(e *parse.Cast, x logical.Expr, to table.Type) logical.Expr {
+	if x.Type().Kind != table.Float32 || to.Kind != table.Decimal || e.Stored || e.Try || !p.strictPostgres() {
+		return x
+	}
+	return &logical.Call{Place: e.Place, Name: function.RealToNumeric, Args: []logical.Expr{x}, DataType: table.Decimal.Of()}
 }

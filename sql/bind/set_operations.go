@@ -69,8 +69,8 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 		inputs = append(inputs, hidden.without(n))
 	}
 	left, right := inputs[0].Columns(), inputs[1].Columns()
-	typeLiterals(inputs[0], left, right)
-	typeLiterals(inputs[1], right, left)
+	p.typeLiterals(inputs[0], left, right)
+	p.typeLiterals(inputs[1], right, left)
 	if len(left) != len(right) {
 		return nil, parse.Errorf(c.Place, c.Kind, "combines queries with %d and %d columns", len(left), len(right)).
 			Instead("select the same number of columns in both").WithState(parse.SyntaxError)
@@ -103,22 +103,22 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 }
 
 // typeLiterals gives the untyped literals that a query selects the types of the other query's columns.
-func typeLiterals(n logical.Node, own, other []table.Column) {
-	p, ok := n.(*logical.Project)
+func (p *binder) typeLiterals(n logical.Node, own, other []table.Column) {
+	project, ok := n.(*logical.Project)
 	if !ok || len(own) != len(other) {
 		return
 	}
 	for i := range own {
-		if c, ok := p.Items[i].Expr.(*logical.Const); ok && c.Untyped && own[i].Type.Kind == table.Text {
+		if c, ok := project.Items[i].Expr.(*logical.Const); ok && c.Untyped && own[i].Type.Kind == table.Text {
 			bare := *c
 			bare.DataType = (table.Type{})
 			if c.Null() {
 				bare.Value = table.NewVector(table.InTexts, 1)
 				bare.Value.SetNull(0, 1)
 			}
-			if x, err := castTo(&bare, other[i].Type); err == nil {
-				p.Items[i].Expr = x
-				own[i].Type = other[i].Type
+			if x, err := castTo(&bare, p.typeBeside(&bare, other[i].Type)); err == nil {
+				project.Items[i].Expr = x
+				own[i].Type = x.Type()
 			}
 		}
 	}

@@ -84,6 +84,7 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 		return nil, parse.Errorf(c.Place, "", "a constant of type %s is not supported", t).WithState(parse.FeatureNotSupported)
 	case c.Null():
 		to.Value.SetNull(0, 1)
+		to.Declared = c.Declared
 		return to, nil
 	case from.Kind == 0 || isNumber(from) && isNumber(t) && numeric[from.Kind] < numeric[t.Kind]:
 		text := ""

@@ -102,6 +102,7 @@ type AggregateFunction struct {
 	// someAt and someRows are scratch space for withoutNulls.
 	someAt   []*Partial
 	someRows []int32
+	scales   scaleCounts
 }
 
 func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
@@ -351,7 +352,7 @@ func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract b
 	} else if retract {
 		one.Rows, one.Number = -one.Rows, one.Number.Negative()
 	}
-	return a.Merge(p, one)
+	return a.MergeChanges(p, one)
 }
 
 // FloatValue returns a floating-point sum, including the non-finite values that [ExactSum] has counted in Number.
@@ -402,7 +403,7 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 	case a.Name == "sum" && a.Store == table.InIntervals:
 		to.Intervals[i] = p.interval()
 	case a.Name == "avg" && a.Store == table.InIntervals:
-		to.Intervals[i], err = function.ScaleInterval(p.interval(), float64(p.Rows), true)
+		to.Intervals[i], err = function.ScaleInterval(p.interval(), float64(p.Rows), true, a.DirectArg != nil)
 	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
 		n, ok := p.Number.Integer()
 		to.Integers[i] = n
@@ -410,13 +411,13 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 			return Locate(&logical.Call{Place: a.Place}, function.OutOfRange(a.DataType.Kind))
 		}
 	case a.Name == "sum" && a.DataType.Kind == table.Decimal:
-		to.Numbers[i] = p.Number
+		to.Numbers[i] = a.decimalSum(p)
 	case a.Name == "sum" && a.DataType.Kind == table.Float32:
 		to.Floats[i] = float64(float32(p.FloatValue()))
 	case a.Name == "sum":
 		to.Floats[i] = p.FloatValue()
 	case a.Name == "avg" && a.DataType.Kind == table.Decimal:
-		to.Numbers[i], err = p.Number.DivideRounded(table.NumberOf(p.Rows))
+		to.Numbers[i], err = a.decimalSum(p).DivideRounded(table.NumberOf(p.Rows))
 	case a.Name == "avg":
 		to.Floats[i] = p.FloatValue() / float64(p.Rows)
 	default:

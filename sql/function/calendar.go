@@ -27,6 +27,13 @@ const (
 	SubtractInZone = "subtract in zone"
 )
 
+// The operators that truncate a timestamptz to its hour, and that convert it or an array of them to JSON, in the zone of their
+// second argument.
+const (
+	HourInZone = "hour in zone"
+	JSONInZone = "to_jsonb in zone"
+)
+
 func inAnyZone(*Call) ZoneUse   { return ZoneIgnored }
 func inLocalTime(*Call) ZoneUse { return ZoneLocal }
 func takesZone(*Call) ZoneUse   { return ZoneArgument }
@@ -82,6 +89,51 @@ func shiftInZone(e *Call) Kernel {
 		to.Integers[i] = at
 		return nil
 	}
+}
+
+// hourInZone implements [HourInZone]. The result keeps the offset of the argument, since a local hour may occur twice.
+func hourInZone(*Call) Kernel {
+	const hour = 3600 * second
+	known := zones{}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		l, err := known.find(a[1].Texts[i])
+		if err == nil {
+			offset := offsetIn(l, a[0].Integers[i])
+			to.Integers[i] = FloorDiv(a[0].Integers[i]+offset, hour)*hour - offset
+		}
+		return err
+	}
+}
+
+// jsonInZone implements [JSONInZone].
+func jsonInZone(e *Call) Kernel {
+	known := zones{}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		l, err := known.find(a[1].Texts[i])
+		if err != nil {
+			return err
+		} else if e.Args[0].Type().Kind == table.Instant {
+			to.Texts[i] = instantAsJSON(l, a[0], i)
+			return nil
+		}
+		v, all, err := rowenc.ElementVector(table.Instant.Of(), a[0].Texts[i])
+		if err != nil {
+			return err
+		}
+		parts := make([]string, len(all))
+		for j := range all {
+			parts[j] = instantAsJSON(l, &v, j)
+		}
+		to.Texts[i] = "[" + strings.Join(parts, ", ") + "]"
+		return nil
+	}
+}
+
+func instantAsJSON(l *time.Location, v *table.Vector, i int) string {
+	if v.Null(i) {
+		return "null"
+	}
+	return `"` + strings.TrimSuffix(time.UnixMicro(v.Integers[i]).In(l).Format("2006-01-02T15:04:05.999999-07:00:00"), ":00") + `"`
 }
 
 // AddLocally adds the months and then the days of an interval to the local date of an instant, and the rest as elapsed

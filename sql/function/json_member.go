@@ -1,6 +1,7 @@
 package function
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
@@ -8,8 +9,8 @@ import (
 )
 
 // jsonMember implements -> and ->>: it returns the value under a key, or at an index that counts from 0, or from -1 at the
-// end. The result is NULL if there is no such value.
-func jsonMember(asText, byKey bool) Kernel {
+// end. The result is NULL if there is no such value. With wrapsScalars, a scalar is an array of itself, as in jsonb.
+func jsonMember(asText, byKey, wrapsScalars bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		value, found := []byte(a[0].Texts[i]), []byte(nil)
 		if byKey {
@@ -22,7 +23,10 @@ func jsonMember(asText, byKey bool) Kernel {
 		} else {
 			var list []json.RawMessage
 			at := a[1].Integers[i]
-			if json.Unmarshal(value, &list) == nil { // other values have no elements
+			bare := bytes.TrimSpace(value)
+			if wrapsScalars && (at == 0 || at == -1) && bare[0] != '[' && bare[0] != '{' {
+				found = bare
+			} else if json.Unmarshal(value, &list) == nil { // other values have no elements
 				if at < 0 {
 					at += int64(len(list))
 				}

@@ -32,6 +32,7 @@ var (
 )
 
 var numericFunctions = []Function{
+	{Name: RealToNumeric, Class: Operator, Kernel: realToNumeric},
 	{Name: "numeric sqrt", Class: Operator, Kernel: ofNumber(numericSqrt)},
 	{Name: "numeric exp", Class: Operator, Kernel: ofNumber(numericExp)},
 	{Name: "numeric ln", Class: Operator, Kernel: ofNumber(numericLn)},
@@ -46,6 +47,16 @@ var numericFunctions = []Function{
 
 // NumericVariant returns the variant of a function of doubles that takes and returns numerics, or nil.
 func (f *Function) NumericVariant() *Function { return Lookup("numeric " + f.Name) }
+
+// RealToNumeric is PostgreSQL's cast of a real, which keeps the six digits that are always significant.
+const RealToNumeric = "real to numeric"
+
+func realToNumeric(a []*table.Vector, to *table.Vector, i int) (err error) {
+	var text [16]byte
+	rounded, _ := strconv.ParseFloat(string(strconv.AppendFloat(text[:0], a[0].Floats[i], 'g', 6, 64)), 64) // It is a number.
+	to.Numbers[i], err = numberOfFloat(rounded, table.Float64)
+	return err
+}
 
 func ofNumber(f func(table.Number) (table.Number, error)) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
@@ -104,7 +115,7 @@ func numericLn(x table.Number) (table.Number, error) {
 		return x, errLogarithm
 	}
 	ln := wideLn(widen(x))
-	return roundedResult(ln, logarithmWeight(x, ln), x.Scale)
+	return roundedResult(ln, logarithmWeight(x), x.Scale)
 }
 
 func numericLog(base, x table.Number) (table.Number, error) {
@@ -116,7 +127,7 @@ func numericLog(base, x table.Number) (table.Number, error) {
 	if divisor.Sign() == 0 {
 		return x, table.ErrZero
 	}
-	weight := logarithmWeight(x, dividend) - logarithmWeight(base, divisor)
+	weight := logarithmWeight(x) - logarithmWeight(base)
 	return roundedResult(dividend.Quo(dividend, divisor), weight, max(x.Scale, base.Scale))
 }
 
@@ -162,7 +173,8 @@ func smallPower(x *big.Float, n int64) *big.Float {
 // exponentialWeight estimates the power of ten of e to the power of x.
 func exponentialWeight(x *big.Float) float64 {
 	estimate, _ := x.Float64()
-	return estimate * math.Log10E
+	const log10E = 0.434294481903252 // Its rounding in PostgreSQL decides the scale near a power of ten.
+	return estimate * log10E
 }
 
 // exponential returns e to the power of x, whose power of ten is about weight.
@@ -185,13 +197,18 @@ func leadingPower(x table.Number) int {
 	return len(strings.TrimPrefix(units.String(), "-")) - 1 - int(x.Scale)
 }
 
-// logarithmWeight estimates the power of ten of ln, which is the natural logarithm of x.
-func logarithmWeight(x table.Number, ln *big.Float) int {
+// logarithmWeight estimates the power of ten of the natural logarithm of x. Like PostgreSQL, it uses the first two groups
+// of four digits.
+func logarithmWeight(x table.Number) int {
 	if f := x.Float(); f >= 0.9 && f <= 1.1 {
 		distance, _ := x.Subtract(table.NumberOf(1)) // It has no more digits than x.
 		return leadingPower(distance)
 	}
-	estimate, _ := ln.Float64()
+	power := leadingPower(x)
+	last := 4 * (int(FloorDiv(int64(power), 4)) - 1)
+	digits := table.Number{High: x.High, Low: x.Low}.String() + "0000000"
+	leading, _ := strconv.ParseFloat(digits[:power-last+1], 64) // x is positive.
+	estimate := math.Log(leading) + float64(last)*math.Ln10
 	return int(math.Log10(math.Abs(estimate)))
 }
 

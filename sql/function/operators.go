@@ -22,7 +22,8 @@ func operators() (all []Function) {
 		add(Function{New: infallible(comparison)}, op)
 		add(Function{Result: Nullable, Revision: emptyArrays, New: infallible(quantified)}, "any "+op, "all "+op)
 	}
-	add(Function{New: infallible(arithmetic)}, "+", "-", "*", "/", "%", "^")
+	add(Function{New: infallible(arithmetic)}, "+", "-", "%", "^")
+	add(Function{Revision: fractionsOfMonths, New: infallible(arithmetic)}, "*", "/")
 	add(Function{New: byResultType}, "negative")
 	add(Function{New: infallible(func(e *Call) Kernel { return bitwise(e.Name, e.DataType.Kind) })}, "&", "|", "#", "<<", ">>")
 	add(Function{Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
@@ -33,12 +34,14 @@ func operators() (all []Function) {
 	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
 	add(Function{Kernel: concatJSON}, "jsonb concat")
 	add(Function{New: infallible(shiftInZone)}, AddInZone, SubtractInZone)
+	add(Function{New: infallible(hourInZone)}, HourInZone)
+	add(Function{New: infallible(jsonInZone)}, JSONInZone)
 	add(Function{New: castInZone(false)}, "cast in zone")
 	add(Function{Result: Nullable, New: castInZone(true)}, "try cast in zone")
 	add(Function{New: like}, "like", "ilike")
 	add(Function{New: similar}, "similar")
-	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel {
-		return jsonMember(e.Name == "->>", e.Args[1].Type().Kind == table.Text)
+	add(Function{Result: Nullable, Revision: scalarsAsArrays, New: infallible(func(e *Call) Kernel {
+		return jsonMember(e.Name == "->>", e.Args[1].Type().Kind == table.Text, e.Revised)
 	})}, "->", "->>")
 	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel { return jsonPath(e.Name == "#>>") })}, "#>", "#>>")
 	add(Function{Kernel: hasKey}, "?")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"strings"
 
 	"github.com/weirflow/weir/sql/parse"
@@ -12,10 +13,10 @@ import (
 
 var regexpFunctions = []Function{
 	{Name: "regexp_like", Signatures: "text text ?text → boolean", New: regexpKernel},
-	{Name: "regexp_count", Signatures: "text text ?integer ?text → integer", New: regexpKernel},
+	{Name: "regexp_count", Signatures: "text text ?integer ?text → integer", Revision: emptyMatches, New: regexpKernel},
 	{Name: "regexp_substr", Signatures: "text text → text", Result: Nullable, New: regexpKernel},
 	{Name: "regexp_match", Signatures: "text text ?text → text[]", Result: Nullable, New: regexpKernel},
-	{Name: "regexp_replace", Signatures: "text text text ?text → text", Expands: true, New: regexpKernel},
+	{Name: "regexp_replace", Signatures: "text text text ?text → text", Expands: true, Revision: emptyMatches, New: regexpKernel},
 	{Name: "regexp_split_to_array", Signatures: "text text → text[]", New: regexpKernel},
 	{Name: "regexp_extract", Signatures: "text text ?integer → text", Result: Nullable, Check: constantPattern, New: regexpExtract},
 }
@@ -24,6 +25,7 @@ var regexpFunctions = []Function{
 type Patterns struct {
 	text, flags string
 	re          *regexp.Regexp
+	tree        *syntax.Regexp // of re, once it is needed
 }
 
 // Compile compiles a regular expression with PostgreSQL's flags.
@@ -57,6 +59,7 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 	p.text = text
 	p.flags = flags
 	p.re = re
+	p.tree = nil
 	return re, nil
 }
 
@@ -130,7 +133,7 @@ func regexpKernel(e *Call) (Kernel, error) {
 			}
 			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 3, i))
 			if err == nil {
-				to.Integers[i] = int64(len(re.FindAllStringIndex(s, -1)))
+				to.Integers[i] = int64(len(p.withEmptyMatches(s, re.FindAllStringIndex(s, -1), e.Revised)))
 			}
 			return err
 		}, nil
@@ -188,7 +191,7 @@ func regexpKernel(e *Call) (Kernel, error) {
 		by := a[2].Texts[i]
 		from := 0
 		var b strings.Builder
-		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
+		for _, m := range p.withEmptyMatches(s, re.FindAllStringSubmatchIndex(s, most), e.Revised && most < 0) {
 			b.WriteString(s[from:m[0]])
 			from = m[1]
 			if b.Len() > MaxString {

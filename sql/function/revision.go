@@ -60,10 +60,33 @@ var (
 		return array.Value == nil || !array.Null() && array.Value.Texts[0] == "{}"
 	}}
 
-	// erasWithPeriods affects the formats of to_char that have one of the eraPatterns.
-	erasWithPeriods = Revision{Affects: func(c *Call) bool {
-		format := strings.ToUpper(c.Args[1].Value.Texts[0])
-		return slices.ContainsFunc(eraPatterns, func(era string) bool { return strings.Contains(format, era) })
+	// revisedPatterns affects the formats of to_char for which [revisedTimeFormat] differs.
+	revisedPatterns = Revision{Affects: func(c *Call) bool {
+		format := c.Args[1].Value.Texts[0]
+		return !slices.Equal(parseTimeFormat(format), revisedTimeFormat(format, c.Args[0].Type().Kind))
+	}}
+
+	// julianDates affects the field julian, which has the time of day as its fraction.
+	julianDates = Revision{Affects: func(c *Call) bool { return unitOf(c) == "julian" }}
+
+	// fractionsOfMonths affects the products and quotients of intervals that may have both months and days.
+	fractionsOfMonths = Revision{Affects: func(c *Call) bool {
+		v := c.Args[0].Value
+		return c.DataType.Kind == table.Interval && (v == nil || v.Intervals[0].Months != 0 && v.Intervals[0].Days != 0)
+	}}
+
+	// scalarsAsArrays affects the indexes 0 and -1, at which a jsonb scalar has itself.
+	scalarsAsArrays = Revision{Affects: func(c *Call) bool {
+		v := c.Args[1].Value
+		return c.Args[1].Type().Kind != table.Text && (v == nil || v.Integers[0] == 0 || v.Integers[0] == -1)
+	}}
+
+	// emptyMatches affects the calls that find all matches of a pattern that may match the empty string.
+	emptyMatches = Revision{Affects: func(c *Call) bool {
+		if c.Name == "regexp_replace" && (len(c.Args) < 4 || c.Args[3].Value != nil && !strings.Contains(c.Args[3].Value.Texts[0], "g")) {
+			return false
+		}
+		return c.Args[1].Value == nil || mayMatchEmpty(c.Args[1].Value.Texts[0])
 	}}
 
 	// isoOffsets affects make_timestamptz with a zone that may be an offset.

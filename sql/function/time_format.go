@@ -83,6 +83,22 @@ func parseTimeFormat(pattern string, more ...string) []formatElement {
 	return all
 }
 
+// localJulian replaces the pattern J, which in revision 0 is the day in UTC, rounded towards 1970.
+const localJulian = "local J"
+
+// revisedTimeFormat parses a format of to_char for a type, in the current revision.
+func revisedTimeFormat(pattern string, of table.Kind) []formatElement {
+	all := parseTimeFormat(pattern, eraPatterns...)
+	for i, f := range all {
+		if f.word == "J" {
+			all[i].word = localJulian
+		} else if f.word == "TZ" && of == table.Timestamp {
+			all[i] = formatElement{}
+		}
+	}
+	return all
+}
+
 // toChar implements to_char.
 func toChar(e *Call) (Kernel, error) {
 	pattern := e.Args[1].Value.Texts[0]
@@ -109,7 +125,7 @@ func toChar(e *Call) (Kernel, error) {
 	}
 	forms, known := parseTimeFormat(pattern), zones{}
 	if e.Revised {
-		forms = parseTimeFormat(pattern, eraPatterns...)
+		forms = revisedTimeFormat(pattern, e.Args[0].Type().Kind)
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		t := time.UnixMicro(a[0].Integers[i]).UTC()
@@ -238,6 +254,9 @@ func (f *formatElement) write(t time.Time) string {
 		return number((year+99)/100, 2)
 	case "J":
 		return number(int(t.Unix()/86400)+2440588, 1)
+	case localJulian:
+		_, offset := t.Zone()
+		return f.number(FloorDiv(t.Unix()+int64(offset), 86400)+2440588, 1)
 	case "Q":
 		return number((int(t.Month())+2)/3, 1)
 	case "RM":

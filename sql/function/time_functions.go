@@ -21,9 +21,9 @@ var timeFunctions = []Function{
 	{Name: "date_trunc", Signatures: "text timestamp → timestamp; text timestamptz → timestamptz",
 		Zone: localForDates, PrefersInstant: true, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_part", Signatures: "text timestamp → double; text timestamptz → double; text interval → double",
-		Zone: localUnlessEpoch, Check: checkUnit, New: infallible(unitKernel)},
+		Zone: localUnlessEpoch, Revision: julianDates, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "extract", Signatures: "text timestamp → numeric; text timestamptz → numeric; text interval → numeric",
-		Zone: localUnlessEpoch, Check: checkUnit, New: infallible(unitKernel)},
+		Zone: localUnlessEpoch, Revision: julianDates, Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_bin", Signatures: "interval timestamp timestamp → timestamp; interval timestamptz timestamptz → timestamptz",
 		Zone: inAnyZone, PrefersInstant: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 			s := a[0].Intervals[i]
@@ -39,12 +39,12 @@ var timeFunctions = []Function{
 	{Name: "date_format", Signatures: "timestamp text → text; timestamptz text → text",
 		Zone: inLocalTime, Check: constantPattern, New: dateFormat},
 	{Name: "age", Signatures: "timestamp timestamp → interval; timestamptz timestamptz → interval",
-		Zone: inLocalTime, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		Zone: inLocalTime, PrefersInstant: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 			to.Intervals[i] = age(a[0].Integers[i], a[1].Integers[i])
 			return nil
 		}},
 	{Name: "justify_hours", Signatures: "interval → interval", Kernel: justifyKernel(true, false)},
-	{Name: "justify_days", Signatures: "interval → interval", Kernel: justifyKernel(false, true)},
+	{Name: "justify_days", Signatures: "interval → interval", Revision: allCalls, New: infallible(justifyDays)},
 	{Name: "justify_interval", Signatures: "interval → interval", Kernel: justifyKernel(true, true)},
 	{Name: "make_date", Signatures: "integer integer integer → date", Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
 		at, err := makeTimestamp(a, i, 0, 0, 0)
@@ -68,7 +68,7 @@ var timeFunctions = []Function{
 		Check: constantPattern, New: infallible(fromChar)},
 	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; " +
 		"numeric text → text; double text → text; interval text → text",
-		Zone: takesZone, PrefersInstant: true, Revision: erasWithPeriods, Check: constantPattern, New: toChar},
+		Zone: takesZone, PrefersInstant: true, Revision: revisedPatterns, Check: constantPattern, New: toChar},
 	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp",
 		Zone: inAnyZone, PrefersInstant: true, New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
 	timeField("year"),

@@ -78,6 +78,23 @@ func justifyKernel(hours, days bool) Kernel {
 	}
 }
 
+// justifyDays implements justify_days. Only in revision 0 does the sign of the time affect the months.
+func justifyDays(e *Call) Kernel {
+	justify := justifyKernel(false, true)
+	if !e.Revised {
+		return justify
+	}
+	date := []*table.Vector{nil}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		s := a[0].Intervals[i]
+		to.Intervals[i] = table.Span{Months: s.Months, Days: s.Days}
+		date[0] = to
+		err := justify(date, to, i)
+		to.Intervals[i].Micros = s.Micros
+		return err
+	}
+}
+
 // posixZone matches an abbreviation with an offset, such as GMT-02:00 or <+02>-02.
 var posixZone = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]+>)([+-]\d\d?(?::\d\d)?)$`)
 

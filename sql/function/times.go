@@ -26,7 +26,7 @@ func timeArithmetic(e *Call) Kernel {
 	}
 	switch {
 	case left == table.Interval && right == table.Float64:
-		return scaleInterval(e.Name == "/")
+		return scaleInterval(e.Name == "/", e.Revised)
 	case left == table.TimeOfDay && right == table.Interval: // months and days are ignored
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			at := a[0].Integers[i] + sign*(a[1].Intervals[i].Micros%day)
@@ -86,16 +86,16 @@ func AddIntervals(x, y table.Span, sign int64) (table.Span, error) {
 	return table.Span{Months: int32(months), Days: int32(days), Micros: x.Micros + sign*y.Micros}, nil
 }
 
-func scaleInterval(divides bool) Kernel {
+func scaleInterval(divides, carries bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
-		to.Intervals[i], err = ScaleInterval(a[0].Intervals[i], a[1].Floats[i], divides)
+		to.Intervals[i], err = ScaleInterval(a[0].Intervals[i], a[1].Floats[i], divides, carries)
 		return err
 	}
 }
 
 // ScaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24
-// hours.
-func ScaleInterval(s table.Span, by float64, divides bool) (table.Span, error) {
+// hours. With carries, fractions that add up to a day become one, which they do not in revision 0.
+func ScaleInterval(s table.Span, by float64, divides, carries bool) (table.Span, error) {
 	if divides && by == 0 {
 		return s, table.ErrZero
 	}
@@ -110,7 +110,14 @@ func ScaleInterval(s table.Span, by float64, divides bool) (table.Span, error) {
 	more, rest := math.Modf(exact(30 * part))
 	days, part := math.Modf(scaled(float64(s.Days)))
 	days += more
-	micros := math.RoundToEven(scaled(float64(s.Micros)) + exact((part+rest)*24*60*60)*1e6)
+	const secondsPerDay = 24 * 60 * 60
+	seconds := exact((part + rest) * 24 * 60 * 60)
+	if carries {
+		whole := math.Trunc(seconds / secondsPerDay)
+		days += whole
+		seconds -= whole * secondsPerDay
+	}
+	micros := math.RoundToEven(scaled(float64(s.Micros)) + seconds*1e6)
 	if !(math.Abs(months) < math.MaxInt32 && math.Abs(days) < math.MaxInt32 && math.Abs(micros) < 9e18) {
 		return s, OutOfRange(table.Interval)
 	}
@@ -134,6 +141,9 @@ func unitKernel(e *Call) Kernel {
 		} else {
 			n = extractFromTime(unit, a[1].Integers[i])
 		}
+		if e.Revised {
+			n = withFractionOfDay(n, a[1].Integers[i])
+		}
 		if e.DataType.Kind == table.Float64 {
 			to.Floats[i] = n.Float()
 		} else {
@@ -141,6 +151,14 @@ func unitKernel(e *Call) Kernel {
 		}
 		return nil
 	}
+}
+
+// withFractionOfDay adds the time of day to a Julian date.
+func withFractionOfDay(date table.Number, at int64) table.Number {
+	// Neither result is out of range.
+	fraction, _ := table.NumberOf(at - FloorDiv(at, day)*day).DivideRounded(table.NumberOf(day))
+	sum, _ := date.AddRounded(fraction)
+	return sum
 }
 
 func truncateTime(unit string, at int64) int64 {

@@ -20,7 +20,8 @@ type AggregateCall struct {
 	Filter   Expr // nil if all rows count
 	// OrderBy is the order of the rows. Its columns are positions in the packed argument.
 	OrderBy []SortKey
-	// DirectArg is the separator of string_agg, or the fraction of a percentile.
+	// DirectArg is the separator of string_agg, or the fraction of a percentile. The avg of intervals has true if it divides
+	// as revision 1 of the SQL semantics does.
 	DirectArg *Const
 	DataType  table.Type
 	// UDF is set for a user-defined aggregate.

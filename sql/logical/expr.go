@@ -35,6 +35,8 @@ type Const struct {
 	Untyped bool
 	// Varchar reports that the literal was cast to varchar, which unlike text is converted to char(n) for a comparison.
 	Varchar bool
+	// Declared, if set, is the type to which a NULL was cast explicitly. A parameter in its place has that type.
+	Declared *table.Type
 	// Local marks a timestamptz that was written without a time zone, and so is in that of the session.
 	Local bool
 }
@@ -110,6 +112,8 @@ func (c *Call) String() string {
 		return fmt.Sprintf("%s(stage %d: %s)", c.Name, c.Build, strings.Join(args, ", "))
 	case c.Name == "cast":
 		return args[0] + "::" + TypeName(c.DataType)
+	case strings.HasSuffix(c.Name, "cast in zone") && c.DataType.Kind == table.Array: // The arguments do not decide the type.
+		args = append(args, TypeName(c.DataType))
 	case c.UDF == nil && function.IsNestedOperator(c.Name):
 		return c.Described().FormatNested(args)
 	case len(args) == 2 && infix(c.Name):

@@ -155,7 +155,7 @@ func isPointInTime(e logical.Expr) bool {
 
 // timeArgument has, for each function that is non-decreasing in one argument, the index of that argument.
 var timeArgument = map[string]int{"cast": 0, "+": 0, "-": 0, "date_trunc": 1, "date_bin": 1, "timezone": 1,
-	function.AddInZone: 0, function.SubtractInZone: 0}
+	function.AddInZone: 0, function.SubtractInZone: 0, function.HourInZone: 0}
 
 // increases reports whether an expression is a timestamp or date that depends only on now(), and does not decrease.
 // Month arithmetic and time zones step back on rare days; the operator uses the highest value so far.

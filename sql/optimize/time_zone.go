@@ -166,6 +166,13 @@ func (z *sessionZone) call(c logical.Call) logical.Expr {
 		return z.locally(c)
 	case (c.Name == "+" || c.Name == "-") && isInstant(&c):
 		return z.shift(c)
+	case c.Name == "to_jsonb" && !z.revision0:
+		c.Name = function.JSONInZone
+		return z.withZone(c)
+	case c.Name == "date_trunc" && constantWord(c.Args[0]) == "hour" && !z.revision0:
+		c.Name = function.HourInZone
+		c.Args = c.Args[1:]
+		return z.withZone(c)
 	case c.Name == "date_trunc" && constantWord(c.Args[0]) == "hour": // A local hour may occur twice.
 		origin := time.Date(offsetYear, time.January, 1, 0, 0, 0, 0, z.location).UnixMicro()
 		c.Name, c.Args = "date_bin", []logical.Expr{
@@ -187,6 +194,9 @@ func (z *sessionZone) arrayCall(c logical.Call) logical.Expr {
 	switch {
 	case isCast(&c) && (convertsInstants(c.Args[0].Type(), c.DataType) || convertsInstants(c.DataType, c.Args[0].Type())):
 		return z.castInZone(c)
+	case c.Name == "to_jsonb" && hasInstants(c.Args[0].Type()):
+		c.Name = function.JSONInZone
+		return z.withZone(c)
 	case c.Name == "array_to_string" && hasInstants(c.Args[0].Type()):
 		texts := z.castInZone(logical.Call{Place: c.Place, Name: "cast", Args: c.Args, DataType: table.ArrayOf(table.Text.Of())})
 		c.Args = append([]logical.Expr{texts}, c.Args[1:]...)

@@ -232,6 +232,8 @@ func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
 		case o.sumsExactly[j]:
 			o.sum.Load(&o.incoming)
 			o.addSum(j, o.incoming.Rows)
+		case o.spec.retracting:
+			err = a.MergeChanges(o.accumulator(j), &o.incoming)
 		default:
 			err = a.Merge(o.accumulator(j), &o.incoming)
 		}

@@ -153,6 +153,13 @@ view-model: ## run SCHEDULES simulated schedules of a database with faults, and 
 	$(call stage,view model,WEIR_SCHEDULES=$(SCHEDULES) WEIR_RANDOM_VIEWS=$$(($(SCHEDULES) / 10)) \
 		$(gotest) -count=1 -timeout 2h -tags $(tags) -parallel 16 -run '^Test(SimulatedSchedules|SimulatedHistories|RandomViews)$$' ./database)
 
+SQL_ROUNDS ?= 600
+
+.PHONY: sql-postgres
+sql-postgres: ## compare SQL_ROUNDS rounds of random expressions, queries and views with PostgreSQL, beginning with SEED
+	$(call stage,random SQL in PostgreSQL,WEIR_SEED=$(SEED) WEIR_RANDOM_ROUNDS=$(SQL_ROUNDS) \
+		scripts/with postgres $(integration) -run '^TestRandomInPostgreSQL$$' ./database/pgwire)
+
 FUZZ_TIME ?= 60s
 
 .PHONY: fuzz

@@ -64,7 +64,7 @@ func registered(languageOf func(*options) language) func(*options) codec {
 
 // fetch returns the schema with an id. Its error is a [flow.Failure] unless the id is at fault.
 func (c *registeredCodec) fetch(ctx context.Context, id int) (schema, error) {
-	stored, references, err := c.registry.schema(ctx, id)
+	stored, references, err := c.registry.schema(ctx, c.subject, id)
 	if err != nil {
 		return nil, err
 	}

@@ -69,27 +69,48 @@ func openRegistry(o *options) *registry {
 // errUnknownID is the only error of a registry that makes a message a bad record.
 var errUnknownID = errors.New("the schema registry has no schema with this id")
 
-// schema returns the schema with an id, and those that it refers to, in dependency order.
-func (r *registry) schema(ctx context.Context, id int) (s sr.Schema, references []reference, err error) {
-	s, err = request(ctx, r, fmt.Sprintf("reading schema %d", id), func() (sr.Schema, error) { return r.client.SchemaByID(ctx, id) })
+// contextOf returns the prefix that names the context of a subject, such as ":.eu:", or "".
+func contextOf(subject string) string {
+	if rest, ok := strings.CutPrefix(subject, ":."); ok {
+		name, _, _ := strings.Cut(rest, ":")
+		return ":." + name + ":"
+	}
+	return ""
+}
+
+// schema returns the schema with an id, and those that it refers to, in dependency order. Ids are unique only within a
+// context, which the registry derives from the subject. The subject may be "".
+func (r *registry) schema(ctx context.Context, subject string, id int) (s sr.Schema, references []reference, err error) {
+	s, err = request(ctx, r, fmt.Sprintf("reading schema %d", id), func() (sr.Schema, error) {
+		found, err := r.client.SchemaByID(sr.WithParams(ctx, sr.Subject(subject)), id)
+		// The producer may have registered the schema under another subject of the context.
+		if e, ok := errors.AsType[*sr.ResponseError](err); ok && subject != contextOf(subject) &&
+			(e.StatusCode == http.StatusNotFound || e.StatusCode == http.StatusForbidden) {
+			return r.client.SchemaByID(sr.WithParams(ctx, sr.Subject(contextOf(subject))), id)
+		}
+		return found, err
+	})
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.ErrorCode == sr.ErrSchemaNotFound.Code {
 		return s, nil, fmt.Errorf("schema %d: %w; check '%s'", id, errUnknownID, r.urlOption)
 	}
 	seen := map[string]bool{}
-	var visit func(of sr.Schema)
-	visit = func(of sr.Schema) {
+	var visit func(of sr.Schema, subject string)
+	visit = func(of sr.Schema, subject string) {
 		for _, ref := range of.References {
 			if err != nil || seen[ref.Name] || len(seen) == maxSchemas { // The parser reports what is missing.
 				continue
 			}
+			if contextOf(ref.Subject) == "" {
+				ref.Subject = contextOf(subject) + ref.Subject
+			}
 			var found sr.SubjectSchema
 			found, err = r.version(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
 			seen[ref.Name] = true
-			visit(found.Schema)
+			visit(found.Schema, ref.Subject)
 			references = append(references, reference{ref.Name, found.Schema.Schema})
 		}
 	}
-	visit(s)
+	visit(s, subject)
 	return s, references, err
 }
 

@@ -2,6 +2,7 @@ package format
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -155,4 +156,45 @@ func TestNestedEvolution(t *testing.T) {
 
 	register(t, r, "json-confluent-value", sr.Schema{Type: sr.TypeJSON, Schema: `{"properties":{"a":{"type":"string"}},"allOf":[{"properties":{"b":{"type":"integer"}}}]}`})
 	derived(t, r, "json-confluent", "a text, b bigint")
+}
+
+// TestSchemaContexts has a registry whose default context has the same ids and subjects, with the fields in another order.
+func TestSchemaContexts(t *testing.T) {
+	record := func(name, first, second string) string {
+		return fmt.Sprintf(`{"type":"record","name":%q,"fields":[{"name":%q,"type":"long"},{"name":%q,"type":"long"}]}`, name, first, second)
+	}
+	schemas := map[string]sr.Schema{
+		"/schemas/ids/1":             {Schema: record("R", "id", "amount")},
+		"/schemas/ids/1:.eu:o-value": {Schema: record("R", "amount", "id")},
+		"/schemas/ids/1linked-value": {Schema: record("R", "amount", "id")},
+		"/schemas/ids/2:.eu:": {Schema: `{"type":"record","name":"R","fields":[{"name":"at","type":"Point"}]}`,
+			References: []sr.SchemaReference{{Name: "Point", Subject: "point", Version: 1}}},
+		"/schemas/ids/3":                  {Schema: record("R", "id", "amount")},
+		"/subjects/point/versions/1":      {Schema: record("Point", "x", "y")},
+		"/subjects/:.eu:point/versions/1": {Schema: record("Point", "y", "x")},
+	}
+	r := newRegistry(t)
+	r.Intercept(func(w http.ResponseWriter, request *http.Request) bool {
+		if s, ok := schemas[request.URL.Path+request.FormValue("subject")]; ok {
+			_ = json.NewEncoder(w).Encode(s) // The client reports a truncated response.
+		} else {
+			http.Error(w, `{"error_code":40403}`, http.StatusNotFound)
+		}
+		return true
+	})
+	long := table.Int64.Of()
+	columns := []table.Column{column("id", long), column("amount", long), column("at", table.RowOf(column("y", long), column("x", long)))}
+	for _, c := range []struct {
+		subject string
+		id      byte
+		want    string
+	}{
+		{":.eu:o-value", 1, `{"id":7,"amount":50,"at":null}`},
+		{":.eu:o-value", 2, `{"id":null,"amount":null,"at":{"y":50,"x":7}}`},
+		{":.eu:o-value", 3, "bad: no schema with this id"},
+		{"linked-value", 1, `{"id":7,"amount":50,"at":null}`},
+		{"other-value", 1, `{"id":50,"amount":7,"at":null}`},
+	} {
+		expect(t, decodeAll(t, open(r, "avro-confluent", columns, "subject", c.subject), string([]byte{0, 0, 0, 0, c.id, 100, 14})), c.want)
+	}
 }

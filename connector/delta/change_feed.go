@@ -2,6 +2,7 @@ package delta
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -61,7 +62,7 @@ func changesOf(v version, actions []action) (files []plannedFile) {
 			removes[a.Remove.key().path] = a.Remove
 		}
 	}
-	if len(files) > 0 { // Change data files have all changes of their commit.
+	if len(files) > 0 || slices.ContainsFunc(actions, mergesNothing) { // Change data files have all changes of their commit.
 		return files
 	}
 	plan := func(kind string, a add, within *deletionVector) {
@@ -92,6 +93,17 @@ func changesOf(v version, actions []action) (files []plannedFile) {
 		plan(inserted, *adds[path], nil)
 	}
 	return files
+}
+
+// mergesNothing reports whether an action describes a MERGE that has changed no row. Spark then writes no change data
+// file, although it may rewrite files with dataChange set.
+func mergesNothing(a action) bool {
+	var info struct {
+		Operation string         `json:"operation"`
+		Metrics   map[string]any `json:"operationMetrics"`
+	}
+	return a.CommitInfo != nil && json.Unmarshal(a.CommitInfo, &info) == nil && info.Operation == "MERGE" &&
+		info.Metrics["numTargetRowsInserted"] == "0" && info.Metrics["numTargetRowsUpdated"] == "0" && info.Metrics["numTargetRowsDeleted"] == "0"
 }
 
 // stamp adds the feed's columns that are constant in a file to its partition values.

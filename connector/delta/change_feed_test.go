@@ -166,3 +166,16 @@ func TestChangeFeedFollowed(t *testing.T) {
 		wantError(t, err, phrase)
 	}
 }
+
+func TestChangeFeedSkipsMergeWithoutChanges(t *testing.T) {
+	o := feedTable(t, t.TempDir())
+	old := o.latest().ordered()[0]
+	old.DataChange = true
+	for _, metric := range []string{`"numTargetRowsUpdated":"0"`, `"numTargetRowsUpdated":"1"`, `"numTargetRowsCopied":"0"`} {
+		next := o.storeChanges(nil, 1)
+		o.commit(`{"commitInfo":{"operation":"MERGE","operationMetrics":{"numTargetRowsInserted":"0","numTargetRowsDeleted":"0",`+metric+`}}}`,
+			o.line(action{Remove: &remove{logicalFile: old.logicalFile}}), o.line(action{Add: &next}))
+		old = next
+	}
+	wantChanges(t, o.location, "10 delete 1, 10 insert 1, 9 delete 1, 9 insert 1", StartingVersion(8))
+}

@@ -19,5 +19,5 @@
 //     the sink's list of pending partitions. That list is in the table's directory, because the state of a committer is
 //     not restored from a savepoint.
 //
-// Each enumerator, writer and committer has its own connection, and belongs to the goroutine that calls it.
+// Each enumerator, writer and committer has its own client, and belongs to the goroutine that calls it.
 package hive

@@ -28,7 +28,7 @@ func (c *committer) update(ctx context.Context, plan func(t *lakeTable) (*change
 			c.afterCommit(ctx, base, do)
 			return nil
 		}
-		rejected := errors.Is(err, errRace) || throttled(err)
+		rejected := errors.Is(err, errRace) || errors.Is(err, errAgain) || throttled(err)
 		if !rejected && !errors.Is(err, errUnknown) {
 			return err
 		}

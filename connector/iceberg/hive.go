@@ -54,6 +54,8 @@ type hiveTable struct {
 	metadataFiles
 	client          metastore.Client
 	database, table string
+	// staleColumns is true once the metastore has rejected the table's columns.
+	staleColumns bool
 }
 
 const (
@@ -155,11 +157,21 @@ func describeIn(e *metastore.Table, lt *lakeTable) {
 			}
 		}
 	}
-	for _, f := range lt.schema().Fields { // A sink only adds columns.
-		if !slices.ContainsFunc(e.Columns, func(c metastore.Column) bool { return strings.EqualFold(c.Name, f.Name) }) {
-			e.Columns = append(e.Columns, metastore.Column{Name: f.Name, Type: metastore.TypeName(f.sqlType())})
-			delete(e.Parameters, "current-schema")
+	var columns []metastore.Column
+	for _, f := range lt.schema().Fields {
+		c := metastore.Column{Name: f.Name}
+		if i := slices.IndexFunc(e.Columns, func(c metastore.Column) bool { return strings.EqualFold(c.Name, f.Name) }); i >= 0 {
+			c = e.Columns[i]
 		}
+		// Another engine's spelling of the type remains, as does a type that this package cannot read.
+		if typ := f.sqlType(); c.Type == "" || typ.Kind != 0 && metastore.TypeName(typ) != metastore.TypeName(metastore.ParseType(c.Type)) {
+			c.Type = metastore.TypeName(typ)
+		}
+		columns = append(columns, c)
+	}
+	if !slices.Equal(columns, e.Columns) {
+		e.Columns = columns
+		delete(e.Parameters, "current-schema")
 	}
 }
 
@@ -203,8 +215,15 @@ func (t *hiveTable) swap(ctx context.Context, base, next *lakeTable) (sent bool,
 			return false, fmt.Errorf("%w: %w", errRace, err)
 		}
 	}
+	columns := e.Columns
 	describeIn(e, next)
+	if t.staleColumns {
+		e.Columns = columns
+	}
 	switch err := t.client.AlterTable(ctx, e, metadataLocation, base.file); {
+	case errors.Is(err, metastore.ErrInvalidOperation) && !slices.Equal(columns, e.Columns):
+		t.staleColumns = true // They are only displayed, so the next attempt commits without them.
+		return true, fmt.Errorf("%w: the metastore has rejected the table's columns, and will list outdated ones: %w", errAgain, err)
 	case err == nil:
 		return true, nil
 	case errors.Is(err, metastore.ErrModified):

@@ -135,3 +135,21 @@ func TestHiveRejections(t *testing.T) {
 		t.Error("a table was created outside the allowed locations")
 	}
 }
+
+// TestHiveColumns alters a table, also in a metastore that does not let its clients move columns.
+func TestHiveColumns(t *testing.T) {
+	for without, want := range map[string]string{"": "[{id bigint } {c int }]", "setMetaConf": "[{id int } {a string } {b int }]"} {
+		s := metastoretest.Start(t, metastoretest.Options{Without: []string{without}})
+		e := evolutionOf(t, map[string]string{"uri": s.URI, "table": "t"})
+		e.Open("id int", "a text", "b int")
+		e.Commit("1|a|2")
+		e.Alter("type id long", "drop a", "rename b c")
+		e.Want("1|2")
+		client := metastore.Client{Config: metastore.Config{URIs: s.URI}}
+		entry, err := client.Table(t.Context(), "default", "t")
+		no(t, errors.Join(err, client.Close()))
+		if got := fmt.Sprint(entry.Columns); got != want {
+			t.Errorf("the metastore has the columns %s, want %s", got, want)
+		}
+	}
+}

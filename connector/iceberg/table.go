@@ -80,6 +80,9 @@ var errUnknown = errors.New("it is unknown whether the commit succeeded")
 // errRace is returned by a commit that conflicts with another one. It may be retried on the reloaded table.
 var errRace = errors.New("another writer committed first")
 
+// errAgain is returned by a commit that the catalog has rejected, but may accept in another form.
+var errAgain = errors.New("the commit must be repeated")
+
 // errDamaged is wrapped by the error for a file that contradicts the table's metadata.
 var errDamaged = errors.New("the table is damaged")
 
@@ -97,6 +100,8 @@ type lakeTable struct {
 	head    []byte // the beginning of the metadata file, for a table without a catalog
 	// lease has the credentials from the table's catalog, or is nil.
 	lease *object.Lease
+	// serverPlans is true if the catalog forbids its clients to plan scans from the manifests.
+	serverPlans bool
 }
 
 // named is the catalog of a table and its name, or of its location.

@@ -56,8 +56,16 @@ func (c Config) String() string {
 	return c.URIs
 }
 
-// Client is a connection to one of a metastore's servers. It connects when it is first used, and again after an error.
+// Client calls a metastore. For each call it borrows a connection from the pool of its configuration.
 type Client struct {
+	Config
+
+	pool    *pool           // nil until the first call
+	missing map[string]bool // the methods that the server lacks
+}
+
+// connection is a connection to one of a metastore's servers. It connects when it is first used, and again after an error.
+type connection struct {
 	Config
 
 	server   int // the index of the URI to try first
@@ -65,18 +73,15 @@ type Client struct {
 	in       *bufio.Reader
 	protocol *thrift.TBinaryProtocol
 	sequence int32
-	missing  map[string]bool // the methods that the server lacks
+	used     time.Time // when it was returned to its pool
+	failed   bool      // since it was borrowed
 }
 
-// Close closes the connection.
-func (c *Client) Close() error {
-	if c.conn == nil {
-		return nil
+func (c *connection) close() {
+	if c.conn != nil {
+		_ = c.conn.Close() // Nothing remains to be sent.
+		c.conn = nil
 	}
-	conn := c.conn
-	c.conn = nil
-	c.missing = nil
-	return conn.Close()
 }
 
 // Kind is the name of one of the metastore's exceptions. An error matches its kind with [errors.Is].
@@ -128,7 +133,7 @@ type method struct {
 var setUser = method{name: "set_ugi", throws: []Kind{ErrMeta}}
 
 // call returns a struct whose field 0 is the result. Its errors are of the type [flow.Failure].
-func (c *Client) call(ctx context.Context, m method, args Struct) (result Struct, err error) {
+func (c *connection) call(ctx context.Context, m method, args Struct) (result Struct, err error) {
 	for attempt := 0; attempt < 2; attempt++ { // An idle connection may have been closed, or its server stopped.
 		if err = c.connect(ctx); err != nil {
 			break
@@ -141,18 +146,23 @@ func (c *Client) call(ctx context.Context, m method, args Struct) (result Struct
 	if err == nil {
 		return result, nil
 	}
+	return nil, c.failure(m, err)
+}
+
+func (c Config) failure(m method, err error) error {
 	e, isException := errors.AsType[*Exception](err)
 	permanent := isException && e.Kind != ErrMeta && e.Kind != errApplication && e.Kind != ErrNoLock
 	for _, is := range []error{errSASL, errTLS, errNotThrift, errTooLarge} {
 		permanent = permanent || errors.Is(err, is)
 	}
-	return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: !permanent,
-		Cause: fmt.Errorf("calling %s of the Hive Metastore %s: %w", m.name, c.Config, err)}
+	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !permanent,
+		Cause: fmt.Errorf("calling %s of the Hive Metastore %s: %w", m.name, c, err)}
 }
 
 // callEither calls a method, or an equivalent one if the server's version lacks it. It reports whether it called the first.
 func (c *Client) callEither(ctx context.Context, m method, args Struct, other method, otherArgs Struct) (_ Struct, first bool, _ error) {
-	if !c.missing[m.name] {
+	skipped := c.missing[m.name]
+	if !skipped {
 		result, err := c.call(ctx, m, args)
 		if !errors.Is(err, errUnknownMethod) {
 			return result, true, err
@@ -160,14 +170,15 @@ func (c *Client) callEither(ctx context.Context, m method, args Struct, other me
 		c.missing[m.name] = true
 	}
 	result, err := c.call(ctx, other, otherArgs)
-	if errors.Is(err, errUnknownMethod) {
+	if skipped && errors.Is(err, errUnknownMethod) {
 		clear(c.missing) // After a failover, the server may have another version.
+		return c.callEither(ctx, m, args, other, otherArgs)
 	}
 	return result, false, err
 }
 
 // connect returns once a server has answered a first request, so that a failover never repeats a change.
-func (c *Client) connect(ctx context.Context) error {
+func (c *connection) connect(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
 	}
@@ -185,7 +196,6 @@ func (c *Client) connect(ctx context.Context) error {
 			continue
 		}
 		c.in = bufio.NewReader(c.conn)
-		c.missing = map[string]bool{}
 		c.protocol = Protocol(thrift.NewStreamTransport(c.in, c.conn), c.Framed)
 		// Like Hive's own client, it continues if the server does not accept the user.
 		_, err = c.exchange(ctx, setUser, Struct{1: User(), 2: ListOf[string]()})
@@ -201,10 +211,10 @@ func (c *Client) connect(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-func (c *Client) timeout() time.Duration { return cmp.Or(c.Timeout, time.Minute) }
+func (c Config) timeout() time.Duration { return cmp.Or(c.Timeout, time.Minute) }
 
 // exchange sends a request and reads its response. It closes the connection unless it has read a whole response.
-func (c *Client) exchange(ctx context.Context, m method, args Struct) (Struct, error) {
+func (c *connection) exchange(ctx context.Context, m method, args Struct) (Struct, error) {
 	conn := c.conn
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	err := conn.SetDeadline(time.Now().Add(c.timeout()))
@@ -217,7 +227,8 @@ func (c *Client) exchange(ctx context.Context, m method, args Struct) (Struct, e
 		err = ctx.Err()
 	}
 	if err != nil {
-		_ = c.Close() // It has already failed.
+		c.close()
+		c.failed = true
 		c.server++
 		return nil, err
 	}
@@ -239,7 +250,7 @@ func (c *Client) exchange(ctx context.Context, m method, args Struct) (Struct, e
 	return body, nil
 }
 
-func (c *Client) roundTrip(ctx context.Context, name string, args Struct) (thrift.TMessageType, Struct, error) {
+func (c *connection) roundTrip(ctx context.Context, name string, args Struct) (thrift.TMessageType, Struct, error) {
 	c.sequence++
 	p := c.protocol
 	if err := cmp.Or(p.WriteMessageBegin(ctx, name, thrift.CALL, c.sequence), Write(ctx, p, args), p.Flush(ctx)); err != nil {
@@ -259,7 +270,7 @@ func (c *Client) roundTrip(ctx context.Context, name string, args Struct) (thrif
 }
 
 // checkProtocol recognises other protocols by the first byte of the response.
-func (c *Client) checkProtocol() error {
+func (c *connection) checkProtocol() error {
 	const saslBad, saslError, tlsAlert, binaryVersion = 3, 4, 0x15, 0x80
 	head, err := c.in.Peek(1)
 	switch {

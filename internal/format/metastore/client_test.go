@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -132,6 +133,54 @@ func TestFailover(t *testing.T) {
 	})
 	if err := c.CreateTable(t.Context(), partitioned()); err == nil || !flow.FailureOf(err).Retryable || requests.Load() != 1 {
 		t.Errorf("a change was sent %d times: %v", requests.Load(), err)
+	}
+}
+
+func TestClientsShareConnections(t *testing.T) {
+	s := metastoretest.Start(t, metastoretest.Options{})
+	var connections atomic.Int32
+	s.Intercept(func(method string, handle func()) bool {
+		if method == "set_ugi" {
+			connections.Add(1)
+		}
+		handle()
+		return true
+	})
+	var clients sync.WaitGroup
+	for range 50 {
+		c := connect(t, metastore.Config{URIs: s.URI})
+		clients.Go(func() {
+			if _, err := c.Table(t.Context(), "default", "t"); !errors.Is(err, metastore.ErrNoObject) {
+				t.Error(err)
+			}
+		})
+	}
+	clients.Wait()
+	if n := connections.Load(); n > 8 {
+		t.Errorf("50 clients have %d connections", n)
+	}
+}
+
+func TestDropColumn(t *testing.T) {
+	checkDropColumn(t, metastoretest.Start(t, metastoretest.Options{}).URI)
+}
+
+// checkDropColumn checks that the columns of an Iceberg table can move, and that those of a Hive table still cannot afterwards.
+func checkDropColumn(t *testing.T, uri string) {
+	c := connect(t, metastore.Config{URIs: uri})
+	for _, kind := range []string{"ICEBERG", "HIVE"} {
+		name := fmt.Sprint("t", time.Now().UnixNano())
+		must(t, c.CreateTable(t.Context(), metastore.NewTable("default", name, metastore.Storage{Location: "file:" + t.TempDir(),
+			SerDe: "org.apache.hadoop.hive.serde2.lazy.LazySimpleSerDe", Columns: []metastore.Column{{Name: "a", Type: "string"}, {Name: "b", Type: "int"}}})))
+		table, err := c.Table(t.Context(), "default", name)
+		must(t, err)
+		table.Parameters["table_type"] = kind
+		table.Columns = table.Columns[1:]
+		if err := c.AlterTable(t.Context(), table, "", ""); table.IsIceberg() {
+			must(t, err)
+		} else if !errors.Is(err, metastore.ErrInvalidOperation) {
+			t.Errorf("moving a column of a Hive table gives %v", err)
+		}
 	}
 }
 

@@ -6,10 +6,10 @@
 //
 // Invariants:
 //
-//  1. A call ends within the timeout for each server, or when its context ends.
+//  1. A call waits at most for the timeout to borrow a connection, and as long for each server. It ends with its context.
 //  2. A response is rejected before it takes more than maxMessage bytes of memory.
-//  3. A request that changes something is sent at most once. After an error other than an [Exception], its outcome is
-//     unknown.
+//  3. A request that changes something is sent again only if the server has rejected it. After an error other than an
+//     [Exception], its outcome is unknown.
 //
-// A [Client] belongs to one goroutine, and starts none.
+// A [Client] belongs to one goroutine, and starts none. The clients of a process share their connections.
 package metastore

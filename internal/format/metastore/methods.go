@@ -19,6 +19,7 @@ var (
 	alterTable         = method{"alter_table_with_environment_context", []Kind{ErrInvalidOperation, ErrMeta}, false}
 	addPartition       = method{"add_partition", []Kind{ErrInvalidObject, ErrExists, ErrMeta}, false}
 	alterPartition     = method{"alter_partition_with_environment_context", []Kind{ErrInvalidOperation, ErrMeta}, false}
+	setMetaConf        = method{"setMetaConf", []Kind{ErrMeta}, true}
 	errNoTableInResult = errors.New("the response has no table")
 )
 
@@ -69,7 +70,14 @@ func (c *Client) AlterTable(ctx context.Context, t *Table, key, expected string)
 	if key != "" {
 		environment["expected_parameter_key"], environment["expected_parameter_value"] = key, expected
 	}
-	_, err := c.call(ctx, alterTable, Struct{1: t.Database, 2: t.Name, 3: t.Encode(), 4: Struct{1: MapOf(environment)}})
+	args := Struct{1: t.Database, 2: t.Name, 3: t.Encode(), 4: Struct{1: MapOf(environment)}}
+	_, err := c.call(ctx, alterTable, args)
+	// The server compares the types of columns by position, as Hive reads its own files, and so rejects most removals of
+	// a column. Iceberg reads by field id. The setting has a second name since Hive 3.
+	if errors.Is(err, ErrInvalidOperation) && t.IsIceberg() {
+		const check = "metastore.disallow.incompatible.col.type.changes"
+		_, err = c.call(ctx, alterTable, args, "hive."+check, check)
+	}
 	// Hive reports a failed comparison as a general exception, so only the text tells.
 	if e, ok := errors.AsType[*Exception](err); ok && strings.Contains(e.Message, "The table has been modified") {
 		return fmt.Errorf("%w: %w", ErrModified, err)

@@ -19,6 +19,7 @@ func TestRealServer(t *testing.T) {
 	if config.URIs == "" {
 		t.Fatal("WEIR_METASTORE is not set; make integration sets it")
 	}
+	checkDropColumn(t, config.URIs)
 	a, b, table := connect(t, config), connect(t, config), partitioned()
 	table.Name, table.Location, table.Parameters["version"] = fmt.Sprint("t", time.Now().UnixNano()), "file:"+t.TempDir(), "1"
 	must(t, a.CreateTable(ctx, table))

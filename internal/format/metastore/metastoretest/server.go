@@ -91,6 +91,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	p := ms.Protocol(thrift.NewStreamTransportRW(conn), s.options.Framed)
+	checksColumns := true // It is a setting of the session.
 	for {
 		method, _, sequence, err := p.ReadMessageBegin(ctx)
 		if err != nil {
@@ -105,8 +106,17 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 		handle := func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if !slices.Contains(s.options.Without, method) {
-				kind = thrift.REPLY
+			if slices.Contains(s.options.Without, method) {
+				return
+			}
+			kind = thrift.REPLY
+			switch {
+			case method == "setMetaConf":
+				checksColumns = args[2] != "false"
+				result = nil
+			case method == "alter_table_with_environment_context" && checksColumns && retypes(s.tables[nameIn(args)], ms.Field[ms.Struct](args, 3)):
+				result = throw(1, "columns have types incompatible with the existing columns in their respective positions")
+			default:
 				result = s.handleLocked(method, args)
 			}
 		}
@@ -122,6 +132,18 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 			return
 		}
 	}
+}
+
+// retypes reports whether an alteration puts an integer column in the position of a string column, which is one of the
+// changes that Hive rejects.
+func retypes(old, altered ms.Struct) bool {
+	before, after := ms.TableOf(old).Columns, ms.TableOf(altered).Columns
+	for i := range min(len(before), len(after)) {
+		if before[i].Type == "string" && after[i].Type == "int" {
+			return true
+		}
+	}
+	return false
 }
 
 func throw(id int16, message string) ms.Struct { return ms.Struct{id: ms.Struct{1: message}} }

@@ -27,7 +27,6 @@ func AlterTable(ctx context.Context, d *connector.Definition, changes []evolve.C
 	if w.location, w.catalog, err = tableOf(d); err != nil {
 		return err
 	}
-	defer w.catalog.close()
 	if err := cmp.Or(lake.Writable("delta", w.location), w.checkProperties()); err != nil {
 		return err
 	}

@@ -262,7 +262,6 @@ func (c *committer) Records(data [][]byte) (int64, error) {
 
 // Close implements operator.Committer.
 func (c *committer) Close() error {
-	c.w.catalog.close()
 	err := c.files.Close()
 	if c.log != nil {
 		err = errors.Join(err, c.log.Close())

@@ -57,7 +57,6 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 
 // describe finds the columns and the size of what is read.
 func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
-	defer r.catalog.close()
 	r, err := r.resolve(ctx, "")
 	if err != nil {
 		return err

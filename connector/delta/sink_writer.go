@@ -79,7 +79,6 @@ type target struct {
 func (w *writing) target(ctx *operator.WriterContext) (*target, error) {
 	to := &target{w: w, location: w.location, ctx: new(*ctx)}
 	if w.catalog != nil {
-		defer w.catalog.close()
 		t, err := w.catalog.resolve(restclient.WithLog(ctx.Context, ctx.Log), w.location, readWrite, "", w.rewrite())
 		if err != nil {
 			return nil, failed(err)

@@ -158,7 +158,6 @@ func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], err
 	if s.err != nil {
 		return nil, s.err
 	}
-	defer s.r.catalog.close()
 	r, err := s.r.resolve(restclient.WithLog(ctx.Context, ctx.Log), "")
 	if err != nil {
 		return nil, failed(err)

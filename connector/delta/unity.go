@@ -328,10 +328,3 @@ func (r *registration) verify(ctx context.Context) error {
 		return err
 	})
 }
-
-// close ends the idle connections to the catalog, which may be nil.
-func (c *Catalog) close() {
-	if c != nil {
-		c.client.HTTP.CloseIdleConnections()
-	}
-}

@@ -98,7 +98,6 @@ func (e *catalogEnumerator) Restore(data []byte) error {
 }
 
 func (e *catalogEnumerator) Close() error {
-	e.r.catalog.close()
 	if e.inner == nil {
 		return nil
 	}

@@ -59,6 +59,10 @@ func (f *finder) poll(ctx context.Context) (files []file.Find, err error) {
 		}
 	}
 	t, err := f.c.load(ctx)
+	if err == nil && t.serverPlans {
+		err = fmt.Errorf("iceberg: reading %s: %w: its catalog requires server-side scan planning (scan-planning-mode = server); "+
+			"allow client-side planning in the catalog, or read the table with another engine", t.name, ErrUnsupported)
+	}
 	switch {
 	case errors.Is(err, ErrNoTable) && f.Begun:
 		return nil, dropped(f.r.name, err)

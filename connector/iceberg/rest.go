@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
@@ -52,6 +53,9 @@ type restTable struct {
 
 	// namespaceURL is derived from the catalog's configuration, and is "" until then.
 	namespaceURL string
+	config       configuration
+	// token is the one that the catalog has last returned for commits to the table, or "".
+	token string
 
 	cache  metadataCache
 	files  lastStore
@@ -75,7 +79,12 @@ type loaded struct {
 // ask sends a request about a table, and decodes the response into to. status is that of an error, or 0. After
 // store.ErrTemporary it is unknown whether the request was processed.
 func (r *rest) ask(ctx context.Context, table, method, url string, body, to any) (status int, err error) {
-	if err = r.client.Do(ctx, method, url, body, to); err == nil {
+	return r.explain(table, r.client.Do(ctx, method, url, body, to))
+}
+
+// explain returns the status of a request's error, and adds the table and a remedy to the error.
+func (r *rest) explain(table string, err error) (status int, _ error) {
+	if err == nil {
 		return 0, nil
 	}
 	status = restclient.Status(err)
@@ -85,7 +94,7 @@ func (r *rest) ask(ctx context.Context, table, method, url string, body, to any)
 // advice returns the remedy for a status.
 func (r *rest) advice(status int) string {
 	switch service, _ := confine.AWSCatalog(r.client.URL); {
-	case status != http.StatusUnauthorized && status != http.StatusForbidden && status != restclient.Expired:
+	case !restclient.Denied(status):
 		return ""
 	case r.signing != nil:
 		return fmt.Sprintf("; the request was signed for the service %s in the region %s; check these, the AWS credentials, "+
@@ -114,6 +123,12 @@ func throttled(err error) bool { return restclient.Status(err) == http.StatusToo
 // signsAsProcess reports whether requests are signed with credentials that the user has not supplied.
 func (r *rest) signsAsProcess() bool { return r.signing != nil && r.keys == nil }
 
+// signer identifies the scope and the credentials of signatures. It contains secrets.
+func (r *rest) signer() string {
+	keys := cmp.Or(r.keys, &object.Grant{})
+	return fmt.Sprintf("%#v %q %q %q", r.signing, keys.Key, keys.Secret, keys.Token)
+}
+
 // checkURL returns an error if the process may not send its credentials to a URL of the catalog.
 func (r *rest) checkURL(base string) error {
 	if r.signsAsProcess() {
@@ -124,14 +139,42 @@ func (r *rest) checkURL(base string) error {
 	return nil
 }
 
+// configuration is that of a catalog. It is shared, and never modified.
+type configuration struct {
+	Defaults  map[string]string `json:"defaults"`
+	Overrides map[string]string `json:"overrides"`
+}
+
+// configurations lets the tables that are opened within configurationLife share one request.
+var configurations restclient.Cache[configuration]
+
+const configurationLife = time.Minute
+
+// setting returns a property, which may have several names. The table's configuration has precedence, and is followed by
+// the catalog's overrides, the user's option and the catalog's defaults ("getConfig" in the specification).
+func (c configuration) setting(ofTable map[string]string, option string, names ...string) (value string) {
+	for _, layer := range []map[string]string{ofTable, c.Overrides, {names[0]: option}, c.Defaults} {
+		for _, name := range names {
+			value = cmp.Or(value, layer[name])
+		}
+	}
+	return value
+}
+
+// query returns the URL parameters of a location. ofTable is nil for a table that does not exist yet.
+func (t *restTable) query(location string, ofTable map[string]string) string {
+	s3 := lake.S3{Region: t.config.setting(ofTable, t.s3.Region, "s3.region", "client.region"),
+		Endpoint: t.config.setting(ofTable, t.s3.Endpoint, "s3.endpoint")}
+	if t.signing != nil {
+		s3.Region = cmp.Or(s3.Region, t.signing.region)
+	}
+	return s3.Query(location)
+}
+
 // configure reads the catalog's configuration, once.
 func (t *restTable) configure(ctx context.Context) error {
 	if t.namespaceURL != "" {
 		return nil
-	}
-	var c struct {
-		Defaults  map[string]string `json:"defaults"`
-		Overrides map[string]string `json:"overrides"`
 	}
 	first, query := t.client.URL, ""
 	if t.warehouse != "" {
@@ -140,10 +183,18 @@ func (t *restTable) configure(ctx context.Context) error {
 	if err := t.checkURL(first); err != nil {
 		return err
 	}
-	if _, err := t.get(ctx, first+"/v1/config"+query, &c); err != nil {
+	load := func(ctx context.Context) (c configuration, _ time.Duration, err error) {
+		_, err = t.ask(ctx, t.name, http.MethodGet, first+"/v1/config"+query, nil, &c)
+		return c, configurationLife, err
+	}
+	err := t.client.Retry(ctx, t.name, func(ctx context.Context) (err error) {
+		t.config, err = configurations.Get(ctx, t.client, t.signer()+query, nil, load)
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	base := cmp.Or(strings.TrimRight(c.Overrides["uri"], "/"), first)
+	base := cmp.Or(strings.TrimRight(t.config.Overrides["uri"], "/"), first)
 	if u, err := url.Parse(base); err != nil || u.Scheme != "https" && (u.Scheme != "http" || strings.HasPrefix(first, "https:")) {
 		return fmt.Errorf("iceberg: %w: the catalog %s redirects its clients to %s, which does not use HTTPS; if that is intended, "+
 			"use that URL for the catalog", errRefused, t.rest, restclient.Redacted(base))
@@ -153,14 +204,14 @@ func (t *restTable) configure(ctx context.Context) error {
 	}
 	// The prefix is used as it is: that of S3 Tables is an escaped ARN, and that of Glue has several segments.
 	base += "/v1/"
-	if prefix := strings.Trim(cmp.Or(c.Overrides["prefix"], c.Defaults["prefix"]), "/"); prefix != "" {
+	if prefix := strings.Trim(t.config.setting(nil, "", "prefix"), "/"); prefix != "" {
 		base += prefix + "/"
 	}
 	levels := make([]string, len(t.space))
 	for i, level := range t.space {
 		levels[i] = url.PathEscape(level)
 	}
-	separator := cmp.Or(c.Overrides["namespace-separator"], c.Defaults["namespace-separator"], "%1F")
+	separator := cmp.Or(t.config.setting(nil, "", "namespace-separator"), "%1F")
 	t.namespaceURL = base + "namespaces/" + strings.Join(levels, separator)
 	return nil
 }
@@ -185,6 +236,7 @@ func (t *restTable) answer(ctx context.Context) (*loaded, error) {
 		}
 		return nil, err
 	}
+	t.token = l.Config["token"]
 	return &l, nil
 }
 
@@ -195,9 +247,8 @@ func (t *restTable) opened(ctx context.Context, l *loaded) (*lakeTable, error) {
 		return nil, fmt.Errorf("iceberg: the metadata of %s cannot be read: %w", t.name, err)
 	}
 	config := l.configFor(m.Location)
-	s3 := lake.S3{Region: cmp.Or(config["s3.region"], config["client.region"], t.s3.Region), Endpoint: cmp.Or(config["s3.endpoint"], t.s3.Endpoint)}
-	lt := &lakeTable{metadata: m, name: t.name, root: plain(m.Location), query: s3.Query(m.Location), file: l.Location, version: -1,
-		lease: t.leaseFor(l, m)}
+	lt := &lakeTable{metadata: m, name: t.name, root: plain(m.Location), query: t.query(m.Location, config), file: l.Location, version: -1,
+		lease: t.leaseFor(l, m), serverPlans: strings.EqualFold(t.config.setting(config, "", "scan-planning-mode"), "server")}
 	if lt.Store, err = t.files.open(lt.with(ctx), lt.root+lt.query); err != nil {
 		return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
 	}
@@ -253,7 +304,7 @@ func (t *restTable) createAt(ctx context.Context, m *metadata, location string) 
 		request["location"] = location
 	}
 	if location != "" && t.signsAsProcess() { // The catalog writes a metadata file there in the name of this process.
-		if err := confine.CheckAny(plain(location) + t.s3.Query(location)); err != nil {
+		if err := confine.CheckAny(plain(location) + t.query(location, nil)); err != nil {
 			return 0, fmt.Errorf("iceberg: creating the table %s: %w", t.name, err)
 		}
 	}
@@ -277,7 +328,4 @@ func (t *restTable) defaultLocation(ctx context.Context, cause error) (string, e
 }
 
 // Close implements catalog.
-func (t *restTable) Close() error {
-	t.client.HTTP.CloseIdleConnections()
-	return t.files.Close()
-}
+func (t *restTable) Close() error { return t.files.Close() }

@@ -229,7 +229,7 @@ func TestSigV4Options(t *testing.T) {
 	}
 	// This only parses the URL.
 	r := REST("https://s3tables.ap-south-1.amazonaws.com/iceberg", SigV4("", "")).c.(*rest)
-	if *r.signing != (signing{"s3tables", "ap-south-1"}) || r.s3.Region != "ap-south-1" {
+	if *r.signing != (signing{"s3tables", "ap-south-1"}) || (&restTable{rest: r}).query("s3://lake", nil) != "?region=ap-south-1" {
 		t.Errorf("the defaults are %+v and %+v", r.signing, r.s3)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/connector/internal/restclient"
 )
 
 type jsonObject = map[string]any
@@ -77,7 +78,16 @@ func (t *restTable) commit(ctx context.Context, lt *lakeTable, c *change) (*lake
 	request := jsonObject{"identifier": jsonObject{"namespace": t.space, "name": t.table},
 		"requirements": c.requirements(lt.metadata), "updates": c.updates(lt.metadata)}
 	var l loaded
-	status, err := t.ask(ctx, t.name, http.MethodPost, t.tableURL(), request, &l)
+	send := func() (int, error) {
+		return t.explain(t.name, t.client.WithToken(t.token).Do(ctx, http.MethodPost, t.tableURL(), request, &l))
+	}
+	status, err := send()
+	if t.token != "" && restclient.Denied(status) { // The table's token may have expired since the table was loaded.
+		if _, err := t.answer(ctx); err != nil {
+			return nil, err
+		}
+		status, err = send()
+	}
 	switch {
 	case status == http.StatusConflict:
 		return nil, fmt.Errorf("%w: %w", errRace, err)

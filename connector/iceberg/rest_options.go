@@ -22,11 +22,16 @@ func Token(token string) RESTOption { return func(r *rest) { r.client.Token = to
 
 // Login authenticates with the OAuth 2.0 client credentials flow (RFC 6749, section 4.4), and renews each token before
 // it expires. server is the URL of the token endpoint; "" means the catalog's own endpoint, /v1/oauth/tokens. The
-// scopes depend on the catalog: Polaris requires PRINCIPAL_ROLE:ALL.
+// scopes depend on the catalog: Polaris requires PRINCIPAL_ROLE:ALL. id is "" if the server takes only a secret.
 func Login(server, id, secret string, scopes ...string) RESTOption {
 	return func(r *rest) {
 		r.client.Login = restclient.NewLogin(cmp.Or(server, r.tokenEndpoint()), id, secret, scopes)
 	}
+}
+
+// LoginParameter adds a parameter, such as "audience" or "resource", to the requests of [Login].
+func LoginParameter(name, value string) RESTOption {
+	return func(r *rest) { r.client.LoginParameters.Set(name, value) }
 }
 
 func (r *rest) tokenEndpoint() string { return r.client.URL + "/v1/oauth/tokens" }
@@ -55,11 +60,11 @@ func AWSCredentials(accessKeyID, secretAccessKey, sessionToken string) RESTOptio
 	return func(r *rest) { r.keys = &object.Grant{Key: accessKeyID, Secret: secretAccessKey, Token: sessionToken} }
 }
 
-// S3Region sets the region of the tables' buckets, if the catalog does not state it. The default is the region of
+// S3Region sets the region of the tables' buckets, unless the catalog overrides it. The default is the region of
 // [SigV4], or else AWS_REGION.
 func S3Region(region string) RESTOption { return func(r *rest) { r.s3.Region = region } }
 
-// S3Endpoint sets the URL of the S3-compatible server of the tables' buckets, if the catalog does not state it.
+// S3Endpoint sets the URL of the S3-compatible server of the tables' buckets, unless the catalog overrides it.
 func S3Endpoint(url string) RESTOption { return func(r *rest) { r.s3.Endpoint = url } }
 
 // REST looks up the table in an Iceberg REST catalog. The table name includes its namespace: "sales.orders". If the
@@ -98,7 +103,7 @@ func (r *rest) finish() error {
 	if s.region = cmp.Or(s.region, region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")); s.region == "" {
 		return errNoRegion
 	}
-	r.client.Signer, r.s3.Region = s3.NewSigner(s.service, s.region, r.keys), cmp.Or(r.s3.Region, s.region)
+	r.client.Signer = s3.NewSigner(s.service, s.region, r.keys)
 	return nil
 }
 

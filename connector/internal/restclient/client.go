@@ -6,6 +6,7 @@
 //  1. An error after which it is unknown whether the request was processed wraps [store.ErrTemporary].
 //  2. Errors contain no token, client secret or header value, even if the server repeats them.
 //  3. A signed request follows no redirect, and the user's headers follow none to another server.
+//  4. The clients of a process share their connections, and those with the same credentials share one token.
 //
 // A [Client] is safe for concurrent use once its fields are set.
 package restclient
@@ -48,6 +49,8 @@ type Client struct {
 	// Token is the bearer token, unless there is a Login. Default none.
 	Token string
 	Login *Login
+	// LoginParameters are added to the request for a token, unless they are empty.
+	LoginParameters url.Values
 	// Signer signs each request to the catalog. Default none.
 	Signer Signer
 	// Defaults has the headers that the protocol defines, and Header the user's, which replace them. A header with an
@@ -57,9 +60,9 @@ type Client struct {
 }
 
 // New returns a client without credentials.
-func New(url string) *Client {
-	c := &Client{URL: strings.TrimRight(url, "/"), Header: http.Header{}}
-	c.HTTP = &http.Client{Timeout: time.Minute, CheckRedirect: c.checkRedirect}
+func New(address string) *Client {
+	c := &Client{URL: strings.TrimRight(address, "/"), LoginParameters: url.Values{}, Header: http.Header{}}
+	c.HTTP = &http.Client{Transport: transport(), Timeout: time.Minute, CheckRedirect: c.checkRedirect}
 	return c
 }
 
@@ -108,8 +111,11 @@ func checkHeader(name, value string) error {
 	return nil
 }
 
-// Expired is the status for a token that has expired ("AuthenticationTimeoutResponse" in Iceberg's REST specification).
-const Expired = 419
+// Denied reports whether a status rejects the credentials of a request.
+func Denied(status int) bool {
+	const expired = 419 // "AuthenticationTimeoutResponse" in Iceberg's REST specification
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == expired
+}
 
 // maxResponse bounds the size of a response, which may hold the metadata of a table.
 const maxResponse = 1 << 30
@@ -117,20 +123,26 @@ const maxResponse = 1 << 30
 // Do sends a request with body, if that is not nil, and decodes the response into to. The error for a response that is
 // no success is a [*StatusError].
 func (c *Client) Do(ctx context.Context, method, url string, body, to any) error {
-	err := c.send(ctx, method, url, body, to)
-	// The request was not processed, and new credentials may help.
+	token, err := c.token(ctx, "")
+	if err != nil {
+		return err
+	}
+	err = c.send(ctx, token, method, url, body, to)
+	// The request was not processed, and new credentials may help. A shared token may be older than a grant.
 	switch status := Status(err); {
-	case c.Login != nil && (status == http.StatusUnauthorized || status == Expired):
-		c.Login.forget()
 	case c.Signer != nil && status == http.StatusForbidden:
 		c.Signer.Expire()
+	case c.Login != nil && Denied(status):
+		if token, err = c.token(ctx, token); err != nil {
+			return err
+		}
 	default:
 		return err
 	}
-	return c.send(ctx, method, url, body, to)
+	return c.send(ctx, token, method, url, body, to)
 }
 
-func (c *Client) send(ctx context.Context, method, url string, body, to any) (err error) {
+func (c *Client) send(ctx context.Context, token, method, url string, body, to any) (err error) {
 	var text []byte
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
@@ -142,10 +154,6 @@ func (c *Client) send(ctx context.Context, method, url string, body, to any) (er
 		return fmt.Errorf("%w: the URL of a request to %s is invalid", ErrRefused, c)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	token, err := c.token(ctx)
-	if err != nil {
-		return err
-	}
 	if err := c.authenticate(req, token, text); err != nil {
 		return err
 	}
@@ -216,7 +224,7 @@ func (e *StatusError) Error() string {
 func (e *StatusError) Unwrap() error {
 	switch e.Status {
 	case http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
-		http.StatusGatewayTimeout:
+		http.StatusGatewayTimeout, http.StatusRequestTimeout:
 		return store.ErrTemporary
 	}
 	return ErrRefused

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
@@ -20,47 +20,47 @@ import (
 type Login struct {
 	server string
 	form   url.Values
-	mu     struct {
-		sync.Mutex
-		token string
-		until time.Time
-	}
 }
 
-// NewLogin returns a login at the token endpoint server.
+// NewLogin returns a login at the token endpoint server. id is "" for a server that takes only a secret.
 func NewLogin(server, id, secret string, scopes []string) *Login {
-	l := &Login{server: server, form: url.Values{"grant_type": {"client_credentials"}, "client_id": {id}, "client_secret": {secret}}}
-	if len(scopes) > 0 {
-		l.form.Set("scope", strings.Join(scopes, " "))
-	}
-	return l
+	return &Login{server, url.Values{"grant_type": {"client_credentials"}, "client_id": {id}, "client_secret": {secret},
+		"scope": {strings.Join(scopes, " ")}}}
 }
 
-// token returns the bearer token of a request, or "".
-func (c *Client) token(ctx context.Context) (string, error) {
-	l := c.Login
-	if l == nil {
+var tokens Cache[string]
+
+// token returns the bearer token of a request, or "". It logs in again if the current token is the rejected one.
+func (c *Client) token(ctx context.Context, rejected string) (string, error) {
+	if c.Login == nil {
 		return c.Token, nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Now().Before(l.mu.until) {
-		return l.mu.token, nil
-	}
-	token, life, err := c.newToken(ctx)
+	token, err := tokens.Get(ctx, c, "", func(token string) bool { return token == rejected }, c.newToken)
 	if err != nil {
-		return "", fmt.Errorf("logging in at %s: %w", Redacted(l.server), err)
+		return "", fmt.Errorf("logging in at %s: %w", Redacted(c.Login.server), err)
 	}
-	l.mu.token = token
-	l.mu.until = time.Now().Add(life * 4 / 5)
 	return token, nil
+}
+
+// WithToken returns a client that sends the given token instead of its own, unless that is "".
+func (c *Client) WithToken(token string) *Client {
+	other := *c
+	if token != "" {
+		other.Token = token
+		other.Login = nil
+	}
+	return &other
 }
 
 // lifetime is that of a token whose server does not state it.
 const lifetime = 10 * time.Minute
 
+// newToken logs in, and returns the time after which the token should be renewed.
 func (c *Client) newToken(ctx context.Context) (token string, life time.Duration, err error) {
-	form := c.Login.form.Encode()
+	fields := maps.Clone(c.Login.form)
+	maps.Copy(fields, c.LoginParameters)
+	maps.DeleteFunc(fields, func(_ string, values []string) bool { return values[0] == "" })
+	form := fields.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Login.server, strings.NewReader(form))
 	if err != nil {
 		return "", 0, errors.New("its URL cannot be parsed")
@@ -88,7 +88,7 @@ func (c *Client) newToken(ctx context.Context) (token string, life time.Duration
 	}
 	_ = json.Unmarshal(data, &answer) // A proxy may respond in another format.
 	switch {
-	case resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests:
+	case resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusRequestTimeout:
 		return "", 0, fmt.Errorf("%w: status %d", store.ErrTemporary, resp.StatusCode)
 	case resp.StatusCode != http.StatusOK || answer.Token == "":
 		text := c.secrets(req, c.Login.form.Get("client_secret")).String(strings.TrimSpace(answer.Error + " " + answer.Reason))
@@ -97,12 +97,5 @@ func (c *Client) newToken(ctx context.Context) (token string, life time.Duration
 	if life = time.Duration(answer.Seconds) * time.Second; life <= 0 {
 		life = lifetime
 	}
-	return answer.Token, life, nil
-}
-
-// forget makes the next request log in again.
-func (l *Login) forget() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.until = time.Time{}
+	return answer.Token, life * 4 / 5, nil
 }

@@ -252,10 +252,9 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err := t.goOn(s, parent, a.after); err != nil {
 		return nil, err
 	}
-	if a.c.w.expire > 0 && !t.collectsGarbage() {
-		a.c.warnOnce("snapshots are not expired, because the table has the property gc.enabled = false")
-	}
-	return &change{snapshot: s, set: a.c.markerOf(a.epoch), expired: t.expirable(a.c.w.expire, time.Now()), written: m.written}, nil
+	do := &change{snapshot: s, set: a.c.markerOf(a.epoch), written: m.written}
+	a.c.expire(t, do, time.Now())
+	return do, nil
 }
 
 // discardConverted deletes the equality delete files of a commit whose snapshot s, which may be nil, has position deletes instead.

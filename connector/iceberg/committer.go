@@ -131,7 +131,11 @@ func (c *committer) loadOrCreate(ctx context.Context) error {
 	case c.state.wroteTo(c.w):
 		return dropped(c.w.name, err)
 	}
-	t, err := c.catalog.create(ctx, c.w.begin())
+	m := c.w.begin()
+	if c.w.expire == 0 {
+		m.Properties[maxSnapshots] = defaultMaxSnapshots
+	}
+	t, err := c.catalog.create(ctx, m)
 	if errors.Is(err, errRace) {
 		if lerr := c.load(ctx); !errors.Is(lerr, ErrNoTable) { // Otherwise nobody created it, and the caller retries.
 			return lerr

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,7 +20,39 @@ const (
 	gcEnabled    = "gc.enabled"
 	maxAge       = "history.expire.max-snapshot-age-ms"
 	minSnapshots = "history.expire.min-snapshots-to-keep"
+	// maxSnapshots is the number of snapshots that a job without [ExpireAfter] retains. Such a job sets it in the tables
+	// that it creates, and expires nothing in a table without it.
+	maxSnapshots = "weir.expire.max-snapshots"
 )
+
+// defaultMaxSnapshots keeps a metadata file at about 3 MB. An age would not bound it, since checkpoint intervals vary.
+const defaultMaxSnapshots = "3600"
+
+// forever is the age of [KeepSnapshots].
+const forever = time.Duration(math.MaxInt64)
+
+// expire adds the expiry of old snapshots to a change.
+func (c *committer) expire(t *lakeTable, do *change, now time.Time) {
+	age := c.w.expire
+	if limit := t.number(maxSnapshots, math.MaxInt); age == 0 && c.job != "" && len(t.Snapshots) > limit {
+		times := make([]int64, len(t.Snapshots))
+		for i := range times {
+			times[i] = t.Snapshots[i].Time
+		}
+		slices.Sort(times)
+		age = max(now.Sub(time.UnixMilli(times[len(times)-limit])), 1)
+	}
+	if age > 0 && age != forever && !t.collectsGarbage() {
+		c.warnOnce("snapshots are not expired, because the table has the property gc.enabled = false")
+	}
+	do.expired = t.expirable(age, now)
+	for _, id := range do.expired { // If a job's commit marker was removed, only its snapshots record its progress.
+		job := t.snapshot(id).Summary[jobSummary]
+		if key := markerProperty + job; job != "" && c.job != "" && t.Properties[key] == "" && do.set[key] == "" {
+			do.set[key] = epochText(t.marker(job))
+		}
+	}
+}
 
 func (m *metadata) collectsGarbage() bool {
 	text, set := m.Properties[gcEnabled]

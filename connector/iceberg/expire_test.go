@@ -98,3 +98,46 @@ func TestFollowExpired(t *testing.T) {
 		t.Errorf("rows are missing: %v", err)
 	}
 }
+
+// TestDefaultExpiry checks which tables and which jobs have a limit on the number of snapshots.
+func TestDefaultExpiry(t *testing.T) {
+	for _, c := range []struct {
+		creator, writer string // their options expire-after
+		want            int
+	}{{"", "", 400}, {"", "never", 0}, {"", "1 day", 0}, {"never", "", 0}, {"1 day", "", 0}} {
+		options := map[string]string{"path": t.TempDir()}
+		startJob(t, define(options, "n long", "expire-after", c.creator)).appends.Stop()
+		writer := startJob(t, define(options, "n long", "expire-after", c.writer)).appends.Committer.(*committer)
+		lt := load(t, options["path"])
+		for id := range int64(4000) {
+			lt.Snapshots = append(lt.Snapshots, snapshot{ID: id, Parent: lt.CurrentSnapshot, Time: id})
+			lt.CurrentSnapshot = &id
+		}
+		do := &change{}
+		writer.expire(lt, do, time.UnixMilli(5000))
+		if len(do.expired) != c.want || c.want > 0 && slices.Max(do.expired) >= int64(c.want) {
+			t.Errorf("%+v: the snapshots %v expire", c, do.expired)
+		}
+	}
+}
+
+// TestRecoveryAfterDefaultExpiry resumes a job whose snapshots another job has expired, and whose commit marker was removed.
+func TestRecoveryAfterDefaultExpiry(t *testing.T) {
+	location := t.TempDir()
+	stopped, busy := &sinktest.Job[ride]{Name: "stopped"}, &sinktest.Job[ride]{Name: "busy"}
+	defer stopped.Stop()
+	defer busy.Stop()
+	no(t, stopped.Start(t.Context(), Sink[ride](location)))
+	write(t, stopped, 0, 2, 1)
+	stopped.Stop()
+	last := load(t, location).current().ID
+	editMetadata(t, location, func(m *metadata) { m.Properties = map[string]string{maxSnapshots: "2"} })
+	no(t, busy.Start(t.Context(), Sink[ride](location, MergeFiles(2))))
+	write(t, busy, 2, 20, 1)
+	if lt := load(t, location); len(lt.Snapshots) > 10 || lt.snapshot(last) != nil {
+		t.Errorf("%d snapshots remain", len(lt.Snapshots))
+	}
+	no(t, stopped.Start(t.Context(), Sink[ride](location)))
+	write(t, stopped, 20, 21, 1)
+	wantRides(t, location, CatalogOption{}, 21)
+}

@@ -121,8 +121,8 @@ func AddColumns() SinkOption { return sinkOption(func(w *writing) { w.addColumns
 func IgnoreRollbacks() SinkOption { return sinkOption(func(w *writing) { w.ignoreRollbacks = true }) }
 
 // ExpireAfter expires snapshots that are older than age, unless a tag, a branch or the table's retention settings
-// retain them, and deletes the files that no other snapshot references. Without this option all snapshots are retained,
-// and the metadata file that each commit rewrites keeps growing.
+// retain them, and deletes the files that no other snapshot references. A table that a sink creates without this option
+// retains its latest 3,600 snapshots, and other tables retain all.
 func ExpireAfter(age time.Duration) SinkOption {
 	return sinkOption(func(w *writing) {
 		w.expire = age
@@ -131,6 +131,9 @@ func ExpireAfter(age time.Duration) SinkOption {
 		}
 	})
 }
+
+// KeepSnapshots makes the sink expire no snapshots. The metadata file that each commit rewrites then keeps growing.
+func KeepSnapshots() SinkOption { return ExpireAfter(forever) }
 
 // Sink appends structs to a table, which it creates if it does not exist. Fields are mapped to columns as for
 // [file.ParquetSink]; see also [AddColumns]. The table is named as for [Source]. Each checkpoint creates one snapshot

@@ -38,7 +38,10 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 		return nil, err
 	}
 	r := d.Reader()
-	w.expire = r.Duration("expire-after")
+	w.expire = forever
+	if !strings.EqualFold(r.Option("expire-after"), "never") {
+		w.expire = r.Duration("expire-after")
+	}
 	w.merge = int(r.Int("merge-files", 0, 2, math.MaxInt))
 	w.addColumns = r.Bool("add-columns", false)
 	w.ignoreRollbacks = r.Bool("ignore-rollbacks", false)

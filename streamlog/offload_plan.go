@@ -53,7 +53,7 @@ func (s *state) planOffload(keep, extentSize, room int64, crowded, short bool) o
 		unsorted = append(unsorted, f)
 		room -= u.bytes
 		if short || !crowded || len(unsorted) == mergeWidth || room < 2*extentSize {
-			return offloadPlan{rewritePlan: rewritePlan{inputs: unsorted, spans: s.spansIn(unsorted)}}
+			return offloadPlan{rewritePlan: rewritePlan{inputs: unsorted, spans: s.spansIn(unsorted, live)}}
 		}
 	}
 	return offloadPlan{rewritePlan: rewritePlan{sealActive: short && s.active.recordBytes > 0}}

@@ -94,7 +94,7 @@ func (s *state) planRewrite(c rewriteLimits) rewritePlan {
 	sortByName(used)
 	inputs := chooseRewrite(used, live, c)
 	sealActive := c.isWasteful(s.active, live[s.active]) || c.short && s.active.Size > 2*s.active.recordBytes+c.extentSize/mergeWidth
-	return rewritePlan{sealActive, inputs, s.spansIn(inputs)}
+	return rewritePlan{sealActive, inputs, s.spansIn(inputs, live)}
 }
 
 // chooseRewrite chooses, in this order: files that are more than half waste; small files; if the index is crowded, extents
@@ -163,10 +163,15 @@ func fileSet(files []*file) map[*file]bool {
 }
 
 // spansIn returns the remaining spans of some files.
-func (s *state) spansIn(files []*file) (spans []span) {
+func (s *state) spansIn(files []*file, live map[*file]usage) []span {
 	if len(files) == 0 {
 		return nil
 	}
+	count := 0
+	for _, f := range files {
+		count += live[f].spans
+	}
+	spans := make([]span, 0, count)
 	wanted := fileSet(files)
 	for p := range s.allPartitions() {
 		for _, sp := range p.spans {

@@ -129,6 +129,7 @@ func TestScale(t *testing.T) {
 		r.must(r.pack())
 		if n/step%100 == 99 || n+step >= files {
 			r.must(errors.Join(r.sealActive(t.Context()), r.reclaim(t.Context()), r.offload(t.Context())))
+			r.must(r.dir.Sync()) // Until then, the simulated disk keeps deleted files in memory.
 			peak = max(peak, liveHeap()-baseline)
 		}
 	}

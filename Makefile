@@ -226,6 +226,10 @@ STREAM_RUNS ?= 50
 stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
 	@WEIR_STREAM_RUNS=$(STREAM_RUNS) $(integration) -run '^TestHistories$$' ./internal/test/system/streams
 
+.PHONY: stream-clients
+stream-clients: ## take nine Kafka clients and MirrorMaker 2 through compaction, transactions and failovers
+	@scripts/with kafka-clients,kafka-matrix $(integration) -run '^TestClientMatrix$$' ./internal/test/system/streams
+
 .PHONY: models
 models: cdc-model lake-model stream-model view-model ## run the model tests
 

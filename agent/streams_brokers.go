@@ -5,7 +5,6 @@ import (
 	"hash/crc32"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/gossip"
@@ -30,26 +29,6 @@ func (a *Agent) brokers(listener string) map[int32]string {
 		}
 	}
 	return all
-}
-
-// formerBrokerTime is how long a server that has been removed from the cluster remains known to the clients that need it.
-const formerBrokerTime = 24 * time.Hour
-
-// formerBrokers returns the ids that a client may remember as those of its coordinators, including the live ones. Gossip is
-// not enough, because a leader that has just started does not know the servers that are down.
-func (a *Agent) formerBrokers() (ids []int32) {
-	v := a.raft.Registry().View()
-	for _, server := range a.raft.Servers() {
-		if n := v.Node(api.NodeID(server.ID)); n != nil {
-			ids = append(ids, brokerID(n.Info.Name))
-		}
-	}
-	for _, m := range a.members() {
-		if m.Streams.Kafka != "" && (m.Status == gossip.Alive || time.Since(m.Since) < formerBrokerTime) {
-			ids = append(ids, brokerID(m.Node.Name))
-		}
-	}
-	return ids
 }
 
 // kafkaReplicas implements the field Replicas of kafka.Options.

@@ -28,7 +28,6 @@ func (s *streams) listenKafka() error {
 	}
 	if c.Storage != config.StorageLocal {
 		s.kafka.BrokerID = brokerID(a.node.Name)
-		s.kafka.Departed = a.formerBrokers
 		s.kafka.Replicas = s.kafkaReplicas
 		s.router = kafka.NewRouter(s.kafka, a.leadingBroker, a.dialerWith(forRelay(a.clientTLS(certs.Server))))
 	}

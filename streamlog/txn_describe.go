@@ -17,6 +17,16 @@ func (l *Log) Txns() map[string]TxnStatus {
 	return all
 }
 
+// HasOpenTxn reports whether any producer has an open transaction.
+func (l *Log) HasOpenTxn() (open bool) {
+	l.inspect(func(s *state) {
+		for _, t := range s.txns.all {
+			open = open || t.Status.State == TxnOngoing
+		}
+	})
+	return open
+}
+
 // Txn returns the status of a transactional id, which is zero if it is unknown, and the partitions of its open transaction,
 // grouped by stream.
 func (l *Log) Txn(name string) (status TxnStatus, partitions []Partition) {

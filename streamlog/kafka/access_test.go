@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -135,22 +134,4 @@ func TestSCRAM(t *testing.T) {
 	tokens.add("app", "another token", nil)
 	b.is(logIn(right.AsSha256Mechanism()), kerr.SaslAuthenticationFailed)
 	b.eventually("the open connection ends", func() bool { return open.Ping(b.ctx) != nil })
-}
-
-func TestDepartedBrokers(t *testing.T) {
-	b := start(t, Options{Departed: func() []int32 { return []int32{1, 7} }})
-	for software, want := range map[[2]string]int{
-		{"librdkafka", "2.10.0"}:                                  2,
-		{"confluent-kafka-javascript", "1.3.0-librdkafka-2.12.1"}: 2,
-		{"confluent-kafka-python", "2.5.3-rdkafka-2.5.3"}:         1,
-		{"apache-kafka-java", "4.4.0"}:                            1,
-	} {
-		w := b.connect()
-		w.send(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software[0], ClientSoftwareVersion: software[1]})
-		w.receive(&kmsg.ApiVersionsResponse{Version: 3})
-		w.send(&kmsg.MetadataRequest{Version: 9})
-		brokers := w.receive(&kmsg.MetadataResponse{Version: 9}).(*kmsg.MetadataResponse).Brokers
-		b.equal(len(brokers), want)
-		b.equal(brokers[want-1].Port, brokers[0].Port)
-	}
 }

@@ -100,10 +100,7 @@ func listAPIs() map[kmsg.Key]*api {
 	}
 }
 
-func (r *request) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
-	r.needsDeparted = hangsWithoutCoordinator(req.ClientSoftwareName, req.ClientSoftwareVersion)
-	return supportedVersions(0)
-}
+func (*request) apiVersions(*kmsg.ApiVersionsRequest) kmsg.Response { return supportedVersions(0) }
 
 // features has the levels by which clients choose their protocols.
 var features = map[string]int16{"transaction.version": 2, "group.version": 1, "share.version": 1}

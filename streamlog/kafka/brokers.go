@@ -1,10 +1,8 @@
 package kafka
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -52,33 +50,4 @@ func (c *connection) brokers() []kmsg.MetadataResponseBroker {
 		}
 	}
 	return all
-}
-
-// withDeparted adds the brokers that are down, at this broker's address, for a client that needs them.
-//
-// Since version 2.10, librdkafka hangs in send_offsets_to_transaction if its cached group coordinator disappears from the
-// metadata (its issue 5511). Listing the old address would instead block the requests that go to all brokers. Other clients
-// do not get the aliases, because some take two brokers with one address for the same.
-func (c *connection) withDeparted(all []kmsg.MetadataResponseBroker) []kmsg.MetadataResponseBroker {
-	if !c.needsDeparted || c.o.Departed == nil {
-		return all
-	}
-	for _, id := range c.o.Departed() {
-		if !slices.ContainsFunc(all, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }) {
-			all = append(all, kmsg.MetadataResponseBroker{NodeID: id, Host: c.host, Port: c.port})
-		}
-	}
-	return all
-}
-
-// hangsWithoutCoordinator recognises librdkafka 2.10 and later. Its bindings either report its version, or append it to theirs.
-func hangsWithoutCoordinator(software, version string) bool {
-	if _, appended, ok := strings.Cut(version, "rdkafka-"); ok {
-		version = appended
-	} else if !strings.Contains(software, "rdkafka") && !strings.HasPrefix(software, "confluent-kafka") {
-		return false
-	}
-	var major, minor int
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor)
-	return err == nil && (major > 2 || major == 2 && minor >= 10)
 }

@@ -42,6 +42,7 @@ type connection struct {
 	close context.CancelCauseFunc
 	login login
 	origin
+	sleeper
 	// rejected holds, for each partition, a batch that its producer will retry; see appendBatch.
 	rejected map[streamlog.Partition]rejection
 	// mutedUntil is when a throttled client may send its next request.
@@ -143,6 +144,9 @@ func (c *connection) serveRequest(ctx context.Context) error {
 	if err := c.admit(size, key); err != nil {
 		return err
 	}
+	if ctx, err = c.identify(ctx); err != nil { // A client with a certificate logs in by its first request.
+		return err
+	}
 	if key != kmsg.Produce {
 		c.unanswered.Wait()
 	}
@@ -229,6 +233,7 @@ func (r *request) execute(frame []byte) error {
 	if err != nil {
 		return fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
 	}
+	r.watchForHang()
 	if key == kmsg.ListOffsets || key == kmsg.OffsetForLeaderEpoch || key == kmsg.OffsetFetch {
 		if err := r.log.Confirm(r.ctx); err != nil {
 			return err

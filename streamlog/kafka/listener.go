@@ -59,8 +59,6 @@ type origin struct {
 	port int32
 	// relayed is set if another broker has described the client.
 	relayed *relayHeader
-	// needsDeparted means that the client's metadata must include [Options.Departed].
-	needsDeparted bool
 }
 
 func (c *connection) useListener(name string) bool {

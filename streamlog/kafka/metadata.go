@@ -11,7 +11,7 @@ import (
 
 func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = r.withDeparted(r.brokers())
+	resp.Brokers = r.brokers()
 	placed := r.placement()
 	resp.ClusterID = &r.clusterID
 	resp.ControllerID = r.o.BrokerID

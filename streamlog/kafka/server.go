@@ -38,8 +38,6 @@ type Options struct {
 	BrokerID int32
 	// Peers returns the advertised addresses of the other live brokers, by their ids. Default: there are none.
 	Peers func() map[int32]string
-	// Departed returns the ids of the brokers that are down, and may include others. Default: there are none.
-	Departed func() []int32
 	// Replicas returns the machines that store the log, of which this broker is the first. Default: only this broker.
 	Replicas func() []Replica
 	// Listeners has the further ports by their names, which are the same on all brokers.
@@ -94,6 +92,7 @@ type Server struct {
 	*acceptor
 	log       *streamlog.Log
 	acls      aclTable
+	wakeups   wakeups
 	clusterID string
 	groups    *coordinator
 	shares    *shares
@@ -130,6 +129,9 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 		largeChunks: newBudget(o.Memory / 40), smallChunks: newBudget(o.Memory / 40),
 	}
 	s.setLimits()
+	if log.HasOpenTxn() {
+		s.wakeups.suspect(afterTakeover)
+	}
 	s.leaderEpoch = log.CurrentEpoch()
 	var err error
 	s.shares, err = loadShares(log, s.warn)

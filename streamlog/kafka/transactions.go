@@ -109,6 +109,9 @@ func (r *request) addOffsetsToTxn(req *kmsg.AddOffsetsToTxnRequest) kmsg.Respons
 	if result == 0 {
 		result = r.addToTxn(txnProducer(req.TransactionalID, req.ProducerID, req.ProducerEpoch, false), nil)
 	}
+	if result == 0 {
+		r.expectOffsets(req.TransactionalID)
+	}
 	return &kmsg.AddOffsetsToTxnResponse{ErrorCode: result}
 }
 

@@ -251,7 +251,7 @@ func (l *log) writeCheckpoint(ctx context.Context, s *state) error {
 	if err := l.verify(ctx, s.position); err != nil {
 		return err
 	}
-	if err := l.Add(ctx, l.entry(fmt.Sprintf("%020d.checkpoint.parquet", s.Version)), data); errors.Is(err, fs.ErrExist) {
+	if err := l.Add(ctx, l.entry(checkpointName(s.Version)), data); errors.Is(err, fs.ErrExist) {
 		return nil
 	} else if err != nil {
 		return err

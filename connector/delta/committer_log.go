@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/zeebo/xxh3"
@@ -230,6 +231,8 @@ func (c *committer) checkpoint(ctx context.Context) {
 	if obstacle == "" {
 		if err := c.log.writeCheckpoint(ctx, s); err != nil {
 			c.warn("a Delta checkpoint could not be written; the next one will be attempted as usual", "version", s.Version, "err", err)
+		} else if err := c.log.deleteExpired(ctx, s, time.Now()); err != nil {
+			c.warn("expired versions could not be deleted from the log; the sink tries again after its next Delta checkpoint", "err", err)
 		}
 	} else if obstacle != c.obstacle {
 		c.warn("the sink writes no Delta checkpoints for this table; have another engine write them", "reason", obstacle)

@@ -43,7 +43,8 @@ var settable = map[string]struct {
 	"delta.checkpointInterval": {"", func(v string) bool { n, err := strconv.ParseInt(v, 10, 32); return err == nil && n > 0 },
 		"a positive integer"},
 	"delta.deletedFileRetentionDuration":    {"", isInterval, intervals},
-	"delta.logRetentionDuration":            {"", isInterval, intervals},
+	deltaCleanupProperty:                    {"", isBoolean, booleans},
+	logRetentionProperty:                    {"", isInterval, intervals},
 	"delta.setTransactionRetentionDuration": {"", isInterval, intervals},
 }
 
@@ -82,6 +83,7 @@ func (w *writing) checkProperties() error {
 func (w *writing) createTable() []action {
 	m := &metaData{ID: lake.NewID(), Format: format{Provider: "parquet", Options: pairs{}}, Configuration: pairs{},
 		PartitionColumns: append([]string{}, w.partitions...), CreatedTime: new(time.Now().UnixMilli())}
+	m.set(cleanupProperty, "true")
 	if w.keyed() {
 		m.set(vectorsProperty, "true")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weirflow/weir/internal/base/scram"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -70,11 +71,11 @@ func newTokenCreateCmd() *cobra.Command {
 			}
 			ends = time.Now().Add(d)
 		}
-		create := token.Create
+		var derive func(string) ([]byte, error)
 		if *withSCRAM {
-			create = token.CreateWithSCRAM
+			derive = scram.Derive
 		}
-		text, err := create(*file, args[0], r, time.Now(), ends, grants...)
+		text, err := token.CreateWithSCRAM(*file, args[0], r, time.Now(), ends, grants, derive)
 		if err != nil {
 			return err
 		}

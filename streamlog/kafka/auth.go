@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/weirflow/weir/internal/base/scram"
 )
 
 // Action is what a client needs permission for. Every client that has logged in may describe topics and groups.
@@ -35,8 +33,8 @@ type Principal struct {
 	Admin bool
 	// ID distinguishes the token from earlier ones with the same name.
 	ID string
-	// SCRAM verifies the token itself as a password.
-	SCRAM map[scram.Mechanism]scram.Credential
+	// SCRAM verifies the token itself as a password. It is empty, or a result of scram.Derive.
+	SCRAM []byte
 }
 
 // Users has the valid tokens.

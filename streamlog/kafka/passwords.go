@@ -31,8 +31,7 @@ func (s *Server) credential(user Principal, m scram.Mechanism) (scram.Credential
 	if json.Unmarshal(s.log.Value(passwords, passwordKey(m, user.Name)), &stored) == nil && stored.Token == user.ID {
 		return stored.Credential, true
 	}
-	c, ok := user.SCRAM[m]
-	return c, ok
+	return m.Find(user.SCRAM)
 }
 
 // describeUserSCRAMCredentials needs no permission, because Kafka's tool sends it whenever it shows the quotas of users. A

@@ -32,8 +32,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/weirflow/weir/internal/base/scram"
 )
 
 // Role says what the owner of a token may do. Each one includes those before it.
@@ -73,7 +71,7 @@ type Entry struct {
 	// Grants add to the role. Releases without stream storage reject a file that has any.
 	Grants []Grant `json:"grants,omitempty"`
 	// SCRAM lets Kafka clients use the token as a SCRAM password. Releases up to 0.3.0 reject a file that has it.
-	SCRAM map[scram.Mechanism]scram.Credential `json:"scram,omitempty"`
+	SCRAM json.RawMessage `json:"scram,omitempty"`
 }
 
 // ended reports whether it is of no use at a time.
@@ -97,15 +95,11 @@ type content struct {
 // Create makes a token and adds it to the file, which is made if there is none. It is good until ends; for ever with the zero
 // time. It returns the token.
 func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) (string, error) {
-	return create(file, name, role, now, ends, grants, nil)
+	return CreateWithSCRAM(file, name, role, now, ends, grants, nil)
 }
 
-// CreateWithSCRAM is like Create, and also stores what verifies the token as a SCRAM password.
-func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants ...Grant) (string, error) {
-	return create(file, name, role, now, ends, grants, scram.Mechanisms)
-}
-
-func create(file, name string, role Role, now, ends time.Time, grants []Grant, mechanisms []scram.Mechanism) (string, error) {
+// CreateWithSCRAM is like Create. derive, unless nil, returns the JSON that verifies the token as a SCRAM password.
+func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants []Grant, derive func(string) ([]byte, error)) (string, error) {
 	if !nameForm().MatchString(name) {
 		return "", fmt.Errorf("token: the name %q must consist of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
@@ -118,13 +112,12 @@ func create(file, name string, role Role, now, ends time.Time, grants []Grant, m
 	var secret [32]byte
 	_, _ = rand.Read(secret[:]) // it never returns an error
 	text := prefix + base64.RawURLEncoding.EncodeToString(secret[:])
-	credentials := map[scram.Mechanism]scram.Credential{}
-	for _, m := range mechanisms {
-		credential, err := m.FromPassword(text)
-		if err != nil {
+	var credentials []byte
+	if derive != nil {
+		var err error
+		if credentials, err = derive(text); err != nil {
 			return "", fmt.Errorf("token: %w", err)
 		}
-		credentials[m] = credential
 	}
 	err := change(file, func(c *content) error {
 		if slices.ContainsFunc(c.Tokens, func(e Entry) bool { return e.Name == name }) {

@@ -15,6 +15,7 @@ import (
 	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -73,14 +74,28 @@ func (m Mechanism) sign(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// FromPassword returns a credential with a new salt.
-func (m Mechanism) FromPassword(password string) (Credential, error) {
-	salt := []byte(rand.Text())
-	salted, err := pbkdf2.Key(m.hash, password, salt, minIterations, m.hash().Size())
-	if err != nil {
-		return Credential{}, fmt.Errorf("deriving a SCRAM key: %w", err)
+// Derive returns a JSON object with a new credential of a password for each mechanism.
+func Derive(password string) ([]byte, error) {
+	all := map[Mechanism]Credential{}
+	for _, m := range Mechanisms {
+		salt := []byte(rand.Text())
+		salted, err := pbkdf2.Key(m.hash, password, salt, minIterations, m.hash().Size())
+		if err == nil {
+			all[m], err = m.FromSalted(salted, salt, minIterations)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("deriving a SCRAM key: %w", err)
+		}
 	}
-	return m.FromSalted(salted, salt, minIterations)
+	return json.Marshal(all)
+}
+
+// Find returns the mechanism's credential in a result of [Derive], which may be empty.
+func (m Mechanism) Find(derived []byte) (Credential, bool) {
+	var all map[Mechanism]Credential
+	err := json.Unmarshal(derived, &all)
+	c, ok := all[m]
+	return c, ok && err == nil
 }
 
 // FromSalted returns the credential of a password that has been salted already.

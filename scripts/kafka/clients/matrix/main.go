@@ -1,4 +1,4 @@
-// Command copy copies a topic with sarama or kafka-go: copy CLIENT BROKERS INPUT OUTPUT. Like an application under a
+// Command matrix copies a topic with sarama or kafka-go, given CLIENT BROKERS INPUT OUTPUT. Like an application under a
 // supervisor, it starts again after an error. It is a module of its own, so that Weir does not depend on these clients.
 package main
 

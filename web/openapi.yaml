@@ -1727,6 +1727,9 @@ components:
         late_records:
           description: "LateRecords counts the late rows that the job has dropped since it started."
           type: integer
+        last_late_record:
+          description: "LastLateRecord says when the latest of them was due, and when it arrived."
+          type: string
         watermark:
           description: "Watermark is that of the object or its slowest input, in Unix microseconds."
           type: integer

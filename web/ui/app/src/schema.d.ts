@@ -1732,6 +1732,8 @@ export interface components {
             last_bad_record?: string;
             /** @description LateRecords counts the late rows that the job has dropped since it started. */
             late_records?: number;
+            /** @description LastLateRecord says when the latest of them was due, and when it arrived. */
+            last_late_record?: string;
             /** @description Watermark is that of the object or its slowest input, in Unix microseconds. */
             watermark?: number;
             /** @description WatermarkHeldBy names a partition that holds back the watermark. */

@@ -24,7 +24,8 @@ import (
 // queries see. Retention replaces the rows by an [expired.Summary]. A query or a backfill reads that history from the topic, and the
 // rest from the database, so it sees each record of its snapshot once.
 
-// readHistoryParameter is the parameter with which a session reads only the rows that the database stores.
+// readHistoryParameter says whether a session reads expired rows. With auto, only the queries of a source omit them: its retention
+// defines its rows, whereas an external table stands for all rows of its topic.
 const readHistoryParameter = "read_history"
 
 func (c *Conn) skipsHistory() bool { return c.settings.value(readHistoryParameter) == "off" }

@@ -24,6 +24,10 @@ func (r *resolver) addHistory(t *storedTable) error {
 		!r.d.storesPositions(t.object) && t.object.Kind != metadata.External {
 		return nil
 	}
+	if r.conn != nil && t.object.Kind == metadata.Source && !r.previewing && r.conn.settings.value(readHistoryParameter) == "auto" {
+		r.conn.notify("NOTICE", "00000", "the result omits the expired rows of %s; SET %s = on includes them", r.catalog.Describe(t.object), readHistoryParameter)
+		return nil
+	}
 	summary, err := r.snapshot.summaryOf(t.object)
 	t.history = &tableHistory{summary, r.conn}
 	return err

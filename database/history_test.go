@@ -74,13 +74,15 @@ func TestExpiredRowsAreReadFromTheStream(t *testing.T) {
 	c.want("SELECT sum FROM minutes", "1", "2")
 	events.produce(0, event(16))
 	c.eventually("SELECT rows FROM weir_catalog.objects WHERE name = 'events'", "1")
-	c.want("SELECT twice, o FROM events WHERE n > 2 ORDER BY n", "8|5", "16|1", "32|6")
 	c.exec("CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM events")
 	c.exec("CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(n), count(*) FROM events")
 	c.exec("REFRESH MATERIALIZED VIEW total FULL")
 	c.want("TABLE total", "31|5")
-	c.want("SET read_history = off; SELECT n FROM events", "16")
-	c.exec("RESET read_history")
+	c.want("PREVIEW CREATE OR REPLACE MATERIALIZED VIEW total AS SELECT sum(n), count(*) FROM events")
+	c.want("SELECT n FROM events", "16")
+	c.noticed("SET read_history = on")
+	c.exec("SET read_history = on")
+	c.want("SELECT twice, o FROM events WHERE n > 2 ORDER BY n", "8|5", "16|1", "32|6")
 
 	events.truncate(1, 1)
 	c.want("SELECT n FROM events WHERE at > '2020-01-01 10:10'", "16")
@@ -108,6 +110,7 @@ func TestStreamWithSchemaKeepsItsRows(t *testing.T) {
 	c.want("SELECT rows FROM weir_catalog.objects WHERE name = 'orders'", "0")
 	c.want("SELECT count(*) FROM orders a JOIN orders b USING (n)", "5000")
 	c.want("VERIFY MATERIALIZED VIEW total")
+	c.want("SET read_history = off; SELECT count(*) FROM orders", "0")
 }
 
 func TestRowsThatCannotBeComputedAgainAreGone(t *testing.T) {
@@ -135,7 +138,7 @@ func TestOtherRecordsAtTheSameOffsetsAreRefused(t *testing.T) {
 		events.Restore(nil)
 		events.create()
 		events.produce(0, others...)
-		c.fails("SELECT sum(n) FROM events", "55000", "SET read_history = off")
+		c.fails("SET read_history = on; SELECT sum(n) FROM events", "55000", "SET read_history = off")
 		c.fails("CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM events", "55000", "not those that it has ingested")
 	}
 }

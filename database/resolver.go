@@ -32,6 +32,8 @@ type resolver struct {
 	appendOnly bool
 	// viewKeys lets the job rely on the unique keys of views.
 	viewKeys bool
+	// previewing makes a query read the expired rows that a backfill would read.
+	previewing bool
 	// detached indicates that the session has its own definitions of all tables.
 	detached bool
 	// definition, if set, records what a query that will be stored refers to.

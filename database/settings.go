@@ -72,7 +72,7 @@ var parameters = func() map[string]parameter {
 		fixed("default_with_oids", "off", false, "false"),
 		oneOf("default_transaction_isolation", readCommitted, repeatableRead, serializable), oneOf("default_transaction_read_only", "off", "on"),
 		oneOf("client_min_messages", "notice", "debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "warning", "error"),
-		oneOf(historyLossParameter, "off", "on"), oneOf(readHistoryParameter, "on", "off"),
+		oneOf(historyLossParameter, "off", "on"), oneOf(readHistoryParameter, "auto", "on", "off"),
 		duration("statement_timeout"), duration("lock_timeout"), duration("idle_in_transaction_session_timeout"), duration("idle_session_timeout"),
 		{name: "application_name", reported: true}, {name: "search_path", initial: `"$user", public`},
 		{name: "TimeZone", initial: "UTC", reported: true, valid: "the name of a zone, such as 'Europe/Berlin'", check: checkZone},

@@ -73,6 +73,7 @@ func (r *resolver) preview(ctx context.Context, s *parse.Preview) (*Result, erro
 		return nil, errorAt(s.View.Place, "42P16", "the columns differ from those of %s, so every row would change", r.catalog.Describe(o)).
 			Instead("run the query itself to see the new rows")
 	}
+	r.previewing = true
 	result, err := r.difference(ctx, r.querySession(), namedQuery(s.View.CreateView), o, r.comparable(&metadata.Object{Version: d.version}, plan))
 	if err == nil {
 		result.Tag = "PREVIEW"

@@ -95,14 +95,20 @@ func (c *committer) reportEarlierRows(own int) {
 
 // replace returns the actions that remove the results of earlier runs, or nil if that is not pending.
 func (c *committer) replace(s *state) ([]action, error) {
-	if !c.isReplacing(s) {
+	all := c.w.exclusive && c.ctx.Replace // A replication reloads a table without a key.
+	if !all && !c.isReplacing(s) {
 		return nil, nil
 	}
 	if err := cmp.Or(c.checkTable(s), c.checkRemovable(s)); err != nil {
 		return nil, err
 	}
 	actions := []action{commitInfo(s, overwrites), c.setReplacing(false)}
-	for _, path := range c.ownFiles(s) {
+	paths := c.ownFiles(s)
+	if all {
+		paths = slices.Sorted(maps.Keys(s.files))
+		actions = append(actions, forgetRows(s)...)
+	}
+	for _, path := range paths {
 		actions = append(actions, removal(new(s.files[path]), true))
 	}
 	return actions, nil

@@ -2,6 +2,7 @@ package delta
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -38,7 +39,19 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 			s, err := replicaSink(d, prefix)
 			return &changeSink[connector.Row]{s}, err
 		},
-		Inspect: inspectReplica, Create: createReplica, Alter: alterReplica}, d)
+		Inspect: inspectReplica, Create: createReplica, Alter: alterReplica, Files: replicaFiles}, d)
+}
+
+func replicaFiles(ctx context.Context, d *connector.Definition, do func(context.Context, replica.Files, string) error) error {
+	w, err := writingOf(d, d.Schema.Key)
+	if err != nil {
+		return err
+	}
+	l, err := open(ctx, w.location)
+	if err == nil {
+		err = errors.Join(do(ctx, l.Store, l.root), l.Close())
+	}
+	return failed(err)
 }
 
 // widensInAllReaders reports whether a widening stays among the integers, the floating-point numbers or the decimals.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/weirflow/weir/connector"
@@ -41,26 +42,16 @@ func TruncateTable(ctx context.Context, d *connector.Definition) error {
 	return AlterTable(ctx, d, []evolve.Change{{Kind: evolve.Truncate}})
 }
 
-// alter returns the commit of the changes, or nil if the table has their effect. If they remove all rows and the committer has
-// columns, the table gets the committer's key.
+// alter returns the commit of the changes, or nil if the table has their effect.
 func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Change) (do *change, _ error) {
 	if err := t.writable(); err != nil {
 		return nil, err
 	}
 	a := &alteration{m: t.metadata, schema: *t.schema(), last: t.LastColumn}
 	a.schema.Fields = slices.Clone(a.schema.Fields)
-	rekeys := lake.Truncates(changes) && len(c.w.columns.Columns) > 0
-	if rekeys {
-		a.setKey(nil)
-	}
 	altered, err := lake.Alter("iceberg", t.name, a, changes, t.Properties[lake.AlteredProperty])
 	if err != nil {
 		return nil, err
-	}
-	if rekeys {
-		a.setKey(c.w.keys)
-		rekeys = !slices.EqualFunc(a.schema.Fields, t.schema().Fields, func(a, b column) bool { return a.Required == b.Required }) ||
-			!slices.Equal(a.schema.Identifiers, t.schema().Identifiers)
 	}
 	if lake.Truncates(changes) && t.hasRows() {
 		if do, err = (&appending{c: c, replaces: true}).make(ctx, t); err != nil {
@@ -68,7 +59,7 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 		}
 		do.snapshot.Summary["operation"] = "delete"
 	}
-	if altered == "" && !rekeys {
+	if altered == "" {
 		return do, nil
 	}
 	if do == nil {
@@ -78,9 +69,7 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 		a.schema.ID = max(a.schema.ID, other.ID+1)
 	}
 	do.schema, do.set = &a.schema, t.mapNewColumns(&a.schema)
-	if altered != "" {
-		do.set[lake.AlteredProperty] = altered
-	}
+	do.set[lake.AlteredProperty] = altered
 	return do, nil
 }
 
@@ -92,14 +81,29 @@ type alteration struct {
 }
 
 // setKey makes some columns the identifier fields, and the only required ones.
-func (a *alteration) setKey(names []string) {
-	a.schema.Identifiers = nil
-	for i := range a.schema.Fields {
-		c := &a.schema.Fields[i]
-		if c.Required = slices.Contains(names, c.Name); c.Required {
-			a.schema.Identifiers = append(a.schema.Identifiers, c.ID)
-		}
+func (c *committer) setKey(ctx context.Context, names []string) error {
+	if err := c.load(ctx); err != nil {
+		return err
 	}
+	return c.update(ctx, func(t *lakeTable) (*change, error) {
+		s := *t.schema()
+		s.Fields = slices.Clone(s.Fields)
+		s.Identifiers = nil
+		for i := range s.Fields {
+			f := &s.Fields[i]
+			f.Required = slices.Contains(names, f.Name)
+			if f.Required {
+				s.Identifiers = append(s.Identifiers, f.ID)
+			}
+		}
+		if reflect.DeepEqual(s.Fields, t.schema().Fields) && slices.Equal(s.Identifiers, t.schema().Identifiers) {
+			return nil, nil
+		}
+		for _, other := range t.Schemas {
+			s.ID = max(s.ID, other.ID+1)
+		}
+		return &change{schema: &s, set: map[string]string{}}, t.writable()
+	})
 }
 
 func (a *alteration) Find(name string) string {

@@ -3,6 +3,7 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
@@ -36,6 +37,17 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		Inspect: inspectReplica,
 		Create: func(ctx context.Context, d *connector.Definition) error {
 			return administer(d, func(c *committer) error { return c.createWithNamespace(ctx) })
+		},
+		SetKey: func(ctx context.Context, d *connector.Definition, key []string) error {
+			return administer(d, func(c *committer) error { return c.setKey(ctx, key) })
+		},
+		Files: func(ctx context.Context, d *connector.Definition, do func(context.Context, replica.Files, string) error) error {
+			return administer(d, func(c *committer) error {
+				if err := c.load(ctx); err != nil {
+					return err
+				}
+				return do(c.t.with(ctx), c.t.Store, c.t.root)
+			})
 		},
 		Alter: func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
 			return administer(d, func(c *committer) error { return c.alterTable(ctx, changes) })
@@ -84,6 +96,9 @@ func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin
 		job := jobName(flow.JobID(o.Job), flow.OperatorID(o.Operator))
 		found = &replica.LakeTable{Marked: c.t.Properties[markerProperty+job] != "", Marker: c.t.marker(job), HasRows: c.t.hasRows()}
 		for _, f := range c.t.schema().Fields {
+			if slices.Contains(c.t.schema().Identifiers, f.ID) {
+				found.Key = append(found.Key, f.Name)
+			}
 			found.Columns = append(found.Columns, replica.LakeColumn{Name: f.Name,
 				Has: func(t table.Type) bool { return new(f.field()).Mismatch(t, types) == "" }})
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
+	"slices"
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/restclient"
@@ -45,7 +47,13 @@ type setRef struct {
 
 // updates returns the change in the form of the REST protocol.
 func (c *change) updates(m *metadata) (all []any) {
-	if c.schema != nil {
+	// A catalog does not add a schema that the table has had, so -1 would not refer to it.
+	earlier := slices.IndexFunc(m.Schemas, func(s schema) bool {
+		return c.schema != nil && reflect.DeepEqual(s.Fields, c.schema.Fields) && slices.Equal(s.Identifiers, c.schema.Identifiers)
+	})
+	if earlier >= 0 {
+		all = append(all, jsonObject{"action": "set-current-schema", "schema-id": m.Schemas[earlier].ID})
+	} else if c.schema != nil {
 		all = append(all, jsonObject{"action": "add-schema", "schema": c.schema, "last-column-id": max(m.LastColumn, c.schema.last())},
 			jsonObject{"action": "set-current-schema", "schema-id": -1})
 	}

@@ -140,6 +140,7 @@ func (a *appending) makeTracked(ctx context.Context, t *lakeTable, complete bool
 	} else if len(a.files) == 0 {
 		return nil, nil
 	}
+	a.replaces = a.replaces || c.w.exclusive && c.replace && t.hasRows() // A replication reloads a table without a key.
 	do, err := a.make(ctx, t)
 	if err != nil || tracker == nil {
 		return do, err

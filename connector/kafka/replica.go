@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/replica"
@@ -37,7 +41,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	t := replica.NewTopicTarget(topicformat.Of(d).Encoder, func(task *operator.WriterContext) (replica.Topics, error) {
+	t := replica.NewTopicTarget(topicformat.Of(d).Encoder, topicReader{&s.sinkOptions}, func(task *operator.WriterContext) (replica.Topics, error) {
 		w, err := s.Writer(task)
 		return &topicWriter{Writer: w, sink: s, task: task, partitions: partitions, replicas: replicas}, err
 	})
@@ -62,6 +66,13 @@ type topicWriter struct {
 }
 
 func (w *topicWriter) Create(name string, keyed bool) error {
+	switch inner := w.Writer.(type) {
+	case *stageWriter[Message]:
+		inner.topics.forget(name)
+	case *writer[Message]:
+		inner.topics.forget(name)
+		inner.last = ""
+	}
 	client, err := w.sink.client()
 	if err != nil {
 		return err
@@ -94,4 +105,88 @@ func (w *topicWriter) Write(name string, messages []connector.Message) error {
 		w.batch.Values = append(w.batch.Values, Message{Topic: name, Key: m.Key, Value: m.Value})
 	}
 	return w.Writer.Write(&w.batch)
+}
+
+func (w *topicWriter) Empty() ([]byte, error) {
+	if w.sink.atLeastOnce {
+		return nil, nil
+	}
+	return msgpack.Marshal(&staged{})
+}
+
+func (t *topics) forget(topic string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.mu.known, topic)
+}
+
+// topicReader implements [replica.TopicReader].
+type topicReader struct{ *sinkOptions }
+
+// with calls do with a new client.
+func (r topicReader) with(name string, do func(*kgo.Client) error, opts ...kgo.Opt) error {
+	client, err := r.client(opts...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := do(client); err != nil {
+		return r.failure(fmt.Sprintf("reading topic %q", name), err)
+	}
+	return nil
+}
+
+func (r topicReader) Ranges(ctx context.Context, name string) (ranges []replica.Range, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*r.contact())
+	defer cancel()
+	err := r.with(name, func(client *kgo.Client) error {
+		admin := kadm.NewClient(client)
+		if topics, err := admin.ListTopics(ctx, name); err != nil || absent(topics, name) {
+			return err
+		}
+		starts, err := admin.ListStartOffsets(ctx, name)
+		if err != nil {
+			return err
+		}
+		ends, err := admin.ListEndOffsets(ctx, name)
+		for p := range int32(len(ends[name])) {
+			ranges = append(ranges, replica.Range{Partition: p, Start: starts[name][p].Offset, End: ends[name][p].Offset})
+		}
+		return cmp.Or(err, starts.Error(), ends.Error())
+	})
+	return ranges, err
+}
+
+// Read keeps the transaction markers, because one of them is usually the last record of a range.
+func (r topicReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value []byte) error) error {
+	return r.with(name, func(client *kgo.Client) (err error) {
+		for next := of.Start; next < of.End && err == nil; {
+			limited, cancel := context.WithTimeout(ctx, time.Minute)
+			fetches := client.PollFetches(limited)
+			cancel()
+			err = fetches.Err()
+			fetches.EachRecord(func(record *kgo.Record) {
+				next = record.Offset + 1
+				if err == nil && record.Offset < of.End && !record.Attrs.IsControl() {
+					err = visit(record.Key, record.Value)
+				}
+			})
+		}
+		return err
+	}, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{name: {of.Partition: kgo.NewOffset().At(of.Start)}}),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.DisableFetchSessions())
+}
+
+func (r topicReader) Limit(ctx context.Context, name string) int {
+	ctx, cancel := context.WithTimeout(ctx, 2*r.contact())
+	defer cancel()
+	var wants takes
+	err := r.with(name, func(client *kgo.Client) (err error) {
+		wants, err = r.settings(ctx, kadm.NewClient(client), name, slog.New(slog.DiscardHandler))
+		return err
+	})
+	if err != nil {
+		wants = r.assumed()
+	}
+	return int(int64(wants.limit) - batchBytes(&Message{}))
 }

@@ -54,24 +54,31 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 		return &replica.Source{Err: s.err}
 	}
 	return &replica.Source{Info: operator.SourceInfo{Kind: "mysql", Attrs: []graph.Attr{{Key: "database", Value: s.address + "/" + s.database}}},
-		DefaultSchema: s.database, All: "*", SkipTruncate: s.skipTruncate, Start: s.start, Open: s.open}
+		DefaultSchema: s.database, All: "*", SkipTruncate: s.skipTruncate, Start: s.start, Open: s.open,
+		Inspect: func(ctx context.Context, t *replica.Tracker) error {
+			_, err := s.inspect(ctx, t)
+			return err
+		}}
 }
 
 // start validates the server and the tables, and returns the end of the binlog.
 func (s databaseSource) start(ctx context.Context, t *replica.Tracker) ([]byte, error) {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
+	at, err := s.inspect(ctx, t)
+	if err == nil {
+		err = t.Verify()
 	}
-	defer c.Close()
-	at, err := s.validate(ctx, c, t)
 	if err != nil {
 		return nil, s.failure("starting the replication", err)
 	}
 	return msgpack.Marshal(&databasePlace{Log: at})
 }
 
-func (s databaseSource) validate(ctx context.Context, c *session, t *replica.Tracker) (at place, err error) {
+func (s databaseSource) inspect(ctx context.Context, t *replica.Tracker) (at place, _ error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return at, err
+	}
+	defer c.Close()
 	if s.source, err = s.resolve(ctx, c, t.Log()); err != nil {
 		return at, err
 	}
@@ -90,8 +97,8 @@ func (s databaseSource) validate(ctx context.Context, c *session, t *replica.Tra
 		}
 		at = now.after
 		at.Time = int64(s.about.now / 1e6)
-		if err := t.Verify(); err == nil || attempt == listAttempts {
-			return at, err
+		if attempt == listAttempts || t.Verify() == nil {
+			return at, nil
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,11 +110,14 @@ func (s databaseSource) readSchema(ctx context.Context, c *session, t *replica.T
 	for _, r := range listed {
 		f := &foundTable{name: replica.Name{Schema: database, Table: r[0]}}
 		f.rows, _ = strconv.ParseInt(r[2], 10, 64) // It may be NULL.
-		switch {
-		case isTransient(r[0]):
+		migrated := s.migratedTable(r[0], listed)
+		if migrated != "" {
 			transient = append(transient, r[0])
-			continue
+		}
+		switch {
 		case !t.Wants(f.name) || r[1] != "BASE TABLE" && r[1] != "SYSTEM VERSIONED":
+			continue
+		case migrated != "" && t.Omits(f.name, "its name is that of a copy in an online schema change of table "+migrated):
 			continue
 		case r[1] != "BASE TABLE":
 			f.problem = errors.New("it is system-versioned, so the binlog records its deletions as updates")
@@ -172,10 +176,19 @@ func hasCode(err error, codes ...uint16) bool {
 	return ok && slices.Contains(codes, my.Code)
 }
 
-// isTransient reports whether gh-ost or pt-online-schema-change gives a name to the tables of a migration.
-func isTransient(table string) bool {
-	return strings.HasPrefix(table, "_") &&
-		slices.ContainsFunc([]string{"_gho", "_ghc", "_del", "_new", "_old"}, func(suffix string) bool { return strings.HasSuffix(table, suffix) })
+// transientName matches the names that gh-ost and pt-online-schema-change give to the tables of a migration.
+var transientName = regexp.MustCompile(`^(_.*?)(_gho|_ghc|(_\d{14})?_del|_new|_old)$`)
+
+// migratedTable returns the listed table to whose migration a name belongs, or "".
+func (s databaseSource) migratedTable(name string, listed [][]string) string {
+	if m := transientName.FindStringSubmatch(name); m != nil {
+		for _, r := range listed {
+			if s.about.dialect().IsShadow(m[1]+"_gho", r[0]) {
+				return r[0]
+			}
+		}
+	}
+	return ""
 }
 
 func readColumns(ctx context.Context, c *session, in string, tables map[string]*foundTable) error {

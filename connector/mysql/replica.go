@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +30,8 @@ func Replica(url string) connector.DatabaseTarget {
 	}
 	return &replica.Target{Info: operator.SinkInfo{Kind: "mysql", Attrs: []graph.Attr{{Key: "database", Value: s.address + "/" + s.database}}},
 		Names: [2]string{"{table}", "{schema}_{table}"}, Partial: true, Type: storedType, Widens: replica.Widens, Check: checkReplica,
-		Writer: replica.NewStageWriter,
+		Accepts: replicaAccepts,
+		Writer:  replica.NewStageWriter,
 		Committer: func(j *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
 			return replica.NewDatabaseCommitter(j, job, func(ctx context.Context) (replica.Database, error) {
 				return s.openReplica(ctx, job.Log)
@@ -187,14 +189,20 @@ func (d *replicaDatabase) where(n replica.Name) string {
 
 func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (*replica.Existing, error) {
 	doing := "inspecting table " + nameOf(n).String()
-	rows, err := d.ask(ctx, doing, "SELECT COLUMN_NAME, CONCAT_WS(' ', COLUMN_TYPE, COLLATION_NAME), COLUMN_KEY FROM information_schema.COLUMNS"+
-		d.where(n)+" ORDER BY ORDINAL_POSITION")
+	rows, err := d.ask(ctx, doing, "SELECT COLUMN_NAME, CONCAT_WS(' ', COLUMN_TYPE, COLLATION_NAME), COLUMN_KEY, COLUMN_COMMENT, "+
+		"GENERATION_EXPRESSION <> '' FROM information_schema.COLUMNS"+d.where(n)+" ORDER BY ORDINAL_POSITION")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	e := &replica.Existing{}
 	for _, r := range rows {
 		e.Columns, e.Types = append(e.Columns, r[0]), append(e.Types, r[1])
+		if r[3] == replica.ColumnComment {
+			e.Replicated = append(e.Replicated, r[0])
+		}
+		if r[4] == "1" {
+			e.Generated = append(e.Generated, r[0])
+		}
 		if r[2] == "PRI" {
 			e.Key = append(e.Key, r[0])
 		}
@@ -215,8 +223,8 @@ var declarations = map[table.Kind]string{table.Bool: "boolean", table.Int16: "sm
 // keyCharacters is the length of an InnoDB index in characters of four bytes, less some room for columns of other types.
 const keyCharacters = 736
 
-// definition returns the definition of a column.
-func (d *replicaDatabase) definition(t *replica.Table, c replica.Column) string {
+// definition returns the definition of a column. keyed indicates that the table has its key.
+func (d *replicaDatabase) definition(t *replica.Table, c replica.Column, keyed bool) string {
 	key := slices.ContainsFunc(t.Key, func(i int) bool { return t.Columns[i].ID == c.ID })
 	of := declarations[c.Type.Kind]
 	size := keyCharacters / max(len(t.Key), 1)
@@ -230,11 +238,13 @@ func (d *replicaDatabase) definition(t *replica.Table, c replica.Column) string 
 	case key && (k == table.Text || k == table.JSON):
 		of = fmt.Sprintf("varchar(%d)", size)
 	}
-	if key {
-		return quoted(c.Name) + " " + of + " NOT NULL" + withoutAutomaticTime(of)
+	if key && keyed {
+		return quoted(c.Name) + " " + of + " NOT NULL" + withoutAutomaticTime(of) + columnComment
 	}
-	return quoted(c.Name) + " " + of + " NULL"
+	return quoted(c.Name) + " " + of + " NULL" + columnComment
 }
+
+const columnComment = " COMMENT '" + replica.ColumnComment + "'"
 
 // withoutAutomaticTime returns the clause that keeps older servers from updating a TIMESTAMP column by themselves.
 func withoutAutomaticTime(of string) string {
@@ -247,7 +257,7 @@ func withoutAutomaticTime(of string) string {
 func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica.Table) error {
 	var parts []string
 	for _, c := range t.Columns {
-		parts = append(parts, d.definition(t, c))
+		parts = append(parts, d.definition(t, c, true))
 	}
 	if len(t.Key) > 0 {
 		parts = append(parts, "PRIMARY KEY ("+quotedAll(t.Names(t.Key))+")")
@@ -283,14 +293,20 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 	for _, m := range a.Modify {
 		from := m.From
 		from.Name = m.To.Name
-		if d.definition(t, from) != d.definition(t, m.To) {
-			clauses = append(clauses, "CHANGE COLUMN "+quoted(m.From.Name)+" "+d.definition(t, m.To))
+		if d.definition(t, from, true) != d.definition(t, m.To, true) {
+			clauses = append(clauses, "CHANGE COLUMN "+quoted(m.From.Name)+" "+d.definition(t, m.To, true))
 		} else if m.Renames() {
 			clauses = append(clauses, "RENAME COLUMN "+quoted(m.From.Name)+" TO "+quoted(m.To.Name))
 		}
 	}
 	for _, c := range a.Add {
-		clauses = append(clauses, "ADD COLUMN "+d.definition(t, c))
+		clauses = append(clauses, "ADD COLUMN "+d.definition(t, c, false))
+	}
+	for _, c := range a.Reset {
+		if err := d.do(ctx, doing, fmt.Sprintf("UPDATE %v SET %s = NULL", d.qualify(n), quoted(c.Name))); err != nil {
+			return err
+		}
+		clauses = append(clauses, "MODIFY COLUMN "+d.definition(t, c, false))
 	}
 	if len(clauses) == 0 {
 		return nil
@@ -306,9 +322,6 @@ func (d *replicaDatabase) Drop(ctx context.Context, n replica.Name) error {
 }
 
 func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) error {
-	if err := d.Drop(ctx, to); err != nil {
-		return err
-	}
 	return d.do(ctx, "publishing table "+nameOf(to).String(), fmt.Sprintf("RENAME TABLE %v TO %v", d.qualify(from), d.qualify(to)))
 }
 
@@ -320,4 +333,49 @@ func (d *replicaDatabase) HasRows(ctx context.Context, n replica.Name, _ *replic
 // Clear does not truncate, which would commit the transaction.
 func (d *replicaDatabase) Clear(ctx context.Context, n replica.Name) error {
 	return d.do(ctx, "emptying table "+nameOf(n).String(), "DELETE FROM "+d.qualify(n).String())
+}
+
+// describedCollation matches the collation in a type that Describe returns.
+var describedCollation = regexp.MustCompile(` \w+_\w+$`)
+
+func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replica.Existing) error {
+	clauses := []string{"DROP PRIMARY KEY"}
+	for _, name := range e.Key {
+		of := describedCollation.ReplaceAllString(e.Types[slices.Index(e.Columns, name)], " COLLATE$0")
+		clauses = append(clauses, "MODIFY COLUMN "+quoted(name)+" "+of+" NULL"+columnComment)
+	}
+	return d.do(ctx, "dropping the key of table "+nameOf(n).String(), fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
+}
+
+func (d *replicaDatabase) AddKey(ctx context.Context, n replica.Name, t *replica.Table) error {
+	var clauses []string
+	for _, i := range t.Key {
+		clauses = append(clauses, "MODIFY COLUMN "+d.definition(t, t.Columns[i], true))
+	}
+	return d.do(ctx, "adding the key of table "+nameOf(n).String(),
+		fmt.Sprintf("ALTER TABLE %v %s, ADD PRIMARY KEY (%s)", d.qualify(n), strings.Join(clauses, ", "), quotedAll(t.Names(t.Key))))
+}
+
+// eachName formats the quoted name of each column.
+func eachName(columns []string, format, separator string) string {
+	texts := make([]string, len(columns))
+	for i, name := range columns {
+		texts[i] = fmt.Sprintf(format, quoted(name))
+	}
+	return strings.Join(texts, separator)
+}
+
+func (d *replicaDatabase) Save(ctx context.Context, c *replica.Carry) error {
+	equal := "s.%s = it.%[1]s"
+	if c.AsText {
+		equal = "CAST(s.%s AS BINARY) = CAST(it.%[1]s AS BINARY)"
+	}
+	return d.do(ctx, "saving the added columns of table "+nameOf(c.Target).String(),
+		fmt.Sprintf("CREATE TABLE IF NOT EXISTS %v AS SELECT %s, %s FROM %v AS s JOIN %v AS it ON %s", d.qualify(c.Name), eachName(c.By, "s.%s", ", "),
+			eachName(c.Own, "it.%s", ", "), d.qualify(c.Staging), d.qualify(c.Target), eachName(c.Match, equal, " AND ")))
+}
+
+func (d *replicaDatabase) Restore(ctx context.Context, c *replica.Carry) error {
+	return d.do(ctx, "restoring the added columns of table "+nameOf(c.Target).String(), fmt.Sprintf("UPDATE %v AS it JOIN %v AS s ON %s SET %s",
+		d.qualify(c.Target), d.qualify(c.Name), eachName(c.By, "s.%s = it.%[1]s", " AND "), eachName(c.Own, "it.%s = s.%[1]s", ", ")))
 }

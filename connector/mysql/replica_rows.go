@@ -47,9 +47,9 @@ func appendValue(dst []byte, kind table.Kind, v replica.Value) []byte {
 	return appendText(dst, v.Text)
 }
 
-// Accepts rejects the values that PostgreSQL has and MySQL lacks, and the numbers that the column would round.
-func (d *replicaDatabase) Accepts(t *replica.Table, column int) func([]byte) bool {
-	if t.Dialect == d.about.flavour() {
+// replicaAccepts rejects the values that PostgreSQL has and MySQL lacks, and the numbers that the column would round.
+func replicaAccepts(t *replica.Table, column int) func([]byte) bool {
+	if fromMySQL(t.Dialect) {
 		return nil
 	}
 	switch of := t.Columns[column].Type; of.Kind {

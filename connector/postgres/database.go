@@ -52,7 +52,7 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 	attrs := []graph.Attr{{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)},
 		{Key: "slot", Value: s.slot}}
 	return &replica.Source{Info: operator.SourceInfo{Kind: "postgres", Attrs: attrs}, DefaultSchema: "public", All: "*.*",
-		SkipTruncate: s.skipTruncate, Start: s.startDatabase, Open: s.openDatabase, Retention: s.retention}
+		SkipTruncate: s.skipTruncate, Start: s.startDatabase, Inspect: s.inspectDatabase, Open: s.openDatabase, Retention: s.retention}
 }
 
 // startDatabase validates and publishes the tables, and then creates the slot.
@@ -67,6 +67,26 @@ func (s *source) startDatabase(ctx context.Context, t *replica.Tracker) ([]byte,
 		return nil, s.failure("starting the replication", err)
 	}
 	return c.position(at)
+}
+
+func (s *source) inspectDatabase(ctx context.Context, t *replica.Tracker) error {
+	c, err := s.newDatabaseCatalog(place{}, t)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	c.starting = true
+	err = c.connect(ctx)
+	if err == nil {
+		err = s.checkCapture(ctx, c.conn, t.Log())
+	}
+	if err == nil {
+		_, err = c.defineAll(ctx)
+	}
+	if err != nil {
+		return s.failure("checking the tables", err)
+	}
+	return nil
 }
 
 func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {

@@ -92,7 +92,7 @@ func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.T
 		return nil, s.failure("checking the tables", err)
 	}
 	if err = l.warnOfStandbys(ctx, l.catalog.conn, &found); err == nil {
-		_, err = stream.do(ctx, s.textSettings("SESSION"))
+		_, err = stream.do(ctx, s.textSettings("SESSION")+"; SET "+l.catalog.encoding())
 	}
 	if err == nil {
 		err = l.startReplication(ctx, l.at.LSN, false)

@@ -99,7 +99,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 		return nil, err
 	}
 	c := &databaseChunk{log: l, feed: l.chunks, name: t.Baseline.Name, whole: len(d.Key) == 0, row: make([]replica.Value, len(d.Columns))}
-	query := selectColumns(d, c.name)
+	query := selectColumns(d, t.relation())
 	parameters := make([][]byte, len(after))
 	if c.whole {
 		t.copied = s
@@ -136,7 +136,8 @@ func (l *databaseLog) openChunks(ctx context.Context) (err error) {
 		return err
 	}
 	// The other tables wait for a lock too.
-	settings := disableTimeouts(false) + "; SET lock_timeout = 100; SET jit = off; SET row_security = off; " + l.textSettings("SESSION")
+	settings := disableTimeouts(false) + "; SET lock_timeout = 100; SET jit = off; SET row_security = off; " + l.textSettings("SESSION") +
+		"; SET " + l.catalog.encoding()
 	if _, err := l.chunks.do(ctx, settings); err != nil {
 		return l.failure("connecting", err)
 	}
@@ -158,7 +159,7 @@ func (l *databaseLog) beginChunk(ctx context.Context, t *replicatedTable) (*chun
 		}
 		s.before = l.mark
 	}
-	got, err := l.chunks.do(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE "+name+" IN ACCESS SHARE MODE; "+
+	got, err := l.chunks.do(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE "+t.relation()+" IN ACCESS SHARE MODE; "+
 		fmt.Sprintf(versionsQuery, literal(name)))
 	if err != nil {
 		return nil, err
@@ -253,9 +254,10 @@ func (l *databaseLog) Reselect(ctx context.Context, d *replica.Definition, keys 
 		return replica.Unready("the table was dropped")
 	}
 	key, list := keyComparison(d)
-	query := fmt.Sprintf("%s WHERE (%s) = (%s)", selectColumns(d, t.Baseline.Name), key, list)
+	query := fmt.Sprintf("%s WHERE (%s) = (%s)", selectColumns(d, t.relation()), key, list)
 	batch := &pgconn.Batch{}
 	batch.ExecParams("SET LOCAL lock_timeout = 1000", nil, nil, nil, nil)
+	batch.ExecParams("SET LOCAL "+l.catalog.encoding(), nil, nil, nil, nil)
 	for _, values := range keys {
 		parameters := make([][]byte, len(values))
 		for i, v := range values {
@@ -265,7 +267,7 @@ func (l *databaseLog) Reselect(ctx context.Context, d *replica.Definition, keys 
 	}
 	results := l.catalog.conn.PgConn().ExecBatch(ctx, batch)
 	row := make([]replica.Value, len(d.Columns))
-	for i := -1; results.NextResult(); i++ {
+	for i := -2; results.NextResult(); i++ {
 		rows := results.ResultReader()
 		for rows.NextRow() {
 			setValues(row, rows.Values())

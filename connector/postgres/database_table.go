@@ -27,7 +27,11 @@ type replicatedTable struct {
 	// Barrier is the next transaction id after the table was published. The publication may omit changes of earlier
 	// transactions, so a chunk must see them.
 	Barrier uint32 `json:"barrier,omitempty"`
+	// Index is the OID of the unique index that serves as the key under REPLICA IDENTITY FULL, or 0. It is nil if an earlier
+	// release has loaded the table, whose target must not get a key just because of an upgrade.
+	Index *int64 `json:"index,omitempty"`
 
+	only       bool // its queries must omit inheritance children
 	definition *replica.Definition
 	captured   *replica.Captured // nil once the table is no longer replicated
 	published  bool
@@ -60,7 +64,15 @@ const maxFormer = 8
 func newReplicatedTable(f *foundTable, now *catalogSnapshot) *replicatedTable {
 	b := newBaseline("", f.state, nil)
 	b.Columns = nil
-	return &replicatedTable{Name: f.name(), Baseline: b, Barrier: now.seen.xmax, Changed: uint64(now.lsn)}
+	return &replicatedTable{Name: f.name(), Baseline: b, Barrier: now.seen.xmax, Changed: uint64(now.lsn), Index: new(f.keyIndex)}
+}
+
+// relation returns the table as a query names it.
+func (t *replicatedTable) relation() string {
+	if t.only {
+		return "ONLY " + t.Baseline.Name
+	}
+	return t.Baseline.Name
 }
 
 // evolution is what has happened to the columns of a table.
@@ -76,7 +88,11 @@ type evolution struct {
 
 // evolve adopts the present columns.
 func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evolution) {
-	d := &replica.Definition{Name: t.Name, Dialect: dialect, Server: now.server}
+	d := &replica.Definition{Name: t.Name, Dialect: dialect, Server: now.server, RawText: now.rawText}
+	if f.state.Child != "" {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("table %s is replicated without the rows of its inheritance children, which are tables of their own", t.Name))
+	}
+	t.only = f.state.Kind != "p"
 	if f.Rows != nil {
 		d.Rows = *f.Rows
 	}
@@ -89,7 +105,6 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 			unseen--
 		}
 		versions = append(versions, strconv.Itoa(a.Num)+":"+state.Version)
-		t.LastNum = max(t.LastNum, a.Num)
 		if a.Generated {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("the generated column %q of table %s is not replicated, because the WAL omits it", a.Name, t.Name))
 			continue
@@ -107,6 +122,11 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 	if unseen > 0 && t.Columns != nil && e.backfill == "" {
 		// The WAL may have their values under the name of a later column.
 		e.backfill = "a column was added and dropped again, so the WAL does not identify all columns"
+	}
+	if t.Index != nil && *t.Index != f.keyIndex {
+		*t.Index = f.keyIndex
+		e.backfill = "the unique index that serves as its key has changed"
+		e.inKey = true
 	}
 	for _, num := range f.Key {
 		d.Key = append(d.Key, slices.IndexFunc(columns, func(c replicatedColumn) bool { return c.Num == num }))
@@ -132,7 +152,7 @@ func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKe
 		t.LastID++
 		c.ID = t.LastID
 		e.added = true
-		if state.Filled || c.Num < t.LastNum {
+		if state.Filled || c.Num <= t.LastNum { // A known number is that of a column that is no longer generated.
 			return fmt.Sprintf("column %q was added with a default", c.Name)
 		}
 		return ""

@@ -118,14 +118,22 @@ func (c *capture) createPublication(ctx context.Context, conn *pgx.Conn, name st
 	return err
 }
 
+// checkPublishable returns an error if only an administrator may decide to publish the table.
+func (t *tableState) checkPublishable(byHand string) error {
+	// A new partition inherits the primary key, but not REPLICA IDENTITY FULL.
+	if t.Kind == "p" && (t.Key.Constraint == 0 || t.Deferrable) {
+		return userFailure("the partitioned table %s has no primary key, or a deferrable one, so once it is published PostgreSQL will reject "+
+			"UPDATE and DELETE in each new partition until that has REPLICA IDENTITY FULL: add a primary key or, to accept this, run %s",
+			t.Name, byHand)
+	}
+	return nil
+}
+
 // runPublicationDDL runs a statement that publishes tables. byHand is its equivalent for an administrator.
 func runPublicationDDL(ctx context.Context, conn *pgx.Conn, statement, byHand string, tables ...*tableState) error {
 	for _, t := range tables {
-		// A new partition inherits the primary key, but not REPLICA IDENTITY FULL.
-		if t.Kind == "p" && (t.Key.Constraint == 0 || t.Deferrable) {
-			return userFailure("the partitioned table %s has no primary key, or a deferrable one, so once it is published PostgreSQL will reject "+
-				"UPDATE and DELETE in each new partition until that has REPLICA IDENTITY FULL: add a primary key or, to accept this, run %s",
-				t.Name, byHand)
+		if err := t.checkPublishable(byHand); err != nil {
+			return err
 		}
 	}
 	if isStandby(conn.PgConn()) {

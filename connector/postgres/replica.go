@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
@@ -32,8 +30,9 @@ func Replica(url string) connector.DatabaseTarget {
 	database := graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", o.config.Host, o.config.Port, o.config.Database)}
 	return &replica.Target{Info: operator.SinkInfo{Kind: "postgres", Attrs: []graph.Attr{database}},
 		Names: [2]string{"{table}", "{schema}.{table}"}, CaseSensitive: true, Partial: true, Widens: replica.Widens, Check: checkReplica,
-		Type:   func(_ string, c replica.Column) table.Type { return c.Type },
-		Writer: replica.NewStageWriter,
+		Type:    func(_ string, c replica.Column) table.Type { return c.Type },
+		Accepts: replicaAccepts,
+		Writer:  replica.NewStageWriter,
 		Committer: func(j *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
 			return replica.NewDatabaseCommitter(j, job, func(ctx context.Context) (replica.Database, error) {
 				return openReplica(ctx, newCommitter(o, nil, job))
@@ -167,13 +166,16 @@ func (d *replicaDatabase) Locate(ctx context.Context, n replica.Name) (server st
 }
 
 func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (e *replica.Existing, err error) {
-	var columns, types, bare, key []string
+	var columns, types, bare, key, replicated, generated []string
 	err = d.run(ctx, "inspecting table "+qualified(n), func() error {
 		return d.tx.QueryRow(ctx, `SELECT array_agg(attname::text ORDER BY attnum), array_agg(format_type(atttypid, atttypmod) ORDER BY attnum),
 				array_agg(format_type(atttypid, -1) ORDER BY attnum),
 				array_agg(attname::text) FILTER (WHERE EXISTS (SELECT FROM pg_constraint
-					WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey)))
-			FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, qualified(n)).Scan(&columns, &types, &bare, &key)
+					WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey))),
+				array_agg(attname::text) FILTER (WHERE col_description(attrelid, attnum) = $2),
+				array_agg(attname::text) FILTER (WHERE attgenerated <> '' OR attidentity = 'a')
+			FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, qualified(n), replica.ColumnComment).
+			Scan(&columns, &types, &bare, &key, &replicated, &generated)
 	})
 	if err != nil || columns == nil {
 		return nil, err
@@ -182,7 +184,7 @@ func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (e *repl
 	for i, name := range columns {
 		d.types[n][name] = bare[i]
 	}
-	return &replica.Existing{Columns: columns, Types: types, Key: key}, nil
+	return &replica.Existing{Columns: columns, Types: types, Key: key, Replicated: replicated, Generated: generated}, nil
 }
 
 func declaration(t *replica.Table, c replica.Column) string {
@@ -201,7 +203,7 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 	if len(t.Key) > 0 {
 		parts = append(parts, "PRIMARY KEY ("+names(t.Names(t.Key))+")")
 	}
-	create := "CREATE TABLE " + qualified(n) + " (" + strings.Join(parts, ", ") + ")"
+	create := "CREATE TABLE " + qualified(n) + " (" + strings.Join(parts, ", ") + ")" + markColumns(n, t.Columns)
 	return d.run(ctx, "creating table "+qualified(t.Target), func() (err error) {
 		missing := false // IF NOT EXISTS would need the privilege even for a schema that exists.
 		if schema := quoted(pgx.Identifier{n.Schema}); n.Schema != "" {
@@ -217,33 +219,6 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 	})
 }
 
-func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.Table, a replica.Alteration, _ string) error {
-	delete(d.types, n)
-	a.Modify = slices.Clone(a.Modify)
-	for i, m := range a.Modify {
-		if declaration(t, m.From) == declaration(t, m.To) {
-			a.Modify[i].From.Native = m.To.Native
-		}
-	}
-	var statements []string
-	for _, step := range a.Steps() {
-		name, clause := quoted(pgx.Identifier{step.Column.Name}), ""
-		at := slices.IndexFunc(t.Columns, func(c replica.Column) bool { return c.Name == step.Column.Name })
-		switch step.Kind {
-		case evolve.DropColumn:
-			clause = "DROP COLUMN " + name
-		case evolve.RenameColumn:
-			clause = "RENAME COLUMN " + quoted(pgx.Identifier{step.From}) + " TO " + name
-		case evolve.AlterType:
-			clause = "ALTER COLUMN " + name + " TYPE " + declaration(t, t.Columns[at])
-		default:
-			clause = "ADD COLUMN " + name + " " + declaration(t, t.Columns[at])
-		}
-		statements = append(statements, "ALTER TABLE "+qualified(n)+" "+clause)
-	}
-	return d.exec(ctx, "altering table "+qualified(n), statements...)
-}
-
 func (d *replicaDatabase) Drop(ctx context.Context, n replica.Name) error {
 	delete(d.types, n)
 	return d.exec(ctx, "dropping table "+qualified(n), "DROP TABLE IF EXISTS "+qualified(n))
@@ -251,9 +226,7 @@ func (d *replicaDatabase) Drop(ctx context.Context, n replica.Name) error {
 
 func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) error {
 	delete(d.types, from)
-	if err := d.Drop(ctx, to); err != nil {
-		return err
-	}
+	delete(d.types, to)
 	doing := "publishing table " + qualified(to)
 	index := replica.Name{Schema: to.Schema, Table: to.Table + "_pkey"}
 	statements := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quoted(pgx.Identifier{to.Table})}
@@ -288,8 +261,8 @@ func (d *replicaDatabase) Clear(ctx context.Context, n replica.Name) error {
 	return d.exec(ctx, "emptying table "+qualified(n), "DELETE FROM "+qualified(n))
 }
 
-// Accepts rejects the values that MySQL has and PostgreSQL lacks.
-func (*replicaDatabase) Accepts(t *replica.Table, column int) func([]byte) bool {
+// replicaAccepts rejects the values that MySQL has and PostgreSQL lacks.
+func replicaAccepts(t *replica.Table, column int) func([]byte) bool {
 	if t.Dialect == dialect {
 		return nil
 	}

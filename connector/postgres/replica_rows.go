@@ -66,11 +66,7 @@ func (d *replicaDatabase) typesOf(ctx context.Context, n replica.Name) (map[stri
 
 // equalKeys is the condition that the rows it and excluded have the same key.
 func equalKeys(t *replica.Table) string {
-	conditions := t.Names(t.Key)
-	for i, name := range conditions {
-		conditions[i] = fmt.Sprintf("it.%s = excluded.%[1]s", quoted(pgx.Identifier{name}))
-	}
-	return strings.Join(conditions, " AND ")
+	return eachName(t.Names(t.Key), "it.%s = excluded.%[1]s", " AND ")
 }
 
 // assignments sets the columns outside the key to those of the row excluded.

@@ -18,7 +18,9 @@ import (
 // A replication slot has neither an owner nor a comment, so the job that owns it is recorded in a line of the comment on
 // the job's publication.
 
-func ownerPrefix(slot string) string { return "Weir: replication slot " + slot + " belongs to job " }
+func ownerPrefix(slot string) string { return ownerComment + slot + " belongs to job " }
+
+const ownerComment = "Weir: replication slot "
 
 // withOwner returns a comment in which job is the only owner of a slot. If job is empty, the slot has none.
 func withOwner(comment, slot string, job flow.JobID) string {

@@ -91,4 +91,6 @@ func TestIntoCatalog(t *testing.T) {
 	}
 	replicateUntil("ALTER TABLE t RENAME old TO v; INSERT INTO t VALUES (2, 'b')", "a", "b")
 	replicateUntil("ALTER TABLE t ALTER id TYPE bigint; DELETE FROM t WHERE id = 1; UPDATE t SET v = 'c'", "c")
+	replicateUntil("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, v); INSERT INTO t VALUES (2, 'd')", "c", "d")
+	replicateUntil("DELETE FROM t WHERE v = 'c'; ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id)", "d")
 }

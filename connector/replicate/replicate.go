@@ -8,6 +8,7 @@
 package replicate
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -35,6 +36,10 @@ func (r *Replication) Source() operator.Source[Record] { return r.job.Reader() }
 
 // Sink returns the sink, which must receive the records of one source subtask in their order. Validate must have succeeded.
 func (r *Replication) Sink() operator.Sink[Record] { return r.job.Sink() }
+
+// Inspect reads the source's catalog, and changes nothing. It returns a line with the verdict on each selected table, and the
+// error with which a new job would stop. Validate must have succeeded.
+func (r *Replication) Inspect(ctx context.Context) ([]string, error) { return r.job.Inspect(ctx) }
 
 // Option is an option of [Tables].
 type Option func(*replica.Options)
@@ -74,8 +79,37 @@ func TableName(template string) Option { return func(o *replica.Options) { o.Tab
 // ChunkRows sets the number of rows in a chunk of a snapshot. By default a chunk has about 16 MB.
 func ChunkRows(n int) Option { return func(o *replica.Options) { o.ChunkRows = max(n, 0) } }
 
-// NullBadValues writes NULL for a value that the target cannot store, such as an infinite date. By default the job stops.
+// NullBadValues writes NULL for a value that the target cannot store, such as an infinite date. By default it blocks its table.
 func NullBadValues() Option { return func(o *replica.Options) { o.NullBadValues = true } }
+
+// NullBadValuesIn is like [NullBadValues] for some columns; see [ExcludeColumns].
+func NullBadValuesIn(patterns ...string) Option {
+	return func(o *replica.Options) { o.NullColumns = append(o.NullColumns, patterns...) }
+}
+
+// ExcludeColumns leaves out the columns that match some patterns, which are table.column or schema.table.column; see [Only].
+func ExcludeColumns(patterns ...string) Option {
+	return func(o *replica.Options) { o.ExcludeColumns = append(o.ExcludeColumns, patterns...) }
+}
+
+// HashColumns replaces the values of some columns by the hexadecimal SHA-256 of their text; see [ExcludeColumns].
+func HashColumns(patterns ...string) Option {
+	return func(o *replica.Options) { o.HashColumns = append(o.HashColumns, patterns...) }
+}
+
+// TextColumns stores some columns as text, which holds values such as an infinite date; see [ExcludeColumns].
+func TextColumns(patterns ...string) Option {
+	return func(o *replica.Options) { o.TextColumns = append(o.TextColumns, patterns...) }
+}
+
+// CommitTimeColumn adds a column to each table, with the commit time of the row's last change. A row of a snapshot has the time at
+// which it was read.
+func CommitTimeColumn(name string) Option {
+	return func(o *replica.Options) { o.CommitTimeColumn = name }
+}
+
+// LowerCaseNames converts the names of the schemas, tables and columns in the target to lower case.
+func LowerCaseNames() Option { return func(o *replica.Options) { o.LowerCase = true } }
 
 // DeleteStaleRows lets the job replace the rows of a table that exists in the target, although it has not written them.
 func DeleteStaleRows() Option { return func(o *replica.Options) { o.Overwrite = true } }
@@ -100,11 +134,17 @@ func OptionsOf(d *connector.Definition) (Option, error) {
 	r := d.Reader()
 	behaviours := []string{"evolve", "lenient", "exception"} // in the order of replica.Policy
 	read := replica.Options{SQL: true, Resync: d.Option("resync"), TableName: d.Option("table-name"),
-		SchemaChanges: replica.Policy(max(0, slices.Index(behaviours, r.OneOf("schema.change.behavior", behaviours...)))),
-		FixedTables:   !r.Bool("scan.newly-added-table.enabled", true),
-		NullBadValues: r.OneOf("bad-values", "fail", "null") == "null",
-		Overwrite:     r.OneOf("stale-rows", "fail", "delete") == "delete",
-		ChunkRows:     int(r.Int("scan.incremental.snapshot.chunk.size", 0, 1, math.MaxInt))}
+		SchemaChanges:    replica.Policy(max(0, slices.Index(behaviours, r.OneOf("schema.change.behavior", behaviours...)))),
+		FixedTables:      !r.Bool("scan.newly-added-table.enabled", true),
+		NullBadValues:    r.OneOf("bad-values", "fail", "null") == "null",
+		Overwrite:        r.OneOf("stale-rows", "fail", "delete") == "delete",
+		ExcludeColumns:   replica.SplitPatterns(d.Option("exclude-columns")),
+		HashColumns:      replica.SplitPatterns(d.Option("hash-columns")),
+		TextColumns:      replica.SplitPatterns(d.Option("text-columns")),
+		NullColumns:      replica.SplitPatterns(d.Option("bad-values.null-columns")),
+		LowerCase:        r.Bool("lower-case-names", false),
+		CommitTimeColumn: d.Option("commit-time-column"),
+		ChunkRows:        int(r.Int("scan.incremental.snapshot.chunk.size", 0, 1, math.MaxInt))}
 	return func(o *replica.Options) {
 		read.Tables, read.Except = o.Tables, o.Except
 		*o = read

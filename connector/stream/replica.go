@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -23,6 +24,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/streamlog/batch"
 )
 
 // Replica is stream storage as the target of a replication; see package replicate. Each table has a stream, with a record for
@@ -48,7 +50,7 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 		}
 		return s.registry(), nil
 	}
-	t := replica.NewTopicTarget(encoding.Encoder, func(task *operator.WriterContext) (replica.Topics, error) {
+	t := replica.NewTopicTarget(encoding.Encoder, streamsReader{c}, func(task *operator.WriterContext) (replica.Topics, error) {
 		return &streamsWriter{SinkOptions: o, task: task, open: map[string]*encodingWriter[connector.Message]{}}, nil
 	})
 	t.Info = operator.SinkInfo{Kind: "stream", Attrs: []graph.Attr{{Key: "address", Value: c.withDefaults().Address}}}
@@ -80,7 +82,10 @@ func (w *streamsWriter) Create(name string, keyed bool) error {
 		spec.Config = map[string]string{"cleanup.policy": "compact"}
 	}
 	return s.retry(w.task.Context, w.task.Log, requestTimeout, func(ctx context.Context, server *client.Client) error {
-		_, err := server.Stream(ctx, name)
+		info, err := server.Stream(ctx, name)
+		if one := w.open[name]; one != nil && err == nil {
+			one.maxBatch = maxBatchOf(info)
+		}
 		if hasCode(err, api.CodeNotFound) {
 			if _, err = server.CreateStream(ctx, name, spec); hasCode(err, api.CodeConflict) {
 				return nil
@@ -125,8 +130,9 @@ func (w *streamsWriter) Prepare(b flow.Barrier) ([]byte, error) {
 	return msgpack.Marshal(all)
 }
 
-func (*streamsWriter) Idle() error          { return nil }
-func (*streamsWriter) Tick(flow.Time) error { return nil }
+func (*streamsWriter) Empty() ([]byte, error) { return msgpack.Marshal([][]byte{}) }
+func (*streamsWriter) Idle() error            { return nil }
+func (*streamsWriter) Tick(flow.Time) error   { return nil }
 
 func (w *streamsWriter) Close() (err error) {
 	for _, one := range w.open {
@@ -194,4 +200,68 @@ func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committ
 		}
 		return s.send(ctx, server, writes, parts)
 	})
+}
+
+// streamsReader implements [replica.TopicReader].
+type streamsReader struct{ Connection }
+
+// describe returns the zero value for a stream that does not exist.
+func (r streamsReader) describe(ctx context.Context, name string) (info streams.Info, _ error) {
+	s, err := r.open()
+	if err != nil {
+		return info, err
+	}
+	defer s.Close()
+	err = s.retry(ctx, nil, requestTimeout, func(ctx context.Context, server *client.Client) (err error) {
+		info, err = server.Stream(ctx, name)
+		if hasCode(err, api.CodeNotFound) {
+			return nil
+		}
+		return err
+	})
+	return info, err
+}
+
+func (r streamsReader) Ranges(ctx context.Context, name string) (ranges []replica.Range, _ error) {
+	info, err := r.describe(ctx, name)
+	for _, p := range info.Ranges {
+		ranges = append(ranges, replica.Range{Partition: p.Partition, Start: p.Start, End: p.End})
+	}
+	return ranges, err
+}
+
+func (r streamsReader) Limit(ctx context.Context, name string) int {
+	info, _ := r.describe(ctx, name) // The zero value has the default.
+	return maxBatchOf(info) - batch.Overhead - new(batch.Record).Size()
+}
+
+func (r streamsReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value []byte) error) error {
+	s, err := r.open()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	info, err := r.describe(ctx, name)
+	var decoder batch.Decoder
+	for of.Start < of.End && err == nil {
+		splits := []streams.Split{{Partition: of.Partition, Start: of.Start, End: of.End}}
+		var batches map[int][]batch.Batch
+		err = s.retry(ctx, nil, requestTimeout, func(ctx context.Context, server *client.Client) error {
+			frames, err := server.ReadBatches(ctx, name, streams.Read{ID: info.ID, Splits: splits, WaitMillis: int(longPoll.Milliseconds())})
+			if err == nil {
+				batches, err = parseFrames(frames, splits)
+			}
+			return err
+		})
+		for _, b := range batches[0] {
+			invalid := decoder.Records(b, func(record batch.Record) {
+				if err == nil && record.Offset >= of.Start && record.Offset < of.End {
+					err = visit(record.Key, record.Value)
+				}
+			})
+			err = cmp.Or(err, invalid)
+			of.Start = b.End()
+		}
+	}
+	return err
 }

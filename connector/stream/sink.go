@@ -124,12 +124,17 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 		task: task, builders: make([]batch.Builder, max(info.Partitions, 1)), partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(info.Name),
 		next: prepared{Job: string(task.Job), Operator: string(task.Operator), Attempt: task.Attempt, Stream: info.Name, ID: info.ID},
 	}
-	if w.maxBatch, err = strconv.Atoi(cmp.Or(info.Config["max.message.bytes"], info.Defaults["max.message.bytes"])); err != nil {
-		w.maxBatch = defaultMaxBatch
-	}
+	w.maxBatch = maxBatchOf(info)
 	w.batchSize = min(batchBytes, writerBytes/len(w.builders), w.maxBatch)
 	w.sticky = task.Subtask % len(w.builders)
 	return w, nil
+}
+
+func maxBatchOf(info streams.Info) int {
+	if n, err := strconv.Atoi(cmp.Or(info.Config["max.message.bytes"], info.Defaults["max.message.bytes"])); err == nil {
+		return n
+	}
+	return defaultMaxBatch
 }
 
 func (w *writer) add(r *batch.Record) error {

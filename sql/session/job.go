@@ -112,6 +112,11 @@ func (n *Session) execute(ctx context.Context, s jobStatement) error {
 	case trial.Finished:
 		err = n.skipFinished(ctx, job, &trial)
 	case n.DryRun:
+		if s.replicate != nil {
+			if err := n.inspectReplication(ctx, s.replicate, trial.Epoch > 0); err != nil {
+				return err
+			}
+		}
 		n.say("job %q would %s", name, describeStart(&trial, job.Options.State))
 	default:
 		err = n.runJob(ctx, job)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,6 +29,34 @@ func (n *Session) prepareReplication(r *parse.Replicate, o host.Options) (*Job, 
 }
 
 func (n *Session) planReplication(r *parse.Replicate) (*graph.Plan, error) {
+	replication, err := n.openReplication(r)
+	if err != nil {
+		return nil, err
+	}
+	g := replicationGraph(replication.Source(), replication.Sink())
+	if err := g.AssignIDs(); err != nil {
+		return nil, err
+	}
+	return n.planGraph(g)
+}
+
+// inspectReplication reports the verdict on each table for a dry run. A job that resumes would only block a table with a problem.
+func (n *Session) inspectReplication(ctx context.Context, r *parse.Replicate, resumes bool) error {
+	replication, err := n.openReplication(r)
+	if err != nil {
+		return err
+	}
+	lines, err := replication.Inspect(ctx)
+	for _, line := range lines {
+		n.say("%s", line)
+	}
+	if resumes && lines != nil {
+		return nil
+	}
+	return err
+}
+
+func (n *Session) openReplication(r *parse.Replicate) (*replicate.Replication, error) {
 	from, err := openEndpoint(n, r.From, "source", func(d *connector.Driver) func(*connector.Definition) (connector.DatabaseSource, error) {
 		return d.ReadDatabase
 	})
@@ -48,11 +77,7 @@ func (n *Session) planReplication(r *parse.Replicate) (*graph.Plan, error) {
 	if err := replication.Validate(); err != nil {
 		return nil, parse.Errorf(r.Place, "", "%v", err)
 	}
-	g := replicationGraph(replication.Source(), replication.Sink())
-	if err := g.AssignIDs(); err != nil {
-		return nil, err
-	}
-	return n.planGraph(g)
+	return replication, nil
 }
 
 // withDefinition passes some options to read, and rejects those that it does not know.

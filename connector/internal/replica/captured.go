@@ -33,11 +33,21 @@ type Captured struct {
 	Muted bool `json:"muted,omitempty"`
 	// Untouched indicates that the running reload has emitted only rows of its snapshot.
 	Untouched bool `json:"untouched,omitempty"`
+	// Stale indicates that a topic may have keys that the table lacks. Sweep has the end offsets of its partitions before the
+	// latest reload, until those keys have been deleted.
+	Stale bool    `json:"stale,omitempty"`
+	Sweep []int64 `json:"sweep,omitempty"`
+	// NeedsKey says why a topic cannot follow the table unless it has a key.
+	NeedsKey string `json:"needs_key,omitempty"`
 
-	tracker    *Tracker
+	tracker *Tracker
+	// definition is nil while it has a problem.
 	definition *Definition
-	// from has the index in the definition of each column of Table.
-	from []int
+	screen     *screen
+	// obstacle holds the pending reload back. cause is that of the last one, until a reload has ended.
+	obstacle *obstacle
+	cause    string
+	pause    time.Duration
 	// urgent indicates that the target would show part of a transaction until the pending reload has ended.
 	urgent    bool
 	warned    bool // about a table without a key
@@ -75,9 +85,10 @@ func (c *Captured) adopt(next *Table) {
 }
 
 func (c *Captured) bind() {
-	c.from = make([]int, len(c.Table.Columns))
-	for i, column := range c.Table.Columns {
-		c.from[i] = slices.IndexFunc(c.definition.Columns, func(s Column) bool { return s.ID == column.From })
+	last := c.screen
+	c.screen = c.tracker.newScreen(c.Table, c.definition)
+	if last != nil && last.table == c.Table {
+		c.screen.messages = last.messages // It has what the target has answered.
 	}
 }
 
@@ -88,11 +99,20 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 		c.bind()
 		return nil
 	}
+	c.obstacle = nil
 	change := describeChange(c.Table, next)
-	if t.SchemaChanges == Exception && !c.Muted {
+	if t.SchemaChanges == Exception && change != "" && (!c.Muted || c.cause != "") {
 		return t.stopped(c.Name, change)
 	}
+	if t.Target.topics != nil { // A message identifies its columns by name, and the encoding of its key depends on their types.
+		a := alteration(c.Table, next)
+		backfill = backfill || a.Drop != nil || slices.ContainsFunc(a.Modify, Modification.Renames)
+		sameKey = sameKey && slices.EqualFunc(c.Table.Key, next.Key, func(i, j int) bool {
+			return c.Table.Columns[i].Name == next.Columns[j].Name && c.Table.Columns[i].Type.Equal(next.Columns[j].Type)
+		})
+	}
 	if !sameKey {
+		c.Stale = t.Target.topics != nil
 		c.mute()
 		c.Resync(Reload, change)
 		return nil
@@ -100,17 +120,22 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 	if c.Muted {
 		return nil
 	}
-	t.log.Warn(fmt.Sprintf("altering %s, because table %s has changed: %s", next.Target, c.Name, change))
+	if change != "" {
+		t.log.Warn(fmt.Sprintf("altering %s, because table %s has changed: %s", next.Target, c.Name, change))
+	}
 	c.adopt(next)
 	if backfill {
-		c.Resync(Backfill, "the target cannot widen a column in place")
+		c.Resync(Backfill, "the target cannot apply that change to its rows")
 	}
 	return nil
 }
 
 func (c *Captured) mute() {
+	t := c.tracker
 	c.Muted = true
-	c.tracker.encoded = ""
+	c.Stale = c.Stale || t.sweeps()
+	t.silenced = true
+	t.encoded = ""
 }
 
 func (c *Captured) setUrgent(urgent bool) {
@@ -125,19 +150,20 @@ func (c *Captured) setUrgent(urgent bool) {
 // Resync schedules a snapshot, because the target may differ from the source. why is a clause.
 func (c *Captured) Resync(kind Snapshot, why string) {
 	t := c.tracker
+	c.obstacle = nil
 	if c.Table == nil || c.isSignal() || c.Pending >= kind {
 		return
 	}
 	keyless := len(c.Table.Key) == 0
 	switch {
-	case keyless && t.Target.Topic && !c.Muted:
+	case keyless && t.Target.topics != nil && !c.Muted:
 		t.log.Warn(fmt.Sprintf("the messages in %s may differ from the rows of table %s, which has no key: %s", c.Table.Target, c.Name, why))
 		return
-	case kind == Reload && t.Target.Topic:
-		t.log.Warn(fmt.Sprintf("writing all rows of table %s to %s again, which keeps the keys that the table no longer has: %s",
-			c.Name, c.Table.Target, why))
 	case kind == Reload || keyless:
 		kind = Reload
+		if t.sweeps() {
+			c.mute()
+		}
 		t.log.Warn(fmt.Sprintf("loading table %s again: %s", c.Name, why))
 	default:
 		t.log.Warn(fmt.Sprintf("reading all rows of table %s again: %s", c.Name, why))
@@ -166,19 +192,17 @@ func (c *Captured) RowsRemoved(why string) {
 // Truncate handles TRUNCATE.
 func (c *Captured) Truncate() error {
 	t := c.tracker
-	skip := "'skip-truncate' = 'true' among the options of the source"
-	if !t.SQL {
-		skip = "the source option SkipTruncate"
-	}
+	c.obstacle = nil
 	switch {
 	case c.Muted || c.isSignal():
 	case t.Source.SkipTruncate:
 		t.log.Warn(fmt.Sprintf("table %s was truncated; the target keeps its rows, as configured", c.Name))
-	case t.Target.Topic:
-		return failure("table %s was truncated, but the log does not have the keys to delete from %s: to continue with the messages "+
-			"that it has, restart the job with %s; or %s", c.Name, c.Table.Target, skip, t.Exclusion(c.Name))
 	case t.SchemaChanges == Exception:
 		return t.stopped(c.Name, "it was truncated")
+	case t.Target.topics != nil && len(c.Table.Key) == 0:
+		return c.demandKey("it was truncated")
+	case t.Target.topics != nil:
+		c.Resync(Reload, "it was truncated")
 	default:
 		t.emit(c.ID, truncate, nil)
 	}
@@ -200,6 +224,7 @@ func (c *Captured) Insert(row []Value) {
 
 // Update handles an update. old has at least the key, or is nil if that has not changed. Update may modify row.
 func (c *Captured) Update(old, row []Value) error {
+	c.reconsider(old, row)
 	if skip, err := c.skipsChange(); skip {
 		return err
 	}
@@ -216,20 +241,24 @@ func (c *Captured) Update(old, row []Value) error {
 		return nil
 	}
 	moved := old != nil && slices.ContainsFunc(c.definition.Key, func(i int) bool { return !bytes.Equal(old[i].Text, row[i].Text) })
-	if moved {
+	t := c.tracker
+	if moved && c.admits(row) {
 		c.emitKey(old)
 	}
-	t := c.tracker
-	if op == Update && (moved || !t.Target.Partial) {
+	incomplete := op == Update && (moved || !t.Target.Partial)
+	if incomplete {
 		op = Upsert
-		t.incomplete = append(t.incomplete, incompleteRow{len(t.records), c, c.definition, c.from})
 	}
 	c.emitRow(op, row)
+	if incomplete && !c.Muted {
+		t.incomplete = append(t.incomplete, incompleteRow{len(t.records) - 1, c, c.definition, c.screen})
+	}
 	return nil
 }
 
 // Delete handles a deletion.
 func (c *Captured) Delete(old []Value) error {
+	c.reconsider(old, nil)
 	if skip, err := c.skipsChange(); skip {
 		return err
 	}
@@ -255,9 +284,8 @@ func (c *Captured) skipsChange() (bool, error) {
 		return true, nil
 	case len(c.Table.Key) > 0:
 		return false, nil
-	case t.Target.Topic:
-		return true, failure("a row of table %s was updated or deleted, but the table has no key by which %s could identify it: %s, "+
-			"add a primary key, and then include the table again", c.Name, c.Table.Target, t.Exclusion(c.Name))
+	case t.Target.topics != nil:
+		return true, c.demandKey("a row was updated or deleted")
 	case !c.warned:
 		c.warned = true
 		t.log.Warn(fmt.Sprintf("table %s has no primary key, or a deferrable one, so it is loaded again after each update or deletion", c.Name))
@@ -268,25 +296,41 @@ func (c *Captured) skipsChange() (bool, error) {
 	return true, nil
 }
 
-func (c *Captured) emitRow(op Op, row []Value) {
-	t := c.tracker
-	b := t.scratch[:0]
-	for _, i := range c.from {
-		b = appendValue(b, row[i])
+// demandKey blocks a table without a key, whose topic cannot follow an operation.
+func (c *Captured) demandKey(operation string) error {
+	c.NeedsKey = operation
+	_, err := c.tracker.Define(c.definition)
+	return err
+}
+
+// admits converts a row, and blocks the table if the target would reject it.
+func (c *Captured) admits(row []Value) bool {
+	if c.Muted {
+		return false
 	}
-	c.emitEncoded(op, b)
+	o := c.screen.admit(c.tracker, row)
+	if o != nil {
+		c.refuse(o, c.Table, c.screen.row)
+	}
+	return o == nil
+}
+
+func (c *Captured) emitRow(op Op, row []Value) {
+	if c.admits(row) {
+		c.emitEncoded(op, appendRow(c.tracker.scratch[:0], c.screen.row))
+	}
+	clear(c.screen.row) // It shares the memory of the log.
 }
 
 func (c *Captured) emitKey(row []Value) {
-	b := c.tracker.scratch[:0]
-	for _, i := range c.from {
-		if slices.Contains(c.definition.Key, i) {
-			b = appendValue(b, row[i])
-		} else {
-			b = appendValue(b, Value{})
-		}
+	t := c.tracker
+	t.key = append(t.key[:0], make([]Value, len(row))...)
+	for _, i := range c.definition.Key {
+		t.key[i] = row[i]
 	}
-	c.emitEncoded(Delete, b)
+	if c.screen.convert(t, t.key) == nil { // Otherwise the target cannot have the row.
+		c.emitRow(Delete, t.key)
+	}
 }
 
 func (c *Captured) emitEncoded(op Op, b []byte) {

@@ -185,26 +185,35 @@ func (s segment) read(ctx context.Context, staging operator.Staging) ([]byte, er
 }
 
 // each passes the rows of a change to write, in the table's latest definition.
-func (s *changeSet) each(c *change, wanted func(*loadedRun) bool, write func(*Batch) error) (err error) {
+func (s *changeSet) each(c *change, wanted func(*loadedRun) bool, write func(*Batch) error) error {
 	for _, r := range c.runs {
 		if !r.table.sameKey(c.after) || !wanted(r) {
 			continue
 		}
-		packed := r.data
-		if packed == nil {
-			if packed, err = s.spill.Read(r.block, nil); err != nil {
-				return err
-			}
+		packed, err := s.packed(r)
+		if err == nil {
+			err = s.unpack(packed, r, c.after, write)
 		}
-		rows, err := s2.Decode(nil, packed) // Targets may keep strings that share its memory.
 		if err != nil {
-			return errCorrupt
-		}
-		if err := s.reducer.reduce(rows, r, c.after, write); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *changeSet) packed(r *loadedRun) ([]byte, error) {
+	if r.data != nil {
+		return r.data, nil
+	}
+	return s.spill.Read(r.block, nil)
+}
+
+func (s *changeSet) unpack(packed []byte, r *loadedRun, to *Table, write func(*Batch) error) error {
+	rows, err := s2.Decode(nil, packed) // Targets may keep strings that share its memory.
+	if err != nil {
+		return errCorrupt
+	}
+	return s.reducer.reduce(rows, r, to, write)
 }
 
 func (s *changeSet) close() { _ = s.spill.Close() } // It has no data that matters.

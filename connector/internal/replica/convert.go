@@ -10,7 +10,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// converter handles the values that a target cannot hold.
+// converter handles the values that a target cannot hold. The source withholds those, but an earlier release may
+// have staged some.
 type converter struct {
 	job    *Job
 	log    *slog.Logger
@@ -27,14 +28,7 @@ func (c *converter) bad(t *Table, row []Value, column int) error {
 	if c.warned[[2]string{t.Source.String(), of.Name}] {
 		return nil
 	}
-	var key []string
-	for _, i := range t.Key {
-		key = append(key, fmt.Sprintf("%s = %.60q", t.Columns[i].Name, row[i].Text))
-	}
-	text := fmt.Sprintf("column %q of table %s has the value %.60q, which the target cannot store", of.Name, t.Source, row[column].Text)
-	if key != nil {
-		text += " (in the row with " + strings.Join(key, " and ") + ")"
-	}
+	text := describeValue(t, row, column)
 	remedy := "correct the value, and " + j.Reloading(t.Source) + "; or " + j.Exclusion(t.Source)
 	switch {
 	case slices.Contains(t.Key, column):
@@ -48,6 +42,22 @@ func (c *converter) bad(t *Table, row []Value, column int) error {
 	return nil
 }
 
+func describeValue(t *Table, row []Value, column int) string {
+	return fmt.Sprintf("column %q of table %s has the value %.60q, which the target cannot store%s", t.Columns[column].Name, t.Source,
+		row[column].Text, describeRow(t, row))
+}
+
+func describeRow(t *Table, row []Value) string {
+	var key []string
+	for _, i := range t.Key {
+		key = append(key, fmt.Sprintf("%s = %.60q", t.Columns[i].Name, row[i].Text))
+	}
+	if key == nil {
+		return ""
+	}
+	return " (in the row with " + strings.Join(key, " and ") + ")"
+}
+
 // chunk parses rows. Its strings share the memory of their values.
 func (c *converter) chunk(t *Table, rows [][]Value) (*table.Chunk, error) {
 	out := &table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(t.Columns))}
@@ -56,8 +66,7 @@ func (c *converter) chunk(t *Table, rows [][]Value) (*table.Chunk, error) {
 		*v = table.NewVector(column.Type.Kind.Store(), len(rows))
 		for at, row := range rows {
 			if row[i].State == Present {
-				// Only PostgreSQL has the time 24:00:00.
-				if text := asString(row[i].Text); parse(v, column.Type, at, text) && (column.Type.Kind != table.TimeOfDay || text < "24") {
+				if parse(v, column.Type, at, asString(row[i].Text)) {
 					continue
 				}
 				if err := c.bad(t, row, i); err != nil {
@@ -82,11 +91,35 @@ func parse(v *table.Vector, t table.Type, at int, text string) bool {
 	default:
 		err = v.SetText(t, at, text)
 	}
-	return err == nil
+	return err == nil && (t.Kind != table.TimeOfDay || text < "24") // Only PostgreSQL has the time 24:00:00.
 }
 
 // Parses returns a function that reports whether a text is a value of a type. It belongs to one goroutine.
 func Parses(t table.Type) func(text []byte) bool {
 	v := table.NewVector(t.Kind.Store(), 1)
-	return func(text []byte) bool { return parse(&v, t, 0, asString(text)) }
+	return func(text []byte) bool { return isOrdinary(t, asString(text)) || parse(&v, t, 0, asString(text)) }
+}
+
+// isOrdinary recognizes most valid values of a server without parsing them.
+func isOrdinary(t table.Type, text string) bool {
+	endsInDigit := text != "" && text[len(text)-1] <= '9'
+	switch t.Kind {
+	case table.Date, table.Timestamp, table.Instant:
+		return endsInDigit && len(text) >= len("2006-01-02") && text[4] == '-' && text[0] != '0' &&
+			text[5:7] != "00" && text[8:10] != "00" && text[8:10] <= "28"
+	case table.Decimal:
+		return endsInDigit && t.Digits > 0
+	default:
+		return false
+	}
+}
+
+// acceptsParsed is [Target.Accepts] for a target whose values a [converter] parses.
+func acceptsParsed(t *Table, column int) func([]byte) bool {
+	switch of := t.Columns[column].Type; of.Kind {
+	case table.Text, table.Bytes, table.Bool, table.UUID, table.Int16, table.Int32, table.Int64, table.Float32, table.Float64:
+		return nil
+	default:
+		return Parses(of)
+	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Database is a connection to a target with transactions. Its errors are classified. Its methods run in one transaction until
-// Commit, except that a database without transactional DDL commits it with each of Create, Alter, Drop and Rename.
+// Commit, except that a database without transactional DDL commits it with each method that defines a table.
 type Database interface {
 	// Marker locks and returns a commit marker.
 	Marker(ctx context.Context, o claim.Origin) (m claim.Mark, exists bool, err error)
@@ -33,13 +33,16 @@ type Database interface {
 	// Alter does nothing if an alteration that reuses a name has been applied with the same token.
 	Alter(ctx context.Context, n Name, t *Table, a Alteration, token string) error
 	Drop(ctx context.Context, n Name) error
-	// Rename replaces any table that has the new name.
 	Rename(ctx context.Context, from, to Name) error
+	// DropKey drops the primary key of a table whose rows are about to be replaced, and makes its columns nullable.
+	DropKey(ctx context.Context, n Name, e *Existing) error
+	AddKey(ctx context.Context, n Name, t *Table) error
+	// Save creates the table of a [Carry] unless it exists. Restore copies its values to the target.
+	Save(ctx context.Context, c *Carry) error
+	Restore(ctx context.Context, c *Carry) error
 
 	HasRows(ctx context.Context, n Name, t *Table) (bool, error)
 	Clear(ctx context.Context, n Name) error
-	// Accepts returns the function that reports whether a column can hold a value, or nil if it can hold all.
-	Accepts(t *Table, column int) func(text []byte) bool
 	Write(ctx context.Context, n Name, t *Table, b *Batch) error
 	// Merge makes the rows of a table equal to those of another.
 	Merge(ctx context.Context, from, to Name, t *Table) error
@@ -51,7 +54,12 @@ type Existing struct {
 	// Types has the type of each column in Columns.
 	Columns, Types []string
 	Key            []string
+	// Replicated has the columns with the [ColumnComment], and Generated those that cannot be written.
+	Replicated, Generated []string
 }
+
+// ColumnComment marks the columns that a job has created. It tells them from the user's when no definition does.
+const ColumnComment = "Replicated by Weir"
 
 func (e *Existing) typeOf(column string) string {
 	if i := slices.Index(e.Columns, column); i >= 0 {
@@ -261,13 +269,24 @@ func (c *databaseCommitter) publish(ctx context.Context, t *Table) error {
 		return err
 	}
 	visible, err := c.db.Describe(ctx, t.Target)
+	if err != nil {
+		return err
+	}
+	rekeys, err := c.awaitsKey(ctx, t, false)
+	if err == nil && rekeys && visible != nil {
+		err = c.rekey(ctx, t, visible, staging)
+	}
 	switch {
 	case err != nil:
-		return err
-	case visible == nil || t.Rebuild:
-		return c.db.Rename(ctx, stagingName(t), t.Target)
+	case visible == nil:
+		err = c.db.Rename(ctx, stagingName(t), t.Target)
+	default:
+		err = c.db.Drop(ctx, stagingName(t))
 	}
-	return c.db.Drop(ctx, stagingName(t))
+	if err != nil || !rekeys {
+		return err
+	}
+	return c.db.SetMarker(ctx, keyRecordOf(t), claim.Mark{})
 }
 
 // createdSuffix ends the record of a table's owner if the job has created the table, and so decides its columns.

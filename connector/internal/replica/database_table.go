@@ -27,14 +27,21 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 	if err != nil {
 		return err
 	}
-	p.visible = existing != nil && !(p.loads() && t.Rebuild)
+	p.visible = existing != nil
+	if p.visible && p.loads() {
+		rekeys, err := p.awaitsKey(ctx, t, p.before != nil && !p.before.sameKey(t))
+		if err != nil {
+			return err
+		}
+		p.visible = !rekeys
+	}
 	if existing == nil && !p.loads() {
 		return p.job.missing(t, t.Target)
 	}
 	if p.before == nil {
 		return p.adopt(ctx, existing, token)
 	}
-	if p.visible {
+	if existing != nil {
 		if err := p.alter(ctx, t.Target, existing, token); err != nil {
 			return err
 		}
@@ -58,6 +65,18 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 func (p *tablePlan) alter(ctx context.Context, n Name, existing *Existing, token string) error {
 	a := alteration(p.before, p.after)
 	a.within(existing.Columns)
+	a.inPlace()
+	if n == p.after.Target && !p.visible { // Its columns are aligned by name when the reload ends.
+		var renames Alteration
+		for _, m := range a.Modify {
+			if existing.typeOf(m.From.Name) != "" && existing.typeOf(m.To.Name) == "" && !a.ReusesName {
+				from := m.To
+				from.Name = m.From.Name
+				renames.Modify = append(renames.Modify, Modification{from, m.To})
+			}
+		}
+		a = renames
+	}
 	if a.Empty() {
 		return nil
 	}
@@ -85,32 +104,25 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 	if err != nil {
 		return err
 	}
-	sameKey := slices.Equal(slices.Sorted(slices.Values(existing.Key)), slices.Sorted(slices.Values(wanted.Key)))
-	retyped := func(name string) bool { return created && existing.typeOf(name) != wanted.typeOf(name) }
+	sameKey := sameNames(existing.Key, wanted.Key)
+	differs := func(name string) bool { return existing.typeOf(name) != "" && !existing.holds(wanted, name) }
 	switch {
-	case created && (!sameKey || slices.ContainsFunc(wanted.Key, retyped)):
+	case !p.visible, created && (!sameKey || slices.ContainsFunc(wanted.Key, differs)):
 		p.visible = false
-		return p.db.Drop(ctx, t.Target)
+		_, err := p.awaitsKey(ctx, t, true)
+		return err
 	case !sameKey:
 		return reject("table %s of the target has the primary key %q, but table %s has the key %q: give it that key, or drop it so that "+
 			"the job creates it", t.Target, existing.Key, t.Source, wanted.Key)
 	}
-	var a Alteration
-	for _, name := range existing.Columns {
+	for _, name := range wanted.Columns {
 		has, needs := existing.typeOf(name), wanted.typeOf(name)
-		if !created && needs != "" && has != needs && (slices.Contains(wanted.Key, name) || !holdsExactly(has, needs)) {
+		if !created && differs(name) {
 			return reject("column %q of table %s of the target has the type %s, which may round, truncate or merge the values of table %s: "+
 				"give it the type %s, or drop the table so that the job creates it", name, t.Target, has, t.Source, needs)
 		}
-		if retyped(name) && (wanted.typeOf(name) != "" || p.job.SchemaChanges != Lenient) {
-			a.Drop = append(a.Drop, name)
-		}
 	}
-	for _, c := range t.Columns {
-		if existing.typeOf(c.Name) == "" || slices.Contains(a.Drop, c.Name) {
-			a.Add = append(a.Add, c)
-		}
-	}
+	a := p.alignment(t, existing, wanted, created)
 	if a.Empty() {
 		return nil
 	}
@@ -211,7 +223,7 @@ func (p *tablePlan) apply(ctx context.Context, set *changeSet, n Name, wanted fu
 	}
 	accepts := make([]func([]byte) bool, len(t.Columns))
 	for i := range accepts {
-		accepts[i] = p.db.Accepts(t, i)
+		accepts[i] = p.job.Target.Accepts(t, i)
 	}
 	err = set.each(p.change, wanted, func(b *Batch) error {
 		deleted = deleted || b.Op == Delete

@@ -17,7 +17,13 @@
 // checkpoint is taken in a window.
 //
 // A backfill is a snapshot that overwrites the rows of the target in place. A reload also removes the rows that the source
-// lacks. A database target collects a reload in a staging table, and publishes that at its end.
+// lacks. A database target collects a reload in a staging table, and publishes that at its end. A lake collects it in a
+// [spool], and a topic is swept afterwards; see [sweep].
+//
+// # Blocked tables
+//
+// A table whose definition has a problem, or that has a row which the target would reject, is muted while the others continue. It
+// is reloaded when the cause may have been corrected. Invariant 2 does not hold for a muted table.
 //
 // Invariants:
 //
@@ -27,6 +33,6 @@
 //  3. An operation that may have changed rows without logging them causes a backfill or a reload, or stops the job.
 //  4. The memory of a job does not depend on the size of its tables or transactions, and only slightly on their number.
 //
-// A [Tracker] performs no I/O, and belongs to the goroutine that reads the log. docs/format/replication.md describes the
-// stored formats.
+// A [Tracker] performs no I/O except through a [messageScreen], and belongs to the goroutine that reads the log.
+// docs/format/replication.md describes the stored formats.
 package replica

@@ -29,6 +29,8 @@ type Source struct {
 	// Start defines the selected tables in t and calls [Tracker.Verify]. It then makes the server retain its log, and returns
 	// the position at its end.
 	Start func(ctx context.Context, t *Tracker) ([]byte, error)
+	// Inspect only defines the selected tables in t. It changes nothing on the server.
+	Inspect func(ctx context.Context, t *Tracker) error
 	// Open reads the log after a position into t. It defines all tables in t, and forgets the others, before any row.
 	Open func(ctx context.Context, position []byte, t *Tracker, task *operator.ReaderContext) (Log, error)
 	// Retention, if set, returns how many bytes of the log the job has not committed, and how many the server retains for it.
@@ -93,8 +95,12 @@ type Target struct {
 	Escape func(string) string
 	// CaseSensitive indicates that names which differ only in case refer to different tables.
 	CaseSensitive bool
-	// Partial indicates that the target can update some columns of a row. Topic indicates that it can remove rows only by key.
-	Partial, Topic bool
+	// Partial indicates that the target can update some columns of a row.
+	Partial bool
+	// Accepts, if set, returns the function that reports whether a column can hold a value, or nil if it can hold all.
+	Accepts func(t *Table, column int) func(text []byte) bool
+	// topics is set if the target can remove rows only by key.
+	topics *topicTarget
 	// Type returns the type in which a column is stored. It must parse the text of the column's values.
 	Type func(dialect string, c Column) table.Type
 	// Widens reports whether the target can change the type of a column in place.
@@ -145,6 +151,12 @@ type Options struct {
 	ChunkRows int
 	// NullBadValues writes NULL for a value that the target cannot hold.
 	NullBadValues bool
+	// These are patterns of columns: those to leave out, to hash, to store as text, and to which NullBadValues applies.
+	ExcludeColumns, HashColumns, TextColumns, NullColumns []string
+	// CommitTimeColumn names a column of each target table with the time of the row's last change, or is "".
+	CommitTimeColumn string
+	// LowerCase converts the names of the tables and columns in the target to lower case.
+	LowerCase bool
 	// Overwrite allows the job to replace the rows of a table that it has not written.
 	Overwrite bool
 	// SQL indicates that messages name the options of SQL instead of those of Go.
@@ -157,7 +169,8 @@ type Job struct {
 	Source *Source
 	Target *Target
 
-	tables, except, resync patterns
+	tables, except, resync         patterns
+	excluded, hashed, texts, nulls columnPatterns
 }
 
 // NewJob checks the configuration of a replication.
@@ -169,10 +182,14 @@ func NewJob(from *Source, to *Target, o Options) (*Job, error) {
 	if len(o.Tables) == 0 {
 		o.Tables = []string{from.All}
 	}
-	var errs [3]error
+	var errs [7]error
 	j.tables, errs[0] = parsePatterns(o.Tables, from.DefaultSchema)
 	j.except, errs[1] = parsePatterns(o.Except, from.DefaultSchema)
 	j.resync, errs[2] = parsePatterns(SplitPatterns(o.Resync), from.DefaultSchema)
+	j.excluded, errs[3] = parseColumnPatterns(o.ExcludeColumns, from.DefaultSchema)
+	j.hashed, errs[4] = parseColumnPatterns(o.HashColumns, from.DefaultSchema)
+	j.texts, errs[5] = parseColumnPatterns(o.TextColumns, from.DefaultSchema)
+	j.nulls, errs[6] = parseColumnPatterns(o.NullColumns, from.DefaultSchema)
 	if rest := strings.NewReplacer("{schema}", "", "{table}", "").Replace(o.TableName); strings.ContainsAny(rest, "{}") ||
 		o.TableName != "" && !strings.Contains(o.TableName, "{table}") {
 		return nil, fmt.Errorf("%s is %q, but must contain {table}, and may contain {schema}", j.option("'table-name'", "TableName"), o.TableName)
@@ -207,7 +224,7 @@ func (j *Job) targetName(n Name) Name {
 	if escape := j.Target.Escape; escape != nil {
 		n = Name{escape(n.Schema), escape(n.Table)}
 	}
-	fill := strings.NewReplacer("{schema}", n.Schema, "{table}", n.Table).Replace
+	fill := strings.NewReplacer("{schema}", j.folded(n.Schema), "{table}", j.folded(n.Table)).Replace
 	dot := strings.LastIndexByte(template, '.')
 	return Name{fill(template[:max(dot, 0)]), fill(template[dot+1:])}
 }

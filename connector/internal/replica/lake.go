@@ -28,14 +28,19 @@ type Lake struct {
 	Defaults map[string]string
 
 	// Append and Changes return the sinks of tables without and with a key. The names of their files begin with prefix.
-	// Their commits fail if another writer has changed the rows.
+	// Their commits fail if another writer has changed the rows. If the context of Append's committer has Replace, its commits
+	// replace all rows.
 	Append  func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error)
 	Changes func(d *connector.Definition, prefix string) (operator.Sink[flow.Change[connector.Row]], error)
 	// Inspect returns nil for a table that does not exist.
 	Inspect func(ctx context.Context, d *connector.Definition, o claim.Origin) (*LakeTable, error)
 	Create  func(ctx context.Context, d *connector.Definition) error
-	// Alter is that of [evolve.Table]. If it removes all rows, it also gives the table the key of d.
+	// Alter is that of [evolve.Table].
 	Alter func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error
+	// SetKey is nil unless the format records a key.
+	SetKey func(ctx context.Context, d *connector.Definition, key []string) error
+	// Files calls do with the storage and the directory of a table that exists.
+	Files func(ctx context.Context, d *connector.Definition, do func(ctx context.Context, files Files, root string) error) error
 }
 
 // LakeTable is the present state of a table of a [Lake].
@@ -45,6 +50,7 @@ type LakeTable struct {
 	Marker  flow.Epoch
 	HasRows bool
 	Columns []LakeColumn
+	Key     []string
 }
 
 // LakeColumn is a column of a [LakeTable].
@@ -91,8 +97,9 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 			was, now := l.TypeName(from), l.TypeName(to)
 			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
 		},
-		Check:  t.check,
-		Writer: NewStageWriter,
+		Check:   t.check,
+		Accepts: acceptsParsed,
+		Writer:  NewStageWriter,
 		Committer: func(j *Job, job *operator.CommitterContext) (operator.Committer, error) {
 			return newLakeCommitter(j, job, t), nil
 		}}, sample.Unknown()

@@ -19,7 +19,7 @@ import (
 
 // lakeCommitter applies each checkpoint to the tables of a [Lake], in one commit for each table.
 //
-// Each table has a commit marker of its own. A commit that begins a reload ignores the marker, which may be that of an earlier life of
+// Each table has a commit marker of its own. The first commit of a reload ignores the marker, which may be that of an earlier life of
 // the job: it replaces all rows, so it may be repeated.
 type lakeCommitter struct {
 	auditor
@@ -113,10 +113,14 @@ type lakePlan struct {
 	*change
 	*lakeCommitter
 	epoch flow.Epoch
-	// sink is nil if the table has the checkpoint. replaces indicates that its commit must remove the earlier rows.
+	// sink is nil if the table has the checkpoint, or only its spool changes. replaces indicates that its commit
+	// must remove the earlier rows.
 	sink     *lakeSink
 	replaces bool
 	prepared []byte
+	spool    *spool
+	// rekeys indicates that the table has no key until its rows have been replaced.
+	rekeys bool
 }
 
 // lakeParallelism is the number of tables that are opened or committed at a time. Only one is written at a time, which bounds the memory.
@@ -148,7 +152,7 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 	err = each(lakeParallelism, func(p *lakePlan) error { return p.open(ctx) })
 	for _, p := range plans {
 		c.sinks[p.after.Target] = p.sink
-		if p.sink != nil {
+		if p.sink != nil || p.spool != nil && err == nil {
 			c.opened[p.after.Target] = true
 		}
 	}
@@ -161,16 +165,49 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 	if err := each(1, func(p *lakePlan) error { return p.write(ctx, set) }); err != nil {
 		return err
 	}
-	err = each(lakeParallelism, func(p *lakePlan) error {
-		if p.prepared == nil {
-			return nil
-		}
-		return p.sink.committer.Commit(ctx, epoch, [][]byte{p.prepared})
-	})
-	for _, p := range plans {
-		if err == nil && p.sink != nil {
-			c.states[p.after.Target.String()], err = p.sink.committer.(operator.Totaler).Total()
-		}
+	err = each(lakeParallelism, func(p *lakePlan) error { return p.publish(ctx) })
+	for i := 0; i < len(plans) && err == nil; i++ {
+		err = plans[i].record()
+	}
+	return err
+}
+
+// publish commits the files of the table.
+func (p *lakePlan) publish(ctx context.Context) (err error) {
+	switch {
+	case p.prepared != nil:
+		err = p.sink.committer.Commit(ctx, p.epoch, [][]byte{p.prepared})
+	case p.sink != nil && p.replaces:
+		err = p.target.Alter(ctx, p.target.define(p.after), []evolve.Change{{Kind: evolve.Truncate}})
+	}
+	if err == nil && p.rekeys {
+		err = p.target.SetKey(ctx, p.target.define(p.after), p.after.Names(p.after.Key))
+	}
+	if err == nil && p.spool != nil && p.ends() {
+		err = p.closeSpool(ctx)
+	}
+	return err
+}
+
+// record updates the committer's states after a commit.
+func (p *lakePlan) record() (err error) {
+	name := p.after.Target.String()
+	delete(p.states, spoolKey(p.after))
+	if p.spool != nil && !p.ends() {
+		p.states[spoolKey(p.after)] = []byte{1}
+	}
+	if p.spool != nil || p.replaces {
+		delete(p.states, name)
+	}
+	if p.sink == nil {
+		return nil
+	}
+	if p.prepared != nil || !p.replaces {
+		p.states[name], err = p.sink.committer.(operator.Totaler).Total()
+	}
+	if p.replaces && p.sink.appends != nil { // Its next commit would replace the rows too.
+		delete(p.sinks, p.after.Target)
+		err = errors.Join(err, p.sink.close())
 	}
 	return err
 }
@@ -178,9 +215,8 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 // open creates or alters the table, and opens its sink.
 func (p *lakePlan) open(ctx context.Context) error {
 	t := p.after
-	own := claim.Origin{Job: string(p.context.Job), Operator: string(p.context.Operator)}
-	removes, keyed := p.begins() || p.truncate, len(t.Key) > 0
-	if p.replaces = removes && keyed; p.sink != nil && !p.begins() && p.before.sameColumns(t) && removes == p.replaces {
+	p.replaces = p.begins() || p.truncate
+	if p.sink != nil && !p.begins() && p.before.sameColumns(t) && (!p.truncate || len(t.Key) > 0) {
 		return nil
 	}
 	err := p.sink.close()
@@ -189,41 +225,54 @@ func (p *lakePlan) open(ctx context.Context) error {
 		return err
 	}
 	d := p.target.define(t)
-	opened := p.opened[t.Target]
-	existing, err := p.target.Inspect(ctx, d, own)
-	var steps []evolve.Change
+	existing, err := p.target.Inspect(ctx, d, claim.Origin{Job: string(p.context.Job), Operator: string(p.context.Operator)})
 	switch {
 	case err != nil:
-		return err
 	case existing == nil && p.begins():
+		p.replaces = len(t.Key) > 0
 		err = p.target.Create(ctx, d)
-		removes = false
 	case existing == nil:
-		return p.job.missing(t, t.Target)
+		err = p.job.missing(t, t.Target)
 	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
-		return rejection{p.job.foreign(t)}
-	case p.begins():
+		err = rejection{p.job.foreign(t)}
+	}
+	if err == nil && p.loads() && (existing != nil || !p.ends()) {
+		err = p.findSpool(ctx, existing != nil && existing.HasRows)
+	}
+	var steps []evolve.Change
+	switch opened := p.opened[t.Target]; {
+	case err != nil:
+		return err
+	case existing == nil:
+	case p.spool != nil && (!p.ends() || p.spool.Published):
+		return nil
+	case p.spool != nil || p.begins():
+		p.replaces = true
 		steps = alignment(existing.Columns, t, p.job.SchemaChanges == Lenient)
-		p.replaces = p.replaces && steps == nil && p.before != nil && p.before.sameKey(t)
+		p.rekeys = p.target.SetKey != nil && (steps != nil || !sameNames(existing.Key, t.Names(t.Key)))
 	case existing.Marker >= p.epoch && (!p.recovered || opened):
 		return nil
 	case existing.Marker > p.restored && p.recovered && !opened:
-		return flow.CodeTargetDiverged.Wrap(reject("table %s of the target has checkpoint %d of the job, which resumes from the earlier "+
-			"checkpoint %d", t.Target, existing.Marker, p.restored),
-			flow.StartFresh.Remedy().Suffix(" to load all tables again"))
+		return p.ahead(existing.Marker)
 	default:
 		steps = p.target.steps(p.before, t)
 	}
-	if removes && !p.replaces {
-		steps = append(steps, evolve.Change{Kind: evolve.Truncate})
+	if p.rekeys {
+		err = p.target.SetKey(ctx, d, nil)
 	}
-	if steps != nil {
+	if err == nil && steps != nil {
 		err = p.target.Alter(ctx, d, steps)
 	}
 	if err != nil {
 		return err
 	}
 	return p.openSink(ctx, d)
+}
+
+func (p *lakePlan) ahead(has flow.Epoch) error {
+	return flow.CodeTargetDiverged.Wrap(reject("table %s of the target has checkpoint %d of the job, which resumes from the earlier "+
+		"checkpoint %d", p.after.Target, has, p.restored),
+		flow.StartFresh.Remedy().Suffix(" to load all tables again"))
 }
 
 // openSink opens the sink. A commit that removes all rows discards the state of the sink, which describes those rows.
@@ -234,6 +283,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 	s := &lakeSink{}
 	p.sink = s
 	if len(p.after.Key) == 0 {
+		job.Replace = p.replaces
 		if s.appends, err = p.target.Append(d, prefix); err == nil {
 			s.committer, err = s.appends.Committer(job)
 		}
@@ -244,7 +294,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 		return err
 	}
 	restored, state := p.epoch-1, p.states[p.after.Target.String()]
-	if p.begins() || p.truncate {
+	if p.begins() || p.replaces {
 		restored = 0
 		state = nil
 	}
@@ -256,6 +306,9 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 
 // write writes the files of the table.
 func (p *lakePlan) write(ctx context.Context, set *changeSet) (err error) {
+	if p.spool != nil && !p.ends() {
+		return p.extendSpool(ctx, set)
+	}
 	if p.sink == nil || len(p.runs) == 0 && !p.replaces {
 		return nil
 	}
@@ -285,7 +338,7 @@ func writeFiles[T any](p *lakePlan, set *changeSet, task *operator.WriterContext
 	defer func() { err = errors.Join(err, w.Close()) }()
 	t, columns := p.after, p.after.Schema().Columns
 	var batch flow.Batch[T]
-	err = set.each(p.change, func(r *loadedRun) bool { return r.table.Load == t.Load }, func(b *Batch) error {
+	write := func(b *Batch) error {
 		chunk, err := p.chunk(t, b.Rows)
 		if err != nil {
 			return rejection{err}
@@ -295,7 +348,11 @@ func writeFiles[T any](p *lakePlan, set *changeSet, task *operator.WriterContext
 			batch.Values = append(batch.Values, record(b.Op, connector.RowOf(columns, chunk, i)))
 		}
 		return w.Write(&batch)
-	})
+	}
+	err = p.readSpool(task.Context, set, write)
+	if err == nil {
+		err = set.each(p.change, func(r *loadedRun) bool { return r.table.Load == t.Load }, write)
+	}
 	if err != nil {
 		return nil, err
 	}

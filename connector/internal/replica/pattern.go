@@ -73,11 +73,13 @@ func (all patterns) match(n Name) bool {
 }
 
 // SplitPatterns splits a list of patterns at the commas outside double quotes.
-func SplitPatterns(list string) (texts []string) {
+func SplitPatterns(list string) []string { return splitUnquoted(list, ',') }
+
+func splitUnquoted(list string, separator rune) (texts []string) {
 	quoted := false
 	separates := func(r rune) bool {
 		quoted = quoted != (r == '"')
-		return r == ',' && !quoted
+		return r == separator && !quoted
 	}
 	start := 0
 	for i, r := range list + "," {
@@ -92,12 +94,11 @@ func SplitPatterns(list string) (texts []string) {
 }
 
 // patternOf returns the pattern that matches only one table.
-func patternOf(n Name) string {
-	quote := func(s string) string {
-		if !strings.ContainsAny(s, `*?.," `) {
-			return s
-		}
-		return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
+func patternOf(n Name) string { return literalPattern(n.Schema) + "." + literalPattern(n.Table) }
+
+func literalPattern(s string) string {
+	if !strings.ContainsAny(s, `*?.," `) {
+		return s
 	}
-	return quote(n.Schema) + "." + quote(n.Table)
+	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 }

@@ -11,10 +11,14 @@ import (
 )
 
 // derive returns the table that the target is to have for a definition. old is nil for a new table. backfill indicates that a
-// column was replaced, because the target cannot widen it.
+// column was replaced, because the target cannot widen it, or that it is no longer excluded.
 func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 	if old == nil {
 		old = &Table{Source: d.Name, Target: j.targetName(d.Name)}
+	}
+	if j.CommitTimeColumn != "" {
+		d = new(*d)
+		d.Columns = append(slices.Clip(d.Columns), Column{ID: commitTimeID, Name: j.CommitTimeColumn, Type: table.Instant.Of()})
 	}
 	t := *old
 	t.Dialect = d.Dialect
@@ -22,9 +26,7 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 	t.Columns = nil
 	t.Key = nil
 	t.Retired = slices.Clone(old.Retired)
-	stored := func(c Column) Column {
-		return Column{Name: c.Name, Type: j.Target.Type(d.Dialect, c), Native: c.Native, From: c.ID}
-	}
+	t.Excluded = nil
 	for _, was := range old.Columns {
 		at := slices.IndexFunc(d.Columns, func(c Column) bool { return c.ID == was.From })
 		if at < 0 {
@@ -33,9 +35,13 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 			}
 			continue
 		}
-		c := stored(d.Columns[at])
+		if j.Excludes(d.Name, d.Columns[at].Name) {
+			continue
+		}
+		c := j.stored(d, d.Columns[at])
 		c.ID = was.ID
-		if !was.Type.Equal(c.Type) && (!j.Target.Widens(was.Type, c.Type) || slices.Contains(d.Key, at) && !keepsText(was.Type, c.Type)) {
+		if was.As != c.As ||
+			!was.Type.Equal(c.Type) && (!j.Target.Widens(was.Type, c.Type) || slices.Contains(d.Key, at) && !keepsText(was.Type, c.Type)) {
 			backfill = true
 			continue
 		}
@@ -45,8 +51,11 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 		return slices.IndexFunc(t.Columns, func(c Column) bool { return c.From == source.ID })
 	}
 	for _, source := range d.Columns {
-		if find(source) < 0 {
-			c := stored(source)
+		if j.Excludes(d.Name, source.Name) {
+			t.Excluded = append(t.Excluded, source.ID)
+		} else if find(source) < 0 {
+			backfill = backfill || slices.Contains(old.Excluded, source.ID)
+			c := j.stored(d, source)
 			t.LastID++
 			c.ID = t.LastID
 			t.Columns = append(t.Columns, c)
@@ -65,6 +74,8 @@ type Alteration struct {
 	Drop   []string
 	Modify []Modification
 	Add    []Column
+	// Reset has the columns that get another type, and NULL in all rows. Unlike Drop and Add, that keeps their indexes and grants.
+	Reset []Column
 	// ReusesName indicates that a column gets the name of another one, so that the table's columns do not show whether the
 	// alteration has been applied. Any other alteration may be repeated.
 	ReusesName bool
@@ -77,7 +88,7 @@ type Modification struct{ From, To Column }
 func (m Modification) Renames() bool { return m.From.Name != m.To.Name }
 
 // Empty reports whether nothing changes.
-func (a *Alteration) Empty() bool { return len(a.Drop)+len(a.Modify)+len(a.Add) == 0 }
+func (a *Alteration) Empty() bool { return len(a.Drop)+len(a.Modify)+len(a.Add)+len(a.Reset) == 0 }
 
 // alteration returns what turns one definition into a later one.
 func alteration(before, after *Table) (a Alteration) {
@@ -121,7 +132,19 @@ func (a *Alteration) within(names []string) {
 	a.Drop = slices.DeleteFunc(a.Drop, func(name string) bool { return !has(name) })
 }
 
-// Steps returns the alteration as changes that apply one after the other.
+// inPlace resets the columns that would be dropped and added again.
+func (a *Alteration) inPlace() {
+	a.Add = slices.DeleteFunc(a.Add, func(c Column) bool {
+		at := slices.Index(a.Drop, c.Name)
+		if at >= 0 {
+			a.Drop = slices.Delete(a.Drop, at, at+1)
+			a.Reset = append(a.Reset, c)
+		}
+		return at >= 0
+	})
+}
+
+// Steps returns the alteration, except for Reset, as changes that apply one after the other.
 func (a *Alteration) Steps() (steps []evolve.Change) {
 	add := func(kind evolve.Kind, name string, of table.Type, from string) {
 		steps = append(steps, evolve.Change{Kind: kind, Column: table.Column{Name: name, Type: of, Optional: true}, From: from})

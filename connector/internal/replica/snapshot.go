@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,7 +17,9 @@ const (
 	maxChunkRows   = 256 << 10
 )
 
-func (c *Captured) awaitsSnapshot() bool { return c.definition != nil && (c.Pending != 0 || c.Running) }
+func (c *Captured) awaitsSnapshot() bool {
+	return c.definition != nil && c.obstacle == nil && (c.Pending != 0 || c.Running)
+}
 
 // rank orders the tables that await a snapshot. The one with the fewest remaining rows is first, so that a large table does not
 // delay the others.
@@ -30,13 +33,13 @@ func (c *Captured) rank() int64 {
 	return max(c.definition.Rows-c.Rows, 0)
 }
 
-// nextSnapshot returns the table whose chunk is to be read next, or nil. waiting indicates that any table awaits one.
+// nextSnapshot returns the table whose chunk is to be read next, or nil. waiting indicates that any table awaits one soon.
 func (t *Tracker) nextSnapshot(now time.Time) (next *Captured, waiting bool) {
 	for _, c := range t.tables {
 		if !c.awaitsSnapshot() {
 			continue
 		}
-		waiting = true
+		waiting = waiting || c.retry.Sub(now) < idleWait
 		if !now.Before(c.retry) && (next == nil || cmp.Or(cmp.Compare(c.rank(), next.rank()), cmp.Compare(c.ID, next.ID)) < 0) {
 			next = c
 		}
@@ -99,7 +102,7 @@ func (c *chunkCopy) add(row []Value) {
 		c.emitRow(Copy, row)
 	}
 	c.bytes += len(c.tracker.scratch)
-	if c.rows == c.limit {
+	if c.rows == c.limit && !c.Muted {
 		c.Cursor = nil
 		for _, i := range c.definition.Key {
 			c.Cursor = append(c.Cursor, bytes.Clone(row[i].Text))
@@ -109,6 +112,9 @@ func (c *chunkCopy) add(row []Value) {
 
 // end ends the chunk, and the snapshot unless the chunk was full.
 func (c *chunkCopy) end() {
+	if c.Muted { // A row has blocked the table.
+		return
+	}
 	c.tracker.encoded = ""
 	c.Rows += int64(c.rows)
 	if c.limit > 0 && c.rows == c.limit {
@@ -119,6 +125,11 @@ func (c *chunkCopy) end() {
 	c.Cursor = nil
 	c.Rows = 0
 	c.Untouched = false
+	if c.cause != "" {
+		c.tracker.log.Warn(fmt.Sprintf("table %s is replicated again", c.Name))
+	}
+	c.cause = ""
+	c.pause = 0
 	if c.Table.Loading {
 		next := *c.Table
 		next.Loading = false
@@ -130,8 +141,11 @@ func (c *chunkCopy) end() {
 func (t *Tracker) progress() (p obs.Capture) {
 	p.BlockedTables = int64(len(t.blocked))
 	for _, c := range t.tables {
-		if c.isSignal() {
+		if c.isSignal() || t.blocked[c.Name] != "" {
 			continue
+		}
+		if c.cause != "" {
+			p.BlockedTables++
 		}
 		p.Tables++
 		if c.awaitsSnapshot() {
@@ -148,7 +162,7 @@ type incompleteRow struct {
 	record     int
 	table      *Captured
 	definition *Definition
-	from       []int
+	screen     *screen
 }
 
 // reselect is the part of [Log.Reselect] that complete needs. ok is false if the table cannot be queried.
@@ -157,32 +171,43 @@ type reselect func(d *Definition, keys [][]Value, found func(i int, row []Value)
 // complete replaces the [Unchanged] values of the incomplete rows by the present ones. A row that no longer exists gets NULL: a
 // later change in the log deletes it, or moves it to another key and is completed in turn.
 func (t *Tracker) complete(query reselect) error {
+	refused := false
 	for len(t.incomplete) > 0 {
 		first := t.incomplete[0]
 		var records []int
 		var rows, keys [][]Value
 		for _, r := range t.incomplete {
-			if r.definition != first.definition {
+			if r.screen != first.screen {
 				continue
 			}
-			row, key := make([]Value, len(r.from)), make([]Value, len(r.definition.Key))
+			row, key := make([]Value, len(r.screen.from)), make([]Value, len(r.definition.Key))
 			if _, err := decodeRow(row, t.records[r.record].Data); err != nil {
 				return err
 			}
 			for i, at := range r.definition.Key {
-				key[i] = row[slices.Index(r.from, at)]
+				key[i] = row[slices.Index(r.screen.from, at)]
 			}
 			records = append(records, r.record)
 			rows = append(rows, row)
 			keys = append(keys, key)
 		}
-		t.incomplete = slices.DeleteFunc(t.incomplete, func(r incompleteRow) bool { return r.definition == first.definition })
+		t.incomplete = slices.DeleteFunc(t.incomplete, func(r incompleteRow) bool { return r.screen == first.screen })
 		ok, err := query(first.definition, keys, func(i int, present []Value) {
+			o := first.screen.convert(t, present)
 			for j, v := range rows[i] {
 				if v.State == Unchanged {
-					v = present[first.from[j]]
+					v = first.screen.row[j]
 					rows[i][j] = Value{v.State, bytes.Clone(v.Text)}
 				}
+			}
+			if o == nil && first.screen.messages != nil {
+				o = first.screen.messages.admit(rows[i])
+			}
+			if o != nil {
+				first.table.refuse(o, first.screen.table, rows[i])
+				first.table.obstacle = nil // A change that has been read since may have corrected it. The reload finds out.
+				t.records[records[i]].Op = 0
+				refused = true
 			}
 		})
 		if err != nil {
@@ -201,6 +226,9 @@ func (t *Tracker) complete(query reselect) error {
 			t.records[records[i]].Data = data
 			t.bytes += len(data)
 		}
+	}
+	if refused {
+		t.records = slices.DeleteFunc(t.records, func(r Record) bool { return r.Op == 0 })
 	}
 	return nil
 }

@@ -87,8 +87,10 @@ type reading struct {
 	// unsealed is the size of the records since the last checkpoint began. committing indicates that it has not been committed.
 	unsealed   atomic.Int64
 	committing atomic.Bool
-	released   chan struct{}
-	progress   atomic.Pointer[obs.Capture]
+	// settled is the field Bytes of the last position that has been committed.
+	settled  atomic.Int64
+	released chan struct{}
+	progress atomic.Pointer[obs.Capture]
 	// pausedAt is the time from which the source has not read, or 0 while it reads.
 	pausedAt atomic.Int64
 
@@ -112,6 +114,9 @@ func (r *reading) awaitTarget(ctx context.Context) error {
 }
 
 func (r *reading) committed(_ context.Context, splits []connector.Split[position]) error {
+	if len(splits) > 0 {
+		r.settled.Store(splits[0].At.Bytes)
+	}
 	r.committing.Store(false)
 	select {
 	case r.released <- struct{}{}:
@@ -143,8 +148,13 @@ func (r *reading) open(ctx context.Context, from connector.Split[position]) (con
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.log == nil { // The restored checkpoint has been committed.
+		r.settled.Store(from.At.Bytes)
+	}
 	r.log = log
-	return &stream{reading: r, tracker: t, Log: log, at: from.At}, nil
+	s := &stream{reading: r, tracker: t, Log: log, at: from.At}
+	t.clock.now = s.changeTime
+	return s, nil
 }
 
 type logReader interface {

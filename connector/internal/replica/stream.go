@@ -47,6 +47,24 @@ type stream struct {
 	// marks counts the marks since the last chunk, and urgent the urgent reloads since the last transaction boundary.
 	marks, urgent int
 	lag           time.Duration
+	// silencedAt is the field Bytes of a position after the last row of all muted tables.
+	silencedAt int64
+	sweep      *sweep
+	// swept indicates that the log has paused since all its rows were committed.
+	swept bool
+}
+
+// changeTime returns the commit time of the current transaction, or the time at which the current chunk began.
+func (s *stream) changeTime() flow.Time {
+	if s.chunk != nil {
+		return flow.TimeOf(s.markedAt)
+	}
+	return s.CommitTime()
+}
+
+func (s *stream) Close() error {
+	s.endSweep()
+	return s.Log.Close()
 }
 
 // Next implements [connector.Stream].
@@ -56,6 +74,7 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 			return err
 		}
 	}
+	s.tracker.page = ctx
 	s.pausedAt.Store(0)
 	defer func() { s.pausedAt.Store(int64(flow.TimeOf(time.Now()))) }()
 	if err = s.advance(ctx); err == nil {
@@ -84,6 +103,10 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 		page.Append(r, flow.MinTime)
 	}
 	s.at.Bytes += int64(bytes)
+	if s.tracker.silenced {
+		s.tracker.silenced = false
+		s.silencedAt = s.at.Bytes
+	}
 	s.unsealed.Add(int64(bytes))
 	page.Next = s.at
 	page.Bytes = bytes
@@ -110,6 +133,13 @@ func (s *stream) advance(ctx context.Context) error {
 	wait := idleWait
 	if s.chunk == nil && !s.window && !s.InTransaction() {
 		next, waiting := s.tracker.nextSnapshot(time.Now())
+		if s.job.Target.topics != nil {
+			if busy, err := s.advanceSweep(ctx, next == nil); busy || err != nil {
+				return err
+			}
+			s.tracker.probeObstacles(time.Now())
+			next, waiting = s.tracker.nextSnapshot(time.Now())
+		}
 		if !waiting {
 			s.Rest()
 		}
@@ -150,6 +180,9 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 		s.markedAt = time.Now()
 		s.marks++
 		return s.Mark(ctx)
+	}
+	if ready, err := s.prepareSweep(ctx, c); !ready || err != nil {
+		return err
 	}
 	after, limit := c.chunkRange()
 	chunk, err := s.Snapshot(ctx, c.definition, after, limit)

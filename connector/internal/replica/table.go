@@ -29,6 +29,8 @@ type Column struct {
 	Native string `json:"native,omitempty"`
 	// From is the ID of the source's column. It is set in a target's column.
 	From int `json:"from,omitempty"`
+	// As is asText or asHash if the user has chosen that form for a target's column.
+	As string `json:"as,omitempty"`
 }
 
 // Definition is a table as the source has it.
@@ -43,6 +45,8 @@ type Definition struct {
 	Rows int64
 	// Problem says why the table cannot be captured. Only Name is needed with it.
 	Problem error
+	// RawText indicates that the server does not check the encoding of its text.
+	RawText bool
 	// Warnings are logged when they appear.
 	Warnings []string
 }
@@ -57,6 +61,8 @@ type Table struct {
 	Key     []int    `json:"key,omitempty"`
 	// Retired has the names of the columns that the source has dropped and the target keeps.
 	Retired []string `json:"retired,omitempty"`
+	// Excluded has the IDs of the source's columns that the user has excluded.
+	Excluded []int `json:"excluded,omitempty"`
 	// LastID is the highest ID that a column has had.
 	LastID int `json:"last_id"`
 	// Load counts the reloads, including the first snapshot. Loading indicates that the latest has not ended.
@@ -110,7 +116,7 @@ func sameColumn(a, b Column) bool {
 }
 
 func (t *Table) sameColumns(other *Table) bool {
-	return slices.EqualFunc(t.Columns, other.Columns, sameColumn)
+	return slices.EqualFunc(t.Columns, other.Columns, sameColumn) && slices.Equal(t.Excluded, other.Excluded)
 }
 
 // integerDigits has the decimal digits of the integer kinds.

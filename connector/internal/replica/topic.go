@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
@@ -12,13 +14,37 @@ import (
 
 // Topics is the writer of a target that has a topic or a stream for each table.
 type Topics interface {
-	// Create creates a topic if it does not exist. One with keyed messages is compacted.
+	// Create creates a topic if it does not exist. One with keyed messages is compacted. It is called before each
+	// reload, after which the writer must use the present settings of the topic.
 	Create(name string, keyed bool) error
 	Write(name string, messages []connector.Message) error
 	Idle() error
 	Prepare(b flow.Barrier) ([]byte, error)
+	// Empty returns the committable of a checkpoint without messages, or nil if the sink has no committer.
+	Empty() ([]byte, error)
 	Tick(now flow.Time) error
 	Close() error
+}
+
+// TopicReader is what the source of a replication asks a target that has topics.
+type TopicReader interface {
+	// Ranges returns the offsets of each partition in order, or nil if the topic does not exist.
+	Ranges(ctx context.Context, name string) ([]Range, error)
+	// Read passes the committed messages of a range to visit, which does not keep them.
+	Read(ctx context.Context, name string, r Range, visit func(key, value []byte) error) error
+	// Limit returns the largest size of a key and a value together, or the default if the topic cannot be described.
+	Limit(ctx context.Context, name string) int
+}
+
+// Range is the offsets of a partition from Start and before End.
+type Range struct {
+	Partition  int32
+	Start, End int64
+}
+
+type topicTarget struct {
+	TopicReader
+	encoderOf func(*Table) (Encoder, error)
 }
 
 // Encoder converts a row of a chunk to a message.
@@ -32,10 +58,11 @@ var (
 )
 
 // NewTopicTarget returns a target whose Writer calls open, and which lacks Info and Committer.
-func NewTopicTarget(encoderOf func(*Table) (Encoder, error), open func(*operator.WriterContext) (Topics, error)) *Target {
+func NewTopicTarget(encoderOf func(*Table) (Encoder, error), reader TopicReader, open func(*operator.WriterContext) (Topics, error)) *Target {
 	_, err := encoderOf(&Table{Target: Name{Table: "t"}, Columns: []Column{{Name: "k", Type: table.Text.Of()}, {Name: "v", Type: table.Text.Of()}},
 		Key: []int{0}})
-	return &Target{Err: err, Names: [2]string{"{table}", "{schema}.{table}"}, Topic: true, CaseSensitive: true,
+	return &Target{Err: err, Names: [2]string{"{table}", "{schema}.{table}"}, CaseSensitive: true,
+		topics: &topicTarget{reader, encoderOf}, Accepts: acceptsParsed,
 		Escape: func(name string) string { return notInTopic.ReplaceAllString(name, "_") },
 		Type: func(_ string, c Column) table.Type {
 			return textUnless(c.Type, c.Type.Kind != table.Decimal || c.Type.Digits > 0)
@@ -74,6 +101,18 @@ type topicWriter struct {
 	// pending are the topics that have rows.
 	pending  []*topic
 	messages []connector.Message
+	// received indicates records since the last checkpoint.
+	received bool
+}
+
+// Prepare returns a committable even if the records were only definitions, because the audit counts them with it.
+func (w *topicWriter) Prepare(b flow.Barrier) ([]byte, error) {
+	data, err := w.Topics.Prepare(b)
+	if err == nil && data == nil && w.received {
+		data, err = w.Empty()
+	}
+	w.received = false
+	return data, err
 }
 
 type topic struct {
@@ -85,6 +124,7 @@ type topic struct {
 }
 
 func (w *topicWriter) Write(b *flow.Batch[Record]) error {
+	w.received = true
 	for i := range b.Values {
 		r := &b.Values[i]
 		if r.Op >= truncate {
@@ -111,6 +151,11 @@ func (w *topicWriter) control(r *Record) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
+	known := w.tables[r.Table]
+	if r.Op == erase {
+		w.messages = append(w.messages[:0], connector.Message{Key: slices.Clone(r.Data)})
+		return w.job.explain(known.table, w.Topics.Write(known.table.Target.String(), w.messages))
+	}
 	if r.Op == forget {
 		delete(w.tables, r.Table)
 		return nil
@@ -119,7 +164,7 @@ func (w *topicWriter) control(r *Record) error {
 	if err != nil {
 		return err
 	}
-	if w.tables[r.Table] == nil && r.Op == define {
+	if r.Op == define && (known == nil || known.table.Load != t.Load) {
 		if err := w.Create(t.Target.String(), len(t.Key) > 0); err != nil {
 			return err
 		}

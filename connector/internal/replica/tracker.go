@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,8 +24,13 @@ type Tracker struct {
 	encoded string
 	// starting is set while the source validates the tables of a new job, and verified once it has done so.
 	starting, verified bool
-	// blocked has the problem of each selected table that has never been captured.
-	blocked map[Name]string
+	// blocked has the problem of each selected table whose definition has one, and omitted the reason why a table is left out.
+	blocked, omitted map[Name]string
+	// silenced indicates that a table has been muted since the last page.
+	silenced bool
+	// page is the context of the page that is being read, for the requests of a [messageScreen].
+	page  context.Context
+	clock changeClock
 	// urgent is the number of tables for which [Captured.urgent] is set.
 	urgent int
 
@@ -34,6 +40,7 @@ type Tracker struct {
 	incomplete []incompleteRow
 	memory     arena
 	scratch    []byte
+	key        []Value
 }
 
 // trackerState is stored with the position.
@@ -48,21 +55,26 @@ type trackerState struct {
 
 // NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.
 func NewTracker(j *Job, state string, log *slog.Logger) (*Tracker, error) {
-	t := &Tracker{Job: j, log: orDiscard(log), tables: map[Name]*Captured{}, blocked: map[Name]string{}}
+	t := &Tracker{Job: j, log: orDiscard(log), tables: map[Name]*Captured{}, blocked: map[Name]string{}, omitted: map[Name]string{},
+		silenced: true}
 	if err := json.Unmarshal([]byte(cmp.Or(state, "{}")), &t.state); err != nil {
 		return nil, flow.CodeStateUnusable.Wrap(failure("the table definitions in the checkpoint cannot be decoded: %w", err),
 			flow.StartFresh.Remedy())
 	}
 	for _, c := range t.state.Tables {
 		c.tracker, t.tables[c.Name] = t, c
+		resync := t.state.Resync != j.Resync && j.resync.match(c.Name)
+		if resync && c.NeedsKey != keyDropped {
+			c.NeedsKey = ""
+		}
 		if c.Table == nil {
 			continue
 		}
 		// The committer may have skipped the table's last checkpoint, so nothing is known about the target.
-		if t.state.Resync != j.Resync && j.resync.match(c.Name) || c.Table.Target != j.targetName(c.Name) {
+		if moved := c.Table.Target != j.targetName(c.Name); resync || moved {
 			t.log.Warn(fmt.Sprintf("loading table %s again, into %s", c.Name, j.targetName(c.Name)))
 			t.state.LastID++
-			*c = Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true}
+			*c = Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true, Stale: t.sweeps() && !moved}
 		} else {
 			c.emitDefinition(declare)
 		}
@@ -83,6 +95,25 @@ func (t *Tracker) Wants(n Name) bool {
 	}
 	return t.Selects(n)
 }
+
+// Omits leaves out a wanted table that is probably not the application's, unless a pattern without wildcards names it. why is
+// a clause.
+func (t *Tracker) Omits(n Name, why string) bool {
+	if slices.ContainsFunc(t.Job.tables, func(p pattern) bool { return p.literal && p.matches(n) }) {
+		return false
+	}
+	if t.omitted[n] == "" && !t.starting {
+		t.log.Warn(fmt.Sprintf("table %s is left out, because %s; to replicate it, select it by a pattern without wildcards", n, why))
+	}
+	if len(t.omitted) >= maxOmitted {
+		clear(t.omitted)
+	}
+	t.omitted[n] = why
+	return true
+}
+
+// maxOmitted bounds the names that are remembered in order to warn only once.
+const maxOmitted = 10_000
 
 // Listed tells the tracker that the source has defined all tables that it wants. The others are forgotten.
 func (t *Tracker) Listed(exists func(Name) bool) {
@@ -130,8 +161,44 @@ func (t *Tracker) Verify() error {
 			t.log.Warn(fmt.Sprintf("no table matches the pattern %s at present", p.text))
 		}
 	}
+	for _, p := range slices.Concat(t.excluded, t.hashed) {
+		if !slices.ContainsFunc(names, func(n Name) bool { return p.matchesIn(t.tables[n].definition) }) {
+			return failure("no column to exclude or hash matches %s: correct the pattern, in which case matters", p)
+		}
+	}
 	t.verified = true
 	return nil
+}
+
+// Inspect returns a line with the verdict on each selected table, and the error with which a new job would stop.
+func (j *Job) Inspect(ctx context.Context) (lines []string, _ error) {
+	t, err := NewTracker(j, "", nil)
+	if err != nil {
+		return nil, err
+	}
+	t.starting = true
+	if err := j.Source.Inspect(ctx, t); err != nil {
+		return nil, err
+	}
+	for _, n := range slices.DeleteFunc(t.names(), t.isSignal) {
+		d := t.tables[n].definition
+		to, _ := t.derive(nil, d)
+		key := "without a key"
+		if len(to.Key) > 0 {
+			key = "with the key (" + strings.Join(to.Names(to.Key), ", ") + ")"
+		}
+		lines = append(append(lines, fmt.Sprintf("table %s is replicated to %s, %s", n, to.Target, key)), d.Warnings...)
+	}
+	for _, n := range sortedNames(t.omitted) {
+		lines = append(lines, fmt.Sprintf("table %s is left out, because %s", n, t.omitted[n]))
+	}
+	for _, n := range sortedNames(t.blocked) {
+		lines = append(lines, fmt.Sprintf("table %s cannot be replicated: %s", n, t.blocked[n]))
+	}
+	if len(t.blocked) > 1 {
+		return lines, failure("%d tables cannot be replicated; correct them, or exclude them with %s", len(t.blocked), t.option("EXCEPT", "Except"))
+	}
+	return lines, t.Verify()
 }
 
 func (t *Tracker) names() []Name { return sortedNames(t.tables) }
@@ -183,14 +250,32 @@ func (t *Tracker) Replace(n Name) error {
 			return t.stopped(n, "it was replaced by another table")
 		}
 		t.log.Warn(fmt.Sprintf("table %s was replaced by another table, which is loaded in its place", n))
+	}
+	t.renew(c)
+	return nil
+}
+
+// keyDropped is the value of [Captured.NeedsKey] for a compacted topic, which accepts no message without a key.
+const keyDropped = "its topic is compacted"
+
+func (c *Captured) noteCompaction() {
+	if c.Table != nil && len(c.Table.Key) > 0 && c.tracker.Target.topics != nil && !c.isSignal() {
+		c.NeedsKey = keyDropped
+	}
+}
+
+// renew forgets the columns of a table. With its next definition it is loaded again, into what the target has.
+func (t *Tracker) renew(c *Captured) {
+	c.noteCompaction()
+	if c.Table != nil && !c.isSignal() {
 		t.emit(c.ID, forget, nil)
+		c.mute()
 	}
 	c.setUrgent(false)
-	t.state.LastID++
 	c.Muted = true
+	t.state.LastID++
 	t.encoded = ""
-	t.tables[n] = &Captured{tracker: t, ID: t.state.LastID, Name: n, Pending: Reload, Muted: true}
-	return nil
+	t.tables[c.Name] = &Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true, Stale: c.Stale, NeedsKey: c.NeedsKey}
 }
 
 func (t *Tracker) stopped(n Name, change string) error {
@@ -205,14 +290,21 @@ func (t *Tracker) Define(d *Definition) (*Captured, error) {
 	var old, next *Table
 	if c != nil {
 		old = c.Table
+		c.noteCompaction()
 	}
 	problem, backfill := d.Problem, false
+	if problem == nil {
+		problem = t.checkHidden(d)
+	}
+	if problem == nil && c != nil && c.NeedsKey != "" && len(d.Key) == 0 {
+		problem = fmt.Errorf("%s, but it has no key by which %s could identify its rows: add a primary key", c.NeedsKey, c.targetName())
+	}
 	if problem == nil {
 		next, backfill = t.derive(old, d)
 		problem = t.check(next)
 	}
 	if problem != nil {
-		return nil, t.block(d.Name, old != nil, problem)
+		return nil, t.block(d.Name, problem)
 	}
 	delete(t.blocked, d.Name)
 	if c == nil {
@@ -247,6 +339,9 @@ func (t *Tracker) check(next *Table) error {
 	if len(next.Columns) == 0 {
 		return errors.New("it has no columns")
 	}
+	if names := slices.Sorted(slices.Values(next.Names(next.All()))); len(slices.Compact(names)) < len(next.Columns) {
+		return errors.New("two of its columns would have the same name in the target: rename or exclude one of them")
+	}
 	if c := t.tables[next.Source]; c == nil || c.Table == nil {
 		for n, other := range t.tables {
 			a, b := other.targetName().String(), next.Target.String()
@@ -263,21 +358,29 @@ func (t *Tracker) check(next *Table) error {
 	return t.Target.Check(next)
 }
 
-// block handles a table that cannot be replicated. One that has just appeared waits, because its next statement often
-// corrects it.
-func (t *Tracker) block(n Name, replicated bool, problem error) error {
+// block stops the replication of a table until it has a definition without a problem.
+func (t *Tracker) block(n Name, problem error) error {
 	e := flow.Explain(problem)
 	e.Parts = slices.DeleteFunc(slices.Clone(e.Parts), func(p flow.Part) bool { return p.Kind == flow.PartContext })
 	text := e.String()
-	if replicated && !t.isSignal(n) {
-		return failure("table %s cannot be replicated: %s; or %s", n, text, t.Exclusion(n))
+	switch c := t.tables[n]; {
+	case c == nil:
+	case t.starting || t.isSignal(n):
+		t.Forget(n, "")
+	case c.Table != nil && t.SchemaChanges == Exception: // The job would not notice what changes while the table is blocked.
+		return t.stopped(n, text)
+	case c.Table != nil || c.definition != nil:
+		t.renew(c)
 	}
 	if t.blocked[n] != text && !t.starting {
-		t.log.Warn(fmt.Sprintf("table %s is not replicated until this is corrected: %s", n, text))
+		t.warnBlocked(n, text)
 	}
-	t.Forget(n, "")
 	t.blocked[n] = text
 	return nil
+}
+
+func (t *Tracker) warnBlocked(n Name, cause string) {
+	t.log.Warn(fmt.Sprintf("table %s is not replicated until this is corrected: %s", n, cause))
 }
 
 // State returns what [NewTracker] restores.

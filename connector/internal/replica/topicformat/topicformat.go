@@ -4,12 +4,17 @@ package topicformat
 
 import (
 	"errors"
+	"fmt"
 	"maps"
+	"net/http"
 	"regexp"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/table"
 )
 
 // Encoding is the format of the messages of a replication.
@@ -53,7 +58,22 @@ func (e Encoding) Encoder(t *replica.Table) (replica.Encoder, error) {
 	if changelog {
 		return nil, errors.New("a changelog format needs the old row of each update, which a replication does not have: use json or avro-confluent")
 	}
-	return mapping.NewEncoder()
+	inner, err := mapping.NewEncoder()
+	if err != nil {
+		return nil, err
+	}
+	return encoder{inner}, nil
+}
+
+// encoder reports [replica.ErrIncompatible].
+type encoder struct{ *format.Encoder }
+
+func (e encoder) Encode(c *table.Chunk, row int) (connector.Message, error) {
+	m, err := e.Encoder.Encode(c, row)
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.StatusCode == http.StatusConflict {
+		err = fmt.Errorf("%w (%.300s)", replica.ErrIncompatible, response.Message)
+	}
+	return m, err
 }
 
 // keyOption matches the options that do not apply to a table without a key.

@@ -221,6 +221,8 @@ func (a *alteration) add(p tokens) bool {
 		if a.all && !known {
 			c := a.column(e, a.Definition)
 			filled := c.NotNull || c.AutoIncrement || c.Generated != "" || e.has("DEFAULT") && !e.has("DEFAULT", "NULL")
+			// Without explicit_defaults_for_timestamp, the server makes it NOT NULL.
+			filled = filled || c.Type == "timestamp" && !e.has("NULL")
 			a.captured[name], a.columns, conditional = Use{}, append(a.columns, ColumnChange{To: name, Filled: filled}), false
 		}
 		if _, ok := a.captured[name]; !ok {

@@ -63,10 +63,10 @@ func findServers(t *testing.T) map[flavour]*server {
 }
 
 // createDatabase returns the server with a new, empty database as its default. The database is dropped when t ends.
-func (s *server) createDatabase(t *testing.T, name string) *server {
+func (s *server) createDatabase(t *testing.T, name string, options ...string) *server {
 	t.Helper()
 	admin := s.connect(t)
-	admin.do("CREATE DATABASE " + name)
+	admin.do("CREATE DATABASE " + name + " " + strings.Join(options, " "))
 	t.Cleanup(func() {
 		if s.flavour == postgres {
 			admin.dropSlots(name)

@@ -45,10 +45,15 @@ func rowTexts(names []string, rows [][]string) []string {
 	return texts
 }
 
+// withoutChildren omits the rows of inheritance children, but unlike ONLY not those of partitions.
+const withoutChildren = " WHERE tableoid::regclass::text NOT LIKE 'child%'"
+
 func (s *server) destination(t *testing.T) destination {
 	c, schema := s.connect(t), "database()"
+	only := ""
 	if s.flavour == postgres {
 		schema = "current_schema()"
+		only = withoutChildren
 	} else {
 		c.do("SET NAMES utf8mb4")
 	}
@@ -61,7 +66,7 @@ func (s *server) destination(t *testing.T) destination {
 			return nil, fmt.Errorf("there is no table %s", table)
 		}
 		names := slices.Concat(columns...)
-		rows, err := c.query("SELECT " + strings.Join(names, ", ") + " FROM " + table)
+		rows, err := c.query("SELECT " + strings.Join(names, ", ") + " FROM " + table + only)
 		return rowTexts(names, rows), err
 	}}
 }

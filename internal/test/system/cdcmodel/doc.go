@@ -15,8 +15,10 @@
 //  4. The job stops only after a disruptive operation: one that changes rows without logging them, or that removes
 //     something that replication needs.
 //
-// The same scripts, with more schema changes and with new tables, test REPLICATE into databases and lakes. There the whole
-// tables must become equal, and invariant 2 does not hold from a disruptive operation until the next comparison.
+// The same scripts, with more schema changes and with new tables, test REPLICATE into databases, lakes and topics. There
+// the whole tables must become equal, and invariant 2 does not hold from a disruptive operation until the next comparison. The
+// job may stop only if its log is lost, an index on a database target must remain, and each version of a lake table that is only
+// reloaded must have all rows.
 //
 // Environment variables:
 //

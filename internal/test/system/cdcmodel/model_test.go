@@ -256,6 +256,8 @@ func (r *run) checkStop() string {
 		r.t.Fatal("the job has ended without an error")
 	case !r.loaded && strings.Contains(output, "_accounts_gho`, whose rows were not captured"):
 		// The cut-over came directly after the position of the snapshot, before the source could read the shadow table's definition.
+	case r.difference != nil && !strings.Contains(output, "--fresh") && r.loaded && !r.snapshotted:
+		r.t.Fatal("one table has stopped the replication")
 	case !r.disrupted:
 		r.t.Fatal("the job has stopped after harmless operations")
 	}

@@ -55,6 +55,16 @@ func (r *replication) has(table string, want ...string) {
 	}
 }
 
+// says waits until the running job has logged some texts.
+func (r *replication) says(parts ...string) {
+	r.t.Helper()
+	for _, part := range parts {
+		if !await(func() bool { return r.job.ended() || strings.Contains(r.job.output(), part) }) || r.job.ended() {
+			r.t.Fatalf("the job has ended, or its output lacks %q:\n%s", part, r.job.output())
+		}
+	}
+}
+
 func (r *replication) stops(parts ...string) {
 	r.t.Helper()
 	if !await(r.job.ended) {
@@ -139,16 +149,6 @@ func administer(r *replication, drop func(table string)) {
 	r.has("log", "v=1", "v=1", "v=3", "v=4")
 	r.restart("", "'stale-rows' = 'delete'", "--job", "second")
 	r.has("log", "v=3", "v=4")
-}
-
-func TestReplicationOfBadValues(t *testing.T) {
-	servers := findServers(t)
-	r := newReplication(t, servers[postgres], "bad_values", servers[mariadb].createDatabase(t, fmt.Sprint("bad_values_", os.Getpid())).destination(t))
-	r.do("CREATE TABLE a (id int PRIMARY KEY, due date); INSERT INTO a VALUES (1, '2030-01-02'), (2, 'infinity')")
-	r.restart("", "")
-	r.stops(`column "due"`, `id = "2"`, "'bad-values' = 'null'")
-	r.restart("", "'bad-values' = 'null'")
-	r.has("a", "due= id=2", "due=2030-01-02 id=1")
 }
 
 func TestReplicationIntoPreparedTable(t *testing.T) {

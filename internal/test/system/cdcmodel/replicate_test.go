@@ -7,23 +7,35 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
 // replicationSeeds is the number of seeds of a regular run: one for each pair of a source and a kind of destination.
-const replicationSeeds = 12
+const replicationSeeds = 15
 
 // TestReplicationModel runs the scripts against REPLICATE. A seed divided by 3 selects the destination: the source's own database, a
-// server of the other dialect, Iceberg or Delta Lake.
+// server of the other dialect, Iceberg, Delta Lake, or topics.
 func TestReplicationModel(t *testing.T) {
 	servers := findServers(t)
 	runSeeds(t, replicationSeeds, []string{seedsEqual, kills, seedsObserved}, func(t *testing.T, s *server, seed int, count *counters) {
-		runSeed(t, s, seed, newScript(seed, s.flavour, slices.Concat(evolution, evolution)...), count, func(r *run) {
+		sc := newScript(seed, s.flavour, slices.Concat(evolution, evolution)...)
+		runSeed(t, s, seed, sc, count, func(r *run) {
 			source := r.db.destination(t)
 			to, from, interval := source, source.options, "50ms"
-			switch seed / len(flavours) % 4 {
+			with := ""
+			check := func() {} // It is called whenever the tables are equal.
+			kind := seed / len(flavours) % 5
+			if kind == 4 && sc.keyless {
+				kind = 0
+			}
+			switch kind {
 			case 0:
+				check = keepsIndex(t, r.db)
 				copied := copyTarget
+				if s.flavour == postgres {
+					copied.query += withoutChildren
+				}
 				copied.name, copied.created = "copy_accounts", true
 				r.observers = []*observer{observe(t, r.db, copied)}
 			case 1:
@@ -31,18 +43,31 @@ func TestReplicationModel(t *testing.T) {
 				if s.flavour == postgres {
 					other = servers[mariadb]
 				}
-				to = other.createDatabase(t, fmt.Sprintf("copy_%d_%d", os.Getpid(), seed)).destination(t)
+				other = other.createDatabase(t, fmt.Sprintf("copy_%d_%d", os.Getpid(), seed))
+				to = other.destination(t)
+				check = keepsIndex(t, other)
 			case 2:
 				to, interval = lakeDestination(t, "iceberg", ""), "200ms"
+			case 4:
+				to = startAgent(t).destination(t, []string{"stream", "kafka"}[seed%2], func(table string) []string {
+					rows, _ := source.read(strings.TrimPrefix(table, "copy_")) // The comparison has just read it.
+					return strings.Fields(rows[0])[1:]
+				})
+				with = ", 'stale-rows' = 'delete'"
 			default:
 				to, interval = lakeDestination(t, "delta", ""), "200ms"
 				to.options += fmt.Sprintf(", 'delta.enableTypeWidening' = '%t'", r.rand.IntN(2) == 0)
+			}
+			if to.dir != "" {
+				r.application.do("CREATE TABLE extra_fixed (id int PRIMARY KEY)")
+				r.application.do("INSERT INTO extra_fixed SELECT n FROM numbers WHERE n < 200")
+				check = func() { checkVersions(t, to.dir+"/copy_extra_fixed", 200) }
 			}
 			if s.flavour == postgres {
 				from += ", slot = '" + r.db.database() + "'"
 			}
 			r.job = newJob(t, fmt.Sprintf("REPLICATE TABLES 'accounts', 'other', 'extra_*' FROM (%s) TO (%s) "+
-				"WITH ('table-name' = 'copy_{table}', 'scan.incremental.snapshot.chunk.size' = '%d')", from, to.options, 20<<r.rand.IntN(8)))
+				"WITH ('table-name' = 'copy_{table}', 'scan.incremental.snapshot.chunk.size' = '%d'%s)", from, to.options, 20<<r.rand.IntN(8), with))
 			r.job.interval = interval
 			r.difference = func() string {
 				tables := r.application.do("SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'extra%' AND " +
@@ -54,10 +79,21 @@ func TestReplicationModel(t *testing.T) {
 						return text
 					}
 				}
+				check()
 				return ""
 			}
 		})
 	})
+}
+
+// keepsIndex returns a function that adds an index to a target at its first call, and looks for it at each.
+func keepsIndex(t *testing.T, target *server) func() {
+	c := target.connect(t)
+	create := sync.OnceFunc(func() { c.do("CREATE INDEX own_index ON copy_accounts (balance)") })
+	return func() {
+		create()
+		checkIndex(c, target, "own_index")
+	}
 }
 
 // unblock applies the remedy of a table that the job has left out with a warning.
@@ -130,6 +166,17 @@ var evolution = []operation{
 			g.sql("UPDATE %s SET v = v + 1, part = part + 1", name)
 		}
 		return g.sql("INSERT INTO %s VALUES (%d, 1, 1)", name, 10_000+g.next())
+	}},
+	{"table without its key for a time", func(g *generator) bool {
+		g.compare() // A new job would reject the table.
+		drop := "DROP PRIMARY KEY"
+		if g.flavour == postgres {
+			drop = "DROP CONSTRAINT other_pkey"
+		}
+		g.sql("ALTER TABLE other %s", drop)
+		g.sql("INSERT INTO other VALUES (%d)", -g.next())
+		g.act(pause)
+		return g.sql("ALTER TABLE other ADD PRIMARY KEY (id)")
 	}},
 	{"signal", func(g *generator) bool {
 		g.sql("CREATE TABLE IF NOT EXISTS weir_signals (id int PRIMARY KEY, resync text)")

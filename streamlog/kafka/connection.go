@@ -107,7 +107,7 @@ func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 			return
 		}
 	}
-	s.warn("closing the connection of a Kafka client", "client", socket.RemoteAddr(), "err", context.Cause(ctx))
+	c.warn("closing the connection of a Kafka client", "client", socket.RemoteAddr(), "err", context.Cause(ctx))
 }
 
 // abandon closes the connection before any further response is written.

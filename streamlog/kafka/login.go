@@ -28,6 +28,8 @@ type login struct {
 	step      int
 	deadline  time.Time
 	mechanism string
+	// claimed is the name of the token as which a SCRAM client tries to log in. An unknown name might be a password.
+	claimed string
 	// exchange is set between the two messages of SCRAM.
 	exchange *scram.Exchange
 	// identify returns the principal for as long as its token is valid.
@@ -52,7 +54,7 @@ func (c *connection) checkLogin(key kmsg.Key) error {
 	case c.o.Authenticate == nil:
 	case c.listener.CertificateUser != nil && !c.loggedIn():
 		return c.logInByCertificate()
-	case key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate:
+	case !c.loggedIn() && (key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate):
 	case !c.loggedIn():
 		return errors.New("the client has not logged in; configure it for SASL/PLAIN, with a token as the password, or for SCRAM")
 	case time.Since(c.login.checked) > time.Second:
@@ -81,6 +83,9 @@ func (c *connection) logInByCertificate() error {
 		return nil
 	}
 	err := fmt.Errorf("no valid token has the name %.100q of the client's certificate; create one with weir token create", name)
+	if name == "" {
+		err = errors.New("the client's certificate belongs to an agent or has no common name; create one with weir tls cert --role client")
+	}
 	c.o.Audit(AuditEvent{Request: "Certificate", Subject: name, From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
 	return err
 }
@@ -141,7 +146,7 @@ func (c *connection) authenticate(text string) (reply string, err error) {
 		reply, err = c.finishSCRAM(text)
 	}
 	if err != nil {
-		c.o.Audit(AuditEvent{Request: kmsg.SASLAuthenticate.Name(), From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
+		c.o.Audit(AuditEvent{Request: kmsg.SASLAuthenticate.Name(), Subject: c.login.claimed, From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
 	}
 	return reply, err
 }
@@ -162,6 +167,7 @@ func (c *connection) beginSCRAM(first string) (string, error) {
 		return "", errorf(kerr.SaslAuthenticationFailed, "%v", err)
 	}
 	claimed, exists := c.o.Users.Named(exchange.User)
+	c.login.claimed = claimed.Name
 	credential, ok := c.credential(claimed, mechanism)
 	if !exists || !ok {
 		return "", errPassword

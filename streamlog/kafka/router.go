@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/weirflow/weir/internal/base/retry"
 )
 
@@ -19,20 +17,14 @@ import (
 type acceptor struct {
 	o           Options
 	connections atomic.Int64
-	warnings    *rate.Limiter
+	newcomers   newcomers
+	warnings    warnings
 }
 
-func newAcceptor(o Options) *acceptor { return &acceptor{o: o, warnings: rate.NewLimiter(1, 20)} }
+func newAcceptor(o Options) *acceptor { return &acceptor{o: o} }
 
 // Connections returns the number of open connections.
 func (a *acceptor) Connections() int64 { return a.connections.Load() }
-
-// warn logs at a limited rate, because clients retry quickly.
-func (a *acceptor) warn(message string, args ...any) {
-	if a.warnings.Allow() {
-		a.o.Log.Warn(message, args...)
-	}
-}
 
 // accept runs background and a handler for each client until ctx ends. It closes the listener, and waits for them all.
 func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(context.Context), handle func(context.Context, net.Conn)) error {
@@ -47,15 +39,19 @@ func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(c
 	for {
 		socket, err := l.Accept()
 		switch {
-		case err == nil && a.connections.Load() >= a.o.MaxConnections:
-			a.warn("rejecting a Kafka client: too many connections", "client", socket.RemoteAddr(), "limit", a.o.MaxConnections)
+		case err == nil && a.connections.Load() >= a.o.MaxConnections && !a.evictNewcomer():
+			a.warn("rejecting a Kafka client: too many connections; raise streams.limits.connections or the limit on open files", "client", socket.RemoteAddr(), "limit", a.o.MaxConnections)
 			_ = socket.Close()
 		case err == nil:
 			a.connections.Add(1)
+			if a.o.Authenticate != nil {
+				a.newcomers.add(socket)
+			}
 			goroutines.Go(func() {
 				defer a.connections.Add(-1)
+				defer a.newcomers.remove(socket)
 				resetOnClose(socket, true)
-				handle(ctx, socket)
+				handle(context.WithValue(ctx, admissionKey{}, func() { a.newcomers.remove(socket) }), socket)
 			})
 		case ctx.Err() != nil:
 			return nil
@@ -196,6 +192,7 @@ func (r *Router) relay(to *remoteLeader, listener string, socket net.Conn) bool 
 		closeBoth()
 		return true
 	}
+	r.newcomers.remove(socket) // Only the leader knows whether the client logs in.
 	var copying sync.WaitGroup
 	for _, pair := range [][2]net.Conn{{client, leader}, {leader, client}} {
 		copying.Go(func() {

@@ -71,6 +71,9 @@ func (c *connection) identify(ctx context.Context) (context.Context, error) {
 	if err := c.connectionTable.add(c.token, 1); err != nil {
 		return nil, err
 	}
+	if admit, ok := ctx.Value(admissionKey{}).(func()); ok {
+		admit()
+	}
 	c.charged = tenant.NewContext(ctx, c.token)
 	return c.charged, nil
 }

@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"encoding/binary"
 	"io"
+	"log/slog"
 	"net"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,12 +43,7 @@ func TestRequestsAreChargedToTheirToken(t *testing.T) {
 
 func TestATokenCannotTakeAllConnections(t *testing.T) {
 	b := start(t, Options{Authenticate: tokenIsItsName, MaxConnections: 8})
-	as := func(token string) wire {
-		w := b.connect()
-		w.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
-		w.call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00" + token)})
-		return w
-	}
+	as := func(token string) wire { return b.connect().logIn(token) }
 	for range 6 {
 		as("greedy").call(new(kmsg.MetadataRequest))
 	}
@@ -95,4 +93,72 @@ func TestMembersKeepTheOffsetsOfTheirGroup(t *testing.T) {
 		time.Sleep(8 * 24 * time.Hour)
 		b.equal(b.log.Groups(), "[]")
 	})
+}
+
+func (w wire) logIn(token string) wire {
+	w.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+	w.call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00\x00" + token)})
+	return w
+}
+
+// answers reports whether the server still serves the connection.
+func (w wire) answers() bool {
+	var size int32
+	if _, err := w.Write(encode(new(kmsg.ApiVersionsRequest))); err != nil || binary.Read(w, binary.BigEndian, &size) != nil {
+		return false
+	}
+	_, err := io.CopyN(io.Discard, w, int64(size))
+	return err == nil
+}
+
+func TestConnectionsWithoutALoginGiveWay(t *testing.T) {
+	b := start(t, Options{Authenticate: tokenIsItsName, MaxConnections: 3})
+	dial := func() wire {
+		w := wire{must(net.Dial("tcp", b.addr))}
+		t.Cleanup(func() { w.Close() })
+		return w
+	}
+	all := []wire{dial().logIn("app"), dial(), dial()}
+	open := func() []bool { return []bool{all[0].answers(), all[1].answers(), all[2].answers()} }
+	b.equal(open(), "[true true true]")
+	b.eventually("a further client is accepted", func() bool { return dial().answers() })
+	b.equal(open(), "[true false true]")
+}
+
+func TestARevokedTokenCannotKeepItsConnection(t *testing.T) {
+	tokens, o := withTokens()
+	b := start(t, o)
+	w := b.connect().logIn("app")
+	b.equal(w.answers(), true)
+	tokens.Delete("app")
+	b.eventually("the connection ends", func() bool { return !w.answers() })
+}
+
+func TestWarningsOfOneClientHideNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := &Server{acceptor: newAcceptor(Options{Log: slog.New(slog.NewTextHandler(&log, nil))})}
+		for _, kind := range []warningKind{{"closing", ""}, {"closing", "a"}, {"rejecting", "a"}, {"rejecting", "b"}} {
+			log.Reset()
+			for range 100 {
+				(&connection{Server: s, token: kind.token}).warn(kind.message)
+			}
+			if n := strings.Count(log.String(), kind.message); n != 20 {
+				t.Errorf("%v was logged %d times, want 20", kind, n)
+			}
+		}
+	})
+}
+
+func TestAFailedSCRAMLoginNamesItsToken(t *testing.T) {
+	_, o := withTokens()
+	events := make(chan AuditEvent, 1)
+	o.Audit = func(e AuditEvent) { events <- e }
+	b := start(t, o)
+	for user, want := range map[string]string{"app": "app", "a misplaced password": ""} {
+		w := b.connect()
+		w.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "SCRAM-SHA-256"})
+		w.call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("n,,n=" + user + ",r=nonce")})
+		b.equal((<-events).Subject, want)
+	}
 }

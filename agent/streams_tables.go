@@ -1,13 +1,16 @@
 package agent
 
 import (
+	"context"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weirflow/weir/streamlog/tenant"
+	"github.com/weirflow/weir/web"
 )
 
 var (
-	streamsTableSize  = agentDesc("streams_table_size", "Size of a table that Kafka clients fill: a number for connections, and otherwise bytes.", "table")
+	streamsTableSize  = agentDesc("streams_table_size", "Size of a table that Kafka clients fill: a number for connections and partitions, and otherwise bytes.", "table")
 	streamsTableLimit = agentDesc("streams_table_limit", "Size at which the table accepts no new entries.", "table")
 	streamsTokenShare = agentDesc("streams_token_share_used_ratio", "Part of its share of the table that the token holds. At 1, it can add no entries.", "table", "token")
 )
@@ -23,4 +26,11 @@ func collectTables(to chan<- prometheus.Metric, tables []tenant.Report) {
 			}
 		}
 	}
+}
+
+var _ web.SharedStreams = (*openStreams)(nil)
+
+// ChargeTo implements web.SharedStreams.
+func (*openStreams) ChargeTo(ctx context.Context, token string) context.Context {
+	return tenant.NewContext(ctx, token)
 }

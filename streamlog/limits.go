@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/streamlog/tenant"
@@ -109,16 +108,16 @@ func (l *Log) queueValueLocked(in Namespace, key, value string) {
 
 // Tables reports the use of the tables that clients fill.
 func (l *Log) Tables() (all []tenant.Report) {
-	fixed := func(table string, used, size int) {
-		all = append(all, tenant.Report{Limit: tenant.Limit{Table: table, Size: int64(size)}, Usage: tenant.Usage{Total: int64(used)}})
-	}
 	l.inspect(func(s *state) {
 		all = append(all, s.ledgers.offsets.Report(l.offsetsLimit()), s.ledgers.producers.Report(l.producersLimit()),
 			s.ledgers.txnIDs.Report(l.txnIDsLimit()), s.ledgers.openTxns.Report(l.openTxnsLimit()))
-		fixed("aborted_transactions", s.aborted*abortedCost, l.o.testing.maxAborted*abortedCost)
-		for in, used := range s.valueBytes {
-			if s.ledgers.of(in) == nil && in != groupActivity && in != producerCutoffs && in != properties {
-				fixed("stored_"+strings.ReplaceAll(string(in), " ", "_"), used, MaxNamespaceBytes)
+		all = append(all, tenant.Report{
+			Limit: tenant.Limit{Table: "aborted_transactions", Size: int64(l.o.testing.maxAborted) * abortedCost},
+			Usage: tenant.Usage{Total: int64(s.aborted) * abortedCost},
+		})
+		for in, used := range s.usages {
+			if in != groupActivity && in != producerCutoffs && in != properties {
+				all = append(all, used.Report(l.fixedLimit(in)))
 			}
 		}
 	})

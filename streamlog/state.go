@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/streamlog/journal"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // state is the result of applying the journal's durable entries. It has no goroutines, clocks or I/O.
@@ -43,7 +44,7 @@ type state struct {
 	// Totals, for the limits.
 	partitions, spans, markers, aborted, activeBatches int
 	sealedBytes                                        int64
-	valueBytes                                         map[Namespace]int
+	usages                                             map[Namespace]*tenant.Usage
 }
 
 type stream struct {
@@ -93,7 +94,7 @@ func newState(active string) *state {
 		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
 		packs: map[uint64]*file{}, garbage: garbage{}, damaged: map[string]*file{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
-		values: map[Namespace]map[string][]byte{}, valueBytes: map[Namespace]int{}, txns: newTxnTable(),
+		values: map[Namespace]map[string][]byte{}, usages: map[Namespace]*tenant.Usage{}, txns: newTxnTable(),
 	}
 }
 
@@ -247,6 +248,7 @@ func (s *state) define(d definition) *stream {
 	s.streams[d.Number] = st
 	s.byName[d.Name] = st
 	s.lastStream = max(s.lastStream, d.Number)
+	s.charge(partitionTable, d.Name, int(d.Partitions)-len(st.partitions))
 	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
 		st.partitions = append(st.partitions, &partition{id: partitionID{d.Number, i}})
 		s.partitions++
@@ -274,6 +276,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 		}
 	}
 	s.countDefinition()
+	s.charge(partitionTable, st.Name, -len(st.partitions))
 	s.markers -= len(st.markers)
 	delete(s.streams, number)
 	delete(s.byName, st.Name)

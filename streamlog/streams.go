@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // Stream is the definition of a stream.
@@ -96,7 +98,7 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 		if IsInternalName(st.Name) {
 			return nil, fmt.Errorf("%w %q: it is that of an internal topic of Kafka, which Weir does not have; choose another name", ErrInvalidName, st.Name)
 		}
-		return l.redefine(s, definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
+		return l.redefine(ctx, s, definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
 	})
 }
 
@@ -116,7 +118,7 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 			return nil, fmt.Errorf("%w: stream %q is compacted, and more partitions would separate keys from their older records, which "+
 				"could then never be replaced or deleted; copy it to a new stream with more partitions", ErrInvalidPartitions, name)
 		}
-		return l.redefine(s, st.definition, next, dryRun)
+		return l.redefine(ctx, s, st.definition, next, dryRun)
 	})
 }
 
@@ -127,16 +129,26 @@ func (st *stream) hasPlacedKeys(c Config) bool {
 		slices.ContainsFunc(st.partitions, func(p *partition) bool { return p.End > p.Start || len(p.inFlight) > 0 })
 }
 
-func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*command, error) {
+func (l *Log) redefine(ctx context.Context, s *state, d definition, next Stream, dryRun bool) (*command, error) {
 	if least := max(d.Partitions, 1); next.Partitions < least {
 		return nil, fmt.Errorf("%w: stream %q needs at least %d", ErrInvalidPartitions, d.Name, least)
 	}
 	if int(next.Partitions-d.Partitions) > MaxPartitions-s.partitions {
 		return nil, fmt.Errorf("%w: all streams together may have %d, and already have %d", ErrInvalidPartitions, MaxPartitions, s.partitions)
 	}
+	owner := s.owner(partitionTable, d.Name)
+	growth := next.Partitions - d.Partitions
+	if token := tenant.FromContext(ctx); d.Partitions == 0 || growth > 0 && owner == "" && token != "" {
+		owner = token
+		growth = next.Partitions
+	}
+	if err := s.usageOf(partitionTable).Admit(l.fixedLimit(partitionTable), owner, int64(growth)); err != nil {
+		return nil, fmt.Errorf("%w: %w; use fewer partitions, or delete streams", ErrInvalidPartitions, err)
+	}
 	if err := cmp.Or(next.Config.Validate(), l.checkPromises(d.Config, next.Config), l.checkExport(s, d, next.Config)); err != nil || dryRun {
 		return nil, err
 	}
+	l.setStreamOwnerLocked(d.Name, owner)
 	d.Partitions = next.Partitions
 	d.Config = next.Config
 	return &command{Define: &d}, nil
@@ -149,6 +161,7 @@ func (l *Log) Delete(ctx context.Context, target Stream) error {
 		if err != nil {
 			return nil, err
 		}
+		l.setStreamOwnerLocked(st.Name, "")
 		return &command{Delete: st.Number}, nil
 	})
 }

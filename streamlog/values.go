@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // Namespace names a small key-value table that is stored with the streams, such as that of the schema registry. Each has
@@ -34,17 +36,43 @@ func (l *Log) Value(in Namespace, key string) (value []byte) {
 // PutValues queues an atomic change, in which an empty value deletes its key. Changes are committed in the order of the
 // calls. After an error nothing has been queued; a queued change is committed unless the log closes.
 func (l *Log) PutValues(ctx context.Context, in Namespace, put map[string][]byte) (*Commit, error) {
+	return l.putValues(ctx, in, put, "")
+}
+
+// PutOwnedValues is like PutValues for a table that applications fill. New keys belong to the token of the context, and
+// must fit into its share. Existing keys can still change when it is used up.
+func (l *Log) PutOwnedValues(ctx context.Context, in Namespace, put map[string][]byte) (*Commit, error) {
+	return l.putValues(ctx, in, put, tenant.FromContext(ctx))
+}
+
+func (l *Log) putValues(ctx context.Context, in Namespace, put map[string][]byte, token string) (*Commit, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.awaitRoomLocked(ctx); err != nil {
 		return nil, err
 	}
-	s, growth := l.mu.state, 0
+	s := l.mu.state
+	var growth, added int64
+	owners := map[string][]byte{}
 	for key, value := range put {
-		growth += valueCost(key, value) - valueCost(key, s.values[in][key])
+		old := s.values[in][key]
+		growth += int64(valueCost(key, value) - valueCost(key, old))
+		switch {
+		case len(value) > 0 && old == nil && token != "":
+			added += int64(valueCost(key, value))
+			owners[key] = []byte(token)
+		case len(value) == 0 && (token != "" || s.owner(in, key) != ""): // The owner may still be queued.
+			owners[key] = nil
+		}
 	}
-	if growth > 0 && s.valueBytes[in]+growth > MaxNamespaceBytes {
+	if growth > 0 && s.usageOf(in).Total+growth > MaxNamespaceBytes {
 		return nil, fmt.Errorf("%w: the %s may take %d bytes; delete those that are unused", ErrNamespaceFull, in, MaxNamespaceBytes)
+	}
+	if err := s.usageOf(in).Admit(l.fixedLimit(in), token, min(added, growth)); err != nil {
+		return nil, fmt.Errorf("%w: %w; delete the %s that are unused", ErrNamespaceFull, err, in)
+	}
+	if len(owners) > 0 {
+		l.queueLocked(&command{Values: &valuesChange{in.owners(), owners}})
 	}
 	return l.queueLocked(&command{Values: &valuesChange{in, put}}), nil
 }
@@ -63,9 +91,12 @@ func (s *state) changeValues(c *valuesChange) {
 	}
 	stored := s.values[c.Namespace]
 	for key, value := range c.Put {
-		s.valueBytes[c.Namespace] += valueCost(key, value) - valueCost(key, stored[key])
 		if ledger := s.ledgers.of(c.Namespace); ledger != nil {
 			ledger.Set(key, string(value), ledger.Size(key))
+		} else if table, ok := c.Namespace.owned(); ok {
+			s.transfer(table, key, string(value))
+		} else {
+			s.charge(c.Namespace, key, valueCost(key, value)-valueCost(key, stored[key]))
 		}
 		stored[key] = value
 		if len(value) == 0 {

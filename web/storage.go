@@ -104,6 +104,12 @@ var storageRoutes = []route{
 		raw:     "application/octet-stream", handle: stored(backupStreams)},
 }
 
+// SharedStreams is implemented by [Streams] that limit what each token may store.
+type SharedStreams interface {
+	// ChargeTo returns the context for the requests of a token.
+	ChargeTo(ctx context.Context, token string) context.Context
+}
+
 func stored(handle func(Streams, *call) (any, error)) func(*Server, *call) (any, error) {
 	return func(s *Server, c *call) (any, error) {
 		if s.opts.Streams == nil {
@@ -126,6 +132,9 @@ func stored(handle func(Streams, *call) (any, error)) func(*Server, *call) (any,
 			if err := storage.Confirm(c.ctx); err != nil {
 				return nil, err
 			}
+		}
+		if shared, ok := storage.(SharedStreams); ok {
+			c.ctx = shared.ChargeTo(c.ctx, c.who.Name)
 		}
 		response, err := handle(storage, c)
 		if body, ok := c.r.Body.(*deadlineBody); ok && err != nil && body.interrupted.Load() {

@@ -69,7 +69,7 @@ func (r *request) configureGroup(group string, set streamlog.Config, reset []str
 			put[s.Name+"/"+group] = []byte(value)
 		}
 	}
-	commit, err := r.log.PutValues(r.ctx, groupConfigs, put)
+	commit, err := r.log.PutOwnedValues(r.ctx, groupConfigs, put)
 	if err != nil {
 		return err
 	}

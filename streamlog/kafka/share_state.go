@@ -108,7 +108,7 @@ func (s *shares) resetLocked(ctx context.Context, group string, starts map[share
 			put[id.key(group)] = states[id].Encode()
 		}
 	}
-	commit, err := s.log.PutValues(ctx, shareStates, put)
+	commit, err := s.log.PutOwnedValues(ctx, shareStates, put)
 	if err == nil {
 		for id, p := range states {
 			s.installLocked(group, id, p)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 func tokenIsItsName(token string) (Principal, bool) {
@@ -31,6 +33,11 @@ func TestRequestsAreChargedToTheirToken(t *testing.T) {
 	consumer := b.client(login, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
 	b.is(consumer.CommitRecords(b.ctx, b.poll(consumer, 2)...), nil)
 	b.client(login, kgo.ShareGroup("queue"), kgo.ConsumeTopics("t"))
+	b.eventually("the token holds the positions of its share group", func() bool {
+		return slices.ContainsFunc(b.Tables(), func(r tenant.Report) bool {
+			return r.Table == "stored_positions_of_share_groups" && r.ByToken["billing"] > 0
+		})
+	})
 	for i, table := range b.Tables() {
 		if table.Setting != "" {
 			b.eventually("the token holds all of "+table.Table, func() bool {

@@ -64,7 +64,7 @@ func (r *Registry) change(ctx context.Context, decide func(c *catalog, put chang
 	response, err := decide(r.catalog, put)
 	var commit *streamlog.Commit
 	if err == nil && len(put) > 0 {
-		commit, err = r.log.PutValues(ctx, namespace, put)
+		commit, err = r.log.PutOwnedValues(ctx, namespace, put)
 	}
 	if commit == nil {
 		<-r.changing

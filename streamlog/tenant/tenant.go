@@ -29,7 +29,7 @@ func FromContext(ctx context.Context) string {
 
 // Limit is the capacity of a table.
 type Limit struct {
-	// Table names the table in metrics and errors, and Setting is the configuration key that determines Size.
+	// Table names the table in metrics and errors, and Setting is the configuration key that determines Size, if any.
 	Table, Setting string
 	Size           int64
 	// Share is a percentage.
@@ -73,6 +73,8 @@ func (u *Usage) Admit(l Limit, token string, growth int64) error {
 	switch {
 	case growth <= 0 || u.ByToken[token]+growth <= u.Allowance(l, token):
 		return nil
+	case l.Setting == "":
+		return fmt.Errorf("the token %q may hold %d of the %d in the table %q (streams.limits.token_share)", token, u.Allowance(l, token), l.Size, l.Table)
 	case token == "":
 		return fmt.Errorf("the table %q has reached its limit of %d (%s)", l.Table, l.Size, l.Setting)
 	}

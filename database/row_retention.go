@@ -57,10 +57,10 @@ func isBeingBackfilled(c *metadata.Catalog, o *metadata.Object) bool {
 
 func (d *database) expireTable(s *snapshot, o *metadata.Object, cutoff time.Time) error {
 	old, floor, err := d.oldRows(s, o, cutoff)
-	defer old.Close()
 	if err != nil || old.Empty() {
 		return err
 	}
+	defer old.Close()
 	targets := slices.DeleteFunc(append(s.catalog.Indexes(o.ID), o), (*metadata.Object).Stopped)
 	deletions := make([]*zset.Changes, len(targets))
 	for i, target := range targets {

@@ -75,7 +75,7 @@ const RelayProtocol = "weir-kafka-relay"
 const (
 	// relayKey takes the place of the API key in the frame of a relayHeader.
 	relayKey       kmsg.Key = 0x7f57
-	maxRelayHeader          = 1024
+	maxRelayHeader int      = 1024
 )
 
 // relayHeader precedes the bytes of a relayed client.

@@ -100,7 +100,7 @@ func Parses(t table.Type) func(text []byte) bool {
 	return func(text []byte) bool { return isOrdinary(t, asString(text)) || parse(&v, t, 0, asString(text)) }
 }
 
-// isOrdinary recognizes most valid values of a server without parsing them.
+// isOrdinary recognises most valid values of a server without parsing them.
 func isOrdinary(t table.Type, text string) bool {
 	endsInDigit := text != "" && text[len(text)-1] <= '9'
 	switch t.Kind {

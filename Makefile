@@ -335,9 +335,9 @@ SQL_SUITES ?= $(WEIR_CACHE)/sql
 sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than the recorded minimum
 	$(call stage,fetch the SQL suites,scripts/sql/suites $(SQL_SUITES))
 	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
-	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1627)
-	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=714)
-	$(call stage,RisingWave streaming as materialized views,$(MAKE) sql-suites WIRE=1 DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=1175)
+	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1631)
+	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=715)
+	$(call stage,RisingWave streaming as materialized views,$(MAKE) sql-suites WIRE=1 DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=1176)
 	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) scripts/with lake \
 		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/format/orc ./sql/session)
 

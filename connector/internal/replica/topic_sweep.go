@@ -58,20 +58,32 @@ func (s *stream) prepareSweep(ctx context.Context, c *Captured) (ready bool, _ e
 		c.retry = time.Now().Add(busyWait)
 		return false, nil
 	}
-	ranges, err := t.Target.topics.Ranges(ctx, c.targetName().String())
+	name := c.targetName().String()
+	ranges, err := t.Target.topics.Ranges(ctx, name)
+	if err != nil {
+		return false, err
+	}
 	c.Sweep = nil
-	switch {
+	switch own := slices.Contains(t.state.OwnTopics, name); {
 	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.Start < r.End }):
+		if !own {
+			t.state.OwnTopics = append(t.state.OwnTopics, name)
+			t.encoded = ""
+		}
+	case wanted && !own && !t.Overwrite:
+		return false, failure("loading table %s again would delete all other keys from %s, which may have those of another writer. "+
+			"If the job is its only writer, restart the job with %s; otherwise give the job its own topics with %s",
+			c.Name, name, t.option("'stale-rows' = 'delete'", "DeleteStaleRows"), t.option("'table-name'", "TableName"))
 	case wanted:
 		for _, r := range ranges {
 			c.Sweep = append(c.Sweep, r.End)
 		}
 	case !c.warned && t.sweeps():
 		c.warned = true
-		t.log.Warn(fmt.Sprintf("%s already has messages, and keeps the keys that table %s lacks; to delete those, %s",
-			c.targetName(), c.Name, t.Reloading(c.Name)))
+		t.log.Warn(fmt.Sprintf("%s already has messages, and keeps the keys that table %s lacks; to delete those, add %s and %s",
+			name, c.Name, t.option("'stale-rows' = 'delete'", "DeleteStaleRows"), t.Reloading(c.Name)))
 	}
-	return true, err
+	return true, nil
 }
 
 // advanceSweep performs a part of the steps 2 to 4, and reports whether the log must wait. It begins a sweep only if idle is set.

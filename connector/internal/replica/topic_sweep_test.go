@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -57,5 +58,27 @@ func TestSweepDeletesOnlyStaleKeys(t *testing.T) {
 	slices.Sort(got)
 	if !slices.Equal(got, []string{"stale", spilled}) {
 		t.Errorf("the tombstones are %.20q", got)
+	}
+}
+
+func TestSweepOfSharedTopicNeedsConsent(t *testing.T) {
+	for _, first := range []memoryTopic{nil, {{"of another writer"}}} {
+		j := testJob(t, Options{})
+		j.Target.topics = &topicTarget{TopicReader: first}
+		tracker, err := NewTracker(j, "", slog.New(slog.DiscardHandler))
+		must(t, err)
+		s := &stream{tracker: tracker}
+		c := &Captured{tracker: tracker, Name: Name{Table: "a"}, Pending: Reload, Muted: true, definition: &Definition{Key: []int{0}}}
+		_, err = s.prepareSweep(t.Context(), c)
+		must(t, err)
+		j.Target.topics.TopicReader = memoryTopic{{"a", "b"}}
+		c.Stale = true
+		if _, err := s.prepareSweep(t.Context(), c); (err != nil) != (first != nil) {
+			t.Errorf("after a first load into %q: %v", first, err)
+		}
+		j.Overwrite = true
+		if _, err := s.prepareSweep(t.Context(), c); err != nil || !slices.Equal(c.Sweep, []int64{2}) {
+			t.Errorf("with consent, the sweep ends at %v: %v", c.Sweep, err)
+		}
 	}
 }

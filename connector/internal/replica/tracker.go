@@ -51,6 +51,8 @@ type trackerState struct {
 	Resync string `json:"resync,omitempty"`
 	// Selection has the patterns with which the tables were last chosen.
 	Selection string `json:"selection,omitempty"`
+	// OwnTopics has the topics that were empty when the job began to load them. It deletes keys from others only with consent.
+	OwnTopics []string `json:"own_topics,omitempty"`
 }
 
 // NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.

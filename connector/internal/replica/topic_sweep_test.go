@@ -67,7 +67,8 @@ func TestSweepOfSharedTopicNeedsConsent(t *testing.T) {
 		j.Target.topics = &topicTarget{TopicReader: first}
 		tracker, err := NewTracker(j, "", slog.New(slog.DiscardHandler))
 		must(t, err)
-		s := &stream{tracker: tracker}
+		tracker.silenced = false // All rows have been committed.
+		s := &stream{reading: &reading{}, tracker: tracker}
 		c := &Captured{tracker: tracker, Name: Name{Table: "a"}, Pending: Reload, Muted: true, definition: &Definition{Key: []int{0}}}
 		_, err = s.prepareSweep(t.Context(), c)
 		must(t, err)

@@ -8,21 +8,21 @@ import os
 import sys
 import time
 
-from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition
 from aiokafka.errors import KafkaError
 
 BROKERS, INPUT, OUTPUT = sys.argv[1:]
 PARTITION = TopicPartition(INPUT, 0)
 
 
-async def forward(producer, record):
+async def forward(producer: AIOKafkaProducer, record: ConsumerRecord) -> None:
     await producer.begin_transaction()
     await producer.send_and_wait(OUTPUT, record.value, record.key)
     await producer.send_offsets_to_transaction({PARTITION: record.offset + 1}, OUTPUT)
     await producer.commit_transaction()
 
 
-async def copy():
+async def copy() -> None:
     producer = AIOKafkaProducer(bootstrap_servers=BROKERS, transactional_id=OUTPUT)
     consumer = AIOKafkaConsumer(bootstrap_servers=BROKERS, group_id=OUTPUT, isolation_level="read_committed", enable_auto_commit=False,
                                 auto_offset_reset="earliest")

@@ -8,7 +8,7 @@ BROKERS, INPUT, OUTPUT = sys.argv[1:]
 COMMON = {"bootstrap.servers": BROKERS, "topic.metadata.refresh.interval.ms": 1000, "metadata.max.age.ms": 900000, "log_level": 2}
 
 
-def copy(consumer):
+def copy(consumer: Consumer) -> None:
     producer = Producer(COMMON | {"transactional.id": OUTPUT})
     producer.init_transactions()
     consumer.subscribe([INPUT])

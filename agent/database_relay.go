@@ -177,10 +177,12 @@ type relayedSession struct {
 func (s *sqlServer) endLostSessions() {
 	for key := range s.relayed.Range {
 		session := key.(*relayedSession)
-		if n := s.agent.raft.Registry().View().Node(api.NodeID(session.via)); n == nil || !n.Gone() {
-			continue
+		m, known := s.agent.member(session.via)
+		lost := known && m.Status != gossip.Alive // An agent that has not registered yet has no lease.
+		if n := s.agent.raft.Registry().View().Node(api.NodeID(session.via)); n != nil {
+			lost = n.Gone() && (lost || !known)
 		}
-		if m, ok := s.agent.member(session.via); !ok || m.Status != gossip.Alive {
+		if lost {
 			_ = errors.Join(session.child.Close(), session.peer.SetDeadline(time.Now())) // The session may have ended meanwhile.
 		}
 	}

@@ -56,6 +56,16 @@ func (c *testConn) expireUntil(t time.Time) {
 	}
 }
 
+// expireAll waits until all rows of a source have expired. A view holds rows until its next checkpoint, and the replaced version of a
+// view holds them until its worker has stopped.
+func (c *testConn) expireAll(source string) {
+	c.t.Helper()
+	c.await("the expiry of "+source, func() bool {
+		c.expireUntil(time.Now())
+		return c.exec("SELECT rows FROM weir_catalog.objects WHERE name = $1", source)[0] == "0"
+	})
+}
+
 func TestExpiredRowsAreReadFromTheStream(t *testing.T) {
 	events := newEventStream(t)
 	s := newTestServer(t, inMemory(t), withStreamServer(events.Server))
@@ -68,7 +78,7 @@ func TestExpiredRowsAreReadFromTheStream(t *testing.T) {
 	events.produce(0, event(1), "oops", `{"n": 2}`, `{"n": 2, "at": "2962-01-01 10:00:00"}`, event(4))
 	events.produce(1, event(2), event(8))
 	c.eventually("SELECT rows, bad_records, watermark > '2020-01-01 10:03' FROM weir_catalog.objects WHERE name = 'events'", "4|3|true")
-	c.expireUntil(time.Now())
+	c.expireAll("events")
 	c = s.restart()
 	c.exec("CREATE MATERIALIZED VIEW minutes AS SELECT window_start, sum(n) FROM TUMBLE(events, at, INTERVAL '1 minute') GROUP BY 1")
 	c.want("SELECT sum FROM minutes", "1", "2")
@@ -106,8 +116,7 @@ func TestStreamWithSchemaKeepsItsRows(t *testing.T) {
 	c.exec("CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM orders")
 	c.eventually("TABLE total", "5000")
 	c.exec("ALTER TABLE orders SET (retention = '1 h'); REFRESH MATERIALIZED VIEW total FULL")
-	c.expireUntil(time.Now())
-	c.want("SELECT rows FROM weir_catalog.objects WHERE name = 'orders'", "0")
+	c.expireAll("orders")
 	c.want("SELECT count(*) FROM orders a JOIN orders b USING (n)", "5000")
 	c.want("VERIFY MATERIALIZED VIEW total")
 	c.want("SET read_history = off; SELECT count(*) FROM orders", "0")
@@ -120,7 +129,7 @@ func TestRowsThatCannotBeComputedAgainAreGone(t *testing.T) {
 	c.exec("CREATE SOURCE events (n int, lot AS random()) WITH (connector = 'stream', retention = '1 h')")
 	c.eventually("SELECT n FROM events", "1")
 	c.exec("CREATE MATERIALIZED VIEW v AS SELECT max(lot) FROM events")
-	c.expireUntil(time.Now())
+	c.expireAll("events")
 	c.fails("REFRESH MATERIALIZED VIEW v FULL", "55000", "not deterministic")
 }
 
@@ -131,7 +140,7 @@ func TestOtherRecordsAtTheSameOffsetsAreRefused(t *testing.T) {
 		events.produce(0, `{"n": 1}`, `{"n": 3}`)
 		c.exec("CREATE SOURCE events (n int) WITH (connector = 'stream', retention = '1 h')")
 		c.eventually("SELECT n FROM events", "1", "3")
-		c.expireUntil(time.Now())
+		c.expireAll("events")
 		w := c.d.workerOf(&c.lookup(c.d.catalog(), []string{"events"}).Version)
 		w.cancel(nil) // The source has not noticed the new stream yet.
 		<-w.done

@@ -28,6 +28,8 @@ type historySimulation struct {
 	truncated bool
 	value     string
 	outcomes  *simulatedOutcomes
+
+	checkpointInterval time.Duration
 }
 
 type simulatedOutcomes struct{ outages, rebuilds, refusedRebuilds, copies, refusedCopies atomic.Int64 }
@@ -50,8 +52,9 @@ func TestSimulatedHistories(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			m := &historySimulation{random: rand.New(rand.NewPCG(seed, 56)), storage: &outage{}, events: newEventStream(t), value: "1", outcomes: o}
+			m.checkpointInterval = []time.Duration{time.Millisecond, time.Millisecond, time.Hour}[seed/perDatabase%3]
 			m.testServer = newTestServer(t, m.storage.configure(t), withStreamServer(m.events.Server), func(o *Options) {
-				o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Millisecond, time.Hour}[m.random.IntN(3)]
+				o.testing.checkpointInterval = m.checkpointInterval
 				o.testing.baseEntries = 5 + m.random.Uint64N(100)
 				o.testing.stallPatience = time.Hour
 			})
@@ -89,7 +92,10 @@ func (m *historySimulation) schedule(long bool) {
 	case action < 13:
 		m.value = []string{"1", "2", "x"}[m.random.IntN(3)]
 		m.c.exec("UPDATE t SET v = $1", m.value)
-	default:
+	case action < 16 && m.checkpointInterval < time.Hour:
+		m.awaitCurrent(m.c, false)
+		m.c.expireAll("events")
+	default: // This expiry races with the checkpoints, and may delete nothing.
 		m.c.expireUntil(time.Now())
 	}
 	m.check()
@@ -193,6 +199,9 @@ func (m *historySimulation) restoreCopy() {
 	}
 	slices.Sort(directories)
 	directories = slices.Compact(directories)
+	// The number of files depends on timing, and must not change the later schedules.
+	defer func(schedules *rand.Rand) { m.random = schedules }(m.random)
+	m.random = rand.New(rand.NewPCG(m.random.Uint64(), 0))
 	m.random.Shuffle(len(directories), func(i, j int) { directories[i], directories[j] = directories[j], directories[i] })
 	for _, directory := range directories {
 		for _, key := range slices.DeleteFunc(m.keys(directory+"/"), func(key string) bool { return path.Dir(key) != directory }) {

@@ -1,6 +1,7 @@
 package delta
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -201,7 +202,11 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := c.refresh(ctx); err != nil {
 		return failed(err)
 	}
-	if err := c.checkTable(c.state); err != nil {
+	if c.w.exclusive && len(c.w.partitions) == 0 { // A replication follows the table, and creates its writers afterwards.
+		c.w.partitions = slices.Clone(c.state.metaData.PartitionColumns)
+		err = c.w.findPartitions()
+	}
+	if err := cmp.Or(err, c.checkTable(c.state)); err != nil {
 		return failed(err)
 	}
 	reset, err := lake.Resume("delta", c.log.at, c.marker(c.state), restored)

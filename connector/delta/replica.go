@@ -29,7 +29,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 			"alter the tables of Unity Catalog; set path to a directory, and register its tables as external tables"}
 	}
 	widening, _ := connector.ParseBool(d.Option(wideningProperty)) // The sink rejects an invalid value.
-	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", TypeName: typeName,
+	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", TypeName: typeName, Open: openTable, EmptyPartitionIsNull: true,
 		Stores: func(t table.Type) bool { return lake.Storable(t, types) },
 		Widens: func(from, to string) bool { return widening && widensInAllReaders(from, to) },
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
@@ -85,7 +85,8 @@ func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin
 			return nil, nil
 		}
 		marker, marked := s.txns[appID(flow.JobID(o.Job), flow.OperatorID(o.Operator))]
-		found = &replica.LakeTable{Marked: marked, Marker: flow.Epoch(marker.Version), HasRows: len(s.files) > 0}
+		found = &replica.LakeTable{Marked: marked, Marker: flow.Epoch(marker.Version), HasRows: len(s.files) > 0,
+			Partitions: s.metaData.PartitionColumns}
 		schema, err := s.metaData.schema()
 		for _, f := range schema.Fields {
 			found.Columns = append(found.Columns, replica.LakeColumn{Name: f.Name,

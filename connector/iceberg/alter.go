@@ -135,13 +135,18 @@ func (a *alteration) Add(c table.Column) error {
 	return a.checkName(c.Name, 0)
 }
 
+// wasPartitionedBy reports whether any spec has a column, or a field within it.
+func (m *metadata) wasPartitionedBy(c column) bool {
+	return slices.ContainsFunc(m.Specs, func(sp spec) bool {
+		return slices.ContainsFunc(sp.Fields, func(f partition) bool { return findField([]column{c}, f.Source) != nil })
+	})
+}
+
 func (a *alteration) Drop(name string) error {
 	c := *a.schema.find(name)
 	within := func(id int32) bool { return findField([]column{c}, id) != nil }
-	for _, sp := range a.m.Specs {
-		if slices.ContainsFunc(sp.Fields, func(f partition) bool { return within(f.Source) }) {
-			return errors.New("it is or was partitioned by that column; write to another table")
-		}
+	if a.m.wasPartitionedBy(c) {
+		return errors.New("it is or was partitioned by that column; write to another table")
 	}
 	for _, raw := range a.m.SortOrders {
 		var order struct {

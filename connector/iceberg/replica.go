@@ -3,7 +3,9 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
@@ -23,7 +25,7 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 }
 
 func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
-	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", TypeName: typeName,
+	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", TypeName: typeName, Open: Driver().Open, Restrict: restrictionOf(d),
 		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes,
 		Defaults: map[string]string{"merge-files": "8", "delete-files": "position"},
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
@@ -54,18 +56,32 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		}}, d)
 }
 
+var notInS3Tables = regexp.MustCompile(`[^a-z0-9_]`)
+
+// restrictionOf returns the naming rules of Amazon S3 Tables, or nil for another catalog.
+func restrictionOf(d *connector.Definition) func(string) string {
+	if warehouse := d.Option("warehouse"); !strings.Contains(warehouse, ":s3tables:") && !strings.Contains(warehouse, "s3tablescatalog/") {
+		return nil
+	}
+	return func(name string) string {
+		name = notInS3Tables.ReplaceAllString(strings.ToLower(name), "_")
+		if strings.HasPrefix(name, "_") {
+			return "x" + name
+		}
+		return name
+	}
+}
+
 func replicaWriting(d *connector.Definition, prefix string) (*writing, error) {
-	w, err := writingOf(d, len(d.Schema.Key) > 0)
-	if err == nil {
+	return writingOf(d, len(d.Schema.Key) > 0, sinkOption(func(w *writing) {
 		w.files = append(w.files, file.Prefix(prefix))
 		w.exclusive = true
-	}
-	return w, err
+	}))
 }
 
 // administer calls do with a committer that has the columns and the key of a definition, and no commit marker.
 func administer(d *connector.Definition, do func(*committer) error) error {
-	w, err := writingOf(d, len(d.Schema.Key) > 0)
+	w, err := replicaWriting(d, "part")
 	if err != nil {
 		return err
 	}
@@ -98,6 +114,9 @@ func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin
 		for _, f := range c.t.schema().Fields {
 			if slices.Contains(c.t.schema().Identifiers, f.ID) {
 				found.Key = append(found.Key, f.Name)
+			}
+			if c.t.wasPartitionedBy(f) {
+				found.Partitions = append(found.Partitions, f.Name)
 			}
 			found.Columns = append(found.Columns, replica.LakeColumn{Name: f.Name,
 				Has: func(t table.Type) bool { return new(f.field()).Mismatch(t, types) == "" }})

@@ -216,7 +216,7 @@ func (w *writing) learn() (err error) {
 		if _, err := p.by.of(typ, zeros[typ]); err != nil || !w.partitionsBy(p.column) {
 			return fmt.Errorf("iceberg: a table cannot be partitioned by %s of %q, which has type %s", p.by, p.column, typ)
 		}
-		if w.changes && !slices.Contains(w.keys, p.column) {
+		if w.changes && !w.exclusive && !slices.Contains(w.keys, p.column) { // A replication accepts the cost of global deletes.
 			return fmt.Errorf("iceberg: a table that receives changes must be partitioned by Key columns, and %q is not one: a row that moved to another partition would not replace the old row", p.column)
 		}
 		if slices.ContainsFunc(w.partitions[:i], func(o Partition) bool { return o.name == p.name }) {

@@ -29,7 +29,7 @@ func changeRows(d *connector.Definition) (operator.Sink[flow.Change[connector.Ro
 }
 
 // writingOf is how the rows of a definition are written.
-func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
+func writingOf(d *connector.Definition, changes bool, opts ...SinkOption) (w *writing, err error) {
 	w = &writing{row: rowType, columns: d.Schema, keys: d.Schema.Key, changes: changes, location: d.Option("location")}
 	if w.name, w.catalog, err = nameOf(d); err != nil {
 		return nil, err
@@ -59,6 +59,9 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 			return nil, lake.Unstorable(c.Type, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support",
 				c.Name, c.Type.Declaration()))
 		}
+	}
+	for _, o := range opts {
+		o.sink(w)
 	}
 	return w, w.learn()
 }

@@ -99,10 +99,14 @@ func (w *topicWriter) Create(name string, keyed bool) error {
 	return nil
 }
 
-func (w *topicWriter) Write(name string, messages []connector.Message) error {
+func (w *topicWriter) Write(name, writer string, messages []connector.Message) error {
+	var headers []Header
+	if writer != "" {
+		headers = []Header{{Key: replica.WriterHeader, Value: []byte(writer)}}
+	}
 	w.batch.Reset()
 	for _, m := range messages {
-		w.batch.Values = append(w.batch.Values, Message{Topic: name, Key: m.Key, Value: m.Value})
+		w.batch.Values = append(w.batch.Values, Message{Topic: name, Key: m.Key, Value: m.Value, Headers: headers})
 	}
 	return w.Writer.Write(&w.batch)
 }
@@ -158,7 +162,7 @@ func (r topicReader) Ranges(ctx context.Context, name string) (ranges []replica.
 }
 
 // Read keeps the transaction markers, because one of them is usually the last record of a range.
-func (r topicReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value []byte) error) error {
+func (r topicReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value, writer []byte) error) error {
 	return r.with(name, func(client *kgo.Client) (err error) {
 		for next := of.Start; next < of.End && err == nil; {
 			limited, cancel := context.WithTimeout(ctx, time.Minute)
@@ -168,7 +172,11 @@ func (r topicReader) Read(ctx context.Context, name string, of replica.Range, vi
 			fetches.EachRecord(func(record *kgo.Record) {
 				next = record.Offset + 1
 				if err == nil && record.Offset < of.End && !record.Attrs.IsControl() {
-					err = visit(record.Key, record.Value)
+					var writer []byte
+					if len(record.Headers) > 0 && record.Headers[0].Key == replica.WriterHeader {
+						writer = record.Headers[0].Value
+					}
+					err = visit(record.Key, record.Value, writer)
 				}
 			})
 		}

@@ -252,12 +252,14 @@ func (s databaseSource) track(ctx context.Context, c *session, f *foundTable, tr
 	for _, column := range f.columns {
 		f.tracked.Captured[strings.ToLower(column.Name)] = ddl.Use{}
 	}
+	var created string
 	parse := func(n name) (*ddl.Definition, error) {
 		rows, err := c.ask(ctx, "SHOW CREATE TABLE "+n.String())
 		if err != nil || len(rows) == 0 || len(rows[0]) < 2 {
 			return nil, cmp.Or(err, errShort)
 		}
-		return dialect.ParseDefinition(rows[0][1], f.tracked.Captured), nil
+		created = rows[0][1]
+		return dialect.ParseDefinition(created, f.tracked.Captured), nil
 	}
 	var err error
 	if f.tracked.Definition, err = parse(n); err != nil {
@@ -265,7 +267,8 @@ func (s databaseSource) track(ctx context.Context, c *session, f *foundTable, tr
 	}
 	if key := f.tracked.Definition.Cascade; key != "" && !s.skipCascades && f.problem == nil {
 		f.problem = fmt.Errorf("its foreign key %s deletes or updates its rows (ON DELETE or ON UPDATE), which the binlog does not record: "+
-			"change the key's action to RESTRICT, or set %s to accept that these changes are missed", quoted(key), s.option(skipCascadesOption))
+			"set %s to accept that these changes are missed; or, once the application makes them itself, %s",
+			quoted(key), s.option(skipCascadesOption), withoutCascades(n, created))
 	}
 	for _, other := range transient {
 		if !dialect.IsShadow(other, n.table) {

@@ -168,7 +168,7 @@ func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *r
 		for i, name := range same {
 			same[i] = fmt.Sprintf("s.%s = %s.%[1]s", quoted(name), target)
 		}
-		remove += " WHERE NOT EXISTS (SELECT 1 FROM " + source + " AS s WHERE " + strings.Join(same, " AND ") + ")"
+		remove = t.Removal(target, "NOT EXISTS (SELECT 1 FROM "+source+" AS s WHERE "+strings.Join(same, " AND ")+")", quotedAll)
 	}
 	return d.do(ctx, "publishing the snapshot of table "+nameOf(to).String(), remove,
 		fmt.Sprintf("INSERT INTO %s (%s) SELECT %[2]s FROM %[3]s%[4]s", target, list, source, upsertClause(target, t)))

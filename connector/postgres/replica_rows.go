@@ -191,6 +191,6 @@ func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *r
 	if len(t.Key) < len(t.Columns) { // Some types have no equality.
 		upsert += fmt.Sprintf(" WHERE ROW(%s)::text <> ROW(%s)::text", strings.Join(old, ", "), strings.Join(updated, ", "))
 	}
-	return d.exec(ctx, doing,
-		fmt.Sprintf("DELETE FROM %s AS it WHERE NOT EXISTS (SELECT FROM (%s) AS excluded WHERE %s)", qualified(to), rows, equalKeys(t)), upsert)
+	stale := fmt.Sprintf("NOT EXISTS (SELECT FROM (%s) AS excluded WHERE %s)", rows, equalKeys(t))
+	return d.exec(ctx, doing, t.Removal(qualified(to)+" AS it", stale, names), upsert)
 }

@@ -108,6 +108,18 @@ func CommitTimeColumn(name string) Option {
 	return func(o *replica.Options) { o.CommitTimeColumn = name }
 }
 
+// SoftDeleteColumn adds a boolean column to each table of a database or a lake. A row that the source deletes then stays in the
+// target, with its last values and with true in that column.
+func SoftDeleteColumn(name string) Option {
+	return func(o *replica.Options) { o.SoftDeleteColumn = name }
+}
+
+// PartitionBy partitions the new lake tables that match a pattern; see [Only]. A field is a column of the target or, in Iceberg,
+// a transform such as "day(created_at)" or "bucket(id, 16)". The first such option that matches a table applies.
+func PartitionBy(pattern string, fields ...string) Option {
+	return func(o *replica.Options) { o.PartitionBy += pattern + ": " + strings.Join(fields, ", ") + ";" }
+}
+
 // LowerCaseNames converts the names of the schemas, tables and columns in the target to lower case.
 func LowerCaseNames() Option { return func(o *replica.Options) { o.LowerCase = true } }
 
@@ -144,6 +156,8 @@ func OptionsOf(d *connector.Definition) (Option, error) {
 		NullColumns:      replica.SplitPatterns(d.Option("bad-values.null-columns")),
 		LowerCase:        r.Bool("lower-case-names", false),
 		CommitTimeColumn: d.Option("commit-time-column"),
+		SoftDeleteColumn: d.Option("soft-delete-column"),
+		PartitionBy:      d.Option("partition-by"),
 		ChunkRows:        int(r.Int("scan.incremental.snapshot.chunk.size", 0, 1, math.MaxInt))}
 	return func(o *replica.Options) {
 		read.Tables, read.Except = o.Tables, o.Except

@@ -67,8 +67,9 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 // streamsWriter implements [replica.Topics].
 type streamsWriter struct {
 	SinkOptions
-	task *operator.WriterContext
-	open map[string]*encodingWriter[connector.Message]
+	task    *operator.WriterContext
+	open    map[string]*encodingWriter[connector.Message]
+	headers Headers // of the messages that are being written
 }
 
 func (w *streamsWriter) Create(name string, keyed bool) error {
@@ -95,7 +96,11 @@ func (w *streamsWriter) Create(name string, keyed bool) error {
 	})
 }
 
-func (w *streamsWriter) Write(name string, messages []connector.Message) error {
+func (w *streamsWriter) Write(name, writer string, messages []connector.Message) error {
+	w.headers = Headers{}
+	if writer != "" {
+		w.headers = w.headers.With(replica.WriterHeader, []byte(writer))
+	}
 	if w.open[name] == nil {
 		one, err := newWriter(&sinkConfig{name, w.SinkOptions}, w.task)
 		if err != nil {
@@ -103,7 +108,7 @@ func (w *streamsWriter) Write(name string, messages []connector.Message) error {
 		}
 		one.batchSize = min(one.batchSize, replicaBatchBytes)
 		w.open[name] = &encodingWriter[connector.Message]{one, func(m connector.Message) (Message, error) {
-			return Message{Key: m.Key, Value: m.Value}, nil
+			return Message{Key: m.Key, Value: m.Value, Headers: w.headers}, nil
 		}}
 	}
 	return w.open[name].Write(&flow.Batch[connector.Message]{Values: messages})
@@ -235,7 +240,7 @@ func (r streamsReader) Limit(ctx context.Context, name string) int {
 	return maxBatchOf(info) - batch.Overhead - new(batch.Record).Size()
 }
 
-func (r streamsReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value []byte) error) error {
+func (r streamsReader) Read(ctx context.Context, name string, of replica.Range, visit func(key, value, writer []byte) error) error {
 	s, err := r.open()
 	if err != nil {
 		return err
@@ -256,7 +261,13 @@ func (r streamsReader) Read(ctx context.Context, name string, of replica.Range, 
 		for _, b := range batches[0] {
 			invalid := decoder.Records(b, func(record batch.Record) {
 				if err == nil && record.Offset >= of.Start && record.Offset < of.End {
-					err = visit(record.Key, record.Value)
+					var writer []byte
+					for key, value := range record.Headers.All {
+						if string(key) == replica.WriterHeader {
+							writer = value
+						}
+					}
+					err = visit(record.Key, record.Value, writer)
 				}
 			})
 			err = cmp.Or(err, invalid)

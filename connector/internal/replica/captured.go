@@ -111,7 +111,7 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 			return c.Table.Columns[i].Name == next.Columns[j].Name && c.Table.Columns[i].Type.Equal(next.Columns[j].Type)
 		})
 	}
-	if !sameKey {
+	if !sameKey || c.Table.softDeletes() && !next.softDeletes() || t.mayRepartition(c.Table, next) {
 		c.Stale = t.Target.topics != nil
 		c.mute()
 		c.Resync(Reload, change)
@@ -201,7 +201,7 @@ func (c *Captured) Truncate() error {
 		return t.stopped(c.Name, "it was truncated")
 	case t.Target.topics != nil && len(c.Table.Key) == 0:
 		return c.demandKey("it was truncated")
-	case t.Target.topics != nil:
+	case t.Target.topics != nil || c.Table.softDeletes():
 		c.Resync(Reload, "it was truncated")
 	default:
 		t.emit(c.ID, truncate, nil)
@@ -317,6 +317,7 @@ func (c *Captured) admits(row []Value) bool {
 
 func (c *Captured) emitRow(op Op, row []Value) {
 	if c.admits(row) {
+		op = c.Table.soften(op, c.screen.row)
 		c.emitEncoded(op, appendRow(c.tracker.scratch[:0], c.screen.row))
 	}
 	clear(c.screen.row) // It shares the memory of the log.

@@ -213,6 +213,9 @@ func (s *changeSet) unpack(packed []byte, r *loadedRun, to *Table, write func(*B
 	if err != nil {
 		return errCorrupt
 	}
+	if to.softDeletes() {
+		return s.reduceMarkedFirst(rows, r, to, write)
+	}
 	return s.reducer.reduce(rows, r, to, write)
 }
 

@@ -69,6 +69,8 @@ func (j *Job) folded(name string) string {
 func (j *Job) stored(d *Definition, c Column) Column {
 	to := Column{Name: j.folded(c.Name), Type: table.Text.Of(), From: c.ID}
 	switch {
+	case c.ID == softDeleteID:
+		to.Type = c.Type
 	case j.hashed.match(d.Name, c.Name):
 		to.As = asHash
 	case j.texts.match(d.Name, c.Name):
@@ -106,8 +108,23 @@ func (d *digest) of(text []byte) []byte {
 	return hex.AppendEncode(d[:0], sum[:])
 }
 
-// commitTimeID is the ID of the column with the commit time, which the source does not have.
-const commitTimeID = -1
+// These are the IDs of the columns that the source does not have.
+const (
+	commitTimeID = -1
+	softDeleteID = -2
+)
+
+// withOwnColumns adds the columns for which the user has asked.
+func (j *Job) withOwnColumns(d *Definition) *Definition {
+	for _, c := range []Column{{ID: commitTimeID, Name: j.CommitTimeColumn, Type: table.Instant.Of()},
+		{ID: softDeleteID, Name: j.SoftDeleteColumn, Type: table.Bool.Of()}} {
+		if c.Name != "" {
+			d = new(*d)
+			d.Columns = append(slices.Clip(d.Columns), c)
+		}
+	}
+	return d
+}
 
 // changeClock formats the time of the rows that are being read.
 type changeClock struct {

@@ -58,6 +58,9 @@ func (c *databaseCommitter) rekey(ctx context.Context, t *Table, existing, stagi
 		c.log.Warn(fmt.Sprintf("the columns %q of table %s get their defaults, because no key connects its earlier rows with the new ones",
 			carry.Own, t.Target))
 	}
+	if c.job.SoftDeleteColumn != "" {
+		c.log.Warn(fmt.Sprintf("table %s loses the rows that are marked as deleted, because they need not satisfy its new key", t.Target))
+	}
 	keyless := *t
 	keyless.Key = nil
 	for _, step := range []struct {

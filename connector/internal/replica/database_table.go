@@ -179,7 +179,7 @@ func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err
 		return p.update(ctx, set)
 	}
 	// Until a reload ends, the table follows the log.
-	if p.visible && !p.ends() {
+	if p.visible && (!p.ends() || t.softDeletes()) {
 		if _, err := p.apply(ctx, set, t.Target, func(r *loadedRun) bool { return !r.Snapshot }); err != nil {
 			return false, err
 		}

@@ -101,6 +101,7 @@ type Target struct {
 	Accepts func(t *Table, column int) func(text []byte) bool
 	// topics is set if the target can remove rows only by key.
 	topics *topicTarget
+	lake   *lakeTarget
 	// Type returns the type in which a column is stored. It must parse the text of the column's values.
 	Type func(dialect string, c Column) table.Type
 	// Widens reports whether the target can change the type of a column in place.
@@ -155,6 +156,10 @@ type Options struct {
 	ExcludeColumns, HashColumns, TextColumns, NullColumns []string
 	// CommitTimeColumn names a column of each target table with the time of the row's last change, or is "".
 	CommitTimeColumn string
+	// SoftDeleteColumn names a column of each target table that marks the rows which the source has deleted, or is "".
+	SoftDeleteColumn string
+	// PartitionBy has rules of the form "patterns: fields", separated by semicolons.
+	PartitionBy string
 	// LowerCase converts the names of the tables and columns in the target to lower case.
 	LowerCase bool
 	// Overwrite allows the job to replace the rows of a table that it has not written.
@@ -171,6 +176,7 @@ type Job struct {
 
 	tables, except, resync         patterns
 	excluded, hashed, texts, nulls columnPatterns
+	partitions                     []partitionRule
 }
 
 // NewJob checks the configuration of a replication.
@@ -194,7 +200,7 @@ func NewJob(from *Source, to *Target, o Options) (*Job, error) {
 		o.TableName != "" && !strings.Contains(o.TableName, "{table}") {
 		return nil, fmt.Errorf("%s is %q, but must contain {table}, and may contain {schema}", j.option("'table-name'", "TableName"), o.TableName)
 	}
-	return j, errors.Join(errs[:]...)
+	return j, cmp.Or(errors.Join(errs[:]...), j.parsePartitions(), j.checkSoftDeletes())
 }
 
 // SignalTable is the table of the source's default schema through which users ask for a reload.
@@ -226,7 +232,7 @@ func (j *Job) targetName(n Name) Name {
 	}
 	fill := strings.NewReplacer("{schema}", j.folded(n.Schema), "{table}", j.folded(n.Table)).Replace
 	dot := strings.LastIndexByte(template, '.')
-	return Name{fill(template[:max(dot, 0)]), fill(template[dot+1:])}
+	return j.Target.lake.restricted(Name{fill(template[:max(dot, 0)]), fill(template[dot+1:])})
 }
 
 func orDiscard(log *slog.Logger) *slog.Logger { return cmp.Or(log, slog.New(slog.DiscardHandler)) }

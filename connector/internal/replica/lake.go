@@ -26,10 +26,16 @@ type Lake struct {
 	Widens   func(from, to string) bool
 	// Defaults has the options of a table that the user has not set.
 	Defaults map[string]string
+	// Restrict, if set, converts the name of a schema or a table to one that the catalog allows.
+	Restrict func(string) string
+	// EmptyPartitionIsNull indicates that a partition column cannot hold an empty string.
+	EmptyPartitionIsNull bool
+	// Open returns a [connector.TableProvider] of a table's rows.
+	Open func(ctx context.Context, d *connector.Definition) (connector.Table, error)
 
 	// Append and Changes return the sinks of tables without and with a key. The names of their files begin with prefix.
 	// Their commits fail if another writer has changed the rows. If the context of Append's committer has Replace, its commits
-	// replace all rows.
+	// replace all rows. They follow the partitioning of the table.
 	Append  func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error)
 	Changes func(d *connector.Definition, prefix string) (operator.Sink[flow.Change[connector.Row]], error)
 	// Inspect returns nil for a table that does not exist.
@@ -51,6 +57,8 @@ type LakeTable struct {
 	HasRows bool
 	Columns []LakeColumn
 	Key     []string
+	// Partitions has the columns that cannot be dropped, because the table is or was partitioned by them.
+	Partitions []string
 }
 
 // LakeColumn is a column of a [LakeTable].
@@ -70,7 +78,11 @@ var notInTableName = regexp.MustCompile(`[^\pL\pN_-]`)
 
 // NewLakeTarget returns the target that a definition describes: a directory, or a catalog.
 func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
-	for _, option := range []string{"table", "location", "partition-by", "add-columns", "stale-rows", "follow"} {
+	if d.Option("partition-by") != "" {
+		return nil, &connector.OptionError{Option: "partition-by", Reason: "applies to a single table here; " +
+			"add WITH ('partition-by' = 'table: column') to REPLICATE, or use replicate.PartitionBy in Go"}
+	}
+	for _, option := range []string{"table", "location", "add-columns", "stale-rows", "follow"} {
 		if d.Option(option) != "" {
 			return nil, &connector.OptionError{Option: option, Reason: "applies to a single table, and not to the target of a replication; remove it"}
 		}
@@ -98,6 +110,7 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
 		},
 		Check:   t.check,
+		lake:    t,
 		Accepts: acceptsParsed,
 		Writer:  NewStageWriter,
 		Committer: func(j *Job, job *operator.CommitterContext) (operator.Committer, error) {
@@ -117,8 +130,19 @@ func (t *lakeTarget) stored(of table.Type) table.Type {
 		item.Scale <= item.Digits))
 }
 
+// restricted applies [Lake.Restrict]. t may be nil.
+func (t *lakeTarget) restricted(n Name) Name {
+	if t == nil || t.Restrict == nil {
+		return n
+	}
+	return Name{t.Restrict(n.Schema), t.Restrict(n.Table)}
+}
+
 // define returns the definition of a table for the format's sinks.
-func (t *lakeTarget) define(of *Table) *connector.Definition {
+func (t *lakeTarget) define(of *Table) *connector.Definition { return t.defineNew(of, "") }
+
+// defineNew returns the definition with which a table is created.
+func (t *lakeTarget) defineNew(of *Table, partitionBy string) *connector.Definition {
 	name, schema := of.Target.String(), of.Schema()
 	options := map[string]string{}
 	maps.Copy(options, t.Defaults)
@@ -130,6 +154,7 @@ func (t *lakeTarget) define(of *Table) *connector.Definition {
 		}
 	}
 	options["stale-rows"] = "delete"
+	options["partition-by"] = partitionBy
 	if len(of.Key) == 0 {
 		maps.DeleteFunc(options, func(option, _ string) bool {
 			return option == "stale-rows" || option == "delete-files" || option == "merge-files" && t.Defaults[option] == ""
@@ -138,7 +163,7 @@ func (t *lakeTarget) define(of *Table) *connector.Definition {
 	return connector.Define(name, schema, options)
 }
 
-func (t *lakeTarget) check(of *Table) (err error) {
+func (t *lakeTarget) check(of *Table) error {
 	if name := of.Target.String(); strings.Contains(name, "..") || strings.HasPrefix(name, ".") {
 		return fmt.Errorf("its name in the target, %s, has an empty part", name)
 	}
@@ -149,10 +174,14 @@ func (t *lakeTarget) check(of *Table) (err error) {
 		}
 		seen[strings.ToLower(c.Name)] = c.Name
 	}
+	return t.checkSink(of, "")
+}
+
+func (t *lakeTarget) checkSink(of *Table, partitionBy string) (err error) {
 	if len(of.Key) == 0 {
-		_, err = t.Append(t.define(of), "part")
+		_, err = t.Append(t.defineNew(of, partitionBy), "part")
 	} else {
-		_, err = t.Changes(t.define(of), "part")
+		_, err = t.Changes(t.defineNew(of, partitionBy), "part")
 	}
 	return err
 }

@@ -2,11 +2,9 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,8 +25,7 @@ type lakeCommitter struct {
 	target  *lakeTarget
 	context *operator.CommitterContext
 	sinks   map[Name]*lakeSink
-	// states has the checkpointed state of each table's committer, by which that notices a table that was recreated or rolled back.
-	states map[string][]byte
+	sinkStates
 	// opened has the tables to which this attempt may have committed. The others have at most the restored checkpoint.
 	opened   map[Name]bool
 	restored flow.Epoch
@@ -58,17 +55,8 @@ func (s *lakeSink) close() error {
 }
 
 func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *lakeCommitter {
-	return &lakeCommitter{converter: newConverter(j, job.Log), target: t, context: job, sinks: map[Name]*lakeSink{}, states: map[string][]byte{},
-		opened: map[Name]bool{}}
-}
-
-func (c *lakeCommitter) Total() ([]byte, error) { return json.Marshal(c.states) }
-
-func (c *lakeCommitter) Resume(total []byte) error {
-	if total == nil {
-		return nil
-	}
-	return json.Unmarshal(total, &c.states)
+	return &lakeCommitter{converter: newConverter(j, job.Log), target: t, context: job, sinks: map[Name]*lakeSink{},
+		opened: map[Name]bool{}, sinkStates: sinkStates{stored: map[string][]byte{}, base: map[string][]byte{}}}
 }
 
 // Recover does not touch the tables. Each is checked when it first changes.
@@ -192,18 +180,20 @@ func (p *lakePlan) publish(ctx context.Context) (err error) {
 // record updates the committer's states after a commit.
 func (p *lakePlan) record() (err error) {
 	name := p.after.Target.String()
-	delete(p.states, spoolKey(p.after))
+	p.set(spoolKey(p.after), nil)
 	if p.spool != nil && !p.ends() {
-		p.states[spoolKey(p.after)] = []byte{1}
+		p.set(spoolKey(p.after), []byte{1})
 	}
 	if p.spool != nil || p.replaces {
-		delete(p.states, name)
+		p.set(name, nil)
 	}
 	if p.sink == nil {
 		return nil
 	}
 	if p.prepared != nil || !p.replaces {
-		p.states[name], err = p.sink.committer.(operator.Totaler).Total()
+		var state []byte
+		state, err = p.sink.committer.(operator.Totaler).Total()
+		p.set(name, state)
 	}
 	if p.replaces && p.sink.appends != nil { // Its next commit would replace the rows too.
 		delete(p.sinks, p.after.Target)
@@ -230,11 +220,13 @@ func (p *lakePlan) open(ctx context.Context) error {
 	case err != nil:
 	case existing == nil && p.begins():
 		p.replaces = len(t.Key) > 0
-		err = p.target.Create(ctx, d)
+		err = p.target.Create(ctx, p.target.defineNew(t, p.job.partitionRule(t.Source).fields))
 	case existing == nil:
 		err = p.job.missing(t, t.Target)
 	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
 		err = rejection{p.job.foreign(t)}
+	default:
+		p.warnOfPartitions(existing)
 	}
 	if err == nil && p.loads() && (existing != nil || !p.ends()) {
 		err = p.findSpool(ctx, existing != nil && existing.HasRows)
@@ -293,7 +285,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 	if err != nil {
 		return err
 	}
-	restored, state := p.epoch-1, p.states[p.after.Target.String()]
+	restored, state := p.epoch-1, p.get(p.after.Target.String())
 	if p.begins() || p.replaces {
 		restored = 0
 		state = nil
@@ -314,7 +306,7 @@ func (p *lakePlan) write(ctx context.Context, set *changeSet) (err error) {
 	}
 	task := &operator.WriterContext{Context: ctx, Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator,
 		Name: p.context.Name, Parallelism: 1, Log: p.log, Restored: p.epoch - 1, Complete: p.replaces,
-		Now: func() flow.Time { return flow.TimeOf(time.Now()) }, WakeAt: func(flow.Time) {}}
+		Now: wallClock, WakeAt: func(flow.Time) {}}
 	if p.sink.appends != nil {
 		p.prepared, err = writeFiles(p, set, task, p.sink.appends, func(_ Op, row connector.Row) connector.Row { return row })
 		return err
@@ -349,12 +341,26 @@ func writeFiles[T any](p *lakePlan, set *changeSet, task *operator.WriterContext
 		}
 		return w.Write(&batch)
 	}
-	err = p.readSpool(task.Context, set, write)
-	if err == nil {
-		err = set.each(p.change, func(r *loadedRun) bool { return r.table.Load == t.Load }, write)
+	if t.softDeletes() {
+		err = p.mergeSoftly(task.Context, set, write)
+	} else {
+		err = p.eachBatch(task.Context, set, write)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return w.Prepare(flow.Barrier{Epoch: p.epoch})
+}
+
+// needs reports whether a run matters. One that precedes a reload may have the last values of a row that is to be marked.
+func (p *lakePlan) needs(r *loadedRun) bool {
+	return r.table.Load == p.after.Load || p.after.softDeletes() && r.table.softDeletes() && r.table.sameKey(p.after)
+}
+
+// eachBatch passes the rows of the spool and of the checkpoint to write.
+func (p *lakePlan) eachBatch(ctx context.Context, set *changeSet, write func(*Batch) error) error {
+	if err := p.readSpool(ctx, set, write); err != nil {
+		return err
+	}
+	return set.each(p.change, p.needs, write)
 }

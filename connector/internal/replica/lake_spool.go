@@ -101,7 +101,7 @@ func (p *lakePlan) findSpool(ctx context.Context, hasRows bool) error {
 			if p.recovered && !p.opened[p.after.Target] && found.Epoch > p.restored {
 				return p.ahead(found.Epoch)
 			}
-		case p.states[spoolKey(p.after)] != nil:
+		case p.get(spoolKey(p.after)) != nil:
 			return p.spoolLost()
 		}
 		return nil
@@ -120,7 +120,7 @@ func (p *lakePlan) extendSpool(ctx context.Context, set *changeSet) error {
 	}
 	return p.withFiles(ctx, func(ctx context.Context, files Files, root string) error {
 		for _, r := range p.runs {
-			if r.table.Load != s.Load {
+			if !p.needs(r) {
 				continue
 			}
 			packed, err := set.packed(r)

@@ -14,6 +14,8 @@ type Batch struct {
 	Columns []int
 	// Rows have all columns of the table.
 	Rows [][]Value
+	// earlier indicates rows of a table with soft deletes that precede its latest reload.
+	earlier bool
 }
 
 // batchValues bounds the values in a batch, each of which takes more memory than its text.

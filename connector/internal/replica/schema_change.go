@@ -16,10 +16,7 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 	if old == nil {
 		old = &Table{Source: d.Name, Target: j.targetName(d.Name)}
 	}
-	if j.CommitTimeColumn != "" {
-		d = new(*d)
-		d.Columns = append(slices.Clip(d.Columns), Column{ID: commitTimeID, Name: j.CommitTimeColumn, Type: table.Instant.Of()})
-	}
+	d = j.withOwnColumns(d)
 	t := *old
 	t.Dialect = d.Dialect
 	t.Server = d.Server
@@ -54,7 +51,7 @@ func (j *Job) derive(old *Table, d *Definition) (next *Table, backfill bool) {
 		if j.Excludes(d.Name, source.Name) {
 			t.Excluded = append(t.Excluded, source.ID)
 		} else if find(source) < 0 {
-			backfill = backfill || slices.Contains(old.Excluded, source.ID)
+			backfill = backfill || slices.Contains(old.Excluded, source.ID) || source.ID == softDeleteID
 			c := j.stored(d, source)
 			t.LastID++
 			c.ID = t.LastID

@@ -12,7 +12,7 @@ import (
 // because a row that has become part of a checkpoint would stop all tables.
 type screen struct {
 	table *Table
-	// from has the index in the source's definition of each column of table, or -1 for the commit time.
+	// from has the index in the source's definition of each column of table, or -1 for one that the job adds.
 	from    []int
 	special []screenedColumn
 	row     []Value
@@ -38,9 +38,9 @@ func (t *Tracker) newScreen(to *Table, d *Definition) *screen {
 		if column.As == asHash {
 			c.digest = new(digest)
 		} else if t.Target.Accepts != nil {
-			c.accepts = t.Target.Accepts(to, i)
+			c.accepts = t.accepts(to, i)
 		}
-		if column.From != commitTimeID && (c.digest != nil || c.accepts != nil || c.raw) {
+		if s.from[i] >= 0 && (c.digest != nil || c.accepts != nil || c.raw) {
 			name := d.Columns[s.from[i]].Name
 			c.pattern = patternOf(d.Name) + "." + literalPattern(name)
 			c.nulls = (t.NullBadValues || t.nulls.match(d.Name, name)) && !slices.Contains(to.Key, i)
@@ -58,6 +58,8 @@ func (s *screen) convert(t *Tracker, source []Value) *obstacle {
 	for i, at := range s.from {
 		if at >= 0 {
 			s.row[i] = source[at]
+		} else if s.table.Columns[i].From == softDeleteID {
+			s.row[i] = live
 		} else {
 			s.row[i] = t.clock.value()
 		}

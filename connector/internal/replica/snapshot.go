@@ -77,6 +77,7 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 		next, _ := t.derive(c.Table, c.definition)
 		next.Rebuild = c.Table != nil && (!c.Table.sameKey(next) || c.Table.Loading && c.Table.Rebuild)
 		next.Load++
+		next.Writer = t.state.Writer
 		next.Loading = true
 		c.adopt(next)
 		c.Muted, c.Untouched = false, true

@@ -70,6 +70,8 @@ type Table struct {
 	Loading bool `json:"loading,omitempty"`
 	// Rebuild indicates that the latest reload has changed the key, so the rows in the target cannot be updated meanwhile.
 	Rebuild bool `json:"rebuild,omitempty"`
+	// Writer is the value of the [WriterHeader] in a topic.
+	Writer string `json:"writer,omitempty"`
 }
 
 // Names returns the names of the columns with some indexes.

@@ -12,12 +12,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
+// WriterHeader names the header by which a job recognises its own messages.
+const WriterHeader = "weir"
+
 // Topics is the writer of a target that has a topic or a stream for each table.
 type Topics interface {
 	// Create creates a topic if it does not exist. One with keyed messages is compacted. It is called before each
 	// reload, after which the writer must use the present settings of the topic.
 	Create(name string, keyed bool) error
-	Write(name string, messages []connector.Message) error
+	// Write gives the messages the [WriterHeader], unless writer is "".
+	Write(name, writer string, messages []connector.Message) error
 	Idle() error
 	Prepare(b flow.Barrier) ([]byte, error)
 	// Empty returns the committable of a checkpoint without messages, or nil if the sink has no committer.
@@ -31,7 +35,7 @@ type TopicReader interface {
 	// Ranges returns the offsets of each partition in order, or nil if the topic does not exist.
 	Ranges(ctx context.Context, name string) ([]Range, error)
 	// Read passes the committed messages of a range to visit, which does not keep them.
-	Read(ctx context.Context, name string, r Range, visit func(key, value []byte) error) error
+	Read(ctx context.Context, name string, r Range, visit func(key, value, writer []byte) error) error
 	// Limit returns the largest size of a key and a value together, or the default if the topic cannot be described.
 	Limit(ctx context.Context, name string) int
 }
@@ -154,7 +158,7 @@ func (w *topicWriter) control(r *Record) error {
 	known := w.tables[r.Table]
 	if r.Op == erase {
 		w.messages = append(w.messages[:0], connector.Message{Key: slices.Clone(r.Data)})
-		return w.job.explain(known.table, w.Topics.Write(known.table.Target.String(), w.messages))
+		return w.job.explain(known.table, w.Topics.Write(known.table.Target.String(), "", w.messages))
 	}
 	if r.Op == forget {
 		delete(w.tables, r.Table)
@@ -189,7 +193,7 @@ func (w *topicWriter) flush() error {
 			}
 			w.messages = append(w.messages, m)
 		}
-		if err := w.Topics.Write(t.table.Target.String(), w.messages); err != nil {
+		if err := w.Topics.Write(t.table.Target.String(), t.table.Writer, w.messages); err != nil {
 			return w.job.explain(t.table, err)
 		}
 		t.rows = nil

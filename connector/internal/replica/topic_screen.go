@@ -14,6 +14,8 @@ const (
 	smallMessage = 32 << 10
 	// escapedBytes is the most that a format makes of one byte of text, and columnBytes what it adds to a column.
 	escapedBytes, columnBytes = 8, 32
+	// headerBytes bounds the size of the [WriterHeader].
+	headerBytes = 32
 )
 
 // messageScreen finds the rows that a topic would reject. It leaves all other failures, such as an outage, to the sink.
@@ -72,7 +74,7 @@ func (s *messageScreen) encode(t *Table, row []Value) (int, error) {
 
 // fits looks the limit up, and compares a size with it.
 func (s *messageScreen) fits(size int) bool {
-	s.limit = s.tracker.Target.topics.Limit(s.tracker.page, s.table.Target.String())
+	s.limit = s.tracker.Target.topics.Limit(s.tracker.page, s.table.Target.String()) - headerBytes
 	return size <= s.limit
 }
 

@@ -1,16 +1,16 @@
 package replica
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/spillfile"
+	"github.com/weirflow/weir/internal/engine/extsort"
 )
 
 // sweep deletes the keys of a topic that a reload has not written: those of rows that have disappeared, and those with an
@@ -19,30 +19,32 @@ import (
 //
 //  1. The table is muted. When its rows have been committed, the end offsets of the topic are stored, and the reload begins.
 //  2. When the reload has ended, the log pauses until all rows have been committed.
-//  3. The topic is read, and its keys are spilled to buckets, of which one is in memory at a time.
-//  4. Each key that has a value before the stored offsets, and no message after them, gets a tombstone.
+//  3. The topic is read, and its keys are sorted.
+//  4. Each key that has a value before the stored offsets, and no message after them, gets a tombstone if the job has
+//     written that value, or if the user has declared that the topic has no other writer.
 //
 // A restart repeats the steps from 2 on.
 type sweep struct {
 	table *Captured
 	// unread has the earlier ranges of all partitions before the later ones, because a key moves when partitions are added.
-	unread  []Range
-	buckets []keyBucket
-	spill   spillfile.File
+	unread []Range
+	// keys has the verdict on each message. It is nil before step 3, and sorted before step 4.
+	keys   *extsort.Sorter
+	sorted *extsort.Iterator
+	next   *extsort.Entry
+	// spared counts the keys whose last verdict is foreignKey.
+	spared int
 }
 
-// keyBucket has keys, each followed by a value that is [Present] if its message is an earlier row.
-type keyBucket struct {
-	blocks []spillfile.Block
-	open   []byte
-}
-
+// The verdicts on messages.
 const (
-	sweepBuckets = 1024
-	bucketBytes  = 16 << 10
-	// sweepOffsets is the number of offsets that are read for one page.
-	sweepOffsets = 256 << 10
+	currentKey byte = iota
+	staleKey
+	foreignKey
 )
+
+// sweepOffsets is the number of offsets that are read for one page.
+const sweepOffsets = 256 << 10
 
 // sweeps reports whether a reload deletes the keys of the rows that the source has lost.
 func (j *Job) sweeps() bool { return j.Target.topics != nil && !j.Source.SkipTruncate }
@@ -50,7 +52,11 @@ func (j *Job) sweeps() bool { return j.Target.topics != nil && !j.Source.SkipTru
 // prepareSweep performs step 1 if a chunk would begin a reload. It reports whether the chunk may be read.
 func (s *stream) prepareSweep(ctx context.Context, c *Captured) (ready bool, _ error) {
 	t := s.tracker
-	if t.Target.topics == nil || c.Pending != Reload || c.isSignal() || len(c.definition.Key) == 0 || !c.Muted {
+	if t.Target.topics == nil {
+		return c.preparePartitions(ctx)
+	}
+	t.state.Writer = cmp.Or(t.state.Writer, rand.Text()[:8])
+	if c.Pending != Reload || c.isSignal() || len(c.definition.Key) == 0 || !c.Muted {
 		return true, nil
 	}
 	wanted := c.Stale || t.Overwrite && t.sweeps()
@@ -64,16 +70,8 @@ func (s *stream) prepareSweep(ctx context.Context, c *Captured) (ready bool, _ e
 		return false, err
 	}
 	c.Sweep = nil
-	switch own := slices.Contains(t.state.OwnTopics, name); {
+	switch {
 	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.Start < r.End }):
-		if !own {
-			t.state.OwnTopics = append(t.state.OwnTopics, name)
-			t.encoded = ""
-		}
-	case wanted && !own && !t.Overwrite:
-		return false, failure("loading table %s again would delete all other keys from %s, which may have those of another writer. "+
-			"If the job is its only writer, restart the job with %s; otherwise give the job its own topics with %s",
-			c.Name, name, t.option("'stale-rows' = 'delete'", "DeleteStaleRows"), t.option("'table-name'", "TableName"))
 	case wanted:
 		for _, r := range ranges {
 			c.Sweep = append(c.Sweep, r.End)
@@ -108,13 +106,13 @@ func (s *stream) advanceSweep(ctx context.Context, idle bool) (busy bool, err er
 		case <-ctx.Done():
 		}
 		return true, context.Cause(ctx)
-	case w.buckets == nil:
+	case w.keys == nil:
 		s.swept = true
 		err = w.plan(ctx)
 	case len(w.unread) > 0:
 		err = w.read(ctx)
 	default:
-		err = w.emit()
+		err = w.emit(ctx)
 	}
 	if err != nil && (ctx.Err() != nil || flow.FailureOf(err).Retryable) {
 		return true, err
@@ -123,7 +121,7 @@ func (s *stream) advanceSweep(ctx context.Context, idle bool) (busy bool, err er
 		t.log.Warn(fmt.Sprintf("%s keeps the keys that table %s no longer has: %v. Correct that, and %s", w.table.Table.Target, w.table.Name,
 			err, t.Reloading(w.table.Name)))
 	}
-	if err != nil || len(w.buckets) == 0 {
+	if err != nil || w.sorted != nil && w.next == nil {
 		w.table.Stale = false
 		w.table.Sweep = nil
 		t.encoded = ""
@@ -133,10 +131,10 @@ func (s *stream) advanceSweep(ctx context.Context, idle bool) (busy bool, err er
 }
 
 func (s *stream) endSweep() {
-	if s.sweep != nil {
-		_ = s.sweep.spill.Close() // It has no data that matters.
-		s.sweep = nil
+	if s.sweep != nil && s.sweep.keys != nil {
+		_ = s.sweep.keys.Close() // It has no data that matters.
 	}
+	s.sweep = nil
 }
 
 // boundary returns the offset at which the reload has begun in a partition.
@@ -163,7 +161,7 @@ func (w *sweep) plan(ctx context.Context) error {
 	for _, r := range ranges {
 		add(r.Partition, max(r.Start, w.boundary(r.Partition)), r.End)
 	}
-	w.buckets = make([]keyBucket, sweepBuckets)
+	w.keys = newSorter()
 	return err
 }
 
@@ -171,50 +169,45 @@ func (w *sweep) read(ctx context.Context) error {
 	r := w.unread[0]
 	w.unread = w.unread[1:]
 	earlier := r.Start < w.boundary(r.Partition)
-	return w.table.tracker.Target.topics.Read(ctx, w.table.Table.Target.String(), r, func(key, value []byte) error {
-		if key == nil {
+	t := w.table.tracker
+	return t.Target.topics.Read(ctx, w.table.Table.Target.String(), r, func(key, value, writer []byte) error {
+		verdict := foreignKey
+		switch {
+		case key == nil:
 			return nil
+		case !earlier || value == nil:
+			verdict = currentKey
+		case t.Overwrite || string(writer) == w.table.Table.Writer:
+			verdict = staleKey
 		}
-		var stale Value
-		if earlier && value != nil {
-			stale.State = Present
-		}
-		b := &w.buckets[xxh3.Hash(key)%sweepBuckets]
-		b.open = appendValue(appendValue(b.open, Value{Present, key}), stale)
-		if len(b.open) < bucketBytes {
-			return nil
-		}
-		block, err := w.spill.Append(b.open)
-		b.blocks = append(b.blocks, block)
-		b.open = b.open[:0]
-		return err
+		return w.keys.Add(ctx, key, []byte{verdict})
 	})
 }
 
 // emit emits a page of tombstones.
-func (w *sweep) emit() (err error) {
+func (w *sweep) emit(ctx context.Context) (err error) {
 	t := w.table.tracker
-	for ; len(w.buckets) > 0 && t.bytes < pageBytes; w.buckets = w.buckets[1:] {
-		b := &w.buckets[0]
-		stale := map[string]bool{}
-		for i := range len(b.blocks) + 1 {
-			data := b.open
-			if i < len(b.blocks) {
-				data, err = w.spill.Read(b.blocks[i], nil)
-			}
-			var entry [2]Value
-			for len(data) > 0 && err == nil {
-				data, err = decodeRow(entry[:], data)
-				stale[asString(entry[0].Text)] = entry[1].State == Present
-			}
-			if err != nil {
-				return err
-			}
-		}
-		maps.DeleteFunc(stale, func(_ string, is bool) bool { return !is })
-		for key := range stale {
-			t.emit(w.table.ID, erase, []byte(key))
+	if w.sorted == nil {
+		if w.sorted, err = w.keys.Sort(ctx); err == nil {
+			w.next, err = w.sorted.Next()
 		}
 	}
-	return nil
+	var key []byte
+	for w.next != nil && err == nil && t.bytes < pageBytes {
+		key = append(key[:0], w.next.Key...)
+		verdict := w.next.Value[0]
+		w.next, err = w.sorted.Next()
+		switch {
+		case err != nil || w.next != nil && bytes.Equal(key, w.next.Key):
+		case verdict == staleKey:
+			t.emit(w.table.ID, erase, key)
+		case verdict == foreignKey:
+			w.spared++
+		}
+	}
+	if w.next == nil && w.spared > 0 {
+		t.log.Warn(fmt.Sprintf("%s keeps %d keys that table %s lacks, because they may be those of another writer; if there is none, add %s and %s",
+			w.table.Table.Target, w.spared, w.table.Name, t.option("'stale-rows' = 'delete'", "DeleteStaleRows"), t.Reloading(w.table.Name)))
+	}
+	return err
 }

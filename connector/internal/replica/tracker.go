@@ -51,8 +51,8 @@ type trackerState struct {
 	Resync string `json:"resync,omitempty"`
 	// Selection has the patterns with which the tables were last chosen.
 	Selection string `json:"selection,omitempty"`
-	// OwnTopics has the topics that were empty when the job began to load them. It deletes keys from others only with consent.
-	OwnTopics []string `json:"own_topics,omitempty"`
+	// Writer identifies the messages of the job. Its name would not, because jobs with different states may share it.
+	Writer string `json:"writer,omitempty"`
 }
 
 // NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.
@@ -169,7 +169,7 @@ func (t *Tracker) Verify() error {
 		}
 	}
 	t.verified = true
-	return nil
+	return t.verifyPartitions(names)
 }
 
 // Inspect returns a line with the verdict on each selected table, and the error with which a new job would stop.

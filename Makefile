@@ -342,11 +342,11 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/format/orc ./sql/session)
 
 .PHONY: beam
-beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/beam.md
+beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/benchmarks.md
 	$(call stage,fetch the tests of Beam,scripts/beam/suites install $(BEAM_DIR) $(if $(BEAM_SUITES),,go) python java)
 	@rm -rf $(BEAM_DIR)/results
 	@BEAM_SUITES=$(BEAM_SUITES) scripts/beam/suites run $(BEAM_DIR) $(or $(BEAM_ENDPOINT),bin/weir) $(BEAM_RUNS)
-	@scripts/beam/suites table $(BEAM_DIR) docs/beam.md
+	@scripts/beam/suites table $(BEAM_DIR) docs/benchmarks.md
 
 .PHONY: bench
 bench: build ## run the benchmarks and their hand-written baselines, and print one JSON line for each

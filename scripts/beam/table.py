@@ -35,7 +35,7 @@ def table(sdk, suites, prism, notes):
         verdicts = {c[t] for c in columns if t in c}
         if note or verdicts not in ({'PASS'}, {'SKIP'}):
             rows.append([t, *(MARKS.get(c.get(t), '') for c in columns), note])
-    return f'### {SDKS[sdk]}\n\n' + ''.join('| ' + ' | '.join(r) + ' |\n' for r in rows)
+    return f'#### {SDKS[sdk]}\n\n' + ''.join('| ' + ' | '.join(r) + ' |\n' for r in rows)
 
 
 def main(directory, file):

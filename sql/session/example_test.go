@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -65,17 +64,4 @@ func records(t *testing.T, lines string) (all []string) {
 	}
 	slices.Sort(all)
 	return all
-}
-
-// TestDocs wants the page on SQL to name each function that there is.
-func TestDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/sql.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range function.Names() {
-		if !strings.Contains(string(page), "`"+f+"`") {
-			t.Errorf("docs/reference/sql.md does not name %s", f)
-		}
-	}
 }

@@ -34,6 +34,9 @@ func TestManual(t *testing.T) {
 		updated := sqlExample.ReplaceAllStringFunc(string(page), func(block string) string {
 			m := sqlExample.FindStringSubmatch(block)
 			statements, err := parse.Parse(m[1])
+			if strings.HasPrefix(filepath.Base(name), "sql-database") {
+				_, err = parse.ParseCommands(m[1], nil)
+			}
 			if err != nil {
 				t.Errorf("%s: %v in\n%s", name, err, m[1])
 			}

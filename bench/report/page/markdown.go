@@ -30,6 +30,9 @@ Weir and other engines run in turn on one machine, over the same input. One run 
 ` + "`make bench-report QUERIES=files` measures a section again and writes it here. `make bench-peers CASE=q5` runs one row, and\n" +
 	"prints each engine's command.\n"
 
+// conformance begins the last section of the page. It has the results of test suites, which [Render] preserves.
+const conformance = "\n## Conformance\n"
+
 // Render returns the page, and its plots by file name. A section without runs stays as it is in old, the page so far,
 // with the text that describes how its figures were measured.
 func Render(sections []Section, m Machine, runs []Run, old string) (markdown string, plots map[string]string) {
@@ -64,6 +67,9 @@ func Render(sections []Section, m Machine, runs []Run, old string) (markdown str
 			table(&b, s, runs)
 		}
 		b.WriteString("\n* " + strings.Join(append(remarks(s, runs), measured(s, m, runs)), "\n* ") + "\n")
+	}
+	if _, kept, ok := strings.Cut(old, conformance); ok {
+		b.WriteString(conformance + kept)
 	}
 	return b.String(), plots
 }

@@ -196,3 +196,10 @@ func TestPeerOfTheSameRun(t *testing.T) {
 		t.Errorf("remarks %q, want none", notes)
 	}
 }
+
+func TestRenderKeepsConformance(t *testing.T) {
+	const results = conformance + "\n### A suite\n\nAll tests pass.\n"
+	if got, _ := Render(nil, Machine{}, nil, "# Benchmarks\n\n## Gone\n"+results); got != intro+results {
+		t.Errorf("the page is\n%s", got)
+	}
+}

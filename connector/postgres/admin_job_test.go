@@ -136,6 +136,8 @@ type journalJob struct {
 	// from is the URL of the source, if it is not that of the journal. sourceOptions apply to the Go API.
 	from          string
 	sourceOptions []postgres.SourceOption
+	// custom, if set, is the source.
+	custom operator.Source[sdk.Change[pair]]
 
 	log   *syncBuffer
 	stop  chan struct{}
@@ -156,6 +158,9 @@ func (s *schema) sqlJob(column string) *journalJob {
 }
 
 func (j *journalJob) source() operator.Source[sdk.Change[pair]] {
+	if j.custom != nil {
+		return j.custom
+	}
 	if j.releasedAt != "" {
 		return postgres.ReleasedPosition[pair](j.url, "t", j.name, j.releasedAt)
 	}

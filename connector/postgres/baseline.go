@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
@@ -26,7 +27,13 @@ type tableBaseline struct {
 	Full        bool                `json:"full,omitempty"`
 	Columns     []columnBaseline    `json:"columns"`
 	Partitions  []partitionBaseline `json:"partitions"`
+	// Order has the columns by which a changelog can load the table in chunks.
+	Order []string `json:"order,omitempty"`
 
+	state *cdc.Table // nil in a replication
+	// window is the snapshot of the last chunk, or nil. adopted is an LSN from before the baseline was made for the first chunk.
+	window  *chunkSnapshot
+	adopted uint64
 	// narrow maps the OIDs of relations to the columns that their replica identity lacks, according to the stream.
 	narrow map[uint32]narrowIdentity
 	// warned is the last warning about replica identities.

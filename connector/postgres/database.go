@@ -44,6 +44,10 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 	if s.skipAlter {
 		s.refuse("a replication reads a table again after ALTER TABLE: remove %s", s.optionName("postgres.SkipAlter", "'skip-alter'"))
 	}
+	if s.loading.Incremental {
+		s.refuse("the snapshots of a replication are always incremental: remove %s from its source",
+			s.optionName("postgres.IncrementalSnapshot", "'scan.incremental.snapshot.enabled'"))
+	}
 	if s.err != nil {
 		return &replica.Source{Err: s.err}
 	}
@@ -148,18 +152,4 @@ func (c *databaseCatalog) position(at place) ([]byte, error) {
 	}
 	at.Checked = c.xmin
 	return msgpack.Marshal(&at)
-}
-
-// retention queries the lag of the slot, and the WAL that it retains.
-func (s *source) retention(ctx context.Context) (backlog, retained int64, err error) {
-	conn, err := s.connect(ctx, "source")
-	if err != nil {
-		return 0, 0, err
-	}
-	defer hangUp(conn)
-	found, err := s.lookSlot(ctx, conn)
-	if err != nil || !found.There || found.Restart == 0 {
-		return 0, 0, err
-	}
-	return int64(found.Now - found.Confirmed), max(int64(found.Now-found.Restart), 0), nil
 }

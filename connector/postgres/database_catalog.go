@@ -23,6 +23,7 @@ type databaseCatalog struct {
 	*watcher
 	tracker *replica.Tracker
 	tables  map[uint32]*replicatedTable
+	oids    map[replica.Name]uint32
 	// encoded is the JSON of tables. It is out of date if the guard's field modified is set.
 	encoded  string
 	starting bool
@@ -74,11 +75,7 @@ func (c *databaseCatalog) encode() (string, error) {
 	return c.encoded, err
 }
 
-// checkAgain makes the next check read the catalogs in full.
-func (c *databaseCatalog) checkAgain() {
-	c.states = ""
-	c.owed = max(c.owed, 1)
-}
+func (c *databaseCatalog) named(n replica.Name) *replicatedTable { return c.tables[c.oids[n]] }
 
 // fingerprintQuery selects the current snapshot, and a number that changes with all DDL that concerns the tables $1 or creates
 // one. It is much faster than catalogQuery. The verb stands for the rows of FOR TABLES IN SCHEMA.
@@ -304,6 +301,7 @@ func (c *databaseCatalog) forgetReplaced(now *catalogSnapshot) error {
 	for _, f := range now.tables {
 		oids[f.name()] = f.state.OID
 	}
+	c.oids = oids
 	for oid, t := range c.tables {
 		if oids[t.Name] == oid {
 			continue

@@ -24,21 +24,17 @@ type replicatedTable struct {
 	// Changed is an LSN after the last operation that altered the table. A chunk must not be read before the WAL is, or older
 	// changes would overwrite it.
 	Changed uint64 `json:"changed,omitempty"`
-	// Barrier is the next transaction id after the table was published. The publication may omit changes of earlier
-	// transactions, so a chunk must see them.
+	// Barrier is that of the next [chunkRequest].
 	Barrier uint32 `json:"barrier,omitempty"`
 	// Index is the OID of the unique index that serves as the key under REPLICA IDENTITY FULL, or 0. It is nil if an earlier
 	// release has loaded the table, whose target must not get a key just because of an upgrade.
 	Index *int64 `json:"index,omitempty"`
 
-	only       bool // its queries must omit inheritance children
 	definition *replica.Definition
 	captured   *replica.Captured // nil once the table is no longer replicated
 	published  bool
 	// versions identifies the rows of pg_attribute; see versionsQuery.
 	versions string
-	// copied is the snapshot of a table without a key, while the WAL may have transactions that it has seen.
-	copied *chunkSnapshot
 }
 
 type replicatedColumn struct {
@@ -67,14 +63,6 @@ func newReplicatedTable(f *foundTable, now *catalogSnapshot) *replicatedTable {
 	return &replicatedTable{Name: f.name(), Baseline: b, Barrier: now.seen.xmax, Changed: uint64(now.lsn), Index: new(f.keyIndex)}
 }
 
-// relation returns the table as a query names it.
-func (t *replicatedTable) relation() string {
-	if t.only {
-		return "ONLY " + t.Baseline.Name
-	}
-	return t.Baseline.Name
-}
-
 // evolution is what has happened to the columns of a table.
 type evolution struct {
 	// altered names a column whose definition has been updated, and keyAltered indicates that one of the key has.
@@ -92,7 +80,6 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 	if f.state.Child != "" {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("table %s is replicated without the rows of its inheritance children, which are tables of their own", t.Name))
 	}
-	t.only = f.state.Kind != "p"
 	if f.Rows != nil {
 		d.Rows = *f.Rows
 	}
@@ -250,13 +237,6 @@ func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot,
 		return err
 	}
 	return b.advancePublication(state, publication, p)
-}
-
-// loggedColumn is a column in a Relation message.
-type loggedColumn struct {
-	name     string
-	typ      uint32
-	modifier int32
 }
 
 // match returns the index in Columns of each column of a Relation message, or -1 for one to ignore. sure is false if values

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
@@ -33,7 +34,7 @@ func Driver() connector.Driver {
 			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 				s := of(shape.Table())
 				s.pushdown = pushdown
-				return shape.Rows(readTable[dbrow.Held]{s})
+				return shape.Rows(cdc.Rows[dbrow.Held](s.driver()))
 			}
 			return t, nil
 		}}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -36,7 +37,8 @@ func sourceOptions(r *connector.OptionReader) (opts []SourceOption, settings map
 			opts = append(opts, option())
 		}
 	}
-	return opts, settings
+	loading := cdc.OptionsOf(r, settings)
+	return append(opts, sourceOption(func(s *source) { s.loading = loading })), settings
 }
 
 func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -60,7 +62,7 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 			s.tables[i].trim = trim
 			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
 		}
-		return follow[dbrow.Held](s.with(opts))
+		return cdc.Changes[dbrow.Held](s.with(opts).driver())
 	}
 	if own.err == nil && own.skipTruncate { // The source reports its error when it is validated.
 		if c.ReusedKey = stored.Key; len(c.ReusedKey) == 0 {
@@ -84,10 +86,13 @@ func (s *source) checkDistinct(tables []*tableState) error {
 	seen := map[uint32]int{}
 	for i, t := range tables {
 		if first, ok := seen[t.OID]; ok && t.OID != 0 {
-			return userFailure("%s and %s are the same table, which one replication slot can read only once: use the same name for both",
-				s.tables[first].configured, s.tables[i].configured)
+			return sameTable(s.tables[first].configured, s.tables[i].configured)
 		}
 		seen[t.OID] = i
 	}
 	return nil
+}
+
+func sameTable(a, b string) error {
+	return userFailure("%s and %s are the same table, which one replication slot can read only once: use the same name for both", a, b)
 }

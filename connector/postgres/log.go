@@ -1,18 +1,15 @@
 package postgres
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strconv"
 
 	"github.com/jackc/pglogrepl"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -39,6 +36,8 @@ type place struct {
 	Holding bool `msgpack:"holding,omitempty"`
 	// Trimmed indicates that the snapshot has read char(n) values without their trailing spaces.
 	Trimmed bool `msgpack:"trimmed,omitempty"`
+	// Loads belongs to package cdc.
+	Loads string `msgpack:"loads,omitempty"`
 	// Temporary and Publication are set in a job without checkpoints; see [capture].
 	Temporary   string `msgpack:"temporary,omitempty"`
 	Publication string `msgpack:"publication,omitempty"`
@@ -55,39 +54,34 @@ func (p place) version() table.Version {
 func startOf(v table.Version) (place, error) {
 	lsn, err := pglogrepl.ParseLSN(v.After[""])
 	checked, _ := strconv.ParseUint(v.After["checked"], 10, 32) // Earlier releases have stored none.
-	return place{LSN: uint64(lsn), Behind: true, System: v.ID, Tables: v.After["tables"], Checked: uint32(checked),
+	return place{LSN: uint64(lsn), System: v.ID, Tables: v.After["tables"], Checked: uint32(checked),
 		Temporary: v.After["temporary"], Publication: v.After["publication"], Trimmed: v.After["trimmed"] == "true"}, err
 }
 
-// decoder makes changes of the messages of pgoutput (PostgreSQL's docs, "Logical Replication Message Formats"). It does no I/O.
+// decoder is the consumer that makes typed rows. It does no I/O.
 type decoder struct {
-	tables   []*sourceTable
-	guard    *guard
-	types    map[uint32]sentType
-	values   *pgtype.Map
-	text     bool // the stream has the text format
-	texts    dbrow.Texts
-	at       place
-	skip     int64 // changes of the transaction in hand that were read before
-	given    int   // changes of the page, with those that were refused
-	open     bool  // in a transaction
-	time     flow.Time
-	position string // the commit LSN of the transaction, once a row has needed it
-	of       map[uint32]*relation
-	old, new []value
-	held     heldRows
+	*pgoutput
+	changelog *cdc.Changelog
+	tables    []*sourceTable
+	types     map[uint32]sentType
+	values    *pgtype.Map
+	xmin      *uint32 // the watcher's
+	text      bool    // the stream has the text format
+	texts     dbrow.Texts
+	skip      int64  // changes of the current transaction that were read before
+	position  string // the commit LSN of the transaction, once a row has needed it
+	held      heldRows
 }
 
-// relation is a table as the log has it from some point on.
-type relation struct {
+// typedRelation is the part of a relation that a decoder uses.
+type typedRelation struct {
+	// matched indicates that the other fields are valid.
+	matched      bool
 	*sourceTable // nil for tables that nobody wants
 	reads        []*reading
-	names        []string
-	key          []bool
-
-	oid      uint32
-	title    string         // the quoted name at this point of the WAL
-	baseline *tableBaseline // nil if sourceTable is
+	baseline     *tableBaseline // nil if sourceTable is
+	// order holds the positions of the columns in the baseline's Order, or -1.
+	order []int
 	// admitted indicates that the guard has seen a change since the relation was described.
 	admitted bool
 	// nullSoFar holds the positions of the columns whose use is columnNull.
@@ -95,117 +89,86 @@ type relation struct {
 	narrow    []narrowIdentity
 }
 
-// unknown is the kind of values that a row has which is there by its key alone. The log says NULL.
+// unknown is the kind of the values outside the key in an old row that has only its key. The log says NULL.
 const unknown = 0
-
-// value is one of a row, as it came: 'n' for NULL, 'u' for one that was not sent, 't' for text and 'b' for the binary form.
-type value struct {
-	kind byte
-	data []byte
-}
-
-func newDecoder(from place, tables []*sourceTable, types map[uint32]sentType, g *guard) *decoder {
-	return &decoder{tables: tables, guard: g, types: types, values: pgtype.NewMap(), at: from, of: map[uint32]*relation{}}
-}
-
-var errShort = errors.New("a replication message is truncated")
 
 // saveBaselines copies the baselines into the position. It must be called only between transactions, because a
 // transaction is decoded from its beginning after a restart.
 func (d *decoder) saveBaselines() {
+	d.at.Checked = *d.xmin
 	if d.guard.modified {
 		d.at.Tables = encodeBaselines(d.guard.baselines)
 		d.guard.modified = false
 	}
 }
 
-// message handles one message of the log.
-func (d *decoder) message(b []byte, to dbrow.To) (err error) {
-	defer func() {
-		if p := recover(); p != nil { // an index beyond the end
-			if _, ok := p.(runtime.Error); !ok {
-				panic(p) // a mistake of ours, for the task to report
-			}
-			err = errShort
-		}
-	}()
-	switch b[0] {
-	case 'B':
-		d.open = true
-		d.skip = d.at.Read
-		d.position = ""
-		d.beginHolding()
-		d.guard.commit = pglogrepl.LSN(binary.BigEndian.Uint64(b[1:]))
-		d.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
-	case 'C':
-		d.release(to)
-		d.open, d.at.Holding = false, false
-		d.at.LSN = binary.BigEndian.Uint64(b[10:])
-		d.at.Read = 0
-		d.saveBaselines()
-	case 'Y':
-		d.typeMessage(b[1:])
-	case 'R':
-		before := d.of[binary.BigEndian.Uint32(b[1:])]
-		if err := d.relation(b[1:]); err != nil {
-			return err
-		}
-		if before != nil && len(before.names) != len(d.of[before.oid].names) { // Its held rows could no longer be recognised.
-			d.release(to)
-		}
-	case 'I', 'U', 'D':
-		r, ok := d.of[binary.BigEndian.Uint32(b[1:])]
-		if !ok {
-			return fmt.Errorf("the replication stream has a change of relation %d, but has not described that relation", binary.BigEndian.Uint32(b[1:]))
-		}
-		if d.guard.described != nil || !r.admitted {
-			if err := d.guard.admit(r); err != nil {
-				return err
-			}
-		}
-		if r.sourceTable != nil {
-			return d.change(r, b[0], b[5:], to)
-		}
-	case 'T':
-		for ids := b[6:]; len(ids) > 0; ids = ids[4:] {
-			if err := d.guard.truncated(d.of[binary.BigEndian.Uint32(ids)]); err != nil {
-				return err
-			}
-		}
+func (d *decoder) empty() bool { return d.changelog.Empty() }
+
+func (d *decoder) begin() {
+	d.saveBaselines()
+	d.skip = d.at.Read
+	d.position = ""
+	d.beginHolding()
+}
+
+func (d *decoder) commit() {
+	d.release()
+	d.at.Holding = false
+	d.at.Read = 0
+}
+
+func (d *decoder) describe(r, before *relation) error {
+	if before != nil && len(before.names) != len(r.names) { // Its held rows could no longer be recognised.
+		d.release()
 	}
+	_, err := d.follows(r)
+	return err
+}
+
+func (d *decoder) truncate(r *relation) error {
+	if ok, err := d.follows(r); !ok {
+		return err
+	}
+	if !r.Supervised || d.guard.skipTruncate {
+		return d.guard.truncated(r)
+	}
+	d.release()
+	r.baseline.state.Truncate()
 	return nil
 }
 
-func zeroEnded(b []byte) (string, []byte) {
-	n := bytes.IndexByte(b, 0)
-	return string(b[:n]), b[n+1:]
+// follows reports whether the current transaction's changes of a relation concern the job.
+func (d *decoder) follows(r *relation) (bool, error) {
+	if !r.matched {
+		if err := d.match(r); err != nil {
+			return false, d.guard.fail(r.baseline, err)
+		}
+	}
+	return r.baseline != nil && !r.baseline.state.Pending, nil
 }
 
-// relation handles a Relation message, which precedes the first change of a table, and the first after it was altered.
-func (d *decoder) relation(b []byte) error {
-	r := &relation{oid: binary.BigEndian.Uint32(b)}
-	schema, b := zeroEnded(b[4:])
-	name, b := zeroEnded(b)
-	r.title = quoted(pgx.Identifier{schema, name})
-	types := make([]uint32, binary.BigEndian.Uint16(b[1:]))
-	b = b[3:]
-	for i := range types {
-		key := b[0]&1 != 0
-		var column string
-		column, b = zeroEnded(b[1:])
-		types[i] = binary.BigEndian.Uint32(b)
-		b = b[8:]
-		r.names, r.key = append(r.names, column), append(r.key, key)
-	}
-	d.of[r.oid], d.guard.described = r, r
-	at := slices.IndexFunc(d.guard.baselines, func(b *tableBaseline) bool { return b.OID == r.oid })
+// match finds the table and the fields of a relation.
+func (d *decoder) match(r *relation) error {
+	at := slices.IndexFunc(d.guard.baselines, func(b *tableBaseline) bool { return b.OID == r.oid && !b.state.Pending })
+	r.typedRelation = typedRelation{matched: at < 0}
 	if at < 0 {
 		return nil
 	}
-	r.sourceTable = d.tables[at]
-	r.baseline = d.guard.baselines[at]
+	b := d.guard.baselines[at]
+	if seen, _ := b.window.sees(d.current); seen && uint64(d.current.commit) < b.adopted {
+		return nil // The transaction is older than the baseline.
+	}
+	r.typedRelation = typedRelation{matched: true, sourceTable: d.tables[at], baseline: b}
+	for i, c := range r.logged {
+		r.names[i] = c.name
+	}
 	if err := d.guard.matchColumns(r); err != nil {
 		return err
+	}
+	for _, name := range b.Order {
+		r.order = append(r.order, slices.IndexFunc(r.logged, func(c loggedColumn) bool {
+			return c.name == name && slices.Contains(orderedTypes, int64(c.typ))
+		}))
 	}
 	for i, column := range r.names {
 		field := slices.IndexFunc(r.Fields, func(f dbrow.Field) bool { return f.Column == column })
@@ -214,9 +177,9 @@ func (d *decoder) relation(b []byte) error {
 			continue
 		}
 		f := r.Fields[field]
-		described := d.column(types[i])
+		described := d.column(r.logged[i].typ)
 		read, err := r.readingOf(f, described, d.values)
-		if err == nil && (types[i] == pgtype.Float8OID || types[i] == pgtype.NumericOID) {
+		if err == nil && (r.logged[i].typ == pgtype.Float8OID || r.logged[i].typ == pgtype.NumericOID) {
 			err = r.CheckPrecision(f)
 		}
 		if err != nil {
@@ -230,32 +193,34 @@ func (d *decoder) relation(b []byte) error {
 	return nil
 }
 
-// change handles a row that was inserted, updated or deleted.
-func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err error) {
-	d.old, d.new = d.old[:0], d.new[:0]
-	form := b[0]
+func (d *decoder) change(r *relation, what, form byte) error {
+	ok, err := d.follows(r)
+	if ok {
+		return d.guard.fail(r.baseline, d.decode(r, what, form))
+	}
+	if from := d.guard.described; err == nil && from != nil && from.baseline != nil && r.baseline == nil {
+		return d.guard.fail(from.baseline, flow.CodeSourceChanged.Wrap(
+			userFailure("the publication has sent changes of table %s as changes of its parent %s", from.baseline.Name, r.title),
+			dbrow.Resnapshot.Prefix("remove the parent from the publication, and ")))
+	}
+	return err
+}
+
+func (d *decoder) decode(r *relation, what, form byte) (err error) {
+	if d.guard.described != nil || !r.admitted {
+		if err := d.guard.admit(r); err != nil {
+			return err
+		}
+	}
 	if r.whole && what != 'I' && form != 'O' {
 		return flow.CodeSourceChanged.Wrap(
 			userFailure("an update or a deletion of table %s was logged without the whole old row, which SQL needs to retract it", r.baseline.Name),
 			dbrow.Resnapshot.Prefix("run ALTER TABLE %s REPLICA IDENTITY FULL, and ", r.baseline.Name).
 				Suffix("; if the table is partitioned, first alter each partition in the same way"))
 	}
-	if what != 'I' && form != 'N' { // how the row was: whole ('O'), or its key ('K')
-		if d.old, b, err = tuple(d.old, b[1:]); err != nil {
-			return err
-		}
-		for i := range d.old {
-			if form == 'K' && i < len(r.key) && !r.key[i] {
-				d.old[i] = value{kind: unknown}
-			}
-		}
-	}
-	if what != 'D' {
-		if b[0] != 'N' {
-			return fmt.Errorf("a change has a tuple of the unknown kind %q", b[0])
-		}
-		if d.new, _, err = tuple(d.new, b[1:]); err != nil {
-			return err
+	for i := range d.old {
+		if form == 'K' && i < len(r.key) && !r.key[i] {
+			d.old[i] = value{kind: unknown}
 		}
 	}
 	// A query for an omitted value must see the transaction.
@@ -267,75 +232,88 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 			return err
 		}
 	}
-	if d.at.Holding && r.deferrableKey != nil {
-		return d.changeWithDeferrableKey(r, what, !slices.Contains(r.key, false) && (what == 'I' || form == 'O'), to)
+	if what, err = d.restrict(r, what); what == 0 {
+		return err
 	}
-	d.emitChange(r, what, d.old, d.new, to)
+	if d.at.Holding && r.deferrableKey != nil {
+		return d.changeWithDeferrableKey(r, what, !slices.Contains(r.key, false) && (what == 'I' || form == 'O'))
+	}
+	d.emitChange(r, what, d.old, d.new)
 	return nil
 }
 
+// restrict returns what remains of a change in the part of the table that has been loaded, or 0.
+func (d *decoder) restrict(r *relation, what byte) (_ byte, err error) {
+	b := r.baseline
+	seen, certain := b.window.sees(d.current)
+	if !certain {
+		return 0, fmt.Errorf("table %s: %s", b.Name, uncertainChunk)
+	}
+	if !seen && b.state.Cursor == nil {
+		return what, nil
+	}
+	emits := func(row []value) bool {
+		return len(row) > 0 && b.state.Emits(seen, func(cursor [][]byte) int {
+			if slices.ContainsFunc(r.order, func(i int) bool { return i < 0 || len(row[i].data) == 0 }) {
+				err = flow.CodeSourceChanged.Wrap(userFailure("the key of table %s was altered during its snapshot", b.Name), dbrow.Resnapshot)
+				return 0
+			}
+			return compareKeys(row, r.order, cursor)
+		})
+	}
+	switch old, row := emits(d.old), emits(d.new); {
+	case err != nil || !old && !row:
+		return 0, err
+	case !row:
+		return 'D', nil
+	case !old && len(d.old) > 0:
+		return 'I', nil
+	}
+	return what, nil
+}
+
 // emitChange emits the records of an insertion, an update or a deletion.
-func (d *decoder) emitChange(r *relation, what byte, old, row []value, to dbrow.To) {
+func (d *decoder) emitChange(r *relation, what byte, old, row []value) {
 	switch what {
 	case 'I':
-		if _, err := d.emit(r, row, nil, flow.Inserted, to); err != nil {
-			d.refuse(r, row, flow.Inserted, err, to)
+		if _, err := d.emit(r, row, old, flow.Inserted); err != nil {
+			d.refuse(r, row, flow.Inserted, err)
 		}
 	case 'D':
-		if _, err := d.emit(r, old, nil, flow.Deleted, to); err != nil {
-			d.refuse(r, old, flow.Deleted, err, to)
+		if _, err := d.emit(r, old, nil, flow.Deleted); err != nil {
+			d.refuse(r, old, flow.Deleted, err)
 		}
 	default:
 		// An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.
 		before := false
 		if len(old) > 0 {
-			before, _ = d.emit(r, old, nil, flow.UpdatedFrom, to)
+			before, _ = d.emit(r, old, nil, flow.UpdatedFrom)
 		}
-		if _, err := d.emit(r, row, old, flow.UpdatedTo, to); err != nil {
+		if _, err := d.emit(r, row, old, flow.UpdatedTo); err != nil {
 			if before {
-				to.Undo()
+				d.changelog.To.Undo()
 			}
-			d.refuse(r, row, flow.UpdatedTo, err, to)
+			d.refuse(r, row, flow.UpdatedTo, err)
 		}
 	}
-}
-
-func tuple(into []value, b []byte) ([]value, []byte, error) {
-	n := int(binary.BigEndian.Uint16(b))
-	b = b[2:]
-	for range n {
-		v := value{kind: b[0]}
-		b = b[1:]
-		switch v.kind {
-		case 'n', 'u':
-		case 't', 'b':
-			size := int(binary.BigEndian.Uint32(b))
-			v.data, b = b[4:4+size:4+size], b[4+size:]
-		default:
-			return nil, nil, fmt.Errorf("a tuple in the replication stream has a value of the unknown kind %q", v.kind)
-		}
-		into = append(into, v)
-	}
-	return into, b, nil
 }
 
 // emit adds a change, unless it was read before. What an update does not say again it takes from the row as it was.
-func (d *decoder) emit(r *relation, row, old []value, kind flow.ChangeKind, to dbrow.To) (added bool, err error) {
+func (d *decoder) emit(r *relation, row, old []value, kind flow.ChangeKind) (added bool, err error) {
 	if d.skip > 0 {
 		d.skip--
 		return false, nil
 	}
 	d.at.Read++
-	d.given++
-	if err := d.fill(r, to, row, old); err != nil {
+	if err := d.fill(r, row, old); err != nil {
 		return false, err
 	}
-	to.Add(kind, d.time)
+	d.changelog.To.Add(kind, d.time)
 	return true, nil
 }
 
-func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
-	record := to.Next()
+func (d *decoder) fill(r *relation, row, old []value) error {
+	record := d.changelog.To.Next()
 	p := r.In(record)
 	if r.WantsPosition {
 		if d.position == "" {
@@ -372,13 +350,13 @@ func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 var errUnsent = errors.New("the WAL omits the value because it is an unchanged TOAST value; run ALTER TABLE … REPLICA IDENTITY FULL, or make the field a postgres.Maybe")
 
 // refuse hands over a row that can't be read, with its key.
-func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err error, to dbrow.To) {
+func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err error) {
 	var raw []byte
 	for i, v := range row {
 		if i < len(r.names) && (r.key[i] || v.kind == 't') && len(raw) < operator.MaxBadRaw {
 			raw = fmt.Appendf(raw, "%s=%q ", r.names[i], v.data)
 		}
 	}
-	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %s in the transaction after LSN %s", quoted(r.name), kind, pglogrepl.LSN(d.at.LSN)),
+	d.changelog.To.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %s in the transaction after LSN %s", quoted(r.name), kind, pglogrepl.LSN(d.at.LSN)),
 		Raw: raw[:min(len(raw), operator.MaxBadRaw)], Reason: err.Error(), Time: d.time})
 }

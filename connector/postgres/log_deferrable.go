@@ -77,10 +77,10 @@ func (r *relation) identity(row []value, onlyKey bool) []byte {
 }
 
 // changeWithDeferrableKey handles the change in d.old and d.new. whole indicates that the old row, if any, is complete.
-func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool, to dbrow.To) error {
+func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool) error {
 	if !whole { // Another unique index identifies the rows, so a held row could not be recognised.
-		d.release(to)
-		d.emitChange(r, what, d.old, d.new, to)
+		d.release()
+		d.emitChange(r, what, d.old, d.new)
 		return nil
 	}
 	for i := range d.new {
@@ -96,10 +96,10 @@ func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool, to
 				dbrow.Resnapshot)
 		}
 		if what == 'U' && bytes.Equal(key, r.identity(d.new, true)) {
-			d.emitChange(r, 'U', d.old, d.new, to)
+			d.emitChange(r, 'U', d.old, d.new)
 			return nil
 		}
-		d.emitChange(r, 'D', d.old, nil, to)
+		d.emitChange(r, 'D', d.old, nil)
 	}
 	if what == 'D' {
 		return nil
@@ -107,7 +107,7 @@ func (d *decoder) changeWithDeferrableKey(r *relation, what byte, whole bool, to
 	d.held.add(r, d.new)
 	if d.held.bytes >= maxHeldBytes {
 		d.held.rememberKeys()
-		d.release(to)
+		d.release()
 	}
 	return nil
 }
@@ -149,10 +149,10 @@ func (h *heldRows) rememberKeys() {
 }
 
 // release emits the held rows.
-func (d *decoder) release(to dbrow.To) {
+func (d *decoder) release() {
 	for _, row := range d.held.rows {
-		if row.of != nil {
-			d.emitChange(row.of, 'I', nil, row.values, to)
+		if row.of != nil && !row.of.baseline.state.Pending {
+			d.emitChange(row.of, 'I', nil, row.values)
 		}
 	}
 	d.held = heldRows{released: d.held.released}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -40,6 +41,16 @@ type narrowIdentity struct {
 // errUnchecked makes the reader reconnect, and thereby check the catalogs again.
 var errUnchecked = errors.New("a transaction has altered a table or omitted a large value, but is not visible to other sessions yet; " +
 	"it may be waiting for a synchronous standby")
+
+// fail handles an error, which may be nil, that concerns one table. It returns nil if only that table stops.
+func (g *guard) fail(b *tableBaseline, err error) error {
+	if err == nil || mends(err) {
+		return err
+	}
+	b.Publication = "" // The baseline no longer shows that the table has been published all along.
+	g.modified = true
+	return b.state.Fail(err)
+}
 
 // logged returns the column to which a name in a Relation message refers, or nil.
 func (b *tableBaseline) logged(name string, all []string) *columnBaseline {
@@ -94,20 +105,8 @@ func (g *guard) matchColumns(r *relation) error {
 
 // admit checks the first change of r after a Relation message.
 func (g *guard) admit(r *relation) error {
-	from := r
-	if g.described != nil {
-		from = g.described
-	}
-	g.described = nil
+	from := cmp.Or(g.described, r)
 	r.admitted = true
-	if r.baseline == nil {
-		if from.baseline != nil {
-			return flow.CodeSourceChanged.Wrap(userFailure("the publication has sent changes of table %s as changes of its parent %s",
-				from.baseline.Name, r.title),
-				dbrow.Resnapshot.Prefix("remove the parent from the publication, and "))
-		}
-		return nil
-	}
 	if err := g.admitPartition(r.baseline, from); err != nil {
 		return err
 	}
@@ -205,8 +204,7 @@ func (g *guard) inspect(r *relation, what byte, old, updated []value) error {
 
 // truncated handles the truncation of a relation, which is harmless if the job has none of its rows.
 func (g *guard) truncated(r *relation) error {
-	g.described = nil
-	if r == nil || r.baseline == nil || !slices.ContainsFunc(r.baseline.Partitions, func(p partitionBaseline) bool { return p.Written }) {
+	if !slices.ContainsFunc(r.baseline.Partitions, func(p partitionBaseline) bool { return p.Written }) {
 		return nil
 	}
 	return g.diverged(truncation, "table %s was truncated, and the WAL does not identify the deleted rows", r.baseline.Name)

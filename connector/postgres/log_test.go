@@ -14,7 +14,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -141,10 +143,17 @@ func message(t *testing.T, d *datadriven.TestData, f []string) []byte {
 // peopleGuard returns the guard of the table people, which has the OID 7. Its columns note and long are new.
 func peopleGuard() *guard {
 	return &guard{policy: &policy{}, checked: true, baselines: []*tableBaseline{{
-		OID: 7, Name: "public.people", Partitions: []partitionBaseline{{OID: 7, Written: true}},
+		state: &cdc.Table{}, OID: 7, Name: "public.people", Partitions: []partitionBaseline{{OID: 7, Written: true}},
 		Columns: []columnBaseline{{Num: 1, Name: "id", Use: columnRead, Identity: true}, {Num: 2, Name: "name", Use: columnRead},
 			{Num: 3, Name: "note", Use: columnRead, Pending: true}, {Num: 4, Name: "long", Use: columnRead, Pending: true}},
 	}}}
+}
+
+func newDecoder(from place, tables []*sourceTable) *decoder {
+	d := &decoder{pgoutput: &pgoutput{guard: peopleGuard(), at: from, of: map[uint32]*relation{}}, tables: tables, types: logged,
+		changelog: &cdc.Changelog{To: &listing{}}, values: pgtype.NewMap(), xmin: new(uint32)}
+	d.consumer = d
+	return d
 }
 
 // TestLog runs the script testdata/log.txt: messages of the log, and what becomes of them. Rewrite it by -rewrite.
@@ -167,19 +176,20 @@ func TestLog(t *testing.T) {
 			}
 			d.MaybeScanArgs(t, "read", &read)
 			n, _ := strconv.ParseInt(read, 10, 64)
-			l = newDecoder(place{LSN: uint64(from), Read: n}, tables, logged, peopleGuard())
+			l = newDecoder(place{LSN: uint64(from), Read: n}, tables)
 			return ""
 		case "log":
+			l.changelog.To = to
 			for line := range strings.Lines(d.Input) {
 				b := message(t, d, strings.Fields(line))
-				if err := l.message(b, to); err != nil {
+				if err := l.message(b); err != nil {
 					fmt.Fprintf(&to.said, "error: %v\n", err)
 				}
 				// One that is cut off is an error, and nothing worse.
 				for n := 1; n < len(b); n++ {
-					cut := *l
-					cut.of, cut.guard = maps.Clone(l.of), peopleGuard()
-					_ = cut.message(b[:n:n], &listing{})
+					cut := newDecoder(l.at, tables)
+					cut.of = maps.Clone(l.of)
+					_ = cut.message(b[:n:n])
 				}
 			}
 			fmt.Fprintf(&to.said, "at %s, %d read behind it\n", pglogrepl.LSN(l.at.LSN), l.at.Read)
@@ -250,10 +260,10 @@ func FuzzLog(f *testing.F) {
 	f.Add([]byte("U\x00\x00\x00\x07K\x00\x02n\x00\x00\x02un"))
 	f.Add(table)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		l := newDecoder(place{}, tables, logged, peopleGuard())
-		_ = l.message(table, &listing{})
+		l := newDecoder(place{}, tables)
+		_ = l.message(table)
 		if len(b) > 0 {
-			_ = l.message(b, &listing{})
+			_ = l.message(b)
 		}
 	})
 }

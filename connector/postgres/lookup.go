@@ -35,13 +35,13 @@ func (l *lookupSession) Query(ctx context.Context, where *dbrow.Pushdown) error 
 	c.at.Read = 0
 	_, err := l.conn.do(ctx, "BEGIN READ ONLY; "+c.textSettings("LOCAL")) // A pooler may not keep the settings of a session.
 	if err == nil {
-		err = l.conn.query(ctx, sql, q.parameters)
+		err = l.conn.query(ctx, sql, q.parameters, true)
 	}
 	return l.failure(err)
 }
 
 func (l *lookupSession) Next(ctx context.Context, to dbrow.To) (bool, error) {
-	done, err := l.rows.read(ctx, to)
+	done, err := l.rows.Read(ctx, to)
 	if !done {
 		return false, err
 	}

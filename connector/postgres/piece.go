@@ -1,18 +1,18 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -27,7 +27,6 @@ type copying struct {
 	texts dbrow.Texts
 	skip  int64       // rows that were read before
 	size  int         // of the page, in bytes
-	first bool        // the next message begins with the header of COPY
 	done  func(*feed) // takes the connection back
 }
 
@@ -122,8 +121,7 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 		if at.LockAll {
 			first = s.lockStatements()
 		}
-		begin := "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '" + at.Snapshot + "'; "
-		if _, err := c.do(ctx, begin+set+s.textSettings("LOCAL")); err != nil {
+		if _, err := c.do(ctx, importSnapshot(at.Snapshot)+set+s.textSettings("LOCAL")); err != nil {
 			err = s.failure("importing the snapshot", err)
 			if pg, ok := errors.AsType[*pgconn.PgError](err); ok && (pg.Code == "22023" || pg.Code == "42704") { // it went with the connection that had it
 				err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err})
@@ -140,10 +138,10 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 	}
 	q := statement{table: t, utf8: c.ParameterStatus("server_encoding") == "UTF8"}
 	sql := "SELECT " + t.selected() + " FROM " + from + s.pushdown.Clauses(pages, q.translate)
-	if c.first = len(q.parameters) == 0; c.first {
+	if len(q.parameters) == 0 {
 		err = c.start(ctx, "COPY ("+sql+") TO STDOUT (FORMAT binary)")
 	} else { // COPY takes no parameters.
-		err = c.query(ctx, sql, q.parameters)
+		err = c.query(ctx, sql, q.parameters, true)
 	}
 	if err != nil {
 		return nil, errors.Join(s.failure("reading "+at.Of, err), c.feed.close())
@@ -151,66 +149,45 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 	return c, nil
 }
 
-// pageRows is how many rows are handed on at once, and pageMemory of how many bytes: one row may be larger.
-const (
-	pageRows   = 2048
-	pageMemory = 4 << 20
-)
-
-// read adds rows, and reports whether there are no more.
-func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) {
+// Read implements [cdc.Piece].
+func (c *copying) Read(ctx context.Context, to dbrow.To) (done bool, err error) {
 	defer c.within(ctx)()
 	c.size = 0
-	for n := 0; n == 0 || n < pageRows && c.size < pageMemory; {
-		b, err := c.receive()
-		c.size += len(b)
-		if errors.Is(err, io.EOF) {
+	where := func() string { return fmt.Sprintf("table %s, row %d after page %d", c.at.Of, c.at.Read, c.at.From) }
+	for end := c.at.Read + cdc.PageRows; c.at.Read < end && c.size < cdc.PageBytes; {
+		switch row, err := c.nextRow(); {
+		case errors.Is(err, io.EOF):
 			c.done(c.feed)
 			c.feed = nil
 			return true, nil
-		}
-		if err != nil {
+		case err != nil:
 			return false, c.failure("reading "+c.at.Of, err)
-		}
-		if c.first {
-			// The signature, flags, and the length of an extension.
-			b = b[len(copyHeader)+int(binary.BigEndian.Uint32(b[len(copyHeader)-4:])):]
-			c.first = false
-		}
-		if len(b) < 2 || int16(binary.BigEndian.Uint16(b)) < 0 {
-			continue // the end's mark
-		}
-		if c.skip > 0 {
+		case c.skip > 0:
 			c.skip--
-			continue
+		default:
+			c.at.Read++
+			c.size += c.table.add(row, c.at.Time, to, &c.texts, where)
 		}
-		n++
-		c.at.Read++
-		if err := c.row(b[2:], to); err != nil {
-			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %d after page %d", c.at.Of, c.at.Read, c.at.From), Raw: slices.Clone(b[:min(len(b), operator.MaxBadRaw)]), Reason: err.Error(), Time: c.at.Time})
-			continue
-		}
-		to.Add(flow.Inserted, c.at.Time)
 	}
 	return false, nil
 }
 
-// row reads the fields of a row: each has its length before it, -1 for NULL.
-func (c *copying) row(b []byte, to dbrow.To) error {
+func (c *copying) Position() (piece, int, int64) { return c.at, c.size, c.at.Estimate }
+
+// add adds a row of a snapshot, or refuses it, and returns its size.
+func (t *sourceTable) add(row [][]byte, at flow.Time, to dbrow.To, texts *dbrow.Texts, where func() string) (size int) {
 	record := to.Next()
-	p := c.table.In(record)
-	for _, r := range c.table.reads {
-		n := int(int32(binary.BigEndian.Uint32(b)))
-		b = b[4:]
-		var v []byte
-		if n >= 0 {
-			v, b = b[:n:n], b[n:]
-		}
-		if err := r.put(record, p, v, r.binary == nil, &c.texts); err != nil {
-			return err
+	p := t.In(record)
+	for i, r := range t.reads {
+		size += 4 + len(row[i])
+		if err := r.put(record, p, row[i], r.binary == nil, texts); err != nil {
+			raw := bytes.Join(row, []byte{'\t'})
+			to.Refuse(operator.BadRecord{Where: where(), Raw: raw[:min(len(raw), operator.MaxBadRaw)], Reason: err.Error(), Time: at})
+			return size + len(raw)
 		}
 	}
-	return nil
+	to.Add(flow.Inserted, at)
+	return size
 }
 
 func (c *copying) Close() error {

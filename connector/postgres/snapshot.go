@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
@@ -44,8 +43,12 @@ type snapshot struct {
 	left  map[string]bool
 }
 
-func (s *source) snapshot(c *capture) *snapshot {
-	return &snapshot{source: s, capture: c, left: map[string]bool{}}
+func (s *source) enumerator() (operator.Enumerator, func(operator.Enumerator) operator.Enumerator) {
+	e := &snapshot{source: s, left: map[string]bool{}}
+	if !s.bounded {
+		e.capture = &capture{source: s, origin: s}
+	}
+	return e, func(both operator.Enumerator) operator.Enumerator { return captureEnumerator{both, e.capture} }
 }
 
 func (e *snapshot) Discover(ctx context.Context) (operator.Discovery, error) {
@@ -133,6 +136,9 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 	if err := resolved.lockTables(ctx, e.conn); err != nil {
 		return nil, err
 	}
+	if e.loading.Incremental {
+		return nil, e.capture.recordBaselines(ctx, e.conn)
+	}
 	relations, estimate := 0, int64(0)
 	for i, t := range resolved.tables {
 		members, err := t.members(ctx, e.conn)
@@ -164,14 +170,13 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 // open checks the tables, and begins the snapshot's transaction. It returns the source with resolved tables, and the name
 // by which readers import the snapshot.
 func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err error) {
-	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "
 	settings := disableTimeouts(true) + "; SET LOCAL jit = off"
 	if e.capture == nil {
 		stop := e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "read "+e.tableNames())
 		resolved, err = e.resolveReadable(ctx, e.conn)
 		stop()
 		if err == nil {
-			_, err = e.conn.Exec(ctx, begin+settings)
+			_, err = e.conn.Exec(ctx, beginSnapshot+settings)
 		}
 		if err == nil {
 			err = e.conn.QueryRow(ctx, "SELECT pg_export_snapshot()").Scan(&name)
@@ -182,69 +187,13 @@ func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err
 		return nil, "", err
 	}
 	if name, err = e.capture.exportSnapshot(ctx, e.conn); err == nil {
-		_, err = e.conn.Exec(ctx, begin+"SET TRANSACTION SNAPSHOT '"+name+"'; "+settings)
+		_, err = e.conn.Exec(ctx, importSnapshot(name)+settings)
 	}
 	return resolved, name, err
 }
 
-// snapshotSource is the first phase of a source of changes.
-type snapshotSource[T any] struct {
-	*source
-	capture *capture
-}
+const beginSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "
 
-func (s snapshotSource[T]) Info() operator.SourceInfo {
-	info := s.info()
-	info.Unbounded = false
-	info.Assign = operator.AssignOnDemand
-	return info
-}
-
-func (s snapshotSource[T]) Enumerator() (operator.Enumerator, error) {
-	return s.snapshot(s.capture), s.err
-}
-
-func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
-	shared := &shared{}
-	context.AfterFunc(ctx.Context, shared.close)
-	return connector.Source[flow.Change[T], piece]{Kind: "postgres", Err: s.err, Open: func(ctx context.Context, from connector.Split[piece]) (connector.Stream[flow.Change[T], piece], error) {
-		c, err := s.copy(ctx, from.At, shared)
-		return &snapshotStream[T]{c}, err
-	}}.Reader(ctx)
-}
-
-type snapshotStream[T any] struct{ *copying }
-
-func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], piece]) (err error) {
-	before := s.at.Read
-	if page.Done, err = s.read(ctx, &dbrow.Changes[T, piece]{Page: page}); err == nil {
-		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
-	}
-	page.Next = s.at
-	page.Bytes = s.size
-	return err
-}
-
-// readTable is a source of the rows of a table.
-type readTable[T any] struct{ *source }
-
-func (s readTable[T]) Info() operator.SourceInfo                { return s.info() }
-func (s readTable[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(nil), s.err }
-
-func (s readTable[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
-	shared := &shared{}
-	context.AfterFunc(ctx.Context, shared.close)
-	return connector.Source[T, piece]{Kind: "postgres", Err: s.err, Open: func(ctx context.Context, from connector.Split[piece]) (connector.Stream[T, piece], error) {
-		c, err := s.copy(ctx, from.At, shared)
-		return &tableStream[T]{c}, err
-	}}.Reader(ctx)
-}
-
-type tableStream[T any] struct{ *copying }
-
-func (s *tableStream[T]) Next(ctx context.Context, page *connector.Page[T, piece]) (err error) {
-	page.Done, err = s.read(ctx, &dbrow.Rows[T, piece]{Page: page})
-	page.Next = s.at
-	page.Bytes = s.size
-	return err
+func importSnapshot(name string) string {
+	return beginSnapshot + "SET TRANSACTION SNAPSHOT '" + name + "'; "
 }

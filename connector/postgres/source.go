@@ -12,12 +12,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/weirflow/weir/connector/hybrid"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/table"
 )
 
 // SourceOption is an option of a source.
@@ -57,6 +56,30 @@ func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipT
 // the rows as they were. By default such an operation stops the job.
 func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlter = true }) }
 
+// IncrementalSnapshot makes the source load its tables in chunks while it reads the WAL. The job takes checkpoints meanwhile, and
+// resumes after the last chunk, so sinks show a part of a table until it has been loaded. A chunk has chunkRows rows, or about 16 MB
+// if that is 0. A table is one chunk unless the source reads its key, and that consists of integers and UUIDs.
+func IncrementalSnapshot(chunkRows int) SourceOption {
+	return sourceOption(func(s *source) {
+		if chunkRows < 0 {
+			s.refuse("IncrementalSnapshot has the negative size %d; use 0 for the default", chunkRows)
+		}
+		s.loading.Incremental = true
+		s.loading.ChunkRows = chunkRows
+	})
+}
+
+// SnapshotConnections sets the number of connections, up to 16, that read an incremental snapshot, an added table, or a table of a
+// [Database]. The default is half the number of CPUs, from 1 to 4.
+func SnapshotConnections(n int) SourceOption {
+	return sourceOption(func(s *source) {
+		if n < 1 || n > cdc.MaxConnections {
+			s.refuse("SnapshotConnections is %d, but must be from 1 to %d", n, cdc.MaxConnections)
+		}
+		s.loading.Connections = n
+	})
+}
+
 // source is what sources of all types of rows have in common.
 type source struct {
 	options
@@ -78,8 +101,7 @@ type source struct {
 	sqlDatabase bool
 	// textStream is set once a replication stream has met a type that needs the text format.
 	textStream *atomic.Bool
-	// progress is set in the copy that belongs to one reader of a CDC source.
-	progress *dbrow.Progress
+	loading    cdc.Options
 }
 
 // sourceTable is a table that is read, and the type of its rows.
@@ -126,7 +148,7 @@ func (s *source) optionName(inGo, inSQL string) string {
 func Changes[T any](url, table string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	s.addOne(table, reflect.TypeFor[T]())
-	return follow[T](s.with(opts))
+	return cdc.Changes[T](s.with(opts).driver())
 }
 
 // AllChanges is like [Changes] for several tables, which it reads through one replication slot and in commit order. T
@@ -148,14 +170,14 @@ func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Ch
 	for i, t := range tables {
 		s.add(names[i], t)
 	}
-	return follow[T](s.with(opts))
+	return cdc.Changes[T](s.with(opts).driver())
 }
 
 // Table is a bounded source that reads the current contents of a table. See [Changes] for T.
 func Table[T any](url, table string) operator.Source[T] {
 	s := newSource(url, true)
 	s.addOne(table, reflect.TypeFor[T]())
-	return readTable[T]{s}
+	return cdc.Rows[T](s.driver())
 }
 
 func newSource(url string, bounded bool) *source {
@@ -210,9 +232,6 @@ func slotOf(name string) string {
 	return fmt.Sprintf("weir_%s_%08x", like[:min(len(like), 36)], crc32.ChecksumIEEE([]byte(name)))
 }
 
-// Validate says what is wrong with the options or the types, before the job runs.
-func (s *source) Validate() error { return s.err }
-
 // tableNames lists the tables, separated by commas.
 func (s *source) tableNames() string {
 	names := make([]string, len(s.tables))
@@ -223,47 +242,27 @@ func (s *source) tableNames() string {
 }
 
 func (s *source) info() operator.SourceInfo {
-	info := operator.SourceInfo{Kind: "postgres", Unbounded: !s.bounded, Attrs: []graph.Attr{{Key: "table", Value: s.tableNames(), Role: graph.Reads}}}
+	info := operator.SourceInfo{Kind: "postgres", Attrs: []graph.Attr{{Key: "table", Value: s.tableNames(), Role: graph.Reads}}}
 	if s.config != nil {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)})
 	}
 	if !s.bounded {
-		info.Assign = operator.AssignSpread
-		info.Changes = flow.AllChanges
-		info.Transactional = true
-		info.Snapshot = true
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "slot", Value: s.slot})
 	}
 	info.Attrs = append(info.Attrs, dbrow.ReusedKey(s.reusedKey)...)
 	return info
 }
 
-// follow returns the source that reads the snapshot, and then the WAL.
-func follow[T any](s *source) operator.Source[flow.Change[T]] {
-	return &changes[T]{s, phases[T](s, nil)}
-}
-
-// phases returns the two phases of a CDC source. c is nil if they are used only to create readers.
-func phases[T any](s *source, c *capture) *hybrid.Source[flow.Change[T]] {
-	wal := hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
-		return &logSource[T]{s, read}, nil
-	})
-	return hybrid.New[flow.Change[T]](snapshotSource[T]{s, c}, wal)
-}
-
-type changes[T any] struct {
-	*source
-	*hybrid.Source[flow.Change[T]]
-}
-
-func (c *changes[T]) Info() operator.SourceInfo { return c.info() }
-func (c *changes[T]) Validate() error           { return c.err }
-
-func (c *changes[T]) Enumerator() (operator.Enumerator, error) {
-	held := &capture{source: c.source, origin: c.source}
-	e, err := phases[T](c.source, held).Enumerator()
-	if err != nil {
-		return nil, err
+func (s *source) driver() *cdc.Driver[piece, place] {
+	d := &cdc.Driver[piece, place]{Info: s.info(), Err: s.err, Enumerator: s.enumerator, OnDemand: true, Options: s.loading,
+		Start: startOf, Open: s.openChangelog, Retention: s.retention, Fields: func(p *place) (*string, *bool) { return &p.Loads, &p.Behind }}
+	d.Pieces = func(task *operator.ReaderContext) func(context.Context, piece) (cdc.Piece[piece], error) {
+		shared := &shared{}
+		context.AfterFunc(task.Context, shared.close)
+		return func(ctx context.Context, at piece) (cdc.Piece[piece], error) { return s.copy(ctx, at, shared) }
 	}
-	return captureEnumerator{e, held}, nil
+	for _, t := range s.tables {
+		d.Tables = append(d.Tables, cdc.Table{Name: t.configured, Table: t.Table})
+	}
+	return d
 }

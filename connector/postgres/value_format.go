@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,10 +44,14 @@ func (s *source) alignFormats() {
 		return
 	}
 	for _, t := range s.tables {
-		for _, r := range t.reads {
-			if r.viaPgx {
-				r.binary = nil
-			}
+		t.preferText()
+	}
+}
+
+func (t *sourceTable) preferText() {
+	for _, r := range t.reads {
+		if r.viaPgx {
+			r.binary = nil
 		}
 	}
 }
@@ -65,12 +68,6 @@ func (t *sourceTable) selected() string {
 		}
 	}
 	return strings.Join(list, ", ")
-}
-
-// streamFormat prepares a replication connection, and reports whether its stream is to have the text format.
-func (s *source) streamFormat(ctx context.Context, f *feed) (text bool, err error) {
-	_, err = f.do(ctx, s.textSettings("SESSION"))
-	return s.needsText() || s.textStream.Load(), err
 }
 
 // errNeedsText ends a replication stream in the binary format, which is then reopened in the text format.

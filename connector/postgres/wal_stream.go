@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -16,7 +17,7 @@ import (
 type walStream struct {
 	*source
 	*feed
-	committed *committed
+	committed atomic.Uint64 // an LSN
 	log       *slog.Logger
 	told      time.Time // of the last warning about retained WAL
 	writes    sync.Mutex
@@ -46,7 +47,7 @@ func (f *walStream) startReplication(ctx context.Context, lsn uint64, binary boo
 		return err
 	}
 	f.wal.streaming.Store(true)
-	f.committed.lsn.CompareAndSwap(0, lsn)
+	f.committed.CompareAndSwap(0, lsn)
 	beat, end := context.WithCancel(context.WithoutCancel(ctx))
 	f.end = end
 	f.work.Go(func() { f.beat(beat) })
@@ -88,7 +89,7 @@ func (f *walStream) beat(ctx context.Context) {
 func (f *walStream) confirm(ask bool) error {
 	f.writes.Lock()
 	defer f.writes.Unlock()
-	at := pglogrepl.LSN(f.committed.lsn.Load())
+	at := pglogrepl.LSN(f.committed.Load())
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), f.PgConn, pglogrepl.StandbyStatusUpdate{WALWritePosition: at, ReplyRequested: ask})
 }
 
@@ -105,7 +106,7 @@ func (f *walStream) warnRetention(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if text := found.warning(f.slot, pglogrepl.LSN(f.committed.lsn.Load())); text != "" && time.Since(f.told) > 10*slotCheckInterval {
+	if text := found.warning(f.slot, pglogrepl.LSN(f.committed.Load())); text != "" && time.Since(f.told) > 10*slotCheckInterval {
 		f.told = time.Now()
 		f.log.Warn("postgres: " + text)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/retry"
@@ -104,8 +105,8 @@ func (w *watcher) connect(ctx context.Context) error {
 }
 
 // open orders the baselines like the source's tables, and runs the first check. A position without baselines, from an
-// earlier release, gets those of the present tables.
-func (w *watcher) open(ctx context.Context) error {
+// earlier release, gets those of the present tables. Otherwise a table without a baseline has been added to the job.
+func (w *watcher) open(ctx context.Context, states []*cdc.Table) error {
 	text, seen, err := w.read(ctx, w.source.newCatalogRequest())
 	if err != nil {
 		return err
@@ -121,26 +122,29 @@ func (w *watcher) open(ctx context.Context) error {
 	}
 	for i, t := range w.source.tables {
 		at := slices.IndexFunc(stored, func(b *tableBaseline) bool { return b.Configured == t.configured })
-		if at < 0 {
-			at = slices.IndexFunc(stored, func(b *tableBaseline) bool { return b.OID == named[i].OID })
+		if at < 0 { // The job may name the table differently now.
+			at = slices.IndexFunc(stored, func(b *tableBaseline) bool {
+				return b.OID == named[i].OID && !slices.ContainsFunc(states, func(t *cdc.Table) bool { return t.Name == b.Configured })
+			})
 		}
-		if at >= 0 {
-			w.baselines[i] = stored[at]
-			stored[at].Configured = t.configured
-			continue
-		}
-		if named[i].OID == 0 {
+		b := &tableBaseline{}
+		switch {
+		case at >= 0:
+			b = stored[at]
+			states[i].Restore(b.Configured)
+		case stored != nil:
+			states[i].Reload()
+		case named[i].OID == 0:
 			return userFailure("table %s does not exist; create it first, or correct the name", t.configured)
-		}
-		if stored != nil {
-			if err := w.diverged(alteration, "table %s was not part of the job's snapshot", named[i].Name); err != nil {
-				return err
+		default:
+			b = newBaseline(t.configured, named[i], dbrow.Columns(t.Fields))
+			for j := range b.Columns {
+				b.Columns[j].Pending = true
 			}
 		}
-		w.baselines[i] = newBaseline(t.configured, named[i], dbrow.Columns(t.Fields))
-		for j := range w.baselines[i].Columns {
-			w.baselines[i].Columns[j].Pending = true
-		}
+		b.Configured = t.configured
+		b.state = states[i]
+		w.baselines[i] = b
 	}
 	return w.check(ctx)
 }
@@ -161,6 +165,12 @@ func (w *watcher) cover(ctx context.Context, t transaction) (err error) {
 		}
 	}
 	return err
+}
+
+// checkAgain makes the next check read the catalogs in full.
+func (w *watcher) checkAgain() {
+	w.states = ""
+	w.owed = max(w.owed, 1)
 }
 
 // idleDeadline returns the time of the next check that no transaction requires.
@@ -230,7 +240,6 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 	defer s.reportWait(ctx, w.log, w.conn.PgConn().PID(), "inspect a table that has been altered")()
 	publication := quoted(pgx.Identifier{s.publication})
 	for i, now := range tables {
-		b, t := w.baselines[i], s.tables[i]
 		if now.Publication == "" && s.temporarySlot {
 			return temporarySlotLost()
 		}
@@ -238,30 +247,41 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 			return flow.CodePositionLost.Wrap(userFailure("publication %s was dropped, so changes are missing", publication),
 				dbrow.Resnapshot.Prefix("run SELECT pg_drop_replication_slot('%s'), and ", s.slot))
 		}
-		fields := dbrow.Columns(t.Fields)
-		for j, c := range now.Columns {
-			if at := slices.Index(fields, c.Name); at >= 0 {
-				now.Columns[j].AsTime = t.readsTime(at)
+		if b := w.baselines[i]; !b.state.Pending {
+			if err := w.fail(b, w.advanceTable(ctx, s.only(i), b, now)); err != nil {
+				return err
 			}
 		}
-		if err := w.probe(ctx, b, now, b.alteredColumn(now, fields)); err != nil {
-			return err
-		}
-		if err := b.advance(now, fields, w.policy); err != nil {
-			return err
-		}
-		if err := b.advancePublication(now, publication, w.policy); err != nil {
-			return err
-		}
-		if names := now.insufficientIdentities(b.Full); len(names) == 0 {
-			b.warned = ""
-		} else if statements := setFullIdentity(names); statements != b.warned {
-			b.warned = statements
-			w.warn(fmt.Sprintf("the replica identity of %s is insufficient, so an update or a deletion in it will fail or stop the job: run %s",
-				names[0], statements))
+	}
+	return nil
+}
+
+// advanceTable advances the baseline of the only table of a source.
+func (w *watcher) advanceTable(ctx context.Context, s *source, b *tableBaseline, now *tableState) error {
+	t := s.tables[0]
+	fields := dbrow.Columns(t.Fields)
+	for j, c := range now.Columns {
+		if at := slices.Index(fields, c.Name); at >= 0 {
+			now.Columns[j].AsTime = t.readsTime(at)
 		}
 	}
-	return s.checkPublication(tables)
+	if err := w.probe(ctx, b, now, b.alteredColumn(now, fields)); err != nil {
+		return err
+	}
+	if err := b.advance(now, fields, w.policy); err != nil {
+		return err
+	}
+	if err := b.advancePublication(now, quoted(pgx.Identifier{s.publication}), w.policy); err != nil {
+		return err
+	}
+	if names := now.insufficientIdentities(b.Full); len(names) == 0 {
+		b.warned = ""
+	} else if statements := setFullIdentity(names); statements != b.warned {
+		b.warned = statements
+		w.warn(fmt.Sprintf("the replica identity of %s is insufficient, so an update or a deletion in it will fail or stop the job: run %s",
+			names[0], statements))
+	}
+	return s.checkPublication([]*tableState{now})
 }
 
 // readsTime reports whether a field holds a point in time.
@@ -297,14 +317,9 @@ func (w *watcher) probe(ctx context.Context, b *tableBaseline, now *tableState, 
 	return nil
 }
 
-// identified returns a copy of the source that finds its tables by their OIDs, whatever their names are now.
-func (w *watcher) identified() *source {
-	s := *w.source
-	s.tables = make([]*sourceTable, len(w.baselines))
-	for i, b := range w.baselines {
-		t := *w.source.tables[i]
-		t.OID = int64(b.OID)
-		s.tables[i] = &t
-	}
-	return &s
+// only returns a copy of the source with a copy of one of its tables.
+func (s *source) only(table int) *source {
+	one := *s
+	one.tables = []*sourceTable{new(*s.tables[table])}
+	return &one
 }

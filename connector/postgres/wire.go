@@ -3,6 +3,7 @@ package postgres
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -16,9 +17,10 @@ import (
 // feed is a connection on which the server sends on and on: the rows of a COPY, or its log.
 type feed struct {
 	*pgconn.PgConn
-	in  *bufio.Reader
 	wal *walConn // nil unless it is a replication connection
-	row []byte   // the buffer of receive for the rows of a query
+	row [][]byte // the values of the last row
+	// header indicates that the next data begins with the header of COPY.
+	header bool
 }
 
 // atOnce is how much is taken from the network at once.
@@ -43,8 +45,7 @@ func (s *source) dial(ctx context.Context, replication string) (*feed, error) {
 		}
 	}
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		f.in = bufio.NewReaderSize(r, atOnce)
-		return pgproto3.NewFrontend(f.in, w)
+		return pgproto3.NewFrontend(bufio.NewReaderSize(r, atOnce), w)
 	}
 	within, cancel := context.WithTimeout(ctx, connectWait)
 	defer cancel()
@@ -87,6 +88,7 @@ func (f *feed) start(ctx context.Context, sql string) error {
 		}
 		switch msg := msg.(type) {
 		case *pgproto3.CopyOutResponse, *pgproto3.CopyBothResponse:
+			f.header = true
 			return nil
 		case *pgproto3.ErrorResponse:
 			return pgconn.ErrorResponseToPgError(msg)
@@ -97,18 +99,23 @@ func (f *feed) start(ctx context.Context, sql string) error {
 	}
 }
 
-// query sends a query with parameters in text format. receive returns its rows in the binary format of COPY.
-func (f *feed) query(ctx context.Context, sql string, parameters [][]byte) error {
+// query sends a query with parameters in text format. nextRow returns its rows.
+func (f *feed) query(ctx context.Context, sql string, parameters [][]byte, binary bool) error {
+	var formats []int16
+	if binary {
+		formats = []int16{pgproto3.BinaryFormat}
+	}
 	defer f.within(ctx)()
 	to := f.Frontend()
 	to.SendParse(&pgproto3.Parse{Query: sql})
-	to.SendBind(&pgproto3.Bind{Parameters: parameters, ResultFormatCodes: []int16{pgproto3.BinaryFormat}})
+	to.SendBind(&pgproto3.Bind{Parameters: parameters, ResultFormatCodes: formats})
 	to.SendExecute(&pgproto3.Execute{})
 	to.SendSync(&pgproto3.Sync{})
 	return to.Flush()
 }
 
-// receive is the next piece of data, io.EOF behind the last one. It may be used until the next call.
+// receive is the next piece of data, io.EOF behind the last one. It may be used until the next call. For the row of
+// a query it sets f.row, and returns nil.
 func (f *feed) receive() ([]byte, error) {
 	for {
 		msg, err := f.ReceiveMessage(context.Background())
@@ -119,10 +126,8 @@ func (f *feed) receive() ([]byte, error) {
 		case *pgproto3.CopyData:
 			return msg.Data, nil
 		case *pgproto3.DataRow:
-			if f.row, err = msg.Encode(f.row[:0]); err != nil {
-				return nil, err
-			}
-			return f.row[5:], nil // without the type and the length of the message
+			f.row = msg.Values
+			return nil, nil
 		case *pgproto3.ErrorResponse:
 			return nil, pgconn.ErrorResponseToPgError(msg)
 		case *pgproto3.ReadyForQuery:
@@ -131,8 +136,36 @@ func (f *feed) receive() ([]byte, error) {
 	}
 }
 
-// waits reports whether the next call of receive has to wait for the network.
-func (f *feed) waits() bool { return f.in.Buffered() == 0 && f.Frontend().ReadBufferLen() == 0 }
+// nextRow is the [cdc.Lane] of a query, or of a COPY in the binary format.
+func (f *feed) nextRow() ([][]byte, error) {
+	b, err := f.receive()
+	if err != nil {
+		return nil, err
+	}
+	if b == nil {
+		return f.row, nil
+	}
+	if f.header { // It has the signature, flags, and the length of an extension.
+		b = b[len(copyHeader)+int(binary.BigEndian.Uint32(b[len(copyHeader)-4:])):]
+		f.header = false
+	}
+	if len(b) < 2 || int16(binary.BigEndian.Uint16(b)) < 0 {
+		return f.nextRow() // This was the trailer.
+	}
+	row := f.row[:0]
+	for b = b[2:]; len(b) > 0; {
+		n := int(int32(binary.BigEndian.Uint32(b)))
+		b = b[4:]
+		if n < 0 {
+			row = append(row, nil)
+		} else {
+			row = append(row, b[:n:n])
+			b = b[n:]
+		}
+	}
+	f.row = row
+	return row, nil
+}
 
 // within ends what the connection waits for when ctx ends. pgx would do so for each message, by a goroutine. What it returns ends that.
 func (f *feed) within(ctx context.Context) func() {

@@ -21,6 +21,7 @@ type Progress struct {
 		sync.Mutex
 		snapshot       bool
 		rows, estimate int64
+		tables         *obs.Capture // see Report
 
 		commit  flow.Time     // of the latest transaction
 		lag     time.Duration // when the last page was read
@@ -40,6 +41,25 @@ func (p *Progress) ReadSnapshot(rows, estimate int64) {
 	p.mu.snapshot = true
 	p.mu.rows += rows
 	p.mu.estimate = estimate
+}
+
+// Report sets the figures of the tables, once the subtask reads the log.
+func (p *Progress) Report(tables obs.Capture) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	tables.RetainedBytes = -1
+	p.mu.tables = &tables
+}
+
+// Reported returns the progress, or nil before the first call of Report.
+func (p *Progress) Reported() *obs.Capture {
+	if c := p.capture(-1); c.Tables >= 0 {
+		return c
+	}
+	return nil
 }
 
 func (p *Progress) endSnapshot() {
@@ -86,7 +106,9 @@ func (p *Progress) capture(tables int64) *obs.Capture {
 	defer p.mu.Unlock()
 	m := &p.mu
 	c := &obs.Capture{RetainedBytes: -1, Tables: tables}
-	if m.snapshot {
+	if m.tables != nil {
+		*c = *m.tables
+	} else if m.snapshot {
 		c.SnapshotTables = tables
 		c.SnapshotRows = m.rows
 		c.SnapshotRowsEstimate = m.estimate

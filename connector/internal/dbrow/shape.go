@@ -57,6 +57,7 @@ type Held struct {
 	// These are for change data capture.
 	table     int32       // the index among the tables of the source
 	unchanged *columnList // the values that the log omits
+	event     *Event      // instead of a row
 	position  string      // of the transaction, or ""
 }
 

@@ -21,6 +21,11 @@ type Table struct {
 
 	// WantsPosition asks the source to call [Table.SetPosition] for each change.
 	WantsPosition bool
+	// Wanted, if set, returns the generation of a CDC table's rows that the consumer wants. If that differs from the one in the
+	// position, the source emits all rows again, without retracting any. It is called often, from another goroutine.
+	Wanted func() int64
+	// Supervised indicates that the consumer handles each [Event]. A problem of the table then blocks it instead of failing the job.
+	Supervised bool
 
 	discovered bool   // see [Provider.Discovered]
 	tag        string // the key of the struct tags

@@ -11,10 +11,8 @@
 //
 // # Snapshots
 //
-// A table is read in chunks, in the order of its key, each in a short transaction of its own. The log is not read during a
-// chunk. A chunk may be newer than the position in the log, so the log then overwrites some of its rows with older values,
-// and with the newer ones again. The time from a chunk until the log has reached the moment of that chunk is its window. No
-// checkpoint is taken in a window.
+// A table is read in the chunks of package cdc. In the window of a chunk, the log overwrites some of its rows with older values, and
+// then with the newer ones again.
 //
 // A backfill is a snapshot that overwrites the rows of the target in place. A reload also removes the rows that the source
 // lacks. A database target collects a reload in a staging table, and publishes that at its end. A lake collects it in a

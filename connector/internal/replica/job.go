@@ -8,10 +8,9 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -33,8 +32,8 @@ type Source struct {
 	Inspect func(ctx context.Context, t *Tracker) error
 	// Open reads the log after a position into t. It defines all tables in t, and forgets the others, before any row.
 	Open func(ctx context.Context, position []byte, t *Tracker, task *operator.ReaderContext) (Log, error)
-	// Retention, if set, returns how many bytes of the log the job has not committed, and how many the server retains for it.
-	Retention func(ctx context.Context) (backlog, retained int64, err error)
+	// Retention may be nil.
+	Retention cdc.Retention
 }
 
 // SourceInfo implements connector.DatabaseSource.
@@ -42,21 +41,11 @@ func (s *Source) SourceInfo() operator.SourceInfo { return s.Info }
 
 // Log is a connection to the log of a database.
 type Log interface {
-	// Next handles one message. It reports false if none has arrived until the deadline, or if the tracker's records should be
-	// handed over first.
-	Next(ctx context.Context, deadline time.Time) (bool, error)
-	// Watch makes Next return when ctx ends, until stop is called.
-	Watch(ctx context.Context) (stop func())
-	InTransaction() bool
+	cdc.Log
 	// Position is valid only outside a transaction.
 	Position() ([]byte, error)
 	// Committed receives the position of a completed checkpoint. It is called from another goroutine.
 	Committed(position []byte)
-	// CommitTime is that of the last transaction.
-	CommitTime() flow.Time
-	// Mark sets the mark to the present end of the log. Reached reports whether everything before the mark has been read.
-	Mark(ctx context.Context) error
-	Reached() bool
 	// Snapshot begins to read up to limit rows of a table that follow a key, which is nil for the first chunk. It may read all
 	// rows instead. It sets the mark behind all transactions that the chunk sees. For a table without a key, the log then
 	// omits these transactions. The error is an [Unready] if the chunk cannot be read at present.
@@ -64,9 +53,6 @@ type Log interface {
 	// Reselect queries some columns of the rows with the given keys, and calls found for those that exist. Only a log that
 	// has [Unchanged] values needs it. An [Unready] error causes a backfill.
 	Reselect(ctx context.Context, d *Definition, keys [][]Value, found func(i int, row []Value)) error
-	// Rest releases what Snapshot has kept for the next chunk.
-	Rest()
-	Close() error
 }
 
 // Chunk is a part of a snapshot.
@@ -79,9 +65,7 @@ type Chunk interface {
 }
 
 // Unready is the reason why a table cannot be queried at present.
-type Unready string
-
-func (u Unready) Error() string { return string(u) }
+type Unready = cdc.Unready
 
 // Target is a system to which tables can be replicated.
 type Target struct {

@@ -7,14 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/obs"
-)
-
-const (
-	// A chunk has firstChunkRows until the size of the rows is known, and then about chunkBytes.
-	firstChunkRows = 4096
-	chunkBytes     = 16 << 20
-	maxChunkRows   = 256 << 10
 )
 
 func (c *Captured) awaitsSnapshot() bool {
@@ -59,7 +53,7 @@ func (c *Captured) chunkRange() (after []Value, limit int) {
 	for _, text := range c.Cursor {
 		after = append(after, Value{Present, text})
 	}
-	return after, cmp.Or(c.tracker.ChunkRows, c.chunkRows, firstChunkRows)
+	return after, cmp.Or(c.tracker.ChunkRows, c.chunkRows, cdc.FirstChunkRows)
 }
 
 // chunkCopy is a chunk that is being emitted.
@@ -119,7 +113,7 @@ func (c *chunkCopy) end() {
 	c.tracker.encoded = ""
 	c.Rows += int64(c.rows)
 	if c.limit > 0 && c.rows == c.limit {
-		c.chunkRows = min(max(chunkBytes/(c.bytes/c.rows+1), 1), maxChunkRows)
+		c.chunkRows = cdc.NextChunkRows(c.rows, c.bytes)
 		return
 	}
 	c.Running = false

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -10,9 +9,9 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/connector/internal/cdc"
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 )
@@ -90,9 +89,7 @@ type reading struct {
 	// settled is the field Bytes of the last position that has been committed.
 	settled  atomic.Int64
 	released chan struct{}
-	progress atomic.Pointer[obs.Capture]
-	// pausedAt is the time from which the source has not read, or 0 while it reads.
-	pausedAt atomic.Int64
+	progress dbrow.Progress
 
 	mu  sync.Mutex
 	log Log // the one that was opened last
@@ -130,13 +127,9 @@ func (r *reading) committed(_ context.Context, splits []connector.Split[position
 	return nil
 }
 
-// errInside makes the job restart from its last checkpoint.
-var errInside = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true,
-	Cause: errors.New("the connection was lost within a transaction or a snapshot")})
-
 func (r *reading) open(ctx context.Context, from connector.Split[position]) (connector.Stream[Record, position], error) {
 	if from.At.Inside {
-		return nil, errInside
+		return nil, cdc.ErrInside
 	}
 	t, err := NewTracker(r.job, from.At.State, r.task.Log)
 	if err != nil {
@@ -153,7 +146,8 @@ func (r *reading) open(ctx context.Context, from connector.Split[position]) (con
 	}
 	r.log = log
 	s := &stream{reading: r, tracker: t, Log: log, at: from.At}
-	t.clock.now = s.changeTime
+	s.core = cdc.Stream{Log: log, Adapter: s, Progress: &r.progress, Gather: gather}
+	t.clock.now = s.core.ChangeTime
 	return s, nil
 }
 
@@ -177,19 +171,8 @@ func (r *reader) Snapshot() ([]operator.Split, error) {
 
 // Backlog implements [operator.BacklogReader].
 func (r *reader) Backlog(ctx context.Context) (b operator.Backlog, err error) {
-	published := r.progress.Load()
-	if published == nil {
-		return b, nil
+	if c := r.progress.Reported(); c != nil {
+		return r.job.Source.Retention.Backlog(ctx, r.task, c)
 	}
-	capture := *published
-	if at := r.pausedAt.Load(); at != 0 {
-		capture.Lag += time.Since(flow.Time(at).Std())
-	}
-	capture.RetainedBytes = -1
-	if r.job.Source.Retention != nil {
-		b.Unit = obs.BacklogBytes
-		b.Amount, capture.RetainedBytes, err = r.job.Source.Retention(ctx)
-	}
-	b.Capture = &capture
-	return b, err
+	return b, nil
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/obs"
 )
 
 const (
@@ -18,48 +18,29 @@ const (
 	maxIncomplete = 128
 	// gather is how long a change waits for others. Each page has a position, which includes all definitions.
 	gather = 20 * time.Millisecond
-	// idleWait is how long a page waits for its first message, and busyWait the same while a table awaits a snapshot.
-	idleWait, busyWait = 10 * time.Second, 100 * time.Millisecond
-	// A chunk begins when the log has reached a mark that is at most recentMark old, so that its window is short. A job that
-	// always lags more than that begins it after maxMarks.
-	recentMark = 5 * time.Second
-	maxMarks   = 3
 	// maxUrgent is the number of reloads for which a checkpoint is held back.
 	maxUrgent = 4
 	// urgentWait is how long a checkpoint is held back for a table that cannot be queried yet, as after a restart.
 	urgentWait = 5 * time.Second
-	// A table that cannot be queried is tried again after retryWait, and reported after each unreadyReport.
-	retryWait, unreadyReport = 250 * time.Millisecond, 30 * time.Second
+
+	idleWait, busyWait, retryWait = cdc.IdleWait, cdc.BusyWait, cdc.RetryWait
 )
 
-// stream alternates between the log and the chunks of snapshots.
+// stream is the [cdc.Adapter] of a replication.
 type stream struct {
 	*reading
 	Log
 	tracker *Tracker
 	at      position
 
-	chunk Chunk // nil between chunks
-	copy  *chunkCopy
-	// marked indicates that the log has not reached the mark of markedAt, and window that this is the mark of a chunk.
-	marked, window bool
-	markedAt       time.Time
-	// marks counts the marks since the last chunk, and urgent the urgent reloads since the last transaction boundary.
-	marks, urgent int
-	lag           time.Duration
+	core cdc.Stream
+	// urgent counts the urgent reloads since the last transaction boundary.
+	urgent int
 	// silencedAt is the field Bytes of a position after the last row of all muted tables.
 	silencedAt int64
 	sweep      *sweep
 	// swept indicates that the log has paused since all its rows were committed.
 	swept bool
-}
-
-// changeTime returns the commit time of the current transaction, or the time at which the current chunk began.
-func (s *stream) changeTime() flow.Time {
-	if s.chunk != nil {
-		return flow.TimeOf(s.markedAt)
-	}
-	return s.CommitTime()
 }
 
 func (s *stream) Close() error {
@@ -75,9 +56,7 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 		}
 	}
 	s.tracker.page = ctx
-	s.pausedAt.Store(0)
-	defer func() { s.pausedAt.Store(int64(flow.TimeOf(time.Now()))) }()
-	if err = s.advance(ctx); err == nil {
+	if err = s.core.Advance(ctx); err == nil {
 		err = s.tracker.complete(func(d *Definition, keys [][]Value, found func(int, []Value)) (bool, error) {
 			err := s.Reselect(ctx, d, keys, found)
 			if _, unready := errors.AsType[Unready](err); unready {
@@ -89,7 +68,7 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	if err != nil {
 		return err
 	}
-	if s.at.Inside = s.chunk != nil || s.window || s.InTransaction() || s.tracker.urgent > 0; !s.at.Inside {
+	if s.at.Inside = s.core.InWindow() || s.InTransaction() || s.tracker.urgent > 0; !s.at.Inside {
 		s.urgent = 0
 		if s.at.Log, err = s.Position(); err != nil {
 			return err
@@ -116,81 +95,59 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	} else {
 		page.Bytes += 2 * (len(s.at.Log) + len(s.at.State)) // A page has the positions of its start and its end.
 	}
-	progress := s.tracker.progress()
-	progress.Lag = s.lag
-	s.publish(progress)
+	s.progress.Report(s.tracker.progress())
 	return nil
 }
 
-func (s *stream) publish(p obs.Capture) {
-	if last := s.progress.Load(); last == nil || *last != p {
-		s.progress.Store(&p)
+// Fill implements [cdc.Adapter].
+func (s *stream) Fill() cdc.Fill {
+	switch t := s.tracker; {
+	case t.bytes >= 2*pageBytes || len(t.incomplete) >= maxIncomplete:
+		return cdc.Overfull
+	case t.bytes >= pageBytes || t.urgent > 0 && !s.core.InWindow():
+		return cdc.Full
 	}
+	return cdc.Partial
 }
 
-// advance reads one page of a chunk or of the log.
-func (s *stream) advance(ctx context.Context) error {
-	wait := idleWait
-	if s.chunk == nil && !s.window && !s.InTransaction() {
-		next, waiting := s.tracker.nextSnapshot(time.Now())
-		if s.job.Target.topics != nil {
-			if busy, err := s.advanceSweep(ctx, next == nil); busy || err != nil {
-				return err
-			}
-			s.tracker.probeObstacles(time.Now())
-			next, waiting = s.tracker.nextSnapshot(time.Now())
+// Empty implements [cdc.Adapter].
+func (s *stream) Empty() bool { return s.tracker.Empty() }
+
+// Plan implements [cdc.Adapter].
+func (s *stream) Plan(ctx context.Context) (p cdc.Plan, err error) {
+	t := s.tracker
+	next, waiting := t.nextSnapshot(time.Now())
+	if s.job.Target.topics != nil {
+		if p.Busy, err = s.advanceSweep(ctx, next == nil); p.Busy || err != nil {
+			return p, err
 		}
-		if !waiting {
-			s.Rest()
-		}
-		if err := s.schedule(ctx, next); err != nil {
-			return err
-		}
-		if waiting {
-			wait = busyWait
-		}
+		t.probeObstacles(time.Now())
+		next, waiting = t.nextSnapshot(time.Now())
 	}
-	if s.chunk != nil {
-		return s.readChunk(ctx)
+	p.Wait = idleWait
+	if waiting {
+		p.Wait = busyWait
 	}
-	if !s.tracker.Empty() {
-		wait = 0
+	if t.urgent > 0 && s.urgent >= maxUrgent {
+		t.relax()
+	} else if next != nil && (next.urgent || t.urgent == 0) {
+		p.Urgent = next.urgent
+		p.Begin = func(ctx context.Context) (cdc.ReadChunk, error) { return s.begin(ctx, next) }
 	}
-	err := s.readLog(ctx, wait)
-	if s.marked && !s.InTransaction() && s.Reached() {
-		s.marked, s.window = false, false
-	}
-	return err
+	return p, nil
 }
 
-// schedule begins a chunk of a table, which may be nil, or the wait for the end of the log that precedes it.
-func (s *stream) schedule(ctx context.Context, c *Captured) error {
-	if s.tracker.urgent > 0 && s.urgent >= maxUrgent {
-		s.tracker.relax()
-		return nil
-	}
-	switch {
-	case c == nil:
-		return nil
-	case c.urgent:
-	case s.marked || s.tracker.urgent > 0:
-		return nil
-	case time.Since(s.markedAt) > recentMark && s.marks < maxMarks:
-		s.marked = true
-		s.markedAt = time.Now()
-		s.marks++
-		return s.Mark(ctx)
-	}
+func (s *stream) begin(ctx context.Context, c *Captured) (cdc.ReadChunk, error) {
 	if ready, err := s.prepareSweep(ctx, c); !ready || err != nil {
-		return err
+		return nil, err
 	}
 	after, limit := c.chunkRange()
 	chunk, err := s.Snapshot(ctx, c.definition, after, limit)
 	if why, unready := errors.AsType[Unready](err); unready {
 		s.postpone(c, why)
-		return nil
+		return nil, nil
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	if c.urgent {
 		s.urgent++
@@ -198,13 +155,22 @@ func (s *stream) schedule(ctx context.Context, c *Captured) error {
 	if chunk.Whole() {
 		limit = 0
 	}
-	s.chunk = chunk
-	s.copy = c.beginChunk(limit)
-	s.marked = true
-	s.window = true
-	s.markedAt = time.Now()
-	s.marks = 0
-	return nil
+	to := c.beginChunk(limit)
+	return func(ctx context.Context) (bool, error) {
+		defer chunk.Watch(ctx)()
+		for s.tracker.bytes < pageBytes {
+			row, err := chunk.Next(ctx)
+			if err != nil {
+				return false, err
+			}
+			if row == nil {
+				to.end()
+				return true, nil
+			}
+			to.add(row)
+		}
+		return false, nil
+	}, nil
 }
 
 func (s *stream) postpone(c *Captured, why Unready) {
@@ -215,59 +181,8 @@ func (s *stream) postpone(c *Captured, why Unready) {
 	}
 	if c.unready.IsZero() {
 		c.unready = now
-	} else if now.Sub(c.unready) > unreadyReport {
+	} else if now.Sub(c.unready) > cdc.UnreadyReport {
 		c.unready = now
 		s.tracker.log.Warn(fmt.Sprintf("the snapshot of table %s is waiting, because %s", c.Name, why))
-	}
-}
-
-func (s *stream) readChunk(ctx context.Context) error {
-	defer s.chunk.Watch(ctx)()
-	for s.tracker.bytes < pageBytes {
-		row, err := s.chunk.Next(ctx)
-		if err != nil {
-			return err
-		}
-		if row == nil {
-			s.copy.end()
-			s.chunk = nil
-			s.copy = nil
-			break
-		}
-		s.copy.add(row)
-	}
-	return nil
-}
-
-// readLog reads until the page is full, or ends at a transaction boundary for which something waits.
-func (s *stream) readLog(ctx context.Context, wait time.Duration) error {
-	t, continued := s.tracker, s.InTransaction()
-	if !continued && s.marked && s.Reached() {
-		return nil
-	}
-	defer s.Watch(ctx)()
-	last := s.CommitTime()
-	deadline := time.Now().Add(wait)
-	defer func() {
-		if s.CommitTime() != last {
-			s.lag = max(time.Since(s.CommitTime().Std()), 0)
-		} else if !s.InTransaction() && wait > 0 && !time.Now().Before(deadline) {
-			s.lag = 0
-		}
-	}()
-	for first := true; ; first = false {
-		if more, err := s.Log.Next(ctx, deadline); err != nil || !more {
-			return err
-		}
-		if first {
-			deadline = time.Now().Add(gather)
-		}
-		switch {
-		case t.bytes >= 2*pageBytes || len(t.incomplete) >= maxIncomplete:
-			return nil
-		case s.InTransaction():
-		case continued || t.bytes >= pageBytes || t.urgent > 0 && !s.window || s.marked && s.Reached():
-			return nil
-		}
 	}
 }

@@ -1,0 +1,42 @@
+package cdc
+
+import (
+	"cmp"
+	"math"
+	"runtime"
+	"strconv"
+
+	"github.com/weirflow/weir/connector"
+)
+
+// Options say how tables are loaded. The zero value has the defaults.
+type Options struct {
+	// Incremental makes a [Changelog] load its tables in chunks, between which checkpoints are taken.
+	Incremental bool
+	// ChunkRows is the size of those chunks. 0 adapts it to the size of the rows.
+	ChunkRows int
+	// Connections is the number of connections that read a chunk. The default is half the number of CPUs, from 1 to 4.
+	Connections int
+}
+
+// MaxConnections bounds [Options.Connections].
+const MaxConnections = 16
+
+// Lanes returns the number of connections that read a chunk.
+func (o Options) Lanes() int {
+	return min(max(cmp.Or(o.Connections, min(runtime.GOMAXPROCS(0)/2, 4)), 1), MaxConnections)
+}
+
+// OptionsOf reads the options of a SQL table, and adds their values to the settings of its source.
+func OptionsOf(r *connector.OptionReader, settings map[string]string) Options {
+	const prefix = "scan.incremental.snapshot."
+	o := Options{Incremental: r.Bool(prefix+"enabled", false), ChunkRows: int(r.Int(prefix+"chunk.size", 0, 1, math.MaxInt32)),
+		Connections: int(r.Int(prefix+"connections", 0, 1, MaxConnections))}
+	if o.ChunkRows != 0 && !o.Incremental {
+		r.Fail(prefix+"chunk.size", "applies to a source only with '%senabled' = 'true'", prefix)
+	}
+	settings[prefix+"enabled"] = strconv.FormatBool(o.Incremental)
+	settings[prefix+"chunk.size"] = strconv.Itoa(o.ChunkRows)
+	settings[prefix+"connections"] = strconv.Itoa(o.Connections)
+	return o
+}

@@ -1,0 +1,160 @@
+package cdc
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+// RowLog is a [Log] that feeds a [Changelog].
+type RowLog[P any] interface {
+	Log
+	Loader
+	// Position is also called within a transaction. It must then count the changes that have been emitted, so that the log skips them
+	// after a reconnection. partial indicates that there are any.
+	Position() (at P, partial bool)
+	// Committed receives the position of a completed checkpoint. It is called from another goroutine.
+	Committed(at P)
+}
+
+// gather is how long a change waits for others. A page of one would cost more than decoding it.
+const gather = 2 * time.Millisecond
+
+// logSource is the second phase of a source of changes.
+type logSource[T, S, P any] struct {
+	changes[T, S, P]
+	read     table.Version
+	loads    string
+	progress *dbrow.Progress
+}
+
+func (s *logSource[T, S, P]) source(task *operator.ReaderContext) connector.Source[flow.Change[T], P] {
+	r := &logReader[T, S, P]{logSource: s, task: task, gate: dbrow.NewGate()}
+	return connector.Source[flow.Change[T], P]{Kind: s.driver.Info.Kind, Err: s.driver.Err, Endless: true, Transactional: true,
+		Open: r.open, Committed: r.committed, List: func(context.Context) ([]connector.Split[P], error) {
+			at, err := s.driver.Start(s.read)
+			loads, behind := s.driver.Fields(&at)
+			*loads = s.loads
+			*behind = !s.driver.Incremental
+			return []connector.Split[P]{{ID: "log", At: at}}, err
+		}}
+}
+
+func (s *logSource[T, S, P]) Enumerator() (operator.Enumerator, error) {
+	return s.source(nil).Enumerator()
+}
+
+func (s *logSource[T, S, P]) Reader(task *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
+	r, err := s.source(task).Reader(task)
+	if err != nil {
+		return nil, err
+	}
+	return dbrow.Together(r), nil
+}
+
+// logReader is what the connections of one subtask share.
+type logReader[T, S, P any] struct {
+	*logSource[T, S, P]
+	task *operator.ReaderContext
+	gate *dbrow.Gate
+	mu   struct {
+		sync.Mutex
+		log       RowLog[P] // the one that was opened last
+		committed P
+	}
+}
+
+func (r *logReader[T, S, P]) committed(_ context.Context, splits []connector.Split[P]) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range splits {
+		r.gate.Open()
+		r.mu.committed = s.At
+		if r.mu.log != nil {
+			r.mu.log.Committed(s.At)
+		}
+	}
+	return nil
+}
+
+func (r *logReader[T, S, P]) open(ctx context.Context, from connector.Split[P]) (_ connector.Stream[flow.Change[T], P], err error) {
+	c := r.driver.newChangelog()
+	loads, behind := r.driver.Fields(&from.At)
+	if err := json.Unmarshal([]byte(cmp.Or(*loads, "{}")), &c.stored); err != nil {
+		return nil, &flow.Failure{Domain: flow.DomainUser,
+			Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)}
+	}
+	if c.stored.Inside {
+		return nil, ErrInside
+	}
+	s := &logStream[T, P]{changelog: c, fields: r.driver.Fields}
+	if *behind {
+		s.gate = r.gate
+	}
+	s.to.Page = &s.early
+	c.To = &s.to
+	c.log = r.task.Log
+	c.rows = func() int { return len(s.to.Page.Values) }
+	for _, t := range c.Tables {
+		t.Restore(t.Name)
+	}
+	if s.log, err = r.driver.Open(ctx, from.At, c, r.task); err != nil {
+		return nil, err
+	}
+	c.loader = s.log
+	c.stream = Stream{Log: s.log, Adapter: c, Progress: r.progress, Gather: gather}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.log == nil { // The restored checkpoint has been committed.
+		r.mu.committed = from.At
+	}
+	r.mu.log = s.log
+	s.log.Committed(r.mu.committed)
+	return s, nil
+}
+
+type logStream[T, P any] struct {
+	log       RowLog[P]
+	changelog *Changelog
+	fields    func(*P) (*string, *bool)
+	gate      *dbrow.Gate // nil once it has opened
+	to        dbrow.Changes[T, P]
+	// early has the events that precede the first page.
+	early connector.Page[flow.Change[T], P]
+}
+
+func (s *logStream[T, P]) Close() error { return s.log.Close() }
+
+func (s *logStream[T, P]) Next(ctx context.Context, page *connector.Page[flow.Change[T], P]) error {
+	if s.gate != nil {
+		if err := s.gate.Wait(ctx); err != nil {
+			return err
+		}
+		s.gate = nil
+	}
+	for i, event := range s.early.Values {
+		page.Append(event, s.early.Time(i))
+	}
+	s.early.Reset()
+	s.to.Page = page
+	c := s.changelog
+	if err := c.advance(ctx); err != nil {
+		return err
+	}
+	page.Next, page.InTransaction = s.log.Position()
+	page.InTransaction = page.InTransaction || c.stored.Inside
+	page.Bytes = c.Bytes
+	loads, behind := s.fields(&page.Next)
+	*loads = c.encoded
+	*behind = false
+	return nil
+}

@@ -1,0 +1,255 @@
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/weirflow/weir/connector/internal/cdc"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// changelog implements [cdc.RowLog].
+type changelog struct {
+	*walReader
+	rows *decoder
+	// barriers has the barrier of each table that is being adopted, by its [tableBaseline.membership].
+	barriers map[string]uint32
+}
+
+func (s *source) openChangelog(ctx context.Context, from place, to *cdc.Changelog, task *operator.ReaderContext) (cdc.RowLog[place], error) {
+	if from.Temporary != "" {
+		s = new(*s)
+		s.publication = from.Publication
+		s.temporarySlot = true
+	}
+	w, err := s.newWatcher(from, task.Log)
+	if err != nil {
+		return nil, err
+	}
+	l := &changelog{walReader: newWALReader(w, from), barriers: map[string]uint32{}}
+	l.rows = &decoder{pgoutput: &l.pgoutput, changelog: to, values: pgtype.NewMap(), xmin: &w.xmin}
+	l.consumer = l.rows
+	l.bytes = &to.Bytes
+	return l, l.resume(ctx, task, func() (bool, error) { return l.inspect(ctx) })
+}
+
+// inspect checks and resolves the tables, and chooses the format of the stream.
+func (l *changelog) inspect(ctx context.Context) (text bool, err error) {
+	w := l.watcher
+	if err := w.open(ctx, l.rows.changelog.Tables); err != nil {
+		return false, err
+	}
+	if l.rows.types, err = typesSent(ctx, w.conn); err != nil {
+		return false, err
+	}
+	all := *l.source
+	all.tables = nil
+	for i, b := range w.baselines {
+		one := l.only(i)
+		if !b.state.Pending { // It is found by its OID, whatever its name is now.
+			one.tables[0].OID = int64(b.OID)
+		}
+		if one, err = one.resolve(ctx, w.conn); err == nil {
+			err = one.findDeferrableKeys(ctx, w.conn)
+		}
+		if err := w.fail(b, err); err != nil {
+			return false, err
+		}
+		all.tables = append(all.tables, one.tables[0])
+	}
+	all.keepPaddingOf(l.at, l.log)
+	l.rows.tables = all.tables
+	l.rows.text = all.needsText() || l.textStream.Load()
+	return l.rows.text, nil
+}
+
+func (l *changelog) Position() (place, bool) {
+	if !l.open {
+		l.rows.saveBaselines()
+	}
+	return l.at, l.at.Read > 0
+}
+
+// Snapshot implements [cdc.Loader].
+func (l *changelog) Snapshot(ctx context.Context, i, limit int) (cdc.Chunk, error) {
+	w := l.watcher
+	if _, err := w.conn.Exec(ctx, "SET lock_timeout = 100"); err != nil { // The other tables wait for a lock too.
+		return nil, err
+	}
+	t, b, err := l.prepare(ctx, i)
+	if _, err := w.conn.Exec(ctx, "RESET lock_timeout"); err != nil {
+		return nil, err
+	}
+	if hasCode(err, "55P03", "40P01") {
+		return nil, errLocked
+	} else if err != nil {
+		return nil, l.failure("inspecting table "+l.tables[i].configured, err)
+	}
+	rows := &typedChunk{table: t, to: l.rows.changelog}
+	for _, name := range b.Order {
+		rows.key = append(rows.key, slices.Index(dbrow.Columns(t.Fields), name))
+	}
+	if b.Order == nil || slices.Contains(rows.key, -1) {
+		rows.key = nil
+		limit = 0
+	}
+	var versions []string
+	for _, c := range b.Columns {
+		versions = append(versions, strconv.Itoa(c.Num)+":"+c.Version)
+	}
+	rows.chunk, err = l.openChunk(ctx, chunkRequest{table: b, versions: strings.Join(versions, ","), barrier: l.barriers[b.membership()],
+		list: t.selected(), binary: true, key: b.Order, after: b.state.Cursor, limit: limit})
+	if err != nil {
+		return nil, err
+	}
+	b.window = rows.snapshot
+	if b.state.Pending {
+		delete(l.barriers, b.membership())
+		w.baselines[i] = b
+		w.modified = true
+		w.checkAgain()
+		l.rows.tables[i] = t
+		for _, r := range l.of {
+			r.matched = r.matched && r.oid != b.OID && (r.baseline == nil || r.baseline.state != b.state)
+		}
+	}
+	return rows, nil
+}
+
+// prepare resolves a table for a chunk. A pending table gets a new baseline.
+func (l *changelog) prepare(ctx context.Context, i int) (_ *sourceTable, b *tableBaseline, err error) {
+	conn := l.watcher.conn
+	one := l.only(i)
+	one.tables[0].trim = l.at.Trimmed
+	if b = l.guard.baselines[i]; b.state.Pending {
+		if b, err = l.adopt(ctx, one, b); err != nil {
+			return nil, nil, err
+		}
+	}
+	one.tables[0].OID = int64(b.OID)
+	if one, err = one.resolveReadable(ctx, conn); err != nil {
+		return nil, nil, err
+	}
+	if l.rows.text {
+		one.tables[0].preferText()
+	}
+	err = conn.QueryRow(ctx, "SELECT coalesce(sum("+estimatedRows+"), 0)::int8 FROM pg_class c WHERE relkind = 'r' AND oid IN "+
+		"(SELECT $1::int8::oid UNION SELECT relid FROM pg_partition_tree($1::int8::oid))", int64(b.OID)).Scan(&b.state.Estimate)
+	return one.tables[0], b, cmp.Or(err, one.findDeferrableKeys(ctx, conn))
+}
+
+// membership changes if the publication may have omitted changes of the table.
+func (b *tableBaseline) membership() string { return fmt.Sprintln(b.OID, b.Publication, b.Membership) }
+
+// orderQuery selects the columns of a table's key, if [compareKeys] knows the order of all their types.
+const orderQuery = `SELECT CASE WHEN bool_and(atttypid = ANY ($2::int8[]::oid[])) THEN array_agg(attname::text ORDER BY n) END
+	FROM pg_class c JOIN pg_index ON indrelid = c.oid, unnest((indkey::int2[])[:indnkeyatts - 1]) WITH ORDINALITY AS k(num, n), pg_attribute
+	WHERE c.oid = $1::int8::oid AND attrelid = c.oid AND attnum = num AND indisvalid AND indimmediate
+		AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END`
+
+var orderedTypes = []int64{pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID, pgtype.UUIDOID}
+
+// adopt validates and publishes the only table of a source, and returns its present baseline.
+func (l *changelog) adopt(ctx context.Context, one *source, former *tableBaseline) (*tableBaseline, error) {
+	conn := l.watcher.conn
+	if err := l.Mark(ctx); err != nil {
+		return nil, err
+	}
+	tables, seen, err := one.describeTables(ctx, conn)
+	if err == nil {
+		_, err = one.resolveReadable(ctx, conn)
+	}
+	if err == nil && !tables[0].Published.Included && l.publication == l.slot {
+		add := l.addTable(tables[0])
+		if err = runPublicationDDL(ctx, conn, add, add, tables...); err == nil {
+			tables, seen, err = one.describeTables(ctx, conn)
+		}
+	}
+	if err == nil {
+		err = one.checkPublication(tables)
+	}
+	if err != nil {
+		return nil, err
+	}
+	b := newBaseline(former.Configured, tables[0], dbrow.Columns(one.tables[0].Fields))
+	b.state = former.state
+	b.adopted = l.mark
+	for _, other := range l.guard.baselines {
+		if other.OID == b.OID && !other.state.Pending {
+			return nil, sameTable(other.Configured, b.Configured)
+		}
+	}
+	if id := b.membership(); id != former.membership() && l.barriers[id] == 0 {
+		l.barriers[id] = seen.xmax
+	}
+	return b, conn.QueryRow(ctx, orderQuery, int64(b.OID), orderedTypes).Scan(&b.Order)
+}
+
+// typedChunk implements [cdc.Chunk].
+type typedChunk struct {
+	*chunk
+	table *sourceTable
+	to    *cdc.Changelog
+	texts dbrow.Texts
+	key   []int // the indexes of the fields
+	row   [][]byte
+}
+
+func (c *typedChunk) Next(ctx context.Context, at flow.Time) (_ bool, err error) {
+	if c.row, err = c.next(ctx); c.row == nil {
+		return false, err
+	}
+	c.to.Bytes += c.table.add(c.row, at, c.to.To, &c.texts, func() string { return "table " + c.name + ", a row of its snapshot" })
+	return true, nil
+}
+
+func (c *typedChunk) Key() (key [][]byte) {
+	for _, i := range c.key {
+		key = append(key, appendKey(nil, c.row[i], c.table.reads[i].binary == nil))
+	}
+	return key
+}
+
+// appendKey appends the text of an integer or a UUID.
+func appendKey(dst, v []byte, isText bool) []byte {
+	switch {
+	case isText:
+		return append(dst, v...)
+	case len(v) == 2:
+		return strconv.AppendInt(dst, int64(int16(binary.BigEndian.Uint16(v))), 10)
+	case len(v) == 4:
+		return strconv.AppendInt(dst, int64(int32(binary.BigEndian.Uint32(v))), 10)
+	case len(v) == 8:
+		return strconv.AppendInt(dst, int64(binary.BigEndian.Uint64(v)), 10)
+	}
+	for _, n := range []int{4, 2, 2, 2} {
+		dst = append(hex.AppendEncode(dst, v[:n]), '-')
+		v = v[n:]
+	}
+	return hex.AppendEncode(dst, v)
+}
+
+// compareKeys compares the key of a tuple, whose columns have the given positions, with a cursor.
+func compareKeys(row []value, key []int, cursor [][]byte) (order int) {
+	var buffer [36]byte
+	for i := 0; i < len(key) && order == 0; i++ {
+		a := appendKey(buffer[:0], row[key[i]].data, row[key[i]].kind == 't')
+		b := cursor[i]
+		order = cmp.Or(cmp.Compare(len(a), len(b)), bytes.Compare(a, b))
+		if a[0] == '-' || b[0] == '-' { // The sign sorts before all digits.
+			order = cmp.Or(cmp.Compare(a[0], b[0]), -order)
+		}
+	}
+	return order
+}

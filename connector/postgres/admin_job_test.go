@@ -213,6 +213,10 @@ func (j *journalJob) startWith(fresh bool) *journalJob {
 		return journalEntry{c.Row.ID, c.Row.V, -1}
 	})
 	sdk.Write(entries, postgres.Sink[journalEntry](j.url, "journal"))
+	return j.run(p, fresh)
+}
+
+func (j *journalJob) run(p *sdk.Pipeline, fresh bool) *journalJob {
 	ended := make(chan struct{})
 	j.log, j.stop, j.ended = &syncBuffer{}, make(chan struct{}), ended
 	options := run.Options{Parallelism: 1, Epoch: 30 * time.Millisecond, Stop: j.stop, Log: slog.New(slog.NewTextHandler(j.log, nil))}

@@ -48,7 +48,7 @@ func TestIncrementalSnapshot(t *testing.T) {
 		t.Run(fmt.Sprint(connections), func(t *testing.T) {
 			s := newSchema(t, plainTable+"INSERT INTO t SELECT generate_series(-200, 200), 0 ON CONFLICT DO NOTHING")
 			j := s.job()
-			j.sourceOptions = []postgres.SourceOption{postgres.IncrementalSnapshot(10), postgres.SnapshotConnections(connections)}
+			j.sourceOptions = []postgres.SourceOption{postgres.IncrementalSnapshot(25), postgres.SnapshotConnections(connections)}
 			stop := s.churn("t", 400)
 			for _, key := range []int{-190, -100, 0, 190} {
 				j.start()

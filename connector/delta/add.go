@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
@@ -74,15 +75,11 @@ func (c *committer) inspect(ctx context.Context, st *storage, f file.Written) (d
 	if d.PartitionValues, err = st.partitionValues(f.Name); err != nil {
 		return d, err
 	}
-	r, err := c.log.File(ctx, c.log.root+"/"+f.Name, f.Size)
+	r, footer, err := lake.OpenParquet(ctx, c.log, c.log.root+"/"+f.Name, f.Size)
 	if err != nil {
 		return d, err
 	}
 	defer r.Close()
-	footer, err := parquet.ReadFooter(r, f.Size)
-	if err != nil {
-		return d, err
-	}
 	for i := range footer.Columns {
 		footer.Columns[i] = st.interpret(footer.Columns[i])
 	}

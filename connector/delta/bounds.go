@@ -64,42 +64,27 @@ func statsOf(r io.ReaderAt, footer *parquet.Footer, records int64, partitions pa
 // greatestString is a maximum that is truncated to an empty prefix. Spark pads its prefixes with the same character.
 const greatestString = "\U0010FFFF\U0010FFFF\U0010FFFF\U0010FFFF"
 
-// scanRows is the number of rows that scanBounds decodes at a time.
-const scanRows = 4096
-
 // scanBounds reads a column of numbers or booleans, and returns its minimum and maximum. NaN is less than all numbers.
 func scanBounds(r io.ReaderAt, footer *parquet.Footer, column int) (b parquet.Slices, _ error) {
 	c, err := footer.Column(r, column)
 	if err != nil {
 		return b, err
 	}
-	for g := range footer.Groups {
-		if err := c.Open(g); err != nil {
-			return b, err
+	values := make([]*parquet.Values, 1)
+	err = footer.Scan([]*parquet.Column{c}, values, func(n int) error {
+		v := values[0]
+		b.Bools = widen(b.Bools, v.Bools, v, n, func(x, y bool) bool { return !x && y })
+		b.Int32s = widen(b.Int32s, v.Int32s, v, n, cmp.Less)
+		b.Int64s = widen(b.Int64s, v.Int64s, v, n, cmp.Less)
+		b.Floats = widen(b.Floats, v.Floats, v, n, cmp.Less)
+		b.Doubles = widen(b.Doubles, v.Doubles, v, n, cmp.Less)
+		b.Texts = widen(b.Texts, v.Texts, v, n, lessSigned)
+		for i, borrowed := range b.Texts {
+			b.Texts[i] = strings.Clone(borrowed)
 		}
-		for left := footer.Groups[g].Rows; left > 0; {
-			n, err := c.Left()
-			if err != nil || n == 0 {
-				return b, cmp.Or(err, parquet.ErrDamaged)
-			}
-			n = min(n, scanRows)
-			v, err := c.Take(n)
-			if err != nil {
-				return b, err
-			}
-			b.Bools = widen(b.Bools, v.Bools, v, n, func(x, y bool) bool { return !x && y })
-			b.Int32s = widen(b.Int32s, v.Int32s, v, n, cmp.Less)
-			b.Int64s = widen(b.Int64s, v.Int64s, v, n, cmp.Less)
-			b.Floats = widen(b.Floats, v.Floats, v, n, cmp.Less)
-			b.Doubles = widen(b.Doubles, v.Doubles, v, n, cmp.Less)
-			b.Texts = widen(b.Texts, v.Texts, v, n, lessSigned)
-			for i, borrowed := range b.Texts {
-				b.Texts[i] = strings.Clone(borrowed)
-			}
-			left -= int64(n)
-		}
-	}
-	return b, nil
+		return nil
+	})
+	return b, err
 }
 
 // widen extends a minimum and a maximum, or nil, by n rows of v. values is one of the slices of v.

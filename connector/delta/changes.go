@@ -85,11 +85,7 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	if err != nil {
 		return nil, err
 	}
-	var keys []lake.RowField
-	for _, name := range s.w.keys {
-		keys = append(keys, lake.FieldOf(reflect.TypeFor[T](), s.w.columns, name))
-	}
-	w := lake.NewChangeWriter[T](ctx, keys)
+	w := lake.NewChangeWriter[T](ctx, s.w.columns, s.w.keys)
 	w.Check = s.w.keyChecker()
 	w.Encode = encodeChanges
 	if w.Data, err = dataWriter[T](to, &w.Generation); err != nil {

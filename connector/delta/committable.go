@@ -11,7 +11,6 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
@@ -20,24 +19,16 @@ import (
 // key can tell the committables of its earlier form. That of a sink which appends is the committable of package file.
 const changesTag = "\xc1"
 
-// prepared is [lake.Changes] as docs/format/file.md describes it.
-type prepared struct {
-	Data     []byte              `msgpack:"data,omitempty"`
-	Keys     []byte              `msgpack:"keys,omitempty"`
-	Count    int64               `msgpack:"changes,omitempty"`
-	Complete resync.Completeness `msgpack:"complete,omitempty"`
-}
-
 func encodeChanges(c lake.Changes) ([]byte, error) {
-	b, err := msgpack.Marshal(prepared(c))
+	b, err := msgpack.Marshal(c)
 	return append([]byte(changesTag), b...), err
 }
 
 func hasChanges(committable []byte) bool { return bytes.HasPrefix(committable, []byte(changesTag)) }
 
-func decodeChanges(committable []byte) (p prepared, _ error) {
+func decodeChanges(committable []byte) (p lake.Changes, _ error) {
 	if !hasChanges(committable) {
-		return prepared{Data: committable}, nil
+		return lake.Changes{Data: committable}, nil
 	}
 	if err := unpack.Unmarshal(committable[len(changesTag):], &p); err != nil {
 		return p, fmt.Errorf("delta: cannot decode the pre-commit data: %w", err)
@@ -53,7 +44,7 @@ type pendingFile struct {
 
 // pending is what the writers have prepared for a checkpoint, and for the aborted ones before it.
 type pending struct {
-	parts      []prepared
+	parts      []lake.Changes
 	data, keys []pendingFile // keys are in the order of their generations
 	// files has the committables of package file for each checkpoint.
 	files []operator.Committable

@@ -258,7 +258,7 @@ func (c *committer) Clear(ctx context.Context, again bool) error {
 func (c *committer) Records(data [][]byte) (int64, error) {
 	n, err := c.files.(operator.Auditor).Records(slices.DeleteFunc(slices.Clone(data), hasChanges))
 	for i := 0; i < len(data) && err == nil; i++ {
-		var p prepared
+		var p lake.Changes
 		p, err = decodeChanges(data[i])
 		n += p.Count
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -47,9 +46,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 		r := r
 		r.columns = columns
 		r.pushed = conditions
-		return newSource(&r, func(location string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
-			return file.ParquetTable(location, t.Of, opts...).Source(request)
-		})
+		return newSource(&r, t.Chunks(request))
 	}
 	alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
 	return lake.Evolving{Defined: t, Change: alter}, r.describe(ctx, t)
@@ -78,7 +75,7 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 		return err
 	}
 	for _, c := range schema.Fields {
-		t.Add(c.Name, c.sqlType())
+		t.Add(c.Name, c.field().SQLType(kinds))
 	}
 	if len(t.Of.Columns) == 0 {
 		return fmt.Errorf("delta: reading %s: %w: all of its columns, %q, have types that cannot be read",
@@ -86,7 +83,7 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 	}
 	if r.feed {
 		for _, c := range feedColumns {
-			t.Add(c.Name, c.sqlType())
+			t.Add(c.Name, c.field().SQLType(kinds))
 		}
 	}
 	t.Estimate = sync.OnceValue(func() table.Statistics { return estimate(s.ordered()) })

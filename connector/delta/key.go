@@ -35,7 +35,7 @@ func newKeyColumns(st *storage, names []string) *keyColumns {
 	k := &keyColumns{st: st}
 	for _, physical := range st.physicalNames(names) {
 		i := slices.Index(st.physical, physical)
-		c := keyColumn{i, physical, st.Fields[i].simple(), st.Fields[i].sqlType()}
+		c := keyColumn{i, physical, st.Fields[i].simple(), st.Fields[i].field().SQLType(kinds)}
 		switch {
 		case slices.Contains(st.partitions, physical):
 			k.partitioned = append(k.partitioned, c)

@@ -2,12 +2,14 @@ package delta
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -65,25 +67,18 @@ func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	for _, o := range opts {
 		o(r)
 	}
-	s := newSource(r, func(location string, opts ...file.ColumnOption) operator.Source[T] {
-		all := []file.ParquetOption{file.Where(r.where...)}
-		for _, o := range opts {
-			all = append(all, o)
-		}
-		return file.Parquet[T](location, all...)
-	})
-	s.err = cmp.Or(r.validate(reflect.TypeFor[T]()), r.catalog.validate(location))
+	s := newSource(r, lake.Structs[T](r.where))
+	s.Err = cmp.Or(r.validate(reflect.TypeFor[T]()), r.catalog.validate(location))
 	return s
 }
 
 type source[T any] struct {
-	operator.Source[T] // of the data files; for a table in a catalog it only describes them
-	parquet            func(location string, opts ...file.ColumnOption) operator.Source[T]
-	r                  *reading
-	err                error
+	lake.Checked[T] // of the data files; for a table in a catalog it only describes them
+	parquet         lake.Files[T]
+	r               *reading
 }
 
-func newSource[T any](r *reading, parquet func(string, ...file.ColumnOption) operator.Source[T]) *source[T] {
+func newSource[T any](r *reading, parquet lake.Files[T]) *source[T] {
 	s := &source[T]{r: r, parquet: parquet}
 	s.Source = s.files(r.catalog.orUnresolved(r.location), r)
 	return s
@@ -115,17 +110,6 @@ func (r *reading) validate(t reflect.Type) (err error) {
 	return err
 }
 
-// Validate checks the source's options and its type before the job runs.
-func (s *source[T]) Validate() error {
-	if s.err != nil {
-		return s.err
-	}
-	if v, ok := s.Source.(interface{ Validate() error }); ok {
-		return v.Validate()
-	}
-	return nil
-}
-
 func (s *source[T]) Info() operator.SourceInfo {
 	info := s.Source.Info()
 	info.Kind, info.Attrs = "delta", s.r.catalog.describe(info.Attrs, s.r.location)
@@ -142,21 +126,28 @@ func (s *source[T]) Info() operator.SourceInfo {
 }
 
 func (s *source[T]) Enumerator() (operator.Enumerator, error) {
-	if s.err != nil {
-		return nil, s.err
+	if s.Err != nil || s.r.catalog == nil {
+		return s.Checked.Enumerator()
 	}
-	if s.r.catalog == nil {
-		return s.Source.Enumerator()
+	e := &catalogEnumerator{r: s.r}
+	e.Open = func(ctx context.Context, _ bool) (operator.Enumerator, lake.Credentials, error) {
+		r, err := s.r.resolve(ctx, e.saved.Location)
+		if err != nil {
+			return nil, nil, failed(err)
+		}
+		e.saved.Location = r.table.root
+		files, err := s.files(r.location, r).Enumerator()
+		return files, r.with, err
 	}
-	return &catalogEnumerator{r: s.r, files: func(r *reading) (operator.Enumerator, error) { return s.files(r.location, r).Enumerator() }}, nil
+	return e, nil
 }
 
 func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
 	if s.r.catalog == nil {
 		return s.Source.Reader(ctx)
 	}
-	if s.err != nil {
-		return nil, s.err
+	if s.Err != nil {
+		return nil, s.Err
 	}
 	r, err := s.r.resolve(restclient.WithLog(ctx.Context, ctx.Log), "")
 	if err != nil {

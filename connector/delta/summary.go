@@ -78,16 +78,7 @@ func (l *log) openParquet(ctx context.Context, uri string, size int64) (lake.Fil
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := l.File(ctx, path, size)
-	if err != nil {
-		return nil, nil, err
-	}
-	footer, err := parquet.ReadFooter(r, size)
-	if err != nil {
-		_ = r.Close() // It was only read.
-		return nil, nil, err
-	}
-	return r, footer, nil
+	return lake.OpenParquet(ctx, l, path, size)
 }
 
 // looseStats returns the statistics of a file with a deletion vector. They must have the number of rows, and their bounds may be those

@@ -35,19 +35,6 @@ func (c *column) parts() (kind string, parts []column) {
 	return t.Type, t.Fields
 }
 
-// sqlType returns the column's type, which has no kind if it cannot be read.
-func (c *column) sqlType() table.Type {
-	kind, parts := c.parts()
-	if kind == "" {
-		return lake.PrimitiveType(c.simple(), kinds)
-	}
-	fields := make([]table.Column, len(parts))
-	for i, p := range parts {
-		fields[i] = table.Column{Name: p.Name, Type: p.sqlType(), Optional: true}
-	}
-	return lake.NestedType(kind, fields)
-}
-
 // annotations are the entries of a column's metadata that readers need.
 type annotations struct {
 	ID           int32        `json:"delta.columnMapping.id"`

@@ -7,11 +7,9 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
-	"github.com/weirflow/weir/connector/internal/restclient"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
-	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/operator/discovery"
 )
 
 // resolve returns the configuration for the table's location. known is the one that the job has read so far, or "".
@@ -37,11 +35,10 @@ func (r *reading) with(ctx context.Context) context.Context {
 	return object.WithLease(ctx, r.table.lease)
 }
 
-// catalogEnumerator is the enumerator of package file, which is created when the table's location is known.
+// catalogEnumerator also remembers the location of the table.
 type catalogEnumerator struct {
-	r     *reading // resolved once inner is set
-	files func(*reading) (operator.Enumerator, error)
-	inner operator.Enumerator
+	lake.Deferred
+	r     *reading
 	saved catalogState
 }
 
@@ -51,37 +48,10 @@ type catalogState struct {
 	Listing  []byte `msgpack:"listing"`
 }
 
-func (e *catalogEnumerator) Discover(ctx context.Context) (operator.Discovery, error) {
-	ctx = restclient.WithLog(ctx, discovery.From(ctx).Log)
-	if e.inner == nil {
-		r, err := e.r.resolve(ctx, e.saved.Location)
-		if err != nil {
-			return operator.Discovery{}, failed(err)
-		}
-		inner, err := e.files(r)
-		if err == nil && len(e.saved.Listing) > 0 {
-			err = inner.Restore(e.saved.Listing)
-		}
-		if err != nil {
-			return operator.Discovery{}, err
-		}
-		e.r, e.inner, e.saved.Location = r, inner, r.table.root
-	}
-	return e.inner.Discover(e.r.with(ctx))
-}
-
-func (e *catalogEnumerator) Finished(ids []string) {
-	if e.inner != nil {
-		e.inner.Finished(ids)
-	}
-}
-
 func (e *catalogEnumerator) Snapshot() (_ []byte, err error) {
 	s := e.saved
-	if e.inner != nil {
-		if s.Listing, err = e.inner.Snapshot(); err != nil {
-			return nil, err
-		}
+	if s.Listing, err = e.Deferred.Snapshot(); err != nil {
+		return nil, err
 	}
 	return msgpack.Marshal(&s)
 }
@@ -94,12 +64,5 @@ func (e *catalogEnumerator) Restore(data []byte) error {
 		return flow.CodeStateUnusable.Wrap(fmt.Errorf("delta: the saved position in %s cannot be read: %w", e.r.location, err),
 			e.r.reread().Prefix("if the job has read the table by its path, "))
 	}
-	return nil
-}
-
-func (e *catalogEnumerator) Close() error {
-	if e.inner == nil {
-		return nil
-	}
-	return e.inner.Close()
+	return e.Deferred.Restore(e.saved.Listing)
 }

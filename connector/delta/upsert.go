@@ -80,7 +80,7 @@ func (u *upsert) plan(ctx context.Context, epoch flow.Epoch) ([]action, error) {
 		return nil, err
 	}
 	c, records := u.c, &records{c: u.c, s: u.s}
-	complete := resync.Complete(c.ctx, u.pending.parts, func(p prepared) resync.Completeness { return p.Complete })
+	complete := resync.Complete(c.ctx, u.pending.parts, func(p lake.Changes) resync.Completeness { return p.Complete })
 	looked := false
 	err := c.track().Commit(ctx, records, c.origin(), epoch, complete, func(check resync.Check) (added int64, err error) {
 		if looked = check != nil; looked {

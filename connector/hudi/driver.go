@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -34,8 +33,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 		r := r
 		r.columns = columns
 		r.pushed = conditions
-		files := file.ParquetTable(r.location, t.Of, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
-		return &source[table.Chunk]{Source: files.Source(request), r: &r}
+		return newSource(&r, t.Chunks(request))
 	}
 	return t, nil
 }

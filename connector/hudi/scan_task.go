@@ -1,12 +1,12 @@
 package hudi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
@@ -22,8 +22,6 @@ type scanTask struct {
 const (
 	// maxCopiedRows bounds the rows of a base file's previous version, whose positions take 8 bytes each.
 	maxCopiedRows = 1 << 26
-	// scanRows is the number of commit times that are decoded at once.
-	scanRows = 4096
 )
 
 // wholeFile is the encoding of an empty scanTask, which selects all rows.
@@ -44,21 +42,17 @@ func (r *reading) view(ctx context.Context, note []byte) (*parquet.View, error) 
 		return nil, err
 	}
 	defer h.Close() // It was only read.
-	f, err := h.File(ctx, task.Path, task.Size)
+	f, footer, err := lake.OpenParquet(ctx, h, task.Path, task.Size)
 	if err != nil {
 		return nil, failed(task.Path, err)
 	}
 	defer f.Close()
-	v.Gone, err = task.copiedRows(f)
+	v.Gone, err = task.copiedRows(f, footer)
 	return v, failed(task.Path, err)
 }
 
 // copiedRows returns the positions of the rows whose commit time is not the task's.
-func (t *scanTask) copiedRows(r io.ReaderAt) (copied []int64, _ error) {
-	footer, err := parquet.ReadFooter(r, t.Size)
-	if err != nil {
-		return nil, err
-	}
+func (t *scanTask) copiedRows(r io.ReaderAt, footer *parquet.Footer) (copied []int64, _ error) {
 	errNoTimes := fmt.Errorf("%w: a row has no %s", errDamaged, commitTimeField)
 	index := slices.IndexFunc(footer.Columns, func(s parquet.Schema) bool { return s.Name == commitTimeField && s.Physical == parquet.Bytes })
 	if index < 0 {
@@ -69,36 +63,25 @@ func (t *scanTask) copiedRows(r io.ReaderAt) (copied []int64, _ error) {
 		return nil, err
 	}
 	var row int64
-	for g, group := range footer.Groups {
-		if err := column.Open(g); err != nil {
-			return nil, err
+	values := make([]*parquet.Values, 1)
+	err = footer.Scan([]*parquet.Column{column}, values, func(n int) error {
+		times := values[0]
+		for i := range n {
+			if times.At != nil {
+				i = int(times.At[i])
+			}
+			if times.Texts[i] == "" {
+				return errNoTimes
+			} else if times.Texts[i] != t.Instant {
+				copied = append(copied, row)
+			}
+			row++
 		}
-		for end := row + group.Rows; row < end; {
-			n, err := column.Left()
-			if err != nil || n == 0 {
-				return nil, cmp.Or(err, errNoTimes)
-			}
-			n = min(n, scanRows)
-			times, err := column.Take(n)
-			if err != nil {
-				return nil, err
-			}
-			for i := range n {
-				if times.At != nil {
-					i = int(times.At[i])
-				}
-				if times.Texts[i] == "" {
-					return nil, errNoTimes
-				} else if times.Texts[i] != t.Instant {
-					copied = append(copied, row)
-				}
-				row++
-			}
-			if len(copied) > maxCopiedRows {
-				return nil, fmt.Errorf("%w: following a base file with more than %d rows; lower hoodie.parquet.small.file.limit",
-					ErrUnsupported, maxCopiedRows)
-			}
+		if len(copied) > maxCopiedRows {
+			return fmt.Errorf("%w: following a base file with more than %d rows; lower hoodie.parquet.small.file.limit",
+				ErrUnsupported, maxCopiedRows)
 		}
-	}
-	return copied, nil
+		return nil
+	})
+	return copied, err
 }

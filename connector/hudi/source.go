@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -69,14 +70,14 @@ func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	for _, o := range opts {
 		o(r)
 	}
-	s := &source[T]{Source: file.Parquet[T](location, file.Where(r.where...), file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view)), r: r}
+	s := newSource(r, lake.Structs[T](r.where))
 	switch {
 	case r.follow < 0:
-		s.err = errors.New("hudi: the interval of Follow must be more than 0")
+		s.Err = errors.New("hudi: the interval of Follow must be more than 0")
 	case r.asOf != "" && !validInstant.MatchString(r.asOf):
-		s.err = fmt.Errorf("hudi: the argument of AsOf %s", invalidInstant(r.asOf))
+		s.Err = fmt.Errorf("hudi: the argument of AsOf %s", invalidInstant(r.asOf))
 	default:
-		r.columns, s.err = file.ParquetSchema(reflect.TypeFor[T]())
+		r.columns, s.Err = file.ParquetSchema(reflect.TypeFor[T]())
 	}
 	return s
 }
@@ -115,17 +116,12 @@ func (r *reading) loadVersion(ctx context.Context, h *hudiTable) (*version, erro
 }
 
 type source[T any] struct {
-	operator.Source[T]
-	r   *reading
-	err error
+	lake.Checked[T]
+	r *reading
 }
 
-// Validate checks the source's options and its type before the job runs.
-func (s *source[T]) Validate() error {
-	if v, ok := s.Source.(interface{ Validate() error }); ok && s.err == nil {
-		return v.Validate()
-	}
-	return s.err
+func newSource[T any](r *reading, files lake.Files[T]) *source[T] {
+	return &source[T]{lake.Checked[T]{Source: files(r.location, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))}, r}
 }
 
 func (s *source[T]) Info() operator.SourceInfo {
@@ -135,11 +131,4 @@ func (s *source[T]) Info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "instant", Value: s.r.asOf})
 	}
 	return info
-}
-
-func (s *source[T]) Enumerator() (operator.Enumerator, error) {
-	if s.err != nil {
-		return nil, s.err
-	}
-	return s.Source.Enumerator()
 }

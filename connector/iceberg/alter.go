@@ -27,14 +27,10 @@ func AlterTable(ctx context.Context, d *connector.Definition, changes []evolve.C
 	}
 	c := newCommitter(&operator.CommitterContext{}, w)
 	c.job = "" // It has no commit marker.
-	return failed(errors.Join(c.alterTable(ctx, changes), c.Close()))
-}
-
-func (c *committer) alterTable(ctx context.Context, changes []evolve.Change) error {
-	if err := c.load(ctx); err != nil {
-		return err
+	if err = c.load(ctx); err == nil {
+		err = c.update(ctx, func(t *lakeTable) (*change, error) { return c.alter(ctx, t, changes) })
 	}
-	return c.update(ctx, func(t *lakeTable) (*change, error) { return c.alter(ctx, t, changes) })
+	return failed(errors.Join(err, c.Close()))
 }
 
 // TruncateTable removes all rows of a table in one snapshot. See [AlterTable].
@@ -47,8 +43,7 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 	if err := t.writable(); err != nil {
 		return nil, err
 	}
-	a := &alteration{m: t.metadata, schema: *t.schema(), last: t.LastColumn}
-	a.schema.Fields = slices.Clone(a.schema.Fields)
+	a := &alteration{m: t.metadata, schema: t.nextSchema(), last: t.LastColumn}
 	altered, err := lake.Alter("iceberg", t.name, a, changes, t.Properties[lake.AlteredProperty])
 	if err != nil {
 		return nil, err
@@ -65,12 +60,19 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 	if do == nil {
 		do = &change{}
 	}
-	for _, other := range t.Schemas {
-		a.schema.ID = max(a.schema.ID, other.ID+1)
-	}
 	do.schema, do.set = &a.schema, t.mapNewColumns(&a.schema)
 	do.set[lake.AlteredProperty] = altered
 	return do, nil
+}
+
+// nextSchema returns a copy of the current schema, with an id that the table has not used.
+func (m *metadata) nextSchema() schema {
+	s := *m.schema()
+	s.Fields = slices.Clone(s.Fields)
+	for _, other := range m.Schemas {
+		s.ID = max(s.ID, other.ID+1)
+	}
+	return s
 }
 
 // alteration implements [lake.Columns].
@@ -86,8 +88,7 @@ func (c *committer) setKey(ctx context.Context, names []string) error {
 		return err
 	}
 	return c.update(ctx, func(t *lakeTable) (*change, error) {
-		s := *t.schema()
-		s.Fields = slices.Clone(s.Fields)
+		s := t.nextSchema()
 		s.Identifiers = nil
 		for i := range s.Fields {
 			f := &s.Fields[i]
@@ -98,9 +99,6 @@ func (c *committer) setKey(ctx context.Context, names []string) error {
 		}
 		if reflect.DeepEqual(s.Fields, t.schema().Fields) && slices.Equal(s.Identifiers, t.schema().Identifiers) {
 			return nil, nil
-		}
-		for _, other := range t.Schemas {
-			s.ID = max(s.ID, other.ID+1)
 		}
 		return &change{schema: &s, set: map[string]string{}}, t.writable()
 	})

@@ -58,15 +58,11 @@ const longestBound = 64
 
 // inspect reads the file's metrics from its footer, and its partition values unless they are set.
 func (f *newFile) inspect(ctx context.Context, t *lakeTable) error {
-	r, err := t.File(ctx, plain(f.e.File.Path), f.e.File.Size)
+	r, footer, err := lake.OpenParquet(ctx, t, plain(f.e.File.Path), f.e.File.Size)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	footer, err := parquet.ReadFooter(r, f.e.File.Size)
-	if err != nil {
-		return err
-	}
 	d := &f.e.File
 	f.columns = make(map[int32]string, len(footer.Columns))
 	for i := range footer.Columns {

@@ -153,8 +153,7 @@ func (s *schema) columnFor(columns []table.Column, name string) *column {
 
 // evolved returns a schema that can hold some columns, or nil if the current one can.
 func (t *lakeTable) evolved(columns []table.Column) (*schema, error) {
-	s := *t.schema()
-	s.Fields = slices.Clone(s.Fields)
+	s := t.nextSchema()
 	last, changed := t.LastColumn, false
 	for _, col := range columns {
 		switch c, want := s.columnFor(columns, col.Name), typeName(archivedType(col.Type)); {
@@ -174,9 +173,6 @@ func (t *lakeTable) evolved(columns []table.Column) (*schema, error) {
 	}
 	if !changed {
 		return nil, nil
-	}
-	for _, other := range t.Schemas {
-		s.ID = max(s.ID, other.ID+1)
 	}
 	return &s, nil
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/operator"
@@ -81,9 +80,7 @@ func (a *archived) readStored(request table.ScanRequest, columns table.Schema, c
 	}
 	r := &reading{name: a.location, columns: columns, sql: true, others: a.Of.Names(),
 		pushed: slices.DeleteFunc(conditions, func(c table.Condition) bool { return !a.existing[c.Column] })}
-	return &source[table.Chunk]{r: r, parquet: func(at string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
-		return file.ParquetTable(at, a.Of, opts...).Source(request)
-	}}
+	return &source[table.Chunk]{r: r, parquet: a.Chunks(request)}
 }
 
 func (a *archived) typeOf(name string) table.Type {

@@ -21,11 +21,7 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	if err != nil {
 		return nil, err
 	}
-	var keys []lake.RowField
-	for _, name := range s.w.keys {
-		keys = append(keys, s.w.field(name))
-	}
-	w := lake.NewChangeWriter[T](ctx, keys)
+	w := lake.NewChangeWriter[T](ctx, s.w.columns, s.w.keys)
 	w.Check, w.Encode = to.checkRequired, func(c lake.Changes) ([]byte, error) {
 		p := to.committable
 		p.Data = c.Data

@@ -290,15 +290,11 @@ const (
 )
 
 func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *deletedRows, mu *sync.Mutex) error {
-	f, err := s.File(ctx, d.t.path(e.File.Path), e.File.Size)
+	f, footer, err := lake.OpenParquet(ctx, s, d.t.path(e.File.Path), e.File.Size)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	footer, err := parquet.ReadFooter(f, e.File.Size)
-	if err != nil {
-		return err
-	}
 	if e.File.Content == positions {
 		found := map[string][]int64{}
 		err = eachRow(f, footer, []int32{pathID, positionID}, func(c []*parquet.Schema, v []*parquet.Values, row int) error {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -49,9 +48,7 @@ func Driver() connector.Driver {
 			r := of(columns)
 			r.pushed = conditions
 			r.others = t.Of.Names()
-			return &source[table.Chunk]{r: r, parquet: func(at string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
-				return file.ParquetTable(at, t.Of, opts...).Source(request)
-			}}
+			return &source[table.Chunk]{r: r, parquet: t.Chunks(request)}
 		}
 		alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
 		return lake.Evolving{Defined: t, Change: alter}, of(table.Schema{}).describe(ctx, t)
@@ -96,7 +93,7 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 		return err
 	}
 	for _, c := range r.schemaOf(t, s).Fields {
-		to.Add(c.Name, c.sqlType())
+		to.Add(c.Name, c.field().SQLType(kinds))
 	}
 	if len(to.Of.Columns) == 0 {
 		return fmt.Errorf("iceberg: reading %s: %w: its columns %q all have types that cannot be read",

@@ -164,7 +164,7 @@ func describeIn(e *metastore.Table, lt *lakeTable) {
 			c = e.Columns[i]
 		}
 		// Another engine's spelling of the type remains, as does a type that this package cannot read.
-		if typ := f.sqlType(); c.Type == "" || typ.Kind != 0 && metastore.TypeName(typ) != metastore.TypeName(metastore.ParseType(c.Type)) {
+		if typ := f.field().SQLType(kinds); c.Type == "" || typ.Kind != 0 && metastore.TypeName(typ) != metastore.TypeName(metastore.ParseType(c.Type)) {
 			c.Type = metastore.TypeName(typ)
 		}
 		columns = append(columns, c)

@@ -219,7 +219,7 @@ func TestResumeWithoutFieldIDs(t *testing.T) {
 	source := Source[ride](location, Follow(time.Second))
 	f := follow(t, source)
 	no(t, f.discover())
-	f.e.(*enumerator).found = found{Begun: true, ID: load(t, location).CurrentSnapshot}
+	f.e.(*enumerator).finder.found = found{Begun: true, ID: load(t, location).CurrentSnapshot}
 	f.pending = nil
 	f.restart(source)
 	rename(t, location, 3, "gift")

@@ -194,26 +194,16 @@ func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []parquet.
 			return fmt.Errorf("iceberg: compacting %s: %w", f.File.Path, err)
 		}
 	}
-	data, rowsLeft, err := w.finish()
-	if err != nil {
-		return err
-	}
 	for i := range files {
 		m.gone[files[i].File.Path] = true
 	}
-	if rowsLeft == 0 {
-		return nil
+	f := &newFile{spec: files[0].spec, e: entry{Sequence: &m.t.LastSequence, partition: files[0].partition, File: dataFile{Content: rows}}}
+	stored, err := m.t.store(ctx, f, w, &m.written)
+	if stored {
+		m.fresh = append(m.fresh, f)
+		m.left(key, m.t.LastSequence)
 	}
-	path := fmt.Sprintf("%s/merged-%016x.parquet", m.t.dataDir(), rand.Uint64())
-	m.written = append(m.written, path)
-	if err := m.t.Set(ctx, path, data); err != nil {
-		return err
-	}
-	f := &newFile{spec: files[0].spec, e: entry{Status: added, Sequence: &m.t.LastSequence, partition: files[0].partition,
-		File: dataFile{Content: rows, Path: m.t.uri(path), Format: "PARQUET", Records: rowsLeft, Size: int64(len(data))}}}
-	m.fresh = append(m.fresh, f)
-	m.left(key, m.t.LastSequence)
-	return f.inspect(ctx, m.t)
+	return err
 }
 
 // commit replaces the files, and removes deletions that are for no file any more.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -67,15 +68,11 @@ func (m *mergedFile) finish() ([]byte, int64, error) {
 
 // add copies the rows of a file that were not deleted. constants holds the values of columns that it may lack.
 func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *parquet.View, constants map[int32]string) error {
-	f, err := t.File(ctx, t.path(of.Path), of.Size)
+	f, footer, err := lake.OpenParquet(ctx, t, t.path(of.Path), of.Size)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	footer, err := parquet.ReadFooter(f, of.Size)
-	if err != nil {
-		return err
-	}
 	var columns []*parquet.Column
 	var ids []int32 // of the columns
 	schemas := map[int32]*parquet.Schema{}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -195,15 +196,11 @@ func (c *conversion) match(ctx context.Context, target *conversionTarget, keys *
 	if !strings.EqualFold(d.Format, "parquet") {
 		return fmt.Errorf("%w: data files in the format %s; rewrite the file as Parquet", ErrUnsupported, d.Format)
 	}
-	f, err := c.t.File(ctx, c.t.path(d.Path), d.Size)
+	f, footer, err := lake.OpenParquet(ctx, c.t, c.t.path(d.Path), d.Size)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	footer, err := parquet.ReadFooter(f, d.Size)
-	if err != nil {
-		return err
-	}
 	if !slices.ContainsFunc(footer.Columns, func(s parquet.Schema) bool { return s.ID != 0 }) {
 		return fmt.Errorf("%w: imported files without field ids; rewrite the file, as rewrite_data_files does", ErrUnsupported)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -51,9 +50,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 				return do(c.t.with(ctx), c.t.Store, c.t.root)
 			})
 		},
-		Alter: func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
-			return administer(d, func(c *committer) error { return c.alterTable(ctx, changes) })
-		}}, d)
+		Alter: AlterTable}, d)
 }
 
 var notInS3Tables = regexp.MustCompile(`[^a-z0-9_]`)

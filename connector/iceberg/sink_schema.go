@@ -37,8 +37,7 @@ func (w *writing) begin() *metadata {
 // withNewColumns returns the table's schema with the job's unbound columns added, or nil if there are none. A key
 // column is not added, because older rows would lack it and never be replaced. Nor is the former name of a column.
 func (w *writing) withNewColumns(m *metadata, ids fieldIDs) *schema {
-	s := *m.schema()
-	s.Fields = slices.Clone(s.Fields)
+	s := m.nextSchema()
 	last := m.LastColumn
 	for _, c := range w.columns.Columns {
 		if ids[c.Name] == 0 && s.find(c.Name) == nil && m.renamed(c.Name) == nil && !slices.Contains(w.keys, c.Name) {
@@ -47,9 +46,6 @@ func (w *writing) withNewColumns(m *metadata, ids fieldIDs) *schema {
 	}
 	if last == m.LastColumn {
 		return nil
-	}
-	for _, other := range m.Schemas {
-		s.ID = max(s.ID, other.ID+1)
 	}
 	return &s
 }

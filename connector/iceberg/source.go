@@ -11,12 +11,12 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/hybrid"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
 )
 
@@ -78,20 +78,14 @@ func Source[T any](name string, opts ...SourceOption) operator.Source[T] {
 	for _, o := range opts {
 		o.source(r)
 	}
-	s := &source[T]{r: r, parquet: func(at string, opts ...file.ColumnOption) operator.Source[T] {
-		all := []file.ParquetOption{file.Where(r.where...)}
-		for _, o := range opts {
-			all = append(all, o)
-		}
-		return file.Parquet[T](at, all...)
-	}}
+	s := &source[T]{r: r, parquet: lake.Structs[T](r.where)}
 	s.err = r.validate(reflect.TypeFor[T](), s.files(&lakeTable{root: "/"}, nil))
 	return s
 }
 
 type source[T any] struct {
 	r       *reading
-	parquet func(at string, opts ...file.ColumnOption) operator.Source[T]
+	parquet lake.Files[T]
 	err     error
 }
 
@@ -179,8 +173,22 @@ func (s *source[T]) Enumerator() (operator.Enumerator, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	f := &finder{r: s.r}
-	return &enumerator{finder: f, files: func(t *lakeTable) (operator.Enumerator, error) { return s.files(t, f).Enumerator() }}, nil
+	e := &enumerator{finder: &finder{r: s.r}}
+	e.Open = func(ctx context.Context, resumed bool) (operator.Enumerator, lake.Credentials, error) {
+		t, c, err := s.r.load(ctx)
+		if err == nil {
+			err = c.Close()
+		}
+		if errors.Is(err, ErrNoTable) && resumed {
+			err = dropped(s.r.name, err)
+		}
+		if err != nil {
+			return nil, nil, failed(err)
+		}
+		files, err := s.files(t, e.finder).Enumerator()
+		return files, t.with, err
+	}
+	return e, nil
 }
 
 // Reader makes the task's side.
@@ -211,67 +219,12 @@ func (r *reading) load(ctx context.Context) (*lakeTable, catalog, error) {
 	return t, c, nil
 }
 
-// enumerator is package file's, which is made when it is known where the table is.
 type enumerator struct {
-	*finder
-	files func(t *lakeTable) (operator.Enumerator, error)
-	in    operator.Enumerator // nil until then
-	table *lakeTable
-	saved []byte
+	lake.Deferred
+	finder *finder
 }
 
 var _ hybrid.Versioned = (*enumerator)(nil)
 
-func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
-	ctx = restclient.WithLog(ctx, discovery.From(ctx).Log)
-	if e.in == nil {
-		t, c, err := e.r.load(ctx)
-		if err == nil {
-			err = c.Close()
-		}
-		if errors.Is(err, ErrNoTable) && len(e.saved) > 0 {
-			err = dropped(e.r.name, err)
-		}
-		if err != nil {
-			return operator.Discovery{}, failed(err)
-		}
-		in, err := e.files(t)
-		if err == nil && len(e.saved) > 0 {
-			err = in.Restore(e.saved)
-		}
-		if err != nil {
-			return operator.Discovery{}, err
-		}
-		e.in = in
-		e.table = t
-	}
-	return e.in.Discover(e.table.with(ctx))
-}
-
 // Version implements hybrid.Versioned.
-func (e *enumerator) Version() table.Version { return e.found.Version }
-
-func (e *enumerator) Finished(ids []string) {
-	if e.in != nil {
-		e.in.Finished(ids)
-	}
-}
-
-func (e *enumerator) Snapshot() ([]byte, error) {
-	if e.in == nil {
-		return e.saved, nil
-	}
-	return e.in.Snapshot()
-}
-
-func (e *enumerator) Restore(data []byte) error {
-	e.saved = data
-	return nil
-}
-
-func (e *enumerator) Close() error {
-	if e.in == nil {
-		return nil
-	}
-	return e.in.Close()
-}
+func (e *enumerator) Version() table.Version { return e.finder.Version }

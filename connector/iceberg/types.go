@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -42,22 +41,6 @@ func (c *column) parts() (kind string, parts []column) {
 		return t.Type, []column{{ID: t.KeyID, Name: "key", Type: t.Key}, {ID: t.ValueID, Name: "value", Type: t.Value, Required: t.ValueRequired}}
 	}
 	return t.Type, t.Fields
-}
-
-// sqlType returns the column's type, which has no kind if it cannot be read.
-func (c *column) sqlType() table.Type {
-	switch typ := c.simple(); {
-	case isBinary(typ):
-		return table.Bytes.Of()
-	case typ != "":
-		return lake.PrimitiveType(typ, kinds)
-	}
-	kind, parts := c.parts()
-	fields := make([]table.Column, len(parts))
-	for i, p := range parts {
-		fields[i] = table.Column{Name: p.Name, Type: p.sqlType(), Optional: true}
-	}
-	return lake.NestedType(kind, fields)
 }
 
 // mappedField is an entry of a name mapping ("Name Mapping Serialization" in the specification).

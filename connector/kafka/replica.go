@@ -66,13 +66,7 @@ type topicWriter struct {
 }
 
 func (w *topicWriter) Create(name string, keyed bool) error {
-	switch inner := w.Writer.(type) {
-	case *stageWriter[Message]:
-		inner.topics.forget(name)
-	case *writer[Message]:
-		inner.topics.forget(name)
-		inner.last = ""
-	}
+	w.Writer.(interface{ forget(topic string) }).forget(name)
 	client, err := w.sink.client()
 	if err != nil {
 		return err
@@ -118,10 +112,11 @@ func (w *topicWriter) Empty() ([]byte, error) {
 	return msgpack.Marshal(&staged{})
 }
 
-func (t *topics) forget(topic string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.mu.known, topic)
+func (w *admitter[T]) forget(topic string) {
+	w.last = ""
+	w.topics.mu.Lock()
+	defer w.topics.mu.Unlock()
+	delete(w.topics.mu.known, topic)
 }
 
 // topicReader implements [replica.TopicReader].

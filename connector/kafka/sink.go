@@ -90,6 +90,54 @@ func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 	return newStageWriter(s, ctx), nil
 }
 
+// admitter is the part of a writer that encodes values, and checks the messages against the settings of their topics.
+type admitter[T any] struct {
+	*sink[T]
+	task   *operator.WriterContext
+	topics topics
+	last   string // the topic of the last message
+	wants  takes  // what it takes
+	count  int64  // messages written, for errors
+}
+
+func (s *sink[T]) admitter(task *operator.WriterContext) *admitter[T] {
+	return &admitter[T]{sink: s, task: task, topics: topics{sinkOptions: &s.sinkOptions, task: task}}
+}
+
+// admit passes the messages of a batch to write, with their timestamps.
+func (w *admitter[T]) admit(b *flow.Batch[T], write func(m Message, milli int64, timed bool) error) error {
+	var bytes int64
+	now := time.Now().UnixMilli()
+	for i := range b.Values {
+		m, err := w.encodeOne(b.Values[i], &w.count)
+		if err != nil {
+			if err := w.task.Refuse(i, b.Values[i], b.Time(i), err); err != nil {
+				return err
+			}
+			continue
+		}
+		if m.Topic != w.last {
+			if w.wants, err = w.topics.takes(m.Topic); err != nil {
+				return err
+			}
+			w.last = m.Topic
+		}
+		if err := w.wants.key(&m); err != nil {
+			return err
+		}
+		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
+		if err == nil {
+			err = write(m, milli, timed)
+		}
+		if err != nil {
+			return err
+		}
+		bytes += int64(len(m.Key) + len(m.Value))
+	}
+	w.task.Metrics.Bytes.Add(bytes)
+	return nil
+}
+
 // encodeOne makes a message of a value. count is the number of those before it.
 func (s *sink[T]) encodeOne(v T, count *int64) (Message, error) {
 	m, err := s.encode(v)
@@ -120,7 +168,7 @@ func messageTime(m *Message, event flow.Time) (milli int64, ok bool) {
 }
 
 func newDirectWriter[T any](s *sink[T], ctx *operator.WriterContext) (operator.Writer[T], error) {
-	w := &writer[T]{sink: s, task: ctx, topics: topics{sinkOptions: &s.sinkOptions, task: ctx}}
+	w := &writer[T]{admitter: s.admitter(ctx)}
 	w.ctx, w.cancel = context.WithCancelCause(ctx.Context)
 	w.outage = &outage{limit: s.clientOptions.outage, brokers: s.brokers, log: ctx.Log, metrics: ctx.Metrics}
 	// Calls to the client block during an outage: they are ended through ctx.
@@ -137,56 +185,28 @@ func newDirectWriter[T any](s *sink[T], ctx *operator.WriterContext) (operator.W
 // writer is the task's side of an at-least-once sink: it hands messages to a
 // producing client of its own.
 type writer[T any] struct {
-	*sink[T]
-	task    *operator.WriterContext
+	*admitter[T]
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	client  *kgo.Client
 	outage  *outage
 	promise func(*kgo.Record, error)
 	failed  atomic.Pointer[error] // the first error of a record
-	topics  topics
-	last    string // the topic of the last message
-	wants   takes  // what it takes
-	count   int64  // records written, for messages
 }
 
 func (w *writer[T]) Write(b *flow.Batch[T]) error {
 	records := make([]kgo.Record, b.Len()) // they are the client's until acknowledged
-	now := time.Now().UnixMilli()
-	for i := range b.Values {
-		m, err := w.encodeOne(b.Values[i], &w.count)
-		if err != nil {
-			if err := w.task.Refuse(i, b.Values[i], b.Time(i), err); err != nil {
-				return err
-			}
-			continue
-		}
-		if m.Topic != w.last {
-			if w.wants, err = w.topics.takes(m.Topic); err != nil {
-				return cmp.Or(w.outage.failure(), err)
-			}
-			w.last = m.Topic
-		}
-		if err := w.wants.key(&m); err != nil {
-			return err
-		}
-		r := &records[i]
-		r.Topic = m.Topic
-		r.Key = m.Key
-		r.Value = m.Value
-		r.Headers = m.Headers
-		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
-		if err != nil {
-			return err
-		}
+	err := w.admit(b, func(m Message, milli int64, timed bool) error {
+		r := &records[0]
+		records = records[1:]
+		*r = kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: m.Headers}
 		if timed {
 			r.Timestamp = time.UnixMilli(milli)
 		}
 		w.client.Produce(w.ctx, r, w.promise)
-		w.task.Metrics.Bytes.Add(int64(len(m.Key) + len(m.Value)))
-	}
-	return w.failure()
+		return nil
+	})
+	return cmp.Or(w.outage.failure(), err, w.failure())
 }
 
 // acknowledged is called by the client, for each record.

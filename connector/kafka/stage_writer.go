@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/vmihailenco/msgpack/v5"
@@ -47,75 +46,53 @@ type stagedFile struct {
 // sees to it that none is staged which the brokers would refuse later, when the epoch
 // is committed and nothing can be taken back.
 type stageWriter[T any] struct {
-	*sink[T]
-	task   *operator.WriterContext
+	*admitter[T]
 	file   operator.StagedWriter // nil until there is a message
 	stager stager
 	inFile int64 // messages in file
 	now    staged
-	topics topics
-	last   string // the topic of the last message, which is in now.Topics
-	wants  takes  // what it takes
-	count  int64  // messages written, for errors
+	listed string // the topic that was last looked up in now.Topics
 }
 
 func newStageWriter[T any](s *sink[T], ctx *operator.WriterContext) *stageWriter[T] {
-	w := &stageWriter[T]{sink: s, task: ctx, topics: topics{sinkOptions: &s.sinkOptions, task: ctx}}
+	w := &stageWriter[T]{admitter: s.admitter(ctx)}
 	w.begin()
 	return w
 }
 
 func (w *stageWriter[T]) begin() {
 	w.now = staged{Job: string(w.task.Job), Operator: string(w.task.Operator), Attempt: w.task.Attempt, Subtask: w.task.Subtask}
-	w.last = ""
+	w.listed = ""
 }
 
-func (w *stageWriter[T]) Write(b *flow.Batch[T]) error {
-	var bytes int64
-	now := time.Now().UnixMilli()
-	for i := range b.Values {
-		m, err := w.encodeOne(b.Values[i], &w.count)
-		if err != nil {
-			if err := w.task.Refuse(i, b.Values[i], b.Time(i), err); err != nil {
-				return err
-			}
-			continue
-		}
-		if m.Topic != w.last {
-			if err := w.enter(m.Topic); err != nil {
-				return err
-			}
-		}
-		if n := batchBytes(&m); n > int64(w.wants.limit) {
-			return tooLarge(m.Topic, n, w.wants.limit)
-		}
-		if err := w.wants.key(&m); err != nil {
-			return err
-		}
-		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
-		if err != nil {
-			return err
-		}
-		if w.file == nil {
-			name := fmt.Sprintf("kafka-%s-%d", w.task.Operator, w.task.Subtask)
-			if w.file, err = w.task.Staging.Create(w.task.Context, name); err != nil {
-				return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
-			}
-			w.stager = stager{w: w.file, block: w.stager.block[:0], packed: w.stager.packed}
-			w.inFile = 0
-		}
-		if err := w.stager.add(m.Topic, &m, milli, timed); err != nil {
-			return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
-		}
-		w.inFile++
-		bytes += int64(len(m.Key) + len(m.Value))
-		if w.stager.written >= rollStaged {
-			if err := w.end(); err != nil {
-				return err
-			}
+func (w *stageWriter[T]) Write(b *flow.Batch[T]) error { return w.admit(b, w.stage) }
+
+func (w *stageWriter[T]) stage(m Message, milli int64, timed bool) (err error) {
+	if m.Topic != w.listed {
+		w.listed = m.Topic
+		at, ok := slices.BinarySearchFunc(w.now.Topics, m.Topic, func(t stagedTopic, name string) int { return strings.Compare(t.Name, name) })
+		if !ok {
+			w.now.Topics = slices.Insert(w.now.Topics, at, stagedTopic{m.Topic, w.wants.limit})
 		}
 	}
-	w.task.Metrics.Bytes.Add(bytes)
+	if n := batchBytes(&m); n > int64(w.wants.limit) {
+		return tooLarge(m.Topic, n, w.wants.limit)
+	}
+	if w.file == nil {
+		name := fmt.Sprintf("kafka-%s-%d", w.task.Operator, w.task.Subtask)
+		if w.file, err = w.task.Staging.Create(w.task.Context, name); err != nil {
+			return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
+		}
+		w.stager = stager{w: w.file, block: w.stager.block[:0], packed: w.stager.packed}
+		w.inFile = 0
+	}
+	if err := w.stager.add(m.Topic, &m, milli, timed); err != nil {
+		return fmt.Errorf("kafka: staging for topic %q: %w", m.Topic, err)
+	}
+	w.inFile++
+	if w.stager.written >= rollStaged {
+		return w.end()
+	}
 	return nil
 }
 
@@ -132,21 +109,6 @@ func batchBytes(m *Message) int64 {
 func tooLarge(topic string, n int64, limit int32) error {
 	return fmt.Errorf("kafka: writing to topic %q: a record of %d bytes is too large, the limit is %d; raise the topic's max.message.bytes and kafka.MaxMessage, or write smaller records: %w",
 		topic, n, limit, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.MessageTooLarge})
-}
-
-// enter makes sure that a topic can take messages.
-func (w *stageWriter[T]) enter(topic string) error {
-	wants, err := w.topics.takes(topic)
-	if err != nil {
-		return err
-	}
-	w.last = topic
-	w.wants = wants
-	at, ok := slices.BinarySearchFunc(w.now.Topics, topic, func(t stagedTopic, name string) int { return strings.Compare(t.Name, name) })
-	if !ok {
-		w.now.Topics = slices.Insert(w.now.Topics, at, stagedTopic{topic, wants.limit})
-	}
-	return nil
 }
 
 // end makes the file part of the epoch.

@@ -73,16 +73,11 @@ type streamsWriter struct {
 }
 
 func (w *streamsWriter) Create(name string, keyed bool) error {
-	s, err := w.Connection.open()
-	if err != nil {
-		return err
-	}
-	defer s.Close()
 	spec := streams.Spec{Partitions: w.Partitions}
 	if keyed {
 		spec.Config = map[string]string{"cleanup.policy": "compact"}
 	}
-	return s.retry(w.task.Context, w.task.Log, requestTimeout, func(ctx context.Context, server *client.Client) error {
+	return w.request(w.task.Context, w.task.Log, func(ctx context.Context, server *client.Client) error {
 		info, err := server.Stream(ctx, name)
 		if one := w.open[name]; one != nil && err == nil {
 			one.maxBatch = maxBatchOf(info)
@@ -212,12 +207,7 @@ type streamsReader struct{ Connection }
 
 // describe returns the zero value for a stream that does not exist.
 func (r streamsReader) describe(ctx context.Context, name string) (info streams.Info, _ error) {
-	s, err := r.open()
-	if err != nil {
-		return info, err
-	}
-	defer s.Close()
-	err = s.retry(ctx, nil, requestTimeout, func(ctx context.Context, server *client.Client) (err error) {
+	err := r.request(ctx, nil, func(ctx context.Context, server *client.Client) (err error) {
 		info, err = server.Stream(ctx, name)
 		if hasCode(err, api.CodeNotFound) {
 			return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"time"
 
@@ -107,13 +108,8 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 	if task.Staging == nil {
 		return nil, errors.New("stream: this run has no storage in which to stage records until their checkpoint completes")
 	}
-	s, err := config.open()
-	if err != nil {
-		return nil, err
-	}
-	defer s.Close()
 	var info streams.Info
-	err = s.retry(task.Context, task.Log, requestTimeout, func(ctx context.Context, c *client.Client) (err error) {
+	err := config.request(task.Context, task.Log, func(ctx context.Context, c *client.Client) (err error) {
 		info, err = c.Stream(ctx, config.name)
 		return err
 	})
@@ -128,6 +124,16 @@ func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error
 	w.batchSize = min(batchBytes, writerBytes/len(w.builders), w.maxBatch)
 	w.sticky = task.Subtask % len(w.builders)
 	return w, nil
+}
+
+// request runs one request, with retries, in a session of its own.
+func (c Connection) request(ctx context.Context, log *slog.Logger, do func(context.Context, *client.Client) error) error {
+	s, err := c.open()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return s.retry(ctx, log, requestTimeout, do)
 }
 
 func maxBatchOf(info streams.Info) int {

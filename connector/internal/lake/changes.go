@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // GenerationBytes bounds the memory that the changes of a generation take.
@@ -42,18 +43,22 @@ type ChangeWriter[T any] struct {
 	next Changes
 }
 
-// Changes is what a [ChangeWriter] has prepared for a checkpoint.
+// Changes is what a [ChangeWriter] has prepared for a checkpoint. A Delta sink stores it; see docs/format/file.md.
 type Changes struct {
 	// Data and Keys are the committables of package file.
-	Data, Keys []byte
-	Count      int64
+	Data  []byte `msgpack:"data,omitempty"`
+	Keys  []byte `msgpack:"keys,omitempty"`
+	Count int64  `msgpack:"changes,omitempty"`
 	// Complete is set in the first committable of a writer that has received the whole result.
-	Complete resync.Completeness
+	Complete resync.Completeness `msgpack:"complete,omitempty"`
 }
 
 // NewChangeWriter returns a writer whose exported fields the caller must set.
-func NewChangeWriter[T any](ctx *operator.WriterContext, keys []RowField) *ChangeWriter[T] {
-	w := &ChangeWriter[T]{keys: keys, at: map[string]int{}, next: Changes{Complete: resync.CompletenessOf(ctx)}}
+func NewChangeWriter[T any](ctx *operator.WriterContext, columns table.Schema, key []string) *ChangeWriter[T] {
+	w := &ChangeWriter[T]{at: map[string]int{}, next: Changes{Complete: resync.CompletenessOf(ctx)}}
+	for _, name := range key {
+		w.keys = append(w.keys, FieldOf(reflect.TypeFor[T](), columns, name))
+	}
 	w.codec, _ = codec.Of(reflect.TypeFor[T]())
 	return w
 }

@@ -3,7 +3,7 @@ package lake
 import (
 	"fmt"
 	"math"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -62,29 +62,17 @@ func (d *Defined) Add(name string, t table.Type) {
 	}
 }
 
-// PrimitiveType returns a type that is in kinds, or is a decimal in the notation of Iceberg and Delta Lake. Other types have
-// no kind.
+// PrimitiveType returns a type that is in kinds, or is a decimal or a fixed in the notation of Iceberg and Delta Lake. Other
+// types have no kind.
 func PrimitiveType(name string, kinds map[string]table.Kind) table.Type {
 	t := kinds[name].Of()
+	if strings.HasPrefix(name, "fixed[") {
+		t.Kind = table.Bytes
+	}
 	if n, _ := fmt.Sscanf(name, "decimal(%d,%d)", &t.Digits, &t.Scale); n == 2 {
 		t.Kind = table.Decimal
 	}
 	return t
-}
-
-// NestedType returns the type of a "struct" of fields, a "list" of an element, or a "map" of a key and a value. It has no kind
-// if one of these parts has none.
-func NestedType(kind string, parts []table.Column) table.Type {
-	switch {
-	case slices.ContainsFunc(parts, func(c table.Column) bool { return c.Type.Kind == 0 }):
-	case kind == "struct":
-		return table.RowOf(parts...)
-	case kind == "list" && len(parts) == 1:
-		return table.ListOf(parts[0].Type)
-	case kind == "map" && len(parts) == 2:
-		return table.MapOf(parts[0].Type, parts[1].Type)
-	}
-	return table.Type{}
 }
 
 // Chosen selects the version of a table to read, and whether to follow it.

@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Parts is the inverse of [NestedType]. kind is "" for a primitive type.
+// Parts returns the fields of a "struct", the element of a "list", or the key and the value of a "map". kind is "" for a primitive type.
 func Parts(t table.Type) (kind string, parts []table.Column) {
 	switch {
 	case t.Kind == table.Array:
@@ -36,10 +36,28 @@ func Storable(t table.Type, names map[table.Kind]string) bool {
 // Field is a column of a table, or a part of its type, in the terms that the table formats share.
 type Field struct {
 	Name string
-	// Type is the name of a primitive type, or the kind of a nested one as in [NestedType].
+	// Type is the name of a primitive type, or the kind of a nested one as in [Parts].
 	Type     string
 	Required bool
 	Parts    []Field
+}
+
+// SQLType returns the field's type, which has no kind if it cannot be read; see [PrimitiveType].
+func (f Field) SQLType(kinds map[string]table.Kind) table.Type {
+	parts := make([]table.Column, len(f.Parts))
+	for i, p := range f.Parts {
+		parts[i] = table.Column{Name: p.Name, Type: p.SQLType(kinds), Optional: true}
+	}
+	switch {
+	case slices.ContainsFunc(parts, func(c table.Column) bool { return c.Type.Kind == 0 }):
+	case f.Type == "struct":
+		return table.RowOf(parts...)
+	case f.Type == "list" && len(parts) == 1:
+		return table.ListOf(parts[0].Type)
+	case f.Type == "map" && len(parts) == 2:
+		return table.MapOf(parts[0].Type, parts[1].Type)
+	}
+	return PrimitiveType(f.Type, kinds)
 }
 
 // Mismatch returns why values of type t cannot be written to the field, or "". The result completes "the table has …". A sink

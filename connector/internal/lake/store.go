@@ -17,6 +17,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/base/atomicfile"
+	"github.com/weirflow/weir/internal/format/parquet"
 )
 
 // Entry is a file in a directory.
@@ -77,6 +79,19 @@ func Open(ctx context.Context, location string) (s Store, root string, err error
 		return nil, "", errors.Join(err, b.Close())
 	}
 	return &inBucket{Bucket: b, root: bucket + "/"}, strings.TrimRight(bucket+"/"+strings.Trim(name, "/"), "/"), nil
+}
+
+// OpenParquet opens a data file, and reads its footer.
+func OpenParquet(ctx context.Context, s Store, path string, size int64) (File, *parquet.Footer, error) {
+	f, err := s.File(ctx, path, size)
+	if err != nil {
+		return nil, nil, err
+	}
+	footer, err := parquet.ReadFooter(f, size)
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	return f, footer, nil
 }
 
 // Writable returns an error for a location where concurrent writers could not detect each other.
@@ -335,11 +350,7 @@ func put(path string, data []byte, show func(from, to string) error) error {
 	if err := show(f.Name(), path); err != nil {
 		return err
 	}
-	d, err := os.Open(folder)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return atomicfile.SyncDir(os.Open, folder)
 }
 
 func (disk) Remove(_ context.Context, path string) error {

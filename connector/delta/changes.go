@@ -88,6 +88,9 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	w := lake.NewChangeWriter[T](ctx, s.w.columns, s.w.keys)
 	w.Check = s.w.keyChecker()
 	w.Encode = encodeChanges
+	if len(s.w.partitions) > 0 {
+		w.Partition = partitionFolders[T](s.w, s.w.partitions)
+	}
 	if w.Data, err = dataWriter[T](to, &w.Generation); err != nil {
 		return nil, err
 	}

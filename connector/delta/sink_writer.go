@@ -33,14 +33,7 @@ func dataSink[T any](w *writing, location string, names []string, generation *in
 	if len(names) == 0 && generation == nil {
 		return files
 	}
-	partitionOf := func(v T) string {
-		return folder(names, func(i int) string { return valueOf(reflect.ValueOf(v).FieldByIndex(w.fields[i])) })
-	}
-	if w.sql {
-		partitionOf = any(func(row connector.Row) string {
-			return folder(names, func(i int) string { return rowValue(w.columns.Columns[w.indexes[i]].Type.Kind, &row[w.indexes[i]]) })
-		}).(func(T) string)
-	}
+	partitionOf := partitionFolders[T](w, names)
 	if generation == nil {
 		return files.PartitionBy(partitionOf)
 	}
@@ -54,6 +47,18 @@ func dataSink[T any](w *writing, location string, names []string, generation *in
 		}
 		return prefix() + "/" + partitionOf(v)
 	})
+}
+
+// partitionFolders returns a function that names the directory of a row's partition.
+func partitionFolders[T any](w *writing, names []string) func(T) string {
+	if w.sql {
+		return any(func(row connector.Row) string {
+			return folder(names, func(i int) string { return rowValue(w.columns.Columns[w.indexes[i]].Type.Kind, &row[w.indexes[i]]) })
+		}).(func(T) string)
+	}
+	return func(v T) string {
+		return folder(names, func(i int) string { return valueOf(reflect.ValueOf(v).FieldByIndex(w.fields[i])) })
+	}
 }
 
 // generationFolders returns a function that names the directory of the current generation, below a parent.

@@ -31,6 +31,7 @@ type Decoder struct {
 	origins  []int32
 	kinds    []flow.ChangeKind
 	message  *connector.Message
+	members  []string
 }
 
 // partDecoder reads some columns of a chunk from keys or values.
@@ -145,6 +146,8 @@ func (d *Decoder) badRecord(messages []connector.Message, i int, reason error) o
 
 func (d *Decoder) decodeMessage() error {
 	switch value, upsert := d.message.Value, d.mapping.layout.Upsert; {
+	case d.hasFormerKey():
+		return nil
 	case value == nil && upsert:
 		return d.addRow(flow.Deleted, decodeNulls, nil)
 	case value == nil:
@@ -177,7 +180,7 @@ func (d *Decoder) addRow(kind flow.ChangeKind, decode decodeFunc, value []byte) 
 	}
 	if d.key.decode != nil {
 		if err := d.decodeKey(row); err != nil {
-			return fmt.Errorf("its key %.60q does not fit 'key.format': %w", d.message.Key, err)
+			return fmt.Errorf("its key %.60q does not fit 'key.format': %w%s", d.message.Key, err, d.keyAdvice())
 		}
 	}
 	for _, c := range d.steps {

@@ -36,6 +36,7 @@ type Mapping struct {
 	envelope    envelope // replaces the codec of the values in a changelog
 	keyPrefix   string
 	keyFields   []string
+	formerKeys  [][]string
 	exceptKey   bool
 	checkNested bool
 }
@@ -104,6 +105,7 @@ func (m *Mapping) readKeyOptions(d *connector.Definition) error {
 			r.Fail("key.fields", "does not apply to upserts, whose key is the PRIMARY KEY; remove it")
 		}
 	}
+	m.readFormerKeys(r)
 	switch {
 	case m.exceptKey && m.keyFields == nil:
 		r.Fail(include, "is EXCEPT_KEY, but the table has no key: add 'key.fields' = 'column'")

@@ -30,6 +30,9 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 		p.Complete = c.Complete
 		return p.encode()
 	}
+	if len(to.parts) > 0 {
+		w.Partition = folderOf[T](to.parts, nil)
+	}
 	if w.Data, err = fileWriter[T](to, ctx, rows, &w.Generation); err != nil {
 		return nil, err
 	}

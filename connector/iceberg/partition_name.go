@@ -39,6 +39,11 @@ type namer struct {
 	key        []byte
 }
 
+func folderOf[T any](parts []part, generation *int) func(T) string {
+	n := &namer{parts: parts, generation: generation, known: map[string]string{}}
+	return func(v T) string { return n.name(unsafe.Pointer(&v)) }
+}
+
 func (n *namer) name(row unsafe.Pointer) string {
 	key := n.key[:0]
 	if n.generation != nil {

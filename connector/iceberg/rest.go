@@ -171,24 +171,28 @@ func (t *restTable) query(location string, ofTable map[string]string) string {
 	return s3.Query(location)
 }
 
+func (r *rest) configURL() string {
+	if r.warehouse == "" {
+		return r.client.URL + "/v1/config"
+	}
+	return r.client.URL + "/v1/config?warehouse=" + url.QueryEscape(r.warehouse)
+}
+
 // configure reads the catalog's configuration, once.
 func (t *restTable) configure(ctx context.Context) error {
 	if t.namespaceURL != "" {
 		return nil
 	}
-	first, query := t.client.URL, ""
-	if t.warehouse != "" {
-		query = "?warehouse=" + url.QueryEscape(t.warehouse)
-	}
+	first := t.client.URL
 	if err := t.checkURL(first); err != nil {
 		return err
 	}
 	load := func(ctx context.Context) (c configuration, _ time.Duration, err error) {
-		_, err = t.ask(ctx, t.name, http.MethodGet, first+"/v1/config"+query, nil, &c)
+		_, err = t.ask(ctx, t.name, http.MethodGet, t.configURL(), nil, &c)
 		return c, configurationLife, err
 	}
 	err := t.client.Retry(ctx, t.name, func(ctx context.Context) (err error) {
-		t.config, err = configurations.Get(ctx, t.client, t.signer()+query, nil, load)
+		t.config, err = configurations.Get(ctx, t.client, t.signer()+t.configURL(), nil, load)
 		return err
 	})
 	if err != nil {

@@ -1,13 +1,18 @@
 package iceberg
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/connector/replicate"
+	"github.com/weirflow/weir/table"
 )
 
 func TestConfigurationPrecedence(t *testing.T) {
@@ -79,4 +84,50 @@ func TestServerSidePlanningIsRejected(t *testing.T) {
 	startJob(t, define(options, "n long")).commit("1")
 	_, err := selectAll(t, define(options, ""))
 	wantStop(t, err, "scan-planning-mode")
+}
+
+// TestCredentialsOfConfiguration has a catalog that vends credentials only in its configuration, and lets them expire.
+func TestCredentialsOfConfiguration(t *testing.T) {
+	for _, layer := range []string{"defaults", "overrides"} {
+		c, clouds := vending(t, "s3", warehouses["s3"])
+		vend := c.vend
+		c.vend = nil
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/config" {
+				c.ServeHTTP(w, r)
+				return
+			}
+			config := vend()
+			config["prefix"] = "main/w"
+			_ = json.NewEncoder(w).Encode(jsonObject{layer: config}) // The client reports a truncated response.
+		}))
+		defer s.Close()
+		catalog := REST(s.URL, Warehouse(t.TempDir()))
+		j := &sinktest.Job[ride]{Name: "job"}
+		defer j.Stop()
+		no(t, j.Start(t.Context(), Sink[ride]("a.b.rides", catalog)))
+		for n := range 2 {
+			write(t, j, n, n+1, 1)
+			clouds.Expire()
+		}
+		wantRides(t, "a.b.rides", catalog, 2)
+	}
+}
+
+// TestReplicaNames inspects a replication, which sends no request to its target.
+func TestReplicaNames(t *testing.T) {
+	for warehouse, want := range map[string]string{
+		"arn:aws:s3tables:eu-west-1:1:bucket/b": "a_b.x_user", "1:s3tablescatalog/b": "a_b.x_user", "other": "a-b._User",
+	} {
+		from := &replica.Source{All: "*.*", Inspect: func(_ context.Context, tracker *replica.Tracker) error {
+			_, err := tracker.Define(&replica.Definition{Name: replica.Name{Schema: "a-b", Table: "_User"},
+				Columns: []replica.Column{{ID: 1, Name: "v", Type: table.Text.Of()}}})
+			return err
+		}}
+		to := Replica(map[string]string{"uri": newFakeCatalog(t, "").URL, "warehouse": warehouse})
+		lines, err := replicate.Tables(from, to).Inspect(t.Context())
+		if err != nil || !strings.Contains(fmt.Sprint(lines), " to "+want+",") {
+			t.Errorf("%s: got %q, %v; want the name %s", warehouse, lines, err, want)
+		}
+	}
 }

@@ -61,13 +61,17 @@ func grantIn(config map[string]string, location string) (g object.Grant, ok bool
 	return g, ok
 }
 
-// grant returns the credentials for a table's files: those that the catalog has vended, or else the user's.
-func (r *rest) grant(l *loaded, location string) (object.Grant, bool) {
-	g, ok := grantIn(l.configFor(location), location)
-	if !ok && r.keys != nil && strings.HasPrefix(plain(location), "s3://") {
-		return *r.keys, true
+// grant returns the credentials for a table's files, in the order of [configuration.setting]. It never mixes those of two layers.
+func (t *restTable) grant(l *loaded, location string) (object.Grant, bool) {
+	for _, layer := range []map[string]string{l.configFor(location), t.config.Overrides} {
+		if g, ok := grantIn(layer, location); ok {
+			return g, true
+		}
 	}
-	return g, ok
+	if t.keys != nil && strings.HasPrefix(plain(location), "s3://") {
+		return *t.keys, true
+	}
+	return grantIn(t.config.Defaults, location)
 }
 
 // leaseFor returns the lease of a table that was just loaded, or nil if its files are accessed with the default
@@ -80,6 +84,8 @@ func (t *restTable) leaseFor(l *loaded, m *metadata) *object.Lease {
 	if root := plain(m.Location); t.lease == nil || t.leased != m.UUID || !t.lease.Covers(root) {
 		t.lease = object.NewLease(root, t.renewal(m.UUID))
 		t.leased = m.UUID
+	} else if _, vended := grantIn(l.configFor(m.Location), m.Location); !vended { // The lease may have newer credentials.
+		return t.lease
 	}
 	t.lease.Set(g)
 	return t.lease
@@ -106,7 +112,13 @@ func (t *restTable) renewal(uuid string) func(context.Context) (object.Grant, er
 		if m.UUID != uuid {
 			return object.Grant{}, recreated(name)
 		}
-		g, ok := r.grant(&l, m.Location)
+		current := &restTable{rest: r, name: name}
+		if _, vended := grantIn(l.configFor(m.Location), m.Location); !vended { // Those of the cached configuration may have expired.
+			if _, err := r.ask(ctx, name, http.MethodGet, r.configURL(), nil, &current.config); err != nil {
+				return object.Grant{}, err
+			}
+		}
+		g, ok := current.grant(&l, m.Location)
 		if !ok {
 			return g, fmt.Errorf("iceberg: %w: the catalog %s no longer vends credentials for %s; check the job's privileges on the table",
 				errRefused, r, name)

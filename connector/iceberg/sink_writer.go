@@ -158,8 +158,7 @@ func fileWriter[T any](to *target, ctx *operator.WriterContext, content int32, g
 		s = file.ParquetSink[T](dir+to.query, opts...)
 	}
 	if len(parts) > 0 || generation != nil {
-		names := &namer{parts: parts, generation: generation, known: map[string]string{}}
-		s = s.PartitionBy(func(v T) string { return names.name(unsafe.Pointer(&v)) })
+		s = s.PartitionBy(folderOf[T](parts, generation))
 	}
 	own := *ctx
 	own.Context = to.with(ctx.Context)

@@ -36,6 +36,8 @@ func TestValidate(t *testing.T) {
 		"postgres.SkipAlter":      replicate.Tables(postgres.Database(url, postgres.SkipAlter()), to),
 		"path":                    replicate.Tables(from, iceberg.Replica(nil)),
 		"applies to a single":     replicate.Tables(from, iceberg.Replica(map[string]string{"path": "lake", "partition-by": "k"})),
+		"only to Iceberg":         replicate.Tables(from, to, replicate.PartitionBy("t", "k")),
+		"tables and their fields": replicate.Tables(from, iceberg.Replica(map[string]string{"path": "lake"}), replicate.PartitionBy("t")),
 		"expire-afer":             replicate.Tables(from, iceberg.Replica(map[string]string{"path": "lake", "expire-afer": "1h"})),
 		"tables of Unity Catalog": replicate.Tables(from, delta.Replica(map[string]string{"catalog": "http://localhost"})),
 	} {

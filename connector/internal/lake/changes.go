@@ -3,7 +3,9 @@ package lake
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unsafe"
@@ -27,6 +29,8 @@ type ChangeWriter[T any] struct {
 	// Data and Keys write the two kinds of files, each generation into its [GenerationFolder].
 	Data, Keys operator.Writer[T]
 	Generation int
+	// Partition, if set, names the partition of a row.
+	Partition func(T) string
 	// Check rejects a row. A row that is not whole, such as a deletion, needs only its key.
 	Check func(row unsafe.Pointer, whole bool) error
 	// Encode returns the committable.
@@ -104,10 +108,32 @@ func (w *ChangeWriter[T]) keep(row *T, there bool) {
 	w.rows, w.there = append(w.rows, *row), append(w.there, there)
 }
 
+// cluster makes the rows of each partition adjacent. Only some files are open at a time, so each row might otherwise get its own.
+func (w *ChangeWriter[T]) cluster() {
+	partitions := map[string][]int{}
+	for i, row := range w.rows {
+		name := w.Partition(row)
+		partitions[name] = append(partitions[name], i)
+	}
+	rows := make([]T, 0, len(w.rows))
+	there := make([]bool, 0, len(w.rows))
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		for _, i := range partitions[name] {
+			rows = append(rows, w.rows[i])
+			there = append(there, w.there[i])
+		}
+	}
+	w.rows = rows
+	w.there = there
+}
+
 // flush writes the changes that are in memory.
 func (w *ChangeWriter[T]) flush() error {
 	if len(w.rows) == 0 {
 		return nil
+	}
+	if w.Partition != nil {
+		w.cluster()
 	}
 	if err := w.Keys.Write(&flow.Batch[T]{Values: w.rows}); err != nil {
 		return err

@@ -58,6 +58,9 @@ func TestReplicationModel(t *testing.T) {
 				to, interval = lakeDestination(t, "delta", ""), "200ms"
 				to.options += fmt.Sprintf(", 'delta.enableTypeWidening' = '%t'", r.rand.IntN(2) == 0)
 			}
+			if kind%4 != 0 && seed%2 == 1 {
+				to, with = withSoftDeletes(to)
+			}
 			if to.dir != "" {
 				r.application.do("CREATE TABLE extra_fixed (id int PRIMARY KEY)")
 				r.application.do("INSERT INTO extra_fixed SELECT n FROM numbers WHERE n < 200")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -43,16 +45,16 @@ func TestForm(t *testing.T) {
 		{"enumerator", hex.EncodeToString(found), "83a66c6973746564c3a772656164696e6792a161a163a866696e697368656491a162"},
 		{"files", fmt.Sprintf("%q", files), `"\x86\xa3job\xa1j\xa8operator\xa1o\xa7attempt\xcf\x00\x00\x00\x00\x00\x00\x00\x02\xa7subtask\x01\xa7records\xd3\x00\x00\x00\x00\x00\x00\x00\t\xa5files\x91\x82\xa4file\x84\xa4name\xa1n\xa4blob\xa1b\xa4size\xd3\x00\x00\x00\x00\x00\x00\x00\x03\xa3crc\xce\x00\x00\x00\x04\xa7records\xd3\x00\x00\x00\x00\x00\x00\x00\b"`},
 		{"parts", fmt.Sprintf("%q", parts), `"\x86\xa3job\xa1j\xa8operator\xa1o\xa7attempt\xcf\x00\x00\x00\x00\x00\x00\x00\x02\xa7subtask\x01\xa7records\xd3\x00\x00\x00\x00\x00\x00\x00\x05\xa5parts\x92\xa1x\xa1y"`},
-		{"mark", mark{3, 17, "1x2y3z"}.String(), "attempt 3 epoch 17 run 1x2y3z"},
+		{"mark", txsink.FormatMark(claim.Mark{Attempt: 3, Epoch: 17, Run: "1x2y3z"}), "attempt 3 epoch 17 run 1x2y3z"},
 	} {
 		if form.got != form.want {
 			t.Errorf("%s: %s, want %s", form.name, form.got, form.want)
 		}
 	}
-	if m, there, err := parseMark("n", "attempt 3 epoch 17 run 1x2y3z"); !there || err != nil || m != (mark{3, 17, "1x2y3z"}) {
+	if m, there, err := txsink.ParseMark(claim.Origin{}, "attempt 3 epoch 17 run 1x2y3z"); !there || err != nil || m != (claim.Mark{Attempt: 3, Epoch: 17, Run: "1x2y3z"}) {
 		t.Error(m, there, err)
 	}
-	if _, _, err := parseMark("n", "something"); err == nil {
+	if _, _, err := txsink.ParseMark(claim.Origin{}, "something"); err == nil {
 		t.Error("a mark of somebody else is taken")
 	}
 }

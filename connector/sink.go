@@ -201,16 +201,9 @@ func (s Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, 
 		if err != nil {
 			return transaction{}, err
 		}
-		t := transaction{untypedTransaction: tx, write: func(ctx context.Context, rows *flow.Rows, id string) (verdicts, error) {
+		return transaction{untypedTransaction: tx, write: func(ctx context.Context, rows *flow.Rows, id string) (verdicts, error) {
 			return give(ctx, tx.Write, rows, id)
-		}}
-		if whole, ok := tx.(resync.Transaction[T]); ok {
-			t.recover = whole.Recover
-			t.apply = func(ctx context.Context, w wholeCheckpoint) error {
-				return whole.Apply(ctx, typedCheckpoint[T](ctx, w))
-			}
-		}
-		return t, nil
+		}}, nil
 	}), nil
 }
 

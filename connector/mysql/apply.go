@@ -11,43 +11,10 @@ import (
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
-
-// keyedTransaction is the transaction of a sink with a key, which applies a checkpoint as a whole.
-type keyedTransaction[T any] struct {
-	transactionOf[T]
-	guard         *dbrow.TargetGuard
-	skipsRejected bool
-}
-
-var _ resync.Transaction[int] = (*keyedTransaction[int])(nil)
-
-func (t *keyedTransaction[T]) Recover(ctx context.Context, restored flow.Epoch) (bool, error) {
-	err := t.guard.Recover(ctx, markerTable{t.transaction}, restored)
-	return t.guard.NeedsResync(), t.failed("inspecting table "+t.shape.table.String(), err)
-}
-
-func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T]) error {
-	a := &applier{transaction: t.transaction, skipsRejected: t.skipsRejected, turn: c.Turn}
-	a.records = func(do func(reflect.Value, func(int, error) error) error) error {
-		return c.Each(func(values []T, refuse func(int, error) error) error {
-			records := t.load(values)
-			return do(records, t.rejecting(records, refuse))
-		})
-	}
-	err := t.guard.Commit(ctx, markerTable{t.transaction}, c.Origin, c.Epoch, c.Complete, func(check resync.Check) (int64, error) {
-		err := a.apply(ctx, check)
-		return a.added, err
-	})
-	if err == nil {
-		err = t.step("applied")
-	}
-	return t.failed("writing to table "+t.shape.table.String(), err)
-}
 
 // applier applies the changes of a checkpoint by key. It passes over the staged records several times, and stores two
 // bits for each.
@@ -100,12 +67,12 @@ func (a *applier) apply(ctx context.Context, check resync.Check) (err error) {
 	if !a.turn.Refers && !a.turn.Referenced {
 		return rounds{a}.finish(ctx)
 	}
-	*a.linked = append(*a.linked, a)
+	a.linked = append(a.linked, a)
 	if err := a.turn.Rest(); err != nil {
 		return err
 	}
-	all := rounds(*a.linked) // The last of the linked appliers finishes them all.
-	*a.linked = nil
+	all := rounds(a.linked) // The last of the linked appliers finishes them all.
+	a.linked = nil
 	return all.finish(ctx)
 }
 
@@ -199,13 +166,9 @@ func (a *applier) pendingUpsert(at int, record reflect.Value) bool {
 	return a.pending.has(at) && !a.isDeletion(record)
 }
 
-func (a *applier) upsertStatement() statement {
-	return statement{head: a.insert(a.shape.table.String()), tail: a.update(a.shape, a.changes)}
-}
-
 // upsertAll tries to apply the pending upserts.
 func (a *applier) upsertAll(ctx context.Context) error {
-	upsert, postponed := a.upsertStatement(), 0
+	upsert, postponed := a.shape.upsert(a.changes), 0
 	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, refuse func(int, error) error) error {
 		err := a.change(ctx, upsert, first, rows, refuse, a.countUpserts)
 		for _, r := range rows {
@@ -241,20 +204,25 @@ func (a *applier) change(ctx context.Context, s statement, first int, rows []row
 			}
 			return nil
 		}
-		if my, _ := errors.AsType[*gomysql.MyError](err); my.Code == errSubqueryRows {
-			err = errors.New("another row of the table has the same value in a unique index")
-		}
-		return refuse(i, flow.Advise(err, a.advice))
+		return refuse(i, flow.Advise(explainConflict(err), a.advice))
 	})
 }
 
 // errSubqueryRows is the error with which an upsert fails if it finds a row by an index other than that of the key.
 const errSubqueryRows = 1242
 
+var errConflict = errors.New("another row of the table has the same value in a unique index")
+
+func explainConflict(err error) error {
+	if hasCode(err, errSubqueryRows) {
+		return errConflict
+	}
+	return err
+}
+
 // violatesConstraint reports whether a change has failed because of other rows: by a unique index or a foreign key.
 func violatesConstraint(err error) bool {
-	my, ok := errors.AsType[*gomysql.MyError](err)
-	return ok && slices.Contains([]uint16{errSubqueryRows, 1062, 1586}, my.Code) || violatesForeignKey(err)
+	return hasCode(err, errSubqueryRows, 1062, 1586) || violatesForeignKey(err)
 }
 
 func (a *applier) countUpserts(ctx context.Context, rows int, result *gomysql.Result) error {
@@ -278,19 +246,6 @@ func (a *applier) countDeletions(_ context.Context, _ int, result *gomysql.Resul
 		a.added -= int64(result.AffectedRows)
 	}
 	return nil
-}
-
-// byKey returns a statement whose rows are the keys of a WHERE clause.
-func (a *applier) byKey(head string) statement {
-	return a.whereKey(head + " FROM " + a.shape.table.String())
-}
-
-func (a *applier) whereKey(head string) statement {
-	keys := quotedAll(a.keys)
-	if len(a.keys) > 1 {
-		keys = "(" + keys + ")"
-	}
-	return statement{head: head + " WHERE " + keys + " IN (", tail: ")"}
 }
 
 // deleteAll applies the pending deletions.
@@ -353,11 +308,7 @@ func (a *applier) markWritten(ctx context.Context, rows map[string]bool) error {
 
 // rowID is an expression that identifies a row by the stored bytes of its key.
 func (a *applier) rowID() string {
-	parts := make([]string, len(a.keys))
-	for i, k := range a.keys {
-		parts[i] = "HEX(CAST(" + quoted(k) + " AS BINARY))"
-	}
-	return "SHA2(CONCAT_WS(',', " + strings.Join(parts, ", ") + "), 256)"
+	return "SHA2(CONCAT_WS(',', " + eachName(a.keys, "HEX(CAST(%s AS BINARY))", ", ") + "), 256)"
 }
 
 // identify reports the ids of the rows that have the chosen keys, with the range of positions that they come from.

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,10 +13,7 @@ import (
 // and deleted from the leaves up. Retrying them takes a pass for each level, and never resolves a cycle. The applier
 // therefore detaches such rows where it can, by setting their references to NULL first. All checks stay enabled.
 
-func violatesForeignKey(err error) bool {
-	my, ok := errors.AsType[*gomysql.MyError](err)
-	return ok && slices.Contains([]uint16{1216, 1217, 1451, 1452}, my.Code)
-}
+func violatesForeignKey(err error) bool { return hasCode(err, 1216, 1217, 1451, 1452) }
 
 // settle repeats a pass over the pending changes for as long as fewer and fewer of them violate a foreign key. If one
 // retry does not suffice, it calls detach with the columns that may be set to NULL.
@@ -61,7 +57,7 @@ func (a *applier) selfReferences(ctx context.Context) (columns []string, err err
 func (a *applier) detachUpserts(ctx context.Context, columns []string) error {
 	a.nulled = columns
 	defer func() { a.nulled = nil }()
-	s := a.upsertStatement()
+	s := a.shape.upsert(a.changes)
 	s.executed = func(rows int, result *gomysql.Result) error { return a.countUpserts(ctx, rows, result) }
 	return a.prepareRows(ctx, s, recordFilter{chosen: a.pendingUpsert})
 }
@@ -73,11 +69,7 @@ func (a *applier) detachDeletions(ctx context.Context, columns []string) error {
 }
 
 func (a *applier) setNull(columns []string) string {
-	set := make([]string, len(columns))
-	for i, c := range columns {
-		set[i] = quoted(c) + " = NULL"
-	}
-	return "UPDATE " + a.shape.table.String() + " SET " + strings.Join(set, ", ")
+	return "UPDATE " + a.shape.table.String() + " SET " + eachName(columns, "%s = NULL", ", ")
 }
 
 // prepareRows runs a statement for records that remain pending. It ignores rejections, which the last round reports.

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/connector"
@@ -30,12 +27,12 @@ func Replica(url string) connector.DatabaseTarget {
 	}
 	return &replica.Target{Info: operator.SinkInfo{Kind: "mysql", Attrs: []graph.Attr{{Key: "database", Value: s.address + "/" + s.database}}},
 		Names: [2]string{"{table}", "{schema}_{table}"}, Partial: true, Type: storedType, Widens: replica.Widens, Check: checkReplica,
-		Accepts: replicaAccepts,
-		Writer:  replica.NewStageWriter,
-		Committer: func(j *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
-			return replica.NewDatabaseCommitter(j, job, func(ctx context.Context) (replica.Database, error) {
-				return s.openReplica(ctx, job.Log)
-			}), nil
+		Accepts:   replicaAccepts,
+		Writer:    replica.NewStageWriter,
+		Committer: replica.NewDatabaseCommitter,
+		Database: func(job *operator.CommitterContext) replica.Database {
+			return &replicaDatabase{connection: &connection{server: s, epochs: name{s.database, "weir_epochs"}, log: job.Log, replicates: true,
+				step: func(string) error { return nil }}}
 		}}
 }
 
@@ -71,126 +68,72 @@ func checkReplica(t *replica.Table) error {
 	return nil
 }
 
-// replicaDatabase implements [replica.Database]. Its session has autocommit off.
+// replicaDatabase implements [replica.Database].
 type replicaDatabase struct {
-	*server
-	c      *session
-	log    *slog.Logger
-	about  about
-	packet int // max_allowed_packet
-	sql    []byte
-}
-
-func (s *server) openReplica(ctx context.Context, log *slog.Logger) (replica.Database, error) {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	d := &replicaDatabase{server: s, c: c, log: log}
-	if err := d.prepare(ctx); err != nil {
-		return nil, errors.Join(s.failure("connecting", err), c.Close())
-	}
-	return d, nil
-}
-
-func (d *replicaDatabase) prepare(ctx context.Context) (err error) {
-	if d.about, err = d.c.about(ctx); err != nil {
-		return err
-	}
-	packet, err := d.c.one(ctx, "SELECT @@max_allowed_packet")
-	if err == nil {
-		d.packet, err = strconv.Atoi(packet)
-	}
-	if err != nil {
-		return err
-	}
-	if err = d.c.do(ctx, "SELECT 1 FROM weir_epochs LIMIT 0"); hasCode(err, 1146) {
-		err = d.c.do(ctx, "CREATE TABLE IF NOT EXISTS weir_epochs"+epochColumns+" ENGINE = InnoDB")
-	}
-	if err != nil {
-		return err
-	}
-	// If the job disappears, the server releases its locks within a minute.
-	return d.c.do(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SET SESSION autocommit = 0, SESSION foreign_key_checks = 0, "+
-		"SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 20, "+
-		"SESSION sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES')")
-}
-
-func (d *replicaDatabase) Close() { _ = d.c.Close() } // It cannot fail.
-
-func (d *replicaDatabase) ask(ctx context.Context, doing, sql string) ([][]string, error) {
-	defer dbrow.ReportSlow(ctx, dbrow.SlowCommit, func(_ context.Context, elapsed time.Duration) {
-		d.log.Warn(fmt.Sprintf("mysql: still %s after %v; SHOW PROCESSLIST shows whether the job waits for a lock", doing, elapsed))
-	})()
-	rows, err := d.c.ask(ctx, sql)
-	switch {
-	case err == nil:
-		return rows, nil
-	case hasCode(err, 1242): // See upsertClause.
-		return nil, userFailure("%s: a row conflicts with another one in a unique index other than the primary key, because rows are not "+
-			"written in the order of the source: drop that index", doing)
-	case hasCode(err, 1406):
-		return nil, userFailure("%s: %w; the text columns of a primary key can have %d characters together", doing, err, keyCharacters)
-	case hasCode(err, 1054, 1146):
-		return nil, userFailure("%s: %w", doing, err)
-	}
-	return nil, d.failure(doing, err)
-}
-
-func (d *replicaDatabase) do(ctx context.Context, doing string, statements ...string) error {
-	for _, sql := range statements {
-		if _, err := d.ask(ctx, doing, sql); err != nil {
-			return err
-		}
-	}
-	return nil
+	*connection
+	about about
+	rows  []row
+	sql   []byte // has the values of rows
 }
 
 func (d *replicaDatabase) Commit(ctx context.Context) error {
+	d.rows = nil
 	d.sql = nil
-	return d.do(ctx, "committing", "COMMIT")
+	return d.connection.Commit(ctx)
 }
 
-func (d *replicaDatabase) Marker(ctx context.Context, o claim.Origin) (m claim.Mark, exists bool, _ error) {
-	rows, err := d.ask(ctx, "locking the commit marker", "SELECT mark FROM weir_epochs WHERE name = "+textOf(o.String())+" FOR UPDATE")
-	if err != nil || len(rows) == 0 {
-		return m, false, err
-	}
-	if _, err := fmt.Sscanf(rows[0][0], "%d %d %q", &m.Attempt, &m.Epoch, &m.Run); err != nil {
-		return claim.Mark{}, false, nil //nolint:nilerr // It is not the marker of a replication.
-	}
-	return m, true, nil
+func (d *replicaDatabase) Exec(ctx context.Context, statements ...string) error {
+	return d.do(ctx, statements...)
 }
 
-func (d *replicaDatabase) SetMarker(ctx context.Context, o claim.Origin, m claim.Mark) error {
-	return d.do(ctx, "writing the commit marker", fmt.Sprintf("INSERT INTO weir_epochs (name, mark) VALUES (%s, %s) "+
-		"ON DUPLICATE KEY UPDATE mark = VALUES(mark)", textOf(o.String()), textOf(fmt.Sprintf("%d %d %q", m.Attempt, m.Epoch, m.Run))))
+func (d *replicaDatabase) Failure(doing string, err error) error {
+	switch {
+	case hasCode(err, 1406):
+		return userFailure("%s: %w; the text columns of a primary key can have %d characters together", doing, err, keyCharacters)
+	case hasCode(err, 1054, 1146):
+		return userFailure("%s: %w", doing, err)
+	}
+	return d.failure(doing, err)
 }
 
-func (d *replicaDatabase) qualify(n replica.Name) name {
-	if n.Schema == "" {
-		n.Schema = d.database
-	}
-	return nameOf(n)
+// Rejects also knows the limits of a definition, and the indexes, constraints and generated columns that prevent its change.
+func (*replicaDatabase) Rejects(err error) (replica.Name, bool) {
+	return replica.Name{}, ofRow(err) || errors.Is(err, errLargeRow) || errors.Is(err, errConflict) ||
+		hasCode(err, 1071, 1117, 1118, 1170, 1553, 1828, 1829, 1832, 1833, 3108, 3780, 3837, 3959)
 }
 
-func (d *replicaDatabase) Locate(ctx context.Context, n replica.Name) (server string, _ replica.Name, _ error) {
-	rows, err := d.ask(ctx, "identifying the server", "SELECT "+serverIdentity)
-	if err != nil {
-		return "", n, err
+func (d *replicaDatabase) Markers(ctx context.Context, job string) (map[string]claim.Mark, error) {
+	prefix := claim.Origin{Job: job}.String()
+	rows, err := d.ask(ctx, "SELECT name, mark FROM "+d.epochs.String()+" WHERE name LIKE "+textOf(prefix+"%"))
+	all := map[string]claim.Mark{}
+	for _, r := range rows {
+		all[strings.TrimPrefix(r[0], prefix)], _, _ = d.parseMark(claim.Origin{}, r[1]) // It cannot fail for a replication.
 	}
+	return all, err
+}
+
+func (d *replicaDatabase) Begin(ctx context.Context, tables string) error {
+	inspected := d.packet > 0
+	err := d.connection.Begin(ctx, tables)
+	if err == nil && !inspected {
+		d.about, err = d.session.about(ctx)
+	}
+	return err
+}
+
+func (d *replicaDatabase) qualify(n replica.Name) name { return d.qualified(nameOf(n)) }
+
+func (d *replicaDatabase) Quote(n replica.Name) string { return d.qualify(n).String() }
+
+func (d *replicaDatabase) Locate(ctx context.Context, n replica.Name) (server string, _ replica.Name, err error) {
+	server, err = d.one(ctx, "SELECT "+serverIdentity)
 	n.Schema = d.qualify(n).database
-	return rows[0][0], n, nil
-}
-
-func (d *replicaDatabase) where(n replica.Name) string {
-	return " WHERE TABLE_SCHEMA = " + textOf(d.qualify(n).database) + " AND TABLE_NAME = " + textOf(n.Table)
+	return server, n, err
 }
 
 func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (*replica.Existing, error) {
-	doing := "inspecting table " + nameOf(n).String()
-	rows, err := d.ask(ctx, doing, "SELECT COLUMN_NAME, CONCAT_WS(' ', COLUMN_TYPE, COLLATION_NAME), COLUMN_KEY, COLUMN_COMMENT, "+
-		"GENERATION_EXPRESSION <> '' FROM information_schema.COLUMNS"+d.where(n)+" ORDER BY ORDINAL_POSITION")
+	rows, err := d.ask(ctx, "SELECT COLUMN_NAME, CONCAT_WS(' ', COLUMN_TYPE, COLLATION_NAME), COLUMN_KEY, COLUMN_COMMENT, "+
+		"GENERATION_EXPRESSION <> '' FROM information_schema.COLUMNS WHERE "+d.qualify(n).listed()+" ORDER BY ORDINAL_POSITION")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -207,12 +150,7 @@ func (d *replicaDatabase) Describe(ctx context.Context, n replica.Name) (*replic
 			e.Key = append(e.Key, r[0])
 		}
 	}
-	rows, err = d.ask(ctx, doing, "SELECT ENGINE FROM information_schema.TABLES"+d.where(n)+
-		" AND ENGINE IN (SELECT ENGINE FROM information_schema.ENGINES WHERE TRANSACTIONS = 'NO')")
-	if err == nil && len(rows) > 0 {
-		err = userFailure("table %v uses the engine %s, which has no transactions: run ALTER TABLE %[1]v ENGINE = InnoDB", nameOf(n), rows[0][0])
-	}
-	return e, err
+	return e, d.checkEngine(ctx, d.qualify(n))
 }
 
 var declarations = map[table.Kind]string{table.Bool: "boolean", table.Int16: "smallint", table.Int32: "int", table.Int64: "bigint",
@@ -263,26 +201,24 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 		parts = append(parts, "PRIMARY KEY ("+quotedAll(t.Names(t.Key))+")")
 	}
 	collation := exactCollation(d.about.mariadb) // Keys that differ in case or in trailing spaces must stay distinct.
-	doing := "creating table " + nameOf(t.Target).String()
 	if n.Schema != "" {
-		rows, err := d.ask(ctx, doing, "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = "+textOf(n.Schema))
+		rows, err := d.ask(ctx, "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = "+textOf(n.Schema))
 		if err == nil && len(rows) == 0 {
-			err = d.do(ctx, doing, "CREATE DATABASE "+quoted(n.Schema))
+			err = d.do(ctx, "CREATE DATABASE "+quoted(n.Schema))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return d.do(ctx, doing, fmt.Sprintf("CREATE TABLE %v (%s) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE %s",
+	return d.do(ctx, fmt.Sprintf("CREATE TABLE %v (%s) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE %s",
 		d.qualify(n), strings.Join(parts, ", "), collation))
 }
 
 // Alter records the token in the table's comment, in the same statement. It does so only if it must, because MySQL rebuilds a
 // table whose comment changes together with its columns.
 func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.Table, a replica.Alteration, token string) error {
-	doing := "altering table " + nameOf(n).String()
 	comment := "Weir: altered by checkpoint " + token
-	rows, err := d.ask(ctx, doing, "SELECT TABLE_COMMENT FROM information_schema.TABLES"+d.where(n))
+	rows, err := d.ask(ctx, "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE "+d.qualify(n).listed())
 	if err != nil || len(rows) > 0 && rows[0][0] == comment {
 		return err
 	}
@@ -303,7 +239,7 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 		clauses = append(clauses, "ADD COLUMN "+d.definition(t, c, false))
 	}
 	for _, c := range a.Reset {
-		if err := d.do(ctx, doing, fmt.Sprintf("UPDATE %v SET %s = NULL", d.qualify(n), quoted(c.Name))); err != nil {
+		if err := d.do(ctx, fmt.Sprintf("UPDATE %v SET %s = NULL", d.qualify(n), quoted(c.Name))); err != nil {
 			return err
 		}
 		clauses = append(clauses, "MODIFY COLUMN "+d.definition(t, c, false))
@@ -314,25 +250,16 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 	if a.ReusesName {
 		clauses = append(clauses, "COMMENT = "+textOf(comment))
 	}
-	return d.do(ctx, doing, fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
-}
-
-func (d *replicaDatabase) Drop(ctx context.Context, n replica.Name) error {
-	return d.do(ctx, "dropping table "+nameOf(n).String(), "DROP TABLE IF EXISTS "+d.qualify(n).String())
+	return d.do(ctx, fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
 }
 
 func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) error {
-	return d.do(ctx, "publishing table "+nameOf(to).String(), fmt.Sprintf("RENAME TABLE %v TO %v", d.qualify(from), d.qualify(to)))
+	return d.do(ctx, fmt.Sprintf("RENAME TABLE %v TO %v", d.qualify(from), d.qualify(to)))
 }
 
 func (d *replicaDatabase) HasRows(ctx context.Context, n replica.Name, _ *replica.Table) (bool, error) {
-	rows, err := d.ask(ctx, "reading table "+nameOf(n).String(), "SELECT 1 FROM "+d.qualify(n).String()+" LIMIT 1")
+	rows, err := d.ask(ctx, "SELECT 1 FROM "+d.qualify(n).String()+" LIMIT 1")
 	return len(rows) > 0, err
-}
-
-// Clear does not truncate, which would commit the transaction.
-func (d *replicaDatabase) Clear(ctx context.Context, n replica.Name) error {
-	return d.do(ctx, "emptying table "+nameOf(n).String(), "DELETE FROM "+d.qualify(n).String())
 }
 
 // describedCollation matches the collation in a type that Describe returns.
@@ -344,7 +271,7 @@ func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replic
 		of := describedCollation.ReplaceAllString(e.Types[slices.Index(e.Columns, name)], " COLLATE$0")
 		clauses = append(clauses, "MODIFY COLUMN "+quoted(name)+" "+of+" NULL"+columnComment)
 	}
-	return d.do(ctx, "dropping the key of table "+nameOf(n).String(), fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
+	return d.do(ctx, fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
 }
 
 func (d *replicaDatabase) AddKey(ctx context.Context, n replica.Name, t *replica.Table) error {
@@ -352,17 +279,7 @@ func (d *replicaDatabase) AddKey(ctx context.Context, n replica.Name, t *replica
 	for _, i := range t.Key {
 		clauses = append(clauses, "MODIFY COLUMN "+d.definition(t, t.Columns[i], true))
 	}
-	return d.do(ctx, "adding the key of table "+nameOf(n).String(),
-		fmt.Sprintf("ALTER TABLE %v %s, ADD PRIMARY KEY (%s)", d.qualify(n), strings.Join(clauses, ", "), quotedAll(t.Names(t.Key))))
-}
-
-// eachName formats the quoted name of each column.
-func eachName(columns []string, format, separator string) string {
-	texts := make([]string, len(columns))
-	for i, name := range columns {
-		texts[i] = fmt.Sprintf(format, quoted(name))
-	}
-	return strings.Join(texts, separator)
+	return d.do(ctx, fmt.Sprintf("ALTER TABLE %v %s, ADD PRIMARY KEY (%s)", d.qualify(n), strings.Join(clauses, ", "), quotedAll(t.Names(t.Key))))
 }
 
 func (d *replicaDatabase) Save(ctx context.Context, c *replica.Carry) error {
@@ -370,12 +287,11 @@ func (d *replicaDatabase) Save(ctx context.Context, c *replica.Carry) error {
 	if c.AsText {
 		equal = "CAST(s.%s AS BINARY) = CAST(it.%[1]s AS BINARY)"
 	}
-	return d.do(ctx, "saving the added columns of table "+nameOf(c.Target).String(),
-		fmt.Sprintf("CREATE TABLE IF NOT EXISTS %v AS SELECT %s, %s FROM %v AS s JOIN %v AS it ON %s", d.qualify(c.Name), eachName(c.By, "s.%s", ", "),
-			eachName(c.Own, "it.%s", ", "), d.qualify(c.Staging), d.qualify(c.Target), eachName(c.Match, equal, " AND ")))
+	return d.do(ctx, fmt.Sprintf("CREATE TABLE IF NOT EXISTS %v AS SELECT %s, %s FROM %v AS s JOIN %v AS it ON %s", d.qualify(c.Name), eachName(c.By, "s.%s", ", "),
+		eachName(c.Own, "it.%s", ", "), d.qualify(c.Staging), d.qualify(c.Target), eachName(c.Match, equal, " AND ")))
 }
 
 func (d *replicaDatabase) Restore(ctx context.Context, c *replica.Carry) error {
-	return d.do(ctx, "restoring the added columns of table "+nameOf(c.Target).String(), fmt.Sprintf("UPDATE %v AS it JOIN %v AS s ON %s SET %s",
+	return d.do(ctx, fmt.Sprintf("UPDATE %v AS it JOIN %v AS s ON %s SET %s",
 		d.qualify(c.Target), d.qualify(c.Name), eachName(c.By, "s.%s = it.%[1]s", " AND "), eachName(c.Own, "it.%s = s.%[1]s", ", ")))
 }

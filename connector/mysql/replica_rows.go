@@ -2,10 +2,9 @@ package mysql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/table"
@@ -69,107 +68,92 @@ func replicaAccepts(t *replica.Table, column int) func([]byte) bool {
 	}
 }
 
-// statementBytes is the size at which a statement with many rows is sent.
-const statementBytes = 512 << 10
-
 // Write implements [replica.Database].
-func (d *replicaDatabase) Write(ctx context.Context, n replica.Name, t *replica.Table, b *replica.Batch) error {
-	to, list := d.qualify(n).String(), quotedAll(t.Names(b.Columns))
-	values := func(dst []byte, row []replica.Value) []byte {
-		dst = append(dst, '(')
+func (d *replicaDatabase) Write(ctx context.Context, w *replica.Write) error {
+	t := w.Table
+	to := tableWriter{d.connection, &shape{table: d.qualify(w.To), columns: t.Names(t.All()), keys: t.Names(t.Key), changes: true, guarded: true}}
+	for _, c := range t.Columns {
+		to.shape.textual = append(to.shape.textual, c.Type.Kind == table.Text)
+	}
+	change := func(to tableWriter) error {
+		if w.Each == nil {
+			return to.merge(ctx, t, d.Quote(w.From))
+		}
+		return w.Each(func(b *replica.Batch) error { return d.writeBatch(ctx, to, t, b) })
+	}
+	if !w.Careful || len(t.Key) == 0 {
+		return change(to)
+	}
+	if err := d.do(ctx, "SAVEPOINT weir"); err != nil {
+		return err
+	}
+	conflict := change(to)
+	if !violatesConstraint(conflict) {
+		return conflict
+	}
+	if err := d.do(ctx, "ROLLBACK TO weir"); err != nil {
+		return err
+	}
+	obstacle, err := to.exchange(ctx, "weir_rows", func(head string) error {
+		if w.Each == nil {
+			return d.do(ctx, head+" FROM "+d.Quote(w.To))
+		}
+		return w.Each(func(b *replica.Batch) error { return d.put(ctx, to.byKey(head), d.literals(t, b.Rows, t.Key), nil) })
+	}, change)
+	if err != nil {
+		return err
+	} else if obstacle != "" {
+		return userFailure("%w; if rows have only exchanged unique values, %s", explainConflict(conflict), obstacle)
+	}
+	return d.do(ctx, fmt.Sprintf("INSERT INTO %v (%s) SELECT %[2]s FROM weir_rows WHERE NOT weir_exists", to.shape.table, quotedAll(to.shape.columns)),
+		"DROP TEMPORARY TABLE weir_rows")
+}
+
+// literals returns some columns of rows in parentheses. The result is valid until the next call.
+func (d *replicaDatabase) literals(t *replica.Table, of [][]replica.Value, columns []int) []row {
+	d.rows = d.rows[:0]
+	sql := d.sql[:0]
+	for _, values := range of {
+		start := len(sql)
+		sql = append(sql, '(')
+		for _, i := range columns {
+			sql = append(appendValue(sql, t.Columns[i].Type.Kind, values[i]), ',')
+		}
+		sql[len(sql)-1] = ')'
+		d.rows = append(d.rows, row{values: sql[start:]})
+	}
+	d.sql = sql
+	return d.rows
+}
+
+func (d *replicaDatabase) writeBatch(ctx context.Context, to tableWriter, t *replica.Table, b *replica.Batch) error {
+	if b.Op == replica.Delete {
+		return d.put(ctx, to.byKey("DELETE"), d.literals(t, b.Rows, t.Key), nil)
+	} else if b.Op != replica.Update {
+		return d.put(ctx, to.shape.upsert(false), d.literals(t, b.Rows, b.Columns), nil)
+	}
+	keys := d.literals(t, b.Rows, t.Key)
+	head := []byte("UPDATE " + to.shape.table.String() + " SET ")
+	for at, values := range b.Rows {
+		sql := head
 		for _, i := range b.Columns {
-			dst = append(appendValue(dst, t.Columns[i].Type.Kind, row[i]), ',')
+			sql = append(append(sql, quoted(t.Columns[i].Name)...), '=')
+			sql = append(appendValue(sql, t.Columns[i].Type.Kind, values[i]), ',')
 		}
-		dst[len(dst)-1] = ')'
-		return dst
-	}
-	pairs := func(dst []byte, row []replica.Value, columns []int, separator string) []byte {
-		for k, i := range columns {
-			if k > 0 {
-				dst = append(dst, separator...)
-			}
-			dst = appendValue(append(append(dst, quoted(t.Columns[i].Name)...), '='), t.Columns[i].Type.Kind, row[i])
-		}
-		return dst
-	}
-	switch {
-	case b.Op == replica.Update:
-		return d.send(ctx, n, b.Rows, "UPDATE "+to+" SET ", "", "", func(dst []byte, row []replica.Value) []byte {
-			return pairs(append(pairs(dst, row, b.Columns, ","), " WHERE "...), row, t.Key, " AND ")
-		})
-	case b.Op == replica.Delete && len(t.Key) == 1:
-		return d.send(ctx, n, b.Rows, "DELETE FROM "+to+" WHERE "+list+" IN (", ",", ")", values)
-	case b.Op == replica.Delete: // MariaDB would scan the table for IN with rows.
-		for some := range slices.Chunk(b.Rows, 256) {
-			err := d.send(ctx, n, some, "DELETE FROM "+to+" WHERE ", " OR ", "", func(dst []byte, row []replica.Value) []byte {
-				return pairs(dst, row, t.Key, " AND ")
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	return d.send(ctx, n, b.Rows, "INSERT INTO "+to+" ("+list+") VALUES ", ",", upsertClause(to, t), values)
-}
-
-// upsertClause returns the ON DUPLICATE KEY UPDATE clause of a table. The server would also update a row that has the same value
-// in another unique index, so the clause fails if the key differs.
-func upsertClause(to string, t *replica.Table) string {
-	if len(t.Key) == 0 {
-		return ""
-	}
-	var same []string
-	for _, name := range t.Names(t.Key) {
-		same = append(same, fmt.Sprintf("%s.%s <=> VALUES(%[2]s)", to, quoted(name)))
-	}
-	first := quoted(t.Columns[t.Key[0]].Name)
-	set := []string{fmt.Sprintf("%s.%s = IF(%s, %[1]s.%[2]s, (SELECT 1 UNION SELECT 2))", to, first, strings.Join(same, " AND "))}
-	for i, c := range t.Columns {
-		if i != t.Key[0] || c.Type.Kind == table.Text { // A collation may ignore a change of the key.
-			set = append(set, fmt.Sprintf("%s.%s = VALUES(%[2]s)", to, quoted(c.Name)))
-		}
-	}
-	return " ON DUPLICATE KEY UPDATE " + strings.Join(set, ", ")
-}
-
-// send runs statements that have rows between a head and a tail. Without a separator each has one row.
-func (d *replicaDatabase) send(ctx context.Context, n replica.Name, rows [][]replica.Value, head, separator, tail string,
-	appendRow func([]byte, []replica.Value) []byte,
-) error {
-	doing := "writing to table " + nameOf(n).String()
-	for len(rows) > 0 {
-		sql := appendRow(append(d.sql[:0], head...), rows[0])
-		for rows = rows[1:]; separator != "" && len(rows) > 0; rows = rows[1:] {
-			longer := appendRow(append(sql, separator...), rows[0])
-			if len(longer)+len(tail) >= min(statementBytes, d.packet-1) {
-				break
-			}
-			sql = longer
-		}
-		if d.sql = append(sql, tail...); len(d.sql)+1 >= d.packet {
-			return userFailure("%s: a row takes %d bytes as SQL, but the server accepts only %d: raise max_allowed_packet", doing, len(d.sql), d.packet)
-		}
-		if err := d.do(ctx, doing, string(d.sql)); err != nil {
+		head = sql[:len(head)]
+		if err := d.put(ctx, to.whereKey(string(sql[:len(sql)-1])), keys[at:at+1], nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Merge implements [replica.Database].
-func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *replica.Table) error {
-	source := d.qualify(from).String()
-	target := d.qualify(to).String()
-	list := quotedAll(t.Names(t.All()))
-	remove := "DELETE FROM " + target
-	if len(t.Key) > 0 {
-		same := t.Names(t.Key)
-		for i, name := range same {
-			same[i] = fmt.Sprintf("s.%s = %s.%[1]s", quoted(name), target)
-		}
-		remove = t.Removal(target, "NOT EXISTS (SELECT 1 FROM "+source+" AS s WHERE "+strings.Join(same, " AND ")+")", quotedAll)
+// merge makes the rows of the table equal to those of another.
+func (w tableWriter) merge(ctx context.Context, t *replica.Table, from string) error {
+	remove := "DELETE FROM " + w.shape.table.String()
+	if len(w.shape.keys) > 0 {
+		remove = cmp.Or(t.Marking(w.shape.table.String(), w.absentFrom(from), quotedAll), remove+" WHERE "+w.absentFrom(from))
 	}
-	return d.do(ctx, "publishing the snapshot of table "+nameOf(to).String(), remove,
-		fmt.Sprintf("INSERT INTO %s (%s) SELECT %[2]s FROM %[3]s%[4]s", target, list, source, upsertClause(target, t)))
+	return w.do(ctx, remove,
+		fmt.Sprintf("INSERT INTO %v (%s) SELECT %[2]s FROM %[3]s%[4]s", w.shape.table, quotedAll(w.shape.columns), from, w.shape.upsert(false).tail))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -136,7 +137,9 @@ func sinkOf[T any](s *sink, records func() recordsOf[T]) operator.Sink[T] {
 		records = func() recordsOf[T] { return func(values []T) reflect.Value { return reflect.ValueOf(values) } }
 	}
 	k := typedSink[T]{sink: s, records: records}
-	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginFor(nil, false)}
+	// Begin makes the writers stage their rows. The committer has its own connection.
+	begin := func(context.Context) (connector.Transaction[T], error) { return nil, errors.ErrUnsupported }
+	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: begin}
 	if len(s.keys) > 0 {
 		k.Key = keyOf
 	}
@@ -153,37 +156,17 @@ type typedSink[T any] struct {
 	records func() recordsOf[T]
 }
 
-// beginFor returns the Begin function of a committer, which joins the transaction of its group. Writers never call it.
-func (k typedSink[T]) beginFor(c *committer, skipsRejected bool) func(context.Context) (connector.Transaction[T], error) {
-	return func(context.Context) (connector.Transaction[T], error) {
-		if len(k.sink.keys) == 0 {
-			return &transactionOf[T]{c.transaction, k.records()}, nil
-		}
-		return &keyedTransaction[T]{transactionOf[T]{c.transaction, k.records()}, c.guard, skipsRejected}, nil
-	}
-}
-
 // Committer rejects the dead-letter policy, because the table rejects rows only when a checkpoint is committed.
 func (k typedSink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
 	if err := ctx.DeadLetters(); err != nil {
 		return nil, fmt.Errorf("mysql: %w; skip bad records instead", err)
 	}
-	if err := k.Validate(); err != nil {
-		return nil, err
-	}
-	s, guard := k.sink, &dbrow.TargetGuard{}
-	if s.changes {
-		target := resync.Target{Package: "mysql", Table: strings.ReplaceAll(s.table.String(), "`", ""), Policy: s.staleRows, SQL: s.sqlSink}
-		guard = dbrow.NewTargetGuard(target, s.database+" "+s.epochs.String(), ctx)
-	}
-	c := &committer{sink: s, guard: guard, log: ctx.Log}
-	k.Begin = k.beginFor(c, ctx.Bad.Mode != operator.BadFail)
-	inner, err := k.Sink.Committer(ctx)
+	stage, err := k.Sink.Committer(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c.transactionalCommitter = inner.(transactionalCommitter)
-	return c, nil
+	load := k.records()
+	return newCommitter(k.sink, ctx, stage.(txsink.Stage), func(rows *flow.Rows) reflect.Value { return load(flow.BatchOf[T](rows).Values) }), nil
 }
 
 func (s *sink) attrs() []graph.Attr {
@@ -213,14 +196,4 @@ func (s *sink) keyOf(record reflect.Value) string {
 		key = append(key, ',')
 	}
 	return string(key)
-}
-
-// transactionOf is a transaction with the type of its records.
-type transactionOf[T any] struct {
-	*transaction
-	load recordsOf[T]
-}
-
-func (t *transactionOf[T]) Write(ctx context.Context, b *connector.Batch[T]) error {
-	return t.appendAll(ctx, t.load(b.Values), b.Refuse)
 }

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,18 +10,19 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// shape describes the table of a sink.
+// shape describes the table of a sink or a replication.
 type shape struct {
-	table, epochs name
-	binary        []bool // by field: the column takes bytes, and not strings
-	textual       []bool // the column has strings, so a number is compared with it as a string
-	bits          []bool // the column has the type BIT
-	guarded       bool   // the table has unique indexes beside that of the keys
-	collated      bool   // a key column has strings
+	table         name
+	columns, keys []string // those that are written
+	changes       bool     // rows may be deleted, and the spelling of their keys may change
+	binary        []bool   // by field: the column takes bytes, and not strings
+	textual       []bool   // the column has strings, so a number is compared with it as a string
+	bits          []bool   // the column has the type BIT
+	guarded       bool     // the table has unique indexes beside that of the keys
+	collated      bool     // a key column has strings
 	key           []dbrow.KeyColumn
 	keyLengths    []int  // by field: the length of a varchar in a key that is checked, or 0
 	generatedKey  string // the key column with AUTO_INCREMENT, or ""
-	packet        int    // bytes that the server takes at once
 }
 
 const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
@@ -30,13 +30,9 @@ const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_
 // look inspects the table, and checks that it is what the sink needs and that the user may write to it.
 func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	n := len(s.fields)
-	found := &shape{table: s.table, epochs: s.epochs, binary: make([]bool, n), textual: make([]bool, n), bits: make([]bool, n), keyLengths: make([]int, n)}
-	for _, n := range []*name{&found.table, &found.epochs} {
-		if n.database == "" {
-			n.database = s.database
-		}
-	}
-	of := "TABLE_SCHEMA = " + textOf(found.table.database) + " AND TABLE_NAME = " + textOf(found.table.table)
+	found := &shape{table: s.qualified(s.table), columns: dbrow.Columns(s.fields), keys: s.keys, changes: s.changes,
+		binary: make([]bool, n), textual: make([]bool, n), bits: make([]bool, n), keyLengths: make([]int, n)}
+	of := found.table.listed()
 	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE, DATETIME_PRECISION,"+
 		" COLLATION_NAME, EXTRA, CHARACTER_MAXIMUM_LENGTH FROM information_schema.COLUMNS WHERE "+of)
 	if err != nil {
@@ -66,12 +62,8 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 			found.keyLengths[i], _ = strconv.Atoi(rows[at][8]) // A varchar has a length.
 		}
 	}
-	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE WHERE e.TRANSACTIONS = 'NO' AND "+of)
-	if err != nil {
+	if err := c.checkEngine(ctx, found.table); err != nil {
 		return nil, err
-	}
-	if engine != "" {
-		return nil, userFailure("table %v uses the engine %s, which has no transactions, so rows could be duplicated after a failure; run ALTER TABLE %[1]v ENGINE = InnoDB", found.table, engine)
 	}
 	if len(s.keys) > 0 {
 		// A prefix of a column is no key, nor is an expression.
@@ -90,25 +82,17 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 		found.guarded = len(rows) > matching
 	}
-	packet, err := c.one(ctx, "SELECT @@max_allowed_packet")
-	if err != nil {
-		return nil, err
+	return found, s.tryWrite(ctx, c, found)
+}
+
+func (c *session) checkEngine(ctx context.Context, table name) error {
+	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE"+
+		" WHERE e.TRANSACTIONS = 'NO' AND "+table.listed())
+	if engine != "" {
+		return userFailure("table %v uses the engine %s, which has no transactions, so rows could be duplicated after a failure; "+
+			"run ALTER TABLE %[1]v ENGINE = InnoDB", table, engine)
 	}
-	if found.packet, err = strconv.Atoi(packet); err != nil {
-		return nil, err
-	}
-	if err := s.tryWrite(ctx, c, found); err != nil {
-		return nil, err
-	}
-	there, err := c.one(ctx, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = "+textOf(found.epochs.database)+" AND TABLE_NAME = "+textOf(found.epochs.table))
-	if err != nil || there != "0" {
-		return found, err
-	}
-	statement := "CREATE TABLE IF NOT EXISTS " + found.epochs.String() + epochColumns + " ENGINE = InnoDB"
-	if err := c.do(ctx, statement); err != nil {
-		return nil, fmt.Errorf("creating the commit marker table; if the user lacks the privilege, have an administrator run %s: %w", statement, err)
-	}
-	return found, nil
+	return err
 }
 
 // keyColumnOf describes a key column from its row in the query of [sink.look].
@@ -156,7 +140,8 @@ func takesBytes(kind string) bool {
 func (s *sink) tryWrite(ctx context.Context, c *session, found *shape) error {
 	defer c.within(ctx)()
 	values := "(" + strings.Repeat(", ?", len(s.fields))[2:] + ")"
-	statements := []string{s.insert(found.table.String()) + values + s.update(found, false)}
+	upsert := found.upsert(false)
+	statements := []string{upsert.head + values + upsert.tail}
 	if s.changes {
 		statements = append(statements, "DELETE FROM "+found.table.String()+" WHERE "+quoted(s.keys[0])+" = ?")
 	}

@@ -7,10 +7,10 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -63,16 +63,7 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 }
 
 // whereStale returns the WHERE clause of the rows that findStale has counted.
-func (a *applier) whereStale() string {
-	table := a.shape.table.String()
-	var present, same []string
-	for _, k := range a.keys {
-		present = append(present, quoted(k)+" IS NOT NULL")
-		same = append(same, fmt.Sprintf("weir_keys.%s = %s.%[1]s", quoted(k), table))
-	}
-	return fmt.Sprintf(" WHERE %s AND NOT EXISTS (SELECT 1 FROM %s AS weir_keys WHERE %s)", strings.Join(present, " AND "),
-		a.temporary("keys"), strings.Join(same, " AND "))
-}
+func (a *applier) whereStale() string { return " WHERE " + a.absentFrom(a.temporary("keys")) }
 
 func (a *applier) count(ctx context.Context, from string) (int64, error) {
 	text, err := a.one(ctx, "SELECT COUNT(*) FROM "+from)
@@ -105,21 +96,16 @@ func (a *applier) deleteStale(ctx context.Context, counted int64) error {
 }
 
 // markerTable implements [resync.Database].
-type markerTable struct{ *transaction }
+type markerTable struct{ tableWriter }
 
 // Record does not lock the row, which may be missing: the gap lock would make the sinks of other jobs deadlock.
 func (t markerTable) Record(ctx context.Context, name claim.Origin) (string, error) {
-	return t.one(ctx, "SELECT mark FROM "+t.shape.epochs.String()+" WHERE name = "+textOf(name.String()))
-}
-
-func (t markerTable) SetRecord(ctx context.Context, name claim.Origin, text string) error {
-	return t.SetMark(ctx, name.String(), text)
+	return t.one(ctx, "SELECT mark FROM "+t.epochs.String()+" WHERE name = "+textOf(name.String()))
 }
 
 func (t markerTable) MarkedEpoch(ctx context.Context, o claim.Origin) (flow.Epoch, error) {
 	text, err := t.Record(ctx, o)
-	var m claim.Mark
-	_, _ = fmt.Sscanf(text, "attempt %d epoch %d", &m.Attempt, &m.Epoch) // The epoch of a missing marker is 0.
+	m, _, _ := txsink.ParseMark(o, text) // The epoch of a missing marker is 0.
 	return m.Epoch, err
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/weirflow/weir/connector/internal/txsink"
 )
 
 // staged is a staged file, and the subtask that wrote it.
@@ -21,9 +23,15 @@ type staged struct {
 }
 
 // stagedFiles returns the files of some pre-commit data in their order, and their columns.
-func stagedFiles(parts []prepared) (columns []string, files []staged, err error) {
-	columns = parts[0].Columns
-	for _, p := range parts {
+func stagedFiles(parts []txsink.Part) (columns []string, files []staged, _ error) {
+	for _, part := range parts {
+		p, err := decode(part.Data)
+		if err != nil {
+			return nil, nil, err
+		}
+		if columns == nil {
+			columns = p.Columns
+		}
 		if !slices.Equal(p.Columns, columns) {
 			return nil, nil, fmt.Errorf("subtask %d staged the columns %q, but another subtask staged %q", p.Subtask, p.Columns, columns)
 		}
@@ -171,8 +179,8 @@ func typeNames(ctx context.Context, tx pgx.Tx, types []uint32, now []pgconn.Fiel
 }
 
 // insert returns an INSERT … SELECT. Like COPY, it writes the given values to columns that are GENERATED ALWAYS AS IDENTITY.
-func (c *committer) insert(columns []string, values, from string) string {
-	return "INSERT INTO " + quoted(c.table) + " (" + names(columns) + ") OVERRIDING SYSTEM VALUE SELECT " + values + " " + from
+func (o *options) insert(columns []string, values, from string) string {
+	return "INSERT INTO " + quoted(o.table) + " AS it (" + names(columns) + ") OVERRIDING SYSTEM VALUE SELECT " + values + " " + from
 }
 
 // explainAppend has the server plan the statement of a commit, to find a missing column or privilege.
@@ -201,10 +209,10 @@ func (c *committer) explainAppend(ctx context.Context, tx pgx.Tx) error {
 
 // columnTypes describes columns of the table. They cannot change until the transaction ends, because the query takes a
 // lock for which ALTER TABLE waits.
-func (c *committer) columnTypes(ctx context.Context, tx pgx.Tx, columns []string) ([]pgconn.FieldDescription, []uint32, error) {
-	d, err := tx.Conn().Prepare(ctx, "", "SELECT "+names(columns)+" FROM "+quoted(c.table))
+func (o *options) columnTypes(ctx context.Context, tx pgx.Tx, columns []string) ([]pgconn.FieldDescription, []uint32, error) {
+	d, err := tx.Conn().Prepare(ctx, "", "SELECT "+names(columns)+" FROM "+quoted(o.table))
 	if err != nil {
-		return nil, nil, fmt.Errorf("inspecting the columns of table %s: %w", quoted(c.table), err)
+		return nil, nil, fmt.Errorf("inspecting the columns of table %s: %w", quoted(o.table), err)
 	}
 	types := make([]uint32, len(d.Fields))
 	for i, f := range d.Fields {

@@ -104,6 +104,7 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 		}
 		columns = append(columns, c)
 		d.Columns = append(d.Columns, a.column(c.ID))
+		d.Columns[len(d.Columns)-1].Identity = fmt.Sprint(f.state.OID, ".", a.Num)
 	}
 	t.LastNum = max(t.LastNum, f.LastNum)
 	if unseen > 0 && t.Columns != nil && e.backfill == "" {

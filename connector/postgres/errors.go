@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weirflow/weir/checkpoint"
-	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -113,17 +113,27 @@ func (o *options) advice(pg *pgconn.PgError) string {
 	return ""
 }
 
-// stuck adds the last way out to the error of an epoch that no other try will write: the epoch is part
-// of a checkpoint, and each start begins with it.
-func (c *committer) stuck(origins []claim.Origin, at claim.Mark, err error) error {
+// Explain adds the last way out to the error of a checkpoint that no retry will write, because each start repeats its commit.
+func (c *committer) Explain(doing string, shares []txsink.Share, err error) error {
+	if shares == nil {
+		return c.failure(doing, err)
+	}
+	at := txsink.Last(shares)
+	if errors.Is(err, ErrUnknown) {
+		o := shares[0].Origin
+		err = fmt.Errorf("%w: table %s has no row for job %q and sink %q, although it had one when checkpoint %d was written; check whether the rows of that checkpoint are in the target table, "+
+			"and insert (job, sink, attempt, epoch, nonce) = ('%[3]s', '%[4]s', %[6]d, %[5]d, '-') if they are, or the same with epoch %[7]d if they are not",
+			ErrUnknown, quoted(c.epochs), o.Job, o.Operator, at.Epoch, at.Attempt, at.Epoch-1)
+	}
+	err = c.failure(doing+" to "+c.Tables(len(shares)), err)
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || mends(pg) || pg.Code[:2] == "28" || pg.Code[:2] == "42" && pg.Code != "42846" {
 		return err // it is not about the rows
 	}
 	literal := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-	sinks := make([]string, len(origins))
-	for i, o := range origins {
-		sinks[i] = fmt.Sprintf("job = %s AND sink = %s", literal(o.Job), literal(o.Operator))
+	sinks := make([]string, len(shares))
+	for i, s := range shares {
+		sinks[i] = fmt.Sprintf("job = %s AND sink = %s", literal(s.Origin.Job), literal(s.Origin.Operator))
 	}
 	return &flow.Failure{Domain: flow.FailureOf(err).Domain, Cause: flow.Advise(err, flow.SkipCheckpoint.Remedy().
 		Suffix("run UPDATE %s SET attempt = %d, epoch = %d WHERE %s", quoted(c.epochs), at.Attempt, at.Epoch, strings.Join(sinks, " OR ")))}

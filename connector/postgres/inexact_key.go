@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -27,7 +28,7 @@ const keyTypesQuery = `WITH RECURSIVE key (number, name, type, modifier, is_arra
 	WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY number`
 
 // checkKey applies the option 'inexact-key'.
-func (u *upsert) checkKey(ctx context.Context) error {
+func (u *upsert) checkKey(ctx context.Context, log *slog.Logger) error {
 	if u.keyCheck == nil {
 		return nil
 	}
@@ -36,7 +37,7 @@ func (u *upsert) checkKey(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("inspecting the key of table %s: %w", quoted(u.table), err)
 	}
-	return u.keyCheck.Check(quoted(u.table), key, u.ctx.Log)
+	return u.keyCheck.Check(quoted(u.table), key, log)
 }
 
 // keyLength returns n if a column is a varchar(n) in a key that is checked, and otherwise 0.

@@ -29,7 +29,6 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 			a.Modify[i].From.Native = m.To.Native
 		}
 	}
-	doing := "altering table " + qualified(n)
 	alter := "ALTER TABLE " + qualified(n)
 	var statements, conversions, converted []string
 	convert := func(c replica.Column, using string) {
@@ -54,15 +53,15 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 		statements = append(statements, alter+" ALTER COLUMN "+quoted(pgx.Identifier{c.Name})+" DROP NOT NULL")
 		convert(c, " USING NULL")
 	}
-	if err := d.exec(ctx, doing, statements...); err != nil || converted == nil {
+	if err := d.Exec(ctx, statements...); err != nil || converted == nil {
 		return err
 	}
 	var drop, create string
-	err := d.run(ctx, doing, func() error { return d.tx.QueryRow(ctx, viewsQuery, qualified(n), converted).Scan(&drop, &create) })
+	err := d.tx.QueryRow(ctx, viewsQuery, qualified(n), converted).Scan(&drop, &create)
 	if err != nil {
 		return err
 	}
-	return d.exec(ctx, doing, drop, alter+strings.Join(conversions, ","), create)
+	return d.Exec(ctx, drop, alter+strings.Join(conversions, ","), create)
 }
 
 // viewsQuery selects the statements that drop the views which depend on the columns $2 of the table $1, and those that create them
@@ -90,12 +89,9 @@ WHERE relkind = 'v' AND relpersistence = 'p' AND NOT relhastriggers AND pg_has_r
 	AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND (atthasdef OR attacl IS NOT NULL))`
 
 func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replica.Existing) error {
-	doing := "dropping the key of table " + qualified(n)
 	var constraint string
-	err := d.run(ctx, doing, func() error {
-		return d.tx.QueryRow(ctx, "SELECT quote_ident(conname) FROM pg_constraint WHERE conrelid = to_regclass($1) AND contype = 'p'",
-			qualified(n)).Scan(&constraint)
-	})
+	err := d.tx.QueryRow(ctx, "SELECT quote_ident(conname) FROM pg_constraint WHERE conrelid = to_regclass($1) AND contype = 'p'",
+		qualified(n)).Scan(&constraint)
 	if err != nil {
 		return err
 	}
@@ -104,21 +100,12 @@ func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replic
 	for _, name := range e.Key {
 		statements = append(statements, alter+" ALTER COLUMN "+quoted(pgx.Identifier{name})+" DROP NOT NULL")
 	}
-	return d.exec(ctx, doing, statements...)
+	return d.Exec(ctx, statements...)
 }
 
 func (d *replicaDatabase) AddKey(ctx context.Context, n replica.Name, t *replica.Table) error {
-	return d.exec(ctx, "adding the key of table "+qualified(n), "SET CONSTRAINTS ALL IMMEDIATE",
+	return d.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE",
 		"ALTER TABLE "+qualified(n)+" ADD PRIMARY KEY ("+names(t.Names(t.Key))+")")
-}
-
-// eachName formats the quoted name of each column.
-func eachName(columns []string, format, separator string) string {
-	texts := make([]string, len(columns))
-	for i, name := range columns {
-		texts[i] = fmt.Sprintf(format, quoted(pgx.Identifier{name}))
-	}
-	return strings.Join(texts, separator)
 }
 
 func (d *replicaDatabase) Save(ctx context.Context, c *replica.Carry) error {
@@ -126,12 +113,12 @@ func (d *replicaDatabase) Save(ctx context.Context, c *replica.Carry) error {
 	if c.AsText {
 		equal = "s.%s::text = it.%[1]s::text"
 	}
-	return d.exec(ctx, "saving the added columns of table "+qualified(c.Target), "LOCK TABLE "+qualified(c.Target),
+	return d.Exec(ctx, "LOCK TABLE "+qualified(c.Target),
 		fmt.Sprintf("CREATE TABLE %s AS SELECT %s, %s FROM %s AS s JOIN %s AS it ON %s", qualified(c.Name), eachName(c.By, "s.%s", ", "),
 			eachName(c.Own, "it.%s", ", "), qualified(c.Staging), qualified(c.Target), eachName(c.Match, equal, " AND ")))
 }
 
 func (d *replicaDatabase) Restore(ctx context.Context, c *replica.Carry) error {
-	return d.exec(ctx, "restoring the added columns of table "+qualified(c.Target), fmt.Sprintf("UPDATE %s AS it SET %s FROM %s AS s WHERE %s",
+	return d.Exec(ctx, fmt.Sprintf("UPDATE %s AS it SET %s FROM %s AS s WHERE %s",
 		qualified(c.Target), eachName(c.Own, "%s = s.%[1]s", ", "), qualified(c.Name), eachName(c.By, "s.%s = it.%[1]s", " AND ")))
 }

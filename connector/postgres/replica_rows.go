@@ -7,9 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/replica"
@@ -18,42 +16,75 @@ import (
 // minCopyRows is the number of probably new rows for which COPY is worth a savepoint.
 const minCopyRows = 256
 
-// Write implements [replica.Database]. It passes each column as an array of strings, which needs no temporary table.
-func (d *replicaDatabase) Write(ctx context.Context, n replica.Name, t *replica.Table, b *replica.Batch) error {
-	types, err := d.typesOf(ctx, n)
+// Write implements [replica.Database]. It applies each batch at once, which needs no temporary table, unless the table's
+// constraints require the checkpoint as a whole.
+func (d *replicaDatabase) Write(ctx context.Context, w *replica.Write) error {
+	t := w.Table
+	types, err := d.typesOf(ctx, w.To)
 	if err != nil {
 		return err
 	}
-	return d.run(ctx, "writing to table "+qualified(n), func() error {
+	u := &upsert{options: &options{table: identifierOf(w.To), keys: t.Names(t.Key), changes: true}, tx: d.tx, columns: t.Names(t.All()), turn: w.Turn}
+	if w.Each == nil {
+		return d.merge(ctx, u, w, types)
+	}
+	temporary := ""
+	err = w.Each(func(b *replica.Batch) (err error) {
 		switch {
+		case temporary != "":
 		case len(t.Key) == 0 || b.Op == replica.CopyNew:
-			return d.copyRows(ctx, n, t, b)
+			return d.copyRows(ctx, w.To, t, b)
+		case w.Careful || w.Turn.Referenced && b.Op == replica.Delete:
+			if err = u.inspect(ctx); err == nil {
+				temporary, err = u.addTemporary(ctx, u.types)
+			}
+			if err != nil {
+				return err
+			}
 		case b.Op == replica.Insert && len(b.Rows) >= minCopyRows:
-			if done, err := d.tryCopy(ctx, n, t, b); done || err != nil {
+			if done, err := d.tryCopy(ctx, w.To, t, b); done || err != nil {
 				return err
 			}
 		}
-		var values []string
-		for i, name := range t.Names(b.Columns) {
-			id := quoted(pgx.Identifier{name})
-			values = append(values, fmt.Sprintf("unnest($%d::text[])::%s AS %s", i+1, cmp.Or(types[name], "text"), id))
+		u.deletes = u.deletes || b.Op == replica.Delete
+		if statement := u.batchStatement(b.Op, t.Names(b.Columns), types, temporary); statement != "" {
+			_, err = d.conn.PgConn().ExecParams(ctx, statement, d.arrays(b), nil, []int16{pgtype.BinaryFormatCode}, nil).Close()
 		}
-		rows, statement := "SELECT "+strings.Join(values, ", "), ""
-		switch b.Op {
-		case replica.Delete:
-			statement = fmt.Sprintf("DELETE FROM %s AS it USING (%s) AS excluded WHERE %s", qualified(n), rows, equalKeys(t))
-		case replica.Update:
-			set := assignments(t, b.Columns)
-			if set == "" {
-				return nil
-			}
-			statement = fmt.Sprintf("UPDATE %s AS it SET %s FROM (%s) AS excluded WHERE %s", qualified(n), set, rows, equalKeys(t))
-		default:
-			statement = upsertInto(n, t, rows)
-		}
-		_, err := d.conn.PgConn().ExecParams(ctx, statement, d.arrays(b), nil, []int16{pgtype.BinaryFormatCode}, nil).Close()
 		return err
 	})
+	if err == nil {
+		_, err = u.apply(ctx)
+	}
+	return err
+}
+
+// batchStatement returns the statement that applies a batch, or that adds it to a temporary table if there is one. Its parameters
+// are the columns, as arrays of strings. It is "" if nothing changes.
+func (u *upsert) batchStatement(op replica.Op, columns []string, types map[string]string, temporary string) string {
+	rows := fmt.Sprintf("SELECT %t AS %s", op == replica.Delete, goneColumn)
+	for i, name := range columns {
+		rows += fmt.Sprintf(", unnest($%d::text[])::%s AS %s", i+1, cmp.Or(types[name], "text"), quotedName(name))
+	}
+	b := &upsert{options: u.options, columns: columns, selects: []string{rows}, reduced: true}
+	switch {
+	case temporary != "" && op == replica.Update: // The other values are those of the row's previous change, or of the table.
+		others := slices.DeleteFunc(append([]string{goneColumn}, u.columns...), func(name string) bool { return slices.Contains(columns, name) })
+		needed := names(slices.Concat(u.keys, others[1:]))
+		previous := fmt.Sprintf("(SELECT %s, %s, weir_n FROM %s UNION ALL SELECT %[1]s, false, 0::int8 FROM %[4]s) AS it",
+			needed, goneColumn, temporary, quoted(u.table))
+		return fmt.Sprintf("INSERT INTO %s (%s) SELECT DISTINCT ON (%s) %s, %s FROM %s JOIN %s ON %s ORDER BY %[3]s, it.weir_n DESC",
+			temporary, names(slices.Concat(columns, others)), eachName(u.keys, "last.%s", ", "), eachName(columns, "last.%s", ", "),
+			eachName(others, "it.%s", ", "), b.last(), previous, u.sameKey("it", "last"))
+	case temporary != "":
+		return fmt.Sprintf("INSERT INTO %s (%s, %s) %s", temporary, goneColumn, names(columns), rows)
+	case op == replica.Delete:
+		return b.deleteStatement()
+	case op != replica.Update:
+		return b.upsertStatement()
+	case len(columns) == len(u.keys):
+		return ""
+	}
+	return fmt.Sprintf("UPDATE %s AS it SET %s FROM %s WHERE %s", quoted(u.table), b.assignments("last"), b.last(), u.sameKey("it", "last"))
 }
 
 func (d *replicaDatabase) typesOf(ctx context.Context, n replica.Name) (map[string]string, error) {
@@ -62,34 +93,6 @@ func (d *replicaDatabase) typesOf(ctx context.Context, n replica.Name) (map[stri
 	}
 	_, err := d.Describe(ctx, n) // A statement reports a missing table.
 	return d.types[n], err
-}
-
-// equalKeys is the condition that the rows it and excluded have the same key.
-func equalKeys(t *replica.Table) string {
-	return eachName(t.Names(t.Key), "it.%s = excluded.%[1]s", " AND ")
-}
-
-// assignments sets the columns outside the key to those of the row excluded.
-func assignments(t *replica.Table, columns []int) string {
-	var set []string
-	for _, i := range columns {
-		if !slices.Contains(t.Key, i) {
-			set = append(set, fmt.Sprintf("%s = excluded.%[1]s", quoted(pgx.Identifier{t.Columns[i].Name})))
-		}
-	}
-	return strings.Join(set, ", ")
-}
-
-func insertInto(n replica.Name, t *replica.Table, rows string) string {
-	return fmt.Sprintf("INSERT INTO %s AS it (%s) OVERRIDING SYSTEM VALUE %s", qualified(n), names(t.Names(t.All())), rows)
-}
-
-func upsertInto(n replica.Name, t *replica.Table, rows string) string {
-	action := "NOTHING"
-	if set := assignments(t, t.All()); set != "" {
-		action = "UPDATE SET " + set
-	}
-	return fmt.Sprintf("%s ON CONFLICT (%s) DO %s", insertInto(n, t, rows), names(t.Names(t.Key)), action)
 }
 
 // arrays returns each column of a batch as text[], in the binary format.
@@ -163,34 +166,38 @@ func (d *replicaDatabase) copyRows(ctx context.Context, n replica.Name, t *repli
 	return err
 }
 
-// Merge implements [replica.Database]. It writes only the rows that differ.
-func (d *replicaDatabase) Merge(ctx context.Context, from, to replica.Name, t *replica.Table) error {
-	staged, err := d.typesOf(ctx, from)
+// merge applies the difference between a table and its staging table.
+func (d *replicaDatabase) merge(ctx context.Context, u *upsert, w *replica.Write, wanted map[string]string) error {
+	staged, err := d.typesOf(ctx, w.From)
+	if err == nil && w.Careful {
+		err = u.inspect(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	wanted, err := d.typesOf(ctx, to)
-	if err != nil {
-		return err
-	}
-	var values, old, updated []string
-	for _, c := range t.Columns {
-		id, cast := quoted(pgx.Identifier{c.Name}), ""
-		if staged[c.Name] != wanted[c.Name] {
-			cast = "::text::" + cmp.Or(wanted[c.Name], "text")
+	rows := "SELECT false AS " + goneColumn
+	for _, name := range u.columns {
+		rows += ", " + quotedName(name)
+		if staged[name] != wanted[name] {
+			rows += "::text::" + cmp.Or(wanted[name], "text") + " AS " + quotedName(name)
 		}
-		values = append(values, id+cast+" AS "+id)
-		old = append(old, "it."+id)
-		updated = append(updated, "excluded."+id)
 	}
-	rows, doing := "SELECT "+strings.Join(values, ", ")+" FROM "+qualified(from), "publishing the snapshot of table "+qualified(to)
-	if len(t.Key) == 0 {
-		return d.exec(ctx, doing, "DELETE FROM "+qualified(to), insertInto(to, t, rows))
+	rows += " FROM " + qualified(w.From)
+	if len(u.keys) == 0 {
+		return d.Exec(ctx, "DELETE FROM "+quoted(u.table), u.insert(u.columns, names(u.columns), "FROM ("+rows+") AS rows"))
 	}
-	upsert := upsertInto(to, t, rows)
-	if len(t.Key) < len(t.Columns) { // Some types have no equality.
-		upsert += fmt.Sprintf(" WHERE ROW(%s)::text <> ROW(%s)::text", strings.Join(old, ", "), strings.Join(updated, ", "))
+	u.selects = []string{rows}
+	u.reduced = true
+	u.sparing = true
+	stale := fmt.Sprintf("NOT EXISTS (SELECT FROM (%s) AS rows WHERE %s)", rows, u.sameKey("it", "rows"))
+	if marking := w.Table.Marking(quoted(u.table)+" AS it", stale, names); marking != "" {
+		err = d.Exec(ctx, marking)
+	} else {
+		u.deletes = true
+		u.selects = append(u.selects, fmt.Sprintf("SELECT true, %s FROM %s AS it WHERE %s", names(u.columns), quoted(u.table), stale))
 	}
-	stale := fmt.Sprintf("NOT EXISTS (SELECT FROM (%s) AS excluded WHERE %s)", rows, equalKeys(t))
-	return d.exec(ctx, doing, t.Removal(qualified(to)+" AS it", stale, names), upsert)
+	if err == nil {
+		_, err = u.apply(ctx)
+	}
+	return err
 }

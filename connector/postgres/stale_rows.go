@@ -21,13 +21,10 @@ func DeleteStaleRows() Option { return option(func(o *options) { o.staleRows = r
 // receives its deletion, so rows that were deleted from the source before a new snapshot remain.
 func KeepStaleRows() Option { return option(func(o *options) { o.staleRows = resync.Keep }) }
 
-// NeedsResync implements [operator.Resyncer].
-func (c *committer) NeedsResync() bool { return c.guard.NeedsResync() }
-
 // markerTable implements [resync.Database]. A record is stored in the column nonce of a row of its own.
 type markerTable struct {
-	*committer
-	tx pgx.Tx
+	*connection
+	table pgx.Identifier
 }
 
 func (t markerTable) read(ctx context.Context, name claim.Origin) (m claim.Mark, err error) {
@@ -45,7 +42,7 @@ func (t markerTable) Record(ctx context.Context, name claim.Origin) (string, err
 }
 
 func (t markerTable) SetRecord(ctx context.Context, name claim.Origin, text string) error {
-	return t.put(ctx, t.tx, name, claim.Mark{Run: text})
+	return t.SetMarker(ctx, name, claim.Mark{Run: text})
 }
 
 func (t markerTable) MarkedEpoch(ctx context.Context, o claim.Origin) (flow.Epoch, error) {

@@ -18,18 +18,22 @@ import (
 // goneColumn is the column of a temporary table that marks a deletion.
 const goneColumn = "weir_gone"
 
-// upsert applies the rows of a checkpoint to a table with a key. The rows are copied into temporary tables, reduced to
-// the last change of each key, and applied by one DELETE and one INSERT … ON CONFLICT.
+// upsert writes the changes of a sink or a replication to a table with a key. It reduces them to the last change of each key,
+// and applies them by one DELETE and one INSERT … ON CONFLICT.
 type upsert struct {
-	*committer
+	*options
 	tx      pgx.Tx
 	columns []string
 	fields  []pgconn.FieldDescription // of the columns
 	types   []uint32                  // of the columns
 	target  targetTable
-	// selects read the temporary tables, with the column types of the target.
+	// selects read the changes, with the column types of the target and with [goneColumn].
 	selects []string
 	deletes bool
+	// reduced indicates that no two changes have the same key. Otherwise they have their order in the column weir_n.
+	reduced bool
+	// sparing skips the rows that the table already has, and counts makes apply count the rows that it adds.
+	sparing, counts bool
 	// turn is the position of the sink in the transaction.
 	turn commitgroup.Turn
 }
@@ -75,32 +79,32 @@ const targetQuery = tableTree + `SELECT
 		AND coalesce(to_jsonb(a)->>'attgenerated', '') = '' ORDER BY attnum)
 	FROM pg_class c WHERE c.oid = to_regclass($1)`
 
-func (c *committer) newUpsert(ctx context.Context, tx pgx.Tx, columns []string) (u *upsert, err error) {
-	u = &upsert{committer: c, tx: tx, columns: columns}
-	if u.fields, u.types, err = c.columnTypes(ctx, tx, columns); err != nil {
-		return nil, err
+// inspect reads the definition of the table, without which an upsert has no temporary tables and resolves no conflict.
+func (u *upsert) inspect(ctx context.Context) (err error) {
+	if u.fields, u.types, err = u.columnTypes(ctx, u.tx, u.columns); err != nil {
+		return err
 	}
 	t := &u.target
-	err = tx.QueryRow(ctx, targetQuery, quoted(c.table), c.keys).
+	err = u.tx.QueryRow(ctx, targetQuery, quoted(u.table), u.keys).
 		Scan(&t.collated, &t.nullsEqual, &t.constrained, &t.selfReferenced, &t.reinsertable, &t.stored)
 	if err != nil {
-		return nil, fmt.Errorf("inspecting the constraints of table %s: %w", quoted(c.table), err)
+		return fmt.Errorf("inspecting the constraints of table %s: %w", quoted(u.table), err)
 	}
-	return u, nil
+	return nil
 }
 
 // upsertAll applies staged files. It returns the number of rows that it has inserted less those that it has deleted.
 func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, files []staged, check resync.Check,
 	turn commitgroup.Turn,
 ) (int64, error) {
-	u, err := c.newUpsert(ctx, tx, columns)
+	u := &upsert{options: c.options, tx: tx, columns: columns, turn: turn, counts: c.guard.Counts()}
+	err := u.inspect(ctx)
 	if err == nil && c.keyCheck.Fails() {
-		err = u.checkKey(ctx)
+		err = u.checkKey(ctx, c.ctx.Log)
 	}
 	if err != nil {
 		return 0, err
 	}
-	u.turn = turn
 	for _, group := range byTypes(files, u.types) {
 		temporary, err := u.addTemporary(ctx, group[0].Types)
 		if err != nil {
@@ -120,6 +124,11 @@ func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, 
 			return 0, err
 		}
 	}
+	return u.apply(ctx)
+}
+
+// apply applies the changes in selects. It returns the number of rows that it has inserted less those that it has deleted.
+func (u *upsert) apply(ctx context.Context) (int64, error) {
 	if len(u.selects) == 0 {
 		return 0, nil
 	}
@@ -136,11 +145,11 @@ func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, 
 	if !u.deletesLast() {
 		return added, nil
 	}
-	zone := timeZone(tx)
-	if err := turn.Rest(); err != nil {
+	zone := timeZone(u.tx)
+	if err := u.turn.Rest(); err != nil {
 		return 0, err
 	}
-	if err := setTimeZone(ctx, tx, zone); err != nil {
+	if err := setTimeZone(ctx, u.tx, zone); err != nil {
 		return 0, err
 	}
 	deleted, err := u.attempt(ctx, []string{u.deleteStatement()})
@@ -193,6 +202,9 @@ func (u *upsert) changed() string { return "(" + strings.Join(u.selects, " UNION
 // The job regards two spellings of a collated key as two keys, whose changes may arrive in any order. So the last change
 // of each spelling is found first, and a spelling that exists then takes precedence over one that was deleted.
 func (u *upsert) last() string {
+	if u.reduced {
+		return u.changed() + " AS last"
+	}
 	nulls := ""
 	if !u.target.nullsEqual {
 		nulls = ", CASE WHEN num_nulls(" + names(u.keys) + ") > 0 THEN weir_n END"
@@ -214,28 +226,29 @@ func (u *upsert) last() string {
 
 // sameKey is the condition that two rows have the same key.
 func (u *upsert) sameKey(a, b string) string {
-	same := make([]string, len(u.keys))
-	for i, k := range u.keys {
-		same[i] = fmt.Sprintf("%s.%s = %s.%[2]s", a, quoted(pgx.Identifier{k}), b)
-	}
-	return strings.Join(same, " AND ")
+	return eachName(u.keys, a+".%s = "+b+".%[1]s", " AND ")
 }
 
 func (u *upsert) deleteStatement() string {
 	return "DELETE FROM " + quoted(u.table) + " AS it USING " + u.last() + " WHERE last." + goneColumn + " AND " + u.sameKey("it", "last")
 }
 
-// upsertStatement also updates the spelling of a collated key, which a change may alter.
+// assignments sets the columns outside the key to those of a row, and also a collated key, whose spelling a change may alter.
+func (u *upsert) assignments(row string) string {
+	columns := slices.DeleteFunc(slices.Clone(u.columns), func(column string) bool {
+		_, collated := u.target.collated[column]
+		return slices.Contains(u.keys, column) && !(collated && u.changes)
+	})
+	return eachName(columns, "%s = "+row+".%[1]s", ", ")
+}
+
 func (u *upsert) upsertStatement() string {
-	var set []string
-	for _, column := range u.columns {
-		if _, collated := u.target.collated[column]; collated && u.changes || !slices.Contains(u.keys, column) {
-			set = append(set, fmt.Sprintf("%s = EXCLUDED.%[1]s", quoted(pgx.Identifier{column})))
-		}
-	}
 	action := "NOTHING"
-	if len(set) > 0 {
-		action = "UPDATE SET " + strings.Join(set, ", ")
+	if set := u.assignments("EXCLUDED"); set != "" {
+		action = "UPDATE SET " + set
+		if u.sparing { // Some types have no equality.
+			action += " WHERE ROW(" + eachName(u.columns, "it.%s", ", ") + ")::text <> ROW(" + eachName(u.columns, "EXCLUDED.%s", ", ") + ")::text"
+		}
 	}
 	return u.insert(u.columns, names(u.columns), "FROM "+u.last()+" WHERE NOT "+goneColumn) +
 		" ON CONFLICT (" + names(u.keys) + ") DO " + action
@@ -278,7 +291,7 @@ func (u *upsert) attempt(ctx context.Context, statements []string) (added int64,
 // rowsAdded reads the session's statistics, because the result of ON CONFLICT does not tell inserted from updated rows.
 // They stay 0 for a view, or if track_counts is off; the sink then has no evidence that it wrote the rows.
 func (u *upsert) rowsAdded(ctx context.Context) (n int64, err error) {
-	if u.guard.Counts() {
+	if u.counts {
 		err = u.tx.QueryRow(ctx, tableTree+`SELECT sum(pg_stat_get_xact_tuples_inserted(oid) - pg_stat_get_xact_tuples_deleted(oid))::int8
 			FROM tree`, quoted(u.table)).Scan(&n)
 	}
@@ -307,7 +320,8 @@ func (u *upsert) findStale(ctx context.Context, check resync.Check) error {
 
 // explainUpsert has the server plan the statements of a commit, to find a missing column, index or privilege.
 func (c *committer) explainUpsert(ctx context.Context, tx pgx.Tx) error {
-	u, err := c.newUpsert(ctx, tx, c.columns)
+	u := &upsert{options: c.options, tx: tx, columns: c.columns}
+	err := u.inspect(ctx)
 	if err == nil {
 		_, err = u.addTemporary(ctx, u.types)
 	}
@@ -318,5 +332,5 @@ func (c *committer) explainUpsert(ctx context.Context, tx pgx.Tx) error {
 	if _, err := tx.Exec(ctx, "EXPLAIN "+strings.Join(u.statements(nil), "; EXPLAIN ")); err != nil {
 		return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
 	}
-	return u.checkKey(ctx)
+	return u.checkKey(ctx, c.ctx.Log)
 }

@@ -25,11 +25,11 @@ func (s *source) reportWait(ctx context.Context, log *slog.Logger, pid uint32, t
 }
 
 // reportSlow logs that the committer's transaction is still running, and for which sessions it waits, until stop is called.
-func (c *committer) reportSlow(ctx context.Context, tables string) (stop func()) {
+func (c *connection) reportSlow(ctx context.Context, tables string) (stop func()) {
 	pid := c.conn.PgConn().PID()
 	return dbrow.ReportSlow(ctx, dbrow.SlowCommit, func(ctx context.Context, elapsed time.Duration) {
 		if blockers := c.blockers(ctx, pid); ctx.Err() == nil {
-			c.ctx.Log.Warn(fmt.Sprintf("postgres: still writing to %s after %v%s", tables, elapsed, blockers))
+			c.job.Log.Warn(fmt.Sprintf("postgres: still writing to %s after %v%s", tables, elapsed, blockers))
 		}
 	})
 }

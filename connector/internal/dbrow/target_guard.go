@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
@@ -25,6 +26,12 @@ type TargetGuard struct {
 	job     *operator.CommitterContext
 	state   guardState
 	warned  string
+}
+
+// Guarded is the part of a committer that its [TargetGuard] implements.
+type Guarded interface {
+	operator.Totaler
+	NeedsResync() bool
 }
 
 // guardState is the committer's state in a checkpoint; see docs/format/connector.md. It is a msgpack map like that of
@@ -94,9 +101,10 @@ func (g *TargetGuard) Recover(ctx context.Context, db resync.Database, restored 
 }
 
 // Commit checks the table, and calls [resync.Tracker.Commit]. A complete checkpoint does not depend on earlier rows.
-func (g *TargetGuard) Commit(ctx context.Context, db resync.Database, o claim.Origin, epoch flow.Epoch, complete bool,
-	apply func(resync.Check) (added int64, err error),
-) error {
+func (g *TargetGuard) Commit(ctx context.Context, db resync.Database, s *txsink.Share, apply func(resync.Check) (added int64, err error)) error {
+	o := s.Origin
+	epoch := s.Last().Epoch
+	complete := g.tracker != nil && resync.Complete(g.job, s.Parts, func(p txsink.Part) resync.Completeness { return p.Complete })
 	if g.tracker == nil || complete || o != g.own() {
 		return g.tracker.Commit(ctx, db, o, epoch, complete, apply)
 	}
@@ -162,14 +170,6 @@ func (g *TargetGuard) mismatch(cause string) error {
 	}
 	return &flow.Failure{Domain: flow.DomainUser,
 		Cause: flow.CodeTargetDiverged.Wrap(mismatchError(text), rewrite.Suffix("; to continue with the table as it is, set %s", keep))}
-}
-
-// Targets names the n tables of a transaction in a message.
-func Targets(first string, n int) string {
-	if n == 1 {
-		return "table " + first
-	}
-	return fmt.Sprintf("table %s and %d more", first, n-1)
 }
 
 // mismatchError needs a decision of the user. Skipping the checkpoint would not resolve it.

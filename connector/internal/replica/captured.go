@@ -39,8 +39,12 @@ type Captured struct {
 	Sweep []int64 `json:"sweep,omitempty"`
 	// NeedsKey says why a topic cannot follow the table unless it has a key.
 	NeedsKey string `json:"needs_key,omitempty"`
+	// Former is the definition before the table was blocked or replaced, until it has another.
+	Former *Table `json:"former,omitempty"`
 
 	tracker *Tracker
+	// rejected indicates that a database has blocked the table, and has not published a reload since.
+	rejected bool
 	// definition is nil while it has a problem.
 	definition *Definition
 	screen     *screen
@@ -78,6 +82,8 @@ func (c *Captured) emitDefinition(op Op) {
 
 // adopt makes a table the target's definition.
 func (c *Captured) adopt(next *Table) {
+	next.noteRenames(c.Table, c.Former)
+	c.Former = nil
 	c.Table = next
 	c.tracker.encoded = ""
 	c.bind()

@@ -67,7 +67,7 @@ func (j *Job) folded(name string) string {
 
 // stored returns a column of the source as the target is to have it, without an ID.
 func (j *Job) stored(d *Definition, c Column) Column {
-	to := Column{Name: j.folded(c.Name), Type: table.Text.Of(), From: c.ID}
+	to := Column{Name: j.folded(c.Name), Type: table.Text.Of(), From: c.ID, Identity: c.Identity}
 	switch {
 	case c.ID == softDeleteID:
 		to.Type = c.Type

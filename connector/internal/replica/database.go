@@ -5,25 +5,30 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 
-// Database is a connection to a target with transactions. Its errors are classified. Its methods run in one transaction until
-// Commit, except that a database without transactional DDL commits it with each method that defines a table.
+// Database is a connection to a target with transactions. A database without transactional DDL commits with each statement that
+// defines a table, and begins another transaction.
 type Database interface {
-	// Marker locks and returns a commit marker.
-	Marker(ctx context.Context, o claim.Origin) (m claim.Mark, exists bool, err error)
-	SetMarker(ctx context.Context, o claim.Origin, m claim.Mark) error
-	Commit(ctx context.Context) error
+	txsink.Connection
+	// Markers returns the commit markers of a job by their operators, without locking them.
+	Markers(ctx context.Context, job string) (map[string]claim.Mark, error)
+	Exec(ctx context.Context, statements ...string) error
+	Quote(n Name) string
+	// Failure classifies an error of another method.
+	Failure(doing string, err error) error
+	// Rejects reports whether an error is caused by the rows or the objects of one table, and returns the table that it names, if any.
+	Rejects(err error) (Name, bool)
 
 	// Locate returns the server as in a [Definition], and the name by which a source of that server would select a table.
 	Locate(ctx context.Context, n Name) (server string, qualified Name, err error)
@@ -32,7 +37,6 @@ type Database interface {
 	Create(ctx context.Context, n Name, t *Table) error
 	// Alter does nothing if an alteration that reuses a name has been applied with the same token.
 	Alter(ctx context.Context, n Name, t *Table, a Alteration, token string) error
-	Drop(ctx context.Context, n Name) error
 	Rename(ctx context.Context, from, to Name) error
 	// DropKey drops the primary key of a table whose rows are about to be replaced, and makes its columns nullable.
 	DropKey(ctx context.Context, n Name, e *Existing) error
@@ -42,11 +46,20 @@ type Database interface {
 	Restore(ctx context.Context, c *Carry) error
 
 	HasRows(ctx context.Context, n Name, t *Table) (bool, error)
-	Clear(ctx context.Context, n Name) error
-	Write(ctx context.Context, n Name, t *Table, b *Batch) error
-	// Merge makes the rows of a table equal to those of another.
-	Merge(ctx context.Context, from, to Name, t *Table) error
-	Close()
+	Write(ctx context.Context, w *Write) error
+}
+
+// Write is what one commit writes to one table of a [Database].
+type Write struct {
+	To    Name
+	Table *Table
+	// Each passes over the changes, and may be called again. If it is nil, the rows are to equal those of the table From.
+	Each func(func(*Batch) error) error
+	From Name
+	// Turn is the position of the table among those that foreign keys link. One that refers to itself counts as referenced.
+	Turn commitgroup.Turn
+	// Careful indicates that the changes have failed one by one, so that the constraints must be checked on their result.
+	Careful bool
 }
 
 // Existing is a table of a [Database].
@@ -70,13 +83,25 @@ func (e *Existing) typeOf(column string) string {
 
 // databaseCommitter applies each checkpoint to a [Database] in one transaction.
 type databaseCommitter struct {
-	auditor
-	claim.Claim
+	*txsink.Committer
 	*converter
 	context *operator.CommitterContext
-	connect func(context.Context) (Database, error)
-	db      Database // nil after an error
+	db      Database
 	state   databaseState
+	// careful has the tables for which [Write.Careful] is set.
+	careful map[Name]bool
+	pendingCommit
+}
+
+// pendingCommit is a commit in progress, which may take several transactions.
+type pendingCommit struct {
+	parts []*prepared
+	set   *changeSet
+	// plans are those of the last transaction. It omits the blocked tables, including those that the target has just rejected.
+	plans    []*tablePlan
+	rejected map[Name]bool
+	// immediate checks the deferrable constraints after each statement, to find the table that violates one.
+	immediate bool
 }
 
 // databaseState is stored with each checkpoint. It reveals a target that has lost rows.
@@ -87,19 +112,14 @@ type databaseState struct {
 	Filled map[string]bool `json:"filled,omitempty"`
 }
 
-var _ interface {
-	operator.Recoverer
-	operator.AtomicCommitter
-	operator.Totaler
-	operator.Auditor
-} = (*databaseCommitter)(nil)
+var _ operator.Totaler = (*databaseCommitter)(nil)
 
 // NewDatabaseCommitter returns the committer of a database, whose writer comes from [NewStageWriter].
-func NewDatabaseCommitter(j *Job, job *operator.CommitterContext, connect func(context.Context) (Database, error)) operator.Committer {
-	own := claim.Origin{Job: string(job.Job), Operator: string(job.Operator)}
-	return &databaseCommitter{converter: newConverter(j, job.Log), context: job, connect: connect,
-		Claim: claim.Claim{Own: own, Attempt: job.Attempt, Run: strconv.FormatUint(rand.Uint64(), 36)},
+func NewDatabaseCommitter(j *Job, job *operator.CommitterContext) (operator.Committer, error) {
+	c := &databaseCommitter{converter: newConverter(j, job.Log), context: job, db: j.Target.Database(job), careful: map[Name]bool{},
 		state: databaseState{Filled: map[string]bool{}}}
+	c.Committer = txsink.New(job, txsink.Config{Kind: j.Target.Info.Kind, Label: "the target", Conn: c.db, Sink: c})
+	return c, nil
 }
 
 func (c *databaseCommitter) Total() ([]byte, error) { return json.Marshal(&c.state) }
@@ -111,58 +131,37 @@ func (c *databaseCommitter) Resume(total []byte) error {
 	return json.Unmarshal(total, &c.state)
 }
 
-func (c *databaseCommitter) Close() error {
-	if c.db != nil {
-		c.db.Close()
-		c.db = nil
+func diverged(format string, args ...any) error {
+	return flow.CodeTargetDiverged.Wrap(failure(format, args...), flow.StartFresh.Remedy().Suffix(" to load all tables again"))
+}
+
+// Start checks that the target has the checkpoint from which the job resumes.
+func (c *databaseCommitter) Start(_ context.Context, _ txsink.Connection, restored flow.Epoch) error {
+	switch marked := c.Marked.Epoch; {
+	case c.context.Anew || restored == 0:
+	case marked < c.state.Epoch:
+		return diverged("the target has the job's checkpoints up to %d, but the job has written checkpoint %d, as after a restore of the "+
+			"target from a backup", marked, c.state.Epoch)
+	case marked > restored:
+		return diverged("the target has checkpoint %d of the job, which resumes from the earlier checkpoint %d", marked, restored)
 	}
 	return nil
 }
 
-// transact calls fn with a connection, and commits. An error ends the connection, and with it the transaction.
-func (c *databaseCommitter) transact(ctx context.Context, fn func() error) (err error) {
-	reused := c.db != nil
-	if !reused {
-		if c.db, err = c.connect(ctx); err != nil {
-			c.db = nil
-			return err
-		}
-	}
-	if err = fn(); err == nil {
-		err = c.db.Commit(ctx)
-	}
-	if err == nil {
-		return nil
-	}
-	_ = c.Close() // It cannot fail.
-	// The server may have closed an idle connection, and a new one knows the present columns of the tables.
-	if reused && ctx.Err() == nil {
-		return c.transact(ctx, fn)
-	}
-	return err
-}
+func (*databaseCommitter) Started(context.Context, txsink.Connection, bool) error { return nil }
 
-// Recover fences earlier runs, and checks that the target has the checkpoint from which the job resumes.
-func (c *databaseCommitter) Recover(ctx context.Context, restored flow.Epoch) error {
-	err := c.transact(ctx, func() error {
-		now, _, err := c.db.Marker(ctx, c.Own)
-		switch {
-		case err != nil:
-			return err
-		case c.context.Anew || restored == 0:
-		case now.Epoch < c.state.Epoch:
-			return flow.CodeTargetDiverged.Wrap(failure("the target has the job's checkpoints up to %d, but the job has written "+
-				"checkpoint %d, as after a restore of the target from a backup", now.Epoch, c.state.Epoch),
-				flow.StartFresh.Remedy().Suffix(" to load all tables again"))
-		case now.Epoch > restored:
-			return flow.CodeTargetDiverged.Wrap(failure("the target has checkpoint %d of the job, which resumes from the earlier "+
-				"checkpoint %d", now.Epoch, restored),
-				flow.StartFresh.Remedy().Suffix(" to load all tables again"))
-		}
-		return c.db.SetMarker(ctx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
-	})
-	c.Claimed = err == nil
-	return err
+func (c *databaseCommitter) Explain(doing string, _ []txsink.Share, err error) error {
+	_, classified := errors.AsType[*flow.Failure](err)
+	switch marker, fenced := errors.AsType[*txsink.MarkerError](err); {
+	case classified:
+		return err
+	case !fenced:
+		return c.db.Failure(doing, err)
+	case marker.Exists:
+		return failure("%w", err)
+	}
+	return flow.CodeTargetDiverged.Wrap(failure("%w from table weir_epochs of the target", claim.ErrUnknown),
+		flow.StartFresh.Remedy().Suffix(" and %s to load all tables again", c.job.option("WITH ('stale-rows' = 'delete')", "DeleteStaleRows")))
 }
 
 func (c *databaseCommitter) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
@@ -170,90 +169,117 @@ func (c *databaseCommitter) Commit(ctx context.Context, epoch flow.Epoch, data [
 }
 
 func (c *databaseCommitter) CommitAll(ctx context.Context, all []operator.Committable) error {
-	groups, err := claim.Groups(all, decodePrepared)
-	for i := 0; i < len(groups) && err == nil; i++ {
-		err = c.commit(ctx, groups[i])
+	shares, err := txsink.Shares(all)
+	if err != nil {
+		return failure("%w; stop the job with its previous sink first", err)
+	}
+	for i := 0; i < len(shares) && err == nil; i++ {
+		err = c.commit(ctx, shares[i])
 	}
 	return err
 }
 
-func (c *databaseCommitter) commit(ctx context.Context, g claim.Group[*prepared]) error {
-	parts, _ := g.Unwritten(func(claim.Mark) (bool, error) { return false, nil }) // The function cannot fail.
-	set, err := c.job.newChangeSet(parts)
-	if err != nil || len(set.changes) == 0 {
+func (c *databaseCommitter) commit(ctx context.Context, s txsink.Share) (err error) {
+	c.pendingCommit = pendingCommit{rejected: map[Name]bool{}, parts: make([]*prepared, len(s.Parts))}
+	defer func() { c.pendingCommit = pendingCommit{} }()
+	for i, part := range s.Parts {
+		if c.parts[i], _, err = decodePrepared(part.Data); err != nil {
+			return err
+		}
+	}
+	if c.set, err = c.job.newChangeSet(c.parts); err != nil || len(c.set.changes) == 0 {
 		return err
 	}
-	defer set.close()
-	at, superseded := g.Last(), false
-	var filled map[string]bool
-	err = c.transact(ctx, func() error {
-		filled = map[string]bool{}
-		now, written, err := c.lock(ctx, g.Origin, at)
-		superseded = now.Epoch > at.Epoch
-		if err != nil || written {
-			return err
-		}
-		plans := make([]tablePlan, len(set.changes))
-		for i, change := range set.changes {
-			plans[i] = tablePlan{change: change, databaseCommitter: c}
-			if err := plans[i].prepare(ctx, fmt.Sprintf("%d/%d", at.Attempt, at.Epoch)); err != nil {
-				return c.job.explain(change.after, err)
-			}
-		}
-		if now, written, err = c.lock(ctx, g.Origin, at); err != nil || written { // DDL may have released the marker.
-			return err
-		}
-		set.close()
-		if err := set.load(ctx, c.context.Staging, parts); err != nil {
-			return err
-		}
-		for i := range plans {
-			if filled[plans[i].after.Target.String()], err = plans[i].write(ctx, set); err != nil {
-				return c.job.explain(plans[i].after, err)
-			}
-		}
-		return c.db.SetMarker(ctx, g.Origin, c.Next(g.Origin, now, at))
-	})
-	if err != nil || superseded {
+	defer c.set.close()
+	if err := c.isolate(func() error { return c.CommitShare(ctx, s) }); err != nil || c.Marked.Epoch > s.Last().Epoch {
 		return err
 	}
-	for _, change := range set.changes {
-		name := change.after.Target.String()
-		c.state.Filled[name] = filled[name]
-		if !filled[name] {
-			delete(c.state.Filled, name)
-		}
+	for _, change := range c.set.changes {
+		delete(c.state.Filled, change.after.Target.String())
 		if change.ends() {
-			if err := c.transact(ctx, func() error { return c.publish(ctx, change.after) }); err != nil {
-				return c.job.explain(change.after, err)
+			if err := c.isolate(func() error { return c.endLoad(ctx, change) }); err != nil {
+				return err
 			}
 		}
 	}
-	if g.Origin == c.Own {
-		c.state.Epoch = at.Epoch
+	for _, p := range c.plans {
+		if p.filled {
+			c.state.Filled[p.after.Target.String()] = true
+		}
+	}
+	if s.Origin == c.Own {
+		c.state.Epoch = s.Last().Epoch
 	}
 	return nil
 }
 
-// lock locks a commit marker, and reports whether it covers a checkpoint.
-func (c *databaseCommitter) lock(ctx context.Context, o claim.Origin, at claim.Mark) (now claim.Mark, written bool, err error) {
-	now, exists, err := c.db.Marker(ctx, o)
+// Write applies the DDL of all tables, and then their rows.
+func (c *databaseCommitter) Write(ctx context.Context, _ txsink.Connection, s *txsink.Share, _ commitgroup.Turn) error {
+	if s.Origin == c.Own && c.Marked.Epoch < c.state.Epoch {
+		return diverged("the target has lost checkpoint %d of the job, as after a failover to a standby that lagged", c.state.Epoch)
+	}
+	records, err := c.plan(ctx)
 	if err != nil {
-		return now, false, err
+		return err
 	}
-	switch written, err = c.Written(o, now, exists, at); {
-	case errors.Is(err, claim.ErrReplaced) && exists:
-		err = failure("%w: only one instance of a job may run at a time, so give the other instance a different name", err)
-	case err != nil:
-		err = flow.CodeTargetDiverged.Wrap(failure("%w from table weir_epochs of the target", claim.ErrUnknown),
-			flow.StartFresh.Remedy().Suffix(" and %s to load all tables again", c.job.option("WITH ('stale-rows' = 'delete')",
-				"DeleteStaleRows")))
-	case !written && o == c.Own && now.Epoch < c.state.Epoch:
-		err = flow.CodeTargetDiverged.Wrap(failure("the target has lost checkpoint %d of the job, as after a failover to a standby that "+
-			"lagged", c.state.Epoch),
-			flow.StartFresh.Remedy().Suffix(" to load all tables again"))
+	token := fmt.Sprintf("%d/%d", s.Last().Attempt, s.Last().Epoch)
+	for _, p := range c.plans {
+		if err := p.prepare(ctx, token); err != nil {
+			return &tableError{err, p.after}
+		}
 	}
-	return now, written, err
+	if err := c.Lock(ctx, c.db, s); err != nil || len(s.Parts) == 0 { // DDL may have released the marker.
+		return err
+	}
+	for o, m := range records {
+		if err := c.db.SetMarker(ctx, o, m); err != nil {
+			return err
+		}
+	}
+	c.set.close()
+	if err := c.set.load(ctx, c.context.Staging, c.parts); err != nil {
+		return err
+	}
+	return c.writeRows(ctx)
+}
+
+// writeRows empties the truncated tables, children first, and then writes all tables in the order of their foreign keys.
+func (c *databaseCommitter) writeRows(ctx context.Context) error {
+	tables := make([]txsink.Name, len(c.plans))
+	for i, p := range c.plans {
+		tables[i] = txsink.Name(p.after.Target)
+	}
+	references, err := c.db.References(ctx, tables)
+	if err == nil && c.immediate {
+		err = c.db.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
+	}
+	if err == nil {
+		err = commitgroup.Write(len(tables), references, func(t commitgroup.Turn) error {
+			if t.Referenced {
+				if err := t.Rest(); err != nil {
+					return err
+				}
+			}
+			return c.plans[t.Index].clear(ctx)
+		})
+	}
+	if err == nil {
+		err = commitgroup.Write(len(tables), references, func(t commitgroup.Turn) (err error) {
+			p := c.plans[t.Index]
+			t.Referenced = slices.ContainsFunc(references, func(r commitgroup.Reference) bool { return r.Parent == t.Index })
+			p.turn = t
+			p.filled, err = p.write(ctx, c.set)
+			return err
+		})
+	}
+	if e, ok := errors.AsType[*commitgroup.Error](err); ok {
+		return &tableError{e.Err, c.plans[e.Index].after}
+	}
+	return err
+}
+
+func (c *databaseCommitter) drop(ctx context.Context, n Name) error {
+	return c.db.Exec(ctx, "DROP TABLE IF EXISTS "+c.db.Quote(n))
 }
 
 // stagingName returns the name of the table that collects a reload.
@@ -281,7 +307,7 @@ func (c *databaseCommitter) publish(ctx context.Context, t *Table) error {
 	case visible == nil:
 		err = c.db.Rename(ctx, stagingName(t), t.Target)
 	default:
-		err = c.db.Drop(ctx, stagingName(t))
+		err = c.drop(ctx, stagingName(t))
 	}
 	if err != nil || !rekeys {
 		return err

@@ -70,7 +70,7 @@ func (c *databaseCommitter) rekey(ctx context.Context, t *Table, existing, stagi
 		{carries, func() error { return c.db.Save(ctx, carry) }},
 		{len(existing.Key) > 0, func() error { return c.db.DropKey(ctx, t.Target, existing) }},
 		{!a.Empty(), func() error { return c.db.Alter(ctx, t.Target, t, a, "") }},
-		{true, func() error { return c.db.Merge(ctx, stagingName(t), t.Target, &keyless) }},
+		{true, func() error { return c.db.Write(ctx, &Write{To: t.Target, Table: &keyless, From: stagingName(t)}) }},
 		{len(t.Key) > 0, func() error { return c.db.AddKey(ctx, t.Target, t) }},
 		{carries, func() error { return c.db.Restore(ctx, carry) }},
 	} {
@@ -81,7 +81,7 @@ func (c *databaseCommitter) rekey(ctx context.Context, t *Table, existing, stagi
 			return err
 		}
 	}
-	return c.db.Drop(ctx, carry.Name)
+	return c.drop(ctx, carry.Name)
 }
 
 // alignment returns what gives a table the columns of its staging table, by their names. It spares the user's columns.

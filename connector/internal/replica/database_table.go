@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
 // tablePlan applies a change to a [Database]. All DDL of a commit precedes its rows.
@@ -14,6 +15,11 @@ type tablePlan struct {
 	*databaseCommitter
 	// visible indicates that the table exists under its own name, and can be updated.
 	visible bool
+	// behind indicates that the table has missed changes while it was blocked, so it cannot follow the log during its reload.
+	behind bool
+	turn   commitgroup.Turn
+	// filled is the result of write.
+	filled bool
 }
 
 // prepare creates and alters the table and its staging table.
@@ -84,7 +90,7 @@ func (p *tablePlan) alter(ctx context.Context, n Name, existing *Existing, token
 }
 
 func (p *tablePlan) createStaging(ctx context.Context) error {
-	if err := p.db.Drop(ctx, stagingName(p.after)); err != nil {
+	if err := p.drop(ctx, stagingName(p.after)); err != nil {
 		return err
 	}
 	return p.db.Create(ctx, stagingName(p.after), p.after)
@@ -98,6 +104,9 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 		return err
 	}
 	if err := p.createStaging(ctx); err != nil || existing == nil {
+		return err
+	}
+	if existing, err = p.renameMissed(ctx, existing); err != nil {
 		return err
 	}
 	wanted, err := p.db.Describe(ctx, stagingName(t))
@@ -172,6 +181,30 @@ func (p *tablePlan) claim(ctx context.Context, existing *Existing) (created bool
 	return created, p.db.SetMarker(ctx, ownerOf(t), claim.Mark{Run: text})
 }
 
+// follows reports whether the changes in the log are applied to the table itself.
+func (p *tablePlan) follows() bool {
+	return p.visible && !p.behind && (!p.ends() || p.after.softDeletes())
+}
+
+// clear applies TRUNCATE by deleting. In PostgreSQL the table would appear empty to older snapshots, and MySQL would commit.
+func (p *tablePlan) clear(ctx context.Context) (err error) {
+	if p.truncate && p.follows() {
+		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(p.after.Target))
+	}
+	if p.truncate && p.loads() && err == nil {
+		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(stagingName(p.after)))
+	}
+	return err
+}
+
+// writeTo describes a write to the table or to its staging table, which has no constraints besides its key.
+func (p *tablePlan) writeTo(n Name) *Write {
+	if n != p.after.Target {
+		return &Write{To: n, Table: p.after}
+	}
+	return &Write{To: n, Table: p.after, From: stagingName(p.after), Turn: p.turn, Careful: p.careful[n]}
+}
+
 // write applies the rows, and reports whether the table is then known to have some.
 func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err error) {
 	t := p.after
@@ -179,7 +212,7 @@ func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err
 		return p.update(ctx, set)
 	}
 	// Until a reload ends, the table follows the log.
-	if p.visible && (!p.ends() || t.softDeletes()) {
+	if p.follows() {
 		if _, err := p.apply(ctx, set, t.Target, func(r *loadedRun) bool { return !r.Snapshot }); err != nil {
 			return false, err
 		}
@@ -190,7 +223,7 @@ func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err
 	if !p.visible {
 		return p.db.HasRows(ctx, stagingName(t), t)
 	}
-	if err := p.db.Merge(ctx, stagingName(t), t.Target, t); err != nil {
+	if err := p.db.Write(ctx, p.writeTo(t.Target)); err != nil {
 		return false, err
 	}
 	return p.db.HasRows(ctx, t.Target, t)
@@ -216,16 +249,12 @@ func (p *tablePlan) update(ctx context.Context, set *changeSet) (filled bool, er
 // apply writes some runs to a table, and reports whether they may have removed rows.
 func (p *tablePlan) apply(ctx context.Context, set *changeSet, n Name, wanted func(*loadedRun) bool) (deleted bool, err error) {
 	t := p.after
-	if deleted = p.truncate; deleted {
-		if err := p.db.Clear(ctx, n); err != nil {
-			return false, err
-		}
-	}
+	deleted = p.truncate
 	accepts := make([]func([]byte) bool, len(t.Columns))
 	for i := range accepts {
 		accepts[i] = p.job.Target.Accepts(t, i)
 	}
-	err = set.each(p.change, wanted, func(b *Batch) error {
+	screened := func(b *Batch, write func(*Batch) error) error {
 		deleted = deleted || b.Op == Delete
 		for _, i := range b.Columns {
 			for at := 0; accepts[i] != nil && at < len(b.Rows); at++ {
@@ -237,7 +266,12 @@ func (p *tablePlan) apply(ctx context.Context, set *changeSet, n Name, wanted fu
 				}
 			}
 		}
-		return p.db.Write(ctx, n, t, b)
-	})
+		return write(b)
+	}
+	w := p.writeTo(n)
+	w.Each = func(write func(*Batch) error) error {
+		return set.each(p.change, wanted, func(b *Batch) error { return screened(b, write) })
+	}
+	err = p.db.Write(ctx, w)
 	return deleted, err
 }

@@ -83,6 +83,8 @@ type Target struct {
 	Partial bool
 	// Accepts, if set, returns the function that reports whether a column can hold a value, or nil if it can hold all.
 	Accepts func(t *Table, column int) func(text []byte) bool
+	// Database is set if the target is one. It does not connect.
+	Database func(job *operator.CommitterContext) Database
 	// topics is set if the target can remove rows only by key.
 	topics *topicTarget
 	lake   *lakeTarget

@@ -120,10 +120,10 @@ func (c *chunkCopy) end() {
 	c.Cursor = nil
 	c.Rows = 0
 	c.Untouched = false
-	if c.cause != "" {
+	if c.cause != "" && !c.rejected {
 		c.tracker.log.Warn(fmt.Sprintf("table %s is replicated again", c.Name))
+		c.cause = ""
 	}
-	c.cause = ""
 	c.pause = 0
 	if c.Table.Loading {
 		next := *c.Table

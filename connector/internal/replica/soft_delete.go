@@ -43,10 +43,10 @@ func (t *Table) soften(op Op, row []Value) Op {
 	return Update
 }
 
-// Removal returns the statement that deletes or marks the rows of a database's table that satisfy a condition.
-func (t *Table) Removal(target, condition string, quote func(names []string) string) string {
+// Marking returns the statement that marks the rows of a database's table that satisfy a condition, or "" if they are to be deleted.
+func (t *Table) Marking(target, condition string, quote func(names []string) string) string {
 	if !t.softDeletes() {
-		return "DELETE FROM " + target + " WHERE " + condition
+		return ""
 	}
 	marker := quote([]string{t.Columns[t.indexFrom(softDeleteID)].Name})
 	set := marker + " = TRUE"

@@ -116,6 +116,7 @@ func (s *stream) Empty() bool { return s.tracker.Empty() }
 // Plan implements [cdc.Adapter].
 func (s *stream) Plan(ctx context.Context) (p cdc.Plan, err error) {
 	t := s.tracker
+	watching := t.watchTarget(s.task, s.settled.Load())
 	next, waiting := t.nextSnapshot(time.Now())
 	if s.job.Target.topics != nil {
 		if p.Busy, err = s.advanceSweep(ctx, next == nil); p.Busy || err != nil {
@@ -127,6 +128,8 @@ func (s *stream) Plan(ctx context.Context) (p cdc.Plan, err error) {
 	p.Wait = idleWait
 	if waiting {
 		p.Wait = busyWait
+	} else if watching {
+		p.Wait = pollInterval / 4
 	}
 	if t.urgent > 0 && s.urgent >= maxUrgent {
 		t.relax()

@@ -29,6 +29,8 @@ type Column struct {
 	Native string `json:"native,omitempty"`
 	// From is the ID of the source's column. It is set in a target's column.
 	From int `json:"from,omitempty"`
+	// Identity, if the source has one, identifies the column even after its table was blocked, which ID does not.
+	Identity string `json:"identity,omitempty"`
 	// As is asText or asHash if the user has chosen that form for a target's column.
 	As string `json:"as,omitempty"`
 }
@@ -61,6 +63,8 @@ type Table struct {
 	Key     []int    `json:"key,omitempty"`
 	// Retired has the names of the columns that the source has dropped and the target keeps.
 	Retired []string `json:"retired,omitempty"`
+	// Renamed has the earlier and the present names of the columns that were last renamed, for a target that has missed that.
+	Renamed [][2]string `json:"renamed,omitempty"`
 	// Excluded has the IDs of the source's columns that the user has excluded.
 	Excluded []int `json:"excluded,omitempty"`
 	// LastID is the highest ID that a column has had.

@@ -31,6 +31,7 @@ type Tracker struct {
 	// page is the context of the page that is being read, for the requests of a [messageScreen].
 	page  context.Context
 	clock changeClock
+	watch targetWatch
 	// urgent is the number of tables for which [Captured.urgent] is set.
 	urgent int
 
@@ -278,6 +279,7 @@ func (t *Tracker) renew(c *Captured) {
 	t.state.LastID++
 	t.encoded = ""
 	t.tables[c.Name] = &Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true, Stale: c.Stale, NeedsKey: c.NeedsKey}
+	t.tables[c.Name].Former = cmp.Or(c.Table, c.Former)
 }
 
 func (t *Tracker) stopped(n Name, change string) error {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 )
@@ -154,24 +153,6 @@ func countOf(rows int64) string {
 		return "1 row"
 	}
 	return fmt.Sprintf("%d rows", rows)
-}
-
-// Checkpoint gives a transaction repeated access to the staged records of a checkpoint.
-type Checkpoint[T any] struct {
-	Origin   claim.Origin
-	Epoch    flow.Epoch
-	Complete bool
-	// Turn is the position of the sink among those that share the transaction.
-	Turn commitgroup.Turn
-	// Each passes over the records, in the same order every time. refuse applies the bad-record policy to one of them.
-	Each func(func(records []T, refuse func(i int, err error) error) error) error
-}
-
-// Transaction is implemented by a connector.Transaction that applies a checkpoint as a whole, instead of batch by batch.
-type Transaction[T any] interface {
-	// Recover is called when an attempt begins, before the commit marker is reset.
-	Recover(ctx context.Context, restored flow.Epoch) (needsResync bool, err error)
-	Apply(ctx context.Context, c Checkpoint[T]) error
 }
 
 // Completeness is the part of a writer's pre-commit data that marks a complete checkpoint: the sink's parallelism, or 0.

@@ -303,6 +303,9 @@ func (t *Task) AddSplits(splits []operator.Split) {
 				return err
 			}
 		}
+		if t.cfg.Transactional && t.cfg.Restored != 0 && t.ending == 0 && t.holdEpoch == 0 && !t.pull.on {
+			t.deferral.inTransaction = true // Only a read shows whether a restored source owes records to the first checkpoint.
+		}
 		return nil
 	}))
 }

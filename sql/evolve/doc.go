@@ -18,7 +18,7 @@
 //     again, and a retracting operator either re-emits its result or starts empty. So no operator receives a retraction
 //     of a row that it never had.
 //  3. An append-only unbounded source is never read again, and an append-only operator never repeats its output.
-//     The exception is a scan that shares its source with one that starts empty (shared_source.go).
+//     The exception is a scan that shares its source and its table with one that starts empty (shared_source.go).
 //  4. Each way in which the result differs from that of a job that had always run the new query is a lossy [Effect],
 //     except that rows already appended to a sink are not rewritten.
 //  5. The result depends only on the two plans, so all processes of a job compute the same one.

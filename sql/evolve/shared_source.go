@@ -2,9 +2,10 @@ package evolve
 
 import "slices"
 
-// Scans that share a source have one read position, so either all of them continue or all restart.
+// Scans that share a source have one read position. While any of them continues from it, the source loads the tables of those that
+// restart, which it recognises by their new generation. All scans of one table restart together.
 
-// restartSharedSources restarts the scans of each source that cannot continue as a whole, and reports whether that has changed any.
+// restartSharedSources restarts the scans that cannot continue with their source, and reports whether that has changed any.
 func restartSharedSources(vertices []*vertex) (changed bool) {
 	scans := map[string][]*vertex{}
 	successor := map[string]string{} // of each stored source, or "" if it has several
@@ -22,28 +23,37 @@ func restartSharedSources(vertices []*vertex) (changed bool) {
 		}
 	}
 	for name, all := range scans {
-		if !slices.ContainsFunc(all, func(v *vertex) bool {
-			return v.restart || v.stored == nil || v.stored.SharedSource() != all[0].stored.SharedSource() || successor[v.stored.SharedSource()] != name
-		}) {
-			continue
-		}
-		for _, v := range all {
-			if !v.restart {
-				v.restart, v.restartsWithOthers, changed = true, true, true
+		kept := slices.DeleteFunc(slices.Clone(all), func(v *vertex) bool { return v.restart })
+		moved := slices.ContainsFunc(kept, func(v *vertex) bool {
+			return v.stored.SharedSource() != kept[0].stored.SharedSource() || successor[v.stored.SharedSource()] != name
+		})
+		for _, v := range kept {
+			if moved || slices.ContainsFunc(all, func(other *vertex) bool {
+				return other.restart && (other.op.Identity == v.op.Identity || !v.op.LoadsTables())
+			}) {
+				v.restart = true
+				v.restartsWithOthers = true
+				changed = true
 			}
 		}
 	}
 	return changed
 }
 
-// keepSharedSources gives the first scan of each source that continues the state id under which its position is stored.
+// keepSharedSources gives the first scan of each source that continues the state id under which its position is stored. It also
+// sets the generations of the scans.
 func (r *rewriter) keepSharedSources(vertices []*vertex) {
 	stored, next := r.stored.SharedSources(), r.result.Plan.SharedSources()
 	for _, v := range vertices {
 		o := r.built[v]
-		if v.op.SharedSource() == "" || v.restart {
+		if v.op.SharedSource() == "" {
 			continue
 		}
+		if v.restart {
+			o.Generation = r.Generation
+			continue
+		}
+		o.Generation = v.stored.Generation
 		scans, id := next[o.SharedSource()], stored[v.stored.SharedSource()][0].StateID
 		for _, other := range scans {
 			delete(r.result.Copied, other.StateID)

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -32,7 +34,7 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	} else if member := b.sharedScans[b.Op]; member != nil {
 		return b.sharedScan(member)
 	}
-	src, err := b.validSource(n)
+	src, err := b.validSource(b.Op)
 	if err != nil {
 		return nil, err
 	}
@@ -58,8 +60,12 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 }
 
 // validSource returns the source of a scan, if its options are valid.
-func (b *build) validSource(n *logical.Scan) (operator.Source[table.Chunk], error) {
+func (b *build) validSource(o *physical.Operator) (operator.Source[table.Chunk], error) {
+	n := o.Node.(*logical.Scan)
 	src, err := b.tableSource(n)
+	if shared, ok := src.(sharedsource.Source); ok {
+		shared.SetGeneration(o.Generation)
+	}
 	if v, ok := src.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			return nil, parse.Errorf(n.Place, n.TableName(), "cannot be read: %v", err)
@@ -121,7 +127,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 
 // noteCDC records whether the scan b.Op has a CDC source.
 func (b *build) noteCDC(info operator.SourceInfo) {
-	if info.Snapshot && info.Transactional {
+	if info.Transactional && (info.Snapshot || b.Op.SharedSource() != "" || len(reusedKeyOf(info.Attrs)) > 0) {
 		b.MarkCDC()
 		b.reusedKeys[b.Op] = reusedKeyOf(info.Attrs)
 	}

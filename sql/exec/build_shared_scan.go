@@ -36,7 +36,7 @@ func (b *build) share() error {
 	for i, o := range scans {
 		n := o.Node.(*logical.Scan)
 		var err error
-		if members[i], err = b.validSource(n); err != nil {
+		if members[i], err = b.validSource(o); err != nil {
 			return err
 		}
 		if _, ok := members[i].(sharedsource.Source); !ok {

@@ -124,7 +124,7 @@ func TestSharedSourceEdits(t *testing.T) {
 		if run("b", "a") {
 			t.Errorf("reordering has taken a snapshot: %q", j.notes)
 		}
-		j.rejects(job("b", "a", "c"), "because another table with its", "--allow-dropped-state")
+		j.rejects(job("b", "a", "c"), "is read again", "--allow-dropped-state") // The materializer needs all of its input.
 		allow = true
 		if !run("b", "a", "c") {
 			t.Errorf("adding has taken no snapshot: %q", j.notes)
@@ -280,5 +280,67 @@ func TestStaleRowsAfterEdits(t *testing.T) {
 		run(ofB+ofA, "3|7|7", true)
 		d.do("DELETE FROM " + b + " WHERE id = 3")
 		run(ofA+ofB, "3|4|4", true)
+	})
+}
+
+// TestSharedSourceAddition adds a table to a source, removes it, and adds it again. The other table is read only once.
+func TestSharedSourceAddition(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		s := newSharedTables(t, d)
+		a, withA := s.add("id int PRIMARY KEY", true)
+		b, withB := s.add("id int PRIMARY KEY", true)
+		d.do("INSERT INTO " + a + " VALUES (1)")
+		d.do("INSERT INTO " + b + " VALUES (2)")
+		const appended = ", 'changelog-mode' = 'append');"
+		job := "CREATE TABLE a (id int)" + withA + appended + "CREATE TABLE b (id int)" + withB + appended + appending("id int")
+		j := s.job()
+		run := func(query string, want ...string) {
+			j.start(job+query, 2)
+			j.await(want...)
+			j.stop()
+		}
+		run("TABLE a", "1")
+		if d.connector == "mysql" {
+			j.rejects(job+"TABLE b UNION ALL TABLE a", "because another table with its", "--allow-dropped-state")
+			return
+		}
+		run("TABLE b UNION ALL TABLE a", "1", "2")
+		d.do("INSERT INTO " + b + " VALUES (3)")
+		j.configure = func(n *Session) { n.AllowDroppedState = true }
+		run("TABLE b", "1", "2", "3")
+		run("TABLE a UNION ALL TABLE b", "1", "1", "2", "3")
+	})
+}
+
+// TestSharedSourceColumn reads another column of one table of a join. The keyed target must never lack the row meanwhile.
+func TestSharedSourceColumn(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		s := newSharedTables(t, d)
+		a, withA := s.add("id int PRIMARY KEY", true)
+		b, withB := s.add("id int PRIMARY KEY", true)
+		d.do("INSERT INTO " + a + " VALUES (1)")
+		d.do("INSERT INTO " + b + " VALUES (1)")
+		job := func(value string) string {
+			return "CREATE TABLE a" + withA + "); CREATE TABLE b" + withB + ");" + updating("k text PRIMARY KEY, v int") +
+				"SELECT 'k', " + value + " FROM (SELECT id, count(*)::int AS n FROM a GROUP BY id) AS c JOIN b USING (id)"
+		}
+		j := s.job()
+		j.start(job("n"), 2)
+		j.await("k|1")
+		j.stop()
+		d.do("ALTER TABLE " + b + " ADD v int DEFAULT 7")
+		j.configure = func(n *Session) { n.AllowDroppedState = true }
+		j.start(job("n + v"), 2)
+		j.until("the new column", func() bool {
+			rows := j.rows()
+			if len(rows) == 0 {
+				t.Fatal("a checkpoint has preceded the snapshot")
+			}
+			return slices.Equal(rows, []string{"k|8"})
+		})
+		j.stop()
+		if notes := strings.Join(j.notes, "\n"); d.connector != "mysql" && strings.Contains(notes, "because another table") {
+			t.Errorf("the other table was read again: %s", notes)
+		}
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -37,8 +39,7 @@ type logSource[T, S, P any] struct {
 	progress *dbrow.Progress
 }
 
-func (s *logSource[T, S, P]) source(task *operator.ReaderContext) connector.Source[flow.Change[T], P] {
-	r := &logReader[T, S, P]{logSource: s, task: task, gate: dbrow.NewGate()}
+func (s *logSource[T, S, P]) source(r *logReader[T, S, P]) connector.Source[flow.Change[T], P] {
 	return connector.Source[flow.Change[T], P]{Kind: s.driver.Info.Kind, Err: s.driver.Err, Endless: true, Transactional: true,
 		Open: r.open, Committed: r.committed, List: func(context.Context) ([]connector.Split[P], error) {
 			at, err := s.driver.Start(s.read)
@@ -54,22 +55,48 @@ func (s *logSource[T, S, P]) Enumerator() (operator.Enumerator, error) {
 }
 
 func (s *logSource[T, S, P]) Reader(task *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
-	r, err := s.source(task).Reader(task)
+	r := &logReader[T, S, P]{logSource: s, task: task, gate: dbrow.NewGate()}
+	inner, err := s.source(r).Reader(task)
 	if err != nil {
 		return nil, err
 	}
-	return dbrow.Together(r), nil
+	r.pageReader = dbrow.Together(inner).(pageReader[T])
+	r.owes.Store(slices.ContainsFunc(s.driver.Tables, func(t Table) bool { return t.generation() != 0 }))
+	return r, nil
 }
 
-// logReader is what the connections of one subtask share.
+type pageReader[T any] interface {
+	operator.Reader[flow.Change[T]]
+	operator.EpochReader
+	operator.FetchReader
+	operator.PlaceReader
+}
+
+// logReader is the reader of one subtask.
 type logReader[T, S, P any] struct {
+	pageReader[T]
 	*logSource[T, S, P]
 	task *operator.ReaderContext
 	gate *dbrow.Gate
+	// owes holds checkpoints back while a table may have to be loaded before the first, until the pages do so.
+	owes atomic.Bool
 	mu   struct {
 		sync.Mutex
 		log       RowLog[P] // the one that was opened last
 		committed P
+	}
+}
+
+func (r *logReader[T, S, P]) Read(into *operator.Records[flow.Change[T]], limit int) (operator.Status, error) {
+	owes := r.owes.Load()
+	status, err := r.pageReader.Read(into, limit)
+	status.InTransaction = status.InTransaction || owes
+	return status, err
+}
+
+func (r *logReader[T, S, P]) release() {
+	if r.owes.Swap(false) {
+		r.task.Wake()
 	}
 }
 
@@ -96,16 +123,19 @@ func (r *logReader[T, S, P]) open(ctx context.Context, from connector.Split[P]) 
 	if c.stored.Inside {
 		return nil, ErrInside
 	}
-	s := &logStream[T, P]{changelog: c, fields: r.driver.Fields}
-	if *behind {
-		s.gate = r.gate
-	}
+	s := &logStream[T, P]{changelog: c, fields: r.driver.Fields, release: r.release}
 	s.to.Page = &s.early
 	c.To = &s.to
 	c.log = r.task.Log
 	c.rows = func() int { return len(s.to.Page.Values) }
 	for _, t := range c.Tables {
 		t.Restore(t.Name)
+	}
+	if !c.holds() { // Otherwise the position has been restored, so a checkpoint has followed the snapshot.
+		r.release()
+		if *behind {
+			s.gate = r.gate
+		}
 	}
 	if s.log, err = r.driver.Open(ctx, from.At, c, r.task); err != nil {
 		return nil, err
@@ -127,6 +157,7 @@ type logStream[T, P any] struct {
 	changelog *Changelog
 	fields    func(*P) (*string, *bool)
 	gate      *dbrow.Gate // nil once it has opened
+	release   func()
 	to        dbrow.Changes[T, P]
 	// early has the events that precede the first page.
 	early connector.Page[flow.Change[T], P]
@@ -140,6 +171,9 @@ func (s *logStream[T, P]) Next(ctx context.Context, page *connector.Page[flow.Ch
 			return err
 		}
 		s.gate = nil
+	}
+	if s.to.Page != &s.early { // The reader has the first page.
+		s.release()
 	}
 	for i, event := range s.early.Values {
 		page.Append(event, s.early.Time(i))

@@ -117,8 +117,9 @@ func (c *Capture) schema(stored table.Schema) table.Schema {
 // scan is the source of one scan of a CDC table.
 type scan struct {
 	operator.Source[table.Chunk]
-	provider *Provider
-	columns  []string
+	provider   *Provider
+	columns    []string
+	generation int
 }
 
 func (p *Provider) scan(columns []string) *scan {
@@ -129,6 +130,9 @@ func (p *Provider) scan(columns []string) *scan {
 
 // Validate checks the options of the source.
 func (s *scan) Validate() error { return s.Source.(interface{ Validate() error }).Validate() }
+
+// SetGeneration implements [sharedsource.Source].
+func (s *scan) SetGeneration(generation int) { s.generation = generation }
 
 // Merge implements [sharedsource.Source].
 func (s *scan) Merge(members []operator.Source[table.Chunk]) (operator.Source[table.Chunk], error) {
@@ -189,6 +193,7 @@ func follow(tables [][]int, scans []*scan) operator.Source[table.Chunk] {
 		p := layouts[i].provider
 		captured[i] = Captured{Table: layouts[i].Table(), Name: p.Name, ReusedKey: p.Capture.ReusedKey}
 		captured[i].index, captured[i].WantsPosition = int32(i), slices.Contains(layouts[i].metadata, positionKey)
+		captured[i].Wanted = func() int64 { return int64(scans[members[0]].generation) }
 		if p.Capture.Mode == Upserts {
 			captured[i].Key = p.Of.Key
 		}

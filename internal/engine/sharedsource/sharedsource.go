@@ -13,6 +13,9 @@ type Source interface {
 	// through [Tag]. Its positions do not depend on the order of the members. An error completes a sentence that begins
 	// "the tables cannot share a source, because".
 	Merge(members []operator.Source[table.Chunk]) (operator.Source[table.Chunk], error)
+	// SetGeneration is called before the job runs. If the stored position has another generation of the scan's table, the source emits
+	// all rows of that table again.
+	SetGeneration(generation int)
 }
 
 // Tag records the index of the member to which a chunk belongs, in an additional column.

@@ -42,6 +42,8 @@ type Options struct {
 	Log     *slog.Logger // default: nothing is logged
 	// Audit, if set, gets a copy of each entry of the audit log in the data directory.
 	Audit *slog.Logger
+	// SQLDir, if set, is the absolute directory to which relative paths in SQL refer. It suits only a cluster of one agent.
+	SQLDir string
 	// Host provides the network, clocks and processes. Default: this machine.
 	Host Host
 }
@@ -134,6 +136,11 @@ func (a *Agent) Leads() bool {
 	}
 	_, ok := a.raft.Leading()
 	return ok
+}
+
+// Serves reports whether this server leads, and has opened the streams and the databases that it is configured for.
+func (a *Agent) Serves() bool {
+	return a.Leads() && (a.streams == nil || a.streams.open.Load() != nil) && (a.database == nil || a.database.child.Load() != nil)
 }
 
 func (a *Agent) onClose(f func() error) { a.closers = append(a.closers, f) }

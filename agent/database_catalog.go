@@ -62,11 +62,11 @@ func (s *sqlServer) readCatalog(ctx context.Context, name, queries string) ([][]
 // catalogQueries name their relation in the first column.
 const catalogQueries = `
 SELECT 'status', checkpoint, (extract(epoch FROM committed_at) * 1000000)::bigint, left(error, 4000) FROM weir_catalog.status;
-SELECT 'object', id, "schema", name, kind, state, left(error, 4000), "rows", bytes, state_bytes, (extract(epoch FROM changed_at) * 1000000)::bigint,
+SELECT 'object', id, coalesce("schema", 'public'), name, kind, state, left(error, 4000), "rows", bytes, state_bytes, (extract(epoch FROM changed_at) * 1000000)::bigint,
 	lag_seconds, busy_seconds, rows_in, rows_out, backfill_rows, backfill_total, left(definition, 8000),
 	warning, bad_records, last_bad_record, late_records, (extract(epoch FROM "watermark") * 1000000)::bigint, watermark_held_by,
 	backlog_records, backlog_bytes, blocking_seconds, last_late_record
-FROM weir_catalog.objects WHERE "schema" IS NOT NULL AND kind <> 'secret' ORDER BY "schema", name LIMIT 10000;
+FROM weir_catalog.objects WHERE "schema" IS NOT NULL AND kind <> 'secret' OR kind = 'job' ORDER BY "schema", name LIMIT 10000;
 SELECT 'dependency', id, depends_on FROM weir_catalog.dependencies ORDER BY id, depends_on LIMIT 100000`
 
 func (s *sqlServer) describe(ctx context.Context, name string) (api.Database, error) {

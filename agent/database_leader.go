@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 	"github.com/weirflow/weir/runtime/executor"
@@ -80,7 +81,7 @@ func (s *sqlServer) runChild(ctx context.Context) error {
 	child := sqlserver.Config{
 		Storage: s.storage, Work: filepath.Join(work, "jobs"), Memory: int64(c.Database.Memory), MaxConnections: c.Database.MaxConnections, SecretKey: s.key,
 		Policy: a.sqlPolicy(credentials), TLS: a.id != nil, Passwords: a.tokens != nil, LogJSON: c.Log.Format == "json",
-		Lease: 2 * time.Duration(c.Lease),
+		Lease: 2 * time.Duration(c.Lease), Dir: a.o.SQLDir,
 	}
 	if err := errors.Join(child.LogLevel.UnmarshalText([]byte(cmp.Or(c.Log.Level, "info"))), os.RemoveAll(work), s.makeChildDir(work)); err != nil {
 		return err
@@ -182,10 +183,31 @@ func (s childRequests) Secret(name string) (string, error) {
 	return executor.ReadSecret(s.agent.o.Config.SecretsDir, name, secretUser)
 }
 
+var errStreamsNotOpen = errors.New("the streams are unavailable; try again in a moment")
+
+func (s childRequests) ClusterStreams() (all []database.ClusterStream, _ error) {
+	open := s.agent.streams.open.Load()
+	if open == nil {
+		return nil, errStreamsNotOpen
+	}
+	for _, st := range open.Log.Streams() {
+		all = append(all, database.ClusterStream{Name: st.Name, Partitions: st.Partitions})
+	}
+	return all, nil
+}
+
+func (s childRequests) ClusterJobs() (all []database.ClusterJob) {
+	const maxDetail = 500
+	for _, j := range (&backend{s.agent}).view().Jobs() {
+		all = append(all, database.ClusterJob{Name: j.Spec().Name, State: string(j.Status), Detail: api.Shorten(j.Reason, maxDetail)})
+	}
+	return all
+}
+
 func (s childRequests) Streams() (names []string, err error) {
 	open := s.agent.streams.open.Load()
 	if open == nil {
-		return nil, errors.New("the streams are unavailable; try again in a moment")
+		return nil, errStreamsNotOpen
 	}
 	for _, st := range open.Log.Streams() {
 		if open.Latest(st.Name+"-value") != 0 {

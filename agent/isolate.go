@@ -53,6 +53,9 @@ func (a *Agent) isolate(o *executor.Options) error {
 		return err
 	}
 	o.ProgramEnv = []string{sqljob.PolicyEnv + "=" + string(encoded)}
+	if a.o.SQLDir != "" {
+		o.ProgramEnv = append(o.ProgramEnv, sqljob.DirEnv+"="+a.o.SQLDir)
+	}
 	if c.ExecutorUser == "" {
 		return nil
 	}

@@ -156,7 +156,6 @@ func TestCreateTableLike(t *testing.T) {
 	c.want("SHOW INDEXES", "b_v_idx", "t_v_idx")
 	c.fails("CREATE TABLE e (v int, LIKE t)", "42701", `"v"`)
 	c.fails("CREATE TABLE e (x int PRIMARY KEY, LIKE t INCLUDING INDEXES)", "42P16", "primary keys")
-	c.fails("CREATE SOURCE e (LIKE t) WITH (connector = 'datagen')", "0A000", "LIKE")
 }
 
 func TestSelectForUpdate(t *testing.T) {

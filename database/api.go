@@ -33,11 +33,27 @@ type Options struct {
 	Secret func(name string) (value string, ok bool)
 	// Streams, if set, returns the names of the streams that have a schema.
 	Streams func(ctx context.Context) ([]string, error)
+	// ClusterStreams and ClusterJobs, if set, return what SHOW STREAMS and SHOW JOBS list of the cluster.
+	ClusterStreams func(ctx context.Context) ([]ClusterStream, error)
+	ClusterJobs    func(ctx context.Context) ([]ClusterJob, error)
+	// Embedded indicates that the server ends with its only client. A new source is then awaited however long its input is.
+	Embedded bool
+	// Temporary indicates that the storage is deleted afterwards, so that a replication could not resume.
+	Temporary bool
 	// Log receives what concerns no client. Default: nothing is logged.
 	Log *slog.Logger
 
 	testing testOptions
 }
+
+// ClusterStream is a row of SHOW STREAMS.
+type ClusterStream struct {
+	Name       string
+	Partitions int32
+}
+
+// ClusterJob is a job that the cluster runs outside its databases.
+type ClusterJob struct{ Name, State, Detail string }
 
 // StateMemory returns the part of [Options.Memory] that is for the keyed state of views.
 func StateMemory(process int64) int64 { return process * 3 / 10 }

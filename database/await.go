@@ -21,6 +21,9 @@ func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time)
 		}
 		err := c.d.awaitBuild(ctx, storage, began)
 		if err == nil {
+			err = c.awaitExistingRows(ctx, storage, t.explicit)
+		}
+		if err == nil {
 			if w := c.d.workerOf(&metadata.Version{Storage: storage}); w != nil && w.incomplete.Load() != nil {
 				c.notify("WARNING", "01000", "%s", *w.incomplete.Load())
 			}

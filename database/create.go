@@ -37,6 +37,8 @@ func (r *resolver) executeDefinition(ctx context.Context, command parse.Command)
 		return &Result{Tag: "CREATE INDEX"}, r.createIndex(s)
 	case *parse.CreateSink:
 		return &Result{Tag: "CREATE SINK"}, r.createSink(ctx, s)
+	case *parse.CreateJob:
+		return &Result{Tag: "CREATE JOB"}, r.createJob(ctx, s)
 	case *parse.DropObjects:
 		return &Result{Tag: "DROP " + strings.ToUpper(string(s.Kind))}, r.drop(ctx, s)
 	case *parse.Alter:
@@ -221,7 +223,7 @@ func (r *resolver) createTable(ctx context.Context, s *parse.CreateTable) (*Resu
 	copied := copiedDefinition{key: s.Key}
 	for i := range s.Columns {
 		if like := s.Columns[i].Like; like != nil {
-			if err := r.addLike(o, like, &copied); err != nil {
+			if err := r.addLike(ctx, o, like, &copied); err != nil {
 				return nil, err
 			}
 			continue
@@ -273,9 +275,15 @@ func (r *resolver) createExternal(ctx context.Context, s *parse.CreateTable, kin
 	o, err := r.newObject(s.Place, kind, s.Name, s.Temporary, s.IfNotExists)
 	if o == nil {
 		return err
-	} else if s.Query != nil || s.Like != nil || s.Options == nil || slices.ContainsFunc(s.Columns, func(c parse.ColumnDefinition) bool { return c.Like != nil }) {
-		return errorAt(s.Place, "0A000", "a table with a connector needs WITH (connector = '…'), and cannot have AS or LIKE").
-			Instead("declare its columns, and write it with INSERT INTO or CREATE SINK")
+	} else if s.Query != nil {
+		return errorAt(s.Place, "0A000", "in a database, a table with a connector cannot have AS").
+			Instead("use CREATE SINK, or declare its columns and use INSERT INTO; or run the statement as a job, with weir sql and without a database")
+	}
+	if s, err = r.expandLike(ctx, s); err != nil {
+		return err
+	} else if len(s.Options) == 0 {
+		return errorAt(s.Place, "0A000", "a table with a connector needs WITH (connector = '…')").
+			Instead("add that clause, or write CREATE TABLE name (LIKE other) for a table that the database stores")
 	}
 	t := *s
 	if t.Options, err = takeRetention(o, s.Options); err != nil {

@@ -309,7 +309,10 @@ func (r *resolver) defineExternal(ctx context.Context, o *metadata.Object, t *pa
 	o.Definition, o.Depends = parse.Print(portable), secretsIn(r.catalog, o.Options)
 	if name := o.Option("bad-records.table"); name != "" {
 		letters, err := r.find(t.Place, strings.Split(name, "."), metadata.External)
-		if err != nil {
+		if err != nil && !isMissing(err) {
+			return errorAt(t.Place, "42809", "%s is not an external table, so it cannot receive bad records", name).
+				Instead("name a table with a connector, as in CREATE TABLE rejected (source text, reason text) WITH (connector = 'stream')")
+		} else if err != nil {
 			return err
 		}
 		o.Depends = append(o.Depends, letters.ID)

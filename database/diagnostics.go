@@ -84,7 +84,7 @@ func (m *jobMonitor) lastLate() (text string) {
 func (r *resolver) measureBacklogs() {
 	var measuring sync.WaitGroup
 	for _, o := range r.catalog.Objects() {
-		if o.HasConnector() {
+		if o.HasConnector() || o.Kind == metadata.Job {
 			measuring.Go(r.d.monitorOf(o).registry.MeasureBacklogs)
 		}
 	}
@@ -126,6 +126,9 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 			heldBy = source.Partitions.Slowest
 			warnings = append(warnings, held.Text, held.Hint)
 		}
+	}
+	if blocked := blockedTables(stats.CDC); blocked != "" && o.Kind == metadata.Job {
+		warnings = append(warnings, blocked+".")
 	}
 	if logged := m.shown(m.warning.Load()); logged != "" {
 		warnings = append(warnings, logged)

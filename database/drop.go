@@ -37,6 +37,9 @@ func (r *resolver) drop(ctx context.Context, s *parse.DropObjects) error {
 		switch {
 		case isMissing(err) && s.IfExists:
 			r.conn.notify("NOTICE", "00000", "%s %q does not exist, skipping", s.Kind, strings.Join(name, "."))
+		case err != nil && s.Kind == "job":
+			return errorAt(s.Place, "42704", "job %q does not exist in this database", strings.Join(name, ".")).
+				Instead("SHOW JOBS lists the jobs; to end a job of the cluster, run weir job stop")
 		case err != nil:
 			return err
 		case o.ID == metadata.Public:
@@ -97,8 +100,8 @@ func (r *resolver) reportDropped(before *metadata.Catalog, named []metadata.ID) 
 		} else if !slices.Contains(named, o.ID) && o.Kind != metadata.Index && !o.Implicit {
 			r.conn.notify("NOTICE", "00000", "drop cascades to %s", before.Describe(o))
 		}
-		if hasSlot(o) && len(membersOf(r.catalog, o.Job)) == 0 {
-			r.conn.txn.notices = append(r.conn.txn.notices, r.d.slotNotice(o))
+		if source := asSource(before, o); hasSlot(source) && len(membersOf(r.catalog, o.Job)) == 0 {
+			r.conn.txn.notices = append(r.conn.txn.notices, r.d.slotNotice(source))
 		}
 	}
 }

@@ -155,7 +155,7 @@ func (r *resolver) read(ctx context.Context, command parse.Command) (*Result, er
 	case *parse.ExplainCommand:
 		return r.explain(ctx, s)
 	case *parse.Show:
-		return r.show(s)
+		return r.show(ctx, s)
 	case *parse.ShowCreate:
 		return r.showCreate(s)
 	case *parse.Subscribe:

@@ -117,7 +117,7 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		schema = r.catalog.Get(o.Schema).Name
 	}
 	row := []any{int64(o.ID), schema, o.Name, string(o.Kind)}
-	if o.Storage == 0 {
+	if o.Storage == 0 && o.Kind != metadata.Job {
 		to.add(slices.Concat(row, []any{""}, make([]any, 11), []any{orNull(definition)}, make([]any, len(diagnosticColumns)))...)
 		return nil
 	}
@@ -168,6 +168,11 @@ func (r *resolver) lagOf(o *metadata.Object, w *worker) any {
 	since := r.d.committing.Load()
 	switch {
 	case !o.Ready || r.catalog.Failed(o) != nil:
+		return nil
+	case o.Kind == metadata.Job:
+		if stats, _ := r.d.monitorOf(o).sum(); stats.CDC != nil {
+			return (time.Duration(stats.CDC.Lag) * time.Microsecond).Seconds()
+		}
 		return nil
 	case o.Kind == metadata.Sink:
 		since = w.consumed.Load()

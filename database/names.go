@@ -80,7 +80,8 @@ func kindsOf(word parse.ObjectKind) []metadata.Kind {
 }
 
 // missingCodes has the SQLSTATE for a missing object of the kinds that are in no schema.
-var missingCodes = map[metadata.Kind]string{metadata.Database: "3D000", metadata.Schema: "3F000", metadata.Secret: "42704", metadata.ExternalCatalog: "42704"}
+var missingCodes = map[metadata.Kind]string{metadata.Database: "3D000", metadata.Schema: "3F000", metadata.Secret: "42704",
+	metadata.ExternalCatalog: "42704", metadata.Job: "42704"}
 
 // find returns the object with a name, which must have one of some kinds if there are any.
 func (r *resolver) find(at parse.Place, name []string, kinds ...metadata.Kind) (*metadata.Object, error) {
@@ -183,7 +184,8 @@ func create(o *metadata.Object) edit {
 		case existing != nil && existing.Implicit:
 			return Errorf("42P07", "%q is the name of a stream that other objects read", o.Name).WithHint("choose another name")
 		case existing != nil:
-			codes := map[metadata.Kind]string{metadata.Database: "42P04", metadata.Schema: "42P06", metadata.Secret: "42710", metadata.ExternalCatalog: "42710"}
+			codes := map[metadata.Kind]string{metadata.Database: "42P04", metadata.Schema: "42P06", metadata.Secret: "42710",
+				metadata.ExternalCatalog: "42710", metadata.Job: "42710"}
 			if code := codes[o.Kind]; code != "" {
 				return Errorf(code, "%s %q already exists", o.Kind, o.Name)
 			}

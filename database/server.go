@@ -138,7 +138,7 @@ func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object) error {
 		return err
 	}
 	delete(s.mu.databases, o.ID)
-	return errors.Join(d.close(), s.deleteKeys(s.ctx, d.prefix(), nil), s.deleteKeys(s.ctx, "jobs/"+d.jobPrefix(), nil))
+	return errors.Join(d.close(), s.deleteKeys(s.ctx, d.prefix(), nil), d.deleteJobs(s.ctx, func(string) bool { return false }))
 }
 
 // deleteKeys deletes the keys with a prefix from the storage, except those that keep reports.

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -18,7 +19,13 @@ var shownKinds = map[string][]metadata.Kind{
 	"materialized views": {metadata.MaterializedView}, "indexes": {metadata.Index}, "sinks": {metadata.Sink},
 }
 
-func (r *resolver) show(s *parse.Show) (*Result, error) {
+func (r *resolver) show(ctx context.Context, s *parse.Show) (*Result, error) {
+	switch s.Name {
+	case "streams":
+		return r.showStreams(ctx)
+	case "jobs":
+		return r.showJobs(ctx), nil
+	}
 	kinds, catalog := shownKinds[s.Name], r.catalog
 	if kinds == nil {
 		rows, err := r.conn.showSetting(s.Name)
@@ -45,8 +52,47 @@ func (r *resolver) show(s *parse.Show) (*Result, error) {
 	return rows.result("SHOW"), nil
 }
 
+func (r *resolver) showStreams(ctx context.Context) (*Result, error) {
+	rows := newRows("name text", "partitions bigint")
+	if list := r.d.server.o.ClusterStreams; list != nil {
+		all, err := list(ctx)
+		if err != nil {
+			return nil, Errorf("58000", "the streams cannot be listed: %v", err)
+		}
+		for _, s := range all {
+			rows.add(s.Name, int64(s.Partitions))
+		}
+	}
+	return rows.result("SHOW"), nil
+}
+
+// showJobs lists the replications of the database, and then the jobs of the cluster.
+func (r *resolver) showJobs(ctx context.Context) *Result {
+	rows := newRows("name text", "runs_in text", "state text", "detail text")
+	for _, o := range r.catalog.Objects() {
+		if o.Kind == metadata.Job {
+			state, detail := r.d.replicationStatus(o)
+			rows.add(o.Name, "database", state, orNull(detail))
+		}
+	}
+	if list := r.d.server.o.ClusterJobs; list != nil {
+		all, err := list(ctx)
+		if err != nil {
+			r.conn.notify("WARNING", "01000", "the jobs of the cluster cannot be listed: %v", err)
+		}
+		for _, j := range all {
+			rows.add(j.Name, "cluster", j.State, orNull(j.Detail))
+		}
+	}
+	return rows.result("SHOW")
+}
+
 func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
-	o, err := r.find(s.Place, s.Name)
+	var kinds []metadata.Kind
+	if s.Kind == "job" {
+		kinds = kindsOf(s.Kind)
+	}
+	o, err := r.find(s.Place, s.Name, kinds...)
 	if err != nil {
 		return nil, err
 	}
@@ -79,15 +125,19 @@ func maskedPassword(password string) string {
 	return "***"
 }
 
+// shownValue returns the value of an option without passwords.
+func shownValue(key, value string) string {
+	if connector.IsSecretOption(key) {
+		return maskedPassword(value)
+	}
+	return withoutPasswords(value)
+}
+
 // shownOptions returns a WITH clause. It has no passwords, other than as references to secrets.
 func shownOptions(o *metadata.Object) string {
 	var all []string
 	for _, option := range o.Options {
-		value := withoutPasswords(option.Value)
-		if connector.IsSecretOption(option.Key) {
-			value = maskedPassword(option.Value)
-		}
-		all = append(all, parse.QuoteString(option.Key)+" = "+parse.QuoteString(value))
+		all = append(all, parse.QuoteString(option.Key)+" = "+parse.QuoteString(shownValue(option.Key, option.Value)))
 	}
 	if o.Retention > 0 {
 		all = append(all, fmt.Sprintf("%s = '%s'", retentionOption, o.Retention))
@@ -114,6 +164,9 @@ func (r *resolver) createStatement(o *metadata.Object) (string, error) {
 		return "", nil
 	case metadata.Database, metadata.Schema, metadata.ExternalCatalog:
 		return head + shownOptions(o), nil
+	case metadata.Job:
+		statement, err := shownReplication(o)
+		return head + " AS " + statement, err
 	case metadata.Index:
 		return fmt.Sprintf("CREATE INDEX %s ON %s (%s)", parse.QuoteName(o.Name), r.catalog.QualifiedName(r.catalog.Get(o.Inputs[0])), strings.Join(key, ", ")), nil
 	case metadata.View, metadata.MaterializedView:

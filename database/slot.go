@@ -28,13 +28,14 @@ func hasSlot(o *metadata.Object) bool { return o.Job != "" && o.Option("connecto
 
 // dropSlot drops the replication slot that the database has named for a job that is gone. It would retain WAL for ever.
 func (w *worker) dropSlot() {
-	if !hasSlot(w.object) || chosenSlot(w.object) != "" {
+	source := asSource(w.catalog, w.object)
+	if !hasSlot(source) || chosenSlot(source) != "" {
 		return
 	}
-	r, slot := &resolver{d: w.d, catalog: w.catalog}, w.d.slotOf(w.object)
+	r, slot := &resolver{d: w.d, catalog: w.catalog}, w.d.slotOf(source)
 	options := map[string]string{"slot": slot}
 	secrets := []string(nil)
-	for _, o := range w.object.Options {
+	for _, o := range source.Options {
 		options[o.Key] = secretReference.ReplaceAllStringFunc(o.Value, func(reference string) string {
 			value, _ := r.Secret(reference[2 : len(reference)-1]) // Without it, connecting fails.
 			secrets = append(secrets, value)
@@ -47,7 +48,7 @@ func (w *worker) dropSlot() {
 	// The server notices only after a while that the job has disconnected.
 	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: patience}
 	for {
-		err := postgres.DropSlot(ctx, connector.Define(w.object.Name, table.Schema{}, options))
+		err := postgres.DropSlot(ctx, connector.Define(source.Name, table.Schema{}, options))
 		if err == nil {
 			return
 		} else if backoff.Wait(ctx) != nil {

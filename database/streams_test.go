@@ -1,6 +1,7 @@
 package database
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/connector/stream"
@@ -43,4 +44,49 @@ func TestStreamsInAndOut(t *testing.T) {
 	c.fails("CREATE SINK keyless AS SELECT n FROM pages WITH (connector = 'upsert-stream', format = 'json')", "42000", "set the option 'primary-key'")
 	c.exec("DROP MATERIALIZED VIEW pages CASCADE")
 	c.want("SHOW TABLES", "producer")
+}
+
+func TestStreamSchemaAndLike(t *testing.T) {
+	s := newTestServer(t, inMemory(t), withStreams(t))
+	c := s.connect()
+	c.exec("CREATE TABLE producer (n int) WITH (connector = 'stream', stream = 'orders', format = 'avro-confluent')")
+	c.exec("INSERT INTO producer VALUES (1), (2)")
+	c.exec("CREATE TABLE plain (n int)")
+	for _, definition := range []string{
+		"TABLE a (WATERMARK FOR _timestamp AS _timestamp) LIKE orders",
+		"SOURCE b WITH (connector = 'stream', stream = 'orders')",
+		"SOURCE c (WATERMARK FOR _timestamp AS _timestamp) WITH (connector = 'stream', stream = 'orders')",
+		"SOURCE d (twice AS 2 * n) LIKE producer",
+		"SOURCE e (LIKE plain) WITH (connector = 'stream', stream = 'orders', format = 'avro-confluent')",
+		"SOURCE f WITH (connector = 'stream', stream = 'orders', format = 'avro-confluent') LIKE plain",
+		"SOURCE orders",
+	} {
+		c.exec("CREATE " + definition)
+		c.want("SELECT n FROM "+strings.Fields(definition)[1], "1", "2")
+	}
+	c.want("SHOW COLUMNS FROM d", "n|integer|yes", "twice|integer|yes")
+	c.fails("CREATE SOURCE ordres", "42000", "was not found")
+	c.fails("CREATE TABLE g LIKE plain", "0A000", "(LIKE other)")
+	c.fails("EXECUTE STATEMENT SET BEGIN INSERT INTO a SELECT 1; END", "0A000", "use CREATE SINK")
+	c.fails("CREATE SOURCE g (n int) WITH (connector = 'stream', 'bad-records' = 'dead-letter', 'bad-records.table' = 'plain')",
+		"42809", "name a table with a connector")
+	c = s.restart()
+	c.exec("INSERT INTO producer VALUES (3)")
+	c.eventually("SELECT (SELECT sum(n) FROM orders), (SELECT sum(n) FROM c), (SELECT sum(twice) FROM d)", "6|6|12")
+}
+
+func TestCreateSourceAwaitsExistingRows(t *testing.T) {
+	c := newTestServer(t, inMemory(t), withStreams(t)).connect()
+	c.exec("CREATE TABLE numbers (n text) WITH (connector = 'stream')")
+	c.exec("INSERT INTO numbers SELECT i::text FROM generate_series(1, 30000) g(i)")
+	c.exec("INSERT INTO numbers VALUES ('x')")
+	const source = " (n int) WITH (connector = 'stream', stream = 'numbers'"
+	c.fails("CREATE SOURCE s"+source+")", "22000", "bad record")
+	c.want("SHOW SOURCES")
+	c.exec("CREATE SOURCE s" + source + ", 'bad-records' = 'skip')")
+	c.want("SELECT count(*) FROM s", "30000")
+	history := t.TempDir() + "/old.parquet"
+	c.exec("COPY (SELECT -i::int AS n FROM generate_series(1, 20000) g(i)) TO '" + history + "'")
+	c.exec("CREATE SOURCE h" + source + ", 'bad-records' = 'skip', history = '" + history + "')")
+	c.want("SELECT count(*) FROM h", "50000")
 }

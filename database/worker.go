@@ -73,7 +73,7 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 	all := map[string]workerSpec{}
 	for _, o := range c.Objects() {
 		for _, v := range o.Versions() {
-			if v.Storage == 0 || o.Kind == metadata.Table || v.Stopped() || v.Bounded && v.Ready && !v.Resnapshot {
+			if v.Storage == 0 && o.Kind != metadata.Job || o.Kind == metadata.Table || v.Stopped() || v.Bounded && v.Ready && !v.Resnapshot {
 				continue
 			}
 			spec := all[workerName(v)]
@@ -85,6 +85,10 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 			spec.resnapshot = spec.resnapshot || v.Resnapshot
 			if o.Kind == metadata.MaterializedView {
 				spec.logs = append(spec.logs, o.ID)
+			}
+			if o.Kind == metadata.Job {
+				spec.logs = nil
+				spec.revision = v.Definition
 			}
 			spec.revision += fmt.Sprint(v.Storage, o.Options)
 			for _, id := range v.Depends {
@@ -155,6 +159,9 @@ func (w *worker) run() {
 	case w.object.HasConnector():
 		w.held.Store(math.MaxUint64)
 		w.retry(w.ingest)
+	case w.object.Kind == metadata.Job:
+		w.held.Store(math.MaxUint64)
+		w.retry(w.replicate)
 	case w.object.Kind == metadata.Sink:
 		w.retry(w.deliver)
 	default:
@@ -251,6 +258,9 @@ func (w *worker) jobOptions(fresh bool) host.Options {
 // jobOptions returns the options of the job of a version.
 func (d *database) jobOptions(o *metadata.Object, v *metadata.Version, fresh bool) host.Options {
 	job := d.jobPrefix() + workerName(v)
+	if o.Kind == metadata.Job {
+		job = d.replicationPrefix() + workerName(v)
+	}
 	return host.Options{Job: flow.JobID(job), Log: d.log.With("object", o.Name),
 		State: host.State{Location: d.server.o.Location, Fresh: fresh, Embedded: true, Work: filepath.Join(d.dir, job)}}
 }
@@ -272,17 +282,30 @@ func (d *database) checkJob(ctx context.Context, s *snapshot, c *metadata.Catalo
 }
 
 func (d *database) deleteJob(w *worker) {
-	if err := d.server.deleteKeys(d.ctx, "jobs/"+d.jobPrefix()+w.name+"/", nil); err != nil && d.ctx.Err() == nil {
+	if err := d.server.deleteKeys(d.ctx, "jobs/"+string(w.jobOptions(false).Job)+"/", nil); err != nil && d.ctx.Err() == nil {
 		d.log.Warn("deleting the checkpoints of a job", "object", w.object.Name, "err", err)
 	}
 }
 
 // deleteUnusedJobs deletes the checkpoints that an earlier process had no time to delete.
 func (d *database) deleteUnusedJobs(ctx context.Context) error {
-	prefix, wanted := "jobs/"+d.jobPrefix(), workersOf(d.catalog())
-	return d.server.deleteKeys(ctx, prefix, func(key string) bool {
-		name, _, _ := strings.Cut(key[len(prefix):], "/")
+	wanted := workersOf(d.catalog())
+	return d.deleteJobs(ctx, func(name string) bool {
 		_, ok := wanted[name]
 		return ok
 	})
+}
+
+// deleteJobs deletes the checkpoints of the database's workers, except for those that keep reports.
+func (d *database) deleteJobs(ctx context.Context, keep func(worker string) bool) error {
+	for _, prefix := range []string{"jobs/" + d.jobPrefix(), "jobs/" + d.replicationPrefix()} {
+		err := d.server.deleteKeys(ctx, prefix, func(key string) bool {
+			name, _, _ := strings.Cut(key[len(prefix):], "/")
+			return keep(name)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -28,7 +28,7 @@ func newAgentCmd() *cobra.Command {
 cluster are also servers: they schedule executors and serve the HTTP API that weir jobs, weir job and weir node use.
 
 With --dev the agent is a single-node cluster that listens on loopback. Its data directory is temporary and is
-removed on exit, unless you set --data-dir.
+removed on exit, unless you set --data-dir. weir dev also opens the ports for Kafka and PostgreSQL clients.
 
 The configuration comes from the file, from environment variables that begin with WEIR_AGENT_, and from flags; see
 weir config print. Without TLS and tokens the agent listens only on loopback.`,
@@ -47,9 +47,11 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		if err != nil {
 			return &exitError{code: 2, err: err}
 		}
+		o := agent.Options{Audit: slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("log", "audit")}
 		if dev {
-			l.Server.Enabled = true
-			l.Server.BootstrapExpect = 1
+			if o.SQLDir, err = makeSingleNode(&l.Config); err != nil {
+				return err
+			}
 			if l.Source("data_dir").Kind == "default" {
 				dir, err := os.MkdirTemp("", "weir-dev-")
 				if err != nil {
@@ -70,13 +72,26 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return runAgent(ctx, &l.Config)
+		o.Config = l.Config
+		return runAgent(ctx, o, func(context.Context, *agent.Agent) {})
 	}
 	cmd.AddCommand(newAgentRecoverCmd())
 	return cmd
 }
 
-func runAgent(ctx context.Context, c *config.Config) error {
+// makeSingleNode configures a cluster of one agent, and returns the directory to which relative paths in SQL refer.
+func makeSingleNode(c *config.Config) (sqlDir string, _ error) {
+	c.Server.Enabled = true
+	c.Server.BootstrapExpect = 1
+	if c.ExecutorUser != "" { // That user may have no access to the directory.
+		return "", nil
+	}
+	return os.Getwd()
+}
+
+// runAgent completes the options, and runs an agent until ctx ends. It calls beside on another goroutine.
+func runAgent(ctx context.Context, options agent.Options, beside func(context.Context, *agent.Agent)) error {
+	c := &options.Config
 	exe, err := os.Executable()
 	if err != nil {
 		return err
@@ -91,8 +106,10 @@ func runAgent(ctx context.Context, c *config.Config) error {
 		h = slog.NewJSONHandler(os.Stderr, o)
 	}
 	log := slog.New(h)
-	a, err := agent.Open(agent.Options{Config: *c, Version: agentVersion(), Program: exe, Log: log,
-		Audit: slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("log", "audit")})
+	options.Version = agentVersion()
+	options.Program = exe
+	options.Log = log
+	a, err := agent.Open(options)
 	if err != nil {
 		return err
 	}
@@ -105,6 +122,7 @@ func runAgent(ctx context.Context, c *config.Config) error {
 			log.Debug("cannot release memory that was needed only at startup", "err", err)
 		}
 	})
+	side.Go(func() { beside(small, a) })
 	return a.Run(ctx)
 }
 

@@ -8,45 +8,33 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// commands are the subcommands, in the order in which help lists them.
-var commands = []func() *cobra.Command{
-	newNewCmd,
-	newRunCmd,
-	newGraphCmd,
-	newSQLCmd,
-	newCheckpointCmd,
-	newSavepointCmd,
-	newStateCmd,
-	newAuditCmd,
-	newSubmitCmd,
-	newJobsCmd,
-	newUICmd,
-	newJobCmd,
-	newScheduleCmd,
-	newStreamCmd,
-	newViewsCmd,
-	newNodeCmd,
-	newMembersCmd,
-	newGossipCmd,
-	newContextCmd,
-	newTLSCmd,
-	newTokenCmd,
-	newBeamCmd,
-	newAgentCmd,
-	newConfigCmd,
-	newBenchCmd,
-	newVersionCmd,
+// commandGroups are the subcommands, in the order in which help lists them.
+var commandGroups = []struct {
+	title    string
+	commands []func() *cobra.Command
+}{
+	{"Get started:", []func() *cobra.Command{newDevCmd, newSQLCmd, newUICmd}},
+	{"Store streams:", []func() *cobra.Command{newStreamCmd}},
+	{"Compute with jobs:", []func() *cobra.Command{newNewCmd, newRunCmd, newGraphCmd, newSubmitCmd, newJobsCmd, newJobCmd, newScheduleCmd,
+		newCheckpointCmd, newSavepointCmd, newStateCmd, newBeamCmd}},
+	{"Serve views:", []func() *cobra.Command{newViewsCmd}},
+	{"Operate a cluster:", []func() *cobra.Command{newAgentCmd, newConfigCmd, newNodeCmd, newMembersCmd, newGossipCmd, newContextCmd,
+		newTLSCmd, newTokenCmd, newAuditCmd}},
 }
 
 func newRootCmd() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
-		Short: "One engine for stream and batch processing",
-		Long: `Weir stores streams, computes over them, and serves the results. A job is a SQL script or a Go
-program, over bounded or unbounded data, and runs in this process or on a cluster. The agents of a cluster
-also store streams for Kafka clients, and serve materialized views to PostgreSQL clients.`,
-		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
-  weir agent --dev --listen-kafka 127.0.0.1:9092 --listen-postgres 127.0.0.1:5432
+		Short: "Store streams, compute over them, and serve the results",
+		Long: `Weir has three parts, which work together or alone:
+
+  Stream storage        keeps streams of records, and serves them to Kafka clients.
+  Jobs                  process streams and batches with SQL, Go or Apache Beam, in this process or on a cluster.
+  A streaming database  keeps materialized views up to date, and serves them to PostgreSQL clients.
+
+weir dev starts all three on this machine, with a web UI. weir sql also works without a server.`,
+		Example: `  weir dev
+  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir stream produce clicks clicks.jsonl
   weir sql --database weir -e "CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM orders"
   weir run ./examples/wordcount -- --input ./texts --output ./counts
@@ -70,14 +58,21 @@ also store streams for Kafka clients, and serve materialized views to PostgreSQL
 	root.SuggestionsMinimumDistance = 2
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		hint := ""
-		if cmd.CommandPath() == "weir run" || cmd.CommandPath() == "weir graph" || cmd.Name() == "submit" {
+		if takesProgram(cmd) {
 			hint = "flags of the pipeline's program come after --; "
 		}
 		return misuse("%w (%s%s --help lists the flags)", err, hint, cmd.CommandPath())
 	})
-	for _, c := range commands {
-		root.AddCommand(c())
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, newCmd := range group.commands {
+			c := newCmd()
+			c.GroupID = group.title
+			root.AddCommand(c)
+		}
 	}
+	root.AddCommand(newBenchCmd(), newVersionCmd())
+	addOutputAliases(root)
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
@@ -89,6 +84,21 @@ also store streams for Kafka clients, and serve materialized views to PostgreSQL
 		}
 	}
 	return root
+}
+
+// takesProgram reports whether a command passes the arguments after -- to a program.
+func takesProgram(cmd *cobra.Command) bool {
+	return cmd.CommandPath() == "weir run" || cmd.CommandPath() == "weir graph" || cmd.Name() == "submit"
+}
+
+// addOutputAliases makes --output a second name of --format, except where it names a file or is probably a program's flag.
+func addOutputAliases(cmd *cobra.Command) {
+	if fs := cmd.Flags(); fs.Lookup("format") != nil && fs.Lookup("output") == nil && !takesProgram(cmd) {
+		addAlias(fs, "format", "output")
+	}
+	for _, sub := range cmd.Commands() {
+		addOutputAliases(sub)
+	}
 }
 
 // unknown runs when no subcommand was found: without arguments that is a call for

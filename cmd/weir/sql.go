@@ -27,7 +27,8 @@ import (
 type sqlCommand struct {
 	options                session.Options
 	script, format, memory string
-	database               string
+	database, dataDir      string
+	temporary              bool
 	remote                 *sqlSubmission
 }
 
@@ -35,7 +36,7 @@ func newSQLCmd() *cobra.Command {
 	s := &sqlCommand{}
 	cmd := &cobra.Command{
 		Use:   "sql [FILE]",
-		Short: "Run SQL over files and streams",
+		Short: "Run SQL over files, streams, tables and materialized views",
 		Long: `SQL runs queries over CSV, JSON, Parquet, ORC, Avro and Excel files. In place of a table name, write the path of a
 file or directory, or a glob pattern, in single quotes. read_csv('/dev/stdin') and read_json('/dev/stdin') read the
 standard input. docs/reference/sql.md describes the language and streaming queries.
@@ -47,14 +48,17 @@ cluster; the flags mean the same as for weir run and weir submit, and take prece
 a job resumes from its latest checkpoint. If that checkpoint shows that the job has finished, nothing runs and the exit
 code is 1: use --fresh for a batch that must run every time.
 
-With --database the statements run in a database of the cluster's SQL server instead, whose tables and materialized
-views persist. Each statement commits, unless it is between BEGIN and COMMIT. Command tags go to the standard error.`,
+A script with a statement that only a database has, such as CREATE SOURCE or CREATE MATERIALIZED VIEW, runs in a temporary
+database within this process. --data-dir keeps that database in a directory, and --database uses a database of the cluster's
+SQL server instead. In a database each statement commits, unless it is between BEGIN and COMMIT, and command tags go to the
+standard error. docs/reference/sql-environments.md lists the differences.`,
 		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir sql -e "DESCRIBE 'orders.parquet'"
   weir sql report.sql -o csv > report.csv
   weir sql totals.sql --job totals --state ./state --checkpoint-interval 1m
   weir sql totals.sql --submit --job totals --state s3://bucket/weir --autoscale 1..8
   weir sql report.sql --submit --job report --schedule '30 2 * * *'
+  weir sql --data-dir shop views.sql
   weir sql --database weir -e "SELECT * FROM revenue"`,
 		Args: atMost(1),
 		RunE: s.run,
@@ -62,8 +66,10 @@ views persist. Each statement commits, unless it is between BEGIN and COMMIT. Co
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVarP(&s.script, "execute", "e", "", "run `TEXT`")
-	fs.StringVarP(&s.format, "output", "o", "table", strings.Join(sqlprint.Formats, ", "))
+	fs.StringVarP(&s.format, "format", "o", "table", "output `FORMAT`: "+strings.Join(sqlprint.Formats, ", "))
 	fs.StringVarP(&s.database, "database", "d", "", "run the statements in the database `NAME` of the cluster's SQL server")
+	fs.StringVar(&s.dataDir, "data-dir", "", "run the statements in an embedded database that is stored in `DIR`")
+	fs.BoolVar(&s.temporary, "temporary", false, "run the statements in an embedded database that is deleted on exit")
 	fs.IntVar(&s.options.Parallelism, "parallelism", 0, "number of parallel tasks; 0 uses the number of CPUs, or 1 with --submit")
 	fs.StringVar(&s.memory, "memory", "", "memory limit of the process, such as 512MiB; "+
 		"queries spill to disk when they exceed a share of it (default: half of the available memory)")
@@ -89,6 +95,9 @@ func addSQLJobFlags(fs *pflag.FlagSet, o *session.Options) {
 }
 
 func (s *sqlCommand) check(fs *pflag.FlagSet) (err error) {
+	if s.format == "text" { // as the other commands call it
+		s.format = "table"
+	}
 	if err := oneOf("-o", s.format, sqlprint.Formats...); err != nil {
 		return err
 	}
@@ -100,7 +109,7 @@ func (s *sqlCommand) check(fs *pflag.FlagSet) (err error) {
 			return misuse("--memory %s: it must be a size of at least 64 MB, such as 512MiB", s.memory)
 		}
 	}
-	for _, name := range []string{"job", "from"} { // as from an unset shell variable
+	for _, name := range []string{"job", "from", "data-dir"} { // as from an unset shell variable
 		if fs.Changed(name) && fs.Lookup(name).Value.String() == "" {
 			return misuse("--%s must not be empty", name)
 		}
@@ -115,7 +124,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	if err := s.check(cmd.Flags()); err != nil {
 		return err
 	}
-	if cmd.Flags().Changed("database") {
+	if cmd.Flags().Changed("database") || s.dataDir != "" || s.temporary {
 		return s.runInDatabase(cmd, args)
 	}
 	bar := &sqlprint.Bar{To: cmd.ErrOrStderr()}
@@ -141,7 +150,11 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	case given && len(args) > 0:
 		return misuse("pass the statements either with -e or in %s, not both", args[0])
 	case !given && len(args) == 0 && !s.remote.submit && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
-		return newSQLPrompt(current, s.format, bar).run(cmd.Context())
+		p := newSQLPrompt(current, s.format, bar)
+		if s.checkDatabaseFlags(cmd.Flags()) == nil {
+			p.openDatabase = func(ctx context.Context) (*databaseSession, error) { return s.openDatabase(ctx, cmd.ErrOrStderr()) }
+		}
+		return p.run(cmd.Context())
 	case !given:
 		b, name, err := readSQL(cmd.InOrStdin(), args, session.MaxSize)
 		if err != nil {
@@ -150,6 +163,16 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 		s.script, source = string(b), name
 	}
 	all, err := session.Parse(s.script)
+	if needed, invalid := session.NeedsDatabase(s.script, err); needed {
+		if conflict := s.checkDatabaseFlags(cmd.Flags()); conflict != nil {
+			return misuse("%s: %w\n%w", source, err, conflict)
+		} else if invalid != nil {
+			return misuse("%s: %w", source, invalid)
+		}
+		at, _ := errors.AsType[*session.Error](err)
+		say(fmt.Sprintf("line %d needs a database, so the script runs in a temporary one; --data-dir keeps it, and --database uses a server", at.Line))
+		return s.runScriptInDatabase(cmd, source)
+	}
 	switch {
 	case err != nil:
 		return misuse("%s: %w", source, err)

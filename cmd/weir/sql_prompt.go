@@ -32,6 +32,9 @@ type sqlPrompt struct {
 	raw  func() (undo func(), err error)
 	size func() (width, height int, err error)
 
+	// openDatabase, if set, opens a temporary database for the first statement that needs one.
+	openDatabase func(context.Context) (*databaseSession, error)
+
 	history history
 	names   completer
 }
@@ -64,8 +67,20 @@ func newSQLPrompt(s *session.Session, format string, bar *sqlprint.Bar) *sqlProm
 	return p
 }
 
-// run reads statements until the end of the input, or \q.
+// run reads statements until the end of the input, or \q, and then closes the database.
 func (p *sqlPrompt) run(ctx context.Context) error {
+	err := p.readStatements(ctx)
+	return errors.Join(err, p.closeDatabase())
+}
+
+func (p *sqlPrompt) closeDatabase() error {
+	if p.database == nil {
+		return nil
+	}
+	return p.database.end()
+}
+
+func (p *sqlPrompt) readStatements(ctx context.Context) error {
 	// A signal that cancels a query does not end the shell.
 	ctx = context.WithoutCancel(ctx)
 	keys := &interrupts{ReadWriter: p.keys}
@@ -130,6 +145,9 @@ func (p *sqlPrompt) line(t *term.Terminal, prompt string) (string, error) {
 		select {
 		case <-ended:
 			undo()
+			if err := p.closeDatabase(); err != nil {
+				fmt.Fprintln(p.out, err)
+			}
 			os.Exit(130)
 		case <-done:
 		}
@@ -197,6 +215,11 @@ func (p *sqlPrompt) runScript(ctx context.Context, text string) error {
 		return p.database.run(ctx, text, output)
 	}
 	all, err := session.Parse(text)
+	if needed, invalid := session.NeedsDatabase(text, err); invalid != nil {
+		return invalid
+	} else if needed && p.openDatabase != nil {
+		return p.moveToDatabase(ctx, text, output)
+	}
 	if err != nil {
 		return err
 	}

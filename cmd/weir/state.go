@@ -320,7 +320,7 @@ Without --output, or with --output -, the entries are written to standard output
 	}
 	flags := addStateFlags(cmd)
 	cmd.Flags().StringVar(&output, "output", "-", "write to `FILE`")
-	cmd.Flags().StringVar(&format, "format", "", "output `FORMAT`: jsonl or parquet (default: by the file extension, or else jsonl)")
+	cmd.Flags().StringVarP(&format, "format", "o", "", "output `FORMAT`: jsonl or parquet (default: by the file extension, or else jsonl)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if format == "" {
 			format = "jsonl"

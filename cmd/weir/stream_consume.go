@@ -22,6 +22,7 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/obs/display"
 )
 
 // recordRequestInterval keeps producing and consuming below the default rate limit of a token.
@@ -33,6 +34,9 @@ func newStreamConsumeCmd() *cobra.Command {
 each partition. -o wide adds the partition, offset, timestamp, key and headers, and -o json prints all of them in the
 form that weir stream produce --input json reads. The command joins no consumer group.
 
+If the stream has a schema in the registry, its Avro, Protobuf and JSON Schema records are printed as JSON. --raw and
+-o json print the stored bytes.
+
 ` + positionHelp,
 		Example: `  weir stream consume clicks --from 1h
   weir stream consume clicks --from -10 --follow -o wide
@@ -41,6 +45,7 @@ form that weir stream produce --input json reads. The command joins no consumer 
 	from := addPositionFlags(cmd, "from", "earliest", "start at this `POSITION`")
 	follow := cmd.Flags().BoolP("follow", "f", false, "wait for new records, until Ctrl-C")
 	limit := cmd.Flags().Uint64P("limit", "n", 0, "exit after this `NUMBER` of records (default no limit)")
+	raw := cmd.Flags().Bool("raw", false, "do not decode keys and values with their schemas")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		info, at, err := from.resolve(ctx, cl, args[0])
 		if err != nil {
@@ -50,6 +55,11 @@ form that weir stream produce --input json reads. The command joins no consumer 
 			client: cl, warnings: cmd.ErrOrStderr(), stream: info, next: at.Items,
 			follow: *follow, all: from.partition < 0, left: cmp.Or(*limit, math.MaxUint64),
 		}
+		if !*raw && c.format != "json" {
+			if s.decoder, err = newRecordDecoder(cl, info.Name, c.format == "wide"); err != nil {
+				return err
+			}
+		}
 		return s.run(ctx, newRecordPrinter(cmd.OutOrStdout(), c.format))
 	})
 	return cmd
@@ -58,6 +68,7 @@ form that weir stream produce --input json reads. The command joins no consumer 
 type consumer struct {
 	client   *client.Client
 	warnings io.Writer
+	decoder  *recordDecoder // or nil
 	// stream has the ends at which the consumer stops, unless it follows.
 	stream      streams.Info
 	next        []streams.Position
@@ -125,6 +136,11 @@ func (s *consumer) fetch(ctx context.Context, out *recordPrinter) error {
 	s.next = fetched.Next
 	for i := range fetched.Records {
 		if r := &fetched.Records[i]; !s.pastEnd(streams.Position{Partition: *r.Partition, Offset: *r.Offset}) {
+			if err := s.decoder.decode(ctx, r); err != nil && ctx.Err() != nil {
+				return cmp.Or(out.Flush(), ctx.Err())
+			} else if err != nil {
+				fmt.Fprintf(s.warnings, "partition %d, offset %d is printed as it is stored: %s\n", *r.Partition, *r.Offset, display.Line(err.Error()))
+			}
 			out.print(r)
 			s.left--
 		}

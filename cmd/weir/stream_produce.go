@@ -29,6 +29,9 @@ func newStreamProduceCmd() *cobra.Command {
 		Long: `Produce appends a record for each line of UTF-8 text, and skips empty lines. A key chooses the partition as in
 Kafka's Java client. The command exits when all records are durable. After an error, it says which lines are stored.
 
+If the registry has a schema under the subject STREAM-value, each value is JSON, which is checked and encoded with the latest
+version of that schema. The same applies to keys and STREAM-key. --raw stores the text as it is.
+
 With --input json, each line is a record as weir stream consume -o json prints it, with its key, value, headers,
 timestamp_ms and partition. That form can also hold binary data and null values.`,
 		Example: `  echo '{"page": "/home"}' | weir stream produce clicks
@@ -40,6 +43,8 @@ timestamp_ms and partition. That form can also hold binary data and null values.
 	cmd.Flags().StringVar(&format.separator, "key-separator", "", "the `TEXT` between the key and the value of a line; \\t is a tab (default no keys)")
 	cmd.Flags().Int32Var(&format.partition, "partition", -1, "write all records to the partition with this `NUMBER`")
 	cmd.Flags().BoolVar(&format.repartition, "repartition", false, "ignore the partitions in the input, and choose them by key")
+	raw := cmd.Flags().Bool("raw", false, "do not encode keys and values with the stream's schemas")
+	message := cmd.Flags().String("message", "", "`NAME` of the values' Protobuf message, if the schema has several")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if err := oneOf("--input", format.input, "text", "json"); err != nil {
 			return err
@@ -60,6 +65,11 @@ timestamp_ms and partition. That form can also hold binary data and null values.
 			return err
 		}
 		format.partitions = info.Partitions
+		if !*raw {
+			if format.encoder, err = newRecordEncoder(ctx, cl, info.Name, *message); err != nil {
+				return fmt.Errorf("%w (--raw stores the lines without a schema)", err)
+			}
+		}
 		p := producer{client: cl, stream: info, format: format}
 		err = p.run(ctx, in)
 		fmt.Fprintf(cmd.ErrOrStderr(), "stream %q: %s\n", info.Name, p.summary(err != nil))
@@ -82,6 +92,7 @@ type recordFormat struct {
 	// partition is -1, or that of all records. partitions is their number in the stream.
 	partition, partitions int32
 	repartition           bool
+	encoder               recordEncoder
 }
 
 func (f recordFormat) parse(line []byte) (r streams.Record, err error) {
@@ -111,7 +122,11 @@ func (f recordFormat) parse(line []byte) (r streams.Record, err error) {
 	case r.Partition != nil && (*r.Partition < 0 || *r.Partition >= f.partitions):
 		return r, fmt.Errorf("the stream has no partition %d; add --repartition to choose partitions by key", *r.Partition)
 	}
-	return r, r.Validate()
+	if err := r.Validate(); err != nil {
+		return r, err
+	}
+	err = f.encoder.encode(&r)
+	return r, err
 }
 
 const exampleRecord = `{"key": "k", "value": "text", "timestamp_ms": 0, "partition": 0, "headers": [{"key": "h", "value": "v"}]}`
@@ -237,13 +252,14 @@ func (p *producer) add(ctx context.Context, chunk []byte) error {
 		if err != nil {
 			return p.finish(ctx, err)
 		}
-		if p.bytes+len(line) > produceBytes || p.elements+1+len(r.Headers) > streams.MaxRecords {
+		length := max(len(line), len(r.KeyBase64)+len(r.ValueBase64)) // The defaults of a schema may exceed the line.
+		if p.bytes+length > produceBytes || p.elements+1+len(r.Headers) > streams.MaxRecords {
 			if err := p.flush(ctx); err != nil {
 				return err
 			}
 		}
 		p.pending = append(p.pending, r)
-		p.bytes += len(line)
+		p.bytes += length
 		p.elements = p.elements + 1 + len(r.Headers)
 		p.line++
 	}

@@ -29,7 +29,7 @@ func (c *conn) definitions(text string, n int) []string {
 	}
 	for i, command := range slices.Backward(commands) {
 		own := text[starts[i]:]
-		if _, toFile := command.(*parse.Copy); toFile || startsWith(own, "create", "alter", "drop", "truncate", "refresh", "comment") {
+		if _, toFile := command.(*parse.Copy); toFile || startsWith(own, "create", "alter", "drop", "truncate", "refresh", "comment", "replicate") {
 			all[i] = strings.TrimRight(own, "; \t\r\n")
 		}
 		text = text[:starts[i]]

@@ -18,6 +18,11 @@ func (c *Catalog[M]) ExpandLike(t *parse.CreateTable) (*parse.CreateTable, error
 	if from == nil {
 		return nil, parse.Errorf(t.Like.Place, Name(t.Like.Table), "is not a known table with a connector").Instead("see SHOW TABLES")
 	}
+	return Like(t, from), nil
+}
+
+// Like is [Catalog.ExpandLike] for a known definition of the other table.
+func Like(t, from *parse.CreateTable) *parse.CreateTable {
 	rules := map[string]string{}
 	for _, r := range t.Like.Rules {
 		rules[r[1]] = r[0]
@@ -39,7 +44,7 @@ func (c *Catalog[M]) ExpandLike(t *parse.CreateTable) (*parse.CreateTable, error
 	if t.Watermark == nil && !excludes("watermarks") {
 		expanded.Watermark = from.Watermark
 	}
-	return WithOptions(&expanded, t.Options), nil
+	return WithOptions(&expanded, t.Options)
 }
 
 // WithOptions returns a definition in which some options are added or replaced.

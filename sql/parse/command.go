@@ -103,7 +103,7 @@ func (p *parser) endsCommandQuery() bool {
 
 // unsupportedCommands are the first words of PostgreSQL's other statements.
 var unsupportedCommands = []string{"call", "cluster", "do", "grant", "import", "listen", "load", "lock", "merge", "notify", "reassign",
-	"reindex", "replicate", "revoke", "security"}
+	"reindex", "revoke", "security"}
 
 func (p *parser) command() Command {
 	defer p.enter()()
@@ -127,8 +127,14 @@ func (p *parser) command() Command {
 		return p.subscribe()
 	case p.take("explain"):
 		return p.explainCommand(at)
-	case p.oneOf("describe", "desc", "summarize"):
+	case p.oneOf("describe", "desc", "summarize"), p.tok.is("show") && p.ahead.is("columns"):
 		return p.statement()
+	case p.take("replicate"):
+		return &CreateJob{Place: at, Replicate: p.replicate(at)}
+	case p.startsStatementSet() && p.statementSetFollows():
+		p.failUnsupported(p.tok, "use CREATE SINK for each INSERT, or run the set as a job, with weir sql and without a database",
+			"begins a statement set, which is not supported in a database")
+		return nil
 	case p.oneOf(unsupportedCommands...):
 		p.failUnsupported(p.tok, "", "is not supported in a database")
 		return nil
@@ -140,6 +146,13 @@ func (p *parser) command() Command {
 	}
 	p.unexpected("a statement, such as SELECT, INSERT, CREATE or DROP")
 	return nil
+}
+
+// statementSetFollows tells a statement set from the EXECUTE of a prepared statement with the name "statement".
+func (p *parser) statementSetFollows() bool {
+	rest := p.lexer
+	third, _ := rest.next() // The parser reports an error when it gets there.
+	return third.is("set")
 }
 
 // withCommand parses a query or a modification that begins with WITH.
@@ -259,8 +272,7 @@ func (p *parser) sessionCommand(at Place) Command {
 		}
 		return s
 	case p.takeAll("show", "create"):
-		p.objectKind()
-		return &ShowCreate{at, p.path("a name")}
+		return &ShowCreate{Place: at, Kind: p.objectKind(), Name: p.path("a name")}
 	case p.take("show"):
 		words := []string{p.settingKey()}
 		for p.tok.kind == word {

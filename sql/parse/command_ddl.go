@@ -7,14 +7,14 @@ func (p *parser) objectKind() ObjectKind {
 		return "materialized view"
 	case p.takeAll("foreign", "table"):
 		return "table"
-	case p.oneOf("table", "view", "index", "source", "sink", "secret", "schema", "database", "catalog", "column"):
+	case p.oneOf("table", "view", "index", "source", "sink", "secret", "schema", "database", "catalog", "job", "column"):
 		p.advance()
 		return ObjectKind(t.value)
 	case p.oneOf("aggregate", "domain", "extension", "function", "policy", "procedure", "publication", "role", "rule", "sequence",
 		"subscription", "trigger", "type", "user"):
 		p.failUnsupported(t, "", "is not supported as a kind of object")
 	}
-	p.unexpected("TABLE, VIEW, MATERIALIZED VIEW, INDEX, SOURCE, SINK, SECRET, SCHEMA, DATABASE or CATALOG")
+	p.unexpected("TABLE, VIEW, MATERIALIZED VIEW, INDEX, SOURCE, SINK, JOB, SECRET, SCHEMA, DATABASE or CATALOG")
 	return ""
 }
 
@@ -85,7 +85,7 @@ func (p *parser) createCommand(at Place) Command {
 	}
 	first := p.tok
 	kind := p.objectKind()
-	if replace && kind != "view" && kind != "materialized view" && kind != "secret" || temporary && kind != "view" && kind != "table" {
+	if replace && kind != "view" && kind != "materialized view" && kind != "secret" && kind != "job" || temporary && kind != "view" && kind != "table" {
 		p.failUnsupported(first, "remove OR REPLACE or TEMPORARY", "is not supported with this modifier")
 	}
 	if kind == "index" {
@@ -95,6 +95,10 @@ func (p *parser) createCommand(at Place) Command {
 	switch kind {
 	case "table", "source":
 		t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: ifNotExists, Name: p.path("a name")}
+		if kind == "source" && (p.tok.kind == end || p.tok.is(";")) {
+			t.Options = []Option{{Place: at, Key: "connector", Value: "stream"}}
+			return CreateSource{t}
+		}
 		p.tableDefinition(t)
 		if t.AppendOnly && (kind == "source" || t.HasConnector()) {
 			p.fail(Errorf(at, "", "APPEND ONLY applies only to a table without a connector").Instead("remove it").WithState(FeatureNotSupported))
@@ -123,6 +127,16 @@ func (p *parser) createCommand(at Place) Command {
 		return v
 	case "sink":
 		return p.createSink(&CreateSink{Place: at, IfNotExists: ifNotExists, Name: p.path("a name for the sink")})
+	case "job":
+		j := &CreateJob{Place: at, IfNotExists: ifNotExists, Replace: replace, Name: p.name("a name for the job")}
+		p.expect("as")
+		if p.tok.is("insert") {
+			p.failUnsupported(p.tok, "use CREATE SINK, or run the INSERT with weir sql --submit", "cannot be the job of a database")
+		}
+		start := p.position()
+		p.expect("replicate")
+		j.Replicate = p.replicate(start)
+		return j
 	case "catalog":
 		c := &CreateCatalog{Place: at, IfNotExists: ifNotExists, Name: p.name("a name for the catalog")}
 		p.expect("with")

@@ -33,6 +33,7 @@ type (
 	ShowCreate struct {
 		Place
 		Name []string
+		Kind ObjectKind
 	}
 	// Utility is a statement without a syntax of its own, such as FLUSH or DISCARD ALL.
 	Utility struct {
@@ -148,6 +149,13 @@ type (
 		Query       *Query
 		Into        []string
 		Options     []Option
+	}
+	// CreateJob is [CREATE [OR REPLACE] JOB name AS] REPLICATE. Name is empty for the short form.
+	CreateJob struct {
+		Place
+		Name                 string
+		IfNotExists, Replace bool
+		Replicate            *Replicate
 	}
 	// DropObjects is DROP kind names.
 	DropObjects struct {

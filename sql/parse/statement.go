@@ -58,6 +58,7 @@ func (p *parser) statement() Statement {
 		}
 		return c
 	case p.take("drop"):
+		p.rejectWithoutDatabase(databaseKinds...)
 		d := &Drop{Place: at, View: p.tok.is("view"), Catalog: p.tok.is("catalog")}
 		if !d.View && !d.Catalog && !p.tok.is("table") {
 			p.unexpected("TABLE, VIEW or CATALOG")
@@ -69,7 +70,13 @@ func (p *parser) statement() Statement {
 		}
 		d.Name = p.path("the name of a table")
 		return d
+	case p.takeAll("show", "columns"):
+		if !p.take("in") {
+			p.expect("from")
+		}
+		return &Describe{Place: at, Table: p.namedTable()}
 	case p.take("show"):
+		p.rejectWithoutDatabase("streams", "jobs", "sources", "sinks", "materialized", "views", "create")
 		p.expect("tables")
 		return &ShowTables{at}
 	case p.take("explain"):
@@ -80,14 +87,24 @@ func (p *parser) statement() Statement {
 		}
 		return &Explain{at, analyze, p.statement()}
 	}
-	for _, w := range []string{"merge", "truncate", "begin", "commit", "alter"} {
-		if p.tok.is(w) {
-			p.failUnsupported(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
-				"COPY, REPLICATE, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
-		}
+	p.rejectWithoutDatabase("truncate", "begin", "commit", "rollback", "alter", "subscribe", "refresh", "verify")
+	if p.tok.is("merge") {
+		p.failUnsupported(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
+			"COPY, REPLICATE, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 	}
 	p.unexpected("SELECT, INSERT, CREATE, DROP, DESCRIBE, SHOW or EXPLAIN")
 	return nil
+}
+
+// databaseKinds are the first words of the kinds of objects that only a database has.
+var databaseKinds = []string{"materialized", "source", "sink", "index", "secret", "schema", "database", "job"}
+
+// rejectWithoutDatabase fails if the current token is one of some words that only a database accepts.
+func (p *parser) rejectWithoutDatabase(words ...string) {
+	if p.oneOf(words...) {
+		p.failUnsupported(p.tok, "run the statement in a database, with weir sql --database weir or a PostgreSQL client",
+			"is not supported without a database")
+	}
 }
 
 func (p *parser) create() Statement {
@@ -105,10 +122,7 @@ func (p *parser) create() Statement {
 		v.Query = p.query()
 		return v
 	}
-	if p.tok.is("materialized") {
-		p.failUnsupported(p.tok, "connect to a database, or use CREATE VIEW and INSERT INTO a table to store its rows",
-			"is not supported without a database")
-	}
+	p.rejectWithoutDatabase(databaseKinds...)
 	if !replace && !temporary && p.take("catalog") {
 		c := &CreateCatalog{Place: at, IfNotExists: p.ifNotExists(), Name: p.name("a name for the catalog")}
 		p.expect("with")

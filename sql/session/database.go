@@ -266,3 +266,9 @@ func (n *Session) Evaluable(p *logical.Project) ([]logical.Item, error) {
 
 // Mask returns an error whose message contains none of the secrets that the session has used.
 func (n *Session) Mask(err error) error { return n.substituted.maskError(err) }
+
+// InspectReplication checks the tables that a REPLICATE selects, and reports the verdict on each. It changes nothing.
+func (n *Session) InspectReplication(ctx context.Context, r *parse.Replicate, resumes bool) (err error) {
+	defer n.substituted.maskIn(&err)
+	return n.inspectReplication(ctx, r, resumes)
+}

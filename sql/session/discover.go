@@ -43,6 +43,57 @@ func (n *Session) discover(ctx context.Context, at parse.Place, parts []string) 
 }
 
 func (n *Session) defineDiscovered(ctx context.Context, t *parse.CreateTable, options map[string]string) error {
+	if err := n.completeStream(ctx, t, options); err != nil {
+		return err
+	}
+	if err := n.createTable(ctx, t); err != nil {
+		return err
+	}
+	n.discovered = append(n.discovered, t)
+	return nil
+}
+
+// withStreamSchema completes a table over a stream that declares neither a format nor any column that is read. It gets the
+// definition that the stream has in a query. Any other table is returned as it is.
+func (n *Session) withStreamSchema(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
+	driver, err := n.driver(t)
+	if driver == nil || driver.Lookup == nil || formatName(t) != "" ||
+		slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.As == nil }) {
+		return t, err
+	}
+	own := optionMap(t.Options)
+	if own["address"] != "" || own["credentials"] != "" { // Lookup knows only the default connection.
+		return nil, parse.Errorf(t.Place, catalog.Name(t.Name), "has no columns and no format").
+			Instead("declare its columns, or set format to avro-confluent, protobuf-confluent or json-confluent to use the registered schema")
+	}
+	name, err := n.option(parse.Option{Place: t.Place, Key: "stream", Value: cmp.Or(own["stream"], own["topic"], t.Name[len(t.Name)-1])})
+	if err != nil {
+		return nil, err
+	}
+	options, err := driver.Lookup(ctx, name)
+	if err != nil {
+		return nil, parse.Errorf(t.Place, catalog.Name(t.Name), "has no columns, and cannot take them from the stream %q: %v", name, err)
+	} else if options == nil {
+		return nil, parse.Errorf(t.Place, catalog.Name(t.Name), "has no columns, and the stream %q was not found", name).
+			Instead("check its name with weir stream list, or declare the columns")
+	}
+	if own["history"] != "" { // These files replace the stream's own history.
+		delete(options, archiveOption)
+	}
+	delete(own, "connector") // A compacted stream has another one.
+	maps.Copy(options, own)
+	stream := &parse.CreateTable{Place: t.Place, Name: t.Name}
+	if err := n.completeStream(ctx, stream, options); err != nil {
+		return nil, err
+	}
+	like := *t
+	like.Like = &parse.TableLike{}
+	like.Options = slices.DeleteFunc(slices.Clone(t.Options), func(o parse.Option) bool { return o.Key == "connector" })
+	return catalog.Like(&like, stream), nil
+}
+
+// completeStream gives an empty definition the options of a stream, the columns of its schema and its metadata columns.
+func (n *Session) completeStream(ctx context.Context, t *parse.CreateTable, options map[string]string) error {
 	if n.runtimeMode == "batch" {
 		options["scan.bounded.mode"] = "latest-offset"
 	}
@@ -79,10 +130,6 @@ func (n *Session) defineDiscovered(ctx context.Context, t *parse.CreateTable, op
 			t.Columns = append(t.Columns, c)
 		}
 	}
-	if err := n.createTable(ctx, t); err != nil {
-		return err
-	}
-	n.discovered = append(n.discovered, t)
 	return nil
 }
 

@@ -93,6 +93,10 @@ func addPrecisions(to map[string]int, path string, t *parse.Type) {
 // withSchemaColumns returns the definition of a table with the columns of its format's schema, if it declares no physical
 // column itself.
 func (n *Session) withSchemaColumns(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
+	t, err := n.withStreamSchema(ctx, t)
+	if err != nil {
+		return nil, err
+	}
 	driver, err := n.driver(t)
 	if driver == nil || driver.Open != nil || slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
 		return t, err

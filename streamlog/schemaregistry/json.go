@@ -62,6 +62,22 @@ func compileJSON(text string, references []reference) (schema, error) {
 	return s, nil
 }
 
+// JSONValidator returns a function that checks a JSON value against a JSON Schema, as a broker does. references has the
+// texts of the schemas that it refers to, by their names. A schema with a pattern that Weir cannot evaluate is an error.
+func JSONValidator(text string, references map[string]string) (func(value []byte) error, error) {
+	var all []reference
+	for name, text := range references {
+		all = append(all, reference{name, text})
+	}
+	s, err := compileJSON(text, all)
+	if err != nil {
+		return nil, err
+	} else if pattern := s.(*jsonSchema).unsupported; pattern != "" {
+		return nil, fmt.Errorf("the pattern %.200q of the JSON Schema cannot be evaluated; write it in the syntax of RE2", pattern)
+	}
+	return s.validator(), nil
+}
+
 func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
 
 func (s *jsonSchema) canonical() []byte {

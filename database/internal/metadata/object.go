@@ -41,6 +41,7 @@ const (
 	MaterializedView Kind = "materialized view"
 	Index            Kind = "index"
 	Sink             Kind = "sink"
+	Job              Kind = "job" // runs the REPLICATE in its Definition, and has neither a schema nor storage
 )
 
 // Object is an entry of the catalog.

@@ -15,9 +15,17 @@ import (
 // run SQL. Jobs cannot set variables with this prefix.
 const PolicyEnv = api.ExecutorEnv + "_FILE_POLICY"
 
+// DirEnv is the environment variable in which a development agent passes the directory to which relative paths refer.
+const DirEnv = api.ExecutorEnv + "_SQL_DIR"
+
 // applyPolicy confines the connectors of this process as its agent requires. Agents of earlier releases pass no
 // policy.
 func applyPolicy(job *api.JobSpec) error {
+	if dir := os.Getenv(DirEnv); dir != "" {
+		if err := os.Chdir(dir); err != nil {
+			return err
+		}
+	}
 	encoded, ok := os.LookupEnv(PolicyEnv)
 	if !ok {
 		return nil

@@ -93,6 +93,11 @@ func (c *child) fail(err error) error {
 }
 
 func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Conn) error {
+	if c.config.Dir != "" {
+		if err := os.Chdir(c.config.Dir); err != nil {
+			return c.fail(err)
+		}
+	}
 	confine.Set(c.config.Policy)
 	defer local.LimitMemory(c.config.Memory)()
 	go idle.Trim(ctx)
@@ -102,10 +107,11 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Co
 	}
 	o := database.Options{
 		Location: c.config.Storage, Work: c.config.Work, Host: host, Drivers: drivers(c.streamConnection), Memory: c.config.Memory,
-		SecretKey: c.config.SecretKey, Secret: c.secret, Log: c.log,
+		SecretKey: c.config.SecretKey, Secret: c.secret, ClusterJobs: c.clusterJobs, Log: c.log,
 	}
 	if c.config.Streams != nil {
 		o.Streams = c.streams
+		o.ClusterStreams = c.clusterStreams
 	}
 	db, err := database.Open(ctx, o)
 	if err != nil {
@@ -264,4 +270,14 @@ func (c *child) streamConnection() (stream.Connection, error) {
 		return stream.Connection{}, errors.New("this cluster stores no streams: set listen.kafka on its servers, or the option address")
 	}
 	return *c.config.Streams, nil
+}
+
+func (c *child) clusterStreams(context.Context) ([]database.ClusterStream, error) {
+	r, err := c.ask(request{Kind: askClusterStreams})
+	return r.Streams, err
+}
+
+func (c *child) clusterJobs(context.Context) ([]database.ClusterJob, error) {
+	r, err := c.ask(request{Kind: askClusterJobs})
+	return r.Jobs, err
 }

@@ -204,6 +204,10 @@ func answer(c channel, config Config, a Agent, ready func()) (failure string) {
 			r.Values[0], err = a.Secret(q.Text)
 		case askStreams:
 			r.Values, err = a.Streams()
+		case askClusterStreams:
+			r.Streams, err = a.ClusterStreams()
+		case askClusterJobs:
+			r.Jobs = a.ClusterJobs()
 		case askAudit:
 			a.Audit(q.Event)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/database"
 )
 
 // Env is set in the environment of a process that must call [Main].
@@ -41,6 +42,8 @@ type Config struct {
 	MaxConnections int
 	SecretKey      []byte
 	Policy         *confine.Policy
+	// Dir, if set, is the directory to which the relative paths in statements refer.
+	Dir string
 	// Streams is nil if the cluster stores no streams.
 	Streams *stream.Connection
 	// TLS requires clients to use TLS, and Passwords requires them to authenticate.
@@ -77,19 +80,24 @@ type Agent interface {
 	Secret(name string) (string, error)
 	// Streams returns the names of the streams that have a schema.
 	Streams() ([]string, error)
+	// ClusterStreams and ClusterJobs answer SHOW STREAMS and SHOW JOBS.
+	ClusterStreams() ([]database.ClusterStream, error)
+	ClusterJobs() []database.ClusterJob
 	Audit(Event)
 }
 
 type requestKind string
 
 const (
-	askReady        requestKind = "ready"
-	askFailed       requestKind = "failed"
-	askAuthenticate requestKind = "authenticate"
-	askCertificate  requestKind = "certificate"
-	askSecret       requestKind = "secret"
-	askStreams      requestKind = "streams"
-	askAudit        requestKind = "audit"
+	askReady          requestKind = "ready"
+	askFailed         requestKind = "failed"
+	askAuthenticate   requestKind = "authenticate"
+	askCertificate    requestKind = "certificate"
+	askSecret         requestKind = "secret"
+	askStreams        requestKind = "streams"
+	askAudit          requestKind = "audit"
+	askClusterStreams requestKind = "cluster-streams"
+	askClusterJobs    requestKind = "cluster-jobs"
 )
 
 type request struct {
@@ -100,9 +108,11 @@ type request struct {
 }
 
 type response struct {
-	Error  string   `json:",omitempty"`
-	Client Client   `json:",omitzero"`
-	Values []string `json:",omitempty"`
+	Error   string                   `json:",omitempty"`
+	Client  Client                   `json:",omitzero"`
+	Values  []string                 `json:",omitempty"`
+	Streams []database.ClusterStream `json:",omitempty"`
+	Jobs    []database.ClusterJob    `json:",omitempty"`
 }
 
 // maxLine is the size of the largest message, in bytes.

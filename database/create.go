@@ -378,7 +378,7 @@ func (r *resolver) createMaterializedView(ctx context.Context, s *parse.CreateMa
 	if existing == nil || !s.Replace || existing.Kind != metadata.MaterializedView {
 		return r.build(o.Storage, both(d.prerequisites(), create(o)))
 	}
-	r.noteZoneChange(existing, &o.Version)
+	r.noteChangedSettings(existing, &o.Version)
 	return r.build(o.Storage, both(d.prerequisites(), update(existing.ID, func(c *metadata.Catalog, view *metadata.Object) error {
 		view.Retention = cmp.Or(o.Retention, view.Retention)
 		next := o.Version

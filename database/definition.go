@@ -102,6 +102,7 @@ func (r *resolver) defineQuery(ctx context.Context, q *parse.Query, forJob bool)
 		r.conn.setHistoryOptions(v)
 		v.Parallelism = r.conn.settings.parallelism
 		v.TimeZone = r.conn.settings.storedZone()
+		v.DateOrder = r.conn.settings.storedDateOrder()
 	}
 	n, err := defining.session(v.TimeZone, v.Parallelism, !forJob)
 	if err != nil {
@@ -366,6 +367,7 @@ func (r *resolver) withStorage(ctx context.Context, at parse.Place, external *me
 	o.Storage = r.d.newID()
 	o.Parallelism = r.conn.settings.parallelism
 	o.TimeZone = r.conn.settings.storedZone()
+	o.DateOrder = r.conn.settings.storedDateOrder()
 	o.SQLRevision = session.Revision
 	o.Bounded, o.AppendOnly = !sink.Unbounded, sink.Unbounded && !sink.Retracting()
 	if o.AppendOnly {

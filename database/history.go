@@ -191,6 +191,7 @@ func (h *historyRows) open(ctx context.Context, archive bool) (Rows, error) {
 		return nil, err
 	}
 	n.UseRevision(h.object.SQLRevision)
+	n.UseDateOrder(h.object.DateOrder)
 	if _, err := n.Define(ctx, t); err != nil {
 		return nil, err
 	}

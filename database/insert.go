@@ -242,6 +242,7 @@ func setLiteral(v *table.Vector, row, rows int, t table.Type, e parse.Expr, inUT
 		return isNumber && v.SetText(t, row, sign+x.Text) == nil
 	case *parse.String:
 		simple := t.Kind != table.JSON && t.Kind != table.Array && (t.Kind != table.Instant || inUTC || function.HasZone(x.Text))
+		simple = simple && (t.Kind != table.Date || len(x.Text) <= len("2006-01-02")) // A time of 24:00 must not advance the day.
 		return simple && v.SetText(t, row, x.Text) == nil
 	}
 	return false

@@ -81,10 +81,13 @@ func (r *resolver) checkRecomputation(ctx context.Context, at parse.Place, view 
 	reasons := r.divergences(&view.Version, plan)
 	here := view.Version
 	here.TimeZone = r.conn.settings.storedZone()
+	here.DateOrder = r.conn.settings.storedDateOrder()
 	here.SQLRevision = session.Revision
-	if here.TimeZone != view.TimeZone || here.SQLRevision != view.SQLRevision {
+	if here.TimeZone != view.TimeZone || here.DateOrder != view.DateOrder || here.SQLRevision != view.SQLRevision {
 		reason := "the view has another time zone than the session"
-		if here.TimeZone == view.TimeZone {
+		if here.DateOrder != view.DateOrder {
+			reason = "the view has another DateStyle than the session"
+		} else if here.TimeZone == view.TimeZone {
 			reason = "the view keeps the SQL semantics of an earlier release until it is replaced"
 		}
 		local, err := r.planOf(ctx, &here)

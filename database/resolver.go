@@ -59,6 +59,9 @@ func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*ses
 	}
 	n, err := session.NewDatabaseSession(o, timeZone, bounded)
 	n.UseRevision(session.Revision)
+	if r.conn != nil {
+		n.UseDateOrder(r.conn.settings.storedDateOrder())
+	}
 	return n, err
 }
 
@@ -70,6 +73,7 @@ func (r *resolver) storedQuery(v *metadata.Version) (*session.Session, *parse.Qu
 	}
 	n, err := r.session(v.TimeZone, v.Parallelism, r.job == nil)
 	n.UseRevision(v.SQLRevision)
+	n.UseDateOrder(v.DateOrder)
 	return n, q, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// The meaning of stored SQL depends on a time zone and on a revision of the SQL semantics. An object with a job stores both. A
+// The meaning of stored SQL depends on a time zone, a date order and a revision of the SQL semantics. An object with a job stores them. A
 // plain view or a default is evaluated by its reader, so as in PostgreSQL only its literals are fixed when it is defined.
 
 // withOffsets returns a query whose timestamptz literals have their offsets in the session's time zone. n resolves its names.
@@ -39,17 +39,30 @@ func (r *resolver) defaultWithOffsets(ctx context.Context, e parse.Expr, t table
 
 func zoneOf(v *metadata.Version) string { return cmp.Or(v.TimeZone, "UTC") }
 
-// shownZone returns the comment with which SHOW CREATE names the time zone of a job, unless it and the session both have UTC.
-func (r *resolver) shownZone(o *metadata.Object) string {
-	hasZone := o.Storage != 0 && o.Kind != metadata.Table && o.Kind != metadata.Index
-	if !hasZone || o.TimeZone == "" && r.conn.settings.storedZone() == "" {
-		return ""
-	}
-	return " /* TimeZone = " + parse.QuoteString(zoneOf(&o.Version)) + " */"
+func dateStyleOf(v *metadata.Version) string {
+	return parse.QuoteString("ISO, " + cmp.Or(v.DateOrder, "MDY"))
 }
 
-// noteZoneChange tells the client if the replacement of a materialized view has another time zone.
-func (r *resolver) noteZoneChange(view *metadata.Object, next *metadata.Version) {
+// shownSettings returns the comments with which SHOW CREATE names the settings of a job, unless it and the session both have the default.
+func (r *resolver) shownSettings(o *metadata.Object) (comments string) {
+	if o.Storage == 0 || o.Kind == metadata.Table || o.Kind == metadata.Index {
+		return ""
+	}
+	if o.TimeZone != "" || r.conn.settings.storedZone() != "" {
+		comments = " /* TimeZone = " + parse.QuoteString(zoneOf(&o.Version)) + " */"
+	}
+	if o.DateOrder != "" || r.conn.settings.storedDateOrder() != "" {
+		comments += " /* DateStyle = " + dateStyleOf(&o.Version) + " */"
+	}
+	return comments
+}
+
+// noteChangedSettings tells the client if the replacement of a materialized view has another time zone or date order.
+func (r *resolver) noteChangedSettings(view *metadata.Object, next *metadata.Version) {
+	if view.DateOrder != next.DateOrder {
+		r.conn.notify("NOTICE", "00000", "the DateStyle of %s changes to %s, which may change its rows; to keep it, run SET DateStyle = %s and replace the view again",
+			r.catalog.Describe(view), dateStyleOf(next), dateStyleOf(&view.Version))
+	}
 	if view.TimeZone != next.TimeZone {
 		r.conn.notify("NOTICE", "00000", "the time zone of %s changes from %s to %s, which may change its rows; to keep it, run SET TimeZone = %s and replace the view again",
 			r.catalog.Describe(view), zoneOf(&view.Version), zoneOf(next), parse.QuoteString(zoneOf(&view.Version)))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session"
@@ -65,7 +66,7 @@ var parameters = func() map[string]parameter {
 	for _, p := range []parameter{
 		fixed("server_version", "15.0", true), fixed("server_version_num", "150000", false), fixed("server_encoding", "UTF8", true),
 		fixed("client_encoding", "UTF8", true, "utf-8", "'utf-8'", "unicode", "sql_ascii", "auto"),
-		fixed("DateStyle", "ISO, MDY", true, "iso", "iso,ymd", "iso,dmy"), fixed("IntervalStyle", "postgres", true),
+		{name: "DateStyle", initial: "ISO, MDY", reported: true, valid: pgtime.Styles}, fixed("IntervalStyle", "postgres", true),
 		fixed("integer_datetimes", "on", true), fixed("standard_conforming_strings", "on", true, "true"), fixed("bytea_output", "hex", false),
 		fixed("is_superuser", "off", true), fixed("in_hot_standby", "off", true), fixed("max_identifier_length", "63", false),
 		fixed("max_index_keys", "32", false), fixed("block_size", "8192", false), fixed("lc_collate", "C", false), fixed("lc_ctype", "C", false),
@@ -118,6 +119,7 @@ type settings struct {
 	// The rest is derived.
 	reported                              map[string]string
 	zone                                  *time.Location
+	dateOrder                             pgtime.Order
 	searchPath                            []string
 	statementTimeout, lockTimeout         time.Duration
 	idleTimeout, idleInTransactionTimeout time.Duration
@@ -156,6 +158,20 @@ func (s *settings) storedZone() string {
 	return ""
 }
 
+// storedDateOrder returns the date order as a definition stores it, which is "" for MDY.
+func (s *settings) storedDateOrder() string {
+	if s.dateOrder == pgtime.MDY {
+		return ""
+	}
+	return s.dateOrder.String()
+}
+
+// checkDateStyle depends on the settings, because a style without an order keeps the current one.
+func (s *settings) checkDateStyle(style string) (string, bool) {
+	order, ok := pgtime.ParseStyle(style, cmp.Or(s.dateOrder, pgtime.MDY))
+	return "ISO, " + order.String(), ok
+}
+
 func unknownParameter(name string) *Error {
 	return Errorf("42704", "unrecognised configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
 }
@@ -182,6 +198,9 @@ func (s *settings) with(name, value string) (*settings, error) {
 		return nil, err
 	}
 	p, known := parameters[parameterKey(name)]
+	if p.name == "DateStyle" {
+		p.check = s.checkDateStyle
+	}
 	if !known && (!strings.Contains(name, ".") || len(s.values) > 1000) {
 		return nil, unknownParameter(name)
 	} else if p.check != nil {
@@ -206,6 +225,7 @@ func newSettings(values map[string]string) *settings {
 	if name := s.value("timezone"); name != "UTC" {
 		s.zone, _ = function.FindZone(name) // It was checked, like the others.
 	}
+	s.dateOrder, _ = pgtime.ParseStyle(s.value("datestyle"), pgtime.MDY)
 	s.statementTimeout, _ = parseDuration(s.value("statement_timeout"))
 	s.lockTimeout, _ = parseDuration(s.value("lock_timeout"))
 	s.idleTimeout, _ = parseDuration(s.value("idle_session_timeout"))
@@ -219,6 +239,12 @@ func newSettings(values map[string]string) *settings {
 		}
 	}
 	return s
+}
+
+// TimeInput returns a parser of dates and times with the connection's settings.
+func (c *Conn) TimeInput() function.TimeInput {
+	s := c.settings
+	return function.TimeInput{Parser: pgtime.Parser{Order: s.dateOrder, Now: time.Now().In(s.zone)}, Zone: s.zone}
 }
 
 // setting returns the value of a parameter.

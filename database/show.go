@@ -98,7 +98,7 @@ func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
 	}
 	text, err := r.createStatement(o)
 	rows := newRows("statement text")
-	rows.add(text + r.shownZone(o))
+	rows.add(text + r.shownSettings(o))
 	return rows.result("SHOW"), err
 }
 

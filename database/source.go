@@ -165,7 +165,7 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 			stored = withPositions(m)
 		}
 		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: stored.TableColumns(),
-			Semantics: &session.Semantics{Revision: m.SQLRevision, TimeZone: m.TimeZone},
+			Semantics: &session.Semantics{Revision: m.SQLRevision, TimeZone: m.TimeZone, DateOrder: m.DateOrder},
 			Query:     q, Sink: in.Sink(layoutOf(m, stored), m.EventTime != "")})
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
@@ -175,6 +175,7 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 // selectSource adds a source to a session, and returns the query of its rows. exact is for [checkSourceColumns].
 func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object, exact bool) (*parse.Query, error) {
 	n.UseRevision(o.SQLRevision)
+	n.UseDateOrder(o.DateOrder)
 	name, err := r.defineSource(ctx, n, o)
 	if err != nil {
 		return nil, err

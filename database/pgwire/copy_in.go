@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/database/internal/pgcatalog"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
 
@@ -33,7 +33,7 @@ func (c *conn) copyIn(result *database.Result) (rows int64, err error) {
 		overall, codes := o.formatCodes()
 		c.send(&pgproto3.CopyInResponse{OverallFormat: overall, ColumnFormatCodes: codes})
 		failure = c.flush()
-		r = newCopyReader(&copyData{conn: c}, o, result.Columns, c.db.Zone())
+		r = newCopyReader(&copyData{conn: c}, o, result.Columns, c.db.TimeInput())
 		r.warn = c.notice
 	}
 	// Load must be called even if the options are invalid.
@@ -104,7 +104,7 @@ type copyReader struct {
 	*copyOptions
 	in      *bufio.Reader
 	columns []table.Column
-	zone    *time.Location
+	times   function.TimeInput
 	warn    func(*database.Error) // may be nil
 
 	data   []byte
@@ -116,8 +116,8 @@ type copyReader struct {
 	lineScanner
 }
 
-func newCopyReader(in io.Reader, o *copyOptions, columns []table.Column, zone *time.Location) *copyReader {
-	return &copyReader{copyOptions: o, in: bufio.NewReaderSize(in, copyBufferSize), columns: columns, zone: zone, line: 1}
+func newCopyReader(in io.Reader, o *copyOptions, columns []table.Column, times function.TimeInput) *copyReader {
+	return &copyReader{copyOptions: o, in: bufio.NewReaderSize(in, copyBufferSize), columns: columns, times: times, line: 1}
 }
 
 // next returns the next rows, or nil when all input has been read.
@@ -182,7 +182,7 @@ func (r *copyReader) convert() (*table.Chunk, error) {
 				if e := checkText(s); e != nil {
 					err = encodingError(e, s)
 				} else {
-					err = setText(v, &column.Type, row, s, r.zone)
+					err = setText(v, &column.Type, row, s, &r.times)
 				}
 			}
 			if err != nil {

@@ -3,12 +3,9 @@ package pgwire
 import (
 	"math"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/weirflow/weir/database"
 	"github.com/weirflow/weir/database/internal/pgcatalog"
-	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
@@ -23,7 +20,7 @@ func uint32At(s string) uint32 { return uint32(uint16At(s))<<16 | uint32(uint16A
 func uint64At(s string) uint64 { return uint64(uint32At(s))<<32 | uint64(uint32At(s[4:])) }
 
 // argument converts the value of a parameter, which is nil for NULL. oid must be that of a known type.
-func argument(value []byte, oid uint32, inBinary bool, zone *time.Location) (a database.Argument, err error) {
+func argument(value []byte, oid uint32, inBinary bool, times func() function.TimeInput) (a database.Argument, err error) {
 	if value == nil {
 		return database.Argument{Null: true}, nil
 	}
@@ -44,7 +41,7 @@ func argument(value []byte, oid uint32, inBinary bool, zone *time.Location) (a d
 	if inBinary {
 		err = setBinary(&v, &t, wire, 0, s)
 	} else {
-		err = setText(&v, &t, 0, s, zone)
+		err = setText(&v, &t, 0, s, new(times()))
 	}
 	if err != nil {
 		return a, err
@@ -52,78 +49,20 @@ func argument(value []byte, oid uint32, inBinary bool, zone *time.Location) (a d
 	return database.Argument{Text: v.Text(t, 0)}, nil
 }
 
-// setText sets row i from PostgreSQL's text format. A timestamptz without an offset is in zone.
-func setText(v *table.Vector, t *table.Type, i int, s string, zone *time.Location) error {
+// setText sets row i from PostgreSQL's text format.
+func setText(v *table.Vector, t *table.Type, i int, s string, times *function.TimeInput) error {
 	switch t.Kind {
 	case table.Int16, table.Int32, table.Int64:
 		if n, err := strconv.ParseInt(s, 10, 16<<(t.Kind-table.Int16)); err == nil {
 			v.Integers[i] = n
 			return nil
 		}
-	case table.Date, table.TimeOfDay, table.Timestamp, table.Instant:
-		return setTime(v, t, i, s, zone)
-	case table.Array:
-		if k := t.Element.Kind; k == table.Date || k == table.TimeOfDay || k == table.Instant {
-			return setTimes(v, t.Element, i, s, zone)
+	case table.Date, table.TimeOfDay, table.Timestamp, table.Instant, table.Array:
+		if t.Kind != table.Array || function.HasTimes(*t) {
+			return inputError(times.Set(v, t, i, s), t)
 		}
 	}
 	return inputError(v.SetText(*t, i, s), t)
-}
-
-func setTime(v *table.Vector, t *table.Type, i int, s string, zone *time.Location) error {
-	// JDBC adds its offset to dates and times, and PostgreSQL ignores it.
-	if at := strings.LastIndexAny(s, "+-"); at > 0 && (t.Kind == table.TimeOfDay || t.Kind == table.Date && s[at-1] == ' ') &&
-		at+1 < len(s) && strings.Trim(s[at+1:], "0123456789:") == "" {
-		s = s[:at]
-	}
-	// Package timetext does not allocate, but it neither rounds to microseconds nor ignores offsets.
-	at, ok := timetext.Parse(s)
-	switch ok = ok && at.Nanosecond()%1000 == 0; {
-	case ok && t.Kind == table.Date && len(s) == len(time.DateOnly):
-		v.Integers[i] = at.Unix() / secondsPerDay
-	case ok && (t.Kind == table.Instant || t.Kind == table.Timestamp && !function.HasZone(s)):
-		v.Integers[i] = at.UnixMicro()
-	default:
-		if err := v.SetText(*t, i, s); err != nil {
-			return inputError(err, t)
-		}
-	}
-	if t.Kind == table.Instant && zone != time.UTC && !function.HasZone(s) {
-		v.Integers[i] = inZone(v.Integers[i], zone)
-	}
-	return nil
-}
-
-// inZone returns the instant at which a zone's clocks show a time. As in PostgreSQL, a repeated time has the offset
-// after the transition, and a skipped one the offset before it.
-func inZone(clock int64, zone *time.Location) int64 {
-	offsetAt := func(at int64) int64 {
-		_, seconds := time.UnixMicro(at).In(zone).Zone()
-		return int64(seconds) * microsPerSecond
-	}
-	if after := offsetAt(clock + microsPerDay); offsetAt(clock-after) == after {
-		return clock - after
-	}
-	return clock - offsetAt(clock-microsPerDay)
-}
-
-// setTimes sets an array of dates or times.
-func setTimes(v *table.Vector, element *table.Type, i int, s string, zone *time.Location) error {
-	all, err := table.Elements(s)
-	if err != nil {
-		return database.Errorf("22P02", "%v", err)
-	}
-	one := table.NewVector(table.InIntegers, 1)
-	for j, e := range all {
-		if e.Null {
-			continue
-		} else if err := setTime(&one, element, 0, e.Text, zone); err != nil {
-			return err
-		}
-		all[j].Text = one.ElementText(*element, 0)
-	}
-	v.Texts[i] = table.ArrayText(all)
-	return nil
 }
 
 // inputError gives an error of [table.Vector.SetText] its SQLSTATE.

@@ -142,7 +142,7 @@ func (c *conn) bind(body []byte) error {
 		return err
 	}
 	for i, value := range m.Parameters {
-		if p.arguments[i], err = argument(value, sig.oids[i], formats(m.ParameterFormatCodes).binary(i), c.db.Zone()); err != nil {
+		if p.arguments[i], err = argument(value, sig.oids[i], formats(m.ParameterFormatCodes).binary(i), c.db.TimeInput); err != nil {
 			return &contextError{err, fmt.Sprintf("parameter $%d", i+1)}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	p "github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/weirflow/weir/database"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
 
@@ -95,7 +96,7 @@ func FuzzCopy(f *testing.F) {
 		o := must(parseCopyOptions(options[int(format)%len(options)], columns, true))(t)
 		// rewrite reads the data and writes it again.
 		rewrite := func(in io.Reader) (out []byte, err error) {
-			r, w := newCopyReader(in, o, columns, time.UTC), newCopyWriter(o, columns, encoder{zone: time.UTC})
+			r, w := newCopyReader(in, o, columns, function.TimeInput{}), newCopyWriter(o, columns, encoder{zone: time.UTC})
 			if o.header {
 				out = must(w.appendNames(nil))(t)
 			} else if o.binary {

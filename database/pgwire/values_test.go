@@ -119,7 +119,7 @@ func TestUnsupportedValues(t *testing.T) {
 		{1007, "000000000000000000000019", "element type"},
 		{3802, "027b7d", "version"},
 	} {
-		if _, err := argument(must(hex.DecodeString(v.binary))(t), v.oid, true, time.UTC); err == nil || !strings.Contains(err.Error(), v.want) {
+		if _, err := argument(must(hex.DecodeString(v.binary))(t), v.oid, true, nil); err == nil || !strings.Contains(err.Error(), v.want) {
 			t.Errorf("%s with OID %d: got %v, want an error about %s", v.binary, v.oid, err, v.want)
 		}
 	}

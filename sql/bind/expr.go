@@ -22,7 +22,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Number:
 		return number(e, "")
 	case *parse.String:
-		c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InTexts, 1)}
+		c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InTexts, 1), DateOrder: s.p.dateOrder()}
 		c.Value.Texts[0] = e.Text
 		return c, nil
 	case *parse.Null:
@@ -455,7 +455,11 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 			return nil, err
 		}
 	}
-	if x, err = explicitCast(e, x, t); err == nil && e.Key {
+	atRunTime := e.Try || x.Type().Kind != 0 && !x.Type().Equal(t)
+	if x, err = explicitCast(e, x, t); err == nil && atRunTime {
+		x = InDateOrder(x, s.p.dateOrder())
+	}
+	if err == nil && e.Key {
 		x = canonical(x)
 	}
 	if err == nil && t.Kind == table.Text {

@@ -90,7 +90,7 @@ func (p *binder) flatUnion(c *parse.Combined) (logical.Node, error) {
 // untyped is the inverse of [typedAsText].
 func untyped(e logical.Expr) logical.Expr {
 	if c, ok := e.(*logical.Const); ok && c.Untyped && c.DataType.Kind == table.Text {
-		return &logical.Const{Place: c.Place, Value: c.Value}
+		return &logical.Const{Place: c.Place, Value: c.Value, DateOrder: c.DateOrder}
 	}
 	return e
 }

@@ -1,41 +1,46 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 
-// WithOffsets returns a query in which each literal that denotes a timestamptz, or an array of them, has its offset in a
-// zone, so that it is the same instant in every session. plan is the result of binding exactly that text.
+// WithOffsets returns a query whose date and time literals mean the same in every session: they are in ISO 8601, and each
+// timestamptz has its offset in a zone. plan is the result of binding exactly that text.
 func WithOffsets(query string, plan logical.Node, zone *time.Location) string {
 	local := localLiterals(plan)
 	return parse.ReplaceStrings(query, func(at parse.Place, value string) string {
 		for _, e := range local[at] {
 			// The plan also has the literals of the views that the query reads, whose positions are in other texts.
-			own, err := castTo(&logical.Const{Value: table.Vector{Texts: []string{value}}}, e.Type())
-			if err != nil || !isLocalLiteral(own) || own.String() != e.String() {
-				continue
-			}
-			if c, ok := own.(*logical.Const); ok {
+			c := sessionLiteral(e)
+			own, err := castTo(&logical.Const{Value: table.Vector{Texts: []string{value}}, DateOrder: cmp.Or(c.DateOrder, pgtime.MDY)}, e.Type())
+			switch {
+			case err != nil || sessionLiteral(own) == nil || own.String() != e.String():
+			case c.Local:
 				return function.FormatLocalTime(zone, c.Value.Integers[0])
+			case c.DataType.Kind == table.Text:
+				return function.ArrayWithOffsets(zone, c.Value.Texts[0])
+			default:
+				return c.Value.Text(c.DataType, 0)
 			}
-			return function.ArrayWithOffsets(zone, value)
 		}
 		return value
 	})
 }
 
-// localLiterals returns the literals of a plan that depend on the session's time zone, by their positions.
+// localLiterals returns the literals of a plan that depend on the session, by their positions.
 func localLiterals(plan logical.Node) map[parse.Place][]logical.Expr {
 	all := map[parse.Place][]logical.Expr{}
 	collect := func(e logical.Expr) logical.Expr {
 		logical.Visit(e, func(e logical.Expr) {
-			if isLocalLiteral(e) {
+			if sessionLiteral(e) != nil {
 				all[logical.PlaceOf(e)] = append(all[logical.PlaceOf(e)], e)
 			}
 		})
@@ -52,12 +57,16 @@ func localLiterals(plan logical.Node) map[parse.Place][]logical.Expr {
 	return all
 }
 
-// isLocalLiteral reports whether [castTo] has left a literal to the session's time zone.
-func isLocalLiteral(e logical.Expr) bool {
+// sessionLiteral returns the constant in a result of [timeLiteral] that depends on the time zone or on DateStyle, or nil.
+func sessionLiteral(e logical.Expr) *logical.Const {
 	if cast, ok := e.(*logical.Call); ok && cast.Name == "cast" {
 		c, ok := cast.Args[0].(*logical.Const)
-		return ok && c.DataType.Kind == table.Text && !c.Null() && hasLocalElements(cast.DataType, c.Value.Texts[0])
+		if ok && c.DataType.Kind == table.Text && !c.Null() && hasLocalElements(cast.DataType, c.Value.Texts[0]) {
+			return c
+		}
 	}
-	c, ok := e.(*logical.Const)
-	return ok && c.Local
+	if c, ok := e.(*logical.Const); ok && (c.Local || c.DateOrder != pgtime.Unambiguous && function.HasTimes(c.DataType)) {
+		return c
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
@@ -206,7 +207,7 @@ func uncast(e logical.Expr) int {
 	case *logical.Column:
 		return e.Index
 	case *logical.Call:
-		if e.Name == "cast" {
+		if e.Name == "cast" || function.IsTimeCast(e.Name) {
 			return uncast(e.Args[0])
 		}
 	}

@@ -2,7 +2,6 @@ package bind
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
@@ -86,25 +85,26 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 		to.Value.SetNull(0, 1)
 		to.Declared = c.Declared
 		return to, nil
+	case from.Kind == 0 && function.HasTimes(t):
+		return timeLiteral(c, t)
 	case from.Kind == 0 || isNumber(from) && isNumber(t) && numeric[from.Kind] < numeric[t.Kind]:
 		text := ""
 		if from.Kind == 0 {
-			if text = c.Value.Texts[0]; isTime(t) && len(text) == len("20060102") && strings.Trim(text, "0123456789") == "" {
-				text = text[:4] + "-" + text[4:6] + "-" + text[6:]
-			}
+			text = c.Value.Texts[0]
 		} else {
 			text = c.Value.Text(from, 0)
 		}
 		if err := to.Value.SetText(t, 0, text); err != nil {
-			return nil, parse.Errorf(c.Place, "", "%v", err).WithState(function.InputState(t, err))
+			return nil, invalidLiteral(c, t, err)
 		}
-		if hasLocalElements(t, text) { // The optimizer gives the cast the session's time zone.
-			return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{textConstant(c.Place, text)}, DataType: t}, nil
-		}
-		to.Local = t.Kind == table.Instant && !function.HasZone(text)
+		to.DateOrder = c.DateOrder // A set operation may give the literal another type.
 		return to, nil
 	}
 	return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
+}
+
+func invalidLiteral(c *logical.Const, t table.Type, err error) error {
+	return parse.Errorf(c.Place, "", "%v", err).WithState(function.InputState(t, err))
 }
 
 // hasLocalElements reports whether a valid literal is an array with a timestamptz that has no time zone.

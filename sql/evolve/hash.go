@@ -75,6 +75,11 @@ func (c columns) call(e *logical.Call) hash {
 			name = "from json"
 			args = []hash{member, hashOf("constant", table.Text.Of().String(), typ)}
 		}
+	case function.DefaultTimeCast: // A job has no state from the spellings that the earlier casts rejected.
+		name = "cast"
+		if len(args) > 1 {
+			name = "cast in zone"
+		}
 	case "cast":
 		if e.Args[0].Type().String() == typ {
 			return args[0]

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -147,7 +148,7 @@ func AddLocally(l *time.Location, at int64, s table.Span) (int64, bool) {
 		if !ok {
 			return 0, false
 		}
-		at = localToInstant(l, local)
+		at = pgtime.ToInstant(l, local)
 	}
 	return table.Span{Micros: s.Micros}.Add(at)
 }
@@ -219,7 +220,7 @@ func elementsInZone(l *time.Location, array string, from, to table.Type) (string
 			}
 			all[j].Text = v.ElementText(to, j)
 		case !HasZone(element.Text):
-			v.Integers[j] = localToInstant(l, at)
+			v.Integers[j] = pgtime.ToInstant(l, at)
 			all[j].Text = v.ElementText(to, j)
 		}
 	}
@@ -243,7 +244,7 @@ func makeInstant(e *Call) Kernel {
 		}
 		l, err := known.find(zone)
 		if err == nil {
-			to.Integers[i] = localToInstant(l, at)
+			to.Integers[i] = pgtime.ToInstant(l, at)
 		}
 		return err
 	}

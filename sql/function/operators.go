@@ -38,6 +38,10 @@ func operators() (all []Function) {
 	add(Function{New: infallible(jsonInZone)}, JSONInZone)
 	add(Function{New: castInZone(false)}, "cast in zone")
 	add(Function{Result: Nullable, New: castInZone(true)}, "try cast in zone")
+	for _, order := range dateOrders {
+		add(Function{New: castToTime(order, false)}, TimeCast("cast", order))
+		add(Function{Result: Nullable, New: castToTime(order, true)}, TimeCast("try cast", order))
+	}
 	add(Function{New: like}, "like", "ilike")
 	add(Function{New: similar}, "similar")
 	add(Function{Result: Nullable, Revision: scalarsAsArrays, New: infallible(func(e *Call) Kernel {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/table"
 )
 
@@ -19,7 +20,7 @@ func FormatInZone(l *time.Location, at int64) string {
 
 // FormatLocalTime formats the instant at which the clocks of a zone show a time.
 func FormatLocalTime(l *time.Location, clock int64) string {
-	return FormatInZone(l, localToInstant(l, clock))
+	return FormatInZone(l, pgtime.ToInstant(l, clock))
 }
 
 // ArrayWithOffsets returns a valid array of timestamptz in which the local times of a zone have an offset.
@@ -56,7 +57,7 @@ func castInZone(try bool) func(*Call) (Kernel, error) {
 			case err != nil:
 				return err
 			case !HasZone(a[0].Texts[i]):
-				to.Integers[i] = localToInstant(l, to.Integers[i])
+				to.Integers[i] = pgtime.ToInstant(l, to.Integers[i])
 			}
 			return nil
 		}, nil

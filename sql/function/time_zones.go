@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/table"
 )
 
@@ -152,7 +153,7 @@ func atTimeZone(from table.Kind) Kernel {
 		if from == table.Instant { // to local time
 			to.Integers[i] = at + offsetIn(l, at)
 		} else {
-			to.Integers[i] = localToInstant(l, at)
+			to.Integers[i] = pgtime.ToInstant(l, at)
 		}
 		return nil
 	}
@@ -162,14 +163,4 @@ func atTimeZone(from table.Kind) Kernel {
 func offsetIn(l *time.Location, at int64) int64 {
 	_, offset := time.UnixMicro(at).In(l).Zone()
 	return int64(offset) * second
-}
-
-// localToInstant converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a
-// time that the clocks skip uses the offset before the transition.
-func localToInstant(l *time.Location, clock int64) int64 {
-	after := offsetIn(l, clock+day)
-	if offsetIn(l, clock-after) == after {
-		return clock - after
-	}
-	return clock - offsetIn(l, clock-day)
 }

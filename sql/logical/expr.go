@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
@@ -39,6 +40,9 @@ type Const struct {
 	Declared *table.Type
 	// Local marks a timestamptz that was written without a time zone, and so is in that of the session.
 	Local bool
+	// DateOrder is the order in which a string literal is read as a date. A date or a time keeps it only if it was not
+	// written in ISO 8601.
+	DateOrder pgtime.Order
 }
 
 // Call is a call of a function or an operator, such as "+", "and", "is null" or "cast".
@@ -110,9 +114,9 @@ func (c *Call) String() string {
 	switch {
 	case c.Build != 0:
 		return fmt.Sprintf("%s(stage %d: %s)", c.Name, c.Build, strings.Join(args, ", "))
-	case c.Name == "cast":
+	case c.Name == "cast", c.Name == function.DefaultTimeCast && len(args) == 1:
 		return args[0] + "::" + TypeName(c.DataType)
-	case strings.HasSuffix(c.Name, "cast in zone") && c.DataType.Kind == table.Array: // The arguments do not decide the type.
+	case function.IsTimeCast(c.Name), strings.HasSuffix(c.Name, "cast in zone") && c.DataType.Kind == table.Array: // The arguments do not decide the type.
 		args = append(args, TypeName(c.DataType))
 	case c.UDF == nil && function.IsNestedOperator(c.Name):
 		return c.Described().FormatNested(args)

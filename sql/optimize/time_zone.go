@@ -131,6 +131,9 @@ func (z *sessionZone) expr(e logical.Expr) logical.Expr {
 		}
 		return e
 	case *logical.Call:
+		if function.IsTimeCast(e.Name) && (isInstant(e) || hasInstants(e.DataType)) {
+			return z.withZone(*e)
+		}
 		if e.UDF == nil && (isInstant(e) || slices.ContainsFunc(e.Args, isInstant)) {
 			return z.call(*e)
 		}

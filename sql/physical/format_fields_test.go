@@ -21,6 +21,7 @@ var notStored = map[string]string{
 	"logical.Function.Unavailable":    "is consumed by the binder",
 	"logical.Const.Local":             "is consumed by the optimizer",
 	"logical.Const.Declared":          "only gives parameters their types",
+	"logical.Const.DateOrder":         "is consumed by the binder",
 	"logical.Const.Varchar":           "is consumed by the binder",
 	"logical.Sort.Inherited":          "is consumed by the optimizer",
 	"logical.Union.Inputs":            "is derived from the inputs of the operator",

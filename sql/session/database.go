@@ -160,6 +160,7 @@ func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuer
 		if s := m.Semantics; s != nil {
 			statements[i].Configure = func(rules *optimize.Options) {
 				n.UseRevision(s.Revision)
+				n.UseDateOrder(s.DateOrder)
 				rules.Revision0 = n.Revision0()
 				rules.TimeZone = s.TimeZone
 			}
@@ -168,6 +169,7 @@ func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuer
 	}
 	return jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) {
 		defer func(own bool) { n.revision0 = own }(n.revision0)
+		defer n.UseDateOrder(n.DateOrder().String())
 		o.Rules.BroadcastBytes = -1 // A flush barrier does not wait for build stages.
 		return n.compile(ctx, statements, o)
 	}}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/session/host"
 )
@@ -68,6 +69,7 @@ type Options struct {
 	DryRun bool
 
 	timeZone    string // "" for UTC
+	dateOrder   pgtime.Order
 	runtimeMode string
 	stateTTL    time.Duration
 }

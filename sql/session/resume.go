@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/compile"
 	"github.com/weirflow/weir/sql/evolve"
@@ -54,6 +55,9 @@ func (n *Session) digest(statements ...string) string {
 	}
 	if n.timeZone != "" {
 		fmt.Fprintf(h, ";\ntime zone %s", n.timeZone)
+	}
+	if n.DateOrder() != pgtime.MDY {
+		fmt.Fprintf(h, ";\ndate order %s", n.DateOrder())
 	}
 	if n.stateTTL > 0 {
 		fmt.Fprintf(h, ";\nstate TTL %s", n.stateTTL)

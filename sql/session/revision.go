@@ -15,6 +15,8 @@ type Semantics struct {
 	Revision int
 	// TimeZone is "" for UTC.
 	TimeZone string
+	// DateOrder is the argument of [Session.UseDateOrder].
+	DateOrder string
 }
 
 // UseRevision makes the session compile SQL in a revision.

@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/sql/parse"
 )
 
-// setting is an option that SET changes. The keys are those of Flink.
+// setting is an option that SET changes. The keys are those of Flink, or else of PostgreSQL.
 type setting struct {
 	key, alias string
 	// ofQuery indicates that the setting affects how a query is compiled, rather than how its job runs.
@@ -43,6 +43,7 @@ var settings = []setting{
 	{key: "table.exec.state.ttl", ofQuery: true, get: getStateTTL, set: setStateTTL},
 	{key: "table.local-time-zone", alias: "timezone", ofQuery: true,
 		get: func(o *Options) string { return cmp.Or(o.timeZone, "UTC") }, set: setTimeZone},
+	{key: "datestyle", alias: "DateStyle", ofQuery: true, get: getDateStyle, set: setDateStyle},
 }
 
 // fixedSetting is a setting that has only one supported value.

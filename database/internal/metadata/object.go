@@ -94,6 +94,8 @@ type Version struct {
 	Inputs      []ID   `json:"inputs,omitempty"`
 	TimeZone    string `json:"time_zone,omitempty"`
 	Parallelism int    `json:"parallelism,omitempty"`
+	// DateOrder is that of the definer's DateStyle, or "" for MDY.
+	DateOrder string `json:"date_order,omitempty"`
 	// SQLRevision is the revision of the SQL semantics that has decided the columns, the key and the rows of the job's query.
 	SQLRevision int `json:"sql_revision,omitempty"`
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/operator"
@@ -21,6 +22,7 @@ type cellParser struct {
 	inferred bool
 	// layouts are the formats of times besides ISO 8601.
 	layouts []string
+	spelled pgtime.Parser
 	// check validates the parts of a nested value. It may be nil.
 	check func(v *table.Vector, row int) error
 }
@@ -52,7 +54,7 @@ func (p *cellParser) set(v *table.Vector, row int, s string) error {
 	default:
 		err = v.SetText(p.typ, row, s)
 	}
-	if err != nil {
+	if err != nil && (p.inferred || !jsonrow.SetSpelledTime(&p.spelled, v, p.typ.Kind, row, s)) {
 		return fmt.Errorf("%w; %s", err, p.advice(s))
 	} else if p.check != nil {
 		return p.check(v, row)

@@ -39,6 +39,9 @@ func (t *Table) openJSON(in *input, d splitData, env *environment, columns []tab
 	}
 	c := &jsonChunks{lines: l, columns: columns, declared: t.declared, complete: !t.declared && len(columns) == t.stored,
 		decoder: decoder(&table.Schema{Columns: t.schema.Columns[:t.stored]}, (&table.Schema{Columns: columns}).Names())}
+	if t.declared {
+		c.decoder.ReadTimes(t.options.epochUnit, "json.timestamp-unit")
+	}
 	if t.checkNested {
 		c.decoder.CheckNested()
 	}

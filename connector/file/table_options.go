@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -26,6 +27,7 @@ type tableOptions struct {
 	allText     bool
 	dateLayout  string // in the notation of package time
 	timeLayout  string
+	epochUnit   string
 	sheet       string
 	sampleSize  int // records; -1 means all
 	unionByName bool
@@ -78,6 +80,7 @@ func (o *tableOptions) all() []tableOption {
 		{"max_line_size maximum_object_size", "csv json xlsx", reading, bytesAtLeast(&o.maxRecord, 1)},
 		{"encoding", "csv json", reading | readOnly | mayBeEmpty, o.setEncoding},
 		{"known_fields_only", "json", reading, flag(&o.strict)},
+		{"json.timestamp-unit", "json", reading, func(r *connector.OptionReader, name string) { o.epochUnit = r.OneOf(name, jsonrow.TimestampUnits...) }},
 		{"sheet", "xlsx", both | mayBeEmpty, verbatim(&o.sheet)},
 		{"header", cells, both, optionalFlag(&o.header)},
 		{"skip", cells, reading | readOnly, atLeast(&o.skipRows, 0)},

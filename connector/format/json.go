@@ -14,16 +14,22 @@ import (
 // jsonCodec stores a row as a JSON object.
 type jsonCodec struct {
 	key, iso, omitNulls bool
-	base64              bool // for bytea
-	quoteJSON           bool // a jsonb is written as a string, as Debezium does
+	base64              bool   // for bytea
+	quoteJSON           bool   // a jsonb is written as a string, as Debezium does
+	unit, unitOption    string // of epoch numbers; empty in a changelog, which has its own rules
 }
 
 func openJSON(o *options) codec {
 	o.oneOf("fail-on-missing-field", "false")
 	o.oneOf("encode.decimal-as-plain-number", "true")
 	debezium := o.format == "debezium-json"
-	return &jsonCodec{key: o.role == "key", iso: o.oneOf("timestamp-format.standard", "SQL", "ISO-8601") != "SQL",
+	c := &jsonCodec{key: o.role == "key", iso: o.oneOf("timestamp-format.standard", "SQL", "ISO-8601") != "SQL",
 		omitNulls: o.flag("encode.ignore-null-fields"), base64: debezium || o.format == "json" && o.oneOf("binary-encoding", "hex", "base64") != "hex", quoteJSON: debezium}
+	if o.format == "json" {
+		c.unit = o.oneOf("timestamp-unit", jsonrow.TimestampUnits...)
+		c.unitOption = o.name("timestamp-unit")
+	}
+	return c
 }
 
 func (c *jsonCodec) decoder(_ context.Context, all, read []table.Column) (decodeFunc, error) {
@@ -34,6 +40,9 @@ func (c *jsonCodec) decoder(_ context.Context, all, read []table.Column) (decode
 // objectDecoder returns the function that reads a key or a value, and the decoder that it uses.
 func (c *jsonCodec) objectDecoder(all, read []table.Column) (*jsonrow.Decoder, decodeFunc) {
 	d := jsonrow.Declared(&table.Schema{Columns: all}, names(read))
+	if c.unit != "" {
+		d.ReadTimes(c.unit, c.unitOption)
+	}
 	for i, column := range read {
 		if c.base64 && column.Type.Kind == table.Bytes {
 			d.Convert(i, convertStrings(jsonrow.CastTo(column.Type), setBinary))

@@ -13,6 +13,7 @@ package jsonrow
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -84,7 +85,7 @@ func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 		if rest := bytes.TrimLeft(text, "\ufeff"); len(rest) < len(text) {
 			return d.Decode(rest, into, row)
 		}
-		return errors.New("it is not a JSON object")
+		return syntaxError(text)
 	}
 	for i := range d.fields {
 		f, v := &d.fields[i], &into[i]
@@ -100,4 +101,20 @@ func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 	}
 	d.decoded = true
 	return nil
+}
+
+// syntaxError says where a text that begins like an object stops being JSON.
+func syntaxError(text []byte) error {
+	const message = "it is not a JSON object"
+	invalid, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &struct{}{}))
+	if !ok || !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		return errors.New(message)
+	}
+	rest := text[min(max(int(invalid.Offset)-1, 0), len(text)):]
+	for _, token := range []string{"NaN", "Infinity"} {
+		if bytes.HasPrefix(rest, []byte(token)) {
+			return fmt.Errorf("%s: it has %s at byte %d, which JSON does not allow; write null, or put it in quotes", message, token, invalid.Offset)
+		}
+	}
+	return fmt.Errorf("%s: %w at byte %d", message, invalid, invalid.Offset)
 }

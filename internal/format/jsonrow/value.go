@@ -41,7 +41,7 @@ func CastTo(t table.Type) Setter {
 			return nil
 		}
 	case table.Date, table.TimeOfDay, table.Timestamp, table.Instant:
-		return toTime(t)
+		return timeOr(t, nil)
 	case table.Array:
 		return ArrayOf(t, CastTo(*t.Element))
 	}
@@ -129,27 +129,40 @@ func rounded(number string) (int64, bool) {
 	return exact.Integer()
 }
 
-func toTime(t table.Type) Setter {
+// timeOr returns the setter of a date or a time. other, unless nil, may set a value that is not in the usual form.
+func timeOr(t table.Type, other func(v *table.Vector, row int, value []byte, text string) (done bool, err error)) Setter {
 	return func(v *table.Vector, row int, value []byte) error {
 		text, err := content(value)
 		if err != nil {
 			return err
 		}
 		if at, ok := timetext.Parse(text); ok {
-			v.Integers[row] = at.UnixMicro()
-		} else if t.Kind == table.TimeOfDay || v.SetText(table.Instant.Of(), row, text) != nil {
-			return v.SetText(t, row, text)
+			v.Integers[row] = fromInstant(t.Kind, at.UnixMicro())
+			return nil
 		}
-		if t.Kind == table.Date || t.Kind == table.TimeOfDay {
-			micros := v.Integers[row]
-			clock := (micros%microsPerDay + microsPerDay) % microsPerDay
-			v.Integers[row] = clock
-			if t.Kind == table.Date {
-				v.Integers[row] = (micros - clock) / microsPerDay
+		if other != nil {
+			if done, err := other(v, row, value, text); done || err != nil {
+				return err
 			}
 		}
+		if t.Kind == table.TimeOfDay || v.SetText(table.Instant.Of(), row, text) != nil {
+			return v.SetText(t, row, text)
+		}
+		v.Integers[row] = fromInstant(t.Kind, v.Integers[row])
 		return nil
 	}
+}
+
+// fromInstant returns the part of an instant that a kind stores.
+func fromInstant(k table.Kind, micros int64) int64 {
+	if k != table.Date && k != table.TimeOfDay {
+		return micros
+	}
+	clock := (micros%microsPerDay + microsPerDay) % microsPerDay
+	if k == table.Date {
+		return (micros - clock) / microsPerDay
+	}
+	return clock
 }
 
 // ArrayOf returns the setter of an array whose elements set reads. It also accepts a string in PostgreSQL's array format.

@@ -41,7 +41,11 @@ func (l *bucketLister) folder(prefix string) error {
 		if err != nil {
 			return fmt.Errorf("listing %q: %w", l.b.path(prefix), l.b.told(l.path, err))
 		}
-		if o.Folder {
+		if name := o.Name[len(prefix):]; o.Folder && l.partitions && strings.Contains(name, "=") && !hidden(name+"x") {
+			if err := l.folder(o.Name); err != nil {
+				return err
+			}
+		} else if o.Folder {
 			l.skip(strings.TrimSuffix(o.Name[len(prefix):], "/"))
 		}
 		if o.Folder || hidden(o.Name[len(prefix):]) {

@@ -76,7 +76,8 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 		return e.more(ctx)
 	}
 	e.packed = nil
-	files, err := list(ctx, e.set.fs, e.path, e.set.recursive, e.set.maxFiles)
+	l := lister{ctx: ctx, fs: e.set.fs, recursive: e.set.recursive, partitions: e.set.partitions, limit: e.set.maxFiles, path: e.path}
+	files, err := l.list()
 	if e.set.watch > 0 && appearing(e.set.fs) && errors.Is(err, fs.ErrNotExist) {
 		err = nil // A folder of a bucket is there once something is in it.
 	}

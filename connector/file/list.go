@@ -110,13 +110,14 @@ func placeOf(path string) string {
 }
 
 type lister struct {
-	ctx       context.Context
-	fs        fileSystem
-	recursive bool
-	limit     int
-	path      string
-	above     trail
-	files     []found
+	ctx        context.Context
+	fs         fileSystem
+	recursive  bool
+	partitions bool // see settings
+	limit      int
+	path       string
+	above      trail
+	files      []found
 	// skipped is the name of a subdirectory that was not listed: of a partition, if there is one.
 	skipped string
 }
@@ -152,7 +153,7 @@ func (l *lister) dir(dir string) error {
 		return fmt.Errorf("listing %q: %w", dir, err)
 	}
 	for _, name := range names {
-		if err := l.entry(filepath.Join(dir, name), l.recursive); err != nil {
+		if err := l.entry(filepath.Join(dir, name), l.recursive || l.partitions && strings.Contains(name, "=")); err != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ type settings struct {
 	sequential    bool          // see operator.SourceInfo
 	follow        time.Duration // 0: files are complete
 	recursive     bool          // default: only the folder itself
+	partitions    bool          // without recursive, also lists the directories name=value
 	splitSize     int64         // bytes, default 32 MB
 	maxRecord     int           // bytes, default 16 MB
 	encoding      string        // of text, see Encoding; default: UTF-8, or what a file's mark says

@@ -40,13 +40,15 @@ type sampler struct {
 	ctx   context.Context
 	set   *settings
 	files []found
-	rows  int // of each file
+	rows  int       // of each file
+	split splitData // of the only file, if a reader has checked that it is unchanged
 }
 
 // each calls read for each file. Bad records are ignored, because the scan reports them.
 func (s *sampler) each(read func(in *input, d splitData, env *environment) error) error {
 	for _, f := range s.files {
-		d := splitData{Path: f.path, End: f.size, Size: f.size, ModTime: f.modTime, Work: f.size}
+		d := splitData{Path: f.path, End: f.size, Size: f.size, ModTime: f.modTime, Work: f.size,
+			Sample: s.split.Sample, Version: s.split.Version, trusted: s.split.trusted}
 		in, err := openInput(s.set.fs, &d)
 		if err != nil {
 			return err

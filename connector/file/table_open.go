@@ -100,11 +100,8 @@ func (t *Table) withFiles(ctx context.Context, mayBeEmpty bool, describe func(*s
 			return err
 		}
 	}
+	o.prepareWorkbook()
 	if o.format == "xlsx" {
-		o.comma = ','
-		o.padding = true
-		o.skipEmpty = true
-		o.convert = func(in *input) (io.ReadCloser, error) { return convertSheet(in, o.sheet) }
 		set.csvSettings = o.csvSettings
 		set.convert = o.convert
 	}
@@ -113,6 +110,16 @@ func (t *Table) withFiles(ctx context.Context, mayBeEmpty bool, describe func(*s
 		return err
 	}
 	return describe(&sampler{ctx: ctx, set: set, files: files})
+}
+
+// prepareWorkbook makes the CSV reader read a worksheet, if that is the format.
+func (o *tableOptions) prepareWorkbook() {
+	if o.format == "xlsx" {
+		o.comma = ','
+		o.padding = true
+		o.skipEmpty = true
+		o.convert = func(in *input) (io.ReadCloser, error) { return convertSheet(in, o.sheet) }
+	}
 }
 
 // list returns the files of the table. A partitioned directory is read recursively, unless the options say otherwise.
@@ -212,15 +219,18 @@ func (t *Table) declare() error {
 		t.schema.Columns = append(stored, derived.Columns...)
 		t.stored = len(stored)
 	}
-	if name := t.lacking(); name != "" {
+	if name := t.lacking(); name != "" && (t.set.watch == 0 || !t.options.unionByName) {
 		advice := "correct its name"
+		if t.set.watch > 0 {
+			advice += ", or set union_by_name = true to read it as NULL"
+		}
 		if t.declared {
 			advice += ", or set header = false if the files have no header row"
 		}
 		return refused(t.shownPath, "has the columns %s, but not %q: %s", listed(t.schema.Names()), name, advice)
 	}
 	for _, c := range t.options.declared {
-		if i := t.schema.Find(c.Name); (t.declared || i >= t.stored) && (c.Name != filenameColumn || !t.options.filename) {
+		if i := t.schema.Find(c.Name); i >= 0 && (t.declared || i >= t.stored) && (c.Name != filenameColumn || !t.options.filename) {
 			t.schema.Columns[i].Type = c.Type
 		}
 	}

@@ -71,7 +71,8 @@ func openFormats(t *parse.CreateTable, driver *connector.Driver, d *connector.De
 			WithRemedy(flow.CodeKeyRequired, flow.AddPrimaryKey.Remedy())
 	case driver.Name == "file" && !slices.Contains([]string{"", "json", "raw", "debezium-json", "canal-json"}, name):
 		return nil, &connector.OptionError{Option: "format",
-			Reason: fmt.Sprintf("is %q, but unbounded files can be read only as json, raw, debezium-json or canal-json", name)}
+			Reason: fmt.Sprintf("is %q, but growing files can be read only as json, raw, debezium-json or canal-json; "+
+				"'%s', in place of follow, also reads new files of csv, parquet, orc, avro and xlsx", name, monitorInterval)}
 	}
 	return format.Open(d, l)
 }
@@ -98,7 +99,7 @@ func (n *Session) withSchemaColumns(ctx context.Context, t *parse.CreateTable) (
 		return nil, err
 	}
 	driver, err := n.driver(t)
-	if driver == nil || driver.Open != nil || slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
+	if driver == nil || !hasRecords(driver) || slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
 		return t, err
 	}
 	columns, pin, err := n.schemaColumns(ctx, t, driver)
@@ -125,13 +126,14 @@ func (n *Session) schemaColumns(ctx context.Context, t *parse.CreateTable, drive
 	if err != nil {
 		return nil, nil, err
 	}
-	mapping, err := openFormats(t, driver, d)
-	if err != nil {
-		return nil, nil, atOption(t, err)
+	var columns []table.Column
+	if driver.Open != nil {
+		columns, err = n.watchedColumns(ctx, t, d)
+	} else {
+		columns, pin, err = messageColumns(ctx, t, driver, d)
 	}
-	columns, pin, err := mapping.Describe(ctx)
 	if err != nil {
-		return nil, nil, parse.Errorf(t.Place, d.Name, "has no columns, and its schema cannot be read: %v", err)
+		return nil, nil, err
 	}
 	if declared, err = declare(t.Place, columns); err != nil {
 		return nil, nil, err
@@ -143,6 +145,18 @@ func (n *Session) schemaColumns(ctx context.Context, t *parse.CreateTable, drive
 		}
 	}
 	return declared, pin, nil
+}
+
+func messageColumns(ctx context.Context, t *parse.CreateTable, driver *connector.Driver, d *connector.Definition) ([]table.Column, map[string]string, error) {
+	mapping, err := openFormats(t, driver, d)
+	if err != nil {
+		return nil, nil, atOption(t, err)
+	}
+	columns, pin, err := mapping.Describe(ctx)
+	if err != nil {
+		return nil, nil, parse.Errorf(t.Place, d.Name, "has no columns, and its schema cannot be read: %v", err)
+	}
+	return columns, pin, nil
 }
 
 // messageTable is a table whose rows are decoded from a connector's messages.

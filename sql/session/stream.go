@@ -47,7 +47,7 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 		case "connector":
 			name = o.Value
 			at = o
-		case "follow", "source.monitor-interval":
+		case "follow", monitorInterval:
 			follows = true
 		}
 	}
@@ -56,6 +56,9 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 	}
 	if name == "" || name == "file" && !follows {
 		return nil, nil
+	}
+	if name == "file" && watchedFormat(t) != "" {
+		return n.watchDriver(watchedFormat(t)), nil
 	}
 	names := []string{"file"}
 	for i := range n.Drivers {
@@ -160,7 +163,7 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 		return nil, atOption(t, err)
 	}
 	skip := ""
-	if driver.Open == nil {
+	if hasRecords(driver) {
 		skip = n.skipInTable("'bad-records' = 'skip'")
 	}
 	bad, err := newBadRecordHandling(options, skip)
@@ -212,7 +215,7 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 // maxFuture reads the limit of a table's event times. A deletion has no event time, and a skipped update would leave a stale row.
 func maxFuture(t *parse.CreateTable, driver *connector.Driver, options *connector.Definition) (time.Duration, error) {
 	limit, err := options.Duration(exec.MaxFutureOption)
-	if limit != 0 && (t.Watermark == nil || driver.Open != nil || driver.Upsert || format.IsChangelog(formatName(t))) {
+	if limit != 0 && (t.Watermark == nil || !hasRecords(driver) || driver.Upsert || format.IsChangelog(formatName(t))) {
 		return 0, invalidOption(exec.MaxFutureOption, "applies only to append-only tables over files, topics and streams that have WATERMARK FOR; remove it")
 	}
 	return limit, err
@@ -248,6 +251,8 @@ func ignoreFormats(d *connector.Definition) {
 
 func openTable(ctx context.Context, t *parse.CreateTable, driver *connector.Driver, d *connector.Definition) (connector.Table, error) {
 	switch {
+	case driver.Open != nil && driver.Name == "file":
+		return driver.Open(ctx, d)
 	case driver.Open != nil:
 		ignoreFormats(d)
 		d.Metadata = map[string]string{}

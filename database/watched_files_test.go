@@ -1,0 +1,31 @@
+package database
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestSourceWatchesCSV(t *testing.T) {
+	s := newTestServer(t, inMemory(t))
+	dir := t.TempDir()
+	c := s.connect()
+	c.exec("CREATE SOURCE drops (id int, at timestamp, WATERMARK FOR at AS at)" + monitored(dir, "csv"))
+	c.exec("ALTER SOURCE drops SET ('bad-records' = 'skip')")
+	c.exec("CREATE MATERIALIZED VIEW total AS SELECT count(*), sum(id) FROM drops")
+	writeFile(t, dir, "a.csv", "id,at\nx,2024-01-01\n9,\n1,2024-01-01\n")
+	c.eventually("TABLE total", "1|1")
+	c = s.restart()
+	writeFile(t, dir, "b.csv", "at;id\n2024-01-02;2\n")
+	c.eventually("TABLE total", "2|3")
+
+	// A foreign file stops the source until it is removed.
+	writeFile(t, dir, "c.csv", "name,city\nAda,London\n")
+	c.eventually("SELECT error LIKE '%c.csv has the columns%' FROM weir_catalog.objects WHERE name = 'drops'", "true")
+	if err := os.Remove(filepath.Join(dir, "c.csv")); err != nil {
+		t.Fatal(err)
+	}
+	c.exec("ALTER SOURCE drops SET (ignore_changed = true)")
+	writeFile(t, dir, "d.csv", "id,at\n4,2024-01-03\n")
+	c.eventually("TABLE total", "3|7")
+}

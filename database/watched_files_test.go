@@ -29,3 +29,17 @@ func TestSourceWatchesCSV(t *testing.T) {
 	writeFile(t, dir, "d.csv", "id,at\n4,2024-01-03\n")
 	c.eventually("TABLE total", "3|7")
 }
+
+func TestFileOptionsReadOnlySecrets(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PLACE", dir)
+	writeFile(t, dir, "a.csv", "id\n1\n")
+	c := newTestServer(t, inMemory(t)).connect()
+	const source = "CREATE SOURCE files (id int) WITH (connector = 'file', path = '${PLACE}')"
+	c.fails(source, bindError, "the secret PLACE does not exist")
+	c.exec("CREATE SECRET place AS '" + dir + "'")
+	c.exec(source)
+	c.want("TABLE files", "1")
+	c.exec("CREATE TABLE other (id int) WITH (connector = 'file', path = '${PLACE}', format = '${PLACE}')")
+	c.want("SELECT name FROM weir_catalog.objects WHERE strpos(definition, '" + dir + "') > 0")
+}

@@ -19,8 +19,14 @@ func (n *Session) copyTo(ctx context.Context, c *parse.Copy) error {
 	t, err := copyTarget(c)
 	if err != nil {
 		return err
-	} else if !writesDirectory(c) {
-		return atOption(t, n.export(ctx, c))
+	}
+	expanded := *c
+	if expanded.Options, err = n.expand(c.Options); err != nil {
+		return err
+	} else if _, err := copyTarget(&expanded); err != nil {
+		return err
+	} else if !writesDirectory(&expanded) {
+		return atOption(t, n.export(ctx, &expanded))
 	}
 	_, err = n.fill(ctx, t)
 	return err
@@ -35,7 +41,28 @@ func copyTarget(c *parse.Copy) (*parse.CreateTable, error) {
 	if !hasOption(t.Options, "format") {
 		t.Options = append(slices.Clip(t.Options), parse.Option{Place: c.Place, Key: "format", Value: "csv"})
 	}
-	return t, atOption(t, file.CheckWriting(connector.Define("", table.Schema{}, optionMap(c.Options))))
+	known := optionMap(slices.DeleteFunc(slices.Clone(c.Options), func(o parse.Option) bool { return o.Key != "path" && hasVariable(o) }))
+	if writesDirectory(c) && !hasOption(c.Options, "format") {
+		known["format"] = "csv"
+	}
+	return t, atOption(t, cmp.Or(file.CheckWriting(connector.Define("", table.Schema{}, known)), checkExtension(known, writesDirectory(c))))
+}
+
+// checkExtension rejects a path that names another format or compression than COPY writes, because readers rely on it.
+func checkExtension(options map[string]string, directory bool) error {
+	named, compression := formatOfPath(options["path"])
+	differs := func(option, want string) bool {
+		return want != "" && options[option] != "" && !strings.EqualFold(options[option], want)
+	}
+	switch {
+	case named != "" && !slices.Contains([]string{"csv", "json", "parquet", "avro", "xlsx"}, named):
+		return invalidOption("path", "has the extension of the format %s, which COPY cannot write; use .csv, .json, .parquet, .avro or .xlsx", named)
+	case differs("format", named):
+		return invalidOption("path", "has the extension of the format %s, but COPY would write %s; change the extension, or write (format %[1]s)", named, options["format"])
+	case !directory && differs("compression", compression):
+		return invalidOption("path", "has the extension of %s, but the compression is %s; change one of them", compression, options["compression"])
+	}
+	return nil
 }
 
 func writesDirectory(c *parse.Copy) bool {
@@ -102,6 +129,9 @@ func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err er
 	if t, err = n.catalog.ExpandLike(t); err != nil {
 		return err
 	}
+	if t, err = n.withPlanningOptions(t); err != nil {
+		return err
+	}
 	if t, err = n.resolveJDBC(t); err != nil {
 		return err
 	}
@@ -145,6 +175,10 @@ func insertOf(t *parse.CreateTable) []*parse.Insert {
 // createTarget defines the table of CREATE TABLE … AS for its job, and returns the definition for later statements. Unless
 // the options say otherwise, the job refuses a directory that has the results of an earlier run.
 func (n *Session) createTarget(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
+	t, err := n.withPlanningOptions(t)
+	if err != nil {
+		return nil, err
+	}
 	defined := *t
 	defined.Query = nil
 	if t.Columns == nil {

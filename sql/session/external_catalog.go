@@ -20,8 +20,12 @@ var (
 )
 
 func (n *Session) createCatalog(c *parse.CreateCatalog) error {
+	planned, err := n.withPlanningOptions(&parse.CreateTable{Options: c.Options})
+	if err != nil {
+		return err
+	}
 	own := *c
-	own.Options = slices.Clone(c.Options)
+	own.Options = slices.Clone(planned.Options)
 	for i, o := range own.Options {
 		switch o.Key {
 		case "type": // as in Flink

@@ -155,8 +155,18 @@ func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []
 	case from == nil:
 		return "", nil
 	case from.Path != "":
-		identity := fmt.Sprintf("file path='%s'", cleanPath(from.Path))
+		expanded, _ := n.expandFiles(from) // Opening the table reports a variable that is not set.
+		place := cleanPath(expanded.Path)
+		if expanded.Path != from.Path {
+			place = fingerprint(place)
+		}
+		identity := fmt.Sprintf("file path='%s'", place)
 		options := optionMap(from.Options)
+		for _, o := range expanded.Options {
+			if o.Value != options[o.Key] {
+				options[o.Key] = fingerprint(o.Value)
+			}
+		}
 		for _, key := range slices.Sorted(maps.Keys(options)) {
 			if !slices.Contains(toleranceOptions, key) && !slices.Contains(badRecordOptions, key) && !strings.HasPrefix(key, lookupPrefix) {
 				identity += fmt.Sprintf(" %s='%s'", key, options[key])
@@ -177,25 +187,29 @@ func (n *Session) tableIdentity(t *parse.CreateTable) (identity string, servers 
 		value, _ := n.option(o) // Opening the table reports a variable that is not set.
 		return value
 	})
-	conceal := func(value string) string {
-		if n.substituted.set().String(value) != value {
-			return fmt.Sprintf("#%.4x", sha256.Sum256([]byte(value)))
-		}
-		return value
-	}
 	var parts []string
 	maps.Copy(l.selection, l.place)
 	for name, value := range l.selection {
 		if value != "" {
-			parts = append(parts, fmt.Sprintf("%s='%s'", name, conceal(value)))
+			parts = append(parts, fmt.Sprintf("%s='%s'", name, n.conceal(value)))
 		}
 	}
 	slices.Sort(parts)
 	for _, s := range l.servers {
-		servers = append(servers, conceal(s))
+		servers = append(servers, n.conceal(s))
 	}
 	return strings.Join(append([]string{l.connector}, parts...), " "), servers
 }
+
+// conceal replaces a text that contains the value of a variable with its hash.
+func (n *Session) conceal(text string) string {
+	if n.substituted.set().String(text) != text {
+		return fingerprint(text)
+	}
+	return text
+}
+
+func fingerprint(text string) string { return fmt.Sprintf("#%.4x", sha256.Sum256([]byte(text))) }
 
 // cleanPath normalises a path or URL, and removes credentials from the latter.
 func cleanPath(location string) string {

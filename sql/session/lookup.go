@@ -13,7 +13,6 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/lookup"
-	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -44,10 +43,10 @@ func (h lookupHandling) IsLookup() bool { return h.options != nil }
 func (h lookupHandling) LookupOptions() *lookup.Options { return h.options }
 
 // newLookupHandling reads the lookup options of a table. reopen opens its current version.
-func newLookupHandling(all []parse.Option, t connector.Table, bad *badRecordHandling, reopen func(context.Context) (connector.Table, error)) (
+func newLookupHandling(all map[string]string, t connector.Table, bad *badRecordHandling, reopen func(context.Context) (connector.Table, error)) (
 	h lookupHandling, err error,
 ) {
-	options := optionMap(all)
+	options := maps.Clone(all)
 	maps.DeleteFunc(options, func(key, _ string) bool { return !strings.HasPrefix(key, lookupPrefix) })
 	if r, ok := t.(reloadedTable); ok && r.ReloadInterval() > 0 && (len(options) > 0 || bad.handling.Table == "") {
 		options[lookupCache] = cmp.Or(options[lookupCache], "FULL")

@@ -30,6 +30,9 @@ func (n *Session) WithOptions(from *parse.Table) (_ bind.Catalog, err error) {
 		return nil, parse.Errorf(from.Place, logical.WrittenName(from.Name...), "has an OPTIONS hint, but is not a table with a connector").Instead("remove the hint")
 	}
 	c := &hintedCatalog{Session: n, table: catalog.WithOptions(t, from.Options)}
+	if c.table, err = n.withPlanningOptions(c.table); err != nil {
+		return nil, err
+	}
 	c.view, err = n.tableView(c.table)
 	return c, err
 }

@@ -108,6 +108,10 @@ func openEndpoint[T any](n *Session, e parse.Endpoint, role string, opener func(
 		}
 		t.Options = overriding(c.Options, e.Options)
 	}
+	t, err := n.withPlanningOptions(t)
+	if err != nil {
+		return none, err
+	}
 	name := optionMap(t.Options)["connector"]
 	var supported []string
 	for i := range n.Drivers {

@@ -4,8 +4,11 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/sql/parse"
@@ -35,6 +38,63 @@ func (n *Session) option(o parse.Option) (value string, err error) {
 		return value
 	})
 	return value, err
+}
+
+// expand returns options with their variables substituted. The result must be neither stored nor shown.
+func (n *Session) expand(options []parse.Option) (_ []parse.Option, err error) {
+	options = slices.Clone(options)
+	for i := 0; i < len(options) && err == nil; i++ {
+		options[i].Value, err = n.option(options[i])
+	}
+	return options, err
+}
+
+// expandFiles is [Session.expand] for a reference to files. A path that a query spells out is not an option.
+func (n *Session) expandFiles(t *parse.Table) (_ *parse.Table, err error) {
+	expanded := *t
+	expanded.Options, err = n.expand(t.Options)
+	if err == nil && t.Declared {
+		expanded.Path, err = n.option(parse.Option{Place: t.Place, Key: "path", Value: t.Path})
+	}
+	return &expanded, err
+}
+
+func hasVariable(o parse.Option) bool { return variable.MatchString(o.Value) }
+
+// planningOptions decide how a table is planned, and are read before its connector is opened. planningWords are the
+// values that matter to that, besides booleans and the names of connectors and columns.
+var (
+	planningOptions = []string{"connector", "type", "format", "value.format", "key.fields", "changelog-mode", archiveOption, "sink.partition-commit.trigger"}
+	planningWords   = []string{"file", "filesystem", "jdbc", "csv", "json", "raw", "parquet", "orc", "avro", "xlsx", "avro-confluent", "upsert", "partition-time"}
+)
+
+// withPlanningOptions substitutes the variables in [planningOptions]. A database stores and shows the result, so a value
+// that is not a known word, and may be a password, stays a variable.
+func (n *Session) withPlanningOptions(t *parse.CreateTable) (*parse.CreateTable, error) {
+	if !slices.ContainsFunc(t.Options, hasVariable) {
+		return t, nil
+	}
+	isUnknown := func(word string) bool {
+		word = strings.ToLower(strings.TrimSpace(word))
+		_, isBool := connector.ParseBool(word)
+		return !isBool && !slices.Contains(planningWords, word) && !format.IsChangelog(word) &&
+			!slices.ContainsFunc(n.Drivers, func(d connector.Driver) bool { return d.Name == word }) &&
+			!slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool { return strings.EqualFold(c.Name, word) })
+	}
+	planned := *t
+	planned.Options = slices.Clone(t.Options)
+	for i, o := range t.Options {
+		if !slices.Contains(planningOptions, o.Key) {
+			continue
+		}
+		value, err := n.option(o)
+		if err != nil {
+			return nil, err
+		} else if !slices.ContainsFunc(strings.Split(value, ";"), isUnknown) {
+			planned.Options[i].Value = value
+		}
+	}
+	return &planned, nil
 }
 
 // substituted holds the values that a session has substituted for variables, so that its messages can mask them.

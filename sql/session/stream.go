@@ -100,9 +100,11 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 	own = map[string]string{}
 	options := map[string]string{}
 	for _, o := range t.Options {
+		to := options
 		if slices.Contains(ownOptions, o.Key) || strings.HasPrefix(o.Key, lookupPrefix) {
-			own[o.Key] = o.Value
-		} else if options[o.Key], err = n.option(o); err != nil {
+			to = own
+		}
+		if to[o.Key], err = n.option(o); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -208,7 +210,7 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
 		return nil, atOption(t, err)
 	}
-	lookups, err := newLookupHandling(t.Options, opened, bad, reopener(d, driver.Open))
+	lookups, err := newLookupHandling(own, opened, bad, reopener(d, driver.Open))
 	return &connectorTable{provider, properties, bad, lookups}, atOption(t, err)
 }
 

@@ -50,6 +50,9 @@ func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []tabl
 			return files, err
 		}
 	}
+	if t, err = n.expandFiles(t); err != nil {
+		return files, err
+	}
 	for _, format := range tableFormats {
 		if _, err := os.Stat(filepath.Join(t.Path, format.metadata)); err == nil && confine.Check(t.Path) == nil {
 			return files, fmt.Errorf("%s is a %s table: read it with CREATE TABLE name WITH (connector = '%s', path = '…')",
@@ -86,7 +89,7 @@ func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []tabl
 	reopen := reopener(d, func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		return file.OpenDefined(ctx, d)
 	})
-	files.lookupHandling, err = newLookupHandling(t.Options, files.Table, bad, reopen)
+	files.lookupHandling, err = newLookupHandling(optionMap(t.Options), files.Table, bad, reopen)
 	return files, err
 }
 
@@ -141,6 +144,9 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 		return nil, err
 	case driver == nil:
 		view, err := catalog.FileView(t, as)
+		if slices.ContainsFunc(t.Options, func(o parse.Option) bool { return o.Key != "path" && hasVariable(o) }) {
+			return view, err // As for other connectors, variables are read when the table is used.
+		}
 		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], skipInPath, t.Options, nil)
 		return view, atOption(t, cmp.Or(err, invalid, file.CheckDefinition(d)))
 	case len(t.Columns) == 0 && driver.Open == nil:

@@ -3,6 +3,7 @@ package database
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -42,4 +43,16 @@ func TestFileOptionsReadOnlySecrets(t *testing.T) {
 	c.want("TABLE files", "1")
 	c.exec("CREATE TABLE other (id int) WITH (connector = 'file', path = '${PLACE}', format = '${PLACE}')")
 	c.want("SELECT name FROM weir_catalog.objects WHERE strpos(definition, '" + dir + "') > 0")
+}
+
+func TestWatchedSourceWithHistory(t *testing.T) {
+	dir := t.TempDir()
+	archive := t.TempDir()
+	writeFile(t, archive, "a.csv", "id\n1\n")
+	writeFile(t, dir, "b.csv", "id\n2\n")
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec("CREATE SECRET archive AS '" + archive + "'")
+	c.exec("CREATE SOURCE s (id int)" + strings.TrimSuffix(monitored(dir, "csv"), ")") + ", history = '${archive}', 'history.overlap' = 'none')")
+	c.noticed("in the background")
+	c.eventually("TABLE s", "1", "2")
 }

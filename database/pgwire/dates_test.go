@@ -19,9 +19,9 @@ func dateSpellings(t *testing.T, postgres *pgx.Conn) []string {
 		"2024-02-30|2/29/2023|2/29/2024|31 Apr 2024|Jan 2024|5 Foo 2024|1/5|45292|1/5/2024 AD|Jan. 5, 2024|5th Jan 2024|2005-07-01", "|")
 	clocks := strings.Split("| 10:00| 1:30:00| 2:30| 1:2:3|T10:20:30| 10:20:30.1234565| 10:00 PM| 12:05am| 12:00 pm| 13:00 PM| 24:00| 24:01| 23:59:60|"+
 		" 10:61| 102030| 1020|T102030.5| 20:30.5| at 4:05|, 10:00:00 AM| allballs", "|")
-	zones := strings.Split("|||| Z| +2| -0800| +05:30| -03:30:15| UTC| est| CEST| MSK| America/New_York| europe/berlin| Japan| UTC+3| EST5EDT|"+
+	zones := strings.Split("|||| Z| +2| -0800| +05:30| -03:30:15| UTC| est| CEST| MSK| America/New_York| europe/berlin| Japan| UTC+3| EST5|"+
 		" MET DST| Mars/Olympus| +25", "|")
-	all := append([]string{"", "epoch", "Fri Jan 5 10:00:00 2024", "Fri Jan 05 10:00:00 PST 2024", "10:00 Jan 5 2024", "10:00 1/5/2024",
+	all := append([]string{"", "epoch", "2024-07-05 10:00 EST5EDT", "Fri Jan 5 10:00:00 2024", "Fri Jan 05 10:00:00 PST 2024", "10:00 Jan 5 2024", "10:00 1/5/2024",
 		"20240105T102030Z", "20240105T102030-08", "J2451187.5", "1/5/2024 10:00-08", "04:05:06-08:00", "040506+0730", "2005-07-01 10:00 MSK"}, dates...)
 	all = append(all, clocks...)
 	abbreviated := must(postgres.Query(t.Context(), "SELECT '2020-01-05 10:00 ' || abbrev FROM pg_timezone_abbrevs WHERE abbrev <> 'LMT'"))(t)

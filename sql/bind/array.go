@@ -125,6 +125,7 @@ func (s *scope) castOperand(e *parse.Cast) (logical.Expr, error) {
 			if args[i], err = explicitCast(e, args[i], *t.Element); err != nil {
 				return nil, err
 			}
+			args[i] = InDateOrder(args[i], s.p.dateOrder())
 		}
 	}
 	return s.arrayOf(array, args)

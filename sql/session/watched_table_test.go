@@ -10,12 +10,12 @@ import (
 // The job starts without files, and is interrupted whenever it has a checkpoint, which may be in the middle of a file.
 func TestWatchedFilesAreReadOnce(t *testing.T) {
 	const rows = 30_000
-	for _, format := range []string{"csv", "parquet", "avro"} {
+	for format, pattern := range map[string]string{"csv": "", "parquet": "/", "avro": "/**/part=*/*.avro"} {
 		t.Run(format, func(t *testing.T) {
 			j := newLiveJob(t)
 			dir := t.TempDir()
 			query := fmt.Sprintf("CREATE TABLE t (id int, part int, day date) WITH (connector = 'file', path = '%s', format = '%s', "+
-				"'source.monitor-interval' = '5 ms');", dir, format) + updating("n bigint, ids bigint, part int, day date") +
+				"'source.monitor-interval' = '5 ms');", dir+pattern, format) + updating("n bigint, ids bigint, part int, day date") +
 				"SELECT count(*), sum(id), max(part), max(day) FROM t"
 			j.start(query, 1)
 			j.await("0|NULL|NULL|NULL")

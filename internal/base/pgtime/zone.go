@@ -18,8 +18,8 @@ func (z zone) offsetAt(local int64) int64 {
 		return z.offset
 	}
 	instant := ToInstant(z.location, local)
-	if name, _ := time.UnixMicro(instant).In(z.location).Zone(); z.abbreviated && name == "MSD" { // MSK is never summer time.
-		instant += hour
+	if name, _ := time.UnixMicro(instant).In(z.location).Zone(); z.abbreviated && z.location.String() == "Europe/Moscow" && name != "MSK" {
+		return 3 * hour // MSK keeps its meaning while Moscow has another time, such as summer time.
 	}
 	return local - instant
 }
@@ -53,8 +53,11 @@ func (d *decoder) namedZone(s string) error {
 		s = meaning
 		d.zone.abbreviated = true
 	}
-	letters := skip(s, 0, isLetter, "")
-	if offset := s[letters:]; letters > 0 && (at(offset, 0) == '+' || at(offset, 0) == '-') && isDigit(at(offset, 1)) {
+	offset := s[skip(s, 0, isLetter, ""):]
+	if isDigit(at(offset, 0)) && skip(offset, 0, isDigit, ":") == len(offset) {
+		offset = "+" + offset
+	}
+	if (at(offset, 0) == '+' || at(offset, 0) == '-') && isDigit(at(offset, 1)) {
 		if skip(offset, 1, isDigit, "") > len("+00") { // JavaScript's GMT+0100 has the opposite sign.
 			return errZone
 		}

@@ -12,7 +12,7 @@ import (
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
-		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
+		"internal/base/timetext", "internal/base/pgtime", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/retry", "internal/base/scram", "internal/base/blockcodec", "internal/base/atomicfile",
 		"internal/test/program", "internal/test/ports", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,7 +23,7 @@ type databaseCatalog struct {
 	tracker *replica.Tracker
 	tables  map[uint32]*replicatedTable
 	oids    map[replica.Name]uint32
-	// encoded is the JSON of tables. It is out of date if the guard's field modified is set.
+	// encoded is the stored form of tables. It is out of date if the guard's field modified is set.
 	encoded  string
 	starting bool
 	// wanted has the OIDs of the selected tables, including the blocked ones.
@@ -50,7 +49,7 @@ func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCata
 	w := &watcher{guard: &guard{policy: &policy{}, modified: true}, source: s, log: t.Log(), xmin: at.Checked}
 	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}, kept: map[int64]bool{}}
 	var stored []*replicatedTable
-	if err := json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored); err != nil {
+	if err := replica.DecodeTables(at.Tables, &stored); err != nil {
 		return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
 			dbrow.Resnapshot)
 	}
@@ -61,7 +60,7 @@ func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCata
 	return w.database, nil
 }
 
-func (c *databaseCatalog) encode() (string, error) {
+func (c *databaseCatalog) encode() (_ string, err error) {
 	if !c.modified {
 		return c.encoded, nil
 	}
@@ -69,8 +68,7 @@ func (c *databaseCatalog) encode() (string, error) {
 	for _, oid := range slices.Sorted(maps.Keys(c.tables)) {
 		all = append(all, c.tables[oid])
 	}
-	text, err := json.Marshal(all)
-	c.encoded = string(text)
+	c.encoded, err = replica.EncodeTables(all)
 	c.modified = false
 	return c.encoded, err
 }

@@ -18,6 +18,8 @@ const (
 	maxIncomplete = 128
 	// gather is how long a change waits for others. Each page has a position, which includes all definitions.
 	gather = 20 * time.Millisecond
+	// manyTables is the number of tables from which positions are deferred; see [stream.defers].
+	manyTables = 64
 	// maxUrgent is the number of reloads for which a checkpoint is held back.
 	maxUrgent = 4
 	// urgentWait is how long a checkpoint is held back for a table that cannot be queried yet, as after a restart.
@@ -36,6 +38,8 @@ type stream struct {
 	core cdc.Stream
 	// urgent counts the urgent reloads since the last transaction boundary.
 	urgent int
+	// deferred counts the pages since the last position that could have had one.
+	deferred int
 	// silencedAt is the field Bytes of a position after the last row of all muted tables.
 	silencedAt int64
 	sweep      *sweep
@@ -68,7 +72,8 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	if err != nil {
 		return err
 	}
-	if s.at.Inside = s.core.InWindow() || s.InTransaction() || s.tracker.urgent > 0; !s.at.Inside {
+	if s.at.Inside = s.core.InWindow() || s.InTransaction() || s.tracker.urgent > 0 || s.defers(); !s.at.Inside {
+		s.deferred = 0
 		s.urgent = 0
 		if s.at.Log, err = s.Position(); err != nil {
 			return err
@@ -95,8 +100,27 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 	} else {
 		page.Bytes += 2 * (len(s.at.Log) + len(s.at.State)) // A page has the positions of its start and its end.
 	}
-	s.progress.Report(s.tracker.progress())
+	if s.deferred == 0 || bytes >= pageBytes {
+		s.progress.Report(s.tracker.progress())
+	}
 	return nil
+}
+
+// defers reports whether a page goes without a position, because more of many small tables are about to be loaded. Encoding all
+// definitions after each of them would take quadratic time.
+func (s *stream) defers() bool {
+	t := s.tracker
+	if len(t.tables) < manyTables || t.encoded != "" || s.deferred >= len(t.tables)/8 || s.unsealed.Load() > aheadBytes {
+		return false
+	}
+	s.deferred++
+	now := time.Now()
+	for _, c := range t.tables {
+		if c.awaitsSnapshot() && !now.Before(c.retry) {
+			return true
+		}
+	}
+	return false
 }
 
 // Fill implements [cdc.Adapter].

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,8 +18,10 @@ type Tracker struct {
 	*Job
 	log    *slog.Logger
 	tables map[Name]*Captured
-	state  trackerState
-	// encoded is the JSON of state, or "" if that has changed.
+	// targets has the table to which each [Tracker.targetKey] belongs.
+	targets map[string]Name
+	state   trackerState
+	// encoded is the stored form of state, or "" if that has changed.
 	encoded string
 	// starting is set while the source validates the tables of a new job, and verified once it has done so.
 	starting, verified bool
@@ -59,8 +60,8 @@ type trackerState struct {
 // NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.
 func NewTracker(j *Job, state string, log *slog.Logger) (*Tracker, error) {
 	t := &Tracker{Job: j, log: orDiscard(log), tables: map[Name]*Captured{}, blocked: map[Name]string{}, omitted: map[Name]string{},
-		silenced: true}
-	if err := json.Unmarshal([]byte(cmp.Or(state, "{}")), &t.state); err != nil {
+		targets: map[string]Name{}, silenced: true}
+	if err := DecodeTables(state, &t.state); err != nil {
 		return nil, flow.CodeStateUnusable.Wrap(failure("the table definitions in the checkpoint cannot be decoded: %w", err),
 			flow.StartFresh.Remedy())
 	}
@@ -81,6 +82,9 @@ func NewTracker(j *Job, state string, log *slog.Logger) (*Tracker, error) {
 		} else {
 			c.emitDefinition(declare)
 		}
+	}
+	for _, c := range t.state.Tables {
+		t.claim(c)
 	}
 	t.state.Resync = j.Resync
 	return t, nil
@@ -240,6 +244,7 @@ func (t *Tracker) Forget(n Name, why string) {
 	c.Muted = true
 	t.encoded = ""
 	delete(t.tables, n)
+	maps.DeleteFunc(t.targets, func(_ string, owner Name) bool { return owner == n })
 }
 
 // Replace makes the next definition of a name that of another table, which is loaded in place of the present one.
@@ -323,6 +328,7 @@ func (t *Tracker) Define(d *Definition) (*Captured, error) {
 		}
 	}
 	c.definition = d
+	t.claim(c)
 	if old == nil || t.isSignal(d.Name) {
 		return c, nil
 	}
@@ -346,20 +352,30 @@ func (t *Tracker) check(next *Table) error {
 	if names := slices.Sorted(slices.Values(next.Names(next.All()))); len(slices.Compact(names)) < len(next.Columns) {
 		return errors.New("two of its columns would have the same name in the target: rename or exclude one of them")
 	}
-	if c := t.tables[next.Source]; c == nil || c.Table == nil {
-		for n, other := range t.tables {
-			a, b := other.targetName().String(), next.Target.String()
-			if n == next.Source || t.isSignal(n) || a != b && (t.Target.CaseSensitive || !strings.EqualFold(a, b)) {
-				continue
-			}
-			remedy := "rename one of them"
-			if n.Schema != next.Source.Schema {
-				remedy = "use {schema} in " + t.option("'table-name'", "TableName")
-			}
-			return fmt.Errorf("the target cannot tell its name, %s, from that of table %s: %s", next.Target, n, remedy)
+	if n, ok := t.targets[t.targetKey(next.Target)]; ok && n != next.Source {
+		remedy := "rename one of them"
+		if n.Schema != next.Source.Schema {
+			remedy = "use {schema} in " + t.option("'table-name'", "TableName")
 		}
+		return fmt.Errorf("the target cannot tell its name, %s, from that of table %s: %s", next.Target, n, remedy)
 	}
 	return t.Target.Check(next)
+}
+
+// targetKey is equal for the names that the target cannot tell apart.
+func (t *Tracker) targetKey(n Name) string {
+	if t.Target.CaseSensitive {
+		return n.String()
+	}
+	return strings.ToLower(n.String())
+}
+
+// claim reserves the name of a table in the target. A table that the target has takes precedence.
+func (t *Tracker) claim(c *Captured) {
+	key := t.targetKey(c.targetName())
+	if _, taken := t.targets[key]; !c.isSignal() && (!taken || c.Table != nil) {
+		t.targets[key] = c.Name
+	}
 }
 
 // block stops the replication of a table until it has a definition without a problem.
@@ -388,7 +404,7 @@ func (t *Tracker) warnBlocked(n Name, cause string) {
 }
 
 // State returns what [NewTracker] restores.
-func (t *Tracker) State() (string, error) {
+func (t *Tracker) State() (_ string, err error) {
 	if t.encoded != "" {
 		return t.encoded, nil
 	}
@@ -396,8 +412,7 @@ func (t *Tracker) State() (string, error) {
 	for _, n := range t.names() {
 		t.state.Tables = append(t.state.Tables, t.tables[n])
 	}
-	text, err := json.Marshal(&t.state)
-	t.encoded = string(text)
+	t.encoded, err = EncodeTables(&t.state)
 	return t.encoded, err
 }
 

@@ -16,8 +16,7 @@ var errSuperseded = Errorf("55000", "another statement has dropped or replaced t
 // implicit transaction has created and is not ready is removed again. began is when the commit began.
 func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time) error {
 	for i, storage := range t.builds {
-		o, _ := t.catalog.Stored(storage)
-		if o == nil { // The transaction has dropped it itself.
+		if o, _ := t.catalog.Stored(storage); o == nil { // The transaction has dropped it itself.
 			continue
 		}
 		err := c.d.awaitBuild(ctx, storage, began)
@@ -27,9 +26,6 @@ func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time)
 		if err == nil {
 			if w := c.d.workerOf(&metadata.Version{Storage: storage}); w != nil && w.incomplete.Load() != nil {
 				c.notify("WARNING", "01000", "%s", *w.incomplete.Load())
-			}
-			if o.Kind != metadata.Sink && !o.Bounded && o.Option("history") != "" {
-				c.notify("NOTICE", "00000", "%s reads the files of its history in the background, so queries may not have all of their rows yet", t.catalog.Describe(o))
 			}
 			continue
 		}

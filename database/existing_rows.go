@@ -96,6 +96,7 @@ func (d *database) countExistingRows(ctx context.Context, c *metadata.Catalog, o
 	if t == nil || err != nil {
 		return 0, false
 	}
+	n.UseDateOrder(o.DateOrder)
 	counter := &rowCounter{limit: math.MaxInt64}
 	if !d.server.o.Embedded {
 		var cancel context.CancelFunc

@@ -53,6 +53,5 @@ func TestWatchedSourceWithHistory(t *testing.T) {
 	c := newTestServer(t, inMemory(t)).connect()
 	c.exec("CREATE SECRET archive AS '" + archive + "'")
 	c.exec("CREATE SOURCE s (id int)" + strings.TrimSuffix(monitored(dir, "csv"), ")") + ", history = '${archive}', 'history.overlap' = 'none')")
-	c.noticed("in the background")
 	c.eventually("TABLE s", "1", "2")
 }

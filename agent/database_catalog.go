@@ -18,7 +18,17 @@ import (
 const maxViewRow = 4 << 20
 
 // Query implements web.Database.
-func (s *sqlServer) Query(ctx context.Context, from, password string, q *api.DatabaseQuery, show func(*api.SQLView) error) error {
+func (s *sqlServer) Query(ctx context.Context, from, password string, q *api.DatabaseQuery, tables bool, show func(*api.SQLView) error) error {
+	return s.inSession(from, password, q.Database, func(o remote.Options) error { return sqljob.ViewDatabase(ctx, o, q.Text, tables, show) })
+}
+
+// Watch implements web.Database.
+func (s *sqlServer) Watch(ctx context.Context, from, password string, q *api.DatabaseQuery, show func(*api.SQLView) error) error {
+	return s.inSession(from, password, q.Database, func(o remote.Options) error { return sqljob.WatchDatabase(ctx, o, q.Text, show) })
+}
+
+// inSession calls run with the options of a client's session, if the limit on queries allows another.
+func (s *sqlServer) inSession(from, password, name string, run func(remote.Options) error) error {
 	select {
 	case s.queries <- struct{}{}:
 		defer func() { <-s.queries }()
@@ -26,26 +36,39 @@ func (s *sqlServer) Query(ctx context.Context, from, password string, q *api.Dat
 		return api.Errorf(api.CodeTooMany, "%d queries are already running on this server", maxDatabaseQueries).WithHint("stop a query, or use a PostgreSQL client")
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return s.Dial(ctx, from) }
-	return sqljob.ViewDatabase(ctx, remote.Options{Dial: dial, Database: q.Database, Password: password, MaxRow: maxViewRow}, q.Text, show)
+	return run(remote.Options{Dial: dial, Database: name, Password: password, MaxRow: maxViewRow})
 }
 
 // Catalog implements web.Database.
 func (s *sqlServer) Catalog(ctx context.Context) (api.Catalog, error) {
 	all := api.Catalog{Agent: s.agent.node.Name, Databases: []api.Database{}}
+	err := s.eachDatabase(ctx, func(name string) error {
+		d, err := s.describe(ctx, name)
+		if err == nil {
+			all.Databases = append(all.Databases, d)
+		}
+		return err
+	})
+	return all, err
+}
+
+// eachDatabase calls read for each database, and skips those that are dropped meanwhile.
+func (s *sqlServer) eachDatabase(ctx context.Context, read func(name string) error) error {
 	names, err := s.readCatalog(ctx, database.DefaultName, "SELECT name FROM weir_catalog.objects WHERE kind = 'database' ORDER BY name")
 	if err != nil {
-		return all, api.Errorf(api.CodeUnavailable, "the SQL server is unavailable: %v", err)
+		return api.Errorf(api.CodeUnavailable, "the SQL server is unavailable: %v", err)
 	}
 	for _, name := range append([][]string{{database.DefaultName}}, names...) {
-		d, err := s.describe(ctx, name[0])
-		if e, ok := errors.AsType[*remote.Error](err); ok && e.Code == "3D000" { // It has just been dropped.
-			continue
-		} else if err != nil {
-			return all, api.Errorf(api.CodeUnavailable, "cannot read the catalog of the database %q: %v", name[0], err)
+		if err := read(name[0]); err != nil && !isUnknownDatabase(err) {
+			return api.Errorf(api.CodeUnavailable, "cannot read the catalog of the database %q: %v", name[0], err)
 		}
-		all.Databases = append(all.Databases, d)
 	}
-	return all, nil
+	return nil
+}
+
+func isUnknownDatabase(err error) bool {
+	e, ok := errors.AsType[*remote.Error](err)
+	return ok && e.Code == "3D000"
 }
 
 // readCatalog returns the rows of some queries, which see one checkpoint.

@@ -17,20 +17,27 @@ type jobMetrics interface {
 	Graph(ctx context.Context, job string) (api.JobGraph, error)
 }
 
+// sampledJobs also provides the ids of the streams that a running job reads.
+type sampledJobs interface {
+	jobMetrics
+	Inputs(ctx context.Context, job string) ([]string, error)
+}
+
 // metricsHistory retains one hour of metrics for each job. It runs on the leader; a new leader starts with no history.
 type metricsHistory struct {
 	registry *registry.Registry
-	metrics  jobMetrics
+	metrics  sampledJobs
 	log      interface{ Debug(string, ...any) }
 
 	mu   sync.Mutex
 	jobs map[string]*jobHistory
 }
 
-// jobHistory is the history of one job. metricsHistory.mu guards points and findings; the sampler owns the rest.
+// jobHistory is the history of one job. metricsHistory.mu guards points, findings and inputs; the sampler owns the rest.
 type jobHistory struct {
 	points   []api.JobPoint
 	findings []api.Finding
+	inputs   []string      // nil until the job has reported them
 	graph    *api.JobGraph // belongs to the same attempt as last
 	last     *api.JobStats
 	version  uint64
@@ -46,7 +53,7 @@ const (
 	maxParallelSamples = 8
 )
 
-func newMetricsHistory(r *registry.Registry, of jobMetrics, log interface{ Debug(string, ...any) }) *metricsHistory {
+func newMetricsHistory(r *registry.Registry, of sampledJobs, log interface{ Debug(string, ...any) }) *metricsHistory {
 	return &metricsHistory{registry: r, metrics: of, log: log, jobs: map[string]*jobHistory{}}
 }
 
@@ -116,6 +123,7 @@ func (h *metricsHistory) historyOf(j *registry.Job) *jobHistory {
 		p.version = j.Spec().Version
 		p.graph = nil
 		p.last = nil
+		p.inputs = nil
 	}
 	return p
 }
@@ -133,6 +141,7 @@ func (h *metricsHistory) add(ctx context.Context, j *registry.Job, p *jobHistory
 		}
 		p.graph = &g
 	}
+	h.sampleInputs(ctx, name, p)
 	point := api.PointOf(p.graph, &s, p.last)
 	point.Restarts = j.Restarts(j.Report)
 	p.last = &s
@@ -145,6 +154,25 @@ func (h *metricsHistory) add(ctx context.Context, j *registry.Job, p *jobHistory
 	p.points = append(p.points, point)
 	p.findings = api.Findings(&s, p.points)
 	return nil
+}
+
+// sampleInputs asks a job for the streams that it reads. A program of an earlier release cannot answer.
+func (h *metricsHistory) sampleInputs(ctx context.Context, name string, p *jobHistory) {
+	if ids, err := h.metrics.Inputs(ctx, name); err == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		p.inputs = append([]string{}, ids...)
+	}
+}
+
+// inputsOf returns the ids of the streams that a job read when it last ran. The caller must not modify them.
+func (h *metricsHistory) inputsOf(name string) (ids []string, known bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p := h.jobs[name]; p != nil {
+		ids = p.inputs
+	}
+	return ids, ids != nil
 }
 
 // pointsOf returns a copy of a job's history.

@@ -90,6 +90,8 @@ func (a *attempts) Stats(context.Context, string) (api.JobStats, error) {
 	return api.JobStats{Attempt: a.n, Time: int64(a.n) * historyEvery.Microseconds()}, nil
 }
 
+func (*attempts) Inputs(context.Context, string) ([]string, error) { return nil, nil }
+
 func (*attempts) Graph(context.Context, string) (api.JobGraph, error) { return api.JobGraph{}, nil }
 
 // TestOnlyFailuresCountAsRestarts checks that upgrades raise no warning, and that as many failures do.

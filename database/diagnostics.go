@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/engine/opstats"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/sql/session"
@@ -22,6 +23,7 @@ import (
 // jobMonitor has what one run of a job reports about itself.
 type jobMonitor struct {
 	registry obs.Registry
+	plan     *graph.Plan
 	// session knows the secrets of the job.
 	session *session.Session
 	// warning is the latest one since the job's last checkpoint, such as what a sink waits for.
@@ -31,8 +33,8 @@ type jobMonitor struct {
 }
 
 // monitored returns the options with which the worker's next job reports to a new monitor.
-func (w *worker) monitored(n *session.Session, o host.Options) host.Options {
-	m := &jobMonitor{session: n}
+func (w *worker) monitored(n *session.Session, plan *graph.Plan, o host.Options) host.Options {
+	m := &jobMonitor{session: n, plan: plan}
 	w.monitor.Store(m)
 	o.Registry = &m.registry
 	o.Log = slog.New(slog.NewMultiHandler(o.Log.Handler(), session.WarningHandler(func(text string) { m.warning.Store(&text) })))

@@ -110,7 +110,7 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 	if err != nil {
 		return err
 	}
-	return job.Start(f.ctx, f.d.server.o.Host, plan, f.monitored(n, o))
+	return job.Start(f.ctx, f.d.server.o.Host, plan, f.monitored(n, plan, o))
 }
 
 // evaluate computes a view that reads no stored relation.

@@ -94,6 +94,12 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 		for _, o := range r.catalog.Objects() {
 			r.describeFailingRows(rows, o)
 		}
+	case "columns":
+		rows = r.columnRows()
+	case "operators":
+		rows = r.operatorRows()
+	case "stream_usage":
+		rows = r.streamUsageRows()
 	case "status":
 		rows = newRows("checkpoint bigint", "committed_at timestamptz", "error text", "waiting_for text")
 		cause := ""

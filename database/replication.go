@@ -220,7 +220,7 @@ func (w *worker) replicate() (err error) {
 			w.setFailing(nil)
 		}
 	}}
-	if err := job.Start(w.ctx, w.d.server.o.Host, prepared.Plan, w.monitored(n, options)); err != nil {
+	if err := job.Start(w.ctx, w.d.server.o.Host, prepared.Plan, w.monitored(n, prepared.Plan, options)); err != nil {
 		return n.Mask(err)
 	}
 	<-job.Done()

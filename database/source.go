@@ -138,7 +138,7 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 	}
 	n, plan, err := (&resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}).planSources(w.ctx, members, in, o)
 	if err == nil {
-		err = job.Start(w.ctx, w.d.server.o.Host, plan, w.monitored(n, o))
+		err = job.Start(w.ctx, w.d.server.o.Host, plan, w.monitored(n, plan, o))
 	}
 	if err != nil {
 		return err

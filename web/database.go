@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/inspect"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -19,8 +20,12 @@ import (
 type Database interface {
 	// Catalog is called only on the leader.
 	Catalog(ctx context.Context) (api.Catalog, error)
-	// Query is like [SQL.RunSQL].
-	Query(ctx context.Context, from, password string, q *api.DatabaseQuery, show func(*api.SQLView) error) error
+	// Object is called only on the leader.
+	Object(ctx context.Context, database string, id uint32) (inspect.Object, error)
+	// Query is like [SQL.RunSQL]. It lists the tables only on request.
+	Query(ctx context.Context, from, password string, q *api.DatabaseQuery, tables bool, show func(*api.SQLView) error) error
+	// Watch is like Query, but repeats a single read-only query until it fails or ctx ends.
+	Watch(ctx context.Context, from, password string, q *api.DatabaseQuery, show func(*api.SQLView) error) error
 	// Dial returns a connection of the PostgreSQL protocol for the client at an address.
 	Dial(ctx context.Context, from string) (net.Conn, error)
 }
@@ -38,6 +43,7 @@ var databaseRoutes = []route{
 		handle:  inDatabase(func(d Database, c *call) (any, error) { return d.Catalog(c.ctx) })},
 	{method: "POST", path: "/v1/database/query", id: "queryDatabase", role: token.Data, local: true, stream: true,
 		summary: "Run SQL in a database, and return the result; statements that change something require the role submit",
+		query:   []param{{"omit_tables", boolean, "do not list the tables, which is slow if many streams have a schema"}},
 		request: api.DatabaseQuery{}, response: api.SQLView{}, handle: inDatabase(queryDatabase)},
 	{method: "GET", path: "/v1/database/session", id: "openDatabaseSession", role: token.Data, local: true, limit: sessionLimit,
 		summary: "Turn this connection into one of the PostgreSQL protocol, with Upgrade: postgresql; the password is the token",
@@ -54,7 +60,7 @@ func inDatabase(handle func(Database, *call) (any, error)) func(*Server, *call) 
 	}
 }
 
-func queryDatabase(d Database, c *call) (any, error) {
+func (c *call) databaseQuery() (*api.DatabaseQuery, error) {
 	var q api.DatabaseQuery
 	if err := c.body(&q); err != nil {
 		return nil, err
@@ -63,7 +69,29 @@ func queryDatabase(d Database, c *call) (any, error) {
 	if q.Database == "" || strings.ContainsRune(q.Database+q.Text, 0) {
 		return nil, invalid("the request must name a database, such as weir, and must not contain the character NUL")
 	}
-	return c.streamViews(func(show func(*api.SQLView) error) error { return d.Query(c.ctx, c.from(), c.token(), &q, show) })
+	return &q, nil
+}
+
+func queryDatabase(d Database, c *call) (any, error) {
+	q, err := c.databaseQuery()
+	if err != nil {
+		return nil, err
+	}
+	omitTables, err := c.flag("omit_tables")
+	if err != nil {
+		return nil, err
+	}
+	return c.streamViews(func(show func(*api.SQLView) error) error {
+		return d.Query(c.ctx, c.from(), c.token(), q, !omitTables, show)
+	})
+}
+
+func watchDatabase(d Database, c *call) (any, error) {
+	q, err := c.databaseQuery()
+	if err != nil {
+		return nil, err
+	}
+	return c.streamViews(func(show func(*api.SQLView) error) error { return d.Watch(c.ctx, c.from(), c.token(), q, show) })
 }
 
 func openSession(d Database, c *call) (any, error) {

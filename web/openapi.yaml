@@ -1200,6 +1200,8 @@ paths:
       operationId: queryDatabase
       summary: "Run SQL in a database, and return the result; statements that change something require the role submit"
       description: "Requires a token with the role data."
+      parameters:
+        - {name: omit_tables, in: query, description: "do not list the tables, which is slow if many streams have a schema", schema: {type: boolean}}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/DatabaseQuery"}}}
@@ -1218,6 +1220,79 @@ paths:
         "200":
           description: OK
           content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/endpoints:
+    get:
+      operationId: getEndpoints
+      summary: "Get this server's addresses for Kafka, PostgreSQL and HTTP clients"
+      description: "Requires a token with the role read."
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/InspectEndpoints"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/lineage:
+    get:
+      operationId: getLineage
+      summary: "List the jobs, sources and sinks that read and write each stream"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/InspectLineage"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/database/object:
+    get:
+      operationId: getDatabaseObject
+      summary: "Get the columns and operators of a table, source, view or sink"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: database, in: query, description: "the name of the database; required", schema: {type: string}}
+        - {name: id, in: query, description: "the object's id in the catalog; required", schema: {type: integer}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/InspectObject"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/database/watch:
+    post:
+      operationId: watchDatabase
+      summary: "Repeat one read-only query, and return its result whenever that has changed"
+      description: "Requires a token with the role data."
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/DatabaseQuery"}}}
+      responses:
+        "200":
+          description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/SQLView"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/search:
+    post:
+      operationId: searchRecords
+      summary: "Find records, and decode them with the schema registry"
+      description: "Requires a token with the role data, or with the grant consume."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/InspectSearch"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/InspectFound"}}}
         default:
           $ref: "#/components/responses/Error"
 components:
@@ -1952,6 +2027,178 @@ components:
         version:
           type: string
       required: [status, version]
+    InspectColumn:
+      description: "Column is a column of a relation."
+      type: object
+      properties:
+        name:
+          type: string
+        type:
+          type: string
+        not_null:
+          type: boolean
+        comment:
+          type: string
+      required: [name, type]
+    InspectDecoded:
+      description: "Decoded is a key or value as JSON, or the reason why it could not be decoded."
+      type: object
+      properties:
+        schema_id:
+          type: integer
+        type:
+          description: "Type is AVRO, PROTOBUF or JSON. It is absent if the registry lacks the schema."
+          type: string
+        json:
+          type: string
+        error:
+          type: string
+      required: [schema_id]
+    InspectEndpoints:
+      description: "Endpoints has the addresses at which clients reach the server that has answered."
+      type: object
+      properties:
+        http:
+          description: "HTTP is the URL of the HTTP API."
+          type: string
+        kafka:
+          description: "Kafka is the bootstrap address. It is absent if the server stores no streams."
+          type: string
+        postgres:
+          description: "Postgres is the address of the SQL server, if there is one."
+          type: string
+        tls:
+          description: "TLS reports that clients must use TLS."
+          type: boolean
+        tokens:
+          description: "Tokens reports that clients need a token."
+          type: boolean
+      required: [http]
+    InspectFound:
+      description: "Found is the result of a search."
+      type: object
+      properties:
+        matches:
+          type: array
+          items: {$ref: "#/components/schemas/InspectMatch"}
+        searched:
+          description: "Searched is the number of records that were compared with the filter."
+          type: integer
+        rest:
+          description: "Rest has the ranges for the next request. It is empty when the search is complete."
+          type: array
+          items: {$ref: "#/components/schemas/InspectRange"}
+      required: [matches, searched, rest]
+    InspectLineage:
+      description: "Lineage lists the jobs and database objects that read and write streams. The catalog has the dependencies among the objects."
+      type: object
+      properties:
+        links:
+          description: "Links has at most 20,000 elements."
+          type: array
+          items: {$ref: "#/components/schemas/InspectLink"}
+        gaps:
+          description: "Gaps says which links may be missing, and why."
+          type: array
+          items: {type: string}
+      required: [links]
+    InspectLink:
+      description: "Link connects a stream to either a job or an object of a database."
+      type: object
+      properties:
+        stream:
+          type: string
+        writes:
+          description: "Writes is false for a reader."
+          type: boolean
+        job:
+          type: string
+        database:
+          type: string
+        object:
+          description: "Object is the object's id in the catalog."
+          type: string
+      required: [stream]
+    InspectMatch:
+      description: "Match is a record, with the decoded form of a key or value that begins with a schema id."
+      type: object
+      properties:
+        record:
+          $ref: "#/components/schemas/StreamRecord"
+        key:
+          $ref: "#/components/schemas/InspectDecoded"
+        value:
+          $ref: "#/components/schemas/InspectDecoded"
+      required: [record]
+    InspectObject:
+      description: "Object has the columns of an object of a database, and the operators of its job."
+      type: object
+      properties:
+        columns:
+          description: "Columns requires the role data."
+          type: array
+          items: {$ref: "#/components/schemas/InspectColumn"}
+        operators:
+          description: "Operators has at most 1,000 elements. It is empty if no job has run for the object since the SQL server started."
+          type: array
+          items: {$ref: "#/components/schemas/InspectOperator"}
+      required: [columns, operators]
+    InspectOperator:
+      description: "Operator is an operator of the job of a source, materialized view or sink. Its counters start with the job."
+      type: object
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        arguments:
+          description: "Arguments are those that EXPLAIN shows. They require the role data."
+          type: string
+        inputs:
+          description: "Inputs has the ids of the upstream operators."
+          type: array
+          items: {type: string}
+        parallelism:
+          type: integer
+        rows_in:
+          type: integer
+        rows_out:
+          type: integer
+        state_bytes:
+          type: integer
+      required: [id, name, inputs, parallelism, rows_in, rows_out, state_bytes]
+    InspectRange:
+      description: "Range is the offsets of a partition from start up to, but not including, end."
+      type: object
+      properties:
+        partition:
+          type: integer
+        start:
+          type: integer
+        end:
+          type: integer
+      required: [partition, start, end]
+    InspectSearch:
+      description: "Search is a request for the decoded records of a stream that match a filter."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If it is set, the request fails for a later stream with the same name."
+          type: string
+        ranges:
+          description: "Ranges are searched in turns. Their offsets are limited to those of the retained and committed records."
+          type: array
+          items: {$ref: "#/components/schemas/InspectRange"}
+        backward:
+          description: "Backward starts at the end of each range."
+          type: boolean
+        filter:
+          description: "Filter is a text that the key, the value or a header must contain, regardless of case. A filter such as customer.city=Oslo also selects the records whose key or value has this field with exactly this value."
+          type: string
+        limit:
+          description: "Limit is the maximum number of records, up to 1000; default 100. A response also ends after about 1 MiB or one second."
+          type: integer
+      required: [ranges]
     JobEvent:
       description: "JobEvent is an entry in a job's event log."
       type: object

@@ -91,8 +91,11 @@ func newWriter(t *testing.T) *writer {
 	if err != nil || len(names) == 0 {
 		t.Fatal(names, err)
 	}
-	more, _ := filepath.Glob("../api/streams/*.go")
-	for _, name := range append(names, more...) {
+	for pkg := range schemaPrefixes {
+		more, _ := filepath.Glob("../api/" + pkg + "/*.go")
+		names = append(names, more...)
+	}
+	for _, name := range names {
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
@@ -107,7 +110,7 @@ func newWriter(t *testing.T) *writer {
 }
 
 // schemaPrefixes qualifies the types of the packages below api.
-var schemaPrefixes = map[string]string{"streams": "Stream"}
+var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect"}
 
 func schemaName(t reflect.Type) string { return schemaPrefixes[filepath.Base(t.PkgPath())] + t.Name() }
 

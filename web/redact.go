@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/inspect"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -170,6 +171,13 @@ func (c *call) redact(response any) any {
 		return r
 	case api.Catalog:
 		r.Databases = mapped(r.Databases, publicDatabase)
+		return r
+	case inspect.Object: // Columns and arguments are parts of the definition.
+		r.Columns = []inspect.Column{}
+		r.Operators = mapped(r.Operators, func(o inspect.Operator) inspect.Operator {
+			o.Arguments = ""
+			return o
+		})
 		return r
 	case api.JobEvent:
 		return publicEvent(r)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weirflow/weir/api/inspect"
 	"github.com/weirflow/weir/web/token"
 	"github.com/weirflow/weir/web/ui"
 )
@@ -59,6 +60,8 @@ type Options struct {
 	Streams func() (Streams, error)
 	// Database is the SQL server. It is nil if this server has none.
 	Database Database
+	// Endpoints has the addresses that the web UI shows.
+	Endpoints inspect.Endpoints
 	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since
 	// the server started. Default: always.
 	CaughtUp func() (now, ever bool)
@@ -127,7 +130,7 @@ type Server struct {
 	sessions semaphore
 	lookups  lookupCounts
 
-	produces, fetches, backups, reads, commits, largeCommits semaphore
+	produces, fetches, searches, backups, reads, commits, largeCommits semaphore
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
@@ -137,6 +140,7 @@ func New(b Backend, o Options) *Server {
 	s := &Server{backend: b, opts: o, mux: http.NewServeMux(), sites: http.NewCrossOriginProtection(),
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
 		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads), sessions: make(semaphore, maxSessions),
+		searches: make(semaphore, maxSearches),
 		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups),
 		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers), largeCommits: make(semaphore, maxTransfers)}
 	for i := range routes {

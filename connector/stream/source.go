@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/engine/streamuse"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
@@ -155,6 +156,7 @@ type enumeratorState struct {
 }
 
 func (e *enumerator) Discover(ctx context.Context) (d operator.Discovery, err error) {
+	defer func() { streamuse.Note(e.state.ID) }()
 	switch {
 	case e.state.ID == "":
 		err = e.retry(ctx, discovery.From(ctx).Log, 2*requestTimeout, func(ctx context.Context, c *client.Client) (err error) {

@@ -73,5 +73,10 @@ func (m *maker) licences(p platform) ([]byte, error) {
 	for _, text := range texts {
 		fmt.Fprintf(&out, "\n%s\n%s\n\n%s\n", strings.Repeat("=", 80), strings.Join(names[text], "\n"), text)
 	}
+	bundled, err := os.ReadFile(filepath.Join(m.root, "web/ui/dist/licences.txt"))
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(&out, "\n%s\nThe libraries of the web UI\n\n%s", strings.Repeat("=", 80), bundled)
 	return out.Bytes(), nil
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+
+	"github.com/weirflow/weir/api/streams"
 )
 
 // Gate lets the browser of one user in to a cluster, on an address that everybody on the host can reach: by
@@ -51,7 +53,7 @@ func (g *Gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.enter(w, r)
 	case strings.HasPrefix(r.URL.Path, Root):
 		g.page.ServeHTTP(w, r)
-	case !strings.HasPrefix(r.URL.Path, "/v1/"):
+	case !strings.HasPrefix(r.URL.Path, "/v1/") && !strings.HasPrefix(r.URL.Path, streams.SchemaRegistryPath+"/"):
 		http.Redirect(w, r, Root, http.StatusSeeOther)
 	case !g.known(r):
 		w.Header().Set("Content-Type", "application/json")

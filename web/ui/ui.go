@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 )
 
 //go:embed all:dist
@@ -24,8 +25,10 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 type file struct {
-	kind         string
-	plain, small []byte // small is compressed; nil where that does not pay
+	kind  string
+	plain []byte
+	// small compresses the file at its first request, so that a process starts without that work.
+	small func() []byte
 }
 
 type handler struct{ files map[string]file }
@@ -42,9 +45,7 @@ func Handler() http.Handler {
 			return err
 		}
 		f := file{kind: mime.TypeByExtension(path.Ext(name)), plain: data}
-		if f.small = compressed(data); len(f.small) >= len(data) {
-			f.small = nil
-		}
+		f.small = sync.OnceValue(func() []byte { return compressed(data) })
 		h.files[strings.TrimPrefix(name, "dist/")] = f
 		return nil
 	})
@@ -87,9 +88,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Cache-Control", "no-cache")
 	}
 	body := f.plain
-	if f.small != nil && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") && len(f.small()) < len(body) {
 		header.Set("Content-Encoding", "gzip")
-		body = f.small
+		body = f.small()
 	}
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {

@@ -77,6 +77,9 @@ func TestGate(t *testing.T) {
 	if w := ask("/v1/jobs"); w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "weir ui") {
 		t.Fatalf("without the link: %d %s", w.Code, w.Body)
 	}
+	if w := ask("/schema-registry/subjects"); w.Code != http.StatusUnauthorized {
+		t.Fatalf("the schema registry without the link: %d %s", w.Code, w.Body)
+	}
 	if w := ask("/ui/enter?code=x"); w.Code != http.StatusForbidden {
 		t.Fatalf("a wrong code: %d", w.Code)
 	}

@@ -10,8 +10,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/inspect"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/engine/opstats"
+	"github.com/weirflow/weir/internal/engine/streamuse"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/metrics"
 )
@@ -46,6 +48,8 @@ func (a *askable) answer(ask string, now time.Time) (string, error) {
 		v = a.checkpoints.history(a.job, now)
 	case ask == api.AskGraph, ask == api.AskCheckpoints:
 		return "", errNotCoordinator
+	case ask == inspect.AskInputs:
+		v = streamuse.IDs()
 	case asksSubtasks:
 		v = a.subtasks(operator, now)
 	case ask == api.AskStats:

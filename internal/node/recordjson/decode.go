@@ -20,6 +20,11 @@ func (r *Registry) Decoder(ctx context.Context, subject string) (none Convert, _
 	} else if err != nil {
 		return nil, fmt.Errorf("reading the schema of %s: %w", subject, err)
 	}
+	return r.DecoderByID(ctx), nil
+}
+
+// DecoderByID is like [Registry.Decoder], for records whose schemas may be in any subject.
+func (r *Registry) DecoderByID(ctx context.Context) Convert {
 	schemas := map[int]sr.Schema{}
 	converters := map[string]Convert{} // by the id and the indexes of a Protobuf message
 	return func(data []byte) ([]byte, error) {
@@ -49,7 +54,7 @@ func (r *Registry) Decoder(ctx context.Context, subject string) (none Convert, _
 			return nil, err
 		}
 		return convert(data)
-	}, nil
+	}
 }
 
 func (r *Registry) binaryDecoder(ctx context.Context, id int, stored sr.Schema, header []byte) (Convert, error) {

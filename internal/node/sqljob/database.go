@@ -17,8 +17,9 @@ const (
 	maxNotes  = 100
 )
 
-// ViewDatabase runs a script in a database, and calls show whenever the view of its result has changed.
-func ViewDatabase(ctx context.Context, o remote.Options, script string, show func(*api.SQLView) error) error {
+// ViewDatabase runs a script in a database, and calls show whenever the view of its result has changed. With
+// tables, the last view also lists the tables, which takes several requests for each stream with a schema.
+func ViewDatabase(ctx context.Context, o remote.Options, script string, tables bool, show func(*api.SQLView) error) error {
 	v := &viewer{}
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -27,7 +28,7 @@ func ViewDatabase(ctx context.Context, o remote.Options, script string, show fun
 	finished := make(chan struct{})
 	running.Go(func() {
 		defer close(finished)
-		v.finish(runInDatabase(ctx, o, script, v))
+		v.finish(runInDatabase(ctx, o, script, tables, v))
 	})
 	tick := time.NewTicker(showEvery)
 	defer tick.Stop()
@@ -51,7 +52,7 @@ func ViewDatabase(ctx context.Context, o remote.Options, script string, show fun
 	}
 }
 
-func runInDatabase(ctx context.Context, o remote.Options, script string, v *viewer) error {
+func runInDatabase(ctx context.Context, o remote.Options, script string, tables bool, v *viewer) error {
 	note := func(text string) {
 		v.update(func(to *api.SQLView) {
 			to.Notes = append(to.Notes[max(len(to.Notes)+1-maxNotes, 0):], api.Shorten(text, maxCellRunes))
@@ -73,6 +74,9 @@ func runInDatabase(ctx context.Context, o remote.Options, script string, v *view
 	}, note)
 	if err == nil && s.InTransaction() {
 		err = errors.New("the script has left a transaction open, which was rolled back: end it with COMMIT")
+	}
+	if !tables {
+		return err
 	}
 	if columns, listErr := s.Rows(ctx, remote.Columns); listErr == nil { // It fails in an aborted transaction.
 		v.update(func(to *api.SQLView) { to.Tables = tablesOf(columns) })

@@ -31,7 +31,7 @@ func TestPage(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(app, "node_modules", "playwright-core")); err != nil {
 		t.Skip("the tools of the page are not installed; scripts/ui/tools installs them")
 	}
-	ctx, stop := context.WithTimeout(t.Context(), 8*time.Minute)
+	ctx, stop := context.WithTimeout(t.Context(), 9*time.Minute)
 	defer stop()
 	dir := t.TempDir()
 	weir, shop, city := build(t, dir, "cmd/weir"), build(t, dir, "internal/test/system/browser/shop"), build(t, dir, "internal/test/system/browser/city")
@@ -52,12 +52,17 @@ func TestPage(t *testing.T) {
 	}()
 	cmd := exec.CommandContext(ctx, "node", "--test", "--test-concurrency=1", "test/")
 	cmd.Dir = app
-	database := withDatabase(ctx, t, weir, dir)
+	// The SQL page of a cluster with a SQL server differs from that of the first.
+	database := start(ctx, t, localcluster.Options{Binary: weir, Dir: filepath.Join(dir, "database"), Secure: true, Database: map[string]any{}})
+	objects := start(ctx, t, localcluster.Options{Binary: weir, Dir: filepath.Join(dir, "objects"), Database: map[string]any{}, Streams: map[string]any{},
+		// The test fills the cluster and turns pages much faster than a person.
+		Configure: func(_ int, c map[string]any) { c["limits"] = map[string]any{"requests_per_second": 10_000} }})
 	cmd.Env = append(os.Environ(), "ADMIN="+link(t, c.Client(token.Admin)), "DATA="+link(t, c.Client(token.Data)), "READER="+link(t, c.Client(token.Read)),
 		"ANALYST="+link(t, c.Client(token.Submit)), "VISITOR="+link(t, c.Client(token.Data)),
 		"OPERATOR="+link(t, c.Client(token.Submit)), "DATED="+build(t, dir, "cmd/weir/testdata/jobs/dated"),
 		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)), "STREAMS="+link(t, c.Client(token.Admin)),
 		"DATABASE="+link(t, database.Client(token.Submit)), "DATABASE_READER="+link(t, database.Client(token.Data)),
+		"OBJECTS="+link(t, objects.Client(token.Admin)), "KAFKA="+objects.Nodes()[0].Kafka, "POSTGRES="+objects.Nodes()[0].Postgres,
 		"CITY="+link(t, alone(t, city)), "HUNG="+link(t, hungJob(t)), "SHOP="+shop, "STATE="+filepath.Join(dir, "state"))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
@@ -66,10 +71,10 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// withDatabase starts an agent with a SQL server, whose SQL page differs from that of the other cluster.
-func withDatabase(ctx context.Context, t *testing.T, weir, dir string) *localcluster.Cluster {
+// start runs a cluster until the test ends.
+func start(ctx context.Context, t *testing.T, o localcluster.Options) *localcluster.Cluster {
 	t.Helper()
-	c, err := localcluster.Start(ctx, localcluster.Options{Binary: weir, Dir: filepath.Join(dir, "database"), Secure: true, Database: map[string]any{}})
+	c, err := localcluster.Start(ctx, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,7 @@ const after: Action[] = [
     danger: true,
     send: async (j) => {
       const d = await ask<Done>("DELETE", path(j.spec.name));
-      go(to());
+      go(to("jobs"));
       return d;
     },
   },

@@ -32,6 +32,8 @@ export class Refused extends Error {
   }
 }
 
+export const refusal = (err: unknown) => (err instanceof Refused ? err : new Refused("internal", String(err)));
+
 type Query = Record<string, string | number | boolean | undefined>;
 
 export interface Request {
@@ -63,7 +65,8 @@ async function send(method: string, path: string, r: Request): Promise<Response>
   }
   if (!response.ok) {
     const told = await response.json().catch(() => undefined);
-    throw new Refused(told?.error?.code ?? "internal", told?.error?.message ?? `The server returned HTTP status ${response.status}.`, told?.error?.hint);
+    const message = told?.error?.message ?? told?.message; // The schema registry has the second form.
+    throw new Refused(told?.error?.code ?? "internal", message ?? `The server returned HTTP status ${response.status}.`, told?.error?.hint);
   }
   return response;
 }
@@ -98,8 +101,11 @@ export async function follow<T>(method: "GET" | "POST", path: string, r: Request
   }
 }
 
+/** The number of items that the UI reads from a list. */
+export const mostItems = 5000;
+
 /** all reads the pages of a list, up to the number of items that the UI can show. */
-export async function all<T>(path: string, signal?: AbortSignal, most = 5000): Promise<T[]> {
+export async function all<T>(path: string, signal?: AbortSignal, most = mostItems): Promise<T[]> {
   const items: T[] = [];
   let cursor: string | undefined;
   do {

@@ -1,9 +1,9 @@
-import { useEffect, useRef } from "preact/hooks";
-import uPlot from "uplot";
-import "uplot/dist/uPlot.min.css";
+import { useMemo } from "preact/hooks";
+import type uPlot from "uplot";
 import { get, job as path, type Schemas } from "./api";
 import { bytes, count, rate, share, span } from "./format";
 import { useLive } from "./hooks";
+import { distinct, palette, Plot } from "./plot";
 
 type History = Schemas["JobHistory"];
 type Read = (p: Schemas["JobPoint"]) => number | undefined;
@@ -25,7 +25,7 @@ const what: What[] = [
     ],
     say: rate,
   },
-  { title: "Event-time lag", lines: [["lag", (p) => p.lag]], say: span },
+  { title: "Event-time lag", lines: [["lag", (p) => p.lag]], say: span, needs: (p) => p.lag !== undefined },
   {
     title: "Task load",
     lines: [
@@ -50,9 +50,6 @@ const what: What[] = [
   },
 ];
 
-/** seriesColour returns the CSS variable with the colour of a chart's i-th line. */
-const seriesColour = (i: number) => ["--accent", "--second", "--bad"][i % 3]!;
-
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
 
 /** Charts shows the metrics that the leader has recorded over the last hour. */
@@ -71,46 +68,29 @@ export function Charts({ name }: { name: string }) {
 }
 
 function Chart({ what: w, points }: { what: What; points: Schemas["JobPoint"][] }) {
-  const at = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>(undefined);
   const last = points.at(-1)!;
-  const data = [points.map((p) => p.time / 1e6), ...w.lines.map(([, read]) => points.map((p) => read(p) ?? null))] as uPlot.AlignedData;
-  useEffect(() => {
-    // A canvas cannot use CSS variables, so an element resolves their current values.
-    const colour = (name: string) => {
-      at.current!.style.color = `var(${name})`;
-      return getComputedStyle(at.current!).color;
-    };
-    const axis = { stroke: colour("--faint"), grid: { stroke: colour("--line"), width: 1 }, ticks: { show: false } };
-    const one = new uPlot(
-      {
-        width: at.current!.clientWidth,
-        height: 130,
-        legend: { show: false },
-        cursor: { y: false },
-        scales: { y: { range: (_u, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
-        axes: [{ ...axis, size: 26, space: 60, values: (_u, times) => times.map((t) => (t % 60 ? "" : clock.format(t * 1000))) }, { ...axis, size: 64, values: (_u, values) => values.map(w.say) }],
-        series: [{}, ...w.lines.map((_, i) => ({ stroke: colour(seriesColour(i)), width: 2, points: { show: false } }))],
-      },
-      data,
-      at.current!,
-    );
-    plot.current = one;
-    const box = at.current!;
-    const watch = new ResizeObserver(() => one.setSize({ width: box.clientWidth, height: 130 }));
-    watch.observe(box);
-    return () => (watch.disconnect(), one.destroy());
-  }, []);
-  useEffect(() => plot.current?.setData(data), [points]);
+  const data = useMemo((): uPlot.AlignedData => [points.map((p) => p.time / 1e6), ...w.lines.map(([, read]) => points.map((p) => read(p) ?? null))], [points]);
   return (
     <figure>
       <figcaption>{w.title}</figcaption>
-      <div ref={at} aria-hidden="true" />
+      <Plot
+        data={data}
+        height={130}
+        options={(colour, axis) => ({
+          scales: { y: { range: (_u, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
+          axes: [
+            { ...axis, size: 26, space: 60, values: (_u, times) => times.map((t) => (t % 60 ? "" : clock.format(t * 1000))) },
+            // A chart of zeros has no scale to label.
+            { ...axis, size: 64, values: (u, values) => distinct(values.map((v) => w.say(u.scales.y!.max === 1 ? 0 : v))) },
+          ],
+          series: [{}, ...w.lines.map((_, i) => ({ stroke: colour(i), width: 2, points: { show: false } }))],
+        })}
+      />
       <ul class="legend" aria-label={`${w.title}: legend and latest values`}>
         {w.lines.map(([name, read], i) => {
           const v = read(last);
           return (
-            <li key={name} style={{ "--series": `var(${seriesColour(i)})` }}>
+            <li key={name} style={{ "--series": `var(${palette[i]})` }}>
               {name} <strong>{v === undefined ? "no data" : w.say(v)}</strong>
             </li>
           );

@@ -2,6 +2,7 @@ import dagre from "@dagrejs/dagre";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Graph, Operator } from "./api";
 import { rate, share } from "./format";
+import { useWidth } from "./hooks";
 
 // A box is a chain: operators that share tasks. Its rows are the operators.
 
@@ -61,13 +62,7 @@ export function Drawing({ graph, operators, chosen, find, pick }: Props) {
   const plan = useMemo(() => lay(graph), [graph]);
   const view = useRef<HTMLDivElement>(null);
   const [zoomed, zoom] = useState(0); // 0: as large as fits
-  const [room, measure] = useState(0);
-  useEffect(() => {
-    const at = view.current!;
-    const watch = new ResizeObserver(() => measure(at.clientWidth));
-    watch.observe(at);
-    return () => watch.disconnect();
-  }, []);
+  const room = useWidth(view);
   const scale = zoomed || Math.min(1, Math.max(0.4, room / plan.width || 1));
   // Scroll the first match into view.
   const wanted = find.toLowerCase();

@@ -4,6 +4,7 @@ const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignific
 export const exact = new Intl.NumberFormat("en");
 
 export const count = (n: number) => (n < 10_000 ? exact.format(Math.round(n)) : short.format(n));
+export const counted = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const rate = (n: number) => (n > 0 && n < 10 ? n.toFixed(1) : count(n)) + "/s";
 export const share = (x: number) => `${Math.round(x * 100)} %`;
 
@@ -36,7 +37,7 @@ export function span(us: number): string {
 export const ago = (us: number, now: number) => (now * 1000 - us < 1e6 ? "just now" : `${span(now * 1000 - us)} ago`);
 
 const clock = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
-export const date = (us: number) => clock.format(us / 1000);
+export const date = (us: number) => (Math.abs(us) <= 8.64e18 ? clock.format(us / 1000) : "out of range");
 
 const endOfTime = 9e18;
 

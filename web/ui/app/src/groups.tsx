@@ -1,45 +1,38 @@
 import { get, type Schemas } from "./api";
+import { toGroup } from "./cluster";
+import { Empty } from "./connect";
 import { exact } from "./format";
 import { useLive } from "./hooks";
-import { Facts, Notice } from "./parts";
+import { List } from "./list";
+import { Facts, Notice, Status, Title } from "./parts";
 import { to } from "./place";
 
-/** GroupTable lists the consumer groups: all of them, or those of one stream. */
-export function GroupTable({ stream }: { stream?: string }) {
+/** GroupTable lists the consumer groups. */
+export function GroupTable() {
   const live = useLive<Schemas["StreamGroupList"]>((_, signal) => get("/v1/consumer-groups", {}, signal), 3000, []);
-  const groups = live.value?.items.filter((g) => !stream || g.streams.includes(stream));
+  const groups = live.value?.items;
   return (
     <>
-      <h2>Consumer groups</h2>
       {live.error && <Notice error={live.error} />}
-      {groups?.length === 0 && <p class="empty">There are no consumer groups.</p>}
+      {groups?.length === 0 && (
+        <Empty title="There are no consumer groups yet." clients={["kafka"]}>
+          A group appears when a Kafka consumer with a <code>group.id</code> subscribes to a stream.
+        </Empty>
+      )}
       {!!groups?.length && (
-        <div class="wide tall" tabIndex={0} role="region" aria-label="Consumer groups">
-          <table>
-            <thead>
-              <tr>
-                <th>Group</th>
-                <th>State</th>
-                <th class="number">Members</th>
-                <th class="number">Total lag</th>
-                <th class="rest">Streams</th>
-              </tr>
-            </thead>
-            <tbody>
-              {groups.map((g) => (
-                <tr key={g.name}>
-                  <td>
-                    <a href={`${to("streams")}?${new URLSearchParams({ group: g.name })}`}>{g.name}</a>
-                  </td>
-                  <td>{g.state}</td>
-                  <td class="number">{g.members}</td>
-                  <td class="number">{exact.format(g.lag)}</td>
-                  <td class="rest">{g.streams.join(", ")}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <List
+          label="Consumer groups"
+          scope="groups-"
+          items={groups}
+          id={(g) => g.name}
+          columns={[
+            { title: "Group", value: (g) => g.name, cell: (g) => <a href={toGroup(g.name)}>{g.name}</a> },
+            { title: "State", value: (g) => g.state, cell: (g) => <Status of={g.state} /> },
+            { title: "Streams", value: (g) => g.streams.join(", "), rest: true },
+            { title: "Members", value: (g) => g.members, number: true, rest: true },
+            { title: "Total lag", value: (g) => g.lag, number: true },
+          ]}
+        />
       )}
     </>
   );
@@ -52,37 +45,23 @@ export function GroupPage({ name }: { name: string }) {
   if (!g) return live.error ? <Notice error={live.error} /> : <p class="empty">Loading …</p>;
   return (
     <>
-      <h1>Consumer group {name}</h1>
+      <Title list="consumer groups" href={`${to("streams")}?tab=groups`} name={name} />
       {live.error && <Notice error={live.error} />}
       <Facts of={[["State", g.state], ["Members", g.members], ["Total lag", exact.format(g.lag)]]} />
-      <div class="wide tall" tabIndex={0} role="region" aria-label="Partitions">
-        <table>
-          <thead>
-            <tr>
-              <th>Stream</th>
-              <th class="number">Partition</th>
-              <th class="number">Committed offset</th>
-              <th class="number">End offset</th>
-              <th class="number">Lag</th>
-              <th class="rest">Client</th>
-            </tr>
-          </thead>
-          <tbody>
-            {g.partitions?.map((p) => (
-              <tr key={`${p.stream} ${p.partition}`}>
-                <td>
-                  <a href={to("streams", p.stream)}>{p.stream}</a>
-                </td>
-                <td class="number">{p.partition}</td>
-                <td class="number">{p.committed < 0 ? "none" : p.committed}</td>
-                <td class="number">{p.end}</td>
-                <td class="number">{p.committed < 0 ? "" : exact.format(p.lag)}</td>
-                <td class="rest">{p.client}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <List
+        label="Partitions"
+        scope="partitions-"
+        items={g.partitions ?? []}
+        id={(p) => `${p.stream} ${p.partition}`}
+        columns={[
+          { title: "Stream", value: (p) => p.stream, cell: (p) => <a href={to("streams", p.stream)}>{p.stream}</a> },
+          { title: "Partition", value: (p) => p.partition, number: true },
+          { title: "Committed offset", value: (p) => p.committed, cell: (p) => (p.committed < 0 ? "none" : p.committed), number: true, rest: true },
+          { title: "End offset", value: (p) => p.end, number: true, rest: true },
+          { title: "Lag", value: (p) => (p.committed < 0 ? undefined : p.lag), number: true },
+          { title: "Client", value: (p) => p.client, rest: true },
+        ]}
+      />
     </>
   );
 }

@@ -1,5 +1,5 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
-import { Refused } from "./api";
+import { refusal, type Refused } from "./api";
 
 export interface Live<T> {
   value?: T;
@@ -8,10 +8,15 @@ export interface Live<T> {
   again: () => void;
 }
 
-const pause = (ms: number, signal: AbortSignal) =>
+export const pause = (ms: number, signal: AbortSignal) =>
   new Promise<void>((done) => {
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", () => (clearTimeout(timer), done()));
+    const end = () => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", end);
+      done();
+    };
+    const timer = setTimeout(end, ms);
+    signal.addEventListener("abort", end);
   });
 
 /**
@@ -39,9 +44,9 @@ export function useLive<T>(read: (before: T | undefined, signal: AbortSignal) =>
           await pause(every, end.signal);
         } catch (err) {
           if (end.signal.aborted) return;
-          const error = err instanceof Refused ? err : new Refused("internal", String(err));
+          const error = refusal(err);
           set((s) => ({ ...s, error }));
-          await pause(Math.max(every, 2000), end.signal);
+          await pause(before === undefined ? 3000 : Math.max(every, 2000), end.signal);
         }
       }
     })();
@@ -58,4 +63,16 @@ export function useNow(every = 1000): number {
     return () => clearInterval(t);
   }, [every]);
   return now;
+}
+
+/** useWidth follows the inner width of an element. */
+export function useWidth(of: { current: HTMLElement | null }): number {
+  const [width, set] = useState(0);
+  useEffect(() => {
+    const at = of.current!;
+    const watch = new ResizeObserver(() => set(at.clientWidth));
+    watch.observe(at);
+    return () => watch.disconnect();
+  }, []);
+  return width;
 }

@@ -1,30 +1,37 @@
+import { useContext } from "preact/hooks";
 import { ended, get, job as path, type Job } from "./api";
 import { Around } from "./around";
 import { Actions } from "./actions";
 import { Charts } from "./charts";
 import { Checkpoints } from "./checkpoints";
+import { Endpoints } from "./cluster";
 import { Configuration } from "./configuration";
 import { Events } from "./events";
 import { Findings } from "./findings";
 import { ago, cause, count, span } from "./format";
 import { Flow } from "./flow";
 import { useLive, useNow } from "./hooks";
+import { jobNode, LineageOf } from "./lineage";
 import { Logs } from "./logs";
-import { Facts, Notice, Status } from "./parts";
-import { choose, to, usePlace } from "./place";
-
-const tabs = { flow: "Dataflow", checkpoints: "Checkpoints", events: "Events", logs: "Logs", configuration: "Configuration" };
-type Tab = keyof typeof tabs;
+import { Facts, Notice, Status, Tabs, type Tab } from "./parts";
+import { to } from "./place";
 
 export function JobPage({ name }: { name: string }) {
   const now = useNow();
-  const { query } = usePlace();
-  const tab = (query.get("tab") ?? "flow") as Tab;
+  const hasStreams = !!useContext(Endpoints).kafka;
   // This is a long poll: the server responds when the job changes, or after five seconds.
   const job = useLive<Job>((before, signal) => get(path(name), { wait: before?.index, wait_for: before && "5s" }, signal), 200, [name]);
   const j = job.value;
   if (!j) return job.error ? <Notice error={job.error} /> : <p class="empty">Loading …</p>;
   const scheduled = j.spec.env?.["WEIR_SCHEDULED_TIME"];
+  const tabs: Tab[] = [
+    ["flow", "Dataflow", <><Flow job={j} /><Charts name={name} /></>],
+    ["checkpoints", "Checkpoints", <Checkpoints job={j} />],
+    ["events", "Events", <Events name={name} />],
+    ["logs", "Logs", <Logs job={j} />],
+    ["configuration", "Configuration", <Configuration job={j} />],
+  ];
+  if (hasStreams) tabs.push(["lineage", "Lineage", <LineageOf id={jobNode(name)} />]);
   return (
     <>
       <div class="bar-of-title">
@@ -48,25 +55,7 @@ export function JobPage({ name }: { name: string }) {
           ["Autoscaler", j.autoscale?.decision],
         ]}
       />
-      <div class="tabs" role="tablist" aria-label="Job details">
-        {(Object.keys(tabs) as Tab[]).map((t) => (
-          <button key={t} role="tab" id={`tab-${t}`} aria-selected={t === tab} aria-controls="panel" onClick={() => choose("tab", t === "flow" ? "" : t)}>
-            {tabs[t]}
-          </button>
-        ))}
-      </div>
-      <div role="tabpanel" id="panel" aria-labelledby={`tab-${tab}`}>
-        {tab === "flow" && (
-          <>
-            <Flow job={j} />
-            <Charts name={name} />
-          </>
-        )}
-        {tab === "checkpoints" && <Checkpoints job={j} />}
-        {tab === "events" && <Events name={name} />}
-        {tab === "logs" && <Logs job={j} />}
-        {tab === "configuration" && <Configuration job={j} />}
-      </div>
+      <Tabs label="Job details" of={tabs} />
     </>
   );
 }

@@ -1,10 +1,12 @@
-import { Fragment } from "preact";
-import { all, type Job } from "./api";
-import { ago, backlog, cause, count, rate, span } from "./format";
-import { useLive, useNow } from "./hooks";
+import type { Job } from "./api";
+import { jobProblem, jobTone, useAll } from "./cluster";
+import { Empty } from "./connect";
+import { ago, backlog, count, rate, span } from "./format";
+import { useNow } from "./hooks";
+import { Filter, List } from "./list";
 import { useMay } from "./me";
 import { Meter, Notice, Status } from "./parts";
-import { choose, to, usePlace } from "./place";
+import { to, usePlace } from "./place";
 
 const running = ["running", "starting", "stopping", "pending"];
 
@@ -19,24 +21,15 @@ export function Jobs() {
   const now = useNow();
   const { query } = usePlace();
   const may = useMay("submit");
-  const jobs = useLive<Job[]>((_, signal) => all("/v1/jobs", signal), 3000, []);
-  const text = query.get("find")?.toLowerCase() ?? "";
+  const jobs = useAll<Job>("/v1/jobs");
   const state = query.get("state") ?? "";
   const shown = (jobs.value ?? [])
-    .filter((j) => j.spec.name.toLowerCase().includes(text))
     .filter((j) => !state || (state === "active" ? running.includes(j.status) : state === "failed" ? j.status === "failed" : !running.includes(j.status)))
     .sort((a, b) => rank(a) - rank(b) || b.changed - a.changed || a.spec.name.localeCompare(b.spec.name));
   return (
     <>
       <div class="bar-of-title">
         <h1>Jobs</h1>
-        <input type="search" placeholder="Find a job" aria-label="Find a job" value={text} onInput={(e) => choose("find", e.currentTarget.value)} />
-        <select aria-label="Filter by status" value={state} onChange={(e) => choose("state", e.currentTarget.value)}>
-          <option value="">all</option>
-          <option value="active">active</option>
-          <option value="failed">failed</option>
-          <option value="ended">ended</option>
-        </select>
         {may && (
           <a class="button" href={to("submit")}>
             Submit a program
@@ -44,63 +37,32 @@ export function Jobs() {
         )}
       </div>
       {jobs.error && <Notice error={jobs.error} />}
-      {jobs.value && !shown.length && (
-        <p class="empty">{jobs.value.length ? "No job matches the filter." : "There are no jobs yet. Submit one with weir submit."}</p>
+      {jobs.value?.length === 0 && (
+        <Empty title="There are no jobs yet." clients={["http"]}>
+          Submit a program or a SQL script with <code>weir submit</code>.
+        </Empty>
       )}
-      {shown.length > 0 && (
-        <div class="wide">
-          <table>
-            <thead>
-              <tr>
-                <th>Job</th>
-                <th>Status</th>
-                <th>Since</th>
-                <th class="number rest">Records in</th>
-                <th class="number">Event-time lag</th>
-                <th class="number rest">Backlog</th>
-                <th class="rest">Busiest task</th>
-                <th class="number rest">Restarts</th>
-                <th class="number rest">Latest checkpoint</th>
-              </tr>
-            </thead>
-            <tbody>
-              {shown.map((j) => {
-                const mark = j.status === "failed" ? "bad" : j.findings ? "odd" : "";
-                return (
-                  <Fragment key={j.spec.name}>
-                    <tr class={mark}>
-                      <td>
-                        <a href={to("jobs", j.spec.name)}>{j.spec.name}</a>
-                      </td>
-                      <td>
-                        <Status of={j.status} />
-                      </td>
-                      <td class="when">{ago(j.changed, now)}</td>
-                      <td class="number rest">{j.newest ? rate(j.newest.rate_in) : ""}</td>
-                      <td class="number">{j.newest?.lag !== undefined ? span(j.newest.lag) : ""}</td>
-                      <td class="number rest">{j.newest && backlog(j.newest)}</td>
-                      <td class="rest">{j.newest && <Meter of={j.newest.busiest} title="busy" />}</td>
-                      <td class="number rest">{count(j.restarts)}</td>
-                      <td class="number rest">{j.epoch ? count(j.epoch) : "none"}</td>
-                    </tr>
-                    {(j.reason || j.findings) && (
-                      <tr class={`why ${mark}`}>
-                        <td colSpan={9}>
-                          {j.reason && <div>{cause(j.reason).split("\n")[0]}</div>}
-                          {j.findings?.map((f) => (
-                            <div key={f.kind}>
-                              <strong>{f.text}</strong> {f.hint}
-                            </div>
-                          ))}
-                        </td>
-                      </tr>
-                    )}
-                  </Fragment>
-                );
-              })}
-            </tbody>
-          </table>
-        </div>
+      {!!jobs.value?.length && (
+        <List
+          label="Jobs"
+          items={shown}
+          id={(j) => j.spec.name}
+          tone={jobTone}
+          note={jobProblem}
+          columns={[
+            { title: "Job", value: (j) => j.spec.name, cell: (j) => <a href={to("jobs", j.spec.name)}>{j.spec.name}</a> },
+            { title: "Status", value: (j) => j.status, cell: (j) => <Status of={j.status} /> },
+            { title: "Since", value: (j) => j.changed, cell: (j) => ago(j.changed, now), number: true },
+            { title: "Records in", value: (j) => j.newest?.rate_in, cell: (j) => j.newest && rate(j.newest.rate_in), number: true, rest: true },
+            { title: "Event-time lag", value: (j) => j.newest?.lag, cell: (j) => j.newest?.lag !== undefined && span(j.newest.lag), number: true, rest: true },
+            { title: "Backlog", value: (j) => j.newest?.backlog_records ?? j.newest?.backlog_bytes, cell: (j) => j.newest && backlog(j.newest), number: true, rest: true },
+            { title: "Busiest task", value: (j) => j.newest?.busiest, cell: (j) => j.newest && <Meter of={j.newest.busiest} title="busy" />, number: true, rest: true },
+            { title: "Restarts", value: (j) => j.restarts, number: true, rest: true },
+            { title: "Latest checkpoint", value: (j) => j.epoch, cell: (j) => (j.epoch ? count(j.epoch) : "none"), number: true, rest: true },
+          ]}
+        >
+          <Filter name="state" label="Filter by status" all="any status" options={["active", "failed", "ended"]} />
+        </List>
       )}
     </>
   );

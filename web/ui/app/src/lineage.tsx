@@ -1,97 +1,205 @@
-import dagre from "@dagrejs/dagre";
-import { useMemo } from "preact/hooks";
-import type { DatabaseObject } from "./api";
-import { short } from "./drawing";
-import { count, span } from "./format";
+import { get, type DatabaseObject, type Job, type Refused, type Schemas } from "./api";
+import { clusterName, jobProblem, jobTone, objectProblem, objectTone, severity, toGroup, toObject } from "./cluster";
+import { useAll, useCatalog, useGroups, usePart, useStreams } from "./cluster";
+import { Empty } from "./connect";
+import { Diagram, neighbours, reach, reversed, type Edge, type Node } from "./diagram";
+import { backlog, counted, exact } from "./format";
+import { List } from "./list";
+import { Notice, Pending, Status } from "./parts";
+import { choose, to, usePlace } from "./place";
 
-const width = 200;
-const height = 62;
+interface Member extends Node {
+  state?: string;
+  problem?: string;
+  /** What it has not read yet, in all its inputs together. */
+  behind?: string;
+}
 
-/** Above this number of objects the layout takes too long, so the graph has only the lineage of the chosen one. */
+interface Graph {
+  /** Failures come first. */
+  nodes: Member[];
+  edges: Edge[];
+  gaps: string[];
+  error?: Refused;
+}
+
+export const streamNode = (name: string) => `stream/${name}`;
+export const jobNode = (name: string) => `job/${name}`;
+export const objectNode = (database: string, id: string) => `object/${database}/${id}`;
+
+function objectDetail(o: DatabaseObject): string {
+  if (o.state !== "ready" || o.kind === "job") return o.state ?? "";
+  return o.kind === "sink" ? counted(o.rows_in, "change") : counted(o.rows, "row");
+}
+
+/** useLineage joins the lists of a cluster into one graph. */
+function useLineage(): Graph | undefined {
+  const jobs = useAll<Job>("/v1/jobs");
+  const streams = useStreams();
+  const groups = useGroups();
+  const catalog = useCatalog();
+  const links = usePart<Schemas["InspectLineage"]>("kafka", (signal) => get("/v1/lineage", {}, signal), { links: [] });
+  const reads = [jobs, streams, groups, catalog, links];
+  if (reads.some((r) => !r.value && !r.error)) return undefined;
+  const nodes: Member[] = [];
+  const edges: Edge[] = [];
+  for (const { name, records } of streams.value ?? []) {
+    nodes.push({ id: streamNode(name), name, kind: "stream", detail: counted(records, "record"), tone: "", href: to("streams", name) });
+  }
+  for (const j of jobs.value ?? []) {
+    const name = j.spec.name;
+    const health = { tone: jobTone(j), state: j.status, problem: jobProblem(j), behind: j.newest && backlog(j.newest) };
+    nodes.push({ id: jobNode(name), name, kind: "job", detail: j.status, href: to("jobs", name), ...health });
+  }
+  for (const d of catalog.value?.databases ?? []) {
+    for (const o of d.objects) {
+      const id = objectNode(d.name, o.id);
+      const health = { tone: objectTone(o), state: o.state, problem: objectProblem(o), behind: backlog(o) };
+      nodes.push({ id, name: clusterName(d.name, o), kind: o.kind, detail: objectDetail(o), href: toObject(d.name, o.id), ...health });
+      edges.push(...o.inputs.map((from): Edge => [objectNode(d.name, from), id]));
+    }
+  }
+  for (const g of groups.value?.items ?? []) {
+    const id = `group/${g.name}`;
+    const behind = counted(g.lag, "record");
+    nodes.push({ id, name: g.name, kind: "consumer group", detail: `${behind} behind`, tone: "", href: toGroup(g.name), state: g.state, behind });
+    edges.push(...g.streams.map((name): Edge => [streamNode(name), id]));
+  }
+  for (const l of links.value?.links ?? []) {
+    const other = l.job ? jobNode(l.job) : objectNode(l.database!, l.object!);
+    edges.push(l.writes ? [other, streamNode(l.stream)] : [streamNode(l.stream), other]);
+  }
+  const known = new Set(nodes.map((n) => n.id));
+  nodes.sort((a, b) => severity(a.tone) - severity(b.tone));
+  return { nodes, edges: edges.filter((e) => e.every((id) => known.has(id))), gaps: links.value?.gaps ?? [], error: reads.find((r) => r.error)?.error };
+}
+
+function Gaps({ of }: { of: Graph }) {
+  return (
+    <>
+      {of.error && <Notice error={of.error} />}
+      {of.gaps.length > 0 && <p class="reason">{of.gaps.join(" ")}</p>}
+    </>
+  );
+}
+
+/** The layout of more nodes would take too long. */
 const most = 300;
 
-export const qualified = (o: DatabaseObject) => (o.schema === "public" || !o.schema ? o.name : `${o.schema}.${o.name}`);
-
-/** progress returns the completed share of a running backfill. */
-export const progress = (o: DatabaseObject) =>
-  o.backfill_total && o.state !== "ready" ? Math.min(1, (o.backfill_rows ?? 0) / o.backfill_total) : undefined;
-
-type Edge = readonly [from: string, to: string];
-
-/** lineageOf returns an object with everything upstream and downstream of it. */
-function lineageOf(id: string, edges: Edge[]): Set<string> {
-  const reach = (near: 0 | 1, far: 0 | 1) => {
-    const next = new Map<string, string[]>();
-    for (const e of edges) next.set(e[near], [...(next.get(e[near]) ?? []), e[far]]);
-    const found = new Set([id]);
-    for (const at of found) for (const other of next.get(at) ?? []) found.add(other);
-    return found;
-  };
-  return new Set([...reach(0, 1), ...reach(1, 0)]);
-}
-
-function lay(ids: string[], edges: Edge[]) {
-  const g = new dagre.graphlib.Graph();
-  g.setGraph({ rankdir: "LR", nodesep: 16, ranksep: 48, marginx: 12, marginy: 12 });
-  for (const id of ids) g.setNode(id, { width, height });
-  for (const [from, to] of edges) if (g.hasNode(from) && g.hasNode(to)) g.setEdge(from, to, {});
-  dagre.layout(g);
-  const points = (all: { x: number; y: number }[]) => all.map((p) => `${p.x},${p.y}`).join(" ");
-  return {
-    places: new Map(ids.map((id) => [id, `translate(${g.node(id).x - width / 2} ${g.node(id).y - height / 2})`])),
-    lines: g.edges().map((e) => ({ from: e.v, to: e.w, points: points(g.edge(e).points) })),
-    width: g.graph().width ?? 0,
-    height: g.graph().height ?? 0,
-  };
-}
-
-/** Lineage draws which objects read which. It highlights the lineage of the chosen object. */
-export function Lineage({ objects, chosen, pick }: { objects: DatabaseObject[]; chosen: string; pick: (id: string) => void }) {
-  const edges = objects.flatMap((o) => o.inputs.map((from): Edge => [from, o.id]));
-  const related = objects.some((o) => o.id === chosen) ? lineageOf(chosen, edges) : undefined;
-  const shown = objects.length <= most ? objects : objects.filter((o) => related?.has(o.id)).slice(0, most);
-  const ids = shown.map((o) => o.id);
-  const plan = useMemo(() => lay(ids, edges), [ids.join(), edges.join()]);
-  if (!shown.length) return <p class="empty">Choose an object in the table to see its lineage.</p>;
-  const other = (...all: string[]) => (related && !all.every((id) => related.has(id)) ? "other" : "");
+/** Around draws some nodes with everything upstream and downstream of them. */
+function Around({ graph, ids, chosen, pick }: { graph: Graph; ids: string[]; chosen?: string; pick?: (id: string) => void }) {
+  const related = new Set([...reach(ids, neighbours(reversed(graph.edges))), ...reach(ids, neighbours(graph.edges))]);
+  const drawn = new Set([...related].slice(0, most));
   return (
-    <div class="drawing lineage wide" tabIndex={0} role="region" aria-label="Lineage">
-      <svg width={plan.width} height={plan.height} role="group">
-        <defs>
-          <marker id="arrow" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="9" markerHeight="9" markerUnits="userSpaceOnUse" orient="auto">
-            <path d="M0 0 8 4 0 8z" />
-          </marker>
-        </defs>
-        {plan.lines.map((l) => (
-          <g key={`${l.from} ${l.to}`} class={`edge ${other(l.from, l.to)}`}>
-            <polyline points={l.points} marker-end="url(#arrow)" />
-          </g>
-        ))}
-        {shown.map((o) => (
-          <g
-            key={o.id}
-            transform={plan.places.get(o.id)}
-            class={`object ${o.id === chosen ? "chosen" : ""} ${o.error ? "bad" : ""} ${other(o.id)}`}
-            role="button"
-            tabindex={0} // SVG attribute names are case-sensitive.
-            aria-pressed={o.id === chosen}
-            onClick={() => pick(o.id)}
-            onKeyDown={(e) => (e.key === "Enter" || e.key === " ") && (e.preventDefault(), pick(o.id))}
-          >
-            <rect width={width} height={height} rx="8" />
-            <rect class="progress" x="8" y={height - 6} height="3" width={(width - 16) * (progress(o) ?? 0)} />
-            <text x="10" y="19" class="name">
-              {short(qualified(o), 24)}{" "}
-            </text>
-            <text x="10" y="35" class="small">
-              {o.kind}{" "}
-            </text>
-            <text x="10" y="50" class="small">
-              {o.state === "ready" ? `${count(o.rows)} ${o.rows === 1 ? "row" : "rows"}, lag ${o.lag_seconds === undefined ? "unknown" : span(o.lag_seconds * 1e6)}` : o.state}
-            </text>
-          </g>
-        ))}
-      </svg>
-    </div>
+    <>
+      {related.size > most && <p class="reason">The graph shows {most} of {exact.format(related.size)} objects. Select one to see its own lineage.</p>}
+      <Diagram label="Lineage graph" nodes={graph.nodes.filter((n) => drawn.has(n.id))} edges={graph.edges} chosen={chosen} pick={pick} />
+    </>
+  );
+}
+
+/** LineageOf draws the lineage of one node, with links to the pages of the others. */
+export function LineageOf({ id }: { id: string }) {
+  const graph = useLineage();
+  if (!graph) return <Pending />;
+  return (
+    <>
+      <Gaps of={graph} />
+      <Around graph={graph} ids={[id]} chosen={id} />
+    </>
+  );
+}
+
+/** Lineage is the page with the graph of the whole cluster. */
+export function Lineage() {
+  const graph = useLineage();
+  const { query } = usePlace();
+  const find = query.get("find") ?? "";
+  const onlyProblems = query.has("problems");
+  if (!graph) return <Pending />;
+  const chosen = graph.nodes.find((n) => n.id === query.get("node"));
+  // Whole pipelines follow each other, so that a graph that is cut off keeps its edges.
+  const adjacent = neighbours([...graph.edges, ...reversed(graph.edges)]);
+  const connected = new Set<string>();
+  for (const n of graph.nodes) {
+    if (!connected.has(n.id) && (n.tone || adjacent.has(n.id))) reach([n.id], adjacent).forEach((id) => connected.add(id));
+  }
+  const filtered = !!find || onlyProblems;
+  const matches = graph.nodes.filter((n) => n.name.toLowerCase().includes(find.toLowerCase()) && (!onlyProblems || n.tone));
+  const ids = chosen ? [chosen.id] : filtered ? matches.map((n) => n.id) : [...connected];
+  const omitted = chosen || filtered ? 0 : graph.nodes.length - connected.size;
+  const filter = (name: string, value: string) => {
+    choose("node", "");
+    choose(name, value);
+  };
+  return (
+    <>
+      <div class="bar-of-title">
+        <h1>Lineage</h1>
+        <input type="search" placeholder="Search by name" aria-label="Search by name" value={find} onInput={(e) => filter("find", e.currentTarget.value)} />
+        <label class="inline">
+          <input type="checkbox" checked={onlyProblems} onChange={() => filter("problems", onlyProblems ? "" : "1")} /> Only failures and warnings
+        </label>
+        {omitted > 0 && <small class="actions">Not shown: {counted(omitted, "object")} without connections</small>}
+      </div>
+      <Gaps of={graph} />
+      {chosen && (
+        <section class="card details" aria-label="Selection">
+          <div class="bar-of-title">
+            <h2>{chosen.name}</h2>
+            {chosen.state && <Status of={chosen.state} />}
+            <div class="actions">
+              <a class="button main" href={chosen.href}>Open the {chosen.kind}</a>
+              <button onClick={() => choose("node", "")}>Show all</button>
+            </div>
+          </div>
+          {chosen.problem && <pre>{chosen.problem}</pre>}
+        </section>
+      )}
+      {ids.length ? (
+        <Around graph={graph} ids={ids} chosen={chosen?.id} pick={(id) => choose("node", id === chosen?.id ? "" : id)} />
+      ) : filtered ? (
+        <p class="empty">Nothing matches the filter.</p>
+      ) : (
+        <Empty title="Nothing is connected yet." clients={["kafka", "postgres"]}>
+          The graph appears when a job, a view or a consumer group reads a stream or a table.
+        </Empty>
+      )}
+    </>
+  );
+}
+
+/** Readers lists the consumer groups, jobs and sources that read a stream, and the jobs and sinks that write it. */
+export function Readers({ stream }: { stream: string }) {
+  const graph = useLineage();
+  if (!graph) return <Pending />;
+  const list = (label: string, edges: Edge[], none: string) => {
+    const ids = new Set(neighbours(edges).get(streamNode(stream)));
+    if (!ids.size) return <p class="reason">{none}</p>;
+    return (
+      <List
+        label={label}
+        scope={`${label.toLowerCase()}-`}
+        items={graph.nodes.filter((n) => ids.has(n.id))}
+        id={(n) => n.id}
+        tone={(n) => n.tone}
+        note={(n) => n.problem}
+        columns={[
+          { title: "Name", value: (n) => n.name, cell: (n) => <a href={n.href}>{n.name}</a> },
+          { title: "Kind", value: (n) => n.kind },
+          { title: "State", value: (n) => n.state, cell: (n) => n.state && <Status of={n.state} /> },
+          { title: "Backlog in all its inputs", cell: (n) => n.behind, number: true, rest: true },
+        ]}
+      />
+    );
+  };
+  return (
+    <>
+      <Gaps of={graph} />
+      <h2>Readers</h2>
+      {list("Readers", graph.edges, "No consumer group, job or source reads this stream.")}
+      <h2>Writers</h2>
+      {list("Writers", reversed(graph.edges), "No job or sink writes this stream. Kafka producers are not listed.")}
+    </>
   );
 }

@@ -1,4 +1,4 @@
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
 // The URL holds the current view and its filters, so that a reload or a link shows the same view.
 
@@ -10,8 +10,16 @@ export interface Place {
   query: URLSearchParams;
 }
 
+function decoded(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment; // It is not UTF-8, so it names nothing.
+  }
+}
+
 function here(): Place {
-  const path = location.pathname.slice(root.length).split("/").filter(Boolean).map(decodeURIComponent);
+  const path = location.pathname.slice(root.length).split("/").filter(Boolean).map(decoded);
   return { path, query: new URLSearchParams(location.search) };
 }
 
@@ -19,7 +27,7 @@ const moved = new EventTarget();
 
 export function usePlace(): Place {
   const [place, set] = useState(here);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const changed = () => set(here());
     moved.addEventListener("moved", changed);
     addEventListener("popstate", changed);

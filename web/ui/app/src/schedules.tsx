@@ -1,7 +1,9 @@
 import { useState } from "preact/hooks";
 import { all, ask, get, type Done, type Refused, type Schemas } from "./api";
+import { Empty } from "./connect";
 import { cause, count, date, exact, span } from "./format";
 import { useLive } from "./hooks";
+import { List } from "./list";
 import { useMay } from "./me";
 import { Dialog, Facts, Notice, Status } from "./parts";
 import { go, to } from "./place";
@@ -22,6 +24,8 @@ export function dateIn(us: number | undefined, zone: string | undefined): string
 
 const next = (s: Schedule) => (s.paused ? "paused" : dateIn(s.next, s.spec.time_zone));
 
+const hasFailed = (s: Schedule) => s.runs.at(-1)?.status === "failed";
+
 /** Schedules lists the cron schedules. */
 export function Schedules() {
   const list = useLive<Schedule[]>((_, signal) => all("/v1/schedules", signal), 3000, []);
@@ -37,39 +41,25 @@ export function Schedules() {
         )}
       </div>
       {list.error && <Notice error={list.error} />}
-      {list.value?.length === 0 && <p class="empty">There are no schedules yet. Create one with weir submit --schedule.</p>}
+      {list.value?.length === 0 && (
+        <Empty title="There are no schedules yet." clients={["http"]}>
+          Create one with <code>weir submit --schedule</code>.
+        </Empty>
+      )}
       {!!list.value?.length && (
-        <div class="wide">
-          <table>
-            <thead>
-              <tr>
-                <th>Job</th>
-                <th>Schedule</th>
-                <th>Next run</th>
-                <th class="rest">Last run</th>
-                <th>Status</th>
-              </tr>
-            </thead>
-            <tbody>
-              {list.value.map((s) => {
-                const last = s.runs.at(-1);
-                return (
-                  <tr key={s.spec.job.name} class={last?.status === "failed" ? "bad" : ""}>
-                    <td>
-                      <a href={to("schedules", s.spec.job.name)}>{s.spec.job.name}</a>
-                    </td>
-                    <td>
-                      <code>{s.spec.cron}</code>
-                    </td>
-                    <td>{next(s)}</td>
-                    <td class="rest">{dateIn(last?.time, s.spec.time_zone)}</td>
-                    <td>{last && <Status of={last.status} />}</td>
-                  </tr>
-                );
-              })}
-            </tbody>
-          </table>
-        </div>
+        <List
+          label="Schedules"
+          items={list.value.toSorted((a, b) => Number(hasFailed(b)) - Number(hasFailed(a)))}
+          id={(s) => s.spec.job.name}
+          tone={(s) => (hasFailed(s) ? "bad" : "")}
+          columns={[
+            { title: "Job", value: (s) => s.spec.job.name, cell: (s) => <a href={to("schedules", s.spec.job.name)}>{s.spec.job.name}</a> },
+            { title: "Schedule", value: (s) => s.spec.cron, cell: (s) => <code>{s.spec.cron}</code>, rest: true },
+            { title: "Next run", value: (s) => s.next, cell: next },
+            { title: "Last run", value: (s) => s.runs.at(-1)?.time, cell: (s) => dateIn(s.runs.at(-1)?.time, s.spec.time_zone), rest: true },
+            { title: "Status", value: (s) => s.runs.at(-1)?.status, cell: (s) => s.runs.length > 0 && <Status of={s.runs.at(-1)!.status} /> },
+          ]}
+        />
       )}
     </>
   );

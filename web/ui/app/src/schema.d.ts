@@ -1431,6 +1431,106 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/endpoints": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get this server's addresses for Kafka, PostgreSQL and HTTP clients
+         * @description Requires a token with the role read.
+         */
+        get: operations["getEndpoints"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/lineage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the jobs, sources and sinks that read and write each stream
+         * @description Requires a token with the role read.
+         */
+        get: operations["getLineage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/database/object": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the columns and operators of a table, source, view or sink
+         * @description Requires a token with the role read.
+         */
+        get: operations["getDatabaseObject"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/database/watch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Repeat one read-only query, and return its result whenever that has changed
+         * @description Requires a token with the role data.
+         */
+        post: operations["watchDatabase"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/search": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Find records, and decode them with the schema registry
+         * @description Requires a token with the role data, or with the grant consume.
+         */
+        post: operations["searchRecords"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -1862,6 +1962,104 @@ export interface components {
             /** @description Status is ok, starting or no_leader. */
             status: string;
             version: string;
+        };
+        /** @description Column is a column of a relation. */
+        InspectColumn: {
+            name: string;
+            type: string;
+            not_null?: boolean;
+            comment?: string;
+        };
+        /** @description Decoded is a key or value as JSON, or the reason why it could not be decoded. */
+        InspectDecoded: {
+            schema_id: number;
+            /** @description Type is AVRO, PROTOBUF or JSON. It is absent if the registry lacks the schema. */
+            type?: string;
+            json?: string;
+            error?: string;
+        };
+        /** @description Endpoints has the addresses at which clients reach the server that has answered. */
+        InspectEndpoints: {
+            /** @description HTTP is the URL of the HTTP API. */
+            http: string;
+            /** @description Kafka is the bootstrap address. It is absent if the server stores no streams. */
+            kafka?: string;
+            /** @description Postgres is the address of the SQL server, if there is one. */
+            postgres?: string;
+            /** @description TLS reports that clients must use TLS. */
+            tls?: boolean;
+            /** @description Tokens reports that clients need a token. */
+            tokens?: boolean;
+        };
+        /** @description Found is the result of a search. */
+        InspectFound: {
+            matches: components["schemas"]["InspectMatch"][];
+            /** @description Searched is the number of records that were compared with the filter. */
+            searched: number;
+            /** @description Rest has the ranges for the next request. It is empty when the search is complete. */
+            rest: components["schemas"]["InspectRange"][];
+        };
+        /** @description Lineage lists the jobs and database objects that read and write streams. The catalog has the dependencies among the objects. */
+        InspectLineage: {
+            /** @description Links has at most 20,000 elements. */
+            links: components["schemas"]["InspectLink"][];
+            /** @description Gaps says which links may be missing, and why. */
+            gaps?: string[];
+        };
+        /** @description Link connects a stream to either a job or an object of a database. */
+        InspectLink: {
+            stream: string;
+            /** @description Writes is false for a reader. */
+            writes?: boolean;
+            job?: string;
+            database?: string;
+            /** @description Object is the object's id in the catalog. */
+            object?: string;
+        };
+        /** @description Match is a record, with the decoded form of a key or value that begins with a schema id. */
+        InspectMatch: {
+            record: components["schemas"]["StreamRecord"];
+            key?: components["schemas"]["InspectDecoded"];
+            value?: components["schemas"]["InspectDecoded"];
+        };
+        /** @description Object has the columns of an object of a database, and the operators of its job. */
+        InspectObject: {
+            /** @description Columns requires the role data. */
+            columns: components["schemas"]["InspectColumn"][];
+            /** @description Operators has at most 1,000 elements. It is empty if no job has run for the object since the SQL server started. */
+            operators: components["schemas"]["InspectOperator"][];
+        };
+        /** @description Operator is an operator of the job of a source, materialized view or sink. Its counters start with the job. */
+        InspectOperator: {
+            id: string;
+            name: string;
+            /** @description Arguments are those that EXPLAIN shows. They require the role data. */
+            arguments?: string;
+            /** @description Inputs has the ids of the upstream operators. */
+            inputs: string[];
+            parallelism: number;
+            rows_in: number;
+            rows_out: number;
+            state_bytes: number;
+        };
+        /** @description Range is the offsets of a partition from start up to, but not including, end. */
+        InspectRange: {
+            partition: number;
+            start: number;
+            end: number;
+        };
+        /** @description Search is a request for the decoded records of a stream that match a filter. */
+        InspectSearch: {
+            /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
+            id?: string;
+            /** @description Ranges are searched in turns. Their offsets are limited to those of the retained and committed records. */
+            ranges: components["schemas"]["InspectRange"][];
+            /** @description Backward starts at the end of each range. */
+            backward?: boolean;
+            /** @description Filter is a text that the key, the value or a header must contain, regardless of case. A filter such as customer.city=Oslo also selects the records whose key or value has this field with exactly this value. */
+            filter?: string;
+            /** @description Limit is the maximum number of records, up to 1000; default 100. A response also ends after about 1 MiB or one second. */
+            limit?: number;
         };
         /** @description JobEvent is an entry in a job's event log. */
         JobEvent: {
@@ -5052,7 +5250,10 @@ export interface operations {
     };
     queryDatabase: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description do not list the tables, which is slow if many streams have a schema */
+                omit_tables?: boolean;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -5091,6 +5292,145 @@ export interface operations {
                 };
                 content: {
                     "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getEndpoints: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InspectEndpoints"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getLineage: {
+        parameters: {
+            query?: {
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InspectLineage"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getDatabaseObject: {
+        parameters: {
+            query?: {
+                /** @description the name of the database; required */
+                database?: string;
+                /** @description the object's id in the catalog; required */
+                id?: number;
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InspectObject"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    watchDatabase: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DatabaseQuery"];
+            };
+        };
+        responses: {
+            /** @description One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": components["schemas"]["SQLView"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    searchRecords: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InspectSearch"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InspectFound"];
                 };
             };
             default: components["responses"]["Error"];

@@ -1,22 +1,24 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { all, ask, get, stream, type Refused, type Schemas, type Stream } from "./api";
+import { ask, get, mostItems, stream, type Refused, type Schemas, type Stream } from "./api";
+import { toSubject, useAll } from "./cluster";
+import { Empty } from "./connect";
 import { bytes, exact } from "./format";
 import { GroupTable } from "./groups";
 import { useLive } from "./hooks";
+import { LineageOf, Readers, streamNode } from "./lineage";
+import { collator, List } from "./list";
 import { useMay } from "./me";
-import { Dialog, Facts, Notice } from "./parts";
+import { Dialog, Facts, Meter, Notice, Pending, Tabs, Title } from "./parts";
 import { go, to } from "./place";
+import { useSubjects } from "./schemas";
 import { RecordBrowser } from "./stream_records";
 
 const settings = (s: Stream) => Object.entries(s.config).map(([name, value]) => `${name}=${value}`);
 
-/** The list shows at most this many streams. */
-const listed = 5000;
-
 /** Streams lists the stored streams and the consumer groups. */
 export function Streams() {
-  const list = useLive<Stream[]>((_, signal) => all("/v1/streams", signal, listed), 3000, []);
+  const list = useAll<Stream>("/v1/streams");
   const may = useMay("submit");
   const [creating, create] = useState(false);
   return (
@@ -51,59 +53,101 @@ export function Streams() {
       ) : (
         list.error && <Notice error={list.error} />
       )}
-      {list.value?.length === 0 && <p class="empty">There are no streams yet.</p>}
-      {!!list.value?.length && (
-        <div class="wide tall" tabIndex={0} role="region" aria-label="Streams">
-          <table>
-            <thead>
-              <tr>
-                <th>Stream</th>
-                <th class="number">Partitions</th>
-                <th class="number">Records</th>
-                <th class="number">Size</th>
-                <th class="rest">Settings</th>
-              </tr>
-            </thead>
-            <tbody>
-              {list.value.map((s) => (
-                <tr key={s.id}>
-                  <td>
-                    <a href={to("streams", s.name)}>{s.name}</a>
-                  </td>
-                  <td class="number">{exact.format(s.partitions)}</td>
-                  <td class="number">{exact.format(s.records)}</td>
-                  <td class="number">{bytes(s.bytes)}</td>
-                  <td class="rest">{settings(s).join(", ")}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      )}
-      {list.value?.length === listed && <p class="empty">These are the first {exact.format(listed)} streams; weir stream list shows all.</p>}
-      {list.value && <GroupTable />}
+      {list.value && <Tabs label="Stream storage" of={[["streams", "Streams", <StreamList of={list.value} />], ["groups", "Consumer groups", <GroupTable />]]} />}
     </>
   );
 }
 
-/** StreamPage shows a stream with its records and consumer groups. */
-export function StreamPage({ name }: { name: string }) {
-  const live = useLive<Stream>((_, signal) => get(stream(name), {}, signal), 2000, [name]);
-  const mayRead = useMay("data");
-  const s = live.value;
-  if (!s) return live.error ? <Notice error={live.error} /> : <p class="empty">Loading …</p>;
+function StreamList({ of }: { of: Stream[] }) {
+  if (!of.length) {
+    return (
+      <Empty title="There are no streams yet." clients={["kafka", "registry"]}>
+        A stream is a Kafka topic. Create one here, with <code>weir stream create</code>, or with any Kafka client.
+      </Empty>
+    );
+  }
   return (
     <>
-      <div class="bar-of-title">
-        <h1>Stream {name}</h1>
-        <Actions of={s} changed={live.again} />
-      </div>
-      {live.error && <Notice error={live.error} />}
-      <Facts of={[["Partitions", exact.format(s.partitions)], ["Records", exact.format(s.records)], ["Size", bytes(s.bytes)], ...Object.entries(s.config)]} />
-      <h2>Records</h2>
-      {mayRead ? <RecordBrowser of={s} key={s.id} /> : <p class="empty">Records require the role data.</p>}
-      <GroupTable stream={name} />
+      <List
+        label="Streams"
+        items={of.toSorted((a, b) => collator.compare(a.name, b.name))}
+        id={(s) => s.id}
+        columns={[
+          { title: "Stream", value: (s) => s.name, cell: (s) => <a href={to("streams", s.name)}>{s.name}</a> },
+          { title: "Settings", value: (s) => settings(s).join(", "), rest: true },
+          { title: "Partitions", value: (s) => s.partitions, number: true, rest: true },
+          { title: "Records", value: (s) => s.records, number: true },
+          { title: "Size", value: (s) => s.bytes, cell: (s) => bytes(s.bytes), number: true },
+        ]}
+      />
+      {of.length === mostItems && <p class="empty">These are the first {exact.format(mostItems)} streams; weir stream list shows all.</p>}
     </>
+  );
+}
+
+/** StreamPage shows a stream with its records, partitions and readers. */
+export function StreamPage({ name }: { name: string }) {
+  const live = useLive<Stream>((_, signal) => get(stream(name), {}, signal), 2000, [name]);
+  const subjects = useSubjects(`${name}-`).value;
+  const mayRead = useMay("data");
+  const s = live.value;
+  if (!s) return <Pending error={live.error} />;
+  const schema = (subject: string) => (subjects?.includes(subject) ? <a href={toSubject(subject)}>{subject}</a> : "");
+  return (
+    <>
+      <Title list="streams" href={to("streams")} name={name}>
+        <Actions of={s} changed={live.again} />
+      </Title>
+      {live.error && <Notice error={live.error} />}
+      {s.export?.error && <p class="notice"><strong>The export to Iceberg has failed.</strong> {s.export.error}</p>}
+      <section class="card" aria-label="Details">
+        <Facts
+          of={[
+            ["Partitions", exact.format(s.partitions)],
+            ["Records", exact.format(s.records)],
+            ["Size", bytes(s.bytes)],
+            ["Key schema", schema(`${name}-key`)],
+            ["Value schema", schema(`${name}-value`)],
+            ["Records to export", s.export && exact.format(s.export.lag)],
+            ...Object.entries(s.config),
+          ]}
+        />
+      </section>
+      <Tabs
+        label="Stream details"
+        of={[
+          ["records", "Records", mayRead ? <RecordBrowser of={s} key={s.id} /> : <p class="empty">Records require the role data.</p>],
+          ["partitions", "Partitions", <Partitions of={s} />],
+          ["readers", "Readers", <Readers stream={name} />],
+          ["lineage", "Lineage", <LineageOf id={streamNode(name)} />],
+        ]}
+      />
+    </>
+  );
+}
+
+function Partitions({ of: s }: { of: Stream }) {
+  const note = (r: Schemas["StreamRange"]) => {
+    if (r.unstable) return `An open transaction holds back the last ${exact.format(r.unstable)} offsets.`;
+    return s.records > 0 && r.end === 0 ? "This partition has never had a record, which can hold back the watermark of a reader." : undefined;
+  };
+  return (
+    <List
+      label="Partitions"
+      scope="partitions-"
+      items={s.ranges ?? []}
+      id={(r) => String(r.partition)}
+      tone={(r) => (note(r) ? "odd" : "")}
+      note={note}
+      columns={[
+        { title: "Partition", value: (r) => String(r.partition), cell: (r) => <a href={`${to("streams", s.name)}?partition=${r.partition}`}>{r.partition}</a> },
+        { title: "Start offset", value: (r) => r.start, number: true, rest: true },
+        { title: "End offset", value: (r) => r.end, number: true, rest: true },
+        { title: "Records", value: (r) => r.end - r.start, number: true },
+        { title: "Size", value: (r) => r.bytes, cell: (r) => bytes(r.bytes), number: true },
+        { title: "Share of records", cell: (r) => <Meter of={(r.end - r.start) / (s.records || 1)} title="Share of records" />, rest: true },
+      ]}
+    />
   );
 }
 

@@ -1,9 +1,13 @@
 import { get, type Database, type DatabaseObject, type Schemas } from "./api";
-import { ago, backlog, bytes, count, date, exact, rate, span } from "./format";
+import { hasRows, objectProblem, objectTone, progress, qualified, severity, toDatabase, toObject } from "./cluster";
+import { Empty } from "./connect";
+import { ago, bytes, count, counted, exact, rate, span } from "./format";
 import { useLive, useNow } from "./hooks";
-import { Lineage, progress, qualified } from "./lineage";
-import { Facts, Meter, Notice, Status } from "./parts";
-import { choose, usePlace } from "./place";
+import { collator, Filter, List } from "./list";
+import { Tally } from "./overview";
+import { Facts, Meter, Notice, Pending, Status } from "./parts";
+import { go, to, usePlace } from "./place";
+import { ObjectPage } from "./view";
 
 /** Load is what an object's job has done between two readings of the catalog. */
 interface Load {
@@ -35,143 +39,105 @@ async function read(before: Reading | undefined, signal: AbortSignal): Promise<R
   return { catalog, at, loads };
 }
 
-/** Views shows the objects of a database: their lineage, state, freshness, size and cost. */
+/** Views shows the objects of a database, failures first, or the page of one of them. */
 export function Views() {
   const { query } = usePlace();
   const { value, error } = useLive(read, 2000, []);
-  const all = value?.catalog.databases ?? [];
-  const database = all.find((d) => d.name === (query.get("database") ?? "weir")) ?? all[0];
+  if (!value) return <Pending error={error} />;
+  const database = value.catalog.databases.find((d) => d.name === (query.get("database") ?? "weir"));
+  const object = database?.objects.find((o) => o.id === query.get("object"));
+  if (!database || (query.has("object") && !object)) {
+    return (
+      <Empty title={`This ${database ? "object" : "database"} does not exist.`}>
+        It may have been dropped. <a href={to("views")}>Show all views</a>
+      </Empty>
+    );
+  }
   return (
     <>
-      <div class="bar-of-title">
-        <h1>Views</h1>
-        {all.length > 1 && (
-          <select aria-label="Database" value={database?.name} onChange={(e) => choose("database", e.currentTarget.value)}>
-            {all.map((d) => (
-              <option key={d.name}>{d.name}</option>
-            ))}
-          </select>
-        )}
-      </div>
       {error && <Notice error={error} />}
-      {value && database && <Objects database={database} reading={value} chosen={query.get("object") ?? ""} />}
-    </>
-  );
-}
-
-function Objects({ database, reading, chosen }: { database: Database; reading: Reading; chosen: string }) {
-  const now = useNow();
-  const pick = (id: string) => choose("object", id === chosen ? "" : id);
-  const picked = database.objects.find((o) => o.id === chosen);
-  return (
-    <>
-      <Facts
-        of={[
-          ["Database", database.name],
-          ["Checkpoint", exact.format(database.checkpoint)],
-          ["Committed", database.committed > 0 ? ago(database.committed, now) : undefined],
-          ["Size", bytes(database.objects.reduce((n, o) => n + o.bytes, 0))],
-          ["Agent", reading.catalog.agent],
-        ]}
-      />
       {database.error && (
         <p class="notice" role="alert">
           <strong>The database cannot commit.</strong> {database.error}
         </p>
       )}
-      {!database.objects.length ? (
-        <p class="empty">There are no tables or views yet. Create them on the SQL page, or with a PostgreSQL client.</p>
-      ) : (
-        <>
-          <Lineage objects={database.objects} chosen={chosen} pick={pick} />
-          {picked && <Details of={picked} />}
-          <div class="wide tall" tabIndex={0} role="region" aria-label="Objects">
-            <table>
-              <thead>
-                <tr>
-                  <th>Name</th>
-                  <th class="rest">Kind</th>
-                  <th>State</th>
-                  <th class="number">Lag</th>
-                  <th class="rest">Changed</th>
-                  <th class="number">Rows</th>
-                  <th class="number rest">Size</th>
-                  <th class="number rest">Keyed state</th>
-                  <th class="number rest">Input</th>
-                  <th class="rest">Busy</th>
-                </tr>
-              </thead>
-              <tbody>
-                {database.objects.map((o) => (
-                  <Row key={o.id} of={o} load={reading.loads.get(`${database.name}/${o.id}`)} now={now} chosen={o.id === chosen} pick={() => pick(o.id)} />
-                ))}
-              </tbody>
-            </table>
-          </div>
-        </>
-      )}
+      {object ? <ObjectPage database={database.name} of={object} /> : <Objects database={database} reading={value} />}
     </>
   );
 }
 
-function Row({ of: o, load, now, chosen, pick }: { of: DatabaseObject; load?: Load; now: number; chosen: boolean; pick: () => void }) {
+function State({ of: o }: { of: DatabaseObject }) {
   const done = progress(o);
-  const problems = [
-    o.error,
-    o.warning,
-    o.bad_records && `Bad records: ${exact.format(o.bad_records)}`,
-    o.late_records && `Late rows dropped: ${exact.format(o.late_records)}`,
-  ].filter(Boolean);
   return (
     <>
-      <tr aria-current={chosen} class={o.error ? "bad" : undefined}>
-        <td>
-          <button class="plain" onClick={pick}>
-            {qualified(o)}
-          </button>
-        </td>
-        <td class="rest">{o.kind}</td>
-        <td>
-          {o.state && <Status of={o.state} />} {done !== undefined && <Meter of={done} title="Backfill" />}
-        </td>
-        <td class="number">{o.lag_seconds !== undefined && span(o.lag_seconds * 1e6)}</td>
-        <td class="rest when">{o.changed > 0 && ago(o.changed, now)}</td>
-        <td class="number">{o.state && count(o.rows)}</td>
-        <td class="number rest">{o.state && bytes(o.bytes)}</td>
-        <td class="number rest">{o.state_bytes > 0 && bytes(o.state_bytes)}</td>
-        <td class="number rest">{load && o.rows_in > 0 && rate(load.rowsIn)}</td>
-        <td class="rest">{load && o.busy_seconds > 0 && <Meter of={load.busy} title="Busy" />}</td>
-      </tr>
-      {problems.length > 0 && (
-        <tr class={o.error ? "why bad" : "why"}>
-          <td colSpan={10}>{problems.join(" · ")}</td>
-        </tr>
-      )}
+      {o.state && <Status of={o.state} />} {done !== undefined && <Meter of={done} title="Backfill" />}
     </>
   );
 }
 
-function Details({ of: o }: { of: DatabaseObject }) {
+function Objects({ database, reading }: { database: Database; reading: Reading }) {
+  const now = useNow();
+  const { query } = usePlace();
+  const { name, objects } = database;
+  const load = (o: DatabaseObject) => (o.rows_in > 0 || o.busy_seconds > 0 ? reading.loads.get(`${name}/${o.id}`) : undefined);
+  const unready = (o: DatabaseObject) => Number(!!o.state && o.state !== "ready");
+  const shown = objects
+    .filter((o) => o.kind === (query.get("kind") ?? o.kind) && o.state === (query.get("state") ?? o.state))
+    .sort((a, b) => severity(objectTone(a)) - severity(objectTone(b)) || unready(b) - unready(a) || collator.compare(qualified(a), qualified(b)));
+  const rows = (o: DatabaseObject) => (o.kind === "sink" ? counted(o.rows_in, "change") : hasRows(o) && count(o.rows));
   return (
-    <section class="card details" aria-label="Details">
-      <h2>{qualified(o)}</h2>
-      <Facts
-        of={[
-          ["Kind", o.kind],
-          ["State", o.state],
-          ["Backfill", progress(o) !== undefined ? `${exact.format(o.backfill_rows ?? 0)} of ${exact.format(o.backfill_total ?? 0)} rows` : undefined],
-          ["Changes read", o.state && exact.format(o.rows_in)],
-          ["Changes emitted", o.state && exact.format(o.rows_out)],
-          ["Backlog", backlog(o) || undefined],
-          ["Watermark", o.watermark === undefined ? undefined : date(o.watermark)],
-          ["Watermark held back by", o.watermark_held_by],
-          ["Last bad record", o.last_bad_record],
-          ["Last late row", o.last_late_record],
-          ["Busy in total", o.state && span(o.busy_seconds * 1e6)],
-        ]}
-      />
-      {o.error && <p class="notice">{o.error}</p>}
-      {o.definition && <pre>{o.definition}</pre>}
-    </section>
+    <>
+      <div class="bar-of-title">
+        <h1>Views</h1>
+        {reading.catalog.databases.length > 1 && (
+          <select aria-label="Database" value={name} onChange={(e) => go(toDatabase(e.currentTarget.value))}>
+            {reading.catalog.databases.map((d) => (
+              <option key={d.name} value={d.name}>{d.name}</option>
+            ))}
+          </select>
+        )}
+        <Tally of={objects.map((o) => ({ tone: objectTone(o) }))} />
+      </div>
+      <section class="card">
+        <Facts
+          of={[
+            ["Database", name],
+            ["Objects", exact.format(objects.length)],
+            ["Size", bytes(objects.reduce((n, o) => n + o.bytes, 0))],
+            ["Checkpoint", exact.format(database.checkpoint)],
+            ["Committed", database.committed > 0 ? ago(database.committed, now) : undefined],
+            ["Agent", reading.catalog.agent],
+          ]}
+        />
+      </section>
+      {!objects.length ? (
+        <Empty title="There are no tables or views yet." clients={["postgres"]} database={name}>
+          Create them on the SQL page, or with any PostgreSQL client.
+        </Empty>
+      ) : (
+        <List
+          label="Objects"
+          items={shown}
+          id={(o) => o.id}
+          tone={objectTone}
+          note={objectProblem}
+          columns={[
+            { title: "Name", value: qualified, cell: (o) => <a href={toObject(name, o.id)}>{qualified(o)}</a> },
+            { title: "Kind", value: (o) => o.kind, rest: true },
+            { title: "State", value: (o) => o.state, cell: (o) => <State of={o} /> },
+            { title: "Lag", value: (o) => o.lag_seconds, cell: (o) => o.lag_seconds !== undefined && span(o.lag_seconds * 1e6), number: true, rest: true },
+            { title: "Changed", value: (o) => o.changed || undefined, cell: (o) => o.changed > 0 && ago(o.changed, now), number: true, rest: true },
+            { title: "Rows", value: (o) => (hasRows(o) ? o.rows : undefined), cell: rows, number: true },
+            { title: "Size", value: (o) => o.bytes, cell: (o) => hasRows(o) && bytes(o.bytes), number: true, rest: true },
+            { title: "Keyed state", value: (o) => o.state_bytes, cell: (o) => o.state_bytes > 0 && bytes(o.state_bytes), number: true, rest: true },
+            { title: "Input", value: (o) => load(o)?.rowsIn, cell: (o) => load(o) && rate(load(o)!.rowsIn), number: true, rest: true },
+            { title: "Busy", value: (o) => load(o)?.busy, cell: (o) => load(o) && <Meter of={load(o)!.busy} title="Busy" />, number: true, rest: true },
+          ]}
+        >
+          <Filter name="kind" label="Filter by kind" all="any kind" options={objects.map((o) => o.kind).sort()} />
+          <Filter name="state" label="Filter by state" all="any state" options={objects.map((o) => o.state ?? "").sort()} />
+        </List>
+      )}
+    </>
   );
 }

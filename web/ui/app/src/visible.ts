@@ -6,7 +6,7 @@ import { options } from "preact";
 
 const controls = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 
-const escaped = (text: string) => text.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+export const escaped = (text: string) => text.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
 const visible = (v: unknown): unknown => (typeof v === "string" ? escaped(v) : Array.isArray(v) ? v.map(visible) : v);
 

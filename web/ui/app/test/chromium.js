@@ -26,23 +26,38 @@ export async function enter(browser, link, wrong, options = {}) {
   return page;
 }
 
+/** visit opens a page through the main menu. */
+export const visit = (page, name) => page.getByRole("navigation", { name: "Main" }).getByRole("link", { name, exact: true }).click();
+
+/** write replaces the text of the SQL editor, as a person does. */
+export async function write(page, text) {
+  await page.getByLabel("Query").press("ControlOrMeta+a");
+  await page.keyboard.insertText(text);
+}
+
 /** except returns the errors that are not responses with this HTTP status, or with this status from these routes. */
 export const except = (wrong, status, routes = /./) => wrong.filter((w) => !(w.includes(`status of ${status} `) && routes.test(w)));
 
 /** accessible wants that nothing serious stands in the way of people who use a keyboard or a screen reader. */
 export async function accessible(page, where) {
-  await page.evaluate(`(() => { ${axe}; window.axe = axe || module.exports })()`);
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(`(() => { ${axe}; window.axe = axe || module.exports })()`);
   const { violations } = await page.evaluate(() => window.axe.run());
   const serious = violations.filter((v) => ["serious", "critical"].includes(v.impact));
   assert.deepEqual(serious.map((v) => `${v.id}: ${v.nodes[0].html}`), [], where);
 }
 
-export const shot = async (page, name) => SCREENSHOTS && (await page.screenshot({ path: `${SCREENSHOTS}/${name}.png` }));
+/** shot takes a screenshot, without the empty space below a short page. */
+export async function shot(page, name) {
+  if (!SCREENSHOTS) return;
+  const { width, height } = page.viewportSize();
+  const used = await page.evaluate(() => Math.ceil(document.body.getBoundingClientRect().bottom));
+  await page.screenshot({ path: `${SCREENSHOTS}/${name}.png`, clip: { x: 0, y: 0, width, height: Math.min(height, used) } });
+}
 
-/** cost is what the page has taken so far: bytes as they were sent, requests, and seconds in which the browser worked for it. */
+/** cost is what the page has taken so far: bytes as they were sent, different requests, and seconds in which the browser worked for it. */
 export async function cost(page) {
   const { metrics } = await sessions.get(page).send("Performance.getMetrics");
   const of = (name) => metrics.find((m) => m.name === name).value;
   const sent = await page.evaluate(() => performance.getEntries().filter((e) => e.transferSize !== undefined).map((e) => [e.name, e.transferSize]));
-  return { requests: sent.length, bytes: sent.reduce((n, [, size]) => n + size, 0), work: of("TaskDuration"), script: of("ScriptDuration"), layout: of("LayoutDuration") };
+  return { requests: new Set(sent.map(([name]) => name)).size, bytes: sent.reduce((n, [, size]) => n + size, 0), work: of("TaskDuration"), script: of("ScriptDuration"), layout: of("LayoutDuration") };
 }

@@ -1,7 +1,7 @@
 // Tests of the web UI in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, cost, enter, except, launch, shot } from "./chromium.js";
+import { accessible, cost, enter, except, launch, shot, visit } from "./chromium.js";
 
 const { ADMIN, DATA, READER, SHOP, STATE } = process.env;
 
@@ -19,11 +19,11 @@ after(() => browser?.close());
 const asked = (page, method, path) => page.evaluate(([method, path]) => fetch(path, { method }).then((r) => r.status), [method, path]);
 
 test("it is small, and soon there", async (t) => {
-  await admin.getByRole("heading", { name: "Jobs" }).waitFor();
+  await admin.getByText("Everything is healthy").waitFor();
   const { requests, bytes, work } = await cost(admin);
   t.diagnostic(`${requests} requests, ${bytes} bytes, ${work.toFixed(2)} s of work`);
   assert.ok(bytes < 300_000, `${bytes} bytes`);
-  assert.ok(requests <= 10, `${requests} requests`);
+  assert.ok(requests <= 13, `${requests} requests`); // The start page reads six lists.
   // Milliseconds where nothing else runs.
   assert.ok(work < 5, `the browser has worked for ${work} s`);
 });
@@ -38,7 +38,7 @@ test("a link lets in one browser", async () => {
 });
 
 async function submit(name, args) {
-  await admin.getByRole("link", { name: "Jobs", exact: true }).click();
+  await visit(admin, "Jobs");
   await admin.getByRole("link", { name: "Submit a program" }).click();
   await admin.getByLabel("Program").setInputFiles(SHOP);
   await admin.getByLabel("Job name").fill(name);
@@ -87,7 +87,7 @@ test("hear what is wrong, and what to do", async () => {
   await admin.getByText(/Bottleneck: check\. The job is falling behind/).waitFor();
   await admin.getByText(/Increase the job's parallelism/).waitFor();
   await shot(admin, "page");
-  await admin.getByRole("link", { name: "Jobs", exact: true }).click();
+  await visit(admin, "Jobs");
   await admin.getByText(/The job is falling behind/).waitFor();
   const rows = await admin.locator("tbody tr td:first-child a").allTextContents();
   assert.deepEqual(rows, ["broken", "shop"]);
@@ -98,6 +98,7 @@ test("hear what is wrong, and what to do", async () => {
 
 test("look at records on their way", async () => {
   const page = await enter(browser, DATA, wrong);
+  await visit(page, "Jobs");
   await page.getByRole("link", { name: "shop" }).click();
   await page.getByRole("button", { name: /^orders/ }).click();
   await page.getByRole("button", { name: "to paid orders" }).click();
@@ -114,6 +115,7 @@ test("look at records on their way", async () => {
 });
 
 test("a reader sees what it does, no records, and can change nothing", async () => {
+  await visit(reader, "Jobs");
   await reader.getByRole("link", { name: "shop" }).click();
   await reader.getByRole("button", { name: /^check/ }).first().click();
   await reader.getByRole("heading", { name: "check" }).waitFor();
@@ -159,7 +161,8 @@ test("rescale, save and stop", async () => {
   await admin.getByRole("button", { name: "Stop", exact: true }).click();
   await admin.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
   await admin.locator(".status.stopped").first().waitFor();
-  await admin.getByRole("link", { name: "Audit" }).click();
+  await visit(admin, "Audit");
+  await admin.getByLabel("Search entries").fill("rescale");
   await admin.getByRole("cell", { name: "rescaleJob" }).first().waitFor();
   await accessible(admin, "audit");
 });

@@ -1,7 +1,7 @@
 // Tests of schedules and ended jobs in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, enter, launch } from "./chromium.js";
+import { accessible, enter, launch, visit } from "./chromium.js";
 
 const { OPERATOR, DATED } = process.env;
 
@@ -17,7 +17,7 @@ after(() => browser?.close());
 const button = (name) => page.getByRole("button", { name, exact: true });
 
 test("schedule a program, and run it now", async () => {
-  await page.getByRole("link", { name: "Schedules" }).click();
+  await visit(page, "Schedules");
   await page.getByRole("link", { name: "Schedule a program" }).click();
   await page.getByLabel("Program").setInputFiles(DATED);
   await page.getByLabel("Job name").fill("nightly");
@@ -48,7 +48,7 @@ test("an ended job shows its graph, counts and duration, and can be deleted", as
 });
 
 test("delete the schedule", async () => {
-  await page.getByRole("link", { name: "Schedules" }).click();
+  await visit(page, "Schedules");
   await page.getByRole("link", { name: "nightly" }).click();
   await button("Delete").click();
   await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();

@@ -2,7 +2,7 @@
 // starts the cluster and submits the jobs.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, enter, except, launch, shot } from "./chromium.js";
+import { accessible, enter, except, launch, shot, visit } from "./chromium.js";
 
 const { LEDGERS } = process.env;
 
@@ -16,7 +16,7 @@ before(async () => {
 after(() => browser?.close());
 
 async function open(job) {
-  await page.getByRole("link", { name: "Jobs", exact: true }).click();
+  await visit(page, "Jobs");
   await page.getByRole("link", { name: job }).click();
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { accessible, enter, except, launch } from "./chromium.js";
+import { accessible, enter, except, launch, visit, write } from "./chromium.js";
 
 const { ANALYST, VISITOR, STATE } = process.env;
 
@@ -12,12 +12,12 @@ const wrong = [];
 before(async () => {
   browser = await launch();
   page = await enter(browser, ANALYST, wrong);
-  await page.getByRole("link", { name: "SQL" }).click();
+  await visit(page, "SQL");
 });
 after(() => browser?.close());
 
 async function run(text) {
-  await page.getByLabel("Query").fill(text);
+  await write(page, text);
   await page.getByRole("button", { name: "Run" }).click();
 }
 
@@ -41,9 +41,9 @@ test("files have their columns at the side, and their text stays text", async ()
   await run(`SELECT * FROM '${STATE}/pages.csv' ORDER BY 2`);
   await page.getByText("2 rows", { exact: true }).waitFor();
   assert.deepEqual(await cells(), ["/a", "1", "<img src=x>", "2"]);
-  await page.getByLabel("Query").fill("SELECT ");
+  await write(page, "SELECT ");
   await page.getByLabel("Tables").getByRole("button", { name: "Seen By bigint" }).click();
-  assert.equal(await page.getByLabel("Query").inputValue(), 'SELECT "Seen By"');
+  assert.equal(await page.getByLabel("Query").textContent(), 'SELECT "Seen By"');
 });
 
 test("NULL differs from 'NULL', and control characters do not reorder text", async () => {
@@ -56,7 +56,7 @@ test("NULL differs from 'NULL', and control characters do not reorder text", asy
 test("a mistake is chosen in the text", async () => {
   await run("SELECT 1,\n  '𝄞', pgae FROM (VALUES (1)) t (page)");
   await page.getByRole("alert").getByText("line 2, column 8").waitFor();
-  assert.equal(await page.getByLabel("Query").evaluate((e) => e.value.slice(e.selectionStart, e.selectionEnd)), "pgae");
+  assert.equal(await page.getByLabel("Query").evaluate((e) => e.getRootNode().getSelection().toString()), "pgae");
 });
 
 test("a query becomes a job", async () => {
@@ -87,7 +87,7 @@ test("a query becomes a job", async () => {
 
 test("who may not submit may not run SQL", async () => {
   const visitor = await enter(browser, VISITOR, []);
-  await visitor.getByRole("link", { name: "Agents" }).waitFor();
+  await visitor.getByRole("link", { name: "Agents", exact: true }).waitFor();
   assert.equal(await visitor.getByRole("link", { name: "SQL" }).count(), 0);
   const ask = () => fetch("/v1/sql", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"text":"SELECT 1"}' }).then((r) => r.status);
   assert.equal(await visitor.evaluate(ask), 403);

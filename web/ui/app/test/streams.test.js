@@ -1,7 +1,7 @@
 // Tests of stored streams in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, enter, launch } from "./chromium.js";
+import { accessible, enter, launch, visit } from "./chromium.js";
 
 let browser, page;
 const wrong = [];
@@ -21,7 +21,7 @@ async function post(path, body) {
 }
 
 test("create a stream, and produce a record that stays text", async () => {
-  await page.getByRole("link", { name: "Streams" }).click();
+  await visit(page, "Streams");
   await button("Create a stream").click();
   await page.getByLabel("Name").fill("shop.orders");
   await page.getByLabel("Settings").fill("retention.ms = 86400000\n");
@@ -39,12 +39,15 @@ test("browse by page, offset and time", async () => {
   const records = Array.from({ length: 250 }, (_, i) => ({ key: `order-${i + 1}`, value: `{"amount": ${i}}`, timestamp_ms: start + (i + 1) * 60_000 }));
   await post("/v1/streams/shop.orders/produce", { records: [...records, { value_base64: "/w==", timestamp_ms: 9e15, headers: [{ key: "trace" }] }] });
   await button("Show").click();
-  await page.getByRole("row", { name: /251 9000000000000000 null \/w== ?base64 trace: null/ }).waitFor();
+  await page.getByRole("row", { name: /251 0 9000000000000000 null \/w== ?base64/ }).getByRole("button").click();
+  await page.getByRole("group", { name: "Header trace" }).getByText("null").waitFor();
   await page.getByLabel("Start at").selectOption("offset");
   await page.getByRole("spinbutton", { name: "Offset" }).fill("10");
   await button("Show").click();
-  await button("Next page (142 more)").click();
-  await cell("order-110").waitFor();
+  await button("Next page (192 more)").click();
+  await cell("order-60").waitFor();
+  await button("Previous page").click();
+  await cell("order-10").waitFor();
   await page.getByLabel("Start at").selectOption("time");
   await page.getByLabel("Local time").fill("2100-01-01T00:30");
   await button("Show").click();
@@ -55,6 +58,7 @@ test("browse by page, offset and time", async () => {
 
 test("a consumer group shows its lag", async () => {
   await post("/v1/consumer-group/reset?stream=shop.orders&group=a%2Fb%20%26c", { items: [{ partition: 0, offset: 200 }] });
+  await page.getByRole("tab", { name: "Readers" }).click();
   await page.getByRole("link", { name: "a/b &c" }).click();
   await page.getByRole("row", { name: "shop.orders 0 200 252 52" }).getByRole("link").click();
   assert.deepEqual(wrong, []);

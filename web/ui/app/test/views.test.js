@@ -1,7 +1,7 @@
 // Tests of the SQL server's pages in Chromium. See internal/test/system/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, enter, launch, shot } from "./chromium.js";
+import { accessible, enter, launch, visit, write } from "./chromium.js";
 
 let browser, page;
 const wrong = [];
@@ -13,8 +13,8 @@ before(async () => {
 after(() => browser?.close());
 
 async function run(on, text) {
-  await on.getByRole("link", { name: "SQL" }).click();
-  await on.getByLabel("Query").fill(text);
+  await visit(on, "SQL");
+  await write(on, text);
   await on.getByRole("button", { name: "Run", exact: true }).click();
 }
 
@@ -38,16 +38,16 @@ test("the SQL page creates views, which the next script finds", async () => {
 });
 
 test("the views page shows the lineage, and why a view has failed", async () => {
-  await page.getByRole("link", { name: "Views" }).click();
-  const lineage = page.getByRole("region", { name: "Lineage" });
+  await visit(page, "Views");
   await page.getByRole("row", { name: /^sales materialized view ready/ }).waitFor();
   await page.getByRole("cell", { name: /division by zero/ }).waitFor();
-  assert.equal(await lineage.locator(".edge").count(), 4);
   await accessible(page, "views");
-  await lineage.getByRole("button", { name: /^sales/ }).click();
-  await page.getByRole("region", { name: "Details" }).getByText(/GROUP BY/i).waitFor();
-  assert.deepEqual(await lineage.locator(".object.other .name").allTextContents(), ["ratios "]);
-  await shot(page, "ui-views");
+  await page.getByRole("link", { name: "sales" }).click();
+  await page.getByRole("row", { name: "<b>books</b> 15" }).waitFor();
+  await page.getByRole("tab", { name: "Lineage" }).click();
+  await page.getByRole("link", { name: /^total/ }).waitFor();
+  assert.deepEqual((await page.locator(".node strong").allTextContents()).sort(), ["orders", "products", "sales", "total"]);
+  await accessible(page, "lineage");
 });
 
 test("the role data can only read", async () => {

@@ -90,3 +90,15 @@ func TestCreateSourceAwaitsExistingRows(t *testing.T) {
 	c.exec("CREATE SOURCE h" + source + ", 'bad-records' = 'skip', history = '" + history + "')")
 	c.want("SELECT count(*) FROM h", "50000")
 }
+
+func TestExistingRowsFollowDateStyle(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	dir := t.TempDir()
+	writeFile(t, dir, "a.json", strings.Repeat(`{"due": "25/01/2024"}`+"\n", 50000))
+	c.exec("SET DateStyle = 'ISO, DMY'")
+	c.exec("CREATE SOURCE s (due text, parsed AS due::date)" + monitored(dir, "json"))
+	if len(c.notices) > 0 {
+		t.Errorf("the source was not awaited: %v", c.notices)
+	}
+	c.want("SELECT count(*) FROM s", "50000")
+}

@@ -29,24 +29,9 @@ func readDatabase(d *connector.Definition) (connector.DatabaseSource, error) {
 	return newDatabase(url, opts, true), cmp.Or(r.Err(), err)
 }
 
-// databaseSource is the source of a replication.
-type databaseSource struct {
-	*source
-	sql bool
-}
-
-func (s databaseSource) option(o skipOption) string {
-	if s.sql {
-		return "'" + o.sqlName + "' = 'true' among the options of the source"
-	}
-	return o.goName
-}
-
 func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
-	s := databaseSource{newSource(url, false), sql}
-	for _, o := range opts {
-		o.source(s.source)
-	}
+	s := newSource(url, false).with(opts)
+	s.sqlDatabase = sql
 	if s.skipAlter {
 		s.refuse(errors.New("a replication reads a table again after ALTER TABLE: remove " + s.option(skipAlterOption)))
 	}
@@ -54,15 +39,15 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 		return &replica.Source{Err: s.err}
 	}
 	return &replica.Source{Info: operator.SourceInfo{Kind: "mysql", Attrs: []graph.Attr{{Key: "database", Value: s.address + "/" + s.database}}},
-		DefaultSchema: s.database, All: "*", SkipTruncate: s.skipTruncate, Start: s.start, Open: s.open,
+		DefaultSchema: s.database, All: "*", SkipTruncate: s.skipTruncate, Start: s.startDatabase, Open: s.openDatabase,
 		Inspect: func(ctx context.Context, t *replica.Tracker) error {
 			_, err := s.inspect(ctx, t)
 			return err
 		}}
 }
 
-// start validates the server and the tables, and returns the end of the binlog.
-func (s databaseSource) start(ctx context.Context, t *replica.Tracker) ([]byte, error) {
+// startDatabase validates the server and the tables, and returns the end of the binlog.
+func (s *source) startDatabase(ctx context.Context, t *replica.Tracker) ([]byte, error) {
 	at, err := s.inspect(ctx, t)
 	if err == nil {
 		err = t.Verify()
@@ -73,13 +58,13 @@ func (s databaseSource) start(ctx context.Context, t *replica.Tracker) ([]byte, 
 	return msgpack.Marshal(&databasePlace{Log: at})
 }
 
-func (s databaseSource) inspect(ctx context.Context, t *replica.Tracker) (at place, _ error) {
+func (s *source) inspect(ctx context.Context, t *replica.Tracker) (at place, _ error) {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return at, err
 	}
 	defer c.Close()
-	if s.source, err = s.resolve(ctx, c, t.Log()); err != nil {
+	if s, err = s.identify(ctx, c); err != nil {
 		return at, err
 	}
 	if err := s.about.check(); err != nil {
@@ -95,10 +80,8 @@ func (s databaseSource) inspect(ctx context.Context, t *replica.Tracker) (at pla
 				return at, err
 			}
 		}
-		at = now.after
-		at.Time = int64(s.about.now / 1e6)
 		if attempt == listAttempts || t.Verify() == nil {
-			return at, nil
+			return now.after, nil
 		}
 	}
 }

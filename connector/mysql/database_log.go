@@ -3,33 +3,26 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/table"
 )
 
 // databaseLog implements [replica.Log].
 type databaseLog struct {
-	binlog  *following
-	source  databaseSource
+	binlogReader
 	tracker *replica.Tracker
 	tables  map[replica.Name]*replicatedTable
-	// encoded is the JSON of tables, or "" if they have changed.
+	// encoded is the JSON of tables.
 	encoded string
 
 	// catalog is nil unless the binlog has yet to reach it. ddlRead indicates that a statement has not been passed on, and
@@ -38,17 +31,10 @@ type databaseLog struct {
 	ddlRead  bool
 	replaced []replica.Name
 
-	mark place
-	// at is the end of the last event in its file, and lastCommit that of the last transaction.
-	at, lastCommit place
-	silent         time.Time // since when nothing has arrived, or zero
-
-	side     *session // for the catalog and for locks, or nil
-	chunks   *feed    // for snapshots, or nil
-	old, row rowBuffer
+	before, after rowBuffer
 }
 
-func (s databaseSource) open(ctx context.Context, position []byte, t *replica.Tracker, task *operator.ReaderContext) (replica.Log, error) {
+func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.Tracker, task *operator.ReaderContext) (replica.Log, error) {
 	var at databasePlace
 	var stored []*replicatedTable
 	err := unpack.Unmarshal(position, &at)
@@ -56,137 +42,48 @@ func (s databaseSource) open(ctx context.Context, position []byte, t *replica.Tr
 		err = json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored)
 	}
 	if err != nil {
-		return nil, flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err),
-			dbrow.Resnapshot)
+		return nil, undecodablePosition(err)
 	}
 	l := &databaseLog{tracker: t, tables: map[replica.Name]*replicatedTable{}}
-	if l.binlog, err = s.follow(ctx, at.Log, task.Log); err != nil {
-		return nil, err
-	}
-	l.source, l.binlog.log.database = databaseSource{l.binlog.log.source, s.sql}, l
-	for _, table := range stored {
-		if t.Wants(table.Name) {
-			table.restore()
-			l.tables[table.Name] = table
+	for _, r := range stored {
+		if t.Wants(r.Name) {
+			r.restore()
+			l.tables[r.Name] = r
 		}
 	}
-	if err = l.readCatalog(ctx); err == nil {
-		err = l.define()
-	}
-	if err != nil {
-		return nil, errors.Join(s.failure("checking the tables", err), l.Close())
-	}
-	return l, nil
+	return l, l.dial(ctx, s, at.Log, task.Log, func(*session) error {
+		l.consumer = l
+		l.ddlRead = true
+		return l.settle(ctx)
+	})
 }
 
-func (l *databaseLog) Close() error {
-	l.Rest()
-	return l.binlog.Close()
-}
-
-func (l *databaseLog) Watch(ctx context.Context) func() {
-	_ = l.binlog.SetReadDeadline(time.Now().Add(silence))
-	return l.binlog.within(ctx)
-}
-
-func (l *databaseLog) InTransaction() bool {
-	d := l.binlog.log
-	return d.open || d.next != nil || d.xa.committing != nil
-}
-
-func (l *databaseLog) CommitTime() flow.Time { return l.binlog.log.time }
-func (*databaseLog) Committed([]byte)        {}
-func (l *databaseLog) Reached() bool         { return l.covers(l.mark) }
-
-// covers reports whether everything before a position has been read. One without GTIDs may follow the header of a file.
-func (l *databaseLog) covers(p place) bool {
-	return l.binlog.log.covers(p) || p.File != "" && l.at.File == p.File && l.at.Offset >= p.Offset
-}
+func (*databaseLog) Committed([]byte) {}
 
 func (l *databaseLog) Position() ([]byte, error) {
-	d := l.binlog.log
-	if l.encoded == "" || d.Schema != "" { // The decoder sets its field when it has updated a definition.
+	if !l.schema.stored {
 		text, err := json.Marshal(l.sorted())
 		if err != nil {
 			return nil, err
 		}
-		l.encoded, d.Schema = string(text), ""
+		l.encoded = string(text)
+		l.schema.stored = true
 	}
-	return msgpack.Marshal(&databasePlace{d.now(), l.encoded})
+	return msgpack.Marshal(&databasePlace{l.now(), l.encoded})
 }
 
 func (l *databaseLog) sorted() []*replicatedTable {
 	return slices.SortedFunc(maps.Values(l.tables), func(a, b *replicatedTable) int { return compareNames(a.Name, b.Name) })
 }
 
-func (l *databaseLog) Next(ctx context.Context, deadline time.Time) (more bool, err error) {
-	d, inside := l.binlog.log, l.InTransaction()
-	if more, err = l.event(ctx, deadline); err != nil {
-		return false, d.failure(fmt.Sprintf("reading the binlog after %v", d.now()), err)
-	}
-	if !more || l.InTransaction() {
-		return more, nil
-	}
-	if inside {
-		l.lastCommit = l.at
-	}
+func (l *databaseLog) settle(ctx context.Context) (err error) {
 	if l.ddlRead && !l.reflected() {
 		err = l.readCatalog(ctx)
 	}
 	if err == nil && (l.ddlRead || l.catalog != nil && l.covers(l.catalog.after)) {
 		err = l.define()
 	}
-	if err != nil {
-		return false, d.failure("checking the tables", err)
-	}
-	return true, nil
-}
-
-func (l *databaseLog) event(ctx context.Context, deadline time.Time) (more bool, _ error) {
-	f, d := l.binlog, l.binlog.log
-	if err := f.rereadXA(ctx); err != nil {
-		return false, err
-	}
-	if n, err := d.inner(nil); n > 0 || err != nil {
-		return true, err
-	}
-	_, _ = f.in.Discard(f.used) // It has been buffered.
-	f.used = 0
-	if f.in.Buffered() == 0 {
-		_ = f.SetReadDeadline(deadline)
-		if ctx.Err() != nil {
-			return false, context.Cause(ctx)
-		}
-		_, err := f.in.Peek(1)
-		_ = f.SetReadDeadline(time.Now().Add(silence))
-		if ctx.Err() != nil {
-			return false, context.Cause(ctx)
-		}
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			if l.silent = cmp.Or(l.silent, time.Now()); time.Since(l.silent) < silence {
-				return false, nil
-			}
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	_, err := f.nextEvent(nil)
-	l.silent = (time.Time{})
-	l.at.Offset = d.end
-	if l.at.File != d.file.name { // The event that names a file ends in the previous one.
-		l.at = place{File: d.file.name}
-	}
-	return true, err
-}
-
-func (l *databaseLog) session(ctx context.Context) (c *session, err error) {
-	if l.side == nil {
-		if l.side, err = l.source.connect(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return l.side, nil
+	return err
 }
 
 func (l *databaseLog) readCatalog(ctx context.Context) error {
@@ -194,8 +91,8 @@ func (l *databaseLog) readCatalog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer warnIfSlow(l.tracker.Log(), "mysql: waiting for the tables' definitions; DDL may hold a metadata lock (see SHOW PROCESSLIST)")()
-	l.catalog, err = l.source.readDatabase(ctx, c, l.tracker)
+	defer warnIfSlow(l.logger)()
+	l.catalog, err = l.readDatabase(ctx, c, l.tracker)
 	return err
 }
 
@@ -204,8 +101,8 @@ func (l *databaseLog) reflected() bool {
 	if l.catalog == nil {
 		return false
 	}
-	before, err := newReached(l.catalog.before, l.source.about.mariadb)
-	return err == nil && before.covers(l.binlog.log.now())
+	before, err := newReached(l.catalog.before, l.about.mariadb)
+	return err == nil && before.covers(l.now())
 }
 
 // define passes the definitions of the tables to the tracker. Once the binlog has reached the catalog, it also adopts that,
@@ -232,14 +129,11 @@ func (l *databaseLog) define() error {
 		l.catalog = nil
 		l.tracker.Listed(func(n replica.Name) bool { return now.tables[n] != nil })
 	}
-	d := l.binlog.log
 	l.ddlRead = false
 	l.replaced = nil
-	l.encoded = ""
-	d.tables = nil
-	d.schema.Tables = nil
-	d.schema.writers = nil
-	clear(d.of)
+	l.schema.stored = false
+	l.schema.Tables = nil
+	clear(l.followed)
 	for _, t := range l.sorted() {
 		var err error
 		if t.captured, err = l.tracker.Define(t.define(now.tables[t.Name], now)); err != nil {
@@ -253,11 +147,11 @@ func (l *databaseLog) define() error {
 			t.captured.Resync(replica.Backfill, t.backfill)
 			t.backfill = ""
 		}
-		logged := &sourceTable{name: nameOf(t.Name), replicated: t, types: map[string]string{}}
+		logged := &sourceTable{name: nameOf(t.Name), replicated: t, tracked: t.Tracked, types: map[string]string{}}
 		for _, c := range t.Columns {
 			logged.types[c.lower()] = c.DataType
 		}
-		d.tables, d.schema.Tables = append(d.tables, logged), append(d.schema.Tables, t.Tracked)
+		l.follow(logged)
 	}
 	return nil
 }
@@ -266,17 +160,13 @@ func (l *databaseLog) table(n ddl.Name) *replicatedTable {
 	return l.tables[replica.Name{Schema: n.Database, Table: n.Table}]
 }
 
-// altered handles DDL or an administrative statement.
-func (l *databaseLog) altered(changes []ddl.ColumnChange) {
-	l.ddlRead = true
-	for _, c := range changes {
+// executed schedules the snapshots that a statement makes necessary.
+func (l *databaseLog) executed(_ ddl.Statement, result ddl.Result) error {
+	l.ddlRead = l.ddlRead || result.Kind == ddl.Other
+	for _, c := range result.Columns {
 		l.table(c.Table).apply(c)
 	}
-}
-
-// handleFindings schedules the snapshots that a statement makes necessary.
-func (l *databaseLog) handleFindings(findings []ddl.Finding) error {
-	for _, f := range findings {
+	for _, f := range result.Findings {
 		t := l.table(f.Table)
 		why := "the binlog has a statement whose effect it does not record: " + f.Reason
 		switch {
@@ -292,7 +182,7 @@ func (l *databaseLog) handleFindings(findings []ddl.Finding) error {
 			t.captured.RowsRemoved(why)
 		case f.Effect == ddl.ValuesChanged && t.index(f.Column) >= 0 && !slices.Contains(t.Key, t.Columns[t.index(f.Column)].ID):
 			t.captured.Resync(replica.Backfill, why)
-		case f.Effect == ddl.ValuesChanged, f.Effect == ddl.StatementFormat, f.Effect == ddl.CascadeAdded && !l.source.skipCascades:
+		case f.Effect == ddl.ValuesChanged, f.Effect == ddl.StatementFormat, f.Effect == ddl.CascadeAdded && !l.skipCascades:
 			t.captured.Resync(replica.Reload, why)
 		}
 	}
@@ -301,18 +191,20 @@ func (l *databaseLog) handleFindings(findings []ddl.Finding) error {
 
 // isCopied reports whether the snapshot of a table has the current transaction.
 func (l *databaseLog) isCopied(t *replicatedTable) bool {
-	if t.copied != nil && (l.binlog.log.covers(*t.copied) || t.copied.File != "" && l.at.File == t.copied.File && l.at.Offset >= t.copied.Offset) {
+	if t.copied != nil && l.covers(*t.copied) {
 		t.copied = nil
 	}
 	return t.copied != nil
 }
 
-// changes passes the rows of an event to the tracker.
-func (l *databaseLog) changes(r *relation, what flow.ChangeKind, b []byte) (err error) {
-	d, t := l.binlog.log, r.replicated
-	d.Read++
+func (l *databaseLog) bind(r *relation) (bool, error) {
+	t := r.replicated
+	l.Read++
 	if l.tables[t.Name] != t || l.isCopied(t) {
-		return nil
+		return false, nil
+	}
+	if r.err != nil {
+		return false, r.err
 	}
 	if r.bound != t.definition {
 		var sure bool
@@ -321,34 +213,25 @@ func (l *databaseLog) changes(r *relation, what flow.ChangeKind, b []byte) (err 
 		}
 		r.bound = t.definition
 	}
-	for len(b) > 0 && err == nil {
-		if what != flow.Inserted {
-			if b, err = l.old.decode(&d.value, r, b); err != nil {
-				return err
-			}
-		}
-		if what == flow.Deleted {
-			err = t.captured.Delete(l.old.values)
-			continue
-		}
-		switch b, err = l.row.decode(&d.value, r, b); {
-		case err != nil:
-		case what == flow.Inserted:
-			t.captured.Insert(l.row.values)
-		default:
-			err = t.captured.Update(l.old.values, l.row.values)
-		}
-	}
-	return err
+	return true, nil
 }
 
-// omitted handles an event whose rows cannot be decoded.
-func (l *databaseLog) omitted(r *relation, why string) {
-	t := r.replicated
-	l.binlog.log.Read++
-	if l.tables[t.Name] == t && !l.isCopied(t) {
-		t.captured.Resync(replica.Reload, why)
+func (l *databaseLog) change(r *relation, old, row image) error {
+	switch err := cmp.Or(l.before.set(r, old), l.after.set(r, row)); {
+	case err != nil:
+		return err
+	case row == nil:
+		return r.replicated.captured.Delete(l.before.values)
+	case old != nil:
+		return r.replicated.captured.Update(l.before.values, l.after.values)
 	}
+	r.replicated.captured.Insert(l.after.values)
+	return nil
+}
+
+func (*databaseLog) partial(r *relation, variable, wanted string) error {
+	r.replicated.captured.Resync(replica.Reload, fmt.Sprintf("the binlog has partial rows, because a session did not have %s = %s", variable, wanted))
+	return nil
 }
 
 // rowBuffer holds the text of one row.
@@ -357,43 +240,26 @@ type rowBuffer struct {
 	text   []byte
 }
 
-func (r *rowBuffer) reset(columns int) {
-	r.values = append(r.values[:0], make([]replica.Value, columns)...)
+// set converts an image, unless it is nil. Earlier values keep the memory from which text may move.
+func (r *rowBuffer) set(from *relation, m image) error {
+	if m == nil {
+		return nil
+	}
+	r.values = append(r.values[:0], make([]replica.Value, len(from.bound.Columns))...)
 	r.text = r.text[:0]
-	if cap(r.text) > pageMemory {
+	if cap(r.text) > cdc.PageBytes {
 		r.text = nil
 	}
-}
-
-// set stores a value in PostgreSQL's text format. Earlier values keep the memory from which text may move.
-func (r *rowBuffer) set(at int, v *value, kind table.Kind) {
-	start := len(r.text)
-	if kind == table.Bytes {
-		r.text = hex.AppendEncode(append(r.text, `\x`...), v.text())
-	} else {
-		r.text = v.appendTo(r.text)
-		if kind == table.Instant {
-			r.text = append(r.text, "+00"...)
-		}
-	}
-	r.values[at] = replica.Value{State: replica.Present, Text: r.text[start:]}
-}
-
-// decode reads a row of the binlog, and returns what follows it.
-func (r *rowBuffer) decode(v *value, from *relation, b []byte) (rest []byte, err error) {
-	r.reset(len(from.bound.Columns))
-	nulls, b := b[:(len(from.columns)+7)/8], b[(len(from.columns)+7)/8:]
 	for i, at := range from.to {
-		if nulls[i/8]&(1<<(i%8)) != 0 {
+		v := &m[i]
+		if at < 0 || v.form == 0 {
 			continue
+		} else if v.err != nil {
+			return userFailure("column %q of table %v: %w", from.columns[i].name, from.name, v.err)
 		}
-		b, err = from.columns[i].logged(v, b)
-		if at < 0 {
-			continue
-		} else if err != nil {
-			return nil, userFailure("column %q of table %v: %w", from.columns[i].name, from.name, err)
-		}
-		r.set(at, v, from.bound.Columns[at].Type.Kind)
+		start := len(r.text)
+		r.text = v.appendAs(r.text, from.bound.Columns[at].Type.Kind)
+		r.values[at] = replica.Value{State: replica.Present, Text: r.text[start:]}
 	}
-	return b, nil
+	return nil
 }

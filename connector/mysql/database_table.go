@@ -24,6 +24,7 @@ type replicatedTable struct {
 
 	definition *replica.Definition
 	captured   *replica.Captured
+	parts      int // see [foundTable.partCount]
 	// unfilled has the columns that the last statement has added with NULL in all rows.
 	unfilled []string
 	// backfill is the reason for one, until the next definition has been passed on.
@@ -104,8 +105,11 @@ func (t *replicatedTable) define(f *foundTable, now *databaseCatalog) *replica.D
 			return d
 		}
 		t.takeTypes(f)
-		for _, name := range f.virtual {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("the virtual column %q of table %s is not replicated, because the binlog omits it", name, t.Name))
+		t.parts = f.partCount()
+		for _, c := range f.all {
+			if c.virtual {
+				d.Warnings = append(d.Warnings, fmt.Sprintf("the virtual column %q of table %s is not replicated, because the binlog omits it", c.Name, t.Name))
+			}
 		}
 	}
 	for _, c := range t.Columns {

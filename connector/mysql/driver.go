@@ -3,12 +3,14 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
@@ -31,7 +33,7 @@ func Driver() connector.Driver {
 			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 				s := of(shape.Table())
 				s.pushdown = pushdown
-				return shape.Rows(readTable[dbrow.Held]{s})
+				return shape.Rows(cdc.Rows[dbrow.Held](s.driver()))
 			}
 			return t, nil
 		}}
@@ -62,7 +64,7 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 			s.add(t.Name, t.Table)
 			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
 		}
-		return follow[dbrow.Held](s.with(opts))
+		return cdc.Changes[dbrow.Held](s.with(opts).driver())
 	}
 	// The source reports its error when it is validated.
 	if own := of(dbrow.Table{}).with(opts); own.err == nil && (own.skipTruncate || own.skipCascades) {
@@ -105,8 +107,8 @@ func open(ctx context.Context, r *connector.OptionReader, stored table.Schema) (
 // askWait is how long a server may take to tell the columns of a table.
 const askWait = 15 * time.Second
 
-// columns queries the columns of the source's table for a definition that declares none.
-func (s *source) columns(ctx context.Context, d *connector.Definition) ([]table.Column, error) {
+// find queries the definition of the source's table over a connection of its own.
+func (s *source) find(ctx context.Context) (*foundTable, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -117,24 +119,46 @@ func (s *source) columns(ctx context.Context, d *connector.Definition) ([]table.
 		return nil, err
 	}
 	defer c.Close() // It was only asked.
-	n := s.tables[0].name
-	n.database = cmp.Or(n.database, s.database)
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = "+
-		textOf(n.database)+" AND TABLE_NAME = "+textOf(n.table)+" ORDER BY ORDINAL_POSITION")
-	if err != nil {
+	f, err := findTable(ctx, c, s.tables[0].name)
+	if err != nil && !errors.Is(err, errMissing) {
 		return nil, s.failure("looking up the columns", err)
 	}
-	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, correct the name, or GRANT SELECT on it", n)
+	return f, err
+}
+
+// columns queries the columns of the source's table for a definition that declares none.
+func (s *source) columns(ctx context.Context, d *connector.Definition) (all []table.Column, _ error) {
+	f, err := s.find(ctx)
+	if err != nil {
+		return nil, err
 	}
-	all := make([]table.Column, len(rows))
-	for i, r := range rows {
-		all[i] = table.Column{Name: r[0], Type: typeOf(r[1], r[2], r[3], r[4]), Optional: true}
-		if kind := strings.ToLower(r[1]); all[i].Type.Kind == table.Text && !strings.HasSuffix(kind, "char") && !strings.HasSuffix(kind, "text") {
-			d.ReadAsText(r[0], kind)
+	for _, c := range f.all {
+		all = append(all, table.Column{Name: c.Name, Type: c.Type, Optional: true})
+		if kind := strings.ToLower(c.dataType); c.Type.Kind == table.Text && !strings.HasSuffix(kind, "char") && !strings.HasSuffix(kind, "text") {
+			d.ReadAsText(c.Name, kind)
 		}
 	}
 	return all, nil
+}
+
+// primaryKey queries the columns of the primary key of the source's table.
+func (s *source) primaryKey(ctx context.Context) ([]string, error) {
+	f, err := s.find(ctx)
+	if errors.Is(err, errMissing) { // The source reports that when it reads the table.
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return f.primary, nil
+}
+
+// estimate returns the server's estimates for the source's table.
+func (s *source) estimate(ctx context.Context) (table.Statistics, error) {
+	f, err := s.find(ctx)
+	if err != nil {
+		return table.Statistics{}, err
+	}
+	return table.Statistics{Rows: f.rows, Bytes: f.size}, nil
 }
 
 // typeOf returns the type of a column from its DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION and NUMERIC_SCALE.
@@ -149,22 +173,6 @@ func typeOf(dataType, columnType, precision, scale string) table.Type {
 		t.Scale, _ = strconv.Atoi(scale)
 	}
 	return t
-}
-
-// primaryKey queries the columns of the primary key of the source's table.
-func (s *source) primaryKey(ctx context.Context) (columns []string, err error) {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	n := s.tables[0].name
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME FROM information_schema.STATISTICS WHERE INDEX_NAME = 'PRIMARY' AND TABLE_SCHEMA = "+
-		textOf(cmp.Or(n.database, s.database))+" AND TABLE_NAME = "+textOf(n.table))
-	for _, r := range rows {
-		columns = append(columns, r[0])
-	}
-	return columns, err
 }
 
 // kinds lists the types that are not read as text. A time is an interval: it may be negative, or longer than a day.

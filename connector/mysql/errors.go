@@ -96,3 +96,8 @@ func ofRow(err error) bool {
 
 // leaveOut is the advice not to read or write a column, for both interfaces.
 const leaveOut = "leave the column out of the table's definition (in Go, exclude the field with `mysql:\"-\"`)"
+
+func hasCode(err error, codes ...uint16) bool {
+	my, ok := errors.AsType[*gomysql.MyError](err)
+	return ok && slices.Contains(codes, my.Code)
+}

@@ -9,25 +9,21 @@ import (
 	"strconv"
 	"strings"
 
-	gomysql "github.com/go-mysql-org/go-mysql/mysql"
-
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/operator"
 )
 
 // copying is a lane in reading.
 type copying struct {
 	*source
 	*feed
-	at       lane
-	table    *sourceTable
-	columns  []column
-	readings []*reading // of the columns
-	value    value
-	texts    dbrow.Texts
-	size     int // of the page, in bytes
+	at    lane
+	table *relation
+	row   image
+	texts dbrow.Texts
+	size  int // of the page, in bytes
 }
 
 // copy has a lane take the snapshot with the others, and begin to read.
@@ -39,7 +35,12 @@ func (s *source) copy(ctx context.Context, at lane, log *slog.Logger) (*copying,
 	if err != nil {
 		return nil, err
 	}
-	if s, err = s.resolve(ctx, c, log); err == nil {
+	if s.pushdown.Filters() { // The conditions depend on the types of the columns.
+		s, err = s.resolve(ctx, c, log)
+	} else {
+		s, err = s.identify(ctx, c)
+	}
+	if err == nil {
 		err = s.join(ctx, c, &at)
 	}
 	l := &copying{source: s, feed: newFeed(c), at: at}
@@ -89,131 +90,111 @@ func (s *source) join(ctx context.Context, c *session, at *lane) error {
 	return err
 }
 
-// beginSnapshot begins a reader's transaction and takes the metadata locks of its tables. A consistent snapshot does not
-// hide DDL: without the locks, a table that is swapped or truncated before its first query would appear empty.
+const (
+	beginSnapshot = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
+	briefLockWait = "SET SESSION lock_wait_timeout = 1"
+)
+
+// lockMetadata returns a statement that takes a table's metadata lock. A consistent snapshot does not hide DDL: without the lock, a
+// table that is swapped or truncated before its first query would appear empty.
+func lockMetadata(n name) string { return "SELECT 1 FROM " + n.String() + " LIMIT 0" }
+
+// beginSnapshot begins a reader's transaction and takes the metadata locks of its tables.
 func (s *source) beginSnapshot(ctx context.Context, c *session, at *lane) error {
-	statements := []string{"SET SESSION lock_wait_timeout = 1", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"}
+	statements := []string{briefLockWait, beginSnapshot}
 	for _, p := range at.Parts {
-		statements = append(statements, "SELECT 1 FROM "+s.tables[p.Table].name.String()+" LIMIT 0")
+		statements = append(statements, lockMetadata(s.tables[p.Table].name))
 	}
 	err := c.do(ctx, slices.Compact(statements)...)
-	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1205 { // DDL is queued after the enumerator's lock.
+	if hasCode(err, 1205) { // DDL is queued after the enumerator's lock.
 		return connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errConcurrentDDL})
 	}
 	return err
 }
 
 // next begins to read the next part. There is one.
-func (c *copying) next(ctx context.Context) (err error) {
+func (c *copying) next(ctx context.Context) error {
 	p := c.at.Parts[0]
-	c.table = c.tables[p.Table]
-	q := selection{table: c.table}
-	sql := "SELECT " + c.table.selected() + " FROM " + c.table.name.String() + c.pushdown.Clauses(p.Where, q.translate)
-	if c.columns, err = c.query(ctx, sql, q.parameters...); err != nil {
-		return err
+	q := selection{table: c.tables[p.Table]}
+	sql := q.table.query() + c.pushdown.Clauses(p.Where, q.translate)
+	columns, err := c.query(ctx, sql, q.parameters...)
+	if err == nil {
+		c.table, err = q.table.result(columns)
 	}
-	if len(c.columns) != len(c.table.Fields) {
-		return errShort
-	}
-	c.readings = make([]*reading, len(c.columns))
-	for i, f := range c.table.Fields {
-		if c.readings[i], err = readingOf(&c.table.Table, f, &c.columns[i]); err != nil {
-			return userFailure("column %q of table %v: %w", f.Column, c.table.name, err)
-		}
+	if err != nil {
+		return c.failure("reading table "+q.table.name.String(), err)
 	}
 	return nil
 }
 
-// pageRows is how many rows are handed on at once, and pageMemory of how many bytes: one row may be larger.
-const (
-	pageRows   = 2048
-	pageMemory = 4 << 20
-)
-
-// read adds rows, and reports whether there are no more.
-func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) {
+// Read implements [cdc.Piece].
+func (c *copying) Read(ctx context.Context, to dbrow.To) (done bool, _ error) {
 	defer c.within(ctx)()
 	c.size = 0
-	for n := 0; n < pageRows && c.size < pageMemory; {
+	for end := c.at.Read + cdc.PageRows; c.at.Read < end && c.size < cdc.PageBytes; {
 		b, err := c.answer()
-		if err != nil {
-			return false, c.failure("reading table "+c.table.name.String(), err)
-		}
 		if isEnd(b) {
-			if c.at.Parts = c.at.Parts[1:]; len(c.at.Parts) == 0 {
+			c.at.Parts = c.at.Parts[1:]
+			if len(c.at.Parts) == 0 {
 				return true, nil
 			}
 			if err := c.next(ctx); err != nil {
-				return false, c.failure("reading table "+c.table.name.String(), err)
+				return false, err
 			}
 			continue
 		}
-		n++
+		if err == nil {
+			err = c.row.readResult(c.table.columns, b)
+		}
+		if err != nil {
+			return false, c.failure("reading table "+c.table.name.String(), err)
+		}
 		c.at.Read++
 		c.size += len(b)
-		if err := c.row(b, to); err != nil {
-			raw := c.raw(b)
-			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %d of snapshot reader %d", c.table.name, c.at.Read, c.at.Number), Raw: raw[:min(len(raw), operator.MaxBadRaw)],
-				Reason: err.Error(), Time: c.at.Time})
-			continue
+		if err := c.table.put(to.Next(), c.row, &c.texts); err != nil {
+			to.Refuse(c.table.badRecord(c.row, fmt.Sprintf("row %d of snapshot reader %d", c.at.Read, c.at.Number), c.at.Time, err))
+		} else {
+			to.Add(flow.Inserted, c.at.Time)
 		}
-		to.Add(flow.Inserted, c.at.Time)
 	}
 	return false, nil
 }
 
-// eachValue reads the values of a result's row into v, and calls do for those that are not NULL. The row begins with a zero byte
-// and a bitmap of its NULLs, whose first two bits are unused.
-func eachValue(columns []column, v *value, b []byte, do func(i int) error) (err error) {
-	defer caught(&err)
-	nulls, b := b[1:], b[1+(len(columns)+9)/8:]
-	for i := range columns {
-		if nulls[(i+2)/8]&(1<<((i+2)%8)) != 0 {
-			continue
-		}
-		b = columns[i].result(v, b)
-		if err := do(i); err != nil {
-			return err
+func (c *copying) Position() (lane, int, int64) { return c.at, c.size, c.at.Estimate }
+
+// deal distributes parts among up to n connections.
+func deal[T any](parts []T, n int) [][]T {
+	shares := make([][]T, min(n, len(parts)))
+	for i, p := range parts {
+		shares[i%n] = append(shares[i%n], p)
+	}
+	return shares
+}
+
+// partCount returns the number of parts that the table's size justifies.
+func (f *foundTable) partCount() int { return int(min(f.size/partBytes, mostLanes*partsPerLane)) }
+
+// divider returns the name and the type of the column by which the table is divided, or empty strings.
+func (f *foundTable) divider() [2]string {
+	if len(f.primary) > 0 {
+		if c := f.column(strings.ToLower(f.primary[0])); c != nil {
+			return [2]string{c.Name, c.Native}
 		}
 	}
-	return nil
+	return [2]string{}
 }
 
-func (c *copying) row(b []byte, to dbrow.To) error {
-	record := to.Next()
-	row := c.table.In(record)
-	return eachValue(c.columns, &c.value, b, func(i int) error { return c.readings[i].put(record, row, &c.value, &c.texts) })
-}
-
-// raw is a row for people.
-func (c *copying) raw(b []byte) (raw []byte) {
-	_ = eachValue(c.columns, &c.value, b, func(i int) error {
-		if len(raw) < operator.MaxBadRaw {
-			raw = fmt.Appendf(raw, "%s=%q ", c.columns[i].name, c.value.text())
-		}
-		return nil
-	})
-	return raw
-}
-
-func (c *copying) Close() error { return c.feed.Close() }
-
-// parts divides a table by the first column of its primary key, as conditions in SQL. The boundaries need not be good ones for the parts to be right, but in the
-// server's order.
-func (t *sourceTable) parts(ctx context.Context, c *session) ([]string, error) {
+// parts divides a table into about n conditions on the first column of its primary key. Any boundaries give the same rows, provided
+// that they are in the server's order.
+func (f *foundTable) parts(ctx context.Context, c *session, n int) ([]string, error) {
 	whole := []string{""}
-	n := int(min(t.size/partBytes, mostLanes*partsPerLane))
-	if n < 2 {
+	key := f.divider()[0]
+	if n < 2 || key == "" {
 		return whole, nil
-	}
-	key, err := c.one(ctx, "SELECT COLUMN_NAME FROM information_schema.STATISTICS WHERE INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1 AND TABLE_SCHEMA = "+
-		textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table))
-	if err != nil || key == "" {
-		return whole, err
 	}
 	key = quoted(key)
 	stop := c.within(ctx)
-	r, err := c.Execute("SELECT MIN(" + key + "), MAX(" + key + ") FROM " + t.name.String())
+	r, err := c.Execute("SELECT MIN(" + key + "), MAX(" + key + ") FROM " + nameOf(f.name).String())
 	stop()
 	if err != nil || len(r.Values) == 0 {
 		return whole, err
@@ -232,9 +213,9 @@ func (t *sourceTable) parts(ctx context.Context, c *session) ([]string, error) {
 	case signed, unsigned:
 		bounds = between(low, high, n)
 	case text:
-		bounds, err = c.order(ctx, key, t.name, prefixes(low, high, false), "QUOTE(CONVERT(k USING utf8mb4))")
+		bounds, err = c.order(ctx, key, nameOf(f.name), prefixes(low, high, false), "QUOTE(CONVERT(k USING utf8mb4))")
 	case octets:
-		bounds, err = c.order(ctx, key, t.name, prefixes(low, high, true), `CONCAT("x'", HEX(k), "'")`)
+		bounds, err = c.order(ctx, key, nameOf(f.name), prefixes(low, high, true), `CONCAT("x'", HEX(k), "'")`)
 	}
 	if len(bounds) == 0 || err != nil {
 		return whole, err

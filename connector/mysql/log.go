@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,33 +10,42 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/replication"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
-	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 )
 
-// decoder makes changes of the events of a binary log. It does no I/O. Rows it reads by itself, straight into the fields of records.
+// consumer receives what a [decoder] reads about the tables that it follows. It is a [changelog] or a [databaseLog].
+type consumer interface {
+	// bind precedes the rows of each event, and reports whether they are wanted. It must handle the error of the relation.
+	bind(r *relation) (bool, error)
+	// change receives one row. old is nil for an insertion, and row for a deletion.
+	change(r *relation, old, row image) error
+	// partial receives an event that omits values, because a session did not have the wanted value of a variable.
+	partial(r *relation, variable, wanted string) error
+	// executed receives a statement that has been applied to the tracked definitions.
+	executed(s ddl.Statement, result ddl.Result) error
+	// settle is called between transactions.
+	settle(ctx context.Context) error
+}
+
+// decoder dispatches the events of a binlog, and maintains the position.
 type decoder struct {
 	*source
 	reached
-	parser *replication.BinlogParser
-	of     map[uint64]*relation // by the log's numbers of tables, only those that are wanted
-	value  value
-	texts  dbrow.Texts
-	skip   int64 // changes behind the place that were read before
-	given  int   // changes of the page, with those that were refused
-	open   bool  // in a transaction
-	time   flow.Time
-	end    uint64 // of the event in hand, in its file
-	sum    int    // bytes of the checksum that events have
-	packed packed // the compressed transaction in hand
+	parser   *replication.BinlogParser
+	of       map[uint64]*relation // by the log's numbers of tables, only those that are wanted
+	old, row image
+	skip     int64 // changes behind the place that were read before
+	open     bool  // in a transaction
+	time     flow.Time
+	end      uint64 // of the event in hand, in its file
+	sum      int    // bytes of the checksum that events have
+	packed   packed // the compressed transaction in hand
 	// position caches the result of transaction.
 	position string
 
@@ -44,20 +54,9 @@ type decoder struct {
 	xa     xaState
 	file   binlogFile
 	purged string // MySQL's gtid_purged
-	// database, if set, receives the rows and the findings, for a replication.
-	database *databaseLog
-}
 
-// relation is a table as the log has it from some point on.
-type relation struct {
-	*sourceTable
-	said     []byte // the event that has said so
-	columns  []column
-	readings []*reading // of the columns, nil for those that nobody wants
-	key      []uint64
-	// to has the index of each column in the definition bound of a replication, or -1.
-	bound *replica.Definition
-	to    []int
+	consumer consumer
+	followed map[name]*sourceTable // by their canonical names
 }
 
 func newDecoder(s *source, from place) (*decoder, error) {
@@ -65,9 +64,10 @@ func newDecoder(s *source, from place) (*decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &decoder{source: s, reached: r, skip: from.Read, logger: slog.New(slog.DiscardHandler)}
+	d := &decoder{source: s, reached: r, skip: from.Read, logger: slog.New(slog.DiscardHandler), followed: map[name]*sourceTable{}}
+	d.schema.Server = s.about.dialect()
 	d.forget()
-	return d, d.loadSchema()
+	return d, nil
 }
 
 // forget is for the beginning of each file of the log. The server numbers tables anew whenever it opens them, and so there would be more and more of them.
@@ -80,9 +80,6 @@ func (d *decoder) forget() {
 	}
 	d.parser.SetFlavor(flavour)
 }
-
-// errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
-var errAltered = errors.New("a table has lost a column since it was inspected")
 
 // errDamaged is for events that are not what the server has written.
 var errDamaged = errors.New("a binlog event does not match its checksum: it was corrupted on the server's disk or in transit")
@@ -103,27 +100,27 @@ func caught(err *error) {
 }
 
 // event handles one event of the log. It may be changed once inner has no more.
-func (d *decoder) event(b []byte, to dbrow.To) (err error) {
+func (d *decoder) event(b []byte) (err error) {
 	defer caught(&err)
 	d.end = uint64(binary.LittleEndian.Uint32(b[13:]))
 	if end := len(b) - d.sum; d.sum > 0 && replication.EventType(b[4]) != replication.FORMAT_DESCRIPTION_EVENT && crc32.ChecksumIEEE(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
 		return errDamaged
 	}
-	return d.handle(b, to)
+	return d.handle(b)
 }
 
 // inner handles the next event of a committed XA transaction or of a compressed transaction. It returns the event's
 // size, or 0 if there is none.
-func (d *decoder) inner(to dbrow.To) (size int, err error) {
+func (d *decoder) inner() (size int, err error) {
 	defer caught(&err)
 	if d.xa.committing != nil {
-		return d.emitXA(to)
+		return d.emitXA()
 	}
 	b, err := d.packed.next(d.sum)
 	if b == nil || err != nil {
 		return 0, err
 	}
-	return len(b), d.handle(b, to)
+	return len(b), d.handle(b)
 }
 
 // parse reads an event that is no row.
@@ -142,7 +139,7 @@ func undecodable(kind replication.EventType, err error) error {
 	return fmt.Errorf("an event of type %v cannot be decoded: %w", kind, err)
 }
 
-func (d *decoder) handle(b []byte, to dbrow.To) error {
+func (d *decoder) handle(b []byte) error {
 	kind := replication.EventType(b[4])
 	body := b[replication.EventHeaderSize : len(b)-d.sum]
 	switch kind {
@@ -151,7 +148,7 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 	case replication.WRITE_ROWS_EVENTv1, replication.UPDATE_ROWS_EVENTv1, replication.DELETE_ROWS_EVENTv1, replication.WRITE_ROWS_EVENTv2, replication.UPDATE_ROWS_EVENTv2,
 		replication.DELETE_ROWS_EVENTv2, replication.PARTIAL_UPDATE_ROWS_EVENT, replication.MARIADB_WRITE_ROWS_COMPRESSED_EVENT_V1,
 		replication.MARIADB_UPDATE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_DELETE_ROWS_COMPRESSED_EVENT_V1:
-		return d.rows(kind, body, to)
+		return d.rows(kind, body)
 	case replication.INCIDENT_EVENT:
 		return d.gap("the binlog has an incident event, which means that the server may have omitted changes")
 	case replication.XA_PREPARE_LOG_EVENT:
@@ -280,14 +277,15 @@ func (d *decoder) table(event, body []byte) error {
 	}
 	delete(d.of, id)
 	database := body[9 : 9+int(body[8])]
-	name := body[9+len(database)+1:] // behind a zero
-	name = name[1 : 1+int(name[0])]
-	i := slices.IndexFunc(d.tables, func(t *sourceTable) bool {
-		return d.about.same(string(database), t.name.database) && d.about.same(string(name), t.name.table)
-	})
-	if i < 0 {
-		if d.schema.HasShadows() && d.schema.Written(ddl.Name{Database: string(database), Table: string(name)}) {
-			return d.storeSchema()
+	table := body[9+len(database)+1:] // behind a zero
+	table = table[1 : 1+int(table[0])]
+	t := d.followed[name{string(database), string(table)}]
+	if t == nil && d.about.fold {
+		t = d.followed[d.about.canonical(name{string(database), string(table)})]
+	}
+	if t == nil {
+		if d.schema.HasShadows() && d.schema.Written(ddl.Name{Database: string(database), Table: string(table)}) {
+			d.schema.stored = false
 		}
 		return nil
 	}
@@ -295,49 +293,11 @@ func (d *decoder) table(event, body []byte) error {
 	if err != nil {
 		return err
 	}
-	r, err := d.relate(d.tables[i], parsed.(*replication.TableMapEvent), columnTypes(event))
-	if err == nil {
-		r.said = bytes.Clone(body)
-		d.of[id] = r
+	e := parsed.(*replication.TableMapEvent)
+	r := &relation{sourceTable: t, key: e.PrimaryKey, said: bytes.Clone(body)}
+	if r.columns, err = d.columnsOf(t, e, columnTypes(event)); err != nil {
+		r.err = fmt.Errorf("table %v: %w", t.name, err)
 	}
-	return err
-}
-
-func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent, types []byte) (*relation, error) {
-	r := &relation{sourceTable: t, key: e.PrimaryKey}
-	names := e.ColumnNameString()
-	if len(names) != int(e.ColumnCount) {
-		return nil, flow.CodeSourceChanged.Wrap(userFailure("the binlog no longer contains the column names of table %v", t.name),
-			dbrow.Resnapshot.Prefix("run SET GLOBAL binlog_row_metadata = FULL, and "))
-	}
-	missing := map[string]dbrow.Field{}
-	for _, f := range t.Fields {
-		missing[strings.ToLower(f.Column)] = f
-	}
-	columns, err := d.columnsOf(t, e, types)
-	if err != nil {
-		return nil, fmt.Errorf("table %v: %w", t.name, err)
-	}
-	r.columns, r.readings = columns, make([]*reading, len(columns))
-	for i := range columns {
-		c := &columns[i]
-		f, wanted := missing[strings.ToLower(c.name)]
-		if !wanted {
-			continue
-		}
-		delete(missing, strings.ToLower(c.name))
-		if r.readings[i], err = readingOf(&t.Table, f, c); err != nil {
-			return nil, userFailure("column %q of table %v was changed: %w", c.name, t.name, err)
-		}
-	}
-	if len(missing) > 0 && d.time/1e6 >= d.about.now/1e6 {
-		return nil, fmt.Errorf("%w: %v", errAltered, t.name)
-	}
-	for _, f := range missing {
-		if !t.there[strings.ToLower(f.Column)] { // else it was added later than this place in the log
-			return nil, flow.CodeSourceChanged.Wrap(userFailure("column %q of table %v was dropped", f.Column, t.name),
-				flow.Restart.Remedy().Prefix("%s", t.Exclusion()).Suffix(", which resumes from this position"))
-		}
-	}
-	return r, nil
+	d.of[id] = r
+	return nil
 }

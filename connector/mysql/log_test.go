@@ -21,6 +21,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -115,10 +116,13 @@ func sealed(b []byte) []byte {
 
 // handle reads an event and those in it, and calls then behind each.
 func handle(d *decoder, b []byte, to dbrow.To, then func()) error {
-	err := d.event(slices.Clone(b), to)
+	l := d.consumer.(*changelog)
+	l.decoder = d // It may be a copy.
+	l.to.To = to
+	err := d.event(slices.Clone(b))
 	for n := 1; err == nil && n > 0; {
 		then()
-		n, err = d.inner(to)
+		n, err = d.inner()
 	}
 	return err
 }
@@ -129,8 +133,8 @@ func recordedDecoder(t testing.TB, kind string, from place) *decoder {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &source{skipTruncate: true, tables: []*sourceTable{{name: name{"weir", "recorded"}, Table: of, there: map[string]bool{}}}}
-	s.about = about{mariadb: kind == "mariadb", ids: true, now: flow.MaxTime, collations: map[uint64]string{8: "latin1", 45: "utf8mb4", 46: "utf8mb4", 255: "utf8mb4"}}
+	s := &source{skipTruncate: true, tables: []*sourceTable{{name: name{"weir", "recorded"}, Table: of, state: &cdc.Table{}}}}
+	s.about = about{mariadb: kind == "mariadb", ids: true, now: 1 << 62, collations: map[uint64]string{8: "latin1", 45: "utf8mb4", 46: "utf8mb4", 255: "utf8mb4"}}
 	latin1 := &codeTable{}
 	for b := range uint32(256) {
 		latin1.add(b, rune(b))
@@ -141,6 +145,9 @@ func recordedDecoder(t testing.TB, kind string, from place) *decoder {
 	if err != nil {
 		t.Fatal(err)
 	}
+	d.consumer = &changelog{binlogReader: binlogReader{decoder: d}, to: &cdc.Changelog{To: &listing{}}}
+	s.tables[0].restore(nil)
+	d.follow(s.tables[0])
 	return d
 }
 
@@ -226,7 +233,7 @@ func TestStrangeEvents(t *testing.T) {
 	until := func(n int) *decoder {
 		d := recordedDecoder(t, "mysql", place{})
 		for _, b := range events[:n] {
-			if err := d.event(slices.Clone(b), &listing{}); err != nil {
+			if err := d.event(slices.Clone(b)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -239,7 +246,7 @@ func TestStrangeEvents(t *testing.T) {
 		"cannot be decoded":         made(begin, replication.MARIADB_QUERY_COMPRESSED_EVENT, 0, head, rest, []byte("a secret")),
 		"checksum":                  damaged,
 	} {
-		if err := until(10).event(b, &listing{}); (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret")) {
+		if err := until(10).event(b); (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret")) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -247,13 +254,13 @@ func TestStrangeEvents(t *testing.T) {
 	for sql, ends := range map[string]bool{"ROLLBACK": true, "ROLLBACK TO `x`": false} {
 		d := until(10)
 		before := d.now().GTID
-		if err := d.event(made(begin, replication.QUERY_EVENT, 0, head, rest, []byte(sql)), &listing{}); err != nil || (d.now().GTID != before) != ends {
+		if err := d.event(made(begin, replication.QUERY_EVENT, 0, head, rest, []byte(sql))); err != nil || (d.now().GTID != before) != ends {
 			t.Errorf("%s: %v, and from %s to %s", sql, err, before, d.now().GTID)
 		}
 	}
 	// What is known of tables is not kept for longer than a file.
 	d := until(11)
-	if err := d.event(slices.Clone(events[1]), &listing{}); err != nil || len(d.of) > 0 {
+	if err := d.event(slices.Clone(events[1])); err != nil || len(d.of) > 0 {
 		t.Errorf("%v, %d tables", err, len(d.of))
 	}
 }
@@ -269,7 +276,7 @@ func FuzzLog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d := recordedDecoder(t, "mysql", place{})
 		for _, e := range all["mysql"][:8] {
-			_ = d.event(slices.Clone(e), &listing{})
+			_ = d.event(slices.Clone(e))
 		}
 		_ = handle(d, sealed(b), &listing{}, func() {})
 	})
@@ -304,11 +311,11 @@ func TestForm(t *testing.T) {
 	if got, want := fmt.Sprint(kept), "map[at:map[behind:true file:f gtid:0-1-7 offset:4 read:2 server:mariadb 1]]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	s = connector.Split[place]{ID: "log", At: place{Time: 9, Schema: "{}", Prepared: []preparedXA{{"x'61',x'',1", "0-1-6", "f", 4}}}}.Encode()
+	s = connector.Split[place]{ID: "log", At: place{Time: 9, Loads: "{}", Schema: "{}", Prepared: []preparedXA{{"x'61',x'',1", "0-1-6", "f", 4}}}}.Encode()
 	if err := msgpack.Unmarshal(s.Data, &kept); err != nil {
 		t.Fatal(err)
 	}
-	want := "map[at:map[prepared:[map[file:f gtid:0-1-6 offset:4 xid:x'61',x'',1]] schema:{} server: time:9]]"
+	want := "map[at:map[loads:{} prepared:[map[file:f gtid:0-1-6 offset:4 xid:x'61',x'',1]] schema:{} server: time:9]]"
 	if got := fmt.Sprint(kept); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

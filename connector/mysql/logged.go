@@ -1,11 +1,9 @@
 package mysql
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"unsafe"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/replication"
@@ -14,11 +12,13 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-type rowPointer = unsafe.Pointer
-
 // columnsOf describes how the binlog stores the columns of a table. types are the event's original type codes.
 func (d *decoder) columnsOf(t *sourceTable, e *replication.TableMapEvent, types []byte) ([]column, error) {
 	columns, names := make([]column, e.ColumnCount), e.ColumnNameString()
+	if len(names) != len(columns) {
+		return nil, flow.CodeSourceChanged.Wrap(userFailure("the binlog no longer contains the column names"),
+			dbrow.Resnapshot.Prefix("run SET GLOBAL binlog_row_metadata = FULL, and "))
+	}
 	natural := e.UnsignedMap()
 	collations := e.CollationMap()
 	ofLabels := e.EnumSetCollationMap()
@@ -158,37 +158,10 @@ func (d *decoder) encoded(c *column, collation uint64) (err error) {
 	return nil
 }
 
-// reads reports whether a field receives the values of a column.
-func (t *sourceTable) reads(column string) bool {
-	return t.replicated != nil || slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, column) })
-}
+// reads reports whether the values of a column are needed.
+func (t *sourceTable) reads(column string) bool { return t.replicated != nil || t.field(column) >= 0 }
 
-// inspectColumns records the table's columns in the catalog. If the table is followed, it checks that the binlog
-// contains those that are read, and loads the conversion tables of their character sets.
-func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed bool) error {
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS "+
-		"WHERE TABLE_SCHEMA = "+textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table))
-	if err != nil {
-		return err
-	}
-	t.there = map[string]bool{}
-	t.types = map[string]string{}
-	for _, r := range rows {
-		name, kind, extra, charset := r[0], r[1], r[2], r[3]
-		t.there[strings.ToLower(name)], t.types[strings.ToLower(name)] = true, kind
-		if !followed || !t.reads(name) {
-			continue
-		}
-		if strings.Contains(extra, "VIRTUAL") {
-			return userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; "+
-				"%s, or make it STORED", name, t.name, t.Exclusion())
-		}
-		if charset == "" {
-			continue
-		}
-		if _, err := c.charset(ctx, charset); err != nil {
-			return err
-		}
-	}
-	return nil
+// field returns the index of a column's field, or -1.
+func (t *sourceTable) field(column string) int {
+	return slices.IndexFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, column) })
 }

@@ -2,7 +2,6 @@ package mysql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -10,13 +9,8 @@ import (
 	"strings"
 	"time"
 
-	gomysql "github.com/go-mysql-org/go-mysql/mysql"
-
 	"github.com/weirflow/weir/connector/internal/dbrow"
-	"github.com/weirflow/weir/flow"
 )
-
-var errNoTable = errors.New("there is no table to read")
 
 // about is what a server says of itself.
 type about struct {
@@ -27,13 +21,21 @@ type about struct {
 	settings map[string]string
 	// fold says that the names of tables are the same in large and small letters.
 	fold bool
-	// now is the server's time when it was asked.
-	now flow.Time
+	// now is the server's time when it was asked, in seconds since 1970.
+	now int64
 	// collations are the character sets of the server's collations.
 	collations map[uint64]string
 }
 
 func (a *about) same(x, y string) bool { return x == y || a.fold && strings.EqualFold(x, y) }
+
+// canonical returns the form of a name that is equal for all its spellings.
+func (a *about) canonical(n name) name {
+	if a.fold {
+		return name{strings.ToLower(n.database), strings.ToLower(n.table)}
+	}
+	return n
+}
 
 const wanted = "'version', 'log_bin', 'binlog_format', 'binlog_row_image', 'binlog_row_metadata', 'binlog_row_value_options', 'gtid_mode', 'server_id', 'server_uuid', 'lower_case_table_names', 'read_only', 'log_slave_updates', 'log_replica_updates', " +
 	"'explicit_defaults_for_timestamp'"
@@ -56,7 +58,7 @@ func (c *session) about(ctx context.Context) (a about, err error) {
 	}
 	// Newer versions of MariaDB have ids of collations in the one table, and MySQL in the other.
 	rows, err = c.ask(ctx, "SELECT ID, CHARACTER_SET_NAME FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY WHERE ID IS NOT NULL")
-	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1054 {
+	if hasCode(err, 1054) {
 		rows, err = c.ask(ctx, "SELECT ID, CHARACTER_SET_NAME FROM information_schema.COLLATIONS WHERE ID IS NOT NULL")
 	}
 	if err != nil {
@@ -70,13 +72,17 @@ func (c *session) about(ctx context.Context) (a about, err error) {
 		}
 		a.collations[id] = r[1]
 	}
-	now, err := c.one(ctx, "SELECT CAST(UNIX_TIMESTAMP(NOW(6)) * 1000000 AS SIGNED)")
-	if err == nil {
-		var micros int64
-		micros, err = strconv.ParseInt(now, 10, 64)
-		a.now = flow.Time(micros)
-	}
+	a.now, err = c.clock(ctx)
 	return a, err
+}
+
+// clock returns the server's time, in seconds since 1970.
+func (c *session) clock(ctx context.Context) (int64, error) {
+	now, err := c.one(ctx, "SELECT UNIX_TIMESTAMP()")
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(now, 10, 64)
 }
 
 // check says what a server lacks whose log is to be read, and how to get it.
@@ -121,10 +127,18 @@ func (c *session) position(ctx context.Context, a *about) (p place, err error) {
 	return p, err
 }
 
+// startPosition returns the end of the binlog as the first position of a job.
+func (c *session) startPosition(ctx context.Context, a *about) (p place, err error) {
+	if p, err = c.position(ctx, a); err == nil {
+		p.Time, err = c.clock(ctx)
+	}
+	return p, err
+}
+
 // logStatus is the newest file of the log, its end, and the databases that are alone in it, or left out.
 func (c *session) logStatus(ctx context.Context) ([]string, error) {
 	rows, err := c.ask(ctx, "SHOW BINARY LOG STATUS")
-	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1064 { // as it is called from version 8.2 on
+	if hasCode(err, 1064) { // as it is called from version 8.2 on
 		rows, err = c.ask(ctx, "SHOW MASTER STATUS")
 	}
 	if err == nil && (len(rows) == 0 || len(rows[0]) < 4) {
@@ -137,20 +151,20 @@ func (c *session) logStatus(ctx context.Context) ([]string, error) {
 }
 
 // logs refuses a server whose log lacks changes of the tables: a replica may not log what it is sent, and databases may be left out. Who may not see the latter is not told.
-func (s *source) logs(ctx context.Context, c *session) error {
+func (s *source) logs(ctx context.Context, c *session, databases ...string) error {
 	if set := s.about.settings; set["read_only"] != "OFF" && (set["log_slave_updates"] == "OFF" || set["log_replica_updates"] == "OFF") {
 		return userFailure("the server is read_only and does not log the changes that it receives as a replica: enable log_replica_updates (log_slave_updates in MariaDB) and restart it, or read from its primary")
 	}
 	status, err := c.logStatus(ctx)
-	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1227 {
+	if hasCode(err, 1227) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	for _, t := range s.tables {
-		if hidden(status[2], status[3], func(name string) bool { return s.about.same(name, t.name.database) }) {
-			return userFailure("the server omits changes of the database %s from its binlog; change its settings binlog_do_db and binlog_ignore_db, and restart it", quoted(t.name.database))
+	for _, database := range databases {
+		if hidden(status[2], status[3], func(name string) bool { return s.about.same(name, database) }) {
+			return userFailure("the server omits changes of the database %s from its binlog; change its settings binlog_do_db and binlog_ignore_db, and restart it", quoted(database))
 		}
 	}
 	return nil
@@ -161,118 +175,99 @@ func hidden(alone, out string, is func(string) bool) bool {
 	return alone != "" && !slices.ContainsFunc(strings.Split(alone, ","), is) || slices.ContainsFunc(strings.Split(out, ","), is)
 }
 
-// resolve is the source with its tables as the server has them now.
-func (s *source) resolve(ctx context.Context, c *session, log *slog.Logger) (*source, error) {
-	defer warnIfSlow(log, "mysql: waiting for the tables' definitions; DDL may hold or await a metadata lock (see SHOW PROCESSLIST)")()
-	found := *s
-	var err error
-	if found.about, err = c.about(ctx); err != nil {
-		return s, err
-	}
-	if !found.about.mariadb {
-		// MySQL says for a day how large a table was when it was asked first. Very old ones do not know the setting.
+// identify returns a copy of the source with the properties of its server.
+func (s *source) identify(ctx context.Context, c *session) (_ *source, err error) {
+	s = new(*s)
+	if s.about, err = c.about(ctx); err == nil && !s.about.mariadb {
+		// MySQL caches the size of a table for a day. Very old versions do not know the setting.
 		_ = c.do(ctx, "SET SESSION information_schema_stats_expiry = 0")
 	}
-	found.tables = make([]*sourceTable, len(s.tables))
-	for i, t := range s.tables {
-		if found.tables[i], err = t.look(ctx, c, s.database, !s.bounded); err != nil {
-			return s, err
-		}
-		if s.bounded {
-			continue
-		}
-		t = found.tables[i]
-		if slices.ContainsFunc(found.tables[:i], func(other *sourceTable) bool {
-			return found.about.same(other.name.database, t.name.database) && found.about.same(other.name.table, t.name.table)
-		}) {
-			return s, userFailure("the source names table %v twice, but can read it only once: use the same name for both", t.name)
-		}
-		if t.definition, err = found.describe(ctx, c, t, t.name); err != nil {
-			return s, err
-		}
-		if err := s.checkCascades(t); err != nil {
-			return s, err
-		}
-	}
-	return &found, nil
+	return s, err
 }
 
-// warnIfSlow logs a warning unless the returned function is called soon.
-func warnIfSlow(log *slog.Logger, message string) (done func() bool) {
+// resolve returns a copy of the source with its tables as the server has them now.
+func (s *source) resolve(ctx context.Context, c *session, log *slog.Logger) (*source, error) {
+	defer warnIfSlow(log)()
+	s, err := s.identify(ctx, c)
+	s.tables = slices.Clone(s.tables)
+	for i := 0; i < len(s.tables) && err == nil; i++ {
+		s.tables[i], err = s.look(ctx, c, *s.tables[i])
+	}
+	return s, err
+}
+
+// checkDistinct returns an error if two names refer to one table, because only one of them would get its changes.
+func (s *source) checkDistinct() error {
+	seen := map[name]bool{}
+	for _, t := range s.tables {
+		n := s.about.canonical(t.name)
+		if seen[n] {
+			return userFailure("the source names table %v twice, but can read it only once: use the same name for both", t.name)
+		}
+		seen[n] = true
+	}
+	return nil
+}
+
+// warnIfSlow logs a warning about the catalog unless the returned function is called soon.
+func warnIfSlow(log *slog.Logger) (done func() bool) {
+	const message = "mysql: waiting for the tables' definitions; DDL may hold or await a metadata lock (see SHOW PROCESSLIST)"
 	return time.AfterFunc(3*time.Second, func() { log.Warn(message) }).Stop
 }
 
-// look asks for a table, and says why it can't be read. followed is for those whose log is read.
-func (t *sourceTable) look(ctx context.Context, c *session, database string, followed bool) (*sourceTable, error) {
-	found := *t
-	if found.name.database == "" {
-		found.name.database = database
-	}
-	of := "TABLE_SCHEMA = " + textOf(found.name.database) + " AND TABLE_NAME = " + textOf(found.name.table)
-	rows, err := c.ask(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, DATA_LENGTH, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES AS e WHERE e.ENGINE = t.ENGINE), "+
-		"TABLE_ROWS FROM information_schema.TABLES AS t WHERE "+of)
-	if err != nil {
+// look completes a table with its present definition, and checks that its fields can be read.
+func (s *source) look(ctx context.Context, c *session, t sourceTable) (_ *sourceTable, err error) {
+	if t.found, err = findTable(ctx, c, t.name); err != nil {
 		return nil, err
 	}
-	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, correct the name, or GRANT SELECT on it", found.name)
+	t.name = nameOf(t.found.name)
+	t.types = map[string]string{}
+	for _, column := range t.found.all {
+		t.types[strings.ToLower(column.Name)] = column.dataType
+		if column.virtual && !s.bounded && t.reads(column.Name) {
+			return nil, userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; "+
+				"%s, or make it STORED", column.Name, t.name, t.Exclusion())
+		}
 	}
-	r := rows[0]
-	found.name = name{r[0], r[1]}
-	found.kind = r[2]
-	found.size, _ = strconv.ParseInt(r[3], 10, 64) // views have none
-	found.rows, _ = strconv.ParseInt(r[6], 10, 64)
-	switch {
-	case !followed:
-	case found.kind != "BASE TABLE":
+	if i := slices.IndexFunc(t.Fields, func(f dbrow.Field) bool { return t.types[strings.ToLower(f.Column)] == "" }); i >= 0 && t.SQL() {
+		return nil, userFailure("table %v has no column %q that the user may read; correct the name, or %s", t.name, t.Fields[i].Column, t.Exclusion())
+	}
+	defer c.within(ctx)()
+	r, err := c.Execute(t.query() + " LIMIT 0") // This also checks the privileges.
+	if err != nil {
+		return nil, fmt.Errorf("reading table %v: %w", t.name, err)
+	}
+	t.columns = nil
+	for _, f := range r.Fields {
+		t.columns = append(t.columns, resultColumn(f))
+	}
+	if _, err := t.result(t.columns); err != nil {
+		return nil, err
+	}
+	return &t, s.capture(ctx, c, &t)
+}
+
+// capture reads the definition from which a CDC source tracks a table.
+func (s *source) capture(ctx context.Context, c *session, t *sourceTable) error {
+	if s.bounded {
+		return nil
+	}
+	if t.found.kind != baseTable {
 		reader := "mysql.Table"
 		if t.SQL() {
 			reader = "connector = 'mysql'"
 		}
-		return nil, userFailure("%v has the table type %s, whose changes cannot be captured; use %s to read its current contents",
-			found.name, found.kind, reader)
-	case r[5] != "YES":
-		return nil, userFailure("table %v uses the engine %s, which has no transactions, so a consistent snapshot is not possible; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
+		return userFailure("%v has the table type %s, whose changes cannot be captured; use %s to read its current contents", t.name, t.found.kind, reader)
 	}
-	if err := found.inspectColumns(ctx, c, followed); err != nil {
-		return nil, err
+	err := s.track(ctx, c, t.found, t.captured())
+	if t.found.problem != nil {
+		return userFailure("the changes of table %v cannot be captured, because %w", t.name, t.found.problem)
 	}
-	if i := slices.IndexFunc(t.Fields, func(f dbrow.Field) bool { return !found.there[strings.ToLower(f.Column)] }); i >= 0 && t.SQL() {
-		return nil, userFailure("table %v has no column %q that the user may read; correct the name, or %s",
-			found.name, t.Fields[i].Column, t.Exclusion())
-	}
-	columns, err := found.try(ctx, c)
-	if err != nil {
-		return nil, fmt.Errorf("reading table %v: %w", found.name, err)
-	}
-	for i, f := range t.Fields {
-		if _, err := readingOf(&t.Table, f, &columns[i]); err != nil {
-			return nil, userFailure("column %q of table %v: %w", f.Column, found.name, err)
-		}
-	}
-	found.columns = columns
-	return &found, nil
+	t.tracked = t.found.tracked
+	return err
 }
 
-// selected are the columns of the fields, in SQL.
-func (t *sourceTable) selected() string {
-	list := make([]string, len(t.Fields))
-	for i, f := range t.Fields {
-		list[i] = f.Column
-	}
-	return quotedAll(list)
-}
-
-// try reads no row of the table, and so finds out whether the user may, and what the columns are.
-func (t *sourceTable) try(ctx context.Context, c *session) ([]column, error) {
-	defer c.within(ctx)()
-	r, err := c.Execute("SELECT " + t.selected() + " FROM " + t.name.String() + " LIMIT 0")
-	if err != nil {
-		return nil, err
-	}
-	columns := make([]column, len(r.Fields))
-	for i, f := range r.Fields {
-		columns[i] = resultColumn(f)
-	}
-	return columns, nil
+// query returns the query for the fields of all rows.
+func (t *sourceTable) query() string {
+	return "SELECT " + quotedAll(dbrow.Columns(t.Fields)) + " FROM " + t.name.String()
 }

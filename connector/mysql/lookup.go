@@ -31,10 +31,7 @@ func (s *source) lookupSession(ctx context.Context, log *slog.Logger) (dbrow.Ses
 func (l lookupSession) Query(ctx context.Context, where *dbrow.Pushdown) error {
 	l.pushdown = where
 	l.at = lane{Parts: []part{{}}}
-	if err := l.next(ctx); err != nil {
-		return l.failure("reading table "+l.table.name.String(), err)
-	}
-	return nil
+	return l.next(ctx)
 }
 
-func (l lookupSession) Next(ctx context.Context, to dbrow.To) (bool, error) { return l.read(ctx, to) }
+func (l lookupSession) Next(ctx context.Context, to dbrow.To) (bool, error) { return l.Read(ctx, to) }

@@ -13,6 +13,9 @@
 // have to reproduce the server's key order for every collation. The snapshot readers and the enumerator coordinate with
 // GET_LOCK, so that the tables are locked only once all readers are waiting.
 //
+// There is one binlogReader, which implements the log of package cdc and loads further tables in chunks. Its consumer is a changelog
+// for typed rows, or a databaseLog for a replication. The first two invariants apply to the initial snapshot.
+//
 // Invariants:
 //
 //  1. The binlog is read from the position of the snapshot. No checkpoint starts before the whole snapshot has been
@@ -30,7 +33,7 @@
 //
 // The guide docs/guide/mysql.md lists the server requirements, the required privileges and the supported types.
 //
-// Readers and committers belong to the goroutines that call them. The only goroutines are those of package connector.
+// Readers and committers belong to the goroutines that call them. The only goroutines are those of packages connector and cdc.
 package mysql
 
 import (

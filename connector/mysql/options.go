@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 )
 
 // SourceOption is an option of a source.
@@ -27,6 +28,19 @@ func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlte
 // table is rejected, because the server does not record these changes in the binlog.
 func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipCascades = true }) }
 
+// IncrementalSnapshot makes the source load its tables in chunks while it reads the binlog. The job takes checkpoints meanwhile, and
+// resumes after the last chunk, so sinks show a part of a table until it has been loaded. A chunk has chunkRows rows, or about 16 MB
+// if that is 0. A table is one chunk unless the source reads its key, and that consists of integers and binary strings.
+func IncrementalSnapshot(chunkRows int) SourceOption {
+	return sourceOption(func(s *source) { s.refuse(s.loading.SetIncremental(chunkRows)) })
+}
+
+// SnapshotConnections sets the number of connections, up to 16, that read an incremental snapshot, an added table, or a table of a
+// [Database]. The default is half the number of CPUs, from 1 to 4.
+func SnapshotConnections(n int) SourceOption {
+	return sourceOption(func(s *source) { s.refuse(s.loading.SetConnections(n)) })
+}
+
 // skipOption is an option that exists in SQL and in Go.
 type skipOption struct {
 	sqlName, goName string
@@ -39,9 +53,12 @@ var (
 	skipCascadesOption = skipOption{"skip-cascades", "mysql.SkipCascades", SkipCascades}
 )
 
-// option returns an option as the table's user writes it.
-func (t *sourceTable) option(o skipOption) string {
-	if t.SQL() {
+// option returns an option as the source's user writes it.
+func (s *source) option(o skipOption) string {
+	switch {
+	case s.sqlDatabase:
+		return "'" + o.sqlName + "' = 'true' among the options of the source"
+	case len(s.tables) > 0 && s.tables[0].SQL():
 		return "the table option '" + o.sqlName + "' = 'true'"
 	}
 	return o.goName
@@ -57,5 +74,6 @@ func sourceOptions(r *connector.OptionReader) (opts []SourceOption, settings map
 			opts = append(opts, o.option())
 		}
 	}
-	return opts, settings
+	loading := cdc.OptionsOf(r, settings)
+	return append(opts, sourceOption(func(s *source) { s.loading = loading })), settings
 }

@@ -32,6 +32,8 @@ type place struct {
 	Schema string `msgpack:"schema,omitempty"`
 	// Prepared lists the XA transactions that changed a captured table and are undecided at the position.
 	Prepared []preparedXA `msgpack:"prepared,omitempty"`
+	// Loads belongs to package cdc.
+	Loads string `msgpack:"loads,omitempty"`
 }
 
 func (p place) String() string {

@@ -1,12 +1,9 @@
 package mysql
 
 import (
-	"cmp"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"math"
-	"strconv"
 	"time"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
@@ -133,24 +130,4 @@ func appendParameters(b []byte, parameters []parameter) []byte {
 		b = append(b, p.value...)
 	}
 	return b
-}
-
-// estimate returns the server's estimates for the source's table.
-func (s *source) estimate(ctx context.Context) (estimate table.Statistics, err error) {
-	if s.err != nil {
-		return estimate, s.err
-	}
-	c, err := s.connect(ctx)
-	if err != nil {
-		return estimate, err
-	}
-	defer c.Close() // It was only read.
-	n := s.tables[0].name
-	rows, err := c.ask(ctx, "SELECT TABLE_ROWS, DATA_LENGTH FROM information_schema.TABLES WHERE TABLE_SCHEMA = "+
-		textOf(cmp.Or(n.database, s.database))+" AND TABLE_NAME = "+textOf(n.table))
-	if len(rows) > 0 { // A view has no estimates.
-		estimate.Rows, _ = strconv.ParseInt(rows[0][0], 10, 64)
-		estimate.Bytes, _ = strconv.ParseInt(rows[0][1], 10, 64)
-	}
-	return estimate, err
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/operator"
@@ -205,7 +206,7 @@ func (r *replicaJob) snapshot() error {
 			return err
 		}
 		for done := false; !done && err == nil; {
-			done, err = c.read(r.t.Context(), r)
+			done, err = c.Read(r.t.Context(), r)
 		}
 		if err != nil {
 			return err
@@ -219,7 +220,7 @@ func (r *replicaJob) snapshot() error {
 func (r *replicaJob) follow(during func()) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
-	f, err := r.source.follow(ctx, r.at, r.log)
+	f, err := r.source.openChangelog(ctx, r.at, &cdc.Changelog{Tables: []*cdc.Table{{}}, To: r}, &operator.ReaderContext{Log: r.log})
 	if err != nil {
 		return err
 	}
@@ -228,10 +229,10 @@ func (r *replicaJob) follow(during func()) error {
 	during()
 	// The marker lets the decoder reach the end even if a reset has moved the end backwards.
 	r.run("GRANT USAGE ON *.* TO limited")
-	end, err := r.position(ctx, &f.log.about)
-	check(r.t, err)
-	for first := true; first || !f.log.covers(end); first = false {
-		if err := f.read(ctx, r); err != nil {
+	check(r.t, f.Mark(ctx))
+	defer f.Watch(ctx)()
+	for begun, more := false, false; !begun || more || !f.Reached(); begun = begun || more {
+		if more, err = f.Next(ctx, time.Now().Add(2*time.Millisecond)); err != nil {
 			r.rows = before
 			if flow.FailureOf(err).Retryable && ctx.Err() == nil { // as for a new character set
 				r.t.Log(err)
@@ -242,7 +243,7 @@ func (r *replicaJob) follow(during func()) error {
 	}
 	c, err := codec.For[place]()
 	check(r.t, err)
-	at := f.log.now()
+	at, _ := f.Position()
 	r.at = place{}
 	_, err = c.Decode(c.AppendNamed(nil, &at), &r.at)
 	return err

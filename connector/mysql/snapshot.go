@@ -1,18 +1,16 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
-	gomysql "github.com/go-mysql-org/go-mysql/mysql"
-
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/operator"
@@ -59,8 +57,6 @@ type snapshot struct {
 	opened bool
 	left   map[string]bool
 	after  place
-	// layouts holds the result of snapshot.layout from before the tables were split into chunks.
-	layouts string
 }
 
 func (s *source) snapshot() *snapshot { return &snapshot{source: s, left: map[string]bool{}} }
@@ -83,6 +79,9 @@ func (e *snapshot) Discover(ctx context.Context) (operator.Discovery, error) {
 		lanes, err := e.begin(ctx)
 		if err != nil {
 			return d, e.failure("preparing a snapshot", err)
+		}
+		if len(lanes) == 0 {
+			return operator.Discovery{Done: true}, e.Close()
 		}
 		e.begun = time.Now()
 		for i, l := range lanes {
@@ -135,7 +134,7 @@ func (e *snapshot) Close() error {
 // Version is what was read, and where the log goes on behind it.
 func (e *snapshot) Version() table.Version { return e.after.version() }
 
-// begin looks whether all is there that the source needs, and divides the tables among lanes.
+// begin looks whether all is there that the source needs, and divides the tables among lanes. An incremental snapshot has none.
 func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 	c, err := e.connect(ctx)
 	if err != nil {
@@ -146,22 +145,15 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		return nil, err
 	}
 	if !e.bounded {
-		if err := e.about.check(); err != nil {
+		if err := e.tryLog(ctx); err != nil || e.loading.Incremental {
 			return nil, err
 		}
-		if err := e.logs(ctx, c); err != nil {
-			return nil, err
-		}
-		if err := e.tryLog(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if e.layouts, err = e.layout(ctx); err != nil {
-		return nil, err
 	}
 	var parts []part
+	var estimate int64
 	for i, t := range e.tables {
-		of, err := t.parts(ctx, c)
+		estimate += t.found.rows
+		of, err := t.found.parts(ctx, c, t.found.partCount())
 		if err != nil {
 			return nil, fmt.Errorf("splitting table %v into chunks: %w", t.name, err)
 		}
@@ -169,12 +161,9 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 			parts = append(parts, part{i, where})
 		}
 	}
-	lanes := make([]lane, min(mostLanes, len(parts)))
-	for i, p := range parts {
-		l := &lanes[i%len(lanes)]
-		l.Parts = append(l.Parts, p)
-	}
-	if e.lanes = len(lanes); e.lanes > 1 || !e.bounded {
+	shares := deal(parts, mostLanes)
+	e.lanes = len(shares)
+	if e.lanes > 1 || !e.bounded {
 		e.gate = "weir." + rand.Text()
 		got, err := c.one(ctx, "SELECT GET_LOCK("+textOf(e.gate)+", 0)")
 		if err == nil && got != "1" {
@@ -185,25 +174,33 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		}
 	}
 	now := flow.TimeOf(time.Now())
-	for i := range lanes {
-		lanes[i].Gate, lanes[i].Number, lanes[i].Time, lanes[i].Estimate = e.gate, i, now, e.estimatedRows()
+	var lanes []lane
+	for i, share := range shares {
+		lanes = append(lanes, lane{Gate: e.gate, Number: i, Parts: share, Time: now, Estimate: estimate})
 	}
 	return lanes, nil
 }
 
-// tryLog finds out whether the user may read the log.
-func (e *snapshot) tryLog(ctx context.Context) error {
-	at, err := e.holder.position(ctx, &e.about)
-	if err != nil {
+// tryLog checks that the binlog has the changes of the tables, and that the user may read it. It sets a position without tables.
+func (e *snapshot) tryLog(ctx context.Context) (err error) {
+	var databases []string
+	for _, t := range e.tables {
+		databases = append(databases, t.name.database)
+	}
+	if err := cmp.Or(e.about.check(), e.logs(ctx, e.holder, databases...)); err != nil {
 		return err
 	}
-	f, err := e.follow(ctx, at, discovery.From(ctx).Log)
-	if err != nil {
+	if e.after, err = e.holder.startPosition(ctx, &e.about); err != nil {
 		return err
 	}
-	defer f.within(ctx)()
-	_, err = f.answer()
-	return errors.Join(err, f.Close())
+	e.after.Schema = encodeSchema(nil)
+	var l binlogReader
+	if err := l.dial(ctx, e.source, e.after, discovery.From(ctx).Log, func(*session) error { return nil }); err != nil {
+		return err
+	}
+	defer l.Watch(ctx)()
+	_, err = l.feed.answer()
+	return errors.Join(err, l.Close())
 }
 
 // laneLock is what a lane holds until its transaction has begun.
@@ -243,82 +240,61 @@ func (e *snapshot) open(ctx context.Context) (bool, error) {
 		return err == nil, err
 	}
 	// Shadow tables cannot be described under LOCK TABLES. DDL on them in between is applied again, with the same result.
-	catalog, err := e.readCatalog(ctx, c)
-	if err == nil {
-		e.after.Schema, err = encodeSchema(catalog)
+	var tracked []*ddl.Table
+	for _, t := range e.tables {
+		tracked = append(tracked, t.tracked)
 	}
+	err = e.readShadows(ctx, c, tracked...)
+	e.after.Schema = encodeSchema(tracked)
 	return err == nil, err
 }
 
 var errConcurrentDDL = errors.New("DDL ran on a table while its snapshot was being taken; the snapshot must start again")
 
-// layout returns a text that changes if the order of a table's primary key does, on which the chunks depend.
-func (e *snapshot) layout(ctx context.Context) (string, error) {
-	var all [][]string
-	for _, t := range e.tables {
-		if t.size < 2*partBytes {
-			continue
-		}
-		rows, err := e.holder.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLLATION_NAME FROM information_schema.COLUMNS WHERE COLUMN_KEY = 'PRI' "+
-			"AND TABLE_SCHEMA = "+textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table)+" ORDER BY 1")
-		if err != nil {
-			return "", err
-		}
-		all = append(all, rows...)
-	}
-	return fmt.Sprint(all), nil
-}
-
 // readLocked reads the state that must belong to the snapshot, while the tables are locked.
-func (e *snapshot) readLocked(ctx context.Context) error {
-	c := e.holder
-	layouts, err := e.layout(ctx)
-	if err == nil && layouts != e.layouts {
-		err = errConcurrentDDL
-	}
-	if err != nil || e.bounded {
-		return err
-	}
+func (e *snapshot) readLocked(ctx context.Context) (err error) {
 	for _, t := range e.tables {
-		if t.definition, err = e.describe(ctx, c, t, t.name); err != nil {
-			return err
+		if t.found.partCount() > 1 { // The parts depend on the order of the key.
+			if f, err := findTable(ctx, e.holder, t.name); err != nil || f.divider() != t.found.divider() {
+				return cmp.Or(err, errConcurrentDDL)
+			}
 		}
-		if err := e.checkCascades(t); err != nil {
+		if err := e.capture(ctx, e.holder, t); err != nil {
 			return err
 		}
 	}
-	if e.after, err = c.position(ctx, &e.about); err != nil {
-		return err
-	}
-	now, err := c.one(ctx, "SELECT UNIX_TIMESTAMP()")
-	if err == nil {
-		e.after.Time, err = strconv.ParseInt(now, 10, 64)
+	if !e.bounded {
+		e.after, err = e.holder.startPosition(ctx, &e.about)
 	}
 	return err
 }
 
-// lock blocks writes to the tables. It waits for the transactions that have written to them, including prepared XA
+// lockTables blocks writes to tables. It waits some seconds for the transactions that have written to them, including prepared XA
 // transactions. In MariaDB those hold only InnoDB's table lock, which LOCK TABLES requests only if autocommit is off.
-func (e *snapshot) lock(ctx context.Context) error {
-	names := make([]string, len(e.tables))
-	for i, t := range e.tables {
-		names[i] = t.name.String() + " READ"
+func (c *session) lockTables(ctx context.Context, seconds int, tables ...name) error {
+	var locks []string
+	for _, n := range tables {
+		locks = append(locks, n.String()+" READ")
 	}
-	statements := []string{
-		"SET SESSION autocommit = 0, SESSION innodb_table_locks = ON",
-		fmt.Sprintf("SET SESSION lock_wait_timeout = %d, SESSION innodb_lock_wait_timeout = %[1]d, SESSION wait_timeout = %d", lockWait, lostWait),
-		"LOCK TABLES " + strings.Join(names, ", "),
+	err := c.do(ctx, fmt.Sprintf("SET SESSION autocommit = 0, SESSION innodb_table_locks = ON, SESSION lock_wait_timeout = %d, "+
+		"SESSION innodb_lock_wait_timeout = %[1]d, SESSION wait_timeout = %d", seconds, lostWait), "LOCK TABLES "+strings.Join(locks, ", "))
+	if hasCode(err, 1044, 1142) {
+		return userFailure("the user lacks a privilege: it needs SELECT and LOCK TABLES on a table's database, to lock it briefly for a snapshot: %w", err)
+	}
+	return err
+}
+
+// lock locks all tables, in several attempts.
+func (e *snapshot) lock(ctx context.Context) error {
+	var names []name
+	for _, t := range e.tables {
+		names = append(names, t.name)
 	}
 	const blocker = "a transaction that has written to them is still open or prepared (see information_schema.INNODB_TRX and XA RECOVER)"
 	for try := 1; ; try++ {
-		err := e.holder.do(ctx, statements...)
-		my, ok := errors.AsType[*gomysql.MyError](err)
-		switch {
-		case err == nil:
-			return nil
-		case ok && (my.Code == 1044 || my.Code == 1142):
-			return userFailure("the user lacks a privilege: it needs LOCK TABLES on the tables' databases, to lock the tables briefly when the snapshot is taken: %w", err)
-		case !ok || my.Code != 1205 || try == lockings:
+		if err := e.holder.lockTables(ctx, lockWait, names...); !hasCode(err, 1205) {
+			return err
+		} else if try == lockings {
 			return fmt.Errorf("locking the tables briefly for the snapshot; %s: %w", blocker, err)
 		}
 		discovery.From(ctx).Log.Warn("mysql: waiting to lock the tables for the snapshot; "+blocker, "attempt", try, "of", lockings)
@@ -327,58 +303,4 @@ func (e *snapshot) lock(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// snapshotSource is the first phase of a source of changes.
-type snapshotSource[T any] struct{ *source }
-
-func (s snapshotSource[T]) Info() operator.SourceInfo {
-	info := s.info()
-	info.Unbounded = false
-	return info
-}
-
-func (s snapshotSource[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
-
-func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
-	log := ctx.Log
-	return connector.Source[flow.Change[T], lane]{Kind: "mysql", Err: s.err, Open: func(ctx context.Context, from connector.Split[lane]) (connector.Stream[flow.Change[T], lane], error) {
-		c, err := s.copy(ctx, from.At, log)
-		return &snapshotStream[T]{c}, err
-	}}.Reader(ctx)
-}
-
-type snapshotStream[T any] struct{ *copying }
-
-func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], lane]) (err error) {
-	before := s.at.Read
-	if page.Done, err = s.read(ctx, &dbrow.Changes[T, lane]{Page: page}); err == nil {
-		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
-	}
-	page.Next = s.at
-	page.Bytes = s.size
-	return err
-}
-
-// readTable is a source of the rows of a table.
-type readTable[T any] struct{ *source }
-
-func (s readTable[T]) Info() operator.SourceInfo                { return s.info() }
-func (s readTable[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
-
-func (s readTable[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
-	log := ctx.Log
-	return connector.Source[T, lane]{Kind: "mysql", Err: s.err, Open: func(ctx context.Context, from connector.Split[lane]) (connector.Stream[T, lane], error) {
-		c, err := s.copy(ctx, from.At, log)
-		return &tableStream[T]{c}, err
-	}}.Reader(ctx)
-}
-
-type tableStream[T any] struct{ *copying }
-
-func (s *tableStream[T]) Next(ctx context.Context, page *connector.Page[T, lane]) (err error) {
-	page.Done, err = s.read(ctx, &dbrow.Rows[T, lane]{Page: page})
-	page.Next = s.at
-	page.Bytes = s.size
-	return err
 }

@@ -1,17 +1,18 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"reflect"
 	"strings"
 
-	"github.com/weirflow/weir/connector/hybrid"
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/table"
 )
 
 // source is what sources of all types of rows have in common.
@@ -27,26 +28,28 @@ type source struct {
 	bounded bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
 	pushdown *dbrow.Pushdown
-	// progress is set in the copy that belongs to one reader of a CDC source.
-	progress *dbrow.Progress
+	// sqlDatabase is set if SQL replicates the database.
+	sqlDatabase bool
+	loading     cdc.Options
 
-	about about // what the server has said; see resolve
+	about about // what the server has said; see identify
 }
 
 // sourceTable is a table that is read.
 type sourceTable struct {
 	dbrow.Table
-	name name
+	name       name
+	configured name // as the user has written it
 
-	// What the server has said of it.
-	there   map[string]bool   // its columns, in small letters
-	types   map[string]string // the DATA_TYPE of each of them
-	kind    string            // "BASE TABLE", or that of a view
+	// These are set by [source.look].
+	found   *foundTable
+	types   map[string]string // the DATA_TYPE of each column, by its lower-case name
 	columns []column          // of the fields
-	size    int64             // about how many bytes it has
-	rows    int64             // an estimate
 
-	definition *ddl.Definition // nil for a bounded source
+	// tracked is the definition at the position in the binlog.
+	tracked *ddl.Table
+	// state is set while a [changelog] follows the table.
+	state *cdc.Table
 	// replicated is set in a replication, which reads all columns.
 	replicated *replicatedTable
 }
@@ -58,12 +61,12 @@ type sourceTable struct {
 // is zero if the column is NULL.
 //
 // The snapshot is consistent as of one point in time. The job completes no checkpoint until it has read the whole
-// snapshot, and takes a new snapshot if it fails before then. The event time of a change is its commit time. An update
-// includes the old row. The guide docs/guide/mysql.md lists the server requirements.
+// snapshot, and takes a new snapshot if it fails before then; see [IncrementalSnapshot] for the alternative. The event time of a
+// change is its commit time. An update includes the old row. The guide docs/guide/mysql.md lists the server requirements.
 func Changes[T any](url, table string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	s.addOne(table, reflect.TypeFor[T]())
-	return follow[T](s.with(opts))
+	return cdc.Changes[T](s.with(opts).driver())
 }
 
 // AllChanges is like [Changes] for several tables, which it reads over one connection and in commit order. T has one
@@ -83,14 +86,14 @@ func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Ch
 	for i, t := range tables {
 		s.add(names[i], t)
 	}
-	return follow[T](s.with(opts))
+	return cdc.Changes[T](s.with(opts).driver())
 }
 
 // Table is a bounded source that reads the current contents of a table or a view. See [Changes] for T.
 func Table[T any](url, table string) operator.Source[T] {
 	s := newSource(url, true)
 	s.addOne(table, reflect.TypeFor[T]())
-	return readTable[T]{s}
+	return cdc.Rows[T](s.driver())
 }
 
 func newSource(url string, bounded bool) *source {
@@ -116,57 +119,39 @@ func (s *source) addOne(table string, row reflect.Type) {
 func (s *source) add(table string, t dbrow.Table) {
 	n, err := parseName("the table", table)
 	s.refuse(err)
-	s.tables = append(s.tables, &sourceTable{name: n, Table: t})
+	added := &sourceTable{name: n, configured: n, Table: t}
+	if s.server != nil {
+		added.name.database = cmp.Or(n.database, s.database)
+	}
+	s.tables = append(s.tables, added)
 }
 
 func (s *source) with(opts []SourceOption) *source {
 	for _, o := range opts {
 		o.source(s)
 	}
-	if len(s.tables) == 0 {
-		s.refuse(errNoTable)
-	}
 	return s
 }
 
-// Validate says what is wrong with the options or the types, before the job runs.
-func (s *source) Validate() error { return s.err }
-
-func (s *source) info() operator.SourceInfo {
-	names := make([]string, len(s.tables))
-	for i, t := range s.tables {
-		names[i] = strings.ReplaceAll(t.name.String(), "`", "")
+func (s *source) driver() *cdc.Driver[lane, place] {
+	if len(s.tables) == 0 {
+		s.refuse(errors.New("there is no table to read"))
 	}
-	info := operator.SourceInfo{Kind: "mysql", Unbounded: !s.bounded, Assign: operator.AssignSpread,
-		Attrs: []graph.Attr{{Key: "table", Value: strings.Join(names, ","), Role: graph.Reads}}}
+	d := &cdc.Driver[lane, place]{Err: s.err, Options: s.loading, Start: placeOf, Open: s.openChangelog}
+	d.Fields = func(p *place) (*string, *bool) { return &p.Loads, &p.Behind }
+	d.Enumerator = func() (operator.Enumerator, func(operator.Enumerator) operator.Enumerator) { return s.snapshot(), nil }
+	d.Pieces = func(task *operator.ReaderContext) func(context.Context, lane) (cdc.Piece[lane], error) {
+		return func(ctx context.Context, at lane) (cdc.Piece[lane], error) { return s.copy(ctx, at, task.Log) }
+	}
+	var names []string
+	for _, t := range s.tables {
+		names = append(names, strings.ReplaceAll(t.configured.String(), "`", ""))
+		d.Tables = append(d.Tables, cdc.Table{Name: t.name.String(), Table: t.Table})
+	}
+	attrs := []graph.Attr{{Key: "table", Value: strings.Join(names, ","), Role: graph.Reads}}
 	if s.server != nil {
-		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: s.address + "/" + s.database})
+		attrs = append(attrs, graph.Attr{Key: "database", Value: s.address + "/" + s.database})
 	}
-	if !s.bounded {
-		info.Changes = flow.AllChanges
-		info.Transactional = true
-		info.Snapshot = true
-	}
-	info.Attrs = append(info.Attrs, dbrow.ReusedKey(s.reusedKey)...)
-	return info
+	d.Info = operator.SourceInfo{Kind: "mysql", Assign: operator.AssignSpread, Attrs: append(attrs, dbrow.ReusedKey(s.reusedKey)...)}
+	return d
 }
-
-// follow is the snapshot, and then the log.
-func follow[T any](s *source) operator.Source[flow.Change[T]] {
-	return &changes[T]{s, phases[T](s)}
-}
-
-// phases returns the two phases of a CDC source.
-func phases[T any](s *source) *hybrid.Source[flow.Change[T]] {
-	return hybrid.New[flow.Change[T]](snapshotSource[T]{s}, hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
-		return &logSource[T]{s, read}, nil
-	}))
-}
-
-type changes[T any] struct {
-	*source
-	*hybrid.Source[flow.Change[T]]
-}
-
-func (c *changes[T]) Info() operator.SourceInfo { return c.info() }
-func (c *changes[T]) Validate() error           { return c.err }

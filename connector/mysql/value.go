@@ -38,7 +38,8 @@ const (
 
 // value is one of a row. Its data are valid until the next one is read.
 type value struct {
-	form  form
+	form  form  // 0 for NULL
+	err   error // why a value of the binlog cannot be decoded
 	int   int64 // of a span microseconds, of unsigned numbers the bits
 	float float64
 	data  []byte
@@ -277,8 +278,7 @@ func (v *value) scan(to sql.Scanner) error {
 // reading decodes the values of a column into a field.
 type reading struct {
 	dbrow.Place
-	table *dbrow.Table
-	set   setter
+	set setter
 }
 
 // readingOf returns the reading of a column, or an error if the field can hold none of its values.
@@ -290,21 +290,13 @@ func readingOf(of *dbrow.Table, f dbrow.Field, c *column) (*reading, error) {
 	}
 	place, t := dbrow.PlaceOf(of.Row, f)
 	if set := setterOf(t, c.form); set != nil {
-		return &reading{place, of, set}, nil
+		return &reading{place, set}, nil
 	}
 	fits := table.Text
 	if c.form == octets {
 		fits = table.Bytes
 	}
 	return nil, of.Mismatch(f, "holds "+c.form.String(), fits)
-}
-
-// put sets the field in the empty row of a record to a value that is not NULL.
-func (r *reading) put(record, row unsafe.Pointer, v *value, texts *dbrow.Texts) error {
-	if err := r.set(r.In(row), v, texts); err != nil {
-		return r.table.Reject(record, r.Field, v.text(), err)
-	}
-	return nil
 }
 
 // String is for people.

@@ -3,16 +3,15 @@ package mysql
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"io"
-	mathrand "math/rand/v2"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/google/uuid"
 )
 
 // feed is a connection on which the server sends on and on: the rows of a table, or its log. What it sends is read from here on without the library, which
@@ -156,17 +155,11 @@ const (
 
 // dump has the server send its log from a place on.
 func (f *feed) dump(ctx context.Context, from *reached) error {
-	id := make([]byte, 16)
-	if _, err := rand.Read(id); err != nil {
-		return err
-	}
-	unique := hex.EncodeToString(id)
-	unique = fmt.Sprintf("%s-%s-%s-%s-%s", unique[:8], unique[8:12], unique[12:16], unique[16:20], unique[20:])
 	statements := []string{
 		"SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE'",
 		fmt.Sprintf("SET @master_heartbeat_period = %d, @source_heartbeat_period = %[1]d", beat),
 		// By these the server tells one reader of its log from another.
-		fmt.Sprintf("SET @slave_uuid = '%s', @replica_uuid = '%[1]s'", unique),
+		fmt.Sprintf("SET @slave_uuid = '%s', @replica_uuid = '%[1]s'", uuid.NewString()),
 		"SET SESSION net_write_timeout = 86400", // the job may take its time
 	}
 	if from.domains != nil {
@@ -177,7 +170,7 @@ func (f *feed) dump(ctx context.Context, from *reached) error {
 	}
 	defer f.within(ctx)()
 	order := binary.LittleEndian
-	number := mathrand.Uint32() | 1<<31
+	number := rand.Uint32() | 1<<31
 	if from.set == nil {
 		b := order.AppendUint32(nil, uint32(from.Offset))
 		b = order.AppendUint32(order.AppendUint16(b, 0), number)
@@ -187,17 +180,4 @@ func (f *feed) dump(ctx context.Context, from *reached) error {
 	b = order.AppendUint64(order.AppendUint32(b, 0), 4) // no file, and its beginning
 	set := from.set.Encode()
 	return f.send(gomysql.COM_BINLOG_DUMP_GTID, append(order.AppendUint32(b, uint32(len(set))), set...))
-}
-
-// soon waits a moment for more, and reports whether there is some. What receive has returned last is of no use then.
-func (f *feed) soon(d time.Duration) bool {
-	_, _ = f.in.Discard(f.used)
-	f.used = 0
-	if f.in.Buffered() > 0 {
-		return true
-	}
-	_ = f.SetReadDeadline(time.Now().Add(d))
-	_, err := f.in.Peek(1)
-	_ = f.SetReadDeadline(time.Now().Add(silence))
-	return err == nil
 }

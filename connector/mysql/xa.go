@@ -104,12 +104,12 @@ func (d *decoder) prepareXA(onePhase bool) error {
 	t := d.xa.current
 	d.xa.current = nil
 	switch {
-	case t == nil || !t.captured:
-	case d.xa.rereading != nil:
-		if t.XID != d.xa.rereading.XID {
-			return d.gap("the binlog no longer has the XA transaction " + d.xa.rereading.XID + " at its position")
-		}
+	case t == nil:
+	case d.xa.rereading != nil && t.XID == d.xa.rereading.XID: // Its tables may no longer be followed.
 		d.xa.rereading.incomplete = false
+	case !t.captured:
+	case d.xa.rereading != nil:
+		return d.gap("the binlog no longer has the XA transaction " + d.xa.rereading.XID + " at its position")
 	case onePhase:
 		d.xa.committing = t
 		return nil
@@ -155,68 +155,66 @@ func (d *decoder) finishXA(t *xaTransaction) error {
 }
 
 // emitXA decodes the next event of the committing transaction, and returns a positive size.
-func (d *decoder) emitXA(to dbrow.To) (size int, err error) {
+func (d *decoder) emitXA() (size int, err error) {
 	t := d.xa.committing
 	if len(t.events) == 0 {
 		return 1, d.finishXA(t)
 	}
 	e := t.events[0]
 	t.events[0], t.events = rowsEvent{}, t.events[1:]
-	return len(e.body), d.decodeRows(e.relation, e.kind, e.body, to)
+	return len(e.body), d.decodeRows(e.relation, e.kind, e.body)
 }
 
 // rereadXA reads the next row event of the committing transaction from the server, unless it is in memory.
-func (f *following) rereadXA(ctx context.Context) error {
-	t := f.log.xa.committing
+func (l *binlogReader) rereadXA(ctx context.Context) error {
+	t := l.xa.committing
 	if t == nil || !t.incomplete || len(t.events) > 0 {
 		return nil
 	}
-	if f.second == nil {
-		if err := f.openSecond(ctx, t); err != nil {
+	if l.second == nil {
+		if err := l.openSecond(ctx, t); err != nil {
 			return err
 		}
 	}
-	second := f.second
-	_ = second.SetReadDeadline(time.Now().Add(silence))
-	defer second.within(ctx)()
+	second := l.second
+	defer second.Watch(ctx)()
 	for t.incomplete && len(t.events) == 0 {
-		n, err := second.log.inner(nil)
+		n, err := second.inner()
 		if n == 0 && err == nil {
-			_, err = second.nextEvent(nil)
+			err = second.nextEvent()
 		}
 		if err != nil {
 			return err
 		}
-		if t.incomplete && second.log.xa.current == nil && second.log.covers(second.end) {
-			return second.log.gap("the binlog no longer has the XA transaction " + t.XID)
+		if t.incomplete && second.xa.current == nil && second.Reached() {
+			return second.gap("the binlog no longer has the XA transaction " + t.XID)
 		}
 	}
-	_ = f.SetReadDeadline(time.Now().Add(silence))
+	_ = l.feed.SetReadDeadline(time.Now().Add(silence))
 	if t.incomplete {
 		return nil
 	}
-	f.second = nil
+	l.second = nil
 	return second.Close()
 }
 
-func (f *following) openSecond(ctx context.Context, t *xaTransaction) error {
-	c, err := f.log.connect(ctx)
+func (l *binlogReader) openSecond(ctx context.Context, t *xaTransaction) error {
+	c, err := l.connect(ctx)
 	if err != nil {
 		return err
 	}
-	second := &following{feed: newFeed(c)}
-	if second.end, err = c.position(ctx, &f.log.about); err == nil {
-		second.log, err = newDecoder(f.log.source, place{GTID: t.GTID, File: t.File, Offset: t.Offset})
+	second := &binlogReader{feed: newFeed(c), bytes: new(int)}
+	if second.mark, err = c.position(ctx, &l.about); err == nil {
+		second.decoder, err = newDecoder(l.source, place{GTID: t.GTID, File: t.File, Offset: t.Offset})
 	}
 	if err == nil {
-		// The first connection has already classified the statements.
-		second.log.xa.rereading = t
-		second.log.schema = schema{}
-		err = second.dump(ctx, &second.log.reached)
+		second.xa.rereading = t
+		second.followed = l.followed
+		err = second.feed.dump(ctx, &second.reached)
 	}
 	if err != nil {
 		return errors.Join(err, c.Close())
 	}
-	f.second = second
+	l.second = second
 	return nil
 }

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"runtime"
 	"strconv"
@@ -21,6 +22,25 @@ type Options struct {
 
 // MaxConnections bounds [Options.Connections].
 const MaxConnections = 16
+
+// SetIncremental applies the option IncrementalSnapshot of a Go source.
+func (o *Options) SetIncremental(chunkRows int) error {
+	if chunkRows < 0 {
+		return fmt.Errorf("IncrementalSnapshot has the negative size %d; use 0 for the default", chunkRows)
+	}
+	o.Incremental = true
+	o.ChunkRows = chunkRows
+	return nil
+}
+
+// SetConnections applies the option SnapshotConnections of a Go source.
+func (o *Options) SetConnections(n int) error {
+	if n < 1 || n > MaxConnections {
+		return fmt.Errorf("SnapshotConnections is %d, but must be from 1 to %d", n, MaxConnections)
+	}
+	o.Connections = n
+	return nil
+}
 
 // Lanes returns the number of connections that read a chunk.
 func (o Options) Lanes() int {

@@ -1,6 +1,8 @@
 package cdc
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -104,6 +106,15 @@ func (t *Table) Emits(seen bool, compare func(cursor [][]byte) int) bool {
 		return t.before != nil && compare(t.before) <= 0
 	}
 	return t.Cursor == nil || compare(t.Cursor) <= 0
+}
+
+// CompareIntegers compares two integers in text form, such as a column of a key and of a cursor.
+func CompareIntegers(a, b []byte) int {
+	order := cmp.Or(cmp.Compare(len(a), len(b)), bytes.Compare(a, b))
+	if a[0] == '-' || b[0] == '-' { // The sign sorts before all digits.
+		return cmp.Or(cmp.Compare(a[0], b[0]), -order)
+	}
+	return order
 }
 
 func (t *Table) postpone(why Unready) {

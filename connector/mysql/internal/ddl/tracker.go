@@ -58,6 +58,8 @@ type Table struct {
 	AllColumns bool `json:"-"`
 	// Shadows holds the copies that online schema change tools are preparing, by name.
 	Shadows map[string]*Definition `json:"shadows,omitempty"`
+	// Order has the lower-case names of the columns in whose order the source loads the table in chunks.
+	Order []string `json:"order,omitempty"`
 }
 
 // Effect is what a statement may have done to a table without logging rows.

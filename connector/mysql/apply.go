@@ -128,8 +128,7 @@ func (a *applier) scan(ctx context.Context, do func(at int, record reflect.Value
 // recordFilter chooses records for a statement.
 type recordFilter struct {
 	chosen func(at int, record reflect.Value) bool
-	// keys selects the literals of the key instead of those of the row.
-	keys bool
+	form   rowForm
 }
 
 // rowsOf returns the literals of the chosen records of a run. A record that has none is rejected, once.
@@ -138,7 +137,7 @@ func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, refus
 		if !s.chosen(first+i, records.Index(i)) {
 			continue
 		}
-		values, err := a.literals(records.Index(i), s.keys)
+		values, err := a.literals(records.Index(i), s.form)
 		if err == nil {
 			rows = append(rows, row{i, values})
 		} else if a.pending.has(first + i) {
@@ -256,7 +255,7 @@ func (a *applier) countDeletions(_ context.Context, _ int, result *gomysql.Resul
 func (a *applier) deleteAll(ctx context.Context) error {
 	for from := 0; from < a.total; {
 		to := a.total
-		deletions := recordFilter{keys: true, chosen: func(at int, record reflect.Value) bool {
+		deletions := recordFilter{form: keyMatch, chosen: func(at int, record reflect.Value) bool {
 			return from <= at && at < to && a.pending.has(at) && a.isDeletion(record)
 		}}
 		// the rows of each run, and whether an upsert matches them
@@ -296,7 +295,7 @@ func (a *applier) deleteAll(ctx context.Context) error {
 
 // markWritten sets the entries of those rows that the checkpoint's upserts match.
 func (a *applier) markWritten(ctx context.Context, rows map[string]bool) error {
-	upserts := recordFilter{keys: true, chosen: func(at int, record reflect.Value) bool { return a.live.has(at) && !a.isDeletion(record) }}
+	upserts := recordFilter{form: keyMatch, chosen: func(at int, record reflect.Value) bool { return a.live.has(at) && !a.isDeletion(record) }}
 	return a.identify(ctx, upserts, func(_, _ int, ids []string) {
 		for _, id := range ids {
 			if _, ok := rows[id]; ok {

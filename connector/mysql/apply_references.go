@@ -65,7 +65,7 @@ func (a *applier) detachUpserts(ctx context.Context, columns []string) error {
 // detachDeletions sets some columns to NULL in the rows of the pending deletions.
 func (a *applier) detachDeletions(ctx context.Context, columns []string) error {
 	deletions := func(at int, record reflect.Value) bool { return a.pending.has(at) && a.isDeletion(record) }
-	return a.prepareRows(ctx, a.whereKey(a.setNull(columns)), recordFilter{chosen: deletions, keys: true})
+	return a.prepareRows(ctx, a.whereKey(a.setNull(columns)), recordFilter{chosen: deletions, form: keyMatch})
 }
 
 func (a *applier) setNull(columns []string) string {

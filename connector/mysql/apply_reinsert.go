@@ -16,9 +16,11 @@ func (a *applier) reinsert(ctx context.Context) error {
 		return nil
 	}
 	obstacle, err := a.exchange(ctx, a.temporary("rows"),
-		func(head string) error { return a.prepareRows(ctx, a.byKey(head), recordFilter{a.pendingUpsert, true}) },
+		func(head string) error {
+			return a.prepareRows(ctx, a.byKey(head), recordFilter{a.pendingUpsert, keyMatch})
+		},
 		func(to tableWriter) error {
-			return a.prepareRows(ctx, to.shape.upsert(false), recordFilter{a.pendingUpsert, false})
+			return a.prepareRows(ctx, to.shape.upsert(false), recordFilter{a.pendingUpsert, allValues})
 		})
 	if obstacle != "" {
 		a.advice = flow.Restart.Remedy().Prefix("if rows have only exchanged unique values, %s", obstacle)

@@ -71,7 +71,7 @@ func (r rounds) deleteRound(ctx context.Context) error {
 		if !a.turn.Refers || !a.orphans {
 			return nil
 		}
-		return a.identify(ctx, recordFilter{chosen: a.pendingUpsert, keys: true}, func(_, _ int, ids []string) { moving = moving || len(ids) > 0 })
+		return a.identify(ctx, recordFilter{chosen: a.pendingUpsert, form: keyMatch}, func(_, _ int, ids []string) { moving = moving || len(ids) > 0 })
 	})
 	if err != nil {
 		return err

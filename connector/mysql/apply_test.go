@@ -180,3 +180,27 @@ func TestRandomChangesReachTheirResult(t *testing.T) {
 		}
 	})
 }
+
+// A deletion by a composite key uses the index. A scan would wait for the row that another transaction has locked.
+func TestCompositeKeyUsesIndex(t *testing.T) {
+	over(t, func(t *testing.T, d database) {
+		table := d.table(t, "(id int, v varchar(9), own int, PRIMARY KEY (id, v))")
+		j := &sinktest.Job[flow.Change[pair]]{Name: flow.JobID(table), Staging: &sinktest.Staging{}, Subtasks: 1}
+		must(t, j.Start(t.Context(), mysql.ChangeSink[pair](d.url, table, mysql.Key("id", "v"))))
+		defer j.Stop()
+		commit := func(kind flow.ChangeKind, rows int) {
+			for i := range rows {
+				must(t, j.Write(flow.Change[pair]{Row: pair{fmt.Sprint(i), "a"}, Kind: kind}))
+			}
+			_, err := j.End(t.Context())
+			must(t, err)
+		}
+		commit(flow.UpdatedTo, 5000)
+		d.do(t, "ANALYZE TABLE "+table, "BEGIN", "UPDATE "+table+" SET own = 1 WHERE id = 4000 AND v = 'a'")
+		defer d.do(t, "ROLLBACK")
+		commit(flow.Deleted, 300)
+		if got := d.ask(t, "SELECT COUNT(*), MIN(id) FROM "+table); got != "4700 300" {
+			t.Errorf("the number of rows and the lowest key are %s", got)
+		}
+	})
+}

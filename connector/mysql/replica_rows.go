@@ -98,7 +98,9 @@ func (d *replicaDatabase) Write(ctx context.Context, w *replica.Write) error {
 		if w.Each == nil {
 			return d.do(ctx, head+" FROM "+d.Quote(w.To))
 		}
-		return w.Each(func(b *replica.Batch) error { return d.put(ctx, to.byKey(head), d.literals(t, b.Rows, t.Key), nil) })
+		return w.Each(func(b *replica.Batch) error {
+			return d.put(ctx, to.byKey(head), d.literals(to.shape, t, b, keyMatch), nil)
+		})
 	}, change)
 	if err != nil {
 		return err
@@ -109,17 +111,20 @@ func (d *replicaDatabase) Write(ctx context.Context, w *replica.Write) error {
 		"DROP TEMPORARY TABLE weir_rows")
 }
 
-// literals returns some columns of rows in parentheses. The result is valid until the next call.
-func (d *replicaDatabase) literals(t *replica.Table, of [][]replica.Value, columns []int) []row {
+// literals returns the rows of a batch as SQL. The result is valid until the next call.
+func (d *replicaDatabase) literals(s *shape, t *replica.Table, b *replica.Batch, form rowForm) []row {
+	columns := t.Key
+	if form == allValues {
+		columns = b.Columns
+	}
 	d.rows = d.rows[:0]
 	sql := d.sql[:0]
-	for _, values := range of {
+	for _, values := range b.Rows {
 		start := len(sql)
-		sql = append(sql, '(')
-		for _, i := range columns {
-			sql = append(appendValue(sql, t.Columns[i].Type.Kind, values[i]), ',')
+		for position, i := range columns {
+			sql = appendValue(s.appendDelimiter(sql, form, position), t.Columns[i].Type.Kind, values[i])
 		}
-		sql[len(sql)-1] = ')'
+		sql = append(sql, ')')
 		d.rows = append(d.rows, row{values: sql[start:]})
 	}
 	d.sql = sql
@@ -128,11 +133,11 @@ func (d *replicaDatabase) literals(t *replica.Table, of [][]replica.Value, colum
 
 func (d *replicaDatabase) writeBatch(ctx context.Context, to tableWriter, t *replica.Table, b *replica.Batch) error {
 	if b.Op == replica.Delete {
-		return d.put(ctx, to.byKey("DELETE"), d.literals(t, b.Rows, t.Key), nil)
+		return d.put(ctx, to.byKey("DELETE"), d.literals(to.shape, t, b, keyMatch), nil)
 	} else if b.Op != replica.Update {
-		return d.put(ctx, to.shape.upsert(false), d.literals(t, b.Rows, b.Columns), nil)
+		return d.put(ctx, to.shape.upsert(false), d.literals(to.shape, t, b, allValues), nil)
 	}
-	keys := d.literals(t, b.Rows, t.Key)
+	keys := d.literals(to.shape, t, b, keyMatch)
 	head := []byte("UPDATE " + to.shape.table.String() + " SET ")
 	for at, values := range b.Rows {
 		sql := head

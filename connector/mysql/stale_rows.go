@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 
 	"github.com/weirflow/weir/connector/internal/claim"
@@ -45,11 +44,8 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 	} else if err != nil {
 		return 0, err
 	}
-	all := recordFilter{keys: true, chosen: func(int, reflect.Value) bool { return true }}
+	all := recordFilter{form: keyValues, chosen: func(int, reflect.Value) bool { return true }}
 	err = a.eachRows(ctx, all, func(_ int, rows []row, _ func(int, error) error) error {
-		for i := 0; i < len(rows) && len(a.keys) == 1; i++ {
-			rows[i].values = slices.Concat([]byte("("), rows[i].values, []byte(")"))
-		}
 		insert := statement{head: "INSERT IGNORE INTO " + a.temporary("keys") + " (" + keys + ") VALUES "}
 		return a.put(ctx, insert, rows, func(_ int, err error) error { return err })
 	})

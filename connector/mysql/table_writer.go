@@ -76,12 +76,38 @@ func (w tableWriter) byKey(head string) statement {
 }
 
 func (w tableWriter) whereKey(head string) statement {
-	keys := quotedAll(w.shape.keys)
 	if len(w.shape.keys) == 1 {
-		return statement{head: head + " WHERE " + keys + " IN (", tail: ")"}
+		return statement{head: head + " WHERE " + quoted(w.shape.keys[0]) + " IN (", tail: ")"}
 	}
-	// MariaDB would scan the table for IN with rows.
-	return statement{head: head + " WHERE ((" + keys + ") = ", separator: " OR (" + keys + ") = ", tail: ")", limit: 256}
+	return statement{head: head + " WHERE (", separator: " OR ", tail: ")", limit: 256}
+}
+
+// rowForm says what a [row] has.
+type rowForm uint8
+
+const (
+	allValues rowForm = iota
+	keyValues
+	// keyMatch is for whereKey. It compares each column of a composite key, because MariaDB uses no index to change rows that
+	// are compared as a whole.
+	keyMatch
+)
+
+// appendDelimiter appends what precedes a value of a row, which ends with a closing parenthesis.
+func (s *shape) appendDelimiter(dst []byte, form rowForm, position int) []byte {
+	compares := form == keyMatch && len(s.keys) > 1
+	switch {
+	case position == 0:
+		dst = append(dst, '(')
+	case compares:
+		dst = append(dst, " AND "...)
+	default:
+		dst = append(dst, ", "...)
+	}
+	if compares {
+		dst = append(append(dst, quoted(s.keys[position])...), '=')
+	}
+	return dst
 }
 
 // absentFrom returns the condition for the rows whose keys another table lacks.

@@ -45,7 +45,7 @@ func (t *transaction) appendAll(ctx context.Context, records reflect.Value, reje
 	defer cancel()
 	var rows []row
 	for i := range records.Len() {
-		if values, err := t.literals(records.Index(i), false); err == nil {
+		if values, err := t.literals(records.Index(i), allValues); err == nil {
 			rows = append(rows, row{i, values})
 		} else if err := reject(i, err); err != nil {
 			return err
@@ -63,16 +63,20 @@ func (t *transaction) rejecting(records reflect.Value, refuse func(int, error) e
 	return func(i int, err error) error {
 		record := records.Index(i)
 		change := "the row "
+		form := allValues
 		remedies := []flow.Remedy{{Before: "change the table so that it accepts the row", Action: flow.Restart}}
 		if t.isDeletion(record) {
 			change = "the deletion of the key "
+			form = keyValues
 		}
 		if violatesForeignKey(err) {
 			remedies = dbrow.ForeignKeyRemedies
 		}
-		values, invalid := t.literals(record, t.isDeletion(record))
+		values, invalid := t.literals(record, form)
 		if invalid != nil {
 			change = "a row"
+		} else if form == keyValues && len(t.keys) == 1 {
+			values = values[1 : len(values)-1]
 		}
 		err = userFailure("table %v rejects %s%s: %w", t.shape.table, change, operator.Excerpt(string(values), 120), err)
 		markers := fmt.Sprintf(" (commit markers are in the column mark of table %v)", t.connection.epochs)
@@ -85,11 +89,9 @@ func (s *sink) isDeletion(record reflect.Value) bool {
 }
 
 // literals are the values of a record, or of its key alone, in the order of the keys.
-func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err error) {
-	one := func(i int, comparing bool) error {
-		if len(dst) > 0 {
-			dst = append(dst, ", "...)
-		}
+func (t *transaction) literals(record reflect.Value, form rowForm) (dst []byte, err error) {
+	key := form != allValues
+	one := func(i int) error {
 		from := len(dst)
 		f := t.fields[i]
 		if slices.Contains(t.nulled, f.Column) {
@@ -117,26 +119,23 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 				return dbrow.LongKeyError(f.Column, n, limit)
 			}
 		}
-		if comparing && t.shape.textual[i] && value[0] != '\'' { // as numbers, "1" and "1a" are the same
+		if key && t.shape.textual[i] && value[0] != '\'' { // as numbers, "1" and "1a" are the same
 			dst = append(append(append(dst[:from], '\''), slices.Clone(value)...), '\'')
 		}
 		return nil
 	}
-	if !key {
-		for i := range t.fields {
-			if err := one(i, false); err != nil {
-				return nil, err
-			}
-		}
-		return slices.Concat([]byte("("), dst, []byte(")")), nil
+	columns := t.shape.columns
+	if key {
+		columns = t.keys
 	}
-	for _, k := range t.keys {
-		if err := one(slices.IndexFunc(t.fields, func(f dbrow.Field) bool { return f.Column == k }), true); err != nil {
+	for i, column := range columns {
+		dst = t.shape.appendDelimiter(dst, form, i)
+		if key {
+			i = slices.Index(t.shape.columns, column)
+		}
+		if err := one(i); err != nil {
 			return nil, err
 		}
 	}
-	if len(t.keys) > 1 {
-		return slices.Concat([]byte("("), dst, []byte(")")), nil
-	}
-	return dst, nil
+	return append(dst, ')'), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -74,6 +75,8 @@ type partitionBaseline struct {
 	// EmptyAt is the LSN at which the partition was found empty after it had been attached or rewritten. That operation
 	// was harmless unless the stream has a change of the partition before this LSN.
 	EmptyAt uint64 `json:"empty_at,omitempty"`
+	// Bounds is set only in a replication.
+	Bounds *replica.Bounds `json:"bounds,omitempty"`
 }
 
 // newBaseline returns the baseline of a table in its present state. fields are the columns that the job reads.

@@ -26,6 +26,8 @@ type databaseCatalog struct {
 	// encoded is the stored form of tables. It is out of date if the guard's field modified is set.
 	encoded  string
 	starting bool
+	// removed indicates that a table has got entries in its field Removed.
+	removed bool
 	// wanted has the OIDs of the selected tables, including the blocked ones.
 	wanted []int64
 	// kept has the tables that could not be removed from the publication.
@@ -54,6 +56,7 @@ func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCata
 			dbrow.Resnapshot)
 	}
 	for _, table := range stored {
+		w.database.removed = w.database.removed || table.Removed != nil
 		w.database.tables[table.Baseline.OID] = table
 		w.database.wanted = append(w.database.wanted, int64(table.Baseline.OID))
 	}
@@ -179,6 +182,7 @@ type catalogSnapshot struct {
 	server    string
 	published bool // the publication exists
 	rawText   bool
+	bounds    map[uint32]replica.Bounds
 	// unwanted has the tables that should leave the publication.
 	unwanted []listedTable
 }
@@ -227,6 +231,9 @@ func (c *databaseCatalog) readTables(ctx context.Context, tx pgx.Tx) (*catalogSn
 	}
 	for _, a := range attributes {
 		byOID[a.Table].attributes = append(byOID[a.Table].attributes, a)
+	}
+	if now.bounds, err = readBounds(ctx, tx, request.oids); err != nil {
+		return nil, err
 	}
 	text, _, err := readCatalog(ctx, tx.Conn(), request)
 	if err != nil {
@@ -395,7 +402,10 @@ func (c *databaseCatalog) define(ctx context.Context, f *foundTable, now *catalo
 	if err := c.probe(ctx, t.Baseline, f.state, e.altered); err != nil {
 		return err
 	}
-	return t.resynchronise(f.state, now, e, quoted(pgx.Identifier{c.source.publication}))
+	waiting := len(t.Removed)
+	err = t.resynchronise(f.state, now, e, quoted(pgx.Identifier{c.source.publication}))
+	c.removed = c.removed || len(t.Removed) > waiting
+	return err
 }
 
 func (c *databaseCatalog) block(f *foundTable, problem error) error {

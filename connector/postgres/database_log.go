@@ -17,6 +17,8 @@ type databaseLog struct {
 	*walReader
 	catalog       *databaseCatalog
 	before, after []replica.Value
+	// removing indicates that removed partitions wait for the mark.
+	removing bool
 }
 
 // replicatedRelation is the part of a relation that a replication uses.
@@ -97,8 +99,13 @@ func (l *databaseLog) table(oid uint32) *replicatedTable {
 // admit checks a change after a Relation message, and binds the columns.
 func (l *databaseLog) admit(t *replicatedTable, r *relation) error {
 	g := l.guard
-	g.resync = func(_ operation, cause string) { t.captured.RowsRemoved(cause) }
-	if err := g.admitPartition(t.Baseline, cmp.Or(g.described, r)); err != nil || r.bound == t.definition {
+	from := cmp.Or(g.described, r)
+	g.resync = func(_ operation, cause string) {
+		if !slices.ContainsFunc(t.Removed, func(p partitionBaseline) bool { return p.OID == from.oid }) {
+			t.captured.RowsRemoved(cause)
+		}
+	}
+	if err := g.admitPartition(t.Baseline, from); err != nil || r.bound == t.definition {
 		return err
 	}
 	var sure bool

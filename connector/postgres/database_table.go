@@ -26,6 +26,8 @@ type replicatedTable struct {
 	Changed uint64 `json:"changed,omitempty"`
 	// Barrier is that of the next [chunkRequest].
 	Barrier uint32 `json:"barrier,omitempty"`
+	// Removed has the partitions whose rows are deleted when the WAL has been read up to their removal.
+	Removed []partitionBaseline `json:"removed,omitempty"`
 	// Index is the OID of the unique index that serves as the key under REPLICA IDENTITY FULL, or 0. It is nil if an earlier
 	// release has loaded the table, whose target must not get a key just because of an upgrade.
 	Index *int64 `json:"index,omitempty"`
@@ -230,9 +232,11 @@ func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot,
 			resync(kindOf(rewritten && (e.keyAltered || state.Kind == "p")), cause)
 		}
 	}}
+	t.takeRemoved(state)
 	if err := b.advancePartitions(state, e.altered, p); err != nil {
 		return err
 	}
+	t.noteBounds(now.bounds)
 	p.resync = func(_ operation, cause string) { resync(replica.Reload, cause) }
 	if err := b.advanceKey(state, p); err != nil {
 		return err

@@ -44,6 +44,7 @@ type change struct {
 	before, after *Table
 	truncate      bool
 	runs          []*loadedRun
+	removals      []removal
 }
 
 // loadedRun is a run with its definition. Its compressed rows are in data, or else in block.
@@ -53,6 +54,8 @@ type loadedRun struct {
 	table *Table
 	data  []byte
 	block spillfile.Block
+	// removals are those that follow the run.
+	removals []removal
 }
 
 // begins reports whether a reload begins in the commit, loads whether one is in progress, and ends whether that ends.
@@ -101,6 +104,9 @@ func (j *Job) newChangeSet(parts []*prepared) (*changeSet, error) {
 			}
 			for _, r := range staged.Runs {
 				c.runs = append(c.runs, &loadedRun{run: r, part: p, table: versions[r.Version]})
+			}
+			if err := c.addRemovals(p, staged.Removals); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -192,7 +198,7 @@ func (s *changeSet) each(c *change, wanted func(*loadedRun) bool, write func(*Ba
 		}
 		packed, err := s.packed(r)
 		if err == nil {
-			err = s.unpack(packed, r, c.after, write)
+			err = s.unpack(packed, r, c.after, without(r.removals, c.after, write))
 		}
 		if err != nil {
 			return err

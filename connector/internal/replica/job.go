@@ -85,6 +85,8 @@ type Target struct {
 	Accepts func(t *Table, column int) func(text []byte) bool
 	// Database is set if the target is one. It does not connect.
 	Database func(job *operator.CommitterContext) Database
+	// removes indicates that the committer applies a [removal].
+	removes bool
 	// topics is set if the target can remove rows only by key.
 	topics *topicTarget
 	lake   *lakeTarget

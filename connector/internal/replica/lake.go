@@ -109,6 +109,7 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 			was, now := l.TypeName(from), l.TypeName(to)
 			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
 		},
+		removes: true,
 		Check:   t.check,
 		lake:    t,
 		Accepts: acceptsParsed,

@@ -301,7 +301,7 @@ func (p *lakePlan) write(ctx context.Context, set *changeSet) (err error) {
 	if p.spool != nil && !p.ends() {
 		return p.extendSpool(ctx, set)
 	}
-	if p.sink == nil || len(p.runs) == 0 && !p.replaces {
+	if p.sink == nil || len(p.runs)+len(p.removals) == 0 && !p.replaces {
 		return nil
 	}
 	task := &operator.WriterContext{Context: ctx, Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator,
@@ -359,7 +359,12 @@ func (p *lakePlan) needs(r *loadedRun) bool {
 
 // eachBatch passes the rows of the spool and of the checkpoint to write.
 func (p *lakePlan) eachBatch(ctx context.Context, set *changeSet, write func(*Batch) error) error {
-	if err := p.readSpool(ctx, set, write); err != nil {
+	for i := 0; i < len(p.removals) && !p.replaces; i++ {
+		if err := p.deleteStored(ctx, p.removals[i], write); err != nil {
+			return err
+		}
+	}
+	if err := p.readSpool(ctx, set, without(p.removals, p.after, write)); err != nil {
 		return err
 	}
 	return set.each(p.change, p.needs, write)

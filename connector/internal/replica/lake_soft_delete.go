@@ -101,21 +101,14 @@ func (m *softMerge) addChanges(ctx context.Context, b *Batch) error {
 
 func (m *softMerge) addStored(ctx context.Context) error {
 	t := m.after
-	opened, err := m.target.Open(ctx, m.target.define(t))
-	if err != nil {
-		return err
-	}
 	request := table.ScanRequest{Columns: t.Names(t.All())}
 	if first := t.Columns[t.Key[0]]; !m.replaces && m.soughtBytes <= maxSoughtBytes {
 		if p, err := table.PredicateOf(table.OneOf(first.Name, m.sought...), first.Type); err == nil { // Not every type has an order.
 			request.Predicates = []table.Predicate{p}
 		}
 	}
-	task := operator.ReaderContext{Parallelism: 1, Log: m.log, Metrics: &obs.Operator{}, Now: wallClock,
-		Bad: func(r operator.BadRecord) error { return failure("reading %s: %s", r.Where, r.Reason) }}
 	row := make([]Value, len(t.Columns))
-	const rowsPerRead = 1024
-	_, err = tablescan.Read(ctx, task, opened.(connector.TableProvider).Source(request), rowsPerRead, func(c *table.Chunk) (err error) {
+	return m.scan(ctx, request, func(c *table.Chunk) (err error) {
 		for at := range c.Len() {
 			if c.Chosen != nil {
 				at = int(c.Chosen[at])
@@ -130,6 +123,18 @@ func (m *softMerge) addStored(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// scan reads the rows that the table has before the commit.
+func (p *lakePlan) scan(ctx context.Context, request table.ScanRequest, emit func(*table.Chunk) error) error {
+	opened, err := p.target.Open(ctx, p.target.define(p.after))
+	if err != nil {
+		return err
+	}
+	task := operator.ReaderContext{Parallelism: 1, Log: p.log, Metrics: &obs.Operator{}, Now: wallClock,
+		Bad: func(r operator.BadRecord) error { return failure("reading %s: %s", r.Where, r.Reason) }}
+	const rowsPerRead = 1024
+	_, err = tablescan.Read(ctx, task, opened.(connector.TableProvider).Source(request), rowsPerRead, emit)
 	return err
 }
 

@@ -29,7 +29,8 @@ const (
 	define  // has a new definition of the table, as JSON
 	declare // has the definition that the table had at the position from which the source continues
 	forget
-	erase // has the key of a message to delete from a topic
+	erase  // has the key of a message to delete from a topic
+	remove // has a [removal], as JSON
 )
 
 // Record is an element of the stream between a source and a sink.

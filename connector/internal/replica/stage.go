@@ -48,8 +48,9 @@ type stagedTable struct {
 	Versions [][]byte `msgpack:"versions"`
 	New      bool     `msgpack:"new,omitempty"`
 	// Truncate indicates that the table was truncated before the first run.
-	Truncate bool  `msgpack:"truncate,omitempty"`
-	Runs     []run `msgpack:"runs,omitempty"`
+	Truncate bool            `msgpack:"truncate,omitempty"`
+	Runs     []run           `msgpack:"runs,omitempty"`
+	Removals []stagedRemoval `msgpack:"removals,omitempty"`
 }
 
 // run is consecutive rows of a table, each after its [Op]. They have one definition, and come either from a snapshot or from
@@ -134,6 +135,8 @@ func (t *tableBuffer) control(r *Record) {
 	case define:
 		t.Versions = append(t.Versions, slices.Clone(r.Data))
 		t.changed = true
+	case remove:
+		t.Removals = append(t.Removals, stagedRemoval{len(t.Versions) - 1, slices.Clone(r.Data)})
 	case declare:
 		if len(t.Versions) == 0 { // Otherwise the source has reconnected.
 			t.Versions = [][]byte{slices.Clone(r.Data)}

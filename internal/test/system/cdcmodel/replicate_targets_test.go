@@ -94,7 +94,7 @@ func TestReplicationReloadsLakesAtOnce(t *testing.T) {
 
 			// The job is killed during a reload, and the table changes before it resumes.
 			r.restart("", "'scan.incremental.snapshot.chunk.size' = '1'")
-			r.do("DROP TABLE a0")
+			r.do("TRUNCATE a0")
 			if !await(func() bool { _, err := os.Stat(a + "/_weir_load/state"); return err == nil }) {
 				t.Fatalf("the reload has no spool; the job's output:\n%s", r.job.output())
 			}

@@ -1,0 +1,108 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/connector/internal/replica"
+)
+
+// boundsQuery selects the partitions of those of the tables $1 that are partitioned by one column in its default order, with the
+// number of that column and their bounds. It takes no lock.
+const boundsQuery = `SELECT inhrelid, partattrs[0]::int, pg_get_expr(relpartbound, 0)
+	FROM pg_partitioned_table JOIN pg_opclass o ON o.oid = partclass[0] JOIN pg_inherits ON inhparent = partrelid JOIN pg_class c ON c.oid = inhrelid
+	WHERE partrelid = ANY ($1::int8[]::oid[]) AND partnatts = 1 AND opcdefault`
+
+// simpleBounds matches the bounds that consist of numbers, dates and timestamps.
+var simpleBounds = regexp.MustCompile(`^FOR VALUES (?:FROM \(([-+:.\d ]+)\) TO \(([-+:.\d ]+)\)|IN \(([-+:.\d ,]+)\))$`)
+
+// readBounds returns the bounds of partitions by their OIDs, with the numbers of the columns instead of their IDs.
+func readBounds(ctx context.Context, tx pgx.Tx, tables []int64) (map[uint32]replica.Bounds, error) {
+	all := map[uint32]replica.Bounds{}
+	var oid uint32
+	var num int
+	var text string
+	rows, _ := tx.Query(ctx, boundsQuery, tables) // ForEachRow returns its error.
+	_, err := pgx.ForEachRow(rows, []any{&oid, &num, &text}, func() error {
+		if m := simpleBounds.FindStringSubmatch(strings.ReplaceAll(text, "'", "")); m != nil && m[3] == "" {
+			all[oid] = replica.Bounds{Column: num, Range: true, Values: m[1:3]}
+		} else if m != nil {
+			all[oid] = replica.Bounds{Column: num, Values: strings.Split(m[3], ", ")}
+		}
+		return nil
+	})
+	return all, err
+}
+
+// takeRemoved moves the partitions that have left the table from the baseline to Removed, if the target can delete their rows.
+func (t *replicatedTable) takeRemoved(state *tableState) {
+	present := map[uint32]bool{}
+	for _, p := range state.Partitions {
+		present[p.OID] = true
+	}
+	t.Baseline.Partitions = slices.DeleteFunc(t.Baseline.Partitions, func(p partitionBaseline) bool {
+		removed := !present[p.OID] && p.Written && p.Bounds != nil && t.captured.Removes(*p.Bounds)
+		if removed {
+			t.Removed = append(t.Removed, p)
+		}
+		return removed
+	})
+}
+
+func (t *replicatedTable) noteBounds(all map[uint32]replica.Bounds) {
+	for i, p := range t.Baseline.Partitions {
+		b := all[p.OID]
+		if at := slices.IndexFunc(t.Columns, func(c replicatedColumn) bool { return c.Num == b.Column }); at >= 0 {
+			b.Column = t.Columns[at].ID
+			t.Baseline.Partitions[i].Bounds = &b
+		}
+	}
+}
+
+// Next also deletes the rows of removed partitions, once the WAL has no more changes of them.
+func (l *databaseLog) Next(ctx context.Context, deadline time.Time) (bool, error) {
+	c := l.catalog
+	if c.removed {
+		c.removed = false
+		l.removing = true
+		return true, l.Mark(ctx)
+	}
+	if !l.removing || l.open || !l.Reached() {
+		return l.walReader.Next(ctx, deadline)
+	}
+	l.removing = false
+	c.modified = true
+	for _, t := range c.tables {
+		for _, p := range t.Removed {
+			why := "partition " + p.Name + " was dropped or detached"
+			if !l.isVacant(ctx, t, *p.Bounds) {
+				t.captured.RowsRemoved(why + ", and other partitions may have rows within its bounds")
+			} else if err := t.captured.PartitionRemoved(*p.Bounds, why); err != nil {
+				return false, err
+			}
+		}
+		t.Removed = nil
+	}
+	return true, nil
+}
+
+// isVacant reports whether a table certainly has no rows within some bounds.
+func (l *databaseLog) isVacant(ctx context.Context, t *replicatedTable, b replica.Bounds) bool {
+	at := slices.IndexFunc(t.Columns, func(c replicatedColumn) bool { return c.ID == b.Column })
+	if at < 0 || len(l.unseen) > 0 {
+		return false
+	}
+	column := quoted(pgx.Identifier{t.Columns[at].Name})
+	condition := column + " = ANY (" + literal("{"+strings.Join(b.Values, ",")+"}") + ")"
+	if b.Range {
+		condition = fmt.Sprintf("%s >= %s AND %[1]s < %[3]s", column, literal(b.Values[0]), literal(b.Values[1]))
+	}
+	tag, err := l.watcher.conn.Exec(ctx, "SET LOCAL lock_timeout = 1000; SELECT FROM "+t.Baseline.Name+" WHERE "+condition+" LIMIT 1")
+	return err == nil && tag.RowsAffected() == 0
+}

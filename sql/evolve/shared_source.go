@@ -28,9 +28,7 @@ func restartSharedSources(vertices []*vertex) (changed bool) {
 			return v.stored.SharedSource() != kept[0].stored.SharedSource() || successor[v.stored.SharedSource()] != name
 		})
 		for _, v := range kept {
-			if moved || slices.ContainsFunc(all, func(other *vertex) bool {
-				return other.restart && (other.op.Identity == v.op.Identity || !v.op.LoadsTables())
-			}) {
+			if moved || slices.ContainsFunc(all, func(other *vertex) bool { return other.restart && other.op.Identity == v.op.Identity }) {
 				v.restart = true
 				v.restartsWithOthers = true
 				changed = true

@@ -19,9 +19,6 @@ func (o *Operator) SharedSource() string {
 	return ""
 }
 
-// LoadsTables reports whether the shared source of a scan can load one table while the others continue.
-func (o *Operator) LoadsTables() bool { return strings.HasPrefix(o.Identity, "postgres-cdc") }
-
 // SharedOption returns the table option from which [Operator.SharedSource] derives.
 func (o *Operator) SharedOption() string {
 	option, _, _ := strings.Cut(o.SharedSource(), " ")

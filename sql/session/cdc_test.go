@@ -300,10 +300,6 @@ func TestSharedSourceAddition(t *testing.T) {
 			j.stop()
 		}
 		run("TABLE a", "1")
-		if d.connector == "mysql" {
-			j.rejects(job+"TABLE b UNION ALL TABLE a", "because another table with its", "--allow-dropped-state")
-			return
-		}
 		run("TABLE b UNION ALL TABLE a", "1", "2")
 		d.do("INSERT INTO " + b + " VALUES (3)")
 		j.configure = func(n *Session) { n.AllowDroppedState = true }
@@ -339,7 +335,7 @@ func TestSharedSourceColumn(t *testing.T) {
 			return slices.Equal(rows, []string{"k|8"})
 		})
 		j.stop()
-		if notes := strings.Join(j.notes, "\n"); d.connector != "mysql" && strings.Contains(notes, "because another table") {
+		if notes := strings.Join(j.notes, "\n"); strings.Contains(notes, "because another table") {
 			t.Errorf("the other table was read again: %s", notes)
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"strconv"
 	"strings"
 	"time"
@@ -25,19 +24,17 @@ func Driver() connector.Driver {
 	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
 		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
-			t, of, err := open(ctx, d.Reader(), d.Schema)
-			if err != nil {
-				return nil, err
-			}
-			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
-				s := of(shape.Table())
-				s.pushdown = pushdown
-				return shape.Rows(cdc.Rows[dbrow.Held](s.driver()))
-			}
-			return t, nil
+			return sqlTables.Open(ctx, d.Reader())
 		}}
 }
+
+var sqlTables = cdc.SQL{Tag: "mysql", Bounded: func(url, name string, t dbrow.Table, where *dbrow.Pushdown) cdc.Bounded {
+	s := newSource(url, true)
+	s.add(name, t)
+	s.pushdown = where
+	return cdc.Bounded{Err: s.err, Rows: cdc.Rows[dbrow.Held](s.driver()), Columns: s.columns, PrimaryKey: s.primaryKey, Estimate: s.estimate,
+		Lookup: s.lookupSession}
+}}
 
 // ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes], and the tables
 // of a job that have the same value of the option 'shared-source' as by [AllChanges].
@@ -50,58 +47,17 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 	opts, settings := sourceOptions(r)
 	d.Option("shared-source") // SQL groups the tables by it.
 	c, stored := dbrow.NewCapture(r)
-	t, of, err := open(ctx, r, stored)
-	if err != nil {
-		return nil, err
-	}
-	url, _, _ := named(d) // It has succeeded in open.
-	t.Capture = c
 	c.Settings = settings
-	settings["url"] = url
 	c.Follow = func(tables []dbrow.Captured) operator.Source[flow.Change[dbrow.Held]] {
-		s := newSource(url, false)
+		s := newSource(settings["url"], false)
 		for _, t := range tables {
 			s.add(t.Name, t.Table)
 			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
 		}
 		return cdc.Changes[dbrow.Held](s.with(opts).driver())
 	}
-	// The source reports its error when it is validated.
-	if own := of(dbrow.Table{}).with(opts); own.err == nil && (own.skipTruncate || own.skipCascades) {
-		if c.ReusedKey = stored.Key; len(c.ReusedKey) == 0 {
-			c.ReusedKey, err = own.primaryKey(ctx)
-		}
-	}
-	return t, err
-}
-
-func named(d *connector.Definition) (url, name string, err error) {
-	url, err = dbrow.URLOf(d)
-	return url, cmp.Or(d.Option("table", "table-name"), d.Name), err
-}
-
-// open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
-func open(ctx context.Context, r *connector.OptionReader, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
-	url, name, err := named(r.Definition)
-	r.Check(err)
-	badValues := dbrow.BadValuesOf(r)
-	if err := r.Err(); err != nil {
-		return nil, nil, err
-	}
-	of = func(t dbrow.Table) *source {
-		s := newSource(url, true)
-		s.add(name, t)
-		return s
-	}
-	t := &dbrow.Provider{Name: name, Of: stored, Tag: "mysql", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
-	t.BadValues = badValues
-	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
-		return of(shape.Table()).lookupSession(ctx, log)
-	}
-	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, r.Definition)
-	}
-	return t, of, err
+	own := new(source).with(opts)
+	return sqlTables.OpenChanges(ctx, r, stored, c, own.skipTruncate || own.skipCascades)
 }
 
 // askWait is how long a server may take to tell the columns of a table.
@@ -192,7 +148,7 @@ var wider = map[table.Kind]table.Kind{table.Int16: table.Int32, table.Int32: tab
 type change = flow.Change[connector.Row]
 
 func into(d *connector.Definition) (operator.Sink[change], error) {
-	url, name, err := named(d)
+	url, name, err := cdc.Named(d)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -245,11 +244,7 @@ func compareKeys(row []value, key []int, cursor [][]byte) (order int) {
 	var buffer [36]byte
 	for i := 0; i < len(key) && order == 0; i++ {
 		a := appendKey(buffer[:0], row[key[i]].data, row[key[i]].kind == 't')
-		b := cursor[i]
-		order = cmp.Or(cmp.Compare(len(a), len(b)), bytes.Compare(a, b))
-		if a[0] == '-' || b[0] == '-' { // The sign sorts before all digits.
-			order = cmp.Or(cmp.Compare(a[0], b[0]), -order)
-		}
+		order = cdc.CompareIntegers(a, cursor[i]) // That is also the order of UUIDs.
 	}
 	return order
 }

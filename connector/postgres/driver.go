@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -26,52 +25,24 @@ func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
 		DeletesStaleRows: true, DatabaseSinkDefaults: dbrow.DatabaseSinkDefaults(),
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-			d.Option("epoch-table", resync.Option, dbrow.InexactKeyOption) // A table that is written may also be read.
-			t, of, err := open(ctx, d.Reader(), d.Schema)
-			if err != nil {
-				return nil, err
-			}
-			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
-				s := of(shape.Table())
-				s.pushdown = pushdown
-				return shape.Rows(cdc.Rows[dbrow.Held](s.driver()))
-			}
-			return t, nil
+			r := d.Reader()
+			return sqlTables(trimsPadding(r)).Open(ctx, r)
 		}}
 }
 
-func named(d *connector.Definition) (url, name string, err error) {
-	if name = d.Option("table", "table-name"); name == "" {
-		name = d.Name
-	}
-	url, err = dbrow.URLOf(d)
-	return url, name, err
+func trimsPadding(r *connector.OptionReader) bool {
+	return r.OneOf(paddingOption, "trim", "keep") != "keep"
 }
 
-// open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
-func open(ctx context.Context, r *connector.OptionReader, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
-	url, name, err := named(r.Definition)
-	r.Check(err)
-	trim := r.OneOf(paddingOption, "trim", "keep") != "keep"
-	badValues := dbrow.BadValuesOf(r)
-	if err := r.Err(); err != nil {
-		return nil, nil, err
-	}
-	of = func(t dbrow.Table) *source {
+func sqlTables(trim bool) cdc.SQL {
+	return cdc.SQL{Tag: "pg", Bounded: func(url, name string, t dbrow.Table, where *dbrow.Pushdown) cdc.Bounded {
 		s := newSource(url, true)
 		s.add(name, t)
+		s.pushdown = where
 		s.tables[0].trim = trim
-		return s
-	}
-	t := &dbrow.Provider{Name: name, Of: stored, Tag: "pg", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
-	t.BadValues = badValues
-	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
-		return of(shape.Table()).lookupSession(ctx)
-	}
-	if t.Discovered = len(t.Of.Columns) == 0; t.Discovered {
-		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx, r.Definition)
-	}
-	return t, of, err
+		return cdc.Bounded{Err: s.err, Rows: cdc.Rows[dbrow.Held](s.driver()), Columns: s.columns, PrimaryKey: s.primaryKey, Estimate: s.estimate,
+			Lookup: s.lookupSession}
+	}}
 }
 
 // columns queries the columns of the source's table for a definition that declares none.
@@ -127,7 +98,7 @@ var tableKinds = map[string]table.Kind{"boolean": table.Bool, "smallint": table.
 	"timestamp without time zone": table.Timestamp, "timestamp with time zone": table.Instant, "interval": table.Interval, "json": table.JSON, "jsonb": table.JSON}
 
 func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], error) {
-	url, name, err := named(d)
+	url, name, err := cdc.Named(d)
 	if err != nil {
 		return nil, err
 	}

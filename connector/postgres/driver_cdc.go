@@ -46,15 +46,11 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 	opts, settings := sourceOptions(r)
 	c, stored := dbrow.NewCapture(r)
 	c.SetReselect(r)
-	t, of, err := open(ctx, r, stored)
-	if err != nil {
-		return nil, err
-	}
-	own := of(dbrow.Table{}).with(opts)
-	url, trim := own.url, own.tables[0].trim
-	t.Capture, c.Settings, settings["url"], settings[paddingOption] = c, settings, url, strconv.FormatBool(trim)
+	trim := trimsPadding(r)
+	settings[paddingOption] = strconv.FormatBool(trim)
+	c.Settings = settings
 	c.Follow = func(tables []dbrow.Captured) operator.Source[flow.Change[dbrow.Held]] {
-		s := newSource(url, false)
+		s := newSource(settings["url"], false)
 		for i, t := range tables {
 			s.add(t.Name, t.Table)
 			s.tables[i].whole = t.Key == nil
@@ -64,12 +60,7 @@ func openChanges(ctx context.Context, d *connector.Definition) (connector.Table,
 		}
 		return cdc.Changes[dbrow.Held](s.with(opts).driver())
 	}
-	if own.err == nil && own.skipTruncate { // The source reports its error when it is validated.
-		if c.ReusedKey = stored.Key; len(c.ReusedKey) == 0 {
-			c.ReusedKey, err = own.primaryKey(ctx)
-		}
-	}
-	return t, err
+	return sqlTables(trim).OpenChanges(ctx, r, stored, c, r.Bool("skip-truncate", false))
 }
 
 // checkUpsertKey returns an error unless the WAL has the old values of a declared key, and they identify a row.

@@ -5,12 +5,13 @@ import (
 	"errors"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/cdc"
 )
 
 // DropSlot drops the replication slot of a CDC table that no job will read again, and the publication with the same name. It waits
 // for no job: a slot that is still in use is an error.
 func DropSlot(ctx context.Context, d *connector.Definition) (err error) {
-	url, _, err := named(d)
+	url, _, err := cdc.Named(d)
 	if err != nil {
 		return err
 	}

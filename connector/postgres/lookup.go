@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 )
@@ -12,7 +13,7 @@ type lookupSession struct {
 	conn *feed
 }
 
-func (s *source) lookupSession(ctx context.Context) (dbrow.Session, error) {
+func (s *source) lookupSession(ctx context.Context, _ *slog.Logger) (dbrow.Session, error) {
 	if s.err != nil {
 		return nil, s.err
 	}

@@ -61,11 +61,9 @@ func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlte
 // if that is 0. A table is one chunk unless the source reads its key, and that consists of integers and UUIDs.
 func IncrementalSnapshot(chunkRows int) SourceOption {
 	return sourceOption(func(s *source) {
-		if chunkRows < 0 {
-			s.refuse("IncrementalSnapshot has the negative size %d; use 0 for the default", chunkRows)
+		if err := s.loading.SetIncremental(chunkRows); err != nil {
+			s.refuse("%w", err)
 		}
-		s.loading.Incremental = true
-		s.loading.ChunkRows = chunkRows
 	})
 }
 
@@ -73,10 +71,9 @@ func IncrementalSnapshot(chunkRows int) SourceOption {
 // [Database]. The default is half the number of CPUs, from 1 to 4.
 func SnapshotConnections(n int) SourceOption {
 	return sourceOption(func(s *source) {
-		if n < 1 || n > cdc.MaxConnections {
-			s.refuse("SnapshotConnections is %d, but must be from 1 to %d", n, cdc.MaxConnections)
+		if err := s.loading.SetConnections(n); err != nil {
+			s.refuse("%w", err)
 		}
-		s.loading.Connections = n
 	})
 }
 

@@ -67,7 +67,8 @@ type Piece[S any] interface {
 
 // Rows returns the bounded source of a driver's snapshot.
 func Rows[T, S, P any](d *Driver[S, P]) operator.Source[T] {
-	return snapshot[T, S, P]{driver: d, info: d.Info, to: func(p *connector.Page[T, S]) dbrow.To { return &dbrow.Rows[T, S]{Page: p} }}
+	return snapshot[T, S, P]{driver: d, info: d.Info, progress: &Progress{},
+		to: func(p *connector.Page[T, S]) dbrow.To { return &dbrow.Rows[T, S]{Page: p} }}
 }
 
 type snapshot[T, S, P any] struct {
@@ -75,7 +76,7 @@ type snapshot[T, S, P any] struct {
 	info     operator.SourceInfo
 	to       func(*connector.Page[T, S]) dbrow.To
 	pieces   operator.Enumerator // or nil
-	progress *dbrow.Progress     // or nil
+	progress *Progress
 }
 
 func (s snapshot[T, S, P]) Info() operator.SourceInfo { return s.info }
@@ -100,7 +101,7 @@ func (s snapshot[T, S, P]) Reader(task *operator.ReaderContext) (operator.Reader
 type pieceStream[T, S any] struct {
 	Piece[S]
 	to       func(*connector.Page[T, S]) dbrow.To
-	progress *dbrow.Progress
+	progress *Progress
 }
 
 func (s pieceStream[T, S]) Next(ctx context.Context, page *connector.Page[T, S]) (err error) {
@@ -131,7 +132,7 @@ func (c changes[T, S, P]) Info() operator.SourceInfo {
 	return info
 }
 
-func (c changes[T, S, P]) phases(pieces operator.Enumerator, loads string, progress *dbrow.Progress) *hybrid.Source[flow.Change[T]] {
+func (c changes[T, S, P]) phases(pieces operator.Enumerator, loads string, progress *Progress) *hybrid.Source[flow.Change[T]] {
 	first := snapshot[flow.Change[T], S, P]{driver: c.driver, info: c.Info(), pieces: pieces, progress: progress,
 		to: func(p *connector.Page[flow.Change[T], S]) dbrow.To { return &dbrow.Changes[T, S]{Page: p} }}
 	first.info.Unbounded = false
@@ -161,7 +162,7 @@ func (c changes[T, S, P]) Enumerator() (operator.Enumerator, error) {
 }
 
 func (d *Driver[S, P]) newChangelog() *Changelog {
-	c := &Changelog{options: d.Options}
+	c := &Changelog{options: d.Options, stream: Stream{Progress: &Progress{}}}
 	for _, t := range d.Tables {
 		t.of = c
 		c.Tables = append(c.Tables, &t)
@@ -170,22 +171,38 @@ func (d *Driver[S, P]) newChangelog() *Changelog {
 }
 
 func (c changes[T, S, P]) Reader(task *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
-	progress := &dbrow.Progress{}
+	progress := &Progress{}
 	r, err := c.phases(nil, "", progress).Reader(task)
 	if err != nil {
 		return nil, err
 	}
-	return reader[T]{dbrow.Measure(r, progress, len(c.driver.Tables)), c.driver.Retention, task}, nil
+	return reader[T]{r.(hybridReader[T]), progress, int64(len(c.driver.Tables)), c.driver.Retention, task}, nil
 }
 
+// hybridReader is a reader with the optional interfaces that package hybrid implements.
+type hybridReader[T any] interface {
+	pageReader[T]
+	operator.QueueReader
+	operator.BackfillReader
+}
+
+// reader reports the progress of one subtask.
 type reader[T any] struct {
-	dbrow.MeasuredReader[T]
+	hybridReader[T]
+	progress  *Progress
+	tables    int64
 	retention Retention
 	task      *operator.ReaderContext
 }
 
+// Committed implements [operator.EpochReader]. No checkpoint begins before the whole snapshot has been read, so this
+// is how a subtask that gets no further split learns that the snapshot has finished.
+func (r reader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
+	r.progress.endSnapshot()
+	return r.hybridReader.Committed(e, splits)
+}
+
 // Backlog implements [operator.BacklogReader].
 func (r reader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
-	b, _ := r.MeasuredReader.Backlog(ctx) // It cannot fail.
-	return r.retention.Backlog(ctx, r.task, b.Capture)
+	return r.retention.Backlog(ctx, r.task, r.progress.capture(r.tables))
 }

@@ -36,7 +36,7 @@ type logSource[T, S, P any] struct {
 	changes[T, S, P]
 	read     table.Version
 	loads    string
-	progress *dbrow.Progress
+	progress *Progress
 }
 
 func (s *logSource[T, S, P]) source(r *logReader[T, S, P]) connector.Source[flow.Change[T], P] {
@@ -55,12 +55,13 @@ func (s *logSource[T, S, P]) Enumerator() (operator.Enumerator, error) {
 }
 
 func (s *logSource[T, S, P]) Reader(task *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
-	r := &logReader[T, S, P]{logSource: s, task: task, gate: dbrow.NewGate()}
+	r := &logReader[T, S, P]{logSource: s, task: task, gate: make(chan struct{})}
+	r.openGate = sync.OnceFunc(func() { close(r.gate) })
 	inner, err := s.source(r).Reader(task)
 	if err != nil {
 		return nil, err
 	}
-	r.pageReader = dbrow.Together(inner).(pageReader[T])
+	r.pageReader = inner.(pageReader[T])
 	r.owes.Store(slices.ContainsFunc(s.driver.Tables, func(t Table) bool { return t.generation() != 0 }))
 	return r, nil
 }
@@ -77,7 +78,9 @@ type logReader[T, S, P any] struct {
 	pageReader[T]
 	*logSource[T, S, P]
 	task *operator.ReaderContext
-	gate *dbrow.Gate
+	// gate delays the log until a checkpoint has followed the snapshot. Otherwise a change could overtake the snapshot's row.
+	gate     chan struct{}
+	openGate func()
 	// owes holds checkpoints back while a table may have to be loaded before the first, until the pages do so.
 	owes atomic.Bool
 	mu   struct {
@@ -87,9 +90,18 @@ type logReader[T, S, P any] struct {
 	}
 }
 
+// Read keeps the two changes of an update in one batch. Otherwise a sink without transactions would briefly show the row as deleted.
 func (r *logReader[T, S, P]) Read(into *operator.Records[flow.Change[T]], limit int) (operator.Status, error) {
 	owes := r.owes.Load()
-	status, err := r.pageReader.Read(into, limit)
+	status, err := r.pageReader.Read(into, max(limit-1, 1))
+	if n := len(into.Values); err == nil && n > 0 && into.Values[n-1].Kind == flow.UpdatedFrom {
+		var second operator.Records[flow.Change[T]]
+		status, err = r.pageReader.Read(&second, 1)
+		for i, change := range second.Values {
+			into.Append(change, second.Time(i))
+		}
+		into.Bytes += second.Bytes
+	}
 	status.InTransaction = status.InTransaction || owes
 	return status, err
 }
@@ -104,7 +116,7 @@ func (r *logReader[T, S, P]) committed(_ context.Context, splits []connector.Spl
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range splits {
-		r.gate.Open()
+		r.openGate()
 		r.mu.committed = s.At
 		if r.mu.log != nil {
 			r.mu.log.Committed(s.At)
@@ -156,7 +168,7 @@ type logStream[T, P any] struct {
 	log       RowLog[P]
 	changelog *Changelog
 	fields    func(*P) (*string, *bool)
-	gate      *dbrow.Gate // nil once it has opened
+	gate      <-chan struct{} // nil once it has opened
 	release   func()
 	to        dbrow.Changes[T, P]
 	// early has the events that precede the first page.
@@ -167,8 +179,10 @@ func (s *logStream[T, P]) Close() error { return s.log.Close() }
 
 func (s *logStream[T, P]) Next(ctx context.Context, page *connector.Page[flow.Change[T], P]) error {
 	if s.gate != nil {
-		if err := s.gate.Wait(ctx); err != nil {
-			return err
+		select {
+		case <-s.gate:
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
 		s.gate = nil
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -91,7 +90,7 @@ func NextChunkRows(rows, bytes int) int { return min(max(chunkBytes/(bytes/rows+
 type Stream struct {
 	Log      Log
 	Adapter  Adapter
-	Progress *dbrow.Progress
+	Progress *Progress
 	// Gather is how long a change waits for others.
 	Gather time.Duration
 

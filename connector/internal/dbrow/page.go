@@ -1,8 +1,6 @@
 package dbrow
 
 import (
-	"context"
-	"sync"
 	"unsafe"
 
 	"github.com/weirflow/weir/connector"
@@ -72,61 +70,4 @@ func undo[T any](b *flow.Batch[T]) {
 	if len(b.Times) > 0 {
 		b.Times = b.Times[:n]
 	}
-}
-
-// Gate delays the change stream until a checkpoint has passed through the job after the snapshot. Otherwise a snapshot
-// row could still be in flight, and arrive after the changes to that row.
-type Gate struct {
-	begun chan struct{}
-	once  sync.Once
-}
-
-// NewGate returns a closed gate.
-func NewGate() *Gate { return &Gate{begun: make(chan struct{})} }
-
-// Open opens the gate. It is called when a checkpoint completes.
-func (g *Gate) Open() { g.once.Do(func() { close(g.begun) }) }
-
-// Wait waits until the gate is open.
-func (g *Gate) Wait(ctx context.Context) error {
-	select {
-	case <-g.begun:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// logReader is a reader with all that a log's can do.
-type logReader[T any] interface {
-	operator.Reader[flow.Change[T]]
-	operator.EpochReader
-	operator.FetchReader
-	operator.PlaceReader
-}
-
-// Together keeps the two changes of an update within one batch; otherwise a sink without transactions would briefly
-// show the row as deleted. r must be a reader of a [connector.Source].
-func Together[T any](r operator.Reader[flow.Change[T]]) operator.Reader[flow.Change[T]] {
-	return &together[T]{logReader: r.(logReader[T])}
-}
-
-type together[T any] struct {
-	logReader[T]
-	second operator.Records[flow.Change[T]]
-}
-
-func (r *together[T]) Read(into *operator.Records[flow.Change[T]], limit int) (operator.Status, error) {
-	status, err := r.logReader.Read(into, max(limit-1, 1))
-	n := len(into.Values)
-	if err != nil || n == 0 || into.Values[n-1].Kind != flow.UpdatedFrom {
-		return status, err
-	}
-	r.second = operator.Records[flow.Change[T]]{}
-	status, err = r.logReader.Read(&r.second, 1)
-	for i := range r.second.Values {
-		into.Append(r.second.Values[i], r.second.Time(i))
-	}
-	into.Bytes += r.second.Bytes
-	return status, err
 }

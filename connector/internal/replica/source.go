@@ -10,7 +10,6 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/cdc"
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
@@ -89,7 +88,7 @@ type reading struct {
 	// settled is the field Bytes of the last position that has been committed.
 	settled  atomic.Int64
 	released chan struct{}
-	progress dbrow.Progress
+	progress cdc.Progress
 
 	mu  sync.Mutex
 	log Log // the one that was opened last

@@ -1,13 +1,11 @@
-package dbrow
+package cdc
 
 import (
-	"context"
 	"sync"
 	"time"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs"
-	"github.com/weirflow/weir/operator"
 )
 
 // caughtUpAfter is how long a source must have waited for a transaction to count as caught up. Neither replication
@@ -15,7 +13,7 @@ import (
 const caughtUpAfter = time.Second
 
 // Progress is what one subtask of a CDC source knows of its snapshot and its lag. It is updated once per page, and is
-// safe for concurrent use. A nil Progress ignores updates.
+// safe for concurrent use.
 type Progress struct {
 	mu struct {
 		sync.Mutex
@@ -33,9 +31,6 @@ type Progress struct {
 
 // ReadSnapshot counts a page of the snapshot. estimate is the number of rows of the whole snapshot, or 0.
 func (p *Progress) ReadSnapshot(rows, estimate int64) {
-	if p == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.snapshot = true
@@ -45,9 +40,6 @@ func (p *Progress) ReadSnapshot(rows, estimate int64) {
 
 // Report sets the figures of the tables, once the subtask reads the log.
 func (p *Progress) Report(tables obs.Capture) {
-	if p == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tables.RetainedBytes = -1
@@ -70,9 +62,6 @@ func (p *Progress) endSnapshot() {
 
 // BeginPage is called before the subtask reads, or waits for, a page of the log.
 func (p *Progress) BeginPage() {
-	if p == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.reading = true
@@ -82,9 +71,6 @@ func (p *Progress) BeginPage() {
 // EndPage is called after each page of the log. commit is the commit time of the latest transaction, or 0 if the
 // connection has not delivered one. changes is the number of changes in the page.
 func (p *Progress) EndPage(commit flow.Time, changes int) {
-	if p == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m, now := &p.mu, time.Now()
@@ -121,35 +107,4 @@ func (p *Progress) capture(tables int64) *obs.Capture {
 		c.Lag = m.lag
 	}
 	return c
-}
-
-// hybridReader is a reader with the optional interfaces that package hybrid implements.
-type hybridReader[T any] interface {
-	logReader[T]
-	operator.QueueReader
-	operator.BackfillReader
-}
-
-// MeasuredReader is the reader of one subtask of a CDC source, which reports its [Progress].
-type MeasuredReader[T any] struct {
-	hybridReader[T]
-	progress *Progress
-	tables   int64
-}
-
-// Measure wraps r, which must be a reader of package hybrid whose phases update p.
-func Measure[T any](r operator.Reader[flow.Change[T]], p *Progress, tables int) MeasuredReader[T] {
-	return MeasuredReader[T]{r.(hybridReader[T]), p, int64(tables)}
-}
-
-// Committed implements [operator.EpochReader]. No checkpoint begins before the whole snapshot has been read, so this
-// is how a subtask that gets no further split learns that the snapshot has finished.
-func (r MeasuredReader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
-	r.progress.endSnapshot()
-	return r.hybridReader.Committed(e, splits)
-}
-
-// Backlog implements [operator.BacklogReader]. It does not query the server, and returns a new Capture each time.
-func (r MeasuredReader[T]) Backlog(context.Context) (operator.Backlog, error) {
-	return operator.Backlog{Capture: r.progress.capture(r.tables)}, nil
 }

@@ -1,4 +1,4 @@
-package dbrow
+package cdc
 
 import (
 	"testing"

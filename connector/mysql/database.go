@@ -92,6 +92,6 @@ const listAttempts = 3
 // databasePlace is the position of a replication.
 type databasePlace struct {
 	Log place `msgpack:"log"`
-	// Tables has the JSON of each [replicatedTable].
+	// Tables has each [replicatedTable]; see [replica.EncodeTables].
 	Tables string `msgpack:"tables,omitempty"`
 }

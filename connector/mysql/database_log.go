@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,7 +21,7 @@ type databaseLog struct {
 	binlogReader
 	tracker *replica.Tracker
 	tables  map[replica.Name]*replicatedTable
-	// encoded is the JSON of tables.
+	// encoded is the stored form of tables.
 	encoded string
 
 	// catalog is nil unless the binlog has yet to reach it. ddlRead indicates that a statement has not been passed on, and
@@ -39,7 +38,7 @@ func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.T
 	var stored []*replicatedTable
 	err := unpack.Unmarshal(position, &at)
 	if err == nil {
-		err = json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored)
+		err = replica.DecodeTables(at.Tables, &stored)
 	}
 	if err != nil {
 		return nil, undecodablePosition(err)
@@ -62,11 +61,11 @@ func (*databaseLog) Committed([]byte) {}
 
 func (l *databaseLog) Position() ([]byte, error) {
 	if !l.schema.stored {
-		text, err := json.Marshal(l.sorted())
+		text, err := replica.EncodeTables(l.sorted())
 		if err != nil {
 			return nil, err
 		}
-		l.encoded = string(text)
+		l.encoded = text
 		l.schema.stored = true
 	}
 	return msgpack.Marshal(&databasePlace{l.now(), l.encoded})

@@ -266,3 +266,24 @@ func TestSupervisedTables(t *testing.T) {
 		step("DELETE FROM n", row)
 	})
 }
+
+// TestManyIncrementalTables has enough tables for pages without a position. One that cannot be locked must not hold back the others.
+func TestManyIncrementalTables(t *testing.T) {
+	eachLoadJob(t, "id", func(t *testing.T, j *loadJob) {
+		const tables = 24
+		for i := range tables {
+			j.run(fmt.Sprintf("CREATE TABLE m%d LIKE t; INSERT INTO m%[1]d (id) VALUES (%[1]d); INSERT INTO t (id) VALUES (%[1]d)", i))
+		}
+		writer := j.again(t)
+		writer.do(t, "BEGIN", "UPDATE weir_loads.m20 SET v = 1")
+		source := connector.ConvertEach(mysql.Numbered(j.url, tables), func(c sdk.Change[struct{ ID int }]) sdk.Change[loadedRow] {
+			return sdk.Change[loadedRow]{Row: loadedRow{ID: c.Row.ID}, Kind: c.Kind}
+		})
+		j.journal(source)
+		j.awaitQuery(fmt.Sprint("COUNT(*) = ", tables-1, " FROM journal"))
+		j.stop()
+		writer.do(t, "COMMIT")
+		j.journal(source)
+		j.addsUp("weight FROM journal")
+	})
+}

@@ -56,6 +56,7 @@ type Changelog struct {
 	encoded string
 	// modified indicates that encoded is out of date, and unsettled that the current transaction would not be decoded alike again.
 	modified, unsettled bool
+	deferred            int // pages; see defers
 }
 
 // storedLoads is the part of a position that belongs to a [Changelog]; see docs/format/sources.md.
@@ -168,7 +169,7 @@ func (c *Changelog) advance(ctx context.Context) error {
 		}
 	}
 	c.unsettled = c.unsettled && c.stream.Log.InTransaction()
-	inside := c.stream.window || c.unsettled || c.holds()
+	inside := c.stream.window || c.unsettled || c.holds() || c.defers()
 	if inside || c.stored.Inside {
 		c.stored.Inside = inside
 		c.step()
@@ -179,6 +180,16 @@ func (c *Changelog) advance(ctx context.Context) error {
 // holds reports whether checkpoints wait for a table, because the consumer takes each of them for a complete result.
 func (c *Changelog) holds() bool {
 	return !c.options.Incremental && slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && !t.Supervised })
+}
+
+// defers reports whether a page goes without a position, because more of many tables are about to be loaded. Encoding all
+// definitions after each of them would take quadratic time.
+func (c *Changelog) defers() bool {
+	c.deferred++
+	if c.deferred >= len(c.Tables)/8 || !slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && t.retry.IsZero() }) {
+		c.deferred = 0
+	}
+	return c.deferred > 0
 }
 
 func (c *Changelog) encode() error {

@@ -198,8 +198,10 @@ func (s *logStream[T, P]) Next(ctx context.Context, page *connector.Page[flow.Ch
 	if err := c.advance(ctx); err != nil {
 		return err
 	}
-	page.Next, page.InTransaction = s.log.Position()
-	page.InTransaction = page.InTransaction || c.stored.Inside
+	page.InTransaction = c.stored.Inside
+	if !c.stored.Inside {
+		page.Next, page.InTransaction = s.log.Position()
+	}
 	page.Bytes = c.Bytes
 	loads, behind := s.fields(&page.Next)
 	*loads = c.encoded

@@ -42,8 +42,8 @@ type Options struct {
 	Log     *slog.Logger // default: nothing is logged
 	// Audit, if set, gets a copy of each entry of the audit log in the data directory.
 	Audit *slog.Logger
-	// SQLDir, if set, is the absolute directory to which relative paths in SQL refer. It suits only a cluster of one agent.
-	SQLDir string
+	// WorkingDir, if set, is the absolute directory to which relative paths in SQL and jobs refer. It suits only a cluster of one agent.
+	WorkingDir string
 	// Host provides the network, clocks and processes. Default: this machine.
 	Host Host
 }

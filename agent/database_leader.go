@@ -81,7 +81,7 @@ func (s *sqlServer) runChild(ctx context.Context) error {
 	child := sqlserver.Config{
 		Storage: s.storage, Work: filepath.Join(work, "jobs"), Memory: int64(c.Database.Memory), MaxConnections: c.Database.MaxConnections, SecretKey: s.key,
 		Policy: a.sqlPolicy(credentials), TLS: a.id != nil, Passwords: a.tokens != nil, LogJSON: c.Log.Format == "json",
-		Lease: 2 * time.Duration(c.Lease), Dir: a.o.SQLDir,
+		Lease: 2 * time.Duration(c.Lease), Dir: a.o.WorkingDir,
 	}
 	if err := errors.Join(child.LogLevel.UnmarshalText([]byte(cmp.Or(c.Log.Level, "info"))), os.RemoveAll(work), s.makeChildDir(work)); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/node/execution"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/runtime/executor"
 )
@@ -53,8 +54,8 @@ func (a *Agent) isolate(o *executor.Options) error {
 		return err
 	}
 	o.ProgramEnv = []string{sqljob.PolicyEnv + "=" + string(encoded)}
-	if a.o.SQLDir != "" {
-		o.ProgramEnv = append(o.ProgramEnv, sqljob.DirEnv+"="+a.o.SQLDir)
+	if a.o.WorkingDir != "" {
+		o.CommonEnv = []string{execution.WorkingDirEnv + "=" + a.o.WorkingDir}
 	}
 	if c.ExecutorUser == "" {
 		return nil

@@ -49,7 +49,7 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		}
 		o := agent.Options{Audit: slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("log", "audit")}
 		if dev {
-			if o.SQLDir, err = makeSingleNode(&l.Config); err != nil {
+			if o.WorkingDir, err = makeSingleNode(&l.Config); err != nil {
 				return err
 			}
 			if l.Source("data_dir").Kind == "default" {
@@ -79,8 +79,8 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 	return cmd
 }
 
-// makeSingleNode configures a cluster of one agent, and returns the directory to which relative paths in SQL refer.
-func makeSingleNode(c *config.Config) (sqlDir string, _ error) {
+// makeSingleNode configures a cluster of one agent, and returns the directory to which relative paths in SQL and jobs refer.
+func makeSingleNode(c *config.Config) (workingDir string, _ error) {
 	c.Server.Enabled = true
 	c.Server.BootstrapExpect = 1
 	if c.ExecutorUser != "" { // That user may have no access to the directory.

@@ -40,7 +40,7 @@ func newDevCmd() *cobra.Command {
 		Long: `Dev starts a cluster of one agent on loopback, with a port for Kafka clients, a port for PostgreSQL clients and the
 web UI. It prints their addresses when they are ready. If a default port is in use, it says so and takes the next free one.
 
-The data stays in the directory weir-data when you stop it with Ctrl-C. Relative paths in SQL refer to the directory in
+The data stays in the directory weir-data when you stop it with Ctrl-C. Relative paths in SQL and jobs refer to the directory in
 which you start it. Every configuration key of weir agent is also a flag of this command.`,
 		Example: `  weir dev
   weir dev --data-dir ~/weir-data --listen-postgres 127.0.0.1:15432`,
@@ -61,7 +61,7 @@ func runDev(cmd *cobra.Command, _ []string) error {
 		return &exitError{code: 2, err: err}
 	}
 	var o agent.Options
-	if o.SQLDir, err = makeSingleNode(&l.Config); err != nil {
+	if o.WorkingDir, err = makeSingleNode(&l.Config); err != nil {
 		return err
 	}
 	setDevDefaults(l)

@@ -28,6 +28,8 @@ type Options struct {
 	// ProgramEnv holds NAME=value entries for the executors that run Program. Their names must begin with
 	// api.ExecutorEnv, so that a job cannot set them.
 	ProgramEnv []string
+	// CommonEnv is like ProgramEnv, but for all executors.
+	CommonEnv []string
 	// Env returns a new map of variables for an executor that is starting. Those of its job take precedence. Default: none.
 	Env func() map[string]string
 	// User is the account that executors run as, which requires this process to be root. Nil: this process's own.

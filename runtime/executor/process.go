@@ -100,6 +100,7 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 		return nil, err
 	}
 	p.secrets = mask.New(secrets...)
+	env = append(env, m.o.CommonEnv...)
 	path := args[0]
 	if path == m.o.Program {
 		env = append(env, m.o.ProgramEnv...)

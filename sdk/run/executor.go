@@ -34,6 +34,10 @@ func (m *program) execution(ctx context.Context, protocol string, in io.Reader, 
 	if err != nil {
 		return m.refuse(err)
 	}
+	hasWorkingDir, err := execution.EnterWorkingDir()
+	if err != nil {
+		return m.refuse(err)
+	}
 	job := &x.Config.Job
 	m.args = job.Args
 	if code, end := m.parse(); end {
@@ -55,7 +59,7 @@ func (m *program) execution(ctx context.Context, protocol string, in io.Reader, 
 	if err != nil {
 		return m.refuse(err)
 	}
-	if err := checkPlaces(plan.Graph); err != nil {
+	if err := checkPlaces(plan.Graph); err != nil && !hasWorkingDir {
 		return m.refuse(err)
 	}
 	level := slog.LevelInfo

@@ -9,22 +9,18 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/node/execution"
 )
 
 // PolicyEnv is the environment variable in which an agent passes a [confine.Policy], as JSON, to the executors that
 // run SQL. Jobs cannot set variables with this prefix.
 const PolicyEnv = api.ExecutorEnv + "_FILE_POLICY"
 
-// DirEnv is the environment variable in which a development agent passes the directory to which relative paths refer.
-const DirEnv = api.ExecutorEnv + "_SQL_DIR"
-
 // applyPolicy confines the connectors of this process as its agent requires. Agents of earlier releases pass no
 // policy.
 func applyPolicy(job *api.JobSpec) error {
-	if dir := os.Getenv(DirEnv); dir != "" {
-		if err := os.Chdir(dir); err != nil {
-			return err
-		}
+	if _, err := execution.EnterWorkingDir(); err != nil {
+		return err
 	}
 	encoded, ok := os.LookupEnv(PolicyEnv)
 	if !ok {

@@ -55,3 +55,16 @@ func TestWatchedSourceWithHistory(t *testing.T) {
 	c.exec("CREATE SOURCE s (id int)" + strings.TrimSuffix(monitored(dir, "csv"), ")") + ", history = '${archive}', 'history.overlap' = 'none')")
 	c.eventually("TABLE s", "1", "2")
 }
+
+func TestWatchedSourceEnforcesNotNull(t *testing.T) {
+	c := newTestServer(t, inMemory(t)).connect()
+	for _, format := range []string{"csv", "parquet", "avro", "xlsx"} {
+		dir := t.TempDir()
+		c.exec("CREATE SOURCE s (id int NOT NULL, note text)" + monitored(dir, format))
+		c.exec("COPY (SELECT * FROM (VALUES (1, 'a'), (NULL, 'b'), (3, NULL)) v(id, note)) TO '" + dir + "/a." + format + "'")
+		c.eventually("SELECT error LIKE '%is declared NOT NULL%' FROM weir_catalog.objects WHERE name = 's'", "true")
+		c.exec("ALTER SOURCE s SET ('bad-records' = 'skip')")
+		c.eventually("SELECT count(*), sum(id), max(note) FROM s", "2|4|a")
+		c.exec("DROP SOURCE s")
+	}
+}

@@ -2,6 +2,8 @@ package file
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -32,17 +34,18 @@ func WatchDefined(d *connector.Definition, every time.Duration, cast ChunkCast) 
 		o.declared[i].Optional = true
 	}
 	o.prepareWorkbook()
-	return &watchedTable{Table{path: o.path, format: o.format, options: o, set: o.settings, checkNested: d.CheckNested}, cast}, o.checkFormat()
+	return &watchedTable{Table{path: o.path, format: o.format, options: o, set: o.settings, checkNested: d.CheckNested}, d.Schema.Columns, cast}, o.checkFormat()
 }
 
 type watchedTable struct {
-	template Table // without a schema
+	template Table          // without a schema
+	columns  []table.Column // as declared, with their NOT NULL constraints
 	cast     ChunkCast
 }
 
 // Schema implements [connector.Table].
 func (w *watchedTable) Schema() table.Schema {
-	return table.Schema{Columns: w.template.options.declared}
+	return table.Schema{Columns: w.columns}
 }
 
 // Scan implements [connector.Table].
@@ -58,7 +61,8 @@ func (w *watchedTable) Scan(columns []string) operator.Source[table.Chunk] {
 			return nil, err
 		}
 		stored := columnsNamed(t.schema, columns)
-		cast, err := w.cast(stored.Columns, columnsNamed(w.Schema(), columns).Columns)
+		declared := columnsNamed(w.Schema(), columns).Columns
+		cast, err := w.cast(stored.Columns, declared)
 		if err != nil {
 			return nil, refused(d.Path, "does not match the table: %v", err)
 		}
@@ -70,7 +74,7 @@ func (w *watchedTable) Scan(columns []string) operator.Source[table.Chunk] {
 		if err != nil {
 			return nil, err
 		}
-		return &castCursor{c, cast}, nil
+		return &castCursor{cursor: c, cast: cast, columns: declared, path: d.Path, env: env}, nil
 	}
 	return s
 }
@@ -87,7 +91,10 @@ func columnsNamed(s table.Schema, names []string) (some table.Schema) {
 
 type castCursor struct {
 	cursor[table.Chunk]
-	cast func(*table.Chunk) (table.Chunk, error)
+	cast    func(*table.Chunk) (table.Chunk, error)
+	columns []table.Column // of the result
+	path    string
+	env     *environment
 }
 
 func (c *castCursor) read(into *operator.Records[table.Chunk], max int) (bool, error) {
@@ -97,7 +104,58 @@ func (c *castCursor) read(into *operator.Records[table.Chunk], max int) (bool, e
 		if failed != nil {
 			return false, refused(c.where(), "has a value that does not fit its declared type: %v", failed)
 		}
-		into.Values[i] = chunk
+		into.Values[i], failed = c.enforceNotNull(chunk)
+		if failed != nil {
+			return false, failed
+		}
 	}
+	into.Values = slices.DeleteFunc(into.Values, func(chunk table.Chunk) bool { return chunk.Rows == 0 })
 	return done, err
+}
+
+// enforceNotNull reports the rows that violate a NOT NULL constraint as bad records. It copies the others, because rows that
+// are merely not selected would still advance the watermark.
+func (c *castCursor) enforceNotNull(chunk table.Chunk) (table.Chunk, error) {
+	var violated []int
+	for i, column := range c.columns {
+		if !column.Optional && slices.Contains(chunk.Columns[i].Nulls, true) {
+			violated = append(violated, i)
+		}
+	}
+	if violated == nil {
+		return chunk, nil
+	}
+	good := make([]int32, 0, chunk.Len())
+	for row := range chunk.Len() {
+		if chunk.Chosen != nil {
+			row = int(chunk.Chosen[row])
+		}
+		at := slices.IndexFunc(violated, func(i int) bool { return chunk.Columns[i].Null(row) })
+		if at < 0 {
+			good = append(good, int32(row))
+			continue
+		}
+		reason := fmt.Sprintf("column %q has no value, but is declared NOT NULL", c.columns[violated[at]].Name)
+		if err := c.env.bad(c.path, c.rowJSON(&chunk, row), reason); err != nil {
+			return chunk, err
+		}
+	}
+	kept := table.Chunk{Rows: len(good)}
+	for i := range chunk.Columns {
+		kept.Columns = append(kept.Columns, chunk.Columns[i].Pick(good))
+	}
+	return kept, nil
+}
+
+// rowJSON returns the text of a row's values as a JSON object.
+func (c *castCursor) rowJSON(chunk *table.Chunk, row int) []byte {
+	values := map[string]any{}
+	for i, column := range c.columns {
+		values[column.Name] = nil
+		if !chunk.Columns[i].Null(row) {
+			values[column.Name] = chunk.Columns[i].Text(column.Type, row)
+		}
+	}
+	text, _ := json.Marshal(values) // Strings always have an encoding.
+	return text
 }

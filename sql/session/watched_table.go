@@ -105,7 +105,11 @@ func (n *Session) watchedColumns(ctx context.Context, t *parse.CreateTable, d *c
 	if err != nil {
 		return nil, parse.Errorf(t.Place, d.Name, "has no columns, and its schema cannot be read: %v", err).Instead(remedy)
 	}
-	return slices.DeleteFunc(files.Schema().Columns, func(c table.Column) bool {
+	columns := slices.Clone(files.Schema().Columns)
+	for i := range columns {
+		columns[i].Optional = true // Later files may have NULLs where these have none.
+	}
+	return slices.DeleteFunc(columns, func(c table.Column) bool {
 		return c.Name == table.FileColumn || c.Name == table.SplitColumn || c.Name == table.RowColumn
 	}), nil
 }

@@ -17,6 +17,10 @@ import (
 
 // executeDefinition runs a statement that changes the catalog, or that writes outside the database.
 func (r *resolver) executeDefinition(ctx context.Context, command parse.Command) (*Result, error) {
+	command, err := r.withOwnOptions(command)
+	if err != nil {
+		return nil, err
+	}
 	switch s := command.(type) {
 	case *parse.CreateNamed:
 		return &Result{Tag: "CREATE " + strings.ToUpper(string(s.Kind))}, r.createNamed(ctx, s)

@@ -76,7 +76,11 @@ func (r *resolver) defineTarget(ctx context.Context, target *metadata.Object, s 
 	for _, option := range s.Options {
 		switch option.Key {
 		case keyOption, "primary_key":
-			for name := range strings.SplitSeq(option.Value, ",") {
+			key, err := r.substitute(option, func(list string) bool { return listsColumns(list, t) })
+			if err != nil {
+				return err
+			}
+			for name := range strings.SplitSeq(key, ",") {
 				t.Key = append(t.Key, strings.TrimSpace(name))
 			}
 		case intervalOption:

@@ -22,6 +22,8 @@ func newProject(t *testing.T) []string {
 func TestReadmeInstallation(t *testing.T) {
 	compiles(t)
 	walk{page: "README.md", sections: []string{"Installation"}, prints: []string{"12:00 / 2"},
+		// The project reads a relative path, which weir dev accepts too.
+		then:  "weir dev; weir submit . --wait",
 		edits: append(newProject(t), "make demo", "", "make test", "")}.run(t)
 }
 

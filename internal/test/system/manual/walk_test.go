@@ -21,31 +21,44 @@ import (
 
 const root = "../../../.."
 
-// prelude runs an agent in the background, where a reader opens another terminal, and stops it at the end.
+// prelude runs weir dev in the background, where a reader opens another terminal, and stops it at the end. It also defines
+// the command repeat of [pages.Steps].
 const prelude = `set -euo pipefail
-trap 'if [[ -n ${agent:-} ]]; then kill $agent; wait $agent || true; fi' EXIT
+start=$PWD
+trap 'if [[ -n ${agent:-} ]]; then kill $agent; wait $agent || true; cat "$start/agent.log"; fi' EXIT
 weir() {
-	if [[ $1 != agent ]]; then
+	if [[ $1 != dev ]]; then
 		"$weir" "$@"
 		return
 	fi
-	"$weir" "$@" --streams-min-free 16MiB >agent.log 2>&1 &
+	"$weir" "$@" --streams-min-free 16MiB >"$start/agent.log" 2>&1 &
 	agent=$!
-	until "$weir" jobs >/dev/null 2>&1; do
-		kill -0 $agent || { cat agent.log; exit 1; }
-		sleep 0.05
+	until grep -qs 'Weir is ready' "$start/agent.log"; do
+		kill -0 $agent || { cat "$start/agent.log"; exit 1; }
+		sleep 0.1
 	done
+}
+repeat() {
+	local want got deadline=$((SECONDS + 90))
+	want=$(tr -s ' \n' ' ')
+	until got=$(attempt 2>&1) && [[ $(tr -s ' \n' ' ' <<<"$got") == *"$want"* ]]; do
+		((SECONDS < deadline)) || { echo "still not the output of the page: $got"; exit 1; }
+		sleep 0.2
+	done
+	echo "$got"
 }
 `
 
 // walk is a walk-through of a page.
 type walk struct {
 	page     string
-	sections []string
+	sections []string // all of them if empty
 	// checkout runs the commands in a directory that looks like the root of a checkout, instead of an empty one.
 	checkout bool
 	// edits has pairs of a text of the commands and its replacement, for what a test cannot do.
 	edits []string
+	// then has commands that run after those of the page.
+	then string
 	// prints has output that the page describes, but does not show.
 	prints []string
 }
@@ -65,7 +78,7 @@ func (w walk) run(t *testing.T) {
 			t.Fatalf("%s has no command with %q", w.page, w.edits[i])
 		}
 	}
-	script := strings.NewReplacer(w.edits...).Replace(steps.Script)
+	script := strings.NewReplacer(w.edits...).Replace(steps.Script) + w.then
 	dir := t.TempDir()
 	if w.checkout {
 		linkCheckout(t, dir)
@@ -84,7 +97,7 @@ func (w walk) run(t *testing.T) {
 
 func words(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// shell runs a script in which free ports replace the default ones.
+// shell runs a script in which free ports replace the default ones. Its output has the default ones again.
 func shell(t *testing.T, dir, script string) (string, error) {
 	port, reservation, err := ports.Reserve("127.0.0.1")
 	if err != nil {
@@ -102,12 +115,12 @@ func shell(t *testing.T, dir, script string) (string, error) {
 	cmd.Dir = dir
 	cmd.Env = append(append(cmd.Environ(), env...), "weir="+weir, "WEIR_CONFIG="+filepath.Join(dir, "contexts.yaml"),
 		"WEIR_ADDRESS=http://"+address(0), "PGPORT="+strconv.Itoa(port+2), "WEIR_AGENT_LISTEN_HTTP="+address(0),
-		"WEIR_AGENT_LISTEN_GOSSIP="+address(3), "WEIR_AGENT_LISTEN_BEAM="+address(4), "WEIR_AGENT_LISTEN_RPC="+address(5))
+		"WEIR_AGENT_LISTEN_KAFKA="+address(1), "WEIR_AGENT_LISTEN_POSTGRES="+address(2))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 10 * time.Second
 	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return strings.NewReplacer(address(0), "127.0.0.1:7470", address(1), "127.0.0.1:9092", address(2), "127.0.0.1:5432").Replace(string(out)), err
 }
 
 // goEnvironment keeps Go's caches, but gives weir run an empty one. The module cache is the first proxy, so that the

@@ -3,10 +3,13 @@ package agent
 import (
 	"context"
 	"math"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/obs/metrics"
 )
 
 var (
@@ -100,6 +103,9 @@ func (c databaseCollector) Collect(to chan<- prometheus.Metric) {
 	for _, d := range catalog.Databases {
 		send(databaseCheckpoint, prometheus.GaugeValue, float64(d.Checkpoint), d.Name)
 		truth(databaseFailing, d.Error != "", d.Name)
+		if err := c.collectCaptures(ctx, d.Name, to); err != nil {
+			c.agent.log.Debug("cannot collect a database's CDC metrics", "database", d.Name, "err", err)
+		}
 		for _, o := range d.Objects {
 			if o.State == "" {
 				continue
@@ -112,4 +118,20 @@ func (c databaseCollector) Collect(to chan<- prometheus.Metric) {
 			}
 		}
 	}
+}
+
+// collectCaptures reports the replications and CDC sources of a database in the families of jobs, so that the same alerts apply.
+func (c databaseCollector) collectCaptures(ctx context.Context, database string, to chan<- prometheus.Metric) error {
+	rows, err := c.readCatalog(ctx, database, `SELECT id, name, lag_seconds, retained_wal_bytes, "tables", snapshot_tables, blocked_tables,
+		snapshot_read_rows, snapshot_estimated_rows FROM weir_catalog.cdc LIMIT 10000`)
+	for _, row := range rows {
+		var lag float64
+		s := obs.Capture{RetainedBytes: -1}
+		if err := parseRow(row[2:], &lag, &s.RetainedBytes, &s.Tables, &s.SnapshotTables, &s.BlockedTables, &s.SnapshotRows, &s.SnapshotRowsEstimate); err != nil {
+			return err
+		}
+		s.Lag = time.Duration(lag * float64(time.Second))
+		metrics.Capture(&s, "database:"+database, row[0], row[1]).Collect(to)
+	}
+	return err
 }

@@ -98,6 +98,9 @@ func (r *resolver) monitoringRelation(name []string) (logical.Table, error) {
 		rows = r.columnRows()
 	case "operators":
 		rows = r.operatorRows()
+	case "cdc":
+		r.measureBacklogs()
+		rows = r.cdcRows()
 	case "stream_usage":
 		rows = r.streamUsageRows()
 	case "status":

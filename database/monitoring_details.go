@@ -122,3 +122,29 @@ func (r *resolver) streamUsageRows() *rowsOf {
 	}
 	return rows
 }
+
+// cdcRows returns weir_catalog.cdc. Sources that share a connection have one row, which is that of the oldest.
+func (r *resolver) cdcRows() *rowsOf {
+	rows := newRows("id bigint", "name text", "lag_seconds double", "retained_wal_bytes bigint", "tables bigint", "snapshot_tables bigint",
+		"blocked_tables bigint", "snapshot_read_rows bigint", "snapshot_estimated_rows bigint")
+	seen := map[*jobMonitor]bool{}
+	for _, o := range r.catalog.Objects() {
+		m := r.d.monitorOf(o)
+		if seen[m] {
+			continue
+		}
+		seen[m] = true
+		stats, _ := m.sum()
+		c := stats.CDC
+		if c == nil {
+			continue
+		}
+		var retained any
+		if c.RetainedWALBytes != nil {
+			retained = *c.RetainedWALBytes
+		}
+		rows.add(int64(o.ID), r.catalog.QualifiedName(o), float64(c.Lag)/1e6, retained, c.Tables, c.SnapshotTables,
+			c.BlockedTables, c.SnapshotReadRows, c.SnapshotEstimatedRows)
+	}
+	return rows
+}

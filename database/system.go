@@ -14,7 +14,7 @@ import (
 )
 
 // monitoringRelations are the names that [resolver.monitoringRelation] knows.
-var monitoringRelations = []string{"objects", "dependencies", "status", "failing_rows", "columns", "operators", "stream_usage"}
+var monitoringRelations = []string{"objects", "dependencies", "status", "failing_rows", "columns", "operators", "stream_usage", "cdc"}
 
 func isSystemRelation(schema, name string) bool {
 	return pgcatalog.Has(schema, name) || schema == monitoringSchema && slices.Contains(monitoringRelations, name)

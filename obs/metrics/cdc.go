@@ -47,3 +47,14 @@ func collectCapture(c *obs.Capture, gauge func(*prometheus.Desc, float64, ...str
 	gauge(cdcRows, float64(c.SnapshotRows))
 	gauge(cdcEstimate, float64(c.SnapshotRowsEstimate))
 }
+
+// Capture returns the metrics of a CDC source that does not run in an executor, with the given values of their labels.
+func Capture(c *obs.Capture, job, operator, name string) prometheus.Collector {
+	return prometheus.WrapCollectorWith(prometheus.Labels{"job_name": job}, prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		collectCapture(c, func(d *prometheus.Desc, value float64, _ ...string) {
+			if m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, value, operator, name); err == nil { // It fails for a name that is not UTF-8.
+				to <- m
+			}
+		})
+	}))
+}

@@ -65,7 +65,7 @@ standard error. docs/reference/sql-environments.md lists the differences.`,
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVarP(&s.script, "execute", "e", "", "run `TEXT`")
+	fs.VarP((*scriptFlag)(&s.script), "execute", "e", "run `TEXT`; repeat the flag to add statements")
 	fs.StringVarP(&s.format, "format", "o", "table", "output `FORMAT`: "+strings.Join(sqlprint.Formats, ", "))
 	fs.StringVarP(&s.database, "database", "d", "", "run the statements in the database `NAME` of the cluster's SQL server")
 	fs.StringVar(&s.dataDir, "data-dir", "", "run the statements in an embedded database that is stored in `DIR`")
@@ -259,4 +259,19 @@ func readSQL(in io.Reader, args []string, limit int64) (text []byte, name string
 func isTerminal(f any) bool {
 	file, ok := f.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// scriptFlag is a flag whose values are joined into one script.
+type scriptFlag string
+
+func (f *scriptFlag) String() string { return string(*f) }
+
+func (*scriptFlag) Type() string { return "string" }
+
+func (f *scriptFlag) Set(text string) error {
+	if *f != "" {
+		*f += "\n;" // The previous value may end with a comment.
+	}
+	*f += scriptFlag(text)
+	return nil
 }

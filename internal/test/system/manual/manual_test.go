@@ -22,8 +22,6 @@ func newProject(t *testing.T) []string {
 func TestReadmeInstallation(t *testing.T) {
 	compiles(t)
 	walk{page: "README.md", sections: []string{"Installation"}, prints: []string{"12:00 / 2"},
-		// The project reads a relative path, which weir dev accepts too.
-		then:  "weir dev; weir submit . --wait",
 		edits: append(newProject(t), "make demo", "", "make test", "")}.run(t)
 }
 
@@ -31,6 +29,8 @@ func TestReadmePipeline(t *testing.T) {
 	compiles(t)
 	// With --watch, the job does not end. It reads the same files once.
 	walk{page: "README.md", sections: []string{"A pipeline in 30 lines"}, checkout: true,
+		// The default input is a relative path, which weir dev accepts too.
+		then:  "weir dev; weir submit ./examples/quickstart --wait",
 		edits: []string{"--input ./clicks --watch", "--input examples/quickstart/testdata"}}.run(t)
 }
 

@@ -34,6 +34,8 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 		return r.resetWatermark(ctx, s.Place, o)
 	case s.Action == "add column" && o.Kind == metadata.Table:
 		return r.addColumn(ctx, s, o)
+	case s.Action == "add column" && isSupervised(o):
+		return r.addSourceColumn(ctx, s, o)
 	case s.Action == "add primary key" && o.Kind == metadata.Table:
 		return r.addPrimaryKey(ctx, s, o)
 	case s.ColumnName != "" && o.Kind == metadata.Table:
@@ -179,6 +181,10 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		r.warnIfMoved(o)
 	}
 	return r.edit(update(o.ID, func(c *metadata.Catalog, o *metadata.Object) error {
+		if isSupervised(o) && (o.Load.Cause != nil && !slices.Equal(o.Options, changed.Options) ||
+			o.Option(badValuesOption) != changed.Option(badValuesOption) || o.Option(nullColumnsOption) != changed.Option(nullColumnsOption)) {
+			requestLoad(o, false)
+		}
 		o.Retention = changed.Retention
 		o.Options = changed.Options
 		if slices.ContainsFunc(options, func(option parse.Option) bool { return option.Key == badRecordsOption }) {
@@ -278,7 +284,7 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 	return r.resnapshot(o)
 }
 
-// resnapshot restarts the job of a source or a sink with empty state.
+// resnapshot restarts the job of a source or a sink with empty state. That of a CDC source loads only its table, if it can continue.
 func (r *resolver) resnapshot(o *metadata.Object) error {
 	var options metadata.Version
 	r.conn.setHistoryOptions(&options)
@@ -286,6 +292,12 @@ func (r *resolver) resnapshot(o *metadata.Object) error {
 		o.AllowHistoryLoss = options.AllowHistoryLoss
 		o.SkipsHistory = options.SkipsHistory
 		o.Resnapshot = o.Ready || o.Kind == metadata.Sink
+		if isCaptured(o) {
+			if o.Failure != nil {
+				leaveOut(o, nil)
+			}
+			requestLoad(o, true)
+		}
 		o.Failure = nil
 		return nil
 	}))

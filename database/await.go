@@ -72,6 +72,12 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 				return false, errSuperseded
 			case v.Failure != nil && !v.Ready:
 				return false, storedError("the backfill of "+s.catalog.Describe(o)+" has failed: ", v.Failure)
+			case v.Load.Cause != nil && !v.Load.Awaited:
+				what := s.catalog.Describe(o) + " is blocked: "
+				if !v.Ready {
+					what = "the backfill of " + s.catalog.Describe(o) + " has failed: "
+				}
+				return false, storedError(what, v.Load.Cause)
 			case v.Resnapshot:
 				w := cmp.Or(d.workerOf(v), &worker{})
 				if failing := w.failing.Load(); failing != nil && !failing.began.Before(began) { // An earlier attempt does not count.

@@ -111,11 +111,13 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				seen := len(c.notices)
 				got := strings.Split(c.exec("SELECT -d.amount, (SELECT sum(amount) FROM credited) FROM debited d")[0], "|")
-				if got[0] != got[1] {
+				stale := slices.ContainsFunc(c.notices[seen:], func(text string) bool { return strings.Contains(text, "source credits is b") })
+				if got[0] != got[1] && !stale {
 					t.Fatalf("a read has a part of a transaction: %q", got)
 				}
-				if done = got[0] == fmt.Sprint(transfers*rows); !done {
+				if done = !stale && got[0] == fmt.Sprint(transfers*rows); !done {
 					select {
 					case <-at.superseded:
 					case <-t.Context().Done():
@@ -141,7 +143,7 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 		u.do("ALTER TABLE " + prefix + "credits " + alter + "numeric(10, 2)")
 		c = s.restart()
 		c.eventually("SELECT name, state, error LIKE '%has the type numeric%' FROM weir_catalog.objects WHERE kind = 'source'",
-			"credits|failed|true", "debits|ready|null")
+			"credits|blocked|true", "debits|ready|null")
 		during(func() {
 			c.exec("ALTER SOURCE credits RENAME TO former;" + source("credits"))
 			c.exec("CREATE OR REPLACE MATERIALIZED VIEW credited AS SELECT id % 2 AS id, sum(amount)::bigint AS amount FROM credits GROUP BY 1")
@@ -171,7 +173,7 @@ func TestSourceTransactionsAreWhole(t *testing.T) {
 }
 
 // A source must not round the values of a column that was widened upstream, nor hold up the other sources of its connection.
-func TestWidenedColumnFailsItsSource(t *testing.T) {
+func TestWidenedColumnBlocksItsSource(t *testing.T) {
 	eachUpstream(t, func(t *testing.T, u upstream) {
 		changes := [][3]string{{"int", "bigint", "50000000000"}, {"decimal(5, 2)", "decimal(10, 4)", "1.2345"}}
 		alter := "ALTER COLUMN a TYPE "
@@ -202,8 +204,8 @@ func TestWidenedColumnFailsItsSource(t *testing.T) {
 			u.do("ALTER TABLE " + prefix + name + " " + alter + change[1])
 			u.do("INSERT INTO " + prefix + name + " VALUES (1, " + change[2] + ")")
 			u.do(fmt.Sprintf("INSERT INTO %sother VALUES (%d, 0)", prefix, i))
-			c.eventually("SELECT name, state, error LIKE '%the column a that % has the type%' FROM weir_catalog.objects WHERE kind = 'source'",
-				"other|ready|null", name+"|failed|true")
+			c.eventually("SELECT name, state, replace(error, '\"', '') LIKE '%column a %type%' FROM weir_catalog.objects WHERE kind = 'source'",
+				"other|ready|null", name+"|blocked|true")
 			c.eventually("SELECT count(*) FROM other", fmt.Sprint(i+1))
 			source("wider", name)
 			c.want("SELECT a FROM wider", strings.Trim(change[2], "'"))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -169,6 +170,9 @@ func (e *epoch) clearDropped() {
 		if now == nil || now.Storage == 0 && was.Storage != 0 {
 			e.clear(was.ID)
 		}
+		if staging := was.Load.Staging; staging != 0 && (now == nil || now.Load.Staging != staging) {
+			e.clear(staging)
+		}
 		for _, v := range was.Versions() {
 			if v.Storage != 0 && (now == nil || now.VersionIn(v.Storage) == nil) {
 				e.clear(v.Storage)
@@ -208,6 +212,10 @@ func (e *epoch) commit() error {
 	}
 	next := newSnapshot(d.store.Snapshot())
 	next.epoch, next.committed, next.catalog, next.stats = e.number, e.now, e.catalog, maps.Clone(e.base.stats)
+	next.stale = e.base.stale
+	if e.catalog != e.base.catalog {
+		next.stale = slices.ContainsFunc(e.catalog.Objects(), isStale)
+	}
 	for id, s := range e.stats {
 		next.stats[id] = s
 		if s == (stats{}) {

@@ -56,6 +56,9 @@ func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*R
 		return nil, err
 	}
 	defer snapshot.release()
+	if snapshot.stale { // The query may need a warning.
+		return nil, nil
+	}
 	if s.lookup == nil || s.lookup.catalog != catalog || s.lookup.settings != c.settings {
 		s.lookup = (&resolver{d: c.d, snapshot: snapshot, catalog: catalog, conn: c, ctx: ctx}).planLookup(ctx, s, q)
 	}

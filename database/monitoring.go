@@ -162,6 +162,8 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 		return "failed", fmt.Sprintf("%s has failed", r.catalog.Describe(failed))
 	case failing != nil:
 		return "retrying", failing.err.Error()
+	case o.Load.Cause != nil && o.Load.Phase == metadata.Waiting:
+		return "blocked", storedError("", o.Load.Cause).Error()
 	case !o.Ready:
 		return "backfilling", cause
 	case w.recovering.Load():
@@ -187,7 +189,7 @@ func (r *resolver) lagOf(o *metadata.Object, w *worker) any {
 		since = w.consumed.Load()
 	}
 	for _, source := range append(r.catalog.Upstream(o), o) {
-		if w := r.d.workerOf(&source.Version); w != nil && source.HasConnector() && w.failing.Load() != nil {
+		if w := r.d.workerOf(&source.Version); isStale(source) || w != nil && source.HasConnector() && w.failing.Load() != nil {
 			return nil
 		}
 	}

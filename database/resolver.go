@@ -173,10 +173,17 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 
 // warnIfStale tells the client about the failing sources of a relation.
 func (r *resolver) warnIfStale(o *metadata.Object) {
-	if r.d.retrying.Load() == 0 {
+	if r.d.retrying.Load() == 0 && !r.snapshot.stale {
 		return
 	}
 	for _, source := range append(r.catalog.Upstream(o), o) {
+		if isStale(source) {
+			why := "is being loaded again"
+			if cause := source.Load.Cause; cause != nil {
+				why = storedError("is blocked: ", cause).Error()
+			}
+			r.conn.notify("WARNING", "01000", "the result may be out of date, because %s %s", r.catalog.Describe(source), why)
+		}
 		if w := r.d.workerOf(&source.Version); w != nil && source.HasConnector() {
 			if failing := w.failing.Load(); failing != nil {
 				r.conn.notify("WARNING", "01000", "the result may be out of date, because %s is failing: %v", r.catalog.Describe(source), failing.err)

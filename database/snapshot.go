@@ -24,6 +24,8 @@ type snapshot struct {
 	committed time.Time
 	catalog   *metadata.Catalog
 	stats     map[metadata.ID]stats
+	// stale indicates that [isStale] holds for some source.
+	stale bool
 	// superseded is closed when there is a later snapshot.
 	superseded chan struct{}
 
@@ -63,6 +65,7 @@ func (s *snapshot) load() (h header, _ error) {
 			o := &metadata.Object{}
 			err := json.Unmarshal(value, o)
 			s.catalog.Put(o)
+			s.stale = s.stale || isStale(o)
 			return err
 		}),
 		s.each([]byte{statsKeys}, func(key, value []byte) error {

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
-	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/exec"
@@ -29,7 +27,7 @@ func membersOf(c *metadata.Catalog, job string) []*metadata.Object {
 	return slices.DeleteFunc(c.Objects(), func(o *metadata.Object) bool { return o.Job != job || o.Failure != nil })
 }
 
-// ingest runs the job of some sources once. If one of them is not ready, the job starts with a new snapshot of all.
+// ingest runs the job of some sources once.
 func (w *worker) ingest() error {
 	s := w.d.acquire()
 	s.release()
@@ -37,20 +35,30 @@ func (w *worker) ingest() error {
 	if len(members) == 0 {
 		return nil
 	}
-	err := w.runSources(s, members, slices.ContainsFunc(members, func(o *metadata.Object) bool { return !o.Ready || o.Resnapshot }))
-	// The job cannot continue from its position if one of its sources was dropped, or their columns have changed upstream.
-	if _, rejected := errors.AsType[*session.RejectedEditError](err); rejected && canRefresh(members[0]) {
-		w.d.log.Info("the sources of a connection have changed, and take a new snapshot", "object", w.object.Name)
-		err = w.runSources(s, members, true)
+	var err error
+	if isCaptured(members[0]) {
+		members, err = w.capture(s, w.d.markerOf(w.name) == 0 || slices.ContainsFunc(members, hasLegacyRefresh))
+	} else {
+		err = w.runSources(s, members, !members[0].Ready || members[0].Resnapshot)
+		if _, rejected := errors.AsType[*session.RejectedEditError](err); rejected && canRefresh(members[0]) {
+			w.d.log.Info("the source has changed, and takes a new snapshot", "object", w.object.Name)
+			err = w.runSources(s, members, true)
+		}
 	}
 	if err == nil || w.ctx.Err() != nil {
 		return err
 	}
 	failures := w.unreadable(s, members, !isTemporary(err))
+	if len(failures) == 0 && len(members) > 0 && w.mustStartFresh(err) {
+		w.d.log.Info("the sources of a connection cannot continue, and take a new snapshot", "object", w.object.Name, "err", err)
+		if members, err = w.capture(s, true); err == nil || w.ctx.Err() != nil {
+			return err
+		}
+	}
 	if len(failures) == 0 {
 		// Somebody waits for a source that has never worked, and should not wait for retries.
 		for _, o := range membersOf(w.d.catalog(), w.name) {
-			if failed := w.clientError(err); !o.Ready {
+			if failed := w.clientError(err); !o.Ready && (o.Load.Phase == metadata.Following || !isTemporary(err)) {
 				failures[o.ID] = failed
 				if len(members) > 1 {
 					failed.Message += fmt.Sprintf(" (%d sources share this connection; weir_catalog.objects shows whether another one is the cause)", len(members))
@@ -63,8 +71,13 @@ func (w *worker) ingest() error {
 			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						o.Failure = failed.stored()
-						o.Resnapshot = false
+						if o.Ready && isSupervised(o) {
+							leaveOut(o, failed)
+							requestLoad(o, false)
+						} else {
+							o.Failure = failed.stored()
+							o.SetLoad(metadata.Load{Requested: o.Load.Requested})
+						}
 					})
 					return nil
 				})
@@ -78,14 +91,7 @@ func (w *worker) ingest() error {
 // them. If no source can be opened, the cause may be the connection, and only changed columns count. exact is for [checkSourceColumns].
 func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool) map[metadata.ID]*Error {
 	failures := map[metadata.ID]*Error{}
-	r := &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
-	open := func(o *metadata.Object) error {
-		n, err := r.session(o.TimeZone, o.Parallelism, false)
-		if err == nil {
-			_, err = r.selectSource(w.ctx, n, o, exact)
-		}
-		return n.Mask(err)
-	}
+	open := func(o *metadata.Object) error { return w.open(s, o, exact) }
 	if len(members) == 1 && (!exact || members[0].Bounded || !canRefresh(members[0])) {
 		return failures
 	}
@@ -105,6 +111,26 @@ func (w *worker) unreadable(s *snapshot, members []*metadata.Object, exact bool)
 	return failures
 }
 
+// open returns an error if a source cannot be part of a job. exact is for [checkSourceColumns].
+func (w *worker) open(s *snapshot, o *metadata.Object, exact bool) error {
+	r := &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
+	n, err := r.session(o.TimeZone, o.Parallelism, false)
+	if err == nil {
+		_, err = r.selectSource(w.ctx, n, o, exact)
+	}
+	return n.Mask(err)
+}
+
+// markerOf returns the last checkpoint of a job that the database has committed, or 0.
+func (d *database) markerOf(job string) (marker uint64) {
+	s := d.acquire()
+	defer s.release()
+	for _, m := range membersOf(s.catalog, job) {
+		marker = max(marker, s.stats[m.Storage].Marker)
+	}
+	return marker
+}
+
 func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool) (err error) {
 	defer recoverAs(&err)
 	o := w.jobOptions(fresh)
@@ -122,21 +148,14 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 		}
 		return nil
 	}
-	in.Marker = func() (marker uint64) {
-		latest := w.d.acquire()
-		defer latest.release()
-		for _, m := range members {
-			marker = max(marker, latest.stats[m.Storage].Marker)
-		}
-		return marker
-	}
+	in.Marker = func() uint64 { return w.d.markerOf(w.name) }
 	if !in.Bounded {
 		o.Interval = positionInterval
 	}
-	if err := w.prepareSources(members, fresh); err != nil {
-		return err
-	}
 	n, plan, err := (&resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}).planSources(w.ctx, members, in, o)
+	if err == nil {
+		err = w.prepareSources(members, fresh)
+	}
 	if err == nil {
 		err = job.Start(w.ctx, w.d.server.o.Host, plan, w.monitored(n, plan, o))
 	}
@@ -164,11 +183,23 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 		if r.d.storesPositions(m) {
 			stored = withPositions(m)
 		}
-		all = append(all, session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: stored.TableColumns(),
+		capture := r.captureOf(n, m)
+		query := session.MaterializedQuery{Name: fmt.Sprint(m.Storage), Columns: stored.TableColumns(),
 			Semantics: &session.Semantics{Revision: m.SQLRevision, TimeZone: m.TimeZone, DateOrder: m.DateOrder},
-			Query:     q, Sink: in.Sink(layoutOf(m, stored), m.EventTime != "")})
+			Query:     q, Sink: in.Sink(layoutOf(m, stored), m.EventTime != "", capture)}
+		if capture != nil {
+			query.Capture = &capture.Capture
+		}
+		all = append(all, query)
 	}
 	plan, err := n.PrepareMaterializations(ctx, all, o)
+	for i, m := range members {
+		if c := all[i].Capture; err == nil && c != nil && c.Loads && !c.Reload && !o.State.Fresh && m.Ready && m.AppendOnly {
+			err = Errorf("55000", "%s cannot continue from its position, and would append the rows of its table again", r.catalog.Describe(m)).
+				WithHint("to accept that, run REFRESH SOURCE %s; a second source of the same table needs another '%s'",
+					r.catalog.QualifiedName(m), sharingOptions[m.Option("connector")])
+		}
+	}
 	return n, plan, err
 }
 
@@ -215,96 +246,24 @@ func canRefresh(o *metadata.Object) bool {
 	return o.Bounded || !o.AppendOnly && sharingOptions[o.Option("connector")] != ""
 }
 
-// prepareSources deletes the rows of an unfinished snapshot, and refuses to read an append-only source twice.
+// prepareSources refuses to read an append-only source twice. A job without checkpoints may use their numbers again, so its marker is reset.
 func (w *worker) prepareSources(members []*metadata.Object, fresh bool) error {
-	if fresh {
-		return w.submit(false, func(e *epoch) error {
-			for _, m := range members {
-				if !m.Ready {
-					e.clear(m.Storage)
-				}
-			}
-			return nil
-		})
+	if !fresh {
+		last, err := w.d.server.o.Host.LastGraph(w.ctx, w.jobOptions(false))
+		if err != nil || last != nil {
+			return err
+		} else if members[0].AppendOnly {
+			return Errorf("XX001", "the checkpoints of its job are missing, so its position is unknown").
+				WithHint("restore the storage from a backup, or drop the source and create it again")
+		}
 	}
-	last, err := w.d.server.o.Host.LastGraph(w.ctx, w.jobOptions(false))
-	if err == nil && last == nil && members[0].AppendOnly {
-		return Errorf("XX001", "the checkpoints of its job are missing, so its position is unknown").
-			WithHint("restore the storage from a backup, or drop the source and create it again")
+	if w.d.markerOf(w.name) == 0 {
+		return nil
 	}
-	return err
-}
-
-// commitSources commits one checkpoint of the job, unless the database has it already.
-func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, all []dataflow.Delivery) error {
-	s := w.d.acquire()
-	defer s.release()
-	updates := make([]*zset.Update, len(members))
-	becomesReady := false
-	for i, member := range members {
-		m, delivery := s.catalog.Get(member.ID), &all[i]
-		if m == nil || m.Storage != member.Storage {
-			return errors.New("the source was dropped")
-		}
-		l := layoutOf(m, &m.Version)
-		// A snapshot is applied as its difference from the stored rows, so it may be repeated.
-		if m.Ready && checkpoint <= s.stats[m.Storage].Marker && (!delivery.Complete || l.Append) {
-			return nil
-		}
-		changes, err := w.changesOf(s, m, delivery)
-		if err == nil {
-			updates[i], err = s.check(m.Storage, l, changes)
-		}
-		if err != nil {
-			return describeViolation(err, m, &m.Version)
-		}
-		becomesReady = becomesReady || delivery.Complete && (!m.Ready || m.Resnapshot)
-	}
-	return w.submit(becomesReady, func(e *epoch) error {
-		for i, m := range members {
-			e.store(m.Storage, updates[i])
-			e.publish(m.ID, updates[i].Changes, all[i].Watermark)
-			e.updateStats(m.Storage, func(s *stats) { s.Marker = checkpoint })
-		}
-		if !becomesReady {
-			return nil
-		}
-		return e.edit(func(c *metadata.Catalog) error {
-			for _, m := range members {
-				if !c.Get(m.ID).Ready && !m.AppendOnly {
-					e.updateStats(m.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })
-				}
-				c.Update(m.ID, w.keepMissingColumns)
-				c.Update(m.ID, func(o *metadata.Object) { o.Ready, o.Resnapshot, o.Since = true, false, cmp.Or(o.Since, e.number) })
-			}
-			return nil
-		})
+	return w.submit(false, func(e *epoch) error {
+		e.setMarker(w.name, 0)
+		return nil
 	})
-}
-
-// changesOf returns what a delivery changes in the rows that can be read. It stores the first snapshot itself, in slices.
-func (w *worker) changesOf(s *snapshot, m *metadata.Object, delivery *dataflow.Delivery) (*zset.Changes, error) {
-	l := layoutOf(m, &m.Version)
-	if l.Append || !delivery.Complete {
-		w.rowsOut.Add(delivery.Changes.Entries)
-		return delivery.Changes, nil
-	}
-	defer delivery.Changes.Close()
-	buffer := zset.NewBuffer(l, w.d.dir)
-	defer buffer.Close()
-	err := buffer.AddChanges(w.ctx, delivery.Changes)
-	if err == nil && m.Ready {
-		err = s.rows(w.ctx, m, &m.Version, func(_ metadata.ID, block string, _ flow.Time) error { return buffer.AddBlock(w.ctx, block, -1) })
-	}
-	if err != nil {
-		return nil, err
-	}
-	changes, err := buffer.Seal(w.ctx)
-	if err != nil || m.Ready {
-		return changes, err
-	}
-	defer changes.Close()
-	return nil, w.load(m.Storage, l, changes)
 }
 
 // sharingOptions are the options by which the CDC tables of one server share a connection.
@@ -317,7 +276,7 @@ func sharingKey(o *metadata.Object) string {
 	}
 	var parts []string
 	for _, option := range o.Options {
-		if !slices.Contains([]string{"table", "table-name", "schema-name", "changelog-mode"}, option.Key) {
+		if !slices.Contains([]string{"table", "table-name", "schema-name", "changelog-mode", nullColumnsOption}, option.Key) {
 			parts = append(parts, option.Key+"="+option.Value)
 		}
 	}

@@ -79,10 +79,12 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 			spec := all[workerName(v)]
 			spec.name = workerName(v)
 			spec.catalog = c
-			spec.object = o
-			spec.version = v
+			if spec.object == nil || v.Ready { // Errors of a shared job should not name a source whose creation they fail.
+				spec.object = o
+				spec.version = v
+			}
 			spec.logs = append(slices.Clone(v.Inputs), v.Storage)
-			spec.resnapshot = spec.resnapshot || v.Resnapshot
+			spec.resnapshot = spec.resnapshot || v.Resnapshot && !isCaptured(o)
 			if o.Kind == metadata.MaterializedView {
 				spec.logs = append(spec.logs, o.ID)
 			}
@@ -90,7 +92,7 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 				spec.logs = nil
 				spec.revision = v.Definition
 			}
-			spec.revision += fmt.Sprint(v.Storage, o.Options)
+			spec.revision += fmt.Sprint(v.Storage, v.Load.Requested, o.Options)
 			for _, id := range v.Depends {
 				spec.revision += string(c.Get(id).Sealed)
 			}
@@ -272,7 +274,8 @@ func (d *database) checkJob(ctx context.Context, s *snapshot, c *metadata.Catalo
 		r.job = &dataflow.Job{}
 		_, _, err = r.prepareSink(ctx, o, options)
 	} else if o.Failure == nil {
-		_, _, err = r.planSources(ctx, membersOf(c, o.Job), &dataflow.Ingest{}, options)
+		members := slices.DeleteFunc(membersOf(c, o.Job), func(m *metadata.Object) bool { return m.ID != o.ID && m.Load.Served < 0 })
+		_, _, err = r.planSources(ctx, members, &dataflow.Ingest{}, options)
 	}
 	if rejected, ok := errors.AsType[*session.RejectedEditError](err); ok {
 		return Errorf("0A000", "%s cannot continue from its position with these options: %s", c.Describe(o), rejected.Effects[0].Text).

@@ -30,8 +30,6 @@ type databaseCatalog struct {
 	removed bool
 	// wanted has the OIDs of the selected tables, including the blocked ones.
 	wanted []int64
-	// kept has the tables that could not be removed from the publication.
-	kept map[int64]bool
 }
 
 // rawText reports whether the database may have text that is invalid in any encoding.
@@ -49,7 +47,7 @@ func (c *databaseCatalog) encoding() string {
 
 func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCatalog, error) {
 	w := &watcher{guard: &guard{policy: &policy{}, modified: true}, source: s, log: t.Log(), xmin: at.Checked}
-	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}, kept: map[int64]bool{}}
+	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}}
 	var stored []*replicatedTable
 	if err := replica.DecodeTables(at.Tables, &stored); err != nil {
 		return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),

@@ -55,13 +55,15 @@ type watcher struct {
 	replayed pglogrepl.LSN
 	// database, if set, follows the catalogs instead of the baselines.
 	database *databaseCatalog
+	// kept has the tables that could not be removed from the publication.
+	kept map[string]bool
 }
 
 // newWatcher returns the watcher of a position.
 func (s *source) newWatcher(at place, log *slog.Logger) (*watcher, error) {
 	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql()}
 	p.warn = func(text string) { log.Warn("postgres: " + text) }
-	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked}
+	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked, kept: map[string]bool{}}
 	if at.Tables != "" {
 		if err := json.Unmarshal([]byte(at.Tables), &w.baselines); err != nil {
 			return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
@@ -218,7 +220,10 @@ func (w *watcher) handleChange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return w.advance(ctx, tables)
+	if err := w.advance(ctx, tables); err != nil {
+		return err
+	}
+	return w.unpublishOthers(ctx, tables)
 }
 
 func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapshot, error) {

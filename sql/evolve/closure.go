@@ -35,12 +35,12 @@ func isChangelogSink(o *physical.Operator) bool {
 func (v *vertex) resends() bool { return v.restart || v.replay }
 
 // closure decides which vertices restart and which replay: the fewest that satisfy the package's invariants.
-func (m *matcher) closure(vertices []*vertex) {
+func (m *matcher) closure(vertices []*vertex, reloads map[string]bool) {
 	for changed := true; changed; {
 		changed = false
 		set := func(flag *bool) { *flag, changed = true, changed || !*flag }
 		for _, v := range vertices {
-			if m.mustRestart(v) {
+			if m.mustRestart(v) || reloads[v.op.Identity] {
 				set(&v.restart)
 			}
 		}
@@ -51,6 +51,8 @@ func (m *matcher) closure(vertices []*vertex) {
 			}
 			for _, e := range v.edges() {
 				switch from := e.from; {
+				case reloads != nil:
+					set(&from.restart)
 				case canReplay(from.op):
 					set(&from.replay)
 				case from.op.Retracting() || !from.op.Unbounded, from.op.Kind == physical.Expand: // Expand emits its seed rows once.

@@ -20,6 +20,9 @@ type Options struct {
 	Discards func(sink *physical.Operator) bool
 	// Verifies, if set, reports whether a source fails when its positions belong to another server's data.
 	Verifies func(source *physical.Operator) bool
+	// Reloads is set if each sink copies a table of one shared source, and can replace its rows. No edit then loses anything: the
+	// source keeps its position, and loads the tables of the operators that start empty. It has the identities of the sinks that ask for that.
+	Reloads map[string]bool
 }
 
 // Result is the outcome of an edit.
@@ -34,6 +37,8 @@ type Result struct {
 	Dropped []string
 	// Copied maps the state ids of new sources to those of the stored sources at whose positions they start.
 	Copied map[string]string
+	// Reloaded has the identities of the sinks whose tables are loaded; see [Options.Reloads].
+	Reloaded map[string]bool
 }
 
 // Losses returns the number of effects that are not harmless.
@@ -84,11 +89,20 @@ func Reconcile(stored, next *physical.Plan, o Options) *Result {
 		o.Verifies = never
 	}
 	m, vertices := match(stored, next)
-	m.closure(vertices)
+	m.closure(vertices, o.Reloads)
 	result := &Result{Effects: m.effects(vertices, o), Copied: map[string]string{}}
 	result.Identical = len(result.Effects) == 0 && !slices.ContainsFunc(vertices, func(v *vertex) bool {
 		return v.resends() || isSink(v.op) && m.is.of(v.op).rows != m.was.of(v.stored).rows
 	})
+	if o.Reloads != nil {
+		result.Effects = nil
+		result.Reloaded = map[string]bool{}
+		for _, v := range vertices {
+			if isSink(v.op) {
+				result.Reloaded[v.op.Identity] = v.edges()[0].from.restart
+			}
+		}
+	}
 	m.rewrite(vertices, o, result)
 	return result
 }

@@ -1,6 +1,9 @@
 package evolve
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Scans that share a source have one read position. While any of them continues from it, the source loads the tables of those that
 // restart, which it recognises by their new generation. All scans of one table restart together.
@@ -47,12 +50,18 @@ func (r *rewriter) keepSharedSources(vertices []*vertex) {
 		if v.op.SharedSource() == "" {
 			continue
 		}
-		if v.restart {
-			o.Generation = r.Generation
+		o.Generation = r.Generation
+		var former string
+		switch {
+		case !v.restart:
+			o.Generation = v.stored.Generation
+			former = v.stored.SharedSource()
+		case r.Reloads != nil && len(stored) == 1 && len(next) == 1:
+			former = slices.Collect(maps.Keys(stored))[0]
+		default:
 			continue
 		}
-		o.Generation = v.stored.Generation
-		scans, id := next[o.SharedSource()], stored[v.stored.SharedSource()][0].StateID
+		scans, id := next[o.SharedSource()], stored[former][0].StateID
 		for _, other := range scans {
 			delete(r.result.Copied, other.StateID)
 			if other.StateID == id {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/aggregate"
 	"github.com/weirflow/weir/sql/exec/join"
@@ -34,6 +35,8 @@ type Env struct {
 	DeferErrors bool
 	// FailingRows, if set together with DeferErrors, receives the rows that would fail the job at a barrier, which continues without them.
 	FailingRows FailingRows
+	// Supervisors has those of the scans of CDC tables that have one.
+	Supervisors map[*physical.Operator]sharedsource.Supervisor
 }
 
 // Build adds the operators of a plan to a graph, which may have other operators already. The plan's tables must be
@@ -47,6 +50,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b.reusedKeys = map[*physical.Operator][]string{}
 	b.Identified = env.Identified
 	b.Added = env.Added
+	b.supervisors = env.Supervisors
 	b.deferErrors = env.DeferErrors
 	b.FailingRows = env.FailingRows
 	b.ReadAtBarriers = env.DeferErrors
@@ -76,6 +80,7 @@ type build struct {
 	reusedKeys  map[*physical.Operator][]string    // by table scan
 	shared      map[string][]*physical.Operator    // see [physical.Plan.SharedSources]
 	sharedScans map[*physical.Operator]*sharedScan
+	supervisors map[*physical.Operator]sharedsource.Supervisor
 	// gates make the sources await their stages. A shared source may await one that is built after it.
 	gates []func() error
 	// deferErrors is [Env.DeferErrors].

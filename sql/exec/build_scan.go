@@ -56,6 +56,9 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if bad.Table != "" {
 		err = b.deadLetters(n, b.Producer(rows[0]), &bad)
 	}
+	if err == nil && b.supervisors[b.Op] != nil {
+		return b.sharedScan(&sharedScan{member: onlyMember, own: src.Info(), from: rows})
+	}
 	return rows, err
 }
 
@@ -65,6 +68,9 @@ func (b *build) validSource(o *physical.Operator) (operator.Source[table.Chunk],
 	src, err := b.tableSource(n)
 	if shared, ok := src.(sharedsource.Source); ok {
 		shared.SetGeneration(o.Generation)
+		if by := b.supervisors[o]; by != nil {
+			shared.Supervise(by)
+		}
 	}
 	if v, ok := src.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {

@@ -23,6 +23,9 @@ type sharedScan struct {
 	from   []graph.Edge
 }
 
+// onlyMember stands for a scan that has its source to itself, so that its chunks have no tags.
+const onlyMember = -1
+
 // share adds the shared source if b.Op is the first of several scans that name one. Without checkpoints, scans that cannot share
 // get sources of their own, which then use temporary slots.
 func (b *build) share() error {
@@ -69,7 +72,10 @@ func (b *build) share() error {
 // sharedScan adds the operator that takes the rows of b.Op from the shared source.
 func (b *build) sharedScan(s *sharedScan) ([]graph.Edge, error) {
 	b.noteCDC(s.own)
-	o, err := opgraph.Chained(b.Builder, "scan", "", slices.Clone(s.from), func() (*scanSelector, error) { return &scanSelector{member: s.member}, nil })
+	supervisor := b.supervisors[b.Op]
+	o, err := opgraph.Chained(b.Builder, "scan", "", slices.Clone(s.from), func() (*scanSelector, error) {
+		return &scanSelector{member: s.member, supervisor: supervisor}, nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -80,14 +86,27 @@ func (b *build) sharedScan(s *sharedScan) ([]graph.Edge, error) {
 // scanSelector forwards the chunks of one member of a shared source.
 type scanSelector struct {
 	base.Operator[table.Chunk]
-	member int
+	member     int
+	supervisor sharedsource.Supervisor // or nil
+}
+
+// Barrier relies on the operator being chained to the source.
+func (s *scanSelector) Barrier(b flow.Barrier) ([]byte, error) {
+	if s.supervisor != nil {
+		s.supervisor.Barrier(s.Subtask, b.Epoch)
+	}
+	return nil, nil
 }
 
 func (s *scanSelector) Inlet(flow.Port) any { return s }
 
 func (s *scanSelector) Receive(b *flow.Batch[table.Chunk]) error {
-	for _, tagged := range b.Values {
-		if c, member := sharedsource.Untag(tagged); member == s.member {
+	for _, c := range b.Values {
+		member := s.member
+		if member != onlyMember {
+			c, member = sharedsource.Untag(c)
+		}
+		if member == s.member {
 			s.Metrics.RecordsIn.Add(int64(c.Len()))
 			if err := s.Send(c); err != nil {
 				return err

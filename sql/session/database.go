@@ -140,6 +140,8 @@ type MaterializedQuery struct {
 	Semantics *Semantics
 	// FailingRows may be set for the only query of a job; see [exec.Env].
 	FailingRows exec.FailingRows
+	// Capture is set for all queries of a job, or for none.
+	Capture *Capture
 }
 
 // relationSink is the prefix of the identity of a materialization's sink.
@@ -184,11 +186,11 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 		err = fmt.Errorf("reading the checkpoints of job %s: %w", o.Job, err)
 		return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
 	}
-	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last)
+	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last, reloadsOf(all))
 	if err != nil {
 		return nil, err
 	}
-	env := exec.Env{DeferErrors: true, FailingRows: all[0].FailingRows}
+	env := exec.Env{DeferErrors: true, FailingRows: all[0].FailingRows, Supervisors: planCaptures(all, v.plan, edit)}
 	for _, m := range all {
 		env.Targets = append(env.Targets, exec.Gathered(m.Sink, n.Parallelism != 1))
 	}
@@ -198,6 +200,9 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 	g, err := newGraph(string(o.Job), v.plan, env)
 	if err != nil {
 		return nil, err
+	}
+	if all[0].Capture != nil {
+		allowOtherTables(g)
 	}
 	if g.SQL, err = storedSQL(v); err != nil {
 		return nil, err
@@ -209,8 +214,9 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 	return n.planGraph(g)
 }
 
-// continuation returns the version with which a job follows the graph of its last checkpoint, which may be nil.
-func continuation(ctx context.Context, q jobSQL, last *graph.Graph) (v *version, edit *evolve.Result, err error) {
+// continuation returns the version with which a job follows the graph of its last checkpoint, which may be nil. reloads is
+// for [evolve.Options].
+func continuation(ctx context.Context, q jobSQL, last *graph.Graph, reloads map[string]bool) (v *version, edit *evolve.Result, err error) {
 	if last == nil {
 		v = &version{Query: q.query()}
 		v.plan, err = q.plan(compile.Options{})
@@ -222,7 +228,11 @@ func continuation(ctx context.Context, q jobSQL, last *graph.Graph) (v *version,
 	} else if len(stored) != 1 {
 		return nil, nil, fmt.Errorf("the checkpoint has %d plans instead of one", len(stored))
 	}
+	if len(reloads) > 0 {
+		stored[0].Digest = "" // The same SQL needs another plan.
+	}
 	v, edit, err = q.continueFrom(ctx, stored[0], evolve.Options{
+		Reloads:    reloads,
 		Generation: stored[0].Generation + 1,
 		Discards:   func(*physical.Operator) bool { return true }, // A relation is dropped together with its sink.
 	})

@@ -179,7 +179,9 @@ func (c *Changelog) advance(ctx context.Context) error {
 
 // holds reports whether checkpoints wait for a table, because the consumer takes each of them for a complete result.
 func (c *Changelog) holds() bool {
-	return !c.options.Incremental && slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && !t.Supervised })
+	return !c.options.Incremental && slices.ContainsFunc(c.Tables, func(t *Table) bool {
+		return t.Pending && (!t.Supervised || t.Awaited && t.Cause == "")
+	})
 }
 
 // defers reports whether a page goes without a position, because more of many tables are about to be loaded. Encoding all

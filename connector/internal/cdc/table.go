@@ -50,6 +50,7 @@ func (t *Table) Restore(name string) {
 	t.Load = t.of.stored.Tables[name]
 	t.of.modified = true
 	if t.Generation != t.generation() {
+		t.Cause = "" // The consumer waits for the outcome.
 		t.Reload()
 	}
 }

@@ -32,7 +32,7 @@ const (
 	SkipBadValues
 )
 
-const badValuesOption = "bad-values"
+const badValuesOption, nullColumnsOption = "bad-values", "bad-values.null-columns"
 
 // BadValuesOf returns the policy that a table's definition selects.
 func BadValuesOf(r *connector.OptionReader) BadValues {
@@ -73,9 +73,17 @@ func (s *converter) handle(c *table.Chunk, i int, bad *badValue) (skip bool, err
 			counted = true
 			s.task.Metrics.Bad.Add(1)
 		}
-		if policy == FailOnBadValues || policy == NullBadValues && !s.nullable(v.column) {
-			return false, &flow.Failure{Domain: flow.DomainUser,
-				Cause: flow.CodeBadRecord.Wrap(errors.New(s.describe(c, i, v, bad)), s.remedies(v.column)...)}
+		nulls := policy == NullBadValues || s.provider.Capture != nil && slices.Contains(s.provider.Capture.nulls, s.Columns[v.column].Name)
+		if policy != SkipBadValues && !(nulls && s.nullable(v.column)) {
+			cause := func() error {
+				return &flow.Failure{Domain: flow.DomainUser,
+					Cause: flow.CodeBadRecord.Wrap(errors.New(s.describe(c, i, v, bad)), s.remedies(v.column)...)}
+			}
+			if s.reject == nil {
+				return false, cause()
+			}
+			s.reject(c, i, cause)
+			return true, nil
 		}
 		if !s.warned[v.column] {
 			s.warned[v.column] = true
@@ -152,7 +160,16 @@ func (s *Shape) literal(c *table.Chunk, i, j int, bad *badValue) string {
 }
 
 // remedies lists the edits of the table's definition after which a column's bad value can be read.
-func (s *Shape) remedies(column int) []flow.Remedy {
+func (s *converter) remedies(column int) []flow.Remedy {
+	if s.reject != nil {
+		option, effect := "'"+badValuesOption+"' = 'skip'", "leave such rows out"
+		if s.nullable(column) {
+			option = "'" + nullColumnsOption + "' = '" + strings.Join(append(slices.Clip(s.provider.Capture.nulls), s.Columns[column].Name), ",") + "'"
+			effect = "read such values as NULL"
+		}
+		return []flow.Remedy{{Before: "correct or delete the row; or, to " + effect + ", ", Action: flow.SetOption, Option: option},
+			{Before: "to keep such values, create another source in which the column has a wider type"}}
+	}
 	skip := flow.Remedy{Before: "to continue, add '" + badValuesOption + "' = 'skip' to the table's options to leave such rows out"}
 	if s.nullable(column) {
 		skip.Before += ", or '" + badValuesOption + "' = 'null' to read such values as NULL"

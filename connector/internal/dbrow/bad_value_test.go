@@ -37,7 +37,7 @@ func TestBadValues(t *testing.T) {
 		}
 		shape := (&Provider{Name: "t", Of: schema, Capture: &Capture{}, BadValues: policy}).shape([]string{c.column})
 		task := &operator.ReaderContext{Context: t.Context(), Metrics: &obs.Operator{}, Log: slog.New(slog.DiscardHandler)}
-		chunk, skipped, err := (&converter{shape, task, map[int]bool{}}).fill(len(rows), []bool{false, false, true}, func(i int) Held {
+		chunk, skipped, err := (&converter{shape, task, map[int]bool{}, nil}).fill(len(rows), []bool{false, false, true}, func(i int) Held {
 			h := Held{row: reflect.New(shape.Row).UnsafePointer()}
 			for j, column := range shape.Columns {
 				if v, ok := rows[i][column.Name]; ok {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -57,6 +58,7 @@ type Capture struct {
 
 	metadata map[string]string // the keys of the metadata columns, by their names
 	declared []table.Column    // all columns
+	nulls    []string          // the columns to which [NullBadValues] applies
 }
 
 // Captured is one table of a CDC source.
@@ -74,6 +76,13 @@ const modeOption = "changelog-mode"
 // table has, as stored.
 func NewCapture(r *connector.OptionReader) (_ *Capture, stored table.Schema) {
 	c := &Capture{metadata: r.Metadata, declared: r.Schema.Columns}
+	c.nulls = strings.FieldsFunc(r.Option(nullColumnsOption), func(c rune) bool { return c == ',' })
+	for i, name := range c.nulls {
+		c.nulls[i] = strings.TrimSpace(name)
+	}
+	if len(c.nulls) > 0 && BadValuesOf(r) != FailOnBadValues {
+		r.Fail(nullColumnsOption, "cannot be combined with '%s'; remove one of them", badValuesOption)
+	}
 	stored = r.Schema
 	stored.Columns = slices.DeleteFunc(slices.Clone(stored.Columns), func(column table.Column) bool { return r.Metadata[column.Name] != "" })
 	switch r.OneOf(modeOption, "all", "upsert", "append") {
@@ -120,16 +129,30 @@ type scan struct {
 	provider   *Provider
 	columns    []string
 	generation int
+	supervisor sharedsource.Supervisor // or nil
 }
 
 func (p *Provider) scan(columns []string) *scan {
 	s := &scan{provider: p, columns: columns}
-	s.Source = follow([][]int{{0}}, []*scan{s})
+	s.Supervise(nil)
 	return s
 }
 
 // Validate checks the options of the source.
-func (s *scan) Validate() error { return s.Source.(interface{ Validate() error }).Validate() }
+func (s *scan) Validate() error {
+	for _, name := range s.provider.Capture.nulls {
+		if !slices.Contains(s.provider.Of.Names(), name) {
+			return fmt.Errorf("the option '%s' names %q, which is not one of its columns", nullColumnsOption, name)
+		}
+	}
+	return s.Source.(interface{ Validate() error }).Validate()
+}
+
+// Supervise implements [sharedsource.Source].
+func (s *scan) Supervise(by sharedsource.Supervisor) {
+	s.supervisor = by
+	s.Source = follow([][]int{{0}}, []*scan{s})
+}
 
 // SetGeneration implements [sharedsource.Source].
 func (s *scan) SetGeneration(generation int) { s.generation = generation }
@@ -144,7 +167,7 @@ func (s *scan) Merge(members []operator.Source[table.Chunk]) (operator.Source[ta
 			return nil, errors.New("one of them has the option history")
 		}
 		p := other.provider
-		if option := s.provider.differingOption(p); option != "" {
+		if option := s.provider.differingOption(p); option != "" && (option != badValuesOption || s.supervisor == nil && other.supervisor == nil) {
 			return nil, fmt.Errorf("%s and %s differ in the option '%s'", s.provider.Name, p.Name, option)
 		}
 		scans[i] = other
@@ -177,7 +200,7 @@ func (p *Provider) differingOption(other *Provider) string {
 
 // describe returns all that decides which rows a CDC table has, besides its settings.
 func (p *Provider) describe() string {
-	text := fmt.Sprint(p.Of.Key, p.Capture.Mode, p.Capture.Reselect, p.Capture.metadata)
+	text := fmt.Sprint(p.Of.Key, p.Capture.Mode, p.Capture.Reselect, p.Capture.metadata, p.BadValues, p.Capture.nulls)
 	for _, c := range p.Schema().Columns {
 		text += fmt.Sprintf(" %q %s %t", c.Name, c.Type.Declaration(), c.Optional)
 	}
@@ -188,6 +211,8 @@ func (p *Provider) describe() string {
 func follow(tables [][]int, scans []*scan) operator.Source[table.Chunk] {
 	layouts := make([]*changeLayout, len(tables))
 	captured := make([]Captured, len(tables))
+	first := scans[0].provider
+	policy := first.BadValues
 	for i, members := range tables {
 		layouts[i] = newChangeLayout(members, scans)
 		p := layouts[i].provider
@@ -197,9 +222,15 @@ func follow(tables [][]int, scans []*scan) operator.Source[table.Chunk] {
 		if p.Capture.Mode == Upserts {
 			captured[i].Key = p.Of.Key
 		}
+		if scans[members[0]].supervisor != nil {
+			captured[i].Supervised = true
+			captured[i].Awaited = slices.ContainsFunc(members, func(m int) bool { return scans[m].supervisor.Awaited() })
+			policy = FailOnBadValues // A supervisor loads the table again if its policy changes.
+		} else if len(p.Capture.nulls) > 0 {
+			policy = NullBadValues
+		}
 	}
-	first := scans[0].provider
-	var from operator.Source[flow.Change[Held]] = withPolicy{first.Capture.Follow(captured), first.BadValues}
+	var from operator.Source[flow.Change[Held]] = withPolicy{first.Capture.Follow(captured), policy}
 	return connector.Convert(from, func(task *operator.ReaderContext) convertChanges {
 		return newChangeReader(task, layouts, len(scans) > 1).convert
 	})
@@ -214,8 +245,9 @@ type changeLayout struct {
 }
 
 type scanOutput struct {
-	member  int
-	columns []int
+	member     int
+	columns    []int
+	supervisor sharedsource.Supervisor
 }
 
 func newChangeLayout(members []int, scans []*scan) *changeLayout {
@@ -233,7 +265,7 @@ func newChangeLayout(members []int, scans []*scan) *changeLayout {
 	}
 	l.Shape = p.shape(stored)
 	for _, m := range members {
-		out := scanOutput{member: m}
+		out := scanOutput{member: m, supervisor: scans[m].supervisor}
 		for _, name := range scans[m].columns {
 			at := slices.Index(stored, name)
 			if at < 0 {

@@ -1,6 +1,7 @@
 package dbrow
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -29,14 +30,27 @@ type tableReader struct {
 	// rows has the indexes of the table's records in the current batch.
 	rows []int
 	read *changeRecords
+	bad  badRows
+}
+
+// badRows tells when a supervised table is worth loading again. It is not stored, so a restart can cause one needless load.
+type badRows struct {
+	reported, retracted bool
+	// count is at most the number of the table's bad rows. Upserts have no old rows, so the key of the first is watched instead, from
+	// the row next of the current chunk on.
+	count, next int
+	key         string
 }
 
 func newChangeReader(task *operator.ReaderContext, layouts []*changeLayout, tagged bool) *changeReader {
 	r := &changeReader{tagged: tagged}
 	for _, l := range layouts {
-		t := &tableReader{converter: converter{l.Shape, task, map[int]bool{}}, layout: l}
+		t := &tableReader{converter: converter{l.Shape, task, map[int]bool{}, nil}, layout: l}
 		for _, name := range l.provider.Of.Key {
 			t.key = append(t.key, (&table.Schema{Columns: l.Columns}).Find(name))
+		}
+		if l.outputs[0].supervisor != nil {
+			t.reject = t.noteBadRow
 		}
 		r.tables = append(r.tables, t)
 	}
@@ -46,33 +60,97 @@ func newChangeReader(task *operator.ReaderContext, layouts []*changeLayout, tagg
 func (r *changeReader) convert(read *changeRecords, into *operator.Records[table.Chunk]) error {
 	for i := range read.Values {
 		t := r.tables[read.Values[i].Row.table]
-		t.rows = append(t.rows, i)
-	}
-	for _, t := range r.tables {
-		if len(t.rows) == 0 {
+		t.read = read
+		e := read.Values[i].Row.event
+		if e == nil {
+			t.rows = append(t.rows, i)
 			continue
 		}
-		t.read = read
-		c, err := t.changes()
-		t.rows = t.rows[:0]
-		if err != nil {
+		if err := r.emit(t, into); err != nil {
 			return err
 		}
-		for _, out := range t.layout.outputs {
-			own := c
-			own.Columns = make([]table.Vector, len(out.columns), len(out.columns)+1)
-			for i, at := range out.columns {
-				own.Columns[i] = c.Columns[at]
-			}
-			if r.tagged {
-				own = sharedsource.Tag(own, out.member)
-			}
-			if own.Rows > 0 {
-				into.Values = append(into.Values, own)
-			}
+		if e.Kind != LoadEnded {
+			t.bad = badRows{}
+		}
+		t.report(e.Kind, e.Err)
+	}
+	for _, t := range r.tables {
+		if err := r.emit(t, into); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// emit converts the collected records of a table.
+func (r *changeReader) emit(t *tableReader, into *operator.Records[table.Chunk]) error {
+	if len(t.rows) == 0 {
+		return nil
+	}
+	c, err := t.changes()
+	t.rows = t.rows[:0]
+	if f, ok := errors.AsType[*flow.Failure](err); ok && !f.Retryable && t.reject != nil {
+		t.bad = badRows{reported: true}
+		t.report(sharedsource.BadValue, err)
+		return nil
+	} else if err != nil || c.Rows == 0 {
+		return err
+	}
+	for _, out := range t.layout.outputs {
+		own := c
+		own.Columns = make([]table.Vector, len(out.columns), len(out.columns)+1)
+		for i, at := range out.columns {
+			own.Columns[i] = c.Columns[at]
+		}
+		if r.tagged {
+			own = sharedsource.Tag(own, out.member)
+		}
+		if out.supervisor != nil {
+			out.supervisor.Rows(own.Rows)
+		}
+		into.Values = append(into.Values, own)
+	}
+	return nil
+}
+
+func (t *tableReader) report(kind EventKind, cause error) {
+	for _, out := range t.layout.outputs {
+		out.supervisor.Event(t.task.Subtask, kind, cause)
+	}
+}
+
+func (t *tableReader) noteBadRow(c *table.Chunk, row int, cause func() error) {
+	b := &t.bad
+	if c.Back(row) {
+		b.count = max(b.count-1, 0)
+		b.retracted = true
+		return
+	}
+	b.count++
+	if !b.reported {
+		b.reported = true
+		b.key = t.keyText(c, row)
+		t.report(sharedsource.BadValue, cause())
+	}
+	if b.key == t.keyText(c, row) {
+		b.next = row + 1
+	}
+}
+
+// noteCorrection reports a chunk after which no bad row is known.
+func (t *tableReader) noteCorrection(c *table.Chunk) {
+	corrected := t.bad.retracted && t.bad.count == 0
+	if t.provider.Capture.Mode == Upserts {
+		corrected = !t.bad.reported
+		for row := t.bad.next; row < c.Rows && !corrected; row++ {
+			corrected = t.keyText(c, row) == t.bad.key
+		}
+		t.bad.next = 0
+	}
+	if corrected {
+		t.bad = badRows{}
+		t.report(sharedsource.Corrected, nil)
+	}
 }
 
 func (t *tableReader) change(row int) *flow.Change[Held] { return &t.read.Values[t.rows[row]] }
@@ -95,6 +173,9 @@ func (t *tableReader) changes() (table.Chunk, error) {
 	}
 	if err != nil {
 		return c, err
+	}
+	if t.reject != nil {
+		t.noteCorrection(&c)
 	}
 	for _, key := range t.layout.metadata {
 		c.Columns = append(c.Columns, t.metadata(key, &c))

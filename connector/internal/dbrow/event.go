@@ -1,6 +1,10 @@
 package dbrow
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/weirflow/weir/internal/engine/sharedsource"
+)
 
 // Event is a record of a supervised table that is not a row; see [Table.Supervised].
 type Event struct {
@@ -11,17 +15,14 @@ type Event struct {
 }
 
 // EventKind is the meaning of an [Event].
-type EventKind uint8
+type EventKind = sharedsource.EventKind
 
+// The events of a log.
 const (
-	// LoadBegun voids all earlier rows of the table. Those that follow replace them.
-	LoadBegun EventKind = iota + 1
-	// LoadEnded indicates that the rows since LoadBegun add up to the whole table.
-	LoadEnded
-	// Truncated deletes all rows of the table, as part of the current transaction.
-	Truncated
-	// Blocked indicates that no rows follow before the next LoadBegun. The last transaction of the table may be incomplete.
-	Blocked
+	LoadBegun = sharedsource.LoadBegun
+	LoadEnded = sharedsource.LoadEnded
+	Truncated = sharedsource.Truncated
+	Blocked   = sharedsource.Blocked
 )
 
 // Announce makes an empty record of SQL an event of the table.

@@ -20,7 +20,7 @@ type Session interface {
 
 // Lookup implements [connector.LookupTable].
 func (p *Provider) Lookup(task *operator.ReaderContext, columns []string) connector.Lookup {
-	return &lookup{converter: converter{p.shape(columns), task, map[int]bool{}}}
+	return &lookup{converter: converter{p.shape(columns), task, map[int]bool{}, nil}}
 }
 
 type lookup struct {

@@ -80,6 +80,8 @@ type converter struct {
 	*Shape
 	task   *operator.ReaderContext
 	warned map[int]bool // the columns in which a bad value has been logged
+	// reject, if set, receives the rows that would fail the job. They are skipped.
+	reject func(c *table.Chunk, row int, cause func() error)
 }
 
 // chunk converts n rows.
@@ -174,7 +176,7 @@ func rounded(t *table.Type, p unsafe.Pointer) string {
 func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
 	type records = operator.Records[Held]
 	return connector.Convert(from, func(task *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
-		to := &converter{s, task, map[int]bool{}}
+		to := &converter{s, task, map[int]bool{}, nil}
 		return func(read *records, into *operator.Records[table.Chunk]) error {
 			c, err := to.chunk(len(read.Values), func(i int) Held { return read.Values[i] })
 			if c.Rows > 0 {

@@ -25,7 +25,8 @@ type Table struct {
 	// position, the source emits all rows again, without retracting any. It is called often, from another goroutine.
 	Wanted func() int64
 	// Supervised indicates that the consumer handles each [Event]. A problem of the table then blocks it instead of failing the job.
-	Supervised bool
+	// Awaited is described at [sharedsource.Supervisor].
+	Supervised, Awaited bool
 
 	discovered bool   // see [Provider.Discovered]
 	tag        string // the key of the struct tags

@@ -23,8 +23,7 @@ import (
 type Delivery struct {
 	Changes   *zset.Changes
 	Watermark flow.Time
-	// Complete indicates that the job has started with empty state, so that the changes are all rows of the relation.
-	Complete bool
+	Events
 	// failing is set for a view.
 	failing FailingRows
 }
@@ -35,6 +34,7 @@ type committable struct {
 	File      *checkpoint.File `msgpack:"file,omitempty"`
 	Watermark int64            `msgpack:"watermark,omitempty"`
 	Complete  bool             `msgpack:"complete,omitempty"`
+	Events    *Events          `msgpack:"events,omitempty"`
 	Failing   *FailingRows     `msgpack:"failing,omitempty"`
 }
 
@@ -42,7 +42,10 @@ type committable struct {
 const inlineBytes = 256 << 10
 
 func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
-	c := committable{Watermark: int64(d.Watermark), Complete: d.Complete}
+	c := committable{Watermark: int64(d.Watermark), Complete: d.Complete()}
+	if d.Events != (Events{}) {
+		c.Events = &d.Events
+	}
 	if d.failing.Count != 0 {
 		c.Failing = &d.failing
 	}
@@ -85,7 +88,13 @@ func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []
 		return fmt.Errorf("decoding the changes in a checkpoint: %w", err)
 	}
 	d.Watermark = max(d.Watermark, flow.Time(c.Watermark))
-	d.Complete = d.Complete || c.Complete
+	if c.Events == nil {
+		c.Events = &Events{Begun: c.Complete, Ended: c.Complete}
+	}
+	d.add(*c.Events)
+	if c.Events.Begun {
+		d.Changes.Reset()
+	}
 	if c.Failing != nil {
 		d.failing = *c.Failing
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/database/internal/zset"
@@ -36,27 +37,44 @@ type Ingest struct {
 	delivered  uint64
 	sinks      []*ingestSink
 	committing sync.RWMutex
+	requested  atomic.Bool
 }
 
-// Sink adds the sink of one relation, which must have a single subtask. With timed, its watermarks are delivered too.
-func (in *Ingest) Sink(l *zset.Layout, timed bool) operator.Sink[table.Chunk] {
-	in.sinks = append(in.sinks, &ingestSink{in, l, timed, len(in.sinks)})
+// requestCheckpoint makes sure that a checkpoint follows.
+func (in *Ingest) requestCheckpoint() {
+	if in.Bounded || in.requested.Swap(true) {
+		return
+	}
+	time.AfterFunc(ingestDelay, func() {
+		in.requested.Store(false)
+		in.Job.job.Checkpoint()
+	})
+}
+
+// Sink adds the sink of one relation, which must have a single subtask. With timed, its watermarks are delivered too. c may be nil.
+func (in *Ingest) Sink(l *zset.Layout, timed bool, c *Capture) operator.Sink[table.Chunk] {
+	if c != nil {
+		c.ingest = in
+	}
+	in.sinks = append(in.sinks, &ingestSink{in, l, timed, len(in.sinks), c})
 	return in.sinks[len(in.sinks)-1]
 }
 
 type ingestSink struct {
-	ingest *Ingest
-	layout *zset.Layout
-	timed  bool
-	index  int
+	ingest  *Ingest
+	layout  *zset.Layout
+	timed   bool
+	index   int
+	capture *Capture
 }
 
 func (*ingestSink) Info() operator.SinkInfo { return sinkInfo }
 
 func (s *ingestSink) Writer(ctx *operator.WriterContext) (operator.Writer[table.Chunk], error) {
 	w := &ingestWriter{bufferWriter: bufferWriter{ctx, zset.NewBuffer(s.layout, s.ingest.Dir)}, sink: s}
-	if w.next = (Delivery{Watermark: flow.MinTime, Complete: ctx.Restored == 0}); w.next.Complete {
-		w.changed()
+	w.next = Delivery{Watermark: flow.MinTime, Events: s.capture.initial(ctx.Restored == 0)}
+	if ctx.Restored == 0 || s.capture != nil { // A CDC source may wait for a checkpoint after its snapshot.
+		s.ingest.requestCheckpoint()
 	}
 	return w, nil
 }
@@ -70,13 +88,13 @@ type ingestWriter struct {
 	sink  *ingestSink
 	next  Delivery
 	dirty bool
-	timer *time.Timer
+	rows  int64 // that it has received
 }
 
 // changed makes sure that a checkpoint follows.
 func (w *ingestWriter) changed() {
-	if in := w.sink.ingest; !w.dirty && !in.Bounded {
-		w.timer = time.AfterFunc(ingestDelay, in.Job.job.Checkpoint)
+	if !w.dirty {
+		w.sink.ingest.requestCheckpoint()
 	}
 	w.dirty = true
 }
@@ -87,7 +105,23 @@ func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 		w.sink.ingest.committing.RLock()
 		defer w.sink.ingest.committing.RUnlock()
 	}
-	return w.bufferWriter.Write(b)
+	for i := range b.Values {
+		if c := w.sink.capture; c != nil && c.Direct {
+			w.apply(c.take(func(e queuedEvents) bool { return e.rows <= w.rows }))
+		}
+		w.rows += int64(b.Values[i].Len())
+		if err := w.buffer.AddChunk(w.ctx.Context, &b.Values[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *ingestWriter) apply(e Events) {
+	w.next.add(e)
+	if w.next.Void || e.Begun && w.sink.capture.Direct {
+		w.buffer.Close()
+	}
 }
 
 // Watermark implements [operator.WatermarkWriter].
@@ -98,24 +132,21 @@ func (w *ingestWriter) Watermark(t flow.Time) {
 	}
 }
 
-func (w *ingestWriter) Prepare(flow.Barrier) (_ []byte, err error) {
-	if !w.dirty {
+func (w *ingestWriter) Prepare(b flow.Barrier) (_ []byte, err error) {
+	if c := w.sink.capture; c != nil {
+		w.apply(c.take(func(e queuedEvents) bool { return e.epoch != 0 && e.epoch <= b.Epoch }))
+	}
+	if !w.dirty && w.next.Events == (Events{}) {
 		return nil, nil
 	}
 	d := w.next
-	w.dirty, w.next.Complete = false, false
+	w.dirty = false
+	w.next.Events = Events{}
 	if d.Changes, err = w.buffer.Seal(w.ctx.Context); err != nil {
 		return nil, err
 	}
 	defer d.Changes.Close()
 	return encodeDelivery(w.ctx, &d)
-}
-
-func (w *ingestWriter) Close() error {
-	if w.timer != nil {
-		w.timer.Stop()
-	}
-	return w.bufferWriter.Close()
 }
 
 type ingestCommitter struct {

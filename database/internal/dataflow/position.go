@@ -43,6 +43,9 @@ func (c *ingestCommitter) Recover(_ context.Context, restored flow.Epoch) error 
 	}
 	in := c.sink.ingest
 	marker := in.Marker()
+	if capture := c.sink.capture; capture != nil && capture.Edited { // The last rows may have been those of a dropped source.
+		in.delivered = 0
+	}
 	if marker > cmp.Or(in.delivered, uint64(restored)) {
 		return positionFailure("read records twice")
 	}

@@ -122,6 +122,8 @@ type Version struct {
 	Job string `json:"job,omitempty"`
 	// Resnapshot indicates that a source must read its whole table again, or that a sink must write its whole result again.
 	Resnapshot bool `json:"resnapshot,omitempty"`
+	// Load is the state of a CDC source. Resnapshot is set too while its rows are not current, for the releases that lack this field.
+	Load Load `json:"load,omitzero"`
 	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
 	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.
@@ -136,6 +138,36 @@ type Version struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// FailingRow is the error of one of the rows for which an expression of a materialized view fails, if there are any.
 	FailingRow Failure `json:"failing_row,omitzero"`
+}
+
+// Load says how the rows that a job delivers relate to the stored rows of a CDC source.
+type Load struct {
+	Phase Phase `json:"phase,omitempty"`
+	// Cause is set from when the source is blocked until it has been loaded again.
+	Cause *Failure `json:"cause,omitempty"`
+	// Staging is the storage of a snapshot that spans checkpoints, and that will replace the rows.
+	Staging ID `json:"staging,omitempty"`
+	// A job loads the table when it starts, unless Served equals Requested. An increase of Requested restarts the job.
+	Requested int `json:"requested,omitempty"`
+	Served    int `json:"served,omitempty"`
+	// Awaited indicates that a statement has requested the load.
+	Awaited bool `json:"awaited,omitempty"`
+}
+
+// Phase is the meaning of the rows that a job delivers.
+type Phase string
+
+// The phases of a source.
+const (
+	Following Phase = ""        // They change the stored rows.
+	Waiting   Phase = "waiting" // They are discarded.
+	Loading   Phase = "loading" // They add up to a snapshot.
+)
+
+// SetLoad changes the state of a source.
+func (v *Version) SetLoad(l Load) {
+	v.Load = l
+	v.Resnapshot = l.Awaited || v.Ready && l.Phase != Following
 }
 
 // Stopped reports whether a failure has ended the job of the version.

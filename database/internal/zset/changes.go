@@ -112,6 +112,12 @@ func (c *Changes) Each(f func(Entry) error) error {
 	})
 }
 
+// Reset removes all entries.
+func (c *Changes) Reset() {
+	c.Close()
+	*c = Changes{file: spillfile.File{Dir: c.file.Dir}}
+}
+
 // Close releases the file.
 func (c *Changes) Close() {
 	if c != nil {

@@ -16,6 +16,8 @@ type Source interface {
 	// SetGeneration is called before the job runs. If the stored position has another generation of the scan's table, the source emits
 	// all rows of that table again.
 	SetGeneration(generation int)
+	// Supervise is called before Merge. A problem of the scan's table then no longer fails the job.
+	Supervise(Supervisor)
 }
 
 // Tag records the index of the member to which a chunk belongs, in an additional column.

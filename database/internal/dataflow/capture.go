@@ -1,0 +1,112 @@
+package dataflow
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/sharedsource"
+	"github.com/weirflow/weir/sql/session"
+)
+
+// Capture carries the events of a CDC table from the job's source to the table's sink. It implements [sharedsource.Supervisor].
+//
+// SQL operators forward only rows, so the events bypass them. The barrier that follows an event at the source assigns it to a
+// checkpoint. On a direct path, the number of rows before it also gives its place within that checkpoint. Any other path may
+// reorder rows and keep them in state, as that of upserts does. It can take a snapshot only while it is empty, so the table's
+// next snapshot needs a restart of the job.
+type Capture struct {
+	session.Capture
+	// Source is the catalog's entry at the start of the job.
+	Source *metadata.Object
+	// Incremental indicates that the job's first snapshot has events too.
+	Incremental bool
+	// Describe converts the cause of an event.
+	Describe func(error) *metadata.Failure
+
+	ingest *Ingest
+	rows   atomic.Int64
+	mu     struct {
+		sync.Mutex
+		// queue has at most one entry for each snapshot, subtask and checkpoint that the sink has not reached.
+		queue []queuedEvents
+	}
+}
+
+type queuedEvents struct {
+	Events
+	subtask int
+	rows    int64
+	epoch   flow.Epoch // 0 before the barrier
+}
+
+// Awaited implements [sharedsource.Supervisor].
+func (c *Capture) Awaited() bool { return c.Source.Ready && c.Source.Load.Phase == metadata.Following }
+
+// Rows implements [sharedsource.Supervisor].
+func (c *Capture) Rows(n int) { c.rows.Add(int64(n)) }
+
+// Event implements [sharedsource.Supervisor].
+func (c *Capture) Event(subtask int, kind sharedsource.EventKind, cause error) {
+	next := queuedEvents{subtask: subtask, rows: c.rows.Load()}
+	replaceable := c.Direct || c.Loads && next.rows == 0
+	switch kind {
+	case sharedsource.LoadBegun, sharedsource.Truncated:
+		next.Events = Events{Begun: replaceable, Ended: kind == sharedsource.Truncated, Void: !replaceable, Reload: !replaceable}
+	case sharedsource.LoadEnded:
+		next.Ended = true
+	case sharedsource.Blocked, sharedsource.BadValue:
+		next.Events = Events{Void: true, Cause: c.Describe(cause), Reload: kind == sharedsource.Blocked && !replaceable}
+	case sharedsource.Corrected:
+		next.Corrected = true
+	}
+	defer c.ingest.requestCheckpoint()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := len(c.mu.queue) - 1; i >= 0 && !next.Begun; i-- {
+		if last := &c.mu.queue[i]; last.subtask == subtask && last.epoch == 0 {
+			last.add(next.Events)
+			return
+		}
+	}
+	c.mu.queue = append(c.mu.queue, next)
+}
+
+// Barrier implements [sharedsource.Supervisor].
+func (c *Capture) Barrier(subtask int, epoch flow.Epoch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.mu.queue {
+		if e := &c.mu.queue[i]; e.subtask == subtask && e.epoch == 0 {
+			e.epoch = epoch
+		}
+	}
+}
+
+// take removes the events that are due.
+func (c *Capture) take(due func(queuedEvents) bool) (all Events) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.queue = slices.DeleteFunc(c.mu.queue, func(e queuedEvents) bool {
+		if !due(e) {
+			return false
+		}
+		all.add(e.Events)
+		return true
+	})
+	return all
+}
+
+// initial returns the events that the start of the job implies. c is nil for a source without CDC.
+func (c *Capture) initial(fresh bool) Events {
+	switch {
+	case c == nil:
+		return Events{Begun: fresh, Ended: fresh}
+	case !c.Loads:
+		return Events{}
+	}
+	whole := c.Supervisor == nil || fresh && !c.Incremental
+	return Events{Served: &c.Source.Load.Requested, Begun: whole, Ended: whole, Void: !whole}
+}

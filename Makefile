@@ -195,7 +195,7 @@ CDC_SEEDS ?= 200
 .PHONY: cdc-model
 cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maintenance and kills, starting with seed CDC_SEED
 	@WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
-		scripts/with postgres,mysql $(integration) -run '^Test(Replication)?Model$$' ./internal/test/system/cdcmodel
+		scripts/with postgres,mysql $(integration) -run '^Test(Go|View|Replication)?Model$$' ./internal/test/system/cdcmodel
 
 LAKE_SEED  ?= 1
 LAKE_SEEDS ?= 200

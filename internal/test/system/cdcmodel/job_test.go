@@ -17,6 +17,7 @@ import (
 type job struct {
 	t        *testing.T
 	sql, dir string
+	own      bool          // the test binary runs it, and sql is the value of processVariable
 	interval string        // between checkpoints
 	process  *exec.Cmd     // nil while the job is down
 	exited   chan struct{} // closed when the process has ended
@@ -35,14 +36,19 @@ func (j *job) start(parallelism int, flags ...string) {
 	if j.process != nil {
 		return
 	}
-	binary := program.Path(j.t, "cmd/weir")
 	out, err := os.Create(filepath.Join(j.dir, "output"))
 	if err != nil {
 		j.t.Fatal(err)
 	}
 	defer func() { _ = out.Close() }()
-	cmd := exec.Command(binary, append([]string{"sql", "--state", filepath.Join(j.dir, "state"), "--checkpoint-interval", j.interval,
-		"--parallelism", strconv.Itoa(parallelism), "-e", j.sql}, flags...)...)
+	flags = append([]string{"--state", filepath.Join(j.dir, "state"), "--checkpoint-interval", j.interval, "--parallelism", strconv.Itoa(parallelism)}, flags...)
+	var cmd *exec.Cmd
+	if j.own {
+		cmd = exec.Command(os.Args[0], flags...)
+		cmd.Env = append(os.Environ(), processVariable+"="+j.sql)
+	} else {
+		cmd = exec.Command(program.Path(j.t, "cmd/weir"), append([]string{"sql", "-e", j.sql}, flags...)...)
+	}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
 		j.t.Fatal(err)

@@ -64,13 +64,9 @@ func environment(t *testing.T, name string, fallback int) int {
 // TestModel runs seeds; see the package comment. The remainder of a seed modulo 3 selects the server.
 func TestModel(t *testing.T) {
 	runSeeds(t, defaultSeeds, []string{seedsEqual, seedsRecovered, kills}, func(t *testing.T, s *server, seed int, count *counters) {
-		sc := newScript(seed, s.flavour)
+		sc := newTypedScript(seed, s.flavour)
 		runSeed(t, s, seed, sc, count, func(r *run) {
-			_, key := sc.keyTypes()
-			r.job = newJob(t, jobText(r.db, sc.sourceColumns(), key, sc.targets))
-			for _, to := range sc.targets {
-				r.observers = append(r.observers, observe(t, r.db, to))
-			}
+			r.defineJob(sc, func(extended bool) string { return jobText(r.db, sc.layout, extended) })
 		})
 	})
 }
@@ -145,6 +141,14 @@ type run struct {
 	// operation while it runs, so the states of its target are not checked from such an operation until the next comparison.
 	difference func() string
 	repairing  bool
+
+	// The other adapters have these. extend makes the job read the added table, and hasRows reports whether it has stored a part of its
+	// first snapshot. pending, if set, returns what a comparison must wait for besides the targets, or "".
+	extend  func()
+	hasRows func() bool
+	pending func() string
+	// incremental indicates that the targets show parts of a snapshot, and keep their stale rows.
+	incremental, extended bool
 }
 
 // runSeed runs a script. define sets the job and the observers, once the source exists.
@@ -207,7 +211,14 @@ func (r *run) do(st step) {
 	case settle:
 		r.settle()
 	case disrupt:
-		r.disrupted, r.repairing = true, r.difference != nil
+		r.disrupted = true
+		r.repairing = r.repairing || r.difference != nil
+	case addTable:
+		r.addTable()
+	case awaitRows:
+		if !await(func() bool { return r.job.ended() || r.hasRows() }) {
+			r.t.Fatalf("the job has stored no rows; its output:\n%s", r.job.output())
+		}
 	default:
 		if _, err := r.application.query(strings.ReplaceAll(st.sql, publication, r.db.database())); err != nil {
 			r.t.Fatalf("a statement of the application failed: %s: %v", st.sql, err)
@@ -264,14 +275,24 @@ func (r *run) checkStop() string {
 	return output[strings.LastIndex(output, "\nweir: ")+1:] // Notices and warnings precede the error.
 }
 
+func (r *run) targetsEqual() bool {
+	return !slices.ContainsFunc(r.observers, func(o *observer) bool { return !o.equal() })
+}
+
 // compare waits until the targets are equal to the source. It applies the remedy of each stop.
 func (r *run) compare() {
 	r.count.add(comparisons, 1)
+	if r.extended {
+		r.application.do("UPDATE " + addedTable + " SET v = v + 1 WHERE id % 3 = 0")
+	}
 	equal := func() bool {
-		return !slices.ContainsFunc(r.observers, func(o *observer) bool { return !o.equal() }) && (r.difference == nil || r.difference() == "")
+		return (r.pending == nil || r.pending() == "") && r.targetsEqual() && (r.difference == nil || r.difference() == "")
 	}
 	for n, previous := 0, ""; ; n++ {
 		if !await(func() bool { return equal() || r.job.ended() }) {
+			if r.pending != nil {
+				r.t.Error(r.pending())
+			}
 			if r.difference != nil {
 				r.t.Error(r.difference())
 			} else {
@@ -322,9 +343,16 @@ func (r *run) applyRemedy(message string) string {
 		r.start()
 		return message
 	}
+	if r.incremental {
+		r.repairing = true
+		for _, o := range r.observers {
+			r.application.do("DELETE FROM " + o.name)
+			await(func() bool { return o.latest() == emptyDigest })
+		}
+	}
 	r.start("--fresh")
 	r.snapshotted = true
-	if r.rand.IntN(3) > 0 {
+	if r.incremental || r.rand.IntN(3) > 0 {
 		return message
 	}
 	r.pause()

@@ -21,6 +21,8 @@ const (
 	disconnect action = "terminate the replication connection"
 	loseLog    action = "drop the replication slot, or purge the binlog"
 	settle     action = "wait for the open transactions of other seeds"
+	addTable   action = "make the job read another table"
+	awaitRows  action = "wait for the first rows of the snapshot"
 	// disrupt announces a disruptive operation, after which the job may stop.
 	disrupt action = "a disruptive operation follows"
 )
@@ -49,6 +51,8 @@ type layout struct {
 	keyless     bool
 	declaresKey bool // in Weir's CREATE TABLE
 	targets     []target
+	bulk        int // the number of rows of a large statement
+	chunkRows   int // of an incremental snapshot, or 0
 }
 
 // partitionWidth is the size of a partition's range of ids.
@@ -68,7 +72,6 @@ type generator struct {
 	addedColumns  []string
 	children      []string // tables that inherit from accounts
 	extraTables   []string // that a replication has found by their pattern
-	bulk          int      // the number of rows of a large statement
 }
 
 // operation adds steps to a script. It returns false, and adds nothing, if it does not apply to the schema.
@@ -79,8 +82,8 @@ type operation struct {
 
 // newScript returns the script of a seed. It chooses among more operations as it does among those of maintenance.
 func newScript(seed int, f flavour, more ...operation) script {
-	g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), partitions: []int{0}, bulk: 40}
-	g.layout = layout{flavour: f, partitioned: g.chance(40), declaresKey: g.chance(50),
+	g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), partitions: []int{0}}
+	g.layout = layout{flavour: f, bulk: 40, partitioned: g.chance(40), declaresKey: g.chance(50),
 		targets: [][]target{{copyTarget}, {totalsTarget}, {copyTarget, totalsTarget}, {copyTarget, totalsTarget}}[g.IntN(4)]}
 	if g.partitioned {
 		g.partitions, g.lastPartition = []int{0, 1, 2}, 2

@@ -36,16 +36,19 @@ var (
 )
 
 // jobText returns the SQL of a job that maintains targets in the database of their source.
-func jobText(d *server, sourceColumns, key string, targets []target) string {
-	connector, slot := d.connector(), ""
-	if d.flavour == postgres {
-		slot = ", slot = '" + d.database() + "'"
-	}
+func jobText(d *server, l layout, extended bool) string {
 	var tables, inserts strings.Builder
-	const create = "CREATE TABLE %s (%s) WITH (connector = '%s', url = '%s'%s);\n"
-	fmt.Fprintf(&tables, create, "accounts", sourceColumns, connector+"-cdc", &d.url, slot)
+	const create = "CREATE TABLE %s (%s) WITH (%s);\n"
+	_, key := l.keyTypes()
+	targets := l.targets
+	fmt.Fprintf(&tables, create, "accounts", l.sourceColumns(), l.sourceOptions(d))
+	if extended {
+		const columns = "id int PRIMARY KEY, v int"
+		fmt.Fprintf(&tables, create, addedTable, columns, l.sourceOptions(d))
+		targets = append(slices.Clip(targets), target{name: addedCopy, query: "SELECT * FROM " + addedTable, columns: func(string) string { return columns }})
+	}
 	for _, to := range targets {
-		fmt.Fprintf(&tables, create, to.name, to.columns(key), connector, &d.url, "")
+		fmt.Fprintf(&tables, create, to.name, to.columns(key), fmt.Sprintf("connector = '%s', url = '%s'", d.connector(), &d.url))
 		fmt.Fprintf(&inserts, "INSERT INTO %s %s;\n", to.name, to.query)
 	}
 	return tables.String() + "EXECUTE STATEMENT SET BEGIN\n" + inserts.String() + "END;"
@@ -139,9 +142,11 @@ func (o *observer) record(source *connection) error {
 }
 
 // equal reports whether the target has reached the state that was recorded last.
-func (o *observer) equal() bool {
+func (o *observer) equal() bool { return o.latest() == o.committed[len(o.committed)-1] }
+
+func (o *observer) latest() string {
 	observed := o.observations()
-	return observed[len(observed)-1] == o.committed[len(o.committed)-1]
+	return observed[len(observed)-1]
 }
 
 // checkHistory returns an error unless each observed state is a committed one, and they are in commit order.

@@ -34,7 +34,7 @@ func TestLargeTransactions(t *testing.T) {
 				observers = append(observers, observe(t, db, to))
 			}
 			r := &run{t: t, db: db, application: application, observers: observers, count: &counters{of: map[string]int{}},
-				job: newJob(t, jobText(db, copyTarget.columns("int"), "int", targets))}
+				job: newJob(t, jobText(db, layout{declaresKey: true, targets: targets}, false))}
 			defer func() {
 				for _, event := range r.events {
 					t.Log(event)

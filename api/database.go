@@ -25,9 +25,9 @@ type DatabaseObject struct {
 	Schema string `json:"schema"`
 	Name   string `json:"name"`
 	Kind   string `json:"kind"`
-	// State is ready, backfilling, replacing, recovering, retrying or failed. It is empty if nothing is stored for the object.
+	// State is ready, backfilling, replacing, recovering, blocked, retrying or failed. It is empty if nothing is stored for the object.
 	State string `json:"state,omitempty"`
-	// Error is the cause of the state retrying or failed.
+	// Error is the cause of the state blocked, retrying or failed.
 	Error string `json:"error,omitempty"`
 	// Inputs has the ids of the objects that this one depends on.
 	Inputs []string `json:"inputs"`

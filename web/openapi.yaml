@@ -1754,10 +1754,10 @@ components:
         kind:
           type: string
         state:
-          description: "State is ready, backfilling, replacing, recovering, retrying or failed. It is empty if nothing is stored for the object."
+          description: "State is ready, backfilling, replacing, recovering, blocked, retrying or failed. It is empty if nothing is stored for the object."
           type: string
         error:
-          description: "Error is the cause of the state retrying or failed."
+          description: "Error is the cause of the state blocked, retrying or failed."
           type: string
         inputs:
           description: "Inputs has the ids of the objects that this one depends on."

@@ -432,6 +432,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_database_object_state{database="weir",schema="public",name="sales",state="blocked"}', values: '_ 1x20'}
+    alert_rule_test:
+      - {alertname: WeirViewFailing, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirViewFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {database: weir, schema: public, name: sales, severity: warning}
+            exp_annotations:
+              summary: The object public.sales is not being updated
+              description: weir views gives the reason.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_database_object_blocking_seconds{database="weir",schema="public",name="sales",kind="materialized view"}', values: '0 0+50x20'}
     alert_rule_test:
       - {alertname: WeirViewBlocking, eval_time: 2m, exp_alerts: []}

@@ -262,7 +262,7 @@ groups:
           description: weir views gives the reason.
 
       - alert: WeirViewFailing
-        expr: max by (database, schema, name) (weir_database_object_state{state=~"failed|retrying"}) > 0
+        expr: max by (database, schema, name) (weir_database_object_state{state=~"failed|retrying|blocked"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

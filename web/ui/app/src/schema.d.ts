@@ -1801,9 +1801,9 @@ export interface components {
             schema: string;
             name: string;
             kind: string;
-            /** @description State is ready, backfilling, replacing, recovering, retrying or failed. It is empty if nothing is stored for the object. */
+            /** @description State is ready, backfilling, replacing, recovering, blocked, retrying or failed. It is empty if nothing is stored for the object. */
             state?: string;
-            /** @description Error is the cause of the state retrying or failed. */
+            /** @description Error is the cause of the state blocked, retrying or failed. */
             error?: string;
             /** @description Inputs has the ids of the objects that this one depends on. */
             inputs: string[];

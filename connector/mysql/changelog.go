@@ -249,6 +249,7 @@ func (*changelog) partial(r *relation, variable, wanted string) error {
 
 // executed fails the tables with findings that the source's options do not skip, and logs the other findings.
 func (l *changelog) executed(s ddl.Statement, result ddl.Result) error {
+	l.schema.stored = l.schema.stored && result.Kind != ddl.Other
 	if len(result.Findings) == 0 {
 		return nil
 	}

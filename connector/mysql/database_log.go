@@ -159,9 +159,17 @@ func (l *databaseLog) table(n ddl.Name) *replicatedTable {
 	return l.tables[replica.Name{Schema: n.Database, Table: n.Table}]
 }
 
+// mayWant reports whether DDL on a table can concern the job. Other DDL, such as that of a target on the same server, must not cause
+// a pass over all tables.
+func (l *databaseLog) mayWant(n ddl.Name) bool {
+	return l.about.fold || l.table(n) != nil || l.tracker.Wants(replica.Name{Schema: n.Database, Table: n.Table}) || transientName.MatchString(n.Table)
+}
+
 // executed schedules the snapshots that a statement makes necessary.
 func (l *databaseLog) executed(_ ddl.Statement, result ddl.Result) error {
-	l.ddlRead = l.ddlRead || result.Kind == ddl.Other
+	if result.Kind == ddl.Other && (result.Scope == nil || slices.ContainsFunc(result.Scope, l.mayWant)) {
+		l.ddlRead = true
+	}
 	for _, c := range result.Columns {
 		l.table(c.Table).apply(c)
 	}

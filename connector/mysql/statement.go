@@ -47,7 +47,6 @@ func (d *decoder) query(e *replication.QueryEvent) error {
 		return d.completeXA(result.XID, result.Kind == ddl.XACommit)
 	case ddl.Other:
 		d.schema.writers = nil
-		d.schema.stored = false
 	}
 	if d.open {
 		return nil

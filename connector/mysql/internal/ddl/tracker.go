@@ -146,6 +146,8 @@ type Result struct {
 	XID string
 	// Invoked holds the lower-case names of the tables that a Write changes and of the functions that it calls.
 	Invoked []string
+	// Scope includes all tables that the statement can affect. It is nil if they are unknown, as for GRANT or DROP DATABASE.
+	Scope []Name
 }
 
 // Tracker follows the definitions of captured tables through the statements of a binlog.
@@ -187,6 +189,9 @@ func (t *Tracker) Apply(s Statement) Result {
 				e.report(table, ValuesChanged, "its effect on the rows is unknown")
 			}
 		}
+	}
+	if complete && p.acceptAny("CREATE", "ALTER", "DROP", "RENAME") && p.accept("TABLE") {
+		e.Scope = p.names(s.Database)
 	}
 	t.recogniseTool(s, all)
 	return e.Result

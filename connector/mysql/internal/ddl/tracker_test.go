@@ -211,3 +211,15 @@ func TestAllColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestScope(t *testing.T) {
+	for text, want := range map[string]bool{
+		"CREATE TABLE t (id int)": true, "RENAME TABLE o.u TO d.t": true, "ALTER TABLE u RENAME t": true, "DROP TABLE u, `t`": true,
+		"DROP DATABASE d": true, "GRANT SELECT ON d.* TO u": true, "CREATE TABLE u (id int)": false, "ALTER TABLE o.u ADD v int": false,
+	} {
+		scope := new(Tracker).Apply(Statement{Text: text, Database: "d"}).Scope
+		if got := scope == nil || slices.Contains(scope, Name{"d", "t"}); got != want {
+			t.Errorf("%s has the scope %v", text, scope)
+		}
+	}
+}

@@ -95,6 +95,7 @@ func TestSupervisedTables(t *testing.T) {
 	var generation atomic.Int64
 	var mu sync.Mutex
 	var got []dbrow.EventKind
+	var last dbrow.EventKind
 	const row dbrow.EventKind = 0
 	type held = operator.Records[sdk.Change[dbrow.Held]]
 	type pairs = operator.Records[sdk.Change[pair]]
@@ -106,7 +107,8 @@ func TestSupervisedTables(t *testing.T) {
 			for _, c := range read.Values {
 				if e := c.Row.Event(); e == nil {
 					got = append(got, row)
-				} else if len(got) == 0 || got[len(got)-1] != e.Kind { // The cause of a blocked table may change.
+				} else if e.Kind != last { // The cause of a blocked table may change, also after a row of the other table.
+					last = e.Kind
 					got = append(got, e.Kind)
 				}
 			}

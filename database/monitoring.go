@@ -162,7 +162,7 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 		return "failed", fmt.Sprintf("%s has failed", r.catalog.Describe(failed))
 	case failing != nil:
 		return "retrying", failing.err.Error()
-	case o.Load.Cause != nil && o.Load.Phase == metadata.Waiting:
+	case isBlocked(o):
 		return "blocked", storedError("", o.Load.Cause).Error()
 	case !o.Ready:
 		return "backfilling", cause

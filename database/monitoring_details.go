@@ -139,12 +139,18 @@ func (r *resolver) cdcRows() *rowsOf {
 		if c == nil {
 			continue
 		}
+		var blocked int64 // The connector knows neither of bad values nor of the sources that its job has left out.
+		for _, member := range membersOf(r.catalog, o.Job) {
+			if isBlocked(member) {
+				blocked++
+			}
+		}
 		var retained any
 		if c.RetainedWALBytes != nil {
 			retained = *c.RetainedWALBytes
 		}
 		rows.add(int64(o.ID), r.catalog.QualifiedName(o), float64(c.Lag)/1e6, retained, c.Tables, c.SnapshotTables,
-			c.BlockedTables, c.SnapshotReadRows, c.SnapshotEstimatedRows)
+			max(c.BlockedTables, blocked), c.SnapshotReadRows, c.SnapshotEstimatedRows)
 	}
 	return rows
 }

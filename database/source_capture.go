@@ -33,6 +33,10 @@ func isSupervised(o *metadata.Object) bool { return isCaptured(o) && !o.AppendOn
 // hasLegacyRefresh reports whether an earlier release has begun a new snapshot of all sources of the job.
 func hasLegacyRefresh(o *metadata.Object) bool { return o.Resnapshot && o.Load == metadata.Load{} }
 
+func isBlocked(o *metadata.Object) bool {
+	return o.Load.Cause != nil && o.Load.Phase == metadata.Waiting
+}
+
 // isStale reports whether the rows of a source are older than those of the others in its job.
 func isStale(o *metadata.Object) bool { return o.Ready && o.Load.Phase != metadata.Following }
 

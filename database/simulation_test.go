@@ -134,6 +134,9 @@ func TestSimulatedSchedules(t *testing.T) {
 				o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[m.random.IntN(2)]
 				o.testing.baseEntries, o.testing.partBytes, o.testing.sliceBytes = 5+m.random.Uint64N(40), 200<<m.random.IntN(6), 50
 			})
+			if seed/perDatabase%3 == 1 {
+				m.stateMemory = 2 << 10 // After a restart, the views evict their state instead of logging it.
+			}
 			m.connect().exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance int); CREATE TABLE transfers (id int, account int, amount int);
 				INSERT INTO accounts VALUES (0, 0), (1, 0), (2, 0);
 				CREATE MATERIALIZED VIEW balances AS ` + balanceQueries[0] + `; CREATE INDEX ON balances (balance);

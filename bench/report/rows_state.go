@@ -36,6 +36,7 @@ func ofState(z sizes) []page.Section {
 			sums("epochs-1M", "of a million keys, in 512 MB", "30000000", "1000000", "--memory", "512MB"),
 			sums("epochs-10M", "of ten million keys, in 2 GB", "30000000", "10000000", "--memory", "2GB"),
 			sums("epochs-10M-small", "of ten million keys, in 512 MB", "30000000", "10000000", "--memory", "512MB"),
+			sums("epochs-10M-spilled", "of ten million keys, in 256 MB, which holds less than half of them", "30000000", "10000000", "--memory", "256MB"),
 		}},
 		{Name: "idle", Title: "Idle jobs", Figures: true, Text: idleText, Rows: []page.Row{
 			{Name: "idle-jobs", Sides: []page.Side{weir("idle"), {Name: "Peer", Missing: "no other system is measured"}}}}},

@@ -17,7 +17,7 @@ func TestRescaledStateIsNotStoredAgain(t *testing.T) {
 	}
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		env, err := lsm.NewEnv(lsm.EnvOptions{Memory: 8 << 20, LinkFrom: 1})
+		env, err := lsm.NewEnv(lsm.EnvOptions{Memory: 8 << 20, LinkFrom: 1, Recovery: -1}) // The state is in SSTs from the start.
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -120,13 +120,21 @@ func (s *Store) copyLSM(ctx context.Context, n int, from *state.Saved, m *meta) 
 		return err
 	}
 	o := s.pebbleOptions()
-	o.ReadOnly, o.ErrorIfNotExists = true, true
+	o.ReadOnly = len(m.Changelog) == 0
+	o.ErrorIfNotExists = true
 	err := s.guarded(func() error {
 		db, err := pebble.Open(dir, o)
 		if err != nil {
 			return damaged(err)
 		}
-		return errors.Join(s.copyRanges(ctx, n, db, m, from.Takes), db.Close())
+		err = s.replay(ctx, db, from, m)
+		if errors.Is(err, errAbandoned) {
+			return err
+		}
+		if err == nil {
+			err = s.copyRanges(ctx, n, db, m, from.Takes)
+		}
+		return errors.Join(err, db.Close())
 	})
 	return errors.Join(err, s.fs.RemoveAll(dir))
 }
@@ -147,7 +155,7 @@ func (s *Store) copyRanges(ctx context.Context, n int, db *pebble.DB, m *meta, t
 		}
 	}
 	slices.SortFunc(states, func(a, b origin) int { return int(a.to.id) - int(b.to.id) }) // the order of what is written
-	t := &tables{s: s}
+	t := &tables{s: s, db: s.db}
 	var end []byte
 	first := max(m.KeyGroups.First, s.opts.KeyGroups.First)
 	for g := first; g < min(m.KeyGroups.End, s.opts.KeyGroups.End); g++ {

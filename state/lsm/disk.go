@@ -23,6 +23,8 @@ type disk struct {
 	absent []byte
 	// credit is the number of entries that the state may preload, or negative if it must look up more of them first.
 	credit int
+	// inLog indicates that the changelog may have settled entries of the state.
+	inLog bool
 }
 
 const (
@@ -38,7 +40,7 @@ const (
 // Get loads the value of an entry.
 func (d *disk) Get(g flow.KeyGroup, key []byte) ([]byte, bool) {
 	d.release()
-	if d.s.db == nil || d.s.failed() {
+	if d.s.db == nil || !d.prepareRead() {
 		return nil, false
 	}
 	d.key = append(appendPrefix(d.key[:0], g, d.id), key...)
@@ -79,6 +81,11 @@ func (d *disk) release() {
 // Scan calls f for the entries of a key group.
 func (d *disk) Scan(g flow.KeyGroup, prefix, from []byte, f func(key, value []byte) bool) {
 	if d.s.db == nil || d.s.failed() {
+		return
+	}
+	// The TTL cleanup scans only for candidates, which it then looks up, and it finds the logged entries in memory.
+	candidates := d.s.sweeping && len(prefix) == 0
+	if !candidates && !d.prepareRead() {
 		return
 	}
 	if len(prefix) > 0 { // It is the lookup of a map.
@@ -127,7 +134,11 @@ func (d *disk) Room(n int64) bool {
 	s := d.s
 	mine, all := s.count()
 	budget := s.env.tableBudget()
-	return all+n <= budget || mine+n <= s.env.share(budget)
+	if all+n <= budget || mine+n <= s.env.share(budget) {
+		return true
+	}
+	s.needPebble()
+	return false
 }
 
 // Fail makes err the store's.

@@ -9,6 +9,8 @@
 //   - cut: the changed entries of all states at one moment. A barrier makes a cut, and
 //     so does the store when there is too much that has changed.
 //   - part: entries of a cut that are sorted and written together.
+//   - changelog: the cuts that are not yet in Pebble, one unsorted file for each.
+//   - merge: writing the last entry of each key in the changelog to Pebble.
 //   - list: Pebble's list of tables. At another parallelism a store's is put together of
 //     those of several snapshots, whose key groups are disjoint; a table at the border
 //     becomes a piece of its file.
@@ -21,7 +23,7 @@
 // snapshot says whose they are and with which schema entries were written. See
 // docs/format/state-lsm.md.
 //
-// The way of a change:
+// The way of a change that goes directly to Pebble:
 //
 //	task's goroutine                          the store's goroutine
 //	Freeze: Cut of all states
@@ -31,7 +33,7 @@
 //	Step: Settled ◄───────────────────────────┘       │
 //	                                            Snapshot.Write hands files over
 //
-// There is no write-ahead log, and nothing goes through memtables: a cut is sorted
+// Pebble's write-ahead log is off, and nothing goes through memtables: a cut is sorted
 // anyway, so each part becomes a table of its own that is ingested.
 //
 // Invariants:
@@ -45,9 +47,29 @@
 //     Restore may give a number to another file: [Store.Linked] says which has which.
 //  4. Whatever a snapshot's files hold, Restore gives an error or a good store; what
 //     only reading an entry can show, Err shows then.
+//  5. The stored state is Pebble's entries, overwritten by the changelog in order. A file
+//     leaves the changelog only when all of it is in Pebble, and a cut goes directly to
+//     Pebble only when the changelog is empty.
+//  6. A state reads from Pebble only when all of its settled cuts are there. The exception
+//     is the scan of the TTL cleanup, which verifies what it finds.
 //
 // A Store belongs to the goroutine of its task, but for Snapshot.Write and
-// Snapshot.Close. It starts one goroutine, and Pebble some; Close ends them.
+// Snapshot.Close. It starts one goroutine, another during a merge, and Pebble some; Close ends them.
+//
+// # The changelog
+//
+// Pebble costs about 0.3 µs for each entry, which is wasted on a store that never reads it. Such a store appends its cuts
+// to the changelog, and a snapshot is Pebble's files and those of the changelog. A merge starts in the background when the
+// changelog nears one of its bounds: the time to replay it ([EnvOptions.Recovery]), 32 files, and eight entries for each
+// entry of the state. Checkpoints continue meanwhile, unless they would exceed a bound.
+//
+//	        a lookup on disk, a lack of memory, or a view: merge
+//	logging ───────────────────────────────────────────────────► direct
+//	        ◄───────────────────────────────────────────────────
+//	            a checkpoint interval without any of these
+//
+// The task waits for that merge if it needs an entry or the memory. A savepoint, a flush and a restore also merge the
+// changelog. Because of invariants 5 and 6, the mode affects only the speed.
 //
 // # Costs
 //
@@ -57,7 +79,8 @@
 // Of the memory for state, 74 % is for the hash tables and the SSTs' filters, and a twelfth for the block cache. A tenth, and
 // a quarter of what the tables leave unused, is for modified entries, of which a cut holds a second copy. Each store of a
 // process may take what the others leave, and at least an equal share. A store whose modified entries exceed their
-// budget flushes them without a barrier; at twice the budget, the task waits.
+// budget flushes them without a barrier; at twice the budget, the task waits. A logged cut has no second copy, so a store
+// that is logging flushes only what could not be replayed in time.
 //
 // An entry in a table takes about 30 bytes. A lookup on disk takes a hundred times as long as one in a table, so a miss
 // rate of 1 % halves the throughput. Lookups read the SSTs directly (see pointReader) as long as their filters fit in a

@@ -150,7 +150,7 @@ func TestFaults(t *testing.T) {
 // TestFaultsAtBorders has each read fail in turn while a task takes its part of a snapshot, whose tables are cut at both
 // ends. Restore says so, or the state is whole.
 func TestFaultsAtBorders(t *testing.T) {
-	e := testEnv(t, 64<<10)
+	e := testEnvWith(t, withoutChangelog(64<<10))
 	s, err := e.Open(Options{Dir: "all", FS: vfs.NewMem(), MaxParallelism: groups})
 	if err != nil {
 		t.Fatal(err)

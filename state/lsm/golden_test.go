@@ -95,7 +95,7 @@ func entries(t *testing.T, s *Store) string {
 // earlier release has written, as Pebble's files of then.
 func TestGoldenSnapshot(t *testing.T) {
 	open := func() *Store {
-		return opener(t, 1<<20, nil)(t, 4, flow.KeyGroupRange{End: 4}).(*Store)
+		return openerWith(t, withoutChangelog(1<<20), nil)(t, 4, flow.KeyGroupRange{End: 4}).(*Store)
 	}
 	s := open()
 	declareGolden(t, s).fill()

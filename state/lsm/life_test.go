@@ -53,7 +53,7 @@ func copied(tb testing.TB, saved state.Saved) (n int) {
 // TestLongLife wants an epoch to cost late in a store's life what it did early, and what was
 // saved late to be restored, as it is and at another parallelism.
 func TestLongLife(t *testing.T) {
-	open := opener(t, 1<<20, vfs.NewMem())
+	open := openerWith(t, withoutChangelog(1<<20), vfs.NewMem())
 	s := open(t, groups, everything())
 	cells := counters(t, s)
 	early := 0

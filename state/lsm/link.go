@@ -46,7 +46,7 @@ func (s *Store) link(ctx context.Context, all []*source) ([]*source, error) {
 		}
 		if n, ok := s.reduce(src); ok && u.add(src, s.taken(src)) {
 			linked = append(linked, src)
-			size += n
+			size += n + src.meta.changelogBytes()
 		}
 	}
 	if len(linked) == 0 || int64(size) < s.env.opts.LinkFrom {
@@ -64,7 +64,15 @@ func (s *Store) link(ctx context.Context, all []*source) ([]*source, error) {
 	}
 	s.states = u.states
 	s.nextID = u.nextID
-	return linked, s.cutOff(ctx, linked)
+	if err := s.cutOff(ctx, linked); err != nil {
+		return nil, err
+	}
+	for _, src := range linked {
+		if err := s.replay(ctx, s.db, src.from, src.meta); err != nil {
+			return nil, err
+		}
+	}
+	return linked, nil
 }
 
 // alone reports that a snapshot is taken with all its states, and that no other holds
@@ -90,12 +98,12 @@ func (s *Store) alone(src *source, all []*source) bool {
 
 // readTables reads the list of a snapshot's tables.
 func (s *Store) readTables(ctx context.Context, src *source) (*list, error) {
-	for _, f := range src.meta.Files {
+	for _, f := range src.meta.pebbleFiles() {
 		if !strings.HasPrefix(f.Name, "MANIFEST-") {
 			continue
 		}
 		path := s.fs.PathJoin(s.dirFrom, fmt.Sprintf("%d-tables", src.at))
-		if err := s.fetch(ctx, []wanted{{src.from, f, path}}); err != nil {
+		if err := s.fetch(ctx, []wanted{{from: src.from, file: f, path: path}}); err != nil {
 			return nil, err
 		}
 		r, err := s.fs.Open(path)
@@ -140,7 +148,7 @@ func (s *Store) join(linked []*source) (*list, []wanted) {
 				n = next()
 				src.keep[t.file] = n
 				name, as := tableName(t.file), tableName(n)
-				files = append(files, wanted{src.from, savedFile{Name: name}, s.fs.PathJoin(s.dirDB, as)})
+				files = append(files, wanted{from: src.from, file: savedFile{Name: name}, path: s.fs.PathJoin(s.dirDB, as)})
 				s.goesOn = append(s.goesOn, state.Linked{From: src.at, Name: name, As: as})
 			}
 			at.number = n

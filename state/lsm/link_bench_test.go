@@ -16,7 +16,7 @@ import (
 // first of two, or to one, up to the first value that is read: put together, and copied.
 func BenchmarkRescale(b *testing.B) {
 	for _, c := range []struct{ from, to int }{{1, 2}, {4, 1}} {
-		e := testEnv(b, 64<<20)
+		e := testEnvWith(b, withoutChangelog(64<<20))
 		saved := benchSaved(b, e, c.from)
 		for _, way := range []struct {
 			name     string

@@ -26,7 +26,7 @@ import (
 // changes: each time what the tasks hold together is what it was, as many entries by key
 // group as they say, and nothing was copied.
 func TestRescale(t *testing.T) {
-	e := testEnv(t, 64<<10)
+	e := testEnvWith(t, withoutChangelog(64<<10))
 	rapid.Check(t, func(rt *rapid.T) {
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), 1))
 		disk, m := vfs.NewMem(), newModel()

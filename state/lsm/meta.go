@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
@@ -14,6 +15,10 @@ const (
 	// metaFile is the file of a snapshot that is not Pebble's.
 	metaFile  = "STATES"
 	metaMagic = "weirlsm\x01"
+	// guardFile is empty, and is listed first in a snapshot with a changelog. When releases up to 0.3.0 rescale, they
+	// combine the SSTs that the first MANIFEST lists, which would lose the changelog. If they cannot read that list, they
+	// open the snapshot with Pebble instead, which replays the changelog and ignores this file.
+	guardFile = "MANIFEST-changelog"
 )
 
 // meta says whose the entries of a snapshot are.
@@ -23,9 +28,29 @@ type meta struct {
 	NextID         uint16 // none of the states has it or a greater one
 	States         []savedState
 	Files          []savedFile
+	Changelog      []string // names among Files, oldest first
 }
 
-// savedFile is one of Pebble's files of a snapshot.
+// pebbleFiles returns the files without those of the changelog.
+func (m *meta) pebbleFiles() []savedFile {
+	if len(m.Changelog) == 0 {
+		return m.Files
+	}
+	return slices.DeleteFunc(slices.Clone(m.Files), func(f savedFile) bool {
+		return f.Name == guardFile || slices.Contains(m.Changelog, f.Name)
+	})
+}
+
+func (m *meta) changelogBytes() (n uint64) {
+	for _, f := range m.Files {
+		if slices.Contains(m.Changelog, f.Name) {
+			n += uint64(f.Size)
+		}
+	}
+	return n
+}
+
+// savedFile is a file of Pebble or of the changelog.
 type savedFile struct {
 	Name string `msgpack:"name"`
 	// Size and CRC32C are of files that are not tables: Pebble would take the list of
@@ -50,6 +75,7 @@ type storedMeta struct {
 	NextID         uint16        `msgpack:"nextID"`
 	States         []storedState `msgpack:"states"`
 	Files          []savedFile   `msgpack:"files"`
+	Changelog      []string      `msgpack:"changelog,omitempty"`
 }
 
 type storedState struct {
@@ -84,6 +110,7 @@ var (
 
 func appendMeta(dst []byte, m *meta) []byte {
 	s := &storedMeta{MaxParallelism: m.MaxParallelism, First: uint16(m.KeyGroups.First), End: uint16(m.KeyGroups.End), NextID: m.NextID, Files: m.Files}
+	s.Changelog = m.Changelog
 	for _, st := range m.States {
 		s.States = append(s.States, storedState{
 			ID: st.ID, Operator: string(st.Descriptor.Operator), Name: st.Descriptor.Name, Kind: uint8(st.Schema.Kind),
@@ -116,6 +143,12 @@ func decodeMeta(b []byte) (*meta, error) {
 		return nil, corrupt("%d trailing bytes", len(rest))
 	}
 	m := &meta{MaxParallelism: s.MaxParallelism, KeyGroups: flow.KeyGroupRange{First: flow.KeyGroup(s.First), End: flow.KeyGroup(s.End)}, NextID: s.NextID, Files: s.Files}
+	if len(s.Changelog) > 0 {
+		if s.First >= s.End {
+			return nil, corrupt("it has a changelog, but no key groups")
+		}
+		m.Changelog = s.Changelog
+	}
 	ids := map[uint16]bool{}
 	names := map[[2]string]bool{}
 	for _, st := range s.States {

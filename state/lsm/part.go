@@ -16,6 +16,8 @@ const (
 	partSize = 24 << 20
 	// prefixSize is that of key group and id before an entry's key.
 	prefixSize = 4
+	// refSize is the size of a ref.
+	refSize = 16
 )
 
 // part is entries of a cut, and the deletions among them, in any order until sorted.
@@ -60,7 +62,7 @@ func (p *part) add(g flow.KeyGroup, id uint16, key, value []byte) {
 	}
 	b = append(append(b, key...), value...)
 	p.slabs[last] = b
-	p.size += int64(len(b) - at + 16)
+	p.size += int64(len(b) - at + refSize)
 	if len(p.refs) == cap(p.refs) {
 		p.refs = slices.Grow(p.refs, max(len(p.refs), 1<<10)) // append alone would copy them more often
 	}

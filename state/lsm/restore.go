@@ -26,7 +26,7 @@ const fetchers = 8
 // Restore makes ready what snapshots hold of the store's key groups. One snapshot in
 // FormLSM of exactly these is opened as it is; of several, or of others, the tables that
 // hold some of them are put together to one database. Nothing of them is read that is not
-// needed. What cannot be put together is copied.
+// needed. What cannot be put together is copied. Changelogs are merged, so a restored store has none.
 func (s *Store) Restore(ctx context.Context, from []state.Saved) error {
 	if err := s.Err(); err != nil {
 		return err
@@ -130,13 +130,15 @@ type wanted struct {
 	from *state.Saved
 	file savedFile
 	path string
+	// changelog indicates a file that can be linked like a table, because its reader verifies it.
+	changelog bool
 }
 
 // whole is all of Pebble's files of a snapshot, in dir.
 func (s *Store) whole(from *state.Saved, m *meta, dir string) []wanted {
-	all := make([]wanted, len(m.Files))
-	for i, f := range m.Files {
-		all[i] = wanted{from, f, s.fs.PathJoin(dir, f.Name)}
+	var all []wanted
+	for _, f := range m.pebbleFiles() {
+		all = append(all, wanted{from: from, file: f, path: s.fs.PathJoin(dir, f.Name)})
 	}
 	return all
 }
@@ -151,7 +153,7 @@ func (s *Store) fetch(ctx context.Context, all []wanted) error {
 			return errors.Join(fmt.Errorf("%w: a file with the name %q", state.ErrCorrupt, name), g.Wait())
 		}
 		g.Go(func() error {
-			if err := s.fetchOne(ctx, f.from, f.file, f.path); err != nil {
+			if err := s.fetchOne(ctx, f); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			return nil
@@ -161,15 +163,16 @@ func (s *Store) fetch(ctx context.Context, all []wanted) error {
 }
 
 // fetchOne links tables, which do not change, where it can, and copies other files.
-func (s *Store) fetchOne(ctx context.Context, from *state.Saved, f savedFile, path string) error {
-	if s.linked && isTable(f.Name) {
-		return from.Files.Fetch(ctx, f.Name, path)
+func (s *Store) fetchOne(ctx context.Context, want wanted) error {
+	f := want.file
+	if s.linked && (isTable(f.Name) || want.changelog) {
+		return want.from.Files.Fetch(ctx, f.Name, want.path)
 	}
-	r, err := from.Files.Open(ctx, f.Name)
+	r, err := want.from.Files.Open(ctx, f.Name)
 	if err != nil {
 		return err
 	}
-	w, err := s.fs.Create(path, vfs.WriteCategoryUnspecified)
+	w, err := s.fs.Create(want.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return errors.Join(err, r.Close())
 	}
@@ -200,7 +203,7 @@ func (s *Store) openInPlace(ctx context.Context, src *source) error {
 			s.goesOn = append(s.goesOn, state.Linked{From: src.at, Name: f.Name, As: f.Name})
 		}
 	}
-	return nil
+	return s.replay(ctx, s.db, src.from, src.meta)
 }
 
 // openFetched opens the database that has been put into the store's directory.

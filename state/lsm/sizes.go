@@ -28,7 +28,7 @@ func (s *Store) Sizes() map[flow.OperatorID]state.Size {
 	return all
 }
 
-// onDisk is what the database takes of the disk.
+// onDisk is what the database and the changelog take of the disk.
 func (s *Store) onDisk() int64 {
 	if s.db == nil || s.failed() {
 		return 0
@@ -40,7 +40,7 @@ func (s *Store) onDisk() int64 {
 	}); err != nil {
 		return 0 // the store has failed, and says so where it matters
 	}
-	return int64(n)
+	return int64(n) + s.log.size().bytes
 }
 
 var _ state.Sized = (*Store)(nil)

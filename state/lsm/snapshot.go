@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -28,11 +29,14 @@ type snapshot struct {
 	dir  string        // of links, in FormLSM
 	over chan struct{} // closed when Write has returned, or at Close if no Write is running
 
+	queries view        // what View returns
+	viewed  atomic.Bool // View was called, and its caller closes queries
+
+	log  []*logFile       // in FormLSM
 	view *pebble.Snapshot // in FormPortable
 	mu   struct {
 		sync.Mutex
-		taken   bool    // dir or view is there
-		views   []*view // to be opened with take
+		taken   bool // dir or view is there
 		writing context.CancelFunc
 		closed  bool // or written
 		ended   bool
@@ -42,6 +46,7 @@ type snapshot struct {
 func (s *Store) newSnapshot(form state.Form) *snapshot {
 	s.snapshots++
 	z := &snapshot{s: s, form: form, over: make(chan struct{}), dir: s.fs.PathJoin(s.dirOut, fmt.Sprintf("%06d", s.snapshots))}
+	z.queries.of = z
 	z.meta = meta{MaxParallelism: s.opts.MaxParallelism, KeyGroups: s.opts.KeyGroups, NextID: s.nextID}
 	for _, h := range s.states {
 		if _, expires := h.paged.(state.Sweeper); expires {
@@ -64,16 +69,22 @@ func (z *snapshot) States() []state.Stored {
 	return all
 }
 
+// pending reports that the snapshot is neither written nor closed.
+func (z *snapshot) pending() bool {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	return !z.mu.closed
+}
+
 // take keeps what Pebble has, on the store's goroutine, right after the cut has been
 // written.
 func (z *snapshot) take() error {
-	z.mu.Lock()
-	closed := z.mu.closed
-	z.mu.Unlock()
-	if closed {
+	if !z.pending() {
 		return nil
 	}
 	if z.form == state.FormLSM {
+		// A merge may be running. In this order, each entry is in the files or in the checkpoint, or in both.
+		z.log = z.s.log.retain()
 		if err := z.s.db.Checkpoint(z.dir); err != nil {
 			return fmt.Errorf("taking a checkpoint: %w", err)
 		}
@@ -83,9 +94,6 @@ func (z *snapshot) take() error {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	z.mu.taken = true
-	for _, v := range z.mu.views {
-		v.open()
-	}
 	if z.mu.closed {
 		z.releaseLocked()
 	}
@@ -104,12 +112,17 @@ func (z *snapshot) releaseLocked() {
 		}
 	} else {
 		_ = z.s.fs.RemoveAll(z.dir) // what is left is removed with the store
+		release(z.s.fs, z.log)
+		z.log = nil
 	}
 }
 
 // endLocked tells whoever waits that the snapshot is over.
 func (z *snapshot) endLocked() {
 	z.mu.closed = true
+	if !z.viewed.Load() {
+		z.queries.Close()
+	}
 	z.releaseLocked()
 	if z.mu.writing == nil && !z.mu.ended {
 		z.mu.ended = true
@@ -158,8 +171,16 @@ func (z *snapshot) write(ctx context.Context, to state.Files) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	if z.viewed.Load() {
+		if err := z.openView(ctx); err != nil {
+			return err
+		}
+	}
 	if z.form == state.FormPortable {
 		return z.writePortable(ctx, to)
+	}
+	if err := z.handOverLog(to); err != nil {
+		return err
 	}
 	names, err := z.s.fs.List(z.dir)
 	if err != nil {
@@ -179,6 +200,31 @@ func (z *snapshot) write(ctx context.Context, to state.Files) error {
 	})
 }
 
+// handOverLog adds the changelog to the snapshot, before any other file.
+func (z *snapshot) handOverLog(to state.Files) error {
+	if len(z.log) == 0 {
+		return nil
+	}
+	if err := create(to, guardFile, func(io.Writer) error { return nil }); err != nil {
+		return fmt.Errorf("%s: %w", guardFile, err)
+	}
+	z.meta.Files = append(z.meta.Files, savedFile{Name: guardFile})
+	for _, f := range z.log {
+		var err error
+		if z.s.linked {
+			err = to.Link(f.Name, f.path)
+		} else {
+			_, err = z.copyFile(f.Name, f.path, to)
+		}
+		if err != nil {
+			return f.wrap(err)
+		}
+		z.meta.Files = append(z.meta.Files, f.savedFile)
+		z.meta.Changelog = append(z.meta.Changelog, f.Name)
+	}
+	return nil
+}
+
 // handOver gives one file of the checkpoint away.
 func (z *snapshot) handOver(name string, to state.Files) error {
 	path := z.s.fs.PathJoin(z.dir, name)
@@ -187,22 +233,27 @@ func (z *snapshot) handOver(name string, to state.Files) error {
 		z.meta.Files = append(z.meta.Files, file)
 		return to.Link(name, path)
 	}
+	copied, err := z.copyFile(name, path, to)
+	if !isTable(name) {
+		file = copied
+	}
+	z.meta.Files = append(z.meta.Files, file)
+	return err
+}
+
+func (z *snapshot) copyFile(name, path string, to state.Files) (savedFile, error) {
+	file := savedFile{Name: name}
 	f, err := z.s.fs.Open(path)
 	if err != nil {
-		return err
+		return file, err
 	}
 	sum := crc32.New(castagnoli)
 	err = create(to, name, func(w io.Writer) (err error) {
 		file.Size, err = io.Copy(io.MultiWriter(sum, w), f)
 		return err
 	})
-	if isTable(name) {
-		file.Size = 0
-	} else {
-		file.CRC32C = sum.Sum32()
-	}
-	z.meta.Files = append(z.meta.Files, file)
-	return errors.Join(err, f.Close())
+	file.CRC32C = sum.Sum32()
+	return file, errors.Join(err, f.Close())
 }
 
 func isTable(name string) bool { return strings.HasSuffix(name, ".sst") }

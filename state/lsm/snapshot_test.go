@@ -381,7 +381,13 @@ func (f *files) Names() (names []string) {
 // is an error, or the state is what it was. (In a snapshot's own storage such files are
 // found by their checksums.)
 func TestDamage(t *testing.T) {
-	open := opener(t, 1<<20, vfs.NewMem())
+	t.Run("SSTs", func(t *testing.T) { testDamage(t, openerWith(t, withoutChangelog(1<<20), vfs.NewMem())) })
+	if !invariants.Race {
+		t.Run("changelog", func(t *testing.T) { testDamage(t, opener(t, 64<<20, vfs.NewMem())) })
+	}
+}
+
+func testDamage(t *testing.T, open statetest.Open) {
 	s := open(t, groups, everything())
 	m := newModel()
 	declare(t, s).change(rand.New(rand.NewPCG(3, 4)), m, 3000)
@@ -441,7 +447,7 @@ func TestDamage(t *testing.T) {
 // TestLinks sees that tables are linked, that what is linked once is linked again by
 // the same name, and that it does not change.
 func TestLinks(t *testing.T) {
-	s := opener(t, 1<<20, nil)(t, groups, everything())
+	s := openerWith(t, withoutChangelog(1<<20), nil)(t, groups, everything())
 	p := declare(t, s)
 	m := newModel()
 	r := rand.New(rand.NewPCG(3, 4))

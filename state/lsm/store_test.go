@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/goleak"
@@ -37,8 +38,19 @@ func TestMain(m *testing.M) {
 // there were, unless Pebble had to be abandoned.
 func testEnv(tb testing.TB, memory int64) *Env {
 	tb.Helper()
+	return testEnvWith(tb, EnvOptions{Memory: memory, LinkFrom: 1})
+}
+
+// withoutChangelog is for tests of what a store does with its SSTs.
+func withoutChangelog(memory int64) EnvOptions {
+	return EnvOptions{Memory: memory, LinkFrom: 1, Recovery: -1}
+}
+
+func testEnvWith(tb testing.TB, o EnvOptions) *Env {
+	tb.Helper()
+	o.OpenFiles = 100
 	before := goleak.IgnoreCurrent()
-	e, err := NewEnv(EnvOptions{Memory: memory, OpenFiles: 100, LinkFrom: 1})
+	e, err := NewEnv(o)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -55,7 +67,11 @@ func testEnv(tb testing.TB, memory int64) *Env {
 
 // opener opens stores that are closed with the test.
 func opener(tb testing.TB, memory int64, fs vfs.FS) statetest.Open {
-	e := testEnv(tb, memory)
+	return openerWith(tb, EnvOptions{Memory: memory, LinkFrom: 1}, fs)
+}
+
+func openerWith(tb testing.TB, o EnvOptions, fs vfs.FS) statetest.Open {
+	e := testEnvWith(tb, o)
 	var n atomic.Int64
 	dir := tb.TempDir()
 	return func(tb testing.TB, maxParallelism int, groups flow.KeyGroupRange) state.Store {
@@ -123,6 +139,7 @@ func TestStore(t *testing.T) {
 	}
 	t.Run("lockstep", func(t *testing.T) {
 		statetest.Lockstep(t, opener(t, 256<<20, vfs.NewMem()))
+		statetest.Lockstep(t, openerWith(t, EnvOptions{LinkFrom: 1, Recovery: 20 * time.Microsecond}, vfs.NewMem()))
 		statetest.Lockstep(t, opener(t, 32<<10, vfs.NewMem()))
 		statetest.Lockstep(t, opener(t, 4<<10, vfs.NewMem()))
 	})
@@ -166,7 +183,7 @@ func TestFlushOnlyWithoutRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	for keys, want := range map[uint64]bool{60_000: false, 400_000: true} {
-		open := opener(t, 16<<20, vfs.NewMem())
+		open := openerWith(t, withoutChangelog(16<<20), vfs.NewMem())
 		for range 7 {
 			open(t, 128, flow.KeyGroupRange{End: 128})
 		}

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"path"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/state"
 )
 
 // ingestedFormat has row blocks. Pebble writes them in two thirds of the time of the columnar blocks that compactions
@@ -19,6 +21,7 @@ const ingestedFormat = sstable.TableFormatPebblev4
 // tables writes entries that come in order into tables, and ingests them together.
 type tables struct {
 	s     *Store
+	db    *pebble.DB
 	w     *sstable.Writer
 	size  int // of the entries in w
 	key   []byte
@@ -44,6 +47,26 @@ func (t *tables) add(g flow.KeyGroup, id uint16, key, value []byte) error {
 		err = t.end()
 	}
 	return err
+}
+
+// addSorted writes a sorted part. With unique, a duplicate key is an error; otherwise the later entry counts.
+func (t *tables) addSorted(p *part, unique bool) error {
+	for i, r := range p.refs {
+		if i%touched == 0 {
+			p.touch(p.refs[i:])
+		}
+		if i+1 < len(p.refs) && p.same(r, p.refs[i+1]) {
+			if unique {
+				return fmt.Errorf("%w: %w", state.ErrCorrupt, errTwice)
+			}
+			continue
+		}
+		key, value := p.entry(r)
+		if err := t.add(flow.KeyGroup(r.group), r.id, key, value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *tables) begin() error {
@@ -76,7 +99,7 @@ func (t *tables) finish(ctx context.Context) error {
 		return nil
 	}
 	defer t.s.points.stale.Store(true)
-	if err := t.s.db.Ingest(ctx, t.paths); err != nil {
+	if err := t.db.Ingest(ctx, t.paths); err != nil {
 		t.discard()
 		return err
 	}

@@ -1,6 +1,7 @@
 package lsm
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -24,36 +25,46 @@ type view struct {
 
 var _ state.Viewer = (*snapshot)(nil)
 
-// View has take keep what it sees for reading.
+// View returns the snapshot's only view.
 func (z *snapshot) View() state.View {
-	v := &view{of: z}
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	z.mu.views = append(z.mu.views, v)
-	if z.mu.taken {
-		v.open()
+	z.viewed.Store(true)
+	return &z.queries
+}
+
+// openView is called after the cut was written: by Write, and before any later cut is written. The first call counts.
+func (z *snapshot) openView(ctx context.Context) error {
+	if err := z.s.mergeAll(ctx); err != nil {
+		return err
 	}
-	return v
+	return z.s.guarded(func() error {
+		z.queries.open()
+		return nil
+	})
 }
 
 var _ state.RestoredViewer = (*Store)(nil)
 
 // RestoredView is what Restore has linked or copied.
 func (s *Store) RestoredView() state.View {
-	if s.db == nil || s.failed() || s.changed() > 0 || len(s.jobs) > 0 {
+	if s.db == nil || s.failed() || s.changed() > 0 || len(s.jobs) > 0 || s.log.size().files > 0 {
 		return nil
 	}
-	v := &view{of: s.newSnapshot(state.FormLSM)}
+	v := &s.newSnapshot(state.FormLSM).queries
 	v.open()
 	return v
 }
 
 // open takes the snapshot, when the cut has been written and nothing behind it.
 func (v *view) open() {
+	at := v.of.s.db.NewSnapshot() // Close must not wait for Pebble's lock, so this precedes the view's.
 	v.mu.Lock()
-	defer v.mu.Unlock()
-	if !v.mu.closed && v.of.s.views.add(v) {
-		v.mu.at = v.of.s.db.NewSnapshot()
+	wanted := v.mu.at == nil && !v.mu.closed && v.of.s.views.add(v)
+	if wanted {
+		v.mu.at = at
+	}
+	v.mu.Unlock()
+	if !wanted {
+		_ = at.Close() // Nothing has read it.
 	}
 }
 

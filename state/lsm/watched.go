@@ -33,7 +33,7 @@ type watchedFile struct {
 func (f watchedFile) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
 	if err != nil && !errors.Is(err, io.EOF) {
-		f.s.fail(f.s.wrap("reading a table", err))
+		f.s.fail(f.s.wrap("reading a file", err))
 	}
 	return n, err
 }

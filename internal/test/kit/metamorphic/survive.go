@@ -107,6 +107,9 @@ func DrawFaults(t *rapid.T, p *Pipeline, in *Input, c Config, large bool) Faults
 			l.Backend = rapid.SampledFrom([]process.Backend{process.Memory, process.LSM}).Draw(t, "backend")
 		}
 		l.Memory = rapid.SampledFrom([]int64{1 << 20, 64 << 20}).Draw(t, "memory")
+		if l.Backend == process.LSM && l.Memory == 1<<20 && !large && l.BatchSize >= 100 {
+			l.Memory = 4 << 10 // The state outgrows it, so its store changes from the changelog to Pebble.
+		}
 		l.Align = rapid.SampledFrom([]time.Duration{0, time.Nanosecond, 100 * time.Microsecond}).Draw(t, "align")
 		l.Pace = rapid.SampledFrom([]int64{0, 20, 100}).Draw(t, "pace")
 		if large {

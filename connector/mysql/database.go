@@ -92,6 +92,6 @@ const listAttempts = 3
 // databasePlace is the position of a replication.
 type databasePlace struct {
 	Log place `msgpack:"log"`
-	// Tables has each [replicatedTable]; see [replica.EncodeTables].
+	// Tables has each [replicatedTable]; see [replica.Tracker.EncodeTables].
 	Tables string `msgpack:"tables,omitempty"`
 }

@@ -61,7 +61,7 @@ func (*databaseLog) Committed([]byte) {}
 
 func (l *databaseLog) Position() ([]byte, error) {
 	if !l.schema.stored {
-		text, err := replica.EncodeTables(l.sorted())
+		text, err := l.tracker.EncodeTables(l.sorted())
 		if err != nil {
 			return nil, err
 		}

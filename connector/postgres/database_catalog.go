@@ -69,7 +69,7 @@ func (c *databaseCatalog) encode() (_ string, err error) {
 	for _, oid := range slices.Sorted(maps.Keys(c.tables)) {
 		all = append(all, c.tables[oid])
 	}
-	c.encoded, err = replica.EncodeTables(all)
+	c.encoded, err = c.tracker.EncodeTables(all)
 	c.modified = false
 	return c.encoded, err
 }

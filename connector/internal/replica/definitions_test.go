@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -11,8 +12,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// TestManyTables checks that the definitions of 1,000 tables are not encoded again for each of them, and take little space.
-func TestManyTables(t *testing.T) {
+// loadManyTables resumes a job from a state, and loads 1,000 tables. It returns the last state and the number of distinct states.
+func loadManyTables(t *testing.T, from string) (last string, distinct int) {
+	t.Helper()
 	tables := map[Name]simulatedTable{}
 	for i := range 1000 {
 		d := &Definition{Name: Name{"public", fmt.Sprint("t", i)}, Key: []int{0}}
@@ -31,7 +33,7 @@ func TestManyTables(t *testing.T) {
 		}
 		return d, nil
 	}
-	s, err := (&reading{job: j, task: &operator.ReaderContext{}}).open(t.Context(), connector.Split[position]{})
+	s, err := (&reading{job: j, task: &operator.ReaderContext{}}).open(t.Context(), connector.Split[position]{At: position{State: from}})
 	must(t, err)
 	var page connector.Page[Record, position]
 	states := map[string]bool{}
@@ -40,12 +42,26 @@ func TestManyTables(t *testing.T) {
 		must(t, s.Next(t.Context(), &page))
 		states[page.Next.State] = true
 	}
-	if len(states) > 20 || len(page.Next.State) > 20<<10 {
-		t.Errorf("there were %d states, of which the last has %d bytes", len(states), len(page.Next.State))
-	}
 	restored, err := NewTracker(j, page.Next.State, nil)
 	must(t, err)
 	if len(restored.records) != len(tables) {
 		t.Errorf("%d tables were restored", len(restored.records))
+	}
+	return page.Next.State, len(states)
+}
+
+// TestManyTables checks that the definitions of 1,000 tables are not encoded again for each of them, and take little space.
+func TestManyTables(t *testing.T) {
+	for _, from := range []string{"", `{"compress":true}`} {
+		if last, distinct := loadManyTables(t, from); distinct > 20 || len(last) > 20<<10 {
+			t.Errorf("after %q there were %d states, of which the last has %d bytes", from, distinct, len(last))
+		}
+	}
+}
+
+func TestUpgradedJobStaysUncompressed(t *testing.T) {
+	last, _ := loadManyTables(t, `{"last_id":1}`)
+	if len(last) < packedBytes || !json.Valid([]byte(last)) {
+		t.Errorf("release 0.3.0 cannot read the state %.20q of %d bytes", last, len(last))
 	}
 }

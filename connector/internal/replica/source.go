@@ -64,6 +64,7 @@ func (s source) start(ctx context.Context) ([]connector.Split[position], error) 
 		return nil, err
 	}
 	t.starting = true
+	t.state.Compress = true
 	at, err := s.job.Source.Start(ctx, t)
 	return []connector.Split[position]{{ID: "log", At: position{Log: at}}}, err
 }
@@ -134,6 +135,7 @@ func (r *reading) open(ctx context.Context, from connector.Split[position]) (con
 	if err != nil {
 		return nil, err
 	}
+	t.state.Compress = t.state.Compress || from.At.State == ""
 	log, err := r.job.Source.Open(ctx, from.At.Log, t, r.task)
 	if err != nil {
 		return nil, err

@@ -55,6 +55,8 @@ type trackerState struct {
 	Selection string `json:"selection,omitempty"`
 	// Writer identifies the messages of the job. Its name would not, because jobs with different states may share it.
 	Writer string `json:"writer,omitempty"`
+	// Compress is set when a job begins. Release 0.3.0 neither sets nor keeps it.
+	Compress bool `json:"compress,omitempty"`
 }
 
 // NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.
@@ -412,7 +414,7 @@ func (t *Tracker) State() (_ string, err error) {
 	for _, n := range t.names() {
 		t.state.Tables = append(t.state.Tables, t.tables[n])
 	}
-	t.encoded, err = EncodeTables(&t.state)
+	t.encoded, err = t.EncodeTables(&t.state)
 	return t.encoded, err
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -70,8 +71,11 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 
 func (p *tablePlan) alter(ctx context.Context, n Name, existing *Existing, token string) error {
 	a := alteration(p.before, p.after)
-	a.within(existing.Columns)
-	a.inPlace()
+	for _, name := range a.onto(existing) {
+		p.log.Warn(fmt.Sprintf("table %s has the new column %q, and the job takes over the column of that name in table %s of the target. "+
+			"Any values that it has there remain until their rows are written; to replace them all, %s",
+			p.after.Source, name, n, p.job.Reloading(p.after.Source)))
+	}
 	if n == p.after.Target && !p.visible { // Its columns are aligned by name when the reload ends.
 		var renames Alteration
 		for _, m := range a.Modify {

@@ -129,6 +129,24 @@ func (a *Alteration) within(names []string) {
 	a.Drop = slices.DeleteFunc(a.Drop, func(name string) bool { return !has(name) })
 }
 
+// onto adapts the alteration to a table of a database. It returns the user's columns that have the name of an added column. They
+// get that column's type unless they are unlimited text, because their own type might round its values.
+func (a *Alteration) onto(e *Existing) (taken []string) {
+	added := slices.Clone(a.Add)
+	a.within(e.Columns)
+	for _, c := range added {
+		if slices.Contains(e.Replicated, c.Name) || slices.ContainsFunc(a.Add, func(missing Column) bool { return missing.ID == c.ID }) {
+			continue
+		}
+		taken = append(taken, c.Name)
+		if !holdsExactly(e.typeOf(c.Name), "text") {
+			a.Modify = append(a.Modify, Modification{From: Column{ID: c.ID, Name: c.Name}, To: c})
+		}
+	}
+	a.inPlace()
+	return taken
+}
+
 // inPlace resets the columns that would be dropped and added again.
 func (a *Alteration) inPlace() {
 	a.Add = slices.DeleteFunc(a.Add, func(c Column) bool {

@@ -136,3 +136,20 @@ func TestAlignLakeTable(t *testing.T) {
 		}
 	}
 }
+
+// TestAddedColumnExists checks that a column of the user cannot round the values of a new column with the same name.
+func TestAddedColumnExists(t *testing.T) {
+	var a Alteration
+	for i, name := range []string{"missing", "applied", "rounding", "unlimited"} {
+		a.Add = append(a.Add, Column{ID: i + 1, Name: name, Type: decimal(10, 2)})
+	}
+	taken := a.onto(&Existing{Columns: []string{"applied", "rounding", "unlimited"}, Types: []string{"numeric(10,2)", "numeric(5,0)", "text"},
+		Replicated: []string{"applied"}})
+	if !slices.Equal(taken, []string{"rounding", "unlimited"}) {
+		t.Errorf("the job reports that it takes over %q", taken)
+	}
+	steps := a.Steps()
+	if len(steps) != 2 || steps[0].Kind != evolve.AlterType || steps[0].Column.Name != "rounding" || steps[1].Column.Name != "missing" {
+		t.Errorf("the steps are %+v", steps)
+	}
+}

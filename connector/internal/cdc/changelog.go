@@ -142,6 +142,9 @@ func (c *Changelog) reader(t *Table, chunk Chunk, limit int) ReadChunk {
 			if more, err := chunk.Next(ctx, at); !more || err != nil {
 				return true, err
 			}
+			if limit > 0 && rows == limit && t.Cursor == nil {
+				c.warnUndivided(t)
+			}
 			t.Rows++
 			rows++
 			if rows == limit {

@@ -32,6 +32,8 @@ type tableBaseline struct {
 	Order []string `json:"order,omitempty"`
 
 	state *cdc.Table // nil in a replication
+	// versions identifies the rows of pg_attribute that a chunk must see; see versionsQuery.
+	versions string
 	// window is the snapshot of the last chunk, or nil. adopted is an LSN from before the baseline was made for the first chunk.
 	window  *chunkSnapshot
 	adopted uint64
@@ -130,6 +132,14 @@ func (b *tableBaseline) linked(p *partitionState) *partitionBaseline {
 	return nil
 }
 
+// rewritten reports whether a known partition has a new file.
+func (b *tableBaseline) rewritten(now *tableState) bool {
+	return slices.ContainsFunc(now.Partitions, func(part partitionState) bool {
+		known := b.linked(&part)
+		return known != nil && known.File != part.File
+	})
+}
+
 // newLevels returns how many links between a new partition and the table are not in the baseline.
 func (b *tableBaseline) newLevels(p *partitionState) int {
 	links := strings.SplitAfter(p.Link, "/")
@@ -175,7 +185,6 @@ func (b *tableBaseline) advance(now *tableState, fields []string, p *policy) err
 	case now.Named == 0 && now.Name != b.Name:
 		p.warn(fmt.Sprintf("table %s was renamed to %s; the job continues to read it", b.Name, now.Name))
 	}
-	b.Name = now.Name
 	if err := now.checkStorage(); err != nil {
 		return err
 	}
@@ -183,20 +192,30 @@ func (b *tableBaseline) advance(now *tableState, fields []string, p *policy) err
 	if err := b.advanceColumns(now, fields, p); err != nil {
 		return err
 	}
+	return b.advanceRows(now, altered, p)
+}
+
+// advanceRows finds the operations that affect whole rows, for all kinds of sources. The policy decides on the reaction. altered
+// names a captured column whose definition has been updated.
+func (b *tableBaseline) advanceRows(now *tableState, altered string, p *policy) error {
+	b.Name = now.Name
+	b.versions = now.versions()
 	if err := b.advancePartitions(now, altered, p); err != nil {
 		return err
 	}
-	return b.advanceKey(now, p)
+	if err := b.advanceKey(now, p); err != nil {
+		return err
+	}
+	return b.advancePublication(now, p)
 }
 
-// advancePublication is the part of advance that concerns the publication.
-func (b *tableBaseline) advancePublication(now *tableState, name string, p *policy) (err error) {
+func (b *tableBaseline) advancePublication(now *tableState, p *policy) (err error) {
 	switch {
 	case now.Publication != b.Publication:
-		err = p.diverged(alteration, "publication %s was altered or replaced, so it may have omitted changes of table %s", name, now.Name)
+		err = p.diverged(omission, "publication %s was altered or replaced, so it may have omitted changes of table %s", p.publication, now.Name)
 	case now.Membership != b.Membership:
-		err = p.diverged(alteration, "table %s was removed from publication %s, or its row filter or column list was changed, "+
-			"so the publication may have omitted changes", now.Name, name)
+		err = p.diverged(omission, "table %s was removed from publication %s, or its row filter or column list was changed, "+
+			"so the publication may have omitted changes", now.Name, p.publication)
 	}
 	b.Publication, b.Membership = now.Publication, now.Membership
 	return err
@@ -209,7 +228,7 @@ func (b *tableBaseline) advanceKey(now *tableState, p *policy) (err error) {
 		return nil
 	}
 	if now.Key.Constraint != b.Key.Constraint && (now.Key.File != b.Key.File || now.Key.File == 0) {
-		err = p.diverged(alteration, "the primary key of table %s was dropped or replaced, so it may no longer identify the rows", now.Name)
+		err = p.diverged(omission, "the primary key of table %s was dropped or replaced, so it may no longer identify the rows", now.Name)
 	}
 	b.Key = now.Key
 	return err
@@ -224,10 +243,7 @@ func (b *tableBaseline) advanceColumns(now *tableState, fields []string, p *poli
 			return err
 		}
 	}
-	rewritten := slices.ContainsFunc(now.Partitions, func(part partitionState) bool {
-		known := b.linked(&part)
-		return known != nil && known.File != part.File
-	})
+	rewritten := b.rewritten(now)
 	columns := make([]columnBaseline, len(now.Columns))
 	for i, c := range now.Columns {
 		next := columnBaseline{Num: c.Num, Name: c.Name, Use: columnNull, Identity: b.Full, Pending: true}
@@ -273,7 +289,7 @@ func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 
 // advanceUse records whether the job reads the column from now on.
 func (c *columnBaseline) advanceUse(table *tableState, now *columnState, read bool, p *policy) (err error) {
-	switch {
+	switch cause := now.convertedSince(c.Type, c.Labels); {
 	case !read:
 		c.Labels = nil
 		if c.Use == columnRead {
@@ -283,17 +299,25 @@ func (c *columnBaseline) advanceUse(table *tableState, now *columnState, read bo
 	case c.Use == columnIgnored:
 		err = p.diverged(alteration, "the job now reads column %q of table %s, but the rows that it has read so far lack the values "+
 			"of that column, such as its default", c.Name, table.Name)
-	case slices.ContainsFunc(c.Labels, func(label string) bool { return !slices.Contains(now.Labels, label) }):
-		err = p.diverged(alteration, "the type of column %q of table %s was altered, for example by RENAME VALUE, "+
-			"which changes values without logging them", c.Name, table.Name)
-	case now.reinterprets(c.Type):
-		err = p.diverged(alteration, "column %q of table %s has another type, which changes the text of its values without logging them",
-			c.Name, table.Name)
+	case cause != "":
+		err = p.diverged(alteration, "column %q of table %s %s", c.Name, table.Name, cause)
 	}
 	c.Use = columnRead
 	c.Labels = now.Labels
 	c.Type = now.Type
 	return err
+}
+
+// convertedSince says how the values of a column that had a type and its labels have changed without a rewrite, or returns "".
+// The result completes a sentence whose subject is the column.
+func (c *columnState) convertedSince(typ uint32, labels []string) string {
+	switch {
+	case slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(c.Labels, label) }):
+		return "has a type that was altered, for example by RENAME VALUE, which changes values without logging them"
+	case c.reinterprets(typ):
+		return "has another type, which changes the text of its values without logging them"
+	}
+	return ""
 }
 
 // reinterprets reports whether the job reads the stored values of a former type differently now. ALTER TYPE converts

@@ -70,6 +70,22 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	if err != nil {
 		return nil, err
 	}
+	err = c.claimSlot(ctx, conn, func() error {
+		err := dropAbandonedPublications(ctx, conn)
+		if err == nil {
+			err = c.preparePublication(ctx, conn, tables)
+		}
+		if err == nil {
+			_, _, err = c.describePublished(ctx, conn)
+		}
+		return err
+	})
+	c.start.Trimmed = c.tables[0].trim
+	return resolved, err
+}
+
+// claimSlot checks that the job may use its slot's name, calls publish, and only then drops the slot of the job's earlier run.
+func (c *capture) claimSlot(ctx context.Context, conn *pgx.Conn, publish func() error) (err error) {
 	var found slot
 	if !c.job.Durable {
 		found, err = c.lookSlot(ctx, conn)
@@ -77,16 +93,13 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 		found, err = c.awaitOwnSlot(ctx, conn)
 	}
 	if err == nil {
-		err = dropAbandonedPublications(ctx, conn)
-	}
-	if err == nil {
-		err = c.publish(ctx, conn, tables)
+		err = publish()
 	}
 	if err == nil && c.job.Durable && found.There {
 		_, err = conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", c.slot)
 	}
-	c.start = place{System: found.System, Trimmed: c.tables[0].trim}
-	return resolved, err
+	c.start = place{System: found.System}
+	return err
 }
 
 // checkCapture returns an error if the server cannot provide changes in the way that the user has chosen.
@@ -104,11 +117,7 @@ func (s *source) checkCapture(ctx context.Context, conn *pgx.Conn, log *slog.Log
 // describeTables returns the state of the tables, or an error if their changes cannot be captured. It leaves a missing
 // table or a view for resolve to report.
 func (s *source) describeTables(ctx context.Context, conn *pgx.Conn) ([]*tableState, xidSnapshot, error) {
-	text, seen, err := readCatalog(ctx, conn, s.newCatalogRequest())
-	if err != nil {
-		return nil, seen, err
-	}
-	tables, err := decodeStates(text)
+	tables, seen, err := readStates(ctx, conn, s.newCatalogRequest())
 	for i, t := range tables {
 		if err == nil && (t.Kind == "r" || t.Kind == "p") {
 			err = cmp.Or(t.checkStorage(), t.checkIdentity(s.tables[i].whole), t.checkUpsertKey(s.tables[i].upsertKey))
@@ -126,13 +135,9 @@ func (c *capture) exportSnapshot(ctx context.Context, conn *pgx.Conn) (name stri
 		return "", err
 	}
 	var got []string
-	waitsTo := "create a replication slot"
-	if isStandby(c.holder.PgConn) {
-		waitsTo += " on the standby; if the primary is idle, run SELECT pg_log_standby_snapshot() there"
-	}
 	// The second slot is needed only after the snapshot, but reading the snapshot is pointless without it.
 	err = c.withFreeSlots(ctx, conn, 2, func() (err error) {
-		defer c.reportWait(ctx, c.job.Log, c.holder.PID(), waitsTo)()
+		defer c.reportSlotWait(ctx, c.holder.PgConn)()
 		got, err = c.holder.do(ctx, "CREATE_REPLICATION_SLOT "+c.temporary+"s TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 		return err
 	})
@@ -147,6 +152,14 @@ func (c *capture) exportSnapshot(ctx context.Context, conn *pgx.Conn) (name stri
 	at, err := pglogrepl.ParseLSN(got[1])
 	c.start.LSN = uint64(at)
 	return got[2], err
+}
+
+func (c *capture) reportSlotWait(ctx context.Context, conn *pgconn.PgConn) (stop func()) {
+	waitsTo := "create a replication slot"
+	if isStandby(conn) {
+		waitsTo += " on the standby; if the primary is idle, run SELECT pg_log_standby_snapshot() there"
+	}
+	return c.reportWait(ctx, c.job.Log, conn.PID(), waitsTo)
 }
 
 // isSnapshotRace reports whether the server could not export a slot's snapshot because of concurrent activity. The
@@ -191,11 +204,8 @@ func (c *capture) withFreeSlots(ctx context.Context, conn *pgx.Conn, n int, crea
 // recordBaselines stores the state of the tables in the start position. The transaction of conn must have imported the
 // snapshot and locked the tables.
 func (c *capture) recordBaselines(ctx context.Context, conn *pgx.Conn) error {
-	tables, seen, err := c.describeTables(ctx, conn)
+	tables, seen, err := c.describePublished(ctx, conn)
 	if err != nil {
-		return err
-	}
-	if err := c.checkPublication(tables); err != nil {
 		return err
 	}
 	baselines := make([]*tableBaseline, len(tables))

@@ -199,6 +199,15 @@ func readCatalog(ctx context.Context, conn *pgx.Conn, r catalogRequest) (states 
 	return states, seen, err
 }
 
+// readStates is like readCatalog, and decodes the result.
+func readStates(ctx context.Context, conn *pgx.Conn, r catalogRequest) (states []*tableState, _ xidSnapshot, _ error) {
+	text, seen, err := readCatalog(ctx, conn, r)
+	if err == nil {
+		states, err = decodeStates(text)
+	}
+	return states, seen, err
+}
+
 func decodeStates(text string) (states []*tableState, err error) {
 	if err := json.Unmarshal([]byte(text), &states); err != nil {
 		return nil, fmt.Errorf("decoding the description of the tables: %w", err)

@@ -1,19 +1,18 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -32,9 +31,9 @@ func (s *source) openChangelog(ctx context.Context, from place, to *cdc.Changelo
 		s.publication = from.Publication
 		s.temporarySlot = true
 	}
-	w, err := s.newWatcher(from, task.Log)
-	if err != nil {
-		return nil, err
+	w := s.newWatcher(from, task.Log)
+	if err := replica.DecodeTables(from.Tables, &w.baselines); err != nil {
+		return nil, undecodablePosition(err)
 	}
 	l := &changelog{walReader: newWALReader(w, from), barriers: map[string]uint32{}}
 	l.rows = &decoder{pgoutput: &l.pgoutput, changelog: to, values: pgtype.NewMap(), xmin: &w.xmin}
@@ -59,9 +58,7 @@ func (l *changelog) inspect(ctx context.Context) (text bool, err error) {
 		if !b.state.Pending { // It is found by its OID, whatever its name is now.
 			one.tables[0].OID = int64(b.OID)
 		}
-		if one, err = one.resolve(ctx, w.conn); err == nil {
-			err = one.findDeferrableKeys(ctx, w.conn)
-		}
+		one, err = one.resolve(ctx, w.conn)
 		if err := w.fail(b, err); err != nil {
 			return false, err
 		}
@@ -103,11 +100,7 @@ func (l *changelog) Snapshot(ctx context.Context, i, limit int) (cdc.Chunk, erro
 		rows.key = nil
 		limit = 0
 	}
-	var versions []string
-	for _, c := range b.Columns {
-		versions = append(versions, strconv.Itoa(c.Num)+":"+c.Version)
-	}
-	rows.chunk, err = l.openChunk(ctx, chunkRequest{table: b, versions: strings.Join(versions, ","), barrier: l.barriers[b.membership()],
+	rows.chunk, err = l.openChunk(ctx, chunkRequest{table: b, barrier: l.barriers[b.membership()],
 		list: t.selected(), binary: true, key: b.Order, after: b.state.Cursor, limit: limit})
 	if err != nil {
 		return nil, err
@@ -143,21 +136,29 @@ func (l *changelog) prepare(ctx context.Context, i int) (_ *sourceTable, b *tabl
 	if l.rows.text {
 		one.tables[0].preferText()
 	}
-	err = conn.QueryRow(ctx, "SELECT coalesce(sum("+estimatedRows+"), 0)::int8 FROM pg_class c WHERE relkind = 'r' AND oid IN "+
-		"(SELECT $1::int8::oid UNION SELECT relid FROM pg_partition_tree($1::int8::oid))", int64(b.OID)).Scan(&b.state.Estimate)
-	return one.tables[0], b, cmp.Or(err, one.findDeferrableKeys(ctx, conn))
+	if b.state.Pending {
+		b.Order = one.tables[0].comparableKey()
+	}
+	b.state.Estimate = one.tables[0].Rows
+	return one.tables[0], b, nil
 }
 
 // membership changes if the publication may have omitted changes of the table.
 func (b *tableBaseline) membership() string { return fmt.Sprintln(b.OID, b.Publication, b.Membership) }
 
-// orderQuery selects the columns of a table's key, if [compareKeys] knows the order of all their types.
-const orderQuery = `SELECT CASE WHEN bool_and(atttypid = ANY ($2::int8[]::oid[])) THEN array_agg(attname::text ORDER BY n) END
-	FROM pg_class c JOIN pg_index ON indrelid = c.oid, unnest((indkey::int2[])[:indnkeyatts - 1]) WITH ORDINALITY AS k(num, n), pg_attribute
-	WHERE c.oid = $1::int8::oid AND attrelid = c.oid AND attnum = num AND indisvalid AND indimmediate
-		AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END`
+// comparableKey returns the columns of the key, if [compareKeys] knows the order of all their types.
+func (t *tableDefinition) comparableKey() (key []string) {
+	for _, num := range t.Key {
+		at := slices.IndexFunc(t.columns, func(c sourceColumn) bool { return c.Num == num && slices.Contains(orderedTypes, c.Declared) })
+		if at < 0 {
+			return nil
+		}
+		key = append(key, t.columns[at].Name)
+	}
+	return key
+}
 
-var orderedTypes = []int64{pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID, pgtype.UUIDOID}
+var orderedTypes = []uint32{pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID, pgtype.UUIDOID}
 
 // adopt validates and publishes the only table of a source, and returns its present baseline.
 func (l *changelog) adopt(ctx context.Context, one *source, former *tableBaseline) (*tableBaseline, error) {
@@ -165,24 +166,23 @@ func (l *changelog) adopt(ctx context.Context, one *source, former *tableBaselin
 	if err := l.Mark(ctx); err != nil {
 		return nil, err
 	}
-	tables, seen, err := one.describeTables(ctx, conn)
+	tables, _, err := one.describeTables(ctx, conn)
 	if err == nil {
 		_, err = one.resolveReadable(ctx, conn)
 	}
-	if err == nil && !tables[0].Published.Included && l.publication == l.slot {
-		add := l.addTable(tables[0])
-		if err = runPublicationDDL(ctx, conn, add, add, tables...); err == nil {
-			tables, seen, err = one.describeTables(ctx, conn)
-		}
-	}
 	if err == nil {
-		err = one.checkPublication(tables)
+		err = one.publish(ctx, conn, briefLockWait, tables...)
 	}
+	if err != nil {
+		return nil, err
+	}
+	tables, seen, err := one.describePublished(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	b := newBaseline(former.Configured, tables[0], dbrow.Columns(one.tables[0].Fields))
 	b.state = former.state
+	b.versions = tables[0].versions()
 	b.adopted = l.mark
 	for _, other := range l.guard.baselines {
 		if other.OID == b.OID && !other.state.Pending {
@@ -192,7 +192,7 @@ func (l *changelog) adopt(ctx context.Context, one *source, former *tableBaselin
 	if id := b.membership(); id != former.membership() && l.barriers[id] == 0 {
 		l.barriers[id] = seen.xmax
 	}
-	return b, conn.QueryRow(ctx, orderQuery, int64(b.OID), orderedTypes).Scan(&b.Order)
+	return b, nil
 }
 
 // typedChunk implements [cdc.Chunk].

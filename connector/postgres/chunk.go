@@ -15,8 +15,6 @@ import (
 // chunkRequest describes a chunk of a table that is loaded while the WAL is read.
 type chunkRequest struct {
 	table *tableBaseline
-	// versions identifies the rows of pg_attribute that the caller expects; see versionsQuery.
-	versions string
 	// barrier is the next transaction id after the table was published, or 0. The publication may omit changes of earlier
 	// transactions, so the chunk must see them.
 	barrier uint32
@@ -174,6 +172,15 @@ func (l *walReader) openLanes(ctx context.Context, n int) error {
 const versionsQuery = `SELECT pg_current_snapshot(), attrelid, string_agg(attnum || ':' || xmin, ',' ORDER BY attnum) FROM pg_attribute
 	WHERE attrelid = to_regclass(%s) AND attnum > 0 AND NOT attisdropped GROUP BY attrelid`
 
+// versions returns what versionsQuery selects for a table in this state.
+func (t *tableState) versions() string {
+	var list []string
+	for _, c := range t.Columns {
+		list = append(list, strconv.Itoa(c.Num)+":"+c.Version)
+	}
+	return strings.Join(list, ",")
+}
+
 func (r *chunkRequest) lock() string {
 	return "LOCK TABLE " + r.table.relation() + " IN ACCESS SHARE MODE; "
 }
@@ -193,7 +200,7 @@ func (c *chunk) begin(ctx context.Context, r *chunkRequest) error {
 	if err != nil {
 		return err
 	}
-	if len(got) != 3 || got[1] != strconv.FormatUint(uint64(r.table.OID), 10) || got[2] != r.versions {
+	if len(got) != 3 || got[1] != strconv.FormatUint(uint64(r.table.OID), 10) || got[2] != r.table.versions {
 		l.watcher.checkAgain()
 		return cdc.Unready("the table is being altered")
 	}

@@ -61,10 +61,7 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 
 // startDatabase validates and publishes the tables, and then creates the slot.
 func (s *source) startDatabase(ctx context.Context, t *replica.Tracker) ([]byte, error) {
-	c, err := s.newDatabaseCatalog(place{}, t)
-	if err != nil {
-		return nil, err
-	}
+	c := s.newDatabaseCatalog(place{}, t, nil)
 	defer c.close()
 	at, err := c.start(ctx)
 	if err != nil {
@@ -73,18 +70,10 @@ func (s *source) startDatabase(ctx context.Context, t *replica.Tracker) ([]byte,
 	return c.position(at)
 }
 
-func (s *source) inspectDatabase(ctx context.Context, t *replica.Tracker) error {
-	c, err := s.newDatabaseCatalog(place{}, t)
-	if err != nil {
-		return err
-	}
+func (s *source) inspectDatabase(ctx context.Context, t *replica.Tracker) (err error) {
+	c := s.newDatabaseCatalog(place{}, t, nil)
 	defer c.close()
-	c.starting = true
-	err = c.connect(ctx)
-	if err == nil {
-		err = s.checkCapture(ctx, c.conn, t.Log())
-	}
-	if err == nil {
+	if err = c.begin(ctx); err == nil {
 		_, err = c.defineAll(ctx)
 	}
 	if err != nil {
@@ -93,43 +82,36 @@ func (s *source) inspectDatabase(ctx context.Context, t *replica.Tracker) error 
 	return nil
 }
 
+// begin connects a new job, and checks the server.
+func (c *databaseCatalog) begin(ctx context.Context) error {
+	c.starting = true
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	return c.source.checkCapture(ctx, c.conn, c.log)
+}
+
 func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {
 	s, job := c.source, discovery.From(ctx)
-	if err := c.connect(ctx); err != nil {
-		return at, err
-	}
-	if err := s.checkCapture(ctx, c.conn, job.Log); err != nil {
+	if err := c.begin(ctx); err != nil {
 		return at, err
 	}
 	slots := &capture{source: s, origin: s, job: job}
-	if err := s.checkSharedSlot(job.Graph, job.Operator); err != nil {
-		return at, err
-	}
-	found, err := slots.awaitOwnSlot(ctx, c.conn)
-	if err != nil {
-		return at, err
-	}
-	stop := s.reportWait(ctx, job.Log, c.conn.PgConn().PID(), "publish the tables")
-	for c.starting = true; c.states == "" && err == nil; { // A check that publishes tables asks for another.
-		err = c.check(ctx)
-	}
-	stop()
-	if err == nil {
-		err = s.recordOwner(ctx, c.conn, job.Job)
-	}
-	if err == nil && found.There {
-		_, err = c.conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", s.slot)
-	}
+	err = slots.claimSlot(ctx, c.conn, func() error {
+		defer s.reportWait(ctx, job.Log, c.conn.PgConn().PID(), "publish the tables")()
+		for c.states == "" { // A check that publishes tables asks for another.
+			if err := c.check(ctx); err != nil {
+				return err
+			}
+		}
+		return s.recordOwner(ctx, c.conn, job.Job)
+	})
 	if err != nil {
 		return at, err
 	}
 	var text string
 	err = slots.withFreeSlots(ctx, c.conn, 1, func() error {
-		waitsTo := "create a replication slot"
-		if c.standby {
-			waitsTo += " on the standby; if the primary is idle, run SELECT pg_log_standby_snapshot() there"
-		}
-		defer s.reportWait(ctx, job.Log, c.conn.PgConn().PID(), waitsTo)()
+		defer slots.reportSlotWait(ctx, c.conn.PgConn())()
 		return c.conn.QueryRow(ctx, "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')", s.slot).Scan(&text)
 	})
 	if err != nil {
@@ -141,7 +123,7 @@ func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {
 		t.Barrier = 0
 		t.Changed = 0
 	}
-	return place{LSN: uint64(lsn), System: found.System}, err
+	return place{LSN: uint64(lsn), System: slots.start.System}, err
 }
 
 // position encodes a position with the present state of the tables.

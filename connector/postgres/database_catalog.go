@@ -11,9 +11,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
-	"github.com/weirflow/weir/flow"
 )
 
 // databaseCatalog keeps the tables of a replication in step with the system catalogs. Like the watcher of single tables, it
@@ -45,20 +43,16 @@ func (c *databaseCatalog) encoding() string {
 	return "client_encoding = UTF8"
 }
 
-func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCatalog, error) {
-	w := &watcher{guard: &guard{policy: &policy{}, modified: true}, source: s, log: t.Log(), xmin: at.Checked}
+func (s *source) newDatabaseCatalog(at place, t *replica.Tracker, stored []*replicatedTable) *databaseCatalog {
+	w := s.newWatcher(at, t.Log())
+	w.modified = true
 	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}}
-	var stored []*replicatedTable
-	if err := replica.DecodeTables(at.Tables, &stored); err != nil {
-		return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
-			dbrow.Resnapshot)
-	}
 	for _, table := range stored {
 		w.database.removed = w.database.removed || table.Removed != nil
 		w.database.tables[table.Baseline.OID] = table
 		w.database.wanted = append(w.database.wanted, int64(table.Baseline.OID))
 	}
-	return w.database, nil
+	return w.database
 }
 
 func (c *databaseCatalog) encode() (_ string, err error) {
@@ -104,72 +98,17 @@ func (c *databaseCatalog) fingerprint(ctx context.Context) (text string, seen xi
 // serverIdentity is an expression for the server and the database of a connection.
 const serverIdentity = "concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), current_setting('port'), current_database())"
 
-// listQuery selects the users' tables, as [listedTable]. $1 is the publication.
-const listQuery = `SELECT c.oid::int8, nspname::text, relname::text,
-	(CASE WHEN relkind = 'p' THEN (SELECT sum(greatest(reltuples, 0)) FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = c.oid)
-		WHEN reltuples >= 0 THEN reltuples END)::int8,
-	coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false), coalesce(row_security_active(c.oid), false),
-	relnatts::int,
-	(SELECT (indkey::int2[])[:indnkeyatts - 1]::int[] FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
-		AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END),
-	coalesce(u.oid, 0), coalesce(u.name, ''), u.key,
-	coalesce((SELECT min(extname::text) FROM pg_depend JOIN pg_extension e ON e.oid = refobjid
-		WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e'),
-		(SELECT extname::text FROM pg_extension WHERE extname = 'pg_repack' AND nspname = 'repack'), ''),
-	EXISTS (SELECT FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE prrelid = c.oid AND pubname = $1),
-	pg_has_role(relowner, 'USAGE')
-FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-LEFT JOIN LATERAL (SELECT indexrelid::int8, (SELECT quote_ident(relname) FROM pg_class WHERE oid = indexrelid), (indkey::int2[])[:indnkeyatts - 1]::int[]
-	FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL
-		AND indnkeyatts = (SELECT count(*) FROM pg_attribute WHERE attrelid = c.oid AND attnotnull AND attgenerated = ''
-			AND attnum = ANY ((indkey::int2[])[:indnkeyatts - 1]))
-	ORDER BY indisprimary DESC, indexrelid LIMIT 1) AS u(oid, name, key) ON true
-WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND nspname <> 'information_schema'
-ORDER BY 2, 3`
-
-type listedTable struct {
-	OID                int64
-	Schema, Table      string
-	Rows               *int64
-	Readable, Filtered bool
-	LastNum            int   // the highest number of a column, which may have been dropped
-	Key                []int // the numbers of the columns
-	// These describe a unique index of NOT NULL columns, if there is one.
-	Unique        int64
-	UniqueName    string
-	UniqueKey     []int
-	Extension     string // to which it belongs
-	Listed, Owned bool   // by the publication, and by the user
-}
-
-// attributeQuery selects the columns of the tables $1, as [attribute].
-const attributeQuery = `SELECT attrelid::int8, attnum::int, attname::text, atttypid, atttypmod,
-	format_type(b.oid, CASE WHEN t.typbasetype = 0 THEN atttypmod ELSE t.typtypmod END),
-	b.typnamespace = 'pg_catalog'::regnamespace AND b.typname !~ '^_?reg', b.typcategory = 'A' AND b.typdelim = ',',
-	attgenerated = 'v' OR attgenerated = 's' AND current_setting('server_version_num')::int < 180000
-FROM pg_attribute JOIN pg_type t ON t.oid = atttypid, LATERAL (SELECT * FROM pg_type WHERE oid = (SELECT ` + baseType + `) OFFSET 0) AS b
-WHERE attrelid = ANY ($1::int8[]::oid[]) AND attnum > 0 AND NOT attisdropped ORDER BY 1, 2`
-
-type attribute struct {
-	Table          int64
-	Num            int
-	Name           string
-	Type           uint32
-	Modifier       int32
-	SQL            string // of the base type
-	BuiltIn, Array bool
-	Generated      bool // and omitted from the WAL
-}
+// userTables is the condition for the tables that a replication can select.
+const userTables = "c.oid >= 16384 AND relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND nspname <> 'information_schema'"
 
 // foundTable is a table as the catalogs have it now.
 type foundTable struct {
-	listedTable
-	state      *tableState
-	attributes []attribute
-	keyIndex   int64 // see the field Index of [replicatedTable]
+	*tableDefinition
+	state    *tableState
+	keyIndex int64 // see the field Index of [replicatedTable]
 }
 
-func (f *listedTable) name() replica.Name { return replica.Name{Schema: f.Schema, Table: f.Table} }
+func (t *tableDefinition) name() replica.Name { return replica.Name{Schema: t.Schema, Table: t.Name} }
 
 // catalogSnapshot is the result of reading the catalogs.
 type catalogSnapshot struct {
@@ -181,8 +120,7 @@ type catalogSnapshot struct {
 	published bool // the publication exists
 	rawText   bool
 	bounds    map[uint32]replica.Bounds
-	// unwanted has the tables that should leave the publication.
-	unwanted []listedTable
+	listed    map[uint32]string // see [watcher.readListed]
 }
 
 func (c *databaseCatalog) readTables(ctx context.Context, tx pgx.Tx) (*catalogSnapshot, error) {
@@ -195,51 +133,38 @@ func (c *databaseCatalog) readTables(ctx context.Context, tx pgx.Tx) (*catalogSn
 	if err != nil {
 		return nil, err
 	}
-	var invalid [2]error
-	now.seen, invalid[0] = parseXIDSnapshot(snapshot)
-	now.lsn, invalid[1] = pglogrepl.ParseLSN(lsn)
-	rows, _ := tx.Query(ctx, listQuery, c.source.publication) // CollectRows returns its error.
-	listed, err := pgx.CollectRows(rows, pgx.RowToStructByPos[listedTable])
-	if err = errors.Join(err, invalid[0], invalid[1]); err != nil {
+	var failed [3]error
+	now.seen, failed[0] = parseXIDSnapshot(snapshot)
+	now.lsn, failed[1] = pglogrepl.ParseLSN(lsn)
+	now.listed, failed[2] = c.readListed(ctx)
+	wanted, err := readDefinitions(ctx, c.conn, userTables)
+	if err = cmp.Or(cmp.Or(failed[:]...), err); err != nil {
 		return nil, err
 	}
-	byOID := map[int64]*foundTable{}
-	for _, l := range listed {
-		if !c.tracker.Wants(l.name()) || l.Extension != "" && c.tracker.Omits(l.name(), "it belongs to the extension "+l.Extension) {
-			now.unwanted = append(now.unwanted, l)
-			continue
-		}
+	wanted = slices.DeleteFunc(wanted, func(t *tableDefinition) bool {
+		return !c.tracker.Wants(t.name()) || t.Extension != "" && c.tracker.Omits(t.name(), "it belongs to the extension "+t.Extension)
+	})
+	for _, l := range wanted {
 		known := 0
 		if t := c.tables[uint32(l.OID)]; t != nil {
 			known = t.LastNum
 		}
-		byOID[l.OID] = &foundTable{listedTable: l}
-		now.tables = append(now.tables, byOID[l.OID])
 		request.oids, request.known = append(request.oids, l.OID), append(request.known, int32(known))
 		request.names = append(request.names, "pg_class") // The tables are found by their OIDs.
 	}
 	c.wanted = request.oids
-	if len(now.tables) == 0 {
+	if len(wanted) == 0 {
 		return now, nil
 	}
-	rows, _ = tx.Query(ctx, attributeQuery, request.oids)
-	attributes, err := pgx.CollectRows(rows, pgx.RowToStructByPos[attribute])
-	if err != nil {
+	if err := readColumns(ctx, c.conn, wanted, false); err != nil {
 		return nil, err
-	}
-	for _, a := range attributes {
-		byOID[a.Table].attributes = append(byOID[a.Table].attributes, a)
 	}
 	if now.bounds, err = readBounds(ctx, tx, request.oids); err != nil {
 		return nil, err
 	}
-	text, _, err := readCatalog(ctx, tx.Conn(), request)
-	if err != nil {
-		return nil, err
-	}
-	states, err := decodeStates(text)
+	states, _, err := readStates(ctx, c.conn, request)
 	for i, state := range states {
-		now.tables[i].state = state
+		now.tables = append(now.tables, &foundTable{tableDefinition: wanted[i], state: state})
 	}
 	return now, err
 }
@@ -255,12 +180,11 @@ func (c *databaseCatalog) defineAll(ctx context.Context) (*catalogSnapshot, erro
 		return nil, err
 	}
 	s := c.source
-	if !now.published && !(c.starting && s.publication == s.slot) {
+	if !now.published && !(c.starting && s.ownsPublication()) {
 		if c.starting {
 			return nil, userFailure("publication %q does not exist: create it, or omit %s", s.publication, s.optionName("postgres.Publication", "publication"))
 		}
-		return nil, flow.CodePositionLost.Wrap(userFailure("publication %q was dropped, so changes are missing", s.publication),
-			dbrow.Resnapshot.Prefix("run SELECT pg_drop_replication_slot('%s'), and ", s.slot))
+		return nil, s.publicationLost()
 	}
 	if err := c.forgetReplaced(now); err != nil {
 		return nil, err
@@ -282,20 +206,44 @@ func (c *databaseCatalog) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var unpublished []*foundTable
+	if name := c.source.publication; !now.published {
+		byHand := createStatement(c.conn, name, "FOR ALL TABLES") + ", or the same FOR TABLE with a list"
+		if err := runPublicationDDL(ctx, c.conn, createStatement(c.conn, name, ""), byHand); err != nil {
+			return err
+		}
+		c.checkAgain()
+	}
 	for _, f := range now.tables {
 		blocked := c.tables[f.state.OID] == nil
+		if f.state.staysPublished(blocked) {
+			delete(now.listed, f.state.OID)
+		}
 		if !blocked && !f.state.Published.Included {
-			unpublished = append(unpublished, f)
-		}
-		if blocked && slices.ContainsFunc(f.state.Partitions, func(p partitionState) bool { return !p.Full && len(p.Identity) == 0 }) {
-			now.unwanted = append(now.unwanted, f.listedTable)
+			if err := c.publishOrBlock(ctx, f); err != nil {
+				return err
+			}
 		}
 	}
-	if err := c.publishTables(ctx, unpublished, now.published); err != nil {
+	if c.starting {
+		return c.tracker.Verify() // A table may not be publishable.
+	}
+	return c.unpublish(ctx, now.listed)
+}
+
+func (c *databaseCatalog) publishOrBlock(ctx context.Context, f *foundTable) error {
+	settings := briefLockWait
+	if c.starting {
+		settings = ""
+	}
+	switch err := c.source.publish(ctx, c.conn, settings, f.state); {
+	case err == nil, hasCode(err, "55P03", "42P01", "42710", "40P01"):
+		c.checkAgain()
+		return nil
+	case mends(err):
 		return err
+	default:
+		return c.block(f, err)
 	}
-	return cmp.Or(c.unpublishTables(ctx, now.unwanted), c.tracker.Verify()) // A table may not be publishable.
 }
 
 // forgetReplaced forgets the tables that no longer have their names.
@@ -325,9 +273,8 @@ func (c *databaseCatalog) forgetReplaced(now *catalogSnapshot) error {
 func (c *databaseCatalog) problem(f *foundTable) error {
 	s, state := c.source, *f.state
 	state.Child = "" // Only its own rows are read.
-	var key, unique []string
-	var fields []dbrow.Field
-	for _, a := range f.attributes {
+	var key, unique, fields []string
+	for _, a := range f.columns {
 		isKey := slices.Contains(f.Key, a.Num)
 		switch {
 		case isKey && a.Generated:
@@ -339,7 +286,7 @@ func (c *databaseCatalog) problem(f *foundTable) error {
 			unique = append(unique, a.Name)
 		}
 		if !a.Generated && !c.tracker.Excludes(f.name(), a.Name) {
-			fields = append(fields, dbrow.Field{Column: a.Name})
+			fields = append(fields, a.Name)
 		}
 	}
 	switch {
@@ -352,14 +299,18 @@ func (c *databaseCatalog) problem(f *foundTable) error {
 		state.Full = false
 		state.Identity = key
 	}
-	adds := !state.Published.Included && s.publication == s.slot
+	adds := !state.Published.Included && s.ownsPublication()
+	byHand := s.addStatement(&state)
+	if state.Publication == "" {
+		byHand = createStatement(c.conn, s.publication, "FOR "+tableList(&state))
+	}
 	identity := state.checkIdentity(false)
 	switch keyless := state.Kind == "p" && state.Key.Constraint == 0; {
 	case keyless && unique != nil && (adds || identity != nil):
 		identity = fmt.Errorf("it is partitioned, and has no primary key: run ALTER TABLE %s ADD PRIMARY KEY (%s)", state.Name, names(unique))
 	case keyless && adds && identity != nil:
 		identity = fmt.Errorf("it is partitioned, and has no primary key: add one; or, if you give each new partition REPLICA IDENTITY FULL too, "+
-			"run %s; %s", setFullIdentity(state.insufficientIdentities(true)), c.byHand(&state))
+			"run %s; %s", setFullIdentity(state.insufficientIdentities(true)), byHand)
 	case state.Kind == "r" && !state.Full && len(state.Identity) == 0 && unique != nil:
 		identity = fmt.Errorf("it has no replica identity, so the WAL does not identify updated or deleted rows: "+
 			"run ALTER TABLE %s REPLICA IDENTITY USING INDEX %s", state.Name, f.UniqueName)
@@ -368,13 +319,11 @@ func (c *databaseCatalog) problem(f *foundTable) error {
 	case err != nil:
 		return err
 	case adds && !f.Owned && !c.standby:
-		return fmt.Errorf("the user does not own it, and so cannot publish it: have its owner run %s", c.byHand(&state))
+		return fmt.Errorf("the user does not own it, and so cannot publish it: have its owner run %s", byHand)
 	case adds:
-		return state.checkPublishable(c.byHand(&state))
+		return state.checkPublishable(byHand)
 	}
-	one := *s
-	one.tables = []*sourceTable{{Table: dbrow.Table{Fields: fields}}}
-	return one.checkPublication([]*tableState{&state})
+	return s.checkPublication(&state, fields)
 }
 
 // define passes the definition of a table to the tracker, and schedules the snapshot that its changes need.
@@ -401,7 +350,7 @@ func (c *databaseCatalog) define(ctx context.Context, f *foundTable, now *catalo
 		return err
 	}
 	waiting := len(t.Removed)
-	err = t.resynchronise(f.state, now, e, quoted(pgx.Identifier{c.source.publication}))
+	err = t.resynchronise(f.state, now, e, *c.policy)
 	c.removed = c.removed || len(t.Removed) > waiting
 	return err
 }

@@ -5,9 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
@@ -32,14 +30,15 @@ type replicatedRelation struct {
 
 func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.Tracker, task *operator.ReaderContext) (replica.Log, error) {
 	var at place
-	if err := unpack.Unmarshal(position, &at); err != nil {
-		return nil, flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err),
-			dbrow.Resnapshot)
+	var stored []*replicatedTable
+	err := unpack.Unmarshal(position, &at)
+	if err == nil {
+		err = replica.DecodeTables(at.Tables, &stored)
 	}
-	c, err := s.newDatabaseCatalog(at, t)
 	if err != nil {
-		return nil, err
+		return nil, undecodablePosition(err)
 	}
+	c := s.newDatabaseCatalog(at, t, stored)
 	l := &databaseLog{walReader: newWALReader(c.watcher, at), catalog: c}
 	l.consumer = l
 	return l, l.resume(ctx, task, func() (bool, error) {

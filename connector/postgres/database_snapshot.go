@@ -24,7 +24,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 	if key == nil {
 		limit = 0
 	}
-	c, err := l.openChunk(ctx, chunkRequest{table: t.Baseline, versions: t.versions, barrier: t.Barrier, list: list, key: key,
+	c, err := l.openChunk(ctx, chunkRequest{table: t.Baseline, barrier: t.Barrier, list: list, key: key,
 		after: keyParameters(after), limit: limit})
 	if err != nil {
 		return nil, err

@@ -35,8 +35,6 @@ type replicatedTable struct {
 	definition *replica.Definition
 	captured   *replica.Captured // nil once the table is no longer replicated
 	published  bool
-	// versions identifies the rows of pg_attribute; see versionsQuery.
-	versions string
 }
 
 type replicatedColumn struct {
@@ -78,27 +76,22 @@ type evolution struct {
 
 // evolve adopts the present columns.
 func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evolution) {
-	d := &replica.Definition{Name: t.Name, Dialect: dialect, Server: now.server, RawText: now.rawText}
+	d := &replica.Definition{Name: t.Name, Dialect: dialect, Server: now.server, RawText: now.rawText, Rows: f.Rows}
 	if f.state.Child != "" {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("table %s is replicated without the rows of its inheritance children, which are tables of their own", t.Name))
 	}
-	if f.Rows != nil {
-		d.Rows = *f.Rows
-	}
 	var columns []replicatedColumn
-	var versions []string
 	unseen := f.LastNum - t.LastNum // the new columns that have already been dropped
-	for i, a := range f.attributes {
+	for i, a := range f.columns {
 		state, isKey := &f.state.Columns[i], slices.Contains(f.Key, a.Num)
 		if a.Num > t.LastNum {
 			unseen--
 		}
-		versions = append(versions, strconv.Itoa(a.Num)+":"+state.Version)
 		if a.Generated {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("the generated column %q of table %s is not replicated, because the WAL omits it", a.Name, t.Name))
 			continue
 		}
-		c := replicatedColumn{Num: a.Num, Name: a.Name, Type: a.Type, Modifier: a.Modifier, SQL: a.SQL, Version: state.Version, Labels: state.Labels}
+		c := replicatedColumn{Num: a.Num, Name: a.Name, Type: state.Type, Modifier: a.Modifier, SQL: a.BaseSQL, Version: state.Version, Labels: state.Labels}
 		why := t.identify(&c, state, isKey, &e)
 		if why != "" {
 			e.backfill = why
@@ -130,7 +123,6 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 	}
 	t.Columns = columns
 	t.definition = d
-	t.versions = strings.Join(versions, ",")
 	t.published = f.state.Published.Included
 	return e
 }
@@ -153,23 +145,23 @@ func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKe
 		e.altered = c.Name
 		e.keyAltered = e.keyAltered || isKey
 	}
-	switch {
+	switch cause := state.convertedSince(known.Type, known.Labels); {
 	case (known.Type != c.Type || known.Modifier != c.Modifier) && !widensType(known.SQL, c.SQL):
 		t.LastID++
 		c.ID = t.LastID
 		return fmt.Sprintf("column %q was converted to %s", c.Name, c.SQL)
-	case slices.ContainsFunc(known.Labels, func(label string) bool { return !slices.Contains(c.Labels, label) }):
-		return fmt.Sprintf("the type of column %q was altered, for example by RENAME VALUE", c.Name)
+	case cause != "":
+		return fmt.Sprintf("column %q %s", c.Name, cause)
 	}
 	return ""
 }
 
-func (a *attribute) column(id int) replica.Column {
+func (a *sourceColumn) column(id int) replica.Column {
 	c := replica.Column{ID: id, Name: a.Name, Type: table.Text.Of()}
 	switch {
 	case a.BuiltIn:
-		c.Type = typeNamed(a.SQL)
-		c.Native = a.SQL
+		c.Type = typeNamed(a.BaseSQL)
+		c.Native = a.BaseSQL
 	case a.Array:
 		c.Type = table.ArrayOf(c.Type)
 	}
@@ -198,50 +190,38 @@ func widensType(from, to string) bool {
 
 // resynchronise advances the baseline, and schedules a snapshot if rows may have changed without being logged. The partitions
 // must have been probed.
-func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot, e evolution, publication string) error {
-	b, c := t.Baseline, t.captured
-	resync := func(kind replica.Snapshot, why string) {
+func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot, e evolution, p policy) error {
+	b := t.Baseline
+	resync := func(reload bool, why string) {
 		t.Changed = uint64(now.lsn)
-		c.Resync(kind, why)
-	}
-	kindOf := func(reload bool) replica.Snapshot {
 		if reload {
-			return replica.Reload
+			t.captured.Resync(replica.Reload, why)
+		} else {
+			t.captured.Resync(replica.Backfill, why)
 		}
-		return replica.Backfill
 	}
-	rewritten := slices.ContainsFunc(state.Partitions, func(p partitionState) bool {
-		known := b.linked(&p)
-		return known != nil && known.File != p.File
-	})
+	rewritten := b.rewritten(state)
 	if e.backfill == "" && e.added && rewritten {
 		e.backfill = "a column was added and the table was rewritten, as for a volatile default"
 	}
 	if e.backfill != "" {
-		resync(kindOf(e.inKey), e.backfill)
+		resync(e.inKey, e.backfill)
 	}
-	b.Name = state.Name
 	if b.Publication != state.Publication || b.Membership != state.Membership {
 		t.Barrier = now.seen.xmax
 	}
-	p := &policy{resync: func(o operation, cause string) {
+	p.resync = func(o operation, cause string) {
 		if o == truncation {
 			t.Changed = uint64(now.lsn)
-			c.RowsRemoved(cause)
+			t.captured.RowsRemoved(cause)
 		} else { // A rewritten partition may also have been truncated.
-			resync(kindOf(rewritten && (e.keyAltered || state.Kind == "p")), cause)
+			resync(o == omission || rewritten && (e.keyAltered || state.Kind == "p"), cause)
 		}
-	}}
+	}
 	t.takeRemoved(state)
-	if err := b.advancePartitions(state, e.altered, p); err != nil {
-		return err
-	}
+	err := b.advanceRows(state, e.altered, &p)
 	t.noteBounds(now.bounds)
-	p.resync = func(_ operation, cause string) { resync(replica.Reload, cause) }
-	if err := b.advanceKey(state, p); err != nil {
-		return err
-	}
-	return b.advancePublication(state, publication, p)
+	return err
 }
 
 // match returns the index in Columns of each column of a Relation message, or -1 for one to ignore. sure is false if values

@@ -15,42 +15,44 @@ type operation uint8
 const (
 	truncation operation = iota // removes rows; see [SkipTruncate]
 	alteration                  // may change or add rows; see [SkipAlter]
+	omission                    // may also remove rows or change their keys; see [SkipAlter]
 )
 
 // policy decides whether an operation stops the job.
 type policy struct {
 	skipTruncate, skipAlter bool
-	sql                     bool // remedies are table options, and not Go names
+	sql                     bool   // remedies are table options, and not Go names
+	publication             string // quoted
 	warn                    func(text string)
 	// resync, if set, handles every operation by reading the table again.
 	resync func(o operation, cause string)
 }
 
 func (p *policy) skips(o operation) bool {
-	return o == truncation && p.skipTruncate || o == alteration && p.skipAlter
+	return o == truncation && p.skipTruncate || o != truncation && p.skipAlter
 }
 
 // diverged returns the error for an operation after which the job's rows may differ from the table's. If the user has
 // chosen to skip such operations, it logs a warning and returns nil.
 func (p *policy) diverged(o operation, format string, args ...any) error {
 	cause := fmt.Sprintf(format, args...)
-	option := [...]string{"postgres.SkipTruncate", "postgres.SkipAlter"}[o]
+	option := [...]string{"postgres.SkipTruncate", "postgres.SkipAlter"}[min(o, alteration)]
 	if p.resync != nil {
 		p.resync(o, cause)
 		return nil
 	}
 	if p.sql {
-		option = [...]string{"'skip-truncate' = 'true'", "'skip-alter' = 'true'"}[o]
+		option = [...]string{"'skip-truncate' = 'true'", "'skip-alter' = 'true'"}[min(o, alteration)]
 	}
 	if p.skips(o) {
 		p.warn(fmt.Sprintf("%s; the job continues because of %s", cause, option))
 		return nil
 	}
 	var condition string
-	if o == alteration {
+	if o != truncation {
 		condition = ", which is safe only if no captured value has changed"
 	}
-	if o == alteration && p.sql { // Inferred columns change with the table, which is an edit of the job.
+	if o != truncation && p.sql { // Inferred columns change with the table, which is an edit of the job.
 		condition += " and CREATE TABLE declares the columns with their previous types"
 	}
 	return flow.CodeSourceChanged.Wrap(userFailure("%s", cause),

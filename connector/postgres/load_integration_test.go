@@ -144,4 +144,9 @@ func TestSupervisedTables(t *testing.T) {
 	j.start()
 	step("SELECT", dbrow.LoadBegun, row, dbrow.LoadEnded)
 	step("DELETE FROM n", row)
+	step("ALTER TABLE n REPLICA IDENTITY NOTHING; CREATE TABLE child () INHERITS (n)", dbrow.Blocked)
+	await(t, "the table to leave the publication", func() bool { return s.count("pg_publication_rel WHERE prrelid = 'n'::regclass") == 0 })
+	step("INSERT INTO n VALUES (1, 1); UPDATE n SET v = 2")
+	step("DROP TABLE child; ALTER TABLE n REPLICA IDENTITY FULL", dbrow.LoadBegun, row, dbrow.LoadEnded)
+	step("DELETE FROM n", row)
 }

@@ -167,7 +167,7 @@ func (d *decoder) match(r *relation) error {
 	}
 	for _, name := range b.Order {
 		r.order = append(r.order, slices.IndexFunc(r.logged, func(c loggedColumn) bool {
-			return c.name == name && slices.Contains(orderedTypes, int64(c.typ))
+			return c.name == name && slices.Contains(orderedTypes, c.typ)
 		}))
 	}
 	for i, column := range r.names {

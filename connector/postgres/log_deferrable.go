@@ -2,11 +2,9 @@ package postgres
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -38,21 +36,6 @@ type heldRows struct {
 type heldRow struct {
 	of     *relation // nil if the row has left its key again
 	values []value
-}
-
-// findDeferrableKeys sets the deferrable primary keys of the tables.
-func (s *source) findDeferrableKeys(ctx context.Context, conn *pgx.Conn) error {
-	for _, t := range s.tables {
-		if t.whole && len(s.reusedKey) == 0 {
-			continue
-		}
-		err := conn.QueryRow(ctx, `SELECT array_agg(attname::text) FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid
-			WHERE conrelid = $1::int8::oid AND contype = 'p' AND condeferrable AND attnum = ANY (conkey)`, t.OID).Scan(&t.deferrableKey)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // beginHolding decides whether rows are held in the transaction that begins. One that was partly read must be decoded as

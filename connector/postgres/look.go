@@ -13,15 +13,6 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// catalogue is the catalog's description of a table.
-type catalogue struct {
-	OID          int64
-	Schema, Name string
-	Kind         string // relkind: r a table, p a partitioned one, v a view
-	Identity     string // relreplident: d the primary key, i an index, f all columns, n nothing
-	columns      []sourceColumn
-}
-
 // resolve returns a copy of the source with the present descriptions of its tables.
 func (s *source) resolve(ctx context.Context, conn *pgx.Conn) (*source, error) {
 	found := *s
@@ -33,6 +24,9 @@ func (s *source) resolve(ctx context.Context, conn *pgx.Conn) (*source, error) {
 		}
 		if found.tables[i], err = t.fit(c, !s.bounded); err != nil {
 			return s, err
+		}
+		if c.Deferrable && (!t.whole || len(s.reusedKey) > 0) {
+			found.tables[i].deferrableKey = c.Primary
 		}
 	}
 	found.alignFormats()
@@ -50,22 +44,21 @@ func (s *source) resolveReadable(ctx context.Context, conn *pgx.Conn) (*source, 
 	return s, err
 }
 
-// look describes the table, which it finds by its OID if that is known.
-func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*catalogue, error) {
-	rows, _ := conn.Query(ctx, `SELECT c.oid::int8 AS oid, n.nspname::text AS schema, c.relname::text AS name, c.relkind::text AS kind,
-			c.relreplident::text AS identity
-		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-		WHERE c.oid = coalesce(nullif($2::int8, 0)::oid, to_regclass($1)::oid)`, quoted(t.name), t.OID) // CollectRows returns its error.
-	found, err := pgx.CollectRows(rows, pgx.RowToStructByNameLax[catalogue])
+// find returns the table's definition, if it exists. It goes by the OID if that is known.
+func (t *sourceTable) find(ctx context.Context, conn *pgx.Conn) ([]*tableDefinition, error) {
+	return readDefinitions(ctx, conn, "c.oid = coalesce(nullif($2::int8, 0)::oid, to_regclass($1)::oid)", quoted(t.name), t.OID)
+}
+
+// look returns the table's definition with its columns.
+func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*tableDefinition, error) {
+	found, err := t.find(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
 		return nil, userFailure("table %s does not exist; create it first, or correct the name", quoted(t.name))
 	}
-	c := &found[0]
-	c.columns, err = sourceColumns(ctx, conn, c.OID)
-	return c, err
+	return found[0], readColumns(ctx, conn, found, true)
 }
 
 // try reads no row of the table, and so finds out whether the user may. A policy that hides rows is refused where the log has them.
@@ -84,10 +77,10 @@ func (t *sourceTable) try(ctx context.Context, conn *pgx.Conn, followed bool) er
 }
 
 // fit is the table with where its columns go, or says why they can't. followed is for tables whose log is read.
-func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
+func (t *sourceTable) fit(c *tableDefinition, followed bool) (*sourceTable, error) {
 	found := *t
 	t = &found
-	t.catalogue = *c
+	t.tableDefinition = *c
 	t.name = pgx.Identifier{c.Schema, c.Name}
 	switch {
 	case !followed:
@@ -119,7 +112,7 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 		}
 		switch {
 		case !followed:
-		case col.Made:
+		case col.Generated:
 			return nil, t.generated(col)
 		case col.Apart && c.Identity != "f" && r.sent == 0 && t.upsertKey == nil:
 			return nil, userFailure("an update of table %s that does not change column %q may omit its value (TOAST): run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+

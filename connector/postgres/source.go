@@ -117,7 +117,7 @@ type sourceTable struct {
 	deferrableKey []string
 
 	// What the server has said of it; see resolve.
-	catalogue
+	tableDefinition
 	reads []*reading // in the order of fields
 }
 

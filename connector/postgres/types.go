@@ -8,36 +8,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// sourceColumn is the catalog's description of a column.
-type sourceColumn struct {
-	Name string
-	Type uint32 // the base type, if the column's type is a domain
-	Send string // the function that writes the binary format; "" if there is none
-	SQL  string // the name of the column's type
-	// Apart is true if long values are stored out of line (TOAST), so that the WAL may omit them.
-	Apart bool
-	// Made is true for a generated column that logical replication omits. Expression is its generation expression.
-	Made       bool
-	Expression string
-}
-
 // baseType is the SQL for the type that remains of the pg_type row t when all domains are removed.
 const baseType = `CASE WHEN t.typbasetype = 0 THEN t.oid ELSE (
 	WITH RECURSIVE chain AS (SELECT t.oid, t.typbasetype
 		UNION ALL SELECT b.oid, b.typbasetype FROM chain JOIN pg_type b ON b.oid = chain.typbasetype)
 	SELECT oid FROM chain WHERE typbasetype = 0) END`
-
-// sourceColumns queries the columns of a table.
-func sourceColumns(ctx context.Context, conn *pgx.Conn, oid int64) ([]sourceColumn, error) {
-	rows, _ := conn.Query(ctx, `SELECT a.attname::text AS name, `+baseType+` AS type, coalesce(p.proname::text, '') AS send,
-			format_type(a.atttypid, a.atttypmod) AS sql, a.attlen = -1 AND a.attstorage IN ('x', 'e') AS apart,
-			a.attgenerated = 'v' OR a.attgenerated = 's' AND current_setting('server_version_num')::int < 180000 AS made,
-			CASE WHEN a.attgenerated = '' THEN '' ELSE pg_get_expr(d.adbin, d.adrelid, true) END AS expression
-		FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_proc p ON p.oid = t.typsend
-		LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-		WHERE a.attrelid = $1::int8::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`, oid)
-	return pgx.CollectRows(rows, pgx.RowToStructByName[sourceColumn]) // It also returns the error of Query.
-}
 
 // generated returns the error of a generated column that the replication stream does not contain.
 func (t *sourceTable) generated(c sourceColumn) error {
@@ -102,7 +77,9 @@ func (s *source) primaryKey(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	defer hangUp(conn)
-	rows, _ := conn.Query(ctx, `SELECT attname::text FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey)
-		WHERE conrelid = to_regclass($1) AND contype = 'p'`, quoted(s.tables[0].name))
-	return pgx.CollectRows(rows, pgx.RowTo[string]) // It also returns the error of Query.
+	found, err := s.tables[0].find(ctx, conn)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0].Primary, nil
 }

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -60,17 +59,14 @@ type watcher struct {
 }
 
 // newWatcher returns the watcher of a position.
-func (s *source) newWatcher(at place, log *slog.Logger) (*watcher, error) {
-	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql()}
+func (s *source) newWatcher(at place, log *slog.Logger) *watcher {
+	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql(), publication: quotedName(s.publication)}
 	p.warn = func(text string) { log.Warn("postgres: " + text) }
-	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked, kept: map[string]bool{}}
-	if at.Tables != "" {
-		if err := json.Unmarshal([]byte(at.Tables), &w.baselines); err != nil {
-			return nil, flow.CodeStateUnusable.Wrap(userFailure("the table definitions in the checkpoint cannot be decoded: %w", err),
-				dbrow.Resnapshot)
-		}
-	}
-	return w, nil
+	return &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked, kept: map[string]bool{}}
+}
+
+func undecodablePosition(err error) error {
+	return flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)
 }
 
 func (w *watcher) close() {
@@ -223,7 +219,22 @@ func (w *watcher) handleChange(ctx context.Context) error {
 	if err := w.advance(ctx, tables); err != nil {
 		return err
 	}
-	return w.unpublishOthers(ctx, tables)
+	if !slices.ContainsFunc(w.source.tables, func(t *sourceTable) bool { return t.Supervised }) {
+		return nil // The job may return to a savepoint that has other tables.
+	}
+	others, err := w.readListed(ctx)
+	if err != nil {
+		return err
+	}
+	for i, t := range tables {
+		if t.staysPublished(w.baselines[i].state.Cause != "") {
+			delete(others, t.OID)
+		}
+		if t.Named != t.OID {
+			delete(others, t.Named)
+		}
+	}
+	return w.unpublish(ctx, others)
 }
 
 func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapshot, error) {
@@ -243,17 +254,12 @@ func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapsh
 func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 	s := w.source
 	defer s.reportWait(ctx, w.log, w.conn.PgConn().PID(), "inspect a table that has been altered")()
-	publication := quoted(pgx.Identifier{s.publication})
 	for i, now := range tables {
-		if now.Publication == "" && s.temporarySlot {
-			return temporarySlotLost()
-		}
 		if now.Publication == "" {
-			return flow.CodePositionLost.Wrap(userFailure("publication %s was dropped, so changes are missing", publication),
-				dbrow.Resnapshot.Prefix("run SELECT pg_drop_replication_slot('%s'), and ", s.slot))
+			return s.publicationLost()
 		}
 		if b := w.baselines[i]; !b.state.Pending {
-			if err := w.fail(b, w.advanceTable(ctx, s.only(i), b, now)); err != nil {
+			if err := w.fail(b, w.advanceTable(ctx, s.tables[i], b, now)); err != nil {
 				return err
 			}
 		}
@@ -261,9 +267,7 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 	return nil
 }
 
-// advanceTable advances the baseline of the only table of a source.
-func (w *watcher) advanceTable(ctx context.Context, s *source, b *tableBaseline, now *tableState) error {
-	t := s.tables[0]
+func (w *watcher) advanceTable(ctx context.Context, t *sourceTable, b *tableBaseline, now *tableState) error {
 	fields := dbrow.Columns(t.Fields)
 	for j, c := range now.Columns {
 		if at := slices.Index(fields, c.Name); at >= 0 {
@@ -276,9 +280,6 @@ func (w *watcher) advanceTable(ctx context.Context, s *source, b *tableBaseline,
 	if err := b.advance(now, fields, w.policy); err != nil {
 		return err
 	}
-	if err := b.advancePublication(now, quoted(pgx.Identifier{s.publication}), w.policy); err != nil {
-		return err
-	}
 	if names := now.insufficientIdentities(b.Full); len(names) == 0 {
 		b.warned = ""
 	} else if statements := setFullIdentity(names); statements != b.warned {
@@ -286,7 +287,7 @@ func (w *watcher) advanceTable(ctx context.Context, s *source, b *tableBaseline,
 		w.warn(fmt.Sprintf("the replica identity of %s is insufficient, so an update or a deletion in it will fail or stop the job: run %s",
 			names[0], statements))
 	}
-	return s.checkPublication([]*tableState{now})
+	return w.source.checkPublication(now, fields)
 }
 
 // readsTime reports whether a field holds a point in time.

@@ -271,13 +271,11 @@ func (c *chunk) startPageRanges(ctx context.Context, r chunkRequest) (lanes []cd
 		pages, _ = strconv.Atoi(strings.Join(got, "")) // Any number gives the same rows.
 	}
 	err := c.widen(ctx, &r, pages/lanePages)
-	for i := 0; i < len(c.lanes) && err == nil; i++ {
+	ranges := piece{}.split(int64(pages), int64(pages/len(c.lanes)+1))
+	for i := 0; i < len(ranges) && err == nil; i++ {
 		query := r.query(r.list)
-		if i > 0 {
-			query += fmt.Sprintf(" AND ctid >= '(%d,0)'", pages*i/len(c.lanes))
-		}
-		if i+1 < len(c.lanes) {
-			query += fmt.Sprintf(" AND ctid < '(%d,0)'", pages*(i+1)/len(c.lanes))
+		if len(ranges) > 1 {
+			query += " AND " + ranges[i].pages()
 		}
 		lanes = append(lanes, c.lanes[i].nextRow)
 		err = c.lanes[i].query(ctx, query, r.after, r.binary)

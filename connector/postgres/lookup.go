@@ -30,13 +30,11 @@ func (s *source) lookupSession(ctx context.Context, _ *slog.Logger) (dbrow.Sessi
 
 func (l *lookupSession) Query(ctx context.Context, where *dbrow.Pushdown) error {
 	c := &l.rows
-	q := statement{table: c.table, utf8: l.conn.ParameterStatus("server_encoding") == "UTF8"}
-	sql := "SELECT " + c.table.selected() + " FROM " + c.at.Of + where.Clauses("", q.translate)
 	c.feed = l.conn
 	c.at.Read = 0
 	_, err := l.conn.do(ctx, "BEGIN READ ONLY; "+c.textSettings("LOCAL")) // A pooler may not keep the settings of a session.
 	if err == nil {
-		err = l.conn.query(ctx, sql, q.parameters, true)
+		err = c.selectRows(ctx, where)
 	}
 	return l.failure(err)
 }

@@ -132,21 +132,17 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 	if err := c.lock(ctx, first); err != nil {
 		return nil, errors.Join(err, c.feed.close())
 	}
-	from, pages := at.relation(), ""
-	if at.To > 0 {
-		pages = fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)'", at.From, at.To)
-	}
-	q := statement{table: t, utf8: c.ParameterStatus("server_encoding") == "UTF8"}
-	sql := "SELECT " + t.selected() + " FROM " + from + s.pushdown.Clauses(pages, q.translate)
-	if len(q.parameters) == 0 {
-		err = c.start(ctx, "COPY ("+sql+") TO STDOUT (FORMAT binary)")
-	} else { // COPY takes no parameters.
-		err = c.query(ctx, sql, q.parameters, true)
-	}
-	if err != nil {
+	if err := c.selectRows(ctx, s.pushdown); err != nil {
 		return nil, errors.Join(s.failure("reading "+at.Of, err), c.feed.close())
 	}
 	return c, nil
+}
+
+// selectRows sends the query for the rows of the piece.
+func (c *copying) selectRows(ctx context.Context, where *dbrow.Pushdown) error {
+	q := statement{table: c.table, utf8: c.ParameterStatus("server_encoding") == "UTF8"}
+	sql := "SELECT " + c.table.selected() + " FROM " + c.at.relation() + where.Clauses(c.at.pages(), q.translate)
+	return c.query(ctx, sql, q.parameters, true)
 }
 
 // Read implements [cdc.Piece].

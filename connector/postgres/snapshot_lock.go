@@ -110,15 +110,28 @@ func divide(members []member) (pieces []piece) {
 			pieces = append(pieces, piece{Of: m.Name, Only: true})
 		default:
 			p := piece{Of: m.Name, Only: true, File: m.File}
-			step := min(max(m.Size/mostPieces, pieceBytes), largePiece) / pageBytes
-			for p.To = step; p.To*pageBytes < m.Size; p.From, p.To = p.To, p.To+step {
-				pieces = append(pieces, p)
-			}
-			p.To = lastPage // The server's pages may be smaller, and other access methods number rows differently.
-			pieces = append(pieces, p)
+			pieces = append(pieces, p.split(m.Size/pageBytes, min(max(m.Size/mostPieces, pieceBytes), largePiece)/pageBytes)...)
 		}
 	}
 	return pieces
+}
+
+// split divides a relation into ranges of step pages. The last range is open, because the server's pages may be smaller, and
+// other access methods number rows differently.
+func (p piece) split(pages, step int64) (pieces []piece) {
+	for p.To = step; p.To < pages; p.From, p.To = p.To, p.To+step {
+		pieces = append(pieces, p)
+	}
+	p.To = lastPage
+	return append(pieces, p)
+}
+
+// pages returns the condition for the rows of the piece, or "".
+func (p *piece) pages() string {
+	if p.To == 0 {
+		return ""
+	}
+	return fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)'", p.From, p.To)
 }
 
 // maxReaderLocks is the number of relations up to which each reader locks all of them when it imports the snapshot.

@@ -3,7 +3,6 @@ package postgres
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,13 +13,11 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// feed is a connection on which the server sends on and on: the rows of a COPY, or its log.
+// feed is a connection on which the server sends on and on: the rows of a query, or its log.
 type feed struct {
 	*pgconn.PgConn
 	wal *walConn // nil unless it is a replication connection
 	row [][]byte // the values of the last row
-	// header indicates that the next data begins with the header of COPY.
-	header bool
 }
 
 // atOnce is how much is taken from the network at once.
@@ -87,8 +84,7 @@ func (f *feed) start(ctx context.Context, sql string) error {
 			return err
 		}
 		switch msg := msg.(type) {
-		case *pgproto3.CopyOutResponse, *pgproto3.CopyBothResponse:
-			f.header = true
+		case *pgproto3.CopyBothResponse:
 			return nil
 		case *pgproto3.ErrorResponse:
 			return pgconn.ErrorResponseToPgError(msg)
@@ -136,35 +132,12 @@ func (f *feed) receive() ([]byte, error) {
 	}
 }
 
-// nextRow is the [cdc.Lane] of a query, or of a COPY in the binary format.
+// nextRow is the [cdc.Lane] of a query.
 func (f *feed) nextRow() ([][]byte, error) {
-	b, err := f.receive()
-	if err != nil {
+	if _, err := f.receive(); err != nil {
 		return nil, err
 	}
-	if b == nil {
-		return f.row, nil
-	}
-	if f.header { // It has the signature, flags, and the length of an extension.
-		b = b[len(copyHeader)+int(binary.BigEndian.Uint32(b[len(copyHeader)-4:])):]
-		f.header = false
-	}
-	if len(b) < 2 || int16(binary.BigEndian.Uint16(b)) < 0 {
-		return f.nextRow() // This was the trailer.
-	}
-	row := f.row[:0]
-	for b = b[2:]; len(b) > 0; {
-		n := int(int32(binary.BigEndian.Uint32(b)))
-		b = b[4:]
-		if n < 0 {
-			row = append(row, nil)
-		} else {
-			row = append(row, b[:n:n])
-			b = b[n:]
-		}
-	}
-	f.row = row
-	return row, nil
+	return f.row, nil
 }
 
 // within ends what the connection waits for when ctx ends. pgx would do so for each message, by a goroutine. What it returns ends that.

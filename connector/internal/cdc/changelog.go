@@ -1,7 +1,6 @@
 package cdc
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -95,7 +94,7 @@ func (c *Changelog) Plan(context.Context) (Plan, error) {
 		if !t.loading() {
 			continue
 		}
-		wait := time.Until(t.retry)
+		wait := time.Until(t.pace.Retry)
 		p.Wait = min(p.Wait, max(wait, BusyWait))
 		if wait <= 0 && (next == nil || t.Rows < next.Rows) {
 			next = t
@@ -109,11 +108,10 @@ func (c *Changelog) begin(ctx context.Context, table int) (ReadChunk, error) {
 	t := c.Tables[table]
 	limit := 0
 	if c.options.Incremental {
-		limit = cmp.Or(c.options.ChunkRows, t.chunkRows, FirstChunkRows)
+		limit = t.pace.Limit(c.options.ChunkRows)
 	}
 	chunk, err := c.loader.Snapshot(ctx, table, limit)
-	if why, unready := errors.AsType[Unready](err); unready {
-		t.postpone(why)
+	if _, postponed := t.pace.Postpone(err, t.Name, c.log); postponed {
 		return nil, nil
 	}
 	if f, ok := errors.AsType[*flow.Failure](err); ok && !f.Retryable {
@@ -127,7 +125,6 @@ func (c *Changelog) begin(ctx context.Context, table int) (ReadChunk, error) {
 		t.announce(dbrow.LoadBegun, nil)
 	}
 	c.current = t
-	t.unready = time.Time{}
 	t.before = t.Cursor
 	t.Cursor = nil
 	return c.reader(t, chunk, limit), nil
@@ -149,7 +146,7 @@ func (c *Changelog) reader(t *Table, chunk Chunk, limit int) ReadChunk {
 			rows++
 			if rows == limit {
 				t.Cursor = chunk.Key()
-				t.chunkRows = NextChunkRows(rows, bytes+c.Bytes)
+				t.pace.Measure(rows, bytes+c.Bytes)
 			}
 		}
 		bytes += c.Bytes
@@ -167,7 +164,7 @@ func (c *Changelog) advance(ctx context.Context) error {
 		c.current = nil
 		if !t.loading() {
 			t.Rows = 0
-			t.pause = 0
+			t.pace.Pause = 0
 			t.announce(dbrow.LoadEnded, nil)
 		}
 	}
@@ -191,7 +188,7 @@ func (c *Changelog) holds() bool {
 // definitions after each of them would take quadratic time.
 func (c *Changelog) defers() bool {
 	c.deferred++
-	if c.deferred >= len(c.Tables)/8 || !slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && t.retry.IsZero() }) {
+	if c.deferred >= len(c.Tables)/8 || !slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && t.pace.Retry.IsZero() }) {
 		c.deferred = 0
 	}
 	return c.deferred > 0

@@ -71,20 +71,11 @@ type ReadChunk func(ctx context.Context) (done bool, _ error)
 const (
 	// IdleWait is how long a page waits for its first message, and BusyWait the same while a table awaits a snapshot.
 	IdleWait, BusyWait = 10 * time.Second, 100 * time.Millisecond
-	// A table that cannot be queried is tried again after RetryWait, and reported after each UnreadyReport.
-	RetryWait, UnreadyReport = 250 * time.Millisecond, 30 * time.Second
 	// A chunk begins when the log has reached a mark that is at most recentMark old, so that its window is short. A job that
 	// always lags more than that begins it after maxMarks.
 	recentMark = 5 * time.Second
 	maxMarks   = 3
-	// A chunk has FirstChunkRows until the size of the rows is known, and then about chunkBytes.
-	FirstChunkRows = 4096
-	chunkBytes     = 16 << 20
-	maxChunkRows   = 256 << 10
 )
-
-// NextChunkRows returns the limit of the chunk that follows one of a given size.
-func NextChunkRows(rows, bytes int) int { return min(max(chunkBytes/(bytes/rows+1), 1), maxChunkRows) }
 
 // Stream alternates between the log and the chunks of snapshots.
 type Stream struct {
@@ -151,7 +142,7 @@ func (s *Stream) reached() bool { return s.marked && !s.Log.InTransaction() && s
 
 // schedule begins a chunk, or the wait for the end of the log that precedes it.
 func (s *Stream) schedule(ctx context.Context, plan Plan) (err error) {
-	if plan.Wait > RetryWait {
+	if plan.Wait > retryWait {
 		s.Log.Rest()
 	}
 	switch {

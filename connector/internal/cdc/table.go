@@ -3,7 +3,6 @@ package cdc
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -31,11 +30,8 @@ type Table struct {
 
 	of *Changelog
 	// before is the cursor at which the last chunk began.
-	before    [][]byte
-	chunkRows int
-	pause     time.Duration
-	// unready is the time from which the table could not be queried, and retry that of the next attempt.
-	unready, retry time.Time
+	before [][]byte
+	pace   Pace
 }
 
 func (t *Table) generation() int64 {
@@ -58,7 +54,7 @@ func (t *Table) Restore(name string) {
 // Reload schedules the load of the table. The log calls it for a table that its position lacks.
 func (t *Table) Reload() {
 	t.Load = Load{Generation: t.generation(), Pending: true, Cause: t.Cause}
-	t.retry = time.Time{}
+	t.pace.Retry = time.Time{}
 	t.of.modified = true
 	t.of.unsettled = true
 }
@@ -69,8 +65,7 @@ func (t *Table) Fail(err error) error {
 		return err
 	}
 	t.Reload()
-	t.pause = min(max(2*t.pause, RetryWait), IdleWait)
-	t.retry = time.Now().Add(t.pause)
+	t.pace.Block(IdleWait)
 	if cause := flow.Explain(err).String(); cause != t.Cause {
 		t.Cause = cause
 		t.announce(dbrow.Blocked, err)
@@ -116,15 +111,4 @@ func CompareIntegers(a, b []byte) int {
 		return cmp.Or(cmp.Compare(a[0], b[0]), -order)
 	}
 	return order
-}
-
-func (t *Table) postpone(why Unready) {
-	now := time.Now()
-	t.retry = now.Add(RetryWait)
-	if t.unready.IsZero() {
-		t.unready = now
-	} else if now.Sub(t.unready) > UnreadyReport {
-		t.unready = now
-		t.of.log.Warn(fmt.Sprintf("the snapshot of table %s is waiting, because %s", t.Name, why))
-	}
 }

@@ -5,7 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
+
+	"github.com/weirflow/weir/connector/internal/cdc"
 )
 
 // Snapshot is a kind of snapshot; see the package comment.
@@ -51,13 +52,10 @@ type Captured struct {
 	// obstacle holds the pending reload back. cause is that of the last one, until a reload has ended.
 	obstacle *obstacle
 	cause    string
-	pause    time.Duration
 	// urgent indicates that the target would show part of a transaction until the pending reload has ended.
-	urgent    bool
-	warned    bool // about a table without a key
-	chunkRows int
-	// unready is the time from which the table could not be queried, and retry that of the next attempt.
-	unready, retry time.Time
+	urgent bool
+	warned bool // about a table without a key
+	pace   cdc.Pace
 }
 
 func (c *Captured) isSignal() bool { return c.Name.Table == SignalTable && c.tracker.isSignal(c.Name) }

@@ -212,7 +212,7 @@ func (t *Tracker) followRecords(records map[string]claim.Mark, now time.Time) {
 		}
 		c.mute()
 		c.schedule(Reload)
-		c.retry = w.retry
+		c.pace.Retry = w.retry
 	}
 	if !blocked {
 		w.pause = 0

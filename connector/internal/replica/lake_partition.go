@@ -129,7 +129,7 @@ func (c *Captured) preparePartitions(ctx context.Context) (ready bool, _ error) 
 	if cause != "" {
 		c.refuse(&obstacle{cause: cause}, &Table{}, nil)
 		c.obstacle = nil
-		c.retry = time.Now().Add(min(c.pause, probeWait))
+		c.pace.Retry = time.Now().Add(min(c.pace.Pause, probeWait))
 	}
 	return cause == "", nil
 }

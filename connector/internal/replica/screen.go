@@ -135,8 +135,7 @@ func (c *Captured) refuse(o *obstacle, of *Table, row []Value) {
 	c.setUrgent(false)
 	c.obstacle = o
 	c.cause = o.cause
-	c.pause = min(max(2*c.pause, retryWait), maxBlockedWait)
-	c.retry = time.Now().Add(c.pause)
+	c.pace.Block(maxBlockedWait)
 }
 
 // reconsider lets a blocked table be loaded if a change may have corrected its obstacle. row is nil for a deletion.

@@ -299,7 +299,7 @@ func simulate(t *testing.T, seed uint64) {
 			s, w, parts = opened.(*stream), newTestWriter(t, j, staging), nil
 		}
 		for _, c := range s.tracker.tables {
-			c.retry = time.Time{}
+			c.pace.Retry = time.Time{}
 		}
 		var page connector.Page[Record, position]
 		must(t, s.Next(t.Context(), &page))
@@ -357,7 +357,7 @@ func TestCheckpointWaitsForUnreadyTable(t *testing.T) {
 	must(t, err)
 	atBoundary := func() bool {
 		if c := d.tracker.Table(n); c != nil {
-			c.retry = time.Time{}
+			c.pace.Retry = time.Time{}
 		}
 		var page connector.Page[Record, position]
 		must(t, s.Next(t.Context(), &page))

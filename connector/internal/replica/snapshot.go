@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/obs"
 )
 
@@ -33,8 +32,8 @@ func (t *Tracker) nextSnapshot(now time.Time) (next *Captured, waiting bool) {
 		if !c.awaitsSnapshot() {
 			continue
 		}
-		waiting = waiting || c.retry.Sub(now) < idleWait
-		if !now.Before(c.retry) && (next == nil || cmp.Or(cmp.Compare(c.rank(), next.rank()), cmp.Compare(c.ID, next.ID)) < 0) {
+		waiting = waiting || c.pace.Retry.Sub(now) < idleWait
+		if !now.Before(c.pace.Retry) && (next == nil || cmp.Or(cmp.Compare(c.rank(), next.rank()), cmp.Compare(c.ID, next.ID)) < 0) {
 			next = c
 		}
 	}
@@ -53,7 +52,7 @@ func (c *Captured) chunkRange() (after []Value, limit int) {
 	for _, text := range c.Cursor {
 		after = append(after, Value{Present, text})
 	}
-	return after, cmp.Or(c.tracker.ChunkRows, c.chunkRows, cdc.FirstChunkRows)
+	return after, c.pace.Limit(c.tracker.ChunkRows)
 }
 
 // chunkCopy is a chunk that is being emitted.
@@ -81,7 +80,6 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 	}
 	c.Pending = 0
 	c.Running = true
-	c.unready = time.Time{}
 	t.encoded = ""
 	return &chunkCopy{Captured: c, limit: limit}
 }
@@ -113,7 +111,7 @@ func (c *chunkCopy) end() {
 	c.tracker.encoded = ""
 	c.Rows += int64(c.rows)
 	if c.limit > 0 && c.rows == c.limit {
-		c.chunkRows = cdc.NextChunkRows(c.rows, c.bytes)
+		c.pace.Measure(c.rows, c.bytes)
 		return
 	}
 	c.Running = false
@@ -124,7 +122,7 @@ func (c *chunkCopy) end() {
 		c.tracker.log.Warn(fmt.Sprintf("table %s is replicated again", c.Name))
 		c.cause = ""
 	}
-	c.pause = 0
+	c.pace.Pause = 0
 	if c.Table.Loading {
 		next := *c.Table
 		next.Loading = false

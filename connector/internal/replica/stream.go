@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -25,7 +24,7 @@ const (
 	// urgentWait is how long a checkpoint is held back for a table that cannot be queried yet, as after a restart.
 	urgentWait = 5 * time.Second
 
-	idleWait, busyWait, retryWait = cdc.IdleWait, cdc.BusyWait, cdc.RetryWait
+	idleWait, busyWait = cdc.IdleWait, cdc.BusyWait
 )
 
 // stream is the [cdc.Adapter] of a replication.
@@ -116,7 +115,7 @@ func (s *stream) defers() bool {
 	s.deferred++
 	now := time.Now()
 	for _, c := range t.tables {
-		if c.awaitsSnapshot() && !now.Before(c.retry) {
+		if c.awaitsSnapshot() && !now.Before(c.pace.Retry) {
 			return true
 		}
 	}
@@ -170,8 +169,8 @@ func (s *stream) begin(ctx context.Context, c *Captured) (cdc.ReadChunk, error) 
 	}
 	after, limit := c.chunkRange()
 	chunk, err := s.Snapshot(ctx, c.definition, after, limit)
-	if why, unready := errors.AsType[Unready](err); unready {
-		s.postpone(c, why)
+	if waited, postponed := c.pace.Postpone(err, c.Name.String(), s.tracker.log); postponed {
+		c.setUrgent(c.urgent && waited <= urgentWait)
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -198,18 +197,4 @@ func (s *stream) begin(ctx context.Context, c *Captured) (cdc.ReadChunk, error) 
 		}
 		return false, nil
 	}, nil
-}
-
-func (s *stream) postpone(c *Captured, why Unready) {
-	now := time.Now()
-	c.retry = now.Add(retryWait)
-	if !c.unready.IsZero() && now.Sub(c.unready) > urgentWait {
-		c.setUrgent(false)
-	}
-	if c.unready.IsZero() {
-		c.unready = now
-	} else if now.Sub(c.unready) > cdc.UnreadyReport {
-		c.unready = now
-		s.tracker.log.Warn(fmt.Sprintf("the snapshot of table %s is waiting, because %s", c.Name, why))
-	}
 }

@@ -61,7 +61,7 @@ func (s *stream) prepareSweep(ctx context.Context, c *Captured) (ready bool, _ e
 	}
 	wanted := c.Stale || t.Overwrite && t.sweeps()
 	if wanted && (t.silenced || s.settled.Load() < s.silencedAt) {
-		c.retry = time.Now().Add(busyWait)
+		c.pace.Retry = time.Now().Add(busyWait)
 		return false, nil
 	}
 	name := c.targetName().String()

@@ -191,7 +191,11 @@ func (s childRequests) ClusterStreams() (all []database.ClusterStream, _ error) 
 		return nil, errStreamsNotOpen
 	}
 	for _, st := range open.Log.Streams() {
-		all = append(all, database.ClusterStream{Name: st.Name, Partitions: st.Partitions})
+		listed := database.ClusterStream{Name: st.Name, Partitions: st.Partitions}
+		if id := open.Latest(st.Name + "-value"); id != 0 {
+			listed.SchemaRevision = fmt.Sprintf("%x %d %s", st.ID, id, st.Config["cleanup.policy"])
+		}
+		all = append(all, listed)
 	}
 	return all, nil
 }

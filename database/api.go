@@ -50,6 +50,8 @@ type Options struct {
 type ClusterStream struct {
 	Name       string
 	Partitions int32
+	// SchemaRevision changes whenever the columns of the stream may have changed. If it is empty, they are not cached.
+	SchemaRevision string
 }
 
 // ClusterJob is a job that the cluster runs outside its databases.

@@ -22,6 +22,7 @@ type Server struct {
 	storage store.Storage
 	cache   *pebble.Cache
 	columns columnCache
+	schemas streamSchemaCache
 	// account is that of all jobs of views, sources and sinks. Each query has its own.
 	account *mempool.Account
 	ctx     context.Context

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/pgcatalog"
@@ -100,8 +101,9 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 	if list := c.d.server.o.Streams; list != nil {
 		e.Streams = func() (all []pgcatalog.Unstored, _ error) {
 			names, err := list(ctx)
+			revisions := sync.OnceValue(func() map[string]string { return c.d.server.schemaRevisions(ctx) })
 			for _, name := range names {
-				all = append(all, pgcatalog.Unstored{Name: name, Columns: func() []table.Column { return r.streamColumns(ctx, name) }})
+				all = append(all, pgcatalog.Unstored{Name: name, Columns: func() []table.Column { return r.streamColumns(ctx, name, revisions()[name]) }})
 			}
 			if err != nil {
 				return nil, Errorf(stateOf(err, "58000"), "the streams cannot be listed: %v", err).WithHint("try again when the stream storage is available")
@@ -115,14 +117,19 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 
 // streamColumns returns the columns that a query of a stream has. One stream with an unusable schema must not keep a client from
 // listing the others, so it is reported as a warning.
-func (r *resolver) streamColumns(ctx context.Context, name string) []table.Column {
+func (r *resolver) streamColumns(ctx context.Context, name, revision string) []table.Column {
 	if o := r.catalog.In(metadata.Public, name); o != nil {
 		return o.TableColumns()
+	}
+	if columns := r.d.server.schemas.get(name, revision); columns != nil {
+		return columns
 	}
 	n, _ := r.detachedSession() // The time zone was checked.
 	columns, err := n.Columns(ctx, &parse.Describe{Table: &parse.Table{Name: []string{name}}})
 	if err != nil {
 		r.conn.notify("WARNING", "01000", "the stream %s is listed without columns: %v", name, jobError(n.Mask(err)))
+	} else if revision != "" {
+		r.d.server.schemas.put(name, revision, columns)
 	}
 	return columns
 }

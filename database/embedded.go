@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/internal/base/retry"
@@ -75,7 +76,30 @@ func (s *Server) ReleaseSlots(ctx context.Context) error {
 	return nil
 }
 
-// FollowsInputs reports whether the database [DefaultName] has an unbounded source or a replication.
-func (s *Server) FollowsInputs() bool {
-	return slices.ContainsFunc(s.first.catalog().Objects(), func(o *metadata.Object) bool { return o.Job != "" && !o.Bounded })
+// AwaitSources waits until the sources of the database [DefaultName] have stored the input that arrived while it was closed. It returns
+// a notice for each source or replication that may still lack some. A failure is only a notice, so that the client can repair it.
+func (s *Server) AwaitSources(ctx context.Context) []string {
+	c := s.first.catalog()
+	followers := slices.DeleteFunc(c.Objects(), func(o *metadata.Object) bool { return o.Job == "" || o.Bounded })
+	notices := make([]string, len(followers))
+	var waiting sync.WaitGroup
+	for i, o := range followers {
+		waiting.Go(func() {
+			complete := false
+			var err error
+			if o.Failure != nil {
+				err = storedError("", o.Failure)
+			} else if o.Kind != metadata.Job {
+				complete, err = s.first.awaitInput(ctx, o)
+			}
+			if err != nil {
+				notices[i] = fmt.Sprintf("%s has not read its new input: %v", c.Describe(o), err)
+			} else if !complete {
+				notices[i] = c.Describe(o) + " runs only while the database is open, so results may lack its recent input; " +
+					"weir dev --data-dir keeps it running"
+			}
+		})
+	}
+	waiting.Wait()
+	return slices.DeleteFunc(notices, func(text string) bool { return text == "" })
 }

@@ -19,8 +19,8 @@ import (
 // An append-only source has no snapshot, so it is ready with its first checkpoint, whatever it has read by then. CREATE SOURCE also waits
 // for the rows that its input already has, so that the next query sees them, and a bad record among them always fails the statement.
 //
-// A bounded query counts those rows. The backlog of the job cannot replace it: that is 0 until the splits are assigned, and unknown while
-// files are read.
+// A bounded query counts the rows of a topic, because its backlog may never be 0 while producers write. For watched files, and for the
+// topics of an embedded database whose rows cannot be counted, [database.awaitInput] follows the job instead.
 
 const (
 	// maxAwaitedRows limits the rows that a server reads twice.
@@ -62,6 +62,14 @@ func (c *Conn) awaitExistingRows(ctx context.Context, storage metadata.ID, keep 
 
 // catchUp waits until a new source has stored the rows that its input has, and reports whether it has all of them.
 func (d *database) catchUp(ctx context.Context, c *metadata.Catalog, o *metadata.Object) (complete bool, _ error) {
+	countable := d.boundedDefinition(o) != nil
+	if countable && d.watchesFiles(o) || !countable && d.server.o.Embedded {
+		complete, err := d.awaitInput(ctx, o)
+		if failed, ok := errors.AsType[*Error](err); ok && ctx.Err() == nil {
+			err = storedError("the backfill of "+c.Describe(o)+" has failed: ", failed.stored())
+		}
+		return complete, err
+	}
 	wanted, all := d.countExistingRows(ctx, c, o)
 	var stored int64
 	for progressed := time.Now(); time.Since(progressed) < existingRowsPatience && d.ctx.Err() == nil; {

@@ -157,7 +157,9 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 		err = w.prepareSources(members, fresh)
 	}
 	if err == nil {
-		err = job.Start(w.ctx, w.d.server.o.Host, plan, w.monitored(n, plan, o))
+		o = w.monitored(n, plan, o)
+		o.Listener = o.Listener.And(w.trackIngestion(in))
+		err = job.Start(w.ctx, w.d.server.o.Host, plan, o)
 	}
 	if err != nil {
 		return err

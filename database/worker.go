@@ -31,6 +31,8 @@ type worker struct {
 	held atomic.Uint64
 	// stepSince is when the loop began to wait for the worker, in microseconds since 1970, or 0.
 	stepSince atomic.Int64
+	// ingestion is the progress of the current run of a source's job, or nil.
+	ingestion atomic.Pointer[ingestion]
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
 	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none

@@ -29,6 +29,17 @@ type Listener struct {
 	Told func(op flow.OperatorID, text string)
 	// Restarting reports that attempt next will start after delay.
 	Restarting func(next flow.Attempt, delay time.Duration, cause *flow.Failure)
+	// Splits reports the number of a source's unfinished splits, after each discovery and each finished split. It is not
+	// called before the initial discovery is complete, or while the source reads a backfill that other splits will follow.
+	Splits func(op flow.OperatorID, unfinished int)
+}
+
+// reportSplits calls [Listener.Splits].
+func (src *source) reportSplits() {
+	if report := src.s.opt.Listener.Splits; report != nil && src.discoveredOnce && !src.sequel {
+		found, finished := src.assigner.Progress()
+		report(src.op.ID, found-finished)
+	}
 }
 
 // And returns a listener that calls l and then next.
@@ -44,6 +55,7 @@ func (l Listener) And(next Listener) Listener {
 		Read:             both1(l.Read, next.Read),
 		Told:             both2(l.Told, next.Told),
 		Restarting:       both3(l.Restarting, next.Restarting),
+		Splits:           both2(l.Splits, next.Splits),
 	}
 }
 

@@ -254,6 +254,7 @@ func (src *source) discovered(d operator.Discovery) {
 	src.markWaitingIdle()
 	src.watchUnassigned()
 	src.holdCheckpoints(d.Whole) // a checkpoint that this triggers must include the new splits
+	src.reportSplits()
 }
 
 // holdCheckpoints suspends checkpointing while any source reads input that a checkpoint must cover completely.
@@ -381,6 +382,7 @@ func (s *Scheduler) FinishedSplit(m *api.FinishedSplit) {
 		}
 		src.finished.post(m.Split)
 		src.send(src.assigner.Finished(m.Task.Subtask, split.ID(m.Split)))
+		src.reportSplits()
 	})
 }
 

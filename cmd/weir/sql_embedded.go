@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"time"
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
@@ -40,8 +41,11 @@ func (s *sqlCommand) embed(ctx context.Context, d *databaseSession) (err error) 
 	if s.dataDir != "" {
 		warnIfStartedElsewhere(d.messages, s.dataDir)
 	}
-	if d.embedded.FollowsInputs() {
-		d.options.Notice("sources and jobs run only while the database is open, so results may lack recent input; weir dev --data-dir keeps them running")
+	slow := time.AfterFunc(3*time.Second, func() { d.options.Notice("waiting for the sources to read their new input") })
+	notices := d.embedded.AwaitSources(ctx)
+	slow.Stop()
+	for _, text := range notices {
+		d.options.Notice(text)
 	}
 	return nil
 }

@@ -38,6 +38,13 @@ type Ingest struct {
 	sinks      []*ingestSink
 	committing sync.RWMutex
 	requested  atomic.Bool
+	forced     atomic.Bool
+}
+
+// Deliver requests a checkpoint that reaches Commit even if it has no changes. Any goroutine may call it once the job runs.
+func (in *Ingest) Deliver() {
+	in.forced.Store(true)
+	in.requestCheckpoint()
 }
 
 // requestCheckpoint makes sure that a checkpoint follows.
@@ -136,7 +143,8 @@ func (w *ingestWriter) Prepare(b flow.Barrier) (_ []byte, err error) {
 	if c := w.sink.capture; c != nil {
 		w.apply(c.take(func(e queuedEvents) bool { return e.epoch != 0 && e.epoch <= b.Epoch }))
 	}
-	if !w.dirty && w.next.Events == (Events{}) {
+	forced := w.sink.ingest.forced.Swap(false)
+	if !forced && !w.dirty && w.next.Events == (Events{}) {
 		return nil, nil
 	}
 	d := w.next

@@ -68,3 +68,15 @@ func TestWatchedSourceEnforcesNotNull(t *testing.T) {
 		c.exec("DROP SOURCE s")
 	}
 }
+
+func TestWatchedSourceSkipsWorkingCopies(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a.csv", "0001.part", "a.csv~", "~$a.csv", "b.csv.part", "c.csv.filepart", "Unconfirmed 1.crdownload"} {
+		writeFile(t, dir, name, "name,n\n"+name+",1\n")
+	}
+	c := newTestServer(t, inMemory(t)).connect()
+	c.exec("CREATE SOURCE s (name text)" + monitored(dir, "csv"))
+	c.want("TABLE s", "0001.part", "a.csv")
+	c.exec("CREATE SOURCE named (name text)" + monitored(dir+"/*.csv.part", "csv"))
+	c.want("TABLE named", "b.csv.part")
+}

@@ -190,6 +190,7 @@ func (e *enumerator) watch(ctx context.Context, files []found) (operator.Discove
 				was.modTime = s.modTime
 			}
 			here[f.path] = was
+		case e.set.skipWorkingCopies && workingCopy.MatchString(f.path):
 		case f.size == 0:
 			// It holds nothing yet; what is written later makes it a file to take.
 		case s.modTime <= old || f.version != "" || settled(e.fresh, f.path, s): // objects are complete

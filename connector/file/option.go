@@ -47,6 +47,9 @@ type settings struct {
 		blockSize int  // bytes, default 256 KB
 		oneByOne  bool // records are read without the quick ways for many
 	}
+
+	// skipWorkingCopies makes a watched source ignore the files that match [workingCopy].
+	skipWorkingCopies bool
 }
 
 const (

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ func WatchDefined(d *connector.Definition, every time.Duration, cast ChunkCast) 
 		return nil, err
 	}
 	o.watch = every
+	o.skipWorkingCopies = !workingCopy.MatchString(o.path)
 	o.partitions = o.given["recursive"] == ""
 	o.sampleSize = cmp.Or(o.sampleSize, rowsPerChunk)
 	o.declared = slices.Clone(d.Schema.Columns)
@@ -36,6 +38,10 @@ func WatchDefined(d *connector.Definition, every time.Duration, cast ChunkCast) 
 	o.prepareWorkbook()
 	return &watchedTable{Table{path: o.path, format: o.format, options: o, set: o.settings, checkNested: d.CheckNested}, d.Schema.Columns, cast}, o.checkFormat()
 }
+
+// workingCopy matches the paths of incomplete downloads, of editors' backups and of Excel's lock files. The rows of such a file
+// would be read again under its final name.
+var workingCopy = regexp.MustCompile(`(\.[[:alpha:]]+\.(part|partial|filepart)|\.crdownload|~|(^|/)~\$[^/]*)$`)
 
 type watchedTable struct {
 	template Table          // without a schema

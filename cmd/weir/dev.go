@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/internal/base/atomicfile"
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 )
 
 // anyPort lets the operating system choose a port on loopback.
@@ -67,6 +68,9 @@ func runDev(cmd *cobra.Command, _ []string) error {
 	setDevDefaults(l)
 	if err := l.Check(); err != nil {
 		return &exitError{code: 2, err: err}
+	}
+	if sqlserver.InUse(l.DataDir) {
+		return fmt.Errorf("another weir process is using the directory %s: use or stop that process, or choose another directory with --data-dir", l.DataDir)
 	}
 	// The ports stay open until the agent takes them, so that no other process can.
 	opened := map[string]net.Listener{}

@@ -35,6 +35,9 @@ func (e recordEncoder) encode(r *streams.Record) (err error) {
 	}
 	if e.value != nil && r.Value != nil && !recordjson.HasSchemaID([]byte(*r.Value)) {
 		if r.ValueBase64, err = e.value([]byte(*r.Value)); err != nil {
+			if *r.Value == "" || *r.Value == "null" {
+				return fmt.Errorf(`the value does not match the stream's schema: %w; for a tombstone, use --input json with {"key": "…", "value": null}`, err)
+			}
 			return fmt.Errorf("the value does not match the stream's schema: %w; %s", err, remedy)
 		}
 		r.Value = nil

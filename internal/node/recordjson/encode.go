@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,8 +93,8 @@ func (s *binarySchema) withoutDefaulted(object []byte) (columns []table.Column) 
 	return columns
 }
 
-// checkLossless rejects what SQL's reader would accept with a change: an unknown field, a fraction for an integer, and an
-// object for a string.
+// checkLossless rejects what SQL's reader would accept with a change: an unknown field, a fraction for an integer, too many
+// decimal places, and an object for a string.
 func checkLossless(path string, t table.Type, value []byte) (err error) {
 	switch {
 	case value[0] == '{' && t.IsRow():
@@ -112,6 +113,12 @@ func checkLossless(path string, t table.Type, value []byte) (err error) {
 		jsonvalue.EachElement(value, func(element []byte) { err = cmp.Or(err, checkLossless(path, t.Item(), element)) })
 	case (value[0] == '{' || value[0] == '[') && t.Kind == table.Text:
 		return fmt.Errorf("the field %q must be a string, but is %.40s", path, value)
+	case t.Kind == table.Decimal && t.Digits > 0:
+		if n, ok := new(big.Rat).SetString(strings.Trim(string(value), `"`)); ok {
+			if places, _ := n.FloatPrec(); places > t.Scale {
+				return fmt.Errorf("the field %q has at most %d decimal places, but is %.40s", path, t.Scale, value)
+			}
+		}
 	case t.Kind == table.Int32 || t.Kind == table.Int64:
 		if n, err := strconv.ParseFloat(string(value), 64); err == nil && n != math.Trunc(n) {
 			return fmt.Errorf("the field %q must be an integer, but is %.40s", path, value)

@@ -38,6 +38,10 @@ func TestRoundTrip(t *testing.T) {
 			map[string]string{`{}`: `"id"`, `{"id": 1.5}`: "must be an integer", `{"id": 1, "to": {"ctiy": ""}}`: `no field "to.ctiy"`,
 				`{"id": 1, "unit": {"string": "g"}}`: "must be a string", ` `: "not JSON", `[]`: "not a JSON object"}},
 		{sr.TypeAvro, `{"type": "record", "name": "r", "fields": [{"name": "n", "type": "int", "default": 3}]}`, map[string]string{`{}`: `{"n":3}`}, nil},
+		{sr.TypeAvro, `{"type": "record", "name": "r", "fields": [
+			{"name": "d", "type": {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": 2}}]}`,
+			map[string]string{`{"d": 1.230}`: `{"d":1.23}`},
+			map[string]string{`{"d": 1.239}`: "2 decimal places", `{"d": "1e-3"}`: "2 decimal places"}},
 		{sr.TypeAvro, `"string"`, map[string]string{`ada`: `"ada"`, `"ada"`: `"ada"`, `17`: `"17"`}, nil},
 		{sr.TypeProtobuf, `syntax = "proto3"; message Item { string name = 1; } message Order { int64 id = 1; repeated Item items = 2; }`,
 			map[string]string{`{"items": [{"name": "a"}]}`: `{"id":0,"items":[{"name":"a"}]}`},

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -89,12 +90,23 @@ func (e *Embedded) claim(dir string) (string, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "executors"), 0o700); err != nil {
 		return "", err
 	}
-	lock, err := vfs.Default.Lock(filepath.Join(dir, "executors", "lock"))
+	lock, err := vfs.Default.Lock(lockPath(dir))
 	if err != nil {
 		return "", fmt.Errorf("another process is using %s (%w): end it, or serve the database to several clients with weir dev --data-dir", dir, err)
 	}
 	e.closers = append(e.closers, lock.Close)
 	return filepath.Abs(dir)
+}
+
+func lockPath(dir string) string { return filepath.Join(dir, "executors", "lock") }
+
+// InUse reports whether an agent or an embedded database in another process has a data directory open.
+func InUse(dir string) bool {
+	lock, err := vfs.Default.Lock(lockPath(dir))
+	if err == nil {
+		_ = lock.Close() // Nothing was written.
+	}
+	return errors.Is(err, syscall.EAGAIN)
 }
 
 // secretKey reads the key that encrypts secrets, and creates it if it is missing.

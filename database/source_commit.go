@@ -133,8 +133,11 @@ func (w *worker) prepareCommit(m *metadata.Object, d *dataflow.Delivery) (c sour
 // storeSnapshot replaces the rows of a source that nobody reads yet, in slices. It may be repeated.
 func (w *worker) storeSnapshot(s *snapshot, m *metadata.Object, d *dataflow.Delivery) error {
 	changes, err := w.difference(s, m, d)
+	if err != nil {
+		return err
+	}
 	defer changes.Close()
-	if stored := s.stats[m.Storage]; err == nil && stored.Rows > 0 {
+	if stored := s.stats[m.Storage]; stored.Rows > 0 {
 		err = w.submit(false, func(e *epoch) error {
 			e.clear(m.Storage)
 			e.stats[m.Storage] = stats{Marker: stored.Marker}

@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/sql/physical"
 )
 
-// Capture belongs to a materialization that copies one table of its job's shared CDC source.
+// Capture belongs to a materialized query that copies one table of its job's shared CDC source.
 type Capture struct {
 	// Supervisor may be nil.
 	Supervisor sharedsource.Supervisor

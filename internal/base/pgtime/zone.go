@@ -112,7 +112,7 @@ func (p *Parser) location(name string) *time.Location {
 var abbreviations = func() map[string]string {
 	all := map[string]string{}
 	for meaning, names := range map[string]string{
-		"-10": "hst taht", "-09:30": "mart", "-09": "akst gamt", "-08": "akdt pst", "-07": "mst pdt", "-06": "cst galt mdt",
+		"-10": "hst taht", "-09:30": "mart", "-09": "akst gamt", "-08": "akdt pst", "-07": "mst pdt", "-06": "cst galt mdt", //nolint:misspell // the time zone of Tahiti
 		"-05": "act cdt cot est pet", "-04": "amt ast bot edt", "-03:30": "nft nst",
 		"-03": "adt bra brt clst gft pmst pyst uyt wgt", "-02:30": "ndt", "-02": "brst fnt pmdt uyst wgst",
 		"-01": "azot egt fnst", "+00": "azost egst gmt uct ut utc wet z zulu", "+01": "bst cet met mez wat wetdst",

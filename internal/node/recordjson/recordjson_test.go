@@ -45,7 +45,7 @@ func TestRoundTrip(t *testing.T) {
 		{sr.TypeAvro, `"string"`, map[string]string{`ada`: `"ada"`, `"ada"`: `"ada"`, `17`: `"17"`}, nil},
 		{sr.TypeProtobuf, `syntax = "proto3"; message Item { string name = 1; } message Order { int64 id = 1; repeated Item items = 2; }`,
 			map[string]string{`{"items": [{"name": "a"}]}`: `{"id":0,"items":[{"name":"a"}]}`},
-			map[string]string{`{"items": [{"nmae": "a"}]}`: `no field "items.nmae"`}},
+			map[string]string{`{"items": [{"title": "a"}]}`: `no field "items.title"`}},
 		{sr.TypeJSON, `{"type": "object", "properties": {"n": {"type": "integer", "minimum": 0}}, "required": ["n"]}`,
 			map[string]string{`{"n": 1, "more": true}`: `{"n":1,"more":true}`},
 			map[string]string{`{"n": -1}`: "minimum", `{}`: "missing property", `{"n": NaN}`: "not JSON"}},

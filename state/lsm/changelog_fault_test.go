@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -87,6 +88,25 @@ func TestKillDuringMerge(t *testing.T) {
 	}
 }
 
+// crashableFS can crash while a store works in the background. MemFS.Link takes its read lock twice, and deadlocks if
+// CrashClone starts in between.
+type crashableFS struct {
+	*vfs.MemFS
+	linking sync.Mutex
+}
+
+func (fs *crashableFS) Link(oldName, newName string) error {
+	fs.linking.Lock()
+	defer fs.linking.Unlock()
+	return fs.MemFS.Link(oldName, newName)
+}
+
+func (fs *crashableFS) CrashClone(loss vfs.CrashCloneCfg) *vfs.MemFS {
+	fs.linking.Lock()
+	defer fs.linking.Unlock()
+	return fs.MemFS.CrashClone(loss)
+}
+
 // TestKillAtEachOperation fails the disk for good at each of its operations in turn, while a store logs, merges, evicts
 // and logs again. Its last complete checkpoint must restore in the directory that it leaves.
 func TestKillAtEachOperation(t *testing.T) {
@@ -98,7 +118,7 @@ func TestKillAtEachOperation(t *testing.T) {
 	for at := int64(1); ; at += stride {
 		var left atomic.Int64
 		left.Store(1 << 40)
-		mem := vfs.NewCrashableMem()
+		mem := &crashableFS{MemFS: vfs.NewCrashableMem()}
 		fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if !strings.HasPrefix(op.Path, "task/db") && left.Add(-1) <= 0 { // TestFaults covers Pebble's own files.
 				return syscall.EIO

@@ -209,8 +209,9 @@ func TestOutgrowsMemory(t *testing.T) {
 	}
 	for s.Step() {
 	}
-	if s.Bytes() > memory {
-		t.Errorf("the tables have %d bytes", s.Bytes())
+	// The open SSTs have their own budget, whose minimum exceeds this memory. Their number depends on the compactions.
+	if tables := s.Bytes() - s.points.bytes; tables > memory || s.points.bytes > s.env.filterBudget() {
+		t.Errorf("the tables have %d bytes, and the open SSTs %d", tables, s.points.bytes)
 	}
 	checkCounters(t, cells, keys, 1)
 }

@@ -23,7 +23,7 @@ func TestCrash(t *testing.T) {
 	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 0xc4a54))
 		e := testEnv(t, []int64{16 << 10, 64 << 20}[seed%2])
-		disk := vfs.NewCrashableMem()
+		disk := &crashableFS{MemFS: vfs.NewCrashableMem()}
 		open := func() *Store {
 			s, err := e.Open(Options{Dir: "task", FS: disk, MaxParallelism: groups})
 			if err != nil {
@@ -52,7 +52,7 @@ func TestCrash(t *testing.T) {
 			if err := s.Close(); err != nil { // on the disk that is no more
 				t.Fatalf("seed %d, life %d: %v", seed, life, err)
 			}
-			disk = after
+			disk = &crashableFS{MemFS: after}
 			s = open()
 			if err := s.Restore(context.Background(), []state.Saved{kept}); err != nil {
 				t.Fatalf("seed %d, life %d: %v", seed, life, err)

@@ -105,6 +105,11 @@ func write(s state.Store, z state.Snapshot) (*Kept, error) {
 	for {
 		for s.Step() {
 		}
+		if err := s.Err(); err != nil { // A store that has failed in the background does not complete the snapshot.
+			z.Close()
+			<-done
+			return kept, err
+		}
 		select {
 		case err := <-done:
 			return kept, err

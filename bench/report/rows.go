@@ -137,8 +137,8 @@ func row(name, what string, ours, theirs page.Side) page.Row {
 const checkpointInterval = time.Second
 
 // againstFlink is a row of Nexmark in which both engines must complete three checkpoints before the end of the input.
-func againstFlink(name, what, query, events string, ours page.Side) page.Row {
-	theirs := flink(query, events, fmt.Sprint("epoch=", checkpointInterval.Seconds()))
+func againstFlink(name, what string, ours, theirs page.Side) page.Row {
+	theirs.Command = append(theirs.Command, fmt.Sprint("epoch=", checkpointInterval.Seconds()))
 	theirs.Checkpoints = 3
 	ours.Checkpoints = 4 // Weir also takes one at the end.
 	return row(name, what, ours, theirs)

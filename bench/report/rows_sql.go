@@ -42,8 +42,9 @@ func ofSQL(z sizes) []page.Section {
 	var streams []page.Row
 	for _, q := range nexmark.Queries() {
 		events := z.scaled(int64(sqlRates[q.Name] * intervals * checkpointInterval.Seconds()))
-		streams = append(streams, againstFlink(q.Name+"-sql", q.What+", "+millions(events), q.Name, events,
-			weir("nexmark", "--sql", "--query", q.Name, "--events", events, "--checkpoint", checkpointInterval.String(), "--memory", "512MB")))
+		streams = append(streams, againstFlink(q.Name+"-sql", q.What+", "+millions(events),
+			weir("nexmark", "--sql", "--query", q.Name, "--events", events, "--checkpoint", checkpointInterval.String(), "--memory", "512MB"),
+			flink(q.Name, events)))
 	}
 	return []page.Section{
 		{Name: "sql-streams", Title: "Streams: SQL against Flink SQL", Metrics: nexmarkMetrics, NoRatio: memory.Name, Rows: streams,

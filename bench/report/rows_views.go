@@ -2,7 +2,20 @@
 
 package main
 
-import "github.com/weirflow/weir/bench/report/page"
+import (
+	"cmp"
+
+	"github.com/weirflow/weir/bench/nexmark"
+	"github.com/weirflow/weir/bench/report/page"
+)
+
+// viewEvents is the size of a run of Nexmark over a topic, in which Flink completes three checkpoints of the simplest query.
+const viewEvents = 4e6
+
+// fewerViewEvents has the sizes for the queries that Flink runs much more slowly.
+var fewerViewEvents = map[string]int64{
+	"q4": 1e6, "q5": 1e6, "q7": 1e6, "q9": 1e6, "q11": 1e6, "q15": 2e6, "q16": 1e6, "q17": 2e6, "q18": 1e6, "q19": 1e6, "q20": 1e6, "q21": 2e6,
+}
 
 // ofViews has the sections about the SQL server.
 func ofViews(z sizes) []page.Section {
@@ -15,10 +28,11 @@ func ofViews(z sizes) []page.Section {
 	}
 	together := page.Side{Together: true}
 	alone := page.Side{Missing: "no other system is measured"}
-	// Flink is the faster engine in most of these queries, and takes at least three seconds for the events.
-	query := func(name, what string, n int64) page.Row {
-		events := z.scaled(n)
-		return againstFlink(name+"-view", what+", "+millions(events), name, events, ours(name, events))
+	var queries []page.Row
+	for _, q := range nexmark.Queries() {
+		events := z.scaled(cmp.Or(fewerViewEvents[q.Name], viewEvents))
+		queries = append(queries, againstFlink(q.Name+"-view", q.What+", "+millions(events),
+			ours(q.Name, events), ours(q.Name, events, "flink", "parallelism=1")))
 	}
 	return []page.Section{{
 		Name: "views", Title: "Materialized views against PostgreSQL", Figures: true, Text: viewsText,
@@ -34,12 +48,9 @@ func ofViews(z sizes) []page.Section {
 	}, {
 		Name: "views-nexmark", Title: "Nexmark: materialized views against Flink SQL", Text: storedNexmarkText,
 		Metrics: nexmarkMetrics, NoRatio: memory.Name,
-		Headlines: []page.Headline{{Workload: "Materialized views: 6 Nexmark queries over a stream, with input and result stored",
-			Peers: "Flink SQL, which stores neither", Speeds: throughput}},
-		Rows: []page.Row{
-			query("q1", "bids in euros", 5e6), query("q3", "who sells what in three states", 5e6), query("q4", "average price by category", 2e6),
-			query("q5", "auctions with the most bids", 2e6), query("q17", "prices by auction and day", 2e6), query("q19", "ten highest bids for each auction", 2e6),
-		},
+		Headlines: []page.Headline{{Workload: "Materialized views: 22 Nexmark queries over a stream, with the result stored",
+			Peers: "Flink SQL, which reads the same stream and discards the result", Speeds: throughput}},
+		Rows: queries,
 	}}
 }
 
@@ -59,10 +70,10 @@ The backfills meanwhile are those of the view above. Idle views are measured for
 written is 0. A failed read while the view is added fails the run. The CPU time of a backfill includes the compactions that follow it; one unmeasured
 backfill comes first. The batch query runs for the first time, without the column cache, and sends its result to the client.`
 
-const storedNexmarkText = `Six queries run over the same events, with the SQL and Flink's settings of [the first table](#streams-sql-against-flink-sql). **Weir does more
-work here than Flink.** Flink generates the events in its job, and discards the results. Weir reads them as Avro from a stream, stores them
-durably in a source, and stores the view and its change log. The clock starts when the Kafka transaction with all events commits, and stops when a
-query sees the last of them. Weir has its default settings: 1 GiB for the SQL server, and parallelism 1. A database has no checkpoint interval,
-and commits as it reads; both engines must complete three checkpoints. Each view is checked with ` + "`VERIFY`.\n\n" +
-	"Reading and storing the events takes most of Weir's time in q3 and q4. In q1 and q19, storing the large result costs as much again.\n" +
-	"The figure for other processes below includes the SQL server, which the harness does not wait for."
+const storedNexmarkText = `Both engines read the same Avro records from one partition of a stream on Weir's broker, whose CPU time counts for both. The SQL and Flink's
+settings are those of [the first table](#streams-sql-against-flink-sql), except that both run at parallelism 1. Weir stores each result durably as a view. Flink discards its results, also in q10.
+
+Weir's clock starts when the Kafka transaction with all events commits, and stops when a query sees the last of them. Flink's figures are those
+of a job that reads the whole stream, including the job's start. Weir has its default settings, with 1 GiB for the SQL server. A database has no checkpoint interval,
+and commits as it reads; both engines must complete three checkpoints. Each view is checked with ` + "`VERIFY`" + `, except q12, whose windows of processing
+time must count each bid once. The figure for other processes below includes the SQL server, which the harness does not wait for.`

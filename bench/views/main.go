@@ -3,10 +3,10 @@
 // Command views measures the SQL server and its materialized views beside PostgreSQL, for bench/report:
 //
 //	views reads|writes|freshness|idle|backfill
-//	views QUERY EVENTS
+//	views QUERY EVENTS [flink [OPTION...]]
 //
-// The second form stores the result of a Nexmark query. The command runs in the root of a checkout, uses bin/weir, keeps its data in
-// .cache, and prints one line of JSON.
+// The second form stores the result of a Nexmark query, or runs the query on Flink over the same topic. The command runs in the root
+// of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON.
 package main
 
 import (
@@ -44,6 +44,7 @@ type options struct {
 type rig struct {
 	bench.Result
 	Versions map[string]string `json:"versions,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
 
 	options
 	ctx      context.Context
@@ -67,9 +68,12 @@ func measure(ctx context.Context, o options, args []string) (r *rig, err error) 
 	var run func(*rig) error
 	if len(args) == 1 {
 		run = cases[args[0]]
-	} else if len(args) == 2 {
+	} else if len(args) == 2 || len(args) > 2 && args[2] == "flink" {
 		if events, err := strconv.ParseInt(args[1], 10, 64); err == nil && events > 0 {
 			run = func(r *rig) error { return r.nexmark(args[0], events) }
+			if len(args) > 2 {
+				run = func(r *rig) error { return r.flink(args[0], events, args[3:]) }
+			}
 		}
 	}
 	if run == nil {

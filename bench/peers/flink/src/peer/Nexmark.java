@@ -13,9 +13,9 @@ import org.apache.flink.table.functions.ScalarFunction;
 
 /**
  * A query of Nexmark: a SELECT in the folder sql. Its results go nowhere, but for those of q10, which
- * go to files in out.
+ * go to files in out. If broker is not empty, the query reads a topic, and q10 discards its results too.
  */
-record Nexmark(Path sql, String query, Path out) implements Job {
+record Nexmark(Path sql, String query, Path out, String broker) implements Job {
     /** Events a second of event time, and the time of the first one: the defaults of bench/nexmark. */
     static final double RATE = 10_000;
     static final long START = 1_436_918_400_000L; // 2015-07-15
@@ -24,7 +24,9 @@ record Nexmark(Path sql, String query, Path out) implements Job {
     public JobClient submit(StreamExecutionEnvironment env, long events) throws Exception {
         StreamTableEnvironment tables = StreamTableEnvironment.create(env);
         tables.createTemporarySystemFunction("count_char", CountChar.class);
-        String ddl = (Files.readString(sql.resolve("source.sql")) + Files.readString(sql.resolve("views.sql")))
+        String topic = broker.isEmpty() ? "" : Files.readString(sql.resolve("topic.sql"));
+        String ddl = (Files.readString(sql.resolve("source.sql")) + topic + Files.readString(sql.resolve("views.sql")))
+                .replace("${broker}", broker)
                 .replace("${events}", Long.toString(events))
                 .replace("${rate}", Double.toString(RATE))
                 .replace("${start}", Long.toString(START))
@@ -33,7 +35,7 @@ record Nexmark(Path sql, String query, Path out) implements Job {
             tables.executeSql(statement);
         }
         TableResult r = tables.sqlQuery(Files.readString(sql.resolve(query + ".sql")))
-                .insertInto(query.equals("q10") ? files() : TableDescriptor.forConnector("blackhole").build())
+                .insertInto(query.equals("q10") && broker.isEmpty() ? files() : TableDescriptor.forConnector("blackhole").build())
                 .execute();
         return r.getJobClient().orElseThrow();
     }

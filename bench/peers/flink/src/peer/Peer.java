@@ -34,6 +34,7 @@ public final class Peer {
             }
             measure(dir, args[0], Long.parseLong(args[1]), o, result);
             result.put("versions", Map.of("Flink", EnvironmentInformation.getVersion(), "Java", System.getProperty("java.version")));
+            o.all().keySet().removeIf(name -> name.startsWith("broker")); // These differ in each run.
             result.put("settings", o.all());
             System.out.println(new ObjectMapper().writeValueAsString(result));
         } catch (IllegalArgumentException e) {
@@ -55,7 +56,7 @@ public final class Peer {
         // With reuse operators do not copy what they hand on, which halves the processor time of q0.
         Options o = new Options("parallelism", "2", "memory", "4g", "warmup", "20", "state", "hashmap", "epoch", "0", "reuse", "true");
         if (name.matches(QUERY)) {
-            return o.add("state", "rocksdb").add("epoch", "10");
+            return o.add("state", "rocksdb").add("epoch", "10").add("broker", "").add("broker-pid", "");
         }
         switch (name) {
             case "keyed", "window" -> o.add("keys", "100000");
@@ -86,7 +87,7 @@ public final class Peer {
                 if (!Files.exists(queries.resolve(name + ".sql"))) {
                     throw new IllegalArgumentException("there is no query " + name + "; they are in " + queries);
                 }
-                Speed.stream(dir, new Nexmark(queries, name, dir.resolve("out")), events, o, result);
+                Speed.stream(dir, new Nexmark(queries, name, dir.resolve("out"), o.text("broker")), events, o, result);
             }
         }
     }

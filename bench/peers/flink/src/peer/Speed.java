@@ -4,8 +4,8 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.ExecutionException;
 import org.apache.flink.api.common.JobExecutionResult;
-import org.apache.flink.api.common.JobStatus;
 import org.apache.flink.core.execution.JobClient;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
@@ -18,22 +18,43 @@ final class Speed {
     /** A stream runs before until the cluster has taken so many seconds of processor time: o's warmup. */
     static void stream(Path dir, Job job, long events, Options o, Map<String, Object> result) throws Exception {
         try (Cluster c = new Cluster(dir, o.settings(), 1, (int) o.number("parallelism"))) {
-            if (o.number("warmup") > 0) {
-                double until = cpu(c) + o.number("warmup");
-                long late = System.currentTimeMillis() + PATIENCE;
-                JobClient client = submit(c, job, Long.MAX_VALUE / 2);
-                while (cpu(c) < until && System.currentTimeMillis() < late) {
-                    Thread.sleep(100);
-                }
-                client.cancel().get();
-                while (client.getJobStatus().get() != JobStatus.CANCELED) {
-                    Thread.sleep(20);
-                }
-            }
+            warmUp(c, job, o.number("warmup"));
+            double broker = brokerCpu(o);
             String id = measure(c, job, events, result);
+            result.put("cpu_s", (double) result.get("cpu_s") + brokerCpu(o) - broker);
             int completed = c.rest.get("/jobs/" + id + "/checkpoints").path("counts").path("completed").asInt();
             result.put("checkpoints", Map.of("count", completed));
         }
+    }
+
+    /** Runs the job for some CPU seconds. A job that reaches the end of a topic starts again. */
+    private static void warmUp(Cluster c, Job job, long seconds) throws Exception {
+        double until = cpu(c) + seconds;
+        long late = System.currentTimeMillis() + PATIENCE;
+        while (cpu(c) < until && System.currentTimeMillis() < late) {
+            JobClient client = submit(c, job, Long.MAX_VALUE / 2);
+            while (!ended(client) && cpu(c) < until && System.currentTimeMillis() < late) {
+                Thread.sleep(100);
+            }
+            try {
+                client.cancel().get();
+            } catch (ExecutionException e) {
+                if (!ended(client)) {
+                    throw e;
+                }
+            }
+            while (!ended(client)) {
+                Thread.sleep(20);
+            }
+        }
+    }
+
+    private static boolean ended(JobClient client) throws Exception {
+        return client.getJobStatus().get().isGloballyTerminalState();
+    }
+
+    private static double brokerCpu(Options o) throws IOException {
+        return o.all().getOrDefault("broker-pid", "").isEmpty() ? 0 : Proc.cpu(o.number("broker-pid"));
     }
 
     /** A batch job runs once before, unless o's warmup is 0. */

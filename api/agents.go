@@ -123,3 +123,7 @@ type Answer struct {
 // SavepointAnswer is the format of the response to a savepoint request: the savepoint's checkpoint number (epoch) and
 // its location.
 const SavepointAnswer = "savepoint of epoch %d at %s"
+
+// PrestartEnv is set in the environment of an executor that is started before it has an allocation. Such a process
+// should wait for input before it runs any of the user's code, because it is killed if no allocation follows.
+const PrestartEnv = ExecutorEnv + "_PRESTARTED"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync"
 
 	"github.com/weirflow/weir/flow/codec"
 )
@@ -30,9 +31,9 @@ var (
 )
 
 var (
-	manifestCodec = compiled[Manifest]()
-	snapshotCodec = compiled[TaskSnapshot]()
-	restoreCodec  = compiled[TaskRestore]()
+	manifestCodec = sync.OnceValue(compiled[Manifest])
+	snapshotCodec = sync.OnceValue(compiled[TaskSnapshot])
+	restoreCodec  = sync.OnceValue(compiled[TaskRestore])
 	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
 )
 
@@ -47,35 +48,35 @@ func compiled[T any]() *codec.Codec[T] {
 
 // AppendManifest appends the stored form of m.
 func AppendManifest(dst []byte, m *Manifest) []byte {
-	return appendFrame(dst, magicManifest, manifestCodec, m)
+	return appendFrame(dst, magicManifest, manifestCodec(), m)
 }
 
 // DecodeManifest reads what AppendManifest wrote. The error wraps [ErrCorrupt] or
 // [ErrVersion].
 func DecodeManifest(b []byte) (*Manifest, error) {
-	return decodeFrame(b, magicManifest, "manifest", manifestCodec)
+	return decodeFrame(b, magicManifest, "manifest", manifestCodec())
 }
 
 // AppendTaskSnapshot appends the stored form of s.
 func AppendTaskSnapshot(dst []byte, s *TaskSnapshot) []byte {
-	return appendFrame(dst, magicSnapshot, snapshotCodec, s)
+	return appendFrame(dst, magicSnapshot, snapshotCodec(), s)
 }
 
 // DecodeTaskSnapshot reads what AppendTaskSnapshot wrote. The error wraps
 // [ErrCorrupt] or [ErrVersion].
 func DecodeTaskSnapshot(b []byte) (*TaskSnapshot, error) {
-	return decodeFrame(b, magicSnapshot, "task snapshot", snapshotCodec)
+	return decodeFrame(b, magicSnapshot, "task snapshot", snapshotCodec())
 }
 
 // AppendTaskRestore appends the stored form of r.
 func AppendTaskRestore(dst []byte, r *TaskRestore) []byte {
-	return appendFrame(dst, magicRestore, restoreCodec, r)
+	return appendFrame(dst, magicRestore, restoreCodec(), r)
 }
 
 // DecodeTaskRestore reads what AppendTaskRestore wrote. The error wraps
 // [ErrCorrupt] or [ErrVersion].
 func DecodeTaskRestore(b []byte) (*TaskRestore, error) {
-	return decodeFrame(b, magicRestore, "task restore", restoreCodec)
+	return decodeFrame(b, magicRestore, "task restore", restoreCodec())
 }
 
 func appendFrame[T any](dst []byte, magic string, c *codec.Codec[T], v *T) []byte {

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/weirflow/weir/flow/codec"
 )
@@ -17,21 +18,21 @@ type SavedSplit struct {
 	Reached int64 `msgpack:"reached,omitempty" json:"reached,omitempty"`
 }
 
-var splitCodec = func() *codec.Codec[SavedSplit] {
+var splitCodec = sync.OnceValue(func() *codec.Codec[SavedSplit] {
 	c, err := codec.For[SavedSplit]()
 	if err != nil {
 		panic("checkpoint: " + err.Error()) // the type is ours
 	}
 	return c
-}()
+})
 
 // AppendSplit appends the stored form of a split: a msgpack map by field names.
-func AppendSplit(dst []byte, s *SavedSplit) []byte { return splitCodec.AppendNamed(dst, s) }
+func AppendSplit(dst []byte, s *SavedSplit) []byte { return splitCodec().AppendNamed(dst, s) }
 
 // DecodeSplit reads what AppendSplit wrote.
 func DecodeSplit(b []byte) (SavedSplit, error) {
 	var s SavedSplit
-	rest, err := splitCodec.Decode(b, &s)
+	rest, err := splitCodec().Decode(b, &s)
 	if err == nil && len(rest) > 0 {
 		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/table"
@@ -63,7 +63,7 @@ func (r *OptionReader) Advise(name, remedy string) {
 	}
 }
 
-var secretOption = regexp.MustCompile(`(?i)password|secret|token|credential|jaas|access[-_.]?key|account[-_.]?key|private[-_.]?key`)
+var secretOption = lazyregexp.New(`(?i)password|secret|token|credential|jaas|access[-_.]?key|account[-_.]?key|private[-_.]?key`)
 
 // IsSecretOption reports whether the name of an option suggests that its value must not be shown.
 func IsSecretOption(name string) bool { return secretOption.MatchString(name) }
@@ -169,7 +169,7 @@ func (r *OptionReader) Duration(name string) time.Duration {
 	})
 }
 
-var zeroDuration = regexp.MustCompile(`^0+[a-z ]*$`)
+var zeroDuration = lazyregexp.New(`^0+[a-z ]*$`)
 
 // DurationOrZero is like [OptionReader.Duration], but also accepts 0, with or without a unit.
 func (r *OptionReader) DurationOrZero(name string) time.Duration {

@@ -4,11 +4,11 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 func (d *database) cipher() (cipher.AEAD, error) {
@@ -40,7 +40,7 @@ func (d *database) unseal(secret *metadata.Object) (string, error) {
 	return string(value), nil
 }
 
-var secretReference = regexp.MustCompile(`\$\{([A-Za-z_][A-Za-z0-9_]*)\}`)
+var secretReference = lazyregexp.New(`\$\{([A-Za-z_][A-Za-z0-9_]*)\}`)
 
 // secretsIn returns the secrets of a catalog that some options refer to.
 func secretsIn(c *metadata.Catalog, options []metadata.Option) (ids []metadata.ID) {

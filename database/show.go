@@ -3,12 +3,12 @@ package database
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -103,7 +103,7 @@ func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {
 }
 
 // sensitiveValue matches a password in a URL or in a connection string. One of its two groups is the password.
-var sensitiveValue = regexp.MustCompile(`(?i)[^:/@\s]+:([^/@\s][^@\s]*)@|(?:password|secret|token|sig)[a-z_]*\s*=\s*('[^']*'|[^\s&;]+)`)
+var sensitiveValue = lazyregexp.New(`(?i)[^:/@\s]+:([^/@\s][^@\s]*)@|(?:password|secret|token|sig)[a-z_]*\s*=\s*('[^']*'|[^\s&;]+)`)
 
 // withoutPasswords masks the passwords in a URL or in a connection string.
 func withoutPasswords(value string) string {

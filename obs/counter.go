@@ -47,7 +47,7 @@ const MaxCounters = 100
 // RejectedCounter is the name under which the increments of all rejected counters are reported; see [Counters.Get].
 const RejectedCounter = "_rejected"
 
-var counterName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)
+var counterName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`) })
 
 // Counters is the set of a job's user-defined counters. The zero value is an empty set, and any goroutine may use it.
 type Counters struct {
@@ -68,7 +68,7 @@ func (s *Counters) Get(name string) *Counter {
 	}
 	var err error
 	switch {
-	case !counterName.MatchString(name):
+	case !counterName().MatchString(name):
 		err = fmt.Errorf("counter %.80q: a name must begin with a letter and consist of at most 64 letters, digits, underscores, dots and hyphens", name)
 	case len(s.mu.byName) >= MaxCounters:
 		err = fmt.Errorf("counter %q: a job can have at most %d counters; to count by key, use an aggregation", name, MaxCounters)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 	"unsafe"
 
 	"github.com/weirflow/weir/checkpoint"
@@ -163,7 +164,7 @@ func (s *BroadcastState[U, V]) is(name string) bool { return s.name == name }
 func (s *BroadcastState[U, V]) keep() checkpoint.OperatorState {
 	if s.items == nil {
 		schema := s.item.Schema()
-		s.items = append(make([][]byte, 0, 1+s.live), schemaCodec.AppendNamed(nil, &schema))
+		s.items = append(make([][]byte, 0, 1+s.live), schemaCodec().AppendNamed(nil, &schema))
 		s.Each(func(u U, v V) bool {
 			s.items = append(s.items, s.item.Append(nil, &broadcastItem[U, V]{u, v}))
 			return true
@@ -177,7 +178,7 @@ func (s *BroadcastState[U, V]) restore(o checkpoint.OperatorState) error {
 		return fmt.Errorf("%w: the stored state %q is not a broadcast state", state.ErrIncompatible, s.name)
 	}
 	var written codec.Schema
-	if _, err := schemaCodec.Decode(o.Items[0], &written); err != nil {
+	if _, err := schemaCodec().Decode(o.Items[0], &written); err != nil {
 		return fmt.Errorf("%w: the schema of broadcast state %q: %w", state.ErrCorrupt, s.name, err)
 	}
 	reading, err := s.item.Reading(written)
@@ -204,10 +205,10 @@ func (s *BroadcastState[U, V]) restore(o checkpoint.OperatorState) error {
 	return nil
 }
 
-var schemaCodec = func() *codec.Codec[codec.Schema] {
+var schemaCodec = sync.OnceValue(func() *codec.Codec[codec.Schema] {
 	c, err := codec.For[codec.Schema]()
 	if err != nil {
 		panic("operator: " + err.Error()) // the type is ours
 	}
 	return c
-}()
+})

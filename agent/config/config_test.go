@@ -188,7 +188,7 @@ func TestSizes(t *testing.T) {
 
 func TestEveryKeyIsExplained(t *testing.T) {
 	seen := map[string]bool{}
-	for _, k := range keys {
+	for _, k := range keys() {
 		if k.about == "" || seen[k.flag()] || seen[k.env()] || strings.HasSuffix(k.name, ".") {
 			t.Errorf("%s: not explained, or not unique", k.name)
 		}

@@ -54,10 +54,10 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 			continue
 		}
 		lines[k.Value] = k.Line
-		switch at := slices.IndexFunc(keys, func(one key) bool { return one.name == name }); {
+		switch at := slices.IndexFunc(keys(), func(one key) bool { return one.name == name }); {
 		case at >= 0:
-			w.setValue(keys[at], v)
-		case slices.ContainsFunc(keys, func(one key) bool { return strings.HasPrefix(one.name, name+".") }):
+			w.setValue(keys()[at], v)
+		case slices.ContainsFunc(keys(), func(one key) bool { return strings.HasPrefix(one.name, name+".") }):
 			w.mapping(v, name+".")
 		default:
 			w.errorAt(k, "there is no key %q%s", name, suggestKey(prefix, k.Value))
@@ -114,7 +114,7 @@ func (w *walk) setValue(k key, n *yaml.Node) {
 // suggestKey suggests the most similar key, preferably in the same section.
 func suggestKey(prefix, name string) string {
 	var here, all []string
-	for _, k := range keys {
+	for _, k := range keys() {
 		if rest, ok := strings.CutPrefix(k.name, prefix); ok {
 			first, _, _ := strings.Cut(rest, ".")
 			here = append(here, prefix+first)

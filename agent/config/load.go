@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/pflag"
 )
@@ -121,7 +122,7 @@ func (k key) flag() string {
 }
 
 // keys lists all keys, in the order of the struct's fields.
-var keys = keysOf(reflect.TypeFor[Config](), "", nil)
+var keys = sync.OnceValue(func() []key { return keysOf(reflect.TypeFor[Config](), "", nil) })
 
 func keysOf(t reflect.Type, prefix string, index []int) (all []key) {
 	for i := range t.NumField() {
@@ -213,16 +214,16 @@ func (l *Loaded) environment(environ []string) (wrong []error) {
 		if !strings.HasPrefix(name, envPrefix) {
 			continue
 		}
-		i := slices.IndexFunc(keys, func(k key) bool { return k.env() == name })
+		i := slices.IndexFunc(keys(), func(k key) bool { return k.env() == name })
 		if i < 0 {
 			var all []string
-			for _, k := range keys {
+			for _, k := range keys() {
 				all = append(all, k.env())
 			}
 			wrong = append(wrong, fmt.Errorf("environment: there is no variable %s%s", name, suggest(name, all)))
 			continue
 		}
-		if err := l.set(keys[i], text, Source{Kind: "env", Name: name}); err != nil {
+		if err := l.set(keys()[i], text, Source{Kind: "env", Name: name}); err != nil {
 			wrong = append(wrong, err)
 		}
 	}
@@ -231,7 +232,7 @@ func (l *Loaded) environment(environ []string) (wrong []error) {
 
 // Register adds a flag for each key.
 func Register(fs *pflag.FlagSet) {
-	for _, k := range keys {
+	for _, k := range keys() {
 		about := k.about + " (" + k.env() + ")"
 		f := fs.VarPF(&flagValue{kind: k.kind}, k.flag(), "", about)
 		if k.kind.Kind() == reflect.Bool {
@@ -269,7 +270,7 @@ func (g *flagValue) Type() string {
 }
 
 func (l *Loaded) flags(fs *pflag.FlagSet) (wrong []error) {
-	for _, k := range keys {
+	for _, k := range keys() {
 		f := fs.Lookup(k.flag())
 		if f == nil || !f.Changed {
 			continue

@@ -19,8 +19,8 @@ type Effective struct {
 
 // Effective returns all keys with their effective values. Sizes and durations are strings with units.
 func (l *Loaded) Effective() []Effective {
-	all := make([]Effective, 0, len(keys))
-	for _, k := range keys {
+	all := make([]Effective, 0, len(keys()))
+	for _, k := range keys() {
 		v := l.value(k).Interface()
 		if s, ok := v.(fmt.Stringer); ok {
 			v = s.String()

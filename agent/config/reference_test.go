@@ -18,7 +18,7 @@ func TestReference(t *testing.T) {
 		"The security guide has a [complete example](../guide/cluster-security.md#agent-configuration).\n\n" +
 		"| Key | Default | Description |\n| --- | --- | --- |\n")
 	defaults := &Loaded{Config: Default()}
-	for _, k := range keys {
+	for _, k := range keys() {
 		value := "`" + flowOf(valueText(defaults, k)) + "`"
 		if k.name == "name" || k.name == "slots" || value == "``" || value == "`\"\"`" || value == "`[]`" || value == "`{}`" || value == "`0`" || value == "`false`" {
 			value = "" // nothing, or another on each host

@@ -9,7 +9,7 @@ import (
 // TestReleased holds the keys against those of the release.
 func TestReleased(t *testing.T) {
 	var now []string
-	for _, k := range keys {
+	for _, k := range keys() {
 		now = append(now, k.name)
 	}
 	released.Keep(t, "testdata/released.txt", now)

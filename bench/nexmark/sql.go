@@ -2,13 +2,13 @@ package nexmark
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"time"
 
 	"github.com/weirflow/weir/bench/peers/flink"
 	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/sql"
 	"github.com/weirflow/weir/table"
@@ -20,7 +20,7 @@ type sideRow struct {
 	Text string
 }
 
-var auctionJoin = regexp.MustCompile(`ON (a\.id = b\.auction|b\.auction = a\.id)`)
+var auctionJoin = lazyregexp.New(`ON (a\.id = b\.auction|b\.auction = a\.id)`)
 
 // timeBound holds for all bids at the default rate.
 const timeBound = "b.happened BETWEEN a.happened - INTERVAL '1' SECOND AND a.happened + INTERVAL '1' SECOND"

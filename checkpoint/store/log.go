@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"sync"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
@@ -77,19 +78,19 @@ const (
 	entryVersion = 1
 )
 
-var entryCodec = func() *codec.Codec[Entry] {
+var entryCodec = sync.OnceValue(func() *codec.Codec[Entry] {
 	c, err := codec.For[Entry]()
 	if err != nil {
 		panic("store: entries cannot be stored: " + err.Error())
 	}
 	return c
-}()
+})
 
 // AppendEntry appends the serialized form of e, which uses the same framing as manifests.
 func AppendEntry(dst []byte, e *Entry) []byte {
 	start := len(dst)
 	dst = append(append(dst, magicEntry...), entryVersion)
-	dst = entryCodec.AppendNamed(dst, e)
+	dst = entryCodec().AppendNamed(dst, e)
 	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
@@ -107,7 +108,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 		return nil, fmt.Errorf("%w: log entry has version %d, this release reads %d", checkpoint.ErrVersion, v, entryVersion)
 	}
 	e := new(Entry)
-	rest, err := entryCodec.Decode(body[5:], e)
+	rest, err := entryCodec().Decode(body[5:], e)
 	if err != nil {
 		return nil, fmt.Errorf("%w: log entry: %w", checkpoint.ErrCorrupt, err)
 	}

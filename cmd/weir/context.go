@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -16,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/weirflow/weir/internal/base/atomicfile"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // clusterContext is a cluster that the user knows.
@@ -177,7 +177,7 @@ func newContextUseCmd() *cobra.Command {
 	}
 }
 
-var contextForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+var contextForm = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 func newContextSetCmd() *cobra.Command {
 	var x clusterContext

@@ -11,10 +11,11 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // project is what weir new writes. Its Go files end in .txt, as they belong to another module.
@@ -25,7 +26,7 @@ var project embed.FS
 const ourModule = "github.com/weirflow/weir"
 
 // projectName is that of a folder, a program and a job at once.
-var projectName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,39}$`)
+var projectName = lazyregexp.New(`^[a-z][a-z0-9_-]{0,39}$`)
 
 func newNewCmd() *cobra.Command {
 	var module, checkout string

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/session"
 )
 
@@ -76,7 +76,7 @@ func files(prefix string) []string {
 	return found
 }
 
-var tablesIn = regexp.MustCompile(`(?i)\b(?:from|join|into|describe|\\d)\s+('[^']+'|[a-z_][a-z0-9_.]*)`)
+var tablesIn = lazyregexp.New(`(?i)\b(?:from|join|into|describe|\\d)\s+('[^']+'|[a-z_][a-z0-9_.]*)`)
 
 // words returns the keywords, functions, tables and columns that start with a prefix.
 func (c *completer) words(ctx context.Context, line, prefix string) []string {

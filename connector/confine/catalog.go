@@ -3,14 +3,15 @@ package confine
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // awsCatalog matches the hosts of the Iceberg REST endpoints of AWS Glue and Amazon S3 Tables. It must not match other
 // hosts of AWS, whose customers can receive the requests to a bucket or an API gateway.
-var awsCatalog = regexp.MustCompile(`^(glue|s3tables)(?:-fips)?\.([a-z]{2}(?:-gov)?-[a-z]+-\d+)\.amazonaws\.com(?:\.cn)?$`)
+var awsCatalog = lazyregexp.New(`^(glue|s3tables)(?:-fips)?\.([a-z]{2}(?:-gov)?-[a-z]+-\d+)\.amazonaws\.com(?:\.cn)?$`)
 
 // AWSCatalog returns the signing name and the region of a catalog that AWS itself operates, or "" for other URLs.
 func AWSCatalog(catalog string) (service, region string) {

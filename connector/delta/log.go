@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // ErrNoTable is wrapped by the error for a location that contains no table.
@@ -121,7 +121,7 @@ type listing struct {
 }
 
 // uuidNamed matches the name of a V2 checkpoint, after its version.
-var uuidNamed = regexp.MustCompile(`^checkpoint\.[0-9a-fA-F-]{36}\.(json|parquet)$`)
+var uuidNamed = lazyregexp.New(`^checkpoint\.[0-9a-fA-F-]{36}\.(json|parquet)$`)
 
 // newListing sorts the entries of a log's directory by kind, and ignores all but commits and complete checkpoints.
 func newListing(entries []lake.Entry) *listing {

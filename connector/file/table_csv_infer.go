@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/format/csv"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -85,7 +85,7 @@ func hasUnit(s string) bool {
 }
 
 // dateName matches the names of columns that probably hold dates.
-var dateName = regexp.MustCompile(`(?i)date|datum|day$|time|when|created|updated|born|(^|_)(at|on|ts)$`)
+var dateName = lazyregexp.New(`(?i)date|datum|day$|time|when|created|updated|born|(^|_)(at|on|ts)$`)
 
 // result returns the column's type, the layouts of its times, and a warning about values that may be misread.
 func (g *cellGuess) result(name string) (t table.Type, layouts []string, warning string) {

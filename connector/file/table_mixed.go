@@ -3,12 +3,12 @@ package file
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -112,7 +112,7 @@ func partitionVector(d *splitData, c table.Column) (*table.Vector, error) {
 }
 
 // placeholderName matches the names that Hive 1 gives to the columns of ORC files.
-var placeholderName = regexp.MustCompile(`^_col\d+$`)
+var placeholderName = lazyregexp.New(`^_col\d+$`)
 
 func openMixedORC(in *input, d splitData, l *Layout, columns []table.Column) (*orcChunks, error) {
 	c, err := openORC(in, d, true)

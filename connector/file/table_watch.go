@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -41,7 +41,7 @@ func WatchDefined(d *connector.Definition, every time.Duration, cast ChunkCast) 
 
 // workingCopy matches the paths of incomplete downloads, of editors' backups and of Excel's lock files. The rows of such a file
 // would be read again under its final name.
-var workingCopy = regexp.MustCompile(`(\.[[:alpha:]]+\.(part|partial|filepart)|\.crdownload|~|(^|/)~\$[^/]*)$`)
+var workingCopy = lazyregexp.New(`(\.[[:alpha:]]+\.(part|partial|filepart)|\.crdownload|~|(^|/)~\$[^/]*)$`)
 
 type watchedTable struct {
 	template Table          // without a schema

@@ -2,12 +2,12 @@ package hive
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/format/metastore"
 	"github.com/weirflow/weir/table"
 )
@@ -29,7 +29,7 @@ type timeExtractor struct {
 var (
 	layouts = map[string]string{"yyyy": "2006", "uuuu": "2006", "yy": "06", "MM": "01", "M": "1", "dd": "02", "d": "2", "HH": "15", "H": "15",
 		"mm": "04", "m": "4", "ss": "05", "s": "5", "'T'": "T", "-": "-", "/": "/", ":": ":", " ": " ", ".": "."}
-	formatterToken = regexp.MustCompile(`y+|u+|M+|d+|H+|m+|s+|'T'|(?s:.)`)
+	formatterToken = lazyregexp.New(`y+|u+|M+|d+|H+|m+|s+|'T'|(?s:.)`)
 )
 
 func timeExtractorOf(r *connector.OptionReader) timeExtractor {

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // maxCommit bounds the metadata of one commit, in bytes.
@@ -48,7 +49,7 @@ type baseFile struct {
 }
 
 // baseFileName matches FILEID_WRITETOKEN_INSTANT.parquet.
-var baseFileName = regexp.MustCompile(`^([^_.][^_]*)_[^_]+_(\d+)\.parquet$`)
+var baseFileName = lazyregexp.New(`^([^_.][^_]*)_[^_]+_(\d+)\.parquet$`)
 
 func parseBaseFile(name string) (f baseFile, ok bool) {
 	dir, base := path.Split(name)

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -82,7 +82,7 @@ func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	return s
 }
 
-var validInstant = regexp.MustCompile(`^\d{14}(\d{3})?$`)
+var validInstant = lazyregexp.New(`^\d{14}(\d{3})?$`)
 
 func invalidInstant(text string) string {
 	return fmt.Sprintf("is %q, but must be an instant in the form yyyyMMddHHmmssSSS, such as 20260506070000000", text)

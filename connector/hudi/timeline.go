@@ -2,10 +2,10 @@ package hudi
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // instant is the time at which an action was requested: yyyyMMddHHmmssSSS, or without milliseconds in old tables.
@@ -22,7 +22,7 @@ type timeline struct {
 }
 
 // instantFile matches INSTANT[_COMPLETION].ACTION[.STATE]. An inflight commit is named INSTANT.inflight.
-var instantFile = regexp.MustCompile(`^(\d+)(?:_\d+)?\.(inflight|(?:delta|replace)?commit|(?:log)?compaction|clustering|savepoint)(\.requested|\.inflight)?$`)
+var instantFile = lazyregexp.New(`^(\d+)(?:_\d+)?\.(inflight|(?:delta|replace)?commit|(?:log)?compaction|clustering|savepoint)(\.requested|\.inflight)?$`)
 
 func newTimeline(entries []lake.Entry) *timeline {
 	t := &timeline{completed: map[instant]lake.Entry{}, pending: map[instant]bool{}}

@@ -3,7 +3,6 @@ package iceberg
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -53,7 +53,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		Alter: AlterTable}, d)
 }
 
-var notInS3Tables = regexp.MustCompile(`[^a-z0-9_]`)
+var notInS3Tables = lazyregexp.New(`[^a-z0-9_]`)
 
 // restrictionOf returns the naming rules of Amazon S3 Tables, or nil for another catalog.
 func restrictionOf(d *connector.Definition) func(string) string {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -67,7 +67,7 @@ func writingOf(d *connector.Definition, changes bool, opts ...SinkOption) (w *wr
 }
 
 // partitionForm is one of those in a list: city, day(at), bucket(id, 16).
-var partitionForm = regexp.MustCompile(`^\s*(?:(year|month|day|hour)\(\s*([^(),]+?)\s*\)|(bucket|truncate)\(\s*([^(),]+?)\s*,\s*(\d{1,9})\s*\)|([^(),]+?))\s*(?:,|$)`)
+var partitionForm = lazyregexp.New(`^\s*(?:(year|month|day|hour)\(\s*([^(),]+?)\s*\)|(bucket|truncate)\(\s*([^(),]+?)\s*,\s*(\d{1,9})\s*\)|([^(),]+?))\s*(?:,|$)`)
 
 func partitionsOf(d *connector.Definition) (all []Partition, err error) {
 	for rest := d.Option("partition-by"); strings.TrimSpace(rest) != ""; {

@@ -4,10 +4,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -78,7 +78,7 @@ func (c *column) hasDefault() bool {
 	return len(c.InitialDefault) > 0 && string(c.InitialDefault) != "null"
 }
 
-var nanoseconds = regexp.MustCompile(`(\.\d{6})\d+`)
+var nanoseconds = lazyregexp.New(`(\.\d{6})\d+`)
 
 // initialDefault converts that value ("JSON single-value serialization") to the form of a partition value, for SQL or for Go.
 func (c *column) initialDefault(sql bool) (*string, error) {

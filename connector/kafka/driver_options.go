@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/keystore"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // tableOptions translates the options of a table.
@@ -54,7 +55,7 @@ func (o *tableOptions) readClientOptions() {
 	o.readSecurity()
 }
 
-var jaas = regexp.MustCompile(`username=(?:"([^"]*)"|'([^']*)')\s+password=(?:"([^"]*)"|'([^']*)')`)
+var jaas = lazyregexp.New(`username=(?:"([^"]*)"|'([^']*)')\s+password=(?:"([^"]*)"|'([^']*)')`)
 
 func (o *tableOptions) readSecurity() {
 	const protocolOption, loginOption = "properties.security.protocol", "properties.sasl.jaas.config"

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/table"
 )
 
@@ -172,7 +172,7 @@ func (s *source) track(ctx context.Context, c *session, f *foundTable, captured 
 }
 
 // foreignKeyLine matches a foreign key with actions in the result of SHOW CREATE TABLE.
-var foreignKeyLine = regexp.MustCompile(`(?m)^ +(CONSTRAINT (.+?) FOREIGN KEY .+\)) ON [A-Z ]*(?:CASCADE|SET )[A-Z ]*,?$`)
+var foreignKeyLine = lazyregexp.New(`(?m)^ +(CONSTRAINT (.+?) FOREIGN KEY .+\)) ON [A-Z ]*(?:CASCADE|SET )[A-Z ]*,?$`)
 
 // withoutCascades returns the advice to give the foreign keys of a table the action RESTRICT. One statement cannot reuse their names.
 func withoutCascades(n name, created string) string {

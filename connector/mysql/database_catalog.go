@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // databaseCatalog is the server's present definitions of the tables that a replication wants.
@@ -136,7 +136,7 @@ func checkUnaltered(ctx context.Context, c *session, in string, tables map[strin
 }
 
 // transientName matches the names that gh-ost and pt-online-schema-change give to the tables of a migration.
-var transientName = regexp.MustCompile(`^(_.*?)(_gho|_ghc|(_\d{14})?_del|_new|_old)$`)
+var transientName = lazyregexp.New(`^(_.*?)(_gho|_ghc|(_\d{14})?_del|_new|_old)$`)
 
 // migratedTable returns the listed table to whose migration a name belongs, or "".
 func (s *source) migratedTable(name string, listed []*foundTable) string {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -14,6 +13,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -263,7 +263,7 @@ func (d *replicaDatabase) HasRows(ctx context.Context, n replica.Name, _ *replic
 }
 
 // describedCollation matches the collation in a type that Describe returns.
-var describedCollation = regexp.MustCompile(` \w+_\w+$`)
+var describedCollation = lazyregexp.New(` \w+_\w+$`)
 
 func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replica.Existing) error {
 	clauses := []string{"DROP PRIMARY KEY"}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // boundsQuery selects the partitions of those of the tables $1 that are partitioned by one column in its default order, with the
@@ -20,7 +20,7 @@ const boundsQuery = `SELECT inhrelid, partattrs[0]::int, pg_get_expr(relpartboun
 	WHERE partrelid = ANY ($1::int8[]::oid[]) AND partnatts = 1 AND opcdefault`
 
 // simpleBounds matches the bounds that consist of numbers, dates and timestamps.
-var simpleBounds = regexp.MustCompile(`^FOR VALUES (?:FROM \(([-+:.\d ]+)\) TO \(([-+:.\d ]+)\)|IN \(([-+:.\d ,]+)\))$`)
+var simpleBounds = lazyregexp.New(`^FOR VALUES (?:FROM \(([-+:.\d ]+)\) TO \(([-+:.\d ]+)\)|IN \(([-+:.\d ,]+)\))$`)
 
 // readBounds returns the bounds of partitions by their OIDs, with the numbers of the columns instead of their IDs.
 func readBounds(ctx context.Context, tx pgx.Tx, tables []int64) (map[uint32]replica.Bounds, error) {

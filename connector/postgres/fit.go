@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/big"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // catalogued is what the server's catalogue says of a column, beside how it describes a query's result.
@@ -226,7 +227,7 @@ func parseNumeric(s string) (any, error) {
 }
 
 // moneyText matches money as the C locale formats it, and therefore as a source reads it.
-var moneyText = regexp.MustCompile(`^-?\$[0-9,]+\.[0-9]{2}$`)
+var moneyText = lazyregexp.New(`^-?\$[0-9,]+\.[0-9]{2}$`)
 
 // parseMoney parses an amount, or the text of a money value. The server stores money as a number of the currency's
 // smallest unit, which the text shows with two fractional digits whatever the currency has; scale is how many it has.

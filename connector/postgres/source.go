@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -39,7 +40,7 @@ func Slot(name string) SourceOption {
 	})
 }
 
-var slotName = regexp.MustCompile(`^[a-z0-9_]{1,50}$`)
+var slotName = lazyregexp.New(`^[a-z0-9_]{1,50}$`)
 
 // Publication names the publication that contains the tables. By default the source creates one with the name of the
 // slot, which requires its user to own the tables. The publication remains for as long as the slot may be needed.

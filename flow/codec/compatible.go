@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Use is the role of a type's values, which determines how much the type may evolve.
@@ -272,9 +273,9 @@ func unreadable(n, s *Schema, use Use) string {
 
 // numbered is the number that the compiler gives to a type declared in a function, where it is a
 // type argument: it changes with what else is declared there.
-var numbered = regexp.MustCompile(`·[0-9]+`)
+var numbered = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`·[0-9]+`) })
 
 // sameType compares names of types.
 func sameType(a, b string) bool {
-	return a == b || numbered.ReplaceAllString(a, "") == numbered.ReplaceAllString(b, "")
+	return a == b || numbered().ReplaceAllString(a, "") == numbered().ReplaceAllString(b, "")
 }

@@ -1,10 +1,10 @@
 package bind
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 )
@@ -107,7 +107,7 @@ func singleGroupExpr(g parse.Group) parse.Expr {
 	return g.Sets[0][0]
 }
 
-var windowBoundCall = regexp.MustCompile(`^(?:tumble|hop|session)_(start|end|rowtime|proctime)$`)
+var windowBoundCall = lazyregexp.New(`^(?:tumble|hop|session)_(start|end|rowtime|proctime)$`)
 
 // groupWindowBound binds a call such as TUMBLE_END(…) within an expression. It returns nil for other calls, and if the
 // query has no group window.

@@ -3,18 +3,18 @@ package bind
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
 )
 
 // zeroDuration matches a duration of 0 in any unit.
-var zeroDuration = regexp.MustCompile(`^0+ *[a-z]*$`)
+var zeroDuration = lazyregexp.New(`^0+ *[a-z]*$`)
 
 // ParseTTL parses a state TTL, such as '1 d'. As in Flink, the default unit is the millisecond, and 0 means no expiry.
 func ParseTTL(text string) (time.Duration, error) {

@@ -2,11 +2,11 @@ package function
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
@@ -252,7 +252,7 @@ func makeInstant(e *Call) Kernel {
 
 func hasSign(s string) bool { return strings.HasPrefix(s, "+") || strings.HasPrefix(s, "-") }
 
-var isoOffset = regexp.MustCompile(`^[+-](0?\d|1[0-5])(?:([0-5]\d)|:([0-5]?\d)(?::([0-5]?\d))?)?$`)
+var isoOffset = lazyregexp.New(`^[+-](0?\d|1[0-5])(?:([0-5]\d)|:([0-5]?\d)(?::([0-5]?\d))?)?$`)
 
 // parseISOOffset returns an offset such as +02, +0530 or -03:30 in microseconds. East is positive.
 func parseISOOffset(s string) (int64, error) {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -169,7 +169,7 @@ func addUnits(a []*table.Vector, to *table.Vector, i int) error {
 }
 
 // pathStep matches .key, ."key", .'key', ["key"], ['key'] or [index].
-var pathStep = regexp.MustCompile(`^(?:\.([^.\[*"'][^.\[*]*)|\.` + quotedKey + `|\.?\[\s*` + quotedKey + `\s*\]|\[(\d{1,9})\])`)
+var pathStep = lazyregexp.New(`^(?:\.([^.\[*"'][^.\[*]*)|\.` + quotedKey + `|\.?\[\s*` + quotedKey + `\s*\]|\[(\d{1,9})\])`)
 
 const quotedKey = `("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')`
 

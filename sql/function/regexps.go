@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -67,7 +68,7 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 const maxPattern = 1 << 20
 
 // patternToken matches the parts of a regular expression that translatePattern has to recognise.
-var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pP]\{.*?\}|\\.|\[:\w+:\]|\[\^?\]?|\]|[*+?}]\?`)
+var patternToken = lazyregexp.New(`(?s)\\Q.*?(?:\\E|$)|\\[pP]\{.*?\}|\\.|\[:\w+:\]|\[\^?\]?|\]|[*+?}]\?`)
 
 // unicodeClasses are the character classes that include all letters in PostgreSQL, but only ASCII in Go.
 var unicodeClasses = map[string]string{

@@ -3,11 +3,11 @@ package function
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/base/pgtime"
 	"github.com/weirflow/weir/table"
 )
@@ -97,7 +97,7 @@ func justifyDays(e *Call) Kernel {
 }
 
 // posixZone matches an abbreviation with an offset, such as GMT-02:00 or <+02>-02.
-var posixZone = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]+>)([+-]\d\d?(?::\d\d)?)$`)
+var posixZone = lazyregexp.New(`^(?:[A-Za-z]{3,}|<[^>]+>)([+-]\d\d?(?::\d\d)?)$`)
 
 // IsOffset reports whether the name of a time zone has an offset, whose sign is as in POSIX.
 func IsOffset(name string) bool {

@@ -2,14 +2,14 @@ package function
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/table"
 )
 
 // urlParts has a group for each part that parse_url returns. Unlike net/url, it leaves escapes as they are, as Flink does.
-var urlParts = regexp.MustCompile(`(?s)^(?P<PROTOCOL>[A-Za-z][A-Za-z0-9+.-]*):` +
+var urlParts = lazyregexp.New(`(?s)^(?P<PROTOCOL>[A-Za-z][A-Za-z0-9+.-]*):` +
 	`(?://(?P<AUTHORITY>(?:(?P<USERINFO>[^/?#]*)@)?(?P<HOST>\[[^/?#]*\]|[^/?#:]*)(?::\d*)?))?` +
 	`(?P<FILE>(?P<PATH>[^?#]*)(?:\?(?P<QUERY>[^#]*))?)(?:#(?P<REF>.*))?$`)
 

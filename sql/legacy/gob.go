@@ -2,6 +2,7 @@ package legacy
 
 import (
 	"encoding/gob"
+	"sync"
 
 	"github.com/weirflow/weir/table"
 )
@@ -9,7 +10,8 @@ import (
 // The types in this file are the stored format: gob matches fields by name, and silently skips those that it cannot
 // match. Never rename a field. Fields of type any hold a node or an expression.
 
-func init() {
+// registerTypes must precede the first use of gob.
+var registerTypes = sync.OnceFunc(func() {
 	for name, v := range map[string]any{
 		"scan": &scan{}, "values": &values{}, "filter": &filter{}, "project": &project{}, "group": &group{}, "join": &join{},
 		"union": &union{}, "sort": &sort{}, "rank": &rank{}, "windows": &windows{}, "sessions": &sessions{}, "over": &over{},
@@ -18,7 +20,7 @@ func init() {
 	} {
 		gob.RegisterName("weir."+name, v)
 	}
-}
+})
 
 type saved struct {
 	Text  string

@@ -23,6 +23,7 @@ type Plan struct {
 
 // Read decodes a stored plan of version 1.
 func Read(data []byte) (*Plan, error) {
+	registerTypes()
 	var s saved
 	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&s); err != nil {
 		return nil, fmt.Errorf("the stored plan is damaged: %w", err)

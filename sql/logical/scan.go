@@ -2,9 +2,9 @@ package logical
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -49,7 +49,7 @@ func (*Values) Children() []*Node { return nil }
 func (n *Scan) TableName() string { return WrittenName(n.Name) }
 
 // hiddenSchemas matches [ConnectorSchema], and the schema @id/columns by which a database's stored query refers to a relation.
-var hiddenSchemas = regexp.MustCompile(`^(` + ConnectorSchema + `\.)?(@\d+/\d+\.)?`)
+var hiddenSchemas = lazyregexp.New(`^(` + ConnectorSchema + `\.)?(@\d+/\d+\.)?`)
 
 // WrittenName returns the qualified name of a table without the schemas that users do not write. Messages and plans show it.
 func WrittenName(parts ...string) string {

@@ -2,9 +2,9 @@ package optimize
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/logical"
 )
 
@@ -16,7 +16,7 @@ type sharedResult struct{ logical.Node }
 // Children returns the aggregation.
 func (n *sharedResult) Children() []*logical.Node { return []*logical.Node{&n.Node} }
 
-var columnIndex = regexp.MustCompile(`#\d+`)
+var columnIndex = lazyregexp.New(`#\d+`)
 
 func markSharedResults(n logical.Node) logical.Node {
 	byPlace := map[string][]*logical.Node{}

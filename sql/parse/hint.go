@@ -1,6 +1,8 @@
 package parse
 
-import "regexp"
+import (
+	"github.com/weirflow/weir/internal/base/lazyregexp"
+)
 
 // TTLHint is one entry of SELECT /*+ STATE_TTL('table' = 'duration', …) */.
 type TTLHint struct {
@@ -16,8 +18,8 @@ type hintComment struct {
 
 // These match the start of the hints that have a meaning. Others are comments.
 var (
-	stateTTL    = regexp.MustCompile(`(?i)\bstate_ttl\s*\(`)
-	optionsHint = regexp.MustCompile(`(?i)^\s*options\s*\(`)
+	stateTTL    = lazyregexp.New(`(?i)\bstate_ttl\s*\(`)
+	optionsHint = lazyregexp.New(`(?i)^\s*options\s*\(`)
 )
 
 // optionsHint parses and consumes the OPTIONS hint before the current token, if there is one.

@@ -1,11 +1,12 @@
 package parse
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // kind is the class of a token.
@@ -240,7 +241,7 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 	return "", Errorf(at, string(quote), "begins %s that is not closed", what).Instead("close it with %c", quote)
 }
 
-var escapePattern = regexp.MustCompile(`^\\(?:[0-7]{1,3}|x[[:xdigit:]]{1,2}|U[[:xdigit:]]{8}|` +
+var escapePattern = lazyregexp.New(`^\\(?:[0-7]{1,3}|x[[:xdigit:]]{1,2}|U[[:xdigit:]]{8}|` +
 	`u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|u[[:xdigit:]]{4})`)
 
 // numericEscape decodes the byte or the code point that is escaped at the start of s. length is 0 if there is no valid one.

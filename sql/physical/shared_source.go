@@ -1,15 +1,16 @@
 package physical
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // The scans of CDC tables that name the same replication slot, or the same shared source, on one server are read by one source.
 // The first of them in the plan gives that source its state id; the ids of the others hold no state.
 
 // sharedIdentity finds the option in the identity of such a scan.
-var sharedIdentity = regexp.MustCompile(`^(?:postgres|mysql)-cdc(?: .*?)? (slot|shared-source)='([^']*)'`)
+var sharedIdentity = lazyregexp.New(`^(?:postgres|mysql)-cdc(?: .*?)? (slot|shared-source)='([^']*)'`)
 
 // SharedSource names the source that a scan shares with all scans that return the same name. It is "" for other operators.
 func (o *Operator) SharedSource() string {

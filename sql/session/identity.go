@@ -7,10 +7,10 @@ import (
 	"maps"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -228,7 +228,7 @@ func cleanPath(location string) string {
 }
 
 // databaseInDSN finds the database in PostgreSQL's keyword form and in the form of Go's MySQL driver.
-var databaseInDSN = regexp.MustCompile(`(?:^|\s)dbname\s*=\s*'?([^\s']+)|\)/([^/?@]+)(?:\?|$)`)
+var databaseInDSN = lazyregexp.New(`(?:^|\s)dbname\s*=\s*'?([^\s']+)|\)/([^/?@]+)(?:\?|$)`)
 
 // databaseName returns the database that a connection string selects, or "".
 func databaseName(connection string) string {
@@ -243,10 +243,10 @@ func databaseName(connection string) string {
 
 // Addresses in PostgreSQL's keyword form and in the form of Go's MySQL driver.
 var (
-	hostInDSN    = regexp.MustCompile(`(?:^|\s)(?:host|hostaddr)\s*=\s*'?([^\s']+)`)
-	portInDSN    = regexp.MustCompile(`(?:^|\s)port\s*=\s*'?(\d+)`)
-	addressInDSN = regexp.MustCompile(`(?:^|@)(?:tcp|unix)\(([^()]*)\)/[^@]*$`)
-	plainAddress = regexp.MustCompile(`^[\w.:\[\]-]+$`)
+	hostInDSN    = lazyregexp.New(`(?:^|\s)(?:host|hostaddr)\s*=\s*'?([^\s']+)`)
+	portInDSN    = lazyregexp.New(`(?:^|\s)port\s*=\s*'?(\d+)`)
+	addressInDSN = lazyregexp.New(`(?:^|@)(?:tcp|unix)\(([^()]*)\)/[^@]*$`)
+	plainAddress = lazyregexp.New(`^[\w.:\[\]-]+$`)
 )
 
 // serverAddresses returns the hosts and ports in a connection string, or in a list of URLs or addresses. It leaves out

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/session/host"
 )
@@ -75,8 +75,8 @@ const (
 )
 
 var (
-	urlExtras    = regexp.MustCompile(`^\w+://(?:[^/]*@)?([^?]*).*`) // A user and parameters may be secret.
-	notInJobName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+	urlExtras    = lazyregexp.New(`^\w+://(?:[^/]*@)?([^?]*).*`) // A user and parameters may be secret.
+	notInJobName = lazyregexp.New(`[^A-Za-z0-9_]+`)
 )
 
 // copyJobName returns a valid job name for a directory. If that lacks letters of the path, it ends in a checksum.

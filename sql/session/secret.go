@@ -2,7 +2,6 @@ package session
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -10,12 +9,13 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/sql/parse"
 )
 
 // variable matches a reference to an environment variable in a table option.
-var variable = regexp.MustCompile(`\$\{([A-Za-z_][A-Za-z0-9_]*)\}`)
+var variable = lazyregexp.New(`\$\{([A-Za-z_][A-Za-z0-9_]*)\}`)
 
 // option returns the value of a table option with its variables substituted. Variables keep passwords out of a script,
 // which everyone who may see the job can read.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/sql/bind"
 	"github.com/weirflow/weir/sql/parse"
 )
@@ -115,7 +115,7 @@ func setRuntimeMode(o *Options, v string) error {
 	return nil
 }
 
-var jobName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._-]{0,79})?$`)
+var jobName = lazyregexp.New(`^([A-Za-z0-9][A-Za-z0-9._-]{0,79})?$`)
 
 // CheckJobName returns an error if a name that a user has chosen is not valid on a cluster. The empty name is valid.
 func CheckJobName(name string) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"sync"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
@@ -99,13 +100,13 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	// metaCodec cannot fail: the type is ours, and plain.
-	metaCodec = func() *codec.Codec[storedMeta] {
+	metaCodec = sync.OnceValue(func() *codec.Codec[storedMeta] {
 		c, err := codec.For[storedMeta]()
 		if err != nil {
 			panic("state/lsm: " + err.Error())
 		}
 		return c
-	}()
+	})
 )
 
 func appendMeta(dst []byte, m *meta) []byte {
@@ -119,7 +120,7 @@ func appendMeta(dst []byte, m *meta) []byte {
 		})
 	}
 	start := len(dst)
-	dst = metaCodec.AppendNamed(append(dst, metaMagic...), s)
+	dst = metaCodec().AppendNamed(append(dst, metaMagic...), s)
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
@@ -135,7 +136,7 @@ func decodeMeta(b []byte) (*meta, error) {
 		return nil, corrupt("the checksum is wrong")
 	}
 	var s storedMeta
-	rest, err := metaCodec.Decode(b[len(metaMagic):n], &s)
+	rest, err := metaCodec().Decode(b[len(metaMagic):n], &s)
 	if err != nil {
 		return nil, corrupt("%w", err)
 	}

@@ -83,7 +83,7 @@ func TestRoundTrip(t *testing.T) {
 // header or as entries.
 func FuzzReader(f *testing.F) {
 	h, _, stream := sample(f)
-	head := headerCodec.AppendNamed(nil, stored(h))
+	head := headerCodec().AppendNamed(nil, stored(h))
 	f.Add(stream, uint8(0), uint8(0))
 	f.Add(head, uint8(1), uint8(0))
 	f.Add([]byte{5, 0, 2, 0, 3, 'k', 1, 'v'}, uint8(2), uint8(1))

@@ -46,7 +46,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 		return nil, corrupt("its first section is %q, not a header", kind)
 	}
 	var head header
-	if rest, err := headerCodec.Decode(payload, &head); err != nil {
+	if rest, err := headerCodec().Decode(payload, &head); err != nil {
 		return nil, corrupt("header: %w", err)
 	} else if len(rest) > 0 {
 		return nil, corrupt("header: %d trailing bytes", len(rest))

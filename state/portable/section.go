@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync"
 
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/state"
@@ -32,14 +33,14 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // headerCodec cannot fail: header is of plain types.
-var headerCodec = func() *codec.Codec[header] {
+var headerCodec = sync.OnceValue(func() *codec.Codec[header] {
 	c, err := codec.For[header]()
 	if err != nil {
 		// The type is ours, and plain.
 		panic(err)
 	}
 	return c
-}()
+})
 
 // writeSection writes buf, of which the first headSize bytes are left free, as a
 // section.

@@ -25,7 +25,7 @@ func NewWriter(w io.Writer, h *Header) (*Writer, error) {
 	if _, err := io.WriteString(w, magic); err != nil {
 		return nil, err
 	}
-	if err := writeSection(w, sectionHeader, headerCodec.AppendNamed(make([]byte, headSize), stored(h))); err != nil {
+	if err := writeSection(w, sectionHeader, headerCodec().AppendNamed(make([]byte, headSize), stored(h))); err != nil {
 		return nil, err
 	}
 	return &Writer{w: w, head: h, group: h.KeyGroups.First, buf: make([]byte, headSize, sectionSize+4096)}, nil

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // pattern is a regular expression of a JSON Schema, whose syntax is that of ECMA-262.
@@ -21,7 +23,7 @@ func (p pattern) String() string { return p.source }
 func (p pattern) MatchString(s string) bool { return p.compiled != nil && p.compiled.MatchString(s) }
 
 // escape finds escape sequences from the left, so that it does not mistake \\u0041 for \u0041.
-var escape = regexp.MustCompile(`\\(u[0-9A-Fa-f]{4}|.)`)
+var escape = lazyregexp.New(`\\(u[0-9A-Fa-f]{4}|.)`)
 
 // backtracking has the errors that lookaround, backreferences and large repetition counts cause.
 var backtracking = []syntax.ErrorCode{syntax.ErrInvalidPerlOp, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidEscape, syntax.ErrInvalidRepeatSize}

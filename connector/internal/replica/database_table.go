@@ -3,10 +3,10 @@ package replica
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
@@ -143,10 +143,10 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 }
 
 // integerType matches the integer types of PostgreSQL and MySQL.
-var integerType = regexp.MustCompile(`^((tiny|small|medium|big)?int|integer)\b`)
+var integerType = lazyregexp.New(`^((tiny|small|medium|big)?int|integer)\b`)
 
 // collation matches the collation that follows a type in MySQL.
-var collation = regexp.MustCompile(` \w+_\w+$`)
+var collation = lazyregexp.New(` \w+_\w+$`)
 
 // holdsExactly reports whether a column of one type either stores or rejects each value of another. A collation matters only in a key.
 func holdsExactly(has, needs string) bool {

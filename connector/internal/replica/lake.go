@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -74,7 +74,7 @@ type lakeTarget struct {
 }
 
 // notInTableName matches the characters that have a meaning in paths, URLs, patterns or the names of a catalog.
-var notInTableName = regexp.MustCompile(`[^\pL\pN_-]`)
+var notInTableName = lazyregexp.New(`[^\pL\pN_-]`)
 
 // NewLakeTarget returns the target that a definition describes: a directory, or a catalog.
 func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {

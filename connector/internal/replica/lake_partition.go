@@ -3,13 +3,13 @@ package replica
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // partitionRule says how some lake tables are partitioned when they are created. Neither format can drop a partition column later,
@@ -22,7 +22,7 @@ type partitionRule struct {
 }
 
 // transformed matches a field such as bucket(id, 16).
-var transformed = regexp.MustCompile(`\w+\(([^(),]*)[^()]*\)`)
+var transformed = lazyregexp.New(`\w+\(([^(),]*)[^()]*\)`)
 
 func (j *Job) partitionOption() string { return j.option("'partition-by'", "PartitionBy") }
 

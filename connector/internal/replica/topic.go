@@ -3,11 +3,11 @@ package replica
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -57,8 +57,8 @@ type Encoder interface {
 }
 
 var (
-	notInTopic = regexp.MustCompile(`[^A-Za-z0-9._-]`)
-	topicName  = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+	notInTopic = lazyregexp.New(`[^A-Za-z0-9._-]`)
+	topicName  = lazyregexp.New(`^[A-Za-z0-9._-]{1,249}$`)
 )
 
 // NewTopicTarget returns a target whose Writer calls open, and which lacks Info and Committer.

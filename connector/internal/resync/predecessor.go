@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,13 +12,14 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 // A job's id is its name and a random suffix, which differs for each state location. To find the record of a job that
 // it succeeds, a sink stores a link from the name to the id. A name alone is not enough: jobs that merge several sources
 // into one table have the same default name. So the link is stored under a hash of the sink's sources too.
 
-var idSuffix = regexp.MustCompile(`-[a-z2-7]{10}$`)
+var idSuffix = lazyregexp.New(`-[a-z2-7]{10}$`)
 
 // lineage identifies the input of a sink.
 type lineage struct {

@@ -110,7 +110,7 @@ func (d *decoder) date(s string) error {
 				continue
 			} else if isDigit(part[0]) {
 				err = d.datePart(part)
-			} else if k := lookup(keywords, part); k.kind == monthWord {
+			} else if k := lookup(keywords(), part); k.kind == monthWord {
 				d.month = k.value
 				d.namedMonth = true
 				err = d.set(hasMonth)
@@ -243,7 +243,7 @@ func (d *decoder) setDate(t time.Time) error {
 }
 
 func (d *decoder) word(s string) error {
-	switch k := lookup(keywords, s); k.kind {
+	switch k := lookup(keywords(), s); k.kind {
 	case monthWord:
 		field := hasMonth
 		if d.has&hasMonth != 0 && !d.namedMonth { // The number before it was the day.

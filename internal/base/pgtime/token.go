@@ -2,6 +2,7 @@ package pgtime
 
 import (
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -54,7 +55,7 @@ func nextToken(s string) (kind tokenKind, token, rest string) {
 	case isLetter(c):
 		kind = wordToken
 		end = skip(s, 0, isLetter, "")
-		if next := at(s, end); joinsDate(next) || (next == '+' || isDigit(next)) && lookup(keywords, s[:end]).kind == 0 {
+		if next := at(s, end); joinsDate(next) || (next == '+' || isDigit(next)) && lookup(keywords(), s[:end]).kind == 0 {
 			kind = compoundToken
 			end = skip(s, end, isAlnum, "+-/_.:")
 		}
@@ -123,7 +124,7 @@ type keyword struct {
 	value int
 }
 
-var keywords = func() map[string]keyword {
+var keywords = sync.OnceValue(func() map[string]keyword {
 	all := map[string]keyword{
 		"sept": {monthWord, 9}, "tues": {kind: weekdayWord}, "weds": {kind: weekdayWord}, "thur": {kind: weekdayWord}, "thurs": {kind: weekdayWord},
 		"at": {kind: noiseWord}, "on": {kind: noiseWord}, "am": {meridiemWord, 0}, "pm": {meridiemWord, 12}, "ad": {kind: eraWord},
@@ -143,7 +144,7 @@ var keywords = func() map[string]keyword {
 		add(d.String(), keyword{kind: weekdayWord})
 	}
 	return all
-}()
+})
 
 // lookup finds a word regardless of its case, and without allocating.
 func lookup[T any](in map[string]T, word string) (none T) {

@@ -3,6 +3,7 @@ package pgtime
 import (
 	"cmp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -47,7 +48,7 @@ func (d *decoder) offset(s string) error {
 
 // namedZone reads an abbreviation, the name of a location, or a POSIX zone such as UTC+3, in which west is positive.
 func (d *decoder) namedZone(s string) error {
-	if meaning := lookup(abbreviations, s); meaning != "" && !isLetter(meaning[0]) {
+	if meaning := lookup(abbreviations(), s); meaning != "" && !isLetter(meaning[0]) {
 		return d.offset(meaning)
 	} else if meaning != "" {
 		s = meaning
@@ -109,7 +110,7 @@ func (p *Parser) location(name string) *time.Location {
 }
 
 // abbreviations maps those that PostgreSQL knows by default to their offset or, if that has changed, to their location.
-var abbreviations = func() map[string]string {
+var abbreviations = sync.OnceValue(func() map[string]string {
 	all := map[string]string{}
 	for meaning, names := range map[string]string{
 		"-10": "hst taht", "-09:30": "mart", "-09": "akst gamt", "-08": "akdt pst", "-07": "mst pdt", "-06": "cst galt mdt", //nolint:misspell // the time zone of Tahiti
@@ -138,4 +139,4 @@ var abbreviations = func() map[string]string {
 		}
 	}
 	return all
-}()
+})

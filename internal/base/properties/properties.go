@@ -4,15 +4,16 @@ package properties
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 var (
-	entry  = regexp.MustCompile(`^([\w.-]+)\s*[=:\s]\s*(.*)$`)
-	escape = regexp.MustCompile(`\\[\\=: #!]|(\\u[0-9a-fA-F]{4})+`)
+	entry  = lazyregexp.New(`^([\w.-]+)\s*[=:\s]\s*(.*)$`)
+	escape = lazyregexp.New(`\\[\\=: #!]|(\\u[0-9a-fA-F]{4})+`)
 )
 
 // Parse returns the entries of a file. An error completes a sentence whose subject is the file, and never quotes it,

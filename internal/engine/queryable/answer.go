@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -236,15 +237,15 @@ func (k *Known) entries(all []Entry, keyOf func(*Entry) []byte) (s api.StateEntr
 }
 
 var (
-	calls   = codecOf[api.StateCall]()
-	answers = codecOf[api.StateReply]()
+	calls   = sync.OnceValue(codecOf[api.StateCall])
+	answers = sync.OnceValue(codecOf[api.StateReply])
 )
 
 // Call answers a program that knows the types: an encoded api.StateCall by an encoded api.StateReply, which is appended
 // to dst. spend is asked whether so many keys may be looked up.
 func (j *Job) Call(ctx context.Context, dst, call []byte, spend func(keys int) error) ([]byte, error) {
 	var c api.StateCall
-	if rest, err := calls.Decode(call, &c); err != nil || len(rest) > 0 {
+	if rest, err := calls().Decode(call, &c); err != nil || len(rest) > 0 {
 		return dst, api.Errorf(api.CodeInvalid, "cannot decode the call: %v, %d trailing bytes", err, len(rest))
 	}
 	if err := spend(len(c.Keys)); err != nil {
@@ -254,7 +255,7 @@ func (j *Job) Call(ctx context.Context, dst, call []byte, spend func(keys int) e
 	if err != nil {
 		return dst, err
 	}
-	return answers.AppendNamed(dst, r), nil
+	return answers().AppendNamed(dst, r), nil
 }
 
 func (j *Job) call(ctx context.Context, c *api.StateCall) (*api.StateReply, error) {

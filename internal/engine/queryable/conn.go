@@ -39,9 +39,9 @@ func Answer(ctx context.Context, c net.Conn, by Executor) error {
 	quick, _ := by.(Beginner)
 	err := frames.Answer(ctx, c, frames.NewReader(c), func(r *frames.Request) {
 		q := &Request{}
-		if rest, err := requests.Decode(r.Body, q); err != nil || len(rest) > 0 {
+		if rest, err := requests().Decode(r.Body, q); err != nil || len(rest) > 0 {
 			r.Reply(func(dst []byte) []byte {
-				return replies.AppendNamed(dst, &Reply{Problem: Invalid, Text: fmt.Sprintf("cannot decode the request: %v, %d trailing bytes", err, len(rest))})
+				return replies().AppendNamed(dst, &Reply{Problem: Invalid, Text: fmt.Sprintf("cannot decode the request: %v, %d trailing bytes", err, len(rest))})
 			})
 			return
 		}
@@ -66,8 +66,8 @@ func Answer(ctx context.Context, c net.Conn, by Executor) error {
 
 func appendReply(dst []byte, r *Reply) []byte {
 	at := len(dst)
-	if dst = replies.AppendNamed(dst, r); len(dst)-at > frames.MaxReply {
-		return replies.AppendNamed(dst[:at], &Reply{Problem: TooLarge, Text: fmt.Sprintf("the response has %d bytes: request less at a time", len(dst))})
+	if dst = replies().AppendNamed(dst, r); len(dst)-at > frames.MaxReply {
+		return replies().AppendNamed(dst[:at], &Reply{Problem: TooLarge, Text: fmt.Sprintf("the response has %d bytes: request less at a time", len(dst))})
 	}
 	return dst
 }
@@ -103,7 +103,7 @@ func greet(c net.Conn, in io.Reader) error {
 
 // Do asks the executor. An error says that it can't be reached.
 func (p *Peer) Do(ctx context.Context, q *Request) (*Reply, error) {
-	data, err := p.Call(ctx, func(dst []byte) []byte { return requests.AppendNamed(dst, q) })
+	data, err := p.Call(ctx, func(dst []byte) []byte { return requests().AppendNamed(dst, q) })
 	if errors.Is(err, frames.ErrTooLarge) {
 		return &Reply{Problem: TooLarge, Text: "the keys are too large in total: request fewer at a time"}, nil
 	}
@@ -117,7 +117,7 @@ func (p *Peer) Do(ctx context.Context, q *Request) (*Reply, error) {
 		return nil, fmt.Errorf("serve: the connection to the executor was lost: %w", err)
 	}
 	r := &Reply{}
-	if rest, err := replies.Decode(data, r); err != nil || len(rest) > 0 {
+	if rest, err := replies().Decode(data, r); err != nil || len(rest) > 0 {
 		return nil, fmt.Errorf("%w: cannot decode the response: %w", ErrProtocol, errors.Join(err, p.Close()))
 	}
 	return r, nil

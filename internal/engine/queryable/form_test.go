@@ -24,7 +24,7 @@ func TestForm(t *testing.T) {
 		Strays:  []Stray{{Get: 1, Key: 2, Group: 3}}, More: true}
 	call := &api.StateCall{At: api.AtNow, State: "s", Keys: [][]byte{{1}}, Parts: [][]byte{{2}}, Known: "k"}
 	answer := &api.StateReply{Attempt: 1, Epoch: 2, Time: 3, Sum: "s", Types: []byte("{}"), Entries: []api.StateItem{{Key: 1, Part: []byte{2}, Value: []byte{3}, Expires: 4}}}
-	got := strings.Join([]string{line(requests, request), line(replies, reply), line(calls, call), line(answers, answer)}, "\n") + "\n"
+	got := strings.Join([]string{line(requests(), request), line(replies(), reply), line(calls(), call), line(answers(), answer)}, "\n") + "\n"
 	const golden = "testdata/forms.hex"
 	if *rewrite {
 		if err := os.WriteFile(golden, []byte(got), 0o666); err != nil {

@@ -1,6 +1,8 @@
 package queryable
 
 import (
+	"sync"
+
 	"github.com/weirflow/weir/flow/codec"
 )
 
@@ -138,8 +140,8 @@ type State struct {
 }
 
 var (
-	requests = codecOf[Request]()
-	replies  = codecOf[Reply]()
+	requests = sync.OnceValue(codecOf[Request])
+	replies  = sync.OnceValue(codecOf[Reply])
 )
 
 // codecOf cannot fail: the types are ours, and plain.

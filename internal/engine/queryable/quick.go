@@ -106,11 +106,11 @@ func (run *Running) prepareNow(q *Request, r *Reply) (all []*asked, err error) {
 
 // Begin is of [Beginner].
 func (p *Peer) Begin(of *frames.Request, q *Request, tell func(reply func() *Reply)) bool {
-	return p.Caller.Begin(of, oneTry, func(dst []byte) []byte { return requests.AppendNamed(dst, q) }, func(data []byte, err error) {
+	return p.Caller.Begin(of, oneTry, func(dst []byte) []byte { return requests().AppendNamed(dst, q) }, func(data []byte, err error) {
 		r := &Reply{}
 		if err == nil {
 			var rest []byte
-			if rest, err = replies.Decode(data, r); len(rest) > 0 {
+			if rest, err = replies().Decode(data, r); len(rest) > 0 {
 				err = ErrProtocol
 			}
 		}
@@ -129,7 +129,7 @@ func (j *Job) Answer(r *frames.Request, spend func(keys int) error, told func(er
 		r.Apart(frames.OrError(func(ctx context.Context, body, dst []byte) ([]byte, error) { return j.Call(ctx, dst, body, spend) }, told))
 	}
 	var c api.StateCall
-	if rest, err := calls.Decode(r.Body, &c); err != nil || len(rest) > 0 || !j.begin(r, &c, spend, func() { slowly(free) }) {
+	if rest, err := calls().Decode(r.Body, &c); err != nil || len(rest) > 0 || !j.begin(r, &c, spend, func() { slowly(free) }) {
 		slowly(spend)
 	}
 }
@@ -160,7 +160,7 @@ func (j *Job) begin(r *frames.Request, c *api.StateCall, spend func(keys int) er
 			slowly()
 			return
 		}
-		r.Reply(func(dst []byte) []byte { return answers.AppendNamed(append(dst, 0), found.reply(k, c)) })
+		r.Reply(func(dst []byte) []byte { return answers().AppendNamed(append(dst, 0), found.reply(k, c)) })
 	}) {
 		slowly()
 	}

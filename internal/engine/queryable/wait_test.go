@@ -87,7 +87,7 @@ func TestPaidOnce(t *testing.T) {
 	}()
 	p := frames.NewCaller(here, frames.NewReader(here))
 	reply, err := p.Call(t.Context(), func(dst []byte) []byte {
-		return calls.AppendNamed(dst, &api.StateCall{At: api.AtNow, State: "values", Keys: [][]byte{stored(1), stored(2)}})
+		return calls().AppendNamed(dst, &api.StateCall{At: api.AtNow, State: "values", Keys: [][]byte{stored(1), stored(2)}})
 	})
 	if err != nil || len(reply) == 0 || reply[0] != 0 || paid.Load() != 2 {
 		t.Errorf("%d keys were paid for: %q, %v", paid.Load(), reply, err)

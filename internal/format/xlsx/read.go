@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/table"
 )
 
@@ -30,7 +30,7 @@ type richText struct {
 }
 
 // escape is how a workbook stores the characters that XML cannot hold.
-var escape = regexp.MustCompile(`_x[0-9A-Fa-f]{4}_`)
+var escape = lazyregexp.New(`_x[0-9A-Fa-f]{4}_`)
 
 func (t richText) String() string {
 	s := t.Text + strings.Join(t.Runs, "")

@@ -12,8 +12,9 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
 const maxPart = 512 << 20
@@ -159,8 +160,8 @@ func (w *Workbook) displays() ([]display, error) {
 }
 
 var (
-	elapsed  = regexp.MustCompile(`\[(h+|m+|s+)\]`)
-	literals = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|[\\_*].|general|standard`)
+	elapsed  = lazyregexp.New(`\[(h+|m+|s+)\]`)
+	literals = lazyregexp.New(`"[^"]*"|\[[^\]]*\]|[\\_*].|general|standard`)
 )
 
 func displayOf(code string) (d display) {

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/table"
 )
 
@@ -82,7 +82,7 @@ func NewWriter(to io.Writer, sheet string, columns int) (_ *Writer, err error) {
 }
 
 // unwritable matches the characters that XML lacks, and the start of what would be read as an escape.
-var unwritable = regexp.MustCompile(`[\x00-\x08\x0b\x0c\x0e-\x1f\x{fffe}\x{ffff}]|_x[0-9A-Fa-f]{4}`)
+var unwritable = lazyregexp.New(`[\x00-\x08\x0b\x0c\x0e-\x1f\x{fffe}\x{ffff}]|_x[0-9A-Fa-f]{4}`)
 
 func (w *Writer) escape(s string) {
 	s = unwritable.ReplaceAllStringFunc(s, func(match string) string {

@@ -2,12 +2,12 @@ package opgraph
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
@@ -119,7 +119,7 @@ func (b *Builder) Describe(o *graph.Operator) *graph.Operator {
 	return o
 }
 
-var idSuffix = regexp.MustCompile(`-\d{1,4}$`)
+var idSuffix = lazyregexp.New(`-\d{1,4}$`)
 
 // Stateful adds the graph operator that holds the state of b.Op. Its id is the state id, with another suffix if an
 // earlier query of the same program has taken that.

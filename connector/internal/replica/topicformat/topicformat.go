@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/table"
 )
 
@@ -77,4 +77,4 @@ func (e encoder) Encode(c *table.Chunk, row int) (connector.Message, error) {
 }
 
 // keyOption matches the options that do not apply to a table without a key.
-var keyOption = regexp.MustCompile(`^(key\.|value\.fields-include$)`)
+var keyOption = lazyregexp.New(`^(key\.|value\.fields-include$)`)

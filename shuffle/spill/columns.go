@@ -11,22 +11,17 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
+	"github.com/weirflow/weir/shuffle/internal/packed"
 )
 
 // numbers is how records that are made of numbers only are stored: column by column, each
 // number by what it is more than the smallest one, in as few bytes as the largest takes. That is a
 // tenth of the work of encoding records one by one, and mostly smaller.
 type numbers struct {
-	columns []column
+	columns []packed.Number
 	// shape tells types apart whose columns could be taken for each other.
 	shape uint64
 	buf   []uint64
-}
-
-// column is where a number is in a record.
-type column struct {
-	at, size uintptr
-	signed   bool
 }
 
 const (
@@ -48,7 +43,7 @@ func numbersOf(t reflect.Type) *numbers {
 
 // find adds the columns of a part of the record.
 func (n *numbers) find(t reflect.Type, at uintptr, tell func(string)) bool {
-	c := column{at: at, size: t.Size()}
+	c := packed.Number{Offset: at, Size: t.Size()}
 	switch t.Kind() {
 	case reflect.Struct:
 		tell("{")
@@ -69,10 +64,10 @@ func (n *numbers) find(t reflect.Type, at uintptr, tell func(string)) bool {
 		}
 		return true
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		tell(fmt.Sprintf("i%d ", c.size))
-		c.signed = true
+		tell(fmt.Sprintf("i%d ", c.Size))
+		c.Signed = true
 	case reflect.Bool, reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Float32, reflect.Float64:
-		tell(fmt.Sprintf("%c%d ", t.Kind().String()[0], c.size))
+		tell(fmt.Sprintf("%c%d ", t.Kind().String()[0], c.Size))
 	default:
 		return false
 	}
@@ -84,8 +79,8 @@ func (n *numbers) find(t reflect.Type, at uintptr, tell func(string)) bool {
 func (n *numbers) appendTo(dst []byte, l *layout.Type, vals unsafe.Pointer, count int) []byte {
 	n.buf = slices.Grow(n.buf[:0], count)[:count]
 	for _, c := range n.columns {
-		c.load(n.buf, unsafe.Add(vals, c.at), l.Size)
-		dst = pack(dst, n.buf, c.signed)
+		c.Load(n.buf, vals, l.Size)
+		dst = pack(dst, n.buf, c.Signed)
 	}
 	return dst
 }
@@ -98,56 +93,10 @@ func (n *numbers) parse(src []byte, l *layout.Type, vals *layout.Slice, count in
 		if src, err = unpack(src, n.buf); err != nil {
 			return nil, err
 		}
-		c.store(n.buf, unsafe.Add(l.At(vals.Data, vals.Len), c.at), l.Size)
+		c.Store(n.buf, l.At(vals.Data, vals.Len), l.Size)
 	}
 	vals.Len += count
 	return src, nil
-}
-
-// load reads the column of records that are stride bytes apart.
-func (c column) load(to []uint64, p unsafe.Pointer, stride uintptr) {
-	if c.size == 8 {
-		for i := range to {
-			to[i] = *(*uint64)(unsafe.Add(p, uintptr(i)*stride))
-		}
-		return
-	}
-	for i := range to {
-		switch at := unsafe.Add(p, uintptr(i)*stride); c.size {
-		case 4:
-			to[i] = uint64(*(*uint32)(at))
-		case 2:
-			to[i] = uint64(*(*uint16)(at))
-		default:
-			to[i] = uint64(*(*uint8)(at))
-		}
-	}
-	if c.signed {
-		unused := 64 - 8*int(c.size)
-		for i, v := range to {
-			to[i] = uint64(int64(v<<unused) >> unused)
-		}
-	}
-}
-
-// store writes the column.
-func (c column) store(from []uint64, p unsafe.Pointer, stride uintptr) {
-	if c.size == 8 {
-		for i, v := range from {
-			*(*uint64)(unsafe.Add(p, uintptr(i)*stride)) = v
-		}
-		return
-	}
-	for i, v := range from {
-		switch at := unsafe.Add(p, uintptr(i)*stride); c.size {
-		case 4:
-			*(*uint32)(at) = uint32(v)
-		case 2:
-			*(*uint16)(at) = uint16(v)
-		default:
-			*(*uint8)(at) = uint8(v)
-		}
-	}
 }
 
 // pack appends numbers: the least, the bytes that each has, and by how much each is more.

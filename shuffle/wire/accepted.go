@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirflow/weir/flow"
 )
@@ -46,12 +47,13 @@ type inbound struct {
 	final bool
 
 	charges    charges
-	limit      int64 // granted to begin with
-	unreturned int64 // charges that were not taken
-	pushed     int   // batches beyond the credit, since there was some
-	owed       int64 // credit to return
-	closed     bool  // to be told
-	endSent    bool  // of the end: nothing is told after it
+	limit      int64     // granted to begin with
+	unreturned int64     // charges that were not taken
+	pushed     int       // batches beyond the credit, since there was some
+	owed       int64     // credit to return
+	granted    time.Time // when credit was last returned
+	closed     bool      // to be told
+	endSent    bool      // of the end: nothing is told after it
 	bad        string
 	listed     bool
 }

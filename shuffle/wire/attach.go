@@ -47,9 +47,10 @@ func Attach(e *Endpoint, t *shuffle.Type, id PartitionID, to shuffle.Sender, opt
 		opt.Credit = shuffle.DefaultCredit
 	}
 	a := &attachment{e: e, id: id, schema: schema, credit: int64(min(opt.Credit, maxCredit)), control: to.Control, fail: inlet.Fail}
+	batches := newBatchCodec(t.Type)
 	a.batch = func(body []byte, charge int) error {
 		b := to.Buffer()
-		if err := decode(t.Type, body, b); err != nil {
+		if err := decode(batches, body, b, charge); err != nil {
 			return err
 		}
 		if err := to.Push(b, charge); err != nil && !errors.Is(err, shuffle.ErrClosed) {

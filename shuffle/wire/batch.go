@@ -10,13 +10,48 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/internal/base/invariants"
+	"github.com/weirflow/weir/shuffle/internal/packed"
 )
 
 // The columns of a batch, in the first byte of its body.
 const (
 	hasTimes  = 1 << 0
 	hasHashes = 1 << 1
+	isPacked  = 1 << 2 // excludes the other bits: package packed encodes the rest of the body
 )
+
+// batchCodec has the encodings of a partition's batches.
+type batchCodec struct {
+	*codec.Type
+	packed *packed.Codec // nil if the consumer may be unable to read packed batches
+}
+
+func newBatchCodec(t *codec.Type) batchCodec { return batchCodec{Type: t, packed: packed.Of(t)} }
+
+// packedIf returns the codec, restricted to msgpack rows unless the consumers support packed batches.
+func (c batchCodec) packedIf(supported bool) batchCodec {
+	if !supported {
+		c.packed = nil
+	}
+	return c
+}
+
+// appendBody appends the uncompressed body of a batch.
+func (c batchCodec) appendBody(dst []byte, b *flow.Rows) []byte {
+	if c.packed != nil && c.packed.Accepts(b.Values.Len) {
+		return c.packed.Append(append(dst, isPacked), b)
+	}
+	columns := byte(0)
+	if len(b.Times) > 0 {
+		columns |= hasTimes
+	}
+	if len(b.Hashes) > 0 {
+		columns |= hasHashes
+	}
+	dst = c.AppendValues(append(dst, columns), b.Values.Data, b.Values.Len)
+	dst = appendColumn(dst, b.Times)
+	return appendColumn(dst, b.Hashes)
+}
 
 // encoded is the body of a batch's frame; it implements shuffle.Shared. Each sender that
 // has queued it holds a share, until it was written.
@@ -60,7 +95,7 @@ const maxCharge = 1<<31 - 1
 // encode makes the body of a batch, or several of them where limit is less than it has. bytes is
 // what it takes of the credit, if that is not less than its memory and its body. The error is that
 // of a record that cannot be encoded, or has more than limit bytes.
-func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e *encoded, err error) {
+func encode(c batchCodec, z Compression, limit int, b *flow.Rows, bytes int) (e *encoded, err error) {
 	e = bodies.Get().(*encoded)
 	e.shares.Store(1)
 	defer func() {
@@ -74,16 +109,7 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 			err = fmt.Errorf("shuffle/wire: a record: %w", bad)
 		}
 	}()
-	columns := byte(0)
-	if len(b.Times) > 0 {
-		columns |= hasTimes
-	}
-	if len(b.Hashes) > 0 {
-		columns |= hasHashes
-	}
-	data := c.AppendValues(append(e.data[:0], columns), b.Values.Data, b.Values.Len)
-	data = appendColumn(data, b.Times)
-	data = appendColumn(data, b.Hashes)
+	data := c.appendBody(e.data[:0], b)
 	e.data = data
 	e.flags = uint8(None)
 	if len(data) > limit {
@@ -115,7 +141,7 @@ func encode(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (e
 }
 
 // encodeHalves is encode for a batch that does not fit into a frame.
-func encodeHalves(c *codec.Type, z Compression, limit int, b *flow.Rows, bytes int) (*encoded, error) {
+func encodeHalves(c batchCodec, z Compression, limit int, b *flow.Rows, bytes int) (*encoded, error) {
 	n, l := b.Values.Len, c.Layout()
 	first, second := b.Part(l, 0, n/2), b.Part(l, n/2, n)
 	e, err := encode(c, z, limit, &first, bytes/2)
@@ -148,12 +174,18 @@ func appendColumn[V flow.Time | flow.Hash](dst []byte, col []V) []byte {
 
 // memory is what a batch takes without what its values point to, as a local channel
 // counts it.
-func memory(c *codec.Type, b *flow.Rows) int {
+func memory(c batchCodec, b *flow.Rows) int {
 	return b.Values.Cap*int(c.Layout().Size) + 8*(cap(b.Times)+cap(b.Hashes))
 }
 
-// decode reads a body into a batch that is empty.
-func decode(c *codec.Type, body []byte, b *flow.Rows) (err error) {
+// decode reads a body into a batch that is empty. charge is the credit that the batch has taken.
+func decode(c batchCodec, body []byte, b *flow.Rows, charge int) (err error) {
+	if len(body) > 0 && body[0] == isPacked {
+		if err := c.packed.Decode(body[1:], b, charge); err != nil {
+			return protocol("a packed batch: %v", err)
+		}
+		return nil
+	}
 	if len(body) == 0 || body[0]&^(hasTimes|hasHashes) != 0 {
 		return protocol("a batch begins with %x", body[:min(1, len(body))])
 	}

@@ -1,10 +1,17 @@
 package wire
 
+import "time"
+
 // tell lists what is to be told to the producer, as f notes it.
 func (a *accepted) tell(in *inbound, f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f()
+	a.listLocked(in)
+}
+
+// listLocked wakes the writer for a partition.
+func (a *accepted) listLocked(in *inbound) {
 	if !in.listed && a.mu.err == nil {
 		in.listed = true
 		a.mu.dirty = append(a.mu.dirty, in)
@@ -17,16 +24,29 @@ func (in *inbound) grant(n int64) {
 	in.conn.tell(in, func() { in.limit, in.owed = n, n })
 }
 
-// taken returns what the batch took that was taken next.
+// grantInterval is for how long after a grant further credit accumulates.
+const grantInterval = 10 * time.Millisecond
+
+// taken returns the credit of the next batch, which the task has consumed.
+//
+// A grant costs both processes about as much as a packed batch, so a fast consumer returns half of its credit at a time.
+// That needs no timer: when the task has consumed everything, the producer has the other half. A slow consumer grants
+// after each batch, because its producer cannot handle a barrier while it is blocked in Send.
 func (in *inbound) taken() {
-	in.conn.tell(in, func() {
-		n := int64(in.charges.pop())
-		in.unreturned -= n
-		in.owed += n
-		if in.unreturned < in.limit {
-			in.pushed = 0
-		}
-	})
+	now := time.Now()
+	a := in.conn
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	n := int64(in.charges.pop())
+	in.unreturned -= n
+	in.owed += n
+	if in.unreturned < in.limit {
+		in.pushed = 0
+	}
+	if 2*in.owed >= in.limit || now.Sub(in.granted) >= grantInterval {
+		in.granted = now
+		a.listLocked(in)
+	}
 }
 
 // close tells the producer that nobody takes what it sends.

@@ -28,7 +28,8 @@
 //  5. When an attempt's partition is attached, senders of earlier attempts of the edge find
 //     it closed.
 //  6. Whatever bytes come, the connection is closed with an error that says what is wrong;
-//     no more memory is taken than was received, and at most Options.MaxFrame for a frame.
+//     a frame takes at most Options.MaxFrame, and a packed batch no more than its credit and 4 MiB for its records.
+//  7. A batch is packed by columns only for a consumer that has announced that it reads them.
 //
 // An Endpoint may be used from any goroutine. A Sender belongs to its task's goroutine, but
 // for Close. Locks: that of the endpoint is taken before that of a connection, never

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/flow/codec"
@@ -23,6 +24,9 @@ type Endpoint struct {
 	openings  *codec.Codec[opening]
 	bad       error // why it cannot work at all
 	running   sync.WaitGroup
+	// rowLinks counts the links whose peers have not announced support for packed batches. A broadcast is encoded once
+	// for several links, so it is packed only while there are none.
+	rowLinks atomic.Int32
 
 	mu struct {
 		sync.Mutex
@@ -134,7 +138,7 @@ func (e *Endpoint) serve(c net.Conn, full bool) error {
 	defer stop()
 	watch(c)
 	if e.opt.ServerTLS != nil {
-		s := tls.Server(c, e.opt.ServerTLS)
+		s := tls.Server(&readAheadConn{Conn: c}, e.opt.ServerTLS)
 		ctx, cancel := context.WithTimeout(e.ctx, e.opt.HandshakeTimeout)
 		err := s.HandshakeContext(ctx)
 		cancel()
@@ -181,6 +185,7 @@ func (e *Endpoint) open(o *outbound, peer string, id PartitionID, schema uint64)
 		if l == nil {
 			l = newLink(e, peer)
 			e.mu.links[peer] = l
+			e.rowLinks.Add(1)
 			e.running.Go(func() { l.run(e.ctx) })
 		}
 		e.mu.Unlock()

@@ -36,7 +36,7 @@ func newFramed(t testing.TB) *framed {
 }
 
 func (f *framed) step() {
-	e, err := encode(f.typ.Type, None, 1<<20, flow.RowsOf(f.in), 0)
+	e, err := encode(newBatchCodec(f.typ.Type), None, 1<<20, flow.RowsOf(f.in), 0)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func (f *framed) step() {
 	_, body, err := f.frames.next()
 	if err == nil {
 		f.out.Reset()
-		err = decode(f.typ.Type, body, flow.RowsOf(&f.out))
+		err = decode(newBatchCodec(f.typ.Type), body, flow.RowsOf(&f.out), maxCharge)
 	}
 	if err != nil {
 		f.t.Fatal(err)

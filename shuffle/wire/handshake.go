@@ -14,8 +14,7 @@ import (
 // magic begins a connection, in both directions, with the version behind it.
 const magic = "weirwire"
 
-// Version is the version of the form. Both sides must have the same: a job's processes run
-// one program.
+// Version is the version of the form. Both sides must have the same. Optional features are announced in the greeting.
 const Version = 1
 
 // preambleSize is the length of magic and version.
@@ -36,6 +35,8 @@ type greeting struct {
 	Job    string
 	Name   string
 	Reason string
+	// Packed, in a welcome, announces that the consumer reads packed batches. Release 0.3.0 neither sets nor reads it.
+	Packed bool `msgpack:",omitempty"`
 }
 
 func appendPreamble(dst []byte, version uint32) []byte {
@@ -100,33 +101,33 @@ func (d *handshake) read(f *frames, body []byte) (g greeting, err error) {
 	return g, nil
 }
 
-// ask greets a process, and returns its name and what reads its frames.
-func (d *handshake) ask(c net.Conn) (peer string, f *frames, err error) {
+// ask greets a process, and returns its welcome and what reads its frames.
+func (d *handshake) ask(c net.Conn) (welcome greeting, f *frames, err error) {
 	if err := c.SetDeadline(time.Now().Add(d.opt.HandshakeTimeout)); err != nil {
-		return "", nil, err
+		return greeting{}, nil, err
 	}
 	hello := append(appendPreamble(nil, Version), d.frame(kindHello, greeting{Job: d.opt.Job, Name: d.opt.Name})...)
 	if _, err := c.Write(hello); err != nil {
-		return "", nil, fmt.Errorf("sending the handshake: %w", err)
+		return greeting{}, nil, fmt.Errorf("sending the handshake: %w", err)
 	}
 	if err := readPreamble(c); err != nil {
-		return "", nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
+		return greeting{}, nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
 	}
 	f = newFrames(c, creditBuffer, maxHello)
 	h, body, err := f.next()
 	if err != nil {
-		return "", nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
+		return greeting{}, nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
 	}
 	g, err := d.read(f, body)
 	switch {
 	case err != nil:
-		return "", nil, err
+		return greeting{}, nil, err
 	case h.kind == kindRefused:
-		return "", nil, fmt.Errorf("refused: %s", g.Reason)
+		return greeting{}, nil, fmt.Errorf("refused: %s", g.Reason)
 	case h.kind != kindWelcome:
-		return "", nil, protocol("the response to the handshake is %s", h.kind)
+		return greeting{}, nil, protocol("the response to the handshake is %s", h.kind)
 	}
-	return g.Name, f, c.SetDeadline(time.Time{})
+	return g, f, c.SetDeadline(time.Time{})
 }
 
 // begin reads what a process that has connected says first.
@@ -159,7 +160,7 @@ func (d *handshake) answer(c net.Conn, full bool, start []byte) (peer string, f 
 		}
 		return g.Name, nil, err
 	}
-	if _, err := c.Write(append(appendPreamble(nil, Version), d.frame(kindWelcome, greeting{Job: d.opt.Job, Name: d.opt.Name})...)); err != nil {
+	if _, err := c.Write(append(appendPreamble(nil, Version), d.frame(kindWelcome, greeting{Job: d.opt.Job, Name: d.opt.Name, Packed: true})...)); err != nil {
 		return g.Name, nil, err
 	}
 	f.limit = d.opt.MaxFrame

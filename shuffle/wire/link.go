@@ -2,12 +2,12 @@ package wire
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/flow/codec"
@@ -20,6 +20,8 @@ import (
 type link struct {
 	e    *Endpoint
 	peer string // where it is dialled, and what it is called in errors
+	// packed is set once the peer has announced that it reads packed batches.
+	packed atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -80,6 +82,9 @@ func (l *link) run(ctx context.Context) {
 	err := l.connected(ctx)
 	l.e.drop(l)
 	l.fail(err)
+	if !l.packed.Load() {
+		l.e.rowLinks.Add(-1)
+	}
 }
 
 func (l *link) connected(ctx context.Context) error {
@@ -123,21 +128,25 @@ func (l *link) dial(ctx context.Context) (net.Conn, *frames, error) {
 				return nil, nil, err
 			}
 		}
-		s := tls.Client(c, t)
+		s := newTLSClient(c, t)
 		if err := s.HandshakeContext(ctx); err != nil {
 			_ = c.Close()
 			return nil, nil, fmt.Errorf("TLS: %w", err)
 		}
 		c = s
 	}
-	name, f, err := l.e.handshake.ask(c)
+	welcome, f, err := l.e.handshake.ask(c)
 	if err != nil {
 		_ = c.Close()
 		return nil, nil, err
 	}
 	l.mu.Lock()
-	l.mu.name = name
+	l.mu.name = welcome.Name
 	l.mu.Unlock()
+	if welcome.Packed {
+		l.packed.Store(true)
+		l.e.rowLinks.Add(-1)
+	}
 	return c, f, nil
 }
 

@@ -39,7 +39,7 @@ func codecOf[T any](t testing.TB) *codec.Codec[T] {
 // batchFrame is a batch as it travels.
 func batchFrame(t testing.TB, z Compression, number uint32, b *flow.Batch[pair]) []byte {
 	t.Helper()
-	e, err := encode(shuffletest.TypeOf[pair](t).Type, z, 1<<20, flow.RowsOf(b), 100)
+	e, err := encode(newBatchCodec(shuffletest.TypeOf[pair](t).Type).packedIf(false), z, 1<<20, flow.RowsOf(b), 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,6 +229,9 @@ func TestConversation(t *testing.T) {
 		{"control that is not attached", upTo(1, openFrame(t, 1, PartitionID{Job: "job", Attempt: 9}), all[5]), "a control record arrived before any credit was granted"},
 		{"an empty batch", upTo(2, batch("", header{})), "a batch begins with"},
 		{"unknown columns", upTo(2, batch("\xf0\x90", header{})), "a batch begins with f0"},
+		{"packed with other columns", upTo(2, batch("\x05\x04\x00", header{})), "a batch begins with 05"},
+		{"packed and truncated", upTo(2, batch("\x04\x04\x00\x02\x00abc", header{})), "a packed batch: column 0: the data is truncated"},
+		{"packed beyond its charge", upTo(2, batch("\x04\x7f\x00\x00\x00\x00\x00", header{})), "127 records do not fit into 1000 bytes"},
 		{"no array", upTo(2, batch("\x00\x01", header{})), "a batch: flow/codec: byte 0"},
 		{"no records", upTo(2, batch("\x00\x90", header{})), "a batch of 0 records"},
 		{"too many records", upTo(2, batch("\x00\xdd\xff\xff\xff\xff", header{})), "a batch: flow/codec"},
@@ -313,7 +316,7 @@ func FuzzBody(f *testing.F) {
 		for range 100 {
 			b.Append(pair{"name", 3}, 4)
 		}
-		e, err := encode(shuffletest.TypeOf[pair](f).Type, z, 1<<20, flow.RowsOf(b), 0)
+		e, err := encode(newBatchCodec(shuffletest.TypeOf[pair](f).Type), z, 1<<20, flow.RowsOf(b), 0)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -328,14 +331,14 @@ func FuzzBody(f *testing.F) {
 			}
 		}
 		var b, again flow.Batch[pair]
-		if decode(shuffletest.TypeOf[pair](t).Type, body, flow.RowsOf(&b)) != nil {
+		if decode(newBatchCodec(shuffletest.TypeOf[pair](t).Type), body, flow.RowsOf(&b), 1<<16) != nil {
 			return
 		}
-		e, err := encode(shuffletest.TypeOf[pair](t).Type, None, 1<<20, flow.RowsOf(&b), 0)
+		e, err := encode(newBatchCodec(shuffletest.TypeOf[pair](t).Type), None, 1<<20, flow.RowsOf(&b), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := decode(shuffletest.TypeOf[pair](t).Type, e.data, flow.RowsOf(&again)); err != nil || !slices.Equal(b.Values, again.Values) || !slices.Equal(b.Times, again.Times) {
+		if err := decode(newBatchCodec(shuffletest.TypeOf[pair](t).Type), e.data, flow.RowsOf(&again), maxCharge); err != nil || !slices.Equal(b.Values, again.Values) || !slices.Equal(b.Times, again.Times) {
 			t.Fatal(err)
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/shuffle"
 )
 
@@ -15,7 +14,7 @@ import (
 type Sender struct {
 	outbound
 	e     *Endpoint
-	codec *codec.Type
+	codec batchCodec
 	free  []*flow.Rows
 }
 
@@ -30,7 +29,7 @@ func NewSender(e *Endpoint, t *shuffle.Type, peer string, id PartitionID) (*Send
 	if err != nil {
 		return nil, err
 	}
-	s := &Sender{e: e, codec: t.Type}
+	s := &Sender{e: e, codec: newBatchCodec(t.Type)}
 	if err := e.open(&s.outbound, peer, id, schema); err != nil {
 		return nil, err
 	}
@@ -78,7 +77,7 @@ func (s *Sender) Push(b *flow.Rows, bytes int) error {
 }
 
 func (s *Sender) send(ctx context.Context, b *flow.Rows, bytes int, pushed bool) error {
-	e, err := encode(s.codec, s.e.opt.Compression, s.e.opt.MaxFrame, b, bytes)
+	e, err := encode(s.codec.packedIf(s.link.packed.Load()), s.e.opt.Compression, s.e.opt.MaxFrame, b, bytes)
 	if err != nil {
 		return err
 	}
@@ -112,7 +111,7 @@ func (s *Sender) Share(b *flow.Rows, bytes int) (shuffle.Shared, error) {
 		s.recycle(b)
 		return nil, nil
 	}
-	e, err := encode(s.codec, s.e.opt.Compression, s.e.opt.MaxFrame, b, bytes)
+	e, err := encode(s.codec.packedIf(s.e.rowLinks.Load() == 0), s.e.opt.Compression, s.e.opt.MaxFrame, b, bytes)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,9 @@ import "github.com/weirflow/weir/table"
 // Encoded is a row with its key, as it is sent over a hash exchange.
 type Encoded struct{ Key, Row string }
 
+// SharesStrings lets a remote exchange decode the strings of a batch into shared memory, as [SplitRecords] does.
+func (Encoded) SharesStrings() {}
+
 // RetractionPrefix is the prefix of an encoded row that is a retraction. No row begins with this byte.
 const RetractionPrefix = "\xff"
 

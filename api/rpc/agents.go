@@ -46,6 +46,16 @@ type Read struct {
 	// Try is a job whose program is to be started to see whether it can run; nil for none. The
 	// answer is an api.Trial, in JSON. Only servers may ask.
 	Try *api.JobSpec
+	// Prestart has the agent start processes for a job that is being validated; nil for none. The answer is empty, and an
+	// error from an agent of release 0.3.0. Only servers may ask.
+	Prestart *Prestart `json:",omitempty" msgpack:",omitempty"`
+}
+
+// Prestart lists the executors that a submission is expected to place on an agent.
+type Prestart struct {
+	// ID identifies the submission. A request without executors withdraws the earlier one with the same ID.
+	ID        string
+	Executors []api.Assignment
 }
 
 // Decision is an encoded command of package registry.

@@ -14,7 +14,8 @@ var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/pgtime", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/retry", "internal/base/scram", "internal/base/blockcodec", "internal/base/atomicfile",
-		"internal/test/program", "internal/test/ports", "internal/base/properties"},
+		"internal/test/program", "internal/test/ports", "internal/base/properties", "internal/base/lazyregexp",
+		"internal/base/startup"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",
 		"internal/format/csv", "internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort", "internal/engine/opstats",
 		"internal/engine/streamuse"},
@@ -31,17 +32,18 @@ var layers = [][]string{
 
 // neighbours are the imports along one line that are allowed after all.
 var neighbours = map[[2]string]string{
-	{"sql", "connector"}:                         "tables are read and written through connectors",
-	{"sql", "scheduler"}:                         "the options of a job include the scheduler's listener",
-	{"internal/engine/sortop", "operator"}:       "the sort operators that SQL and the SDK share are not public API",
-	{"internal/engine/tablescan", "operator"}:    "reading a source outside a task is not public API",
-	{"internal/engine/commitgroup", "operator"}:  "the interface by which sinks commit together is not public API",
-	{"internal/engine/sharedsource", "operator"}: "the interface by which scans share a source is not public API",
-	{"cmd", "bench"}:                             "`weir bench` runs the cases of bench and compares them with their floors",
-	{"api", "internal/base/unpack"}:              "api/rpc checks the messages that it receives",
-	{"internal/base/mempool", "flow"}:            "its errors have a code and a remedy",
-	{"internal/base/spillfile", "flow"}:          "the same",
-	{"flow", "internal/base/octets"}:             "flow/jsonvalue reads numbers as connector/file does",
+	{"sql", "connector"}:                                     "tables are read and written through connectors",
+	{"sql", "scheduler"}:                                     "the options of a job include the scheduler's listener",
+	{"internal/engine/sortop", "operator"}:                   "the sort operators that SQL and the SDK share are not public API",
+	{"internal/engine/tablescan", "operator"}:                "reading a source outside a task is not public API",
+	{"internal/engine/commitgroup", "operator"}:              "the interface by which sinks commit together is not public API",
+	{"internal/engine/sharedsource", "operator"}:             "the interface by which scans share a source is not public API",
+	{"cmd", "bench"}:                                         "`weir bench` runs the cases of bench and compares them with their floors",
+	{"api", "internal/base/unpack"}:                          "api/rpc checks the messages that it receives",
+	{"internal/base/mempool", "flow"}:                        "its errors have a code and a remedy",
+	{"internal/base/spillfile", "flow"}:                      "the same",
+	{"flow", "internal/base/octets"}:                         "flow/jsonvalue reads numbers as connector/file does",
+	{"internal/base/properties", "internal/base/lazyregexp"}: "it has expressions in package variables",
 }
 
 // sqlLayers orders the packages of sql/ and database/ as layers does the members: a package may import only those of lower lines.

@@ -62,7 +62,7 @@ type Lister interface {
 
 // NewLookup returns a Lookup for up to n keys of a state.
 func NewLookup(r Resident, n int) (*Lookup, error) {
-	of, ok := r.(readable)
+	of, ok := readableOf(r)
 	if !ok {
 		return nil, fmt.Errorf("%w: %s", ErrNoLookup, r.Descriptor())
 	}
@@ -109,22 +109,27 @@ func (l *Lookup) Run() (err error) {
 // RunIn looks up all keys in a snapshot view.
 func (l *Lookup) RunIn(v View) error {
 	for i, h := range l.hashes {
-		e := l.f.shape.At(l.asked, i)
-		owner := len(l.f.appendOwner(l.key[:0], e))
-		if l.parts[i] {
-			l.key = l.f.appendKey(l.key[:0], e, l.f.shape.nameOf(e))
-		} else {
-			l.key = l.f.appendOwner(l.key[:0], e)
-		}
-		err := v.Each(l.f.desc, flow.KeyGroupOf(h, v.MaxParallelism()), l.key, nil, func(key, value []byte) bool {
-			l.add(i, func(dst []byte) []byte { return append(dst, key[owner:]...) }, func(dst []byte) []byte { return append(dst, value...) })
-			return l.err == nil
-		})
+		prefix, collect := l.collector(i)
+		err := v.Each(l.f.desc, flow.KeyGroupOf(h, v.MaxParallelism()), prefix, nil, collect)
 		if err := errors.Join(err, l.err); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// collector returns the prefix of the serialized entries of key i, and a function that notes such an entry.
+func (l *Lookup) collector(i int) (prefix []byte, collect func(key, value []byte) bool) {
+	e := l.f.shape.At(l.asked, i)
+	l.key = l.f.appendOwner(l.key[:0], e)
+	owner := len(l.key)
+	if l.parts[i] {
+		l.key = l.f.appendKey(l.key[:0], e, l.f.shape.nameOf(e))
+	}
+	return l.key, func(key, value []byte) bool {
+		l.add(i, func(dst []byte) []byte { return append(dst, key[owner:]...) }, func(dst []byte) []byte { return append(dst, value...) })
+		return l.err == nil
+	}
 }
 
 // Each calls f for every entry that was found, with the index of its key. expires is 0 for entries without a TTL.

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/sortkey"
+	"github.com/weirflow/weir/state/rows"
 	"github.com/weirflow/weir/table"
 )
 
@@ -36,6 +37,8 @@ func (l *Layout) Entry(key, part, value []byte) (e api.StateEntry, err error) {
 		if encoded, err = stringOf(part); err == nil {
 			e.MapKey, err = l.decodeRow(l.unwrap(encoded))
 		}
+	case Indexed:
+		err = l.decodeIndexed(&e, part, value)
 	case Rows:
 		var rows []string
 		if err = unpack.Unmarshal(value, &rows); err == nil {
@@ -115,12 +118,29 @@ func (l *Layout) decodeGroup(encoded string) (json.RawMessage, error) {
 	return row.finish("")
 }
 
+// counted is a row with its number of copies.
+type counted struct {
+	Row   json.RawMessage `json:"row"`
+	Count int64           `json:"count"`
+}
+
+// decodeIndexed sets the map key and the value for an entry of a table of rows. The order is shown in hexadecimal.
+func (l *Layout) decodeIndexed(e *api.StateEntry, part, value []byte) error {
+	k, v, err := rows.DecodeEntry(part, value)
+	if err != nil {
+		return err
+	}
+	row, err := l.decodeRow(v.Row)
+	if err != nil {
+		return err
+	}
+	e.MapKey = fmt.Appendf(nil, `{"slice":%d,"order":"%x"}`, k.Slice, k.Order)
+	e.Value, err = json.Marshal(counted{row, v.Counts[0]})
+	return err
+}
+
 // decodePage returns the rows of a leaf. For an internal page, it says how many rows the key's other pages hold.
 func (l *Layout) decodePage(page string) (json.RawMessage, error) {
-	type counted struct {
-		Row   json.RawMessage `json:"row"`
-		Count int64           `json:"count"`
-	}
 	rows, total := []counted{}, int64(0)
 	var errs []error
 	leaf := ordered.ReadPage([]byte(page), func(value string, count int64, leaf bool) {

@@ -38,6 +38,7 @@ const (
 	Block   Form = "block"   // length-prefixed rows, alone or in the first field of a struct
 	Counted Form = "counted" // the map key is a row, and the value its count
 	Page    Form = "page"    // a page of package ordered
+	Indexed Form = "indexed" // an entry of package rows
 )
 
 // Order is the sort prefix of the rows in a multiset.
@@ -121,7 +122,7 @@ func Parse(text string) (*Layout, error) {
 	if err := json.Unmarshal([]byte(text), l); err != nil {
 		return nil, fmt.Errorf("reading the layout of a SQL state: %w", err)
 	}
-	if !slices.Contains([]Form{"", Group, Row, Rows, Block, Counted, Page}, l.Form) ||
+	if !slices.Contains([]Form{"", Group, Row, Rows, Block, Counted, Page, Indexed}, l.Form) ||
 		!slices.Contains([]Order{"", ByTime, ByRank}, l.Order) {
 		return nil, fmt.Errorf("the layout of a SQL state has the unknown form %q or order %q", l.Form, l.Order)
 	}
@@ -143,6 +144,9 @@ func (l *Layout) Describe(info *api.StateInfo) {
 		info.Value = "[]" + row
 	case Counted:
 		info.MapKey = row
+	case Indexed:
+		info.MapKey = "{slice bigint, order text}"
+		info.Value = "{row " + row + ", count bigint}"
 	case Page:
 		info.Value = "[]{row " + row + ", count bigint}"
 	}

@@ -202,7 +202,7 @@ func (s *Store) replay(ctx context.Context, db *pebble.DB, from *state.Saved, m 
 		f := &logFile{savedFile: m.Files[i], path: s.fs.PathJoin(s.dirFrom, name)}
 		f.refs.Store(1)
 		files = append(files, f)
-		all = append(all, wanted{from: from, file: f.savedFile, path: f.path, changelog: true})
+		all = append(all, wanted{from: from, file: f.savedFile, path: f.path, verified: true})
 	}
 	if err := s.fetch(ctx, all); err != nil {
 		return err

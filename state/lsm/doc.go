@@ -71,6 +71,11 @@
 // The task waits for that merge if it needs an entry or the memory. A savepoint, a flush and a restore also merge the
 // changelog. Because of invariants 5 and 6, the mode affects only the speed.
 //
+// # Row files
+//
+// The index of a table of package rows is a state like any other. Its row files are finished at each barrier, linked into
+// the snapshot, and linked back by a restore. Their blocks are cached in the memory that the tables leave.
+//
 // # Costs
 //
 // A part has 24 MB, and ingesting it costs a fifth of writing its entries one by one. Pebble's fatal errors end the store

@@ -10,12 +10,15 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 )
 
 const (
 	// metaFile is the file of a snapshot that is not Pebble's.
 	metaFile  = "STATES"
 	metaMagic = "weirlsm\x01"
+	// rowsMagic replaces it in a snapshot with row files, which earlier releases would lose.
+	rowsMagic = "weirlsm\x02"
 	// guardFile is empty, and is listed first in a snapshot with a changelog. When releases up to 0.3.0 rescale, they
 	// combine the SSTs that the first MANIFEST lists, which would lose the changelog. If they cannot read that list, they
 	// open the snapshot with Pebble instead, which replays the changelog and ignores this file.
@@ -66,6 +69,9 @@ type savedState struct {
 	state.Stored
 	Entries int64
 	Counts  []int64 // Entries by key group, of all that the snapshot holds; nil if that is not known
+	// Rows indicates that the entries are the index of a table of rows, which has Segments.
+	Rows     bool
+	Segments []rows.Segment
 }
 
 // storedMeta is the form of meta in the file.
@@ -80,20 +86,22 @@ type storedMeta struct {
 }
 
 type storedState struct {
-	ID        uint16       `msgpack:"id"`
-	Operator  string       `msgpack:"operator"`
-	Name      string       `msgpack:"name"`
-	Kind      uint8        `msgpack:"kind"`
-	Key       codec.Schema `msgpack:"key"`
-	Namespace codec.Schema `msgpack:"namespace"`
-	Value     codec.Schema `msgpack:"value"`
-	Settled   bool         `msgpack:"settled,omitempty"`
-	Told      bool         `msgpack:"told,omitempty"`
-	Version   int          `msgpack:"version,omitempty"`
-	Life      flow.Time    `msgpack:"life,omitempty"`
-	Seen      flow.Time    `msgpack:"seen,omitempty"`
-	Entries   int64        `msgpack:"entries"`
-	Counts    []int64      `msgpack:"counts"`
+	ID        uint16         `msgpack:"id"`
+	Operator  string         `msgpack:"operator"`
+	Name      string         `msgpack:"name"`
+	Kind      uint8          `msgpack:"kind"`
+	Key       codec.Schema   `msgpack:"key"`
+	Namespace codec.Schema   `msgpack:"namespace"`
+	Value     codec.Schema   `msgpack:"value"`
+	Settled   bool           `msgpack:"settled,omitempty"`
+	Told      bool           `msgpack:"told,omitempty"`
+	Version   int            `msgpack:"version,omitempty"`
+	Life      flow.Time      `msgpack:"life,omitempty"`
+	Seen      flow.Time      `msgpack:"seen,omitempty"`
+	Entries   int64          `msgpack:"entries"`
+	Counts    []int64        `msgpack:"counts"`
+	Rows      bool           `msgpack:"rows,omitempty"`
+	Segments  []rows.Segment `msgpack:"segments,omitempty"`
 }
 
 var (
@@ -112,15 +120,20 @@ var (
 func appendMeta(dst []byte, m *meta) []byte {
 	s := &storedMeta{MaxParallelism: m.MaxParallelism, First: uint16(m.KeyGroups.First), End: uint16(m.KeyGroups.End), NextID: m.NextID, Files: m.Files}
 	s.Changelog = m.Changelog
+	magic := metaMagic
 	for _, st := range m.States {
+		if st.Rows {
+			magic = rowsMagic
+		}
 		s.States = append(s.States, storedState{
 			ID: st.ID, Operator: string(st.Descriptor.Operator), Name: st.Descriptor.Name, Kind: uint8(st.Schema.Kind),
 			Key: st.Schema.Key, Namespace: st.Schema.Namespace, Value: st.Schema.Value,
 			Settled: st.Schema.Settled, Told: st.Schema.Told, Version: st.Schema.Version, Life: st.Schema.Life, Seen: st.Schema.Seen, Entries: st.Entries, Counts: st.Counts,
+			Rows: st.Rows, Segments: st.Segments,
 		})
 	}
 	start := len(dst)
-	dst = metaCodec().AppendNamed(append(dst, metaMagic...), s)
+	dst = metaCodec().AppendNamed(append(dst, magic...), s)
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
@@ -129,7 +142,7 @@ func decodeMeta(b []byte) (*meta, error) {
 		return fmt.Errorf("%w: %s: %w", state.ErrCorrupt, metaFile, fmt.Errorf(format, args...))
 	}
 	n := len(b) - 4
-	if n < len(metaMagic) || string(b[:len(metaMagic)]) != metaMagic {
+	if n < len(metaMagic) || string(b[:len(metaMagic)]) != metaMagic && string(b[:len(rowsMagic)]) != rowsMagic {
 		return nil, corrupt("it begins %q, not %q: it is not a snapshot, or has another format version", b[:min(len(b), len(metaMagic))], metaMagic)
 	}
 	if crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
@@ -165,7 +178,7 @@ func decodeMeta(b []byte) (*meta, error) {
 		m.States = append(m.States, savedState{ID: st.ID, Entries: st.Entries, Counts: st.Counts, Stored: state.Stored{
 			Descriptor: d, Schema: state.Schema{Kind: d.Kind, Key: st.Key, Namespace: st.Namespace, Value: st.Value,
 				Settled: st.Settled, Told: st.Told, Version: st.Version, Life: st.Life, Seen: st.Seen},
-		}})
+		}, Rows: st.Rows, Segments: st.Segments})
 	}
 	return m, nil
 }

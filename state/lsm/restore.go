@@ -82,6 +82,13 @@ func (s *Store) restore(ctx context.Context, from []state.Saved) error {
 		}
 		all = append(all, src)
 	}
+	if err := s.restoreEntries(ctx, all); err != nil {
+		return err
+	}
+	return s.restoreRows(ctx, all)
+}
+
+func (s *Store) restoreEntries(ctx context.Context, all []*source) error {
 	if len(all) == 1 && all[0].meta != nil && all[0].meta.KeyGroups == s.opts.KeyGroups && all[0].whole() {
 		return s.openInPlace(ctx, all[0])
 	}
@@ -130,8 +137,8 @@ type wanted struct {
 	from *state.Saved
 	file savedFile
 	path string
-	// changelog indicates a file that can be linked like a table, because its reader verifies it.
-	changelog bool
+	// verified indicates a file that can be linked like a table, because its reader verifies it.
+	verified bool
 }
 
 // whole is all of Pebble's files of a snapshot, in dir.
@@ -165,7 +172,7 @@ func (s *Store) fetch(ctx context.Context, all []wanted) error {
 // fetchOne links tables, which do not change, where it can, and copies other files.
 func (s *Store) fetchOne(ctx context.Context, want wanted) error {
 	f := want.file
-	if s.linked && (isTable(f.Name) || want.changelog) {
+	if s.linked && (isTable(f.Name) || want.verified) {
 		return want.from.Files.Fetch(ctx, f.Name, want.path)
 	}
 	r, err := want.from.Files.Open(ctx, f.Name)

@@ -23,6 +23,11 @@ func (s *Store) Sizes() map[flow.OperatorID]state.Size {
 		if entries > 0 {
 			z.Disk += int64(disk * float64(h.entries()) / float64(entries))
 		}
+		if h.rows != nil {
+			size := h.rows.Size()
+			z.Memory += size.Memory
+			z.Disk += size.Disk
+		}
 		all[op] = z
 	}
 	return all

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // portableFile is the one file of a snapshot in the portable form.
@@ -32,8 +33,9 @@ type snapshot struct {
 	queries view        // what View returns
 	viewed  atomic.Bool // View was called, and its caller closes queries
 
-	log  []*logFile       // in FormLSM
-	view *pebble.Snapshot // in FormPortable
+	rows map[uint16]*rows.Snapshot // by state id
+	log  []*logFile                // in FormLSM
+	view *pebble.Snapshot          // in FormPortable
 	mu   struct {
 		sync.Mutex
 		taken   bool // dir or view is there
@@ -52,7 +54,11 @@ func (s *Store) newSnapshot(form state.Form) *snapshot {
 		if _, expires := h.paged.(state.Sweeper); expires {
 			h.stored.Schema = h.paged.Schema() // which says until when values have expired
 		}
-		z.meta.States = append(z.meta.States, savedState{ID: h.id, Stored: h.stored, Entries: h.entries(), Counts: h.byGroup()})
+		st := savedState{ID: h.id, Stored: h.stored, Entries: h.entries(), Counts: h.byGroup()}
+		if h.rows != nil {
+			z.freezeRows(h.rows, &st)
+		}
+		z.meta.States = append(z.meta.States, st)
 	}
 	return z
 }
@@ -64,7 +70,7 @@ func (z *snapshot) Form() state.Form { return z.form }
 func (z *snapshot) States() []state.Stored {
 	all := make([]state.Stored, len(z.meta.States))
 	for i := range all {
-		all[i] = z.meta.States[i].Stored
+		all[i] = z.meta.States[i].visible()
 	}
 	return all
 }
@@ -126,6 +132,7 @@ func (z *snapshot) endLocked() {
 	z.releaseLocked()
 	if z.mu.writing == nil && !z.mu.ended {
 		z.mu.ended = true
+		z.releaseRows()
 		close(z.over)
 	}
 }
@@ -182,6 +189,9 @@ func (z *snapshot) write(ctx context.Context, to state.Files) error {
 	if err := z.handOverLog(to); err != nil {
 		return err
 	}
+	if err := z.handOverRows(to); err != nil {
+		return err
+	}
 	names, err := z.s.fs.List(z.dir)
 	if err != nil {
 		return err
@@ -210,19 +220,22 @@ func (z *snapshot) handOverLog(to state.Files) error {
 	}
 	z.meta.Files = append(z.meta.Files, savedFile{Name: guardFile})
 	for _, f := range z.log {
-		var err error
-		if z.s.linked {
-			err = to.Link(f.Name, f.path)
-		} else {
-			_, err = z.copyFile(f.Name, f.path, to)
-		}
-		if err != nil {
+		if err := z.linkOrCopy(f.Name, f.path, to); err != nil {
 			return f.wrap(err)
 		}
 		z.meta.Files = append(z.meta.Files, f.savedFile)
 		z.meta.Changelog = append(z.meta.Changelog, f.Name)
 	}
 	return nil
+}
+
+// linkOrCopy adds an immutable file whose checksum is known.
+func (z *snapshot) linkOrCopy(name, path string, to state.Files) error {
+	if z.s.linked {
+		return to.Link(name, path)
+	}
+	_, err := z.copyFile(name, path, to)
+	return err
 }
 
 // handOver gives one file of the checkpoint away.
@@ -272,19 +285,18 @@ func (z *snapshot) writePortable(ctx context.Context, to state.Files) error {
 	return create(to, portableFile, func(out io.Writer) error {
 		head := &portable.Header{MaxParallelism: z.meta.MaxParallelism, KeyGroups: z.meta.KeyGroups}
 		for _, st := range z.meta.States {
-			head.States = append(head.States, portable.State{ID: st.ID, Stored: st.Stored})
+			head.States = append(head.States, portable.State{ID: st.ID, Stored: st.visible()})
 		}
 		w, err := portable.NewWriter(out, head)
 		if err != nil {
 			return err
 		}
-		var end []byte
 		for g := z.meta.KeyGroups.First; g < z.meta.KeyGroups.End; g++ {
 			for _, st := range z.meta.States {
 				if st.Entries == 0 {
 					continue
 				}
-				if err := z.writeRange(ctx, w, g, st.ID, &end); err != nil {
+				if err := z.writeRange(ctx, w, g, st.ID); err != nil {
 					return err
 				}
 			}
@@ -293,9 +305,9 @@ func (z *snapshot) writePortable(ctx context.Context, to state.Files) error {
 	})
 }
 
-func (z *snapshot) writeRange(ctx context.Context, w *portable.Writer, g flow.KeyGroup, id uint16, end *[]byte) error {
+func (z *snapshot) writeRange(ctx context.Context, w *portable.Writer, g flow.KeyGroup, id uint16) error {
 	var failed error
-	err := scan(z.view, appendPrefix(nil, g, id), end, nil, func(key, value []byte) bool {
+	err := z.each(z.view, g, id, nil, nil, func(key, value []byte) bool {
 		failed = w.Add(g, id, key, value)
 		return failed == nil && ctx.Err() == nil
 	})
@@ -303,4 +315,15 @@ func (z *snapshot) writeRange(ctx context.Context, w *portable.Writer, g flow.Ke
 		return context.Cause(ctx)
 	}
 	return errors.Join(err, failed)
+}
+
+// each reads the entries of a state in a key group, as [state.View] does.
+func (z *snapshot) each(at *pebble.Snapshot, g flow.KeyGroup, id uint16, prefix, from []byte, f func(key, value []byte) bool) error {
+	if z.rows[id] != nil {
+		r := z.rowReader(at, id)
+		defer r.Close()
+		return r.Each(g, prefix, from, f)
+	}
+	var end []byte
+	return scan(at, append(appendPrefix(nil, g, id), prefix...), &end, from, f)
 }

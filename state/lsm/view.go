@@ -17,9 +17,10 @@ type view struct {
 	of *snapshot
 	mu struct {
 		sync.Mutex
-		at      *pebble.Snapshot // nil until the cut is written
-		readers int
-		closed  bool
+		at       *pebble.Snapshot // nil until the cut is written
+		readers  int
+		closed   bool
+		released bool
 	}
 }
 
@@ -50,6 +51,7 @@ func (s *Store) RestoredView() state.View {
 		return nil
 	}
 	v := &s.newSnapshot(state.FormLSM).queries
+	v.of.releaseRows() // The snapshot itself is not written.
 	v.open()
 	return v
 }
@@ -82,8 +84,7 @@ func (v *view) Each(d state.Descriptor, g flow.KeyGroup, prefix, from []byte, f 
 		return state.ErrViewClosed
 	}
 	defer v.leave()
-	var end []byte
-	if err := scan(at, append(appendPrefix(nil, g, v.of.meta.States[i].ID), prefix...), &end, from, f); err != nil {
+	if err := v.of.each(at, g, v.of.meta.States[i].ID, prefix, from, f); err != nil {
 		return v.of.s.wrap("reading a checkpoint", err)
 	}
 	return nil
@@ -116,7 +117,12 @@ func (v *view) Close() {
 }
 
 func (v *view) releaseLocked() {
-	if !v.mu.closed || v.mu.readers > 0 || v.mu.at == nil {
+	if !v.mu.closed || v.mu.readers > 0 || v.mu.released {
+		return
+	}
+	v.mu.released = true
+	v.of.releaseRows()
+	if v.mu.at == nil {
 		return
 	}
 	if !v.of.s.abandoned.Load() {

@@ -54,8 +54,13 @@ func (z *snapshot) Write(_ context.Context, to state.Files) error {
 	return errors.Join(err, w.Close())
 }
 
-// Step looks for values that have expired.
-func (s *Store) Step() bool { return s.sweeps.Step() }
+// Step looks for values that have expired, and does the deferred work of the states.
+func (s *Store) Step() (more bool) {
+	for _, m := range s.maintained {
+		more = m.Maintain() || more
+	}
+	return s.sweeps.Step() || more
+}
 
 // Notify has nothing to tell.
 func (*Store) Notify(func()) {}

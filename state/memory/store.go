@@ -42,11 +42,12 @@ func (o *Options) EnsureDefaults() {
 
 // Store is a state.Store in memory. It belongs to one goroutine.
 type Store struct {
-	opts    Options
-	states  []state.Resident
-	sweeps  state.Sweepers
-	pending []*pending // restored, not claimed
-	err     error
+	opts       Options
+	states     []state.Resident
+	sweeps     state.Sweepers
+	maintained []state.Maintainer
+	pending    []*pending // restored, not claimed
+	err        error
 }
 
 var _ state.Store = (*Store)(nil)
@@ -77,6 +78,9 @@ func (s *Store) Register(r state.Resident) error {
 	}
 	s.states = append(s.states, r)
 	s.sweeps.Add(r)
+	if m, ok := r.(state.Maintainer); ok {
+		s.maintained = append(s.maintained, m)
+	}
 	if err := s.claim(r); err != nil {
 		return s.fail(err)
 	}
@@ -99,6 +103,22 @@ func (s *Store) Unclaimed() []state.Descriptor {
 func (s *Store) Drop(d state.Descriptor) error {
 	s.pending = slices.DeleteFunc(s.pending, func(p *pending) bool { return sameState(p.desc, d) })
 	return nil
+}
+
+// Consume implements [state.Consumer].
+func (s *Store) Consume(d state.Descriptor, f func(key, value []byte) error) error {
+	i := slices.IndexFunc(s.pending, func(p *pending) bool { return sameState(p.desc, d) })
+	if i < 0 {
+		return nil
+	}
+	p := s.pending[i]
+	for g := s.opts.KeyGroups.First; g < s.opts.KeyGroups.End; g++ {
+		if err := p.Each(g, f); err != nil {
+			return s.fail(err)
+		}
+		delete(p.groups, g)
+	}
+	return s.Drop(d)
 }
 
 // fail keeps the first error.

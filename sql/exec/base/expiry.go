@@ -1,6 +1,7 @@
 package base
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // Expirer is the keyed state that an operator has for one input. It expires in members: a whole key ([WholeKey]), or a
@@ -82,11 +84,33 @@ func WithTTL(impl *operator.Impl, ttl []int64) {
 
 // OpenExpiry returns the Expiry of an input, or nil if its state does not expire. op is the operator that embeds s, and
 // must have opened its states.
-func (s *stateTTL) OpenExpiry(op operator.Operator, input int, of Expirer) (none *Expiry, err error) {
+func (s *stateTTL) OpenExpiry(op operator.Operator, input int, of Expirer) (*Expiry, error) {
+	return s.OpenEntryExpiry(op, input, of, nil)
+}
+
+// MemberConverter returns the member that replaces one of an earlier release, or false if its state no longer exists.
+type MemberConverter func(k rows.Key, former string) (member string, ok bool)
+
+// EntryExpiryStates returns the further states that an operator must declare if it passes a [MemberConverter].
+func EntryExpiryStates(input int) []graph.State {
+	states := ExpiryStates(input)
+	for i := range states {
+		states[i].Name = "entry " + states[i].Name
+	}
+	return states
+}
+
+// OpenEntryExpiry is OpenExpiry for an operator whose members were whole rows in earlier releases, and now identify the
+// entries of a [rows.Table]. It converts restored members, which keep their times.
+func (s *stateTTL) OpenEntryExpiry(op operator.Operator, input int, of Expirer, convert MemberConverter) (none *Expiry, err error) {
 	if !s.HasTTL() {
 		return none, nil
 	}
-	ctx, states := s.ctx, ExpiryStates(input)
+	ctx := s.ctx
+	states := ExpiryStates(input)
+	if convert != nil {
+		states = EntryExpiryStates(input)
+	}
 	e := &Expiry{ttl: flow.Time(s.ttl[input]), of: of, op: op, ctx: ctx}
 	e.tick = min(e.ttl/32+1, maxTick)
 	named := func(i int) state.Descriptor { return state.Descriptor{Operator: ctx.Operator, Name: states[i].Name} }
@@ -95,6 +119,11 @@ func (s *stateTTL) OpenExpiry(op operator.Operator, input int, of Expirer) (none
 	}
 	if e.timers, err = state.NewTimers[string, string](ctx.State, named(1)); err != nil {
 		return nil, err
+	}
+	if convert != nil {
+		if err := e.migrate(ExpiryStates(input), convert); err != nil {
+			return nil, err
+		}
 	}
 	if e.ttl == 0 { // The times would be out of date if the job got a TTL again.
 		return none, e.sweep(flow.MaxTime, func(flow.Hash, string, string) error { return nil })
@@ -105,6 +134,22 @@ func (s *stateTTL) OpenExpiry(op operator.Operator, input int, of Expirer) (none
 	}
 	s.expiries = append(s.expiries, e)
 	return e, nil
+}
+
+// migrate takes over the members in the states of another Expiry, and deletes those states.
+func (e *Expiry) migrate(from []graph.State, convert MemberConverter) error {
+	named := func(i int) state.Descriptor { return state.Descriptor{Operator: e.ctx.Operator, Name: from[i].Name} }
+	err := rows.Migrate(e.ctx.State, named(0), func(k rows.Key, former string, times writeTimes) {
+		if member, ok := convert(k, former); ok {
+			member = strings.Clone(member)
+			e.written.Put(k.Hash, k.Key, member, times)
+			e.timers.Add(k.Hash, k.Key, member, times.Timer)
+		}
+	})
+	if store, ok := e.ctx.State.(state.Dropper); ok {
+		return errors.Join(err, store.Drop(named(1)))
+	}
+	return err
 }
 
 // adopt starts the TTL of state that was written without one.

@@ -244,6 +244,11 @@ func MultisetState(name string) graph.State {
 	return graph.State{Name: name, Kind: "map", Key: "string", Value: "string to int64"}
 }
 
+// RowsState declares a table of package rows.
+func RowsState(name string) graph.State {
+	return graph.State{Name: name, Kind: "map", Key: "string", Value: "rows.MapKey to rows.MapValue"}
+}
+
 // TimerState declares the event-time timers of an operator.
 var TimerState = graph.State{Name: "ends", Kind: "timers", Key: "string"}
 

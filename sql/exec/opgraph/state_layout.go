@@ -81,6 +81,8 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 	case "ranking roots", "ranking pages":
 		l.Form = stateview.Page
 		l.Order = stateview.ByRank
+	case "input":
+		l.Form = stateview.Indexed
 	case "last", "full":
 		l.Form = stateview.Block
 	case "sent", "current":

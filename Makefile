@@ -172,13 +172,14 @@ cluster: server ## start a local cluster of 3 servers and 2 workers with TLS and
 	@go build -o bin/weir-cluster ./cmd/weir-cluster
 	@exec bin/weir-cluster -weir bin/weir
 
-PLANTED ?= engine cluster streams
+PLANTED ?= engine cluster streams views
 
 .PHONY: planted
-planted: ## inject bugs into the engine, the cluster and stream storage, one at a time, and check that the tests detect each
+planted: ## inject bugs into the engine, the cluster, stream storage and the views, one at a time, and check that the tests detect each
 	$(if $(filter engine,$(PLANTED)),@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/metamorphic)
 	$(if $(filter cluster,$(PLANTED)),@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/test/kit/sim)
 	$(if $(filter streams,$(PLANTED)),@WEIR_STREAM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./streamlog/internal/simulation)
+	$(if $(filter views,$(PLANTED)),@WEIR_VIEW_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./database)
 
 # In process a job dies where a seed says; a real process dies when SIGKILL comes. The seeds of a lake share
 # a table that is read after each of them, so their time grows with the square of their number.

@@ -98,6 +98,7 @@ func (a *Agent) openDatabase() (err error) {
 	}
 	a.closeListener(s.relayListener)
 	s.meta.Relay = a.advertised(s.relayListener)
+	s.meta.MaxFormat = acceptedFormat(a.o.Config.Database.MaxFormat)
 	if a.id != nil {
 		s.relayListener = tls.NewListener(s.relayListener, a.serverTLS(certs.Server, certs.Agent))
 	}

@@ -36,6 +36,9 @@ type Options struct {
 	// ClusterStreams and ClusterJobs, if set, return what SHOW STREAMS and SHOW JOBS list of the cluster.
 	ClusterStreams func(ctx context.Context) ([]ClusterStream, error)
 	ClusterJobs    func(ctx context.Context) ([]ClusterJob, error)
+	// MaxFormat, if set, returns the latest version of the stored format that may be written. It is called now and then until that is
+	// [LatestFormat], which is the default. The version of a database never falls.
+	MaxFormat func() int
 	// Embedded indicates that the server ends with its only client. A new source is then awaited however long its input is.
 	Embedded bool
 	// Temporary indicates that the storage is deleted afterwards, so that a replication could not resume.

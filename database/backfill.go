@@ -18,6 +18,8 @@ import (
 const (
 	// sliceBytes is how much of a backfill one epoch stores. It bounds the delay of the other changes.
 	sliceBytes = 256 << 10
+	// blockSliceFactor is how much larger a slice is if its rows need no keys.
+	blockSliceFactor = 16
 	// joinAfter is the duration of a round of catching up after which the rest is done in the loop.
 	joinAfter = 50 * time.Millisecond
 )
@@ -266,10 +268,20 @@ func (w *worker) load(storage metadata.ID, l *zset.Layout, changes *zset.Changes
 		if err != nil {
 			return err
 		}
-		return w.submit(false, func(e *epoch) error { e.store(storage, u); return nil })
+		return w.submit(false, func(e *epoch) error {
+			e.store(storage, u)
+			if l.Append {
+				e.publish(storage, u.Changes, flow.MinTime)
+			}
+			return nil
+		})
+	}
+	limit := cmp.Or(w.d.server.o.testing.sliceBytes, sliceBytes)
+	if l.Append {
+		limit *= blockSliceFactor
 	}
 	err := changes.Each(func(e zset.Entry) error {
-		if size >= cmp.Or(w.d.server.o.testing.sliceBytes, sliceBytes) && (!l.Unique || e.Key != previous) {
+		if size >= limit && (!l.Unique || e.Key != previous) {
 			if err := store(); err != nil {
 				return err
 			}

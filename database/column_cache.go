@@ -227,6 +227,7 @@ func (s *segment) isSmall() bool {
 
 // segmentScanner returns the rows of some segments, and sets the content of those that have none.
 type segmentScanner struct {
+	ctx      context.Context
 	rows     *scanner
 	segments []*segment
 	// cached has the chunks that are still to be returned.
@@ -249,7 +250,7 @@ func (s *segmentScanner) next() (*table.Chunk, error) {
 				return c, err
 			}
 		case len(s.segments) == 0:
-			return s.rows.next(eval.RowsPerChunk)
+			return s.rows.next(s.ctx, eval.RowsPerChunk)
 		default:
 			if content := s.segments[0].content.Load(); content == nil || content == uncached {
 				s.reading = s.segments[0]
@@ -268,13 +269,13 @@ func (s *segmentScanner) next() (*table.Chunk, error) {
 func (s *segmentScanner) read() (*table.Chunk, error) {
 	if s.reading.content.Load() != nil {
 		s.pieces = nil
-		c, err := s.rows.next(eval.RowsPerChunk)
+		c, err := s.rows.next(s.ctx, eval.RowsPerChunk)
 		if c == nil {
 			s.reading = nil
 		}
 		return c, err
 	}
-	c, err := s.rows.next(pieceRows)
+	c, err := s.rows.next(s.ctx, pieceRows)
 	switch last := &s.pieces[len(s.pieces)-1]; {
 	case err != nil:
 	case c == nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/rowenc"
 )
 
 // epoch collects the changes of one commit. It belongs to the loop.
@@ -30,6 +31,8 @@ type epoch struct {
 	// updates are by storage id, and logs by the id of the change log.
 	updates map[metadata.ID][]*zset.Update
 	logs    map[metadata.ID]*logged
+	// corrected has the rows of each [correction], by storage id.
+	corrected map[metadata.ID]*zset.Changes
 	// deleted has ranges of keys, which are deleted before anything is written.
 	deleted [][2][]byte
 	// claimed has the keys that transactions have changed in each table. Its map is nil if they are too many to list.
@@ -47,24 +50,10 @@ type epoch struct {
 
 // logged is what an epoch appends to a change log. The changes have no row in common.
 type logged struct {
-	changes   []*zset.Changes
+	changes []*zset.Changes
+	// parts follow the changes. Only an append-only source has them.
+	parts     []zset.Part
 	watermark flow.Time
-}
-
-// each passes the changes to f.
-func (l *logged) each(id metadata.ID, f blockFunc) error {
-	if l == nil {
-		return nil
-	}
-	for _, c := range l.changes {
-		if err := c.Blocks(func(block string) error { return f(id, block, flow.MinTime) }); err != nil {
-			return err
-		}
-	}
-	if l.watermark == flow.MinTime {
-		return nil
-	}
-	return f(id, "", l.watermark)
 }
 
 func (d *database) begin() *epoch {
@@ -134,22 +123,38 @@ func (e *epoch) publish(id metadata.ID, c *zset.Changes, watermark flow.Time) {
 	if c.Empty() && watermark == flow.MinTime {
 		return
 	}
-	l := e.logs[id]
-	if l == nil {
-		l = &logged{}
-		e.logs[id] = l
-	}
+	l := e.logOf(id)
 	l.changes = append(l.changes, c)
 	l.watermark = watermark
+	if watermark != flow.MinTime {
+		e.updateStats(id, func(s *stats) { s.Watermark = watermark })
+	}
+}
+
+// appendParts adds rows to an append-only source.
+func (e *epoch) appendParts(source *metadata.Object, parts []zset.Part) {
+	for _, p := range parts {
+		l := e.logOf(source.ID)
+		l.parts = append(l.parts, p)
+		e.updateStats(source.Storage, func(s *stats) {
+			s.Rows += p.Rows
+			s.Bytes += p.Size
+		})
+	}
+}
+
+// logOf returns what the epoch appends to a change log, and records that it has changed.
+func (e *epoch) logOf(id metadata.ID) *logged {
+	if e.logs[id] == nil {
+		e.logs[id] = &logged{watermark: flow.MinTime}
+	}
 	e.updateStats(id, func(s *stats) {
 		s.Changed, s.ChangedAt = e.number, e.now.UnixMicro()
 		if s.Oldest == 0 {
 			s.Oldest = s.ChangedAt
 		}
-		if watermark != flow.MinTime {
-			s.Watermark = watermark
-		}
 	})
+	return e.logs[id]
 }
 
 // clear deletes the rows, the change log and the statistics of an id.
@@ -161,6 +166,7 @@ func (e *epoch) clear(id metadata.ID) {
 	}
 	delete(e.updates, id)
 	delete(e.logs, id)
+	delete(e.corrected, id)
 }
 
 // clearDropped deletes what belongs to the objects and versions that the catalog no longer has.
@@ -204,13 +210,17 @@ func (e *epoch) commit() error {
 		return nil
 	}
 	batch := d.store.Begin(d.ctx)
+	obsolete, err := e.unregisterFiles(batch)
+	if err != nil {
+		return err
+	}
 	if err := e.write(batch); err != nil {
 		return err
 	}
 	if err := batch.Commit(); err != nil {
 		return err
 	}
-	next := newSnapshot(d.store.Snapshot())
+	next := d.newSnapshot()
 	next.epoch, next.committed, next.catalog, next.stats = e.number, e.now, e.catalog, maps.Clone(e.base.stats)
 	next.stale = e.base.stale
 	if e.catalog != e.base.catalog {
@@ -222,6 +232,8 @@ func (e *epoch) commit() error {
 			delete(next.stats, id)
 		}
 	}
+	d.files.opened(next)
+	d.files.retire(e.number, obsolete...)
 	d.mu.Lock()
 	d.mu.current = next
 	d.mu.Unlock()
@@ -247,7 +259,7 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 	for _, keys := range e.deleted {
 		b.DeleteRange(keys[0], keys[1])
 	}
-	set([]byte{headerKey}, header{formatVersion, e.d.unique, e.number, e.now.UnixMicro(), e.d.nextID.Load()})
+	set([]byte{headerKey}, header{int(e.d.format.Load()), e.d.unique, e.number, e.now.UnixMicro(), e.d.nextID.Load()})
 	for id, s := range e.stats {
 		if s == (stats{}) {
 			b.Delete(keyOf(statsKeys, id))
@@ -277,34 +289,76 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 	}
 	for id, l := range e.logs {
 		if err == nil {
-			err = e.writeLog(b, id, l)
+			err = e.writeRecords(b, logKey(id, e.number), l)
+		}
+	}
+	for id, rows := range e.corrected {
+		if err == nil {
+			err = e.writeRecords(b, epochKey(rowKeys, id, e.number), &logged{changes: []*zset.Changes{rows}, watermark: flow.MinTime})
 		}
 	}
 	return err
 }
 
-// writeLog stores changes without their sort keys.
-func (e *epoch) writeLog(b *storage.Batch, id metadata.ID, l *logged) error {
-	prefix, number := logKey(id, e.number), uint32(0)
-	var block, value []byte
-	flush := func(watermark flow.Time) {
-		value = append((&logRecord{committed: e.now.UnixMicro(), watermark: watermark}).append(value[:0]), block...)
-		b.Set(binary.BigEndian.AppendUint32(prefix, number), value)
-		block = block[:0]
+// writeRecords stores changes without their sort keys, as numbered records under a prefix.
+func (e *epoch) writeRecords(b *storage.Batch, prefix []byte, l *logged) error {
+	number := uint32(0)
+	put := func(p zset.Part, watermark flow.Time) {
+		putRecord(b, binary.BigEndian.AppendUint32(prefix, number), logRecord{committed: e.now.UnixMicro(), watermark: watermark, part: p})
 		number++
 	}
-	for _, c := range l.changes {
-		err := c.Each(func(entry zset.Entry) error {
-			entry.Key = ""
-			if block = entry.Append(block); len(block) >= zset.BlockSize && (entry.Weight > 0 || len(block) >= 2*zset.BlockSize) {
-				flush(flow.MinTime)
+	parts := e.writeBlockFile(l.changes)
+	if parts == nil {
+		var block []byte
+		for _, c := range l.changes {
+			err := c.Each(func(entry zset.Entry) error {
+				entry.Key = ""
+				block = entry.Append(block)
+				if endsBlock(len(block), zset.BlockSize, entry) {
+					put(zset.Part{Data: rowenc.Lent(block)}, flow.MinTime)
+					block = block[:0]
+				}
+				return nil
+			})
+			if err != nil {
+				return err
 			}
-			return nil
-		})
-		if err != nil {
-			return err
+		}
+		if len(block) > 0 || l.parts == nil {
+			parts = []zset.Part{{Data: rowenc.Lent(block)}}
 		}
 	}
-	flush(l.watermark)
+	parts = append(parts, l.parts...)
+	for _, p := range parts[:len(parts)-1] {
+		put(p, flow.MinTime)
+	}
+	put(parts[len(parts)-1], l.watermark)
 	return nil
+}
+
+// writeBlockFile returns the parts of large changes, or nil if they must be inline. That is also the answer to an error, because the
+// store's log outlasts a failure of the storage, and tells the clients of it.
+func (e *epoch) writeBlockFile(changes []*zset.Changes) (parts []zset.Part) {
+	var size int64
+	for _, c := range changes {
+		if !c.Empty() {
+			size += c.Bytes
+		}
+	}
+	if size < int64(e.d.fileBytes()) || !e.d.storesParts() {
+		return nil
+	}
+	w := e.d.newBlockWriter(loopOwner)
+	defer w.close()
+	var err error
+	for i := 0; i < len(changes) && err == nil; i++ {
+		err = changes[i].Blocks(w.addBlock)
+	}
+	if err == nil {
+		parts, err = w.seal(e.d.ctx)
+	}
+	if err != nil && e.d.ctx.Err() == nil {
+		e.d.log.Warn("writing a block file; its changes go to the log instead", "err", err)
+	}
+	return parts
 }

@@ -429,7 +429,7 @@ func (r *resolver) createIndex(s *parse.CreateIndex) error {
 		return err
 	} else if err := r.checkIndexOptions(s.Options); err != nil {
 		return err
-	} else if layoutOf(on, &on.Version).Append {
+	} else if on.HasConnector() && on.AppendOnly {
 		return errorAt(s.Place, "0A000", "an append-only source cannot have an index").Instead("select its rows in a materialized view, and index that")
 	}
 	o := &metadata.Object{ID: r.d.newID(), Kind: metadata.Index, Schema: on.Schema, Name: s.Name}

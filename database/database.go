@@ -24,6 +24,7 @@ type testOptions struct {
 	checkpointInterval time.Duration
 	baseEntries        uint64
 	partBytes          int
+	fileBytes          int
 	sliceBytes         int64
 	stallPatience      time.Duration
 }
@@ -38,6 +39,9 @@ type database struct {
 	dir    string // for spilled changes and the working files of jobs
 	log    *slog.Logger
 	store  *storage.Store
+	files  *fileCollector
+	// format is the version in the header.
+	format atomic.Int32
 
 	ctx     context.Context
 	stop    context.CancelCauseFunc
@@ -79,6 +83,7 @@ func (d *database) jobPrefix() string { return fmt.Sprintf("database-%d-", d.id)
 func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (_ *database, err error) {
 	d := &database{server: s, id: id, name: name, dir: filepath.Join(s.o.Work, fmt.Sprint(id)), log: s.o.Log.With("database", name),
 		requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
+	d.files = newFileCollector()
 	d.mu.workers = map[string]*worker{}
 	d.mu.deleting = map[string]chan struct{}{}
 	d.mu.sequences = map[metadata.ID]int64{}
@@ -91,7 +96,8 @@ func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (
 	d.ctx, d.stop = context.WithCancelCause(s.ctx)
 	if d.mu.current, err = d.load(); err == nil {
 		d.restored = d.mu.current.epoch
-		err = d.deleteUnusedJobs(ctx)
+		d.sweepEarlierFiles()
+		err = errors.Join(d.deleteUnusedJobs(ctx), d.raiseFormat(d.mu.current, s.allowedFormat()))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening database %s: %w", name, err), d.close())
@@ -107,14 +113,16 @@ func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (
 
 // load reads the catalog and the statistics. A new database gets its first epoch with its first statement.
 func (d *database) load() (*snapshot, error) {
-	s := newSnapshot(d.store.Snapshot())
+	s := d.newSnapshot()
 	h, err := s.load()
+	d.files.opened(s)
 	if s.epoch == 0 && err == nil {
 		h.NextID = uint32(metadata.FirstID)
 		h.Unique = strings.ToLower(rand.Text()[:8])
 		s.catalog.Put(&metadata.Object{ID: metadata.Public, Kind: metadata.Schema, Name: "public"})
 	}
 	d.unique = h.Unique
+	d.format.Store(int32(h.Version))
 	d.nextID.Store(h.NextID)
 	return s, err
 }

@@ -247,6 +247,9 @@ func (r *resolver) planView(ctx context.Context, s *parse.CreateView) (*definiti
 	if len(sink.UniqueKeys) > 0 {
 		v.Key = slices.MinFunc(sink.UniqueKeys, func(a, b []int) int { return len(a) - len(b) })
 		v.Unique = true
+	} else if v.AppendOnly && len(v.Inputs) > 0 && r.d.storesParts() {
+		v.Key = nil
+		v.InBlocks = true
 	}
 	return d, plan, nil
 }

@@ -198,7 +198,7 @@ func (r *directRows) Next(ctx context.Context) (c *table.Chunk, err error) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		} else if r.scanner != nil {
-			c, err = r.scanner.next(r.batch)
+			c, err = r.scanner.next(ctx, r.batch)
 			r.batch = min(2*r.batch, eval.RowsPerChunk)
 		} else {
 			c, err = r.values.Next(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -78,6 +79,8 @@ func stateOf(err error, otherwise string) string {
 		return "57014"
 	case errors.Is(err, table.ErrDigits):
 		return parse.NumericValueOutOfRange
+	case errors.As(err, new(*storage.DamageError)):
+		return "XX001"
 	case errors.Is(err, confine.ErrDenied):
 		return "42501"
 	case errors.Is(err, operator.ErrBadRecord) && otherwise == "XX000":

@@ -86,6 +86,7 @@ func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
 	v.Storage = storage
 	v.Ready = false
 	v.Since = 0
+	v.Superseded = nil
 	v.Failure = nil
 	v.FailingRow = metadata.Failure{}
 	v.AllowHistoryLoss = false

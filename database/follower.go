@@ -134,6 +134,35 @@ func (f *follower) push(input metadata.ID, block string, watermark flow.Time) er
 	return f.job.Push(uint32(input), block, watermark)
 }
 
+// pushLogged passes on what an epoch appends to the change log of an input. l may be nil.
+func (f *follower) pushLogged(base *snapshot, input metadata.ID, l *logged) error {
+	if l == nil {
+		return nil
+	}
+	push := func(block string) error { return f.push(input, block, flow.MinTime) }
+	for _, c := range l.changes {
+		if err := c.Blocks(push); err != nil {
+			return err
+		}
+	}
+	for _, p := range l.parts {
+		var err error
+		if p.Chunks == nil {
+			err = base.readPart(f.ctx, input, p, push)
+		} else if err = f.awaitLookups(input); err == nil {
+			f.rowsIn.Add(p.Rows)
+			err = f.job.PushChunks(uint32(input), p.Chunks)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if l.watermark == flow.MinTime {
+		return nil
+	}
+	return f.push(input, "", l.watermark)
+}
+
 // absorb moves the results of all that was pushed to carry.
 func (f *follower) absorb() error {
 	if f.job == nil {
@@ -155,7 +184,11 @@ func (f *follower) take() (*zset.Changes, error) {
 	if err := f.absorb(); err != nil {
 		return nil, err
 	}
-	return f.carry.Seal(f.ctx)
+	sealed := f.carry
+	if f.layout.Append { // Only a recovery needs to consolidate.
+		f.carry = zset.NewBuffer(f.layout, f.d.dir)
+	}
+	return sealed.Seal(f.ctx)
 }
 
 // catchUp consumes the change logs of the inputs up to a snapshot. The job sees the same epochs as in the loop, so that it passes
@@ -191,13 +224,11 @@ func (f *follower) restore(s *snapshot) error {
 	f.durable.Store(true)
 	f.position = from
 	defer f.collector.Restored.Close()
-	subtract := func(_ metadata.ID, block string, _ flow.Time) error { return f.carry.AddBlock(f.ctx, block, -1) }
-	err := errors.Join(f.carry.AddChanges(f.ctx, f.collector.Restored), s.replay(f.ctx, []metadata.ID{f.version.Storage}, from, subtract, nil))
-	if _, v := s.catalog.Stored(f.version.Storage); err == nil && v.Ready {
+	if _, v := s.catalog.Stored(f.version.Storage); v.Ready {
 		f.held.Store(from)
-		err = s.replay(f.ctx, []metadata.ID{f.object.ID}, max(from, v.Since), subtract, nil)
 	}
-	if err != nil {
+	f.carry = zset.NewBuffer(f.layout.Consolidated(), f.d.dir)
+	if err := errors.Join(f.carry.AddChanges(f.ctx, f.collector.Restored), f.addLogged(f.carry, s, from, -1)); err != nil {
 		return err
 	}
 	if s.changedSince(f.logs, from) {
@@ -206,8 +237,18 @@ func (f *follower) restore(s *snapshot) error {
 	return f.catchUp(s)
 }
 
-// advance returns the changes of the version in an epoch.
-func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Update, _ error) {
+// addLogged adds the changes that the version has logged after a position to a buffer, with their weights multiplied by sign.
+func (f *follower) addLogged(to *zset.Buffer, s *snapshot, after uint64, sign int64) error {
+	add := func(_ metadata.ID, block string, _ flow.Time) error { return to.AddBlock(f.ctx, block, sign) }
+	err := s.replay(f.ctx, []metadata.ID{f.version.Storage}, after, add, nil)
+	if _, v := s.catalog.Stored(f.version.Storage); err == nil && v.Ready {
+		err = s.replay(f.ctx, []metadata.ID{f.object.ID}, max(after, v.Since), add, nil)
+	}
+	return err
+}
+
+// advance returns the changes of the version in an epoch, and the correction that they need.
+func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Update, c *correction, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	base := e.base
@@ -231,7 +272,7 @@ func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Up
 		}
 		for _, id := range f.version.Inputs {
 			if err == nil {
-				err = inputs[id].each(id, f.push)
+				err = f.pushLogged(base, id, inputs[id])
 			}
 		}
 		if err != nil {
@@ -241,10 +282,13 @@ func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Up
 		if err == nil {
 			u, err = base.check(f.version.Storage, f.layout, changes)
 		}
+		if err == nil {
+			c, err = f.correct(base, changes)
+		}
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	f.dirty.Store(false)
 	if f.job != nil && (f.collector.Pending() || f.job.Err() != nil) {
@@ -256,7 +300,7 @@ func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Up
 	if f.job != nil && f.checkpointAt.IsZero() && (len(inputs) > 0 || !u.Empty()) {
 		f.checkpointAt = start.Add(cmp.Or(f.d.server.o.testing.checkpointInterval, checkpointInterval))
 	}
-	return u, nil
+	return u, c, nil
 }
 
 // checkpoint starts the job's checkpoint between two epochs. It returns when to try again, if it must.

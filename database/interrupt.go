@@ -80,6 +80,9 @@ func (d *database) withoutCancelled(accepted []*request) (others []*request) {
 
 // discard undoes a step of an aborted epoch.
 func (s *step) discard() {
+	if s.correction != nil {
+		s.correction.rows.Close()
+	}
 	if s.update != nil {
 		s.update.Close()
 	}

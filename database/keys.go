@@ -19,10 +19,8 @@ const (
 	rowKeys     = 'r'
 	logKeys     = 'l'
 	expiredKeys = 'e'
+	fileKeys    = 'f'
 )
-
-// formatVersion is the version of the keys and values.
-const formatVersion = 1
 
 // header is the value of headerKey.
 type header struct {
@@ -63,8 +61,13 @@ func keyOf(kind byte, id metadata.ID) []byte {
 }
 
 // logKey returns the prefix of the blocks of an epoch, each of which has its number after that.
-func logKey(id metadata.ID, epoch uint64) []byte {
-	return binary.BigEndian.AppendUint64(keyOf(logKeys, id), epoch)
+func logKey(id metadata.ID, epoch uint64) []byte { return epochKey(logKeys, id, epoch) }
+
+// epochKeyLength is the length of the results of epochKey.
+const epochKeyLength = prefixLength + 8
+
+func epochKey(kind byte, id metadata.ID, epoch uint64) []byte {
+	return binary.BigEndian.AppendUint64(keyOf(kind, id), epoch)
 }
 
 func epochOfKey(key []byte) uint64 { return binary.BigEndian.Uint64(key[5:]) }
@@ -83,25 +86,25 @@ func successor(prefix []byte) []byte {
 // logRecord is a value in a change log.
 type logRecord struct {
 	committed int64
-	// watermark applies after the block. It is flow.MinTime if there is none.
+	// watermark applies after the part. It is flow.MinTime if there is none.
 	watermark flow.Time
-	block     string
+	part      zset.Part
 }
 
 func (r *logRecord) append(b []byte) []byte {
-	return append(binary.AppendVarint(binary.AppendVarint(b, r.committed), int64(r.watermark)), r.block...)
+	return r.part.Append(binary.AppendVarint(binary.AppendVarint(b, r.committed), int64(r.watermark)))
 }
 
 func decodeLogRecord(value string) (r logRecord) {
 	r.committed = rowenc.Varint(&value)
 	r.watermark = flow.Time(rowenc.Varint(&value))
-	r.block = value
+	r.part = zset.DecodePart(value)
 	return r
 }
 
 // layoutOf returns how the rows of a version are stored.
 func layoutOf(o *metadata.Object, v *metadata.Version) *zset.Layout {
-	l := &zset.Layout{Types: make([]table.Type, len(v.Columns)), Key: v.Key, Unique: v.Unique, Append: o.HasConnector() && v.AppendOnly}
+	l := &zset.Layout{Types: make([]table.Type, len(v.Columns)), Key: v.Key, Unique: v.Unique, Append: v.InBlocks || o.HasConnector() && v.AppendOnly}
 	for i, c := range v.Columns {
 		l.Types[i] = c.Type.Type
 	}

@@ -77,7 +77,7 @@ func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*R
 		wanted = int(min(p.limit, eval.RowsPerChunk))
 	}
 	rows := &chunkRows{}
-	switch chunk, err := scan.next(wanted); {
+	switch chunk, err := scan.next(ctx, wanted); {
 	case err != nil:
 		s.lookup = nil // Its decoder may have rows.
 		return nil, err

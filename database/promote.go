@@ -20,7 +20,7 @@ func (f *follower) promote() (err error) {
 		return nil // The worker is being stopped.
 	}
 	continues := o.Ready && o.Kind == metadata.MaterializedView && f.version.Extends(o.Columns)
-	buffer := zset.NewBuffer(f.layout, f.d.dir)
+	buffer := zset.NewBuffer(f.layout.Consolidated(), f.d.dir)
 	defer buffer.Close()
 	signed := func(sign int64) blockFunc {
 		return func(_ metadata.ID, block string, _ flow.Time) error { return buffer.AddBlock(f.ctx, block, sign) }
@@ -28,7 +28,7 @@ func (f *follower) promote() (err error) {
 	var difference *zset.Changes
 	defer func() { difference.Close() }()
 	if continues {
-		if err := errors.Join(s.rows(f.ctx, o, f.version, signed(1)), s.rows(f.ctx, o, &o.Version, signed(-1))); err != nil {
+		if err := errors.Join(s.rows(f.ctx, o, o.VersionIn(f.version.Storage), signed(1)), s.rows(f.ctx, o, &o.Version, signed(-1))); err != nil {
 			return err
 		}
 		if difference, err = buffer.Seal(f.ctx); err != nil {
@@ -56,6 +56,8 @@ func (f *follower) promote() (err error) {
 		if !continues {
 			e.clear(o.ID)
 			e.updateStats(o.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })
+		} else if o.InBlocks { // The expired records have been kept as the rows of the old version.
+			e.deleted = append(e.deleted, [2][]byte{keyOf(logKeys, o.ID), logKey(o.ID, e.base.stats[o.ID].Floor+1)})
 		}
 		e.publish(o.ID, difference, flow.MinTime)
 		f.ready.Store(true)

@@ -14,10 +14,11 @@ import (
 type step struct {
 	follower *follower
 	// upstream has the steps of its inputs.
-	upstream map[metadata.ID]*step
-	done     chan struct{}
-	update   *zset.Update // nil after a failure
-	err      error
+	upstream   map[metadata.ID]*step
+	done       chan struct{}
+	update     *zset.Update // nil after a failure
+	correction *correction
+	err        error
 }
 
 // propagate passes the epoch's changes through the views and indexes that they affect. Each runs as soon as its inputs are complete.
@@ -86,7 +87,7 @@ func (s *step) run(e *epoch) {
 		if up := s.upstream[id]; up != nil {
 			<-up.done
 			if up.err == nil && !up.update.Empty() {
-				inputs[id] = &logged{[]*zset.Changes{up.update.Changes}, flow.MinTime}
+				inputs[id] = &logged{changes: []*zset.Changes{up.update.Changes}, watermark: flow.MinTime}
 			}
 		} else if l := e.logs[id]; l != nil {
 			inputs[id] = l
@@ -96,7 +97,7 @@ func (s *step) run(e *epoch) {
 		s.update = &zset.Update{}
 		return
 	}
-	s.update, s.err = f.advance(e, inputs)
+	s.update, s.correction, s.err = f.advance(e, inputs)
 }
 
 // record adds the outcome of a step to its epoch.
@@ -115,6 +116,11 @@ func (s *step) record(e *epoch) error {
 		e.publish(o.ID, s.update.Changes, flow.MinTime)
 	default: // Nobody reads the version yet, but its recovery will need these changes.
 		e.publish(f.version.Storage, s.update.Changes, flow.MinTime)
+	}
+	if s.correction != nil {
+		if err := e.supersede(f.version.Storage, s.correction); err != nil {
+			return err
+		}
 	}
 	return f.recordFailingRows(e)
 }

@@ -27,7 +27,8 @@ const (
 // maintain runs until the database ends.
 func (d *database) maintain() {
 	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
-		if err := errors.Join(d.checkClaim(), d.expireRows(time.Now()), d.expire(time.Now())); err != nil && d.ctx.Err() == nil {
+		err := errors.Join(d.checkClaim(), d.upgradeFormat(), d.expireRows(time.Now()), d.expire(time.Now()), d.collectFiles())
+		if err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}
 	}
@@ -72,6 +73,9 @@ func (d *database) expire(now time.Time) error {
 			cutoff = now.Add(-cmp.Or(o.Retention, defaultRetention))
 		}
 		if stats.Oldest == 0 || stats.Oldest >= cutoff.UnixMicro() || appendOnly && o.Retention == 0 {
+			continue
+		}
+		if _, v := s.catalog.Stored(id); v != nil && v.InBlocks { // This log has the first rows of a view.
 			continue
 		}
 		held := d.held(id)
@@ -123,8 +127,12 @@ func (s *snapshot) expired(id metadata.ID, after uint64, cutoff time.Time, posit
 		return x, err
 	}
 	x.id = id
-	for c.Valid() {
-		epoch, r := c.epoch(), c.take()
+	for ; c.Valid(); c.Next() {
+		r, err := c.record()
+		if err != nil {
+			break // Close returns it.
+		}
+		epoch := c.epoch()
 		if epoch > position || r.committed >= cutoff.UnixMicro() {
 			x.oldest = r.committed
 			break
@@ -141,8 +149,7 @@ func (x *expiry) blocks(ctx context.Context, s *snapshot, after uint64, f blockF
 		return err
 	}
 	for err == nil && c.epoch() <= x.floor {
-		r := c.take()
-		err = cmp.Or(ctx.Err(), f(x.id, r.block, r.watermark))
+		err = c.pass(ctx, f)
 	}
 	return errors.Join(err, c.Close())
 }
@@ -171,7 +178,13 @@ func (x *expiry) summarize(ctx context.Context, s *snapshot, o *metadata.Object)
 }
 
 func (x *expiry) apply(e *epoch) {
-	e.deleted = append(e.deleted, [2][]byte{logKey(x.id, e.base.stats[x.id].Floor+1), logKey(x.id, x.floor+1)})
+	last := x.floor
+	if o := e.catalog.Get(x.id); o != nil && o.InBlocks { // The later records are its rows.
+		last = min(last, o.Since)
+	}
+	if first := e.base.stats[x.id].Floor + 1; first <= last {
+		e.deleted = append(e.deleted, [2][]byte{logKey(x.id, first), logKey(x.id, last+1)})
+	}
 	e.updateStats(x.id, func(s *stats) {
 		s.Floor = x.floor
 		s.Oldest = x.oldest

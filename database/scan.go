@@ -1,6 +1,7 @@
 package database
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -24,7 +25,9 @@ type scanner struct {
 
 	it    *pebble.Iterator
 	arena rowenc.Arena
-	// block is the rest of a block of an append-only source, and repeated a row that has further copies.
+	// records replaces it for a relation that is stored as blocks.
+	records *logCursor
+	// block is the rest of such a block, and repeated a row that has further copies.
 	block    string
 	repeated zset.Entry
 }
@@ -64,7 +67,7 @@ func (t *storedTable) newScanner(a *access, ranges []keyRange, columns []int, pe
 const prefixLength = 5
 
 // next returns up to limit rows, or nil at the end.
-func (s *scanner) next(limit int) (*table.Chunk, error) {
+func (s *scanner) next(ctx context.Context, limit int) (*table.Chunk, error) {
 	for s.rows.Len() < limit {
 		switch {
 		case s.repeated.Weight > 0:
@@ -72,6 +75,10 @@ func (s *scanner) next(limit int) (*table.Chunk, error) {
 			s.rows.Add(s.repeated.Row, false)
 		case s.block != "":
 			s.repeated, s.block = zset.Cut(s.block)
+		case s.records != nil:
+			if err := s.nextBlock(ctx); err != nil {
+				return nil, err
+			}
 		case s.it != nil && s.it.Valid():
 			value, err := s.it.ValueAndErr()
 			if err != nil {
@@ -110,12 +117,8 @@ func (s *scanner) nextKey() []byte {
 	return slices.Clone(s.it.Key())
 }
 
-// stored makes a key and its value, which are valid during the call, the current row or block.
+// stored makes a key and its value, which are valid during the call, the current row.
 func (s *scanner) stored(key, value []byte) {
-	if s.layout.Append {
-		s.block = decodeLogRecord(string(value)).block
-		return
-	}
 	row, count := s.layout.Stored(key, value)
 	if s.changed != nil {
 		for _, e := range s.changed[string(key[prefixLength:])] {
@@ -131,7 +134,21 @@ func (s *scanner) stored(key, value []byte) {
 	}
 }
 
+func (s *scanner) nextBlock(ctx context.Context) (err error) {
+	if s.records.Valid() {
+		s.block, _, err = s.records.take(ctx)
+		return err
+	}
+	err = s.records.Close()
+	s.records = nil
+	return err
+}
+
 func (s *scanner) open(r keyRange) (err error) {
+	if s.layout.Append {
+		s.records, err = s.snapshot.openRecords(r)
+		return err
+	}
 	if r.to == nil {
 		value, closer, err := s.snapshot.data.Get(r.from)
 		if errors.Is(err, pebble.ErrNotFound) {
@@ -156,6 +173,10 @@ func (s *scanner) open(r keyRange) (err error) {
 }
 
 func (s *scanner) close() {
+	if s.records != nil {
+		_ = s.records.Close() // The scan has ended early.
+		s.records = nil
+	}
 	if s.it != nil {
 		_ = s.it.Close() // next has reported its error.
 		s.it = nil

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/internal/base/mempool"
 )
@@ -22,6 +23,7 @@ type Server struct {
 	storage store.Storage
 	cache   *pebble.Cache
 	columns columnCache
+	chunks  dataflow.ChunkBudget
 	schemas streamSchemaCache
 	// account is that of all jobs of views, sources and sinks. Each query has its own.
 	account *mempool.Account
@@ -64,6 +66,7 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 	s.account = mempool.Process().Open(0)
 	s.account.ExcludesState = true
 	s.columns.limit = o.Memory / cacheShare
+	s.chunks.Limit = o.Memory / chunkShare
 	s.account.Reserve("the views", "").Set(o.Memory/5 + s.columns.limit + StateMemory(o.Memory))
 	s.ctx, s.fail = context.WithCancelCause(mempool.With(context.Background(), s.account))
 	s.mu.databases = map[metadata.ID]*database{}

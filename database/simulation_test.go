@@ -133,6 +133,7 @@ func TestSimulatedSchedules(t *testing.T) {
 			m.testServer = newTestServer(t, inMemory(t), withFaults(&m.storage), func(o *Options) {
 				o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[m.random.IntN(2)]
 				o.testing.baseEntries, o.testing.partBytes, o.testing.sliceBytes = 5+m.random.Uint64N(40), 200<<m.random.IntN(6), 50
+				o.testing.fileBytes = []int{0, 16}[seed/perDatabase%2]
 			})
 			if seed/perDatabase%3 == 1 {
 				m.stateMemory = 2 << 10 // After a restart, the views evict their state instead of logging it.

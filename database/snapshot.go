@@ -20,6 +20,7 @@ import (
 
 // snapshot is a database at one epoch. It is immutable. Only its rows need a reference.
 type snapshot struct {
+	d         *database
 	epoch     uint64
 	committed time.Time
 	catalog   *metadata.Catalog
@@ -33,8 +34,9 @@ type snapshot struct {
 	references atomic.Int64
 }
 
-func newSnapshot(data *pebble.Snapshot) *snapshot {
-	return (&snapshot{data: data, superseded: make(chan struct{})}).retain()
+// newSnapshot returns the state after the last commit. The caller sets its fields, and then calls [fileCollector.opened].
+func (d *database) newSnapshot() *snapshot {
+	return (&snapshot{d: d, data: d.store.Snapshot(), superseded: make(chan struct{})}).retain()
 }
 
 func (s *snapshot) retain() *snapshot {
@@ -46,6 +48,7 @@ func (s *snapshot) retain() *snapshot {
 func (s *snapshot) release() {
 	if s != nil && s.references.Add(-1) == 0 {
 		_ = s.data.Close() // It only unlinks the snapshot.
+		s.d.files.released(s)
 	}
 }
 
@@ -56,7 +59,7 @@ func (s *snapshot) load() (h header, _ error) {
 	err := s.each([]byte{headerKey}, func(_, value []byte) error { return json.Unmarshal(value, &h) })
 	if err != nil {
 		return h, err
-	} else if h.Version > formatVersion {
+	} else if h.Version > LatestFormat {
 		return h, fmt.Errorf("it has format version %d, which this release cannot read; upgrade this server", h.Version)
 	}
 	s.epoch, s.committed = h.Epoch, time.UnixMicro(h.Committed)
@@ -78,7 +81,11 @@ func (s *snapshot) load() (h header, _ error) {
 
 // each calls f for the keys with a prefix. Its arguments are valid during the call.
 func (s *snapshot) each(prefix []byte, f func(key, value []byte) error) error {
-	it, err := s.data.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: successor(prefix)})
+	return s.eachIn(keyRange{prefix, successor(prefix)}, f)
+}
+
+func (s *snapshot) eachIn(r keyRange, f func(key, value []byte) error) error {
+	it, err := s.data.NewIter(&pebble.IterOptions{LowerBound: r.from, UpperBound: r.to})
 	if err != nil {
 		return err
 	}
@@ -148,7 +155,7 @@ type blockFunc func(relation metadata.ID, block string, watermark flow.Time) err
 func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Version, f blockFunc) error {
 	l := layoutOf(o, v)
 	if l.Append {
-		return s.replay(ctx, []metadata.ID{o.ID}, s.stats[o.ID].Floor, f, nil)
+		return s.blockRows(ctx, o, v, f)
 	}
 	var block []byte
 	emit := func(watermark flow.Time) error {
@@ -175,44 +182,6 @@ func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Ver
 // errExpired is returned for a position below the floor of a change log.
 var errExpired = errors.New("the changes after its position are no longer retained")
 
-// logCursor reads a change log.
-type logCursor struct {
-	id metadata.ID
-	*pebble.Iterator
-}
-
-// openLog returns a cursor at the first block after a position.
-func (s *snapshot) openLog(id metadata.ID, after uint64) (*logCursor, error) {
-	if s.stats[id].Floor > after {
-		return nil, errExpired
-	}
-	it, err := s.data.NewIter(&pebble.IterOptions{LowerBound: logKey(id, after+1), UpperBound: keyOf(logKeys, id+1)})
-	if err != nil {
-		return nil, err
-	}
-	it.First()
-	return &logCursor{id, it}, nil
-}
-
-// epoch returns that of the current block, or the greatest number at the end.
-func (c *logCursor) epoch() uint64 {
-	if !c.Valid() {
-		return math.MaxUint64
-	}
-	return epochOfKey(c.Key())
-}
-
-// take returns the current block, and advances. After an error, which Error and Close report, the block is empty and the cursor at its end.
-func (c *logCursor) take() logRecord {
-	value, err := c.ValueAndErr()
-	if err != nil {
-		return logRecord{watermark: flow.MinTime}
-	}
-	r := decodeLogRecord(string(value))
-	c.Next()
-	return r
-}
-
 // replay passes the changes after a position to f, one epoch after another. It calls end, unless that is nil, after each epoch.
 func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64, f blockFunc, end func() error) (err error) {
 	var cursors []*logCursor
@@ -238,8 +207,7 @@ func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64,
 		}
 		for _, c := range cursors {
 			for c.epoch() == epoch {
-				r := c.take()
-				if err := f(c.id, r.block, r.watermark); err != nil {
+				if err := c.pass(ctx, f); err != nil {
 					return err
 				}
 			}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
+	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/exec"
@@ -135,13 +137,17 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 	defer recoverAs(&err)
 	o := w.jobOptions(fresh)
 	job := &dataflow.Job{}
+	earlier := &sweep{before: w.d.store.NextSerial()}
+	sweepEarlierRuns := sync.OnceFunc(func() { w.d.files.requestSweep(w.name, earlier) })
 	job.Checkpointed = func(complete bool) {
 		if complete {
+			sweepEarlierRuns()
 			w.setFailing(nil)
 			w.state.Store(job.StateBytes())
 		}
 	}
-	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded}
+	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded, Chunks: &w.d.server.chunks}
+	in.Parts = func(sink int, l *zset.Layout) dataflow.PartWriter { return w.partWriter(members[sink], l) }
 	in.Commit = func(_ context.Context, checkpoint uint64, all []dataflow.Delivery) error {
 		if err := w.commitSources(members, checkpoint, all); err != nil { // A repeat would find a part of the rows stored.
 			return &flow.Failure{Domain: flow.DomainUser, Message: err.Error(), Cause: err}

@@ -58,6 +58,7 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 			e.store(cmp.Or(c.load.Staging, c.source.Storage), c.update)
 			if c.load.Staging == 0 && (c.source.Ready || c.source.AppendOnly) {
 				e.publish(c.source.ID, c.update.Changes, all[i].Watermark)
+				e.appendParts(c.source, all[i].Parts)
 			}
 		}
 		e.setMarker(w.name, checkpoint)
@@ -112,6 +113,9 @@ func (w *worker) prepareCommit(m *metadata.Object, d *dataflow.Delivery) (c sour
 		changes.Close()
 		return c, nil
 	case l.Append:
+		for _, p := range d.Parts {
+			w.rowsOut.Add(p.Rows)
+		}
 	case !m.Ready && d.Begun:
 		return c, w.storeSnapshot(s, m, d)
 	case m.Ready && c.loaded:

@@ -76,7 +76,7 @@ func (t *storedTable) Supports(p table.Predicate) table.Support {
 func (t *storedTable) plan(predicates []table.Predicate, order []orderKey) access {
 	a := t.chooseAccess(predicates, order)
 	if a.layout.Append {
-		a.ranges = []keyRange{{keyOf(logKeys, t.object.ID), keyOf(logKeys, t.object.ID+1)}}
+		a.ranges = blockRanges(t.object, &t.object.Version)
 	}
 	return a
 }
@@ -88,14 +88,20 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 		s.columns = append(s.columns, t.object.Column(name))
 	}
 	segments := t.d.server.columns.segments(t, &s.access, s.columns)
-	if ranges := s.access.ranges; segments == nil && len(ranges) == 1 && ranges[0].to != nil {
+	if ranges := s.access.ranges; s.access.layout.Append {
+		segments = t.divideBlocks(ranges)
+	} else if segments == nil && len(ranges) == 1 && ranges[0].to != nil {
 		segments = t.divide(ranges[0], uncached)
 	} else if segments == nil {
 		s.splits = [][]*segment{nil}
 		s.ranges = ranges
 		return s
 	}
-	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+maxSplits-1)/maxSplits))
+	splits := maxSplits
+	if s.access.layout.Append && t.snapshot.stats[t.object.Storage].Bytes < splitBytes {
+		splits = 1
+	}
+	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+splits-1)/splits))
 	return s
 }
 
@@ -160,7 +166,7 @@ func (s *tableSource) open(ctx context.Context, split int) splitScanner {
 	if split == len(s.splits) {
 		return &historyScanner{ctx: ctx, source: s, rows: t.d.history(t.snapshot, t.object, t.history.summary)}
 	}
-	return &segmentScanner{rows: t.newScanner(&s.access, s.ranges, s.columns, split == 0), segments: s.splits[split]}
+	return &segmentScanner{ctx: ctx, rows: t.newScanner(&s.access, s.ranges, s.columns, split == 0), segments: s.splits[split]}
 }
 
 type tableReader struct {

@@ -113,7 +113,7 @@ func (s *subscription) next(ctx context.Context, until time.Time) (*table.Chunk,
 	for ctx.Err() == nil {
 		switch {
 		case s.scanner != nil:
-			if c, err := s.scanner.next(eval.RowsPerChunk); err != nil {
+			if c, err := s.scanner.next(ctx, eval.RowsPerChunk); err != nil {
 				return nil, err
 			} else if c != nil {
 				return s.chunk(s.position, slices.Repeat([]int64{1}, c.Rows), c), nil
@@ -124,8 +124,8 @@ func (s *subscription) next(ctx context.Context, until time.Time) (*table.Chunk,
 			s.rows.Add("", false)
 			return s.chunk(s.position, []int64{0}, s.rows.Take()), nil
 		case s.log != nil && s.log.Valid():
-			if c := s.readBlock(); c != nil {
-				return c, nil
+			if c, err := s.readBlock(ctx); c != nil || err != nil {
+				return c, err
 			}
 		case s.log != nil:
 			if err := s.log.Error(); err != nil {
@@ -142,9 +142,12 @@ func (s *subscription) next(ctx context.Context, until time.Time) (*table.Chunk,
 }
 
 // readBlock returns the next block of the log, or nil if that is empty.
-func (s *subscription) readBlock() *table.Chunk {
+func (s *subscription) readBlock(ctx context.Context) (*table.Chunk, error) {
 	epoch := max(s.log.epoch(), s.recovered)
-	block := s.log.take().block
+	block, _, err := s.log.take(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var weights []int64
 	for block != "" {
 		var e zset.Entry
@@ -157,9 +160,9 @@ func (s *subscription) readBlock() *table.Chunk {
 		s.unreported = s.progress
 	}
 	if weights == nil {
-		return nil
+		return nil, nil
 	}
-	return s.chunk(epoch, weights, s.rows.Take())
+	return s.chunk(epoch, weights, s.rows.Take()), nil
 }
 
 func (*subscription) chunk(epoch uint64, weights []int64, rows *table.Chunk) *table.Chunk {

@@ -139,7 +139,7 @@ func (r *resolver) difference(ctx context.Context, n *session.Session, q *parse.
 	}
 	t := &storedTable{snapshot: r.snapshot, catalog: r.catalog, object: view}
 	a := t.plan(nil, nil)
-	a.layout = &zset.Layout{Types: l.Types, Unique: view.Unique} // The columns that the query adds are NULL.
+	a.layout = &zset.Layout{Types: l.Types, Unique: view.Unique, Append: view.InBlocks} // The columns that the query adds are NULL.
 	stored := &directRows{scanner: t.newScanner(&a, a.ranges, zset.All(len(columns)), false), width: len(columns), limit: -1, batch: 1024}
 	defer stored.Close()
 	if err := drain(ctx, stored, func(c *table.Chunk) error { return add(c, -1) }); err != nil {

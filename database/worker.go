@@ -289,6 +289,8 @@ func (d *database) checkJob(ctx context.Context, s *snapshot, c *metadata.Catalo
 func (d *database) deleteJob(w *worker) {
 	if err := d.server.deleteKeys(d.ctx, "jobs/"+string(w.jobOptions(false).Job)+"/", nil); err != nil && d.ctx.Err() == nil {
 		d.log.Warn("deleting the checkpoints of a job", "object", w.object.Name, "err", err)
+	} else if w.object.HasConnector() {
+		d.files.requestSweep(w.name, &sweep{before: d.store.NextSerial()})
 	}
 }
 

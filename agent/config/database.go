@@ -17,6 +17,7 @@ type Database struct {
 	KeyFile        string `yaml:"secret_key_file" about:"file with the base64-encoded 32-byte key that encrypts the secrets of CREATE SECRET, the same on all servers; a single server defaults to a generated key in its data directory"`
 	Memory         Size   `yaml:"memory" about:"memory limit of the SQL server's process, which is not counted in memory"`
 	MaxConnections int    `yaml:"max_connections" about:"maximum number of connections to the SQL server"`
+	MaxFormat      int    `yaml:"max_format" about:"latest version of the stored format to which the databases are upgraded; 1 keeps them readable by release 0.3.0, and 0 sets no limit"`
 	RelayPort      int    `yaml:"relay_port" about:"port on the host of listen.rpc to which other agents forward PostgreSQL clients; 0 lets the operating system choose"`
 }
 
@@ -64,6 +65,9 @@ func (c *Config) checkDatabase(wrong func(key, format string, args ...any)) {
 	}
 	if d.MaxConnections < 1 {
 		wrong("database.max_connections", "it must be more than 0")
+	}
+	if d.MaxFormat < 0 {
+		wrong("database.max_format", "it must be a version, or 0 for the latest")
 	}
 	if d.RelayPort < 0 || d.RelayPort > math.MaxUint16 {
 		wrong("database.relay_port", "%d is not a port", d.RelayPort)

@@ -42,6 +42,8 @@ type Database struct {
 	Relay string `json:"relay,omitempty" msgpack:"w,omitempty"`
 	// Checksum identifies the storage and the key, on which the servers must agree.
 	Checksum uint32 `json:"checksum,omitempty" msgpack:"u,omitempty"`
+	// MaxFormat is the latest version of the databases' format that the server accepts. Releases that know only version 1 omit it.
+	MaxFormat int `json:"max_format,omitempty" msgpack:"df,omitempty"`
 }
 
 // Streams is a member's part in stream storage that several agents share.

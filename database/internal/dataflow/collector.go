@@ -119,7 +119,7 @@ func (c *viewCommitter) Commit(ctx context.Context, _ flow.Epoch, prepared [][]b
 	c.collector.Restored.Close()
 	d := &Delivery{Changes: zset.NewChanges(c.collector.dir)}
 	c.collector.Restored = d.Changes
-	err := d.decode(ctx, c.staging, prepared[0])
+	err := d.decode(ctx, c.staging, prepared[0], keptChunks{})
 	c.collector.failures.restore(d.failing)
 	return err
 }

@@ -21,7 +21,9 @@ import (
 
 // Delivery is what a job has emitted for a relation between two of its checkpoints.
 type Delivery struct {
-	Changes   *zset.Changes
+	Changes *zset.Changes
+	// Parts are those of a [PartWriter]. They follow the changes.
+	Parts     []zset.Part
 	Watermark flow.Time
 	Events
 	// failing is set for a view.
@@ -32,6 +34,7 @@ type Delivery struct {
 type committable struct {
 	Inline    []byte           `msgpack:"inline,omitempty"`
 	File      *checkpoint.File `msgpack:"file,omitempty"`
+	Parts     []zset.Part      `msgpack:"parts,omitempty"`
 	Watermark int64            `msgpack:"watermark,omitempty"`
 	Complete  bool             `msgpack:"complete,omitempty"`
 	Events    *Events          `msgpack:"events,omitempty"`
@@ -42,7 +45,7 @@ type committable struct {
 const inlineBytes = 256 << 10
 
 func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
-	c := committable{Watermark: int64(d.Watermark), Complete: d.Complete()}
+	c := committable{Parts: d.Parts, Watermark: int64(d.Watermark), Complete: d.Complete()}
 	if d.Events != (Events{}) {
 		c.Events = &d.Events
 	}
@@ -82,7 +85,7 @@ func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
 }
 
 // decode adds a committable to the delivery.
-func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []byte) (err error) {
+func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []byte, kept keptChunks) (err error) {
 	var c committable
 	if err := unpack.Unmarshal(data, &c); err != nil {
 		return fmt.Errorf("decoding the changes in a checkpoint: %w", err)
@@ -94,7 +97,10 @@ func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []
 	d.add(*c.Events)
 	if c.Events.Begun {
 		d.Changes.Reset()
+		d.Parts = nil
 	}
+	kept.attach(c.Parts)
+	d.Parts = append(d.Parts, c.Parts...)
 	if c.Failing != nil {
 		d.failing = *c.Failing
 	}

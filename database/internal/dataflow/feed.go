@@ -63,9 +63,10 @@ func (in *Input) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	return f
 }
 
-// item is a block, the watermark after it, or a request to report that the items before it were emitted.
+// item is a block or some chunks with the watermark after them, or a request to report that the items before it were emitted.
 type item struct {
 	block     string
+	chunks    []table.Chunk
 	watermark flow.Time
 	drain     bool
 }
@@ -132,6 +133,10 @@ func (*feedEnumerator) Close() error              { return nil }
 // ErrRetraction is the cause of the failure of a job that was planned for an append-only input, and receives a retraction.
 var ErrRetraction = errors.New("an input that was append-only has retracted a row")
 
+func retractionFailure() error {
+	return &flow.Failure{Domain: flow.DomainUser, Message: ErrRetraction.Error(), Cause: ErrRetraction}
+}
+
 type feedReader struct {
 	feed  *feed
 	wake  func()
@@ -160,6 +165,12 @@ func (r *feedReader) Add(s operator.Split) error {
 
 func (r *feedReader) Read(into *operator.Records[table.Chunk], _ int) (operator.Status, error) {
 	for r.current.block == "" && r.entry.Weight == 0 {
+		if chunks := r.current.chunks; len(chunks) > 0 {
+			r.current.chunks = chunks[1:]
+			into.Split = feedSplit
+			into.Values = append(into.Values, project(&chunks[0], r.feed.columns))
+			return operator.More, nil
+		}
 		if r.current.watermark > r.feed.watermark {
 			// A source emits its watermark at once only if it waits. Which rows are late must not depend on timing.
 			r.feed.watermark = r.current.watermark
@@ -188,7 +199,7 @@ func (r *feedReader) Read(into *operator.Records[table.Chunk], _ int) (operator.
 		} else {
 			r.entry.Weight++
 			if r.feed.input.AppendOnly {
-				return operator.More, &flow.Failure{Domain: flow.DomainUser, Message: ErrRetraction.Error(), Cause: ErrRetraction}
+				return operator.More, retractionFailure()
 			}
 		}
 		r.rows.Add(r.entry.Row, retracted)

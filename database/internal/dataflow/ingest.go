@@ -3,6 +3,7 @@ package dataflow
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/table"
 )
 
@@ -32,6 +34,10 @@ type Ingest struct {
 	Commit func(ctx context.Context, checkpoint uint64, all []Delivery) error
 	// Marker returns the number of the last checkpoint that the database has committed.
 	Marker func() uint64
+	// Parts returns the writer of the append-only sink with an index. While it returns nil, the rows are delivered as changes.
+	Parts func(sink int, l *zset.Layout) PartWriter
+	// Chunks is the memory for [zset.Part.Chunks].
+	Chunks *ChunkBudget
 
 	// delivered is that number as the job knows it, or 0. It belongs to the committers.
 	delivered  uint64
@@ -63,16 +69,17 @@ func (in *Ingest) Sink(l *zset.Layout, timed bool, c *Capture) operator.Sink[tab
 	if c != nil {
 		c.ingest = in
 	}
-	in.sinks = append(in.sinks, &ingestSink{in, l, timed, len(in.sinks), c})
+	in.sinks = append(in.sinks, &ingestSink{ingest: in, layout: l, timed: timed, index: len(in.sinks), capture: c})
 	return in.sinks[len(in.sinks)-1]
 }
 
 type ingestSink struct {
-	ingest  *Ingest
-	layout  *zset.Layout
-	timed   bool
-	index   int
-	capture *Capture
+	ingest   *Ingest
+	layout   *zset.Layout
+	timed    bool
+	index    int
+	capture  *Capture
+	prepared preparedChunks
 }
 
 func (*ingestSink) Info() operator.SinkInfo { return sinkInfo }
@@ -96,6 +103,9 @@ type ingestWriter struct {
 	next  Delivery
 	dirty bool
 	rows  int64 // that it has received
+	// parts, once it is set, replaces the buffer.
+	parts PartWriter
+	kept  keptChunks
 }
 
 // changed makes sure that a checkpoint follows.
@@ -108,7 +118,10 @@ func (w *ingestWriter) changed() {
 
 func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 	w.changed()
-	if w.buffer.Bytes() > ingestBytes {
+	if w.parts == nil && w.sink.layout.Append && w.buffer.Bytes() == 0 {
+		w.parts = w.sink.ingest.Parts(w.sink.index, w.sink.layout)
+	}
+	if w.buffer.Bytes() > ingestBytes || w.parts != nil && w.parts.Bytes() > ingestBytes {
 		w.sink.ingest.committing.RLock()
 		defer w.sink.ingest.committing.RUnlock()
 	}
@@ -117,17 +130,50 @@ func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 			w.apply(c.take(func(e queuedEvents) bool { return e.rows <= w.rows }))
 		}
 		w.rows += int64(b.Values[i].Len())
-		if err := w.buffer.AddChunk(w.ctx.Context, &b.Values[i]); err != nil {
+		if err := w.add(&b.Values[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+func (w *ingestWriter) add(c *table.Chunk) error {
+	switch {
+	case c.Len() == 0:
+		return nil
+	case w.sink.layout.Append && c.Gone != nil && slices.ContainsFunc(eval.Selection(c), func(row int32) bool { return c.Gone[row] }):
+		return retractionFailure()
+	case w.parts == nil:
+		return w.buffer.AddChunk(w.ctx.Context, c)
+	}
+	before := w.parts.Bytes()
+	if err := w.parts.Add(w.ctx.Context, c); err != nil {
+		return err
+	}
+	w.kept.add(w.sink.ingest.Chunks, c, w.parts.Bytes()-before)
+	return nil
+}
+
+// discard drops the rows since the last checkpoint.
+func (w *ingestWriter) discard() {
+	w.buffer.Close()
+	if w.parts != nil {
+		w.parts.Close()
+	}
+	w.sink.ingest.Chunks.release(w.kept.bytes)
+	w.kept = keptChunks{}
+}
+
+func (w *ingestWriter) Close() error {
+	w.discard()
+	w.sink.ingest.Chunks.release(w.sink.prepared.discard())
+	return nil
+}
+
 func (w *ingestWriter) apply(e Events) {
 	w.next.add(e)
 	if w.next.Void || e.Begun && w.sink.capture.Direct {
-		w.buffer.Close()
+		w.discard()
 	}
 }
 
@@ -154,6 +200,13 @@ func (w *ingestWriter) Prepare(b flow.Barrier) (_ []byte, err error) {
 		return nil, err
 	}
 	defer d.Changes.Close()
+	if w.parts != nil {
+		if d.Parts, err = w.parts.Seal(w.ctx.Context); err != nil {
+			return nil, err
+		}
+		w.sink.prepared.put(b.Epoch, w.kept)
+		w.kept = keptChunks{}
+	}
 	return encodeDelivery(w.ctx, &d)
 }
 
@@ -187,7 +240,9 @@ func (c *ingestCommitter) CommitTogether(ctx context.Context, members []commitgr
 		d.Watermark = flow.MinTime
 		for _, prepared := range m.Committables {
 			checkpoint = max(checkpoint, prepared.Epoch)
-			if err := d.decode(ctx, member.staging, prepared.Prepared[0]); err != nil {
+			kept := member.sink.prepared.take(prepared.Epoch)
+			defer in.Chunks.release(kept.bytes)
+			if err := d.decode(ctx, member.staging, prepared.Prepared[0], kept); err != nil {
 				return err
 			}
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/table"
 )
 
 // Job is the job of a view, a sink or some sources.
@@ -149,12 +150,21 @@ func (j *Job) StateBytes() int64 { return j.stateBytes.Load() }
 
 // Push passes a block of a relation's changes to the job, and then a watermark. It blocks while the job is busy.
 func (j *Job) Push(relation uint32, block string, watermark flow.Time) error {
+	return j.push(relation, item{block: block, watermark: watermark})
+}
+
+// PushChunks is like Push for insertions that have all columns of the relation. Each scan takes those that it needs, without a copy.
+func (j *Job) PushChunks(relation uint32, chunks []table.Chunk) error {
+	return j.push(relation, item{chunks: chunks, watermark: flow.MinTime})
+}
+
+func (j *Job) push(relation uint32, it item) error {
 	for _, f := range j.feeds {
 		if f.input.Relation != relation {
 			continue
 		}
 		f.pushed = true
-		if err := j.send(f, item{block: block, watermark: watermark}); err != nil {
+		if err := j.send(f, it); err != nil {
 			return err
 		}
 	}

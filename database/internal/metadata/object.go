@@ -106,6 +106,10 @@ type Version struct {
 	Unique bool  `json:"unique,omitempty"`
 	// AppendOnly indicates that a table, a source or a materialized view never retracts a row, or that a sink requires that.
 	AppendOnly bool `json:"append_only,omitempty"`
+	// InBlocks indicates that the rows of a materialized view are the blocks of its change logs, except for the Superseded ones.
+	InBlocks bool `json:"in_blocks,omitempty"`
+	// Superseded has the checkpoints whose rows a recovery has corrected, in ascending order.
+	Superseded []Checkpoints `json:"superseded,omitempty"`
 	// Bounded indicates that the input of a source ends.
 	Bounded bool `json:"bounded,omitempty"`
 	// MissingColumns has the warnings about the declared columns that no record of a bounded source had.
@@ -138,6 +142,12 @@ type Version struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// FailingRow is the error of one of the rows for which an expression of a materialized view fails, if there are any.
 	FailingRow Failure `json:"failing_row,omitzero"`
+}
+
+// Checkpoints is the range (After, Last].
+type Checkpoints struct {
+	After uint64 `json:"after"`
+	Last  uint64 `json:"last"`
 }
 
 // Load says how the rows that a job delivers relate to the stored rows of a CDC source.

@@ -69,6 +69,8 @@ type Store struct {
 	applied atomic.Uint64
 	// flushingEarly is set while a base snapshot flushes memtables that may be nearly empty.
 	flushingEarly atomic.Bool
+	// serials counts the results of NextSerial.
+	serials atomic.Uint64
 
 	// These belong to the goroutine that commits.
 	next               uint64
@@ -121,7 +123,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 
 func (s *Store) restore(ctx context.Context) (err error) {
 	dir := filepath.Join(s.o.Dir, "db")
-	if err := errors.Join(os.RemoveAll(s.o.Dir), os.MkdirAll(dir, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(s.o.Dir), os.MkdirAll(dir, 0o700), os.Mkdir(filepath.Join(s.o.Dir, blockDirectory), 0o700)); err != nil {
 		return err
 	}
 	if s.base, err = s.latestBase(ctx); err != nil {

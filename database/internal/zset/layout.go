@@ -27,6 +27,9 @@ type Layout struct {
 	Append bool
 }
 
+// Consolidated returns the layout for a [Buffer] in which retractions cancel insertions, even if the rows are stored in their order of arrival.
+func (l *Layout) Consolidated() *Layout { return &Layout{Types: l.Types, Key: l.Key, Unique: l.Unique} }
+
 // AppendKey appends the sort key of a row of a chunk that has all columns.
 func (l *Layout) AppendKey(b []byte, c *table.Chunk, row int) []byte {
 	for _, column := range l.Key {
@@ -43,13 +46,22 @@ func AppendKeyPart(b []byte, t table.Type, v *table.Vector, row int) []byte {
 // AppendRow appends the encoding of a row of a chunk that has all columns.
 func (l *Layout) AppendRow(b []byte, c *table.Chunk, row int) []byte {
 	end := len(b)
-	for i := range l.Types {
-		if v := &c.Columns[i]; v.Null(row) {
+	columns := c.Columns[:len(l.Types)]
+	for i := range columns {
+		v := &columns[i]
+		if v.Null(row) {
 			b = append(b, 0)
-		} else {
-			b = rowenc.AppendValue(append(b, 1), l.Types[i], v, row)
-			end = len(b)
+			continue
 		}
+		switch l.Types[i].Kind.Store() {
+		case table.InIntegers:
+			b = binary.AppendVarint(append(b, 1), v.Integers[row])
+		case table.InTexts:
+			b = rowenc.AppendText(append(b, 1), v.Texts[row])
+		default:
+			b = rowenc.AppendValue(append(b, 1), l.Types[i], v, row)
+		}
+		end = len(b)
 	}
 	return b[:end]
 }

@@ -37,7 +37,7 @@ type Update struct {
 }
 
 // Check compares consolidated changes with the rows that are stored under a prefix. It returns a [*Violation] if they disagree. get
-// may be nil if none of the changed keys is stored.
+// may be nil if none of the changed keys is stored. The changes of an append-only layout are only measured.
 func (l *Layout) Check(c *Changes, prefix []byte, get Reader) (*Update, error) {
 	u := &Update{Changes: c, layout: l, prefix: prefix}
 	if c != nil && c.Duplicate != nil {
@@ -50,7 +50,7 @@ func (l *Layout) Check(c *Changes, prefix []byte, get Reader) (*Update, error) {
 		replaces := previous.Weight < 0 && previous.Key == e.Key
 		previous = e
 		switch {
-		case l.Append && e.Weight < 0, l.Unique && (e.Weight < -1 || e.Weight < 0 && (replaces || get == nil)):
+		case l.Unique && (e.Weight < -1 || e.Weight < 0 && (replaces || get == nil)):
 			return &Violation{Entry: e, Missing: true}
 		case l.Append, l.Unique && (e.Weight < 0 || replaces):
 			return nil

@@ -107,7 +107,7 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Co
 	}
 	o := database.Options{
 		Location: c.config.Storage, Work: c.config.Work, Host: host, Drivers: drivers(c.streamConnection), Memory: c.config.Memory,
-		SecretKey: c.config.SecretKey, Secret: c.secret, ClusterJobs: c.clusterJobs, Log: c.log,
+		SecretKey: c.config.SecretKey, Secret: c.secret, ClusterJobs: c.clusterJobs, MaxFormat: c.maxFormat, Log: c.log,
 	}
 	if c.config.Streams != nil {
 		o.Streams = c.streams
@@ -280,4 +280,9 @@ func (c *child) clusterStreams(context.Context) ([]database.ClusterStream, error
 func (c *child) clusterJobs(context.Context) ([]database.ClusterJob, error) {
 	r, err := c.ask(request{Kind: askClusterJobs})
 	return r.Jobs, err
+}
+
+func (c *child) maxFormat() int {
+	r, _ := c.ask(request{Kind: askMaxFormat}) // Without an answer, the format stays as it is.
+	return r.Format
 }

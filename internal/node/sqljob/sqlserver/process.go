@@ -208,6 +208,8 @@ func answer(c channel, config Config, a Agent, ready func()) (failure string) {
 			r.Streams, err = a.ClusterStreams()
 		case askClusterJobs:
 			r.Jobs = a.ClusterJobs()
+		case askMaxFormat:
+			r.Format = a.MaxFormat()
 		case askAudit:
 			a.Audit(q.Event)
 		}

@@ -83,6 +83,8 @@ type Agent interface {
 	// ClusterStreams and ClusterJobs answer SHOW STREAMS and SHOW JOBS.
 	ClusterStreams() ([]database.ClusterStream, error)
 	ClusterJobs() []database.ClusterJob
+	// MaxFormat answers [database.Options.MaxFormat].
+	MaxFormat() int
 	Audit(Event)
 }
 
@@ -98,6 +100,7 @@ const (
 	askAudit          requestKind = "audit"
 	askClusterStreams requestKind = "cluster-streams"
 	askClusterJobs    requestKind = "cluster-jobs"
+	askMaxFormat      requestKind = "max-format"
 )
 
 type request struct {
@@ -112,6 +115,7 @@ type response struct {
 	Client  Client                   `json:",omitzero"`
 	Values  []string                 `json:",omitempty"`
 	Streams []database.ClusterStream `json:",omitempty"`
+	Format  int                      `json:",omitempty"`
 	Jobs    []database.ClusterJob    `json:",omitempty"`
 }
 

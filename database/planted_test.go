@@ -1,0 +1,36 @@
+package database
+
+import (
+	"bytes"
+	"os"
+	"testing"
+
+	"github.com/weirflow/weir/internal/test/kit/overlay"
+	"github.com/weirflow/weir/internal/test/program"
+)
+
+// plants are bugs that the simulations must find.
+var plants = []struct{ name, test, file, old, new string }{
+	{"sweep the files in the checkpoint of a source", "TestSimulatedBlocks", "file_collector.go", ", except: workersOf(d.catalog())", ""},
+	{"expire the rows of a view with its change log", "TestSimulatedBlocks", "retention.go", "last = min(last, o.Since)", ""},
+	{"read the rows that a recovery has superseded", "TestSimulatedBlocks", "block_rows.go", "after = max(after, gap.Last)", "after = max(after, gap.After)"},
+}
+
+// TestPlantedBugs checks that the simulations find each bug. Without WEIR_VIEW_PLANTS, it only checks that the bugs can still be planted.
+func TestPlantedBugs(t *testing.T) {
+	for _, p := range plants {
+		t.Run(p.name, func(t *testing.T) {
+			patch := overlay.Write(t, p.file, []string{p.old, p.new}, "")
+			if os.Getenv("WEIR_VIEW_PLANTS") == "" {
+				return
+			}
+			cmd := program.Go(t.Context(), "test", "-vet=off", "-failfast", "-overlay", patch, "-run", "^"+p.test+"$", ".")
+			cmd.Env = append([]string{"WEIR_SCHEDULES=500"}, os.Environ()...)
+			out, _ := cmd.CombinedOutput()
+			if !bytes.Contains(out, []byte("--- FAIL: "+p.test)) {
+				t.Fatalf("the bug was not found:\n%.2000s", out)
+			}
+			t.Logf("found: %.400q", out)
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -213,18 +214,27 @@ func (r *resolver) planSources(ctx context.Context, members []*metadata.Object, 
 
 // selectSource adds a source to a session, and returns the query of its rows. exact is for [checkSourceColumns].
 func (r *resolver) selectSource(ctx context.Context, n *session.Session, o *metadata.Object, exact bool) (*parse.Query, error) {
+	q, discovered, err := r.discoverSource(ctx, n, o)
+	if err != nil {
+		return nil, err
+	}
+	return q, cmp.Or(checkSourceColumns(o, discovered, exact), selectDropped(q, o))
+}
+
+// discoverSource adds a source to a session, and returns the query and the columns of all that its connector has now.
+func (r *resolver) discoverSource(ctx context.Context, n *session.Session, o *metadata.Object) (*parse.Query, []table.Column, error) {
 	n.UseRevision(o.SQLRevision)
 	n.UseDateOrder(o.DateOrder)
 	name, err := r.defineSource(ctx, n, o)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	q := parse.SelectAll(&parse.Table{Name: name})
 	bound, err := n.Bind(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return q, checkSourceColumns(o, bound.Columns(), exact)
+	return q, bound.Columns(), nil
 }
 
 // checkSourceColumns returns an error if the columns that a connector has discovered cannot be stored in those of a source without loss.
@@ -235,6 +245,8 @@ func checkSourceColumns(o *metadata.Object, discovered []table.Column, exact boo
 		i := slices.IndexFunc(discovered, func(c table.Column) bool { return c.Name == stored.Name })
 		var now string
 		switch {
+		case stored.Dropped:
+			continue
 		case i < 0:
 			now = "no longer exists"
 		case discovered[i].Type.Declaration() == stored.Type.Declaration(), slices.Contains(integers, discovered[i].Type.Kind) &&

@@ -69,6 +69,11 @@ func (r *resolver) captureOf(n *session.Session, o *metadata.Object) *dataflow.C
 	c := &dataflow.Capture{Source: o}
 	c.Reload = o.Load.Served != o.Load.Requested || !o.Ready && o.Load.Phase == metadata.Following
 	c.Incremental, _ = connector.ParseBool(o.Option("scan.incremental.snapshot.enabled")) // The connector reports an invalid value.
+	c.Altered = func(unread []string) {
+		if w := r.d.workerOf(&o.Version); w != nil && o.FollowsColumns {
+			w.altered.Load().add(o.ID, unread)
+		}
+	}
 	c.Describe = func(err error) *metadata.Failure {
 		words := r.d.wordingOf(r.catalog, o)
 		latest := r.d.catalog()
@@ -105,6 +110,9 @@ func (w *worker) capture(s *snapshot, fresh bool) (members []*metadata.Object, e
 	var probing sync.WaitGroup
 	defer probing.Wait()
 	defer cancel()
+	altered := newAlteredTables()
+	w.altered.Store(altered)
+	probing.Go(func() { w.followColumns(ctx, s, altered) })
 	for id, cause := range omitted {
 		if err := w.editSource(id, func(o *metadata.Object) { leaveOut(o, cause) }); err != nil {
 			return nil, err
@@ -129,6 +137,8 @@ func (w *worker) probe(ctx context.Context, s *snapshot, o *metadata.Object, fre
 		} else if w.open(s, o, true) == nil {
 			_ = w.editSource(o.ID, func(o *metadata.Object) { requestLoad(o, false) }) // It fails only if the worker has been stopped.
 			return
+		} else if slices.ContainsFunc(o.Columns, func(c metadata.Column) bool { return c.Followed && !c.Dropped }) {
+			w.altered.Load().add(o.ID, nil)
 		}
 	}
 }

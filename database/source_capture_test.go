@@ -113,6 +113,7 @@ func TestBadValueBlocksOneSource(t *testing.T) {
 				c.has("1|6")
 				c.fails("ALTER SOURCE a ADD COLUMN x int", "42703", "add it there first")
 				c.do("ALTER TABLE @a ADD COLUMN x int DEFAULT 7")
+				c.fails("ALTER SOURCE a ADD COLUMN x date", "42804", "declare that type")
 				c.exec("ALTER SOURCE a ADD COLUMN x int")
 				c.want("SELECT * FROM a", "1|6|6|7")
 				c.do("UPDATE @a SET v = 8")
@@ -144,9 +145,7 @@ func TestMissingTableBlocksOneSource(t *testing.T) {
 			c.has(fmt.Sprint("2|", i))
 		}
 		c.do("ALTER TABLE @a ADD COLUMN x int DEFAULT 7")
-		c.fails("ALTER SOURCE a ADD COLUMN x date", "42804", "declare that type")
-		c.exec("ALTER SOURCE a ADD COLUMN x int")
-		c.want("SELECT x FROM a", "7")
+		c.eventually("SELECT * FROM a", "2|1|2|7")
 
 		before := c.d.catalog().Objects()
 		c.do("BEGIN; INSERT INTO @a (id, v) VALUES (3, 3); TRUNCATE @a; INSERT INTO @a (id, v) VALUES (4, 4); COMMIT")
@@ -161,5 +160,45 @@ func TestMissingTableBlocksOneSource(t *testing.T) {
 		if u.count != nil && u.count("SELECT count(*) FROM pg_publication_tables WHERE tablename = '"+c.prefix+"a' AND pubname LIKE 'weir_"+c.d.unique+"%'") > 0 {
 			t.Error("the table of a dropped source is still published")
 		}
+	})
+}
+
+func TestSourceFollowsColumns(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		c := newCaptureTest(t, u, "")
+		c.create("a")
+		c.do("INSERT INTO @a VALUES (1, 1, 1)")
+		c.exec(c.source("a", "", "") + "; CREATE MATERIALIZED VIEW copied AS SELECT * FROM a; CREATE INDEX ON a (v)")
+		unlogged := map[string]string{"postgres": "STORED", "mysql": "VIRTUAL"}[u.connector]
+		c.do("ALTER TABLE @a ADD g int GENERATED ALWAYS AS (w + 1) " + unlogged + "; ALTER TABLE @a ADD x int DEFAULT 7; ALTER TABLE @other ADD x int")
+		c.eventually("SELECT * FROM a", "1|1|1|7")
+		c.do("ALTER TABLE @other DROP x; ALTER TABLE @a RENAME COLUMN x TO y; UPDATE @a SET v = 2")
+		c.eventually("SELECT * FROM a", "1|2|1|null|7")
+		c.do("ALTER TABLE @a DROP y")
+		c.testConn = c.server.restart()
+		c.do("ALTER TABLE @a ADD x int DEFAULT 8")
+		c.eventually("SELECT * FROM a WHERE v = 2", "1|2|1|8|null")
+		c.has("1|2|1")
+		c.exec("CREATE MATERIALIZED VIEW later AS SELECT x FROM a")
+		c.do("ALTER TABLE @a DROP x")
+		c.blocked("x")
+		c.want("SELECT * FROM later", "8")
+	})
+}
+
+func TestInvalidTableInFirstSnapshot(t *testing.T) {
+	eachUpstream(t, func(t *testing.T, u upstream) {
+		c := newCaptureTest(t, u, "")
+		c.exec("DROP SOURCE other")
+		const columns = "(id int, v int)"
+		if _, err := c.try(t.Context(), "BEGIN;"+c.source("other", columns, "")+";"+c.source("a", columns, "")+"; COMMIT"); err == nil {
+			t.Fatal("a missing table was loaded")
+		}
+		c.do("INSERT INTO @other VALUES (2, 0, 0)")
+		c.eventually("SELECT count(*) FROM other", "3")
+		c.create("a")
+		c.do("INSERT INTO @a VALUES (1, 1, 1)")
+		c.eventually("SELECT state FROM weir_catalog.objects WHERE name = 'a'", "ready")
+		c.want("SELECT * FROM a", "1|1")
 	})
 }

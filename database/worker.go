@@ -33,6 +33,8 @@ type worker struct {
 	stepSince atomic.Int64
 	// ingestion is the progress of the current run of a source's job, or nil.
 	ingestion atomic.Pointer[ingestion]
+	// altered is set while the job of CDC sources runs.
+	altered atomic.Pointer[alteredTables]
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
 	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none

@@ -33,8 +33,8 @@ type foundTable struct {
 
 type foundColumn struct {
 	replica.Column
-	dataType, charset string
-	virtual           bool
+	dataType, charset, collation string
+	virtual                      bool
 }
 
 const baseTable, versionedTable = "BASE TABLE", "SYSTEM VERSIONED"
@@ -95,7 +95,7 @@ func readColumns(ctx context.Context, c *session, in string, tables map[string]*
 		if f == nil {
 			continue
 		}
-		column := foundColumn{replica.Column{Name: r[1], Type: typeOf(r[2], r[3], r[4], r[5]), Native: r[3]}, r[2], r[6], strings.Contains(r[8], "VIRTUAL")}
+		column := foundColumn{replica.Column{Name: r[1], Type: typeOf(r[2], r[3], r[4], r[5]), Native: r[3]}, r[2], r[6], r[7], strings.Contains(r[8], "VIRTUAL")}
 		f.all = append(f.all, column)
 		switch {
 		case column.virtual:

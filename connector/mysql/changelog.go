@@ -1,12 +1,12 @@
 package mysql
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,7 +16,6 @@ import (
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/table"
 )
 
 // changelog implements [cdc.RowLog].
@@ -24,7 +23,9 @@ type changelog struct {
 	binlogReader
 	to    *cdc.Changelog
 	texts dbrow.Texts
-	key   []byte
+	key   keyList
+	// altered has the tables whose columns are to be offered after the current statement.
+	altered []*sourceTable
 	// window is the table of the last chunk, until the binlog has reached that. If it is the first chunk, the table is followed only
 	// from then on, because its definition is that of the chunk.
 	window *sourceTable
@@ -46,7 +47,7 @@ func (l *changelog) restore(ctx context.Context, c *session) (err error) {
 	l.bytes = &l.to.Bytes
 	var stored map[string]*ddl.Table
 	if err := json.Unmarshal([]byte(cmp.Or(l.Schema, "{}")), &stored); err != nil {
-		return undecodablePosition(err)
+		return cdc.Undecodable(err)
 	}
 	var present []*ddl.Table
 	for i, state := range l.to.Tables {
@@ -67,6 +68,7 @@ func (l *changelog) restore(ctx context.Context, c *session) (err error) {
 		t.state = state
 		t.restore(stored[t.name.String()])
 		l.follow(t)
+		t.offer(t.found)
 		if missing := t.tracked.Undefined(); len(missing) > 0 {
 			l.incomplete = append(l.incomplete, t)
 			present = append(present, t.found.tracked)
@@ -103,7 +105,7 @@ func (l *changelog) Position() (place, bool) {
 	return l.now(), l.Read > 0
 }
 
-func (l *changelog) settle(context.Context) error {
+func (l *changelog) settle(ctx context.Context) error {
 	if t := l.window; t != nil && l.Reached() {
 		l.window = nil
 		if l.followedTable(t.tracked.Name) != t {
@@ -117,7 +119,30 @@ func (l *changelog) settle(context.Context) error {
 		l.incomplete = nil
 		l.schema.stored = false
 	}
+	for ; len(l.altered) > 0; l.altered = l.altered[1:] {
+		c, err := l.session(ctx)
+		if err != nil {
+			return err
+		}
+		if f, err := findTable(ctx, c, l.altered[0].name); err == nil {
+			l.altered[0].offer(f)
+		} else if mends(err) { // Otherwise a later statement has dropped the table.
+			return err
+		}
+	}
 	return nil
+}
+
+// offer passes the present columns of a table to a consumer that wants them.
+func (t *sourceTable) offer(f *foundTable) {
+	if t.Offer == nil {
+		return
+	}
+	var names []string
+	for _, c := range f.columns {
+		names = append(names, c.Name)
+	}
+	t.Offer(names)
 }
 
 func (t *sourceTable) ignored() bool { return t.state == nil || t.state.Pending }
@@ -158,23 +183,19 @@ func (l *changelog) match(r *relation) (err error) {
 		}
 	}
 	for _, name := range r.tracked.Order {
-		r.order = append(r.order, index(name))
-	}
-	unordered := func(i int) bool {
-		return i < 0 || !slices.Contains([]form{signed, unsigned, octets}, r.columns[i].form)
-	}
-	if (r.state.Cursor != nil || l.window == r.sourceTable) && slices.ContainsFunc(r.order, unordered) {
-		return lostCursor(r.sourceTable)
+		i := index(name)
+		converted := i < 0 || r.columns[i].unread || (r.columns[i].form == text) != (r.tracked.Collations[name] != "")
+		if converted && r.state.Restricts(l.window == r.sourceTable) {
+			return lostCursor(r.sourceTable)
+		}
+		r.order = append(r.order, i)
 	}
 	return nil
 }
 
 func (l *changelog) change(r *relation, old, row image) error {
-	if seen := l.window == r.sourceTable; seen || r.state.Cursor != nil {
-		old = l.restrict(r, seen, old)
-		row = l.restrict(r, seen, row)
-	}
 	switch {
+	case r.state.Omits(l.window == r.sourceTable):
 	case old != nil && row != nil:
 		retracted := l.emit(r, old, flow.UpdatedFrom, false)
 		l.emit(r, row, flow.UpdatedTo, retracted)
@@ -184,30 +205,6 @@ func (l *changelog) change(r *relation, old, row image) error {
 		l.emit(r, row, flow.Inserted, false)
 	}
 	return nil
-}
-
-// restrict returns nil for a row whose change a chunk has seen or will see.
-func (l *changelog) restrict(r *relation, seen bool, m image) image {
-	if m == nil || !r.state.Emits(seen, func(cursor [][]byte) int { return l.compare(r, m, cursor) }) {
-		return nil
-	}
-	return m
-}
-
-// compare compares the key of a row with a cursor.
-func (l *changelog) compare(r *relation, m image, cursor [][]byte) (order int) {
-	for i := 0; i < len(cursor) && order == 0; i++ {
-		switch v := &m[r.order[i]]; v.form {
-		case 0: // The key has been dropped, and no chunk selects NULL.
-			order = -1
-		case signed, unsigned:
-			order = cdc.CompareIntegers(v.text(), cursor[i])
-		default:
-			l.key = v.appendAs(l.key[:0], table.Bytes)
-			order = bytes.Compare(l.key, cursor[i])
-		}
-	}
-	return order
 }
 
 // emit adds a change, unless it was read before or is rejected. retracted indicates that the old row of this update has been added.
@@ -226,6 +223,9 @@ func (l *changelog) emit(r *relation, m image, kind flow.ChangeKind, retracted b
 	err := r.put(record, m, &l.texts)
 	if err == nil {
 		to.Add(kind, l.time)
+		if seen := l.window == r.sourceTable; r.state.Restricts(seen) {
+			r.state.Restrict(seen, l.key.of(r, m))
+		}
 		return true
 	}
 	if retracted {
@@ -250,6 +250,11 @@ func (*changelog) partial(r *relation, variable, wanted string) error {
 // executed fails the tables with findings that the source's options do not skip, and logs the other findings.
 func (l *changelog) executed(s ddl.Statement, result ddl.Result) error {
 	l.schema.stored = l.schema.stored && result.Kind != ddl.Other
+	for _, n := range result.Scope {
+		if t := l.followedTable(n); t != nil && t.Offer != nil && !slices.Contains(l.altered, t) {
+			l.altered = append(l.altered, t)
+		}
+	}
 	if len(result.Findings) == 0 {
 		return nil
 	}
@@ -319,11 +324,13 @@ func (l *changelog) Snapshot(ctx context.Context, i, limit int) (cdc.Chunk, erro
 		t.tracked = former.tracked
 	} else if limit > 0 {
 		t.tracked.Order = t.comparableKey()
+		t.tracked.Collations = t.collations()
 	}
 	c, err := l.load(ctx, t, limit)
 	if err != nil {
 		return nil, l.unready(t.name, err)
 	}
+	t.offer(t.found)
 	l.window = t
 	if !state.Pending {
 		l.window = former
@@ -352,21 +359,6 @@ func (l *changelog) lookLocked(ctx context.Context, t *sourceTable, pending bool
 	return found, nil
 }
 
-// comparableKey returns the table's key if the job reads it, and [changelog.compare] knows its order.
-func (t *sourceTable) comparableKey() []string {
-	for _, name := range t.found.key {
-		if !t.reads(name) || !slices.Contains([]string{"tinyint", "smallint", "mediumint", "int", "bigint", "binary", "varbinary"}, t.types[name]) {
-			return nil
-		}
-	}
-	return t.found.key
-}
-
-func lostCursor(t *sourceTable) error {
-	return flow.CodeSourceChanged.Wrap(userFailure("table %v is being loaded in the order of the columns %q, which were converted or are no longer read",
-		t.name, t.tracked.Order), dbrow.Resnapshot)
-}
-
 // load opens the next chunk of a table. If the key has changed, the former one may not be unique, so that chunk is the last.
 func (l *changelog) load(ctx context.Context, t *sourceTable, limit int) (_ *typedChunk, err error) {
 	c := &typedChunk{log: l, chunk: chunk{table: t.name, after: t.state.Cursor, parts: t.found.partCount(), exact: true}}
@@ -376,7 +368,7 @@ func (l *changelog) load(ctx context.Context, t *sourceTable, limit int) (_ *typ
 	for _, name := range t.tracked.Order {
 		c.key = append(c.key, t.field(name))
 	}
-	if slices.Contains(c.key, -1) || len(c.key) < len(c.after) {
+	if slices.Contains(c.key, -1) || len(c.key) < len(c.after) || !maps.Equal(t.tracked.Collations, t.collations()) {
 		return nil, lostCursor(t)
 	}
 	if c.key != nil && slices.Equal(t.tracked.Order, t.comparableKey()) {

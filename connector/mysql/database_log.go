@@ -41,7 +41,7 @@ func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.T
 		err = replica.DecodeTables(at.Tables, &stored)
 	}
 	if err != nil {
-		return nil, undecodablePosition(err)
+		return nil, cdc.Undecodable(err)
 	}
 	l := &databaseLog{tracker: t, tables: map[replica.Name]*replicatedTable{}}
 	for _, r := range stored {

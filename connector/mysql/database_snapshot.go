@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/connector/internal/replica"
 )
@@ -41,16 +40,10 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 	return c, nil
 }
 
-// orderedTypes are compared with a literal in the order in which they are sorted.
-var orderedTypes = strings.Fields("tinyint smallint mediumint int bigint decimal date datetime timestamp char varchar binary varbinary uuid")
-
 // chunkable reports whether a condition can select the rows after a key.
 func (t *replicatedTable) chunkable() bool {
 	return len(t.Key) > 0 && !slices.ContainsFunc(t.definition.Key, func(i int) bool {
-		c := &t.Columns[i]
-		// Other character sets have codes that do not survive a conversion to UTF-8 and back.
-		lossless := slices.Contains([]string{"", "binary", "ascii", "latin1", "utf8mb3", "utf8mb4"}, c.Stored.Charset)
-		return !slices.Contains(orderedTypes, c.DataType) || !lossless
+		return !isComparable(t.Columns[i].DataType, t.Columns[i].Stored.Charset)
 	})
 }
 

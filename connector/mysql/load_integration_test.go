@@ -31,6 +31,7 @@ type loadJob struct {
 	state string
 	ended chan error
 	stop  func()
+	log   strings.Builder // to be read while the job is stopped
 }
 
 type loadedRow struct {
@@ -58,7 +59,7 @@ func (j *loadJob) start(build func(*sdk.Pipeline)) {
 	j.ended = make(chan error, 1)
 	var work sync.WaitGroup
 	work.Go(func() {
-		j.ended <- run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 20 * time.Millisecond, Log: slog.New(slog.DiscardHandler), Durable: run.Durable{State: j.state}})
+		j.ended <- run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 20 * time.Millisecond, Log: slog.New(slog.NewTextHandler(&j.log, nil)), Durable: run.Durable{State: j.state}})
 	})
 	j.stop = func() {
 		cancel()
@@ -155,6 +156,38 @@ func TestIncrementalSnapshot(t *testing.T) {
 			j.addsUp("weight FROM journal")
 		})
 	}
+}
+
+// TestIncrementalSnapshotKeys has a key whose order is not that of its text. Each change also moves its row to another key.
+func TestIncrementalSnapshotKeys(t *testing.T) {
+	eachLoadJob(t, "id", func(t *testing.T, j *loadJob) {
+		j.run("ALTER TABLE t ADD k varchar(9) COLLATE latin1_swedish_ci DEFAULT '', ADD d decimal(5, 1) DEFAULT 0, " +
+			"ADD at timestamp(2) DEFAULT '2020-01-01', DROP PRIMARY KEY, ADD PRIMARY KEY (k, d, at, id)")
+		for _, event := range []string{"INSERT", "UPDATE"} {
+			j.run("CREATE TRIGGER on_" + event + " BEFORE " + event + " ON t FOR EACH ROW SET NEW.d = NEW.id % 2 * 9.5 + 0.5, " +
+				"NEW.k = ELT(1 + ABS(NEW.id + NEW.v) % 7, '', 'a', 'A ', 'B', 'ä', 'Z', '\\''), NEW.at = FROM_UNIXTIME(1000000 + NEW.id % 3 / 4)")
+		}
+		type keyed struct {
+			K, D, At string
+			ID, V    int
+		}
+		source := connector.ConvertEach(mysql.Changes[keyed](j.url, "t", mysql.IncrementalSnapshot(10), mysql.SnapshotConnections(2)),
+			func(c sdk.Change[keyed]) sdk.Change[loadedRow] {
+				return sdk.Change[loadedRow]{Row: loadedRow{ID: c.Row.ID, V: c.Row.V}, Kind: c.Kind}
+			})
+		stop := j.churn("t", 400)
+		for _, rows := range []string{"10", "250"} {
+			j.journal(source)
+			j.awaitQuery("SUM(weight) > " + rows + " FROM journal")
+			j.stop()
+		}
+		if strings.Contains(j.log.String(), "in one piece") {
+			t.Error(&j.log)
+		}
+		stop()
+		j.journal(source)
+		j.addsUp("weight FROM journal")
+	})
 }
 
 // TestAddedTable adds a table to a job. Reading the first table again would repeat its rows in the journal.

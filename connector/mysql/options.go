@@ -30,7 +30,7 @@ func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipC
 
 // IncrementalSnapshot makes the source load its tables in chunks while it reads the binlog. The job takes checkpoints meanwhile, and
 // resumes after the last chunk, so sinks show a part of a table until it has been loaded. A chunk has chunkRows rows, or about 16 MB
-// if that is 0. A table is one chunk unless the source reads its key, and that consists of integers and binary strings.
+// if that is 0. A table is one chunk unless the source reads its key, and that consists of exact numbers, strings, dates and timestamps.
 func IncrementalSnapshot(chunkRows int) SourceOption {
 	return sourceOption(func(s *source) { s.refuse(s.loading.SetIncremental(chunkRows)) })
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -57,10 +56,6 @@ func encodeSchema(tables []*ddl.Table) string {
 	}
 	b, _ := json.Marshal(byName) // These types cannot cause an error.
 	return string(b)
-}
-
-func undecodablePosition(err error) error {
-	return flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)
 }
 
 // restore makes a stored definition, which may be nil, the tracked one. It drops the columns that the job no longer reads.

@@ -141,6 +141,13 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		return nil, err
 	}
 	e.holder = c
+	if e.loading.Supervised { // The reader checks each table, and blocks only those that are invalid.
+		if e.source, err = e.identify(ctx, c); err != nil {
+			return nil, err
+		}
+		e.tables = nil
+		return nil, e.tryLog(ctx)
+	}
 	if e.source, err = e.resolve(ctx, c, discovery.From(ctx).Log); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector/internal/cdc"
@@ -137,6 +138,7 @@ func (s *source) driver() *cdc.Driver[lane, place] {
 	if len(s.tables) == 0 {
 		s.refuse(errors.New("there is no table to read"))
 	}
+	s.loading.Supervised = !slices.ContainsFunc(s.tables, func(t *sourceTable) bool { return !t.Supervised })
 	d := &cdc.Driver[lane, place]{Err: s.err, Options: s.loading, Start: placeOf, Open: s.openChangelog}
 	d.Fields = func(p *place) (*string, *bool) { return &p.Loads, &p.Behind }
 	d.Enumerator = func() (operator.Enumerator, func(operator.Enumerator) operator.Enumerator) { return s.snapshot(), nil }

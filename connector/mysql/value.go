@@ -63,9 +63,9 @@ func (v *value) appendTo(dst []byte) []byte {
 	case double:
 		return strconv.AppendFloat(dst, v.float, 'g', -1, 64)
 	case day:
-		return fmt.Appendf(dst, "%04d-%02d-%02d", c.year, c.month, c.day)
+		return c.appendDate(dst)
 	case moment:
-		dst = fmt.Appendf(dst, "%04d-%02d-%02d %02d:%02d:%02d", c.year, c.month, c.day, c.hour, c.minute, c.second)
+		dst = appendClock(append(c.appendDate(dst), ' '), c.hour, c.minute, c.second)
 		return appendFraction(dst, c.micro, v.scale)
 	case span:
 		n := v.int
@@ -73,18 +73,38 @@ func (v *value) appendTo(dst []byte) []byte {
 			dst = append(dst, '-')
 			n = -n
 		}
-		seconds := n / 1e6
-		dst = fmt.Appendf(dst, "%02d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
+		seconds := int(n / 1e6)
+		dst = appendClock(dst, seconds/3600, seconds/60%60, seconds%60)
 		return appendFraction(dst, int(n%1e6), v.scale)
 	}
 	return append(dst, v.data...)
+}
+
+// appendPair appends a number that is not negative with at least two digits.
+func appendPair(dst []byte, n int) []byte {
+	if n > 99 {
+		return strconv.AppendInt(dst, int64(n), 10)
+	}
+	return append(dst, byte('0'+n/10), byte('0'+n%10))
+}
+
+func (c *calendar) appendDate(dst []byte) []byte {
+	dst = appendPair(appendPair(dst, c.year/100), c.year%100)
+	dst = appendPair(append(dst, '-'), c.month)
+	return appendPair(append(dst, '-'), c.day)
+}
+
+func appendClock(dst []byte, hour, minute, second int) []byte {
+	dst = appendPair(dst, hour)
+	dst = appendPair(append(dst, ':'), minute)
+	return appendPair(append(dst, ':'), second)
 }
 
 func appendFraction(dst []byte, micro, scale int) []byte {
 	if scale <= 0 {
 		return dst
 	}
-	dst = fmt.Appendf(dst, ".%06d", micro)
+	dst = appendPair(appendPair(appendPair(append(dst, '.'), micro/1e4), micro/100%100), micro%100)
 	return dst[:len(dst)-6+min(scale, 6)]
 }
 

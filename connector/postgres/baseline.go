@@ -28,8 +28,9 @@ type tableBaseline struct {
 	Full        bool                `json:"full,omitempty"`
 	Columns     []columnBaseline    `json:"columns"`
 	Partitions  []partitionBaseline `json:"partitions"`
-	// Order has the columns by which a changelog can load the table in chunks.
-	Order []string `json:"order,omitempty"`
+	// Order has the columns by which a changelog can load the table in chunks, and Sorting how each was sorted in the first.
+	Order   []string  `json:"order,omitempty"`
+	Sorting []sorting `json:"sorting,omitempty"`
 
 	state *cdc.Table // nil in a replication
 	// versions identifies the rows of pg_attribute that a chunk must see; see versionsQuery.

@@ -30,7 +30,7 @@ import (
 // reader copies it to a temporary slot of its own connection.
 type capture struct {
 	*source
-	// origin is the source as it was configured. source differs from it if the publication is temporary.
+	// origin is the source as it was configured. source differs from it if the publication is temporary, or tables are left out.
 	origin *source
 	job    discovery.Context
 	// holder is the connection that owns the snapshot's slot. An error on it would drop the slot.
@@ -62,6 +62,9 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	if err := c.checkCapture(ctx, conn, c.job.Log); err != nil {
 		return nil, err
 	}
+	if err := c.leaveOutInvalid(ctx, conn); err != nil {
+		return nil, err
+	}
 	tables, _, err := c.describeTables(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -82,6 +85,42 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	})
 	c.start.Trimmed = c.tables[0].trim
 	return resolved, err
+}
+
+// leaveOutInvalid lets a supervised source start with its valid tables, if it has any. The reader then blocks the others.
+func (c *capture) leaveOutInvalid(ctx context.Context, conn *pgx.Conn) error {
+	if !c.loading.Supervised || len(c.tables) == 1 {
+		return nil
+	}
+	var valid []*sourceTable
+	for i, t := range c.tables {
+		if err := c.only(i).checkOnlyTable(ctx, conn); err == nil {
+			valid = append(valid, t)
+		} else if mends(err) {
+			return err
+		}
+	}
+	if valid != nil {
+		c.source = new(*c.source)
+		c.tables = valid
+	}
+	return nil
+}
+
+// checkOnlyTable returns an error unless a new job can publish and read the source's table.
+func (s *source) checkOnlyTable(ctx context.Context, conn *pgx.Conn) error {
+	tables, _, err := s.describeTables(ctx, conn)
+	if err == nil {
+		s, err = s.resolveReadable(ctx, conn)
+	}
+	if err != nil {
+		return err
+	}
+	t := tables[0]
+	if !t.Published.Included && (t.Publication == "" || s.ownsPublication()) && s.tables[0].Owned && !isStandby(conn.PgConn()) {
+		return t.checkPublishable(s.addStatement(t))
+	}
+	return s.checkPublication(t, dbrow.Columns(s.tables[0].Fields))
 }
 
 // claimSlot checks that the job may use its slot's name, calls publish, and only then drops the slot of the job's earlier run.
@@ -208,18 +247,33 @@ func (c *capture) recordBaselines(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil {
 		return err
 	}
-	baselines := make([]*tableBaseline, len(tables))
-	for i, t := range tables {
+	for _, t := range tables {
 		for j := range t.Partitions {
 			if err := t.Partitions[j].probe(ctx, conn, 0); err != nil {
 				return err
 			}
 		}
+	}
+	c.record(tables, seen)
+	return nil
+}
+
+// recordMemberships is like recordBaselines for tables that the reader validates and loads. It needs to know only that they were published.
+func (c *capture) recordMemberships(ctx context.Context, conn *pgx.Conn) error {
+	tables, seen, err := readStates(ctx, conn, c.newCatalogRequest())
+	if err == nil {
+		c.record(tables, seen)
+	}
+	return err
+}
+
+func (c *capture) record(tables []*tableState, seen xidSnapshot) {
+	baselines := make([]*tableBaseline, len(tables))
+	for i, t := range tables {
 		baselines[i] = newBaseline(c.tables[i].configured, t, dbrow.Columns(c.tables[i].Fields))
 	}
 	c.start.Tables = encodeBaselines(baselines)
 	c.start.Checked = seen.xmin
-	return nil
 }
 
 // retainWAL hands the slot over to the reader, once the snapshot has been read.

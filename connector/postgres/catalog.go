@@ -78,6 +78,8 @@ type columnState struct {
 	Filled bool
 	// Virtual indicates a virtual generated column.
 	Virtual bool
+	// Capturable indicates that the user may read the column, and that it is not generated.
+	Capturable bool
 }
 
 type partitionState struct {
@@ -134,6 +136,7 @@ LATERAL (
 			AND (SELECT relpersistence <> 't' FROM pg_class WHERE oid = inhrelid)) AS child,
 		(SELECT json_agg(col ORDER BY num) FROM (
 			SELECT a.attnum AS num, a.attname AS name, a.xmin::text AS version, a.atttypid::int8 AS type, a.attgenerated = 'v' AS virtual,
+				a.attgenerated = '' AND has_column_privilege(a.attrelid, a.attnum, 'SELECT') AS capturable,
 				CASE WHEN a.attnum > wanted.known THEN EXISTS (SELECT FROM tree
 					WHERE (SELECT atthasmissing FROM pg_attribute WHERE attrelid = tree.oid AND attname = a.attname)) END AS filled,
 				CASE WHEN a.atttypid >= 16384 THEN (

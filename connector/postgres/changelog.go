@@ -2,11 +2,8 @@ package postgres
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -33,7 +30,7 @@ func (s *source) openChangelog(ctx context.Context, from place, to *cdc.Changelo
 	}
 	w := s.newWatcher(from, task.Log)
 	if err := replica.DecodeTables(from.Tables, &w.baselines); err != nil {
-		return nil, undecodablePosition(err)
+		return nil, cdc.Undecodable(err)
 	}
 	l := &changelog{walReader: newWALReader(w, from), barriers: map[string]uint32{}}
 	l.rows = &decoder{pgoutput: &l.pgoutput, changelog: to, values: pgtype.NewMap(), xmin: &w.xmin}
@@ -61,6 +58,9 @@ func (l *changelog) inspect(ctx context.Context) (text bool, err error) {
 		one, err = one.resolve(ctx, w.conn)
 		if err := w.fail(b, err); err != nil {
 			return false, err
+		}
+		if b.Sorting == nil { // Older positions lack it.
+			b.Sorting = one.tables[0].sorting(b.Order)
 		}
 		all.tables = append(all.tables, one.tables[0])
 	}
@@ -93,15 +93,16 @@ func (l *changelog) Snapshot(ctx context.Context, i, limit int) (cdc.Chunk, erro
 		return nil, l.failure("inspecting table "+l.tables[i].configured, err)
 	}
 	rows := &typedChunk{table: t, to: l.rows.changelog}
-	for _, name := range b.Order {
-		rows.key = append(rows.key, slices.Index(dbrow.Columns(t.Fields), name))
+	if b.state.Cursor != nil && !slices.Equal(b.Sorting, t.sorting(b.Order)) {
+		return nil, b.keyAltered()
 	}
-	if b.Order == nil || slices.Contains(rows.key, -1) {
-		rows.key = nil
+	if b.Order != nil && slices.Equal(b.Order, t.chunkKey()) {
+		rows.baseline = b
+	} else { // A former key may no longer be unique.
 		limit = 0
 	}
 	rows.chunk, err = l.openChunk(ctx, chunkRequest{table: b, barrier: l.barriers[b.membership()],
-		list: t.selected(), binary: true, key: b.Order, after: b.state.Cursor, limit: limit})
+		list: t.selected(), binary: true, key: b.Order, after: b.state.Cursor, limit: limit, byColumn: !t.Readable})
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +138,8 @@ func (l *changelog) prepare(ctx context.Context, i int) (_ *sourceTable, b *tabl
 		one.tables[0].preferText()
 	}
 	if b.state.Pending {
-		b.Order = one.tables[0].comparableKey()
+		b.Order = one.tables[0].chunkKey()
+		b.Sorting = one.tables[0].sorting(b.Order)
 	}
 	b.state.Estimate = one.tables[0].Rows
 	return one.tables[0], b, nil
@@ -145,20 +147,6 @@ func (l *changelog) prepare(ctx context.Context, i int) (_ *sourceTable, b *tabl
 
 // membership changes if the publication may have omitted changes of the table.
 func (b *tableBaseline) membership() string { return fmt.Sprintln(b.OID, b.Publication, b.Membership) }
-
-// comparableKey returns the columns of the key, if [compareKeys] knows the order of all their types.
-func (t *tableDefinition) comparableKey() (key []string) {
-	for _, num := range t.Key {
-		at := slices.IndexFunc(t.columns, func(c sourceColumn) bool { return c.Num == num && slices.Contains(orderedTypes, c.Declared) })
-		if at < 0 {
-			return nil
-		}
-		key = append(key, t.columns[at].Name)
-	}
-	return key
-}
-
-var orderedTypes = []uint32{pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID, pgtype.UUIDOID}
 
 // adopt validates and publishes the only table of a source, and returns its present baseline.
 func (l *changelog) adopt(ctx context.Context, one *source, former *tableBaseline) (*tableBaseline, error) {
@@ -201,8 +189,9 @@ type typedChunk struct {
 	table *sourceTable
 	to    *cdc.Changelog
 	texts dbrow.Texts
-	key   []int // the indexes of the fields
-	row   [][]byte
+	// baseline is nil if the chunk has no limit.
+	baseline *tableBaseline
+	row      [][]byte
 }
 
 func (c *typedChunk) Next(ctx context.Context, at flow.Time) (_ bool, err error) {
@@ -211,40 +200,4 @@ func (c *typedChunk) Next(ctx context.Context, at flow.Time) (_ bool, err error)
 	}
 	c.to.Bytes += c.table.add(c.row, at, c.to.To, &c.texts, func() string { return "table " + c.name + ", a row of its snapshot" })
 	return true, nil
-}
-
-func (c *typedChunk) Key() (key [][]byte) {
-	for _, i := range c.key {
-		key = append(key, appendKey(nil, c.row[i], c.table.reads[i].binary == nil))
-	}
-	return key
-}
-
-// appendKey appends the text of an integer or a UUID.
-func appendKey(dst, v []byte, isText bool) []byte {
-	switch {
-	case isText:
-		return append(dst, v...)
-	case len(v) == 2:
-		return strconv.AppendInt(dst, int64(int16(binary.BigEndian.Uint16(v))), 10)
-	case len(v) == 4:
-		return strconv.AppendInt(dst, int64(int32(binary.BigEndian.Uint32(v))), 10)
-	case len(v) == 8:
-		return strconv.AppendInt(dst, int64(binary.BigEndian.Uint64(v)), 10)
-	}
-	for _, n := range []int{4, 2, 2, 2} {
-		dst = append(hex.AppendEncode(dst, v[:n]), '-')
-		v = v[n:]
-	}
-	return hex.AppendEncode(dst, v)
-}
-
-// compareKeys compares the key of a tuple, whose columns have the given positions, with a cursor.
-func compareKeys(row []value, key []int, cursor [][]byte) (order int) {
-	var buffer [36]byte
-	for i := 0; i < len(key) && order == 0; i++ {
-		a := appendKey(buffer[:0], row[key[i]].data, row[key[i]].kind == 't')
-		order = cdc.CompareIntegers(a, cursor[i]) // That is also the order of UUIDs.
-	}
-	return order
 }

@@ -24,6 +24,8 @@ type chunkRequest struct {
 	key   []string
 	after [][]byte
 	limit int
+	// byColumn indicates that the user may read only some columns, which is not enough for LOCK TABLE.
+	byColumn bool
 }
 
 // relation returns the table as a query names it, without its inheritance children.
@@ -181,7 +183,11 @@ func (t *tableState) versions() string {
 	return strings.Join(list, ",")
 }
 
+// lock returns statements that lock the table. They select a row only if the table was rewritten after the snapshot.
 func (r *chunkRequest) lock() string {
+	if r.byColumn {
+		return lockStatement(r.table.relation()) + rewrittenQuery + " HAVING count(*) > 0; "
+	}
 	return "LOCK TABLE " + r.table.relation() + " IN ACCESS SHARE MODE; "
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/weirflow/weir/connector/internal/cdc"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
@@ -36,7 +37,7 @@ func (s *source) openDatabase(ctx context.Context, position []byte, t *replica.T
 		err = replica.DecodeTables(at.Tables, &stored)
 	}
 	if err != nil {
-		return nil, undecodablePosition(err)
+		return nil, cdc.Undecodable(err)
 	}
 	c := s.newDatabaseCatalog(at, t, stored)
 	l := &databaseLog{walReader: newWALReader(c.watcher, at), catalog: c}
@@ -66,11 +67,11 @@ func (l *databaseLog) Committed(position []byte) {
 	}
 }
 
-func (*databaseLog) begin()                        {}
-func (*databaseLog) commit()                       {}
-func (*databaseLog) typeMessage([]byte)            {}
-func (*databaseLog) describe(_, _ *relation) error { return nil }
-func (l *databaseLog) empty() bool                 { return l.catalog.tracker.Empty() }
+func (*databaseLog) begin()                              {}
+func (*databaseLog) commit()                             {}
+func (*databaseLog) describeType(uint32, string, string) {}
+func (*databaseLog) describe(_, _ *relation) error       { return nil }
+func (l *databaseLog) empty() bool                       { return l.catalog.tracker.Empty() }
 
 func (l *databaseLog) truncate(r *relation) error {
 	if t := l.table(r.oid); t != nil {

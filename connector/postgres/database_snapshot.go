@@ -21,7 +21,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 		return nil, replica.Unready("the job has not read the WAL up to the last change of the table's definition")
 	}
 	list, key := selectList(d)
-	if key == nil {
+	if !t.divisible && after == nil {
 		limit = 0
 	}
 	c, err := l.openChunk(ctx, chunkRequest{table: t.Baseline, barrier: t.Barrier, list: list, key: key,
@@ -36,7 +36,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 	if key == nil {
 		t.Baseline.window = c.snapshot
 	}
-	return &databaseChunk{c, key == nil, make([]replica.Value, len(d.Columns))}, nil
+	return &databaseChunk{c, limit == 0, make([]replica.Value, len(d.Columns))}, nil
 }
 
 // selectList returns the list of all columns, and the names of those of the key.

@@ -35,6 +35,7 @@ type replicatedTable struct {
 	definition *replica.Definition
 	captured   *replica.Captured // nil once the table is no longer replicated
 	published  bool
+	divisible  bool // into chunks
 }
 
 type replicatedColumn struct {
@@ -123,6 +124,7 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 	}
 	t.Columns = columns
 	t.definition = d
+	t.divisible = f.comparableKey(f.Key) != nil
 	t.published = f.state.Published.Included
 	return e
 }

@@ -75,6 +75,10 @@ type sourceColumn struct {
 	// Generated is true for a generated column that logical replication omits. Expression is its generation expression.
 	Generated  bool
 	Expression string
+	// Comparable indicates that a comparison with a parameter has the order of ORDER BY. The server does not find the operators of a type
+	// outside the search path, or of a domain over an enum, and does not infer the type of a composite parameter.
+	Comparable bool
+	Collation  string
 }
 
 const columnQuery = `SELECT attrelid::int8, attnum::int, attname::text, atttypid, atttypmod, format_type(atttypid, atttypmod),
@@ -84,7 +88,9 @@ const columnQuery = `SELECT attrelid::int8, attnum::int, attname::text, atttypid
 	attlen = -1 AND attstorage IN ('x', 'e'),
 	attgenerated = 'v' OR attgenerated = 's' AND current_setting('server_version_num')::int < 180000,
 	CASE WHEN $2::bool AND attgenerated <> ''
-		THEN (SELECT pg_get_expr(adbin, adrelid, true) FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum) ELSE '' END
+		THEN (SELECT pg_get_expr(adbin, adrelid, true) FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum) ELSE '' END,
+	t.typtype = 'e' OR b.typtype IN ('b', 'r') AND b.typname !~ '^_?reg' AND pg_type_is_visible(b.oid) IS TRUE,
+	coalesce((SELECT format('%s.%I', collnamespace::regnamespace, collname) FROM pg_collation WHERE oid = attcollation), '')
 FROM pg_attribute JOIN pg_type t ON t.oid = atttypid, LATERAL (SELECT * FROM pg_type WHERE oid = (SELECT ` + baseType + `) OFFSET 0) AS b
 WHERE attrelid = ANY ($1::int8[]::oid[]) AND attnum > 0 AND NOT attisdropped ORDER BY 1, 2`
 

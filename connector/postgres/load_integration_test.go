@@ -5,6 +5,7 @@ package postgres_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,6 +60,57 @@ func TestIncrementalSnapshot(t *testing.T) {
 			j.start().follows()
 		})
 	}
+}
+
+// TestIncrementalSnapshotKeys has keys whose order is not that of their bytes. Each change also moves its row to another key.
+func TestIncrementalSnapshotKeys(t *testing.T) {
+	t.Parallel()
+	for typ, expression := range map[string]string{
+		`varchar(9) COLLATE "und-x-icu"`: "(ARRAY['', 'a', 'B', 'ä', 'Z'])[1 + n % 5]",
+		"numeric":                        "n % 23 - 11.5",
+		"timestamptz":                    "'2000-01-01'::timestamptz + (n % 23 - 11) * interval '1 day'",
+		"mood":                           "(enum_range(NULL::mood))[1 + n % 3]",
+	} {
+		t.Run(typ, func(t *testing.T) {
+			s := newSchema(t, plainTable+fmt.Sprintf(`CREATE TYPE mood AS ENUM ('sad', 'fine', 'happy'); TRUNCATE t;
+				ALTER TABLE t DROP CONSTRAINT t_pkey, ADD k %s, ADD PRIMARY KEY (k, id), ADD UNIQUE (id);
+				CREATE FUNCTION place() RETURNS trigger LANGUAGE plpgsql AS $$DECLARE n int = abs(NEW.id + NEW.v); BEGIN NEW.k = %s; RETURN NEW; END$$;
+				CREATE TRIGGER place BEFORE INSERT OR UPDATE ON t FOR EACH ROW EXECUTE FUNCTION place();
+				INSERT INTO t SELECT generate_series(-100, 100), 0`, typ, expression))
+			type keyed struct {
+				ID int64
+				V  *string
+				K  string
+			}
+			j := s.job()
+			source := postgres.Changes[keyed](s.url, "t", postgres.Slot(s.name), postgres.IncrementalSnapshot(15), postgres.SnapshotConnections(2))
+			j.custom = connector.ConvertEach(source, func(c sdk.Change[keyed]) sdk.Change[pair] {
+				return sdk.Change[pair]{Row: pair{ID: c.Row.ID, V: c.Row.V}, Kind: c.Kind}
+			})
+			stop := s.churn("t", 200)
+			for _, rows := range []int{0, 120} {
+				j.start()
+				await(t, "the snapshot to advance", func() bool { return j.hasEnded() || s.count("(SELECT DISTINCT id FROM journal) AS ids") > rows })
+				j.suspend()
+				if strings.Contains(j.log.String(), "in one piece") {
+					t.Fatal(j.log)
+				}
+			}
+			stop()
+			j.start().follows()
+		})
+	}
+}
+
+func TestIncrementalSnapshotWithColumnPrivileges(t *testing.T) {
+	t.Parallel()
+	s := newSchema(t, plainTable+`CREATE ROLE $name LOGIN REPLICATION PASSWORD 'reader'; GRANT USAGE ON SCHEMA $name TO $name;
+		GRANT SELECT (id, v) ON t TO $name; CREATE PUBLICATION $name FOR TABLE t; ALTER PUBLICATION $name OWNER TO $name`)
+	defer s.do("DROP OWNED BY $name; DROP ROLE $name")
+	j := s.job()
+	j.custom = postgres.Changes[pair](strings.Replace(s.url, "weir:weir", s.name+":reader", 1), "t", postgres.Slot(s.name),
+		postgres.IncrementalSnapshot(2), postgres.SnapshotConnections(2))
+	j.start().follows().suspend()
 }
 
 // TestAddedTable adds a table to a job. Reading the first table again would repeat its rows in the journal.

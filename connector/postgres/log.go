@@ -71,6 +71,7 @@ type decoder struct {
 	skip      int64  // changes of the current transaction that were read before
 	position  string // the commit LSN of the transaction, once a row has needed it
 	held      heldRows
+	key       []byte
 }
 
 // typedRelation is the part of a relation that a decoder uses.
@@ -165,9 +166,9 @@ func (d *decoder) match(r *relation) error {
 	if err := d.guard.matchColumns(r); err != nil {
 		return err
 	}
-	for _, name := range b.Order {
+	for i, s := range b.Sorting {
 		r.order = append(r.order, slices.IndexFunc(r.logged, func(c loggedColumn) bool {
-			return c.name == name && slices.Contains(orderedTypes, c.typ)
+			return c.name == b.Order[i] && sortedAs(d.column(c.typ).Type) == s.Type
 		}))
 	}
 	for i, column := range r.names {
@@ -206,7 +207,7 @@ func (d *decoder) change(r *relation, what, form byte) error {
 	return err
 }
 
-func (d *decoder) decode(r *relation, what, form byte) (err error) {
+func (d *decoder) decode(r *relation, what, form byte) error {
 	if d.guard.described != nil || !r.admitted {
 		if err := d.guard.admit(r); err != nil {
 			return err
@@ -219,7 +220,7 @@ func (d *decoder) decode(r *relation, what, form byte) (err error) {
 				Suffix("; if the table is partitioned, first alter each partition in the same way"))
 	}
 	for i := range d.old {
-		if form == 'K' && i < len(r.key) && !r.key[i] {
+		if form == 'K' && !r.key[i] {
 			d.old[i] = value{kind: unknown}
 		}
 	}
@@ -232,44 +233,19 @@ func (d *decoder) decode(r *relation, what, form byte) (err error) {
 			return err
 		}
 	}
-	if what, err = d.restrict(r, what); what == 0 {
-		return err
+	switch seen, certain := r.baseline.window.sees(d.current); {
+	case !certain:
+		return fmt.Errorf("table %s: %s", r.baseline.Name, uncertainChunk)
+	case r.baseline.state.Omits(seen):
+		return nil
+	case r.baseline.state.Restricts(seen) && (r.lacksKey(d.old, nil) || r.lacksKey(d.new, d.old)):
+		return r.baseline.keyAltered()
 	}
 	if d.at.Holding && r.deferrableKey != nil {
 		return d.changeWithDeferrableKey(r, what, !slices.Contains(r.key, false) && (what == 'I' || form == 'O'))
 	}
 	d.emitChange(r, what, d.old, d.new)
 	return nil
-}
-
-// restrict returns what remains of a change in the part of the table that has been loaded, or 0.
-func (d *decoder) restrict(r *relation, what byte) (_ byte, err error) {
-	b := r.baseline
-	seen, certain := b.window.sees(d.current)
-	if !certain {
-		return 0, fmt.Errorf("table %s: %s", b.Name, uncertainChunk)
-	}
-	if !seen && b.state.Cursor == nil {
-		return what, nil
-	}
-	emits := func(row []value) bool {
-		return len(row) > 0 && b.state.Emits(seen, func(cursor [][]byte) int {
-			if slices.ContainsFunc(r.order, func(i int) bool { return i < 0 || len(row[i].data) == 0 }) {
-				err = flow.CodeSourceChanged.Wrap(userFailure("the key of table %s was altered during its snapshot", b.Name), dbrow.Resnapshot)
-				return 0
-			}
-			return compareKeys(row, r.order, cursor)
-		})
-	}
-	switch old, row := emits(d.old), emits(d.new); {
-	case err != nil || !old && !row:
-		return 0, err
-	case !row:
-		return 'D', nil
-	case !old && len(d.old) > 0:
-		return 'I', nil
-	}
-	return what, nil
 }
 
 // emitChange emits the records of an insertion, an update or a deletion.
@@ -309,7 +285,19 @@ func (d *decoder) emit(r *relation, row, old []value, kind flow.ChangeKind) (add
 		return false, err
 	}
 	d.changelog.To.Add(kind, d.time)
+	if seen, _ := r.baseline.window.sees(d.current); r.baseline.state.Restricts(seen) {
+		d.key = r.appendKey(d.key[:0], row, old)
+		r.baseline.state.Restrict(seen, d.key)
+	}
 	return true, nil
+}
+
+// valueAt returns a value of a row, or that of the old row if the update has omitted it.
+func valueAt(i int, row, old []value) value {
+	if row[i].kind == 'u' && i < len(old) && old[i].kind != unknown {
+		return old[i]
+	}
+	return row[i]
 }
 
 func (d *decoder) fill(r *relation, row, old []value) error {
@@ -321,14 +309,11 @@ func (d *decoder) fill(r *relation, row, old []value) error {
 		}
 		r.SetPosition(record, d.position)
 	}
-	for i, v := range row {
-		if i >= len(r.reads) || r.reads[i] == nil {
+	for i, read := range r.reads {
+		if read == nil {
 			continue
 		}
-		read := r.reads[i]
-		if v.kind == 'u' && i < len(old) && old[i].kind != 'u' && old[i].kind != unknown {
-			v = old[i]
-		}
+		v := valueAt(i, row, old)
 		var err error
 		switch v.kind {
 		case 'n', 'b', 't':
@@ -353,7 +338,7 @@ var errUnsent = errors.New("the WAL omits the value because it is an unchanged T
 func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err error) {
 	var raw []byte
 	for i, v := range row {
-		if i < len(r.names) && (r.key[i] || v.kind == 't') && len(raw) < operator.MaxBadRaw {
+		if (r.key[i] || v.kind == 't') && len(raw) < operator.MaxBadRaw {
 			raw = fmt.Appendf(raw, "%s=%q ", r.names[i], v.data)
 		}
 	}

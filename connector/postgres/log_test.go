@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -186,10 +187,12 @@ func TestLog(t *testing.T) {
 					fmt.Fprintf(&to.said, "error: %v\n", err)
 				}
 				// One that is cut off is an error, and nothing worse.
-				for n := 1; n < len(b); n++ {
+				for n := range b {
 					cut := newDecoder(l.at, tables)
 					cut.of = maps.Clone(l.of)
-					_ = cut.message(b[:n:n])
+					if err := cut.message(b[:n:n]); !errors.Is(err, errShort) {
+						t.Errorf("the first %d bytes of %q give the error %v", n, line, err)
+					}
 				}
 			}
 			fmt.Fprintf(&to.said, "at %s, %d read behind it\n", pglogrepl.LSN(l.at.LSN), l.at.Read)
@@ -198,6 +201,13 @@ func TestLog(t *testing.T) {
 		d.Fatalf(t, "unknown command")
 		return ""
 	})
+}
+
+func TestPanicOfConsumerIsNotHidden(t *testing.T) {
+	d := newDecoder(place{}, nil)
+	d.xmin = nil
+	defer func() { _ = recover() }()
+	t.Errorf("the result is %v", d.message(message(t, nil, []string{"begin", "1"})))
 }
 
 // TestSlots: which slots have all that comes behind a place, and of which people are told.
@@ -258,6 +268,8 @@ func FuzzLog(f *testing.F) {
 	table := append([]byte{'R', 0, 0, 0, 7}, "public\x00people\x00f\x00\x02\x01id\x00\x00\x00\x00\x14\xff\xff\xff\xff\x00name\x00\x00\x00\x00\x19\xff\xff\xff\xff"...)
 	f.Add([]byte("I\x00\x00\x00\x07N\x00\x02b\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x01t\x00\x00\x00\x01x"))
 	f.Add([]byte("U\x00\x00\x00\x07K\x00\x02n\x00\x00\x02un"))
+	f.Add([]byte("I\x00\x00\x00\x07N\x00\x02b\x00\x00\x00\x01\x00n"))
+	f.Add([]byte("I\x00\x00\x00\x07N\x00\x01n"))
 	f.Add(table)
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		l := newDecoder(place{}, tables)

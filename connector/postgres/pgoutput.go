@@ -2,10 +2,10 @@ package postgres
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
@@ -31,7 +31,7 @@ type pgoutput struct {
 type consumer interface {
 	begin()
 	commit()
-	typeMessage(b []byte)
+	describeType(oid uint32, schema, name string)
 	// describe receives a Relation message, and the previous one for that relation or nil.
 	describe(r, before *relation) error
 	// change receives an insertion ('I'), an update ('U') or a deletion ('D'). form is that of the first tuple: the whole old row
@@ -80,18 +80,10 @@ func parseBegin(message []byte) (_ transaction, ok bool) {
 	return transaction{binary.BigEndian.Uint32(message[17:]), pglogrepl.LSN(binary.BigEndian.Uint64(message[1:]))}, true
 }
 
-var errShort = errors.New("a replication message is truncated")
-
-func (p *pgoutput) message(b []byte) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			if _, ok := cause.(runtime.Error); !ok {
-				panic(cause) // It is not caused by the message, so the task reports it.
-			}
-			err = errShort
-		}
-	}()
-	switch b[0] {
+// message passes a message to the consumer, unless it is malformed.
+func (p *pgoutput) message(b []byte) error {
+	m := messageReader{rest: b}
+	switch what := m.uint8(); what {
 	case 'B':
 		if p.current, p.open = parseBegin(b); !p.open {
 			return errShort
@@ -100,96 +92,150 @@ func (p *pgoutput) message(b []byte) (err error) {
 		p.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
 		p.consumer.begin()
 	case 'C':
+		if len(b) < 26 {
+			return errShort
+		}
 		p.consumer.commit()
 		p.open = false
 		p.at.LSN = binary.BigEndian.Uint64(b[10:])
 	case 'Y':
-		p.consumer.typeMessage(b[1:])
-	case 'R':
-		r := parseRelation(b[1:])
-		before := p.of[r.oid]
-		p.of[r.oid] = r
-		p.guard.described = r
-		return p.consumer.describe(r, before)
-	case 'I', 'U', 'D':
-		return p.parseChange(b[0], binary.BigEndian.Uint32(b[1:]), b[5:])
-	case 'T':
-		p.guard.described = nil
-		for ids := b[6:]; len(ids) > 0 && err == nil; ids = ids[4:] {
-			if r := p.of[binary.BigEndian.Uint32(ids)]; r != nil {
-				err = p.consumer.truncate(r)
-			}
+		oid := m.uint32()
+		schema := m.string()
+		name := m.string()
+		if m.err == nil {
+			p.consumer.describeType(oid, schema, name)
 		}
+	case 'R':
+		return p.parseRelation(&m)
+	case 'I', 'U', 'D':
+		return p.parseChange(what, &m)
+	case 'T':
+		return p.parseTruncate(&m)
 	}
-	return err
-}
-
-func zeroEnded(b []byte) (string, []byte) {
-	n := bytes.IndexByte(b, 0)
-	return string(b[:n]), b[n+1:]
+	return m.err
 }
 
 // parseRelation parses a Relation message, which precedes the first change of a table, and the first after it was altered.
-func parseRelation(b []byte) *relation {
-	r := &relation{oid: binary.BigEndian.Uint32(b)}
-	schema, b := zeroEnded(b[4:])
-	name, b := zeroEnded(b)
-	r.title = quoted(pgx.Identifier{schema, name})
-	r.logged = make([]loggedColumn, binary.BigEndian.Uint16(b[1:]))
-	b = b[3:]
-	for i := range r.logged {
-		c := &r.logged[i]
-		r.key = append(r.key, b[0]&1 != 0)
-		c.name, b = zeroEnded(b[1:])
-		c.typ = binary.BigEndian.Uint32(b)
-		c.modifier = int32(binary.BigEndian.Uint32(b[4:]))
+func (p *pgoutput) parseRelation(m *messageReader) error {
+	r := &relation{oid: m.uint32(), title: quoted(pgx.Identifier{m.string(), m.string()})}
+	m.uint8() // the replica identity
+	for n := m.uint16(); n > 0 && m.err == nil; n-- {
+		r.key = append(r.key, m.uint8()&1 != 0)
+		c := loggedColumn{name: m.string(), typ: m.uint32(), modifier: int32(m.uint32())}
+		r.logged = append(r.logged, c)
 		r.names = append(r.names, c.name)
-		b = b[8:]
 	}
-	return r
+	if m.err != nil {
+		return m.err
+	}
+	before := p.of[r.oid]
+	p.of[r.oid] = r
+	p.guard.described = r
+	return p.consumer.describe(r, before)
 }
 
-func (p *pgoutput) parseChange(what byte, oid uint32, b []byte) (err error) {
+func (p *pgoutput) parseChange(what byte, m *messageReader) error {
+	oid := m.uint32()
 	r := p.of[oid]
 	if r == nil {
-		return fmt.Errorf("the replication stream has a change of relation %d, but has not described that relation", oid)
+		return cmp.Or(m.err, fmt.Errorf("the replication stream has a change of relation %d, but has not described that relation", oid))
 	}
-	form := b[0]
+	form := m.uint8()
+	next := form
 	p.old = p.old[:0]
 	p.new = p.new[:0]
-	if what != 'I' && form != 'N' {
-		if p.old, b, err = tuple(p.old, b[1:]); err != nil {
-			return err
+	if what == 'D' || what == 'U' && form != 'N' {
+		p.old = m.tuple(p.old, len(r.logged))
+		if what == 'U' {
+			next = m.uint8()
 		}
 	}
-	if what != 'D' {
-		if b[0] != 'N' {
-			return fmt.Errorf("a change has a tuple of the unknown kind %q", b[0])
-		}
-		if p.new, _, err = tuple(p.new, b[1:]); err != nil {
-			return err
-		}
+	if (next == 'N') == (what == 'D') {
+		m.fail(fmt.Errorf("a change has a tuple of the unexpected kind %q", next))
+	} else if what != 'D' {
+		p.new = m.tuple(p.new, len(r.logged))
 	}
-	err = p.consumer.change(r, what, form)
+	if m.err != nil {
+		return m.err
+	}
+	err := p.consumer.change(r, what, form)
 	p.guard.described = nil
 	return err
 }
 
-func tuple(into []value, b []byte) ([]value, []byte, error) {
-	n := int(binary.BigEndian.Uint16(b))
-	b = b[2:]
-	for range n {
-		v := value{kind: b[0]}
-		b = b[1:]
+func (p *pgoutput) parseTruncate(m *messageReader) (err error) {
+	n := m.uint32()
+	m.uint8() // the options
+	if m.err != nil || uint64(len(m.rest)) < 4*uint64(n) {
+		return errShort
+	}
+	p.guard.described = nil
+	for ; n > 0 && err == nil; n-- {
+		if r := p.of[m.uint32()]; r != nil {
+			err = p.consumer.truncate(r)
+		}
+	}
+	return err
+}
+
+var errShort = errors.New("a replication message is truncated")
+
+// messageReader reads the fields of a message. After its first error, they are zero.
+type messageReader struct {
+	rest []byte
+	err  error
+}
+
+func (m *messageReader) fail(err error) {
+	if m.err == nil {
+		m.err = err
+	}
+	m.rest = nil
+}
+
+// zeros stands in for a field that a message lacks.
+var zeros [4]byte
+
+func (m *messageReader) take(n int) []byte {
+	if uint(n) > uint(len(m.rest)) {
+		m.fail(errShort)
+		return zeros[:]
+	}
+	b := m.rest[:n:n]
+	m.rest = m.rest[n:]
+	return b
+}
+
+func (m *messageReader) uint8() byte    { return m.take(1)[0] }
+func (m *messageReader) uint16() uint16 { return binary.BigEndian.Uint16(m.take(2)) }
+func (m *messageReader) uint32() uint32 { return binary.BigEndian.Uint32(m.take(4)) }
+
+func (m *messageReader) string() string {
+	text, rest, ok := bytes.Cut(m.rest, []byte{0})
+	if !ok {
+		m.fail(errShort)
+		return ""
+	}
+	m.rest = rest
+	return string(text)
+}
+
+// tuple appends the values of a row with some number of columns.
+func (m *messageReader) tuple(into []value, columns int) []value {
+	if n := int(m.uint16()); n != columns {
+		m.fail(fmt.Errorf("a tuple in the replication stream has %d values, but its relation has %d columns", n, columns))
+	}
+	for range columns {
+		v := value{kind: m.uint8()}
 		switch v.kind {
 		case 'n', 'u':
 		case 't', 'b':
-			size := int(binary.BigEndian.Uint32(b))
-			v.data, b = b[4:4+size:4+size], b[4+size:]
+			v.data = m.take(int(m.uint32()))
 		default:
-			return nil, nil, fmt.Errorf("a tuple in the replication stream has a value of the unknown kind %q", v.kind)
+			m.fail(fmt.Errorf("a tuple in the replication stream has a value of the unknown kind %q", v.kind))
+			return into
 		}
 		into = append(into, v)
 	}
-	return into, b, nil
+	return into
 }

@@ -132,12 +132,12 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.loading.SkipsSnapshot() {
+		return nil, e.capture.recordMemberships(ctx, e.conn)
+	}
 	defer e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "lock "+e.tableNames())()
 	if err := resolved.lockTables(ctx, e.conn); err != nil {
 		return nil, err
-	}
-	if e.loading.Incremental {
-		return nil, e.capture.recordBaselines(ctx, e.conn)
 	}
 	relations, estimate := 0, int64(0)
 	for i, t := range resolved.tables {

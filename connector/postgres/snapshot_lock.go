@@ -36,6 +36,12 @@ func (s *source) lockStatements() string {
 	return b.String()
 }
 
+// rewrittenQuery selects a locked relation that has another file than the snapshot sees, or NULL. pg_class is read as of the
+// snapshot, whereas pg_relation_filenode reports the present.
+const rewrittenQuery = `SELECT min(l.relation::regclass::text) FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation
+	WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation' AND l.relation >= 16384
+		AND (c.oid IS NULL OR c.relkind IN ('r', 'm') AND c.relfilenode <> pg_relation_filenode(c.oid))`
+
 // lockTables locks the tables in the snapshot's transaction.
 func (s *source) lockTables(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, s.lockStatements()); hasCode(err, "42P01", "40P01") {
@@ -43,11 +49,8 @@ func (s *source) lockTables(ctx context.Context, conn *pgx.Conn) error {
 	} else if err != nil {
 		return err
 	}
-	// pg_class is read as of the snapshot, whereas pg_relation_filenode reports the present.
 	var changed *string
-	err := conn.QueryRow(ctx, `SELECT min(l.relation::regclass::text) FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation
-		WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation' AND l.relation >= 16384
-			AND (c.oid IS NULL OR c.relkind IN ('r', 'm') AND c.relfilenode <> pg_relation_filenode(c.oid))`).Scan(&changed)
+	err := conn.QueryRow(ctx, rewrittenQuery).Scan(&changed)
 	if err == nil && changed != nil {
 		err = fmt.Errorf("%w: %s was created, truncated or rewritten before it could be locked", errStaleSnapshot, *changed)
 	}

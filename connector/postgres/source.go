@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -59,7 +60,7 @@ func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlte
 
 // IncrementalSnapshot makes the source load its tables in chunks while it reads the WAL. The job takes checkpoints meanwhile, and
 // resumes after the last chunk, so sinks show a part of a table until it has been loaded. A chunk has chunkRows rows, or about 16 MB
-// if that is 0. A table is one chunk unless the source reads its key, and that consists of integers and UUIDs.
+// if that is 0. A table is one chunk unless the source reads its key.
 func IncrementalSnapshot(chunkRows int) SourceOption {
 	return sourceOption(func(s *source) {
 		if err := s.loading.SetIncremental(chunkRows); err != nil {
@@ -252,6 +253,7 @@ func (s *source) info() operator.SourceInfo {
 }
 
 func (s *source) driver() *cdc.Driver[piece, place] {
+	s.loading.Supervised = !slices.ContainsFunc(s.tables, func(t *sourceTable) bool { return !t.Supervised })
 	d := &cdc.Driver[piece, place]{Info: s.info(), Err: s.err, Enumerator: s.enumerator, OnDemand: true, Options: s.loading,
 		Start: startOf, Open: s.openChangelog, Retention: s.retention, Fields: func(p *place) (*string, *bool) { return &p.Loads, &p.Behind }}
 	d.Pieces = func(task *operator.ReaderContext) func(context.Context, piece) (cdc.Piece[piece], error) {

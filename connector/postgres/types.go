@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -46,16 +45,13 @@ func typesSent(ctx context.Context, conn *pgx.Conn) (map[uint32]sentType, error)
 	return types, err
 }
 
-// typeMessage handles the description of a type that is not built in, which precedes a Relation message that uses it.
+// describeType handles the description of a type that is not built in, which precedes a Relation message that uses it.
 // It matters for a type that has been dropped, or was created after the stream was opened. For a domain, the message
 // names the base type.
-func (d *decoder) typeMessage(b []byte) {
-	oid := binary.BigEndian.Uint32(b)
+func (d *decoder) describeType(oid uint32, schema, name string) {
 	if _, known := d.types[oid]; known {
 		return
 	}
-	schema, b := zeroEnded(b[4:])
-	name, _ := zeroEnded(b)
 	d.types[oid] = sentType{Base: oid, SQL: name}
 	if builtin, ok := d.values.TypeForName(name); ok && schema == "" { // pg_catalog
 		d.types[oid] = sentType{Send: d.types[builtin.OID].Send, Base: builtin.OID, SQL: name}

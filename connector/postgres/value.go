@@ -235,6 +235,7 @@ type reading struct {
 	dbrow.Place
 	table *dbrow.Table
 	send  string
+	size  int // see binarySizes
 	// binary and text decode the two formats. binary is nil if the column must be read as text.
 	binary, text setter
 	// viaPgx is true if pgx decodes the values; see alignFormats.
@@ -243,10 +244,14 @@ type reading struct {
 	sent uintptr
 }
 
+// binarySizes has the lengths of the binary formats on which the setters rely, by send function.
+var binarySizes = map[string]int{"boolsend": 1, "int2send": 2, "int4send": 4, "int8send": 8, "oidsend": 4, "float4send": 4, "float8send": 8,
+	"date_send": 4, "timestamp_send": 8, "timestamptz_send": 8}
+
 // readingOf returns the reading of a column, or an error if the field can hold none of its values. A field that is not
 // a pointer is zero if the column is NULL.
 func (t *sourceTable) readingOf(f dbrow.Field, c sourceColumn, types *pgtype.Map) (reading, error) {
-	r := reading{table: &t.Table, send: c.Send}
+	r := reading{table: &t.Table, send: c.Send, size: binarySizes[c.Send]}
 	var typ reflect.Type
 	r.Place, typ = dbrow.PlaceOf(t.Row, f)
 	if typ.Implements(maybeType) {
@@ -276,6 +281,8 @@ func (r *reading) put(record, row unsafe.Pointer, b []byte, text bool, texts *db
 	set := r.binary
 	if text {
 		set = r.text
+	} else if r.size != 0 && len(b) != r.size || len(b) == 0 && r.send == "jsonb_send" {
+		return r.table.Reject(record, r.Field, b, errFormat)
 	}
 	err := set(r.In(row), b, texts)
 	if err == nil {

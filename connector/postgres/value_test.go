@@ -78,8 +78,8 @@ func TestValuesAreRefused(t *testing.T) {
 // TestDroppedTypes reads columns of types that the server describes in the stream, but no longer has in its catalog.
 func TestDroppedTypes(t *testing.T) {
 	d := &decoder{values: pgtype.NewMap(), types: map[uint32]sentType{pgtype.Int4OID: {"int4send", pgtype.Int4OID, "integer"}}}
-	d.typeMessage([]byte("\x00\x01\x00\x00" + "\x00int4\x00")) // a domain
-	d.typeMessage([]byte("\x00\x01\x00\x01" + "public\x00int4\x00"))
+	_ = (&pgoutput{consumer: d}).message(append([]byte{'Y'}, []byte("\x00\x01\x00\x00"+"\x00int4\x00")...)) // a domain
+	_ = (&pgoutput{consumer: d}).message(append([]byte{'Y'}, []byte("\x00\x01\x00\x01"+"public\x00int4\x00")...))
 	for oid, want := range map[uint32]sourceColumn{
 		0x10000: {Send: "int4send", Type: pgtype.Int4OID, SQL: "int4"},
 		0x10001: {Type: 0x10001, SQL: "int4"},

@@ -65,10 +65,6 @@ func (s *source) newWatcher(at place, log *slog.Logger) *watcher {
 	return &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked, kept: map[string]bool{}}
 }
 
-func undecodablePosition(err error) error {
-	return flow.CodeStateUnusable.Wrap(userFailure("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)
-}
-
 func (w *watcher) close() {
 	hangUp(w.conn)
 	w.conn = nil
@@ -85,8 +81,11 @@ func (w *watcher) connect(ctx context.Context) error {
 	w.conn = conn
 	// Planning the catalog query takes longer than running it.
 	_, err = w.conn.Exec(within, disableTimeouts(false)+"; SET plan_cache_mode = force_generic_plan; SET jit = off; SET enable_seqscan = off")
+	if err == nil {
+		_, err = conn.Exec(within, w.source.textSettings("SESSION")+"; SET synchronous_commit = local")
+	}
 	if err == nil && w.database != nil {
-		_, err = conn.Exec(within, w.source.textSettings("SESSION")+"; SET synchronous_commit = local; SET row_security = off")
+		_, err = conn.Exec(within, "SET row_security = off")
 	}
 	var server string
 	if err == nil {
@@ -287,7 +286,20 @@ func (w *watcher) advanceTable(ctx context.Context, t *sourceTable, b *tableBase
 		w.warn(fmt.Sprintf("the replica identity of %s is insufficient, so an update or a deletion in it will fail or stop the job: run %s",
 			names[0], statements))
 	}
+	if t.Offer != nil {
+		t.Offer(now.capturableColumns())
+	}
 	return w.source.checkPublication(now, fields)
+}
+
+// capturableColumns returns the columns that both a snapshot and the publication can supply.
+func (t *tableState) capturableColumns() (names []string) {
+	for _, c := range t.Columns {
+		if c.Capturable && (t.Published.Columns == nil || slices.Contains(t.Published.Columns, c.Num)) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // readsTime reports whether a field holds a point in time.

@@ -3,7 +3,6 @@ package cdc
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -16,10 +15,12 @@ import (
 // Loader reads chunks of the tables of a [Changelog].
 type Loader interface {
 	// Snapshot begins to read up to limit rows of a table that follow its cursor, and sets the mark behind all transactions that
-	// they reflect. It reads all those rows if limit is 0, or if the log cannot compare the table's keys. A pending table is first
+	// they reflect. It reads all those rows if limit is 0, or if the table has no suitable key. A pending table is first
 	// validated, and is followed from then on. The error is an [Unready] if the chunk cannot be read at present. Any other that
 	// cannot be retried is passed to [Table.Fail].
 	Snapshot(ctx context.Context, table, limit int) (Chunk, error)
+	// Follow has the server compare keys that the log has passed to [Table.Restrict] with a cursor, and reports which are greater.
+	Follow(ctx context.Context, table int, keys, cursor [][]byte) ([]bool, error)
 }
 
 // Chunk is a part of a table.
@@ -27,8 +28,8 @@ type Chunk interface {
 	// Next adds one row to the changelog, or refuses it. It reports false after the last.
 	Next(ctx context.Context, at flow.Time) (bool, error)
 	Watch(ctx context.Context) (stop func())
-	// Key returns the key of the row that Next has just read, or nil if the chunk ignores the limit.
-	Key() [][]byte
+	// Cursor returns the key of the row that Next has just read, or nil if the chunk ignores the limit.
+	Cursor(ctx context.Context) ([][]byte, error)
 }
 
 // A page has up to PageRows rows of PageBytes, unless a single row is larger.
@@ -49,6 +50,7 @@ type Changelog struct {
 	loader  Loader
 	stream  Stream
 	rows    func() int // of the page
+	doubts  doubts
 	// current is the table whose chunk or window is being read.
 	current *Table
 	stored  storedLoads
@@ -107,18 +109,15 @@ func (c *Changelog) Plan(context.Context) (Plan, error) {
 func (c *Changelog) begin(ctx context.Context, table int) (ReadChunk, error) {
 	t := c.Tables[table]
 	limit := 0
-	if c.options.Incremental {
+	if t.chunked() {
 		limit = t.pace.Limit(c.options.ChunkRows)
 	}
 	chunk, err := c.loader.Snapshot(ctx, table, limit)
 	if _, postponed := t.pace.Postpone(err, t.Name, c.log); postponed {
 		return nil, nil
 	}
-	if f, ok := errors.AsType[*flow.Failure](err); ok && !f.Retryable {
-		return nil, t.Fail(err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, t.failIfPermanent(err)
 	}
 	if t.Pending {
 		t.Load = Load{Generation: t.Generation}
@@ -133,19 +132,22 @@ func (c *Changelog) begin(ctx context.Context, table int) (ReadChunk, error) {
 func (c *Changelog) reader(t *Table, chunk Chunk, limit int) ReadChunk {
 	at := flow.TimeOf(c.stream.markedAt) // This is the previous mark, so the changes that follow are not late.
 	var rows, bytes int
-	return func(ctx context.Context) (bool, error) {
+	return func(ctx context.Context) (_ bool, err error) {
 		defer chunk.Watch(ctx)()
 		for c.Fill() != Overfull {
 			if more, err := chunk.Next(ctx, at); !more || err != nil {
 				return true, err
 			}
 			if limit > 0 && rows == limit && t.Cursor == nil {
-				c.warnUndivided(t)
+				c.log.Warn("table " + t.Name + " is read in one piece, during which the job takes no checkpoint, because it has no key of a " +
+					"supported type whose columns the job reads; in SQL, declare the PRIMARY KEY so that the job reads them")
 			}
 			t.Rows++
 			rows++
 			if rows == limit {
-				t.Cursor = chunk.Key()
+				if t.Cursor, err = chunk.Cursor(ctx); err != nil {
+					return true, err
+				}
 				t.pace.Measure(rows, bytes+c.Bytes)
 			}
 		}
@@ -158,6 +160,9 @@ func (c *Changelog) reader(t *Table, chunk Chunk, limit int) ReadChunk {
 func (c *Changelog) advance(ctx context.Context) error {
 	c.Bytes = 0
 	if err := c.stream.Advance(ctx); err != nil {
+		return err
+	}
+	if err := c.resolveDoubts(ctx); err != nil {
 		return err
 	}
 	if t := c.current; t != nil && !c.stream.window {
@@ -179,9 +184,7 @@ func (c *Changelog) advance(ctx context.Context) error {
 
 // holds reports whether checkpoints wait for a table, because the consumer takes each of them for a complete result.
 func (c *Changelog) holds() bool {
-	return !c.options.Incremental && slices.ContainsFunc(c.Tables, func(t *Table) bool {
-		return t.Pending && (!t.Supervised || t.Awaited && t.Cause == "")
-	})
+	return !c.options.Incremental && slices.ContainsFunc(c.Tables, func(t *Table) bool { return t.Pending && t.awaited() })
 }
 
 // defers reports whether a page goes without a position, because more of many tables are about to be loaded. Encoding all

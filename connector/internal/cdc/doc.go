@@ -9,10 +9,11 @@
 // A table is loaded in chunks, in the order of its key, each from a database snapshot of its own. The log is not read during a
 // chunk. A chunk is newer than the position in the log. The time from a chunk until the log has reached the moment of that chunk
 // is its window. Upserts may simply be repeated in a window, whereas a changelog omits the changes that the chunk has seen; see
-// [Table.Emits].
+// [Table.Restrict].
 //
 // By default a changelog begins with one snapshot of all its tables, which all subtasks read before the log is opened. Sinks
-// rely on the first checkpoint having the whole result, so that snapshot cannot be resumed.
+// rely on the first checkpoint having the whole result, so that snapshot cannot be resumed. A supervisor is told when a table
+// is complete, so the sources of views do without it.
 //
 // Invariants:
 //

@@ -14,6 +14,10 @@ import (
 type Options struct {
 	// Incremental makes a [Changelog] load its tables in chunks, between which checkpoints are taken.
 	Incremental bool
+	// Whole indicates that the user has turned that off. Otherwise it applies to a supervised table whose rows are not awaited.
+	Whole bool
+	// Supervised indicates that all tables are supervised.
+	Supervised bool
 	// ChunkRows is the size of those chunks. 0 adapts it to the size of the rows.
 	ChunkRows int
 	// Connections is the number of connections that read a chunk. The default is half the number of CPUs, from 1 to 4.
@@ -42,6 +46,9 @@ func (o *Options) SetConnections(n int) error {
 	return nil
 }
 
+// SkipsSnapshot reports whether a new job loads each table by itself, instead of beginning with one snapshot of all.
+func (o Options) SkipsSnapshot() bool { return o.Incremental || o.Supervised }
+
 // Lanes returns the number of connections that read a chunk.
 func (o Options) Lanes() int {
 	return min(max(cmp.Or(o.Connections, min(runtime.GOMAXPROCS(0)/2, 4)), 1), MaxConnections)
@@ -52,6 +59,7 @@ func OptionsOf(r *connector.OptionReader, settings map[string]string) Options {
 	const prefix = "scan.incremental.snapshot."
 	o := Options{Incremental: r.Bool(prefix+"enabled", false), ChunkRows: int(r.Int(prefix+"chunk.size", 0, 1, math.MaxInt32)),
 		Connections: int(r.Int(prefix+"connections", 0, 1, MaxConnections))}
+	o.Whole = !r.Bool(prefix+"enabled", true)
 	if o.ChunkRows != 0 && !o.Incremental {
 		r.Fail(prefix+"chunk.size", "applies to a source only with '%senabled' = 'true'", prefix)
 	}

@@ -19,8 +19,8 @@ type Driver[S, P any] struct {
 	Info operator.SourceInfo
 	// Err reports invalid options.
 	Err error
-	// Enumerator returns the enumerator of the snapshot's pieces. For CDC it is [hybrid.Versioned], and has no pieces if the snapshot
-	// is incremental. wrap, which may be nil, is applied to the enumerator of both phases.
+	// Enumerator returns the enumerator of the snapshot's pieces. For CDC it is [hybrid.Versioned], and has no pieces if
+	// [Options.SkipsSnapshot]. wrap, which may be nil, is applied to the enumerator of both phases.
 	Enumerator func() (pieces operator.Enumerator, wrap func(operator.Enumerator) operator.Enumerator)
 	// Pieces returns the function with which one subtask opens its pieces.
 	Pieces func(task *operator.ReaderContext) func(ctx context.Context, at S) (Piece[S], error)
@@ -148,7 +148,7 @@ func (c changes[T, S, P]) Enumerator() (operator.Enumerator, error) {
 	initial := c.driver.newChangelog()
 	for _, t := range initial.Tables {
 		t.Reload()
-		t.Pending = c.driver.Incremental
+		t.Pending = c.driver.SkipsSnapshot()
 	}
 	if err := initial.encode(); err != nil {
 		return nil, fmt.Errorf("encoding the first position: %w", err)

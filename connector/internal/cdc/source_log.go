@@ -45,7 +45,7 @@ func (s *logSource[T, S, P]) source(r *logReader[T, S, P]) connector.Source[flow
 			at, err := s.driver.Start(s.read)
 			loads, behind := s.driver.Fields(&at)
 			*loads = s.loads
-			*behind = !s.driver.Incremental
+			*behind = !s.driver.SkipsSnapshot()
 			return []connector.Split[P]{{ID: "log", At: at}}, err
 		}}
 }
@@ -129,14 +129,14 @@ func (r *logReader[T, S, P]) open(ctx context.Context, from connector.Split[P]) 
 	c := r.driver.newChangelog()
 	loads, behind := r.driver.Fields(&from.At)
 	if err := json.Unmarshal([]byte(cmp.Or(*loads, "{}")), &c.stored); err != nil {
-		return nil, &flow.Failure{Domain: flow.DomainUser,
-			Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)}
+		return nil, Undecodable(err)
 	}
 	if c.stored.Inside {
 		return nil, ErrInside
 	}
 	s := &logStream[T, P]{changelog: c, fields: r.driver.Fields, release: r.release}
 	s.to.Page = &s.early
+	s.to.doubts = &c.doubts
 	c.To = &s.to
 	c.log = r.task.Log
 	c.rows = func() int { return len(s.to.Page.Values) }
@@ -164,13 +164,19 @@ func (r *logReader[T, S, P]) open(ctx context.Context, from connector.Split[P]) 
 	return s, nil
 }
 
+// Undecodable returns the error of a stored position that cannot be decoded.
+func Undecodable(err error) error {
+	return &flow.Failure{Domain: flow.DomainUser,
+		Cause: flow.CodeStateUnusable.Wrap(fmt.Errorf("the position in the checkpoint cannot be decoded: %w", err), dbrow.Resnapshot)}
+}
+
 type logStream[T, P any] struct {
 	log       RowLog[P]
 	changelog *Changelog
 	fields    func(*P) (*string, *bool)
 	gate      <-chan struct{} // nil once it has opened
 	release   func()
-	to        dbrow.Changes[T, P]
+	to        doubtfulPage[T, P]
 	// early has the events that precede the first page.
 	early connector.Page[flow.Change[T], P]
 }
@@ -198,6 +204,7 @@ func (s *logStream[T, P]) Next(ctx context.Context, page *connector.Page[flow.Ch
 	if err := c.advance(ctx); err != nil {
 		return err
 	}
+	s.to.finish()
 	page.InTransaction = c.stored.Inside
 	if !c.stored.Inside {
 		page.Next, page.InTransaction = s.log.Position()

@@ -1,8 +1,7 @@
 package cdc
 
 import (
-	"bytes"
-	"cmp"
+	"errors"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -73,6 +72,22 @@ func (t *Table) Fail(err error) error {
 	return nil
 }
 
+func (t *Table) failIfPermanent(err error) error {
+	if f, ok := errors.AsType[*flow.Failure](err); ok && !f.Retryable {
+		return t.Fail(err)
+	}
+	return err
+}
+
+// awaited reports whether the consumer relies on each checkpoint having all rows of the table.
+func (t *Table) awaited() bool { return !t.Supervised || t.Awaited && t.Cause == "" }
+
+// chunked reports whether the next chunk has a limit.
+func (t *Table) chunked() bool {
+	o := &t.of.options
+	return o.Incremental || t.Supervised && !o.Whole && (t.Cursor != nil || !t.awaited())
+}
+
 // Truncate handles the TRUNCATE of a supervised table.
 func (t *Table) Truncate() {
 	if t.loading() {
@@ -92,23 +107,4 @@ func (t *Table) announce(kind dbrow.EventKind, err error) {
 		c.step()
 		c.unsettled = true
 	}
-}
-
-// Emits reports whether an old or a new row of the log belongs to the changelog. seen indicates that the table's last chunk has
-// seen the transaction. compare compares the row's key with a cursor. An update of which only one row belongs to the changelog is
-// a deletion or an insertion.
-func (t *Table) Emits(seen bool, compare func(cursor [][]byte) int) bool {
-	if seen {
-		return t.before != nil && compare(t.before) <= 0
-	}
-	return t.Cursor == nil || compare(t.Cursor) <= 0
-}
-
-// CompareIntegers compares two integers in text form, such as a column of a key and of a cursor.
-func CompareIntegers(a, b []byte) int {
-	order := cmp.Or(cmp.Compare(len(a), len(b)), bytes.Compare(a, b))
-	if a[0] == '-' || b[0] == '-' { // The sign sorts before all digits.
-		return cmp.Or(cmp.Compare(a[0], b[0]), -order)
-	}
-	return order
 }

@@ -225,6 +225,9 @@ func follow(tables [][]int, scans []*scan) operator.Source[table.Chunk] {
 		if scans[members[0]].supervisor != nil {
 			captured[i].Supervised = true
 			captured[i].Awaited = slices.ContainsFunc(members, func(m int) bool { return scans[m].supervisor.Awaited() })
+			if p.Discovered {
+				captured[i].Offer = layouts[i].reportUnread
+			}
 			policy = FailOnBadValues // A supervisor loads the table again if its policy changes.
 		} else if len(p.Capture.nulls) > 0 {
 			policy = NullBadValues
@@ -247,6 +250,7 @@ type changeLayout struct {
 type scanOutput struct {
 	member     int
 	columns    []int
+	names      []string
 	supervisor sharedsource.Supervisor
 }
 
@@ -265,7 +269,7 @@ func newChangeLayout(members []int, scans []*scan) *changeLayout {
 	}
 	l.Shape = p.shape(stored)
 	for _, m := range members {
-		out := scanOutput{member: m, supervisor: scans[m].supervisor}
+		out := scanOutput{member: m, names: scans[m].columns, supervisor: scans[m].supervisor}
 		for _, name := range scans[m].columns {
 			at := slices.Index(stored, name)
 			if at < 0 {
@@ -276,6 +280,16 @@ func newChangeLayout(members []int, scans []*scan) *changeLayout {
 		l.outputs = append(l.outputs, out)
 	}
 	return l
+}
+
+// reportUnread tells each supervisor which of the table's columns its scan does not read.
+func (l *changeLayout) reportUnread(columns []string) {
+	for _, out := range l.outputs {
+		unread := slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return slices.Contains(out.names, name) })
+		if len(unread) > 0 {
+			out.supervisor.Unread(unread)
+		}
+	}
 }
 
 // SetReselect sets Reselect from the options of a definition.

@@ -27,6 +27,8 @@ type Table struct {
 	// Supervised indicates that the consumer handles each [Event]. A problem of the table then blocks it instead of failing the job.
 	// Awaited is described at [sharedsource.Supervisor].
 	Supervised, Awaited bool
+	// Offer, if set, receives all columns that the source could capture, whenever they may have changed.
+	Offer func(columns []string)
 
 	discovered bool   // see [Provider.Discovered]
 	tag        string // the key of the struct tags

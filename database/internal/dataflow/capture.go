@@ -21,10 +21,12 @@ type Capture struct {
 	session.Capture
 	// Source is the catalog's entry at the start of the job.
 	Source *metadata.Object
-	// Incremental indicates that the job's first snapshot has events too.
+	// Incremental indicates that the job's first snapshot has events too, as it does if all tables are supervised.
 	Incremental bool
 	// Describe converts the cause of an event.
 	Describe func(error) *metadata.Failure
+	// Altered is called if the columns of the table may have changed, with any that the source could read too. It must not block.
+	Altered func(unread []string)
 
 	ingest *Ingest
 	rows   atomic.Int64
@@ -43,7 +45,12 @@ type queuedEvents struct {
 }
 
 // Awaited implements [sharedsource.Supervisor].
-func (c *Capture) Awaited() bool { return c.Source.Ready && c.Source.Load.Phase == metadata.Following }
+func (c *Capture) Awaited() bool {
+	return c.Source.Ready && c.Source.Load.Cause == nil && c.Source.Load.Phase != metadata.Loading
+}
+
+// Unread implements [sharedsource.Supervisor].
+func (c *Capture) Unread(columns []string) { c.Altered(columns) }
 
 // Rows implements [sharedsource.Supervisor].
 func (c *Capture) Rows(n int) { c.rows.Add(int64(n)) }
@@ -61,6 +68,9 @@ func (c *Capture) Event(subtask int, kind sharedsource.EventKind, cause error) {
 		next.Events = Events{Void: true, Cause: c.Describe(cause), Reload: kind == sharedsource.Blocked && !replaceable}
 	case sharedsource.Corrected:
 		next.Corrected = true
+	}
+	if kind == sharedsource.Blocked {
+		c.Altered(nil)
 	}
 	defer c.ingest.requestCheckpoint()
 	c.mu.Lock()
@@ -107,6 +117,7 @@ func (c *Capture) initial(fresh bool) Events {
 	case !c.Loads:
 		return Events{}
 	}
-	whole := c.Supervisor == nil || fresh && !c.Incremental
+	unsupervised := func(s *ingestSink) bool { return s.capture.Supervisor == nil }
+	whole := c.Supervisor == nil || fresh && !c.Incremental && slices.ContainsFunc(c.ingest.sinks, unsupervised)
 	return Events{Served: &c.Source.Load.Requested, Begun: whole, Ended: whole, Void: !whole}
 }

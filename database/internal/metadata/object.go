@@ -128,6 +128,8 @@ type Version struct {
 	Resnapshot bool `json:"resnapshot,omitempty"`
 	// Load is the state of a CDC source. Resnapshot is set too while its rows are not current, for the releases that lack this field.
 	Load Load `json:"load,omitzero"`
+	// FollowsColumns indicates that a CDC source gets the columns that are added to its table.
+	FollowsColumns bool `json:"follows_columns,omitempty"`
 	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
 	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.
@@ -218,6 +220,9 @@ type Column struct {
 	// Always indicates that an identity column is GENERATED ALWAYS.
 	Always  bool   `json:"always,omitempty"`
 	Comment string `json:"comment,omitempty"`
+	// Followed indicates that a source has added the column by itself. Dropped indicates that its table has lost it since, so it is NULL.
+	Followed bool `json:"followed,omitempty"`
+	Dropped  bool `json:"dropped,omitempty"`
 }
 
 // Type is a data type, which is stored as its declaration in SQL.

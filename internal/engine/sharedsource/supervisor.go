@@ -14,6 +14,8 @@ type Supervisor interface {
 	// Event has a cause for [Blocked] and [BadValue].
 	Event(subtask int, kind EventKind, cause error)
 	Barrier(subtask int, epoch flow.Epoch)
+	// Unread announces columns that the scan could read too, if its columns were inferred. Any goroutine may call it.
+	Unread(columns []string)
 }
 
 // EventKind is what has happened to a table.

@@ -60,6 +60,8 @@ type Table struct {
 	Shadows map[string]*Definition `json:"shadows,omitempty"`
 	// Order has the lower-case names of the columns in whose order the source loads the table in chunks.
 	Order []string `json:"order,omitempty"`
+	// Collations has the collations that its text columns had in the first chunk.
+	Collations map[string]string `json:"collations,omitempty"`
 }
 
 // Effect is what a statement may have done to a table without logging rows.

@@ -20,8 +20,8 @@ func (c *countedChunk) Next(context.Context, flow.Time) (bool, error) {
 	return c.rows >= 0, nil
 }
 
-func (*countedChunk) Watch(context.Context) func() { return func() {} }
-func (c *countedChunk) Key() [][]byte              { return c.key }
+func (*countedChunk) Watch(context.Context) func()               { return func() {} }
+func (c *countedChunk) Cursor(context.Context) ([][]byte, error) { return c.key, nil }
 
 func TestUndividedTableIsReported(t *testing.T) {
 	for name, test := range map[string]struct {

@@ -8,7 +8,7 @@ import (
 const (
 	// firstFormat is that of release 0.3.0.
 	firstFormat = 1
-	// partsFormat adds references to the change logs, and views that are stored as blocks.
+	// partsFormat adds references to the change logs, views that are stored as blocks, and row files in the checkpoints of jobs.
 	partsFormat = 2
 	// LatestFormat is the latest version that this release can read.
 	LatestFormat = partsFormat

@@ -21,7 +21,7 @@ func (d *durable) openBackend() error {
 		return nil
 	}
 	if env := d.opt.State.Shared; env != nil {
-		d.backend = onDisk{env: env, shared: true}
+		d.backend = onDisk{env: env, shared: true, exportRows: d.opt.State.ExportRows}
 		return nil
 	}
 	memory := d.opt.State.Memory
@@ -32,19 +32,20 @@ func (d *durable) openBackend() error {
 	if err != nil {
 		return fmt.Errorf("creating the directory for on-disk state: %w", err)
 	}
-	d.backend = onDisk{env: env}
+	d.backend = onDisk{env: env, exportRows: d.opt.State.ExportRows}
 	return nil
 }
 
 // onDisk is trees in the directory of working files, which share one budget of
 // memory.
 type onDisk struct {
-	env    *lsm.Env
-	shared bool // with other jobs
+	env        *lsm.Env
+	shared     bool // with other jobs
+	exportRows func() bool
 }
 
 func (b onDisk) open(dir string, maxParallelism int, groups flow.KeyGroupRange, tell func(state.Descriptor, string)) (state.Store, error) {
-	s, err := b.env.Open(lsm.Options{Dir: dir, MaxParallelism: maxParallelism, KeyGroups: groups, Tell: tell})
+	s, err := b.env.Open(lsm.Options{Dir: dir, MaxParallelism: maxParallelism, KeyGroups: groups, Tell: tell, ExportRows: b.exportRows})
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,8 @@ type State struct {
 	AllowDropped bool
 	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
 	Embedded bool
+	// ExportRows, if set, reports whether release 0.3.0 may have to restore the next checkpoint of a join or a Top-N.
+	ExportRows func() bool
 	// Retain is the number of checkpoints to retain. Default 3.
 	Retain int
 	// Backend is where the state of running tasks is. Default LSM where Location is

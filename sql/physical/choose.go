@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/table"
 )
 
 // union merges nested unions into one operator.
@@ -75,19 +74,7 @@ func (b *builder) join(n *logical.Join) (*Operator, error) {
 	default:
 		o.Kind = StreamJoin
 	}
-	semi := n.Kind == logical.Semi || n.Kind == logical.Anti
-	if n.Residual == nil || o.Join.BuildSide >= 0 { // Otherwise the join counts the matches of each distinct row.
-		o.AppendOnly = [2]bool{o.storesAsList(0), !semi && o.storesAsList(1)}
-	}
 	return b.add(o, n), nil
-}
-
-// storesAsList reports whether a stream join stores the rows of an input without looking for duplicates. That is
-// cheaper if no row is retracted, and if duplicates cannot accumulate or are improbable because rows have a timestamp.
-func (o *Operator) storesAsList(input int) bool {
-	in := o.Inputs[input].From
-	timestamp := func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }
-	return !in.Retracting() && (!in.Unbounded || o.Kind == WindowJoin || slices.ContainsFunc(in.Columns(), timestamp))
 }
 
 func (b *builder) rank(n *logical.Rank) (*Operator, error) {

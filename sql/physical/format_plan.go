@@ -174,7 +174,7 @@ func joinStrategyFields(m *message, o *Operator) {
 	}
 	field(m, "lookup", &s.Lookup, boolean)
 	field(m, "watermark_keys", &s.WatermarkKeys, watermarkKeys(len(o.ExchangeKeys(0))))
-	field(m, "append_only", &o.AppendOnly, pairOf(boolean))
+	field(m, "append_only", &o.Listed, pairOf(boolean))
 	field(m, "interval", &s.Interval, optional(messageOf(func(m *message, b *logical.IntervalBounds) {
 		joinTimeFields(m, &b.Columns)
 		field(m, "delays", &b.Lag, pairOf(integer[int64]))

@@ -49,8 +49,8 @@ type Operator struct {
 	PartitionBy []logical.Expr
 	// Join is the strategy of a join that has an unbounded input.
 	Join logical.JoinStrategy
-	// AppendOnly indicates, for each input of such a join, that its rows are stored as a list instead of a multiset.
-	AppendOnly [2]bool
+	// Listed is set only in plans of releases up to 0.3.0, for the inputs of such a join that those releases store as lists.
+	Listed [2]bool
 	// StateTTL has the state TTL of each input in microseconds, or 0 for no expiry. It is empty for an operator that
 	// has never had a TTL.
 	StateTTL []int64

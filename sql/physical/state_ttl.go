@@ -49,7 +49,6 @@ func (p *Plan) assignTTL(session int64) {
 			longest[o] = max(longest[o], longest[in.From], ttl[i])
 			if ttl[i] > 0 {
 				o.StateTTL = ttl
-				o.AppendOnly = [2]bool{}
 			}
 		}
 	}

@@ -20,8 +20,10 @@ const MaxParallelism = 8
 // Job holds the stores of a job's subtasks. They are closed at the end of the test.
 type Job struct {
 	Stores []state.Store
-	t      testing.TB
-	env    *lsm.Env // nil for the memory backend
+	// ExportRows makes LSM stores write their checkpoints with the states of release 0.3.0.
+	ExportRows bool
+	t          testing.TB
+	env        *lsm.Env // nil for the memory backend
 }
 
 // Backends runs a subtest for the memory backend, and one for the LSM backend with so little memory that it evicts.
@@ -100,7 +102,8 @@ func (j *Job) Restore(checkpoint []state.Saved, parallelism int) {
 		var s state.Store = memory.New(memory.Options{MaxParallelism: MaxParallelism, KeyGroups: groups})
 		if j.env != nil {
 			var err error
-			s, err = j.env.Open(lsm.Options{Dir: "state", FS: vfs.NewMem(), MaxParallelism: MaxParallelism, KeyGroups: groups})
+			s, err = j.env.Open(lsm.Options{Dir: "state", FS: vfs.NewMem(), MaxParallelism: MaxParallelism, KeyGroups: groups,
+				ExportRows: func() bool { return j.ExportRows }})
 			j.check(err)
 		}
 		j.Stores = append(j.Stores, s)

@@ -28,6 +28,9 @@ type Options struct {
 	// Tell is told what people should know of a state, on the goroutine of its task. Default:
 	// nobody is.
 	Tell func(d state.Descriptor, text string)
+	// ExportRows is asked at each barrier whether a release without tables of rows may have to restore the snapshot. A store
+	// with such tables then writes a portable snapshot, in which their exporters have converted them. Default: never.
+	ExportRows func() bool
 }
 
 // EnsureDefaults fills what is not set.

@@ -23,12 +23,13 @@ const portableFile = "state"
 
 // snapshot is what a store held at a cut.
 type snapshot struct {
-	s    *Store
-	form state.Form
-	meta meta
-	job  *job
-	dir  string        // of links, in FormLSM
-	over chan struct{} // closed when Write has returned, or at Close if no Write is running
+	s      *Store
+	form   state.Form
+	meta   meta
+	export *export // nil unless tables of rows are converted
+	job    *job
+	dir    string        // of links, in FormLSM
+	over   chan struct{} // closed when Write has returned, or at Close if no Write is running
 
 	queries view        // what View returns
 	viewed  atomic.Bool // View was called, and its caller closes queries
@@ -68,9 +69,9 @@ func (z *snapshot) Form() state.Form { return z.form }
 
 // States lists the states in it.
 func (z *snapshot) States() []state.Stored {
-	all := make([]state.Stored, len(z.meta.States))
-	for i := range all {
-		all[i] = z.meta.States[i].visible()
+	var all []state.Stored
+	for _, st := range z.visibleStates() {
+		all = append(all, st.Stored)
 	}
 	return all
 }
@@ -283,22 +284,22 @@ func create(to state.Files, name string, f func(io.Writer) error) error {
 // writePortable writes all entries as one stream. They are in its order already.
 func (z *snapshot) writePortable(ctx context.Context, to state.Files) error {
 	return create(to, portableFile, func(out io.Writer) error {
-		head := &portable.Header{MaxParallelism: z.meta.MaxParallelism, KeyGroups: z.meta.KeyGroups}
-		for _, st := range z.meta.States {
-			head.States = append(head.States, portable.State{ID: st.ID, Stored: st.visible()})
-		}
+		head := &portable.Header{MaxParallelism: z.meta.MaxParallelism, KeyGroups: z.meta.KeyGroups, States: z.visibleStates()}
 		w, err := portable.NewWriter(out, head)
 		if err != nil {
 			return err
 		}
 		for g := z.meta.KeyGroups.First; g < z.meta.KeyGroups.End; g++ {
 			for _, st := range z.meta.States {
-				if st.Entries == 0 {
+				if st.Entries == 0 || z.export.replaces(&st) {
 					continue
 				}
 				if err := z.writeRange(ctx, w, g, st.ID); err != nil {
 					return err
 				}
+			}
+			if err := errors.Join(z.writeExport(w, g), context.Cause(ctx)); err != nil {
+				return err
 			}
 		}
 		return w.Close()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/state"
 )
@@ -31,4 +32,21 @@ func Migrate[N, V any](store state.Store, d state.Descriptor, f func(k Key, name
 		f(k, n, v)
 		return nil
 	})
+}
+
+// Exporter converts the tables of an operator back to the states that [Migrate] reads. A store uses it for the snapshots
+// that an earlier release may have to restore, so that the operator itself needs only one layout.
+type Exporter struct {
+	Operator flow.OperatorID
+	// Write declares states in an empty store, always the same, and fills them from the read-only tables of one key group.
+	// They replace the operator's tables, and its states of the same names. Write runs beside the task, so it must not use
+	// anything that the operator changes. A row that could not be read is empty, and fails the snapshot afterwards.
+	Write func(to state.Store, op flow.OperatorID, table func(name string) *Table) error
+	// Omit names further states that the earlier release does not know.
+	Omit []string
+}
+
+// EmptyTable returns a read-only table without entries.
+func EmptyTable(maxParallelism int) *Table {
+	return &Table{index: index{owners: ownersOf(maxParallelism), stored: func(flow.KeyGroup, uint64) []byte { return emptyLeaf }}}
 }

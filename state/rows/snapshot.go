@@ -107,6 +107,7 @@ func (z *Snapshot) NewReader(maxParallelism, openFiles int, pages Pages) *Reader
 	t := &r.table
 	t.log = &Log{dir: NewDirectory(z.log.dir.fs, z.log.dir.path, fail), slots: z.log.slots}
 	t.log.dir.Limit(0, openFiles) // Caching a block would modify a segment that other readers share.
+	t.own = t.Cursor()
 	t.owners = ownersOf(maxParallelism)
 	t.stored = func(g flow.KeyGroup, number uint64) (page []byte) {
 		stored, err := pages(g, codecs().number.Append(codecs().number.Append(nil, &t.owners[g]), &number))
@@ -130,6 +131,15 @@ func (r *Reader) Each(g flow.KeyGroup, prefix, from []byte, f func(key, value []
 	err := r.table.each(g, prefix, from, func(key, value []byte) bool { return r.err == nil && f(key, value) })
 	return cmp.Or(r.err, err)
 }
+
+// Table returns a key group as a table that supports NextSlice and the reading methods of cursors.
+func (r *Reader) Table(g flow.KeyGroup) *Table {
+	r.table.groups = flow.KeyGroupRange{First: g, End: g + 1}
+	return &r.table
+}
+
+// Err returns the first error of reading.
+func (r *Reader) Err() error { return r.err }
 
 // Close closes the files.
 func (r *Reader) Close() { r.table.log.dir.Close() }

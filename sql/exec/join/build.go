@@ -47,14 +47,31 @@ func buildPartitioned(b *opgraph.Builder, n *logical.Join, states []graph.State,
 	return b.Stateful(o, opgraph.ChunkEdge), nil
 }
 
+func describeInput(join *physical.Operator, side int) joinInput {
+	in := join.Inputs[side].From
+	var keyColumns []int
+	for _, key := range join.ExchangeKeys(side) {
+		if c, ok := key.(*logical.Column); ok {
+			keyColumns = append(keyColumns, c.Index)
+		}
+	}
+	return joinInput{
+		appendOnly: !in.Retracting(),
+		distinct:   len(in.UniqueKeys) > 0 || !in.Unbounded || join.Kind == physical.WindowJoin,
+		uniqueKey:  in.Unique(keyColumns),
+		listed:     join.Listed[side],
+	}
+}
+
 // buildStreamJoin builds a StreamJoin, a WindowJoin or a LookupJoin.
 func buildStreamJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
-	strategy, appendOnly := b.Op.Join, b.Op.AppendOnly
+	strategy := b.Op.Join
+	inputs := [2]joinInput{describeInput(b.Op, 0), describeInput(b.Op, 1)}
 	report := b.FailingRows
-	model := newStreamJoin(n, strategy, appendOnly)
+	model := newStreamJoin(n, strategy, inputs)
 	model.SetTTL(b.Op.StateTTL)
 	return buildPartitioned(b, n, model.states(), func() operator.Operator {
-		j := newStreamJoin(n, strategy, appendOnly)
+		j := newStreamJoin(n, strategy, inputs)
 		j.reportTo(n, report)
 		return j
 	})

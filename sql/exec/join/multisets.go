@@ -4,7 +4,6 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/state"
@@ -16,7 +15,6 @@ type multisets struct {
 	*ordered.Multisets
 	legacy  *state.Maps[string, string, int64] // nil if the checkpoint had no entries
 	convert func(legacy string) string         // nil if the values are the same
-	store   state.Store
 }
 
 // multisetStates returns the states of a [multisets].
@@ -32,7 +30,6 @@ func (m *multisets) open(ctx *operator.Context, name string, convert func(legacy
 	if legacy.Resident().Entries() > 0 {
 		m.legacy = legacy
 		m.convert = convert
-		m.store = ctx.State
 	}
 	m.Multisets, err = ordered.Open(ctx.State, ctx.Operator, name)
 	return err
@@ -65,16 +62,4 @@ func (m *multisets) migrate(h flow.Hash, key string) {
 	if m.legacy.Resident().Entries() == 0 {
 		m.legacy = nil
 	}
-}
-
-// migrateAll migrates the keys that have not been accessed. It must precede a scan of all keys.
-func (m *multisets) migrateAll() {
-	if m.legacy == nil {
-		return
-	}
-	for _, k := range base.KeysOfMaps(m.legacy) {
-		m.Of(k.Hash, k.Key)
-		m.store.Step() // stay within the memory budget
-	}
-	m.legacy = nil
 }

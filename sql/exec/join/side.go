@@ -2,175 +2,124 @@ package join
 
 import (
 	"encoding/binary"
+	"strings"
 
-	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
-	"github.com/weirflow/weir/sql/exec/opgraph"
-	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 )
-
-// joinSide stores the rows of one input of a [streamJoin] by key.
-type joinSide interface {
-	// add inserts n copies of a row, or deletes -n copies. It returns false if the side had fewer.
-	add(h flow.Hash, key, row string, n int64) (matched bool)
-	// each calls f for the rows of a key, until f returns false. f must not modify the side.
-	each(h flow.Hash, key string, f rowVisitor)
-	// eachKey calls f for all rows of all keys, until f returns false. f must not access the side.
-	eachKey(f func(h flow.Hash, key, row string, count int64) bool)
-	// retain returns a row that was passed to a callback in a form that the output may reference.
-	retain(output *base.ChangeBuilder, row string) string
-	has(h flow.Hash, key string) bool
-	clear(h flow.Hash, key string)
-	prefetch(hashes []flow.Hash)
-}
-
-// rowVisitor receives a stored row and its number of copies.
-type rowVisitor func(row string, count int64) (more bool)
 
 var sideNames = [2]string{"left", "right"}
 
-// sideStates returns the states of a side.
-func sideStates(side int, appendOnly bool) []graph.State {
-	if !appendOnly {
-		return multisetStates(sideNames[side] + " rows")
-	}
-	return []graph.State{
-		opgraph.ValueState(sideNames[side]+" last", "exec.lastBlock"),
-		opgraph.ValueState(sideNames[side]+" full", "[]uint8"),
-	}
+// inputState returns the name of the table with the rows of a side.
+func inputState(side int) string { return sideNames[side] + " input" }
+
+// The counts of a stored row.
+const (
+	copiesCount  = iota // negative if retractions have overtaken their rows
+	pairsCount          // see stream_matches.go
+	orphansCount        // see stream_ttl.go
+)
+
+// joinInput is what the plan knows about an input of a [streamJoin]. The zero value promises nothing.
+type joinInput struct {
+	appendOnly bool
+	// distinct indicates that equal rows cannot accumulate: the input has a unique key, is bounded, or is in windows.
+	distinct bool
+	// uniqueKey indicates that the join key is a unique key.
+	uniqueKey bool
+	// listed indicates that release 0.3.0 stores the rows in lists when it runs the plan.
+	listed bool
 }
 
-func openSide(ctx *operator.Context, side int, appendOnly bool) (_ joinSide, err error) {
-	states := sideStates(side, appendOnly)
-	if !appendOnly {
-		s := &multisetSide{}
-		return s, s.rows.open(ctx, states[0].Name, nil)
-	}
-	s := &logSide{}
-	s.last, err = state.NewCells[string, struct{}, lastBlock](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: states[0].Name})
+// joinSide stores the rows of one input of a [streamJoin] by key. A key has two kinds of entries:
+//
+//   - The order of a plain entry is a sequence number. Finding a row among these entries means reading all of them.
+//   - The order of a hashed entry is 0xff, a hash of the row, and a sequence number. A retraction or a duplicate reads
+//     only its own row.
+//
+// A hash makes an entry half as large again, so a side uses plain entries where its input allows. That choice affects only
+// the cost: any side finds a row in both kinds.
+type joinSide struct {
+	*rows.Table
+	input joinInput
+	// own is at the entry that was last found or changed, and probe visits the entries for a row of the other side.
+	own, probe *rows.Cursor
+	prefix     []byte
+}
+
+// maxPlain is the number of rows that a key of an append-only input gets before the side looks for duplicates.
+const maxPlain = 4
+
+func openSide(ctx *operator.Context, side int, input joinInput) (*joinSide, error) {
+	table, err := rows.Open(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: inputState(side)})
 	if err != nil {
 		return nil, err
 	}
-	s.full, err = state.NewCells[string, int64, []byte](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: states[1].Name})
-	return s, err
+	return &joinSide{Table: table, input: input, own: table.Cursor(), probe: table.Cursor()}, nil
 }
 
-// multisetSide counts equal rows, and supports retractions.
-type multisetSide struct{ rows multisets }
-
-func (s *multisetSide) add(h flow.Hash, key, row string, n int64) bool {
-	set := s.rows.Of(h, key)
-	return set.Add(row, n)+n >= 0 || n > 0
-}
-
-func (s *multisetSide) each(h flow.Hash, key string, f rowVisitor) {
-	set := s.rows.Of(h, key)
-	for c := set.Seek(""); c.Valid() && f(c.Value(), c.Count()); {
-		c.Next()
+// add inserts n copies of a row, or deletes -n copies, and returns the new counts of its entry.
+func (s *joinSide) add(k rows.Key, row string, n int64) rows.Counts {
+	appends := s.input.appendOnly && n > 0
+	switch {
+	case appends && (s.input.distinct || s.hasFewRows(k)):
+		s.own.Append(k, "", row, rows.Counts{copiesCount: n})
+	case s.input.uniqueKey && !s.own.Seek(k, ""): // Even a unique key has two rows if an update overtakes its retraction.
+		s.own.Put(k, "", row, rows.Counts{copiesCount: n})
+	case appends && s.findHashed(k, row), !appends && s.find(k, row):
+		return s.adjust(n)
+	default:
+		s.insertHashed(k, row, n)
 	}
+	return rows.Counts{copiesCount: n}
 }
 
-func (s *multisetSide) eachKey(f func(h flow.Hash, key, row string, count int64) bool) {
-	more := true
-	_ = s.rows.Each(func(set *ordered.Set) error { // the callback returns no error
-		h, key := set.Key()
-		for c := set.Seek(""); more && c.Valid(); c.Next() {
-			more = f(h, key, c.Value(), c.Count())
-		}
-		return nil
-	})
-}
-
-func (*multisetSide) retain(output *base.ChangeBuilder, row string) string { return output.Retain(row) }
-
-func (s *multisetSide) has(h flow.Hash, key string) bool {
-	set := s.rows.Of(h, key)
-	return !set.Empty()
-}
-
-func (s *multisetSide) clear(h flow.Hash, key string) {
-	set := s.rows.Of(h, key)
-	set.Clear()
-}
-
-func (s *multisetSide) prefetch(hashes []flow.Hash) { s.rows.Prefetch(hashes) }
-
-// logSide appends the rows of a key to a sequence of blocks. It cannot delete a row, but it is cheaper than a multiset:
-// an insertion needs no search, a checkpoint writes only the last block, and the output can reference the stored bytes.
-type logSide struct {
-	last *state.Cells[string, struct{}, lastBlock]
-	full *state.Cells[string, int64, []byte] // by block number
-}
-
-// lastBlock is the block to which rows are appended, each prefixed by its length.
-type lastBlock struct {
-	Rows   []byte
-	Number int64
-}
-
-// blockBytes is the size at which a block is full.
-const blockBytes = 8 << 10
-
-func (s *logSide) add(h flow.Hash, key, row string, _ int64) bool {
-	b, _ := s.last.Ref(h, key, struct{}{})
-	if len(b.Rows) > 0 && len(b.Rows)+len(row) > blockBytes {
-		s.full.Put(h, key, b.Number, b.Rows)
-		b.Rows = nil
-		b.Number++
+func (s *joinSide) hasFewRows(k rows.Key) bool {
+	ok := s.own.Seek(k, "")
+	for n := 1; ok && n < maxPlain; n++ {
+		ok = s.own.Next()
 	}
-	if need := len(b.Rows) + binary.MaxVarintLen32 + len(row); need > cap(b.Rows) {
-		b.Rows = append(make([]byte, 0, max(need, min(2*len(b.Rows), blockBytes))), b.Rows...)
-	}
-	b.Rows = rowenc.AppendText(b.Rows, row)
-	return true
+	return !ok
 }
 
-func (s *logSide) each(h flow.Hash, key string, f rowVisitor) {
-	if last := s.last.Find(h, key, struct{}{}); last != nil {
-		s.scan(h, key, *last, f)
-	}
+// insertHashed adds an entry for the row that the last search has not found.
+func (s *joinSide) insertHashed(k rows.Key, row string, n int64) {
+	s.own.Append(k, rowenc.Lent(s.prefix), row, rows.Counts{copiesCount: n})
 }
 
-func (s *logSide) eachKey(f func(h flow.Hash, key, row string, count int64) bool) {
-	s.last.Each(func(h flow.Hash, key string, _ struct{}, last *lastBlock) bool {
-		return s.scan(h, key, *last, func(row string, count int64) bool { return f(h, key, row, count) })
-	})
-}
-
-// scan calls f for the rows in all blocks of a key, and reports whether it reached the end.
-func (s *logSide) scan(h flow.Hash, key string, last lastBlock, f rowVisitor) bool {
-	for number := range last.Number + 1 {
-		block := &last.Rows
-		if number < last.Number {
-			if block = s.full.Find(h, key, number); block == nil {
-				return false // an I/O error, which fails the task
-			}
-		}
-		for rows := rowenc.Lent(*block); rows != ""; {
-			var row string
-			if row, rows = rowenc.CutText(rows); !f(row, 1) {
-				return false
-			}
+// find moves to an entry of a row, and reports whether there is one.
+func (s *joinSide) find(k rows.Key, row string) bool {
+	c := s.own
+	for ok := c.Seek(k, ""); ok && c.Order() < rows.AfterAppended; ok = c.Next() {
+		if c.HasRow(row) {
+			return true
 		}
 	}
-	return true
+	return s.findHashed(k, row)
 }
 
-func (*logSide) retain(_ *base.ChangeBuilder, row string) string { return row }
-
-func (s *logSide) has(h flow.Hash, key string) bool { return s.last.Find(h, key, struct{}{}) != nil }
-
-func (s *logSide) clear(h flow.Hash, key string) {
-	if last := s.last.Find(h, key, struct{}{}); last != nil {
-		for number := range last.Number {
-			s.full.Delete(h, key, number)
+func (s *joinSide) findHashed(k rows.Key, row string) bool {
+	s.prefix = binary.BigEndian.AppendUint32(append(s.prefix[:0], rows.AfterAppended...), uint32(base.HashKey(row)))
+	prefix := rowenc.Lent(s.prefix)
+	for ok := s.own.Seek(k, prefix); ok && strings.HasPrefix(s.own.Order(), prefix); ok = s.own.Next() {
+		if s.own.HasRow(row) {
+			return true
 		}
-		s.last.Delete(h, key, struct{}{})
 	}
+	return false
 }
 
-func (s *logSide) prefetch(hashes []flow.Hash) { s.last.Ahead(hashes, struct{}{}) }
+// adjust adds n to the copies of the current entry, deletes it if none remain, and returns its counts.
+func (s *joinSide) adjust(n int64) rows.Counts {
+	counts := s.own.Counts()
+	counts[copiesCount] += n
+	if counts[copiesCount] == 0 {
+		s.own.Delete()
+	} else {
+		s.own.SetCounts(counts)
+	}
+	return counts
+}

@@ -1,50 +1,68 @@
 package join
 
 import (
-	"maps"
-	"math/rand/v2"
-	"strconv"
-	"strings"
+	"fmt"
 	"testing"
 
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/state/memory"
+	"github.com/weirflow/weir/state/rows"
 )
 
-// TestJoinSide compares both implementations with a map, for rows that are empty, equal, or larger than a block.
-func TestJoinSide(t *testing.T) {
-	for _, appendOnly := range []bool{false, true} {
-		s, err := openSide(&operator.Context{Operator: "join", State: memory.New(memory.Options{})}, 0, appendOnly)
-		if err != nil {
-			t.Fatal(err)
+func testSide(t *testing.T, input joinInput) (*joinSide, rows.Key) {
+	s, err := openSide(&operator.Context{Operator: "join", State: memory.New(memory.Options{})}, 0, input)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, rows.Key{Hash: base.HashKey("hot"), Key: "hot"}
+}
+
+func numberedRow(i int) string { return fmt.Sprintf("%040d", i) }
+
+// TestCostOfHotKey checks that an insertion reads no row, a retraction only its own, and that duplicates take no space.
+func TestCostOfHotKey(t *testing.T) {
+	const n = 5000
+	for _, input := range []joinInput{{}, {appendOnly: true}, {appendOnly: true, distinct: true}} {
+		s, k := testSide(t, input)
+		for i := range n {
+			s.add(k, numberedRow(i), 1)
 		}
-		r, model := rand.New(rand.NewPCG(21, 5)), map[string]map[string]int64{}
-		for step := range 2000 {
-			key := strconv.Itoa(r.IntN(5))
-			h := base.HashKey(key)
-			if r.IntN(60) == 0 {
-				s.clear(h, key)
-				delete(model, key)
-			} else {
-				row := strings.Repeat(strconv.Itoa(r.IntN(3)), []int{0, 1, 300, 3000, 2 * blockBytes}[r.IntN(5)])
-				s.add(h, key, row, 1)
-				if model[key] == nil {
-					model[key] = map[string]int64{}
-				}
-				model[key][row]++
-			}
-			got := map[string]int64{}
-			s.each(h, key, func(row string, count int64) bool { got[row] += count; return true })
-			if !maps.Equal(got, model[key]) || s.has(h, key) != (len(got) > 0) {
-				t.Fatalf("appendOnly %t, step %d: %d different rows, want %d", appendOnly, step, len(got), len(model[key]))
-			}
+		if got := s.Stats(); got.Written != n || got.Read > 0 || got.Accesses > 12*n {
+			t.Errorf("%+v: inserting %d rows: %+v", input, n, got)
 		}
-		for key := range model {
-			s.clear(base.HashKey(key), key)
+		if input.distinct {
+			continue
 		}
-		if s, ok := s.(*logSide); ok && s.last.Len()+s.full.Len() > 0 {
-			t.Errorf("%d and %d blocks are left", s.last.Len(), s.full.Len())
+		for i := range n {
+			s.add(k, numberedRow(i%10), 1)
 		}
+		if got := s.Stats().Written; got > n+maxPlain {
+			t.Errorf("%+v: %d duplicates were stored", input, got-n)
+		}
+		before := s.Stats().Read
+		for i := range n {
+			s.add(k, numberedRow(i), -1)
+		}
+		if got := s.Stats().Read - before; got != n && !input.appendOnly {
+			t.Errorf("%d retractions have read %d rows", n, got)
+		}
+	}
+}
+
+func TestRowsWithEqualHashes(t *testing.T) {
+	seen := map[uint32]string{}
+	var first, second string
+	for i := 0; first == ""; i++ {
+		second = numberedRow(i)
+		first = seen[uint32(base.HashKey(second))]
+		seen[uint32(base.HashKey(second))] = second
+	}
+	s, k := testSide(t, joinInput{})
+	s.add(k, first, 1)
+	s.add(k, second, 1)
+	s.add(k, first, -1)
+	if s.find(k, first) || s.add(k, second, -1) != (rows.Counts{}) || !s.Empty() {
+		t.Errorf("the side has confused %s and %s", first, second)
 	}
 }

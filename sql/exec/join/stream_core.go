@@ -102,6 +102,9 @@ type pendingPair struct {
 
 // flush sends the output. Rows are decoded only now, so that each column is allocated once, with the exact size.
 func (c *joinCore) flush() error {
+	if err := c.State.Err(); err != nil { // A row that could not be read would be emitted as NULLs.
+		return err
+	}
 	c.output.Expect(len(c.pending))
 	for _, p := range c.pending {
 		c.appendSide(p.left, 0, len(c.types[0]))
@@ -141,6 +144,9 @@ func leftRight(side int, row, other string) (left, right string) {
 func (c *joinCore) matches(side int, row, other string, copies int64) (bool, error) {
 	if c.residual == nil {
 		return true, nil
+	}
+	if (row == noRow || other == noRow) && c.State.Err() != nil {
+		return false, c.State.Err()
 	}
 	left, right := leftRight(side, row, other)
 	c.candidate.Read(left, 0, len(c.types[0]))

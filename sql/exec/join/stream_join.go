@@ -1,14 +1,16 @@
 package join
 
 import (
+	"cmp"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 	"github.com/weirflow/weir/table"
 )
 
@@ -21,35 +23,21 @@ import (
 //   - Lookup join. Only the build side is stored. If it is bounded, probe rows are buffered until it has ended.
 type streamJoin struct {
 	joinCore
-	strategy   logical.JoinStrategy
-	appendOnly [2]bool // selects a logSide
-	keyTypes   []table.Type
+	strategy logical.JoinStrategy
+	inputs   [2]joinInput
+	keyTypes []table.Type
 
-	sides    [2]joinSide // nil for the probe side of a lookup join
-	buffered base.Lists  // probe rows
-	built    bool        // probe rows need not wait
+	sides    [2]*joinSide // nil for a side that is not stored
+	buffered base.Lists   // probe rows
+	built    bool         // probe rows need not wait
 
-	pairs   [2]*ordered.Multisets // nil unless countsPairs; see stream_matches.go
-	orphans [2]*ordered.Multisets // nil without a TTL; see stream_ttl.go
-	expiry  [2]*base.Expiry
-	mode    joinMode
+	expiry   [2]*base.Expiry
+	mode     joinMode
+	rejected uint16 // counts the candidates that have not matched, and wraps around
 
 	retractsLookups bool
-	lookups         *ordered.Multisets // nil unless retractsLookups; see stream_lookups.go
-	found           []lookupMatch
-	entry           []byte
-
-	// The row that is being probed. The callback is created once, because a closure per row would be allocated.
-	probe struct {
-		side     int
-		hash     flow.Hash
-		key, row string
-		count    int64
-		matches  int64  // at least 1 if there are any, and exact if pairs are counted
-		rejected uint16 // counts the candidates that have not matched, and wraps around
-		err      error
-		visit    rowVisitor
-	}
+	lookups         *rows.Cursor // nil unless retractsLookups; see stream_lookups.go
+	prefix          []byte
 }
 
 // joinMode says why a row is joined with the other side.
@@ -61,35 +49,33 @@ const (
 	expiring                   // an expired row changes only the state
 )
 
-func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2]bool) *streamJoin {
-	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup,
+func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, inputs [2]joinInput) *streamJoin {
+	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, inputs: inputs, built: strategy.Lookup,
 		retractsLookups: j.RetractsLookups}
 	for _, k := range j.LeftKeys {
 		s.keyTypes = append(s.keyTypes, k.Type())
 	}
-	s.probe.visit = s.joinCandidate
 	return s
+}
+
+// stores reports whether the join stores the rows of a side.
+func (s *streamJoin) stores(side int) bool {
+	return s.strategy.BuildSide != 1-side || s.retractsLookups
 }
 
 // states returns the states of the join.
 func (s *streamJoin) states() (states []graph.State) {
 	strategy := s.strategy
-	for side, name := range sideNames {
-		if strategy.BuildSide != 1-side {
-			states = append(states, sideStates(side, s.appendOnly[side])...)
+	for side := range s.sides {
+		if s.stores(side) {
+			states = append(append(states, opgraph.RowsState(inputState(side))), s.formerStates(side)...)
 		}
-		if s.countsPairs(side) {
-			states = append(states, ordered.States(name+" pairs")...)
-		}
-		if s.HasTTL() && s.appendOnly[side] {
-			states = append(states, sideStates(side, false)...)
-		}
-		if s.HasTTL() && emitsRowsAlone(s.kind, side) {
-			states = append(states, ordered.States(name+" orphans")...)
+		if s.HasTTL() {
+			states = append(states, base.EntryExpiryStates(side)...)
 		}
 	}
 	if s.retractsLookups {
-		states = append(states, ordered.States(lookupsState)...)
+		states = append(states, opgraph.RowsState(matchesState))
 	}
 	if strategy.BuildSide >= 0 {
 		return append(states, opgraph.ValueState("waiting", "[]string"))
@@ -104,26 +90,19 @@ func (s *streamJoin) Open(ctx *operator.Context) (err error) {
 	if err := s.Operator.Open(ctx); err != nil {
 		return err
 	}
-	for side := range s.sides {
-		if s.strategy.BuildSide == 1-side {
-			continue
-		}
-		s.sides[side], err = openSide(ctx, side, s.appendOnly[side])
-		if err == nil && s.countsPairs(side) {
-			s.pairs[side], err = ordered.Open(ctx.State, ctx.Operator, sideNames[side]+" pairs")
-		}
-		if err == nil && s.HasTTL() {
-			err = s.openTTL(ctx, side)
-		}
+	if s.retractsLookups {
+		matches, err := rows.Open(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: matchesState})
 		if err != nil {
 			return err
 		}
+		s.lookups = matches.Cursor()
 	}
-	if s.retractsLookups {
-		if s.lookups, err = ordered.Open(ctx.State, ctx.Operator, lookupsState); err != nil {
+	for side := range s.sides {
+		if err := s.openSide(ctx, side); err != nil {
 			return err
 		}
 	}
+	s.ExportRows(s.export)
 	if s.strategy.BuildSide >= 0 {
 		s.buffered, err = base.OpenLists(ctx, "waiting")
 	} else if len(s.strategy.WatermarkKeys) > 0 {
@@ -132,30 +111,45 @@ func (s *streamJoin) Open(ctx *operator.Context) (err error) {
 	return err
 }
 
+func (s *streamJoin) openSide(ctx *operator.Context, side int) (err error) {
+	if !s.stores(side) {
+		return nil
+	}
+	input := s.inputs[side]
+	if s.HasTTL() && !input.distinct { // Equal rows expire together, so they must share an entry.
+		input.appendOnly = false
+	}
+	s.sides[side], err = openSide(ctx, side, input)
+	if err != nil {
+		return err
+	}
+	if err := s.migrate(ctx, side); err != nil {
+		return err
+	}
+	s.expiry[side], err = s.OpenEntryExpiry(s, side, expiringSide{s, side}, s.sides[side].orderOf)
+	return err
+}
+
 func (s *streamJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&s.joinCore, int(p), s} }
 
 func (s *streamJoin) windowed() bool { return s.Timers != nil }
 
-func (s *streamJoin) prefetch(hashes []flow.Hash) {
-	for _, side := range s.sides {
-		if side != nil {
-			side.prefetch(hashes)
-		}
-	}
-}
+func (*streamJoin) prefetch([]flow.Hash) {}
 
 func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	row, n := rowenc.CutSign(change)
+	k := rows.Key{Hash: h, Key: key}
 	switch {
 	case s.strategy.BuildSide == side:
-		return s.store(side, h, key, row, n)
+		_, err := s.store(side, k, row, n)
+		return err
 	case s.retractsLookups:
-		return s.lookUp(h, key, row, n)
+		return s.lookUp(k, row, n)
 	case s.strategy.BuildSide >= 0 && !s.built:
 		s.buffered.Append(h, key, change)
 		return nil
 	case s.strategy.BuildSide >= 0:
-		return s.join(side, h, key, row, n)
+		return s.join(side, k, row, n, rows.Counts{})
 	case s.windowed():
 		at := base.ClosingWatermark(key[1:], s.keyTypes, s.strategy.WatermarkKeys)
 		if at <= s.CurrentWatermark {
@@ -163,44 +157,44 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 			return nil
 		}
 		s.Timers.Add(h, key, struct{}{}, at)
-	case s.HasTTL() && !(expiringSide{s, side}).admit(h, key, row, n):
-		return nil
+	case s.HasTTL() && n < 0 && !(s.sides[side].find(k, row) && s.sides[side].own.Counts()[copiesCount] > 0):
+		return nil // The row has expired.
 	}
-	return s.apply(side, h, key, row, n)
+	return s.apply(side, k, row, n)
 }
 
 // apply inserts n copies of a row into a join that stores both sides, or deletes -n copies.
-func (s *streamJoin) apply(side int, h flow.Hash, key, row string, n int64) error {
-	own, other := s.sides[side], s.sides[1-side]
-	if s.firstMatchEffect(1-side) == 0 || s.pairs[1-side] != nil {
-		if err := s.store(side, h, key, row, n); err != nil {
-			return err
-		}
-		return s.join(side, h, key, row, n)
+func (s *streamJoin) apply(side int, k rows.Key, row string, n int64) error {
+	own := s.sides[side]
+	byKey := s.firstMatchEffect(1-side) != 0 && !s.countsPairs(1-side) // The other side's rows depend on whether this one has the key.
+	first := byKey && !own.Has(k)
+	counts, err := s.store(side, k, row, n)
+	if err == nil && first {
+		err = s.changeMatches(1-side, k, 1)
 	}
-	before := own.has(h, key)
-	if err := s.store(side, h, key, row, n); err != nil {
-		return err
+	if err == nil {
+		err = s.join(side, k, row, n, counts)
 	}
-	after := own.has(h, key)
-	if !before && after && other.has(h, key) {
-		if err := s.changeMatches(1-side, h, key, 1); err != nil {
-			return err
-		}
+	if err == nil && byKey && counts[copiesCount] == 0 && !own.Has(k) {
+		err = s.changeMatches(1-side, k, -1)
 	}
-	if err := s.join(side, h, key, row, n); err != nil || after || !before || !other.has(h, key) {
-		return err
-	}
-	return s.changeMatches(1-side, h, key, -1)
+	return err
 }
 
-// store applies a change to the rows of a side.
-func (s *streamJoin) store(side int, h flow.Hash, key, row string, n int64) error {
-	if s.sides[side].add(h, key, row, n) {
-		return nil
+// store applies a change to the rows of a side, and returns the counts of the row's entry.
+func (s *streamJoin) store(side int, k rows.Key, row string, n int64) (rows.Counts, error) {
+	if s.HasTTL() {
+		return s.storeExpiring(side, k, row, n), nil
 	}
-	return s.Unmatched(side)
+	counts := s.sides[side].add(k, row, n)
+	if n < 0 && counts[copiesCount] < 0 {
+		return counts, s.unmatched(side)
+	}
+	return counts, nil
 }
+
+// unmatched handles a retraction that has found no row. The source is not to blame if the row could not be read.
+func (s *streamJoin) unmatched(side int) error { return cmp.Or(s.State.Err(), s.Unmatched(side)) }
 
 // firstMatchEffect returns 1 if a row of a side is inserted into the result on its own when it gets its first match, -1
 // if it is retracted, and 0 otherwise. Losing the last match has the opposite effect.
@@ -214,29 +208,29 @@ func (s *streamJoin) firstMatchEffect(side int) int64 {
 	return 0
 }
 
-// join emits the result for n copies of a row and the stored rows of the other side.
-func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error {
-	if s.filtering() && side == 1 && s.pairs[0] == nil {
+// emitsPairs reports whether matching pairs are emitted.
+func (s *streamJoin) emitsPairs() bool { return !s.filtering() && s.mode != expiring }
+
+// join emits the result for n copies of a row and the stored rows of the other side. If the row is stored, its side is at
+// its entry, which has the given counts.
+func (s *streamJoin) join(side int, k rows.Key, row string, n int64, stored rows.Counts) error {
+	if s.filtering() && side == 1 && !s.countsPairs(0) {
 		return nil // see firstMatchEffect
 	}
-	p := &s.probe
-	p.side = side
-	p.hash = h
-	p.key = key
-	p.row = row
-	p.count = n
-	p.matches = 0
-	s.sides[1-side].each(h, key, p.visit)
-	p.key, p.row = "", ""
-	if p.err != nil {
-		return p.err
+	matches, err := s.probe(side, k, row, n)
+	if err != nil {
+		return err
 	}
-	if s.pairs[side] != nil && s.mode != replaying {
-		addTo(s.pairs[side], h, key, row, n*p.matches)
+	counts := stored
+	if s.countsPairs(side) && s.mode != replaying {
+		counts[pairsCount] += n * matches
 	}
 	matched := n // copies
-	if p.matches == 0 {
-		matched = s.takeOrphans(side, h, key, row, n)
+	if matches == 0 {
+		matched = s.takeOrphans(&counts, n)
+	}
+	if counts != stored && counts[copiesCount] != 0 {
+		s.sides[side].own.SetCounts(counts)
 	}
 	switch effect := s.firstMatchEffect(side); {
 	case effect == 0 || s.mode == expiring:
@@ -247,40 +241,39 @@ func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error
 	return s.emit(side, row, noRow, n-matched)
 }
 
-// joinCandidate joins the probed row with a stored row that has the same key.
-func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
-	p := &s.probe
-	var match bool
-	if match, p.err = s.matches(p.side, p.row, other, p.count*count); !match {
-		p.rejected++
-		if p.rejected == 0 && p.err == nil { // There may be many pairs of which none is emitted.
-			p.err = s.Task.Context().Err()
+// probe joins n copies of a row with the stored rows that have its key. The number of matches is exact if the pairs of
+// the row's side are counted, and otherwise 0 or 1.
+func (s *streamJoin) probe(side int, k rows.Key, row string, n int64) (matches int64, err error) {
+	c := s.sides[1-side].probe
+	for ok := c.Seek(k, ""); ok && err == nil; ok = c.Next() {
+		if s.residual == nil && !s.emitsPairs() {
+			return 1, nil
 		}
-		return p.err == nil
+		other := c.Row()
+		copies := c.Counts()[copiesCount]
+		var match bool
+		match, err = s.matches(side, row, other, n*copies)
+		if !match {
+			s.rejected++
+			if s.rejected == 0 && err == nil { // There may be many pairs of which none is emitted.
+				err = s.Task.Context().Err()
+			}
+			continue
+		}
+		matches += copies
+		if !s.countsPairs(side) {
+			matches = 1
+		}
+		switch {
+		case s.countsPairs(1-side) && s.mode != replaying:
+			err = s.joinCounted(side, row, c, other, n*copies)
+		case s.emitsPairs():
+			err = s.emit(side, row, other, n*copies)
+		case !s.countsPairs(side):
+			return matches, nil
+		}
 	}
-	if s.pairs[p.side] != nil {
-		p.matches += count
-	} else {
-		p.matches = 1
-	}
-	switch {
-	case s.pairs[1-p.side] != nil && s.mode != replaying:
-		p.err = s.joinCounted(other, count)
-	case s.filtering() || s.mode == expiring:
-		return s.pairs[p.side] != nil
-	default:
-		p.err = s.emitPair(other, count)
-	}
-	return p.err == nil
-}
-
-// emitPair emits the probed row with the copies of a matching row, if the result has pairs.
-func (s *streamJoin) emitPair(other string, copies int64) error {
-	if s.filtering() || s.mode == expiring {
-		return nil
-	}
-	p := &s.probe
-	return s.emit(p.side, p.row, s.sides[1-p.side].retain(s.output, other), p.count*copies)
+	return matches, err
 }
 
 // Watermark closes the complete keys of a window join. It holds the watermark back while probe rows are buffered.
@@ -296,20 +289,16 @@ func (s *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
 }
 
 func (s *streamJoin) closeKey(h flow.Hash, key string) error {
+	k := rows.Key{Hash: h, Key: key}
 	for side := range s.sides {
 		if s.preserved(side) {
-			if err := s.emitUnmatched(side, h, key); err != nil {
+			if err := s.emitUnmatched(side, k); err != nil {
 				return err
 			}
 		}
 	}
-	for side, rows := range s.sides {
-		rows.clear(h, key)
-		if s.pairs[side] != nil {
-			pairs := s.pairs[side].Of(h, key)
-			pairs.Clear()
-		}
-	}
+	s.sides[0].Clear(k)
+	s.sides[1].Clear(k)
 	return nil
 }
 
@@ -319,10 +308,10 @@ func (s *streamJoin) EndInput(p flow.Port) error {
 		return nil
 	}
 	s.built = true
-	err := s.buffered.Take(func(h flow.Hash, key string, rows []string) error {
-		for _, change := range rows {
+	err := s.buffered.Take(func(h flow.Hash, key string, changes []string) error {
+		for _, change := range changes {
 			row, n := rowenc.CutSign(change)
-			if err := s.join(1-s.strategy.BuildSide, h, key, row, n); err != nil {
+			if err := s.join(1-s.strategy.BuildSide, rows.Key{Hash: h, Key: key}, row, n, rows.Counts{}); err != nil {
 				return err
 			}
 		}
@@ -340,29 +329,36 @@ func (s *streamJoin) EndInput(p flow.Port) error {
 var _ base.Replayer = (*streamJoin)(nil)
 
 // Replay emits the current result of a regular join again, as insertions.
-func (s *streamJoin) Replay() (err error) {
-	for _, side := range s.sides {
-		if m, ok := side.(*multisetSide); ok {
-			m.rows.migrateAll()
-		}
-	}
+func (s *streamJoin) Replay() error {
 	s.mode = replaying
 	defer func() { s.mode = processing }()
-	left, right := s.sides[0], s.sides[1]
-	left.eachKey(func(h flow.Hash, key, row string, count int64) bool {
-		err = s.join(0, h, key, left.retain(s.output, row), count)
-		return err == nil
+	err := s.scan(0, func(c *rows.Cursor, counts rows.Counts) error {
+		return s.join(0, c.Key(), c.Row(), counts[copiesCount], counts)
 	})
 	if err == nil && s.preserved(1) {
-		right.eachKey(func(h flow.Hash, key, row string, count int64) bool {
-			if !s.hasMatch(1, h, key, row) {
-				err = s.emit(1, right.retain(s.output, row), noRow, count-countOf(s.orphans[1], h, key, row))
+		err = s.scan(1, func(c *rows.Cursor, counts rows.Counts) error {
+			if s.hasMatch(1, c.Key(), counts) {
+				return nil
 			}
-			return err == nil
+			return s.emit(1, c.Row(), noRow, counts[copiesCount]-counts[orphansCount])
 		})
 	}
 	if err != nil {
 		return err
 	}
 	return s.flush()
+}
+
+// scan calls f for each entry of a side.
+func (s *streamJoin) scan(side int, f func(*rows.Cursor, rows.Counts) error) (err error) {
+	c := s.sides[side].own
+	visited := 0
+	for ok := c.Scan(0); ok && err == nil; ok = c.Next() {
+		err = f(c, c.Counts())
+		visited++
+		if visited%1024 == 0 {
+			s.State.Step() // stay within the memory budget
+		}
+	}
+	return err
 }

@@ -1,9 +1,8 @@
 package join
 
 import (
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // An outer, semi or anti join emits some rows on their own, depending on whether they have a match. If the condition has
@@ -21,77 +20,73 @@ func (s *streamJoin) countsPairs(side int) bool {
 	return s.residual != nil && s.strategy.BuildSide < 0 && emitsRowsAlone(s.kind, side)
 }
 
-// countOf returns the count of a row in multisets that may be nil.
-func countOf(sets *ordered.Multisets, h flow.Hash, key, row string) int64 {
-	if sets == nil {
-		return 0
-	}
-	set := sets.Of(h, key)
-	return set.Count(row)
-}
-
-// addTo changes the count of a row, and returns the previous one.
-func addTo(sets *ordered.Multisets, h flow.Hash, key, row string, n int64) int64 {
-	set := sets.Of(h, key)
-	return set.Add(row, n)
-}
-
 // hasMatch reports whether a stored row matches a stored row of the other side.
-func (s *streamJoin) hasMatch(side int, h flow.Hash, key, row string) bool {
-	if s.pairs[side] != nil {
-		return countOf(s.pairs[side], h, key, row) != 0
+func (s *streamJoin) hasMatch(side int, k rows.Key, counts rows.Counts) bool {
+	if s.countsPairs(side) {
+		return counts[pairsCount] != 0
 	}
-	return s.sides[1-side].has(h, key)
+	return s.sides[1-side].Has(k)
 }
 
 // changeMatch handles a stored row that has gained its first match (sign 1) or lost its last one (sign -1).
-func (s *streamJoin) changeMatch(side int, h flow.Hash, key, row string, copies, sign int64) error {
-	orphans := countOf(s.orphans[side], h, key, row)
+func (s *streamJoin) changeMatch(side int, c *rows.Cursor, sign int64) error {
+	counts := c.Counts()
 	if s.mode == expiring {
-		addTo(s.orphans[side], h, key, row, copies-orphans)
+		counts[orphansCount] = counts[copiesCount]
+		c.SetCounts(counts)
 		return nil
 	}
-	if orphans != 0 {
-		addTo(s.orphans[side], h, key, row, -orphans)
+	changed := counts[copiesCount] - counts[orphansCount]
+	if counts[orphansCount] != 0 {
+		counts[orphansCount] = 0
+		c.SetCounts(counts)
 	}
-	return s.emit(side, s.sides[side].retain(s.output, row), noRow, sign*s.firstMatchEffect(side)*(copies-orphans))
+	return s.emit(side, c.Row(), noRow, sign*s.firstMatchEffect(side)*changed)
 }
 
 // changeMatches is changeMatch for all rows that a side has for a key.
-func (s *streamJoin) changeMatches(side int, h flow.Hash, key string, sign int64) (err error) {
-	s.sides[side].each(h, key, func(row string, copies int64) bool {
-		err = s.changeMatch(side, h, key, row, copies, sign)
-		return err == nil
-	})
-	return err
-}
-
-// joinCounted joins the probed row with a matching row whose pairs are counted.
-func (s *streamJoin) joinCounted(other string, copies int64) error {
-	p := &s.probe
-	side, added := 1-p.side, p.count*copies
-	before := addTo(s.pairs[side], p.hash, p.key, other, added)
-	if before == 0 {
-		if err := s.changeMatch(side, p.hash, p.key, other, copies, 1); err != nil {
+func (s *streamJoin) changeMatches(side int, k rows.Key, sign int64) error {
+	c := s.sides[side].probe
+	for ok := c.Seek(k, ""); ok; ok = c.Next() {
+		if err := s.changeMatch(side, c, sign); err != nil {
 			return err
 		}
 	}
-	if err := s.emitPair(other, copies); err != nil || before+added != 0 {
-		return err
+	return nil
+}
+
+// joinCounted joins a row with the matching row at a cursor, whose pairs are counted and change by added.
+func (s *streamJoin) joinCounted(side int, row string, c *rows.Cursor, other string, added int64) error {
+	counts := c.Counts()
+	before := counts[pairsCount]
+	counts[pairsCount] += added
+	c.SetCounts(counts)
+	if before == 0 {
+		if err := s.changeMatch(1-side, c, 1); err != nil {
+			return err
+		}
 	}
-	return s.changeMatch(side, p.hash, p.key, other, copies, -1)
+	if s.emitsPairs() {
+		if err := s.emit(side, row, other, added); err != nil {
+			return err
+		}
+	}
+	if before+added != 0 {
+		return nil
+	}
+	return s.changeMatch(1-side, c, -1)
 }
 
 // emitUnmatched emits the rows of a key that have no match.
-func (s *streamJoin) emitUnmatched(side int, h flow.Hash, key string) (err error) {
-	if s.pairs[side] == nil && s.sides[1-side].has(h, key) || !s.sides[side].has(h, key) {
+func (s *streamJoin) emitUnmatched(side int, k rows.Key) (err error) {
+	if !s.countsPairs(side) && s.sides[1-side].Has(k) {
 		return nil
 	}
-	s.sides[side].each(h, key, func(row string, copies int64) bool {
-		if countOf(s.pairs[side], h, key, row) == 0 {
-			err = s.emit(side, s.sides[side].retain(s.output, row), noRow, copies)
+	c := s.sides[side].probe
+	for ok := c.Seek(k, ""); ok && err == nil; ok = c.Next() {
+		if counts := c.Counts(); counts[pairsCount] == 0 {
+			err = s.emit(side, c.Row(), noRow, counts[copiesCount])
 		}
-		return err == nil
-	})
+	}
 	return err
 }

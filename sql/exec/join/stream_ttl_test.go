@@ -8,7 +8,6 @@ import (
 
 	"github.com/weirflow/weir/sql/exec/optest"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/teststore"
 	"github.com/weirflow/weir/table"
@@ -31,7 +30,7 @@ func changeSide(job *optest.KeyedJob[*streamJoin], r *rand.Rand, sides *[2][]opt
 			records, sides[side] = append(records, rows[at].Record(-1)), slices.Delete(rows, at, at+1)
 			continue
 		}
-		row := optest.Row{Key: r.Int64N(3), Value: r.Int64N(5), Null: r.IntN(9) == 0}
+		row := optest.Row{Key: r.Int64N(3), Value: r.Int64N(5), Null: r.IntN(9) == 0, Payload: numberedRow(0)}
 		records, sides[side] = append(records, row.Record(1)), append(rows, row)
 	}
 	job.Send(side, records...)
@@ -46,7 +45,7 @@ func TestResidualJoin(t *testing.T) {
 			n, on := joinOnLess(joinKinds[i/2])
 			r, result, sides := rand.New(rand.NewPCG(34, uint64(i))), optest.Bag{}, [2][]optest.Row{}
 			job := optest.StartKeyedJob(t, newStores(), n.Columns(), func() *streamJoin {
-				s := newStreamJoin(n, logical.JoinStrategy{BuildSide: -1}, [2]bool{})
+				s := newStreamJoin(n, logical.JoinStrategy{BuildSide: -1}, [2]joinInput{{}, {uniqueKey: true}})
 				s.SetTTL([][]int64{nil, {1, 1}}[i%2])
 				return s
 			})
@@ -72,7 +71,7 @@ func TestExpiringJoin(t *testing.T) {
 			}
 			r, result, sides := rand.New(rand.NewPCG(34, uint64(i))), optest.Bag{}, [2][]optest.Row{}
 			job := optest.StartKeyedJob(t, newStores(), n.Columns(), func() *streamJoin {
-				s := newStreamJoin(n, logical.JoinStrategy{BuildSide: -1}, [2]bool{})
+				s := newStreamJoin(n, logical.JoinStrategy{BuildSide: -1}, [2]joinInput{{}, {uniqueKey: true}})
 				s.SetTTL([]int64{12, 5})
 				return s
 			})
@@ -88,10 +87,8 @@ func TestExpiringJoin(t *testing.T) {
 			job.Pass(12)
 			for _, o := range job.Subtasks {
 				for side := range o.sides {
-					for _, sets := range []*ordered.Multisets{expiringSide{o, side}.rows().Multisets, o.pairs[side], o.orphans[side]} {
-						if sets != nil && sets.Pages() > 0 {
-							t.Errorf("case %d: side %d has state left", i, side)
-						}
+					if !o.sides[side].Empty() {
+						t.Errorf("case %d: side %d has state left", i, side)
 					}
 				}
 			}

@@ -25,7 +25,7 @@ const timePrefix = 8
 
 // timedJoinStates returns the states of a [timedJoin].
 func timedJoinStates() []graph.State {
-	return slices.Concat(sideStates(0, false), sideStates(1, false), []graph.State{opgraph.TimerState})
+	return slices.Concat(multisetStates("left rows"), multisetStates("right rows"), []graph.State{opgraph.TimerState})
 }
 
 func (j *timedJoin) Open(ctx *operator.Context) error {

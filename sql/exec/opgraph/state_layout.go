@@ -81,7 +81,7 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 	case "ranking roots", "ranking pages":
 		l.Form = stateview.Page
 		l.Order = stateview.ByRank
-	case "input":
+	case "input", "matches":
 		l.Form = stateview.Indexed
 	case "last", "full":
 		l.Form = stateview.Block

@@ -77,6 +77,8 @@ type State struct {
 	Fresh bool
 	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
 	Embedded bool
+	// ExportRows, if set, reports whether release 0.3.0 may have to restore the next checkpoint of a join or a Top-N.
+	ExportRows func() bool
 	// Version is the job's version on a cluster. The checkpoints of versions before Since are discarded.
 	Version, Since uint64
 	// AllowDropped allows a restore that drops state.

@@ -165,9 +165,9 @@ func (m model) change(t *testing.T, r *rand.Rand, tasks []task) {
 	switch op := r.IntN(2000); {
 	case op == 0:
 		for _, task := range tasks {
-			task.table.DropSlice(k.Slice)
+			task.table.DropSlices(min(k.Slice, 0), func() {})
 		}
-		maps.DeleteFunc(m, func(other rows.Key, _ []entry) bool { return other.Slice == k.Slice })
+		maps.DeleteFunc(m, func(other rows.Key, _ []entry) bool { return other.Slice <= min(k.Slice, 0) })
 	case op < 10:
 		if c.Seek(k, e.order) {
 			c.DeleteRest()

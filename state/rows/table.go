@@ -52,13 +52,6 @@ func (t *Table) Clear(k Key) {
 	}
 }
 
-// DropSlice deletes the entries of a slice, a leaf at a time. It reads no row.
-func (t *Table) DropSlice(slice int64) {
-	if t.own.Scan(slice) {
-		t.own.DeleteRest()
-	}
-}
-
 // NextSlice returns the least slice that has entries and is not less than from. It searches each key group.
 func (t *Table) NextSlice(from int64) (slice int64, ok bool) {
 	for g := t.groups.First; g < t.groups.End; g++ {

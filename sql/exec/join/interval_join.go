@@ -1,27 +1,64 @@
 package join
 
 import (
+	"math"
+	"time"
+
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
-	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // intervalJoin joins rows of two append-only streams whose event times differ by a bounded amount. Each row scans only
 // its time range of the other side, and is stored until the watermark shows that no match can arrive. An unmatched row
 // of an outer or anti join is emitted at that point, so the output is append-only too.
 //
-// On a preserved side, a negative count marks a row that has been matched.
+// The rows of each span of time are a slice, which is deleted as a whole. An entry's order is its offset in the span.
 type intervalJoin struct {
 	timedJoin
 	bounds *logical.IntervalBounds
-	// granularity is the multiple to which timers are rounded up if they only delete state.
-	granularity flow.Time
+	width  flow.Time // of a slice
+	// retention is added to the time of a row to get the watermark from which no match can arrive.
+	retention [2]flow.Time
+	progress  [2]sliceProgress
 }
 
+// matchedCount is the index of the count that is 1 if a row of a preserved side has been matched.
+const matchedCount = 1
+
 func newIntervalJoin(j *logical.Join, bounds *logical.IntervalBounds) *intervalJoin {
-	return &intervalJoin{timedJoin: timedJoin{joinCore: newJoinCore(j, bounds.Residual), timeColumns: bounds.Columns},
-		bounds: bounds, granularity: flow.Time(bounds.Upper-bounds.Lower) / 8}
+	none := sliceProgress{scanned: math.MinInt64, dropped: math.MinInt64}
+	return &intervalJoin{
+		timedJoin: timedJoin{joinCore: newJoinCore(j, bounds.Residual), timeColumns: bounds.Columns},
+		bounds:    bounds,
+		width:     sliceWidth(bounds),
+		retention: [2]flow.Time{flow.Time(bounds.Lag[1] - bounds.Lower), flow.Time(bounds.Lag[0] + bounds.Upper)},
+		progress:  [2]sliceProgress{none, none},
+	}
+}
+
+// sliceWidth is part of the state's format. A short interval overlaps at most two slices, which makes a probe cheap. A
+// long one overlaps about five, so that expired rows add at most a quarter to the state.
+func sliceWidth(bounds *logical.IntervalBounds) flow.Time {
+	span := bounds.Upper - bounds.Lower
+	return flow.Time(max(2, min(span, time.Minute.Microseconds()), span/4))
+}
+
+func (j *intervalJoin) sliceOf(at flow.Time) int64 {
+	if at < 0 {
+		return int64(^(^at / j.width))
+	}
+	return int64(at / j.width)
+}
+
+func (j *intervalJoin) startOf(slice int64) flow.Time { return flow.Time(slice) * j.width }
+
+func (j *intervalJoin) Open(ctx *operator.Context) error {
+	// In the earlier layouts, a negative count marks a row that has been matched.
+	return j.open(ctx, func(side int, k rows.Key, at flow.Time, row string, count int64) {
+		j.store(side, k, at, row, max(count, -count), count < 0)
+	})
 }
 
 func (j *intervalJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&j.joinCore, int(p), j} }
@@ -36,8 +73,7 @@ func (j *intervalJoin) matchRange(side int, at flow.Time) (earliest, latest flow
 
 // expiry returns the watermark from which no match for a row can arrive.
 func (j *intervalJoin) expiry(side int, at flow.Time) flow.Time {
-	_, latest := j.matchRange(side, at)
-	return latest.Plus(flow.Time(j.bounds.Lag[1-side]))
+	return at.Plus(j.retention[side])
 }
 
 func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
@@ -46,10 +82,11 @@ func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
 		j.DropLate(1, at.Plus(flow.Time(j.bounds.Lag[side])))
 		return nil
 	}
+	k := rows.Key{Hash: h, Key: key}
 	matched := false
 	if ok {
 		var err error
-		if matched, err = j.probe(side, h, key, row, at); err != nil {
+		if matched, err = j.probe(side, k, row, at); err != nil {
 			return err
 		}
 	}
@@ -58,102 +95,63 @@ func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
 		return j.emit(side, row, noRow, 1)
 	case matched && j.kind == logical.Anti && side == 0:
 	case ok && j.expiry(side, at) > j.CurrentWatermark:
-		j.store(side, h, key, row, at, matched)
+		j.store(side, k, at, row, 1, matched)
 	case !matched && j.preserved(side):
 		return j.emit(side, row, noRow, 1)
 	}
 	return nil
 }
 
-func (j *intervalJoin) store(side int, h flow.Hash, key, row string, at flow.Time, matched bool) {
-	rows := j.rows[side].Of(h, key)
-	if precedesAll(&rows, at) {
-		j.scheduleExpiry(side, h, key, at)
+func (j *intervalJoin) store(side int, k rows.Key, at flow.Time, row string, copies int64, matched bool) {
+	k.Slice = j.sliceOf(at)
+	counts := rows.Counts{copies}
+	switch {
+	case !j.preserved(side):
+	case matched:
+		counts[matchedCount] = 1
+	case k.Slice <= j.progress[side].scanned:
+		j.Timers.Add(k.Hash, k.Key, struct{}{}, j.expiry(side, at))
 	}
-	entry, n := j.entry(at, row), int64(1)
-	if matched && j.preserved(side) {
-		n = -1
-	}
-	if previous := rows.Add(entry, n); previous*n < 0 {
-		rows.Add(entry, -2*previous) // equal rows share one mark
-	}
-}
-
-func (j *intervalJoin) scheduleExpiry(side int, h flow.Hash, key string, at flow.Time) {
-	expiry, g := j.expiry(side, at), j.granularity
-	if !j.preserved(side) && g > 0 && expiry < flow.MaxTime-g {
-		expiry += g - 1 - (expiry%g+g-1)%g
-	}
-	j.Timers.Add(h, key, struct{}{}, expiry)
+	j.cursors[side].Append(k, j.order(at-j.startOf(k.Slice)), row, counts)
 }
 
 // probe joins a row with the stored rows of the other side in its time range, and reports whether any matched.
-func (j *intervalJoin) probe(side int, h flow.Hash, key, row string, at flow.Time) (matched bool, err error) {
+func (j *intervalJoin) probe(side int, k rows.Key, row string, at flow.Time) (matched bool, _ error) {
 	earliest, latest := j.matchRange(side, at)
-	others := j.rows[1-side].Of(h, key)
-	for c := others.Seek(j.entry(earliest, noRow)); c.Valid() && timeAt(&c) <= latest; {
-		match, err := j.matches(side, row, c.Value()[timePrefix:], max(c.Count(), -c.Count()))
-		if err != nil || match && j.filtering() && side == 0 {
-			return match, err
+	c := j.cursors[1-side]
+	k.Slice = j.sliceOf(earliest)
+	from := j.order(earliest - j.startOf(k.Slice))
+	for last := j.sliceOf(latest); k.Slice <= last; k.Slice++ {
+		for ok := c.Seek(k, from); ok && j.startOf(k.Slice)+timeOf(c.Order()) <= latest; ok = c.Next() {
+			match, err := j.joinStored(side, row)
+			if err != nil || match && j.filtering() && side == 0 {
+				return match, err
+			}
+			matched = matched || match
 		}
-		if !match {
-			c.Next()
-			continue
-		}
-		matched = true
-		count := c.Count()
-		switch {
-		case !j.filtering():
-			err = j.emit(side, row, j.rowAt(&c), max(count, -count))
-		case j.kind == logical.Semi:
-			err = j.emit(0, j.rowAt(&c), noRow, count)
-		}
-		switch {
-		case err != nil:
-			return true, err
-		case j.filtering(): // the first match decides the fate of a left row
-			j.adjust(&others, &c, -count)
-		case j.preserved(1-side) && count > 0:
-			j.adjust(&others, &c, -2*count)
-		default:
-			c.Next()
-		}
+		from = ""
 	}
 	return matched, nil
 }
 
-// adjust adds n to the count of the entry at a cursor, and moves the cursor to the next entry.
-func (j *intervalJoin) adjust(rows *ordered.Set, c *ordered.Cursor, n int64) {
-	j.buffer = append(append(j.buffer[:0], c.Value()...), ordered.Successor...)
-	next := rowenc.Lent(j.buffer)
-	rows.Add(next[:len(next)-len(ordered.Successor)], n)
-	*c = rows.Seek(next)
-}
-
-// Watermark deletes the rows that have expired, and emits those of preserved sides that were never matched.
-func (j *intervalJoin) Watermark(t flow.Time) (flow.Time, error) {
-	j.CurrentWatermark = max(j.CurrentWatermark, t)
-	return t, j.fireTimers(t, j.expire)
-}
-
-func (j *intervalJoin) expire(h flow.Hash, key string) error {
-	for side := range j.rows {
-		rows := j.rows[side].Of(h, key)
-		c, expired := rows.Seek(""), false
-		for ; c.Valid() && j.expiry(side, timeAt(&c)) <= j.CurrentWatermark; c.Next() {
-			expired = true
-			if j.preserved(side) && c.Count() > 0 {
-				if err := j.emit(side, j.rowAt(&c), noRow, c.Count()); err != nil {
-					return err
-				}
-			}
+// joinStored joins a row with the one at the other side's cursor, and reports whether they match.
+func (j *intervalJoin) joinStored(side int, row string) (bool, error) {
+	c := j.cursors[1-side]
+	other := c.Row()
+	counts := c.Counts()
+	match, err := j.matches(side, row, other, counts[0])
+	switch {
+	case err != nil || !match || j.filtering() && side == 0:
+		return match, err
+	case j.filtering(): // The first match decides whether a left row is in the result.
+		c.Delete()
+		if j.kind == logical.Anti {
+			return true, nil
 		}
-		if c.Valid() { // even if nothing has expired: a match may have deleted the row that had the timer
-			j.scheduleExpiry(side, h, key, timeAt(&c))
-		}
-		if expired {
-			j.deleteBefore(&rows, &c)
-		}
+		return true, j.emit(0, other, noRow, counts[0])
+	case j.preserved(1-side) && counts[matchedCount] == 0:
+		counts[matchedCount] = 1
+		c.SetCounts(counts)
 	}
-	return nil
+	return true, j.emit(side, row, other, counts[0])
 }

@@ -68,15 +68,10 @@ type streamJoinInlet struct {
 	core *joinCore
 	side int
 	join interface {
-		// prefetch announces the keys of the next rows.
-		prefetch(hashes []flow.Hash)
 		// process handles one encoded row, which may be a retraction.
 		process(side int, h flow.Hash, key, row string) error
 	}
 }
-
-// prefetchRows is the number of rows whose state is prefetched together.
-const prefetchRows = 64
 
 func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	c := in.core
@@ -84,9 +79,6 @@ func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	c.hashes = slices.Grow(c.hashes[:0], len(b.Values))
 	hashes := operator.HashesOf(b, base.HashRecords, c.hashes)
 	for i, h := range hashes {
-		if i%prefetchRows == 0 {
-			in.join.prefetch(hashes[i:min(i+prefetchRows, len(hashes))])
-		}
 		if err := in.join.process(in.side, h, b.Values[i].Key, b.Values[i].Row); err != nil {
 			return err
 		}
@@ -186,13 +178,13 @@ func (c *joinCore) appendSide(row string, column, width int) {
 }
 
 // fireTimers calls fire for the key of each timer up to the watermark, and sends the output.
-func (c *joinCore) fireTimers(watermark flow.Time, fire func(h flow.Hash, key string) error) error {
+func (c *joinCore) fireTimers(watermark flow.Time, fire func(h flow.Hash, key string, at flow.Time) error) error {
 	for {
-		h, key, _, _, due := c.Timers.Pop(watermark)
+		h, key, _, at, due := c.Timers.Pop(watermark)
 		if !due {
 			return c.flush()
 		}
-		if err := fire(h, key); err != nil {
+		if err := fire(h, key, at); err != nil {
 			return err
 		}
 	}

@@ -134,8 +134,6 @@ func (s *streamJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&s.joinCor
 
 func (s *streamJoin) windowed() bool { return s.Timers != nil }
 
-func (*streamJoin) prefetch([]flow.Hash) {}
-
 func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	row, n := rowenc.CutSign(change)
 	k := rows.Key{Hash: h, Key: key}
@@ -288,7 +286,7 @@ func (s *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
 	return t, s.fireTimers(t, s.closeKey)
 }
 
-func (s *streamJoin) closeKey(h flow.Hash, key string) error {
+func (s *streamJoin) closeKey(h flow.Hash, key string, _ flow.Time) error {
 	k := rows.Key{Hash: h, Key: key}
 	for side := range s.sides {
 		if s.preserved(side) {

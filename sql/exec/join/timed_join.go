@@ -2,7 +2,7 @@ package join
 
 import (
 	"encoding/binary"
-	"slices"
+	"errors"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
@@ -10,41 +10,63 @@ import (
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // timedJoin is what interval and temporal joins have in common: the rows of both sides are stored by key in event-time
-// order. An entry is the time, as 8 big-endian bytes with the sign bit inverted, followed by the encoded row.
+// order.
 type timedJoin struct {
 	joinCore
 	timeColumns [2]int
-	rows        [2]multisets
+	tables      [2]*rows.Table
+	cursors     [2]*rows.Cursor
 	buffer      []byte
 }
 
-const timePrefix = 8
-
-// timedJoinStates returns the states of a [timedJoin].
-func timedJoinStates() []graph.State {
-	return slices.Concat(multisetStates("left rows"), multisetStates("right rows"), []graph.State{opgraph.TimerState})
+// timedJoinStates returns the states of a [timedJoin], including those that it migrates.
+func timedJoinStates() (states []graph.State) {
+	for _, side := range sideNames {
+		states = append(states, opgraph.RowsState(side+" input"), opgraph.MultisetState(side+" rows"))
+		states = append(states, ordered.States(side+" rows")...)
+	}
+	return append(states, opgraph.TimerState)
 }
 
-func (j *timedJoin) Open(ctx *operator.Context) error {
-	if err := j.Operator.Open(ctx); err != nil {
+// timedRowStorer stores count copies of a row.
+type timedRowStorer func(side int, k rows.Key, at flow.Time, row string, count int64)
+
+// open declares the state, and passes the rows in the layouts of earlier releases to store.
+func (j *timedJoin) open(ctx *operator.Context, store timedRowStorer) (err error) {
+	if err := errors.Join(j.Operator.Open(ctx), j.OpenEventTime(ctx)); err != nil {
 		return err
 	}
-	// Legacy entries have the time in two's complement.
-	convert := func(legacy string) string { return string([]byte{legacy[0] ^ 0x80}) + legacy[1:] }
-	for side := range j.rows {
-		if err := j.rows[side].open(ctx, sideNames[side]+" rows", convert); err != nil {
+	for side, name := range sideNames {
+		j.tables[side], err = rows.Open(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name + " input"})
+		if err != nil {
+			return err
+		}
+		j.cursors[side] = j.tables[side].Cursor()
+		if err := migrateTimedSide(ctx, side, store); err != nil {
 			return err
 		}
 	}
-	return j.EventTime.OpenEventTime(ctx)
+	return nil
 }
 
-func (j *timedJoin) prefetch(hashes []flow.Hash) {
-	j.rows[0].Prefetch(hashes)
-	j.rows[1].Prefetch(hashes)
+// migrateTimedSide reads a map state and multisets. In both, a row follows its time in 8 big-endian bytes; the multisets
+// have the sign bit inverted.
+func migrateTimedSide(ctx *operator.Context, side int, store timedRowStorer) error {
+	entries := func(inverted uint64) func(rows.Key, string, int64) {
+		return func(k rows.Key, entry string, count int64) {
+			store(side, k, flow.Time(binary.BigEndian.Uint64([]byte(entry[:8]))^inverted), entry[8:], count)
+		}
+	}
+	name := sideNames[side] + " rows"
+	if err := rows.Migrate(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name}, entries(0)); err != nil {
+		return err
+	}
+	return ordered.Migrate(ctx.State, ctx.Operator, name, entries(1<<63))
 }
 
 // rowTime returns the event time of an input row, or false if it is NULL.
@@ -53,33 +75,14 @@ func (j *timedJoin) rowTime(side int, row string) (flow.Time, bool) {
 	return flow.Time(at), ok
 }
 
-// entry encodes a row, or with [noRow] a lower bound for the rows of a time. It is valid until the next call.
-func (j *timedJoin) entry(at flow.Time, row string) string {
-	j.buffer = append(binary.BigEndian.AppendUint64(j.buffer[:0], uint64(at)^1<<63), row...)
+// order encodes a time as the start of an entry's order. It is valid until the next call.
+func (j *timedJoin) order(at flow.Time) string {
+	j.buffer = rows.AppendInteger(j.buffer[:0], int64(at))
 	return rowenc.Lent(j.buffer)
 }
 
-// timeAt returns the time of the entry at a cursor.
-func timeAt(c *ordered.Cursor) flow.Time {
-	return flow.Time(binary.BigEndian.Uint64([]byte(c.Value()[:timePrefix])) ^ 1<<63)
-}
-
-// rowAt returns the row at a cursor in a form that the output may reference.
-func (j *timedJoin) rowAt(c *ordered.Cursor) string { return j.output.Retain(c.Value()[timePrefix:]) }
-
-// precedesAll reports whether a time is earlier than that of all stored rows. Only the earliest row of a side needs a
-// timer, because each timer sets the next one when it fires.
-func precedesAll(rows *ordered.Set, at flow.Time) bool {
-	c := rows.Seek("")
-	return !c.Valid() || at < timeAt(&c)
-}
-
-// deleteBefore deletes the rows that precede a cursor.
-func (j *timedJoin) deleteBefore(rows *ordered.Set, c *ordered.Cursor) {
-	if !c.Valid() {
-		rows.Clear()
-		return
-	}
-	j.buffer = append(j.buffer[:0], c.Value()...)
-	rows.DeleteBefore(rowenc.Lent(j.buffer))
+// timeOf decodes what [timedJoin.order] has encoded.
+func timeOf(order string) flow.Time {
+	at, _ := rows.CutInteger(order)
+	return flow.Time(at)
 }

@@ -2,6 +2,7 @@ package join
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,9 +12,9 @@ import (
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/optest"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/teststore"
+	"github.com/weirflow/weir/state/rows"
 	"github.com/weirflow/weir/table"
 )
 
@@ -97,13 +98,13 @@ func TestIntervalJoin(t *testing.T) {
 			in.writeLegacy(t, stores, [2]flow.Time{flow.Time(-bounds.Lower), flow.Time(bounds.Upper)})
 			job := optest.StartKeyedJob(t, stores, n.Columns(), func() *intervalJoin { return newIntervalJoin(n, &bounds) })
 			result := runTimed(job, in, func(result optest.Bag) {
-				if in.IntN(8) == 0 {
+				if in.IntN(3) == 0 {
 					expectEmitted(t, result, naiveJoin(n.Kind, in.sides, on), in.watermark+min(bounds.Lower, 0))
 				}
 			})
 			result.Expect(t, naiveJoin(n.Kind, in.sides, on), fmt.Sprint("case ", i))
 			for _, o := range job.Subtasks {
-				if len(result) == 0 || o.rows[0].Pages()+o.rows[1].Pages() > 0 || o.rows[0].legacy != nil || o.rows[1].legacy != nil {
+				if len(result) == 0 || !o.tables[0].Empty() || !o.tables[1].Empty() || o.Timers.Len() > 0 {
 					t.Errorf("case %d: state is left, or the result is empty (%d rows)", i, len(result))
 				}
 			}
@@ -145,16 +146,8 @@ func TestTemporalJoin(t *testing.T) {
 			})
 			result.Expect(t, naive(), fmt.Sprint("case ", i))
 			for _, o := range job.Subtasks {
-				versions := int64(0)
-				job.Check(o.rows[1].Each(func(s *ordered.Set) error {
-					c := s.Seek("")
-					c.Next()
-					if c.Valid() {
-						versions++
-					}
-					return nil
-				}))
-				if len(result) == 0 || o.rows[0].Pages() > 0 || versions > 0 {
+				versions, keys := countEntries(o.cursors[1])
+				if len(result) == 0 || !o.tables[0].Empty() || versions > keys {
 					t.Errorf("case %d: rows or superseded versions are left, or the result is empty (%d rows)", i, len(result))
 				}
 			}
@@ -162,32 +155,60 @@ func TestTemporalJoin(t *testing.T) {
 	})
 }
 
-// TestIntervalJoinRetention checks that rows are stored for as long as a match can arrive, and no longer.
+func countEntries(c *rows.Cursor) (entries, keys int) {
+	seen := map[flow.Hash]bool{}
+	for range c.Slices(math.MinInt64, math.MaxInt64) {
+		entries++
+		seen[c.Key().Hash] = true
+	}
+	return entries, len(seen)
+}
+
+// TestIntervalJoinRetention checks that rows are stored for as long as a match can arrive, and then for at most one slice.
 func TestIntervalJoinRetention(t *testing.T) {
-	n := joinOnKey(logical.Left)
-	bounds := &logical.IntervalBounds{Columns: [2]int{1, 1}, Lower: -1000, Upper: 0}
+	for step, most := range map[int64]int{100: 21, 60e6: 14} {
+		n := joinOnKey(logical.Left)
+		bounds := &logical.IntervalBounds{Columns: [2]int{1, 1}, Lower: -10 * step, Upper: 0}
+		job := optest.StartKeyedJob(t, teststore.New(t, 0), n.Columns(), func() *intervalJoin { return newIntervalJoin(n, bounds) })
+		stored := func(side int) int {
+			entries, _ := countEntries(job.Subtasks[0].cursors[side])
+			return entries
+		}
+		for i := range int64(10_000) {
+			job.Send(0, optest.Row{Value: i * step}.Record(1))
+			if i%20 == 0 { // a right row matches the last 11 left rows
+				job.Send(1, optest.Row{Value: i * step}.Record(1))
+			}
+			job.Watermark(flow.Time(i*step - 1))
+			if stored(0) > most || stored(1) > 2 {
+				t.Fatalf("after row %d, %d and %d rows are stored", i, stored(0), stored(1))
+			}
+		}
+		job.Watermark(flow.MaxTime)
+		if emitted := len(job.Output()); stored(0)+stored(1) > 0 || emitted != 10_000 {
+			t.Errorf("%d and %d rows are left, and %d were emitted", stored(0), stored(1), emitted)
+		}
+	}
+}
+
+// TestUnmatchedRowsAreEmittedOnTime advances the watermark one step at a time, with restores in the middle of slices.
+func TestUnmatchedRowsAreEmittedOnTime(t *testing.T) {
+	n := joinOnKey(logical.Full)
+	bounds := &logical.IntervalBounds{Columns: [2]int{1, 1}, Lower: -30, Upper: 4, Lag: [2]int64{1, 2}}
 	job := optest.StartKeyedJob(t, teststore.New(t, 0), n.Columns(), func() *intervalJoin { return newIntervalJoin(n, bounds) })
-	stored := func(side int) (rows int) {
-		key := optest.Row{}.Record(1).Key
-		set := job.Subtasks[0].rows[side].Of(base.HashKey(key), key)
-		for c := set.Seek(""); c.Valid(); c.Next() {
-			rows++
+	r := rand.New(rand.NewPCG(60, 3))
+	due := map[int64]int{}
+	for now := int64(-150); now < 150; now++ {
+		for side, retention := range []int64{32, 5} {
+			at := now + r.Int64N(40)
+			job.Send(side, optest.Row{Key: 2*r.Int64N(5) + int64(side), Value: at, Payload: randomPayload(r)}.Record(1))
+			due[at+retention]++
 		}
-		return rows
-	}
-	for i := range int64(10_000) {
-		job.Send(0, optest.Row{Value: i * 100}.Record(1))
-		if i%20 == 0 { // a right row matches the last 11 left rows
-			job.Send(1, optest.Row{Value: i * 100}.Record(1))
+		job.MaybeRestore(r)
+		job.Watermark(flow.Time(now))
+		if emitted := len(job.Output()); emitted != due[now] {
+			t.Fatalf("%d rows were emitted at the watermark %d, want %d", emitted, now, due[now])
 		}
-		job.Watermark(flow.Time(i*100 - 1))
-		if stored(0) > 15 || stored(1) > 2 {
-			t.Fatalf("after row %d, %d and %d rows are stored", i, stored(0), stored(1))
-		}
-	}
-	job.Watermark(flow.MaxTime)
-	if rows := len(job.Output()); stored(0)+stored(1) > 0 || rows != 10_000 {
-		t.Errorf("%d and %d rows are left, and %d were emitted", stored(0), stored(1), rows)
 	}
 }
 
@@ -222,15 +243,15 @@ func TestTimedJoinCost(t *testing.T) {
 		{"interval", &interval.Subtasks[0].timedJoin, func(from, to int64) int { return hotKey(interval, from, to, buffered) }, 3},
 		{"temporal", &temporal.Subtasks[0].timedJoin, func(from, to int64) int { return hotKey(temporal, from, to, buffered) }, 1},
 	} {
-		accesses := func() int64 { return c.join.rows[0].Accesses() + c.join.rows[1].Accesses() }
+		accesses := func() int64 { return c.join.tables[0].Stats().Accesses + c.join.tables[1].Stats().Accesses }
 		c.run(0, buffered+rows)
 		before := accesses()
 		emitted := c.run(buffered+rows, buffered+2*rows)
 		if perRow := (accesses() - before) / (2 * rows); perRow > 25 || emitted != c.matches*rows {
 			t.Errorf("%s join: %d page accesses per row, and %d rows emitted", c.name, perRow, emitted)
 		}
-		if timers := c.join.Timers.Len(); c.name == "interval" && timers > 4 {
-			t.Errorf("the interval join has %d timers for one key", timers)
+		if timers := c.join.Timers.Len(); c.name == "interval" && timers > 0 {
+			t.Errorf("the interval join has %d timers, although all rows are matched", timers)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
@@ -14,8 +15,10 @@ import (
 type step struct {
 	follower *follower
 	// upstream has the steps of its inputs.
-	upstream   map[metadata.ID]*step
-	done       chan struct{}
+	upstream map[metadata.ID]*step
+	// downstream has the steps that read it, and waiting counts those of upstream that are not complete.
+	downstream []*step
+	waiting    atomic.Int32
 	update     *zset.Update // nil after a failure
 	correction *correction
 	err        error
@@ -46,7 +49,11 @@ func (e *epoch) propagate() error {
 		}
 		steps[f] = nil
 		if affected {
-			steps[f] = &step{follower: f, upstream: upstream, done: make(chan struct{})}
+			steps[f] = &step{follower: f, upstream: upstream}
+			steps[f].waiting.Store(int32(len(upstream)))
+			for _, up := range upstream {
+				up.downstream = append(up.downstream, steps[f])
+			}
 		}
 		return steps[f]
 	}
@@ -59,9 +66,7 @@ func (e *epoch) propagate() error {
 	// A version that is being built may have no checkpoint to return to.
 	e.abortable.Store(!slices.ContainsFunc(affected, func(s *step) bool { return !s.follower.ready.Load() }))
 	var running sync.WaitGroup
-	for _, s := range affected {
-		running.Go(func() { s.run(e) })
-	}
+	e.runSteps(slices.DeleteFunc(slices.Clone(affected), func(s *step) bool { return s.upstream != nil }), &running)
 	running.Wait()
 	if e.d.ctx.Err() != nil {
 		return context.Cause(e.d.ctx)
@@ -80,12 +85,28 @@ func (e *epoch) propagate() error {
 	return nil
 }
 
+// runSteps runs some steps whose inputs are complete, and those that follow them. Only a branch gets a goroutine, so that a chain of views
+// wakes no other thread and grows no new stack.
+func (e *epoch) runSteps(ready []*step, running *sync.WaitGroup) {
+	for len(ready) > 0 {
+		for _, s := range ready[1:] {
+			running.Go(func() { e.runSteps([]*step{s}, running) })
+		}
+		s := ready[0]
+		s.run(e)
+		ready = ready[:0]
+		for _, next := range s.downstream {
+			if next.waiting.Add(-1) == 0 {
+				ready = append(ready, next)
+			}
+		}
+	}
+}
+
 func (s *step) run(e *epoch) {
-	defer close(s.done)
 	f, inputs := s.follower, map[metadata.ID]*logged{}
 	for _, id := range f.version.Inputs {
 		if up := s.upstream[id]; up != nil {
-			<-up.done
 			if up.err == nil && !up.update.Empty() {
 				inputs[id] = &logged{changes: []*zset.Changes{up.update.Changes}, watermark: flow.MinTime}
 			}

@@ -15,13 +15,17 @@ import (
 // sortBytes is the memory in which a [Buffer] sorts before it spills.
 const sortBytes = 32 << 20
 
+// fewBytes is the size up to which a [Buffer] needs no sorter, whose set-up would cost a small transaction more than its rows.
+const fewBytes = 512
+
 // Buffer collects changes in any order, and consolidates them. It belongs to one goroutine at a time.
 type Buffer struct {
 	layout *Layout
 	dir    string
 	// An entry of the sorter has the sort key and the row as its key. Its value is the weight and the length of the sort key.
 	sorter   extsort.Sorter
-	appended *Changes // instead of the sorter, for an append-only layout
+	few      []summedRow // instead of the sorter, up to fewBytes
+	appended *Changes    // instead of the sorter, for an append-only layout
 	bytes    int64
 
 	entry, value []byte
@@ -95,8 +99,22 @@ func (b *Buffer) add(ctx context.Context, key int, weight int64) error {
 		}
 		return b.appended.Add(Entry{Weight: weight, Row: rowenc.Lent(b.entry[key:])})
 	}
-	b.value = binary.AppendUvarint(binary.AppendVarint(b.value[:0], weight), uint64(key))
-	return b.sorter.Add(ctx, b.entry, b.value)
+	if b.bytes <= fewBytes {
+		b.few = append(b.few, summedRow{slices.Clone(b.entry), key, weight})
+		return nil
+	}
+	for _, r := range b.few {
+		if err := b.sort(ctx, r); err != nil {
+			return err
+		}
+	}
+	b.few = b.few[:0]
+	return b.sort(ctx, summedRow{b.entry, key, weight})
+}
+
+func (b *Buffer) sort(ctx context.Context, r summedRow) error {
+	b.value = binary.AppendUvarint(binary.AppendVarint(b.value[:0], r.weight), uint64(r.key))
+	return b.sorter.Add(ctx, r.entry, b.value)
 }
 
 // Seal empties the buffer, and returns its changes in the order of their keys, with one entry for each row whose weight is not 0. The
@@ -111,23 +129,42 @@ func (b *Buffer) Seal(ctx context.Context) (_ *Changes, err error) {
 		b.appended = nil
 		return c, c.Finish()
 	}
-	defer func() { err = errors.Join(err, b.sorter.Close()) }()
-	sorted, err := b.sorter.Sort(ctx)
+	to := consolidator{unique: b.layout.Unique, changes: NewChanges(b.dir)}
+	if len(b.few) > 0 {
+		err = b.drainFew(&to)
+	} else {
+		err = errors.Join(b.drainSorter(ctx, &to), b.sorter.Close())
+	}
 	if err != nil {
+		to.changes.Close()
 		return nil, err
 	}
-	to := consolidator{unique: b.layout.Unique, changes: NewChanges(b.dir)}
+	return to.changes, errors.Join(to.endRow(), to.endKey(), to.changes.Finish())
+}
+
+func (b *Buffer) drainFew(to *consolidator) (err error) {
+	slices.SortFunc(b.few, func(x, y summedRow) int { return bytes.Compare(x.entry, y.entry) })
+	for i := 0; i < len(b.few) && err == nil; i++ {
+		err = to.add(b.few[i])
+	}
+	b.few = b.few[:0]
+	return err
+}
+
+func (b *Buffer) drainSorter(ctx context.Context, to *consolidator) error {
+	sorted, err := b.sorter.Sort(ctx)
+	if err != nil {
+		return err
+	}
 	for {
 		e, err := sorted.Next()
-		if err == nil && e == nil {
-			return to.changes, errors.Join(to.endRow(), to.endKey(), to.changes.Finish())
+		if e == nil || err != nil {
+			return err
 		}
-		if err == nil {
-			err = to.add(e)
-		}
-		if err != nil {
-			to.changes.Close()
-			return nil, err
+		value := rowenc.Lent(e.Value)
+		weight := rowenc.Varint(&value)
+		if err := to.add(summedRow{e.Key, int(rowenc.Uvarint(&value)), weight}); err != nil {
+			return err
 		}
 	}
 }
@@ -136,6 +173,7 @@ func (b *Buffer) Seal(ctx context.Context) (_ *Changes, err error) {
 func (b *Buffer) Close() {
 	b.appended.Close()
 	b.appended = nil
+	b.few = nil
 	b.bytes = 0
 	_ = b.sorter.Close() // Its contents are no longer needed.
 }
@@ -158,17 +196,15 @@ func (r *summedRow) asEntry() Entry {
 	return Entry{Weight: r.weight, Key: rowenc.Lent(r.entry[:r.key]), Row: rowenc.Lent(r.entry[r.key:])}
 }
 
-func (c *consolidator) add(e *extsort.Entry) error {
-	value := rowenc.Lent(e.Value)
-	weight := rowenc.Varint(&value)
-	if !bytes.Equal(e.Key, c.current.entry) {
+func (c *consolidator) add(r summedRow) error {
+	if !bytes.Equal(r.entry, c.current.entry) {
 		if err := c.endRow(); err != nil {
 			return err
 		}
-		c.current.entry = append(c.current.entry[:0], e.Key...)
+		c.current.entry = append(c.current.entry[:0], r.entry...)
 	}
-	c.current.key = int(rowenc.Uvarint(&value))
-	c.current.weight += weight
+	c.current.key = r.key
+	c.current.weight += r.weight
 	return nil
 }
 

@@ -117,3 +117,11 @@ func TestStoredForm(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestStoredReference(t *testing.T) {
+	stored := (&Part{Kind: InFile, Rows: 2, Size: -3, Data: "at"}).Append(nil)
+	p := DecodePart(string(stored))
+	if got := hex.EncodeToString(stored); got != "000104056174" || p.Kind != InFile || p.Rows != 2 || p.Size != -3 || p.Data != "at" {
+		t.Errorf("a reference is stored as %s, and read as %+v", got, p)
+	}
+}

@@ -88,7 +88,7 @@ func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (
 	d.mu.deleting = map[string]chan struct{}{}
 	d.mu.sequences = map[metadata.ID]int64{}
 	d.store, err = storage.Open(ctx, storage.Options{Storage: s.storage, Prefix: d.prefix(), Dir: filepath.Join(d.dir, "store"), Cache: s.cache,
-		Splits: [][]byte{{rowKeys}, {rowKeys + 1}}, Stalled: d.stalled, Log: d.log,
+		Root: s.root, Splits: [][]byte{{rowKeys}, {rowKeys + 1}}, Stalled: d.stalled, Log: d.log,
 		BaseEntries: s.o.testing.baseEntries, PartBytes: s.o.testing.partBytes})
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (d *database) load() (*snapshot, error) {
 		s.catalog.Put(&metadata.Object{ID: metadata.Public, Kind: metadata.Schema, Name: "public"})
 	}
 	d.unique = h.Unique
-	d.format.Store(int32(h.Version))
+	d.useFormat(h.Version)
 	d.nextID.Store(h.NextID)
 	return s, err
 }

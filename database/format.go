@@ -8,7 +8,8 @@ import (
 const (
 	// firstFormat is that of release 0.3.0.
 	firstFormat = 1
-	// partsFormat adds references to the change logs, views that are stored as blocks, and row files in the checkpoints of jobs.
+	// partsFormat adds references to the change logs, views that are stored as blocks, the tails of the store's log, and row files in the
+	// checkpoints of jobs.
 	partsFormat = 2
 	// LatestFormat is the latest version that this release can read.
 	LatestFormat = partsFormat
@@ -55,6 +56,13 @@ func (d *database) raiseFormat(s *snapshot, version int) error {
 		}
 		d.log.Info("the database has a new format, which earlier releases cannot read", "version", version)
 	}
-	d.format.Store(int32(version))
+	d.useFormat(version)
 	return nil
+}
+
+func (d *database) useFormat(version int) {
+	d.format.Store(int32(version))
+	if d.storesParts() {
+		d.store.AllowTails()
+	}
 }

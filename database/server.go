@@ -21,6 +21,8 @@ import (
 type Server struct {
 	o       Options
 	storage store.Storage
+	// root is the directory of the storage, or "".
+	root    string
 	cache   *pebble.Cache
 	columns columnCache
 	chunks  dataflow.ChunkBudget
@@ -58,6 +60,9 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 	s := &Server{o: o}
 	if s.storage, err = store.Open(ctx, o.Location); err != nil {
 		return nil, err
+	}
+	if dir, ok := s.storage.(*store.Dir); ok {
+		s.root = dir.String()
 	}
 	if o.testing.storage != nil {
 		s.storage = o.testing.storage(s.storage)

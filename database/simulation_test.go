@@ -130,7 +130,11 @@ func TestSimulatedSchedules(t *testing.T) {
 	for seed := from; seed < end; seed += perDatabase {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &simulation{random: rand.New(rand.NewPCG(seed, 38)), reads: &reads}
-			m.testServer = newTestServer(t, inMemory(t), withFaults(&m.storage), func(o *Options) {
+			location := inMemory(t)
+			if seed/perDatabase%6 == 2 { // Only a directory has tails.
+				location = func(*Options) {}
+			}
+			m.testServer = newTestServer(t, location, withFaults(&m.storage), func(o *Options) {
 				o.testing.checkpointInterval = []time.Duration{time.Millisecond, time.Hour}[m.random.IntN(2)]
 				o.testing.baseEntries, o.testing.partBytes, o.testing.sliceBytes = 5+m.random.Uint64N(40), 200<<m.random.IntN(6), 50
 				o.testing.fileBytes = []int{0, 16}[seed/perDatabase%2]

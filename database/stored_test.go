@@ -17,7 +17,8 @@ const storedFiles = "testdata/version1.zip"
 
 // recordStoredFiles stores a base snapshot, checkpoints of jobs, and log entries after both.
 func recordStoredFiles(t *testing.T) {
-	s := newTestServer(t, func(o *Options) { o.testing.baseEntries, o.testing.checkpointInterval = 8, time.Hour })
+	s := newTestServer(t, func(o *Options) { o.testing.baseEntries, o.testing.checkpointInterval = 8, time.Hour },
+		func(o *Options) { o.MaxFormat = func() int { return firstFormat } })
 	c := s.connect()
 	c.exec("CREATE DATABASE other")
 	c.exec(`CREATE SCHEMA shop; CREATE SECRET rows AS '3';

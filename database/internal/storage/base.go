@@ -129,7 +129,7 @@ func (s *Store) collect(ctx context.Context) error {
 	for claim := range slices.Values(s.base.Claims) {
 		needed[s.key("log", claim)] = true
 	}
-	for _, directory := range []string{"base", "log", "files"} {
+	for _, directory := range []string{"base", "log", "files", tailDirectory} {
 		var obsolete []string
 		for info, err := range s.o.Storage.List(ctx, s.o.Prefix+directory+"/") {
 			if err != nil {

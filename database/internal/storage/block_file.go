@@ -26,8 +26,9 @@ const (
 	blockDirectory = "blocks"
 	// blockHeader has the checksum, the codec, the stored length and the length of a block.
 	blockHeader = 4 + 1 + 4 + 4
-	// incompressibleRun is the number of blocks that are not compressed after one that has not shrunk enough.
-	incompressibleRun = 15
+	// incompressibleRun is the number of blocks that are not compressed after one that has not shrunk to half its size.
+	// Such blocks take the longest to compress.
+	incompressibleRun = 31
 )
 
 // Extent is the blocks in the bytes [From, To) of a file.
@@ -89,7 +90,7 @@ func (f *BlockFile) Append(block []byte) (err error) {
 		f.plain--
 	} else if frame, err = blockcodec.S2.Append(frame, block); err != nil {
 		return err
-	} else if len(frame) > len(block)*3/4 {
+	} else if len(frame) > len(block)/2 {
 		f.plain = incompressibleRun
 	} else {
 		codec = blockcodec.S2

@@ -25,30 +25,46 @@ const (
 	claimEntry  entryKind = 1 + iota
 	partEntry             // operations that count only if a commit follows
 	commitEntry           // the last operations of a batch
+	tailEntry             // The next commits are in a tail.
+	sealEntry             // the end of a tail
 )
 
 // entry is an entry of the log.
 type entry struct {
 	kind   entryKind
 	writer [16]byte
-	// parts is the number of entries directly before a commit that belong to it.
+	// parts is the number of entries directly before a commit that belong to it. For a seal, it is the length of the tail.
 	parts uint32
 	// operations is a Pebble batch.
 	operations []byte
 }
 
 const (
-	entryMagic  = "WDL1"
+	entryMagic = "WDL1"
+	// tailMagic replaces it in the kinds that release 0.3.0 would skip, so that it refuses them.
+	tailMagic   = "WDL2"
 	entryHeader = len(entryMagic) + 1 + 16 + 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (e *entry) encode() []byte {
-	b := append(make([]byte, 0, entryHeader+len(e.operations)+4), entryMagic...)
+func (e *entry) size() int { return entryHeader + len(e.operations) + 4 }
+
+func (e *entry) encode() []byte { return e.appendTo(make([]byte, 0, e.size())) }
+
+func (k entryKind) magic() string {
+	if k >= tailEntry {
+		return tailMagic
+	}
+	return entryMagic
+}
+
+func (e *entry) appendTo(b []byte) []byte {
+	start := len(b)
+	b = append(b, e.kind.magic()...)
 	b = append(append(b, byte(e.kind)), e.writer[:]...)
 	b = append(binary.BigEndian.AppendUint32(b, e.parts), e.operations...)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
 func decodeEntry(b []byte) (e entry, _ error) {
@@ -56,7 +72,7 @@ func decodeEntry(b []byte) (e entry, _ error) {
 	switch {
 	case end < entryHeader || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]):
 		return e, errors.New("its checksum is wrong; restore the storage from a backup")
-	case string(b[:len(entryMagic)]) != entryMagic:
+	case string(b[:len(entryMagic)]) != entryKind(b[4]).magic() || entryKind(b[4]) > sealEntry:
 		return e, errors.New("a later release has written it; upgrade this server")
 	}
 	return entry{kind: entryKind(b[4]), writer: [16]byte(b[5:]), parts: binary.BigEndian.Uint32(b[21:]), operations: b[entryHeader:end]}, nil
@@ -107,6 +123,7 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 		return err
 	}
 	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
+	var unsealed *foundTail
 	for s.next = s.base.Sequence + 1; s.claim == 0; s.next++ {
 		if len(listed) == 0 || s.next > listed[len(listed)-1] {
 			if err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), claim); err != nil && !errors.Is(err, store.ErrExists) {
@@ -121,6 +138,15 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 			if err := s.apply(ctx, s.next, &e); err != nil {
 				return err
 			}
+		case e.kind == tailEntry:
+			unsealed = &foundTail{s.tailKey(s.next, e.writer), e.writer}
+		case e.kind == sealEntry && unsealed == nil: // A claim has taken the place of a deleted entry.
+			return errMoved
+		case e.kind == sealEntry:
+			if err := s.replayTail(ctx, unsealed, &e); err != nil {
+				return err
+			}
+			unsealed = nil
 		case e.kind == claimEntry:
 			s.base.Claims = append(s.base.Claims, s.next)
 			if e.writer == s.writer {
@@ -129,7 +155,12 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 		}
 		s.logLength += uint64(len(e.operations))
 	}
-	s.applied.Store(s.claim)
+	if unsealed != nil {
+		if err := s.replayTail(ctx, unsealed, nil); err != nil {
+			return err
+		}
+	}
+	s.applied.Store(s.next - 1)
 	s.dueFrom = s.base.Sequence
 	return nil
 }
@@ -169,20 +200,32 @@ func (s *Store) apply(ctx context.Context, sequence uint64, commit *entry) error
 				return err
 			}
 		}
-		b := s.db.NewBatch()
-		err := b.SetRepr(e.operations)
-		if err == nil {
-			err = s.db.Apply(b, pebble.NoSync)
-		}
-		if err != nil {
+		if err := s.applyOperations(e.operations); err != nil {
 			return fmt.Errorf("applying entry %d of the log: %w", at, err)
 		}
 	}
 	return nil
 }
 
-// append stores the next entry. It retries until that has succeeded, or the store is fenced, or ctx ends.
+// applyOperations writes a Pebble batch, and takes over its memory.
+func (s *Store) applyOperations(operations []byte) error {
+	b := s.db.NewBatch()
+	if err := b.SetRepr(operations); err != nil {
+		return err
+	}
+	return s.db.Apply(b, pebble.NoSync)
+}
+
+// append stores an entry after all commits so far.
 func (s *Store) append(ctx context.Context, e *entry) error {
+	if err := s.sealTail(ctx); err != nil {
+		return err
+	}
+	return s.put(ctx, e)
+}
+
+// put stores the next entry. It retries until that has succeeded, or the store is fenced, or ctx ends.
+func (s *Store) put(ctx context.Context, e *entry) error {
 	e.writer = s.writer
 	data := e.encode()
 	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
@@ -272,6 +315,15 @@ func (b *Batch) Commit() error {
 	if b.err != nil {
 		return b.err
 	}
+	// A base snapshot is taken at an entry, and frees the space of the large ranges that are deleted.
+	large := slices.DeleteFunc(b.deleted, func(r keyRange) bool { return !s.isLarge(r) })
+	if len(large) == 0 {
+		if done, err := s.commitToTail(b.ctx, e); err != nil {
+			return err
+		} else if done {
+			return s.applyOperations(e.operations)
+		}
+	}
 	if err := s.append(b.ctx, e); err != nil {
 		return err
 	}
@@ -279,10 +331,15 @@ func (b *Batch) Commit() error {
 		return err
 	}
 	s.applied.Store(s.next - 1)
-	if s.next-s.dueFrom > s.o.BaseEntries || s.logLength > baseBytes {
+	if s.baseIsDue() {
+		s.records = 0
 		s.dueFrom, s.logLength = s.next, 0
 		s.requestBase()
 	}
-	s.reclaim(b.deleted)
+	s.reclaim(large)
 	return nil
+}
+
+func (s *Store) baseIsDue() bool {
+	return s.next-s.dueFrom+s.records/recordsPerEntry > s.o.BaseEntries || s.logLength > baseBytes
 }

@@ -24,9 +24,9 @@ func (s *Store) isLarge(r keyRange) bool {
 	return err == nil && size >= reclaimBytes
 }
 
-// reclaim compacts the large ones of some deleted ranges in the background, and requests a base snapshot without them.
+// reclaim compacts some large deleted ranges in the background, and requests a base snapshot without them.
 func (s *Store) reclaim(deleted []keyRange) {
-	if deleted = slices.DeleteFunc(deleted, func(r keyRange) bool { return !s.isLarge(r) }); len(deleted) == 0 {
+	if len(deleted) == 0 {
 		return
 	}
 	s.running.Go(func() {

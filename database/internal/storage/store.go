@@ -6,7 +6,7 @@
 //
 // Invariants:
 //
-//  1. A batch is committed when its last log entry is stored, and reaches Pebble only after that.
+//  1. A batch is committed when its last log entry or its record in a tail is stored, and reaches Pebble only after that.
 //  2. Each entry takes the next sequence number with a conditional write. [Open] takes one too, with a claim, so the previous
 //     writer's next commit fails with [ErrFenced]. Claims outlive the truncation of the log.
 //  3. Entries hold only idempotent operations. A base snapshot may therefore contain a prefix of the entries after its
@@ -42,6 +42,8 @@ type Options struct {
 	// Storage has the store's keys below Prefix, which ends with a slash.
 	Storage store.Storage
 	Prefix  string
+	// Root is the directory of Storage, or "" if that is not one.
+	Root string
 	// Dir is the local directory, which Open empties.
 	Dir string
 	// Cache is the block cache. Default: a small one.
@@ -65,7 +67,7 @@ type Store struct {
 	o      Options
 	db     *pebble.DB
 	writer [16]byte
-	// applied is the sequence number of the last claim or commit that Pebble has.
+	// applied is the sequence number of the last entry whose commits Pebble has. It is never that of a tail.
 	applied atomic.Uint64
 	// flushingEarly is set while a base snapshot flushes memtables that may be nearly empty.
 	flushingEarly atomic.Bool
@@ -75,6 +77,10 @@ type Store struct {
 	// These belong to the goroutine that commits.
 	next               uint64
 	dueFrom, logLength uint64
+	// records counts the commits in tails since dueFrom, and smallCommits the last ones in a row that would fit into one.
+	records, smallCommits uint64
+	tailsAllowed          bool
+	tail                  *tail
 
 	// base is the latest base snapshot. After Open it belongs to the goroutine that takes them.
 	base       base
@@ -205,6 +211,7 @@ func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
 func (s *Store) Close() error {
 	s.stop()
 	s.running.Wait()
+	s.closeTail()
 	return errors.Join(s.db.Close(), os.RemoveAll(s.o.Dir))
 }
 

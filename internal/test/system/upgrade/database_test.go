@@ -58,7 +58,7 @@ func recordDatabase(s *site) {
 	empty := d.rows(stateSizes)
 	d.writeRound(0)
 	d.check(0)
-	for range 1000 {
+	for range 10_000 {
 		d.exec("UPDATE filler SET n = n + 1")
 	}
 	s.eventually(func() error {

@@ -30,7 +30,7 @@ var copyQueries = []string{"SELECT id, note FROM events", "SELECT id, upper(note
 
 // TestSimulatedBlocks checks that no kill, expiry, replacement or garbage collection loses or repeats a row, or leaves a file behind.
 func TestSimulatedBlocks(t *testing.T) {
-	from, end := seeds("WEIR_SCHEDULES", 40)
+	from, end := seeds("WEIR_BLOCK_SCHEDULES", 40)
 	const perDatabase = 10
 	for seed := from; seed < end && !t.Failed(); seed += perDatabase {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

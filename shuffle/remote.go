@@ -47,3 +47,9 @@ type Faulty interface {
 	// was closed.
 	Fault() error
 }
+
+// Flusher is a [Sender] that delays batches briefly, to transmit several together.
+type Flusher interface {
+	// Flush ends the delay of the batches that were sent so far. It does not block.
+	Flush()
+}

@@ -38,7 +38,8 @@ type Router struct {
 	// for broadcast: the senders for which batches are encoded once, see routeShared
 	shared []int
 	// faulty are the senders that can fail without being called.
-	faulty []Faulty
+	faulty   []Faulty
+	flushers []Flusher
 }
 
 // Hashes appends the hashes of the keys of a batch to dst.
@@ -89,6 +90,9 @@ func newRouter(ctx context.Context, t *Type, senders []Sender, opt RouterOptions
 	for _, s := range senders {
 		if f, ok := s.(Faulty); ok {
 			r.faulty = append(r.faulty, f)
+		}
+		if f, ok := s.(Flusher); ok {
+			r.flushers = append(r.flushers, f)
 		}
 	}
 	return r
@@ -291,6 +295,9 @@ func (r *Router) Flush() error {
 				return err
 			}
 		}
+	}
+	for _, f := range r.flushers {
+		f.Flush()
 	}
 	return nil
 }

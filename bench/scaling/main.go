@@ -32,7 +32,7 @@ const parallelism = 4
 // workload runs jobs on a cluster and checks their results.
 type workload func(context.Context, *localcluster.Cluster) error
 
-var workloads = map[string]workload{"keyed": keyed, "tpch": tpch}
+var workloads = map[string]func() workload{"keyed": keyed, "tpch": func() workload { return tpch }}
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -47,10 +47,11 @@ func run(args []string) error {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
+	work := workloads[args[0]]()
 	var result bench.Result
 	var baseline float64
 	for _, agents := range []int{1, 2, 4} {
-		cpu, bytes, err := measure(ctx, agents, workloads[args[0]])
+		cpu, bytes, err := measure(ctx, agents, work)
 		if err != nil {
 			return fmt.Errorf("on %d agents: %w", agents, err)
 		}
@@ -117,14 +118,18 @@ func clusterCPU(c *localcluster.Cluster) (seconds float64) {
 	return seconds
 }
 
-// keyed runs the job of `weir bench cluster-keyed`.
-func keyed(ctx context.Context, c *localcluster.Cluster) error {
+// keyed returns the job of `weir bench cluster-keyed`. It computes the expected result first, so that the CPU time of an
+// idle cluster is not measured meanwhile.
+func keyed() workload {
 	const events, keys = 100_000_000, 100_000
-	largest, err := bench.SubmitKeyed(ctx, c, events, keys, parallelism)
-	if want := floor.KeyedSum(events, keys, parallelism).Max; err == nil && largest != want {
-		err = fmt.Errorf("the largest sum is %d instead of %d", largest, want)
+	want := floor.KeyedSum(events, keys, parallelism).Max
+	return func(ctx context.Context, c *localcluster.Cluster) error {
+		largest, err := bench.SubmitKeyed(ctx, c, events, keys, parallelism)
+		if err == nil && largest != want {
+			err = fmt.Errorf("the largest sum is %d instead of %d", largest, want)
+		}
+		return err
 	}
-	return err
 }
 
 // tpch submits each query as a job. The script compares the results with DuckDB's.

@@ -28,6 +28,8 @@ type link struct {
 		senders map[uint32]*outbound
 		last    uint32 // number given
 		dirty   []*outbound
+		due     bool        // the writer must take what is dirty
+		timer   *time.Timer // ends the linger; nil until a batch has lingered
 		wake    *sync.Cond
 		err     error // why it is no more
 		name    string
@@ -64,8 +66,22 @@ func (l *link) add(o *outbound, id PartitionID, schema uint64, openings *codec.C
 	return true, nil
 }
 
-// listLocked notes that o may have something for the writer.
+// listLocked wakes the writer if o has something for it.
 func (l *link) listLocked(o *outbound) {
+	l.markLocked(o)
+	l.wakeLocked()
+}
+
+// wakeLocked makes the writer write everything that is queued.
+func (l *link) wakeLocked() {
+	if len(l.mu.dirty) > 0 {
+		l.mu.due = true
+		l.mu.wake.Signal()
+	}
+}
+
+// markLocked includes o in the next write, if it has something for the writer.
+func (l *link) markLocked(o *outbound) {
 	if o.listed || l.mu.err != nil {
 		return
 	}
@@ -74,7 +90,6 @@ func (l *link) listLocked(o *outbound) {
 	}
 	o.listed = true
 	l.mu.dirty = append(l.mu.dirty, o)
-	l.mu.wake.Signal()
 }
 
 // run is the link's life. It returns when the connection is closed.
@@ -210,13 +225,14 @@ func (l *link) write(c net.Conn) error {
 	var w frameWriter
 	for {
 		l.mu.Lock()
-		for len(l.mu.dirty) == 0 && l.mu.err == nil {
+		for !l.mu.due && l.mu.err == nil {
 			l.mu.wake.Wait()
 		}
 		if l.mu.err != nil {
 			l.mu.Unlock()
 			return nil
 		}
+		l.mu.due = false
 		w.reset()
 		for _, o := range l.mu.dirty {
 			o.listed = false
@@ -249,6 +265,7 @@ func (w *frameWriter) takeLocked(o *outbound) {
 		}
 		clear(o.queue) // the shares are the writer's now
 		o.queue = o.queue[:0]
+		o.lingering.Store(0)
 	}
 	if o.done {
 		w.small(appendFrame(nil, header{kind: kindDone, partition: o.number}, nil))

@@ -17,7 +17,7 @@ type outItem struct {
 }
 
 // outbound is the untyped part of a Sender. Its fields are guarded by the link's lock, but
-// for credit.
+// for the atomic ones.
 type outbound struct {
 	link   *link
 	id     PartitionID
@@ -26,8 +26,11 @@ type outbound struct {
 	// credit is what is left; there is some while it is above 0. It is changed under the
 	// lock and read without it. What has ended has it for good, for nobody must wait.
 	credit atomic.Int64
+	// lingering is the charge of the batches that the writer has not taken yet. It is read without the lock too.
+	lingering atomic.Int64
 
 	queue   []outItem
+	window  int64 // the first grant
 	listed  bool  // is in link.mu.dirty
 	granted bool  // the consumer has attached it
 	ended   error // why nothing is sent any more
@@ -80,7 +83,7 @@ func (o *outbound) put(e *encoded, pushed bool) error {
 	pushed = pushed && o.credit.Load() <= 0
 	o.credit.Add(-int64(e.charge))
 	o.queue = append(o.queue, outItem{batch: e, pushed: pushed})
-	l.listLocked(o)
+	o.lingerLocked(e)
 	l.mu.Unlock()
 	return nil
 }
@@ -168,6 +171,7 @@ func (o *outbound) grantLocked(n uint32) (notify func()) {
 	o.credit.Store(after)
 	if !o.granted {
 		o.granted = true
+		o.window = after
 		o.link.listLocked(o)
 	}
 	if before > 0 || after <= 0 {

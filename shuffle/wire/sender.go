@@ -10,7 +10,7 @@ import (
 )
 
 // Sender is the producer's end of a partition whose consumer is in another process. It
-// implements shuffle.Sharer and shuffle.Faulty.
+// implements shuffle.Sharer, shuffle.Flusher and shuffle.Faulty.
 type Sender struct {
 	outbound
 	e     *Endpoint

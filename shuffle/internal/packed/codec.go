@@ -18,6 +18,7 @@ import (
 type Codec struct {
 	layout  *layout.Type
 	columns []column
+	covered uintptr // the bytes of a record that belong to columns
 }
 
 // sharesStrings marks a record type whose consumers copy the strings that they retain. Each of its string columns is
@@ -35,6 +36,7 @@ func Of(t *codec.Type) *Codec {
 	shared := t.Go().Implements(reflect.TypeFor[sharesStrings]())
 	for _, leaf := range t.Leaves() {
 		c.columns = append(c.columns, newColumn(leaf, c.layout.Size, shared))
+		c.covered += leaf.Type.Layout().Size
 	}
 	codecs.Store(t, c)
 	return c
@@ -71,8 +73,13 @@ func borrowWords(n int) *[]uint64 {
 	return words
 }
 
-func asWords[V flow.Time | flow.Hash](values []V) []uint64 {
+func asWords(values []flow.Hash) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(values))), len(values))
+}
+
+// equalWords is slices.Equal for slices that are not empty, with the runtime's vectorised comparison.
+func equalWords(a, b []uint64) bool {
+	return unsafe.String((*byte)(unsafe.Pointer(&a[0])), 8*len(a)) == unsafe.String((*byte)(unsafe.Pointer(&b[0])), 8*len(b))
 }
 
 // Append appends a batch that [Codec.Accepts]. Like package codec, it panics with a [*codec.EncodeError] if a custom
@@ -87,10 +94,10 @@ func (c *Codec) Append(dst []byte, b *flow.Rows) []byte {
 		dst = c.columns[i].append(dst, b.Values.Data, *words)
 	}
 	if len(b.Times) > 0 {
-		dst = appendNumbers(dst, asWords(b.Times), true)
+		dst = appendNumbers(dst, vectorOf(b.Times))
 	}
 	if hashes == sentHashes {
-		dst = appendNumbers(dst, asWords(b.Hashes), false)
+		dst = appendNumbers(dst, vectorOf(b.Hashes))
 	}
 	return dst
 }
@@ -102,7 +109,7 @@ func (c *Codec) hashSource(b *flow.Rows, words []uint64) int {
 	}
 	for i := range c.columns {
 		matches := func(n int) bool {
-			return c.columns[i].hash(b.Values.Data, words[:n]) && slices.Equal(words[:n], asWords(b.Hashes[:n]))
+			return c.columns[i].hash(b.Values.Data, words[:n]) && equalWords(words[:n], asWords(b.Hashes[:n]))
 		}
 		if matches(minRecords) && matches(len(words)) {
 			return derivedHashes + i
@@ -135,7 +142,9 @@ func (c *Codec) Decode(src []byte, b *flow.Rows, budget int) (err error) {
 	words := borrowWords(n)
 	defer scratch.Put(words)
 	c.layout.Grow(&b.Values, n)
-	c.layout.Clear(b.Values.Data, n) // No column overwrites an omitted field.
+	if c.covered < c.layout.Size {
+		c.layout.Clear(b.Values.Data, n) // No column overwrites an omitted field.
+	}
 	b.Values.Len = n
 	for i := range c.columns {
 		if src, err = c.columns[i].read(src, b.Values.Data, *words); err != nil {
@@ -144,7 +153,7 @@ func (c *Codec) Decode(src []byte, b *flow.Rows, budget int) (err error) {
 	}
 	if extras&1 != 0 {
 		b.Times = slices.Grow(b.Times, n)[:n]
-		if src, err = readNumbers(src, asWords(b.Times)); err != nil {
+		if src, err = readNumbers(src, vectorOf(b.Times)); err != nil {
 			return fmt.Errorf("event times: %w", err)
 		}
 	}
@@ -163,7 +172,7 @@ func (c *Codec) readHashes(src []byte, b *flow.Rows, source int) (rest []byte, e
 	}
 	b.Hashes = slices.Grow(b.Hashes, b.Values.Len)[:b.Values.Len]
 	if source == sentHashes {
-		return readNumbers(src, asWords(b.Hashes))
+		return readNumbers(src, vectorOf(b.Hashes))
 	}
 	key := source - derivedHashes
 	if !c.columns[key].hash(b.Values.Data, asWords(b.Hashes)) {

@@ -51,6 +51,15 @@ func (c *column) at(records unsafe.Pointer, i int) unsafe.Pointer {
 	return unsafe.Add(records, uintptr(i)*c.stride+c.Offset)
 }
 
+// numbers returns the values in place if they have 64 bits, and otherwise widens them into words.
+func (c *column) numbers(records unsafe.Pointer, words []uint64) vector {
+	if c.Size == 8 {
+		return vector{first: c.at(records, 0), stride: c.stride, len: len(words)}
+	}
+	c.Load(words, records, c.stride)
+	return vectorOf(words)
+}
+
 func (c *column) append(dst []byte, records unsafe.Pointer, words []uint64) []byte {
 	switch c.encoding {
 	case asMsgpack:
@@ -61,13 +70,12 @@ func (c *column) append(dst []byte, records unsafe.Pointer, words []uint64) []by
 		for i := range words {
 			words[i] = uint64(len(*(*string)(c.at(records, i))))
 		}
-		dst = appendNumbers(dst, words, false)
+		dst = appendNumbers(dst, vectorOf(words))
 		for i := range words {
 			dst = append(dst, *(*string)(c.at(records, i))...)
 		}
 	default:
-		c.Load(words, records, c.stride)
-		dst = appendNumbers(dst, words, c.Signed)
+		dst = appendNumbers(dst, c.numbers(records, words))
 	}
 	return dst
 }
@@ -81,7 +89,10 @@ func (c *column) read(src []byte, records unsafe.Pointer, words []uint64) (rest 
 		}
 		return src, nil
 	}
-	src, err = readNumbers(src, words)
+	if c.encoding == asNumber && c.Size == 8 {
+		return readNumbers(src, c.numbers(records, words))
+	}
+	src, err = readNumbers(src, vectorOf(words))
 	switch {
 	case err != nil:
 		return nil, err
@@ -128,9 +139,9 @@ func (c *column) hash(records unsafe.Pointer, words []uint64) bool {
 			words[i] = xxh3.HashString(*(*string)(c.at(records, i)))
 		}
 	default:
-		c.Load(words, records, c.stride)
-		for i, v := range words {
-			words[i] = uint64(keyhash.OfWord(v))
+		keys := c.numbers(records, words)
+		for i := range words {
+			words[i] = uint64(keyhash.OfWord(*keys.at(i)))
 		}
 	}
 	return true

@@ -97,13 +97,17 @@ func hasRun(j *registry.Job) bool {
 	return len(j.Versions) < registry.MaxVersions && j.Report.Epoch > 0 // The report belongs to one of these versions.
 }
 
+// continuesRun is [hasRun] for a version that is being submitted. old may be nil.
+func continuesRun(old *registry.Job, spec *api.JobSpec) bool {
+	if old == nil {
+		return false
+	}
+	return hasRun(&registry.Job{Report: old.Report, Versions: append(slices.Clip(old.Versions), registry.Version{Spec: *spec, Over: old.Status})})
+}
+
 // checkVisible rejects a version whose coordinator would refuse to start, because of [hasRun]. old may be nil.
 func checkVisible(old *registry.Job, spec *api.JobSpec, t *api.Trial) error {
-	if old == nil || !t.Looked || t.Epoch > 0 || t.StoredVersion > 0 {
-		return nil
-	}
-	next := registry.Job{Report: old.Report, Versions: append(slices.Clip(old.Versions), registry.Version{Spec: *spec, Over: old.Status})}
-	if !hasRun(&next) {
+	if !t.Looked || t.Epoch > 0 || t.StoredVersion > 0 || !continuesRun(old, spec) {
 		return nil
 	}
 	return api.Errorf(api.CodeConflict, "job %q has run before, but an agent finds none of its checkpoints at %s", spec.Name, spec.State).

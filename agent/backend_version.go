@@ -53,6 +53,12 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	if spec.Fresh {
 		set = withEnv(set, api.FreshEnv, strconv.FormatUint(cmp.Or(fresh, s.Version), 10))
 	}
+	spares := &prestart{agent: b.a}
+	defer func() {
+		if err != nil {
+			spares.withdraw(ctx)
+		}
+	}()
 	stored := set.Artifact == "" || v.Artifact(set.Artifact) != nil
 	switch {
 	case !stored && !dry:
@@ -63,14 +69,14 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		candidate := set
 		candidate.Version = s.Version
 		candidate.Replace = spec.Replace
+		if !dry {
+			spares.begin(ctx, v, candidate, old)
+		}
 		var notes []string
-		if spec.Fresh {
-			notes, err = b.validateFresh(ctx, v, &candidate, old)
-		} else {
-			t, failed := b.validateOnAnyAgent(ctx, v, &candidate)
-			notes, err = validationNotes(ctx, &candidate, old, t, failed)
-			err = cmp.Or(err, checkVisible(old, &candidate, &t))
-			s.Finished = t.Finished
+		notes, s.Finished, err = b.validateSubmission(ctx, v, &candidate, old, spec.Fresh)
+		if spares.mayHaveCaused(err, spec) {
+			spares.withdraw(ctx)
+			notes, s.Finished, err = b.validateSubmission(ctx, v, &candidate, old, spec.Fresh)
 		}
 		if err != nil {
 			return s, err
@@ -106,6 +112,17 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	}
 	s.Version, s.Index = cmp.Or(r.Version, s.Version), r.Index
 	return s, err
+}
+
+// validateSubmission is validate for a submitted version. It also reports whether the job has already finished.
+func (b *backend) validateSubmission(ctx context.Context, v *registry.View, spec *api.JobSpec, old *registry.Job, fresh bool) (notes []string, finished bool, err error) {
+	if fresh {
+		notes, err = b.validateFresh(ctx, v, spec, old)
+		return notes, false, err
+	}
+	t, err := b.validateOnAnyAgent(ctx, v, spec)
+	notes, err = validationNotes(ctx, spec, old, t, err)
+	return notes, t.Finished, cmp.Or(err, checkVisible(old, spec, &t))
 }
 
 // validate has an agent start a job's program, and rejects a program that cannot run. It returns its findings as notes.

@@ -203,6 +203,8 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 		return a.changeKeys(q.Keys)
 	case q.Decide != nil:
 		return a.commitForwarded(ctx, q.Decide)
+	case q.Prestart != nil:
+		return a.servePrestart(ctx, q.Prestart)
 	case q.Try != nil:
 		return a.validator.answer(ctx, q.Try)
 	case q.Audit > 0 && a.audit == nil:
@@ -235,7 +237,7 @@ func (r nonServer) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error)
 
 // serve authorises and dispatches a read request from another agent.
 func (a *Agent) serve(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
-	if q.Keys != nil || q.Audit != 0 || q.Decide != nil || q.Try != nil {
+	if q.Keys != nil || q.Audit != 0 || q.Decide != nil || q.Try != nil || q.Prestart != nil {
 		if err := a.requireServerPeer(ctx); err != nil {
 			return nil, err
 		}

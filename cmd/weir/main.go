@@ -23,6 +23,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/beam/jobfile"
+	_ "github.com/weirflow/weir/internal/base/startup/early" // postpones the first garbage collection
 	"github.com/weirflow/weir/internal/node/beam"
 	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"

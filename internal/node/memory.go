@@ -6,6 +6,7 @@ import (
 	"runtime/metrics"
 
 	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/startup"
 )
 
 // engineMemory, or half of a small process, is for batches under way, the program itself,
@@ -29,6 +30,7 @@ func LimitMemory(process int64) (restore func()) {
 	debug.SetMemoryLimit(min(limit, process))
 	percent, setPercent := 0, os.Getenv("GOGC") == ""
 	if setPercent {
+		startup.RestoreGC()
 		percent = debug.SetGCPercent(collectAt)
 	}
 	return func() {

@@ -28,6 +28,8 @@
 //     executor's output and reports.
 //  6. Names of jobs, allocations and secrets are validated before they become part of a path.
 //  7. Updates are coalesced: a report or command that a newer one has superseded is not sent.
+//  8. A spare (see Manager.Prestart) receives no configuration, and so needs no lease. An allocation adopts it only if
+//     it would start an identical process. Otherwise the spare is gone before the allocation's process starts.
 //
 // All methods of Manager may be called from any goroutine. Options.Report and Options.Answer are called from the
 // allocation's goroutine, one call at a time for each allocation, and block only that allocation.

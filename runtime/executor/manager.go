@@ -40,8 +40,9 @@ type Manager struct {
 	mu struct {
 		sync.Mutex
 		allocs map[api.AllocID]*alloc
-		ended  []api.AllocID // the ended allocations in allocs, oldest first
-		kept   []*keptFiles  // oldest first
+		ended  []api.AllocID          // the ended allocations in allocs, oldest first
+		kept   []*keptFiles           // oldest first
+		spares map[api.AllocID]*spare // by the allocations that they expect
 		closed bool
 	}
 }
@@ -55,6 +56,7 @@ func New(o Options) (*Manager, error) {
 	o.EnsureDefaults()
 	m := &Manager{o: o, started: time.Now()}
 	m.mu.allocs = map[api.AllocID]*alloc{}
+	m.mu.spares = map[api.AllocID]*spare{}
 	if err := os.MkdirAll(o.Dir, 0o750); err != nil {
 		return nil, fmt.Errorf("executor: make the directory: %w", err)
 	}
@@ -175,12 +177,17 @@ func (m *Manager) Apply(wanted []api.Assignment) error {
 	return nil
 }
 
-// startLocked starts an allocation's goroutine.
-func (m *Manager) startLocked(a api.Assignment) {
+// withMemory gives an executor its share of the agent's memory, unless its job sets a limit.
+func (m *Manager) withMemory(a api.Assignment) api.Assignment {
 	if a.Job.Memory == 0 {
 		a.Job.Memory = m.o.Memory / int64(max(m.o.Slots, a.Alloc.Slots, 1)) * int64(max(a.Alloc.Slots, 1))
 	}
-	x := newAlloc(m, a)
+	return a
+}
+
+// startLocked starts an allocation's goroutine.
+func (m *Manager) startLocked(a api.Assignment) {
+	x := newAlloc(m, m.withMemory(a))
 	m.mu.allocs[a.Alloc.ID] = x
 	m.wg.Go(x.run)
 }
@@ -274,7 +281,7 @@ func (m *Manager) Kill(ctx context.Context, why string) error {
 			return fmt.Errorf("executor: wait for %v to die: %w", x.id, context.Cause(ctx))
 		}
 	}
-	return nil
+	return m.discardSpares(ctx, func(*spare) bool { return true })
 }
 
 // closeTimeout is how long Close waits for killed processes. The kernel cannot kill a process that is blocked on a

@@ -48,6 +48,8 @@ type Options struct {
 
 	// StartTimeout is how long an executor may take to become ready. Default: 30 s.
 	StartTimeout time.Duration
+	// SpareTimeout is how long a prestarted process waits for its allocation. Default: DefaultSpareTimeout.
+	SpareTimeout time.Duration
 	// StopGrace is the time from the end of an executor's input to SIGTERM. Default: 5 s.
 	StopGrace time.Duration
 	// TermGrace is the time from SIGTERM to SIGKILL. Default: 3 s.
@@ -97,6 +99,7 @@ func (o *Options) EnsureDefaults() {
 		}
 	}
 	set(&o.StartTimeout, 30*time.Second)
+	set(&o.SpareTimeout, DefaultSpareTimeout)
 	set(&o.StopGrace, 5*time.Second)
 	set(&o.TermGrace, 3*time.Second)
 	set(&o.ReportEvery, 100*time.Millisecond)
@@ -143,7 +146,7 @@ func (o *Options) Validate() error {
 	switch {
 	case o.Dir == "":
 		return errors.New("executor: no directory given")
-	case o.StartTimeout < 0 || o.StopGrace < 0 || o.TermGrace < 0 || o.ReportEvery < 0 || o.KeepFiles < 0:
+	case o.StartTimeout < 0 || o.SpareTimeout < 0 || o.StopGrace < 0 || o.TermGrace < 0 || o.ReportEvery < 0 || o.KeepFiles < 0:
 		return errors.New("executor: a duration is negative")
 	case o.MaxExecutors < 0 || o.LogFile < 0 || o.LogFiles < 0 || o.LogLine < 0 || o.LogBudget < 0 || o.MaxEvent < 0 || o.FilesBudget < 0 || o.Memory < 0 || o.Slots < 0:
 		return errors.New("executor: a size or count is negative")

@@ -3,6 +3,7 @@ package executor
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -50,32 +52,91 @@ func (p *process) kill() {
 	p.Kill()
 }
 
-// spawn fetches the program and starts it. That can be slow; ctx cancels it.
-func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
+// spawn adopts the allocation's prestarted process, or fetches the program and starts it. That can be slow; ctx cancels it.
+func (x *alloc) spawn(ctx context.Context) (*process, error) {
 	m, a := x.m, x.first
-	for what, name := range map[string]string{"allocation": string(a.Alloc.ID), "job": a.Alloc.Job} {
-		if err := checkName(what, name); err != nil {
-			return nil, err
-		}
+	if err := checkNames(a.Alloc); err != nil {
+		return nil, err
 	}
 	log, err := newLog(m.logDir(a.Alloc.ID), m.o.logOptions(), m.o.testing.now)
 	if err != nil {
 		return nil, err
 	}
 	x.log.Store(log)
-	args, err := x.program(ctx)
+	l, err := m.prepare(ctx, a)
 	if err != nil {
 		return nil, err
 	}
+	x.release = l.release
+	if p, err := m.adopt(ctx, l); p != nil || err != nil {
+		return p, err
+	}
+	return m.start(ctx, l)
+}
+
+func checkNames(a api.Alloc) error {
+	return cmp.Or(checkName("allocation", string(a.ID)), checkName("job", a.Job))
+}
+
+// launch is everything that is fixed when a process starts.
+type launch struct {
+	assignment api.Assignment
+	args, env  []string
+	secrets    *mask.Set
+	release    func() // unpins the program
+}
+
+// prepare fetches and pins the program, and reads the secrets.
+func (m *Manager) prepare(ctx context.Context, a api.Assignment) (_ *launch, err error) {
+	l := &launch{assignment: a, release: func() {}}
+	defer func() {
+		if err != nil {
+			l.release()
+		}
+	}()
+	if l.args, err = m.program(ctx, l); err != nil {
+		return nil, err
+	}
+	var secrets []string
+	job := a.Job
+	if m.o.Env != nil {
+		job.Env = m.o.Env()
+		maps.Copy(job.Env, a.Job.Env)
+	}
+	l.env, err = environment(job, m.localDir(a.Alloc), m.inherit, func(name string) (string, error) {
+		value, err := ReadSecret(m.o.Secrets, name, a.Job.By)
+		secrets = append(secrets, value)
+		return value, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.secrets = mask.New(secrets...)
+	l.env = append(l.env, m.o.CommonEnv...)
+	if l.args[0] == m.o.Program {
+		l.env = append(l.env, m.o.ProgramEnv...)
+	}
+	l.args = append(l.args, a.Job.Args...)
+	for _, arg := range l.args {
+		if strings.ContainsRune(arg, 0) {
+			return nil, fmt.Errorf("executor: the argument %.80q contains a NUL byte", arg)
+		}
+	}
+	return l, nil
+}
+
+// start creates an executor's directory and cgroup, and starts its process.
+func (m *Manager) start(ctx context.Context, l *launch, extraEnv ...string) (_ *process, err error) {
+	a := l.assignment
 	dir := m.localDir(a.Alloc)
 	if err := m.makeDir(dir); err != nil {
 		return nil, err
 	}
-	p := &process{dir: dir, lines: make(chan []byte, 1)}
+	p := &process{dir: dir, lines: make(chan []byte, 1), secrets: l.secrets}
 	defer func() {
 		if err != nil {
 			p.cgroup.remove()
-			err = errors.Join(err, os.RemoveAll(dir))
+			m.removeDir(dir)
 		}
 	}()
 	tmp := filepath.Join(dir, "tmp")
@@ -85,46 +146,20 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 	if err := m.handOver(a.Alloc); err != nil {
 		return nil, err
 	}
-	var secrets []string
-	job := a.Job
-	if m.o.Env != nil {
-		job.Env = m.o.Env()
-		maps.Copy(job.Env, a.Job.Env)
-	}
-	env, err := environment(job, dir, m.inherit, func(name string) (string, error) {
-		value, err := ReadSecret(m.o.Secrets, name, a.Job.By)
-		secrets = append(secrets, value)
-		return value, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	p.secrets = mask.New(secrets...)
-	env = append(env, m.o.CommonEnv...)
-	path := args[0]
-	if path == m.o.Program {
-		env = append(env, m.o.ProgramEnv...)
-	}
-	args = append(args, a.Job.Args...)
-	for _, arg := range args {
-		if strings.ContainsRune(arg, 0) {
-			return nil, fmt.Errorf("executor: the argument %.80q contains a NUL byte", arg)
-		}
-	}
 	if p.cgroup, err = m.cgroups.create(a); err != nil {
 		m.o.Log.Warn("an executor runs without cgroup limits", "alloc", a.Alloc.ID, "error", err)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
-	cmd := Command{Alloc: a.Alloc, Path: path, Args: args, Env: env, Dir: dir}
+	cmd := Command{Alloc: a.Alloc, Path: l.args[0], Args: l.args, Env: slices.Concat(l.env, extraEnv), Dir: dir}
 	if m.o.Start != nil {
 		p.Child, err = m.o.Start(ctx, cmd)
 	} else {
 		p.Child, err = m.startLocal(ctx, cmd, p.cgroup)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("executor: start %s: %w", path, err)
+		return nil, fmt.Errorf("executor: start %s: %w", cmd.Path, err)
 	}
 	return p, nil
 }
@@ -137,9 +172,10 @@ func (m *Manager) inherit(name string) (string, bool) {
 	return os.LookupEnv(name)
 }
 
-// program returns the path of the job's program, and the arguments that precede the job's own.
-func (x *alloc) program(ctx context.Context) ([]string, error) {
-	o, job := &x.m.o, x.first.Job
+// program returns the path of the job's program, and the arguments that precede the job's own. It sets l.release.
+func (m *Manager) program(ctx context.Context, l *launch) ([]string, error) {
+	o := &m.o
+	job := l.assignment.Job
 	own := func(more ...string) ([]string, error) {
 		if o.Program == "" {
 			return nil, fmt.Errorf("executor: job %s names no program, and this agent has no built-in one", job.Name)
@@ -164,7 +200,7 @@ func (x *alloc) program(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	x.release = release
+	l.release = release
 	is, err := isDocument(path)
 	if err != nil || !is {
 		return []string{path}, err

@@ -51,6 +51,7 @@ var rules = []struct {
 	{"package docs", plain(PackageDocs)},
 	{"calls", plain(Calls)},
 	{"initializers", plain(Initializers)},
+	{"lazy patterns", plain(LazyPatterns)},
 	{"error texts", plain(ErrorTexts)},
 	{"paraphrases", plain(Paraphrases)},
 	{"builds", plain(Builds)},

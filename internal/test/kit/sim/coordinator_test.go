@@ -27,8 +27,8 @@ func (c *child) coordinate(plan *graph.Plan, o node.Options, m node.Member, say 
 				c.cancel(err)
 				return
 			}
-			if cmd.Coordinator != "" && cmd.Term > c.alloc.Term {
-				c.cancel(fmt.Errorf("a coordinator with term %d has replaced this one, which has term %d", cmd.Term, c.alloc.Term))
+			if cmd.Coordinator != "" && cmd.Term > c.alloc.Load().Term {
+				c.cancel(fmt.Errorf("a coordinator with term %d has replaced this one, which has term %d", cmd.Term, c.alloc.Load().Term))
 				return
 			}
 			if cmd.Parallelism > 0 {

@@ -20,6 +20,7 @@
 //  3. What the leader takes for ended does not run, unless its agent stood still.
 //  4. An executor that was killed is gone within a second.
 //  5. All goroutines end.
+//  6. A rejected submission leaves no process behind.
 //
 // The same seed gives the same schedule, not the same interleaving: goroutines run as they
 // do. A failure is printed with the schedule, which is then made smaller by leaving out

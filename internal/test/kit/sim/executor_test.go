@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -22,7 +24,8 @@ type child struct {
 	*Process
 	w      *world
 	h      *host
-	alloc  api.Alloc
+	alloc  atomic.Pointer[api.Alloc] // nil until it has read its configuration
+	spare  bool                      // it was started before its allocation existed
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	in     net.Conn
@@ -43,9 +46,12 @@ func (h *host) start(_ context.Context, cmd executor.Command) (*executor.Child, 
 	w := h.w
 	in, stdin := net.Pipe()
 	events, said := net.Pipe()
-	c := &child{w: w, h: h, alloc: cmd.Alloc, in: in, events: said, done: make(chan struct{})}
+	c := &child{w: w, h: h, in: in, events: said, done: make(chan struct{})}
 	c.Process = w.net.NewProcess(h.ip, fmt.Sprintf("%s on %s", cmd.Alloc.ID, h.name))
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	if v := w.view(); v != nil {
+		c.spare = v.Alloc(cmd.Alloc.ID) == nil && cmd.Alloc.Node != "" // A validation run is not placed on a node.
+	}
 	w.begins(c)
 	w.side.Go(func() {
 		err := c.run()
@@ -106,6 +112,10 @@ func (c *child) run() error {
 	if err := next(&cfg); err != nil {
 		return err
 	}
+	c.w.configured(c, &cfg.Alloc)
+	if slices.Contains(cfg.Job.Args, invalidArgument) {
+		return errors.New("invalid argument")
+	}
 	say := newTeller(c)
 	defer say.end()
 	work := c.w.work
@@ -123,7 +133,7 @@ func (c *child) run() error {
 	m := node.Member{
 		Hello: api.Hello{Job: cfg.Job.Name, Alloc: cfg.Alloc.ID, Node: cfg.Node.ID, Term: cfg.Alloc.Term, Slots: cfg.Alloc.Slots, Zone: cfg.Node.Zone,
 			Store: cfg.Outputs},
-		Dir: cfg.Dir, Listen: cfg.Listen, Network: node.Network{Listen: c.Listen, Dial: c.Dial},
+		Dir: cfg.Dir, Listen: cfg.Listen, Network: node.Network{Listen: c.Listen, Dial: c.dialCounting},
 		Ready: func(r api.ExecutorReady) {
 			c.net.MarkData(r.Data)
 			say.tell(api.ExecutorEvent{Ready: &r})
@@ -153,6 +163,9 @@ func (c *child) run() error {
 			if err := next(&cmd); err != nil {
 				c.cancel(err)
 				return
+			}
+			if cmd.Ask == api.AskFit {
+				say.tell(api.ExecutorEvent{Request: cmd.Request, Error: "not supported"})
 			}
 			if cmd.Coordinator != "" {
 				tell(node.Address{Control: cmd.Coordinator, Term: cmd.Term})
@@ -216,4 +229,27 @@ func (t *teller) end() {
 	t.wake.Signal()
 	t.mu.Unlock()
 	<-t.done
+}
+
+// dialCounting returns a connection that counts packed batches.
+func (c *child) dialCounting(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := c.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return countingConn{conn, &c.w.packed}, nil
+}
+
+type countingConn struct {
+	net.Conn
+	packed *atomic.Int64
+}
+
+// Write looks at the kind of the first frame and at the first byte of its body; see docs/format/wire.md.
+func (c countingConn) Write(b []byte) (int, error) {
+	const batchFrame, packedBody = 5, 4
+	if len(b) > 24 && b[4] == batchFrame && b[24] == packedBody {
+		c.packed.Add(1)
+	}
+	return c.Conn.Write(b)
 }

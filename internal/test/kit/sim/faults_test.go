@@ -70,7 +70,7 @@ func (w *world) hostAt(n int) *host {
 // coordinator is the newest that lives.
 func (w *world) coordinator() (newest *child) {
 	for _, c := range w.childrenOf(nil) {
-		if c.alloc.Coordinator && (newest == nil || c.alloc.Term > newest.alloc.Term) {
+		if a := c.alloc.Load(); a != nil && a.Coordinator && (newest == nil || a.Term > newest.alloc.Load().Term) {
 			newest = c
 		}
 	}
@@ -169,7 +169,11 @@ func (w *world) begin(f Fault) (end func() error, err error) {
 		w.wish(&registry.SetScale{Job: jobName, Scale: registry.Scale{Parallelism: f.N}, Reason: "sim"})
 		return nil, nil
 	case Renew:
-		w.wish(&registry.SubmitJob{Spec: w.spec(), Request: fmt.Sprint("at ", f.At)})
+		w.side.Go(func() {
+			if w.submit(w.spec()) != nil { // Another fault has interfered. The job is replaced regardless.
+				w.wish(&registry.SubmitJob{Spec: w.spec(), Request: fmt.Sprint("at ", f.At)})
+			}
+		})
 		return nil, nil
 	case Suspend:
 		w.wish(&registry.SetWish{Job: jobName, Wish: api.WishSave})

@@ -78,6 +78,8 @@ func TestSim(t *testing.T) {
 		lived    time.Duration
 		attempts uint64
 		children int
+		adopted  int64
+		packed   int64
 	)
 	t.Run("seeds", func(t *testing.T) {
 		for seed := first; seed < first+n; seed++ {
@@ -110,6 +112,8 @@ func TestSim(t *testing.T) {
 				lived += o.took
 				attempts += o.attempts
 				children += o.children
+				adopted += o.adopted
+				packed += o.packed
 				first := o.failed() && failed == 0
 				if o.failed() {
 					failed++
@@ -136,6 +140,10 @@ func TestSim(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d schedules in %v, %.0f a minute: %v lived, %d executors, %d attempts; %d failed",
 		ran, took.Round(time.Millisecond), float64(ran)/took.Minutes(), lived.Round(time.Second), children, attempts, failed)
+	t.Logf("%d executors were prestarted, and at least %d batches were packed", adopted, packed)
+	if ran >= seeds && (adopted == 0 || packed == 0) {
+		t.Error("the schedules must exercise prestarted executors and packed batches")
+	}
 }
 
 // shrink leaves out faults, one by one, for as long as the rest fails. A failure may need

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -38,6 +39,9 @@ type world struct {
 	hosts       []*host
 	side        sync.WaitGroup // agents, executors
 
+	adopted atomic.Int64 // prestarted executors that got an allocation
+	packed  atomic.Int64 // writes that began with a packed batch
+
 	mu         sync.Mutex
 	children   map[*child]bool
 	number     int // of processes so far
@@ -52,6 +56,8 @@ type outcome struct {
 	epochs   uint64
 	attempts uint64
 	children int
+	adopted  int64
+	packed   int64
 	log      *lines
 }
 
@@ -78,7 +84,8 @@ func run(s *Schedule, dir string) *outcome {
 		w.wrong("%v", err)
 	}
 	w.shutDown()
-	o := &outcome{took: time.Since(w.began), children: w.number, log: w.lines, attempts: w.attempts}
+	o := &outcome{took: time.Since(w.began), children: w.number, log: w.lines, attempts: w.attempts,
+		adopted: w.adopted.Load(), packed: w.packed.Load()}
 	if err == nil {
 		if lost, doubled, first := w.ledger.tally(w.work); lost+doubled > 0 {
 			w.wrong("%d results lost, %d doubled; %s", lost, doubled, first)
@@ -129,7 +136,7 @@ func (w *world) live(s *Schedule) error {
 	}
 	w.work.Start = time.Now()
 	w.perExecutor = s.PerExecutor
-	if err := w.decide(&registry.SubmitJob{Spec: w.spec(), Request: "1"}); err != nil {
+	if err := w.submitFirst(); err != nil {
 		return err
 	}
 	if _, err := w.until(time.Minute, func(v *registry.View) bool {
@@ -170,7 +177,7 @@ func (w *world) live(s *Schedule) error {
 
 // spec is the job as a user submits it, for the first time or again.
 func (w *world) spec() api.JobSpec {
-	return api.JobSpec{Name: jobName, Parallelism: w.work.Parallelism, SlotsPerExecutor: w.perExecutor, State: "sim", Submitted: time.Now().UnixMicro()}
+	return api.JobSpec{Name: jobName, Parallelism: w.work.Parallelism, SlotsPerExecutor: w.perExecutor, State: "/sim", Submitted: time.Now().UnixMicro()}
 }
 
 const (
@@ -249,13 +256,13 @@ func (w *world) watch(ctx context.Context) {
 		w.mu.Lock()
 		var alive []*child
 		for c := range w.children {
-			if c.killed.IsZero() && !c.h.excused {
+			if c.killed.IsZero() && !c.h.excused && c.alloc.Load() != nil {
 				alive = append(alive, c)
 			}
 		}
 		w.mu.Unlock()
 		for _, c := range alive {
-			if a := v.Alloc(c.alloc.ID); a != nil && a.Status.State.Ended() {
+			if a := v.Alloc(c.alloc.Load().ID); a != nil && a.Status.State.Ended() {
 				w.wrong("%s runs, and the leader takes it for %s: %s", c.name, a.Status.State, a.Status.Exit)
 			}
 		}
@@ -265,15 +272,25 @@ func (w *world) watch(ctx context.Context) {
 // begins takes an executor into the books.
 func (w *world) begins(c *child) {
 	w.mu.Lock()
-	var twin *child
-	for o := range w.children {
-		if o.alloc.ID == c.alloc.ID && o.killed.IsZero() {
-			twin = o
-		}
-	}
+	defer w.mu.Unlock()
 	w.number++
 	c.pid = w.number
 	w.children[c] = true
+}
+
+// configured records that a process has become the executor of an allocation.
+func (w *world) configured(c *child, alloc *api.Alloc) {
+	if c.spare {
+		w.adopted.Add(1)
+	}
+	w.mu.Lock()
+	var twin *child
+	for o := range w.children {
+		if other := o.alloc.Load(); other != nil && other.ID == alloc.ID && c.killed.IsZero() && o.killed.IsZero() {
+			twin = o
+		}
+	}
+	c.alloc.Store(alloc)
 	w.mu.Unlock()
 	if twin != nil {
 		w.wrong("%s begins beside %s", c.name, twin.name)

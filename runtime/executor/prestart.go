@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -74,12 +73,7 @@ func (m *Manager) runSpare(ctx context.Context, s *spare, a api.Assignment) erro
 	if err != nil {
 		return err
 	}
-	p.Wait = sync.OnceValue(p.Wait) // The allocation waits too.
-	exited := make(chan struct{})
-	m.wg.Go(func() {
-		p.Wait()
-		close(exited)
-	})
+	exited := m.watch(p)
 	select {
 	case wanted := <-s.claims:
 		if l.equal(wanted) {
@@ -100,6 +94,22 @@ func (m *Manager) runSpare(ctx context.Context, s *spare, a api.Assignment) erro
 	p.cgroup.remove()
 	m.removeDir(p.dir)
 	return nil
+}
+
+// watch reaps a process in the background, and returns a channel that is closed then. p.Wait still returns the exit status.
+func (m *Manager) watch(p *process) <-chan struct{} {
+	wait := p.Wait
+	exited := make(chan struct{})
+	var how Ended
+	m.wg.Go(func() {
+		how = wait()
+		close(exited)
+	})
+	p.Wait = func() Ended {
+		<-exited
+		return how
+	}
+	return exited
 }
 
 // removeEmptyFiles removes the directories for local checkpoint files that handOver has made.

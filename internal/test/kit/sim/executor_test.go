@@ -109,7 +109,10 @@ func (c *child) run() error {
 		return json.Unmarshal(line, v)
 	}
 	var cfg api.ExecutorConfig
-	if err := next(&cfg); err != nil {
+	stop := context.AfterFunc(c.ctx, func() { _ = c.in.Close() }) // A spare may be killed while it waits.
+	err := next(&cfg)
+	stop()
+	if err != nil {
 		return err
 	}
 	c.w.configured(c, &cfg.Alloc)

@@ -114,7 +114,7 @@ func (l *Log) execute(ctx context.Context, build func(*state) (*command, error))
 		return err
 	}
 	commit := l.queueLocked(c)
-	if c.Define != nil || c.Delete != 0 || c.Values != nil && c.Values.Namespace == storedDefaults {
+	if c.Define != nil || c.Delete != 0 || c.Values != nil && (c.Values.Namespace == storedDefaults || c.Values.Namespace == storedHolds) {
 		l.mu.defining = commit
 	}
 	return l.awaitLocked(ctx, commit)

@@ -127,7 +127,7 @@ func (s *state) planCompaction(p *partition, now int64, purge bool) (plan compac
 		}
 	}
 	due, plan.sealFirst = s.isDirty(p, st.policy, plan.horizon, now)
-	return plan, st.policy.compacts && (due || plan.expired > 0)
+	return plan, st.policy.compacts && len(st.holds) == 0 && (due || plan.expired > 0)
 }
 
 // isDirty applies Kafka's thresholds. The records in the active extent count once they would have filled a segment of Kafka.

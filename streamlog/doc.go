@@ -32,6 +32,7 @@
 //     undecided record, and identifies the aborted ones.
 //  8. Compaction keeps the latest committed record of each key, unless that is an expired tombstone. A record that it has
 //     removed never returns.
+//  9. No committed record is deleted or compacted while a [Hold] keeps it.
 //
 // A Log is safe for concurrent use; a [Reader] is not.
 package streamlog

@@ -92,7 +92,7 @@ type Log struct {
 		activeUntil map[string]int64
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
-		// defining is the latest entry that creates, alters or deletes a stream.
+		// defining is the latest entry that creates, alters or deletes a stream, or changes its holds.
 		defining *Commit
 		// failure is set while the journal cannot be written.
 		failure error

@@ -119,15 +119,23 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			l.retained[c.Partition] = retained{start, max(c.expiry.excess, 0), appendTime}
 		}
 	}
-	return l.execute(ctx, func(s *state) (*command, error) {
+	overdue := map[string]string{}
+	err := l.execute(ctx, func(s *state) (*command, error) {
 		trims = slices.DeleteFunc(trims, func(t trim) bool {
 			st := s.streams[t.Partition.Stream]
 			return st == nil || st.policy != policies[st.Number] // a user has just changed the retention
 		})
 		for i, t := range trims {
 			p := s.partition(t.Partition)
+			held := s.heldFrom(p)
+			if p.expired > held { // The previous run has asked for these records.
+				overdue[s.streams[p.id.Stream].Name] = s.holdersBefore(p, p.expired)
+			}
 			p.expired = min(t.Start, s.exportedEnd(p))
-			trims[i].Start = p.expired
+			if p.expired > held {
+				s.countHoldChange()
+			}
+			trims[i].Start = min(p.expired, held)
 		}
 		trims = slices.DeleteFunc(trims, func(t trim) bool { return t.Start <= s.partition(t.Partition).Start })
 		if len(trims) == 0 {
@@ -135,4 +143,8 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		}
 		return &command{Trim: trims}, nil
 	})
+	for name, holders := range overdue {
+		l.o.Log.Warn("retention waits for the SQL server to copy expired records", "stream", name, "holders", holders)
+	}
+	return err
 }

@@ -40,6 +40,9 @@ type state struct {
 	// definitions counts the changes to the set of streams. It is not stored.
 	definitions int
 	redefined   chan struct{} // see [Log.Redefined]; nil while nobody waits
+	// holdChanges and holdChanged are the same for [Log.AwaitHolds].
+	holdChanges int
+	holdChanged chan struct{}
 
 	// Totals, for the limits.
 	partitions, spans, markers, aborted, activeBatches int
@@ -53,6 +56,9 @@ type stream struct {
 	partitions []*partition
 	markers    map[string]storedMarker // by sink
 	pins       map[string]versionPin
+	// holds is a copy of those among the values. The stream accepts no new one before the time unheldUntil, which is not stored.
+	holds       map[string]Hold
+	unheldUntil int64
 	// transaction is the one that is using the stream, or nil. If blocked is set, appends wait for it.
 	transaction     *Commit
 	transactionTime int64
@@ -80,6 +86,8 @@ type partition struct {
 	watchers []watch
 	// expired is where retention last wanted the partition to start. It is not stored.
 	expired int64
+	// truncating is where a user has wanted it to start, while holds kept the records. It is not stored.
+	truncating int64
 	// exported is the offset up to which the stream's Iceberg table is known to have the records. It is not stored.
 	exported int64
 	// compactions counts the steps of compaction in this process. compactingUntil is the horizon that a pass may reach.
@@ -235,7 +243,10 @@ func (s *state) trim(t trim) {
 }
 
 func (s *state) define(d definition) *stream {
-	st := cmp.Or(s.streams[d.Number], &stream{markers: map[string]storedMarker{}, pins: map[string]versionPin{}})
+	st := cmp.Or(s.streams[d.Number], &stream{markers: map[string]storedMarker{}, pins: map[string]versionPin{}, holds: map[string]Hold{}})
+	if len(st.holds) > 0 { // The stream may be compacted from now on.
+		s.countHoldChange()
+	}
 	for _, p := range st.partitions {
 		p.expired = 0
 		if st.Config[IcebergLocation] != d.Config[IcebergLocation] {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/google/uuid"
@@ -155,23 +156,29 @@ func (l *Log) redefine(ctx context.Context, s *state, d definition, next Stream,
 }
 
 // Delete deletes a stream, with its records and the offsets of its consumers. It matches both the name and the ID.
+// It waits until the stream has no [Hold], or returns [ErrHeld].
 func (l *Log) Delete(ctx context.Context, target Stream) error {
-	return l.execute(ctx, func(s *state) (*command, error) {
+	return l.executeUnheld(ctx, func(s *state) (*command, error) {
 		st, err := s.matching(target)
 		if err != nil {
 			return nil, err
+		}
+		if len(st.holds) > 0 {
+			l.refuseHoldsLocked(st)
+			return nil, s.heldError(st.partitions[0], math.MaxInt64)
 		}
 		l.setStreamOwnerLocked(st.Name, "")
 		return &command{Delete: st.Number}, nil
 	})
 }
 
-// DeleteRecords atomically deletes the records before an offset in each of some partitions.
+// DeleteRecords atomically deletes the records before an offset in each of some partitions. It waits until no [Hold] keeps
+// them, or returns [ErrHeld].
 func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) error {
 	if len(before) == 0 {
 		return nil
 	}
-	return l.execute(ctx, func(s *state) (*command, error) {
+	return l.executeUnheld(ctx, func(s *state) (*command, error) {
 		c := new(command)
 		for name, offset := range before {
 			_, p, err := s.lookup(name)
@@ -187,7 +194,11 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 			}
 			c.Trim = append(c.Trim, trim{Partition: p.id, Start: offset})
 		}
-		return c, nil
+		var held error
+		for _, t := range c.Trim {
+			held = cmp.Or(held, s.checkTruncation(s.partition(t.Partition), t.Start))
+		}
+		return c, held
 	})
 }
 

@@ -98,6 +98,9 @@ func (s *state) changeValues(c *valuesChange) {
 		} else {
 			s.charge(c.Namespace, key, valueCost(key, value)-valueCost(key, stored[key]))
 		}
+		if c.Namespace == storedHolds {
+			s.applyHold(key, value)
+		}
 		stored[key] = value
 		if len(value) == 0 {
 			delete(stored, key)

@@ -84,6 +84,10 @@ var storageRoutes = []route{
 		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: commitLimit, response: api.Done{}, handle: stored(commitBatches)},
 	{method: "POST", path: "/v1/streams/{stream}/mirror", id: "mirrorBatches", summary: "Append record batches with their own offsets to a mirror stream",
 		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: time.Minute, response: api.Done{}, handle: stored(mirrorBatches)},
+	{method: "POST", path: "/v1/streams/{stream}/hold", id: "holdStream", summary: "Create, advance or release the hold of a source on a stream's records",
+		role: token.Admin, grant: "manage", local: true, request: streams.HoldRequest{}, response: streams.Info{}, handle: changeStream(holdStream)},
+	{method: "GET", path: "/v1/stream-holds", id: "listStreamHolds", summary: "List the holds of all streams, or wait for a change", role: token.Read, local: true,
+		query: []param{{"after", text, "wait for up to 20 seconds while the holds have this version"}}, response: streams.HoldList{}, handle: stored(listHolds)},
 	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the leader of the streams and the state of their replicas", role: token.Read, local: true,
 		response: streams.Status{}, handle: stored(func(s Streams, c *call) (any, error) { return s.Status(c.ctx) })},
 

@@ -42,6 +42,8 @@ type Read struct {
 	Splits []Split `json:"splits"`
 	// WaitMillis is how long to wait if no split has records.
 	WaitMillis int `json:"wait_ms,omitempty"`
+	// SplitBytes is the size after which no batch is added for a split. By default, the splits share 8 MiB.
+	SplitBytes int `json:"split_bytes,omitempty"`
 }
 
 // FrameHeaderSize is the size of what precedes the batches of a frame: an index and their size, in four bytes each.

@@ -10,6 +10,8 @@ type Spec struct {
 	Config map[string]string `json:"config,omitempty"`
 	// Unset names settings that return to their defaults.
 	Unset []string `json:"unset,omitempty"`
+	// ReleaseHolds removes all holds, so that sources lose the rows of any records that the stream deletes before they are copied.
+	ReleaseHolds bool `json:"release_holds,omitempty"`
 }
 
 // Info describes a stream.
@@ -32,6 +34,8 @@ type Info struct {
 	Sinks []Sink `json:"sinks,omitempty"`
 	// Export is set if the stream is exported to an Iceberg table. Lists omit it.
 	Export *Export `json:"export,omitempty"`
+	// Holds has those of the sources whose rows the stream stores. Lists omit it.
+	Holds []Hold `json:"holds,omitempty"`
 }
 
 // Export is the progress of a stream's Iceberg table.

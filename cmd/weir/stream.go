@@ -122,9 +122,12 @@ another partition, so consumers may then read them before the earlier ones.`,
 		Example: "  weir stream alter orders --config retention.bytes=1073741824 --unset retention.ms"}
 	readSpec := addSpecFlags(cmd, "new `NUMBER` of partitions, which cannot decrease")
 	unset := cmd.Flags().StringArray("unset", nil, "`NAME` of a setting that returns to its default; may be repeated")
+	release := cmd.Flags().Bool("release-holds", false, "let the stream delete records that SQL sources have not copied, which then lose those rows")
 	return changesStream(cmd, func(ctx context.Context, cl *client.Client, name string) (streams.Info, error) {
 		spec, err := readSpec()
-		if spec.Unset = *unset; err == nil && spec.Partitions == 0 && len(spec.Config)+len(spec.Unset) == 0 {
+		spec.Unset = *unset
+		spec.ReleaseHolds = *release
+		if err == nil && !spec.ReleaseHolds && spec.Partitions == 0 && len(spec.Config)+len(spec.Unset) == 0 {
 			err = misuse("name a change with --partitions, --config or --unset")
 		}
 		if err != nil {
@@ -222,6 +225,7 @@ func newStreamDescribeCmd() *cobra.Command {
 			if e := info.Export; e != nil {
 				fmt.Fprintf(t, "\nEXPORT LAG\tEXPORT ERROR\n%d\t%s\n", e.Lag, dash(display.Line(e.Error)))
 			}
+			printHolds(t, info)
 			if len(info.Sinks) > 0 {
 				fmt.Fprintln(t, "\nJOB\tSINK\tCHECKPOINTS\tLAST COMMIT")
 			}
@@ -236,4 +240,21 @@ func newStreamDescribeCmd() *cobra.Command {
 		})
 	})
 	return cmd
+}
+
+func printHolds(t *tabwriter.Writer, info streams.Info) {
+	if len(info.Holds) > 0 {
+		fmt.Fprintln(t, "\nHELD BY\tRECORDS\tTO BE COPIED")
+	}
+	for _, h := range info.Holds {
+		var held, wanted int64
+		for i := range min(len(h.Starts), len(h.Wanted), len(info.Ranges)) {
+			held += max(info.Ranges[i].End-h.Starts[i], 0)
+			wanted += h.Wanted[i] - h.Starts[i]
+		}
+		if h.WantsAll {
+			wanted = held
+		}
+		fmt.Fprintf(t, "%s\t%d\t%d\n", display.Line(h.Holder), held, wanted)
+	}
 }

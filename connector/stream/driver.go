@@ -98,6 +98,7 @@ func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
 	o.source.Connection, err = v.connection(d)
 	r.Check(err)
 	o.history = r.Bool(historyOption, false)
+	r.Bool(CopyRowsOption, false) // Only a database uses it.
 	o.sink = SinkOptions{o.source.Connection, int32(r.Int("partitions", 0, 1, math.MaxInt32))}
 	parseStart(r, &o.source)
 	parseEnd(r, &o.source)

@@ -256,11 +256,9 @@ func (r *decodingReader[T]) Read(into *operator.Records[T], limit int) (operator
 
 func (r *decodingReader[T]) emit(into *operator.Records[T], records []batch.Record) error {
 	for i := range records {
-		from, t := &records[i], flow.MinTime
-		if from.Timestamp >= 0 && from.Timestamp < math.MaxInt64/1000 {
-			t = flow.Time(from.Timestamp * 1000)
-		}
-		v, err := r.decodeValue(Record{r.current.Partition, from.Offset, from.Key, from.Value, Headers{from.Headers}, t})
+		from := recordOf(r.current.Partition, &records[i])
+		t := from.Time
+		v, err := r.decodeValue(from)
 		if err == nil {
 			into.Values, into.Times = append(into.Values, v), append(into.Times, t)
 			continue
@@ -271,4 +269,12 @@ func (r *decodingReader[T]) emit(into *operator.Records[T], records []batch.Reco
 		}
 	}
 	return nil
+}
+
+func recordOf(partition int32, from *batch.Record) Record {
+	t := flow.MinTime
+	if from.Timestamp >= 0 && from.Timestamp < math.MaxInt64/1000 {
+		t = flow.Time(from.Timestamp * 1000)
+	}
+	return Record{partition, from.Offset, from.Key, from.Value, Headers{from.Headers}, t}
 }

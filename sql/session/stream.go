@@ -28,6 +28,8 @@ type connectorTable struct {
 	properties table.Properties
 	*badRecordHandling
 	lookupHandling
+	// messages is nil unless all rows are decoded from messages.
+	messages *messageTable
 }
 
 // Properties implements [connector.TableProvider].
@@ -211,7 +213,8 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 		return nil, atOption(t, err)
 	}
 	lookups, err := newLookupHandling(own, opened, bad, reopener(d, driver.Open))
-	return &connectorTable{provider, properties, bad, lookups}, atOption(t, err)
+	messages, _ := opened.(*messageTable)
+	return &connectorTable{provider, properties, bad, lookups, messages}, atOption(t, err)
 }
 
 // maxFuture reads the limit of a table's event times. A deletion has no event time, and a skipped update would leave a stale row.

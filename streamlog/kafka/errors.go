@@ -40,6 +40,7 @@ var kinds = []struct {
 	{streamlog.ErrUnknownTxn, kerr.InvalidProducerIDMapping},
 	{streamlog.ErrTxnState, kerr.InvalidTxnState},
 	{streamlog.ErrNamespaceFull, kerr.PolicyViolation},
+	{streamlog.ErrHeld, kerr.PolicyViolation},
 	{streamlog.ErrReadOnly, kerr.InvalidRecord}, // Every client reports this error with its message, and none retries.
 	{share.ErrNotAcquired, kerr.InvalidRecordState},
 	{streamlog.ErrOffsetsFull, kerr.InvalidCommitOffsetSize},

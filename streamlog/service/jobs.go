@@ -52,6 +52,9 @@ func (s *Service) Read(ctx context.Context, dst []byte, name string, request str
 	reader := s.Log.NewReader()
 	defer reader.Close()
 	room, share := readBytes, max(readBytes/max(len(request.Splits), 1), minShare)
+	if request.SplitBytes > 0 {
+		share = request.SplitBytes
+	}
 	for i, split := range request.Splits {
 		p := streamlog.Partition{Stream: name, Index: split.Partition}
 		if split.End < 0 && s.caughtUp(p, split.Start) {

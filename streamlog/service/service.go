@@ -55,6 +55,7 @@ var codes = []struct {
 	{journal.ErrUnreachable, api.CodeUnavailable, "weir stream status shows the replicas"},
 	{journal.ErrFenced, api.CodeUnavailable, "try again in a moment"},
 	{streamlog.ErrConflict, api.CodeConflict, ""},
+	{streamlog.ErrHeld, api.CodeConflict, ""},
 	{streamlog.ErrReadOnly, api.CodeConflict, ""},
 	{batch.ErrInvalid, api.CodeInvalid, ""},
 	{batch.ErrCorrupt, api.CodeInvalid, ""},
@@ -119,6 +120,7 @@ func (s *Service) List(cursor string, limit int) streams.List {
 func (s *Service) Describe(name string) (streams.Info, error) {
 	st, err := s.find(name, "")
 	info := s.describe(st)
+	info.Holds = s.holdsOf(st)
 	for _, sink := range s.Log.Sinks(st) {
 		info.Sinks = append(info.Sinks, streams.Sink{Name: sink.Name, Marker: streams.Marker(sink.Marker), Oldest: sink.Oldest, TimeMillis: sink.Time})
 	}
@@ -167,7 +169,15 @@ func (s *Service) Create(ctx context.Context, name string, spec streams.Spec) (s
 
 // Alter changes the settings of a stream, or adds partitions.
 func (s *Service) Alter(ctx context.Context, name string, spec streams.Spec) (streams.Info, error) {
-	return s.changed(name, s.Log.Alter(ctx, name, false, func(st *streamlog.Stream) error { return applySpec(st, spec) }))
+	var altered streamlog.Stream
+	err := s.Log.Alter(ctx, name, false, func(st *streamlog.Stream) error {
+		altered = *st
+		return applySpec(st, spec)
+	})
+	if err == nil && spec.ReleaseHolds {
+		err = s.Log.ReleaseHolds(ctx, altered)
+	}
+	return s.changed(name, err)
 }
 
 // Delete deletes a stream.

@@ -125,7 +125,8 @@ func (s *sqlServer) serveStreams(ctx context.Context) (_ *stream.Connection, sto
 			return nil, nil, err
 		}
 	}
-	secret, err := token.Create(file, "sql-server", token.Read, time.Now(), time.Time{}, "consume:*", "produce:*", "create:*")
+	// The holds of sources require the grant manage.
+	secret, err := token.Create(file, "sql-server", token.Read, time.Now(), time.Time{}, "consume:*", "produce:*", "create:*", "manage:*")
 	if err != nil {
 		return nil, nil, err
 	}

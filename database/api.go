@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/stream"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
@@ -33,6 +34,9 @@ type Options struct {
 	Secret func(name string) (value string, ok bool)
 	// Streams, if set, returns the names of the streams that have a schema.
 	Streams func(ctx context.Context) ([]string, error)
+	// OwnStreams, if set, is the default connection of the connector stream, with the permission to manage streams. Sources then keep
+	// their rows in those streams, which wait for this server before they delete records.
+	OwnStreams *stream.Connection
 	// ClusterStreams and ClusterJobs, if set, return what SHOW STREAMS and SHOW JOBS list of the cluster.
 	ClusterStreams func(ctx context.Context) ([]ClusterStream, error)
 	ClusterJobs    func(ctx context.Context) ([]ClusterJob, error)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
@@ -152,8 +153,8 @@ func (w *worker) awaitInputs() (*snapshot, error) {
 }
 
 // pushRows passes the rows of all inputs to push, and calls end after each input. The tables come before the append-only sources,
-// whose rows may look them up.
-func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
+// whose rows may look them up. job is for [snapshot.replayFor].
+func (w *worker) pushRows(s *snapshot, job *dataflow.Job, push blockFunc, end func() error) error {
 	var tables, streams []*metadata.Object
 	w.read.Store(0)
 	w.total.Store(0)
@@ -174,7 +175,7 @@ func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 		return push(id, block, watermark)
 	}
 	for _, input := range tables {
-		if err := w.pushInput(s, input, counted); err != nil {
+		if err := w.pushInput(s, job, input, counted); err != nil {
 			return err
 		}
 	}
@@ -182,7 +183,7 @@ func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 		return err
 	}
 	for _, input := range streams {
-		if err := w.pushInput(s, input, counted); err != nil {
+		if err := w.pushInput(s, job, input, counted); err != nil {
 			return err
 		}
 	}
@@ -190,7 +191,7 @@ func (w *worker) pushRows(s *snapshot, push blockFunc, end func() error) error {
 }
 
 // pushInput passes the expired and the stored rows of an input to push.
-func (w *worker) pushInput(s *snapshot, input *metadata.Object, push blockFunc) error {
+func (w *worker) pushInput(s *snapshot, job *dataflow.Job, input *metadata.Object, push blockFunc) error {
 	if o, v := s.catalog.Stored(w.version.Storage); o != nil && o.Kind != metadata.Index {
 		warning, err := w.d.pushHistory(w.ctx, s, o, v, input, push)
 		if err != nil {
@@ -198,6 +199,9 @@ func (w *worker) pushInput(s *snapshot, input *metadata.Object, push blockFunc) 
 		} else if warning != "" {
 			w.incomplete.Store(&warning)
 		}
+	}
+	if layoutOf(input, &input.Version).Append {
+		return s.blockRows(w.ctx, input, &input.Version, job.Columns(uint32(input.ID)), push)
 	}
 	return s.rows(w.ctx, input, &input.Version, push)
 }
@@ -220,7 +224,7 @@ func (f *follower) readSnapshot() error {
 	}
 	// A flush with a part of the inputs could fail a query that all of them satisfy, so it is only for a lookup join.
 	looksUp := strings.Contains(f.version.Query, " for system_time as of ")
-	return f.pushRows(s, f.push, func() error {
+	return f.pushRows(s, f.job, f.push, func() error {
 		if looksUp {
 			return f.absorb()
 		}

@@ -43,14 +43,15 @@ func blockRanges(o *metadata.Object, v *metadata.Version) (ranges []keyRange) {
 	return ranges
 }
 
-// blockRows passes the rows of a version that is stored as blocks to f.
-func (s *snapshot) blockRows(ctx context.Context, o *metadata.Object, v *metadata.Version, f blockFunc) error {
+// blockRows passes the rows of a version that is stored as blocks to f. Unless columns is nil, the others may be NULL.
+func (s *snapshot) blockRows(ctx context.Context, o *metadata.Object, v *metadata.Version, columns []int, f blockFunc) error {
 	ofObject := func(_ metadata.ID, block string, watermark flow.Time) error { return f(o.ID, block, watermark) }
 	for _, keys := range blockRanges(o, v) {
 		c, err := s.openRecords(keys)
 		if err != nil {
 			return err
 		}
+		c.stream.columns = columns
 		for err == nil && c.Valid() {
 			err = c.pass(ctx, ofObject)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/scheduler"
@@ -55,6 +56,16 @@ func (in *ingestion) backlog() (records int64) {
 	return records
 }
 
+// recordsRead returns the number of rows that the job's source has emitted.
+func (in *ingestion) recordsRead() (records int64) {
+	for _, o := range in.monitor.registry.Operators() {
+		if o.Kind == graph.KindSource {
+			records += o.RecordsOut.Load()
+		}
+	}
+	return records
+}
+
 // watchesFiles reports whether a source reads each new file of a directory once.
 func (d *database) watchesFiles(o *metadata.Object) bool {
 	return d.driverOf(o).Name == "" && o.Option("source.monitor-interval") != "" && o.Option("follow") == ""
@@ -72,7 +83,7 @@ func (d *database) awaitInput(ctx context.Context, o *metadata.Object) (complete
 		complete = w.until(ctx, w.filesRead) && w.commit(ctx)
 	} else {
 		// A reader without splits has no backlog. The barrier of a checkpoint reaches it after its splits.
-		complete = w.until(ctx, w.discovered) && w.commit(ctx) && w.until(ctx, w.topicRead) && w.commit(ctx)
+		complete = w.until(ctx, w.discovered) && w.commit(ctx) && w.awaitBacklog(ctx) && w.commit(ctx)
 	}
 	return complete, w.err
 }
@@ -137,6 +148,20 @@ func (w *inputWait) noteRecords() {
 		w.records = records
 		w.progressed = time.Now()
 	}
+}
+
+// awaitBacklog waits until the backlog is 0 or, because producers may keep it above that, until the job has read as many records as it had.
+func (w *inputWait) awaitBacklog(ctx context.Context) bool {
+	if !w.until(ctx, func() bool { return w.topicRead() || w.leastBacklog < math.MaxInt64 }) {
+		return false
+	} else if w.leastBacklog == 0 {
+		return true
+	} else if !w.commit(ctx) { // The counters then include all that was read before the measurement.
+		return false
+	}
+	wanted := w.run.recordsRead() + w.leastBacklog
+	// A record of a changelog may have several rows.
+	return w.until(ctx, func() bool { return w.topicRead() || w.source.AppendOnly && w.run.recordsRead() >= wanted })
 }
 
 // topicRead counts only a shrinking backlog as progress, because the producers may never pause.

@@ -33,6 +33,8 @@ type epoch struct {
 	logs    map[metadata.ID]*logged
 	// corrected has the rows of each [correction], by storage id.
 	corrected map[metadata.ID]*zset.Changes
+	// replaced overwrite records of earlier epochs.
+	replaced []keyedRecord
 	// deleted has ranges of keys, which are deleted before anything is written.
 	deleted [][2][]byte
 	// claimed has the keys that transactions have changed in each table. Its map is nil if they are too many to list.
@@ -266,6 +268,9 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 		} else {
 			set(keyOf(statsKeys, id), s)
 		}
+	}
+	for _, r := range e.replaced {
+		putRecord(b, r.key, r.logRecord)
 	}
 	for id, summary := range e.summaries {
 		set(keyOf(expiredKeys, id), summary)

@@ -26,6 +26,7 @@ type testOptions struct {
 	partBytes          int
 	fileBytes          int
 	sliceBytes         int64
+	holdPrefix         string
 	stallPatience      time.Duration
 }
 

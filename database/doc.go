@@ -19,6 +19,7 @@
 //  3. The change log of a relation has every change after its floor. The floor never passes the position of a job that reads it.
 //  4. Only the holder of a table's update lock retracts its rows. Insertions share the lock with it, and their keys are checked in the
 //     loop. Only the exclusive mode keeps them out.
+//  5. A stream holds every record to which a change log, or the checkpoint of a source's job, refers (stream_rows.go).
 //
 // A [Server] is safe for concurrent use. A [Conn] belongs to one goroutine at a time.
 package database

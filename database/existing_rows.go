@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/sql/catalog"
@@ -19,11 +20,11 @@ import (
 // An append-only source has no snapshot, so it is ready with its first checkpoint, whatever it has read by then. CREATE SOURCE also waits
 // for the rows that its input already has, so that the next query sees them, and a bad record among them always fails the statement.
 //
-// A bounded query counts the rows of a topic, because its backlog may never be 0 while producers write. For watched files, and for the
-// topics of an embedded database whose rows cannot be counted, [database.awaitInput] follows the job instead.
+// [database.awaitInput] follows the job of a topic or of watched files. The backlog of a source does not reveal the end of its input if
+// it follows growing files or begins with an archive, so a bounded query counts the rows of those.
 
 const (
-	// maxAwaitedRows limits the rows that a server reads twice.
+	// maxAwaitedRows limits the rows for which a server waits.
 	maxAwaitedRows = 100_000
 	// existingRowsPatience is how long a server counts, and how long a source may store no row while it is awaited.
 	existingRowsPatience = 10 * time.Second
@@ -63,7 +64,9 @@ func (c *Conn) awaitExistingRows(ctx context.Context, storage metadata.ID, keep 
 // catchUp waits until a new source has stored the rows that its input has, and reports whether it has all of them.
 func (d *database) catchUp(ctx context.Context, c *metadata.Catalog, o *metadata.Object) (complete bool, _ error) {
 	countable := d.boundedDefinition(o) != nil
-	if countable && d.watchesFiles(o) || !countable && d.server.o.Embedded {
+	archived, _ := connector.ParseBool(o.Option(archiveOption))
+	onlyTopic := o.AppendOnly && d.driverOf(o).Topic != nil && !archived && o.Option("history") == ""
+	if onlyTopic || countable && d.watchesFiles(o) || !countable && d.server.o.Embedded {
 		complete, err := d.awaitInput(ctx, o)
 		if failed, ok := errors.AsType[*Error](err); ok && ctx.Err() == nil {
 			err = storedError("the backfill of "+c.Describe(o)+" has failed: ", failed.stored())

@@ -145,10 +145,12 @@ func (f *follower) pushLogged(base *snapshot, input metadata.ID, l *logged) erro
 			return err
 		}
 	}
+	var stream streamRows
 	for _, p := range l.parts {
 		var err error
 		if p.Chunks == nil {
-			err = base.readPart(f.ctx, input, p, push)
+			stream.columns = f.job.Columns(uint32(input))
+			err = base.readPart(f.ctx, input, p, &stream, push)
 		} else if err = f.awaitLookups(input); err == nil {
 			f.rowsIn.Add(p.Rows)
 			err = f.job.PushChunks(uint32(input), p.Chunks)
@@ -197,7 +199,7 @@ func (f *follower) catchUp(s *snapshot) error {
 	if f.position >= s.epoch {
 		return nil
 	}
-	err := s.replay(f.ctx, f.version.Inputs, f.position, f.push, f.absorb)
+	err := s.replayFor(f.ctx, f.job, f.version.Inputs, f.position, f.push, f.absorb)
 	f.position = s.epoch
 	return err
 }

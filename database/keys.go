@@ -46,6 +46,8 @@ type stats struct {
 	Oldest    int64  `json:"oldest,omitempty"`
 	// Floor is the last epoch whose changes are missing from the log.
 	Floor uint64 `json:"floor,omitempty"`
+	// Copied is the epoch up to which a source needs no record of its stream.
+	Copied uint64 `json:"copied,omitempty"`
 	// RowFloor is the last epoch whose rows an append-only table has deleted.
 	RowFloor uint64 `json:"row_floor,omitempty"`
 	// Recovered is the last epoch with which a failure of a view has ended.

@@ -19,6 +19,7 @@ type logCursor struct {
 	*pebble.Iterator
 	snapshot *snapshot
 	id       metadata.ID
+	stream   *streamRows
 	// reader has the rest of the current record's part, which watermark follows. It is nil before the first block of a record.
 	reader    blockReader
 	watermark flow.Time
@@ -39,7 +40,7 @@ func (s *snapshot) openRecords(r keyRange) (*logCursor, error) {
 		return nil, err
 	}
 	it.First()
-	return &logCursor{Iterator: it, snapshot: s, id: metadata.ID(binary.BigEndian.Uint32(r.from[1:]))}, nil
+	return &logCursor{Iterator: it, snapshot: s, stream: &streamRows{}, id: metadata.ID(binary.BigEndian.Uint32(r.from[1:]))}, nil
 }
 
 // epoch returns that of the current block, or the greatest number at the end.
@@ -71,7 +72,10 @@ func (c *logCursor) take(ctx context.Context) (string, flow.Time, error) {
 			c.Next()
 			return r.part.Data, r.watermark, nil
 		}
-		c.reader = c.snapshot.openPart(c.id, r.part)
+		c.reader, err = c.stream.open(ctx, c.snapshot, c.id, c.Key(), r.part)
+		if err != nil {
+			return "", flow.MinTime, err
+		}
 		c.watermark = r.watermark
 	}
 	if block, err := c.reader.next(ctx); block != "" || err != nil {

@@ -36,7 +36,7 @@ type blockReader interface {
 	close()
 }
 
-// openPart returns a reader of a part of a change log. It must be closed before the snapshot is released.
+// openPart returns a reader of a part that the database stores itself. It must be closed before the snapshot is released.
 func (s *snapshot) openPart(log metadata.ID, p zset.Part) blockReader {
 	switch p.Kind {
 	case zset.Inline:
@@ -48,8 +48,11 @@ func (s *snapshot) openPart(log metadata.ID, p zset.Part) blockReader {
 }
 
 // readPart passes the blocks of a part to f.
-func (s *snapshot) readPart(ctx context.Context, log metadata.ID, p zset.Part, f func(block string) error) error {
-	r := s.openPart(log, p)
+func (s *snapshot) readPart(ctx context.Context, log metadata.ID, p zset.Part, stream *streamRows, f func(block string) error) error {
+	r, err := stream.open(ctx, s, log, nil, p)
+	if err != nil {
+		return err
+	}
 	defer r.close()
 	for {
 		block, err := r.next(ctx)
@@ -198,7 +201,7 @@ func (w *blockWriter) close() {
 }
 
 // partWriter returns the writer of an append-only source, or nil if the format does not allow one yet.
-func (w *worker) partWriter(_ *metadata.Object, l *zset.Layout) dataflow.PartWriter {
+func (w *worker) partWriter(l *zset.Layout) dataflow.PartWriter {
 	if !w.d.storesParts() {
 		return nil
 	}

@@ -14,6 +14,8 @@ var plants = []struct{ name, test, file, old, new string }{
 	{"sweep the files in the checkpoint of a source", "TestSimulatedBlocks", "file_collector.go", ", except: workersOf(d.catalog())", ""},
 	{"expire the rows of a view with its change log", "TestSimulatedBlocks", "retention.go", "last = min(last, o.Since)", ""},
 	{"read the rows that a recovery has superseded", "TestSimulatedBlocks", "block_rows.go", "after = max(after, gap.Last)", "after = max(after, gap.After)"},
+	{"give up a record whose reference is only partly wanted", "TestSimulatedStreams", "stream_copy.go", "run.Precedes(hold.Wanted)", "run.End <= hold.Wanted[run.Partition]"},
+	{"advance a hold before its references are committed", "TestHoldAwaitsUncommittedReferences", "stream_hold.go", " && h.mu.settled >= rows", ""},
 }
 
 // TestPlantedBugs checks that the simulations find each bug. Without WEIR_VIEW_PLANTS, it only checks that the bugs can still be planted.

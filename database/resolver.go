@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/pgcatalog"
@@ -36,6 +37,8 @@ type resolver struct {
 	previewing bool
 	// detached indicates that the session has its own definitions of all tables.
 	detached bool
+	// drivers, if set, replace those of the server.
+	drivers []connector.Driver
 	// definition, if set, records what a query that will be stored refers to.
 	definition *definition
 	// system is set by the first call of [resolver.systemSnapshot].
@@ -50,6 +53,9 @@ func (d *database) jobResolver(s *snapshot, job *dataflow.Job) *resolver {
 func (r *resolver) session(timeZone string, parallelism int, bounded bool) (*session.Session, error) {
 	server := &r.d.server.o
 	o := session.Options{Runner: server.Host, Drivers: server.Drivers, Database: r, Parallelism: parallelism, Defining: r.detached}
+	if r.drivers != nil {
+		o.Drivers = r.drivers
+	}
 	if !bounded {
 		o.Parallelism = cmp.Or(parallelism, 1)
 	}

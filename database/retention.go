@@ -148,6 +148,11 @@ func (x *expiry) blocks(ctx context.Context, s *snapshot, after uint64, f blockF
 	if err != nil {
 		return err
 	}
+	c.stream.lost = func(p zset.Part, _ error) { // Only a source has such parts, and it has a summary.
+		x.rows += p.Rows
+		x.bytes += p.Size
+		x.summary.Partial = true
+	}
 	for err == nil && c.epoch() <= x.floor {
 		err = c.pass(ctx, f)
 	}

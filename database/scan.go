@@ -27,6 +27,7 @@ type scanner struct {
 	arena rowenc.Arena
 	// records replaces it for a relation that is stored as blocks.
 	records *logCursor
+	stream  streamRows
 	// block is the rest of such a block, and repeated a row that has further copies.
 	block    string
 	repeated zset.Entry
@@ -35,6 +36,9 @@ type scanner struct {
 // newScanner returns a scanner of some columns. With pending, it also returns the rows that the transaction has inserted.
 func (t *storedTable) newScanner(a *access, ranges []keyRange, columns []int, pending bool) *scanner {
 	s := &scanner{snapshot: t.snapshot, layout: a.layout, ranges: ranges, reverse: a.reverse, rows: zset.NewDecoder(a.layout.Types, columns)}
+	if a.layout.Append {
+		s.stream.columns = append([]int{}, columns...)
+	}
 	if a.reverse {
 		s.ranges = slices.Clone(ranges)
 		slices.Reverse(s.ranges)
@@ -147,6 +151,9 @@ func (s *scanner) nextBlock(ctx context.Context) (err error) {
 func (s *scanner) open(r keyRange) (err error) {
 	if s.layout.Append {
 		s.records, err = s.snapshot.openRecords(r)
+		if err == nil {
+			s.records.stream = &s.stream
+		}
 		return err
 	}
 	if r.to == nil {

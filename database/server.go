@@ -27,6 +27,7 @@ type Server struct {
 	columns columnCache
 	chunks  dataflow.ChunkBudget
 	schemas streamSchemaCache
+	holds   streamHolds
 	// account is that of all jobs of views, sources and sinks. Each query has its own.
 	account *mempool.Account
 	ctx     context.Context
@@ -58,6 +59,9 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, fmt.Errorf("preparing the working directory: %w", err)
 	}
 	s := &Server{o: o}
+	if err := s.holds.init(o.OwnStreams); err != nil {
+		return nil, err
+	}
 	if s.storage, err = store.Open(ctx, o.Location); err != nil {
 		return nil, err
 	}
@@ -81,6 +85,7 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	s.holds.start(s)
 	return s, nil
 }
 
@@ -177,6 +182,7 @@ func (s *Server) Err() error { return context.Cause(s.ctx) }
 // Close ends all jobs. The connections must have been closed.
 func (s *Server) Close() (err error) {
 	s.fail(errClosed)
+	s.holds.running.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.databases == nil {
@@ -188,5 +194,5 @@ func (s *Server) Close() (err error) {
 	s.mu.databases = nil
 	s.cache.Unref()
 	s.account.Close()
-	return errors.Join(err, s.storage.Close())
+	return errors.Join(err, s.holds.close(), s.storage.Close())
 }

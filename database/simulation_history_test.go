@@ -192,6 +192,8 @@ func (m *historySimulation) restoreCopy() {
 	restored := &testServer{t: m.t, dir: m.t.TempDir(), options: m.options}
 	var to outage
 	restored.options.Location = restored.dir
+	restored.options.testing.holdPrefix = "copy of " // The original goes on with the same streams.
+	defer m.events.releaseHolds("copy of ")
 	to.configure(m.t)(&restored.options)
 	var directories []string
 	for _, key := range m.keys("") {

@@ -160,11 +160,11 @@ func (w *worker) runSink(s *snapshot) (err error) {
 			return errors.New("the sink was dropped")
 		case ok:
 			w.held.Store(position)
-			err = s.replay(ctx, v.Inputs, position, push, nil)
+			err = s.replayFor(ctx, job, v.Inputs, position, push, nil)
 		case v.Ready && !fresh:
 			return errNoCheckpoint // Starting again would repeat rows.
 		default:
-			err = w.pushRows(s, push, job.Drain)
+			err = w.pushRows(s, job, push, job.Drain)
 		}
 		if err == nil {
 			err = commitSink(ctx, job, s.epoch, checkpointed)

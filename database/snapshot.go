@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
@@ -155,7 +156,7 @@ type blockFunc func(relation metadata.ID, block string, watermark flow.Time) err
 func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Version, f blockFunc) error {
 	l := layoutOf(o, v)
 	if l.Append {
-		return s.blockRows(ctx, o, v, f)
+		return s.blockRows(ctx, o, v, nil, f)
 	}
 	var block []byte
 	emit := func(watermark flow.Time) error {
@@ -183,7 +184,12 @@ func (s *snapshot) rows(ctx context.Context, o *metadata.Object, v *metadata.Ver
 var errExpired = errors.New("the changes after its position are no longer retained")
 
 // replay passes the changes after a position to f, one epoch after another. It calls end, unless that is nil, after each epoch.
-func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64, f blockFunc, end func() error) (err error) {
+func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64, f blockFunc, end func() error) error {
+	return s.replayFor(ctx, nil, logs, after, f, end)
+}
+
+// replayFor is like replay. Unless job is nil, the columns that it does not read may be NULL.
+func (s *snapshot) replayFor(ctx context.Context, job *dataflow.Job, logs []metadata.ID, after uint64, f blockFunc, end func() error) (err error) {
 	var cursors []*logCursor
 	closeLater := func(c io.Closer) { err = errors.Join(err, c.Close()) } // Close reports the errors of reading.
 	for _, id := range logs {
@@ -195,6 +201,7 @@ func (s *snapshot) replay(ctx context.Context, logs []metadata.ID, after uint64,
 			return err
 		}
 		defer closeLater(c)
+		c.stream.columns = job.Columns(uint32(id))
 		cursors = append(cursors, c)
 	}
 	for {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
-	"github.com/weirflow/weir/database/internal/zset"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/exec"
@@ -148,7 +147,7 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 		}
 	}
 	in := &dataflow.Ingest{Job: job, Dir: w.d.dir, Bounded: members[0].Bounded, Chunks: &w.d.server.chunks}
-	in.Parts = func(sink int, l *zset.Layout) dataflow.PartWriter { return w.partWriter(members[sink], l) }
+	in.Parts = w.partWriter
 	in.Commit = func(_ context.Context, checkpoint uint64, all []dataflow.Delivery) error {
 		if err := w.commitSources(members, checkpoint, all); err != nil { // A repeat would find a part of the rows stored.
 			return &flow.Failure{Domain: flow.DomainUser, Message: err.Error(), Cause: err}
@@ -159,7 +158,9 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 	if !in.Bounded {
 		o.Interval = positionInterval
 	}
-	n, plan, err := (&resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}).planSources(w.ctx, members, in, o)
+	r := &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
+	w.hold.attach(members[0], r, in)
+	n, plan, err := r.planSources(w.ctx, members, in, o)
 	if err == nil {
 		err = w.prepareSources(members, fresh)
 	}

@@ -50,7 +50,7 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 		commits[i] = c
 		edits = edits || c.edits()
 	}
-	return w.submit(edits, func(e *epoch) error {
+	err := w.submit(edits, func(e *epoch) error {
 		for i, c := range commits {
 			if c.update == nil {
 				continue
@@ -74,6 +74,10 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 			return nil
 		})
 	})
+	if err == nil {
+		w.hold.committed(all[0].Parts)
+	}
+	return err
 }
 
 // edits reports whether the commit changes the catalog.
@@ -113,6 +117,9 @@ func (w *worker) prepareCommit(m *metadata.Object, d *dataflow.Delivery) (c sour
 		changes.Close()
 		return c, nil
 	case l.Append:
+		if err := checkReferences(m, d.Parts); err != nil {
+			return c, err
+		}
 		for _, p := range d.Parts {
 			w.rowsOut.Add(p.Rows)
 		}

@@ -13,6 +13,7 @@ func withStreams(t *testing.T) func(*Options) { return withStreamServer(streamte
 func withStreamServer(server *streamtest.Server) func(*Options) {
 	connection := func() (stream.Connection, error) { return stream.Connection{Address: server.URL}, nil }
 	return func(o *Options) {
+		o.OwnStreams = &stream.Connection{Address: server.URL}
 		o.Drivers = append(o.Drivers, stream.Driver(connection), stream.UpsertDriver(connection))
 	}
 }

@@ -35,6 +35,8 @@ type worker struct {
 	ingestion atomic.Pointer[ingestion]
 	// altered is set while the job of CDC sources runs.
 	altered atomic.Pointer[alteredTables]
+	// hold is nil unless the worker reads one of the cluster's streams. It is set before the first job starts.
+	hold *sourceHold
 	// These are for monitoring.
 	failing                                   atomic.Pointer[failedAttempt]
 	failingRows                               atomic.Pointer[dataflow.FailingRows] // nil if there are none
@@ -164,6 +166,7 @@ func (w *worker) run() {
 	switch {
 	case w.object.HasConnector():
 		w.held.Store(math.MaxUint64)
+		defer w.startHold()()
 		w.retry(w.ingest)
 	case w.object.Kind == metadata.Job:
 		w.held.Store(math.MaxUint64)

@@ -1105,6 +1105,35 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default:
           $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/hold:
+    post:
+      operationId: holdStream
+      summary: "Create, advance or release the hold of a source on a stream's records"
+      description: "Requires a token with the role admin, or with the grant manage."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamHoldRequest"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/stream-holds:
+    get:
+      operationId: listStreamHolds
+      summary: "List the holds of all streams, or wait for a change"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: after, in: query, description: "wait for up to 20 seconds while the holds have this version", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamHoldList"}}}
+        default:
+          $ref: "#/components/responses/Error"
   /v1/stream-status:
     get:
       operationId: getStreamStatus
@@ -3282,6 +3311,59 @@ components:
           type: string
           contentEncoding: base64
       required: [key]
+    StreamHold:
+      description: "Hold keeps records of a stream for a source of the SQL server, which stores only their offsets."
+      type: object
+      properties:
+        stream:
+          type: string
+        name:
+          description: "Name identifies the hold within its stream."
+          type: string
+        holder:
+          description: "Holder describes the source."
+          type: string
+        starts:
+          description: "Starts has the first held offset of each partition."
+          type: array
+          items: {type: integer}
+        wanted:
+          description: "Wanted has, for each partition, the offset before which the holder must copy the records, so that the stream can delete them."
+          type: array
+          items: {type: integer}
+        wants_all:
+          description: "WantsAll means that the holder must copy all records, because the stream is to be compacted or deleted."
+          type: boolean
+      required: [stream, name, holder, starts, wanted]
+    StreamHoldList:
+      description: "HoldList has the holds of all streams."
+      type: object
+      properties:
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/StreamHold"}
+        version:
+          description: "Version changes with the holds."
+          type: string
+      required: [items, version]
+    StreamHoldRequest:
+      description: "HoldRequest creates, advances or releases a hold. A stream that is to be compacted or deleted ignores the creation."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If it is set, the request fails for a later stream with the same name."
+          type: string
+        name:
+          type: string
+        holder:
+          type: string
+        starts:
+          description: "Starts has the offsets, by partition, to which the hold advances. A hold never moves back."
+          type: array
+          items: {type: integer}
+        release:
+          type: boolean
+      required: [name]
     StreamInfo:
       description: "Info describes a stream."
       type: object
@@ -3318,6 +3400,10 @@ components:
         export:
           description: "Export is set if the stream is exported to an Iceberg table. Lists omit it."
           $ref: "#/components/schemas/StreamExport"
+        holds:
+          description: "Holds has those of the sources whose rows the stream stores. Lists omit it."
+          type: array
+          items: {$ref: "#/components/schemas/StreamHold"}
       required: [name, id, partitions, records, bytes, config]
     StreamList:
       description: "List is a page of streams, sorted by name."
@@ -3428,6 +3514,9 @@ components:
         wait_ms:
           description: "WaitMillis is how long to wait if no split has records."
           type: integer
+        split_bytes:
+          description: "SplitBytes is the size after which no batch is added for a split. By default, the splits share 8 MiB."
+          type: integer
       required: [id, splits]
     StreamRecord:
       description: "Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent."
@@ -3486,6 +3575,9 @@ components:
           description: "Unset names settings that return to their defaults."
           type: array
           items: {type: string}
+        release_holds:
+          description: "ReleaseHolds removes all holds, so that sources lose the rows of any records that the stream deletes before they are copied."
+          type: boolean
     StreamSplit:
       description: "Split is a range of offsets in a partition."
       type: object

@@ -42,6 +42,7 @@ func ofViews(z sizes) []page.Section {
 			beside("reads", "a view of 250,000 rows, against PostgreSQL", together),
 			beside("writes", "single-row INSERTs below three views, against PostgreSQL without views", together),
 			beside("freshness", "1,000 records a second from a stream", alone),
+			beside("written", "a million events from a stream, below an aggregating view", alone),
 			beside("idle", "100 views of a table with 10,000 rows", alone),
 			beside("backfill", "of a million rows, against Weir's batch query", together),
 		},

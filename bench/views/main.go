@@ -2,7 +2,7 @@
 
 // Command views measures the SQL server and its materialized views beside PostgreSQL, for bench/report:
 //
-//	views reads|writes|freshness|idle|backfill
+//	views reads|writes|freshness|idle|backfill|written
 //	views QUERY EVENTS [flink [OPTION...]]
 //
 // The second form stores the result of a Nexmark query, or runs the query on Flink over the same topic. The command runs in the root
@@ -27,6 +27,7 @@ import (
 
 var cases = map[string]func(*rig) error{
 	"reads": (*rig).reads, "writes": (*rig).writes, "freshness": (*rig).freshness, "idle": (*rig).idle, "backfill": (*rig).backfill,
+	"written": (*rig).written,
 }
 
 // options are what the smoke test changes.

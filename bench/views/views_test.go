@@ -21,7 +21,7 @@ func TestCases(t *testing.T) {
 	if o.binary, err = program.Build(t.Context(), o.dir, "cmd/weir"); err != nil {
 		t.Fatal(err)
 	}
-	for args, figures := range map[string]int{"reads": 6, "writes": 4, "freshness": 4, "idle": 5, "backfill": 5, "q5 5000": 0} {
+	for args, figures := range map[string]int{"reads": 6, "writes": 4, "freshness": 4, "idle": 5, "backfill": 5, "written": 1, "q5 5000": 0} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
 			r, err := measure(t.Context(), o, strings.Fields(args))

@@ -34,8 +34,10 @@ type Ingest struct {
 	Commit func(ctx context.Context, checkpoint uint64, all []Delivery) error
 	// Marker returns the number of the last checkpoint that the database has committed.
 	Marker func() uint64
-	// Parts returns the writer of the append-only sink with an index. While it returns nil, the rows are delivered as changes.
-	Parts func(sink int, l *zset.Layout) PartWriter
+	// Recovered, if set, is called before the job reads, when it will commit nothing more that an earlier run has read.
+	Recovered func()
+	// Parts returns the writer of an append-only sink. While it returns nil, the rows are delivered as changes.
+	Parts func(*zset.Layout) PartWriter
 	// Chunks is the memory for [zset.Part.Chunks].
 	Chunks *ChunkBudget
 
@@ -119,7 +121,7 @@ func (w *ingestWriter) changed() {
 func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 	w.changed()
 	if w.parts == nil && w.sink.layout.Append && w.buffer.Bytes() == 0 {
-		w.parts = w.sink.ingest.Parts(w.sink.index, w.sink.layout)
+		w.parts = w.sink.ingest.Parts(w.sink.layout)
 	}
 	if w.buffer.Bytes() > ingestBytes || w.parts != nil && w.parts.Bytes() > ingestBytes {
 		w.sink.ingest.committing.RLock()

@@ -17,6 +17,7 @@ package dataflow
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/weirflow/weir/checkpoint"
@@ -52,6 +53,21 @@ type Job struct {
 func (j *Job) Input(in Input) *Input {
 	in.job = j
 	return &in
+}
+
+// Columns returns the columns of a relation that the job reads. If j is nil, it returns nil, which stands for all.
+func (j *Job) Columns(relation uint32) []int {
+	if j == nil {
+		return nil
+	}
+	columns := []int{}
+	for _, f := range j.feeds {
+		if f.input.Relation == relation {
+			columns = append(columns, f.columns...)
+		}
+	}
+	slices.Sort(columns)
+	return slices.Compact(columns)
 }
 
 // errEnded is the error of a job whose input has ended.

@@ -38,10 +38,13 @@ func (c *ingestCommitter) Resume(total []byte) error {
 
 // Recover implements [operator.Recoverer]. It refuses a checkpoint that is behind the database.
 func (c *ingestCommitter) Recover(_ context.Context, restored flow.Epoch) error {
+	in := c.sink.ingest
+	if in.Recovered != nil {
+		in.Recovered()
+	}
 	if c.fresh {
 		return nil
 	}
-	in := c.sink.ingest
 	marker := in.Marker()
 	if capture := c.sink.capture; capture != nil && capture.Edited { // The last rows may have been those of a dropped source.
 		in.delivered = 0

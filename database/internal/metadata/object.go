@@ -130,6 +130,8 @@ type Version struct {
 	Load Load `json:"load,omitzero"`
 	// FollowsColumns indicates that a CDC source gets the columns that are added to its table.
 	FollowsColumns bool `json:"follows_columns,omitempty"`
+	// Decodings are those of the rows that a source has in its stream. References name them by their indexes.
+	Decodings []Decoding `json:"decodings,omitempty"`
 	// SkipsFailingRows makes a materialized view readable without the rows for which its expressions fail.
 	SkipsFailingRows bool `json:"skips_failing_rows,omitempty"`
 	// AllowHistoryLoss lets the version replace another although its inputs have deleted rows.

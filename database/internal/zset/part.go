@@ -12,8 +12,9 @@ type PartKind byte
 
 // The kinds of parts.
 const (
-	Inline PartKind = iota // Data is a block.
-	InFile                 // Data is an extent of a block file.
+	Inline   PartKind = iota // Data is a block.
+	InFile                   // Data is an extent of a block file.
+	InStream                 // Data is a reference to records, as package streamref encodes it.
 )
 
 // Part is a block, or a reference to changes that are stored elsewhere.

@@ -110,6 +110,7 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Co
 		SecretKey: c.config.SecretKey, Secret: c.secret, ClusterJobs: c.clusterJobs, MaxFormat: c.maxFormat, Log: c.log,
 	}
 	if c.config.Streams != nil {
+		o.OwnStreams = c.config.Streams
 		o.Streams = c.streams
 		o.ClusterStreams = c.clusterStreams
 	}

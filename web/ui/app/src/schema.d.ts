@@ -1267,6 +1267,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/streams/{stream}/hold": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Create, advance or release the hold of a source on a stream's records
+         * @description Requires a token with the role admin, or with the grant manage.
+         */
+        post: operations["holdStream"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stream-holds": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the holds of all streams, or wait for a change
+         * @description Requires a token with the role read.
+         */
+        get: operations["listStreamHolds"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/stream-status": {
         parameters: {
             query?: never;
@@ -2715,6 +2755,36 @@ export interface components {
             value?: string;
             value_base64?: string;
         };
+        /** @description Hold keeps records of a stream for a source of the SQL server, which stores only their offsets. */
+        StreamHold: {
+            stream: string;
+            /** @description Name identifies the hold within its stream. */
+            name: string;
+            /** @description Holder describes the source. */
+            holder: string;
+            /** @description Starts has the first held offset of each partition. */
+            starts: number[];
+            /** @description Wanted has, for each partition, the offset before which the holder must copy the records, so that the stream can delete them. */
+            wanted: number[];
+            /** @description WantsAll means that the holder must copy all records, because the stream is to be compacted or deleted. */
+            wants_all?: boolean;
+        };
+        /** @description HoldList has the holds of all streams. */
+        StreamHoldList: {
+            items: components["schemas"]["StreamHold"][];
+            /** @description Version changes with the holds. */
+            version: string;
+        };
+        /** @description HoldRequest creates, advances or releases a hold. A stream that is to be compacted or deleted ignores the creation. */
+        StreamHoldRequest: {
+            /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
+            id?: string;
+            name: string;
+            holder?: string;
+            /** @description Starts has the offsets, by partition, to which the hold advances. A hold never moves back. */
+            starts?: number[];
+            release?: boolean;
+        };
         /** @description Info describes a stream. */
         StreamInfo: {
             name: string;
@@ -2739,6 +2809,8 @@ export interface components {
             sinks?: components["schemas"]["StreamSink"][];
             /** @description Export is set if the stream is exported to an Iceberg table. Lists omit it. */
             export?: components["schemas"]["StreamExport"];
+            /** @description Holds has those of the sources whose rows the stream stores. Lists omit it. */
+            holds?: components["schemas"]["StreamHold"][];
         };
         /** @description List is a page of streams, sorted by name. */
         StreamList: {
@@ -2801,6 +2873,8 @@ export interface components {
             splits: components["schemas"]["StreamSplit"][];
             /** @description WaitMillis is how long to wait if no split has records. */
             wait_ms?: number;
+            /** @description SplitBytes is the size after which no batch is added for a split. By default, the splits share 8 MiB. */
+            split_bytes?: number;
         };
         /** @description Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent. */
         StreamRecord: {
@@ -2836,6 +2910,8 @@ export interface components {
             };
             /** @description Unset names settings that return to their defaults. */
             unset?: string[];
+            /** @description ReleaseHolds removes all holds, so that sources lose the rows of any records that the stream deletes before they are copied. */
+            release_holds?: boolean;
         };
         /** @description Split is a range of offsets in a partition. */
         StreamSplit: {
@@ -5071,6 +5147,57 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    holdStream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamHoldRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    listStreamHolds: {
+        parameters: {
+            query?: {
+                /** @description wait for up to 20 seconds while the holds have this version */
+                after?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamHoldList"];
                 };
             };
             default: components["responses"]["Error"];

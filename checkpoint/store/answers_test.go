@@ -180,7 +180,7 @@ func TestNewerLog(t *testing.T) {
 	path := filepath.Join(b.dir.String(), fmt.Sprintf("jobs/job/log/%020d", 2))
 	entry, err := os.ReadFile(path)
 	b.must(err)
-	entry[4]++ // the version
+	entry[4] += 2 // the version
 	body := entry[:len(entry)-4]
 	binary.LittleEndian.PutUint32(entry[len(body):], crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 	b.must(os.WriteFile(path, entry, 0o600))

@@ -214,7 +214,10 @@ func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
 			e, err := DecodeEntry(b)
 			var m *checkpoint.Manifest
 			if err == nil && e.Kind == Committed {
-				m, err = j.manifest(Numbered{n, e})
+				m, err = j.manifest(ctx, Numbered{n, e})
+			}
+			if err != nil && !errors.Is(err, checkpoint.ErrCorrupt) && !errors.Is(err, checkpoint.ErrVersion) {
+				return View{}, nil, err
 			}
 			if err != nil {
 				// It names files that nobody knows. In front of what is retained it does not matter.
@@ -242,6 +245,9 @@ func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
 func (j *Job) keep(number uint64, e *Entry, m *checkpoint.Manifest) kept {
 	k := kept{entry: *e}
 	k.entry.Manifest = nil
+	if e.Base != "" {
+		k.blobs = append(k.blobs, e.Base)
+	}
 	if m != nil {
 		k.kind = flow.BarrierKind(m.Kind)
 		m.Files(func(f *checkpoint.File) { k.blobs = append(k.blobs, f.Blob) })

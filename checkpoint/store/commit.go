@@ -122,15 +122,6 @@ func (j *Job) entries(ctx context.Context, numbers []uint64) (all []Numbered, da
 // lostEpochs is more than the epochs that can lie between two entries of a log.
 const lostEpochs = 1 << 20
 
-// manifest decodes that of an entry.
-func (j *Job) manifest(e Numbered) (*checkpoint.Manifest, error) {
-	m, err := checkpoint.DecodeManifest(e.Manifest)
-	if err != nil {
-		return nil, fmt.Errorf("store: manifest of checkpoint %d of job %s: %w", e.Epoch, j.id, err)
-	}
-	return m, nil
-}
-
 // putEntry puts an entry of the job under a number. Lost answers are settled: nil means
 // that the entry is in the log, ErrExists that another one has the number.
 func (j *Job) putEntry(ctx context.Context, number uint64, e *Entry) error {
@@ -158,7 +149,7 @@ func (j *Job) putEntry(ctx context.Context, number uint64, e *Entry) error {
 func (j *Job) newEntry(kind Kind, c *claim, e flow.Epoch) *Entry {
 	host, _ := os.Hostname() // For people; an empty one will do.
 	return &Entry{Kind: kind, Attempt: uint64(c.attempt), Writer: c.writer, Epoch: uint64(e),
-		Created: j.opts.Now().UnixMicro(), Host: host, PID: os.Getpid(), Version: j.opts.Version}
+		Created: j.opts.Now().UnixMicro(), Host: host, PID: os.Getpid(), Version: j.opts.Version, Deltas: c.deltas}
 }
 
 // Begun reports whether the log records an attempt started by the given version of the job or a later one. It does not
@@ -205,6 +196,7 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 				checkpoint.ErrCorrupt, j.id, v.LastEpoch())
 		}
 		c := &claim{attempt: max(at, v.Attempt()+1), writer: rand.Uint64(), epoch: v.LastEpoch()}
+		c.deltas = kind == Fresh || len(v.Entries) == 0 || v.Entries[len(v.Entries)-1].Deltas
 		if at != 0 && c.attempt != at {
 			return 0, nil, fmt.Errorf("%w: cannot start attempt %d of job %s, because the commit log has attempt %d", ErrFenced, at, j.id, v.Attempt())
 		}
@@ -242,7 +234,7 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 		}
 		var m *checkpoint.Manifest
 		if ms := v.Manifests(); kind == Begins && len(ms) > 0 {
-			if m, err = j.manifest(ms[len(ms)-1]); err != nil {
+			if m, err = j.manifest(ctx, ms[len(ms)-1]); err != nil {
 				return 0, nil, err
 			}
 			j.trust(m)
@@ -348,9 +340,12 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 		return fmt.Errorf("store: commit of checkpoint %d of job %q: checkpoint %d of %q is the latest", m.Epoch, m.Job, c.epoch, j.id)
 	}
 	e := j.newEntry(Committed, c, flow.Epoch(m.Epoch))
-	e.Manifest = checkpoint.AppendManifest(nil, m)
 	j.setClaimOnly(nil)
-	err := j.putEntry(ctx, c.next, e)
+	base, err := j.setManifest(ctx, e, m, c.base)
+	if err != nil {
+		return err
+	}
+	err = j.putEntry(ctx, c.next, e)
 	if errors.Is(err, ErrExists) {
 		return fmt.Errorf("%w: checkpoint %d of attempt %d of job %s was not committed", ErrFenced, m.Epoch, c.attempt, j.id)
 	}
@@ -358,6 +353,7 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 		return fmt.Errorf("store: commit checkpoint %d of job %s: it is unknown whether it was committed: %w", m.Epoch, j.id, err)
 	}
 	done := *c
+	done.base = base
 	done.next = c.next + 1
 	done.epoch = flow.Epoch(m.Epoch)
 	if err := j.behind(ctx, &done); err != nil {

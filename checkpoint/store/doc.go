@@ -3,7 +3,7 @@
 // A [Storage] stores bytes by key, in a directory or a bucket. A [Job] is one job's data in a Storage:
 //
 //	jobs/JOB/log/NUMBER             the commit log, one entry per number
-//	jobs/JOB/blobs/ATTEMPT/EPOCH-…  snapshot files
+//	jobs/JOB/blobs/ATTEMPT/EPOCH-…  snapshot files, and the bases of large manifests
 //	jobs/JOB/staged/ATTEMPT/…       files staged by sinks
 //
 // The commit log provides fencing. Each entry, which either starts an attempt or holds the manifest of a checkpoint, is

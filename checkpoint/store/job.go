@@ -95,6 +95,8 @@ type claim struct {
 	writer  uint64
 	next    uint64 // number of the next entry
 	epoch   flow.Epoch
+	deltas  bool // see [Entry.Deltas]
+	base    manifestBase
 }
 
 // OpenJob returns the Job with the given id in st. The caller remains responsible for closing st. OpenJob does no I/O.

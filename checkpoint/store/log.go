@@ -60,8 +60,12 @@ type Entry struct {
 	// Version is the cluster's version number of the job that wrote the entry. It is 0 if there is none, or if the
 	// entry is from a release that does not record it.
 	Version uint64 `msgpack:"version,omitempty"`
-	// Manifest is a checkpoint.Manifest in its stored form.
+	// Manifest is a checkpoint.Manifest in its stored form or, if Base is set, its difference from the blob with that key.
 	Manifest []byte `msgpack:"manifest"`
+	Base     string `msgpack:"base,omitempty"`
+	// Deltas indicates that the job's entries may have a Base. Release 0.3.0 neither sets nor keeps it, so a job that it has
+	// run can return to it.
+	Deltas bool `msgpack:"deltas,omitempty"`
 }
 
 // String formats the entry for test scripts and messages.
@@ -76,6 +80,8 @@ func (e *Entry) String() string {
 const (
 	magicEntry   = "WRLE"
 	entryVersion = 1
+	// deltaVersion is that of an entry with a base.
+	deltaVersion = 2
 )
 
 var entryCodec = sync.OnceValue(func() *codec.Codec[Entry] {
@@ -89,7 +95,11 @@ var entryCodec = sync.OnceValue(func() *codec.Codec[Entry] {
 // AppendEntry appends the serialized form of e, which uses the same framing as manifests.
 func AppendEntry(dst []byte, e *Entry) []byte {
 	start := len(dst)
-	dst = append(append(dst, magicEntry...), entryVersion)
+	version := byte(entryVersion)
+	if e.Base != "" {
+		version = deltaVersion
+	}
+	dst = append(append(dst, magicEntry...), version)
 	dst = entryCodec().AppendNamed(dst, e)
 	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
@@ -104,8 +114,8 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	if got, want := crc32.Checksum(body, castagnoli), binary.LittleEndian.Uint32(b[len(b)-4:]); got != want {
 		return nil, fmt.Errorf("%w: log entry has checksum %08x, expected %08x", checkpoint.ErrCorrupt, got, want)
 	}
-	if v := body[4]; v != entryVersion {
-		return nil, fmt.Errorf("%w: log entry has version %d, this release reads %d", checkpoint.ErrVersion, v, entryVersion)
+	if v := body[4]; v != entryVersion && v != deltaVersion {
+		return nil, fmt.Errorf("%w: log entry has version %d, this release reads %d", checkpoint.ErrVersion, v, deltaVersion)
 	}
 	e := new(Entry)
 	rest, err := entryCodec().Decode(body[5:], e)

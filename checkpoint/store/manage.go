@@ -22,7 +22,10 @@ func (j *Job) List(ctx context.Context) ([]*checkpoint.Manifest, error) {
 	}
 	var out []*checkpoint.Manifest
 	for _, e := range v.Manifests() {
-		m, err := j.manifest(e)
+		m, err := j.manifest(ctx, e)
+		if errors.Is(err, errPruned) {
+			return j.List(ctx)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -41,7 +44,11 @@ func (j *Job) Load(ctx context.Context, e flow.Epoch) (*checkpoint.Manifest, err
 	ms := v.Manifests()
 	for _, n := range slices.Backward(ms) {
 		if e == 0 || flow.Epoch(n.Epoch) == e {
-			return j.manifest(n)
+			m, err := j.manifest(ctx, n)
+			if errors.Is(err, errPruned) {
+				return j.Load(ctx, e)
+			}
+			return m, err
 		}
 	}
 	if e == 0 {
@@ -77,13 +84,13 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	// The number stays taken, so that nobody finds it free.
 	gone := *ms[i].Entry
 	gone.Kind = Removed
-	gone.Manifest = nil
+	gone.Manifest = nil // It keeps its base, which is collected when the entry is pruned.
 	if err := j.put(ctx, j.entryKey(ms[i].Number), AppendEntry(nil, &gone)); err != nil {
 		return fmt.Errorf("store: delete checkpoint %d of job %s: %w", e, j.id, err)
 	}
 	named := map[string]bool{}
 	for k, n := range ms {
-		m, err := j.manifest(n)
+		m, err := j.manifest(ctx, n)
 		if err != nil {
 			return err
 		}

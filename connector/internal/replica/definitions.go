@@ -1,17 +1,23 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/zeebo/xxh3"
 )
 
 // packedBytes is the size from which the definitions in a position are compressed. Release 0.3.0 reads only plain JSON.
 const packedBytes = 256 << 10
 
-// EncodeTables returns the stored form of the definitions of all tables, which each page and checkpoint repeats. A job that
+// frameTables is the mean number of tables that are compressed together. Their names decide where a frame ends, so a table's change
+// affects only its frame, and checkpoint storage writes only that.
+const frameTables = 16
+
+// EncodeTables returns the stored form of the definitions of all tables, which each position has. A job that
 // release 0.3.0 has run stays uncompressed, because a rolling upgrade returns it to that release if the upgraded agents are lost.
 func (t *Tracker) EncodeTables(tables any) (string, error) {
 	text, err := json.Marshal(tables)
@@ -22,7 +28,15 @@ func (t *Tracker) EncodeTables(tables any) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return string(w.EncodeAll(text, nil)), nil
+	var packed, frame []byte
+	for part := range bytes.SplitAfterSeq(text, []byte(`"name":{`)) {
+		if name, _, _ := bytes.Cut(part, []byte("}")); xxh3.Hash(name)%frameTables == 0 {
+			packed = w.EncodeAll(frame, packed)
+			frame = frame[:0]
+		}
+		frame = append(frame, part...)
+	}
+	return string(w.EncodeAll(frame, packed)), nil
 }
 
 // DecodeTables is the inverse of [Tracker.EncodeTables]. It leaves tables as it is if nothing is stored.

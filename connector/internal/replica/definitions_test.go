@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/connector"
@@ -53,7 +54,7 @@ func loadManyTables(t *testing.T, from string) (last string, distinct int) {
 // TestManyTables checks that the definitions of 1,000 tables are not encoded again for each of them, and take little space.
 func TestManyTables(t *testing.T) {
 	for _, from := range []string{"", `{"compress":true}`} {
-		if last, distinct := loadManyTables(t, from); distinct > 20 || len(last) > 20<<10 {
+		if last, distinct := loadManyTables(t, from); distinct > 20 || len(last) > 48<<10 {
 			t.Errorf("after %q there were %d states, of which the last has %d bytes", from, distinct, len(last))
 		}
 	}
@@ -63,5 +64,24 @@ func TestUpgradedJobStaysUncompressed(t *testing.T) {
 	last, _ := loadManyTables(t, `{"last_id":1}`)
 	if len(last) < packedBytes || !json.Valid([]byte(last)) {
 		t.Errorf("release 0.3.0 cannot read the state %.20q of %d bytes", last, len(last))
+	}
+}
+
+func TestChangedTableKeepsOtherFrames(t *testing.T) {
+	before, _ := loadManyTables(t, "")
+	tracker, err := NewTracker(testJob(t, Options{}), before, nil)
+	must(t, err)
+	tracker.Forget(Name{"public", "t100"}, "")
+	tracker.tables[Name{"public", "t900"}].Resync(Reload, "")
+	after, err := tracker.State()
+	must(t, err)
+	changed := 0
+	for frame := range strings.SplitSeq(after, "\x28\xb5\x2f\xfd") {
+		if !strings.Contains(before, frame) {
+			changed += len(frame)
+		}
+	}
+	if changed == 0 || changed > 2<<10 {
+		t.Errorf("two tables have changed %d of %d bytes", changed, len(after))
 	}
 }

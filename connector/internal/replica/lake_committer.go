@@ -56,7 +56,7 @@ func (s *lakeSink) close() error {
 
 func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *lakeCommitter {
 	return &lakeCommitter{converter: newConverter(j, job.Log), target: t, context: job, sinks: map[Name]*lakeSink{},
-		opened: map[Name]bool{}, sinkStates: sinkStates{stored: map[string][]byte{}, base: map[string][]byte{}}}
+		opened: map[Name]bool{}, sinkStates: sinkStates{}}
 }
 
 // Recover does not touch the tables. Each is checked when it first changes.
@@ -285,7 +285,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 	if err != nil {
 		return err
 	}
-	restored, state := p.epoch-1, p.get(p.after.Target.String())
+	restored, state := p.epoch-1, p.sinkStates[p.after.Target.String()]
 	if p.begins() || p.replaces {
 		restored = 0
 		state = nil

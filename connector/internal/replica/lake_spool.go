@@ -101,7 +101,7 @@ func (p *lakePlan) findSpool(ctx context.Context, hasRows bool) error {
 			if p.recovered && !p.opened[p.after.Target] && found.Epoch > p.restored {
 				return p.ahead(found.Epoch)
 			}
-		case p.get(spoolKey(p.after)) != nil:
+		case p.sinkStates[spoolKey(p.after)] != nil:
 			return p.spoolLost()
 		}
 		return nil

@@ -2,35 +2,23 @@ package replica
 
 import (
 	"bytes"
+	"compress/zlib"
 	"fmt"
 	"testing"
 
-	"github.com/weirflow/weir/operator"
+	"github.com/vmihailenco/msgpack/v5"
 )
 
-func TestSinkStatesSurviveCompression(t *testing.T) {
-	s := &newLakeCommitter(nil, &operator.CommitterContext{}, nil).sinkStates
-	want := map[string][]byte{}
-	for round, tables := range []int{1000, 3, 100, 0} {
-		for i := range tables {
-			name := fmt.Sprint("public.t", i)
-			want[name] = nil
-			if i%5 != round {
-				want[name] = fmt.Appendf(nil, "s3://lake/warehouse/%s at version %d", name, round)
-			}
-			s.set(name, want[name])
-		}
-		total, err := s.Total()
-		must(t, err)
-		if len(total) > 12_000 {
-			t.Errorf("the states of 1,000 tables take %d bytes", len(total))
-		}
-		s = &newLakeCommitter(nil, &operator.CommitterContext{}, nil).sinkStates
-		must(t, s.Resume(total))
-		for name, state := range want {
-			if !bytes.Equal(s.get(name), state) {
-				t.Fatalf("round %d: %s has the state %q, want %q", round, name, s.get(name), state)
-			}
-		}
+func TestCompressedSinkStatesResume(t *testing.T) {
+	var packed bytes.Buffer
+	w := zlib.NewWriter(&packed)
+	must(t, msgpack.NewEncoder(w).Encode(map[string][]byte{"kept": {1}, "changed": {2}, "cleared": {3}}))
+	must(t, w.Close())
+	total, err := sinkStates{"": packed.Bytes(), "changed": {4}, "cleared": nil}.Total()
+	must(t, err)
+	s := sinkStates{}
+	must(t, s.Resume(total))
+	if got := fmt.Sprint(s); got != "map[changed:[4] cleared:[] kept:[1]]" {
+		t.Error(got)
 	}
 }

@@ -39,7 +39,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 			s, err := replicaSink(d, prefix)
 			return &changeSink[connector.Row]{s}, err
 		},
-		Inspect: inspectReplica, Create: createReplica, Alter: alterReplica, Files: replicaFiles}, d)
+		Inspect: inspectReplica, Create: createReplica, Alter: alterReplica, Files: replicaFiles, Conflict: ErrConflict}, d)
 }
 
 func replicaFiles(ctx context.Context, d *connector.Definition, do func(context.Context, replica.Files, string) error) error {

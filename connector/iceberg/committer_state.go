@@ -172,6 +172,8 @@ func (c *committer) checkFiles(s *schema, files []*newFile) error {
 			at := c.w.columns.Find(name)
 			switch {
 			case s.column(id) != nil:
+			case c.w.exclusive:
+				return user("the column %q was dropped from %s", name, c.w.name)
 			case f.e.File.Content == equals:
 				return flow.CodeTargetDiverged.Wrap(fmt.Errorf("iceberg: %w: the key column %q was dropped from %s", ErrConflict, name,
 					c.w.name),

@@ -25,7 +25,7 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 
 func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", TypeName: typeName, Open: Driver().Open, Restrict: restrictionOf(d),
-		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes,
+		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes, Conflict: ErrConflict,
 		Defaults: map[string]string{"merge-files": "8", "delete-files": "position"},
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
 			w, err := replicaWriting(d, prefix)

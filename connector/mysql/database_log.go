@@ -170,6 +170,9 @@ func (l *databaseLog) executed(_ ddl.Statement, result ddl.Result) error {
 	if result.Kind == ddl.Other && (result.Scope == nil || slices.ContainsFunc(result.Scope, l.mayWant)) {
 		l.ddlRead = true
 	}
+	for _, c := range result.Renamed {
+		l.tracker.ColumnRenamed(replica.Name{Schema: c.Table.Database, Table: c.Table.Table}, c.From, c.To)
+	}
 	for _, c := range result.Columns {
 		l.table(c.Table).apply(c)
 	}

@@ -90,16 +90,17 @@ func (d *replicaDatabase) Failure(doing string, err error) error {
 	switch {
 	case hasCode(err, 1406):
 		return userFailure("%s: %w; the text columns of a primary key can have %d characters together", doing, err, keyCharacters)
-	case hasCode(err, 1054, 1146):
+	case hasCode(err, 1054, 1146), errors.Is(err, errLargeRow):
 		return userFailure("%s: %w", doing, err)
 	}
 	return d.failure(doing, err)
 }
 
-// Rejects also knows the limits of a definition, and the indexes, constraints and generated columns that prevent its change.
-func (*replicaDatabase) Rejects(err error) (replica.Name, bool) {
-	return replica.Name{}, ofRow(err) || errors.Is(err, errLargeRow) || errors.Is(err, errConflict) ||
-		hasCode(err, 1071, 1117, 1118, 1170, 1553, 1828, 1829, 1832, 1833, 3108, 3780, 3837, 3959)
+// Violated names no table, because MySQL defers no constraint.
+func (*replicaDatabase) Violated(error) replica.Name { return replica.Name{} }
+
+func (*replicaDatabase) Compare(c replica.Column, operator, value string) string {
+	return quoted(c.Name) + operator + string(appendValue(nil, c.Type.Kind, replica.Value{State: replica.Present, Text: []byte(value)}))
 }
 
 func (d *replicaDatabase) Markers(ctx context.Context, job string) (map[string]claim.Mark, error) {

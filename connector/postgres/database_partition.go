@@ -14,13 +14,15 @@ import (
 )
 
 // boundsQuery selects the partitions of those of the tables $1 that are partitioned by one column in its default order, with the
-// number of that column and their bounds. It takes no lock.
+// number of that column and their bounds. Equal values of the column must have equal text. It takes no lock.
 const boundsQuery = `SELECT inhrelid, partattrs[0]::int, pg_get_expr(relpartbound, 0)
 	FROM pg_partitioned_table JOIN pg_opclass o ON o.oid = partclass[0] JOIN pg_inherits ON inhparent = partrelid JOIN pg_class c ON c.oid = inhrelid
-	WHERE partrelid = ANY ($1::int8[]::oid[]) AND partnatts = 1 AND opcdefault`
+	WHERE partrelid = ANY ($1::int8[]::oid[]) AND partstrat <> 'h' AND partnatts = 1 AND opcdefault
+		AND opcintype = ANY ('{int2,int4,int8,date,timestamp,timestamptz,text,uuid,anyenum}'::regtype[])
+		AND NOT EXISTS (SELECT FROM pg_collation WHERE oid = partcollation[0] AND NOT collisdeterministic)`
 
-// simpleBounds matches the bounds that consist of numbers, dates and timestamps.
-var simpleBounds = lazyregexp.New(`^FOR VALUES (?:FROM \(([-+:.\d ]+)\) TO \(([-+:.\d ]+)\)|IN \(([-+:.\d ,]+)\))$`)
+// boundValue matches a value in the bounds of a partition, except NULL, which no key has.
+var boundValue = lazyregexp.New(`'((?:[^']|'')*)'|(-?\d+)|MINVALUE|MAXVALUE`)
 
 // readBounds returns the bounds of partitions by their OIDs, with the numbers of the columns instead of their IDs.
 func readBounds(ctx context.Context, tx pgx.Tx, tables []int64) (map[uint32]replica.Bounds, error) {
@@ -30,10 +32,12 @@ func readBounds(ctx context.Context, tx pgx.Tx, tables []int64) (map[uint32]repl
 	var text string
 	rows, _ := tx.Query(ctx, boundsQuery, tables) // ForEachRow returns its error.
 	_, err := pgx.ForEachRow(rows, []any{&oid, &num, &text}, func() error {
-		if m := simpleBounds.FindStringSubmatch(strings.ReplaceAll(text, "'", "")); m != nil && m[3] == "" {
-			all[oid] = replica.Bounds{Column: num, Range: true, Values: m[1:3]}
-		} else if m != nil {
-			all[oid] = replica.Bounds{Column: num, Values: strings.Split(m[3], ", ")}
+		b := replica.Bounds{Column: num, Range: strings.HasPrefix(text, "FOR VALUES FROM")}
+		for _, m := range boundValue.FindAllStringSubmatch(text, -1) {
+			b.Values = append(b.Values, strings.ReplaceAll(m[1], "''", "'")+m[2])
+		}
+		if b.Values != nil && !strings.Contains(text, `\`) { // The meaning of a backslash depends on a setting.
+			all[oid] = b
 		}
 		return nil
 	})
@@ -99,9 +103,13 @@ func (l *databaseLog) isVacant(ctx context.Context, t *replicatedTable, b replic
 		return false
 	}
 	column := quoted(pgx.Identifier{t.Columns[at].Name})
-	condition := column + " = ANY (" + literal("{"+strings.Join(b.Values, ",")+"}") + ")"
-	if b.Range {
-		condition = fmt.Sprintf("%s >= %s AND %[1]s < %[3]s", column, literal(b.Values[0]), literal(b.Values[1]))
+	condition := fmt.Sprint(b.Range)
+	for i, value := range b.Values {
+		if !b.Range {
+			condition += " OR " + column + " = " + literal(value)
+		} else if value != "" {
+			condition += " AND " + column + []string{" >= ", " < "}[i] + literal(value)
+		}
 	}
 	tag, err := l.watcher.conn.Exec(ctx, "SET LOCAL lock_timeout = 1000; SELECT FROM "+t.Baseline.Name+" WHERE "+condition+" LIMIT 1")
 	return err == nil && tag.RowsAffected() == 0

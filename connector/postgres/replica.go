@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -126,14 +125,15 @@ func (d *replicaDatabase) Commit(ctx context.Context) error {
 
 func (d *replicaDatabase) Failure(doing string, err error) error { return d.failure(doing, err) }
 
-// Rejects knows the classes of data, constraints, triggers, dependent objects, check options and limits.
-func (*replicaDatabase) Rejects(err error) (replica.Name, bool) {
-	pg, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok {
-		return replica.Name{}, false
+func (*replicaDatabase) Violated(err error) replica.Name {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return replica.Name{Schema: pg.SchemaName, Table: pg.TableName}
 	}
-	return replica.Name{Schema: pg.SchemaName, Table: pg.TableName},
-		slices.Contains([]string{"22", "23", "09", "27", "P0", "0A", "2B", "44", "54"}, pg.Code[:2])
+	return replica.Name{}
+}
+
+func (*replicaDatabase) Compare(c replica.Column, operator, value string) string {
+	return quotedName(c.Name) + operator + literal(value)
 }
 
 func (d *replicaDatabase) Markers(ctx context.Context, job string) (map[string]claim.Mark, error) {

@@ -38,13 +38,17 @@ type Captured struct {
 	// latest reload, until those keys have been deleted.
 	Stale bool    `json:"stale,omitempty"`
 	Sweep []int64 `json:"sweep,omitempty"`
+	// Rekeyed indicates that those keys may have another encoding.
+	Rekeyed bool `json:"rekeyed,omitempty"`
 	// NeedsKey says why a topic cannot follow the table unless it has a key.
 	NeedsKey string `json:"needs_key,omitempty"`
 	// Former is the definition before the table was blocked or replaced, until it has another.
 	Former *Table `json:"former,omitempty"`
+	// Renames has the calls of [Tracker.ColumnRenamed] since the last definition was emitted.
+	Renames [][2]string `json:"renames,omitempty"`
 
 	tracker *Tracker
-	// rejected indicates that a database has blocked the table, and has not published a reload since.
+	// rejected indicates that the committer has blocked the table, and has not published a reload since.
 	rejected bool
 	// definition is nil while it has a problem.
 	definition *Definition
@@ -80,7 +84,8 @@ func (c *Captured) emitDefinition(op Op) {
 
 // adopt makes a table the target's definition.
 func (c *Captured) adopt(next *Table) {
-	next.noteRenames(c.Table, c.Former)
+	c.noteRenames(next)
+	c.Renames = nil
 	c.Former = nil
 	c.Table = next
 	c.tracker.encoded = ""
@@ -111,9 +116,7 @@ func (c *Captured) evolve(next *Table, backfill bool) error {
 	if t.Target.topics != nil { // A message identifies its columns by name, and the encoding of its key depends on their types.
 		a := alteration(c.Table, next)
 		backfill = backfill || a.Drop != nil || slices.ContainsFunc(a.Modify, Modification.Renames)
-		sameKey = sameKey && slices.EqualFunc(c.Table.Key, next.Key, func(i, j int) bool {
-			return c.Table.Columns[i].Name == next.Columns[j].Name && c.Table.Columns[i].Type.Equal(next.Columns[j].Type)
-		})
+		sameKey = sameKey && c.Table.sameMessageKey(next)
 	}
 	if !sameKey || c.Table.softDeletes() && !next.softDeletes() || t.mayRepartition(c.Table, next) {
 		c.Stale = t.Target.topics != nil

@@ -45,6 +45,8 @@ type change struct {
 	truncate      bool
 	runs          []*loadedRun
 	removals      []removal
+	// behind indicates that the table has missed changes while it was blocked, so it cannot follow the log during its reload.
+	behind bool
 }
 
 // loadedRun is a run with its definition. Its compressed rows are in data, or else in block.

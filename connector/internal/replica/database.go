@@ -25,10 +25,12 @@ type Database interface {
 	Markers(ctx context.Context, job string) (map[string]claim.Mark, error)
 	Exec(ctx context.Context, statements ...string) error
 	Quote(n Name) string
+	// Compare returns the condition that compares a column with a value.
+	Compare(c Column, operator, value string) string
 	// Failure classifies an error of another method.
 	Failure(doing string, err error) error
-	// Rejects reports whether an error is caused by the rows or the objects of one table, and returns the table that it names, if any.
-	Rejects(err error) (Name, bool)
+	// Violated returns the table whose constraint an error names, if any.
+	Violated(err error) Name
 
 	// Locate returns the server as in a [Definition], and the name by which a source of that server would select a table.
 	Locate(ctx context.Context, n Name) (server string, qualified Name, err error)
@@ -225,7 +227,7 @@ func (c *databaseCommitter) Write(ctx context.Context, _ txsink.Connection, s *t
 	token := fmt.Sprintf("%d/%d", s.Last().Attempt, s.Last().Epoch)
 	for _, p := range c.plans {
 		if err := p.prepare(ctx, token); err != nil {
-			return &tableError{err, p.after}
+			return &tableError{err, p.change}
 		}
 	}
 	if err := c.Lock(ctx, c.db, s); err != nil || len(s.Parts) == 0 { // DDL may have released the marker.
@@ -273,7 +275,7 @@ func (c *databaseCommitter) writeRows(ctx context.Context) error {
 		})
 	}
 	if e, ok := errors.AsType[*commitgroup.Error](err); ok {
-		return &tableError{e.Err, c.plans[e.Index].after}
+		return &tableError{e.Err, c.plans[e.Index].change}
 	}
 	return err
 }

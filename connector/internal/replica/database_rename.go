@@ -4,19 +4,39 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 )
 
-// maxRenamed bounds the field Renamed of a [Table].
+// maxRenamed bounds [Table.Renamed] and [Captured.Renames].
 const maxRenamed = 64
 
-// noteRenames sets Renamed in a table that has not been emitted. It follows last or, if that is nil, former, whose IDs are unrelated.
-func (t *Table) noteRenames(last, former *Table) {
-	before := cmp.Or(last, former, &Table{})
+// ColumnRenamed is for a source whose columns have no [Column.Identity]. It must be called even if the table is blocked.
+func (t *Tracker) ColumnRenamed(n Name, from, to string) {
+	if c := t.tables[n]; c != nil && len(c.Renames) < maxRenamed {
+		c.Renames = append(c.Renames, [2]string{from, to})
+		t.encoded = ""
+	}
+}
+
+// succeeds reports whether a column continues one of the last definition. The IDs of a former definition are unrelated.
+func (c *Captured) succeeds(now, was Column) bool {
+	if c.Table != nil || was.Identity != "" {
+		return c.Table != nil && now.ID == was.ID || was.Identity != "" && now.Identity == was.Identity
+	}
+	for _, r := range c.Renames {
+		if strings.EqualFold(r[0], was.Name) {
+			was.Name = r[1]
+		}
+	}
+	return strings.EqualFold(now.Name, was.Name)
+}
+
+// noteRenames sets Renamed in the table's next definition.
+func (c *Captured) noteRenames(t *Table) {
+	before := cmp.Or(c.Table, c.Former, &Table{})
 	var renamed [][2]string
 	for _, was := range before.Columns {
-		at := slices.IndexFunc(t.Columns, func(c Column) bool {
-			return last != nil && c.ID == was.ID || c.Identity != "" && c.Identity == was.Identity
-		})
+		at := slices.IndexFunc(t.Columns, func(now Column) bool { return c.succeeds(now, was) })
 		for _, r := range append([][2]string{{was.Name, was.Name}}, before.Renamed...) {
 			if at >= 0 && r[1] == was.Name && r[0] != t.Columns[at].Name && len(renamed) < maxRenamed {
 				renamed = append(renamed, [2]string{r[0], t.Columns[at].Name})
@@ -40,7 +60,7 @@ func (p *tablePlan) renameMissed(ctx context.Context, e *Existing) (_ *Existing,
 			e, err = p.db.Describe(ctx, t.Target)
 		}
 		if err != nil || e == nil {
-			return nil, cmp.Or(err, p.job.missing(t, t.Target))
+			return nil, cmp.Or(err, missing(t.Target))
 		}
 	}
 	return e, nil

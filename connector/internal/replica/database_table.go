@@ -16,9 +16,7 @@ type tablePlan struct {
 	*databaseCommitter
 	// visible indicates that the table exists under its own name, and can be updated.
 	visible bool
-	// behind indicates that the table has missed changes while it was blocked, so it cannot follow the log during its reload.
-	behind bool
-	turn   commitgroup.Turn
+	turn    commitgroup.Turn
 	// filled is the result of write.
 	filled bool
 }
@@ -43,7 +41,7 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 		p.visible = !rekeys
 	}
 	if existing == nil && !p.loads() {
-		return p.job.missing(t, t.Target)
+		return missing(t.Target)
 	}
 	if p.before == nil {
 		return p.adopt(ctx, existing, token)
@@ -64,7 +62,7 @@ func (p *tablePlan) prepare(ctx context.Context, token string) error {
 		return err
 	}
 	if staging == nil {
-		return p.job.missing(t, stagingName(t))
+		return missing(stagingName(t))
 	}
 	return p.alter(ctx, stagingName(t), staging, token)
 }
@@ -190,13 +188,23 @@ func (p *tablePlan) follows() bool {
 	return p.visible && !p.behind && (!p.ends() || p.after.softDeletes())
 }
 
-// clear applies TRUNCATE by deleting. In PostgreSQL the table would appear empty to older snapshots, and MySQL would commit.
+func (c *change) clears() bool { return c.truncate || len(c.removals) > 0 }
+
+// clear deletes the rows of a truncated table or of removed partitions. After TRUNCATE a table of PostgreSQL would appear empty to
+// older snapshots, and MySQL would commit.
 func (p *tablePlan) clear(ctx context.Context) (err error) {
-	if p.truncate && p.follows() {
-		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(p.after.Target))
+	where := ""
+	if !p.truncate {
+		where = " WHERE FALSE"
+		for _, r := range p.removals {
+			where += " OR " + r.condition(p.db, p.after)
+		}
 	}
-	if p.truncate && p.loads() && err == nil {
-		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(stagingName(p.after)))
+	if p.clears() && p.follows() {
+		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(p.after.Target)+where)
+	}
+	if p.clears() && p.loads() && err == nil {
+		err = p.db.Exec(ctx, "DELETE FROM "+p.db.Quote(stagingName(p.after))+where)
 	}
 	return err
 }
@@ -236,11 +244,11 @@ func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err
 // update applies the rows to a table that is not being loaded.
 func (p *tablePlan) update(ctx context.Context, set *changeSet) (filled bool, err error) {
 	t := p.after
-	if filled = p.state.Filled[t.Target.String()]; filled && !p.truncate {
+	if filled = p.state.Filled[t.Target.String()]; filled && !p.clears() {
 		if hasRows, err := p.db.HasRows(ctx, t.Target, t); err != nil {
 			return false, err
 		} else if !hasRows {
-			return false, reject("table %s of the target has been emptied by someone else: %s", t.Target, p.job.Reloading(t.Source))
+			return false, failure("table %s of the target has been emptied by someone else", t.Target)
 		}
 	}
 	deleted, err := p.apply(ctx, set, t.Target, func(*loadedRun) bool { return true })
@@ -253,7 +261,7 @@ func (p *tablePlan) update(ctx context.Context, set *changeSet) (filled bool, er
 // apply writes some runs to a table, and reports whether they may have removed rows.
 func (p *tablePlan) apply(ctx context.Context, set *changeSet, n Name, wanted func(*loadedRun) bool) (deleted bool, err error) {
 	t := p.after
-	deleted = p.truncate
+	deleted = p.clears()
 	accepts := make([]func([]byte) bool, len(t.Columns))
 	for i := range accepts {
 		accepts[i] = p.job.Target.Accepts(t, i)

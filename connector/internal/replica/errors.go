@@ -37,7 +37,7 @@ func failure(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf(format, args...)}
 }
 
-// rejection is an error that needs no further advice.
+// rejection is an error that needs no further advice. It stops the job, unless its table is already blocked.
 type rejection struct{ error }
 
 func (r rejection) Unwrap() error { return r.error }
@@ -45,9 +45,7 @@ func (r rejection) Unwrap() error { return r.error }
 func reject(format string, args ...any) error { return rejection{failure(format, args...)} }
 
 // missing returns the error for a table of the target that has disappeared.
-func (j *Job) missing(t *Table, n Name) error {
-	return reject("the target no longer has the table %s: %s; or %s", n, j.Reloading(t.Source), j.Exclusion(t.Source))
-}
+func missing(n Name) error { return failure("the target no longer has the table %s", n) }
 
 // explain adds the table and the remedies to an error of the target, which may be nil.
 func (j *Job) explain(t *Table, err error) error {

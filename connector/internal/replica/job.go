@@ -85,8 +85,6 @@ type Target struct {
 	Accepts func(t *Table, column int) func(text []byte) bool
 	// Database is set if the target is one. It does not connect.
 	Database func(job *operator.CommitterContext) Database
-	// removes indicates that the committer applies a [removal].
-	removes bool
 	// topics is set if the target can remove rows only by key.
 	topics *topicTarget
 	lake   *lakeTarget
@@ -194,6 +192,9 @@ func NewJob(from *Source, to *Target, o Options) (*Job, error) {
 // SignalTable is the table of the source's default schema through which users ask for a reload.
 const SignalTable = "weir_signals"
 
+// markerTable is the table in which a target has the records of its jobs.
+const markerTable = "weir_epochs"
+
 // stagingPrefix begins the names of the tables in which databases collect a reload.
 const stagingPrefix = "weir_load_"
 
@@ -201,7 +202,7 @@ func (j *Job) isSignal(n Name) bool { return n == Name{j.Source.DefaultSchema, S
 
 // Selects reports whether the job replicates a table of the source.
 func (j *Job) Selects(n Name) bool {
-	own := n.Table == "weir_epochs" || strings.HasPrefix(n.Table, stagingPrefix) || j.isSignal(n)
+	own := n.Table == markerTable || strings.HasPrefix(n.Table, stagingPrefix) || j.isSignal(n)
 	return !own && j.tables.match(n) && !j.except.match(n)
 }
 

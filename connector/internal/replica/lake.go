@@ -20,6 +20,8 @@ import (
 // Lake is a table format. A replication writes each table through the format's sink for a single table.
 type Lake struct {
 	Kind string
+	// Conflict is wrapped by the errors about the changes of other writers.
+	Conflict error
 	// Stores reports whether the format has a type. TypeName names a primitive one, and Widens takes two such names.
 	Stores   func(table.Type) bool
 	TypeName func(table.Type) string
@@ -109,7 +111,6 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 			was, now := l.TypeName(from), l.TypeName(to)
 			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
 		},
-		removes: true,
 		Check:   t.check,
 		lake:    t,
 		Accepts: acceptsParsed,

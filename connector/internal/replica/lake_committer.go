@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +27,8 @@ type lakeCommitter struct {
 	context *operator.CommitterContext
 	sinks   map[Name]*lakeSink
 	sinkStates
+	// records has those of the tables that have been blocked during this attempt.
+	records map[string]claim.Mark
 	// opened has the tables to which this attempt may have committed. The others have at most the restored checkpoint.
 	opened   map[Name]bool
 	restored flow.Epoch
@@ -56,7 +59,7 @@ func (s *lakeSink) close() error {
 
 func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *lakeCommitter {
 	return &lakeCommitter{converter: newConverter(j, job.Log), target: t, context: job, sinks: map[Name]*lakeSink{},
-		opened: map[Name]bool{}, sinkStates: sinkStates{}}
+		opened: map[Name]bool{}, sinkStates: sinkStates{}, records: map[string]claim.Mark{}}
 }
 
 // Recover does not touch the tables. Each is checked when it first changes.
@@ -101,6 +104,7 @@ type lakePlan struct {
 	*change
 	*lakeCommitter
 	epoch flow.Epoch
+	state string // of its record
 	// sink is nil if the table has the checkpoint, or only its spool changes. replaces indicates that its commit
 	// must remove the earlier rows.
 	sink     *lakeSink
@@ -116,23 +120,29 @@ const lakeParallelism = 4
 
 func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*prepared) error {
 	set, err := c.job.newChangeSet(parts)
-	if err != nil {
+	if err != nil || len(set.changes) == 0 {
 		return err
 	}
 	defer set.close()
+	records, err := c.job.lakeRecords(ctx)
+	if err != nil {
+		return fmt.Errorf("looking for blocked tables: %w", err)
+	}
+	maps.Copy(records, c.records)
 	plans := make([]*lakePlan, len(set.changes))
 	for i, change := range set.changes {
 		plans[i] = &lakePlan{change: change, lakeCommitter: c, epoch: epoch, sink: c.sinks[change.after.Target]}
+		plans[i].state = change.follow(records[change.after.Target.String()].Run)
 	}
 	each := func(parallelism int, do func(*lakePlan) error) error {
 		group, failed := errgroup.WithContext(ctx)
 		group.SetLimit(parallelism)
 		for _, p := range plans {
 			group.Go(func() error {
-				if failed.Err() != nil {
+				if failed.Err() != nil || p.state == stateRejected {
 					return ctx.Err()
 				}
-				return c.job.explain(p.after, do(p))
+				return p.isolate(ctx, do(p))
 			})
 		}
 		return group.Wait()
@@ -157,7 +167,13 @@ func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*p
 	for i := 0; i < len(plans) && err == nil; i++ {
 		err = plans[i].record()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if err := c.storeRecords(ctx); err != nil {
+		return fmt.Errorf("recording the blocked tables, whose causes the job has logged: %w", err)
+	}
+	return nil
 }
 
 // publish commits the files of the table.
@@ -180,6 +196,16 @@ func (p *lakePlan) publish(ctx context.Context) (err error) {
 // record updates the committer's states after a commit.
 func (p *lakePlan) record() (err error) {
 	name := p.after.Target.String()
+	if p.state == stateReloading && p.ends() {
+		p.records[name] = claim.Mark{}
+	} else if p.state != "" {
+		p.records[name] = blockMark(p.id, p.after, p.state)
+	}
+	if p.state == stateRejected {
+		delete(p.sinks, p.after.Target)
+		_ = p.sink.close() // The table's error has been logged.
+		return nil
+	}
 	p.set(spoolKey(p.after), nil)
 	if p.spool != nil && !p.ends() {
 		p.set(spoolKey(p.after), []byte{1})
@@ -222,7 +248,7 @@ func (p *lakePlan) open(ctx context.Context) error {
 		p.replaces = len(t.Key) > 0
 		err = p.target.Create(ctx, p.target.defineNew(t, p.job.partitionRule(t.Source).fields))
 	case existing == nil:
-		err = p.job.missing(t, t.Target)
+		err = missing(t.Target)
 	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
 		err = rejection{p.job.foreign(t)}
 	default:

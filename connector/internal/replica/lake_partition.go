@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/lazyregexp"
 )
 
@@ -112,11 +113,13 @@ func (c *Captured) preparePartitions(ctx context.Context) (ready bool, _ error) 
 	lake := t.Target.lake
 	next, _ := t.derive(c.Table, c.definition)
 	existing, err := lake.Inspect(ctx, lake.define(next), claim.Origin{})
-	if err != nil {
+	if err != nil && flow.FailureOf(err).Retryable {
 		return false, err
 	}
 	cause := ""
-	if existing != nil {
+	if err != nil {
+		cause = fmt.Sprintf("table %s of the target cannot be read: %v", next.Target, err)
+	} else if existing != nil {
 		for _, step := range alignment(existing.Columns, next, false) {
 			if step.Kind == evolve.DropColumn && slices.Contains(existing.Partitions, step.Column.Name) {
 				cause = fmt.Sprintf("table %s of the target is partitioned by the column %q, which it cannot drop or replace: "+

@@ -75,7 +75,7 @@ func (p *lakePlan) withFiles(ctx context.Context, do func(context.Context, Files
 }
 
 func (p *lakePlan) spoolLost() error {
-	return reject("the directory %s of table %s lacks rows of the table's reload: %s", spoolFolder[1:], p.after.Target, p.job.Reloading(p.after.Source))
+	return failure("the directory %s of table %s lacks rows of the table's reload", spoolFolder[1:], p.after.Target)
 }
 
 // findSpool sets the spool of a table that is being loaded, unless the rows go directly into the table.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/weirflow/weir/table"
 )
@@ -15,9 +18,13 @@ type removal struct {
 	Key    int        `json:"key"`
 	Kind   table.Kind `json:"kind"`
 	Ranges [][2]int64 `json:"ranges"`
+	// Texts replaces Ranges for a list of strings or UUIDs.
+	Texts []string `json:"texts,omitempty"`
 	// Load is that of the definition.
 	Load int `json:"load"`
 }
+
+var unbounded = [2]int64{math.MinInt64, math.MaxInt64}
 
 // stagedRemoval is the JSON of a removal, which follows the runs with an earlier Version.
 type stagedRemoval struct {
@@ -25,7 +32,8 @@ type stagedRemoval struct {
 	Data    []byte `msgpack:"data"`
 }
 
-// Bounds describe the values that a column has in a partition: from the first up to the second, or else a list.
+// Bounds describe the values that a column has in a partition: from the first up to the second, or else a list. An unbounded
+// end of a range is "".
 type Bounds struct {
 	Column int      `json:"column"` // its ID
 	Range  bool     `json:"range,omitempty"`
@@ -34,7 +42,7 @@ type Bounds struct {
 
 // removalOf returns nil unless the target can delete the rows within some bounds at present.
 func (c *Captured) removalOf(b Bounds) *removal {
-	if t := c.tracker; !t.Target.removes || t.Source.SkipTruncate || c.Muted || c.Pending != 0 || c.Running || c.Table.softDeletes() {
+	if t := c.tracker; t.Target.topics != nil || t.Source.SkipTruncate || c.Muted || c.Pending != 0 || c.Running || c.Table.softDeletes() {
 		return nil
 	}
 	at := c.Table.indexFrom(b.Column)
@@ -43,18 +51,28 @@ func (c *Captured) removalOf(b Bounds) *removal {
 		return nil
 	}
 	r.Kind = c.Table.Columns[at].Type.Kind
+	if source := c.definition.Columns[c.screen.from[at]].Type.Kind; !b.Range && (source == table.Text || source == table.UUID) {
+		r.Texts = b.Values
+		return r
+	}
 	if integerDigits[r.Kind] == 0 && r.Kind != table.Date && r.Kind != table.Timestamp && r.Kind != table.Instant {
 		return nil
 	}
 	v := table.NewVector(table.InIntegers, 1)
-	for _, text := range b.Values {
-		if v.SetText(r.Kind.Of(), 0, text) != nil {
+	span := unbounded
+	for i, text := range b.Values {
+		switch {
+		case b.Range && text == "":
+		case strings.ContainsFunc(text, unicode.IsLetter) || v.SetText(r.Kind.Of(), 0, text) != nil: // such as infinity
 			return nil
+		case b.Range:
+			span[i] = v.Integers[0] - int64(i)
+		default:
+			r.Ranges = append(r.Ranges, [2]int64{v.Integers[0], v.Integers[0]})
 		}
-		r.Ranges = append(r.Ranges, [2]int64{v.Integers[0], v.Integers[0]})
 	}
 	if b.Range {
-		r.Ranges = [][2]int64{{r.Ranges[0][0], r.Ranges[1][0] - 1}}
+		r.Ranges = [][2]int64{span}
 	}
 	return r
 }
@@ -97,8 +115,54 @@ func (c *change) addRemovals(p *prepared, staged []stagedRemoval) error {
 
 // covers reports whether a row lies within the bounds. scratch has room for one integer.
 func (r *removal) covers(t *Table, row []Value, scratch *table.Vector) bool {
-	return scratch.SetText(r.Kind.Of(), 0, asString(row[t.Key[r.Key]].Text)) == nil &&
-		slices.ContainsFunc(r.Ranges, func(b [2]int64) bool { return b[0] <= scratch.Integers[0] && scratch.Integers[0] <= b[1] })
+	text := asString(row[t.Key[r.Key]].Text)
+	switch {
+	case r.Texts != nil:
+		return slices.Contains(r.Texts, text)
+	case text == "-infinity" || strings.HasSuffix(text, "BC"):
+		scratch.Integers[0] = unbounded[0]
+	case scratch.SetText(r.Kind.Of(), 0, text) != nil: // It is later than any bound.
+		scratch.Integers[0] = unbounded[1]
+	}
+	return slices.ContainsFunc(r.Ranges, func(b [2]int64) bool { return b[0] <= scratch.Integers[0] && scratch.Integers[0] <= b[1] })
+}
+
+// condition selects the rows of a database's table that lie within the bounds.
+func (r *removal) condition(db Database, t *Table) string {
+	column := t.Columns[t.Key[r.Key]]
+	var terms []string
+	for _, text := range r.Texts {
+		terms = append(terms, db.Compare(column, " = ", text))
+	}
+	for _, b := range r.Ranges {
+		term := "TRUE"
+		ends := table.Vector{Integers: b[:]}
+		for i, operator := range []string{" >= ", " <= "} {
+			if b[i] != unbounded[i] {
+				term += " AND " + db.Compare(column, operator, ends.Text(r.Kind.Of(), i))
+			}
+		}
+		terms = append(terms, term)
+	}
+	return strings.Join(terms, " OR ")
+}
+
+// predicates lets the scan of a lake table skip files, if the bounds are finite.
+func (r *removal) predicates(column Column) []table.Predicate {
+	ends := table.Vector{Integers: []int64{unbounded[1], unbounded[0]}}
+	for _, b := range r.Ranges {
+		ends.Integers = []int64{min(ends.Integers[0], b[0]), max(ends.Integers[1], b[1])}
+	}
+	if r.Kind == table.Text {
+		ends.Texts = []string{slices.Min(r.Texts), slices.Max(r.Texts)}
+	} else if r.Ranges == nil || ends.Integers[0] == unbounded[0] || ends.Integers[1] == unbounded[1] {
+		return nil
+	}
+	predicate, err := table.PredicateOf(table.Between(column.Name, ends.Value(r.Kind.Of(), 0), ends.Value(r.Kind.Of(), 1)), column.Type)
+	if err != nil { // The column has been widened since.
+		return nil
+	}
+	return []table.Predicate{predicate}
 }
 
 // without returns a function that writes the rows which no removal covers.
@@ -112,6 +176,9 @@ func without(removals []removal, t *Table, write func(*Batch) error) func(*Batch
 		kept.Rows = slices.DeleteFunc(slices.Clone(b.Rows), func(row []Value) bool {
 			return slices.ContainsFunc(removals, func(r removal) bool { return r.covers(t, row, &scratch) })
 		})
+		if len(kept.Rows) == 0 {
+			return nil
+		}
 		return write(&kept)
 	}
 }
@@ -119,16 +186,8 @@ func without(removals []removal, t *Table, write func(*Batch) error) func(*Batch
 // deleteStored deletes the keys of a lake table that a removal covers.
 func (p *lakePlan) deleteStored(ctx context.Context, r removal, write func(*Batch) error) error {
 	t := p.after
-	column := t.Columns[t.Key[r.Key]]
-	request := table.ScanRequest{Columns: t.Names(t.Key)}
-	v := table.Vector{Integers: []int64{r.Ranges[0][0], r.Ranges[0][1]}}
-	for _, b := range r.Ranges {
-		v.Integers = []int64{min(v.Integers[0], b[0]), max(v.Integers[1], b[1])}
-	}
-	between := table.Between(column.Name, v.Value(r.Kind.Of(), 0), v.Value(r.Kind.Of(), 1))
-	if predicate, err := table.PredicateOf(between, column.Type); err == nil { // The column may have been widened since.
-		request.Predicates = []table.Predicate{predicate}
-	}
+	request := table.ScanRequest{Columns: t.Names(t.Key), Predicates: r.predicates(t.Columns[t.Key[r.Key]])}
+	v := table.NewVector(table.InIntegers, 1)
 	return p.scan(ctx, request, func(c *table.Chunk) error {
 		b := Batch{Op: Delete, Columns: t.Key}
 		for at := range c.Len() {

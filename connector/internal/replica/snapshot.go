@@ -69,6 +69,7 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 	case Reload:
 		next, _ := t.derive(c.Table, c.definition)
 		next.Rebuild = c.Table != nil && (!c.Table.sameKey(next) || c.Table.Loading && c.Table.Rebuild)
+		c.Rekeyed = c.Sweep != nil && (c.Rekeyed || !cmp.Or(c.Table, c.Former, &Table{}).sameMessageKey(next))
 		next.Load++
 		next.Writer = t.state.Writer
 		next.Loading = true

@@ -117,6 +117,12 @@ func (t *Table) sameKey(other *Table) bool {
 	return slices.EqualFunc(t.Key, other.Key, func(a, b int) bool { return t.Columns[a].ID == other.Columns[b].ID })
 }
 
+func (t *Table) sameMessageKey(other *Table) bool {
+	return slices.EqualFunc(t.Key, other.Key, func(a, b int) bool {
+		return t.Columns[a].Name == other.Columns[b].Name && t.Columns[a].Type.Equal(other.Columns[b].Type)
+	})
+}
+
 func sameColumn(a, b Column) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.Type.Equal(b.Type) && a.Native == b.Native && a.From == b.From
 }

@@ -22,6 +22,8 @@ import (
 //  3. The topic is read, and its keys are sorted.
 //  4. Each key that has a value before the stored offsets, and no message after them, gets a tombstone if the job has
 //     written that value, or if the user has declared that the topic has no other writer.
+//  5. A consumer may decode an earlier encoding to a present key, as with 1 and "1", and delete that row. If the encoding may have
+//     changed, a backfill therefore follows the commit of the tombstones, so that its messages have later timestamps.
 //
 // A restart repeats the steps from 2 on.
 type sweep struct {
@@ -56,13 +58,14 @@ func (s *stream) prepareSweep(ctx context.Context, c *Captured) (ready bool, _ e
 		return c.preparePartitions(ctx)
 	}
 	t.state.Writer = cmp.Or(t.state.Writer, rand.Text()[:8])
-	if c.Pending != Reload || c.isSignal() || len(c.definition.Key) == 0 || !c.Muted {
-		return true, nil
-	}
-	wanted := c.Stale || t.Overwrite && t.sweeps()
-	if wanted && (t.silenced || s.settled.Load() < s.silencedAt) {
+	begins := c.Pending == Reload && !c.isSignal() && len(c.definition.Key) > 0 && c.Muted
+	wanted := begins && (c.Stale || t.Overwrite && t.sweeps())
+	if (wanted || c.Pending == Backfill) && (t.silenced || s.settled.Load() < s.silencedAt) {
 		c.pace.Retry = time.Now().Add(busyWait)
 		return false, nil
+	}
+	if !begins {
+		return true, nil
 	}
 	name := c.targetName().String()
 	ranges, err := t.Target.topics.Ranges(ctx, name)
@@ -123,6 +126,7 @@ func (s *stream) advanceSweep(ctx context.Context, idle bool) (busy bool, err er
 	}
 	if err != nil || w.sorted != nil && w.next == nil {
 		w.table.Stale = false
+		w.table.Rekeyed = false
 		w.table.Sweep = nil
 		t.encoded = ""
 		s.endSweep()
@@ -201,6 +205,10 @@ func (w *sweep) emit(ctx context.Context) (err error) {
 		case err != nil || w.next != nil && bytes.Equal(key, w.next.Key):
 		case verdict == staleKey:
 			t.emit(w.table.ID, erase, key)
+			if w.table.Rekeyed {
+				t.silenced = true
+				w.table.Resync(Backfill, "consumers may take the tombstones of its earlier keys for deletions of its present rows")
+			}
 		case verdict == foreignKey:
 			w.spared++
 		}

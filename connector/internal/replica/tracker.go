@@ -27,7 +27,7 @@ type Tracker struct {
 	starting, verified bool
 	// blocked has the problem of each selected table whose definition has one, and omitted the reason why a table is left out.
 	blocked, omitted map[Name]string
-	// silenced indicates that a table has been muted since the last page.
+	// silenced indicates that a table has been muted since the last page, or awaits the commit of its tombstones.
 	silenced bool
 	// page is the context of the page that is being read, for the requests of a [messageScreen].
 	page  context.Context
@@ -285,8 +285,8 @@ func (t *Tracker) renew(c *Captured) {
 	c.Muted = true
 	t.state.LastID++
 	t.encoded = ""
-	t.tables[c.Name] = &Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true, Stale: c.Stale, NeedsKey: c.NeedsKey}
-	t.tables[c.Name].Former = cmp.Or(c.Table, c.Former)
+	t.tables[c.Name] = &Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true, Stale: c.Stale, NeedsKey: c.NeedsKey,
+		Rekeyed: c.Rekeyed, Former: cmp.Or(c.Table, c.Former), Renames: c.Renames}
 }
 
 func (t *Tracker) stopped(n Name, change string) error {

@@ -34,6 +34,7 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 	var renames []rename
 	for _, c := range splitClauses(p) {
 		rest := c
+		e.noteRename(name, c)
 		switch {
 		case rest.accept("RENAME") && !rest.peek().is("COLUMN", "INDEX", "KEY"):
 			rest.acceptAny("TO", "AS", "=")
@@ -75,6 +76,19 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 		}
 	}
 	e.rename(renames)
+}
+
+func (e *execution) noteRename(table Name, clause tokens) {
+	if !clause.accept("CHANGE") && !clause.accept("RENAME", "COLUMN") {
+		return
+	}
+	clause.accept("COLUMN")
+	clause.acceptCondition()
+	from := clause.lower()
+	clause.accept("TO")
+	if to := clause.lower(); to != from {
+		e.Renamed = append(e.Renamed, ColumnChange{Table: table, From: from, To: to})
+	}
 }
 
 // splitClauses splits an ALTER TABLE at its commas, except those within a list of partitions or sort keys.

@@ -144,6 +144,8 @@ type Result struct {
 	Findings []Finding
 	// Columns has the changes of the tables for which AllColumns is set.
 	Columns []ColumnChange
+	// Renamed has the renamed columns of any table, even one that is not tracked.
+	Renamed []ColumnChange
 	// XID identifies the transaction of an XA statement.
 	XID string
 	// Invoked holds the lower-case names of the tables that a Write changes and of the functions that it calls.

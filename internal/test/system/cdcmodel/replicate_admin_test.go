@@ -124,8 +124,7 @@ func administer(r *replication, drop func(table string)) {
 
 	drop("a")
 	r.do("INSERT INTO a VALUES (3, 3); INSERT INTO log VALUES (3)")
-	r.stops("'resync' = 'public.a'")
-	r.restart("", "'resync' = 'public.a'")
+	r.says("public.a is not replicated until", "public.a is replicated again")
 	r.has("a", "id=1 v=1", "id=2 v=2", "id=3 v=3")
 	r.has("log", "v=1", "v=1", "v=3")
 

@@ -34,7 +34,7 @@ func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
 		return r.resetWatermark(ctx, s.Place, o)
 	case s.Action == "add column" && o.Kind == metadata.Table:
 		return r.addColumn(ctx, s, o)
-	case s.Action == "add column" && isSupervised(o):
+	case s.Action == "add column" && reloadsItself(o):
 		return r.addSourceColumn(ctx, s, o)
 	case s.Action == "add primary key" && o.Kind == metadata.Table:
 		return r.addPrimaryKey(ctx, s, o)
@@ -181,7 +181,7 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 		r.warnIfMoved(o)
 	}
 	return r.edit(update(o.ID, func(c *metadata.Catalog, o *metadata.Object) error {
-		if isSupervised(o) && (o.Load.Cause != nil && !slices.Equal(o.Options, changed.Options) ||
+		if reloadsItself(o) && (o.Load.Cause != nil && !slices.Equal(o.Options, changed.Options) ||
 			o.Option(badValuesOption) != changed.Option(badValuesOption) || o.Option(nullColumnsOption) != changed.Option(nullColumnsOption)) {
 			requestLoad(o, false)
 		}

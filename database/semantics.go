@@ -71,6 +71,9 @@ func (r *resolver) noteChangedSettings(view *metadata.Object, next *metadata.Ver
 
 // definitionWarnings returns the reasons why the rows of an object may not be what its definition seems to say.
 func (r *resolver) definitionWarnings(o *metadata.Object, m *jobMonitor) (warnings []string) {
+	if o.Gap[0] != 0 {
+		warnings = append(warnings, gapWarning(o))
+	}
 	missing := o.MissingColumns
 	if !o.Bounded {
 		missing = jsonrow.MissingColumns(&m.registry)

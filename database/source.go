@@ -73,7 +73,7 @@ func (w *worker) ingest() error {
 			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						if o.Ready && isSupervised(o) {
+						if o.Ready && reloadsItself(o) {
 							leaveOut(o, failed)
 							requestLoad(o, false)
 						} else {

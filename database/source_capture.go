@@ -27,8 +27,9 @@ func isCaptured(o *metadata.Object) bool {
 	return o.HasConnector() && sharingOptions[o.Option("connector")] != "" && o.Option("history") == ""
 }
 
-// isSupervised reports whether a source can be blocked. No snapshot has the changes that an append-only one would miss.
-func isSupervised(o *metadata.Object) bool { return isCaptured(o) && !o.AppendOnly }
+// reloadsItself reports whether a source is loaded again without a statement. No snapshot has the changes that an
+// append-only one has missed.
+func reloadsItself(o *metadata.Object) bool { return isCaptured(o) && !o.AppendOnly }
 
 // hasLegacyRefresh reports whether an earlier release has begun a new snapshot of all sources of the job.
 func hasLegacyRefresh(o *metadata.Object) bool { return o.Resnapshot && o.Load == metadata.Load{} }
@@ -83,7 +84,8 @@ func (r *resolver) captureOf(n *session.Session, o *metadata.Object) *dataflow.C
 		}
 		return words.reword(jobError(n.Mask(err))).stored()
 	}
-	if isSupervised(o) {
+	// An append-only source that delays no other one stops its job instead, which loses no changes.
+	if reloadsItself(o) || o.Load.Phase != metadata.Following || len(membersOf(r.catalog, o.Job)) > 1 {
 		c.Supervisor = c
 	}
 	return c
@@ -98,6 +100,8 @@ func (w *worker) capture(s *snapshot, fresh bool) (members []*metadata.Object, e
 	for _, o := range all {
 		if o.Load.Cause == nil {
 			members = append(members, o)
+		} else if awaitsRefresh(o) {
+			omitted[o.ID] = nil
 		} else if err = w.open(s, o, true); err != nil {
 			omitted[o.ID] = w.d.wordingOf(s.catalog, o).reword(jobError(inPhase(err, bindError)))
 		} else if fresh && anyHealthy {
@@ -117,7 +121,9 @@ func (w *worker) capture(s *snapshot, fresh bool) (members []*metadata.Object, e
 		if err := w.editSource(id, func(o *metadata.Object) { leaveOut(o, cause) }); err != nil {
 			return nil, err
 		}
-		probing.Go(func() { w.probe(ctx, s, s.catalog.Get(id), len(members) > 0 && fresh) })
+		if o := s.catalog.Get(id); !awaitsRefresh(o) {
+			probing.Go(func() { w.probe(ctx, s, o, len(members) > 0 && fresh) })
+		}
 	}
 	if len(members) == 0 {
 		w.setFailing(nil)

@@ -32,8 +32,11 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 		if m == nil || m.Storage != member.Storage {
 			return errors.New("the source was dropped")
 		}
+		if m.AppendOnly {
+			all[i].Events = w.withoutReload(m, all[i].Events)
+		}
 		c, err := w.prepareCommit(m, &all[i])
-		if _, violated := errors.AsType[*zset.Violation](err); violated && isSupervised(m) {
+		if _, violated := errors.AsType[*zset.Violation](err); violated && reloadsItself(m) {
 			// The changes have missed something, which a snapshot repairs. If a snapshot itself is invalid, another would be too.
 			e := all[i].Events
 			e.Void = true
@@ -86,6 +89,7 @@ func (c *sourceCommit) edits() bool {
 }
 
 func (w *worker) recordLoad(e *epoch, o *metadata.Object, c sourceCommit) {
+	recordGap(o, c.load, e.now)
 	if c.loaded {
 		if !o.Ready && !o.AppendOnly {
 			e.updateStats(o.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })

@@ -35,7 +35,7 @@ type Env struct {
 	DeferErrors bool
 	// FailingRows, if set together with DeferErrors, receives the rows that would fail the job at a barrier, which continues without them.
 	FailingRows FailingRows
-	// Supervisors has those of the scans of CDC tables that have one.
+	// Supervisors has those of the scans of CDC tables that have one. One that implements [FailingRows] receives those of its table.
 	Supervisors map[*physical.Operator]sharedsource.Supervisor
 }
 
@@ -52,11 +52,11 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b.Added = env.Added
 	b.supervisors = env.Supervisors
 	b.deferErrors = env.DeferErrors
-	b.FailingRows = env.FailingRows
 	b.ReadAtBarriers = env.DeferErrors
 	b.shared = p.SharedSources()
 	b.sharedScans = map[*physical.Operator]*sharedScan{}
 	err := b.Each(func() ([]graph.Edge, error) {
+		b.FailingRows = env.failingRowsOf(b.Op)
 		out, err := b.operator()
 		if err == nil && env.Added != nil && len(b.Op.Inputs) == 0 { // The metrics of a source count chunks.
 			counter, _ := opgraph.Chained(b.Builder, "count", "Count", out, newUnion) // It cannot fail.

@@ -17,6 +17,17 @@ import (
 // FailingRows is told of the rows for which an expression fails.
 type FailingRows = base.FailingRows
 
+// failingRowsOf returns the receiver of an operator's failing rows, or nil.
+func (env *Env) failingRowsOf(o *physical.Operator) FailingRows {
+	for len(o.Inputs) > 0 {
+		o = o.Inputs[0].From
+	}
+	if supervisor, ok := env.Supervisors[o].(FailingRows); ok {
+		return supervisor
+	}
+	return env.FailingRows
+}
+
 // deferringMap is a [chunkMap] that defers its errors.
 type deferringMap struct {
 	chunkMap

@@ -1,7 +1,11 @@
 package dataflow
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -32,8 +36,11 @@ type Capture struct {
 	rows   atomic.Int64
 	mu     struct {
 		sync.Mutex
-		// queue has at most one entry for each snapshot, subtask and checkpoint that the sink has not reached.
+		// queue has at most one entry for each snapshot, subtask and checkpoint that the sink has not reached, and one for
+		// each report of failing rows.
 		queue []queuedEvents
+		// failing is at most the number of rows for which a computed column fails. A restart can cause one needless load.
+		failing int64
 	}
 }
 
@@ -59,6 +66,9 @@ func (c *Capture) Rows(n int) { c.rows.Add(int64(n)) }
 func (c *Capture) Event(subtask int, kind sharedsource.EventKind, cause error) {
 	next := queuedEvents{subtask: subtask, rows: c.rows.Load()}
 	replaceable := c.Direct || c.Loads && next.rows == 0
+	if l := c.Source.Load; c.Source.AppendOnly { // It takes only the snapshot for which a statement has asked.
+		replaceable = next.rows == 0 && (c.Loads || l.Phase == metadata.Waiting && (l.Awaited || l.Cause == nil))
+	}
 	switch kind {
 	case sharedsource.LoadBegun, sharedsource.Truncated:
 		next.Events = Events{Begun: replaceable, Ended: kind == sharedsource.Truncated, Void: !replaceable, Reload: !replaceable}
@@ -75,6 +85,7 @@ func (c *Capture) Event(subtask int, kind sharedsource.EventKind, cause error) {
 	defer c.ingest.requestCheckpoint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	next.Corrected = next.Corrected && c.mu.failing == 0
 	for i := len(c.mu.queue) - 1; i >= 0 && !next.Begun; i-- {
 		if last := &c.mu.queue[i]; last.subtask == subtask && last.epoch == 0 {
 			last.add(next.Events)
@@ -93,6 +104,26 @@ func (c *Capture) Barrier(subtask int, epoch flow.Epoch) {
 			e.epoch = epoch
 		}
 	}
+}
+
+// Touch implements exec.FailingRows.
+func (c *Capture) Touch() { c.ingest.requestCheckpoint() }
+
+// Report implements exec.FailingRows. A row for which a computed column fails blocks the source, as a bad value does.
+func (c *Capture) Report(b flow.Barrier, cause error, row string, count int64) {
+	next := queuedEvents{Events: Events{Void: count > 0}, epoch: b.Epoch}
+	if next.Void {
+		next.Cause = c.Describe(cmp.Or(cause, errors.New("a computed column fails for many rows")))
+		next.Cause.Hint = strings.TrimSpace(fmt.Sprintf("correct or delete the upstream row %.500s", row))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cause == nil && c.mu.failing > 0 { // The cause of another row says more.
+		next.Cause = nil
+	}
+	c.mu.failing = max(c.mu.failing+count, 0)
+	next.Corrected = c.mu.failing == 0
+	c.mu.queue = append(c.mu.queue, next)
 }
 
 // take removes the events that are due.

@@ -146,6 +146,8 @@ type Version struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// FailingRow is the error of one of the rows for which an expression of a materialized view fails, if there are any.
 	FailingRow Failure `json:"failing_row,omitzero"`
+	// Gap has the first and the last time at which an append-only CDC source was blocked, in microseconds, or zeros.
+	Gap [2]int64 `json:"gap,omitzero"`
 }
 
 // Checkpoints is the range (After, Last].

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,6 +70,8 @@ func (r *resolver) captureOf(n *session.Session, o *metadata.Object) *dataflow.C
 	}
 	c := &dataflow.Capture{Source: o}
 	c.Reload = o.Load.Served != o.Load.Requested || !o.Ready && o.Load.Phase == metadata.Following
+	c.Upserts = strings.EqualFold(o.Option("changelog-mode"), "upsert")
+	c.Reload = c.Reload || c.Upserts && isBlocked(o) && o.Load.Cause.Recoverable          // The previous job was about to try that.
 	c.Incremental, _ = connector.ParseBool(o.Option("scan.incremental.snapshot.enabled")) // The connector reports an invalid value.
 	c.Altered = func(unread []string) {
 		if w := r.d.workerOf(&o.Version); w != nil && o.FollowsColumns {

@@ -74,13 +74,13 @@ func commitEdits(t *testing.T, j *Job, checkpoints int) (m *checkpoint.Manifest,
 }
 
 func TestLargePositionsAreStoredAsDeltas(t *testing.T) {
-	j := OpenJob(NewMem(), "job", JobOptions{})
+	j := OpenJob(NewMem(nil), "job", JobOptions{})
 	commitEdits(t, j, 3)
 	m, written := commitEdits(t, j, 200)
 	if whole := int64(len(checkpoint.AppendManifest(nil, m))); written > 12*whole {
 		t.Errorf("200 checkpoints of %d bytes have written %d", whole, written)
 	}
-	saved := NewMem()
+	saved := NewMem(nil)
 	check(t, j.Savepoint(t.Context(), saved, "", m))
 	check(t, j.st.Delete(t.Context(), j.mu.claim.base.key))
 	if _, err := j.Load(t.Context(), 0); !errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, ErrNotFound) {
@@ -91,7 +91,7 @@ func TestLargePositionsAreStoredAsDeltas(t *testing.T) {
 }
 
 func TestUpgradedJobHasWholeManifests(t *testing.T) {
-	j := OpenJob(NewMem(), "job", JobOptions{})
+	j := OpenJob(NewMem(nil), "job", JobOptions{})
 	check(t, j.putEntry(t.Context(), 1, &Entry{Kind: Begins, Attempt: 1}))
 	commitEdits(t, j, 2)
 	if j.mu.claim.base.key != "" {

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/sql/session"
 )
@@ -27,6 +29,8 @@ type Capture struct {
 	Source *metadata.Object
 	// Incremental indicates that the job's first snapshot has events too, as it does if all tables are supervised.
 	Incremental bool
+	// Upserts indicates that columns are computed before the old rows are known, so a failing row is never retracted.
+	Upserts bool
 	// Describe converts the cause of an event.
 	Describe func(error) *metadata.Failure
 	// Altered is called if the columns of the table may have changed, with any that the source could read too. It must not block.
@@ -115,15 +119,29 @@ func (c *Capture) Report(b flow.Barrier, cause error, row string, count int64) {
 	if next.Void {
 		next.Cause = c.Describe(cmp.Or(cause, errors.New("a computed column fails for many rows")))
 		next.Cause.Hint = strings.TrimSpace(fmt.Sprintf("correct or delete the upstream row %.500s", row))
+		next.Cause.Recoverable = true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if cause == nil && c.mu.failing > 0 { // The cause of another row says more.
 		next.Cause = nil
 	}
+	if c.Upserts && c.mu.failing == 0 {
+		time.AfterFunc(reloadBackoff.Delay(c.Source.Load.Requested+1), func() { c.requestReload(b.Epoch) })
+	}
 	c.mu.failing = max(c.mu.failing+count, 0)
 	next.Corrected = c.mu.failing == 0
 	c.mu.queue = append(c.mu.queue, next)
+}
+
+// reloadBackoff paces the loads that find out whether a failing row of upserts has been corrected.
+var reloadBackoff = retry.Backoff{Min: 2 * time.Second, Max: 5 * time.Minute}
+
+func (c *Capture) requestReload(since flow.Epoch) {
+	defer c.ingest.requestCheckpoint()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.queue = append(c.mu.queue, queuedEvents{Events: Events{Reload: true}, epoch: since})
 }
 
 // take removes the events that are due.

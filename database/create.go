@@ -307,7 +307,7 @@ func (r *resolver) createExternal(ctx context.Context, s *parse.CreateTable, kin
 	if o, err = r.withStorage(ctx, s.Place, o); err != nil {
 		return err
 	}
-	o.FollowsColumns = isSupervised(o) && !slices.ContainsFunc(s.Columns, parse.ColumnDefinition.Physical)
+	o.FollowsColumns = reloadsItself(o) && !slices.ContainsFunc(s.Columns, parse.ColumnDefinition.Physical)
 	r.conn.txn.builds = append(r.conn.txn.builds, o.Storage)
 	return r.edit(func(c *metadata.Catalog) error {
 		source := *o

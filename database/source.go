@@ -73,8 +73,9 @@ func (w *worker) ingest() error {
 			if failed := failures[o.ID]; failed != nil {
 				_ = e.edit(func(c *metadata.Catalog) error { // It returns no error.
 					c.Update(o.ID, func(o *metadata.Object) {
-						if o.Ready && reloadsItself(o) {
+						if o.Ready && isCaptured(o) {
 							leaveOut(o, failed)
+							recordGap(o, o.Load, e.now)
 							requestLoad(o, false)
 						} else {
 							o.Failure = failed.stored()

@@ -32,6 +32,12 @@ func isCaptured(o *metadata.Object) bool {
 // append-only one has missed.
 func reloadsItself(o *metadata.Object) bool { return isCaptured(o) && !o.AppendOnly }
 
+// isSupervised reports whether a captured source can be blocked. An append-only one that delays no other stops its job instead,
+// which loses no changes.
+func (r *resolver) isSupervised(o *metadata.Object) bool {
+	return reloadsItself(o) || o.Load.Phase != metadata.Following || len(membersOf(r.catalog, o.Job)) > 1
+}
+
 // hasLegacyRefresh reports whether an earlier release has begun a new snapshot of all sources of the job.
 func hasLegacyRefresh(o *metadata.Object) bool { return o.Resnapshot && o.Load == metadata.Load{} }
 
@@ -71,7 +77,8 @@ func (r *resolver) captureOf(n *session.Session, o *metadata.Object) *dataflow.C
 	c := &dataflow.Capture{Source: o}
 	c.Reload = o.Load.Served != o.Load.Requested || !o.Ready && o.Load.Phase == metadata.Following
 	c.Upserts = strings.EqualFold(o.Option("changelog-mode"), "upsert")
-	c.Reload = c.Reload || c.Upserts && isBlocked(o) && o.Load.Cause.Recoverable          // The previous job was about to try that.
+	// The previous job may have ended while it waited to try a failing row again.
+	c.Reload = c.Reload || c.Upserts && isBlocked(o) && o.Load.Cause.Recoverable
 	c.Incremental, _ = connector.ParseBool(o.Option("scan.incremental.snapshot.enabled")) // The connector reports an invalid value.
 	c.Altered = func(unread []string) {
 		if w := r.d.workerOf(&o.Version); w != nil && o.FollowsColumns {
@@ -87,8 +94,7 @@ func (r *resolver) captureOf(n *session.Session, o *metadata.Object) *dataflow.C
 		}
 		return words.reword(jobError(n.Mask(err))).stored()
 	}
-	// An append-only source that delays no other one stops its job instead, which loses no changes.
-	if reloadsItself(o) || o.Load.Phase != metadata.Following || len(membersOf(r.catalog, o.Job)) > 1 {
+	if r.isSupervised(o) {
 		c.Supervisor = c
 	}
 	return c

@@ -41,9 +41,8 @@ func recordGap(o *metadata.Object, next metadata.Load, now time.Time) {
 
 func gapWarning(o *metadata.Object) string {
 	text := func(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339) }
-	until := "now"
-	if o.Load.Cause == nil {
-		until = text(o.Gap[1])
+	if o.Load.Cause != nil {
+		return fmt.Sprintf("The history of this source has a gap from %s on, until REFRESH SOURCE appends its table's rows again.", text(o.Gap[0]))
 	}
-	return fmt.Sprintf("The history of this source has a gap: it lacks changes that arrived between %s and %s, while it was blocked.", text(o.Gap[0]), until)
+	return fmt.Sprintf("The history of this source has a gap: it was blocked, and missed changes, between %s and %s.", text(o.Gap[0]), text(o.Gap[1]))
 }

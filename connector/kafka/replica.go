@@ -50,7 +50,11 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		if s.atLeastOnce {
 			return nil, nil
 		}
-		return replica.WithoutAudit(newCommitter(&s.sinkOptions, job)), nil
+		c := newCommitter(&s.sinkOptions, job)
+		return struct { // It must not count its records, because definitions are records that become no messages.
+			operator.Committer
+			operator.Recoverer
+		}{c, c}, nil
 	}
 	return t, nil
 }

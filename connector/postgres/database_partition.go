@@ -62,6 +62,7 @@ func (t *replicatedTable) takeRemoved(state *tableState) {
 func (t *replicatedTable) noteBounds(all map[uint32]replica.Bounds) {
 	for i, p := range t.Baseline.Partitions {
 		b := all[p.OID]
+		t.Baseline.Partitions[i].Bounds = nil
 		if at := slices.IndexFunc(t.Columns, func(c replicatedColumn) bool { return c.Num == b.Column }); at >= 0 {
 			b.Column = t.Columns[at].ID
 			t.Baseline.Partitions[i].Bounds = &b

@@ -195,7 +195,7 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 	delete(d.types, n)
 	var parts []string
 	for _, c := range t.Columns {
-		parts = append(parts, quoted(pgx.Identifier{c.Name})+" "+declaration(t, c))
+		parts = append(parts, quotedName(c.Name)+" "+declaration(t, c))
 	}
 	if len(t.Key) > 0 {
 		parts = append(parts, "PRIMARY KEY ("+names(t.Names(t.Key))+")")
@@ -216,7 +216,7 @@ func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) err
 	delete(d.types, from)
 	delete(d.types, to)
 	index := replica.Name{Schema: to.Schema, Table: to.Table + "_pkey"}
-	statements := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quoted(pgx.Identifier{to.Table})}
+	statements := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quotedName(to.Table)}
 	taken := false
 	err := d.tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", qualified(index)).Scan(&taken)
 	if err != nil {
@@ -224,7 +224,7 @@ func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) err
 	}
 	from.Table += "_pkey"
 	if !taken && len(index.Table) <= maxNameBytes {
-		statements = append(statements, "ALTER INDEX IF EXISTS "+qualified(from)+" RENAME TO "+quoted(pgx.Identifier{index.Table}))
+		statements = append(statements, "ALTER INDEX IF EXISTS "+qualified(from)+" RENAME TO "+quotedName(index.Table))
 	}
 	return d.Exec(ctx, statements...)
 }

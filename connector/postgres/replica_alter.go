@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/replica"
 )
@@ -16,7 +14,7 @@ import (
 func markColumns(n replica.Name, columns []replica.Column) string {
 	var b strings.Builder
 	for _, c := range columns {
-		fmt.Fprintf(&b, "; COMMENT ON COLUMN %s.%s IS %s", qualified(n), quoted(pgx.Identifier{c.Name}), literal(replica.ColumnComment))
+		fmt.Fprintf(&b, "; COMMENT ON COLUMN %s.%s IS %s", qualified(n), quotedName(c.Name), literal(replica.ColumnComment))
 	}
 	return b.String()
 }
@@ -32,17 +30,17 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 	alter := "ALTER TABLE " + qualified(n)
 	var statements, conversions, converted []string
 	convert := func(c replica.Column, using string) {
-		conversions = append(conversions, " ALTER COLUMN "+quoted(pgx.Identifier{c.Name})+" TYPE "+declaration(t, c)+using)
+		conversions = append(conversions, " ALTER COLUMN "+quotedName(c.Name)+" TYPE "+declaration(t, c)+using)
 		converted = append(converted, c.Name)
 	}
 	for _, step := range a.Steps() {
-		name := quoted(pgx.Identifier{step.Column.Name})
+		name := quotedName(step.Column.Name)
 		at := slices.IndexFunc(t.Columns, func(c replica.Column) bool { return c.Name == step.Column.Name })
 		switch step.Kind {
 		case evolve.DropColumn:
 			statements = append(statements, alter+" DROP COLUMN "+name)
 		case evolve.RenameColumn:
-			statements = append(statements, alter+" RENAME COLUMN "+quoted(pgx.Identifier{step.From})+" TO "+name)
+			statements = append(statements, alter+" RENAME COLUMN "+quotedName(step.From)+" TO "+name)
 		case evolve.AlterType:
 			convert(t.Columns[at], "")
 		default:
@@ -50,7 +48,7 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 		}
 	}
 	for _, c := range a.Reset {
-		statements = append(statements, alter+" ALTER COLUMN "+quoted(pgx.Identifier{c.Name})+" DROP NOT NULL")
+		statements = append(statements, alter+" ALTER COLUMN "+quotedName(c.Name)+" DROP NOT NULL")
 		convert(c, " USING NULL")
 	}
 	if err := d.Exec(ctx, statements...); err != nil || converted == nil {
@@ -98,7 +96,7 @@ func (d *replicaDatabase) DropKey(ctx context.Context, n replica.Name, e *replic
 	alter := "ALTER TABLE " + qualified(n)
 	statements := []string{alter + " DROP CONSTRAINT " + constraint}
 	for _, name := range e.Key {
-		statements = append(statements, alter+" ALTER COLUMN "+quoted(pgx.Identifier{name})+" DROP NOT NULL")
+		statements = append(statements, alter+" ALTER COLUMN "+quotedName(name)+" DROP NOT NULL")
 	}
 	return d.Exec(ctx, statements...)
 }

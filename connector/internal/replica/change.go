@@ -9,32 +9,17 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
-func decodePrepared(data []byte) (p *prepared, w claim.Writer, _ error) {
+func decodePrepared(data []byte) (p *prepared, _ error) {
 	if err := unpack.Unmarshal(data, &p); err != nil || p == nil || p.Job == "" {
-		return nil, w, failure("the pre-committed data is not that of a replication; stop the job with its previous sink first")
+		return nil, failure("the pre-committed data is not that of a replication; stop the job with its previous sink first")
 	}
-	return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt}, nil
-}
-
-// auditor implements [operator.Auditor] for the data of a [stageWriter].
-type auditor struct{}
-
-func (auditor) Records(all [][]byte) (n int64, _ error) {
-	for _, data := range all {
-		p, _, err := decodePrepared(data)
-		if err != nil {
-			return 0, err
-		}
-		n += p.Records
-	}
-	return n, nil
+	return p, nil
 }
 
 // change is what one commit changes in one table.

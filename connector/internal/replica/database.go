@@ -185,7 +185,7 @@ func (c *databaseCommitter) commit(ctx context.Context, s txsink.Share) (err err
 	c.pendingCommit = pendingCommit{rejected: map[Name]bool{}, parts: make([]*prepared, len(s.Parts))}
 	defer func() { c.pendingCommit = pendingCommit{} }()
 	for i, part := range s.Parts {
-		if c.parts[i], _, err = decodePrepared(part.Data); err != nil {
+		if c.parts[i], err = decodePrepared(part.Data); err != nil {
 			return err
 		}
 	}

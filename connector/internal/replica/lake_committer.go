@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -21,7 +22,6 @@ import (
 // Each table has a commit marker of its own. The first commit of a reload ignores the marker, which may be that of an earlier life of
 // the job: it replaces all rows, so it may be repeated.
 type lakeCommitter struct {
-	auditor
 	*converter
 	target  *lakeTarget
 	context *operator.CommitterContext
@@ -62,6 +62,8 @@ func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *la
 		opened: map[Name]bool{}, sinkStates: sinkStates{}, records: map[string]claim.Mark{}}
 }
 
+func (*lakeCommitter) Records(data [][]byte) (int64, error) { return txsink.Records(data) }
+
 // Recover does not touch the tables. Each is checked when it first changes.
 func (c *lakeCommitter) Recover(_ context.Context, restored flow.Epoch) error {
 	c.restored = restored
@@ -85,7 +87,7 @@ func (c *lakeCommitter) CommitAll(ctx context.Context, all []operator.Committabl
 	var parts []*prepared
 	for _, checkpoint := range all {
 		for _, data := range checkpoint.Prepared {
-			p, _, err := decodePrepared(data)
+			p, err := decodePrepared(data)
 			if err != nil {
 				return err
 			}

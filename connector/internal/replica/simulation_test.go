@@ -310,7 +310,7 @@ func simulate(t *testing.T, seed uint64) {
 		data, err := w.Prepare(flow.Barrier{})
 		must(t, err)
 		if data != nil {
-			p, _, err := decodePrepared(data)
+			p, err := decodePrepared(data)
 			must(t, err)
 			parts = append(parts, p)
 		}

@@ -63,7 +63,7 @@ func prepare(t *testing.T, c *Captured, staging *memoryStaging) []byte {
 
 // committed returns the rows that a target receives for a committable.
 func committed(t *testing.T, j *Job, staging *memoryStaging, data []byte) (rows []string, _ error) {
-	p, _, err := decodePrepared(data)
+	p, err := decodePrepared(data)
 	if err != nil {
 		return nil, err
 	}

@@ -203,15 +203,3 @@ func (w *topicWriter) flush() error {
 	w.pending = w.pending[:0]
 	return nil
 }
-
-// WithoutAudit hides that a committer can count its records, because definitions are records that become no messages.
-func WithoutAudit(c interface {
-	operator.Committer
-	operator.Recoverer
-},
-) operator.Committer {
-	return struct {
-		operator.Committer
-		operator.Recoverer
-	}{c, c}
-}

@@ -20,8 +20,9 @@
 //
 // # Blocked tables
 //
-// A table whose definition has a problem, or that has a row which the target would reject, is muted while the others continue. It
-// is reloaded when the cause may have been corrected. Invariant 2 does not hold for a muted table.
+// A table whose definition has a problem, or that has a row which the target would reject, or that the committer cannot write,
+// is muted while the others continue. It is reloaded when the cause may have been corrected. Invariant 2 does not hold
+// for a muted table.
 //
 // Invariants:
 //

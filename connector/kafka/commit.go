@@ -137,8 +137,8 @@ func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) 
 		}
 		// What a topic takes may have changed since the records were staged, or not have been known: the
 		// next try looks. A time that is refused then, and nothing else, can be left out.
-		again := mends(err) || !c.refused && (errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.MessageTooLarge))
-		c.refused = c.refused || again && !mends(err)
+		again := isRetryable(err) || !c.refused && (errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.MessageTooLarge))
+		c.refused = c.refused || again && !isRetryable(err)
 		if endedEarly(err) && time.Since(began) >= c.transaction {
 			slow++
 		}
@@ -157,8 +157,8 @@ func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) 
 	}
 }
 
-// mends reports whether a try with a new client can be better.
-func mends(err error) bool {
+// isRetryable reports whether a try with a new client can be better.
+func isRetryable(err error) bool {
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
 		return f.Retryable
 	}
@@ -186,7 +186,7 @@ func (c *committer) classify(err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return err
 	}
-	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: mends(err), Cause: err}
+	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: isRetryable(err), Cause: err}
 	switch {
 	case endedEarly(err):
 		return fmt.Errorf("the brokers aborted the transaction: either it exceeded kafka.TransactionTimeout (%v), or another producer uses the transactional id %q: %w",

@@ -219,7 +219,7 @@ func (w *writer[T]) acknowledged(r *kgo.Record, err error) {
 	if errors.Is(err, kerr.MessageTooLarge) && n > int64(limit) {
 		err = tooLarge(r.Topic, n, limit)
 	} else {
-		f := &flow.Failure{Domain: flow.DomainExternal, Cause: err, Retryable: mends(err)}
+		f := &flow.Failure{Domain: flow.DomainExternal, Cause: err, Retryable: isRetryable(err)}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
 			f.Domain = flow.DomainUser
 			f.Retryable = false

@@ -24,7 +24,7 @@ import (
 // unique index or a foreign key. Deletions come last, so that they do not cascade to rows that have got another parent.
 type applier struct {
 	*transaction
-	records func(func(records reflect.Value, refuse func(int, error) error) error) error
+	records func(func(records reflect.Value, reject func(int, error) error) error) error
 	turn    commitgroup.Turn
 
 	// skipsRejected indicates that the transaction may commit although a row was rejected.
@@ -100,9 +100,9 @@ func (a *applier) survey(ctx context.Context) error {
 const pingInterval = 15 * time.Second
 
 // each passes over the runs of records. first is the position of a run in the checkpoint.
-func (a *applier) each(ctx context.Context, do func(first int, records reflect.Value, refuse func(int, error) error) error) error {
+func (a *applier) each(ctx context.Context, do func(first int, records reflect.Value, reject func(int, error) error) error) error {
 	next := 0
-	return a.records(func(records reflect.Value, refuse func(int, error) error) error {
+	return a.records(func(records reflect.Value, reject func(int, error) error) error {
 		if time.Since(a.pinged) > pingInterval {
 			if err := a.do(ctx, "DO 0"); err != nil {
 				return err
@@ -111,7 +111,7 @@ func (a *applier) each(ctx context.Context, do func(first int, records reflect.V
 		}
 		first := next
 		next += records.Len()
-		return do(first, records, refuse)
+		return do(first, records, reject)
 	})
 }
 
@@ -132,7 +132,7 @@ type recordFilter struct {
 }
 
 // rowsOf returns the literals of the chosen records of a run. A record that has none is rejected, once.
-func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, refuse func(int, error) error) (rows []row, _ error) {
+func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, reject func(int, error) error) (rows []row, _ error) {
 	for i := range records.Len() {
 		if !s.chosen(first+i, records.Index(i)) {
 			continue
@@ -142,7 +142,7 @@ func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, refus
 			rows = append(rows, row{i, values})
 		} else if a.pending.has(first + i) {
 			a.pending.remove(first + i)
-			if err := refuse(i, err); err != nil {
+			if err := reject(i, err); err != nil {
 				return nil, err
 			}
 		}
@@ -151,13 +151,13 @@ func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, refus
 }
 
 // eachRows calls do with the literals of the chosen records of each run.
-func (a *applier) eachRows(ctx context.Context, s recordFilter, do func(first int, rows []row, refuse func(int, error) error) error) error {
-	return a.each(ctx, func(first int, records reflect.Value, refuse func(int, error) error) error {
-		rows, err := a.rowsOf(s, first, records, refuse)
+func (a *applier) eachRows(ctx context.Context, s recordFilter, do func(first int, rows []row, reject func(int, error) error) error) error {
+	return a.each(ctx, func(first int, records reflect.Value, reject func(int, error) error) error {
+		rows, err := a.rowsOf(s, first, records, reject)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		return do(first, rows, refuse)
+		return do(first, rows, reject)
 	})
 }
 
@@ -168,8 +168,8 @@ func (a *applier) pendingUpsert(at int, record reflect.Value) bool {
 // upsertAll tries to apply the pending upserts.
 func (a *applier) upsertAll(ctx context.Context) error {
 	upsert, postponed := a.shape.upsert(a.changes), 0
-	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, refuse func(int, error) error) error {
-		err := a.change(ctx, upsert, first, rows, refuse, a.countUpserts)
+	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, reject func(int, error) error) error {
+		err := a.change(ctx, upsert, first, rows, reject, a.countUpserts)
 		for _, r := range rows {
 			if a.pending.has(first + r.index) {
 				postponed++
@@ -185,7 +185,7 @@ func (a *applier) upsertAll(ctx context.Context) error {
 }
 
 // change runs a statement for some pending records. count is called after each execution, also a failed one.
-func (a *applier) change(ctx context.Context, s statement, first int, rows []row, refuse func(int, error) error,
+func (a *applier) change(ctx context.Context, s statement, first int, rows []row, reject func(int, error) error,
 	count func(ctx context.Context, rows int, result *gomysql.Result) error,
 ) error {
 	for _, r := range rows {
@@ -194,7 +194,7 @@ func (a *applier) change(ctx context.Context, s statement, first int, rows []row
 	s.executed = func(rows int, result *gomysql.Result) error { return count(ctx, rows, result) }
 	return a.put(ctx, s, rows, func(i int, err error) error {
 		if !violatesConstraint(err) {
-			return refuse(i, err)
+			return reject(i, err)
 		}
 		if !a.final {
 			a.pending.add(first + i)
@@ -203,7 +203,7 @@ func (a *applier) change(ctx context.Context, s statement, first int, rows []row
 			}
 			return nil
 		}
-		return refuse(i, flow.Advise(explainConflict(err), a.advice))
+		return reject(i, flow.Advise(explainConflict(err), a.advice))
 	})
 }
 
@@ -278,12 +278,12 @@ func (a *applier) deleteAll(ctx context.Context) error {
 				return err
 			}
 		}
-		err := a.eachRows(ctx, deletions, func(first int, rows []row, refuse func(int, error) error) error {
+		err := a.eachRows(ctx, deletions, func(first int, rows []row, reject func(int, error) error) error {
 			s := a.byKey("DELETE")
 			if spared := slices.DeleteFunc(matched[first], func(id string) bool { return !written[id] }); len(spared) > 0 {
 				s.tail += " AND " + a.rowID() + " NOT IN ('" + strings.Join(spared, "', '") + "')"
 			}
-			return a.change(ctx, s, first, rows, refuse, a.countDeletions)
+			return a.change(ctx, s, first, rows, reject, a.countDeletions)
 		})
 		if err != nil {
 			return err

@@ -89,7 +89,7 @@ func (l *changelog) restore(ctx context.Context, c *session) (err error) {
 
 // fail blocks a table after a permanent error, if it is supervised. Otherwise it returns the error.
 func (l *changelog) fail(state *cdc.Table, err error) error {
-	if mends(err) || !state.Supervised {
+	if isRetryable(err) || !state.Supervised {
 		return err
 	}
 	return state.Fail(l.failure("checking table "+state.Name, err))
@@ -126,7 +126,7 @@ func (l *changelog) settle(ctx context.Context) error {
 		}
 		if f, err := findTable(ctx, c, l.altered[0].name); err == nil {
 			l.altered[0].offer(f)
-		} else if mends(err) { // Otherwise a later statement has dropped the table.
+		} else if isRetryable(err) { // Otherwise a later statement has dropped the table.
 			return err
 		}
 	}

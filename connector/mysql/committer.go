@@ -82,14 +82,14 @@ func (c *committer) Write(ctx context.Context, conn txsink.Connection, s *txsink
 	runs := c.Runs(ctx, s)
 	a := &applier{transaction: t, skipsRejected: c.job.Bad.Mode != operator.BadFail, turn: turn}
 	a.records = func(do func(reflect.Value, func(int, error) error) error) error {
-		return runs(func(rows *flow.Rows, refuse func(int, error) error) error {
+		return runs(func(rows *flow.Rows, reject func(int, error) error) error {
 			records := c.load(rows)
-			return do(records, t.rejecting(records, refuse))
+			return do(records, t.rejecting(records, reject))
 		})
 	}
 	if len(t.keys) == 0 {
-		return a.records(func(records reflect.Value, refuse func(int, error) error) error {
-			return t.appendAll(ctx, records, refuse)
+		return a.records(func(records reflect.Value, reject func(int, error) error) error {
+			return t.appendAll(ctx, records, reject)
 		})
 	}
 	err = c.guard.Commit(ctx, markerTable{t.tableWriter}, s, func(check resync.Check) (int64, error) {

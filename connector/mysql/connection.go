@@ -176,7 +176,9 @@ func (c *connection) Close() error {
 	return nil
 }
 
-func (*connection) Retry(err error, _ time.Duration) (time.Duration, bool) { return 0, mends(err) }
+func (*connection) Retry(err error, _ time.Duration) (time.Duration, bool) {
+	return 0, isRetryable(err)
+}
 
 // References asks for each database separately, because MariaDB would otherwise open the tables of all.
 func (c *connection) References(ctx context.Context, of []txsink.Name) (all []commitgroup.Reference, _ error) {

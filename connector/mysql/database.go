@@ -33,7 +33,7 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 	s := newSource(url, false).with(opts)
 	s.sqlDatabase = sql
 	if s.skipAlter {
-		s.refuse(errors.New("a replication reads a table again after ALTER TABLE: remove " + s.option(skipAlterOption)))
+		s.reject(errors.New("a replication reads a table again after ALTER TABLE: remove " + s.option(skipAlterOption)))
 	}
 	if s.err != nil {
 		return &replica.Source{Err: s.err}

@@ -20,7 +20,7 @@ func (s *server) failure(doing string, err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return fmt.Errorf("mysql: %s: %w", doing, err)
 	}
-	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: mends(err)}
+	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: isRetryable(err)}
 	advice := ""
 	if my, ok := errors.AsType[*gomysql.MyError](err); ok {
 		advice = adviceOn(my.Code)
@@ -65,22 +65,22 @@ func adviceOn(code uint16) string {
 	return ""
 }
 
-// passing are the numbers of errors that another try can mend without anybody changing anything: too many connections,
+// retryableCodes are the numbers of errors that a retry can overcome without anybody changing anything: too many connections,
 // a server that stops or has become a replica, locks, deadlocks, a full disk, a connection that was ended, a table that was altered, a node of a Galera cluster that is not ready (1047).
-var passing = []uint16{1021, 1040, 1047, 1053, 1077, 1078, 1079, 1080, 1105, 1114, 1152, 1158, 1159, 1160, 1161, 1184, 1203, 1205, 1206, 1213, 1226, 1290, 1317, 1412, 1613, 1614,
+var retryableCodes = []uint16{1021, 1040, 1047, 1053, 1077, 1078, 1079, 1080, 1105, 1114, 1152, 1158, 1159, 1160, 1161, 1184, 1203, 1205, 1206, 1213, 1226, 1290, 1317, 1412, 1613, 1614,
 	1615, 1792, 1836, 1927, 1969, 3024, 3058, 3169, 3572, 4031}
 
-// mends reports whether the same can succeed at another time.
-func mends(err error) bool {
+// isRetryable reports whether the same can succeed at another time.
+func isRetryable(err error) bool {
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
 		return f.Retryable
 	}
 	my, ok := errors.AsType[*gomysql.MyError](err)
-	return !ok || slices.Contains(passing, my.Code) // others are the network's
+	return !ok || slices.Contains(retryableCodes, my.Code) // others are the network's
 }
 
 // ofRow reports whether an error says that the table does not take a row, whatever others there are: wrong data, a constraint, a
-// trigger that refuses it.
+// trigger that rejects it.
 func ofRow(err error) bool {
 	my, ok := errors.AsType[*gomysql.MyError](err)
 	if !ok {

@@ -150,7 +150,7 @@ func (c *session) logStatus(ctx context.Context) ([]string, error) {
 	return rows[0], nil
 }
 
-// logs refuses a server whose log lacks changes of the tables: a replica may not log what it is sent, and databases may be left out. Who may not see the latter is not told.
+// logs rejects a server whose log lacks changes of the tables: a replica may not log what it is sent, and databases may be left out. Who may not see the latter is not told.
 func (s *source) logs(ctx context.Context, c *session, databases ...string) error {
 	if set := s.about.settings; set["read_only"] != "OFF" && (set["log_slave_updates"] == "OFF" || set["log_replica_updates"] == "OFF") {
 		return userFailure("the server is read_only and does not log the changes that it receives as a replica: enable log_replica_updates (log_slave_updates in MariaDB) and restart it, or read from its primary")

@@ -32,13 +32,13 @@ func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipC
 // resumes after the last chunk, so sinks show a part of a table until it has been loaded. A chunk has chunkRows rows, or about 16 MB
 // if that is 0. A table is one chunk unless the source reads its key, and that consists of exact numbers, strings, dates and timestamps.
 func IncrementalSnapshot(chunkRows int) SourceOption {
-	return sourceOption(func(s *source) { s.refuse(s.loading.SetIncremental(chunkRows)) })
+	return sourceOption(func(s *source) { s.reject(s.loading.SetIncremental(chunkRows)) })
 }
 
 // SnapshotConnections sets the number of connections, up to 16, that read an incremental snapshot, an added table, or a table of a
 // [Database]. The default is half the number of CPUs, from 1 to 4.
 func SnapshotConnections(n int) SourceOption {
-	return sourceOption(func(s *source) { s.refuse(s.loading.SetConnections(n)) })
+	return sourceOption(func(s *source) { s.reject(s.loading.SetConnections(n)) })
 }
 
 // skipOption is an option that exists in SQL and in Go.

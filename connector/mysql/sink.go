@@ -31,7 +31,7 @@ func (o option) apply(s *sink) { o(s) }
 func Key(columns ...string) Option {
 	return option(func(s *sink) {
 		if len(columns) == 0 {
-			s.refuse(errors.New("Key() names no column; omit it to append rows"))
+			s.reject(errors.New("Key() names no column; omit it to append rows"))
 		}
 		s.keys = slices.Clone(columns)
 	})
@@ -43,7 +43,7 @@ func EpochTable(table string) Option {
 	return option(func(s *sink) {
 		var err error
 		s.epochs, err = parseName("EpochTable", table)
-		s.refuse(err)
+		s.reject(err)
 	})
 }
 
@@ -53,7 +53,7 @@ func EpochTable(table string) Option {
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	s := newSink(url, table, reflect.TypeFor[T](), nil, opts)
 	if s.staleRows != resync.Auto {
-		s.refuse(errors.New("DeleteStaleRows and KeepStaleRows apply only to ChangeSink"))
+		s.reject(errors.New("DeleteStaleRows and KeepStaleRows apply only to ChangeSink"))
 	}
 	return sinkOf[T](s, nil)
 }
@@ -66,7 +66,7 @@ func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Cha
 	s := newSink(url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true
 	if len(s.keys) == 0 {
-		s.refuse(errors.New("ChangeSink requires mysql.Key to identify the row that a change applies to"))
+		s.reject(errors.New("ChangeSink requires mysql.Key to identify the row that a change applies to"))
 	}
 	return sinkOf[flow.Change[T]](s, nil)
 }
@@ -95,26 +95,26 @@ func newSink(url, table string, row reflect.Type, at []int, opts []Option) *sink
 	s := &sink{epochs: name{table: "weir_epochs"}}
 	var err error
 	s.server, err = parseURL(url)
-	s.refuse(err)
+	s.reject(err)
 	s.table, err = parseName("the table", table)
-	s.refuse(err)
+	s.reject(err)
 	for _, o := range opts {
 		o.apply(s)
 	}
 	s.fields, err = dbrow.Fields(row, "mysql")
-	s.refuse(err)
+	s.reject(err)
 	for i := range s.fields {
 		s.fields[i].Index = slices.Concat(at, s.fields[i].Index)
 	}
 	for _, k := range s.keys {
 		if !slices.ContainsFunc(s.fields, func(f dbrow.Field) bool { return f.Column == k }) {
-			s.refuse(fmt.Errorf("Key names the column %q, which matches no field of %s", k, row))
+			s.reject(fmt.Errorf("Key names the column %q, which matches no field of %s", k, row))
 		}
 	}
 	return s
 }
 
-func (s *sink) refuse(err error) {
+func (s *sink) reject(err error) {
 	if s.err == nil && err != nil {
 		s.err = userFailure("%w", err)
 	}
@@ -191,7 +191,7 @@ func (s *sink) keyOf(record reflect.Value) string {
 		from := len(key)
 		var err error
 		if key, err = appendLiteral(key, record.FieldByIndex(f.Index), true); err != nil || string(key[from:]) == null {
-			return "" // it is refused where it is written
+			return "" // it is rejected where it is written
 		}
 		key = append(key, ',')
 	}

@@ -83,7 +83,7 @@ func Changes[T any](url, table string, opts ...SourceOption) operator.Source[flo
 func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	names, tables, err := dbrow.Tables(reflect.TypeFor[T](), "mysql")
-	s.refuse(err)
+	s.reject(err)
 	for i, t := range tables {
 		s.add(names[i], t)
 	}
@@ -101,11 +101,11 @@ func newSource(url string, bounded bool) *source {
 	s := &source{bounded: bounded}
 	var err error
 	s.server, err = parseURL(url)
-	s.refuse(err)
+	s.reject(err)
 	return s
 }
 
-func (s *source) refuse(err error) {
+func (s *source) reject(err error) {
 	if s.err == nil && err != nil {
 		s.err = userFailure("%w", err)
 	}
@@ -113,13 +113,13 @@ func (s *source) refuse(err error) {
 
 func (s *source) addOne(table string, row reflect.Type) {
 	t, err := dbrow.NewTable(row, "mysql")
-	s.refuse(err)
+	s.reject(err)
 	s.add(table, t)
 }
 
 func (s *source) add(table string, t dbrow.Table) {
 	n, err := parseName("the table", table)
-	s.refuse(err)
+	s.reject(err)
 	added := &sourceTable{name: n, configured: n, Table: t}
 	if s.server != nil {
 		added.name.database = cmp.Or(n.database, s.database)
@@ -136,7 +136,7 @@ func (s *source) with(opts []SourceOption) *source {
 
 func (s *source) driver() *cdc.Driver[lane, place] {
 	if len(s.tables) == 0 {
-		s.refuse(errors.New("there is no table to read"))
+		s.reject(errors.New("there is no table to read"))
 	}
 	s.loading.Supervised = !slices.ContainsFunc(s.tables, func(t *sourceTable) bool { return !t.Supervised })
 	d := &cdc.Driver[lane, place]{Err: s.err, Options: s.loading, Start: placeOf, Open: s.openChangelog}

@@ -118,9 +118,9 @@ func (w tableWriter) absentFrom(other string) string {
 
 var errLargeRow = errors.New("raise max_allowed_packet")
 
-// put runs a statement for some rows. Unless refuse is nil, it finds those that the server rejects by bisection, because a
+// put runs a statement for some rows. Unless reject is nil, it finds those that the server rejects by bisection, because a
 // statement that fails has no effect.
-func (c *connection) put(ctx context.Context, s statement, rows []row, refuse func(int, error) error) error {
+func (c *connection) put(ctx context.Context, s statement, rows []row, reject func(int, error) error) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -147,20 +147,20 @@ func (c *connection) put(ctx context.Context, s statement, rows []row, refuse fu
 				return err
 			}
 		}
-		if err == nil || refuse == nil {
+		if err == nil || reject == nil {
 			return err
 		}
 	}
 	switch half := len(rows) / 2; {
-	case half == 0 && refuse == nil:
+	case half == 0 && reject == nil:
 		return userFailure("%w", err)
 	case half == 0:
-		return refuse(rows[0].index, err)
+		return reject(rows[0].index, err)
 	default:
-		if err := c.put(ctx, s, rows[:half], refuse); err != nil {
+		if err := c.put(ctx, s, rows[:half], reject); err != nil {
 			return err
 		}
-		return c.put(ctx, s, rows[half:], refuse)
+		return c.put(ctx, s, rows[half:], reject)
 	}
 }
 

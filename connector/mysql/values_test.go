@@ -144,7 +144,7 @@ func TestValues(t *testing.T) {
 	})
 }
 
-// TestRefusedValues: what a field can't hold is a bad record, and never another value. An update that mends the row brings it.
+// TestRefusedValues: what a field can't hold is a bad record, and never another value. An update that corrects the row brings it.
 func TestRefusedValues(t *testing.T) {
 	over(t, func(t *testing.T, d database) {
 		d.do(t, "SET SESSION sql_mode = ''")

@@ -55,10 +55,10 @@ func (t *transaction) appendAll(ctx context.Context, records reflect.Value, reje
 	return t.failed("writing to table "+t.shape.table.String(), err)
 }
 
-// rejecting returns the handler of rejected records. It is refuse, except in SQL, which has no bad-record policy to offer.
-func (t *transaction) rejecting(records reflect.Value, refuse func(int, error) error) func(int, error) error {
+// rejecting returns the handler of rejected records. It is reject, except in SQL, which has no bad-record policy to offer.
+func (t *transaction) rejecting(records reflect.Value, reject func(int, error) error) func(int, error) error {
 	if !t.sqlSink {
-		return refuse
+		return reject
 	}
 	return func(i int, err error) error {
 		record := records.Index(i)

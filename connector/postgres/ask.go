@@ -17,7 +17,7 @@ import (
 
 // judge asks the server for what only it can tell: whether it takes a value. It casts the value as
 // the commit will, and writes nothing. The writer asks before a value leaves its buffer, so no epoch
-// has one that was refused.
+// has one that was rejected.
 type judge struct {
 	connect func(context.Context) (*pgx.Conn, error)
 	conn    *pgx.Conn // borrowed from the writer's pool; nil if it is not open
@@ -38,14 +38,14 @@ const (
 	answerWait = time.Minute
 )
 
-// refused is the server's answer to a question.
-type refused struct {
+// rejectedValue is the server's answer to a question.
+type rejectedValue struct {
 	question
 	err error
 }
 
-func (r *refused) Error() string { return r.err.Error() }
-func (r *refused) Unwrap() error { return r.err }
+func (r *rejectedValue) Error() string { return r.err.Error() }
+func (r *rejectedValue) Unwrap() error { return r.err }
 
 // ask gives the first refusal, or why there is no answer.
 func (j *judge) ask(ctx context.Context, of []question, columns []column, rows []byte) error {
@@ -59,20 +59,20 @@ func (j *judge) ask(ctx context.Context, of []question, columns []column, rows [
 	return nil
 }
 
-// search finds the value that the server refuses among others.
+// search finds the value that the server rejects among others.
 func (j *judge) search(ctx context.Context, of []question, columns []column, rows []byte) error {
 	err := j.send(ctx, of, columns, rows)
-	if err != nil && mends(err) { // the connection had been idle, or the server was restarted
+	if err != nil && isRetryable(err) { // the connection had been idle, or the server was restarted
 		j.close()
 		err = j.send(ctx, of, columns, rows)
 	}
 	_, answered := errors.AsType[*pgconn.PgError](err)
 	_, apart := errors.AsType[*flow.Failure](err) // from the server at all
-	if !answered || apart || mends(err) {
+	if !answered || apart || isRetryable(err) {
 		return err
 	}
 	if len(of) == 1 {
-		return &refused{of[0], err}
+		return &rejectedValue{of[0], err}
 	}
 	if err := j.search(ctx, of[:len(of)/2], columns, rows); err != nil {
 		return err
@@ -167,7 +167,7 @@ func (o *options) castable(ctx context.Context, conn *pgx.Conn, fields []dbrow.F
 			continue
 		}
 		_, err := conn.PgConn().Prepare(ctx, "", "SELECT CAST($1 AS "+c.sql+")", []uint32{c.staged})
-		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && !mends(err) {
+		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && !isRetryable(err) {
 			return o.unfit(fields[i], fmt.Errorf("%s; %s", pg.Message, writeOtherType))
 		}
 		if err != nil {

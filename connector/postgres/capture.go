@@ -96,7 +96,7 @@ func (c *capture) leaveOutInvalid(ctx context.Context, conn *pgx.Conn) error {
 	for i, t := range c.tables {
 		if err := c.only(i).checkOnlyTable(ctx, conn); err == nil {
 			valid = append(valid, t)
-		} else if mends(err) {
+		} else if isRetryable(err) {
 			return err
 		}
 	}

@@ -32,7 +32,7 @@ type column struct {
 	digits, scale int
 	// labels are those of an enum; none for others.
 	labels []string
-	// full says that NULL is refused.
+	// full says that NULL is rejected.
 	full bool
 	// domain says that the column's type has constraints of its own.
 	domain bool

@@ -111,7 +111,7 @@ func (c *connection) open(ctx context.Context) error {
 
 const epochColumns = " (job text, sink text, attempt bigint NOT NULL, epoch bigint NOT NULL, nonce text NOT NULL, written timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (job, sink))"
 
-// Begin sets the server's limits for the transaction only. A pool such as PgBouncer refuses or shares those of a session.
+// Begin sets the server's limits for the transaction only. A pool such as PgBouncer rejects or shares those of a session.
 func (c *connection) Begin(ctx context.Context, tables string) (err error) {
 	if err := c.open(ctx); err != nil {
 		return err
@@ -152,7 +152,7 @@ func (c *connection) Close() error {
 }
 
 func (*connection) Retry(err error, _ time.Duration) (time.Duration, bool) {
-	return 300 * time.Millisecond, mends(err) || mayHaveChanged(err)
+	return 300 * time.Millisecond, isRetryable(err) || mayHaveChanged(err)
 }
 
 func (c *connection) Marker(ctx context.Context, o claim.Origin) (m claim.Mark, there bool, err error) {

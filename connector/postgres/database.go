@@ -42,10 +42,10 @@ func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
 		o.source(s)
 	}
 	if s.skipAlter {
-		s.refuse("a replication reads a table again after ALTER TABLE: remove %s", s.optionName("postgres.SkipAlter", "'skip-alter'"))
+		s.reject("a replication reads a table again after ALTER TABLE: remove %s", s.optionName("postgres.SkipAlter", "'skip-alter'"))
 	}
 	if s.loading.Incremental {
-		s.refuse("the snapshots of a replication are always incremental: remove %s from its source",
+		s.reject("the snapshots of a replication are always incremental: remove %s from its source",
 			s.optionName("postgres.IncrementalSnapshot", "'scan.incremental.snapshot.enabled'"))
 	}
 	if s.err != nil {

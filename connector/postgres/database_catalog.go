@@ -239,7 +239,7 @@ func (c *databaseCatalog) publishOrBlock(ctx context.Context, f *foundTable) err
 	case err == nil, hasCode(err, "55P03", "42P01", "42710", "40P01"):
 		c.checkAgain()
 		return nil
-	case mends(err):
+	case isRetryable(err):
 		return err
 	default:
 		return c.block(f, err)

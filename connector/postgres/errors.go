@@ -19,7 +19,7 @@ func (o *options) failure(doing string, err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return fmt.Errorf("postgres: %s: %w", doing, err)
 	}
-	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: mends(err)}
+	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: isRetryable(err)}
 	advice := ""
 	code, remedies := o.remedies(err)
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -127,7 +127,7 @@ func (c *committer) Explain(doing string, shares []txsink.Share, err error) erro
 	}
 	err = c.failure(doing+" to "+c.Tables(len(shares)), err)
 	pg, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok || mends(pg) || pg.Code[:2] == "28" || pg.Code[:2] == "42" && pg.Code != "42846" {
+	if !ok || isRetryable(pg) || pg.Code[:2] == "28" || pg.Code[:2] == "42" && pg.Code != "42846" {
 		return err // it is not about the rows
 	}
 	literal := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
@@ -139,9 +139,9 @@ func (c *committer) Explain(doing string, shares []txsink.Share, err error) erro
 		Suffix("run UPDATE %s SET attempt = %d, epoch = %d WHERE %s", quoted(c.epochs), at.Attempt, at.Epoch, strings.Join(sinks, " OR ")))}
 }
 
-// mends reports whether the same can succeed at another time, without anybody changing anything. The
+// isRetryable reports whether the same can succeed at another time, without anybody changing anything. The
 // classes are those of PostgreSQL's docs, "PostgreSQL Error Codes".
-func mends(err error) bool {
+func isRetryable(err error) bool {
 	if f, ok := errors.AsType[*flow.Failure](err); ok {
 		return f.Retryable
 	}
@@ -156,7 +156,7 @@ func mends(err error) bool {
 	case "08P01":
 		// The server says so of data that it can't read; PgBouncer, with FATAL, of nearly everything
 		// (its src/proto.c, send_pooler_error).
-		return cmp.Or(pg.SeverityUnlocalized, pg.Severity) != "ERROR" && !refusedByPool(pg.Message)
+		return cmp.Or(pg.SeverityUnlocalized, pg.Severity) != "ERROR" && !rejectedByPool(pg.Message)
 	case "25006", // read only: a server that was the primary, and is a standby now
 		"25P03", "25P04": // a transaction that stood still, as where the checkpoint storage did not answer
 		return true
@@ -170,9 +170,9 @@ func mends(err error) bool {
 	return false
 }
 
-// refusedByPool reports whether an error of PgBouncer is permanent (its src/client.c). Only the text tells, because
+// rejectedByPool reports whether an error of PgBouncer is permanent (its src/client.c). Only the text tells, because
 // PgBouncer reports all its errors as 08P01.
-func refusedByPool(message string) bool {
+func rejectedByPool(message string) bool {
 	for _, s := range []string{"authentication failed", "no such", "does not exist", "unsupported", "rejected", "SSL required", "not allowed", "no username"} {
 		if strings.Contains(message, s) {
 			return true

@@ -317,7 +317,7 @@ func numberAt(v reflect.Value, i int) float64 {
 }
 
 // tooLarge reports whether a column of type real would turn a number into infinity, as pgx does
-// (pgtype/float4.go) and the server's own cast refuses.
+// (pgtype/float4.go) and the server's own cast rejects.
 func tooLarge(f float64) bool { return math.IsInf(float64(float32(f)), 0) && !math.IsInf(f, 0) }
 
 func inUTC(t time.Time) (time.Time, error) {

@@ -76,7 +76,7 @@ func describe(oids ...uint32) (all []pgconn.FieldDescription) {
 	return all
 }
 
-// TestRefusedWhereItIsWritten: what the server would refuse at the commit is told before the epoch
+// TestRefusedWhereItIsWritten: what the server would reject at the commit is told before the epoch
 // is committed, when the job can still go on without it.
 func TestRefusedWhereItIsWritten(t *testing.T) {
 	type line struct{ V any }
@@ -231,8 +231,8 @@ func TestFits(t *testing.T) {
 // told is the error that a job fails with where append refuses a record.
 func (w *writer[T]) told(err error) error {
 	w.task = &operator.WriterContext{}
-	if r, ok := errors.AsType[*refused](err); ok {
-		return w.refuse(r, nil, flow.MinTime)
+	if r, ok := errors.AsType[*rejectedValue](err); ok {
+		return w.reject(r, nil, flow.MinTime)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ var (
 )
 
 // checkJSON looks at a JSON text. Type json wants its syntax only; jsonb reads what escapes and
-// numbers mean, and refuses \u0000 and surrogates that are no pair (PostgreSQL's docs, "JSON Types").
+// numbers mean, and rejects \u0000 and surrogates that are no pair (PostgreSQL's docs, "JSON Types").
 func (c *column) checkJSON(b []byte, binary bool) (ask bool, err error) {
 	if !json.Valid(b) {
 		return false, errNoJSON
@@ -94,7 +94,7 @@ func escaped(b []byte, i int) (r rune) {
 	return r
 }
 
-// skipNumber gives the index of a number's last character, and whether jsonb may refuse it for its size.
+// skipNumber gives the index of a number's last character, and whether jsonb may reject it for its size.
 func skipNumber(b []byte, i int) (end int, long bool) {
 	from, exponent := i, 0
 	for ; i < len(b); i++ {

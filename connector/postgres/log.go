@@ -253,11 +253,11 @@ func (d *decoder) emitChange(r *relation, what byte, old, row []value) {
 	switch what {
 	case 'I':
 		if _, err := d.emit(r, row, old, flow.Inserted); err != nil {
-			d.refuse(r, row, flow.Inserted, err)
+			d.reject(r, row, flow.Inserted, err)
 		}
 	case 'D':
 		if _, err := d.emit(r, old, nil, flow.Deleted); err != nil {
-			d.refuse(r, old, flow.Deleted, err)
+			d.reject(r, old, flow.Deleted, err)
 		}
 	default:
 		// An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.
@@ -269,7 +269,7 @@ func (d *decoder) emitChange(r *relation, what byte, old, row []value) {
 			if before {
 				d.changelog.To.Undo()
 			}
-			d.refuse(r, row, flow.UpdatedTo, err)
+			d.reject(r, row, flow.UpdatedTo, err)
 		}
 	}
 }
@@ -334,8 +334,8 @@ func (d *decoder) fill(r *relation, row, old []value) error {
 
 var errUnsent = errors.New("the WAL omits the value because it is an unchanged TOAST value; run ALTER TABLE … REPLICA IDENTITY FULL, or make the field a postgres.Maybe")
 
-// refuse hands over a row that can't be read, with its key.
-func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err error) {
+// reject hands over a row that can't be read, with its key.
+func (d *decoder) reject(r *relation, row []value, kind flow.ChangeKind, err error) {
 	var raw []byte
 	for i, v := range row {
 		if (r.key[i] || v.kind == 't') && len(raw) < operator.MaxBadRaw {

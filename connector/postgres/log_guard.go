@@ -44,7 +44,7 @@ var errUnchecked = errors.New("a transaction has altered a table or omitted a la
 
 // fail handles an error, which may be nil, that concerns one table. It returns nil if only that table stops.
 func (g *guard) fail(b *tableBaseline, err error) error {
-	if err == nil || mends(err) {
+	if err == nil || isRetryable(err) {
 		return err
 	}
 	b.Publication = "" // The baseline no longer shows that the table has been published all along.

@@ -61,7 +61,7 @@ func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*tableDefinitio
 	return found[0], readColumns(ctx, conn, found, true)
 }
 
-// try reads no row of the table, and so finds out whether the user may. A policy that hides rows is refused where the log has them.
+// try reads no row of the table, and so finds out whether the user may. A policy that hides rows is rejected where the log has them.
 func (t *sourceTable) try(ctx context.Context, conn *pgx.Conn, followed bool) error {
 	security := "on"
 	if followed {
@@ -127,7 +127,7 @@ func userFailure(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.During("postgres", fmt.Errorf(format, args...))}
 }
 
-// checkServer refuses a server that keeps no log that can be read.
+// checkServer rejects a server that keeps no log that can be read.
 func checkServer(version int, level string) error {
 	switch {
 	case version < 140000:

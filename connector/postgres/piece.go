@@ -170,7 +170,7 @@ func (c *copying) Read(ctx context.Context, to dbrow.To) (done bool, err error) 
 
 func (c *copying) Position() (piece, int, int64) { return c.at, c.size, c.at.Estimate }
 
-// add adds a row of a snapshot, or refuses it, and returns its size.
+// add adds a row of a snapshot, or rejects it, and returns its size.
 func (t *sourceTable) add(row [][]byte, at flow.Time, to dbrow.To, texts *dbrow.Texts, where func() string) (size int) {
 	record := to.Next()
 	p := t.In(record)

@@ -92,7 +92,7 @@ type options struct {
 	}
 }
 
-func (o *options) refuse(format string, args ...any) {
+func (o *options) reject(format string, args ...any) {
 	if o.err == nil {
 		o.err = &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("postgres: "+format, args...)}
 	}
@@ -103,7 +103,7 @@ func (o *options) refuse(format string, args ...any) {
 func Key(columns ...string) Option {
 	return option(func(o *options) {
 		if len(columns) == 0 {
-			o.refuse("Key() names no column; omit it to append rows")
+			o.reject("Key() names no column; omit it to append rows")
 		}
 		o.keys = slices.Clone(columns)
 	})
@@ -118,7 +118,7 @@ func EpochTable(table string) Option {
 func (o *options) identifier(what, name string) pgx.Identifier {
 	id := pgx.Identifier(strings.Split(name, "."))
 	if len(id) > 2 || slices.Contains(id, "") {
-		o.refuse(`%s is %q; it must be "table" or "schema.table"`, what, name)
+		o.reject(`%s is %q; it must be "table" or "schema.table"`, what, name)
 	}
 	return id
 }
@@ -131,7 +131,7 @@ func (o *options) identifier(what, name string) pgx.Identifier {
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	s := newSink[T](url, table, reflect.TypeFor[T](), nil, opts)
 	if s.staleRows != resync.Auto {
-		s.refuse("DeleteStaleRows and KeepStaleRows apply only to ChangeSink")
+		s.reject("DeleteStaleRows and KeepStaleRows apply only to ChangeSink")
 	}
 	return s
 }
@@ -144,7 +144,7 @@ func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Cha
 	s := newSink[flow.Change[T]](url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true
 	if len(s.keys) == 0 {
-		s.refuse("ChangeSink requires postgres.Key to identify the row that a change applies to")
+		s.reject("ChangeSink requires postgres.Key to identify the row that a change applies to")
 	}
 	return s
 }
@@ -160,18 +160,18 @@ func newSink[T any](url, table string, row reflect.Type, at []int, opts []Option
 	}
 	config, err := parseConfig(url)
 	if err != nil {
-		s.refuse("the URL cannot be parsed: %w", err) // it shows no password
+		s.reject("the URL cannot be parsed: %w", err) // it shows no password
 	}
 	s.config = config
 	if s.fields, err = dbrow.Fields(row, "pg"); err != nil {
-		s.refuse("%w", err)
+		s.reject("%w", err)
 	}
 	for i := range s.fields {
 		s.fields[i].Index = slices.Concat(at, s.fields[i].Index)
 	}
 	for _, k := range s.keys {
 		if !slices.ContainsFunc(s.fields, func(f dbrow.Field) bool { return f.Column == k }) {
-			s.refuse("Key names the column %q, which matches no field of %s", k, row)
+			s.reject("Key names the column %q, which matches no field of %s", k, row)
 		}
 	}
 	return s

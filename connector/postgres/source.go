@@ -35,7 +35,7 @@ func (o sourceOption) source(s *source) { o(s) }
 func Slot(name string) SourceOption {
 	return sourceOption(func(s *source) {
 		if !slotName.MatchString(name) {
-			s.refuse("the slot name %q is invalid; it may have up to 50 lower-case letters, digits and underscores", name)
+			s.reject("the slot name %q is invalid; it may have up to 50 lower-case letters, digits and underscores", name)
 		}
 		s.slot = name
 	})
@@ -64,7 +64,7 @@ func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlte
 func IncrementalSnapshot(chunkRows int) SourceOption {
 	return sourceOption(func(s *source) {
 		if err := s.loading.SetIncremental(chunkRows); err != nil {
-			s.refuse("%w", err)
+			s.reject("%w", err)
 		}
 	})
 }
@@ -74,7 +74,7 @@ func IncrementalSnapshot(chunkRows int) SourceOption {
 func SnapshotConnections(n int) SourceOption {
 	return sourceOption(func(s *source) {
 		if err := s.loading.SetConnections(n); err != nil {
-			s.refuse("%w", err)
+			s.reject("%w", err)
 		}
 	})
 }
@@ -164,7 +164,7 @@ func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Ch
 	s := newSource(url, false)
 	names, tables, err := dbrow.Tables(reflect.TypeFor[T](), "pg")
 	if err != nil {
-		s.refuse("%w", err)
+		s.reject("%w", err)
 	}
 	for i, t := range tables {
 		s.add(names[i], t)
@@ -184,7 +184,7 @@ func newSource(url string, bounded bool) *source {
 	s.reads = true
 	config, err := parseConfig(url)
 	if err != nil {
-		s.refuse("the URL cannot be parsed: %w", err)
+		s.reject("the URL cannot be parsed: %w", err)
 	}
 	s.url = url
 	s.config = config
@@ -194,7 +194,7 @@ func newSource(url string, bounded bool) *source {
 func (s *source) addOne(name string, row reflect.Type) {
 	t, err := dbrow.NewTable(row, "pg")
 	if err != nil {
-		s.refuse("%w", err)
+		s.reject("%w", err)
 	}
 	s.add(name, t)
 }
@@ -209,7 +209,7 @@ func (s *source) with(opts []SourceOption) *source {
 		o.source(s)
 	}
 	if len(s.tables) == 0 {
-		s.refuse("there is no table to read")
+		s.reject("there is no table to read")
 	}
 	if s.slot == "" && s.config != nil && len(s.tables) > 0 {
 		s.slot = slotOf(s.config.Database)

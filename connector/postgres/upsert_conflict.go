@@ -44,7 +44,7 @@ func (u *upsert) resolve(ctx context.Context, conflict *pgconn.PgError) (added i
 			break
 		}
 		updates = append(updates, update)
-		if added, err = u.attempt(ctx, u.statements(updates)); err == nil || mends(err) {
+		if added, err = u.attempt(ctx, u.statements(updates)); err == nil || isRetryable(err) {
 			return added, err
 		}
 		next := asConflict(err)

@@ -162,7 +162,7 @@ func float(b []byte) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64(b))
 }
 
-// checkedFloat is like [dbrow.Float], but refuses a finite number that would become infinite.
+// checkedFloat is like [dbrow.Float], but rejects a finite number that would become infinite.
 func checkedFloat(t reflect.Type) func(unsafe.Pointer, float64) error {
 	switch t.Kind() {
 	case reflect.Float64:

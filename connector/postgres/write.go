@@ -168,8 +168,8 @@ func (w *writer[T]) Write(b *flow.Batch[T]) error {
 			continue
 		}
 		n, err := w.add(v)
-		if r, ok := errors.AsType[*refused](err); ok {
-			err = w.refuse(r, fmt.Appendf(nil, "%+v", b.Values[i]), b.Time(i))
+		if r, ok := errors.AsType[*rejectedValue](err); ok {
+			err = w.reject(r, fmt.Appendf(nil, "%+v", b.Values[i]), b.Time(i))
 			w.count++
 		}
 		if err != nil {
@@ -308,7 +308,7 @@ func (w *writer[T]) append(v reflect.Value) error {
 			err = errNull
 		}
 		if err != nil {
-			return &refused{question{record: w.count + 1, column: i}, err}
+			return &rejectedValue{question{record: w.count + 1, column: i}, err}
 		}
 		if buf == nil {
 			continue
@@ -335,9 +335,9 @@ func (w *writer[T]) flush() error {
 			defer func() { *slot, w.judge.conn = w.judge.conn, nil }()
 			return w.judge.ask(w.task.Context, w.asks, w.takes, w.buf)
 		})
-		r, ok := errors.AsType[*refused](err)
+		r, ok := errors.AsType[*rejectedValue](err)
 		if ok {
-			if err := w.refuse(r, slices.Clone(w.buf[r.from:r.to]), flow.MinTime); err != nil {
+			if err := w.reject(r, slices.Clone(w.buf[r.from:r.to]), flow.MinTime); err != nil {
 				return err
 			}
 			w.cut(r.row)

@@ -25,7 +25,7 @@ type Loader interface {
 
 // Chunk is a part of a table.
 type Chunk interface {
-	// Next adds one row to the changelog, or refuses it. It reports false after the last.
+	// Next adds one row to the changelog, or rejects it. It reports false after the last.
 	Next(ctx context.Context, at flow.Time) (bool, error)
 	Watch(ctx context.Context) (stop func())
 	// Cursor returns the key of the row that Next has just read, or nil if the chunk ignores the limit.

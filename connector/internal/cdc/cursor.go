@@ -93,8 +93,8 @@ func (d *doubts) take(t *Table, seen bool) (rows []int, keys [][]byte) {
 type doubtfulPage[T, P any] struct {
 	dbrow.Changes[T, P]
 	doubts *doubts
-	// refused has the bad records whose position in the page is not known yet.
-	refused []operator.BadRecord
+	// rejected has the bad records whose position in the page is not known yet.
+	rejected []operator.BadRecord
 }
 
 func (p *doubtfulPage[T, P]) Undo() {
@@ -108,7 +108,7 @@ func (p *doubtfulPage[T, P]) Refuse(bad operator.BadRecord) {
 	if len(p.doubts.rows) == 0 {
 		p.Page.Refuse(bad)
 	} else {
-		p.refused = append(p.refused, bad)
+		p.rejected = append(p.rejected, bad)
 	}
 }
 
@@ -117,10 +117,10 @@ func (p *doubtfulPage[T, P]) finish() {
 	if len(p.doubts.omitted) > 0 {
 		omit(&p.Page.Batch, p.doubts.omitted)
 	}
-	for _, bad := range p.refused {
+	for _, bad := range p.rejected {
 		p.Page.Refuse(bad)
 	}
-	p.refused = nil
+	p.rejected = nil
 	*p.doubts = doubts{}
 }
 

@@ -317,7 +317,7 @@ func (c *Captured) admits(row []Value) bool {
 	}
 	o := c.screen.admit(c.tracker, row)
 	if o != nil {
-		c.refuse(o, c.Table, c.screen.row)
+		c.block(o, c.Table, c.screen.row)
 	}
 	return o == nil
 }

@@ -130,7 +130,7 @@ func (c *Captured) preparePartitions(ctx context.Context) (ready bool, _ error) 
 		cause = fmt.Sprintf("it cannot be partitioned by %s (%v): change %s", fields, err, t.partitionOption())
 	}
 	if cause != "" {
-		c.refuse(&obstacle{cause: cause}, &Table{}, nil)
+		c.block(&obstacle{cause: cause}, &Table{}, nil)
 		c.obstacle = nil
 		c.pace.Retry = time.Now().Add(min(c.pace.Pause, probeWait))
 	}

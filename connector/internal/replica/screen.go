@@ -122,8 +122,8 @@ const (
 	maxBlockedWait = 5 * time.Minute
 )
 
-// refuse blocks the table because of a row, which has the columns of the target.
-func (c *Captured) refuse(o *obstacle, of *Table, row []Value) {
+// block blocks the table because of a row, which has the columns of the target.
+func (c *Captured) block(o *obstacle, of *Table, row []Value) {
 	for _, i := range of.Key {
 		o.key = append(o.key, bytes.Clone(row[i].Text))
 	}

@@ -165,7 +165,7 @@ type reselect func(d *Definition, keys [][]Value, found func(i int, row []Value)
 // complete replaces the [Unchanged] values of the incomplete rows by the present ones. A row that no longer exists gets NULL: a
 // later change in the log deletes it, or moves it to another key and is completed in turn.
 func (t *Tracker) complete(query reselect) error {
-	refused := false
+	rejected := false
 	for len(t.incomplete) > 0 {
 		first := t.incomplete[0]
 		var records []int
@@ -198,10 +198,10 @@ func (t *Tracker) complete(query reselect) error {
 				o = first.screen.messages.admit(rows[i])
 			}
 			if o != nil {
-				first.table.refuse(o, first.screen.table, rows[i])
+				first.table.block(o, first.screen.table, rows[i])
 				first.table.obstacle = nil // A change that has been read since may have corrected it. The reload finds out.
 				t.records[records[i]].Op = 0
-				refused = true
+				rejected = true
 			}
 		})
 		if err != nil {
@@ -221,7 +221,7 @@ func (t *Tracker) complete(query reselect) error {
 			t.bytes += len(data)
 		}
 	}
-	if refused {
+	if rejected {
 		t.records = slices.DeleteFunc(t.records, func(r Record) bool { return r.Op == 0 })
 	}
 	return nil

@@ -67,8 +67,8 @@ func Last(shares []Share) claim.Mark {
 	return slices.MaxFunc(shares, func(a, b Share) int { return cmp.Compare(a.Last().Epoch, b.Last().Epoch) }).Last()
 }
 
-// Runs passes over staged rows, in the same order every time. refuse applies the bad-record policy to one of them.
-type Runs func(do func(rows *flow.Rows, refuse func(i int, err error) error) error) error
+// Runs passes over staged rows, in the same order every time. reject applies the bad-record policy to one of them.
+type Runs func(do func(rows *flow.Rows, reject func(i int, err error) error) error) error
 
 // Stage is implemented by the committer of a connector.Sink with transactions, so that another [Sink] can use its writers.
 type Stage interface {

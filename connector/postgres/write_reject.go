@@ -9,9 +9,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// refuse hands over a record that the table does not take. What becomes of it is the user's choice: it returns an error where the job is to
+// reject hands over a record that the table does not take. What becomes of it is the user's choice: it returns an error where the job is to
 // fail.
-func (w *writer[T]) refuse(r *refused, raw []byte, t flow.Time) error {
+func (w *writer[T]) reject(r *rejectedValue, raw []byte, t flow.Time) error {
 	record := fmt.Sprintf("record %d of this subtask", r.record)
 	field := fmt.Sprintf("the field for column %q of table %s", w.fields[r.column].Column, quoted(w.table))
 	where := record + ": " + field

@@ -16,6 +16,7 @@ import (
 type Cursor struct {
 	t     *Table
 	group flow.KeyGroup
+	hash  flow.Hash // of the last key that was sought
 	// The entries that Next visits begin with the first scope bytes of target. A scan continues in the later key groups.
 	scope    int
 	scanning bool
@@ -141,6 +142,7 @@ func (c *Cursor) atTarget() bool {
 // aim prepares a search for an entry of a key.
 func (c *Cursor) aim(k Key, order string) {
 	c.enter(flow.KeyGroupOf(k.Hash, len(c.t.owners)))
+	c.hash = k.Hash
 	c.wanted = appendKey(c.wanted[:0], k)
 	c.scope = len(c.wanted)
 	c.scanning = false
@@ -171,7 +173,7 @@ func (c *Cursor) search() {
 	if c.leaf != nil && c.version == c.t.version && string(c.wanted) >= string(c.target) && c.below(c.wanted) {
 		c.matched = min(c.matched, commonPrefix(c.wanted, c.target))
 	} else {
-		c.leafRange = c.t.descend(c.group, c.wanted)
+		c.leafRange = c.t.leafOf(c.group, c.hash, c.wanted)
 		c.version = c.t.version
 		c.found = leafHeader
 		c.matched = 0

@@ -64,7 +64,7 @@ func (d *Directory) Close() {
 // as a row, so a full cache admits few. Those that are read often are admitted eventually.
 func (d *Directory) admits() bool {
 	d.misses++
-	return d.memory+2*blockSize <= d.maxMemory || d.misses%61 == 0 && d.maxMemory > blockSize
+	return d.memory+2*blockSize <= d.maxMemory || d.misses%251 == 0 && d.maxMemory > blockSize
 }
 
 // trim evicts blocks until the cache is within its limit. A block that has been read gets a second chance.

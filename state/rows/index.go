@@ -32,6 +32,7 @@ type index struct {
 	capacity int64
 	accesses int64
 	path     []ancestor
+	ahead    *lookahead // nil unless keys have been prefetched
 }
 
 // ancestor is an inner page on the path to a leaf, with the index of the child that the path follows.
@@ -88,16 +89,22 @@ func (x *index) descend(g flow.KeyGroup, key []byte) (r leafRange) {
 	for r.leaf = x.load(g, rootNumber); isInner(r.leaf); r.leaf = x.load(g, r.number) {
 		p := inner(r.leaf)
 		i := p.route(key)
-		if i > 0 {
-			r.lower = p.separator(i)
-		}
-		if i+1 < p.len() {
-			r.upper = p.separator(i + 1)
-		}
 		x.path = append(x.path, ancestor{r.number, p, i})
-		r.number = p.child(i)
+		r.follow(i)
 	}
 	return r
+}
+
+// follow narrows the range of an inner page to that of a child, which has yet to be loaded.
+func (r *leafRange) follow(child int) {
+	p := inner(r.leaf)
+	if child > 0 {
+		r.lower = p.separator(child)
+	}
+	if child+1 < p.len() {
+		r.upper = p.separator(child + 1)
+	}
+	r.number = p.child(child)
 }
 
 func (x *index) overfull(leaf []byte) bool {
@@ -111,6 +118,7 @@ func (x *index) split(g flow.KeyGroup, key []byte, offset int) {
 	if separator == nil {
 		return
 	}
+	x.reshape(g)
 	last := uint64(rootNumber)
 	if len(x.path) > 0 {
 		root := x.path[0].page
@@ -144,6 +152,7 @@ func (x *index) split(g flow.KeyGroup, key []byte, offset int) {
 
 // removeLeaf deletes the leaf of a key, and the ancestors that have no other child.
 func (x *index) removeLeaf(g flow.KeyGroup, key []byte) {
+	x.reshape(g)
 	x.delete(g, x.descend(g, key).number)
 	for _, parent := range slices.Backward(x.path) {
 		if parent.page.len() > 1 {

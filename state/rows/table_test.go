@@ -54,7 +54,7 @@ func TestRowsAreWrittenOnce(t *testing.T) {
 		t.Errorf("%d rows of 100 bytes take %d bytes in checkpoints and %d in memory: %+v", n, total, first.Bytes(), s)
 	}
 	savepoint := save(t, first, state.FormPortable)
-	first.table.DropSlice(0)
+	first.table.DropSlices(0, func() {})
 	save(t, first, state.FormLSM)
 	if left, err := os.ReadDir(filepath.Join(dir, "rows")); err != nil || len(left) > 0 {
 		t.Errorf("an empty table has the files %v: %v", left, err)
@@ -74,6 +74,37 @@ func TestRowsAreWrittenOnce(t *testing.T) {
 	}
 }
 
+// TestPrefetch changes a large index between the prefetch of a key and its use.
+func TestPrefetch(t *testing.T) {
+	task := openTask(t, nil, lsm.Options{})
+	r := rand.New(rand.NewPCG(60, 1))
+	m := model{}
+	keys := make([]rows.Key, rows.PrefetchKeys)
+	for round := range 600 {
+		near := r.IntN(2000)
+		for i := range keys {
+			keys[i] = keyOf(near+r.IntN(20), 0)
+		}
+		task.table.Prefetch(keys)
+		for _, k := range keys {
+			if round%8 == 7 {
+				task.table.Clear(k)
+				delete(m, k)
+				continue
+			}
+			task.cursor.Append(k, rowOf(0), "a short row", rows.Once())
+			m[k] = append(m[k], entry{strings.Clone(task.cursor.Order()), "a short row", rows.Once()})
+		}
+	}
+	m.expect(t, task)
+	task.table.Prefetch(keys[:1])
+	before := task.table.Stats().Accesses
+	task.table.Cursor().Seek(keys[0], "")
+	if n := task.table.Stats().Accesses - before; n != 1 {
+		t.Errorf("a prefetched key takes %d page accesses", n)
+	}
+}
+
 // TestExpiredSlicesAreNotCopied also bounds the segments by the rows that are alive.
 func TestExpiredSlicesAreNotCopied(t *testing.T) {
 	task := openTask(t, nil, lsm.Options{})
@@ -81,7 +112,7 @@ func TestExpiredSlicesAreNotCopied(t *testing.T) {
 		for key := range 1000 {
 			task.cursor.Append(keyOf(key, slice), "", rowOf(key), rows.Once())
 		}
-		task.table.DropSlice(slice - 3)
+		task.table.DropSlices(slice-3, func() {})
 		for task.Step() {
 		}
 	}
@@ -102,7 +133,7 @@ func TestQueries(t *testing.T) {
 		view := z.(state.Viewer).View()
 		_, err = write(task, z)
 		check(t, err)
-		task.table.DropSlice(0)
+		task.table.DropSlices(0, func() {})
 		save(t, task, state.FormLSM)
 
 		want := []string{rowOf(7), rowOf(17), rowOf(27), rowOf(37), rowOf(47), rowOf(57)}
@@ -181,16 +212,26 @@ func BenchmarkJoin(b *testing.B) {
 	store, err := newEnv(b, 32_000_000).Open(lsm.Options{Dir: b.TempDir(), MaxParallelism: 64})
 	check(b, err)
 	defer store.Close()
+	var tables [2]*rows.Table
 	var sides [2]*rows.Cursor
 	for i, name := range []string{"left", "right"} {
 		table, err := rows.Open(store, state.Descriptor{Operator: "join", Name: name})
 		check(b, err)
+		tables[i] = table
 		sides[i] = table.Cursor()
 	}
 	r := rand.New(rand.NewPCG(60, 0))
 	row := rowOf(0)
+	keys := make([]rows.Key, rows.PrefetchKeys)
 	for i := 0; b.Loop(); i++ {
-		k := randomKey(r, 1_000_000)
+		if i%len(keys) == 0 {
+			for j := range keys {
+				keys[j] = randomKey(r, 1_000_000)
+			}
+			tables[0].Prefetch(keys)
+			tables[1].Prefetch(keys)
+		}
+		k := keys[i%len(keys)]
 		sides[i%2].Append(k, "", row, rows.Once())
 		other := sides[1-i%2]
 		for ok := other.Seek(k, ""); ok; ok = other.Next() {

@@ -56,9 +56,11 @@ func (j *intervalJoin) startOf(slice int64) flow.Time { return flow.Time(slice) 
 
 func (j *intervalJoin) Open(ctx *operator.Context) error {
 	// In the earlier layouts, a negative count marks a row that has been matched.
-	return j.open(ctx, func(side int, k rows.Key, at flow.Time, row string, count int64) {
+	err := j.open(ctx, func(side int, k rows.Key, at flow.Time, row string, count int64) {
 		j.store(side, k, at, row, max(count, -count), count < 0)
 	})
+	j.ExportRows(j.export)
+	return err
 }
 
 func (j *intervalJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&j.joinCore, int(p), j} }

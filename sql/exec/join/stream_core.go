@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/state/rows"
 	"github.com/weirflow/weir/table"
 )
 
@@ -23,11 +24,12 @@ type joinCore struct {
 	pending []pendingPair
 
 	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
-	filter    eval.ChunkFunc
-	residual  eval.Program         // nil if matching keys are sufficient, or if there is a filter
-	candidate *rowenc.Builder      // the pair for which residual is evaluated
-	deferred  *base.DeferredErrors // of the residual condition, or nil
-	hashes    []flow.Hash
+	filter     eval.ChunkFunc
+	residual   eval.Program         // nil if matching keys are sufficient, or if there is a filter
+	candidate  *rowenc.Builder      // the pair for which residual is evaluated
+	deferred   *base.DeferredErrors // of the residual condition, or nil
+	hashes     []flow.Hash
+	prefetched []*rows.Table // the tables in whose slice 0 each row looks for its key
 }
 
 func newJoinCore(j *logical.Join, residual logical.Expr) joinCore {
@@ -79,11 +81,24 @@ func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	c.hashes = slices.Grow(c.hashes[:0], len(b.Values))
 	hashes := operator.HashesOf(b, base.HashRecords, c.hashes)
 	for i, h := range hashes {
+		if i%rows.PrefetchKeys == 0 && len(c.prefetched) > 0 {
+			c.prefetch(b.Values[i:min(i+rows.PrefetchKeys, len(hashes))], hashes[i:])
+		}
 		if err := in.join.process(in.side, h, b.Values[i].Key, b.Values[i].Row); err != nil {
 			return err
 		}
 	}
 	return c.flush()
+}
+
+func (c *joinCore) prefetch(records []rowenc.Encoded, hashes []flow.Hash) {
+	var keys [rows.PrefetchKeys]rows.Key
+	for i := range records {
+		keys[i] = rows.Key{Hash: hashes[i], Key: records[i].Key}
+	}
+	for _, t := range c.prefetched {
+		t.Prefetch(keys[:len(records)])
+	}
 }
 
 // pendingPair is an output row that has not been decoded yet.

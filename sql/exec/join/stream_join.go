@@ -123,6 +123,7 @@ func (s *streamJoin) openSide(ctx *operator.Context, side int) (err error) {
 	if err != nil {
 		return err
 	}
+	s.prefetched = append(s.prefetched, s.sides[side].Table)
 	if err := s.migrate(ctx, side); err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ func (j *temporalJoin) Open(ctx *operator.Context) error {
 		return err
 	}
 	j.current = j.tables[1].Cursor()
+	j.ExportRows(exportTemporalJoin)
 	return nil
 }
 

@@ -54,6 +54,7 @@ func runTimed[O operator.Operator](job *optest.KeyedJob[O], in *timedInput, afte
 			}
 		}
 		job.Send(side, records...)
+		job.ExportRows = len(records)%2 == 0
 		job.MaybeRestore(in.Rand)
 		in.watermark += in.Int64N(12)
 		job.Watermark(flow.Time(in.watermark))

@@ -6,9 +6,9 @@
 // both sides by their keys. Both use graceJoin for data that does not fit in memory, and a rangeIndex if the residual
 // predicate has inequalities.
 //
-// Streaming joins store encoded rows in keyed state, and probe them a row at a time (joinCore). streamJoin is the
-// regular, window and lookup join. intervalJoin and temporalJoin store each key's rows in event-time order, and delete
-// them as the watermark advances (timedJoin).
+// Streaming joins store encoded rows in the tables of package rows, and probe them a row at a time (joinCore). streamJoin
+// is the regular, window and lookup join. intervalJoin and temporalJoin store each key's rows in event-time order, and
+// delete them as the watermark advances (timedJoin).
 //
 // The Build functions and the methods of [Stages] are called while the graph is built. An operator belongs to its task. A
 // build stage is shared by the tasks of a process, and its table is immutable once it is published.

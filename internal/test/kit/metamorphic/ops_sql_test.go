@@ -16,7 +16,14 @@ import (
 // over others, and both must agree with its eval.
 var sqlOps = []*op{sqlOverOp, sqlLeadOp, sqlKeepFirstOp, sqlFirstInTimeOp, sqlMatchOp, sqlJoinOp, sqlSemiJoinOp, sqlGroupOp, sqlTopNOp}
 
-// sqlRow is a row of the tables a and b, which also have the event time as the column at, and of each result.
+// inputRow is a row of the tables a and b, which also have the event time as the column at.
+type inputRow struct {
+	K, V, T int64
+	// Padded sorts as V does. It makes a row so long that it is stored in a row file, and not in the index.
+	Padded string
+}
+
+// sqlRow has the numbers of an inputRow, and is a row of each result.
 type sqlRow struct{ K, V, T int64 }
 
 // timedRow is a row of a result to which the watermark still applies.
@@ -68,7 +75,11 @@ func buildQuery(b *build, n *node, text string, in []*sdk.Stream[Record]) *sdk.S
 	var tables []sql.Option
 	for i, s := range in {
 		name := string(rune('a' + i))
-		rows := sdk.Map(s, func(r Record) sqlRow { b.yield(r); return rowOf(n, r) }, b.named(n, name)...)
+		rows := sdk.Map(s, func(r Record) inputRow {
+			b.yield(r)
+			row := rowOf(n, r)
+			return inputRow{row.K, row.V, row.T, fmt.Sprintf("%024d", row.V)}
+		}, b.named(n, name)...)
 		tables = append(tables, sql.TimedTable(name, rows, "at"))
 	}
 	if !n.op.net {
@@ -182,7 +193,7 @@ var sqlMatchOp = sqlOp(op{name: "sql-match", net: true}, func(n *node) string {
 	return out
 })
 
-const joinCondition = "a.k = b.k AND a.v % 200 = b.v % 200 AND a.v + 400 < b.v"
+const joinCondition = "a.k = b.k AND a.v % 200 = b.v % 200 AND a.v + 400 < b.v AND a.padded < b.padded"
 
 func joins(a, b sqlRow) bool { return a.V%200 == b.V%200 && a.V+400 < b.V }
 

@@ -19,13 +19,13 @@ import (
 const sqlScript = `SET 'pipeline.name' = 'orders';
 SET 'execution.checkpointing.interval' = '100 ms';
 SET 'table.exec.state.ttl' = '1 d';
-CREATE TABLE orders (id bigint, customer bigint)
+CREATE TABLE orders (id bigint, customer bigint, note text)
 	WITH (connector = 'file', path = 'DIR/orders', format = 'json', 'source.monitor-interval' = '20 ms');
 CREATE TABLE payments (id bigint, cents bigint)
 	WITH (connector = 'file', path = 'DIR/payments', format = 'json', 'source.monitor-interval' = '20 ms');
 ` + sqlSinks + sqlOrdered + `
 CREATE TABLE upserts (k int PRIMARY KEY, v bigint) WITH (format = 'debezium-json') LIKE ticks (EXCLUDING ALL INCLUDING OPTIONS);
-CREATE VIEW joined AS SELECT o.id, o.customer, p.cents FROM orders o JOIN payments p ON o.id = p.id;
+CREATE VIEW joined AS SELECT o.id, o.customer, p.cents FROM orders o JOIN payments p ON o.id = p.id AND o.note <> p.cents::text;
 EXECUTE STATEMENT SET BEGIN
 	INSERT INTO paid SELECT id, cents FROM joined UNION ALL SELECT * FROM ordered;
 	INSERT INTO totals SELECT customer, count(*), sum(cents), max(cents) FROM joined GROUP BY customer
@@ -84,7 +84,7 @@ func (j *sqlJob) feed() {
 	for i := range ordersPerRound {
 		id := j.rounds*ordersPerRound + i
 		j.customers[id] = j.random.IntN(40)
-		fmt.Fprintf(&orders, `{"id":%d,"customer":%d}`+"\n", id, j.customers[id])
+		fmt.Fprintf(&orders, `{"id":%d,"customer":%d,"note":"so long that the join needs a row file"}`+"\n", id, j.customers[id])
 		payment := [2]int{j.random.IntN((j.rounds + 2) * ordersPerRound), j.random.IntN(10_000)}
 		j.payments = append(j.payments, payment)
 		fmt.Fprintf(&payments, `{"id":%d,"cents":%d}`+"\n", payment[0], payment[1])

@@ -222,6 +222,9 @@ func indexes(wanted, all columns) []int {
 
 // mapping returns how o computes the output of n from the inputs of n, or nil if it cannot.
 func (m *matcher) mapping(n, o *physical.Operator) *mapping {
+	if o.Sliced && n.Slicing() == nil {
+		return nil
+	}
 	order := make([]int, len(n.Inputs))
 	for i := range order {
 		order[i] = i

@@ -29,6 +29,7 @@ func (m *matcher) rewrite(vertices []*vertex, o Options, result *Result) {
 		r.built[v] = r.vertex(v)
 	}
 	r.keepSharedSources(vertices)
+	result.Plan.AssignSlices() // A stored aggregation keeps its layout, whichever the new plan has chosen.
 	for _, o := range m.stored.Operators {
 		if stateful(o) && !r.ids[o.StateID] {
 			result.Dropped = append(result.Dropped, o.StateID)

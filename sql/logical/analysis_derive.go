@@ -118,7 +118,7 @@ func (a *Analysis) rank(n *Rank, in Properties) Properties {
 }
 
 // over requires a time order, a partition key that advances with the watermark, or [Over.Recompute]. Each change to a partition that does
-// not close evaluates it again, so the cost would otherwise grow with the age of the job.
+// not close may update all of its rows, so the cost could otherwise grow with the age of the job.
 func (a *Analysis) over(n *Over) (Properties, error) {
 	out := Properties{Retracting: len(n.WindowKeys) == 0, watermarks: watermarkColumns{}}
 	if len(a.WatermarkKeys(n)) == 0 && !(n.Recompute && a.of[n.Input].Retracting) {

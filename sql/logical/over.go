@@ -20,7 +20,7 @@ type Over struct {
 	TTL        TTLHint
 	// Order is set if the rows of a stream are evaluated one after another, in time order.
 	Order TimeOrder
-	// Recompute permits an input with retractions, for which each partition that changes is evaluated again.
+	// Recompute permits an input with retractions, for which the rows that a change affects are evaluated again.
 	Recompute bool
 }
 

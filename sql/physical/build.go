@@ -66,6 +66,7 @@ func Build(outputs []Output, o Options) (*Plan, error) {
 	}
 	if o.Legacy == nil {
 		b.plan.removeProjections()
+		b.plan.chooseSlices()
 		b.plan.assignTTL(o.StateTTL.Microseconds())
 	}
 	b.scheduleStages()

@@ -40,6 +40,9 @@ func (o *Operator) Arguments() string {
 	if t := o.EventTime; t != nil {
 		add("event_time=[%s] delay=%s", t.Expr, time.Duration(t.Delay)*time.Microsecond)
 	}
+	if o.Sliced {
+		add("sliced")
+	}
 	if o.Monotonic {
 		add("monotonic")
 	}
@@ -213,7 +216,11 @@ func (e *explainer) exchange(o *Operator, input, depth int) int {
 	case Forward:
 		return depth
 	case Hash:
-		e.line(depth, "Exchange hash=["+logical.List(o.ExchangeKeys(input))+"]")
+		keys := o.ExchangeKeys(input)
+		if o.Sliced {
+			keys = WithoutBounds(o.Slicing(), keys)
+		}
+		e.line(depth, "Exchange hash=["+logical.List(keys)+"]")
 	default:
 		e.line(depth, "Exchange "+string(x))
 	}

@@ -29,6 +29,7 @@ func planMessage(c *coder, p *Plan, stored any) any {
 			ids[o.StateID] = true
 		}
 		m.require(p.hasValidStages(), "the build stages are inconsistent")
+		m.require(p.hasValidSlices(), "the slices of a window aggregation are inconsistent")
 	})
 }
 
@@ -128,6 +129,9 @@ func choiceFields(m *message, o *Operator) {
 	}
 	if is(TopN) {
 		field(m, "monotonic", &o.Monotonic, boolean)
+	}
+	if is(WindowAssign, WindowAggregate) {
+		field(m, "sliced", &o.Sliced, boolean)
 	}
 	if is(TableScan, Values, Buffer) {
 		field(m, "await", &o.Await, listOf(natural[int]))

@@ -55,6 +55,7 @@ var goldenPlans = map[string][]query{
 		{text: `SELECT k, count(*) FROM TABLE(SESSION(TABLE clicks PARTITION BY k, DESCRIPTOR(at), INTERVAL '1' MINUTE))
 			GROUP BY k, window_start, window_end`},
 	},
+	"stream_slices": {{text: `SELECT k, window_end, count(*) FROM ` + hop + ` GROUP BY k, window_end`}},
 	"stream_time": {
 		{text: `SELECT k FROM clicks WHERE at > now() - INTERVAL '1' HOUR OR v = 0`},
 		{text: `SELECT k, count(*), random() FROM clicks GROUP BY k`},

@@ -42,6 +42,9 @@ type Operator struct {
 	Await []int
 	// WatermarkKeys are the grouping or partitioning keys by which the watermark closes a window.
 	WatermarkKeys []logical.WatermarkKey
+	// Sliced indicates that a WindowAggregate stores slices of time instead of windows: see [Slicing]. Its WindowAssign
+	// is marked too, and emits each row once, with the start of its slice in all three window columns.
+	Sliced bool
 	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
 	// then stores only the first rows of a partition.
 	Monotonic bool
@@ -96,7 +99,7 @@ const (
 	TopN       Kind = "TopN"       // emits updates to the first rows of each partition
 	WindowTopN Kind = "WindowTopN" // emits the first rows of a partition when the watermark closes it
 	Over       Kind = "Over"       // evaluates window functions over its bounded input
-	StreamOver Kind = "StreamOver" // evaluates them again for each partition that changes, and emits the difference
+	StreamOver Kind = "StreamOver" // evaluates them again for the rows that a change affects, and emits updates
 	WindowOver Kind = "WindowOver" // evaluates them for a partition when the watermark closes it
 	Sort       Kind = "Sort"       // the outermost ORDER BY, with its LIMIT and OFFSET
 	Limit      Kind = "Limit"      // the outermost LIMIT and OFFSET, without ORDER BY
@@ -180,7 +183,8 @@ func (o *Operator) Columns() []table.Column {
 	return o.Node.Columns()
 }
 
-// ExchangeKeys returns the expressions by which an input is partitioned, if its exchange is Hash.
+// ExchangeKeys returns the expressions by which an input is partitioned, if its exchange is Hash. A sliced aggregation
+// omits the window bounds among them.
 func (o *Operator) ExchangeKeys(input int) (keys []logical.Expr) {
 	var columns []int
 	switch n := o.Node.(type) {

@@ -186,7 +186,7 @@ func (n *Session) PrepareMaterializations(ctx context.Context, all []Materialize
 		err = fmt.Errorf("reading the checkpoints of job %s: %w", o.Job, err)
 		return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Message: err.Error(), Cause: err}
 	}
-	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all), last, reloadsOf(all))
+	v, edit, err := continuation(ctx, n.materializationSQL(ctx, all).restorable(o.State), last, reloadsOf(all))
 	if err != nil {
 		return nil, err
 	}

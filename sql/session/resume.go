@@ -213,6 +213,7 @@ func (n *Session) resume(ctx context.Context, inserts []*parse.Insert, o host.Op
 		texts[i] = parse.Print(s)
 	}
 	q := jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) { return n.compileInserts(ctx, inserts, o) }}
+	q = q.restorable(o.State)
 	last, err := n.runner().LastGraph(ctx, o)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot read the checkpoints at %s: %w", o.State.Location, err)

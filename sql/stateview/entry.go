@@ -1,6 +1,7 @@
 package stateview
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -103,17 +104,11 @@ func (l *Layout) decodeGroup(encoded string) (json.RawMessage, error) {
 		if c.Function == "" {
 			continue
 		}
-		call := &logical.AggregateCall{Name: c.Function, DataType: c.Type.resolve()}
-		if c.Argument != nil {
-			call.Arg = &logical.Column{DataType: c.Argument.resolve()}
-		}
 		var accumulator eval.Partial
 		accumulators = accumulator.Read(accumulators)
-		v := table.NewVector(call.DataType.Kind.Store(), 1)
-		if err := eval.AggregateOf(call).Finish(&accumulator, &v, 0); err != nil {
+		if err := row.addAggregate(c, &accumulator); err != nil {
 			return nil, err
 		}
-		row.add(c.Name, call.DataType, &v)
 	}
 	return row.finish("")
 }
@@ -139,6 +134,33 @@ func (l *Layout) decodeIndexed(e *api.StateEntry, part, value []byte) error {
 	return err
 }
 
+// decodeSlice returns the start of a slice, and the aggregates of its rows that have a function.
+func (l *Layout) decodeSlice(entry string) (json.RawMessage, error) {
+	row := newObject()
+	start := int64(binary.BigEndian.Uint64([]byte(entry[:8])) ^ 1<<63)
+	row.add(l.Columns[0].Name, l.Columns[0].Type.resolve(), &table.Vector{Integers: []int64{start}})
+	_, accumulators := rowenc.CutText(entry[12:]) // the display key
+	for _, c := range l.Columns[1:] {
+		var accumulator eval.Partial
+		accumulators = accumulator.Read(accumulators)
+		if c.Function == "" {
+			continue
+		}
+		if err := row.addAggregate(c, &accumulator); err != nil {
+			return nil, err
+		}
+	}
+	return row.finish("")
+}
+
+// decodeMember decodes a value of a multiset.
+func (l *Layout) decodeMember(value string) (json.RawMessage, error) {
+	if l.Order == BySlice {
+		return l.decodeSlice(value)
+	}
+	return l.decodeRow(l.unwrap(value))
+}
+
 // decodePage returns the rows of a leaf. For an internal page, it says how many rows the key's other pages hold.
 func (l *Layout) decodePage(page string) (json.RawMessage, error) {
 	rows, total := []counted{}, int64(0)
@@ -146,7 +168,7 @@ func (l *Layout) decodePage(page string) (json.RawMessage, error) {
 	leaf := ordered.ReadPage([]byte(page), func(value string, count int64, leaf bool) {
 		total += count
 		if leaf {
-			row, err := l.decodeRow(l.unwrap(value))
+			row, err := l.decodeMember(value)
 			// Joins mark matched rows by the sign.
 			rows = append(rows, counted{row, max(count, -count)})
 			errs = append(errs, err)
@@ -206,6 +228,18 @@ func newObject() *object { return &object{chunk: table.Chunk{Rows: 1}} }
 
 func (o *object) add(name string, t table.Type, v *table.Vector) {
 	o.columns, o.chunk.Columns = append(o.columns, table.Column{Name: name, Type: t}), append(o.chunk.Columns, *v)
+}
+
+// addAggregate adds the result of an accumulator.
+func (o *object) addAggregate(c Column, accumulator *eval.Partial) error {
+	call := &logical.AggregateCall{Name: c.Function, DataType: c.Type.resolve()}
+	if c.Argument != nil {
+		call.Arg = &logical.Column{DataType: c.Argument.resolve()}
+	}
+	v := table.NewVector(call.DataType.Kind.Store(), 1)
+	err := eval.AggregateOf(call).Finish(accumulator, &v, 0)
+	o.add(c.Name, call.DataType, &v)
+	return err
 }
 
 // read adds the first value of an encoded row, and returns the rest.

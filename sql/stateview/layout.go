@@ -48,6 +48,8 @@ type Order string
 const (
 	ByTime Order = "time" // 8 bytes of event time, then the row
 	ByRank Order = "rank" // a sort key, the row, and the length of the sort key
+
+	BySlice Order = "slice" // no row, but the start of a slice, the number of its part, a display key and accumulators
 )
 
 // Column is a column of a key or a row.
@@ -123,7 +125,7 @@ func Parse(text string) (*Layout, error) {
 		return nil, fmt.Errorf("reading the layout of a SQL state: %w", err)
 	}
 	if !slices.Contains([]Form{"", Group, Row, Rows, Block, Counted, Page, Indexed}, l.Form) ||
-		!slices.Contains([]Order{"", ByTime, ByRank}, l.Order) {
+		!slices.Contains([]Order{"", ByTime, ByRank, BySlice}, l.Order) {
 		return nil, fmt.Errorf("the layout of a SQL state has the unknown form %q or order %q", l.Form, l.Order)
 	}
 	for _, c := range slices.Concat(l.Keys, l.Columns) {

@@ -15,6 +15,9 @@ import (
 // AddExporter registers the conversion of an operator's tables for [Options.ExportRows].
 func (s *Store) AddExporter(e rows.Exporter) { s.exporters = append(s.exporters, e) }
 
+// Exports returns the current answer of [Options.ExportRows].
+func (s *Store) Exports() bool { return s.opts.ExportRows != nil && s.opts.ExportRows() }
+
 // export is the part of a portable snapshot that exporters write.
 type export struct {
 	exporters []rows.Exporter
@@ -23,7 +26,7 @@ type export struct {
 
 // planExport returns nil unless the next snapshot must convert tables.
 func (s *Store) planExport() (x *export, err error) {
-	if len(s.exporters) == 0 || s.opts.ExportRows == nil || !s.opts.ExportRows() {
+	if len(s.exporters) == 0 || !s.Exports() {
 		return x, nil
 	}
 	x = &export{exporters: s.exporters}

@@ -42,6 +42,9 @@ func buildStream(b *opgraph.Builder, n *logical.Aggregate) ([]graph.Edge, error)
 	if err != nil {
 		return nil, err
 	}
+	if spec.grid != nil {
+		return b.Keyed("group", b.ByKey(local), sliceStates(spec), func() operator.Operator { return newSliceAggregate(spec) }), nil
+	}
 	states := []graph.State{opgraph.ValueState("running", "exec.runningGroup")}
 	if slices.ContainsFunc(spec.calls, spec.storesValues) {
 		states = append(states, opgraph.MultisetState("values"))

@@ -1,6 +1,8 @@
 package aggregate
 
 import (
+	"strings"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
@@ -214,6 +216,9 @@ func (c *combiner) reset() {
 type combinerOutput struct {
 	recordOutput
 	combiner *combiner
+	// sliced indicates that the first key is a slice. It moves to the start of the row, so that one task has all slices
+	// of a group.
+	sliced bool
 }
 
 // flush emits and forgets all groups.
@@ -222,9 +227,14 @@ func (t *combinerOutput) flush() error {
 	defer t.combiner.reset()
 	for i := range groups {
 		g := &groups[i]
-		t.buf = append(t.buf, g.Key...)
+		key := g.Key
+		if t.sliced {
+			_, key = cutSlice(key)
+		}
+		slice := g.Key[:len(g.Key)-len(key)]
+		t.buf = append(t.buf, key...)
 		t.ends = append(t.ends, len(t.buf))
-		t.buf = rowenc.AppendText(t.buf, g.DisplayKey)
+		t.buf = rowenc.AppendText(append(t.buf, slice...), strings.TrimPrefix(g.DisplayKey, slice))
 		for j := range g.Parts {
 			t.buf = g.Parts[j].Append(t.buf)
 		}

@@ -11,6 +11,9 @@
 // belongs to a window, and otherwise a retraction and an insertion for each change. For DISTINCT, and for functions from
 // which a retracted value cannot be subtracted, it also stores the values (values.go, extremes.go).
 //
+// Hopping and cumulating windows overlap. Where the plan says so, both phases aggregate slices of time instead, and the
+// second phase is sliceAggregate, which merges the slices of a window when that closes.
+//
 // Two operators may precede an aggregation: expand repeats each row for its grouping sets, and extremumFilter drops rows
 // that cannot be the minimum or maximum of their group.
 //

@@ -10,7 +10,6 @@ import (
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/sortkey"
-	"github.com/weirflow/weir/table"
 )
 
 // extremesState holds the values of a group's min and max aggregates, best first, so that a retracted extremum is
@@ -52,14 +51,6 @@ func (o *streamAggregate) changeExtremes(h flow.Hash, key string, j int, values 
 	}
 	p.Rows = rows
 	return nil
-}
-
-// decodeValue decodes an argument of aggregate j into a vector that is valid until the next call.
-func (o *streamAggregate) decodeValue(j int, encoded string) *table.Vector {
-	v, store := &o.value, o.aggregates[j].Store
-	rowenc.Empty(v)
-	rowenc.ReadValue(encoded, store, v, v.Grow(store))
-	return v
 }
 
 // extremeEntry returns the entry for an argument of aggregate j. It is valid until the next use of o.buf.

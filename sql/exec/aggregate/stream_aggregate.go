@@ -31,37 +31,21 @@ type runningGroup struct {
 type streamAggregate struct {
 	base.Operator[table.Chunk]
 	base.EventTime
-	spec       *streamAggregateSpec
-	aggregates []*eval.AggregateFunction // of spec.calls
-	// By aggregate: its index in runningGroup.Own or -1, and the results of the spec's methods of these names.
-	ownIndex                                []int
-	storesValues, ordersValues, sumsExactly []bool
-	owned                                   int // the length of runningGroup.Own
-	keyTypes                                []table.Type
-	output                                  *base.ChangeBuilder
+	currentGroup
+	output *base.ChangeBuilder
 
 	groups *state.Cells[string, struct{}, runningGroup]
 	// values has the multiplicity of each stored value, or for an append-only input a bit set: see [distinctSets].
-	values    *state.Maps[string, string, int64]
-	extremes  *ordered.Multisets // see [extremesState]
-	distincts distinctDecoder
-	expiry    *base.Expiry
-	held      heldUpdates
+	values   *state.Maps[string, string, int64]
+	extremes *ordered.Multisets // see [extremesState]
+	expiry   *base.Expiry
+	held     heldUpdates
 
-	// The current group, decoded.
-	group *runningGroup
-	// displayKey is the key as it is emitted, or "" if equal keys have only one representation.
-	displayKey string
-	// emitted is the result that was emitted last, as encodeResult returns it, or "" if there is none.
-	emitted      string
-	accumulators []eval.Partial
+	// emitted is the result of the current group that was emitted last, as encodeResult returns it, or "" if there is none.
+	emitted string
 
 	// Scratch memory.
 	hashes        []flow.Hash
-	incoming      eval.Partial
-	sum           eval.ExactSum
-	sumBytes      [][]byte // by aggregate: the bytes of its accumulator's Text
-	value         table.Vector
 	result        *rowenc.Builder
 	resultColumns []*table.Vector
 	buf, packed   []byte
@@ -69,21 +53,8 @@ type streamAggregate struct {
 
 func newStreamAggregate(spec *streamAggregateSpec) *streamAggregate {
 	types := logical.ColumnTypes(spec.Columns())
-	o := &streamAggregate{spec: spec, EventTime: base.EventTime{CurrentWatermark: flow.MinTime}, keyTypes: types[:len(spec.Keys)],
-		output: base.NewChangeBuilder(types), result: rowenc.NewBuilder(types[len(spec.Keys):]),
-		distincts:    distinctDecoder{sets: distinctSets(spec.calls)},
-		accumulators: make([]eval.Partial, len(spec.calls)), sumBytes: make([][]byte, len(spec.calls))}
-	for _, call := range spec.calls {
-		a, ownIndex := eval.AggregateOf(call), -1
-		if a.Own != nil {
-			ownIndex = o.owned
-			o.owned++
-		}
-		o.aggregates, o.ownIndex = append(o.aggregates, a), append(o.ownIndex, ownIndex)
-		o.storesValues, o.sumsExactly = append(o.storesValues, spec.storesValues(call)), append(o.sumsExactly, spec.sumsExactly(call))
-		o.ordersValues = append(o.ordersValues, spec.ordersValues(call))
-	}
-	return o
+	return &streamAggregate{currentGroup: newCurrentGroup(spec), EventTime: base.EventTime{CurrentWatermark: flow.MinTime},
+		output: base.NewChangeBuilder(types), result: rowenc.NewBuilder(types[len(spec.Keys):])}
 }
 
 func (o *streamAggregate) Open(ctx *operator.Context) (err error) {
@@ -162,18 +133,6 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	return o.Send(o.output.Take())
 }
 
-// rowsIn returns the number of input rows that were combined into a record. A record that an earlier release wrote
-// into a checkpoint may lack the count, and the changes of a retracting input may cancel out: these count as one.
-func (o *streamAggregate) rowsIn(partials string) int64 {
-	for range o.spec.rowCount + 1 {
-		if partials == "" {
-			return 1
-		}
-		partials = o.incoming.Read(partials)
-	}
-	return max(1, o.incoming.Rows, -o.incoming.Rows)
-}
-
 // load makes g, which may be new, the current group.
 func (o *streamAggregate) load(g *runningGroup) {
 	o.group = g
@@ -207,20 +166,12 @@ func (o *streamAggregate) store(emitted string) {
 	o.emitted = o.group.Packed[end-len(emitted) : end]
 }
 
-// accumulator returns the current group's accumulator of aggregate j.
-func (o *streamAggregate) accumulator(j int) *eval.Partial {
-	if own := o.ownIndex[j]; own >= 0 {
-		return &o.group.Own[own]
-	}
-	return &o.accumulators[j]
-}
-
 // merge adds encoded partial aggregates to the current group.
 func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
 	if o.owned > 0 {
 		partials = strings.Clone(partials) // These accumulators retain substrings, which would pin the whole batch.
 	}
-	for j, a := range o.aggregates {
+	for j := range o.aggregates {
 		partials = o.incoming.Read(partials)
 		switch {
 		case o.ordersValues[j]:
@@ -229,42 +180,14 @@ func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
 			err = o.changeValues(h, key, j, o.incoming.Values)
 		case o.storesValues[j]:
 			err = o.addDistinct(h, key, j, o.incoming.Values)
-		case o.sumsExactly[j]:
-			o.sum.Load(&o.incoming)
-			o.addSum(j, o.incoming.Rows)
-		case o.spec.retracting:
-			err = a.MergeChanges(o.accumulator(j), &o.incoming)
 		default:
-			err = a.Merge(o.accumulator(j), &o.incoming)
+			err = o.mergeIncoming(j)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// change inserts (sign 1) or retracts (sign -1) the first value of v in the reversible aggregate j.
-func (o *streamAggregate) change(j int, v *table.Vector, sign int64) error {
-	if !o.sumsExactly[j] {
-		return o.aggregates[j].Change(o.accumulator(j), v, 0, sign < 0)
-	}
-	o.sum.Change(v.Floats[0], sign)
-	o.addSum(j, sign)
-	return nil
-}
-
-// addSum moves o.sum, which is the sum of a number of rows, into the accumulator of aggregate j.
-func (o *streamAggregate) addSum(j int, rows int64) {
-	p := o.accumulator(j)
-	p.Rows += rows
-	o.sum.Load(p)
-	o.sumBytes[j] = o.sum.Store(p, o.sumBytes[j][:0])
-}
-
-// exists reports whether the current group belongs in the result. A global aggregate always has a row.
-func (o *streamAggregate) exists() bool {
-	return len(o.keyTypes) == 0 || !o.spec.retracting || o.accumulators[len(o.accumulators)-1].Rows > 0
 }
 
 // update stores the current group. If its result has changed, it retracts the old row and emits the new one.

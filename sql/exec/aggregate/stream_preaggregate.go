@@ -14,7 +14,7 @@ import (
 )
 
 // streamAggregateSpec describes an aggregation of an unbounded input to both of its operators, [streamPreaggregate]
-// and [streamAggregate].
+// and [streamAggregate] or [sliceAggregate].
 type streamAggregateSpec struct {
 	*logical.Aggregate
 	// windowKeys are the keys on which a group closes; it is then emitted once. Without window keys, each change of a
@@ -33,12 +33,17 @@ type streamAggregateSpec struct {
 	partials []*logical.AggregateCall
 	// rowCount is the index in partials of a count(*), or -1.
 	rowCount int
+	// grid is set if the rows are aggregated in slices.
+	grid *windowGrid
 }
 
 func newStreamAggregateSpec(n *logical.Aggregate, op *physical.Operator) *streamAggregateSpec {
 	s := &streamAggregateSpec{Aggregate: n, windowKeys: op.WatermarkKeys, retracting: op.Inputs[0].From.Retracting()}
 	for _, w := range op.Watermarks { // The keys are the first output columns.
 		s.watermarkKeys = append(s.watermarkKeys, logical.WatermarkKey{Key: w.Column, Lag: w.Delay})
+	}
+	if op.Sliced {
+		s.grid = newWindowGrid(op)
 	}
 	countRows := []*logical.AggregateCall{{Name: "count", DataType: table.Int64.Of()}}
 	s.calls = n.Aggregates
@@ -91,9 +96,13 @@ type streamPreaggregate struct {
 const maxLinger = 100_000
 
 func newStreamPreaggregate(spec *streamAggregateSpec) (*streamPreaggregate, error) {
-	c, err := newCombiner(&logical.Aggregate{Place: spec.Place, Keys: spec.Keys, Aggregates: spec.partials})
-	return &streamPreaggregate{combinerOutput: combinerOutput{combiner: c}, spec: spec, earliest: flow.MaxTime, flushAt: flow.MaxTime,
-		sums: make([][]eval.ExactSum, len(spec.partials))}, err
+	keys := spec.Keys
+	if spec.grid != nil {
+		keys = spec.grid.sliceKeys(keys)
+	}
+	c, err := newCombiner(&logical.Aggregate{Place: spec.Place, Keys: keys, Aggregates: spec.partials})
+	return &streamPreaggregate{combinerOutput: combinerOutput{combiner: c, sliced: spec.grid != nil}, spec: spec,
+		earliest: flow.MaxTime, flushAt: flow.MaxTime, sums: make([][]eval.ExactSum, len(spec.partials))}, err
 }
 
 func (p *streamPreaggregate) Inlet(flow.Port) any { return p }
@@ -197,10 +206,21 @@ func (p *streamPreaggregate) ProcessingTime(now flow.Time) error {
 func (p *streamPreaggregate) Watermark(t flow.Time) (flow.Time, error) {
 	keys := p.spec.watermarkKeys
 	for groups := p.combiner.groups; len(keys) > 0 && p.inspected < len(groups); p.inspected++ {
-		p.earliest = min(p.earliest, base.ClosingWatermark(groups[p.inspected].Key, p.combiner.types, keys))
+		p.earliest = min(p.earliest, p.passedAt(groups[p.inspected].Key))
 	}
 	if t < p.earliest {
 		return t, nil
 	}
 	return t, p.Idle()
+}
+
+// passedAt returns the lowest watermark that passes a group of the combiner.
+func (p *streamPreaggregate) passedAt(key string) flow.Time {
+	grid := p.spec.grid
+	if grid == nil {
+		return base.ClosingWatermark(key, p.combiner.types, p.spec.watermarkKeys)
+	}
+	slice, _ := cutSlice(key)
+	first, _ := grid.windowsOf(slice)
+	return grid.closesAt(first)
 }

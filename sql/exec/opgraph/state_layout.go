@@ -34,6 +34,9 @@ func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
 	switch op.Kind {
 	case physical.GroupAggregate, physical.WindowAggregate:
 		keys = op.Columns()[:len(op.Node.(*logical.Aggregate).Keys)]
+		if op.Sliced {
+			keys = physical.WithoutBounds(op.Slicing(), keys)
+		}
 	case physical.StreamJoin, physical.WindowJoin, physical.LookupJoin, physical.IntervalJoin, physical.TemporalJoin,
 		physical.TopN, physical.WindowTopN, physical.StreamOver, physical.WindowOver, physical.UpsertMaterialize, physical.ChangelogNormalize:
 		l.Marked = true
@@ -55,9 +58,14 @@ func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
 // describeValues adds the form of a state's values to l, if they hold rows.
 func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) {
 	if n, ok := op.Node.(*logical.Aggregate); ok {
-		if s.Name == "running" {
+		switch s.Name {
+		case "running":
 			l.Form = stateview.Group
 			l.Columns = aggregateColumns(n)
+		case "slices roots", "slices pages":
+			l.Form = stateview.Page
+			l.Order = stateview.BySlice
+			l.Columns = sliceColumns(op, n)
 		}
 		return
 	}
@@ -85,6 +93,9 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 		l.Form = stateview.Indexed
 	case "last", "full":
 		l.Form = stateview.Block
+	case "partition roots", "partition pages":
+		l.Form = stateview.Page
+		l.Order = stateview.ByRank
 	case "sent", "current":
 		l.Form = stateview.Row
 	default:
@@ -108,4 +119,16 @@ func aggregateColumns(n *logical.Aggregate) []stateview.Column {
 		}
 	}
 	return columns
+}
+
+// sliceColumns returns the start of a slice, and its aggregates. Those that store their values have no accumulator.
+func sliceColumns(op *physical.Operator, n *logical.Aggregate) []stateview.Column {
+	columns := aggregateColumns(n)
+	for i, call := range n.Aggregates {
+		if call.Distinct || op.Inputs[0].From.Retracting() && !slices.Contains([]string{"count", "sum", "avg"}, call.Name) {
+			columns[i].Function = ""
+		}
+	}
+	w := op.Slicing().Window
+	return slices.Insert(columns, 0, stateview.Column{Name: "slice_start", Type: *stateview.TypeOf(w.Columns()[w.Column].Type)})
 }

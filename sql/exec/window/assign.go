@@ -16,6 +16,8 @@ import (
 type windowAssign struct {
 	base.Operator[table.Chunk]
 	node *logical.TimeWindow
+	// sliced makes the operator emit each row once, with its slice instead of a window.
+	sliced bool
 	// For each row of the current chunk: the start of its step, and for CUMULATE the start of its windows.
 	steps, firsts []int64
 }
@@ -29,6 +31,12 @@ func (w *windowAssign) Receive(b *flow.Batch[table.Chunk]) error {
 		times, rows := &c.Columns[w.node.Column], eval.Selection(c)
 		if times.Nulls != nil && slices.ContainsFunc(rows, func(row int32) bool { return times.Nulls[row] }) {
 			return nullTimeError(w.node.Place)
+		}
+		if w.sliced {
+			if err := w.Send(w.assignSlices(c)); err != nil {
+				return err
+			}
+			continue
 		}
 		w.steps = eval.Sized(w.steps, c.Rows)
 		eval.RoundDown(times.Integers, rows, w.node.Step, w.steps)
@@ -76,4 +84,23 @@ func (w *windowAssign) assign(c *table.Chunk, offset int64) table.Chunk {
 		out.Chosen = slices.DeleteFunc(append([]int32{}, rows...), func(i int32) bool { return times[i] >= to[i] })
 	}
 	return out
+}
+
+// assignSlices adds the start of each row's slice as all three window columns. If the size is not a multiple of the
+// step, windows end within the steps, which then have two slices each. Slices of the greatest common divisor would be
+// simpler, but can be arbitrarily short.
+func (w *windowAssign) assignSlices(c *table.Chunk) table.Chunk {
+	rows := eval.Selection(c)
+	times := c.Columns[w.node.Column].Integers
+	starts := make([]int64, c.Rows)
+	eval.RoundDown(times, rows, w.node.Step, starts)
+	if first := w.node.Size % w.node.Step; first > 0 {
+		for _, i := range rows {
+			if times[i]-starts[i] >= first {
+				starts[i] += first
+			}
+		}
+	}
+	v := table.Vector{Integers: starts}
+	return table.Chunk{Rows: c.Rows, Chosen: c.Chosen, Gone: c.Gone, Columns: slices.Concat(c.Columns, []table.Vector{v, v, v})}
 }

@@ -1,11 +1,14 @@
 package window
 
 import (
+	"slices"
+
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/physical"
 )
 
@@ -27,7 +30,9 @@ func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 		return b.Keyed("over", in, states, func() operator.Operator { return newCheckpointedOver(n) }), nil
 	}
 	if op.Kind == physical.StreamOver {
-		return b.Keyed("over", in, states, func() operator.Operator { return newStreamOver(n) }), nil
+		holds := b.ReadAtBarriers && len(op.Watermarks) == 0
+		states = slices.Concat(states, ordered.States(partitionState), ordered.States(peersState))
+		return b.Keyed("over", in, states, func() operator.Operator { return newStreamOver(op, holds) }), nil
 	}
 	return b.Keyed("over", in, append(states, opgraph.TimerState), func() operator.Operator { return newWindowOver(n, op) }), nil
 }
@@ -47,7 +52,8 @@ func BuildSession(b *opgraph.Builder, n *logical.SessionWindow) ([]graph.Edge, e
 
 // BuildAssign builds the assignment of rows to tumbling, hopping or cumulating windows.
 func BuildAssign(b *opgraph.Builder, n *logical.TimeWindow) ([]graph.Edge, error) {
-	return opgraph.Stateless(b, "windows", func() (*windowAssign, error) { return &windowAssign{node: n}, nil })
+	sliced := b.Op.Sliced
+	return opgraph.Stateless(b, "windows", func() (*windowAssign, error) { return &windowAssign{node: n, sliced: sliced}, nil })
 }
 
 // BuildOrder builds a WindowOrder.

@@ -99,18 +99,11 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 			c.Columns[i] = c.Columns[i].Pick(order)
 		}
 	}
-	p.windowFunctions = w
-	p.Chunk = c
-	p.bytes = bytes
-	if w.usesPeers {
-		p.findPeers()
-	}
-	for i, f := range w.node.Functions {
-		resetVector(&results[i], f.DataType.Kind.Store(), c.Rows)
-		if err := p.compute(f, w.aggregates[i], &results[i]); err != nil {
+	w.begin(bytes)
+	for j := range results {
+		if err := w.computeResults(j); err != nil {
 			return err
 		}
-		results[i].Settle(c.Rows)
 	}
 	for start := 0; start < c.Rows; {
 		end := min(c.Rows, start+eval.RowsPerChunk-w.build.Rows)
@@ -128,6 +121,26 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 		}
 	}
 	return nil
+}
+
+// begin prepares the evaluation of the sorted rows in w.current. bytes is the size of their encoding.
+func (w *windowFunctions) begin(bytes int64) {
+	p := &w.current
+	p.windowFunctions = w
+	p.Chunk = &p.rows
+	p.bytes = bytes
+	if w.usesPeers {
+		p.findPeers()
+	}
+}
+
+// computeResults evaluates function j for the rows in w.current.
+func (w *windowFunctions) computeResults(j int) error {
+	f := w.node.Functions[j]
+	resetVector(&w.results[j], f.DataType.Kind.Store(), w.current.Rows)
+	err := w.current.compute(f, w.aggregates[j], &w.results[j])
+	w.results[j].Settle(w.current.Rows)
+	return err
 }
 
 // resetVector gives a vector n zero values, and reuses its memory.

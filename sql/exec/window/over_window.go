@@ -50,13 +50,26 @@ func (c *windowOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			continue
 		}
 		c.Timers.Add(h, p.Key, struct{}{}, at)
-		if row, sign := rowenc.CutSign(p.Row); sign > 0 {
-			c.rows.Append(h, p.Key, strings.Clone(row))
-		} else {
-			c.rows.Set(h, p.Key, applyChange(slices.Clone(c.rows.Get(h, p.Key)), p.Row))
-		}
+		applyChange(c.rows, h, *p)
 	}
 	return nil
+}
+
+// applyChange appends a row to the list of its partition, or removes its first copy if it is a retraction.
+func applyChange(lists base.Lists, h flow.Hash, change rowenc.Encoded) {
+	row, sign := rowenc.CutSign(change.Row)
+	if sign > 0 {
+		lists.Append(h, change.Key, strings.Clone(row))
+		return
+	}
+	rows := lists.Get(h, change.Key)
+	switch i := slices.Index(rows, row); {
+	case i < 0:
+	case len(rows) == 1:
+		lists.Delete(h, change.Key)
+	default:
+		lists.Set(h, change.Key, slices.Concat(rows[:i], rows[i+1:]))
+	}
 }
 
 // Watermark emits the partitions that have closed.

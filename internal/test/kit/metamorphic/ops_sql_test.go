@@ -14,7 +14,8 @@ import (
 
 // sqlOps are queries with the stateful operators of SQL. A query gets a batch plan over bounded sources and a streaming plan
 // over others, and both must agree with its eval.
-var sqlOps = []*op{sqlOverOp, sqlLeadOp, sqlKeepFirstOp, sqlFirstInTimeOp, sqlMatchOp, sqlJoinOp, sqlSemiJoinOp, sqlGroupOp, sqlTopNOp}
+var sqlOps = []*op{sqlOverOp, sqlLeadOp, sqlKeepFirstOp, sqlFirstInTimeOp, sqlMatchOp, sqlJoinOp, sqlSemiJoinOp, sqlGroupOp, sqlTopNOp,
+	sqlHopOp, sqlUpdatingOverOp}
 
 // inputRow is a row of the tables a and b, which also have the event time as the column at.
 type inputRow struct {

@@ -34,6 +34,7 @@ func rollStorage(t *testing.T, old, now version) {
 		`CREATE SOURCE numbers (n bigint) WITH (connector = 'stream')`,
 		`CREATE MATERIALIZED VIEW joined AS SELECT n % 10 AS digit, count(*) AS pairs, sum(n) AS total FROM inserted JOIN numbers USING (n) GROUP BY 1`,
 		`CREATE MATERIALIZED VIEW largest AS SELECT digit, total FROM joined ORDER BY total DESC, digit LIMIT 3`,
+		`CREATE MATERIALIZED VIEW running AS SELECT n, sum(n) OVER (PARTITION BY n % 10 ORDER BY n) AS total FROM inserted`,
 		`CREATE TABLE copied (n bigint) WITH (connector = 'stream')`,
 		`CREATE SINK copier INTO copied AS SELECT n FROM numbers`,
 	} {

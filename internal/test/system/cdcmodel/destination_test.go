@@ -5,6 +5,7 @@ package cdcmodel
 import (
 	"encoding/csv"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -75,9 +76,40 @@ func (s *server) destination(t *testing.T) destination {
 func lakeDestination(t *testing.T, format, schema string) destination {
 	dir := t.TempDir()
 	weir := program.Path(t, "cmd/weir")
+	type result struct {
+		commits string
+		rows    []string
+	}
+	last := map[string]result{} // Each query costs a process.
 	return destination{options: fmt.Sprintf("connector = '%s', path = '%s'", format, dir), dir: dir, read: func(table string) ([]string, error) {
-		return queryRows(weir, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, filepath.Join(dir, schema, table)))
+		path := filepath.Join(dir, schema, table)
+		commits := listCommits(path)
+		if commits == "" {
+			return nil, fmt.Errorf("there is no table %s", table)
+		} else if commits == last[table].commits {
+			return slices.Clone(last[table].rows), nil
+		}
+		rows, err := queryRows(weir, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, path))
+		if err == nil {
+			last[table] = result{commits, slices.Clone(rows)}
+		}
+		return rows, err
 	}}
+}
+
+// listCommits returns a text that changes with each commit of a lake table.
+func listCommits(path string) string {
+	hint, _ := os.ReadFile(filepath.Join(path, "metadata", "version-hint.text")) // Only Iceberg has it.
+	list := hint
+	for _, folder := range []string{"metadata", "_delta_log"} {
+		entries, _ := os.ReadDir(filepath.Join(path, folder)) // At most one of them exists.
+		for _, e := range entries {
+			if info, err := e.Info(); err == nil {
+				list = fmt.Appendln(list, e.Name(), info.Size(), info.ModTime().UnixNano())
+			}
+		}
+	}
+	return string(list)
 }
 
 // queryRows runs a query in Weir, and returns its result as by rowTexts.

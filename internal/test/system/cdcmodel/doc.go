@@ -17,7 +17,8 @@
 //
 // The scripts also run against a Go program, and against the sources of a SQL server. For all three, most seeds add a second table
 // while the job runs, and odd seeds take incremental snapshots, during which invariant 2 holds only for the server. In the server, a
-// bad value blocks the second table for most of the time, and a blocked source must recover without REFRESH SOURCE.
+// bad value blocks the second table for most of the time, or that table keeps getting columns. A blocked source must recover
+// without REFRESH SOURCE.
 //
 // The same scripts, with more schema changes and with new tables, test REPLICATE into databases, lakes and topics. There
 // the whole tables must become equal, and invariant 2 does not hold from a disruptive operation until the next comparison. The

@@ -90,9 +90,9 @@ func observe(t *testing.T, d *server, to target) *observer {
 	var polling sync.WaitGroup
 	t.Cleanup(polling.Wait)
 	polling.Go(func() {
-		for o.poll(conn) {
+		for began := time.Now(); o.poll(conn); began = time.Now() {
 			select {
-			case <-time.After(pollInterval):
+			case <-time.After(min(pollInterval+10*time.Since(began), 4*pollInterval)): // A large table would take the job's CPU time.
 			case <-t.Context().Done():
 				return
 			}

@@ -15,14 +15,17 @@ import (
 	"github.com/weirflow/weir/internal/test/ports"
 )
 
-const badValues = "sources that a bad value has blocked"
+const (
+	badValues       = "sources that a bad value has blocked"
+	followedColumns = "columns that a source has added by itself"
+)
 
 // lostLog matches the only causes for which all sources may need REFRESH SOURCE.
 var lostLog = regexp.MustCompile(`slot|binlog`)
 
 // TestViewModel runs the scripts against the sources of a SQL server, whose views have the targets as their sinks.
 func TestViewModel(t *testing.T) {
-	runSeeds(t, adapterSeeds, []string{kills, badValues}, func(t *testing.T, s *server, seed int, count *counters) {
+	runSeeds(t, adapterSeeds, []string{kills, badValues, followedColumns}, func(t *testing.T, s *server, seed int, count *counters) {
 		sc := newTypedScript(seed, s.flavour)
 		runSeed(t, s, seed, sc, count, func(r *run) {
 			v := &viewRun{run: r, script: sc, address: ports.Address(t)}
@@ -37,9 +40,14 @@ func TestViewModel(t *testing.T) {
 				mode = ", 'changelog-mode' = 'upsert'"
 			}
 			r.start()
-			v.createSource("accounts", sc.sourceColumns(), mode)
+			v.createSource("accounts", "("+sc.sourceColumns()+")", mode)
 			r.pending = v.tend
-			r.extend = func() { v.createSource(addedTable, "id int, v smallint", "") }
+			columns := "(id int, v smallint)"
+			v.infers = seed%8 == 2 || seed%8 == 7
+			if v.infers {
+				columns = ""
+			}
+			r.extend = func() { v.createSource(addedTable, columns, "") }
 			r.hasRows = func() bool { return v.exists("name = 'accounts' AND (rows > 0 OR error IS NOT NULL)") }
 		})
 	})
@@ -55,6 +63,9 @@ type viewRun struct {
 	// spoiled indicates that the added table has a bad value, and spoiledAt is the step that has last written one.
 	spoiled   bool
 	spoiledAt int
+	// infers indicates that the added table gets new columns instead. widenedAt is the step that has added the last.
+	infers    bool
+	widenedAt int
 }
 
 // query uses a connection of its own, because the server is killed often.
@@ -80,7 +91,7 @@ func (v *viewRun) exists(condition string) bool {
 
 // createSource does not wait for the snapshot. The explicit transaction keeps a source whose snapshot fails.
 func (v *viewRun) createSource(name, columns, options string) {
-	create := fmt.Sprintf("SET parallelism = %d; BEGIN; CREATE SOURCE %s (%s) WITH (%s%s); COMMIT", 1+v.rand.IntN(2), name, columns,
+	create := fmt.Sprintf("SET parallelism = %d; BEGIN; CREATE SOURCE %s %s WITH (%s%s); COMMIT", 1+v.rand.IntN(2), name, columns,
 		v.script.sourceOptions(v.db), options)
 	if !await(func() bool { return v.exists("true") }) {
 		v.t.Fatalf("the server has not started:\n%s", v.job.output())
@@ -119,6 +130,8 @@ func (v *viewRun) tend() (pending string) {
 		return pending
 	case !v.hasSinks:
 		v.createSinks()
+	case v.extended && v.infers:
+		return v.checkFollowed()
 	case v.extended:
 		return v.checkAdded(blockedByValue)
 	}
@@ -187,5 +200,28 @@ func (v *viewRun) checkAdded(blocked bool) string {
 	v.spoiled = true
 	v.spoiledAt = v.step
 	v.application.do("INSERT INTO " + addedTable + " VALUES (-1, 70000)")
+	return ""
+}
+
+// checkFollowed adds a column to the added table at each comparison, and expects its values at the next.
+func (v *viewRun) checkFollowed() string {
+	if v.widenedAt == v.step {
+		return ""
+	}
+	query := addedRows + addedTable
+	if v.widenedAt > 0 {
+		query += fmt.Sprintf(" WHERE c%d = 7", v.widenedAt)
+	}
+	rows, err := v.query(query)
+	if err != nil {
+		return err.Error()
+	} else if text := v.addedDifference(string(rows[0][0])); text != "" {
+		return text
+	} else if !v.targetsEqual() {
+		return "the targets differ"
+	}
+	v.count.add(followedColumns, min(v.widenedAt, 1))
+	v.widenedAt = v.step
+	v.application.do(fmt.Sprintf("ALTER TABLE %s ADD c%d int DEFAULT 7", addedTable, v.step))
 	return ""
 }

@@ -13,7 +13,7 @@ func (*databaseLog) Reselect(context.Context, *replica.Definition, [][]replica.V
 }
 
 // Snapshot implements [replica.Log].
-func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after []replica.Value, limit int) (replica.Chunk, error) {
+func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after [][]byte, limit int) (replica.Chunk, error) {
 	t := l.tables[d.Name]
 	if t == nil || l.catalog != nil {
 		return nil, replica.Unready("the job has not read the binlog up to the last DDL statement")
@@ -26,9 +26,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 	}
 	if t.chunkable() {
 		c.limit = limit
-		for _, v := range after {
-			c.after = append(c.after, v.Text)
-		}
+		c.after = after
 	}
 	if err := l.openChunk(ctx, &c.chunk); err != nil {
 		return nil, l.unready(c.table, err)

@@ -9,7 +9,7 @@ import (
 )
 
 // Snapshot implements [replica.Log].
-func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after []replica.Value, limit int) (replica.Chunk, error) {
+func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after [][]byte, limit int) (replica.Chunk, error) {
 	t := l.catalog.named(d.Name)
 	switch {
 	case t == nil || !t.published:
@@ -25,7 +25,7 @@ func (l *databaseLog) Snapshot(ctx context.Context, d *replica.Definition, after
 		limit = 0
 	}
 	c, err := l.openChunk(ctx, chunkRequest{table: t.Baseline, barrier: t.Barrier, list: list, key: key,
-		after: keyParameters(after), limit: limit})
+		after: after, limit: limit})
 	if err != nil {
 		return nil, err
 	}

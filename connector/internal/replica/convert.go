@@ -106,12 +106,23 @@ func isOrdinary(t table.Type, text string) bool {
 	switch t.Kind {
 	case table.Date, table.Timestamp, table.Instant:
 		return endsInDigit && len(text) >= len("2006-01-02") && text[4] == '-' && text[0] != '0' &&
-			text[5:7] != "00" && text[8:10] != "00" && text[8:10] <= "28"
+			text[5:7] != "00" && text[8:10] != "00" && text[8:10] <= lastDay(text[5:7])
 	case table.Decimal:
 		return endsInDigit && t.Digits > 0
 	default:
 		return false
 	}
+}
+
+// lastDay returns the last day that a month has in every year.
+func lastDay(month string) string {
+	switch month {
+	case "02":
+		return "28"
+	case "04", "06", "09", "11":
+		return "30"
+	}
+	return "31"
 }
 
 // acceptsParsed is [Target.Accepts] for a target whose values a [converter] parses.

@@ -49,7 +49,7 @@ type Log interface {
 	// Snapshot begins to read up to limit rows of a table that follow a key, which is nil for the first chunk. It may read all
 	// rows instead. It sets the mark behind all transactions that the chunk sees. For a table without a key, the log then
 	// omits these transactions. The error is an [Unready] if the chunk cannot be read at present.
-	Snapshot(ctx context.Context, d *Definition, after []Value, limit int) (Chunk, error)
+	Snapshot(ctx context.Context, d *Definition, after [][]byte, limit int) (Chunk, error)
 	// Reselect queries some columns of the rows with the given keys, and calls found for those that exist. Only a log that
 	// has [Unchanged] values needs it. An [Unready] error causes a backfill.
 	Reselect(ctx context.Context, d *Definition, keys [][]Value, found func(i int, row []Value)) error

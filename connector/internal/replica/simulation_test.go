@@ -177,14 +177,14 @@ func (d *simulatedDatabase) Next(context.Context, time.Time) (bool, error) {
 	return true, d.events[d.at-1].apply(d.tracker)
 }
 
-func (d *simulatedDatabase) Snapshot(_ context.Context, of *Definition, after []Value, limit int) (Chunk, error) {
+func (d *simulatedDatabase) Snapshot(_ context.Context, of *Definition, after [][]byte, limit int) (Chunk, error) {
 	d.write()
 	if slices.ContainsFunc(d.events[d.at:], func(e simulatedEvent) bool { return e.ddl }) {
 		return nil, Unready("the table may have been altered")
 	}
 	s, c := d.after(len(d.events))[of.Name], &simulatedChunk{}
 	for _, key := range slices.Sorted(maps.Keys(s.rows)) {
-		if (after == nil || key > string(after[0].Text)) && len(c.rows) < limit {
+		if (after == nil || key > string(after[0])) && len(c.rows) < limit {
 			c.rows = append(c.rows, s.values(s.rows[key]))
 		}
 	}

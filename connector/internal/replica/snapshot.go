@@ -47,14 +47,6 @@ func (t *Tracker) relax() {
 	}
 }
 
-// chunkRange returns the key after which the next chunk begins, and its maximum number of rows.
-func (c *Captured) chunkRange() (after []Value, limit int) {
-	for _, text := range c.Cursor {
-		after = append(after, Value{Present, text})
-	}
-	return after, c.pace.Limit(c.tracker.ChunkRows)
-}
-
 // chunkCopy is a chunk that is being emitted.
 type chunkCopy struct {
 	*Captured

@@ -167,8 +167,8 @@ func (s *stream) begin(ctx context.Context, c *Captured) (cdc.ReadChunk, error) 
 	if ready, err := s.prepareSweep(ctx, c); !ready || err != nil {
 		return nil, err
 	}
-	after, limit := c.chunkRange()
-	chunk, err := s.Snapshot(ctx, c.definition, after, limit)
+	limit := c.pace.Limit(s.tracker.ChunkRows)
+	chunk, err := s.Snapshot(ctx, c.definition, c.Cursor, limit)
 	if waited, postponed := c.pace.Postpone(err, c.Name.String(), s.tracker.log); postponed {
 		c.setUrgent(c.urgent && waited <= urgentWait)
 		return nil, nil

@@ -104,6 +104,7 @@ type topicWriter struct {
 	tables    map[int32]*topic
 	// pending are the topics that have rows.
 	pending  []*topic
+	values   []Value // of those rows
 	messages []connector.Message
 	// received indicates records since the last checkpoint.
 	received bool
@@ -124,7 +125,6 @@ type topic struct {
 	encoder Encoder
 	rows    [][]Value
 	deleted []bool
-	values  []Value
 }
 
 func (w *topicWriter) Write(b *flow.Batch[Record]) error {
@@ -141,12 +141,12 @@ func (w *topicWriter) Write(b *flow.Batch[Record]) error {
 		if len(t.rows) == 0 {
 			w.pending = append(w.pending, t)
 		}
-		start := len(t.values)
-		t.values = append(t.values, make([]Value, len(t.table.Columns))...)
-		if _, err := decodeRow(t.values[start:], r.Data); err != nil {
+		start := len(w.values)
+		w.values = append(w.values, make([]Value, len(t.table.Columns))...)
+		if _, err := decodeRow(w.values[start:], r.Data); err != nil {
 			return err
 		}
-		t.rows, t.deleted = append(t.rows, t.values[start:]), append(t.deleted, r.Op == Delete)
+		t.rows, t.deleted = append(t.rows, w.values[start:]), append(t.deleted, r.Op == Delete)
 	}
 	return w.flush()
 }
@@ -198,8 +198,9 @@ func (w *topicWriter) flush() error {
 		}
 		t.rows = nil
 		t.deleted = nil
-		t.values = nil
 	}
 	w.pending = w.pending[:0]
+	clear(w.values)
+	w.values = w.values[:0]
 	return nil
 }

@@ -152,6 +152,13 @@ func (w *inputWait) noteRecords() {
 
 // awaitBacklog waits until the backlog is 0 or, because producers may keep it above that, until the job has read as many records as it had.
 func (w *inputWait) awaitBacklog(ctx context.Context) bool {
+	// A measurement is reused for a second, and one for the metrics may be from before the reader had its splits.
+	for _, o := range w.run.monitor.registry.Operators() {
+		if o.Backlog().Unit == obs.BacklogRecords {
+			_ = retry.Sleep(ctx, time.Second) // The next wait reports the end of ctx.
+			break
+		}
+	}
 	if !w.until(ctx, func() bool { return w.topicRead() || w.leastBacklog < math.MaxInt64 }) {
 		return false
 	} else if w.leastBacklog == 0 {

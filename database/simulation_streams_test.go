@@ -97,7 +97,7 @@ func (m *streamSimulation) schedule() {
 // produce appends good records after bad and aborted ones.
 func (m *streamSimulation) produce(partition int32) {
 	if m.random.IntN(3) == 0 {
-		m.events.abort(partition, `{"i": 1000000}`)
+		m.events.must(m.events.Log().EndTxn(m.t.Context(), m.events.begin(partition, `{"i": 1000000}`), streamlog.TxnAborted))
 	}
 	var values []string
 	for range 1 + m.random.IntN(8) {
@@ -110,15 +110,17 @@ func (m *streamSimulation) produce(partition int32) {
 	m.events.produce(partition, values...)
 }
 
-// abort appends a record in a transaction that is aborted.
-func (e *eventStream) abort(partition int32, value string) {
+// begin appends a record in a new transaction.
+func (e *eventStream) begin(partition int32, value string) streamlog.TxnProducer {
 	ctx := e.t.Context()
 	by := streamlog.TxnProducer{Name: fmt.Sprint(e.ends), ProducerEpoch: streamlog.NoEpoch, Version2: true}
 	epoch, err := e.Log().InitProducer(ctx, by, time.Minute)
 	e.must(nil, err)
 	by.ProducerEpoch = epoch
 	records := batch.Build(batch.Producer{ID: epoch.ID, Epoch: epoch.Epoch}, batch.Record{Value: []byte(value)}).InTransaction()
-	e.must(e.Log().AppendInTxn(ctx, by, streamlog.Partition{Stream: "events", Index: partition}, records))
-	e.must(e.Log().EndTxn(ctx, by, streamlog.TxnAborted))
-	e.ends[partition] += 2
+	appended, err := e.Log().AppendInTxn(ctx, by, streamlog.Partition{Stream: "events", Index: partition}, records)
+	e.must(nil, err)
+	e.must(nil, appended.Wait(ctx))
+	e.ends[partition] += 2 // A marker will end the transaction.
+	return by
 }

@@ -103,3 +103,15 @@ func TestExistingRowsFollowDateStyle(t *testing.T) {
 	}
 	c.want("SELECT count(*) FROM s", "50000")
 }
+
+func TestCreateSourceDoesNotAwaitOpenTransactions(t *testing.T) {
+	events := newEventStream(t)
+	c := newTestServer(t, inMemory(t), withStreamServer(events.Server)).connect()
+	events.produce(0, `{"n": 1}`)
+	events.begin(0, `{"n": 2}`)
+	c.exec("CREATE SOURCE events (n int) WITH (connector = 'stream')")
+	if len(c.notices) > 0 {
+		t.Errorf("the statement has given up waiting: %v", c.notices)
+	}
+	c.want("TABLE events", "1")
+}

@@ -112,7 +112,7 @@ func (r *reader) Empty(id string) (unseen time.Duration, ok bool) {
 	return time.Since(s.checked), true
 }
 
-// Backlog implements [operator.BacklogReader].
+// Backlog implements [operator.BacklogReader]. As for Kafka, it ends at the last stable offsets.
 func (r *reader) Backlog(ctx context.Context) (operator.Backlog, error) {
 	var records int64
 	err := r.try(ctx, requestTimeout, func(ctx context.Context, c *client.Client) error {
@@ -122,7 +122,7 @@ func (r *reader) Backlog(ctx context.Context) (operator.Backlog, error) {
 		for _, s := range r.mu.order {
 			end := s.End
 			if end < 0 && int(s.Partition) < len(info.Ranges) {
-				end = info.Ranges[s.Partition].End
+				end = info.Ranges[s.Partition].End - info.Ranges[s.Partition].Unstable
 			}
 			records += max(end-s.Start, 0)
 		}

@@ -105,6 +105,8 @@ type ingestWriter struct {
 	next  Delivery
 	dirty bool
 	rows  int64 // that it has received
+	// void indicates that the database would discard the rows until the next snapshot.
+	void bool
 	// parts, once it is set, replaces the buffer.
 	parts PartWriter
 	kept  keptChunks
@@ -174,7 +176,8 @@ func (w *ingestWriter) Close() error {
 
 func (w *ingestWriter) apply(e Events) {
 	w.next.add(e)
-	if w.next.Void || e.Begun && w.sink.capture.Direct {
+	w.void = w.next.Void || w.void && !e.Begun
+	if w.void || e.Begun && w.sink.capture.Direct {
 		w.discard()
 	}
 }

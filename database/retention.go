@@ -26,6 +26,7 @@ const (
 
 // maintain runs until the database ends.
 func (d *database) maintain() {
+	_ = d.collectFiles() // An embedded database may end before the first round, which reports an error.
 	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
 		err := errors.Join(d.checkClaim(), d.upgradeFormat(), d.expireRows(time.Now()), d.expire(time.Now()), d.collectFiles())
 		if err != nil && d.ctx.Err() == nil {

@@ -38,3 +38,14 @@ func (t *Table) DropSlices(last int64, step func()) {
 		}
 	}
 }
+
+// LastSlice returns the greatest slice that has entries, or the least integer if the table is empty.
+func (t *Table) LastSlice() int64 {
+	last := int64(math.MinInt64)
+	for g := t.groups.First; g < t.groups.End; g++ {
+		for slice, ok := t.own.nextSlice(g, last); ok && last < math.MaxInt64; slice, ok = t.own.nextSlice(g, slice+1) {
+			last = slice
+		}
+	}
+	return last
+}

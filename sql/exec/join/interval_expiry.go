@@ -24,11 +24,14 @@ type sliceProgress struct {
 // An unmatched row must precede the watermark at which it expires, or it would be late downstream. A slice is therefore
 // scanned when its first time expires. Only the rows that are unmatched then, and expire later, need a timer.
 func (j *intervalJoin) Watermark(t flow.Time) (flow.Time, error) {
+	j.busy = true
+	defer func() { j.busy = false }()
 	j.CurrentWatermark = max(j.CurrentWatermark, t)
 	if err := j.fireTimers(t, j.expireKey); err != nil {
 		return t, err
 	}
 	for side := range j.tables {
+		j.dropBuffered(side)
 		if err := j.expireSlices(side); err != nil {
 			return t, err
 		}
@@ -52,7 +55,7 @@ func (j *intervalJoin) expireSlices(side int) error {
 			return err
 		}
 	}
-	if reached.dropped > p.dropped {
+	if reached.dropped > p.dropped && !j.tables[side].Empty() {
 		j.tables[side].DropSlices(reached.dropped, func() { j.State.Step() })
 	}
 	*p = reached

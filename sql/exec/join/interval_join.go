@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/state/rows"
@@ -17,11 +18,14 @@ import (
 // The rows of each span of time are a slice, which is deleted as a whole. An entry's order is its offset in the span.
 type intervalJoin struct {
 	timedJoin
+	intervalBuffer
 	bounds *logical.IntervalBounds
 	width  flow.Time // of a slice
 	// retention is added to the time of a row to get the watermark from which no match can arrive.
 	retention [2]flow.Time
 	progress  [2]sliceProgress
+	// lastSlice is an upper bound of the slices in each table.
+	lastSlice [2]int64
 }
 
 // matchedCount is the index of the count that is 1 if a row of a preserved side has been matched.
@@ -55,12 +59,20 @@ func (j *intervalJoin) sliceOf(at flow.Time) int64 {
 func (j *intervalJoin) startOf(slice int64) flow.Time { return flow.Time(slice) * j.width }
 
 func (j *intervalJoin) Open(ctx *operator.Context) error {
+	j.task = ctx.Task
+	j.memory = mempool.Reserve(ctx.Task.Context(), "the latest rows of "+ctx.Name, "")
 	// In the earlier layouts, a negative count marks a row that has been matched.
 	err := j.open(ctx, func(side int, k rows.Key, at flow.Time, row string, count int64) {
 		j.store(side, k, at, row, max(count, -count), count < 0)
 	})
 	j.ExportRows(j.export)
-	return err
+	if err != nil {
+		return err
+	}
+	for side, table := range j.tables {
+		j.lastSlice[side] = table.LastSlice()
+	}
+	return nil
 }
 
 func (j *intervalJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&j.joinCore, int(p), j} }
@@ -79,6 +91,8 @@ func (j *intervalJoin) expiry(side int, at flow.Time) flow.Time {
 }
 
 func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
+	j.busy = true
+	defer func() { j.busy = false }()
 	at, ok := j.rowTime(side, row)
 	if ok && at.Plus(flow.Time(j.bounds.Lag[side])) <= j.CurrentWatermark {
 		j.DropLate(1, at.Plus(flow.Time(j.bounds.Lag[side])))
@@ -97,7 +111,11 @@ func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
 		return j.emit(side, row, noRow, 1)
 	case matched && j.kind == logical.Anti && side == 0:
 	case ok && j.expiry(side, at) > j.CurrentWatermark:
-		j.store(side, k, at, row, 1, matched)
+		if j.filtering() && side == 0 || j.preserved(side) && !matched {
+			j.store(side, k, at, row, 1, false)
+		} else {
+			j.bufferRow(side, k, at, row)
+		}
 	case !matched && j.preserved(side):
 		return j.emit(side, row, noRow, 1)
 	}
@@ -114,24 +132,42 @@ func (j *intervalJoin) store(side int, k rows.Key, at flow.Time, row string, cop
 	case k.Slice <= j.progress[side].scanned:
 		j.Timers.Add(k.Hash, k.Key, struct{}{}, j.expiry(side, at))
 	}
+	j.lastSlice[side] = max(j.lastSlice[side], k.Slice)
 	j.cursors[side].Append(k, j.order(at-j.startOf(k.Slice)), row, counts)
 }
 
 // probe joins a row with the stored rows of the other side in its time range, and reports whether any matched.
 func (j *intervalJoin) probe(side int, k rows.Key, row string, at flow.Time) (matched bool, _ error) {
 	earliest, latest := j.matchRange(side, at)
-	c := j.cursors[1-side]
-	k.Slice = j.sliceOf(earliest)
-	from := j.order(earliest - j.startOf(k.Slice))
-	for last := j.sliceOf(latest); k.Slice <= last; k.Slice++ {
-		for ok := c.Seek(k, from); ok && j.startOf(k.Slice)+timeOf(c.Order()) <= latest; ok = c.Next() {
-			match, err := j.joinStored(side, row)
-			if err != nil || match && j.filtering() && side == 0 {
-				return match, err
-			}
-			matched = matched || match
+	last := j.sliceOf(latest)
+	for k.Slice = j.sliceOf(earliest); k.Slice <= last; k.Slice++ {
+		stored, err := j.probeTable(side, k, row, earliest, latest)
+		if err != nil || stored && j.filtering() && side == 0 {
+			return stored, err
 		}
-		from = ""
+		buffered, err := j.probeBuffer(side, k, row, earliest, latest)
+		if err != nil || buffered && j.filtering() {
+			return buffered, err
+		}
+		matched = matched || stored || buffered
+		earliest = j.startOf(k.Slice + 1)
+	}
+	return matched, nil
+}
+
+// probeTable joins a row with the rows that the other side's table has in one slice, which contains earliest.
+func (j *intervalJoin) probeTable(side int, k rows.Key, row string, earliest, latest flow.Time) (matched bool, _ error) {
+	if k.Slice > j.lastSlice[1-side] {
+		return false, nil
+	}
+	c := j.cursors[1-side]
+	start := j.startOf(k.Slice)
+	for ok := c.Seek(k, j.order(earliest-start)); ok && start+timeOf(c.Order()) <= latest; ok = c.Next() {
+		match, err := j.joinStored(side, row)
+		if err != nil || match && j.filtering() && side == 0 {
+			return match, err
+		}
+		matched = matched || match
 	}
 	return matched, nil
 }

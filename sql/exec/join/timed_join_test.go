@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/flow"
@@ -172,8 +173,9 @@ func TestIntervalJoinRetention(t *testing.T) {
 		bounds := &logical.IntervalBounds{Columns: [2]int{1, 1}, Lower: -10 * step, Upper: 0}
 		job := optest.StartKeyedJob(t, teststore.New(t, 0), n.Columns(), func() *intervalJoin { return newIntervalJoin(n, bounds) })
 		stored := func(side int) int {
-			entries, _ := countEntries(job.Subtasks[0].cursors[side])
-			return entries
+			o := job.Subtasks[0]
+			entries, _ := countEntries(o.cursors[side])
+			return entries + int(o.recent[side].added-o.recent[side].removed)
 		}
 		for i := range int64(10_000) {
 			job.Send(0, optest.Row{Value: i * step}.Record(1))
@@ -210,6 +212,39 @@ func TestUnmatchedRowsAreEmittedOnTime(t *testing.T) {
 		if emitted := len(job.Output()); emitted != due[now] {
 			t.Fatalf("%d rows were emitted at the watermark %d, want %d", emitted, now, due[now])
 		}
+	}
+}
+
+// TestIntervalBuffer checks when buffered rows enter the table, and that each is then found once.
+func TestIntervalBuffer(t *testing.T) {
+	const count = 2 * maxSkipped
+	type job = optest.KeyedJob[*intervalJoin]
+	for name, c := range map[string]struct {
+		payload     int
+		then        func(j *job, o *intervalJoin)
+		least, most int
+	}{
+		"flush barrier": {20, func(_ *job, o *intervalJoin) { _, _ = o.Barrier(flow.Barrier{Kind: flow.BarrierFlush}) }, 0, 0},
+		"checkpoint":    {20, func(_ *job, o *intervalJoin) { _, _ = o.Barrier(flow.Barrier{}) }, count, count},
+		"age":           {20, func(_ *job, o *intervalJoin) { o.age([2]int64{100}) }, 100, 100},
+		"vain probe":    {20, func(j *job, _ *intervalJoin) { j.Send(1, optest.Row{Value: 16}.Record(1)) }, count, count},
+		"memory":        {2 * maxBufferBytes / count, func(*job, *intervalJoin) {}, count / 2, count},
+	} {
+		n := joinOnKey(logical.Inner)
+		bounds := &logical.IntervalBounds{Columns: [2]int{1, 1}, Lower: -10, Upper: 0}
+		j := optest.StartKeyedJob(t, teststore.New(t, 0), n.Columns(), func() *intervalJoin { return newIntervalJoin(n, bounds) })
+		o := j.Subtasks[0]
+		record := optest.Row{Value: 5, Payload: strings.Repeat("x", c.payload)}.Record(1)
+		for range count {
+			j.Send(0, record)
+		}
+		c.then(j, o)
+		stored, _ := countEntries(o.cursors[0])
+		j.Send(1, optest.Row{Value: 15}.Record(1))
+		if emitted := len(j.Output()); stored < c.least || stored > c.most || emitted != count {
+			t.Errorf("%s: %d rows are in the table, and %d of %d were emitted", name, stored, emitted, count)
+		}
+		j.Check(o.Close())
 	}
 }
 

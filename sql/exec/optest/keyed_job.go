@@ -231,3 +231,6 @@ func (r Row) Encode() string {
 
 // Record returns the record that inserts the row if count is 1, or retracts it if count is -1.
 func (r Row) Record(count int) rowenc.Encoded { return keyedRecord(r.Key, r.Encode(), count) }
+
+// Mail discards f, so that the timers of an operator cannot affect a test.
+func (backgroundTask) Mail(func() error) bool { return false }

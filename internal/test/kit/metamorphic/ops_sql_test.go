@@ -15,7 +15,7 @@ import (
 // sqlOps are queries with the stateful operators of SQL. A query gets a batch plan over bounded sources and a streaming plan
 // over others, and both must agree with its eval.
 var sqlOps = []*op{sqlOverOp, sqlLeadOp, sqlKeepFirstOp, sqlFirstInTimeOp, sqlMatchOp, sqlJoinOp, sqlSemiJoinOp, sqlGroupOp, sqlTopNOp,
-	sqlHopOp, sqlUpdatingOverOp}
+	sqlHopOp, sqlIntervalJoinOp, sqlUpdatingOverOp}
 
 // inputRow is a row of the tables a and b, which also have the event time as the column at.
 type inputRow struct {
@@ -199,9 +199,22 @@ const joinCondition = "a.k = b.k AND a.v % 200 = b.v % 200 AND a.v + 400 < b.v A
 func joins(a, b sqlRow) bool { return a.V%200 == b.V%200 && a.V+400 < b.V }
 
 var sqlJoinOp = sqlOp(op{name: "sql-join", inputs: 2, net: true, small: true}, func(n *node) string {
+	return joinQuery(n, joinCondition)
+}, func(n *node, a, b []sqlRow) []sqlRow { return joinedRows(n, a, b, joins) })
+
+var sqlIntervalJoinOp = sqlOp(op{name: "sql-interval-join", inputs: 2, net: true, small: true, needsEnd: true}, func(n *node) string {
+	return joinQuery(n, fmt.Sprintf("a.k = b.k AND a.v %% 10 = b.v %% 10 AND a.padded < b.padded AND b.at BETWEEN a.at - %[1]s AND a.at + %[1]s", interval(n)))
+}, func(n *node, a, b []sqlRow) []sqlRow {
+	return joinedRows(n, a, b, func(a, b sqlRow) bool { return a.V%10 == b.V%10 && a.V < b.V && max(a.T-b.T, b.T-a.T) <= n.p[1] })
+})
+
+func joinQuery(n *node, condition string) string {
 	return "SELECT coalesce(a.k, b.k) AS k, coalesce(a.v, -1) AS v, coalesce(b.v, -1) AS t FROM a " +
-		[]string{"INNER", "LEFT", "RIGHT", "FULL"}[n.p[2]] + " JOIN b ON " + joinCondition
-}, func(n *node, a, b []sqlRow) (out []sqlRow) {
+		[]string{"INNER", "LEFT", "RIGHT", "FULL"}[n.p[2]] + " JOIN b ON " + condition
+}
+
+// joinedRows is the result of a joinQuery.
+func joinedRows(n *node, a, b []sqlRow, joins func(a, b sqlRow) bool) (out []sqlRow) {
 	matched := make([]bool, len(b))
 	for _, left := range a {
 		before := len(out)
@@ -220,7 +233,7 @@ var sqlJoinOp = sqlOp(op{name: "sql-join", inputs: 2, net: true, small: true}, f
 		}
 	}
 	return out
-})
+}
 
 var sqlSemiJoinOp = sqlOp(op{name: "sql-semi-join", inputs: 2, net: true, small: true}, func(n *node) string {
 	return "SELECT k, v, t FROM a WHERE " + []string{"", "NOT "}[n.p[2]%2] + "EXISTS (SELECT 1 FROM b WHERE " + joinCondition + ")"

@@ -1,8 +1,11 @@
 package topn
 
 import (
+	"slices"
+
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/physical"
@@ -19,7 +22,16 @@ func Build(b *opgraph.Builder, n *logical.Rank) ([]graph.Edge, error) {
 	}
 	spec := topNSpec{Rank: n, bounded: b.Op.Kind == physical.Rank, watermarkKeys: b.Op.WatermarkKeys,
 		retracting: b.Op.Inputs[0].From.Retracting(), monotonic: b.Op.Monotonic}
-	return b.Keyed("rank", in, spec.states(), func() operator.Operator { return newTopN(spec) }), nil
+	columns := slices.Clone(n.Partition)
+	for _, k := range n.Keys {
+		columns = append(columns, k.Column)
+	}
+	spec.unique = b.Op.Inputs[0].From.Unique(columns) && !b.HasTTL()
+	states := spec.states()
+	if len(b.Op.StateTTL) > 0 {
+		states = append(states, base.EntryExpiryStates(0)...)
+	}
+	return b.Keyed("rank", in, states, func() operator.Operator { return newTopN(spec) }), nil
 }
 
 func buildDeduplicate(b *opgraph.Builder, n *logical.Rank) ([]graph.Edge, error) {

@@ -1,83 +1,19 @@
 package topn
 
 import (
-	"math"
-	"math/bits"
-	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
-	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/sortkey"
+	"github.com/weirflow/weir/state"
+	"github.com/weirflow/weir/state/rows"
 	"github.com/weirflow/weir/table"
 )
-
-// topNSpec configures a [topN].
-type topNSpec struct {
-	*logical.Rank
-	// bounded selects emission at the end of the input.
-	bounded bool
-	// watermarkKeys, if any, select emission when the watermark closes a partition.
-	watermarkKeys []logical.WatermarkKey
-	// retracting indicates that the input retracts rows, so a row beyond the limit may enter the result later.
-	retracting bool
-	// monotonic indicates that each retracted row is replaced by one that sorts earlier, as with a running count in
-	// descending order. A row that has been beyond the limit can then only return as a new input row.
-	monotonic bool
-}
-
-// noLimit is greater than any rank, and leaves headroom for arithmetic.
-const noLimit = math.MaxInt64 / 4
-
-// incremental reports whether the operator emits changes of its result as they happen.
-func (s *topNSpec) incremental() bool { return !s.bounded && len(s.watermarkKeys) == 0 }
-
-// limit returns the highest rank in the result.
-func (s *topNSpec) limit() int64 {
-	if s.Limit == 0 {
-		return noLimit
-	}
-	return min(s.Limit, noLimit)
-}
-
-// retention returns the highest rank that is stored.
-func (s *topNSpec) retention() int64 {
-	switch {
-	case !s.retracting:
-		return s.limit()
-	case s.monotonic:
-		// A batch may end between a retraction and its replacement. The reserve fills the vacancy until the next batch.
-		return min(2*s.limit()+32, noLimit)
-	}
-	return noLimit
-}
-
-// maxUnindexedLimit is the highest limit for which dense ranks are found by skipping from one sort key to the next. It is
-// part of the state format.
-const maxUnindexedLimit = 16
-
-// indexesPeers reports whether the distinct sort keys are stored too, to find any dense rank in O(log n).
-func (s *topNSpec) indexesPeers() bool {
-	return s.Name == "dense_rank" && (s.Limit > maxUnindexedLimit || s.Limit == 0 && s.incremental())
-}
-
-// states returns the operator's states.
-func (s *topNSpec) states() []graph.State {
-	states := append([]graph.State{opgraph.ValueState("rows", "[]string")}, ordered.States("ranking")...)
-	if s.indexesPeers() {
-		states = append(states, ordered.States("peers")...)
-	}
-	if len(s.watermarkKeys) > 0 {
-		states = append(states, opgraph.TimerState)
-	}
-	return states
-}
 
 // topN computes row_number, rank or dense_rank per partition, optionally up to a limit. It stores each partition in
 // sort order (see [ranking]), and has three ways to emit it: at the end of a bounded input, when the watermark closes
@@ -89,6 +25,7 @@ type topN struct {
 	base.Operator[table.Chunk]
 	base.EventTime
 	spec           topNSpec
+	limit          int64 // see [topNSpec.limit]
 	partitionTypes []table.Type
 	order          []sortkey.Column
 	sortColumns    []bool          // for each column up to the last one in the order, whether it is in the order
@@ -96,24 +33,26 @@ type topN struct {
 	output         *base.ChangeBuilder
 	pending        []pendingRank
 
-	rows, peers *ordered.Multisets
-	legacy      base.Lists // unsorted partitions in checkpoints of earlier releases; each is migrated on first access
-	expiry      *base.Expiry
+	expiry *base.Expiry
+	// verifies indicates that a retraction beyond the result is compared with the stored row.
+	verifies bool
+	visited  int // rows, since the last step of the store
 
 	partitions batchPartitions
 	current    ranking
 	changes    []rankChange // of the current partition that may affect the result
 	scratch    []byte       // entries and search keys of the current partition
-	displaced  string       // the least peer key that the changes push beyond the limit
-	retracted  []rankedRow  // not yet emitted
-	inserted   []rankedRow
+
+	oldRank, newRank    int64       // at the cursor, before and after the changes that are being merged
+	retracted, inserted []rankedRow // not yet emitted
 }
 
 func newTopN(spec topNSpec) *topN {
 	types := logical.ColumnTypes(spec.Input.Columns())
 	t := &topN{spec: spec, sortValues: rowenc.NewBuilder(types), output: base.NewChangeBuilder(logical.ColumnTypes(spec.Columns()))}
 	t.CurrentWatermark = flow.MinTime
-	t.current = ranking{ties: spec.Name != "row_number", dense: spec.Name == "dense_rank", indexed: spec.indexesPeers()}
+	t.current = ranking{ties: spec.Name != "row_number", dense: spec.Name == "dense_rank"}
+	t.limit = spec.limit()
 	for _, c := range spec.Partition {
 		t.partitionTypes = append(t.partitionTypes, types[c])
 	}
@@ -130,23 +69,27 @@ func (t *topN) Open(ctx *operator.Context) (err error) {
 	if err := t.Operator.Open(ctx); err != nil {
 		return err
 	}
-	if t.legacy, err = base.OpenLists(ctx, "rows"); err != nil {
+	r := &t.current
+	if r.table, err = rows.Open(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: inputState}); err != nil {
 		return err
 	}
-	if t.rows, err = ordered.Open(ctx.State, ctx.Operator, "ranking"); err != nil {
-		return err
-	}
-	if t.spec.indexesPeers() {
-		if t.peers, err = ordered.Open(ctx.State, ctx.Operator, "peers"); err != nil {
+	r.cursor = r.table.Cursor()
+	r.probe = r.table.Cursor()
+	if t.spec.counted() {
+		if r.ranks, err = ordered.Open(ctx.State, ctx.Operator, ranksState); err != nil {
 			return err
 		}
+	}
+	t.verifies = !t.spec.unique || t.spec.monotonic || t.ReadsCDC(0)
+	if err := t.migrate(ctx); err != nil {
+		return err
 	}
 	if len(t.spec.watermarkKeys) > 0 {
 		return t.EventTime.OpenEventTime(ctx)
 	}
-	t.expiry, err = t.OpenExpiry(t, 0, t)
+	t.expiry, err = t.OpenEntryExpiry(t, 0, t, t.migrateMember)
 	if t.spec.expiresRows() {
-		t.current.expiry = t.expiry
+		r.expiry = t.expiry
 	}
 	return err
 }
@@ -162,7 +105,9 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	}
 	sortValues := t.sortValues.Lend()
 	t.partitions.group(b)
-	t.rows.Prefetch(t.partitions.hashes)
+	if t.current.ranks != nil {
+		t.current.ranks.Prefetch(t.partitions.hashes)
+	}
 	for p, first := range t.partitions.first {
 		h := t.partitions.hashes[p]
 		key := b.Values[first].Key
@@ -170,12 +115,12 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			continue
 		}
 		t.expiry.Touch(h, key, base.WholeKey)
-		t.seek(h, key)
+		t.enter(rows.Key{Hash: h, Key: key})
 		if err := t.update(b.Values, &sortValues, first); err != nil {
 			return err
 		}
 	}
-	if t.current.unmatched && t.ReadsCDC(0) {
+	if t.current.unmatched && t.ReadsCDC(0) && t.State.Err() == nil {
 		return t.Unmatched(0)
 	}
 	return t.flush()
@@ -195,36 +140,16 @@ func (t *topN) scheduleClose(h flow.Hash, key string, first int32) bool {
 	return false
 }
 
-// seek makes a partition the current one.
-func (t *topN) seek(h flow.Hash, key string) {
+// enter makes a partition the current one.
+func (t *topN) enter(k rows.Key) {
 	t.scratch = t.scratch[:0]
-	t.current.rows = t.rows.Of(h, key)
-	if t.peers != nil {
-		t.current.peers = t.peers.Of(h, key)
-	}
-	if t.legacy.Len() == 0 {
-		return
-	}
-	rows := t.legacy.Get(h, key)
-	if rows == nil {
-		return
-	}
-	decoder := rowenc.NewBuilder(t.sortValues.Types)
-	for _, row := range rows {
-		decoder.ReadSome(row, t.sortColumns)
-		decoder.Rows++
-		sortValues := decoder.Lend()
-		t.scratch = sortkey.Append(t.scratch[:0], t.order, &sortValues, 0)
-		t.current.add(t.finishEntry(0, row), 1)
-	}
-	t.legacy.Delete(h, key)
-	t.truncate()
+	t.current.enter(k)
 }
 
-// finishEntry completes the entry whose sort key is at the end of the scratch buffer, from the offset start.
-func (t *topN) finishEntry(start int, row string) string {
-	t.scratch = sortkey.FinishEntry(t.scratch, len(t.scratch)-start, row)
-	return rowenc.Lent(t.scratch[start:])
+// finishChange completes the entry whose sort key is at the end of the scratch buffer, from the offset start.
+func (t *topN) finishChange(start int, row string, count int64) rankChange {
+	t.scratch = append(t.scratch, row...)
+	return rankChange{rowenc.Lent(t.scratch[start:]), row, count}
 }
 
 // concat joins two strings in the scratch buffer.
@@ -234,125 +159,179 @@ func (t *topN) concat(a, b string) string {
 	return rowenc.Lent(t.scratch[start:])
 }
 
-// boundary returns a copy of the current partition's peer key at a rank, if the partition has that many.
-func (t *topN) boundary(rank int64) (key string, ok bool) {
+// boundary returns a string that is not less than the current partition's orders up to a rank, and less than its later
+// entries. It returns false if the partition does not fill that rank.
+func (t *topN) boundary(rank int64) (last string, full bool) {
 	if rank == noLimit {
 		return "", false
 	}
-	key, ok = t.current.keyAt(rank)
-	return t.concat(key, ""), ok
+	last, full = t.current.keyAt(rank)
+	if t.current.ties {
+		return t.concat(last, orderEnd), full
+	}
+	return t.concat(last, ""), full
 }
 
 // truncate deletes the rows of the current partition that can no longer enter the result.
 func (t *topN) truncate() {
-	if key, ok := t.boundary(t.spec.retention()); ok {
-		t.current.deleteFrom(t.concat(key, afterPeers))
+	if last, full := t.boundary(t.spec.retention()); full {
+		t.current.deleteFrom(t.concat(last, ordered.Successor))
 	}
 }
 
 // update applies the rows that a batch has for the current partition.
 func (t *topN) update(records []rowenc.Encoded, sortValues *table.Chunk, first int32) error {
-	lastStored, stateFull := t.boundary(t.spec.retention())
-	lastEmitted, resultFull := lastStored, stateFull
-	if t.spec.retracting && t.spec.incremental() {
-		lastEmitted, resultFull = t.boundary(t.spec.limit())
+	retention := t.spec.retention()
+	if retention == 1 && !t.current.ties {
+		return t.updateFirst(records, sortValues, first)
 	}
+	var lastStored, lastEmitted string
+	var stateFull, resultFull bool
+	if t.spec.retracting || t.partitions.next[first] >= 0 { // A merge rejects a single insertion just as fast.
+		lastStored, stateFull = t.boundary(retention)
+	}
+	if t.spec.retracting && t.spec.incremental() {
+		lastEmitted, resultFull = t.boundary(t.limit)
+	}
+	storesOnly := !t.spec.incremental() && retention == noLimit
 	t.changes = t.changes[:0]
 	modified := false
 	for i := first; i >= 0; i = t.partitions.next[i] {
 		start := len(t.scratch)
-		row, n := rowenc.CutSign(records[i].Row)
 		t.scratch = sortkey.Append(t.scratch, t.order, sortValues, int(i))
-		if stateFull && rowenc.Lent(t.scratch[start:]) > lastStored { // the usual case needs no copy of the row
+		if stateFull && rowenc.Lent(t.scratch[start:]) > lastStored { // The usual case needs no copy of the row.
 			t.scratch = t.scratch[:start]
 			continue
 		}
-		entry := t.finishEntry(start, row)
-		switch key := t.current.peerKey(entry); {
-		case stateFull && key > lastStored:
-		case !t.spec.incremental() || resultFull && key > lastEmitted:
-			t.current.add(entry, n)
+		row, count := rowenc.CutSign(records[i].Row)
+		switch c := t.finishChange(start, row, count); {
+		case stateFull && c.entry > lastStored:
+		case storesOnly || resultFull && c.entry > lastEmitted:
+			t.current.add(c, t.verifies)
 			modified = true
 		default:
-			t.changes = append(t.changes, rankChange{entry, row, n})
+			t.changes = append(t.changes, c)
 			modified = true
 			continue
 		}
 		t.scratch = t.scratch[:start]
 	}
-	if !modified {
-		return nil
+	var err error
+	if len(t.changes) > 0 {
+		err = t.merge(consolidate(t.changes))
+		clear(t.changes) // They reference the batch.
 	}
-	t.displaced = ""
-	relevant, err := t.emitChanges(consolidate(t.changes))
-	if t.displaced != "" && !t.spec.retracting { // before the insertions, so that the pages do not grow
-		t.current.deleteFrom(t.displaced)
-	}
-	for _, c := range relevant {
-		t.current.rows.Expect(c.entry)
-	}
-	for _, c := range relevant {
-		t.current.add(c.entry, c.count)
-	}
-	clear(t.changes)                                // they reference the batch
-	if t.spec.retracting || !t.spec.incremental() { // otherwise the displaced rows were all that had to be deleted
+	if modified && t.spec.retracting { // Otherwise the merge has deleted the displaced rows.
 		t.truncate()
 	}
 	return err
 }
 
-// emitPartition emits the result for the rows of one partition.
-func (t *topN) emitPartition(rows *ordered.Set) error {
-	c := t.current.scan(rows, "", 1, 0)
-	limit := t.spec.limit()
-	for ; c.Valid() && c.rank <= limit; c.next() {
-		first, end := t.current.ranks(c.rank, c.Count(), limit)
-		row := t.rowOf(c.Value())
-		for rank := first; rank < end; rank++ {
-			if err := t.emit(t.current.ranked(row, first, rank), false); err != nil {
+// updateFirst is update for the first row of an append-only partition, whose state is one sort key and one position.
+func (t *topN) updateFirst(records []rowenc.Encoded, sortValues *table.Chunk, first int32) error {
+	t.scratch = sortkey.Append(t.scratch[:0], t.order, sortValues, int(first))
+	sortKey := rowenc.Lent(t.scratch)
+	row := records[first].Row
+	for i := t.partitions.next[first]; i >= 0; i = t.partitions.next[i] {
+		start := len(t.scratch)
+		t.scratch = sortkey.Append(t.scratch, t.order, sortValues, int(i))
+		if other := rowenc.Lent(t.scratch[start:]); other < sortKey || other == sortKey && records[i].Row < row {
+			sortKey = other
+			row = records[i].Row
+		}
+	}
+	r := &t.current
+	r.seek("")
+	if r.valid {
+		if r.cursor.Order() < sortKey || r.atPeer(sortKey) && r.cursor.Row() <= row {
+			return nil
+		}
+		if t.spec.incremental() {
+			if err := t.emit(rankedRow{r.cursor.Row(), 1}, true); err != nil {
 				return err
 			}
+		}
+		r.cursor.Delete()
+	}
+	r.cursor.Put(r.key, t.concat(sortKey, orderEnd), row, rows.Once())
+	if !t.spec.incremental() {
+		return nil
+	}
+	return t.emit(rankedRow{row, 1}, false)
+}
+
+// emitPartition emits the result of the current partition.
+func (t *topN) emitPartition() error {
+	r := &t.current
+	var rank, preceding int64
+	var sortKey string
+	for r.seek(""); r.valid; r.next() {
+		switch {
+		case !r.ties:
+			rank = preceding + 1
+		case rank > 0 && r.atPeer(sortKey):
+		case r.dense:
+			rank++
+			sortKey = r.peerKey()
+		default:
+			rank = preceding + 1
+			sortKey = r.peerKey()
+		}
+		if rank > t.limit {
+			break
+		}
+		copies := r.copies()
+		preceding += copies
+		first, end := t.numbers(rank, copies)
+		row := r.cursor.Row()
+		for number := first; number < end; number++ {
+			if err := t.emit(t.ranked(row, first, number), false); err != nil {
+				return err
+			}
+		}
+		t.visit()
+	}
+	return nil
+}
+
+// visit is called for each row of a long scan, and keeps the state within its memory budget.
+func (t *topN) visit() {
+	const rowsPerStep = 1024
+	t.visited++
+	if t.visited == rowsPerStep {
+		t.visited = 0
+		t.State.Step()
+		t.current.enter(t.current.key)
+	}
+}
+
+// eachPartition makes each partition the current one and calls f, which may delete it.
+func (t *topN) eachPartition(f func() error) error {
+	c := t.current.table.Cursor()
+	entered := false
+	for ok := c.Scan(0); ok; ok = c.Next() {
+		t.visit()
+		k := c.Key()
+		if entered && k.Key == t.current.key.Key {
+			continue
+		}
+		entered = true
+		k.Key = strings.Clone(k.Key)
+		t.enter(k)
+		if err := f(); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// rowOf returns the row of a stored entry in a form that the output may reference.
-func (t *topN) rowOf(entry string) string {
-	_, row := sortkey.SplitEntry(entry)
-	return t.output.Retain(row)
-}
-
-// emit appends a row to the output.
-func (t *topN) emit(r rankedRow, retraction bool) error {
-	if t.spec.Unnumbered {
-		r.rank = 0 // a row that only moves must remain equal to the one that was emitted
+// closePartition emits and deletes the current partition.
+func (t *topN) closePartition() error {
+	if err := t.emitPartition(); err != nil {
+		return err
 	}
-	if t.pending = append(t.pending, pendingRank{r, retraction}); len(t.pending) == eval.RowsPerChunk {
-		return t.flush()
-	}
+	t.current.clear()
 	return nil
-}
-
-// pendingRank is an output row that has not been decoded yet.
-type pendingRank struct {
-	rankedRow
-	retraction bool
-}
-
-// flush sends the output. Rows are decoded only now, so that each column is allocated once, with the exact size.
-func (t *topN) flush() error {
-	width := len(t.sortValues.Types)
-	t.output.Expect(len(t.pending))
-	ranks := make([]int64, len(t.pending))
-	for i, p := range t.pending {
-		t.output.Read(p.row, 0, width)
-		t.output.EndRow(p.retraction)
-		ranks[i] = p.rank
-	}
-	t.output.Columns[width].Integers = ranks
-	t.pending = slices.Delete(t.pending, 0, len(t.pending))
-	return t.Send(t.output.Take())
 }
 
 // Watermark emits and deletes the partitions whose windows have closed. Over a bounded input it holds back event
@@ -370,11 +349,10 @@ func (t *topN) Watermark(now flow.Time) (flow.Time, error) {
 		if !due {
 			return now, t.flush()
 		}
-		t.seek(h, key)
-		if err := t.emitPartition(&t.current.rows); err != nil {
+		t.enter(rows.Key{Hash: h, Key: key})
+		if err := t.closePartition(); err != nil {
 			return now, err
 		}
-		t.current.clear()
 	}
 }
 
@@ -385,13 +363,7 @@ func (t *topN) emitResult() error {
 	if !t.spec.bounded || t.Stopped {
 		return nil
 	}
-	t.migrateAll()
-	if t.peers != nil {
-		if err := t.peers.Drain(func(*ordered.Set) error { return nil }); err != nil {
-			return err
-		}
-	}
-	if err := t.rows.Drain(t.emitPartition); err != nil {
+	if err := t.eachPartition(t.closePartition); err != nil {
 		return err
 	}
 	return t.flush()
@@ -401,48 +373,8 @@ var _ base.Replayer = (*topN)(nil)
 
 // Replay emits the current result of an incremental Top-N again, as insertions.
 func (t *topN) Replay() error {
-	t.migrateAll()
-	if err := t.rows.Each(t.emitPartition); err != nil {
+	if err := t.eachPartition(t.emitPartition); err != nil {
 		return err
 	}
 	return t.flush()
-}
-
-// migrateAll migrates the legacy partitions that have not been accessed.
-func (t *topN) migrateAll() {
-	for _, k := range t.legacy.Keys() {
-		t.seek(k.Hash, k.Key)
-		t.State.Step() // stay within the memory budget
-	}
-}
-
-// batchPartitions groups the records of a batch by key, without allocating.
-type batchPartitions struct {
-	first  []int32     // for each partition, in order of appearance: its first record
-	hashes []flow.Hash // for each partition
-	next   []int32     // for each record: the next one of its partition, or -1
-
-	last         []int32 // an open-addressing hash table of the partitions' last records, plus 1
-	recordHashes []flow.Hash
-}
-
-func (p *batchPartitions) group(b *flow.Batch[rowenc.Encoded]) {
-	p.recordHashes = slices.Grow(p.recordHashes[:0], len(b.Values))
-	hashes := operator.HashesOf(b, base.HashRecords, p.recordHashes)
-	p.first, p.hashes, p.next = p.first[:0], p.hashes[:0], eval.Sized(p.next, len(hashes))
-	p.last = eval.Sized(p.last, 2<<bits.Len(uint(len(hashes))))
-	clear(p.last)
-	mask := flow.Hash(len(p.last) - 1)
-	for i, h := range hashes {
-		slot := h & mask
-		for p.last[slot] != 0 && (hashes[p.last[slot]-1] != h || b.Values[p.last[slot]-1].Key != b.Values[i].Key) {
-			slot = (slot + 1) & mask
-		}
-		if last := p.last[slot]; last != 0 {
-			p.next[last-1] = int32(i)
-		} else {
-			p.first, p.hashes = append(p.first, int32(i)), append(p.hashes, h)
-		}
-		p.last[slot], p.next[i] = int32(i+1), -1
-	}
 }

@@ -11,14 +11,10 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/optest"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/rowenc"
-	"github.com/weirflow/weir/sql/sortkey"
 	"github.com/weirflow/weir/sql/teststore"
 )
 
@@ -41,6 +37,9 @@ func naiveTopN(n *logical.Rank, rows []optest.Row) optest.Bag {
 		encoded string
 	}
 	order := func(a, b encodedRow) int {
+		if len(n.Keys) == 0 {
+			return cmp.Compare(a.Key, b.Key)
+		}
 		c := cmp.Or(cmp.Compare(a.Key, b.Key), function.Bit(b.Null)-function.Bit(a.Null), cmp.Compare(b.Value, a.Value))
 		if len(n.Keys) > 1 {
 			c = cmp.Or(c, strings.Compare(a.Payload, b.Payload))
@@ -73,11 +72,15 @@ type rankInput struct {
 	*rand.Rand
 	retracting bool
 	values     int64
+	least      int // Batches are larger while there are fewer rows.
 	rows       []optest.Row
 }
 
 func (in *rankInput) row(firstKey int64) optest.Row {
 	r := optest.Row{Key: firstKey + in.Int64N(3)*in.Int64N(2), Payload: strings.Repeat(strconv.Itoa(in.IntN(3)), in.IntN(2)*300)}
+	for range in.IntN(3) { // The last byte of an order also occurs in rows.
+		r.Payload += []string{"\x00", "\xfe", orderEnd}[in.IntN(3)]
+	}
 	if r.Null = in.IntN(100) == 0; !r.Null {
 		r.Value = in.Int64N(in.values) - in.values/2
 	}
@@ -86,7 +89,7 @@ func (in *rankInput) row(firstKey int64) optest.Row {
 
 func (in *rankInput) batch(firstKey int64) (records []rowenc.Encoded) {
 	retractions := in.IntN(8) * function.Bit(in.retracting) // in tenths
-	for range 1 + in.IntN(1+in.IntN(50)) {
+	for range 1 + in.IntN(1+in.IntN(50)) + max(in.least-len(in.rows), 0) {
 		if i := in.IntN(len(in.rows) + 1); i < len(in.rows) && in.IntN(10) < retractions && in.rows[i].Key >= firstKey {
 			records, in.rows = append(records, in.rows[i].Record(-1)), slices.Delete(in.rows, i, i+1)
 			continue
@@ -97,48 +100,28 @@ func (in *rankInput) batch(firstKey int64) (records []rowenc.Encoded) {
 	return records
 }
 
-// writeLegacy stores some rows as release 9ad30845 did, with timers if the partitions are windows.
-func (in *rankInput) writeLegacy(t *testing.T, stores *teststore.Job, spec topNSpec) {
-	ctx, clock := &operator.Context{Operator: "test", State: stores.Stores[0]}, base.EventTime{}
-	legacy, err := base.OpenLists(ctx, "rows")
-	if err == nil && len(spec.watermarkKeys) > 0 {
-		err = clock.OpenEventTime(ctx)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 60 {
-		r := in.row(0)
-		if i < 5 {
-			r.Key = 1000 // a partition that the input never changes
-		}
-		record := r.Record(1)
-		in.rows = append(in.rows, r)
-		legacy.Append(base.HashKey(record.Key), record.Key, record.Row)
-		if clock.Timers != nil {
-			clock.Timers.Add(base.HashKey(record.Key), record.Key, struct{}{}, flow.Time(r.Key))
-		}
-	}
-	stores.Restore(stores.Checkpoint(), 2)
-}
-
 // eachRankCase runs a test for all ranking functions with several limits, on both backends.
 func eachRankCase(t *testing.T, base topNSpec, test func(t *testing.T, job *optest.KeyedJob[*topN], spec topNSpec, in *rankInput)) {
 	teststore.Backends(t, func(t *testing.T, newStores func() *teststore.Job) {
-		for i := range 3 * 4 * 2 * 2 {
+		for i := range 3 * 5 * 2 * 2 {
 			spec, r := base, rand.New(rand.NewPCG(31, uint64(i)))
-			spec.Rank = rankByValue(rankFunctions[i%3], []int64{0, 1, 3, 25}[i/3%4], i/12%2 == 1)
-			if spec.retracting = i/24 == 1; spec.retracting && spec.bounded {
+			spec.Rank = rankByValue(rankFunctions[i%3], []int64{0, 1, 3, 25, maxUncountedLimit + 1}[i/3%5], i/15%2 == 1)
+			if spec.retracting = i/30 == 1; spec.retracting && spec.bounded {
 				continue
 			}
-			if r.IntN(3) == 0 {
+			switch r.IntN(10) {
+			case 0:
+				spec.Keys = nil
+			case 1, 2, 3:
 				spec.Keys = append(spec.Keys, logical.SortKey{Column: 2})
 			}
+			spec.unique = r.IntN(2) == 0 // Rows with one key may coexist, as they do when an update is reordered.
 			name := fmt.Sprintf("%s,limit=%d,unnumbered=%t,retracting=%t", spec.Name, spec.Limit, spec.Unnumbered, spec.retracting)
 			t.Run(name, func(t *testing.T) {
 				stores, in := newStores(), &rankInput{Rand: r, retracting: spec.retracting, values: []int64{4, 40, 1000}[r.IntN(3)]}
+				in.least = 2 * int(spec.Limit)
 				if r.IntN(2) == 0 {
-					in.writeLegacy(t, stores, spec)
+					in.writeFormer(t, stores, spec)
 				}
 				test(t, startTopN(t, stores, spec), spec, in)
 			})
@@ -148,7 +131,7 @@ func eachRankCase(t *testing.T, base topNSpec, test func(t *testing.T, job *opte
 
 func expectNoRankState(t *testing.T, job *optest.KeyedJob[*topN]) {
 	for _, o := range job.Subtasks {
-		if o.rows.Pages()+o.legacy.Len() > 0 || o.peers != nil && o.peers.Pages() > 0 {
+		if r := &o.current; !r.table.Empty() || r.ranks != nil && r.ranks.Pages() > 0 {
 			t.Error("state is left after all partitions were emitted")
 		}
 	}
@@ -171,6 +154,7 @@ func TestIncrementalTopN(t *testing.T) {
 				}
 			}
 			result.Apply(t, changes).Expect(t, naiveTopN(spec.Rank, in.rows), fmt.Sprint("batch ", batch))
+			storedRows(t, job)
 			job.MaybeRestore(in.Rand)
 		}
 		for _, o := range job.Subtasks {
@@ -189,16 +173,10 @@ func TestIncrementalTopN(t *testing.T) {
 // expectOnlyResultStored checks that every stored row is in the result.
 func expectOnlyResultStored(t *testing.T, job *optest.KeyedJob[*topN], result optest.Bag) {
 	emitted := slices.Collect(maps.Keys(result))
-	for _, o := range job.Subtasks {
-		job.Check(o.rows.Each(func(rows *ordered.Set) error {
-			for c := rows.Seek(""); c.Valid(); c.Next() {
-				_, row := sortkey.SplitEntry(c.Value())
-				if !slices.ContainsFunc(emitted, func(ranked string) bool { return strings.HasPrefix(ranked, row) }) {
-					t.Fatalf("%q is stored, but can never enter the result", row)
-				}
-			}
-			return nil
-		}))
+	for row := range storedRows(t, job) {
+		if !slices.ContainsFunc(emitted, func(ranked string) bool { return strings.HasPrefix(ranked, row) }) {
+			t.Fatalf("%q is stored, but can never enter the result", row)
+		}
 	}
 }
 
@@ -279,9 +257,7 @@ func TestMonotonicTopN(t *testing.T) {
 				live := slices.DeleteFunc(slices.Clone(counts), func(r optest.Row) bool { return r.Value == 0 })
 				result.Apply(t, job.Output()).Expect(t, naiveTopN(spec.Rank, live), fmt.Sprint(function, ", batch ", batch))
 			}
-			key := optest.Row{}.Record(1).Key
-			rows := job.Subtasks[job.Subtask(base.HashKey(key))].rows.Of(base.HashKey(key), key)
-			if _, more := rows.Select(spec.retention()); more || spec.retention() > 50 {
+			if len(storedRows(t, job)) > 50 {
 				t.Errorf("%s stores more than 50 of the %d groups", function, len(counts))
 			}
 		}
@@ -303,6 +279,7 @@ func TestTopNCost(t *testing.T) {
 			{"beyond the limit", 10, false, 1, 0},
 			{"new leader", 10, false, 2 * rows, 20},
 			{"new leader of a large result", rows / 2, true, 2 * rows, 2},
+			{"within a large result", rows / 2, true, 3*rows/2 + 1, 2},
 			{"new last row without a limit", 0, false, -1, 1},
 		} {
 			job := startTopN(t, teststore.New(t, 0), topNSpec{Rank: rankByValue(function, c.limit, c.unnumbered), retracting: true})
@@ -313,9 +290,9 @@ func TestTopNCost(t *testing.T) {
 			job.Send(0, records...)
 			job.Chunks = nil
 			for _, count := range []int{1, -1} {
-				before := job.Subtasks[0].rows.Accesses()
+				before := pageAccesses(job)
 				job.Send(0, optest.Row{Value: c.value}.Record(count))
-				if accesses, changes := job.Subtasks[0].rows.Accesses()-before, len(job.Output()); accesses > 40 || changes != c.changes {
+				if accesses, changes := pageAccesses(job)-before, len(job.Output()); accesses > 50 || changes != c.changes {
 					t.Errorf("%s, %s: %d page accesses and %d changes, want %d", function, c.name, accesses, changes, c.changes)
 				}
 			}

@@ -3,6 +3,7 @@ package topn
 import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/exec/base"
+	"github.com/weirflow/weir/state/rows"
 )
 
 // With a state TTL, a partition expires as a whole. If all rows are stored, those beyond the limit also expire on their
@@ -10,42 +11,43 @@ import (
 
 var _ base.Expirer = (*topN)(nil)
 
-// expiresRows reports whether the entries of a partition are members of the expiry.
+// expiresRows reports whether the orders of a partition are members of the expiry.
 func (s *topNSpec) expiresRows() bool { return s.retention() == noLimit && s.limit() < noLimit }
 
-// trackEntry records a change of the current partition, after which it has some copies of an entry.
-func (r *ranking) trackEntry(entry string, copies int64) {
-	if h, key := r.rows.Key(); copies > 0 {
-		r.expiry.Touch(h, key, entry)
-	} else {
-		r.expiry.Forget(h, key, entry)
-	}
-}
-
-func (t *topN) StoredKeys() []base.HashedKey {
-	t.migrateAll()
-	return base.KeysOfSets(t.rows)
+func (t *topN) StoredKeys() (keys []base.HashedKey) {
+	_ = t.eachPartition(func() error { // The callback returns no error.
+		keys = append(keys, base.HashedKey{Hash: t.current.key.Hash, Key: t.current.key.Key})
+		return nil
+	})
+	return keys
 }
 
 func (t *topN) EachMember(h flow.Hash, key string, f func(string)) {
 	f(base.WholeKey)
-	rows := t.rows.Of(h, key)
-	for c := rows.Seek(""); t.spec.expiresRows() && c.Valid(); c.Next() {
-		f(c.Value())
+	if !t.spec.expiresRows() {
+		return
+	}
+	r := &t.current
+	t.enter(rows.Key{Hash: h, Key: key})
+	for r.seek(""); r.valid; r.next() {
+		f(r.cursor.Order())
+		t.visit()
 	}
 }
 
-func (t *topN) Expire(h flow.Hash, key, entry string) error {
-	r, limit := &t.current, t.spec.limit()
-	t.seek(h, key)
-	switch copies := r.rows.Count(entry); {
-	case entry == base.WholeKey:
+func (t *topN) Expire(h flow.Hash, key, order string) error {
+	r := &t.current
+	t.enter(rows.Key{Hash: h, Key: key})
+	if order == base.WholeKey {
 		r.clear()
-	case copies == 0:
-	case r.rank(r.peerKey(entry), limit) <= limit:
-		t.expiry.Touch(h, key, entry)
+		return nil
+	}
+	switch last, full := t.boundary(t.limit); {
+	case !r.cursor.Find(r.key, order):
+	case !full || order <= last:
+		t.expiry.Touch(h, key, order)
 	default:
-		r.add(entry, -copies)
+		r.setCopies(0)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
 // Package ordered provides keyed state that is sorted: for each key, a multiset of byte strings with range scans, range
-// deletion and access by position. Streaming Top-N, the streaming joins, and min and max over retractions are built on
-// it.
+// deletion and access by position. The operators in time order, the ranks of a large Top-N, and min and max over
+// retractions are built on it.
 //
 // # Layout
 //

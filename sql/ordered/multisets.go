@@ -72,19 +72,6 @@ func (m *Multisets) Each(f func(*Set) error) (err error) {
 	return err
 }
 
-// Drain is like [Multisets.Each], but also removes all multisets.
-func (m *Multisets) Drain(f func(*Set) error) (err error) {
-	var s Set
-	m.roots.Empty(false, func(h flow.Hash, key, _, root unsafe.Pointer) {
-		s = Set{m: m, hash: h, key: *(*string)(key), root: *(*page)(root)}
-		if err == nil {
-			err = f(&s)
-		}
-		s.deleteChildren(s.root)
-	})
-	return err
-}
-
 // rootNumber is the page number of a root.
 const rootNumber = 0
 

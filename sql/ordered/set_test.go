@@ -3,7 +3,6 @@ package ordered
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -164,12 +163,12 @@ func TestModel(t *testing.T) {
 				reachable += checkSet(t, s, models[key[0]-'0'])
 				return nil
 			}
-			if err := errors.Join(m.Each(visit), m.Drain(visit)); err != nil || m.Pages() != 0 {
-				t.Errorf("Drain left %d pages: %v", m.Pages(), err)
+			if err := m.Each(visit); err != nil {
+				t.Error(err)
 			}
 		}
-		if reachable != 2*stored || stored == 0 {
-			t.Errorf("%d pages are stored, and two scans reached %d", stored, reachable)
+		if reachable != stored || stored == 0 {
+			t.Errorf("%d pages are stored, and a scan reached %d", stored, reachable)
 		}
 	})
 }

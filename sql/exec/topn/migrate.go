@@ -1,11 +1,13 @@
 package topn
 
 import (
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
 	"github.com/weirflow/weir/sql/ordered"
+	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/sortkey"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/rows"
@@ -15,10 +17,15 @@ import (
 // dense_rank could have a second multiset, of the sort keys alone. All of them break ties as a [ranking] does.
 const formerLists, formerRanking, formerPeers = "rows", "ranking", "peers"
 
+// hadPeers reports whether release 0.3.0 has that second multiset.
+func (s *topNSpec) hadPeers() bool {
+	return s.Name == "dense_rank" && (s.Limit > 16 || s.Limit == 0 && s.incremental())
+}
+
 // formerStates returns the states that migrate deletes. A checkpoint is refused if it has states that are not declared.
 func (s *topNSpec) formerStates() []graph.State {
 	states := append(ordered.States(formerRanking), opgraph.ValueState(formerLists, "[]string"))
-	if s.Name == "dense_rank" {
+	if s.hadPeers() {
 		states = append(states, ordered.States(formerPeers)...)
 	}
 	return states
@@ -43,10 +50,7 @@ func (t *topN) migrate(ctx *operator.Context) error {
 func (t *topN) migrateList(k rows.Key, _ struct{}, list []string) {
 	t.enter(k)
 	for _, row := range list {
-		t.sortValues.ReadSome(row, t.sortColumns)
-		t.sortValues.Rows++
-		sortValues := t.sortValues.Lend()
-		t.scratch = sortkey.Append(t.scratch[:0], t.order, &sortValues, 0)
+		t.scratch = t.appendSortKey(t.scratch[:0], t.sortValues, row)
 		t.current.add(t.finishChange(0, row, 1), true)
 	}
 	t.truncate()
@@ -63,4 +67,43 @@ func (t *topN) migrateMember(k rows.Key, former string) (member string, ok bool)
 		return "", false
 	}
 	return c.Order(), true
+}
+
+// appendSortKey appends the sort key of one encoded row.
+func (t *topN) appendSortKey(dst []byte, decoder *rowenc.Builder, row string) []byte {
+	decoder.ReadSome(row, t.sortColumns)
+	decoder.Rows++
+	values := decoder.Lend()
+	return sortkey.Append(dst, t.order, &values, 0)
+}
+
+// export is the reverse of migrate: see [rows.Exporter].
+func (t *topN) export(to state.Store, op flow.OperatorID, table func(name string) *rows.Table) error {
+	entries, err := ordered.Open(to, op, formerRanking)
+	var peers *ordered.Multisets
+	if err == nil && t.spec.hadPeers() {
+		peers, err = ordered.Open(to, op, formerPeers)
+	}
+	if err != nil {
+		return err
+	}
+	decoder := rowenc.NewBuilder(t.sortValues.Types)
+	var entry []byte
+	c := table(inputState).Cursor()
+	for ok := c.Scan(0); ok; ok = c.Next() {
+		k := c.Key()
+		row := c.Row()
+		if row == "" && len(t.order) > 0 { // It could not be read, which fails the snapshot.
+			break
+		}
+		entry = t.appendSortKey(entry[:0], decoder, row)
+		if peers != nil {
+			set := peers.Of(k.Hash, k.Key)
+			set.Add(rowenc.Lent(entry), 1-set.Count(rowenc.Lent(entry)))
+		}
+		entry = sortkey.FinishEntry(entry, len(entry), row)
+		set := entries.Of(k.Hash, k.Key)
+		set.Add(rowenc.Lent(entry), c.Counts()[copiesCount])
+	}
+	return nil
 }

@@ -1,11 +1,13 @@
 package topn
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/optest"
@@ -18,10 +20,7 @@ import (
 
 // sortKeyOf returns the sort key of an encoded row.
 func sortKeyOf(o *topN, row string) []byte {
-	o.sortValues.ReadSome(row, o.sortColumns)
-	o.sortValues.Rows++
-	values := o.sortValues.Lend()
-	return sortkey.Append(nil, o.order, &values, 0)
+	return o.appendSortKey(nil, o.sortValues, row)
 }
 
 // formerTopN stores rows as earlier releases did: in lists like 9ad30845, or in multisets like 4ab86dfd.
@@ -109,4 +108,54 @@ func (in *rankInput) writeFormer(t *testing.T, stores *teststore.Job, spec topNS
 		}
 	}
 	stores.Restore(stores.Checkpoint(), 2)
+}
+
+// TestExportedTopN writes a checkpoint for release 0.3.0, compares it with that release's layout, and migrates it again.
+func TestExportedTopN(t *testing.T) {
+	for i := range 6 {
+		spec := topNSpec{Rank: rankByValue(rankFunctions[i%3], []int64{3, 0}[i/3], false), retracting: true}
+		in := &rankInput{Rand: rand.New(rand.NewPCG(9, uint64(i))), retracting: true, values: 20, least: 100}
+		stores := teststore.New(t, 1<<20)
+		stores.ExportRows = true
+		job := startTopN(t, stores, spec)
+		job.Send(0, in.batch(0)...)
+		checkpoint := job.Checkpoint()
+
+		want := startFormer(t, teststore.New(t, 0), spec).Subtasks[0]
+		for _, r := range in.rows {
+			want.store(r, false)
+		}
+		job.Restore(checkpoint, 1)
+		for _, d := range job.Stores[0].Unclaimed() {
+			if !slices.ContainsFunc(spec.formerStates(), func(s graph.State) bool { return s.Name == d.Name }) {
+				t.Errorf("the checkpoint has %s", d)
+			}
+		}
+		got := startFormer(t, stores, spec).Subtasks[0]
+		valuesOf(got.ranking).Expect(t, valuesOf(want.ranking), "the ranking")
+		if spec.hadPeers() {
+			valuesOf(got.peers).Expect(t, valuesOf(want.peers), "the peers")
+		}
+
+		job.Restore(checkpoint, 2)
+		job.Open()
+		if left := job.Stores[0].Unclaimed(); len(left) > 0 {
+			t.Errorf("the migration has left %v", left)
+		}
+		job.Send(0, in.batch(0)...)
+		optest.Bag{}.Apply(t, job.Output()).Expect(t, naiveTopN(spec.Rank, in.rows), "after the migration")
+	}
+}
+
+// valuesOf returns the values of the partitions that a [rankInput] generates.
+func valuesOf(sets *ordered.Multisets) optest.Bag {
+	values := optest.Bag{}
+	for partition := range int64(3) {
+		key := optest.Row{Key: partition}.Record(1).Key
+		set := sets.Of(base.HashKey(key), key)
+		for c := set.Seek(""); c.Valid(); c.Next() {
+			values[key+c.Value()] = int(c.Count())
+		}
+	}
+	return values
 }

@@ -81,6 +81,8 @@ func (t *topN) Open(ctx *operator.Context) (err error) {
 		}
 	}
 	t.verifies = !t.spec.unique || t.spec.monotonic || t.ReadsCDC(0)
+	ranks := ordered.States(ranksState)
+	t.ExportRows(t.export, ranks[0].Name, ranks[1].Name)
 	if err := t.migrate(ctx); err != nil {
 		return err
 	}
@@ -109,6 +111,9 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		t.current.ranks.Prefetch(t.partitions.hashes)
 	}
 	for p, first := range t.partitions.first {
+		if p%rows.PrefetchKeys == 0 {
+			t.prefetch(b.Values, p)
+		}
 		h := t.partitions.hashes[p]
 		key := b.Values[first].Key
 		if t.Timers != nil && !t.scheduleClose(h, key, first) {
@@ -124,6 +129,15 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		return t.Unmatched(0)
 	}
 	return t.flush()
+}
+
+// prefetch announces the partitions of a batch that are updated next.
+func (t *topN) prefetch(records []rowenc.Encoded, from int) {
+	keys := make([]rows.Key, 0, rows.PrefetchKeys)
+	for p := from; p < len(t.partitions.first) && len(keys) < cap(keys); p++ {
+		keys = append(keys, rows.Key{Hash: t.partitions.hashes[p], Key: records[t.partitions.first[p]].Key})
+	}
+	t.current.table.Prefetch(keys)
 }
 
 // scheduleClose sets the timer of a partition's window. If the window is closed, it counts the partition's rows in the

@@ -145,7 +145,8 @@ func TestSimulatedSchedules(t *testing.T) {
 			m.connect().exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance int); CREATE TABLE transfers (id int, account int, amount int);
 				INSERT INTO accounts VALUES (0, 0), (1, 0), (2, 0);
 				CREATE MATERIALIZED VIEW balances AS ` + balanceQueries[0] + `; CREATE INDEX ON balances (balance);
-				CREATE MATERIALIZED VIEW totals AS SELECT sum(balance) AS balance, max(balance) AS richest FROM balances;
+				CREATE MATERIALIZED VIEW totals AS SELECT sum(balance) AS balance, max(balance) FILTER (WHERE place = 1) AS richest
+					FROM (SELECT balance, row_number() OVER (ORDER BY balance DESC, repeat(balance::text, 20)) AS place FROM balances) b WHERE place <= 9;
 				CREATE MATERIALIZED VIEW ledger AS SELECT count(*) / 2 AS n, coalesce(sum(amount) FILTER (WHERE account = 1), 0) AS first FROM transfers`)
 			for i := 0; i < perDatabase && !t.Failed(); i++ {
 				m.schedule()

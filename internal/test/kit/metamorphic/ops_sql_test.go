@@ -15,7 +15,7 @@ import (
 // sqlOps are queries with the stateful operators of SQL. A query gets a batch plan over bounded sources and a streaming plan
 // over others, and both must agree with its eval.
 var sqlOps = []*op{sqlOverOp, sqlLeadOp, sqlKeepFirstOp, sqlFirstInTimeOp, sqlMatchOp, sqlJoinOp, sqlSemiJoinOp, sqlGroupOp, sqlTopNOp,
-	sqlHopOp, sqlIntervalJoinOp, sqlUpdatingOverOp}
+	sqlHopOp, sqlIntervalJoinOp, sqlUpdatingOverOp, sqlRankOp}
 
 // inputRow is a row of the tables a and b, which also have the event time as the column at.
 type inputRow struct {

@@ -29,7 +29,9 @@ CREATE VIEW joined AS SELECT o.id, o.customer, p.cents FROM orders o JOIN paymen
 EXECUTE STATEMENT SET BEGIN
 	INSERT INTO paid SELECT id, cents FROM joined UNION ALL SELECT * FROM ordered;
 	INSERT INTO totals SELECT customer, count(*), sum(cents), max(cents) FROM joined GROUP BY customer
-		UNION ALL SELECT -1, count(*), sum(v), max(v) FROM upserts;
+		UNION ALL SELECT -1, count(*), sum(v), max(v) FROM upserts
+		UNION ALL SELECT -2, count(*), sum(s::bigint), max(s::bigint)
+			FROM (SELECT lpad(v::text, 30, '0') AS s FROM upserts ORDER BY s LIMIT 3) oldest;
 END;`
 
 // sqlOrdered has the operators that process rows in time order, and a join with a residual condition. The ticks are in one
@@ -136,6 +138,8 @@ func (j *sqlJob) want() (paid, totals results) {
 	paid, totals = j.wantOrdered(), results{}
 	last, keys := j.rounds*ticksPerRound-1, min(j.rounds*ticksPerRound, tickKeys)
 	byCustomer := map[int][3]int{-1: {keys, keys*last - keys*(keys-1)/2, last}}
+	oldest := last - keys + 1
+	byCustomer[-2] = [3]int{3, 3*oldest + 3, oldest + 2}
 	for _, p := range j.payments {
 		if customer, ordered := j.customers[p[0]]; ordered {
 			paid.add(".", `{"id":%d,"cents":%d}`, p[0], p[1])

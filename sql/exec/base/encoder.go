@@ -1,6 +1,9 @@
 package base
 
 import (
+	"unsafe"
+
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
@@ -23,6 +26,7 @@ type RecordEncoder struct {
 	buf     []byte
 	ends    []int
 	records []rowenc.Encoded
+	lines   []unsafe.Pointer
 }
 
 // NewRecordEncoder returns an encoder for rows and keys of some types. nullKey is the first byte of a key with NULL.
@@ -37,7 +41,11 @@ func (e *RecordEncoder) Encode(c *table.Chunk, key []*table.Vector) []rowenc.Enc
 		e.columns[i] = &c.Columns[i]
 	}
 	b, ends := e.buf[:0], e.ends[:0]
-	for _, row := range eval.Selection(c) {
+	rows := eval.Selection(c)
+	for n, row := range rows {
+		if n%prefetchRows == 0 {
+			e.prefetchTexts(rows[n:min(n+prefetchRows, len(rows))])
+		}
 		i, mark := int(row), MatchingKey
 		for _, k := range key {
 			if k.Null(i) {
@@ -58,4 +66,31 @@ func (e *RecordEncoder) Encode(c *table.Chunk, key []*table.Vector) []rowenc.Enc
 	clear(e.columns)
 	e.buf, e.ends, e.records = b, ends, rowenc.SplitRecords(e.records[:0], b, ends)
 	return e.records
+}
+
+// prefetchRows is the number of rows whose strings are loaded together.
+const prefetchRows = 16
+
+// prefetchTexts starts to load the long strings of some rows. Those from a dictionary or from state are scattered, so
+// copying them would otherwise wait for memory once for each.
+func (e *RecordEncoder) prefetchTexts(rows []int32) {
+	const shortText = 32
+	lines := e.lines[:0]
+	for _, v := range e.columns {
+		if len(v.Texts) == 0 {
+			continue
+		}
+		for _, row := range rows {
+			if int(row) < len(v.Texts) && len(v.Texts[row]) > shortText {
+				text := v.Texts[row]
+				start := unsafe.Pointer(unsafe.StringData(text))
+				lines = append(lines, start, unsafe.Add(start, len(text)/2), unsafe.Add(start, len(text)-1))
+			}
+		}
+	}
+	if len(lines) > 0 {
+		prefetch.Lines(&lines[0], len(lines))
+	}
+	clear(lines)
+	e.lines = lines
 }

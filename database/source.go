@@ -50,6 +50,7 @@ func (w *worker) ingest() error {
 	if err == nil || w.ctx.Err() != nil {
 		return err
 	}
+	w.hold.settleAfterFailure()
 	failures := w.unreadable(s, members, !isTemporary(err))
 	if len(failures) == 0 && len(members) > 0 && w.mustStartFresh(err) {
 		w.d.log.Info("the sources of a connection cannot continue, and take a new snapshot", "object", w.object.Name, "err", err)

@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/stream"
+	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/streamref"
 	"github.com/weirflow/weir/database/internal/zset"
@@ -34,6 +37,8 @@ type sourceHold struct {
 	decide  func()
 	// progressed is signalled when references are settled.
 	progressed chan struct{}
+	// waiting is set while the stream waits for references to be settled.
+	waiting atomic.Bool
 	// copied is the number of rows that had been issued when all references were last replaced, or -1.
 	copied int64
 
@@ -223,7 +228,43 @@ func (h *sourceHold) recovered() {
 	signal(h.progressed)
 }
 
+// settleAfterFailure commits the last checkpoint of a job that has failed, if the stream waits for that. The job itself may never get so
+// far, for example because its dead-letter table is gone. It is called between two runs, and h may be nil.
+func (h *sourceHold) settleAfterFailure() {
+	if h == nil || !h.waiting.Load() {
+		return
+	}
+	w := h.w
+	source := w.d.catalog().Get(w.object.ID)
+	if source == nil || !source.Ready {
+		return
+	}
+	err := w.commitLastCheckpoint(source)
+	if err == nil || errors.Is(err, dataflow.ErrPosition) {
+		h.recovered()
+	} else if w.ctx.Err() == nil {
+		w.d.log.Warn("committing the last checkpoint of a source that holds its stream", "object", source.Name, "err", err)
+	}
+}
+
+func (w *worker) commitLastCheckpoint(source *metadata.Object) (err error) {
+	defer recoverAs(&err)
+	if err := w.d.checkClaim(); err != nil { // A server that has been replaced must not fence the job of its successor.
+		return err
+	}
+	in := &dataflow.Ingest{Dir: w.d.dir, Chunks: &w.d.server.chunks}
+	in.Marker = func() uint64 { return w.d.markerOf(w.name) }
+	in.Commit = func(_ context.Context, checkpoint uint64, all []dataflow.Delivery) error {
+		return w.commitSources([]*metadata.Object{source}, checkpoint, all)
+	}
+	job := store.OpenJob(w.d.server.storage, w.jobOptions(false).Job, store.JobOptions{Log: w.d.log})
+	err = in.CommitLast(w.ctx, job, layoutOf(source, withPositions(source)))
+	return errors.Join(err, job.Close())
+}
+
 func (h *sourceHold) awaitSettled(rows int64) error {
+	h.waiting.Store(true)
+	defer h.waiting.Store(false)
 	for {
 		h.mu.Lock()
 		settled := !h.mu.inherited && h.mu.settled >= rows

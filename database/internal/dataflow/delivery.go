@@ -84,8 +84,13 @@ func encodeDelivery(ctx *operator.WriterContext, d *Delivery) ([]byte, error) {
 	return msgpack.Marshal(&c)
 }
 
+// stagedFiles reads the files that committables refer to.
+type stagedFiles interface {
+	Open(ctx context.Context, f checkpoint.File) (io.ReadCloser, error)
+}
+
 // decode adds a committable to the delivery.
-func (d *Delivery) decode(ctx context.Context, staging operator.Staging, data []byte, kept keptChunks) (err error) {
+func (d *Delivery) decode(ctx context.Context, staging stagedFiles, data []byte, kept keptChunks) (err error) {
 	var c committable
 	if err := unpack.Unmarshal(data, &c); err != nil {
 		return fmt.Errorf("decoding the changes in a checkpoint: %w", err)

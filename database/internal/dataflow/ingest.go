@@ -217,7 +217,7 @@ func (w *ingestWriter) Prepare(b flow.Barrier) (_ []byte, err error) {
 
 type ingestCommitter struct {
 	sink    *ingestSink
-	staging operator.Staging
+	staging stagedFiles
 	// fresh indicates that the job has started with empty state.
 	fresh bool
 }

@@ -29,6 +29,7 @@ var (
 	streamBytes            = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
 	streamExportLag        = agentDesc("stream_export_lag_records", "Offsets of the stream that its Iceberg table does not cover yet.", "stream")
 	streamExportFails      = agentDesc("stream_export_failing", "1 if the latest attempt to export the stream to its Iceberg table has failed; otherwise 0.", "stream")
+	streamHoldOverdue      = agentDesc("stream_hold_overdue_records", "Offsets of the stream that the holds of sources keep from compaction, or have kept from two runs of retention.", "stream")
 	streamLag              = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
 )
 
@@ -39,7 +40,7 @@ type streamCollector struct{ *streams }
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag, streamsCompactionFails, streamsOpenTxns, streamsUndeliverable,
-		streamsTableSize, streamsTableLimit, streamsTokenShare, streamsStorageLimit, streamExportLag, streamExportFails} {
+		streamsTableSize, streamsTableLimit, streamsTokenShare, streamsStorageLimit, streamExportLag, streamExportFails, streamHoldOverdue} {
 		to <- d
 	}
 }
@@ -102,6 +103,7 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		}
 		counter(streamRecords, float64(records), st.Name)
 		gauge(streamBytes, bytes, st.Name)
+		gauge(streamHoldOverdue, open.Log.OverdueRecords(st), st.Name)
 		if st.Config[streamlog.IcebergLocation] != "" {
 			gauge(streamExportLag, open.Log.ExportLag(st), st.Name)
 			gauge(streamExportFails, failing(open.exporter.Failure(st)), st.Name)

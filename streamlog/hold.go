@@ -143,6 +143,25 @@ func (l *Log) Holds(of Stream) (all []HoldStatus) {
 	return all
 }
 
+// OverdueRecords returns the number of offsets that holds keep from compaction, or have kept from two runs of retention. It is 0 while
+// the holders keep up.
+func (l *Log) OverdueRecords(of Stream) (records int64) {
+	l.inspect(func(s *state) {
+		st, err := s.matching(of)
+		if err != nil || len(st.holds) == 0 {
+			return
+		}
+		for _, p := range st.partitions {
+			end := min(p.overdue, p.expired)
+			if st.policy.compacts {
+				end = p.End
+			}
+			records += max(end-s.heldFrom(p), 0)
+		}
+	})
+	return records
+}
+
 // SetHold creates or advances a hold. It creates none in a stream that is compacted or is about to be deleted, which [Log.Holds] reveals.
 func (l *Log) SetHold(ctx context.Context, of Stream, h Hold) error {
 	return l.execute(ctx, func(s *state) (*command, error) {

@@ -131,6 +131,7 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			if p.expired > held { // The previous run has asked for these records.
 				overdue[s.streams[p.id.Stream].Name] = s.holdersBefore(p, p.expired)
 			}
+			p.overdue = p.expired
 			p.expired = min(t.Start, s.exportedEnd(p))
 			if p.expired > held {
 				s.countHoldChange()

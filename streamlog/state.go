@@ -86,6 +86,8 @@ type partition struct {
 	watchers []watch
 	// expired is where retention last wanted the partition to start. It is not stored.
 	expired int64
+	// overdue is the value of expired before the latest run of retention.
+	overdue int64
 	// truncating is where a user has wanted it to start, while holds kept the records. It is not stored.
 	truncating int64
 	// exported is the offset up to which the stream's Iceberg table is known to have the records. It is not stored.

@@ -367,6 +367,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_stream_hold_overdue_records{instance="s1",stream="orders"}', values: '0 500x12'}
+    alert_rule_test:
+      - {alertname: WeirStreamHoldOverdue, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirStreamHoldOverdue
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {stream: orders, severity: warning}
+            exp_annotations:
+              summary: A source keeps stream orders from deleting records
+              description: Retention or compaction waits for the SQL server. weir stream describe names the source.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_streams_serving{instance="s1"}', values: '1 0x20'}
     alert_rule_test:
       - {alertname: WeirStreamsUnavailable, eval_time: 1m, exp_alerts: []}

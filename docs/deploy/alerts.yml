@@ -245,6 +245,14 @@ groups:
           summary: Stream {{ $labels.stream }} cannot be exported to its Iceberg table
           description: Retention waits for the export. weir stream describe gives the reason.
 
+      - alert: WeirStreamHoldOverdue
+        expr: max by (stream) (weir_stream_hold_overdue_records) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A source keeps stream {{ $labels.stream }} from deleting records
+          description: Retention or compaction waits for the SQL server. weir stream describe names the source.
+
       - alert: WeirDatabaseUnavailable
         expr: max(weir_database_serving) == 0
         for: 2m

@@ -120,7 +120,7 @@ var plants = []plant{
 		[]string{"range z.log {", "range z.log[:max(len(z.log)-1, 1)] {"}, "", "TestSurvives"},
 	{"a merge of the changelog keeps an old value", "state/lsm/changelog_merge.go", []string{"copy(old, value)", ""}, "", "TestSurvives"},
 	{"a checkpoint lacks the latest rows of a join", "state/rows/snapshot.go",
-		[]string{"all[i].Usage = s.Usage", "all[i].Usage = s.Usage\nif i == len(all)-1 { return all[:i] }"}, "", "TestSurvivesWithSQL"},
+		[]string{"all[i].Usage = s.Usage", "all[i].Usage = s.Usage\nif i == len(all)-1 { return all[:i] }"}, "", "TestSurvivesWithRowFiles"},
 	{"a split is silent while others are read", "operator/source_silence.go",
 		[]string{"s.previous = s.got.Split", "s.previous, s.empty = s.got.Split, now"}, "", ""},
 	{"event time stands still when all are idle", "flow/frontier.go", []string{"least = greatest", "return false"}, "", ""},

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirflow/weir/internal/base/invariants"
+	process "github.com/weirflow/weir/internal/node"
 )
 
 // TestSurvives kills the processes of a job, and wants the result of one that was left
@@ -18,10 +19,31 @@ func TestSurvives(t *testing.T) { testSurvives(t, ops) }
 
 func TestSurvivesWithSQL(t *testing.T) { testSurvives(t, withSQL) }
 
-func testSurvives(t *testing.T, ops []*op) {
-	n := 40 // make chaos asks for more
+// TestSurvivesWithRowFiles kills streaming joins that have checkpointed rows on disk, which the other tests rarely draw.
+func TestSurvivesWithRowFiles(t *testing.T) {
+	testSurvivesFaults(t, []*op{sqlJoinOp, sqlSemiJoinOp}, 16, func(f *Faults) {
+		for i := range f.Lives {
+			l := &f.Lives[i]
+			if l.Batch {
+				return
+			}
+			l.Backend = process.LSM
+			l.Changed = 0
+			if i < len(f.Lives)-1 {
+				l.Pace = 20
+				l.Point = AtRecord
+				l.Count = 400
+			}
+		}
+	})
+}
+
+func testSurvives(t *testing.T, ops []*op) { testSurvivesFaults(t, ops, 40, func(*Faults) {}) }
+
+// testSurvivesFaults runs n seeds, unless make chaos asks for more. adjust changes the faults that were drawn.
+func testSurvivesFaults(t *testing.T, ops []*op, n int, adjust func(*Faults)) {
 	if invariants.Race {
-		n = 12 // of the same ones: each takes several times as long, and races do not hide in the seed
+		n = n * 3 / 10 // of the same ones: each takes several times as long, and races do not hide in the seed
 	}
 	if s := os.Getenv("WEIR_CHAOS_SEEDS"); s != "" {
 		var err error
@@ -56,6 +78,7 @@ func testSurvives(t *testing.T, ops []*op) {
 			c.Unbounded = 0 // nobody could tell when all results are there
 		}
 		f := DrawFaults(rt, p, in, c, large)
+		adjust(&f)
 		o, err := Survive(t.Context(), p, in, f, 10*time.Second)
 		var diff string
 		switch {

@@ -98,7 +98,7 @@ var plants = []plant{
 	{"a slice expires before its last window", "sql/exec/aggregate/slice_close.go",
 		[]string{"nextStart := o.grid.start(next)", "nextStart := o.grid.start(next) + 1"}, "", "TestSameResultOfSQL"},
 	{"a checkpoint lacks the buffered rows of an interval join", "sql/exec/join/interval_buffer.go",
-		[]string{"if b.Kind != flow.BarrierFlush {", "if false {"}, "", "TestSurvivesWithSQL"},
+		[]string{"if b.Kind != flow.BarrierFlush {", "if false {"}, "", "TestSurvivesWithRowFiles"},
 	{"a timer cannot be taken back", "operator/process.go", []string{"c.timers.event.Delete(c.Hash, c.Key, struct{}{}, at)", ""}, "", ""},
 	{"what was prepared last is not committed when the job goes on", "scheduler/restore.go",
 		[]string{"if err := c.publish(res.Committables); err != nil {", `if n := len(res.Committables); n > 0 {

@@ -21,7 +21,7 @@ func TestSurvivesWithSQL(t *testing.T) { testSurvives(t, withSQL) }
 
 // TestSurvivesWithRowFiles kills streaming joins that have checkpointed rows on disk, which the other tests rarely draw.
 func TestSurvivesWithRowFiles(t *testing.T) {
-	testSurvivesFaults(t, []*op{sqlJoinOp, sqlSemiJoinOp}, 16, func(f *Faults) {
+	testSurvivesFaults(t, []*op{sqlJoinOp, sqlSemiJoinOp, sqlIntervalJoinOp}, 20, func(f *Faults) {
 		for i := range f.Lives {
 			l := &f.Lives[i]
 			if l.Batch {

@@ -58,3 +58,12 @@ func (c *ChangeBuilder) Decode(records []rowenc.Encoded) table.Chunk {
 	}
 	return c.Take()
 }
+
+// BytesPerChunk limits a chunk of wide rows.
+const BytesPerChunk = 1 << 20
+
+// ChunkFull reports whether an output chunk must be sent. opensUpdate indicates that its last row may be the first half
+// of an update. The size in bytes does not end the chunk there, because a DropUpdateBefore needs both rows in one chunk.
+func ChunkFull(rows, bytes int, opensUpdate bool) bool {
+	return rows >= eval.RowsPerChunk || bytes >= BytesPerChunk && !opensUpdate
+}

@@ -22,6 +22,8 @@ type joinCore struct {
 	types   [2][]table.Type
 	output  *base.ChangeBuilder
 	pending []pendingPair
+	// pendingBytes is the size of the pending rows, each of which may be a copy that was read from a file.
+	pendingBytes int
 
 	// An inner join filters its output chunks by the residual condition. The other kinds need its result for each pair.
 	filter     eval.ChunkFunc
@@ -121,6 +123,7 @@ func (c *joinCore) flush() error {
 		c.output.EndRow(p.retraction)
 	}
 	c.pending = slices.Delete(c.pending, 0, len(c.pending))
+	c.pendingBytes = 0
 	chunk := c.output.Take()
 	if c.filter == nil || chunk.Rows == 0 {
 		return c.Send(chunk)
@@ -175,7 +178,10 @@ const noRow = ""
 func (c *joinCore) emit(side int, row, other string, n int64) error {
 	left, right := leftRight(side, row, other)
 	for range max(n, -n) {
-		if c.pending = append(c.pending, pendingPair{left, right, n < 0}); len(c.pending) == eval.RowsPerChunk {
+		opensUpdate := n < 0 && (len(c.pending) == 0 || !c.pending[len(c.pending)-1].retraction)
+		c.pending = append(c.pending, pendingPair{left, right, n < 0})
+		c.pendingBytes += len(left) + len(right)
+		if base.ChunkFull(len(c.pending), c.pendingBytes, opensUpdate) {
 			if err := c.flush(); err != nil {
 				return err
 			}

@@ -125,6 +125,22 @@ func (j *KeyedJob[O]) MaybeRestore(r *rand.Rand) {
 	}
 }
 
+// ExpectBoundedChunks fails the test if the texts of a chunk exceed [base.BytesPerChunk] by more than half.
+func (j *KeyedJob[O]) ExpectBoundedChunks() {
+	j.T.Helper()
+	for _, c := range j.Chunks {
+		size := 0
+		for _, v := range c.Columns {
+			for _, text := range v.Texts {
+				size += len(text)
+			}
+		}
+		if size > base.BytesPerChunk*3/2 {
+			j.T.Fatalf("a chunk of %d rows has %d bytes", c.Rows, size)
+		}
+	}
+}
+
 // Change is an encoded output row, with 1 for an insertion or -1 for a retraction.
 type Change struct {
 	Row   string

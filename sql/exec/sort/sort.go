@@ -178,9 +178,6 @@ type sortOutput struct {
 	bytes   int // of the rows in build
 }
 
-// maxChunkBytes limits an output chunk of wide rows.
-const maxChunkBytes = 1 << 20
-
 func newSortOutput(types []table.Type, ranked bool, emit func(table.Chunk) error) *sortOutput {
 	o := &sortOutput{width: len(types), ranked: ranked, emit: emit}
 	if ranked {
@@ -199,7 +196,7 @@ func (o *sortOutput) add(row []byte, rank int64) error {
 	}
 	o.builder.Rows++
 	o.bytes += len(row)
-	if o.builder.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
+	if o.builder.Rows == eval.RowsPerChunk || o.bytes >= base.BytesPerChunk {
 		return o.flush()
 	}
 	return nil

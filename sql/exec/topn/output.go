@@ -3,7 +3,7 @@ package topn
 import (
 	"slices"
 
-	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/base"
 )
 
 // rankedRow is a row of the result.
@@ -37,6 +37,7 @@ func (t *topN) replace(row string, oldCopies, newCopies int64) error {
 	if !t.spec.incremental() {
 		return nil
 	}
+	t.queuedBytes += len(row)
 	oldFirst, oldEnd := t.numbers(t.oldRank, oldCopies)
 	newFirst, newEnd := t.numbers(t.newRank, newCopies)
 	switch {
@@ -72,11 +73,12 @@ func (t *topN) flushChanges(final bool) error {
 	pairs := min(len(t.retracted), len(t.inserted))
 	switch {
 	case final:
-	case !t.current.ties && (!paired || pairs < eval.RowsPerChunk): // the unpaired rows are at most those of a batch
-		return nil
-	case len(t.retracted)+len(t.inserted) < eval.RowsPerChunk:
+	case !t.current.ties && (!paired || !base.ChunkFull(pairs, t.queuedBytes, false)):
+		return nil // The unpaired rows are at most those of a batch.
+	case !base.ChunkFull(len(t.retracted)+len(t.inserted), t.queuedBytes, false):
 		return nil
 	}
+	t.queuedBytes = 0
 	if paired {
 		for i := range pairs {
 			if err := t.emit(t.retracted[i], true); err != nil {
@@ -107,8 +109,10 @@ func (t *topN) emit(r rankedRow, retraction bool) error {
 	if t.spec.Unnumbered {
 		r.rank = 0 // a row that only moves must remain equal to the one that was emitted
 	}
+	opensUpdate := retraction && (len(t.pending) == 0 || !t.pending[len(t.pending)-1].retraction)
 	t.pending = append(t.pending, pendingRank{r, retraction})
-	if len(t.pending) == eval.RowsPerChunk {
+	t.pendingBytes += len(r.row)
+	if base.ChunkFull(len(t.pending), t.pendingBytes, opensUpdate) {
 		return t.flush()
 	}
 	return nil
@@ -135,5 +139,6 @@ func (t *topN) flush() error {
 	}
 	t.output.Columns[width].Integers = ranks
 	t.pending = slices.Delete(t.pending, 0, len(t.pending))
+	t.pendingBytes = 0
 	return t.Send(t.output.Take())
 }

@@ -32,6 +32,7 @@ type topN struct {
 	sortValues     *rowenc.Builder // of the current batch
 	output         *base.ChangeBuilder
 	pending        []pendingRank
+	pendingBytes   int
 
 	expiry *base.Expiry
 	// verifies indicates that a retraction beyond the result is compared with the stored row.
@@ -45,6 +46,7 @@ type topN struct {
 
 	oldRank, newRank    int64       // at the cursor, before and after the changes that are being merged
 	retracted, inserted []rankedRow // not yet emitted
+	queuedBytes         int         // of the rows that were added to them since they were last emitted
 }
 
 func newTopN(spec topNSpec) *topN {

@@ -1,9 +1,12 @@
 package lsm
 
 import (
+	"errors"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/statetest"
 )
@@ -110,5 +113,45 @@ func TestCompactWhatWasRestored(t *testing.T) {
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("it waits for a compaction that nobody begins")
+	}
+}
+
+// TestDropManyStates drops restored states, as the migration of a join does. Each adds a layer while compactions may not
+// begin yet.
+func TestDropManyStates(t *testing.T) {
+	open := opener(t, 1<<20, nil)
+	groups := flow.KeyGroupRange{End: 4}
+	s := open(t, groups.Len(), groups)
+	for i := range 2 * mostSublevels {
+		if _, err := state.NewCells[uint64, struct{}, int64](s, state.Descriptor{Operator: "op", Name: strconv.Itoa(i)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	saved, err := statetest.Save(s, state.FormLSM)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := open(t, groups.Len(), groups).(*Store)
+	restoreTo(t, again, saved)
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for _, d := range again.Unclaimed() {
+			err = errors.Join(err, again.Drop(d))
+		}
+		if again.sublevels() <= mostSublevels {
+			t.Error("the drops have added too few layers for this test")
+		}
+		done <- errors.Join(err, writeLayer(again))
+	}()
+	select {
+	case err = <-done:
+	case <-time.After(time.Minute):
+		t.Error("the store waits for a compaction that it has not granted")
+		again.compactions.wrote(true)
+		err = <-done
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

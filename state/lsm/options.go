@@ -3,6 +3,7 @@ package lsm
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -90,6 +91,8 @@ func (s *Store) pebbleOptions() *pebble.Options {
 		// are kept from most of them by filters. Pebble counts each twice, so it wants to
 		// compact from six on; Store.compact says whether it may.
 		L0CompactionThreshold: 12,
+		// Pebble must not make a flush wait for a compaction, which the store may never grant. Store.admit bounds the layers.
+		L0StopWritesThreshold: math.MaxInt32,
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { s.fail(s.wrap("background work", err)) },
 			DataCorruption: func(i pebble.DataCorruptionInfo) {

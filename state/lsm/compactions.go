@@ -20,7 +20,8 @@ type compactions struct {
 		ended    bool
 		running  int
 		granting bool
-		again    bool // there is room for one more than whoever grants knew
+		again    bool          // there is room for one more than whoever grants knew
+		idle     chan struct{} // see whenIdle; nil if nobody waits
 	}
 	granted sync.Cond // granting has become false
 }
@@ -107,6 +108,20 @@ func (c *compactions) grantLocked() {
 	}
 	c.mu.granting = false
 	c.granted.Broadcast()
+	if c.mu.running == 0 && c.mu.idle != nil {
+		close(c.mu.idle)
+		c.mu.idle = nil
+	}
+}
+
+// whenIdle returns a channel that is closed when no compaction is running any more, or nil if none is running now.
+func (c *compactions) whenIdle() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.running > 0 && c.mu.idle == nil {
+		c.mu.idle = make(chan struct{})
+	}
+	return c.mu.idle
 }
 
 // Started, MeasureCPU and CumulativeStats tell of a compaction that runs.

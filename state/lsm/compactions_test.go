@@ -155,3 +155,34 @@ func TestDropManyStates(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// TestAscendingLayers writes tables that each overlap only the next one, as the merge of a hot key's index does. Each
+// is a layer, but Pebble counts only two.
+func TestAscendingLayers(t *testing.T) {
+	s := opener(t, 1<<20, nil)(t, 1, flow.KeyGroupRange{End: 1}).(*Store)
+	if err := s.open(); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for i := byte(0); i < 5*mostSublevels && err == nil; i++ {
+			p := s.newPart()
+			p.add(0, 0, []byte{i}, []byte("value"))
+			p.add(0, 0, []byte{i + 1}, []byte("value"))
+			err = s.writePart(p, false)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			t.Fatal(err)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("the store waits for a compaction that Pebble does not begin")
+	}
+	if got := s.sublevels(); got > 4*mostSublevels {
+		t.Errorf("%d layers have accumulated", got)
+	}
+}

@@ -91,6 +91,8 @@ func (s *Store) pebbleOptions() *pebble.Options {
 		// are kept from most of them by filters. Pebble counts each twice, so it wants to
 		// compact from six on; Store.compact says whether it may.
 		L0CompactionThreshold: 12,
+		// That counts only the layers over a single key. Tables that each overlap just the next one also form layers.
+		L0CompactionFileThreshold: 2 * mostSublevels,
 		// Pebble must not make a flush wait for a compaction, which the store may never grant. Store.admit bounds the layers.
 		L0StopWritesThreshold: math.MaxInt32,
 		EventListener: &pebble.EventListener{

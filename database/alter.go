@@ -286,6 +286,9 @@ func (r *resolver) refresh(s *parse.Refresh) error {
 
 // resnapshot restarts the job of a source or a sink with empty state. That of a CDC source loads only its table, if it can continue.
 func (r *resolver) resnapshot(o *metadata.Object) error {
+	if t := r.conn.txn; !slices.Contains(t.builds, o.Storage) {
+		t.refreshed = append(t.refreshed, o.Storage)
+	}
 	var options metadata.Version
 	r.conn.setHistoryOptions(&options)
 	return r.build(o.Storage, update(o.ID, func(_ *metadata.Catalog, o *metadata.Object) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/database/internal/metadata"
@@ -34,7 +35,7 @@ func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time)
 			failed.Detail = "The transaction has committed. weir_catalog.objects shows the state of its objects."
 			return &failed
 		}
-		if err := c.d.edit(c.d.ctx, true, abandon(t.builds[i:])); err != nil {
+		if err := c.d.edit(c.d.ctx, true, abandon(t.builds[i:], t.refreshed)); err != nil {
 			failed.Detail = "The object may still exist: " + err.Error()
 		} else if len(t.edits) > 1 || len(t.writes) > 0 {
 			failed.Detail = "The other statements have committed, except for the objects whose backfill was not complete."
@@ -44,12 +45,12 @@ func (c *Conn) awaitBuilds(ctx context.Context, t *transaction, began time.Time)
 	return nil
 }
 
-// abandon returns the edit that removes the versions with some storage ids, unless they are ready.
-func abandon(builds []metadata.ID) edit {
+// abandon returns the edit that removes the versions with some storage ids, unless they are ready or among kept.
+func abandon(builds, kept []metadata.ID) edit {
 	return func(c *metadata.Catalog) error {
 		for _, storage := range builds {
 			switch o, v := c.Stored(storage); {
-			case o == nil || v.Ready:
+			case o == nil || v.Ready || slices.Contains(kept, storage):
 			case v == o.Next:
 				c.Update(o.ID, func(o *metadata.Object) { o.Next = nil })
 			case o.Kind != metadata.External:

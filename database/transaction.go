@@ -26,6 +26,8 @@ type transaction struct {
 	start     time.Time
 	// explicit indicates a transaction block, and failed that a statement has failed.
 	explicit, failed, readOnly bool
+	// refreshed has the builds of versions that existed before the transaction. They remain if a build fails.
+	refreshed []metadata.ID
 	isolation                  string
 	// used indicates that a statement has read the database.
 	used bool

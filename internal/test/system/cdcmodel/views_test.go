@@ -151,7 +151,10 @@ func (v *viewRun) remedy(name, state, cause string) {
 	case refresh && !lostLog.MatchString(cause):
 		v.t.Fatal("one table has stopped all sources")
 	}
-	if m := suggestedSQL.FindStringSubmatch(strings.TrimSuffix(cause, ")")); m != nil {
+	if m := suggestedSQL.FindStringSubmatch(cause); m != nil {
+		if strings.Count(m[1], ")") > strings.Count(m[1], "(") { // The remedy is in parentheses.
+			m[1] = strings.TrimSuffix(m[1], ")")
+		}
 		for sql := range strings.SplitSeq(m[1], "; ") {
 			_, _ = v.application.query(sql) // It may have been applied.
 		}

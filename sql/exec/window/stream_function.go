@@ -19,7 +19,7 @@ type streamFunction struct {
 	// The frame has all rows on which the result depends, also for a function that has no frame in SQL.
 	logical.WindowFunction
 	aggregate *eval.AggregateFunction // nil for other functions
-	// carried indicates that the frame starts with the partition, and that an accumulator of bounded size summarizes it.
+	// carried indicates that the frame starts with the partition, and that an accumulator of bounded size summarises it.
 	// Each row stores that accumulator, up to and including itself, as its carry. A result then depends only on the
 	// carry of the last row in its frame. Which functions are carried is part of the state format.
 	carried bool

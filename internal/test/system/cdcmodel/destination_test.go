@@ -84,9 +84,10 @@ func lakeDestination(t *testing.T, format, schema string) destination {
 	return destination{options: fmt.Sprintf("connector = '%s', path = '%s'", format, dir), dir: dir, read: func(table string) ([]string, error) {
 		path := filepath.Join(dir, schema, table)
 		commits := listCommits(path)
-		if commits == "" {
+		switch commits {
+		case "":
 			return nil, fmt.Errorf("there is no table %s", table)
-		} else if commits == last[table].commits {
+		case last[table].commits:
 			return slices.Clone(last[table].rows), nil
 		}
 		rows, err := queryRows(weir, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, path))

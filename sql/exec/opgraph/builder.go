@@ -143,7 +143,7 @@ func (b *Builder) Stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
 }
 
 // unorderedKinds are the operators whose result does not depend on the order of their keys and ports.
-var unorderedKinds = []physical.Kind{physical.GroupAggregate, physical.TopN, physical.StreamOver}
+var unorderedKinds = []physical.Kind{physical.GroupAggregate, physical.StreamJoin, physical.TopN, physical.StreamOver}
 
 // Pinned adds a graph operator with the state id of b.Op, if there is one.
 func (b *Builder) Pinned(o *graph.Operator, out operator.Edge) []graph.Edge {

@@ -28,7 +28,7 @@ type transaction struct {
 	explicit, failed, readOnly bool
 	// refreshed has the builds of versions that existed before the transaction. They remain if a build fails.
 	refreshed []metadata.ID
-	isolation                  string
+	isolation string
 	// used indicates that a statement has read the database.
 	used bool
 	// pinned is the snapshot of all statements, unless each takes its own.

@@ -119,7 +119,11 @@ func contents(tasks ...task) model {
 	m := model{}
 	for _, task := range tasks {
 		c := task.cursor
-		for slice, more := task.table.NextSlice(math.MinInt64); more; slice, more = task.table.NextSlice(slice + 1) {
+		present := map[int64]bool{}
+		for range c.Slices(math.MinInt64, math.MaxInt64) {
+			present[c.Key().Slice] = true
+		}
+		for slice := range present {
 			for ok := c.Scan(slice); ok; ok = c.Next() {
 				k := c.Key()
 				k.Key = strings.Clone(k.Key)

@@ -132,7 +132,7 @@ func (r *Reader) Each(g flow.KeyGroup, prefix, from []byte, f func(key, value []
 	return cmp.Or(r.err, err)
 }
 
-// Table returns a key group as a table that supports NextSlice and the reading methods of cursors.
+// Table returns a key group as a table that supports the reading methods of cursors.
 func (r *Reader) Table(g flow.KeyGroup) *Table {
 	r.table.groups = flow.KeyGroupRange{First: g, End: g + 1}
 	return &r.table

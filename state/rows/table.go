@@ -52,17 +52,7 @@ func (t *Table) Clear(k Key) {
 	}
 }
 
-// NextSlice returns the least slice that has entries and is not less than from. It searches each key group.
-func (t *Table) NextSlice(from int64) (slice int64, ok bool) {
-	for g := t.groups.First; g < t.groups.End; g++ {
-		if next, found := t.own.nextSlice(g, from); found && (!ok || next < slice) {
-			slice = next
-			ok = true
-		}
-	}
-	return slice, ok
-}
-
+// nextSlice moves to the first entry of a key group whose slice is not less than from, and returns that slice.
 func (c *Cursor) nextSlice(g flow.KeyGroup, from int64) (slice int64, ok bool) {
 	c.wanted = AppendInteger(c.wanted[:0], from)
 	if !c.start(g, 0, false) {

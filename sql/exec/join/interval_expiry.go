@@ -107,7 +107,7 @@ func (j *intervalJoin) expireKey(h flow.Hash, key string, expiry flow.Time) erro
 // emitUnmatched emits and deletes the row at the cursor of a side.
 func (j *intervalJoin) emitUnmatched(side int) error {
 	c := j.cursors[side]
-	err := j.emit(side, c.Row(), noRow, c.Counts()[0])
+	err := j.emit(side, c.Row(), noRow, c.Counts()[copiesCount])
 	c.Delete()
 	return err
 }

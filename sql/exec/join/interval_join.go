@@ -177,7 +177,7 @@ func (j *intervalJoin) joinStored(side int, row string) (bool, error) {
 	c := j.cursors[1-side]
 	other := c.Row()
 	counts := c.Counts()
-	match, err := j.matches(side, row, other, counts[0])
+	match, err := j.matches(side, row, other, counts[copiesCount])
 	switch {
 	case err != nil || !match || j.filtering() && side == 0:
 		return match, err
@@ -186,10 +186,10 @@ func (j *intervalJoin) joinStored(side int, row string) (bool, error) {
 		if j.kind == logical.Anti {
 			return true, nil
 		}
-		return true, j.emit(0, other, noRow, counts[0])
+		return true, j.emit(0, other, noRow, counts[copiesCount])
 	case j.preserved(1-side) && counts[matchedCount] == 0:
 		counts[matchedCount] = 1
 		c.SetCounts(counts)
 	}
-	return true, j.emit(side, row, other, counts[0])
+	return true, j.emit(side, row, other, counts[copiesCount])
 }

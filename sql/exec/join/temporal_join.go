@@ -132,7 +132,7 @@ func (j *temporalJoin) joinKey(h flow.Hash, key string, _ flow.Time) error {
 			version = j.current.Row()
 		}
 		if hasCurrent || j.preserved(0) {
-			if err := j.emit(0, left.Row(), version, left.Counts()[0]); err != nil {
+			if err := j.emit(0, left.Row(), version, left.Counts()[copiesCount]); err != nil {
 				return err
 			}
 		}

@@ -37,6 +37,8 @@ type Trial struct {
 	Others bool `json:"others,omitempty"`
 	// StoredVersion is the highest version of the job in its checkpoint storage. Older programs omit it.
 	StoredVersion uint64 `json:"stored_version,omitempty"`
+	// NeedsStorage reports that the program has no checkpoint location, and supports weir://. Older programs omit it.
+	NeedsStorage bool `json:"needs_storage,omitempty"`
 	// Notes tell the submitter how the new version affects the job's state.
 	Notes []string `json:"notes,omitempty"`
 }

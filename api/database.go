@@ -5,6 +5,19 @@ type Catalog struct {
 	// Agent is the name of the agent that runs the SQL server.
 	Agent     string     `json:"agent"`
 	Databases []Database `json:"databases"`
+	// Standbys has an entry for each other server with listen.postgres.
+	Standbys []Standby `json:"standbys,omitempty"`
+}
+
+// Standby describes a server's copy of the databases.
+type Standby struct {
+	Agent string `json:"agent"`
+	// Ready indicates that it has all databases, serves read-only sessions and can take over quickly.
+	Ready bool `json:"ready"`
+	// LagSeconds is the time by which it is behind the primary.
+	LagSeconds float64 `json:"lag_seconds"`
+	// Error says why it is not following the primary.
+	Error string `json:"error,omitempty"`
 }
 
 // Database describes a database and its objects.

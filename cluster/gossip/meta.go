@@ -44,6 +44,8 @@ type Database struct {
 	Checksum uint32 `json:"checksum,omitempty" msgpack:"u,omitempty"`
 	// MaxFormat is the latest version of the databases' format that the server accepts. Releases that know only version 1 omit it.
 	MaxFormat int `json:"max_format,omitempty" msgpack:"df,omitempty"`
+	// Standbys means that the server runs a standby, and serves the standbys of the others while it leads.
+	Standbys bool `json:"standbys,omitempty" msgpack:"ds,omitempty"`
 }
 
 // Streams is a member's part in stream storage that several agents share.

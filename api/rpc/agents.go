@@ -88,6 +88,11 @@ type Node interface {
 	Open(context.Context, *Read) (io.ReadCloser, error)
 }
 
+// Rejection is the error of Report for an agent that the cluster does not accept. Test for it with errors.As.
+type Rejection struct{ Reason string }
+
+func (r *Rejection) Error() string { return r.Reason }
+
 // Loser is a Node that wants to know when the connection ends over which an agent has
 // reported: its process may have ended, or it dials again.
 type Loser interface {
@@ -141,6 +146,9 @@ func (s *NodeServer) report(_ any, ctx context.Context, decode func(any) error, 
 		defer c.update(func() { c.reports-- })
 	}
 	o, err := s.node.Report(ctx, r)
+	if rejection, ok := errors.AsType[*Rejection](err); ok {
+		return nil, status.Error(codes.PermissionDenied, cut(rejection.Reason))
+	}
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, cut(err.Error()))
 	}
@@ -251,6 +259,9 @@ func (c *NodeClient) Report(ctx context.Context, r *api.Report) (*api.Orders, er
 	}
 	var answer []byte
 	if err := c.conn.Invoke(ctx, "/"+nodeService+"/"+reportMethod, &b, &answer); err != nil {
+		if s := status.Convert(err); s.Code() == codes.PermissionDenied {
+			return nil, &Rejection{s.Message()}
+		}
 		return nil, plain(err)
 	}
 	o := new(api.Orders)

@@ -34,7 +34,19 @@ type Meta struct {
 	Instance uint32   `json:"instance,omitempty"`
 	Streams  Streams  `json:"streams,omitzero"`
 	Database Database `json:"database,omitzero"`
+	// Disk says whether the member can write to its data directory.
+	Disk DiskState `json:"disk,omitempty"`
 }
+
+// DiskState is the condition of a member's data directory. A member in any state but DiskOK counts as unable to write.
+type DiskState int
+
+// The states of disks. Their numbers are part of the wire format.
+const (
+	DiskOK DiskState = iota
+	DiskFull
+	DiskFailing
+)
 
 // Database is a server's part in running the SQL server.
 type Database struct {
@@ -42,6 +54,8 @@ type Database struct {
 	Relay string `json:"relay,omitempty" msgpack:"w,omitempty"`
 	// Checksum identifies the storage and the key, on which the servers must agree.
 	Checksum uint32 `json:"checksum,omitempty" msgpack:"u,omitempty"`
+	// KeyChecksum identifies the key alone, which tells the two causes of a different Checksum apart. Release 0.3.0 omits it.
+	KeyChecksum uint16 `json:"key_checksum,omitempty" msgpack:"y,omitempty"`
 	// MaxFormat is the latest version of the databases' format that the server accepts. Releases that know only version 1 omit it.
 	MaxFormat int `json:"max_format,omitempty" msgpack:"df,omitempty"`
 	// Standbys means that the server runs a standby, and serves the standbys of the others while it leads.
@@ -86,6 +100,7 @@ type wireMeta struct {
 	Level    int    `msgpack:"c,omitempty"`
 	Streams  `msgpack:",inline"`
 	Database `msgpack:",inline"`
+	Disk     DiskState `msgpack:"f,omitempty"`
 }
 
 func (m *Meta) encode() ([]byte, error) {
@@ -94,7 +109,7 @@ func (m *Meta) encode() ([]byte, error) {
 		tags.Set(k, v)
 	}
 	n := &m.Node
-	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level, m.Streams, m.Database}
+	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level, m.Streams, m.Database, m.Disk}
 	data, err := msgpack.Marshal(&w)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
@@ -138,7 +153,7 @@ func decodeMeta(id string, data []byte) (m Meta, err error) {
 	}
 	m = Meta{
 		Node: api.Node{ID: api.NodeID(id), Name: w.Name, Zone: w.Zone, Server: w.Server, Slots: w.Slots, RPC: w.RPC, HTTP: w.HTTP, Version: w.Version},
-		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level, Streams: w.Streams, Database: w.Database,
+		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level, Streams: w.Streams, Database: w.Database, Disk: w.Disk,
 	}
 	for k, v := range tags {
 		if m.Node.Tags == nil {

@@ -43,6 +43,8 @@ func (cmd *RegisterNode) apply(c *change) error {
 		c.s.nodes[info.ID] = n
 		c.addEvent(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " has joined"})
 		return nil
+	case was.Removed:
+		return rejectf(ErrRefused, "node %s was removed from the cluster", info.Name)
 	case was.Gone():
 		n := was.clone()
 		n.Info = info

@@ -13,7 +13,7 @@ import (
 
 // Level is the highest level of commands that this release supports. It rises with a new command, and with a new
 // meaning of an old one. A leader must not send a command above the level of the oldest server.
-const Level = StreamLevel
+const Level = OperationsLevel
 
 // Command is a state change to be committed through Raft. Only types of this package implement it.
 type Command interface {
@@ -158,6 +158,8 @@ func newCommand(kind string) Command {
 		return new(RegisterNode)
 	case "set_node_status":
 		return new(SetNodeStatus)
+	case "remove_node":
+		return new(RemoveNode)
 	case "submit_job":
 		return new(SubmitJob)
 	case "set_wish":

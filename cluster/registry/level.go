@@ -8,10 +8,14 @@ const (
 	ScheduleLevel = 2
 	// StreamLevel is the level of the catalog of replicated streams.
 	StreamLevel = 3
+	// OperationsLevel is the level of removed nodes.
+	OperationsLevel = 4
 )
 
 func levelOf(c Command) int {
 	switch c.(type) {
+	case *RemoveNode:
+		return OperationsLevel
 	case *ClaimStreams, *ChangeStreams:
 		return StreamLevel
 	case *PutSchedule, *PauseSchedule, *DeleteSchedule, *RunSchedule:
@@ -21,6 +25,9 @@ func levelOf(c Command) int {
 }
 
 func (s *state) level() int {
+	if s.hasRemovedNodes() {
+		return OperationsLevel
+	}
 	if s.streams.ID != "" {
 		return StreamLevel
 	}

@@ -20,6 +20,8 @@ type Node struct {
 	// Drain is true for a lost or departed node whose drain resumes, with the same DrainBy, when it returns. A short
 	// outage or a restart of the agent does not mean that its maintenance is over.
 	Drain bool `json:"drain,omitempty"`
+	// Removed marks the tombstone of a node; see RemoveNode. Such a node is lost or has left.
+	Removed bool `json:"removed,omitempty"`
 	// Registration counts how often the node has joined or rejoined.
 	Registration uint64 `json:"registration"`
 	// Life is the highest incarnation number that the agent has reported; see RegisterNode.

@@ -25,6 +25,8 @@ type NodeStatus struct {
 	Bytes, Free int64
 	// Behind means that one of those replicas is missing or incomplete.
 	Behind bool
+	// Irreplaceable counts those replicas of whose fragments no other node has a complete and reachable replica.
+	Irreplaceable int
 }
 
 func (l *leader) status(all []tracked, found inventory) Status {
@@ -32,6 +34,7 @@ func (l *leader) status(all []tracked, found inventory) Status {
 	replicas := map[string]int{}
 	sizes := map[string]int64{}
 	behind := map[string]bool{}
+	irreplaceable := map[string]int{}
 	for _, f := range all {
 		holders := found.complete(f.fragment)
 		complete := len(holders)
@@ -45,12 +48,15 @@ func (l *leader) status(all []tracked, found inventory) Status {
 			replicas[node]++
 			behind[node] = behind[node] || !slices.Contains(holders, node)
 			sizes[node] += f.End - f.Start
+			if complete == 0 || complete == 1 && holders[0] == node {
+				irreplaceable[node]++
+			}
 		}
 	}
 	l.locked(func() {
 		for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
 			if n := l.mu.nodes[id]; !n.Down || replicas[id] > 0 {
-				status := NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free, behind[id]}
+				status := NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free, behind[id], irreplaceable[id]}
 				if status.Problem == nil && n.free < max(l.o.MinFree, 1) {
 					status.Problem = errors.New("its disk is full (streams.min_free)")
 				}

@@ -86,6 +86,9 @@ type State struct {
 	Backend      Backend
 	// Work is the directory for the working files of the job. Default: one beside the checkpoints.
 	Work string
+	// Copies is a new directory in which the job leaves local copies of its checkpoint files. It also restores from the
+	// directories beside that one. The caller removes them. Default: no copy outlives the job.
+	Copies string
 	// Memory is the number of bytes that the backend may use.
 	Memory int64
 }

@@ -2,6 +2,8 @@ package local
 
 import (
 	"cmp"
+	"math"
+	"path/filepath"
 	"time"
 
 	"github.com/weirflow/weir/graph"
@@ -33,8 +35,15 @@ func (h *Host) NewJob(p *graph.Plan, o host.Options) (host.Job, error) {
 	options.Restart = job.NoRestart{}
 	options.State.Shared = h.state
 	options.State.Retain = 1
+	if copies := o.State.Copies; copies != "" {
+		options.State.Files.Dir, options.State.Files.Name = filepath.Split(copies)
+		options.State.Files.Budget = math.MaxInt64 // Most of them are links to the files of the state.
+	}
 	return node.NewEmbedded(p, options)
 }
+
+// LimitRecovery bounds the time that a restored job takes to replay the changelog of its state. 0 restores the default.
+func (h *Host) LimitRecovery(limit time.Duration) { h.state.LimitRecovery(limit) }
 
 // Close releases the shared memory. All jobs must have ended.
 func (h *Host) Close() error { return h.state.Close() }

@@ -72,9 +72,9 @@ func (p *binder) tableReference(f parse.From) (logical.Node, *scope, error) {
 
 func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	if t.AsOf != nil {
-		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf),
-			"is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").
-			Instead("join the table, or remove the clause")
+		return p.pastTable(t)
+	} else if p.inPast && t.Name == nil {
+		return nil, nil, parse.Errorf(t.Place, t.Path, "has no history for FOR SYSTEM_TIME AS OF").WithState(parse.FeatureNotSupported)
 	}
 	if c, ok := p.catalog.(DiscoveringCatalog); ok && t.Name != nil && (len(t.Name) > 1 || p.with[t.Name[0]] == nil) {
 		if err := c.Discover(p.ctx, t.Place, t.Name); err != nil {

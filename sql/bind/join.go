@@ -18,14 +18,14 @@ func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if t, ok := f.Right.(*parse.Table); f.Nearest && (lateral(f.Right) || ok && t.AsOf != nil) {
+	if t, ok := f.Right.(*parse.Table); f.Nearest && (lateral(f.Right) || ok && p.isTemporal(t)) {
 		return nil, nil, parse.Errorf(f.Place, "asof", "cannot be combined with LATERAL, a table function or FOR SYSTEM_TIME AS OF").
 			Instead("join with a table or a subquery").WithState(parse.FeatureNotSupported)
 	}
 	if lateral(f.Right) {
 		return p.joinLateral(f, left, ls)
 	}
-	if t, ok := f.Right.(*parse.Table); ok && t.AsOf != nil {
+	if t, ok := f.Right.(*parse.Table); ok && p.isTemporal(t) {
 		return p.joinAsOf(f, t, left, ls)
 	}
 	right, rs, err := p.relation(f.Right)

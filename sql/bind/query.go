@@ -40,6 +40,7 @@ type binder struct {
 	parent  *scope                                 // the scope of the enclosing query
 	level   int                                    // the number of enclosing queries
 	files   map[any]logical.Table                  // by path, or by position in a CREATE TABLE, so that files are inspected once
+	inPast  bool                                   // within a view that is read as of an earlier time
 }
 
 // cte is a CTE with the names that are visible to it.

@@ -252,6 +252,9 @@ func (p *parser) transactionModes(t *Transaction) {
 			t.Access = "read only"
 		case p.takeAll("read", "write"):
 			t.Access = "read write"
+		case t.Action != "set default" && p.takeAll("for", "system_time"):
+			p.expectAll("as", "of")
+			t.AsOf = p.expr()
 		case p.take("deferrable"), p.takeAll("not", "deferrable"):
 		default:
 			return

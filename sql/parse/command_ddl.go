@@ -28,7 +28,19 @@ func (p *parser) definitionCommand(at Place) Command {
 		d.IfExists = p.takeAll("if", "exists")
 		d.Names = list(p, func() []string { return p.path("a name") })
 		d.Cascade = !p.take("restrict") && p.take("cascade")
+		d.Purge = p.take("purge")
 		return d
+	case p.take("undrop"):
+		u := &Undrop{Place: at, Kind: p.objectKind(), Name: p.path("a name")}
+		if p.take("as") {
+			u.As = p.name("the new name")
+		}
+		return u
+	case p.take("purge"):
+		if p.take("dropped") {
+			return &Purge{Place: at}
+		}
+		return &Purge{Place: at, Kind: p.objectKind(), Name: p.path("a name")}
 	case p.take("alter"):
 		return p.alter(at)
 	case p.takeAll("comment", "on"):

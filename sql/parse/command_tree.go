@@ -16,6 +16,8 @@ type (
 		Savepoint string
 		// Isolation is such as "read committed", and Access is "read only" or "read write". Each is "" if it is absent.
 		Isolation, Access string
+		// AsOf is the time of FOR SYSTEM_TIME AS OF, or nil.
+		AsOf Expr
 	}
 	// SetParameter is SET or RESET. An empty name stands for ALL.
 	SetParameter struct {
@@ -163,6 +165,20 @@ type (
 		Kind              ObjectKind
 		Names             [][]string
 		IfExists, Cascade bool
+		Purge             bool
+	}
+	// Undrop is UNDROP kind name [AS new_name].
+	Undrop struct {
+		Place
+		Kind ObjectKind
+		Name []string
+		As   string
+	}
+	// Purge is PURGE kind name, or PURGE DROPPED if Name is nil.
+	Purge struct {
+		Place
+		Kind ObjectKind
+		Name []string
 	}
 	// Alter is ALTER kind name, with one action.
 	Alter struct {

@@ -182,6 +182,8 @@ func newCommand(kind string) Command {
 		return new(ForgetJob)
 	case "add_event":
 		return new(AddEvent)
+	case "put_storage_move":
+		return new(PutStorageMove)
 	case "claim_streams":
 		return new(ClaimStreams)
 	case "change_streams":

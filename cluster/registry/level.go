@@ -16,6 +16,8 @@ func levelOf(c Command) int {
 	switch c.(type) {
 	case *RemoveNode:
 		return OperationsLevel
+	case *PutStorageMove:
+		return OperationsLevel
 	case *ClaimStreams, *ChangeStreams:
 		return StreamLevel
 	case *PutSchedule, *PauseSchedule, *DeleteSchedule, *RunSchedule:
@@ -25,7 +27,7 @@ func levelOf(c Command) int {
 }
 
 func (s *state) level() int {
-	if s.hasRemovedNodes() {
+	if s.hasRemovedNodes() || s.storage.Move.Revision > 0 {
 		return OperationsLevel
 	}
 	if s.streams.ID != "" {

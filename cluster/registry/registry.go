@@ -24,6 +24,7 @@ type state struct {
 	artifacts      map[string]*Artifact
 	schedules      map[string]*Schedule
 	events         []Event // of the cluster, oldest first
+	storage        Storage
 	streams        StreamCatalog
 	fragments      *btree.BTreeG[Fragment] // nil without a stream catalog
 

@@ -32,6 +32,7 @@ type frame struct {
 	Schedule *Schedule      `json:"schedule,omitempty"`
 	Streams  *StreamCatalog `json:"streams,omitempty"`
 	Fragment *Fragment      `json:"fragment,omitempty"`
+	Storage  *Storage       `json:"storage,omitempty"`
 	Events   []Event        `json:"events,omitempty"`
 }
 
@@ -85,6 +86,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	for f := range (&View{s.s}).Fragments {
 		out.frame(&frame{Fragment: &f})
+	}
+	if s.s.storage.Move.Revision > 0 {
+		out.frame(&frame{Storage: &s.s.storage})
 	}
 	if len(s.s.events) > 0 {
 		out.frame(&frame{Events: s.s.events})
@@ -274,6 +278,9 @@ func (s *state) add(p *frame, first bool) error {
 		return s.addSchedule(p.Schedule)
 	case p.Streams != nil || p.Fragment != nil:
 		return s.addStreams(p)
+	case p.Storage != nil:
+		s.storage = *p.Storage
+		return nil
 	case len(p.Events) > MaxEvents:
 		return rejectf(ErrForm, "%d events", len(p.Events))
 	case len(p.Events) > 0:

@@ -21,6 +21,10 @@ const sweepEvery = 256
 type collector struct {
 	kept  map[uint64]kept // by number of the entry
 	since int             // collections since the last sweep; 0 is never
+	// first is the lowest number that the last collection has left, or 0 if the log must be listed.
+	first uint64
+	// repeated has the latest entries that were sent more than once.
+	repeated []uint64
 }
 
 // kept is an entry of the log without its manifest.
@@ -61,21 +65,22 @@ func (j *Job) Collect(ctx context.Context) (Collected, error) {
 func (j *Job) Sweep(ctx context.Context) (Collected, error) { return j.collect(ctx, true) }
 
 func (j *Job) collect(ctx context.Context, sweep bool) (done Collected, err error) {
-	v, known, err := j.keptView(ctx)
+	v, known, err := j.keptView(ctx, sweep)
 	if err != nil {
 		return done, err
 	}
-	j.mu.Lock()
-	c := j.mu.claim
-	j.mu.Unlock()
+	c := j.currentClaim()
 	if c != nil && v.Attempt() > c.attempt {
 		return done, fmt.Errorf("%w: this is attempt %d of job %s, but the commit log has attempt %d", ErrFenced, c.attempt, j.id, v.Attempt())
 	}
 	retained := v.Retained(j.opts.Retain, func(n Numbered) flow.BarrierKind { return known[n.Number].kind })
+	if len(retained) > 0 && j.mayReappear(retained[0].Number-1) && len(v.Entries) < len(retained)+maxRepeated {
+		retained = nil // Only stray entries are pruned.
+	}
 	prune := v.Prunable(retained)
 	pruned := map[uint64]bool{}
 	for _, e := range prune {
-		if err := j.st.Delete(ctx, j.entryKey(e.Number)); err != nil {
+		if err := j.st.Delete(ctx, j.log.Key(e.Number)); err != nil {
 			return done, fmt.Errorf("store: prune the log of job %s: %w", j.id, err)
 		}
 		pruned[e.Number] = true
@@ -113,10 +118,33 @@ func (j *Job) collect(ctx context.Context, sweep bool) (done Collected, err erro
 		}
 		j.forget(e.Number)
 	}
+	if len(retained) > 0 {
+		j.mu.Lock()
+		j.mu.collect.first = retained[0].Number
+		j.mu.Unlock()
+	}
 	if sweep {
 		err = j.sweep(ctx, v.Attempt(), bound, reachable, &done)
 	}
 	return done, err
+}
+
+// maxRepeated bounds collector.repeated, and the entries whose pruning is postponed.
+const maxRepeated = 16
+
+func (j *Job) noteRepeated(number uint64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	all := append(j.mu.collect.repeated, number)
+	j.mu.collect.repeated = all[max(len(all)-maxRepeated, 0):]
+}
+
+// mayReappear reports whether a request for an entry may still arrive. If that was the last entry to be pruned, it would then be listed as a
+// checkpoint whose files are gone. Before a gap, it is ignored.
+func (j *Job) mayReappear(number uint64) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Contains(j.mu.collect.repeated, number)
 }
 
 // settler is implemented by storages that forget a Delete when the power goes.
@@ -190,10 +218,26 @@ func (j *Job) sweep(ctx context.Context, current flow.Attempt, bound label, reac
 	return nil
 }
 
+// keptNumbers returns the numbers of the log. Between sweeps, the writer knows them without a listing. If it has been replaced, it then
+// prunes only what it could have pruned before that.
+func (j *Job) keptNumbers(ctx context.Context, sweep bool) (numbers []uint64, _ error) {
+	j.mu.Lock()
+	c := j.mu.claim
+	first := j.mu.collect.first
+	j.mu.Unlock()
+	if sweep || c == nil || first == 0 {
+		return j.log.List(ctx)
+	}
+	for n := first; n < c.next; n++ {
+		numbers = append(numbers, n)
+	}
+	return numbers, nil
+}
+
 // keptView is view with what was read before not read again. Entries are without
 // manifests.
-func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
-	numbers, err := j.numbers(ctx)
+func (j *Job) keptView(ctx context.Context, sweep bool) (View, map[uint64]kept, error) {
+	numbers, err := j.keptNumbers(ctx, sweep)
 	if err != nil {
 		return View{}, nil, err
 	}
@@ -204,7 +248,7 @@ func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
 		k, ok := j.mu.collect.kept[n]
 		j.mu.Unlock()
 		if !ok {
-			b, err := j.readAll(ctx, j.entryKey(n))
+			b, err := ReadAll(ctx, j.st, j.log.Key(n))
 			if errors.Is(err, ErrNotFound) {
 				continue
 			}
@@ -212,6 +256,9 @@ func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
 				return View{}, nil, fmt.Errorf("store: read log entry %d of job %s: %w", n, j.id, err)
 			}
 			e, err := DecodeEntry(b)
+			if err == nil && e.Moved != nil {
+				return View{}, nil, fmt.Errorf("%w: %w", ErrFenced, e.Moved)
+			}
 			var m *checkpoint.Manifest
 			if err == nil && e.Kind == Committed {
 				m, err = j.manifest(ctx, Numbered{n, e})
@@ -232,7 +279,7 @@ func (j *Job) keptView(ctx context.Context) (View, map[uint64]kept, error) {
 	v := Read(all)
 	for _, d := range damaged {
 		if len(v.Entries) == 0 || d.Number > v.Entries[0].Number {
-			return View{}, nil, fmt.Errorf("%w: log entry %s of job %s", checkpoint.ErrCorrupt, j.entryKey(d.Number), j.id)
+			return View{}, nil, fmt.Errorf("%w: log entry %s of job %s", checkpoint.ErrCorrupt, j.log.Key(d.Number), j.id)
 		}
 		known[d.Number] = kept{}
 		v.Stray = append(v.Stray, Numbered{d.Number, &Entry{Kind: Removed}})

@@ -1,49 +1,18 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/fencedlog"
 )
-
-func (j *Job) entryKey(number uint64) string { return fmt.Sprintf("%slog/%020d", j.root, number) }
-
-// numbers lists the log. What else is in its folder is left alone.
-func (j *Job) numbers(ctx context.Context) ([]uint64, error) {
-	var out []uint64
-	prefix := j.root + "log/"
-	for info, err := range j.st.List(ctx, prefix) {
-		if err != nil {
-			return nil, fmt.Errorf("store: list the log of job %s: %w", j.id, err)
-		}
-		if n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, prefix), 10, 64); err == nil && info.Key == j.entryKey(n) {
-			out = append(out, n)
-		}
-	}
-	slices.Sort(out) // Not every storage has an order.
-	return out, nil
-}
-
-// readAll reads what is under a key. Entries are small: a manifest names files.
-func (j *Job) readAll(ctx context.Context, key string) ([]byte, error) {
-	r, err := j.st.Get(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return io.ReadAll(r)
-}
 
 // view reads the whole log. An entry that goes away meanwhile was pruned.
 func (j *Job) view(ctx context.Context) (View, error) {
@@ -64,13 +33,22 @@ func (j *Job) view(ctx context.Context) (View, error) {
 }
 
 // viewDamaged is view that goes on past entries that cannot be read.
+func (j *Job) viewDamaged(ctx context.Context) (View, map[uint64]error, error) {
+	v, damaged, err := j.viewMarked(ctx)
+	if e, ok := v.mark(); ok {
+		return View{}, nil, fmt.Errorf("store: job %s: %w", j.id, e.Moved)
+	}
+	return v, damaged, err
+}
+
+// viewMarked also reads a log that has the mark of a move.
 //
 // What is listed and gone when it is read was pruned meanwhile, and then there are newer entries: the
 // log is read once more. Where it says the same again, and only then, somebody has removed entries.
-func (j *Job) viewDamaged(ctx context.Context) (View, map[uint64]error, error) {
+func (j *Job) viewMarked(ctx context.Context) (View, map[uint64]error, error) {
 	var before []uint64
 	for try := 1; ; try++ {
-		numbers, err := j.numbers(ctx)
+		numbers, err := j.log.List(ctx)
 		if err != nil {
 			return View{}, nil, err
 		}
@@ -85,7 +63,7 @@ func (j *Job) viewDamaged(ctx context.Context) (View, map[uint64]error, error) {
 		before = numbers
 		if try >= j.opts.Retry.Tries {
 			return View{}, nil, fmt.Errorf("%w: the storage lists %s but reports that it does not exist, %d times in a row",
-				ErrTemporary, j.entryKey(numbers[len(numbers)-1]), try)
+				ErrTemporary, j.log.Key(numbers[len(numbers)-1]), try)
 		}
 		if err := j.opts.Retry.wait(ctx, try); err != nil {
 			return View{}, nil, fmt.Errorf("store: read the log of job %s: %w", j.id, err)
@@ -97,7 +75,7 @@ func (j *Job) viewDamaged(ctx context.Context) (View, map[uint64]error, error) {
 func (j *Job) entries(ctx context.Context, numbers []uint64) (all []Numbered, damaged map[uint64]error, err error) {
 	damaged = map[uint64]error{}
 	for _, n := range numbers {
-		b, err := j.readAll(ctx, j.entryKey(n))
+		b, err := ReadAll(ctx, j.st, j.log.Key(n))
 		if errors.Is(err, ErrNotFound) {
 			continue
 		}
@@ -106,7 +84,7 @@ func (j *Job) entries(ctx context.Context, numbers []uint64) (all []Numbered, da
 		}
 		e, err := DecodeEntry(b)
 		if err != nil {
-			damaged[n] = fmt.Errorf("store: log entry %s of job %s: %w", j.entryKey(n), j.id, err)
+			damaged[n] = fmt.Errorf("store: log entry %s of job %s: %w", j.log.Key(n), j.id, err)
 			// A stand-in that keeps its number taken. What it said is lost, so attempt and epoch
 			// are chosen to be above all that it can have said.
 			e = &Entry{Kind: Removed, Attempt: 1, Epoch: lostEpochs}
@@ -122,28 +100,24 @@ func (j *Job) entries(ctx context.Context, numbers []uint64) (all []Numbered, da
 // lostEpochs is more than the epochs that can lie between two entries of a log.
 const lostEpochs = 1 << 20
 
-// putEntry puts an entry of the job under a number. Lost answers are settled: nil means
-// that the entry is in the log, ErrExists that another one has the number.
-func (j *Job) putEntry(ctx context.Context, number uint64, e *Entry) error {
+// appendEntry writes the next entry of a claim. Its error wraps ErrFenced if another attempt has begun.
+func (j *Job) appendEntry(ctx context.Context, c *claim, e *Entry) error {
 	data := AppendEntry(nil, e)
-	key := j.entryKey(number)
-	return j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
-		err := j.st.PutIfAbsent(ctx, key, data)
-		if !errors.Is(err, ErrExists) {
-			return err
-		}
-		// It may be the one that an earlier try has put, here or within a client or proxy.
-		there, gerr := j.readAll(ctx, key)
-		switch {
-		case errors.Is(gerr, ErrNotFound):
-			return err // Another's, and pruned since then.
-		case gerr != nil:
-			return fmt.Errorf("read back %s: %w", key, gerr)
-		case bytes.Equal(there, data):
-			return nil
-		}
-		return err
+	tries := 0
+	err := j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
+		tries++
+		return j.log.Append(ctx, c.next, data)
 	})
+	if tries > 1 {
+		j.noteRepeated(c.next)
+	}
+	switch {
+	case errors.Is(err, fencedlog.ErrTaken):
+		return fmt.Errorf("%w: %w", ErrFenced, err)
+	case errors.Is(err, fencedlog.ErrOvertaken):
+		return j.overtaken(ctx, c, c.next)
+	}
+	return err
 }
 
 func (j *Job) newEntry(kind Kind, c *claim, e flow.Epoch) *Entry {
@@ -201,8 +175,9 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 			return 0, nil, fmt.Errorf("%w: cannot start attempt %d of job %s, because the commit log has attempt %d", ErrFenced, at, j.id, v.Attempt())
 		}
 		number := v.Next()
-		err = j.putEntry(ctx, number, j.newEntry(kind, c, c.epoch))
-		if errors.Is(err, ErrExists) {
+		c.next = number
+		err = j.appendEntry(ctx, c, j.newEntry(kind, c, c.epoch))
+		if errors.Is(err, fencedlog.ErrTaken) {
 			// Somebody was faster; it is decided by what the log says now.
 			if number != taken {
 				taken = number
@@ -211,27 +186,23 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 			times++
 			if times > j.opts.Retry.Tries {
 				return 0, nil, fmt.Errorf("%w: begin attempt %d of job %s: the storage has an object at %s but does not list it",
-					ErrTemporary, c.attempt, j.id, j.entryKey(number))
+					ErrTemporary, c.attempt, j.id, j.log.Key(number))
 			}
 			if err := j.opts.Retry.wait(ctx, times); err != nil {
 				return 0, nil, fmt.Errorf("store: begin attempt %d of job %s: %w", c.attempt, j.id, err)
 			}
 			continue
 		}
-		if err != nil {
-			return 0, nil, fmt.Errorf("store: begin attempt %d of job %s: %w", c.attempt, j.id, err)
-		}
-		c.next = number + 1
-		if err := j.tryOut(ctx, number, c); err != nil {
-			return 0, nil, err
-		}
-		err = j.behind(ctx, c)
 		if at == 0 && errors.Is(err, errSlept) {
 			continue // Entries that view had listed were pruned before it could read them.
 		}
-		if err != nil {
-			return 0, nil, err
+		if err == nil {
+			err = j.probe(ctx, c)
 		}
+		if err != nil {
+			return 0, nil, fmt.Errorf("store: begin attempt %d of job %s: %w", c.attempt, j.id, err)
+		}
+		c.next++
 		var m *checkpoint.Manifest
 		if ms := v.Manifests(); kind == Begins && len(ms) > 0 {
 			if m, err = j.manifest(ctx, ms[len(ms)-1]); err != nil {
@@ -245,34 +216,32 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 }
 
 // ErrUnconditional is wrapped by the error of a claim if the storage does not enforce conditional writes.
-var ErrUnconditional = errors.New("store: the storage ignores conditional writes")
+var ErrUnconditional = fencedlog.ErrUnconditional
 
-// tryOut puts something else under a number that is taken. A server that ignores the
-// condition, as some that speak S3's protocol do, could not tell attempts apart, and
-// a job would lose results without a sign.
-func (j *Job) tryOut(ctx context.Context, number uint64, c *claim) error {
-	if r, ok := j.st.(*retrying); ok {
-		if _, local := r.Storage.(*Dir); local {
-			return nil
-		}
+// probe checks that the storage protects the entry of a new claim, and that it can be read.
+func (j *Job) probe(ctx context.Context, c *claim) error {
+	if _, local := withoutRetries(j.st).(*Dir); local {
+		return nil
 	}
-	other := *c
-	other.writer++
-	key := j.entryKey(number)
-	err := j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error {
-		return j.st.PutIfAbsent(ctx, key, AppendEntry(nil, j.newEntry(Begins, &other, c.epoch)))
-	})
-	if err == nil {
-		return fmt.Errorf("%w: %s was written twice; use a storage that supports If-None-Match", ErrUnconditional, key)
+	other := j.newEntry(Begins, c, c.epoch)
+	other.Writer++
+	err := j.opts.Retry.Do(ctx, 0, func(ctx context.Context) error { return j.log.Probe(ctx, c.next, AppendEntry(nil, other)) })
+	if errors.Is(err, fencedlog.ErrOvertaken) {
+		return j.overtaken(ctx, c, c.next)
+	} else if err != nil {
+		return err
 	}
-	if !errors.Is(err, ErrExists) {
-		return fmt.Errorf("store: begin attempt %d of job %s: %w", c.attempt, j.id, err)
-	}
-	// Who may write and not read would find out when the job is to go on after a failure.
-	if _, err := j.readAll(ctx, key); err != nil && !errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("store: begin attempt %d of job %s: read what was written: %w", c.attempt, j.id, err)
+	// Missing read permission would otherwise show only when the job must recover.
+	if _, err := ReadAll(ctx, j.st, j.log.Key(c.next)); err != nil && !errors.Is(err, ErrNotFound) {
+		return fmt.Errorf("read what was written: %w", err)
 	}
 	return nil
+}
+
+func (j *Job) currentClaim() *claim {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.mu.claim
 }
 
 func (j *Job) setClaim(c *claim) {
@@ -286,26 +255,16 @@ func (j *Job) setClaim(c *claim) {
 // entry was pruned. It does not count.
 var errSlept = errors.New("the log has since grown")
 
-// behind looks at what is behind the entry that the claim has just put. Most often there is
-// nothing. Another attempt may have begun there since: the entry counts, and so it stays where
-// it is, as what the other goes on from; but this attempt has ended. Or the entry is a
-// sleeper's, which nobody reads.
-func (j *Job) behind(ctx context.Context, c *claim) error {
-	own := c.next - 1
-	numbers, err := j.numbers(ctx)
-	if err != nil {
-		return err
-	}
-	if len(numbers) == 0 || numbers[len(numbers)-1] <= own {
-		return nil
-	}
-	v, _, err := j.viewDamaged(ctx)
+// overtaken returns the error for a claim whose entry with the number own is not the last. If another attempt has begun after it, the
+// entry counts. Otherwise it has taken a freed number, and is ignored.
+func (j *Job) overtaken(ctx context.Context, c *claim, own uint64) error {
+	v, _, err := j.viewMarked(ctx)
 	if err != nil {
 		return err
 	}
 	mine := func(e Numbered) bool { return e.Number == own && e.Writer == c.writer }
 	if slices.ContainsFunc(v.Stray, mine) {
-		_ = j.st.Delete(ctx, j.entryKey(own)) // It need not lie around.
+		_ = j.st.Delete(ctx, j.log.Key(own)) // It need not lie around.
 		return fmt.Errorf("%w: attempt %d of job %s: %w to entry %d", ErrFenced, c.attempt, j.id, errSlept, v.Next()-1)
 	}
 	return fmt.Errorf("%w: attempt %d of job %s is over, attempt %d has begun", ErrFenced, c.attempt, j.id, v.Attempt())
@@ -328,9 +287,7 @@ func (j *Job) LastEpoch() flow.Epoch {
 func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
-	j.mu.Lock()
-	c := j.mu.claim
-	j.mu.Unlock()
+	c := j.currentClaim()
 	switch {
 	case c == nil:
 		return fmt.Errorf("%w: commit checkpoint %d of job %s", ErrUnclaimed, m.Epoch, j.id)
@@ -345,9 +302,9 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	if err != nil {
 		return err
 	}
-	err = j.putEntry(ctx, c.next, e)
-	if errors.Is(err, ErrExists) {
-		return fmt.Errorf("%w: checkpoint %d of attempt %d of job %s was not committed", ErrFenced, m.Epoch, c.attempt, j.id)
+	err = j.appendEntry(ctx, c, e)
+	if errors.Is(err, ErrFenced) {
+		return fmt.Errorf("store: commit checkpoint %d of attempt %d of job %s: %w", m.Epoch, c.attempt, j.id, err)
 	}
 	if err != nil {
 		return fmt.Errorf("store: commit checkpoint %d of job %s: it is unknown whether it was committed: %w", m.Epoch, j.id, err)
@@ -356,9 +313,6 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	done.base = base
 	done.next = c.next + 1
 	done.epoch = flow.Epoch(m.Epoch)
-	if err := j.behind(ctx, &done); err != nil {
-		return fmt.Errorf("store: commit checkpoint %d of job %s: %w", m.Epoch, j.id, err)
-	}
 	j.setClaimOnly(&done)
 	j.keep(c.next, e, m)
 	j.trust(m)
@@ -370,22 +324,19 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 func (j *Job) CheckClaim(ctx context.Context) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
-	j.mu.Lock()
-	c := j.mu.claim
-	j.mu.Unlock()
+	c := j.currentClaim()
 	if c == nil {
 		return fmt.Errorf("%w: job %s", ErrUnclaimed, j.id)
 	}
-	numbers, err := j.numbers(ctx)
-	switch own := c.next - 1; {
-	case err != nil:
-		return err
-	case len(numbers) == 0 || slices.Max(numbers) < own:
-		return fmt.Errorf("%w: %s", ErrNotFound, j.entryKey(own))
-	case slices.Max(numbers) > own:
-		return j.behind(ctx, c)
+	own := c.next - 1
+	err := j.log.ConfirmLast(ctx, own)
+	switch {
+	case errors.Is(err, fencedlog.ErrMissing):
+		return fmt.Errorf("%w: %s", ErrNotFound, j.log.Key(own))
+	case errors.Is(err, fencedlog.ErrOvertaken):
+		return j.overtaken(ctx, c, own)
 	}
-	return nil
+	return err
 }
 
 func (j *Job) setClaimOnly(c *claim) {

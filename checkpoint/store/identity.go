@@ -23,7 +23,7 @@ func (j *Job) Identity(ctx context.Context) (string, error) {
 			return err
 		}
 		// It may be the one that an earlier try has put.
-		there, gerr := j.readAll(ctx, key)
+		there, gerr := ReadAll(ctx, j.st, key)
 		if errors.Is(gerr, ErrNotFound) {
 			return fmt.Errorf("%w: %s existed and then disappeared", ErrTemporary, key) // The job was removed meanwhile.
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store/local"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/fencedlog"
 )
 
 // JobOptions configures how a job's checkpoints are stored. The zero value is valid.
@@ -76,6 +77,7 @@ type Job struct {
 	st   Storage
 	id   flow.JobID
 	root string // key, with a slash at its end
+	log  fencedlog.Log
 	opts JobOptions
 
 	// commits is held by Claim, Commit and what reads the log to change it: one at a time.
@@ -102,7 +104,8 @@ type claim struct {
 // OpenJob returns the Job with the given id in st. The caller remains responsible for closing st. OpenJob does no I/O.
 func OpenJob(st Storage, id flow.JobID, o JobOptions) *Job {
 	o.EnsureDefaults()
-	return &Job{st: Retry(st, o.Retry), id: id, root: jobRoot(id), opts: o}
+	st = Retry(st, o.Retry)
+	return &Job{st: st, id: id, root: jobRoot(id), log: FencedLog(st, jobRoot(id)+"log/"), opts: o}
 }
 
 const jobsRoot = "jobs/"

@@ -85,7 +85,7 @@ func (j *Job) ReadJournal(ctx context.Context, before flow.Attempt) (parts [][]b
 		if p.attempt != all[first].attempt || p.number != all[first].number+i {
 			break
 		}
-		b, err := j.readAll(ctx, p.key)
+		b, err := ReadAll(ctx, j.st, p.key)
 		if errors.Is(err, ErrNotFound) {
 			break
 		}

@@ -66,6 +66,8 @@ type Entry struct {
 	// Deltas indicates that the job's entries may have a Base. Release 0.3.0 neither sets nor keeps it, so a job that it has
 	// run can return to it.
 	Deltas bool `msgpack:"deltas,omitempty"`
+	// Moved marks a log that must not be used.
+	Moved *MovedError `msgpack:"moved,omitempty"`
 }
 
 // String formats the entry for test scripts and messages.

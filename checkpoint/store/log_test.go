@@ -89,7 +89,7 @@ func TestLog(t *testing.T) {
 }
 
 func goldenEntry() *Entry {
-	return &Entry{Committed, 2, 1 << 63, 5, 1_763_740_800_000_000, "host", 4711, 0, []byte("manifest"), "", false}
+	return &Entry{Committed, 2, 1 << 63, 5, 1_763_740_800_000_000, "host", 4711, 0, []byte("manifest"), "", false, nil}
 }
 
 func TestEntryForm(t *testing.T) {

@@ -85,7 +85,7 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	gone := *ms[i].Entry
 	gone.Kind = Removed
 	gone.Manifest = nil // It keeps its base, which is collected when the entry is pruned.
-	if err := j.put(ctx, j.entryKey(ms[i].Number), AppendEntry(nil, &gone)); err != nil {
+	if err := j.put(ctx, j.log.Key(ms[i].Number), AppendEntry(nil, &gone)); err != nil {
 		return fmt.Errorf("store: delete checkpoint %d of job %s: %w", e, j.id, err)
 	}
 	named := map[string]bool{}
@@ -122,7 +122,7 @@ func (j *Job) Remove(ctx context.Context) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
 	j.mu.Lock()
-	last := j.entryKey(j.mu.claim.next - 1)
+	last := j.log.Key(j.mu.claim.next - 1)
 	j.mu.Unlock()
 	j.setClaim(nil)
 	// The log first, lowest number first, so that at no time a manifest is left without its

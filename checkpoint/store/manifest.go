@@ -79,12 +79,12 @@ func (j *Job) manifest(ctx context.Context, e Numbered) (m *checkpoint.Manifest,
 
 // expand never returns ErrNotFound, which callers would take for a job without checkpoints.
 func (j *Job) expand(ctx context.Context, e Numbered) ([]byte, error) {
-	base, err := j.readAll(ctx, e.Base)
+	base, err := ReadAll(ctx, j.st, e.Base)
 	if err == nil {
 		return applyDelta(base, e.Manifest)
 	}
 	if errors.Is(err, ErrNotFound) {
-		_, err = j.readAll(ctx, j.entryKey(e.Number))
+		_, err = ReadAll(ctx, j.st, j.log.Key(e.Number))
 	}
 	switch {
 	case errors.Is(err, ErrNotFound):

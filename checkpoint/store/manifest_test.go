@@ -92,7 +92,7 @@ func TestLargePositionsAreStoredAsDeltas(t *testing.T) {
 
 func TestUpgradedJobHasWholeManifests(t *testing.T) {
 	j := OpenJob(NewMem(nil), "job", JobOptions{})
-	check(t, j.putEntry(t.Context(), 1, &Entry{Kind: Begins, Attempt: 1}))
+	check(t, j.log.Put(t.Context(), 1, AppendEntry(nil, &Entry{Kind: Begins, Attempt: 1})))
 	commitEdits(t, j, 2)
 	if j.mu.claim.base.key != "" {
 		t.Error("release 0.3.0 cannot read the job's checkpoints")

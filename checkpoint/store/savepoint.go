@@ -131,12 +131,7 @@ func LoadSavepoint(ctx context.Context, location string) (*checkpoint.Manifest, 
 }
 
 func loadSavepoint(ctx context.Context, st Storage, location string) (*checkpoint.Manifest, error) {
-	r, err := st.Get(ctx, manifestName)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	data, err := io.ReadAll(r)
+	data, err := ReadAll(ctx, st, manifestName)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ var layers = [][]string{
 		"internal/base/timetext", "internal/base/pgtime", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/retry", "internal/base/scram", "internal/base/blockcodec", "internal/base/atomicfile",
 		"internal/test/program", "internal/test/ports", "internal/base/properties", "internal/base/lazyregexp",
-		"internal/base/startup"},
+		"internal/base/startup", "internal/base/fencedlog"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/format/parquet", "internal/format/jsonrow",
 		"internal/format/csv", "internal/format/xlsx", "internal/format/orc", "internal/format/metastore", "internal/engine/extsort", "internal/engine/opstats",
 		"internal/engine/streamuse"},

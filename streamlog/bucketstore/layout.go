@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/fencedlog"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -17,12 +17,16 @@ const (
 	dataDir     = "data/"
 )
 
-func numbered(dir string, epoch uint64) string { return fmt.Sprintf("%s%012d", dir, epoch) }
+const epochDigits = 12
+
+func numbering(dir string) fencedlog.Log { return fencedlog.Log{Prefix: dir, Digits: epochDigits} }
+
+func numbered(dir string, epoch uint64) string { return numbering(dir).Key(epoch) }
 
 // latest returns the highest number among the objects of a directory, or 0.
 func latest(objects map[string]int64, dir string) (highest uint64) {
 	for name := range objects {
-		if n, err := strconv.ParseUint(strings.TrimPrefix(name, dir), 10, 64); err == nil && name == numbered(dir, n) {
+		if n, ok := numbering(dir).Number(name); ok {
 			highest = max(highest, n)
 		}
 	}

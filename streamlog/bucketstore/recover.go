@@ -63,25 +63,6 @@ func (s *Store) recover() error {
 	return s.download()
 }
 
-// claim creates the object of the next epoch. It also checks that the bucket honours conditional writes.
-func (s *Store) claim(ctx context.Context) error {
-	epochs, err := s.bucket.List(ctx, epochDir)
-	if err != nil {
-		return err
-	}
-	s.epoch = latest(epochs, epochDir) + 1
-	create := func() error {
-		return s.bucket.Put(ctx, numbered(epochDir, s.epoch), []byte("Never delete this object.\n"), true)
-	}
-	if err := create(); err != nil {
-		return fmt.Errorf("claiming epoch %d: %w", s.epoch, err)
-	}
-	if create() == nil {
-		return errors.New("the bucket ignores conditional writes, so two servers could write at once")
-	}
-	return nil
-}
-
 func (s *Store) list() (map[string]int64, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, 10*requestTimeout)
 	defer cancel()

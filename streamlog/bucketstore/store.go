@@ -27,6 +27,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weirflow/weir/internal/base/fencedlog"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -99,22 +100,12 @@ func (s *Store) classify(err error) error {
 	switch {
 	case err == nil, errors.Is(err, journal.ErrFenced), errors.Is(err, journal.ErrUnreachable):
 		return err
+	case errors.Is(err, fencedlog.ErrUnconditional):
+		return fmt.Errorf("%w: streams.bucket: %w", journal.ErrUnreachable, err)
 	case s.ctx.Err() != nil:
 		return journal.ErrFenced
 	}
 	return fmt.Errorf("%w: %s; check the agent's access to streams.bucket", journal.ErrUnreachable, err.Error())
-}
-
-// Confirm implements [journal.Store].
-func (s *Store) Confirm(ctx context.Context) error {
-	switch _, err := s.bucket.Size(ctx, numbered(epochDir, s.epoch+1)); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return s.classify(err)
-	}
-	s.resign(journal.ErrFenced)
-	return journal.ErrFenced
 }
 
 // put returns nil if the object is stored, and every later leader will find it.

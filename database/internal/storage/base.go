@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/weirflow/weir/checkpoint/store"
 )
 
 // base is the manifest of a base snapshot.
@@ -20,6 +22,8 @@ type base struct {
 	Files map[string]string `json:"files"`
 	// Claims are the entries that must not be deleted.
 	Claims []uint64 `json:"claims"`
+	// Moved is set in the mark of a move, which is no snapshot.
+	Moved *store.MovedError `json:"moved,omitempty"`
 }
 
 const (
@@ -38,6 +42,9 @@ func (s *Store) latestBase(ctx context.Context) (b base, _ error) {
 	data, err := s.get(ctx, key)
 	if err == nil {
 		err = json.Unmarshal(data, &b)
+	}
+	if err == nil && b.Moved != nil {
+		return base{}, b.Moved
 	}
 	if err == nil && b.Version != baseVersion {
 		err = fmt.Errorf("it has version %d, which this release cannot read; upgrade this server", b.Version)

@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/internal/base/fencedlog"
 	"github.com/weirflow/weir/internal/base/retry"
 )
 
@@ -78,31 +76,22 @@ func decodeEntry(b []byte) (e entry, _ error) {
 	return entry{kind: entryKind(b[4]), writer: [16]byte(b[5:]), parts: binary.BigEndian.Uint32(b[21:]), operations: b[entryHeader:end]}, nil
 }
 
+// numbered returns the objects of a directory.
+func (s *Store) numbered(directory string) fencedlog.Log {
+	return store.FencedLog(s.o.Storage, s.o.Prefix+directory+"/")
+}
+
 func (s *Store) key(directory string, sequence uint64) string {
-	return fmt.Sprintf("%s%s/%020d", s.o.Prefix, directory, sequence)
+	return s.numbered(directory).Key(sequence)
 }
 
 // sequences lists the numbers of the keys in a directory, in ascending order.
-func (s *Store) sequences(ctx context.Context, directory string) (all []uint64, _ error) {
-	prefix := s.o.Prefix + directory + "/"
-	for info, err := range s.o.Storage.List(ctx, prefix) {
-		if err != nil {
-			return nil, err
-		}
-		if n, err := strconv.ParseUint(strings.TrimPrefix(info.Key, prefix), 10, 64); err == nil {
-			all = append(all, n)
-		}
-	}
-	return all, nil
+func (s *Store) sequences(ctx context.Context, directory string) ([]uint64, error) {
+	return s.numbered(directory).List(ctx)
 }
 
 func (s *Store) get(ctx context.Context, key string) ([]byte, error) {
-	r, err := s.o.Storage.Get(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(r)
-	return data, errors.Join(err, r.Close())
+	return store.ReadAll(ctx, s.o.Storage, key)
 }
 
 func (s *Store) read(ctx context.Context, sequence uint64) (e entry, _ error) {
@@ -118,47 +107,69 @@ func (s *Store) read(ctx context.Context, sequence uint64) (e entry, _ error) {
 
 // replayAndClaim applies the entries after the base snapshot, and appends a claim.
 func (s *Store) replayAndClaim(ctx context.Context) error {
-	listed, err := s.sequences(ctx, "log")
+	s.next = s.base.Sequence + 1
+	return s.claimLog(ctx)
+}
+
+// replayNext applies the next entry.
+func (s *Store) replayNext(ctx context.Context) (entry, error) {
+	e, err := s.read(ctx, s.next)
+	switch {
+	case err != nil:
+	case e.kind == commitEntry:
+		err = s.apply(ctx, s.next, &e)
+	case e.kind == tailEntry:
+		s.unsealed = &foundTail{s.tailKey(s.next, e.writer), e.writer}
+	case e.kind == sealEntry && s.unsealed == nil: // A claim has taken the place of a deleted entry.
+		err = errMoved
+	case e.kind == sealEntry:
+		if err = s.replayTail(ctx, s.unsealed, &e); err == nil {
+			s.unsealed = nil
+		}
+	case e.kind == claimEntry:
+		s.base.Claims = append(s.base.Claims, s.next)
+	}
+	if err == nil {
+		s.next++
+		s.logLength += uint64(len(e.operations))
+	}
+	return e, err
+}
+
+// claimLog applies the entries from the next one on, and appends a claim. That counts only if no base snapshot has superseded them meanwhile.
+func (s *Store) claimLog(ctx context.Context) error {
+	log := s.numbered("log")
+	last, err := log.Last(ctx)
 	if err != nil {
 		return err
 	}
 	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
-	var unsealed *foundTail
-	for s.next = s.base.Sequence + 1; s.claim == 0; s.next++ {
-		if len(listed) == 0 || s.next > listed[len(listed)-1] {
-			if err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), claim); err != nil && !errors.Is(err, store.ErrExists) {
+	for s.claim = 0; s.claim == 0; {
+		if s.next > last {
+			if _, err := log.Objects.Create(ctx, log.Key(s.next), claim); err != nil {
 				return fmt.Errorf("claiming the log: %w", err)
 			}
 		}
-		e, err := s.read(ctx, s.next)
-		switch {
-		case err != nil:
+		e, err := s.replayNext(ctx)
+		if err != nil {
 			return err
-		case e.kind == commitEntry:
-			if err := s.apply(ctx, s.next, &e); err != nil {
-				return err
-			}
-		case e.kind == tailEntry:
-			unsealed = &foundTail{s.tailKey(s.next, e.writer), e.writer}
-		case e.kind == sealEntry && unsealed == nil: // A claim has taken the place of a deleted entry.
-			return errMoved
-		case e.kind == sealEntry:
-			if err := s.replayTail(ctx, unsealed, &e); err != nil {
-				return err
-			}
-			unsealed = nil
-		case e.kind == claimEntry:
-			s.base.Claims = append(s.base.Claims, s.next)
-			if e.writer == s.writer {
-				s.claim = s.next
-			}
 		}
-		s.logLength += uint64(len(e.operations))
+		if e.kind == claimEntry && e.writer == s.writer {
+			s.claim = s.next - 1
+		}
 	}
-	if unsealed != nil {
-		if err := s.replayTail(ctx, unsealed, nil); err != nil {
+	if s.o.Root == "" {
+		if err := log.Probe(ctx, s.claim, (&entry{kind: claimEntry}).encode()); errors.Is(err, fencedlog.ErrOvertaken) {
+			return errMoved
+		} else if err != nil {
+			return fmt.Errorf("claiming the log: %w", err)
+		}
+	}
+	if s.unsealed != nil {
+		if err := s.replayTail(ctx, s.unsealed, nil); err != nil {
 			return err
 		}
+		s.unsealed = nil
 	}
 	s.applied.Store(s.next - 1)
 	s.dueFrom = s.base.Sequence
@@ -170,20 +181,12 @@ func (s *Store) replayAndClaim(ctx context.Context) error {
 func (s *Store) fence(ctx context.Context) error {
 	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
 	for claimed := uint64(0); ctx.Err() == nil; {
-		bases, err := s.sequences(ctx, "base")
+		latest, err := s.numbered("base").Last(ctx)
 		// A claim at or before the latest base has taken the place of a deleted entry, and stops nobody.
-		if err != nil || len(bases) == 0 || slices.Max(bases) == s.base.Sequence || slices.Max(bases) < claimed {
+		if err != nil || latest == s.base.Sequence || latest < claimed || latest == store.MarkNumber {
 			return err
 		}
-		listed, err := s.sequences(ctx, "log")
-		if err != nil {
-			return err
-		}
-		for claimed, err = slices.Max(append(listed, bases...)), store.ErrExists; errors.Is(err, store.ErrExists); {
-			claimed++
-			err = s.o.Storage.PutIfAbsent(ctx, s.key("log", claimed), claim)
-		}
-		if err != nil {
+		if claimed, err = s.numbered("log").Claim(ctx, latest, claim); err != nil {
 			return err
 		}
 	}
@@ -229,16 +232,16 @@ func (s *Store) put(ctx context.Context, e *entry) error {
 	e.writer = s.writer
 	data := e.encode()
 	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	s.attempted.Store(s.next)
 	for {
-		err := s.o.Storage.PutIfAbsent(ctx, s.key("log", s.next), data)
-		if errors.Is(err, store.ErrExists) { // An earlier attempt may have stored it.
-			var found entry
-			if found, err = s.read(ctx, s.next); err == nil && found.writer != s.writer {
-				return ErrFenced
-			}
+		err := s.numbered("log").Put(ctx, s.next, data)
+		if errors.Is(err, fencedlog.ErrTaken) {
+			return ErrFenced
 		}
 		if err == nil {
-			s.next, s.logLength = s.next+1, s.logLength+uint64(len(data))
+			s.written.Store(s.next)
+			s.next++
+			s.logLength += uint64(len(data))
 			if backoff.Failures() > 0 {
 				s.o.Stalled(nil)
 			}
@@ -255,16 +258,15 @@ func (s *Store) put(ctx context.Context, e *entry) error {
 
 // CheckClaim returns [ErrFenced] if another process has opened the store. It may be called from any goroutine.
 func (s *Store) CheckClaim(ctx context.Context) error {
-	for at := s.applied.Load() + 1; ; at++ {
-		switch e, err := s.read(ctx, at); {
-		case errors.Is(err, store.ErrNotFound):
-			return nil
-		case err != nil:
-			return err
-		case e.writer != s.writer:
-			return ErrFenced
-		}
+	written := max(s.applied.Load(), s.written.Load())
+	err := s.numbered("log").Confirm(ctx, written, s.attempted.Load(), func(data []byte) bool {
+		e, err := decodeEntry(data)
+		return err == nil && e.writer == s.writer
+	})
+	if errors.Is(err, fencedlog.ErrTaken) {
+		return ErrFenced
 	}
+	return err
 }
 
 // Batch is a set of changes of any size that is committed atomically. After an error its methods do nothing, and the store must

@@ -69,6 +69,8 @@ type Store struct {
 	writer [16]byte
 	// applied is the sequence number of the last entry whose commits Pebble has. It is never that of a tail.
 	applied atomic.Uint64
+	// written is the last entry that this writer has stored, and attempted the last that it has sent.
+	written, attempted atomic.Uint64
 	// flushingEarly is set while a base snapshot flushes memtables that may be nearly empty.
 	flushingEarly atomic.Bool
 	// serials counts the results of NextSerial.
@@ -81,6 +83,7 @@ type Store struct {
 	records, smallCommits uint64
 	tailsAllowed          bool
 	tail                  *tail
+	unsealed              *foundTail
 
 	// base is the latest base snapshot. After Open it belongs to the goroutine that takes them.
 	base       base

@@ -5,6 +5,9 @@ import "bytes"
 // AfterAppended follows the prefix of [Cursor.Append] in orders that sort after all appended entries.
 const AfterAppended = "\xff"
 
+// hotSpare is the spare capacity of a leaf that has grown by several rows of one key, and is likely to get more.
+const hotSpare = 192
+
 // Put sets the entry of a key that has an order, and moves to it. It copies the strings, and reads no row.
 func (c *Cursor) Put(k Key, order, row string, counts Counts) {
 	c.aim(k, order)
@@ -15,6 +18,45 @@ func (c *Cursor) Put(k Key, order, row string, counts Counts) {
 // followed by a sequence number, which is omitted for the first. Any other order of the key that begins with the prefix
 // must continue with [AfterAppended].
 func (c *Cursor) Append(k Key, prefix, row string, counts Counts) {
+	next := c.nextSequence(k, prefix)
+	c.wanted = appendSequence(c.wanted, next)
+	c.put(row, counts)
+}
+
+// AppendAll is [Cursor.Append] without a prefix for one copy of each row, but it modifies each leaf only once. It leaves
+// the cursor at no particular entry.
+func (c *Cursor) AppendAll(k Key, rows []string) {
+	t := c.t
+	next := c.nextSequence(k, "")
+	for len(rows) > 0 {
+		c.wanted = appendSequence(c.wanted[:c.scope], next)
+		c.search()
+		t.entry = appendEntry(t.entry[:0], c.target, c.matched, t.write(rows[0], Once()))
+		last := c.found // the offset of the last new entry
+		n := 1
+		for ; n < len(rows) && !t.overfull(len(c.leaf)+len(t.entry)); n++ {
+			last = c.found + len(t.entry)
+			c.wanted = appendSequence(c.wanted[:c.scope], next+int64(n))
+			shared := c.scope + commonPrefix(c.key[c.scope:], c.wanted[c.scope:])
+			t.entry = appendEntry(t.entry, c.wanted, shared, t.write(rows[n], Once()))
+			c.key, c.wanted = c.wanted, c.key
+		}
+		rows = rows[n:]
+		next += int64(n)
+		if len(rows) == 0 && !c.atEndOfTree(c.found) {
+			last = 0
+		}
+		spare := 0
+		if n > 1 && !t.overfull(len(c.leaf)+len(t.entry)) {
+			spare = hotSpare
+		}
+		c.replaceAndSplit(c.found, c.shortenSuccessor(), last, spare)
+	}
+}
+
+// nextSequence returns the sequence number of the next entry with a prefix, and leaves the key and the prefix in wanted.
+// The entries with that number and all greater ones belong to the same leaf.
+func (c *Cursor) nextSequence(k Key, prefix string) int64 {
 	c.aim(k, prefix)
 	c.search()
 	size := len(c.wanted)
@@ -36,10 +78,14 @@ func (c *Cursor) Append(k Key, prefix, row string, counts Counts) {
 		next = sequenceOf(c.key[size:]) + 1
 	}
 	c.wanted = c.wanted[:size]
-	if next > 0 {
-		c.wanted = AppendInteger(c.wanted, next)
+	return next
+}
+
+func appendSequence(dst []byte, n int64) []byte {
+	if n == 0 {
+		return dst
 	}
-	c.put(row, counts)
+	return AppendInteger(dst, n)
 }
 
 func sequenceOf(suffix []byte) (n int64) {
@@ -58,16 +104,23 @@ func (c *Cursor) put(row string, counts Counts) (fresh bool) {
 	}
 	t := c.t
 	t.entry = appendEntry(t.entry[:0], c.target, c.matched, t.write(row, counts))
-	to := c.found
-	if to < len(c.leaf) { // The next entry may share more with the new one than with its predecessor.
+	c.replace(c.found, c.shortenSuccessor())
+	return true
+}
+
+// shortenSuccessor handles an entry that shares more with the target, which is inserted before it, than with its former
+// predecessor. It adds the new header to the entry buffer, and returns the end of the bytes that the buffer replaces.
+func (c *Cursor) shortenSuccessor() (to int) {
+	t := c.t
+	to = c.found
+	if to < len(c.leaf) {
 		if shared, suffix, end := entryAt(c.leaf, to); shared == c.matched {
 			more := commonPrefix(c.leaf[suffix:valueStart(c.leaf, end)], c.target[shared:])
 			to = suffix + more
 			t.entry = appendHeader(t.entry, shared+more, end-to)
 		}
 	}
-	c.replace(c.found, to)
-	return true
+	return to
 }
 
 // SetCounts changes the counts of the entry. An entry with zero counts still exists.
@@ -137,18 +190,25 @@ func (c *Cursor) deleteInLeaf(rest bool) {
 
 // replace puts the table's entry buffer in place of a part of the leaf, which does not precede the last search's result.
 func (c *Cursor) replace(from, to int) {
+	keep := 0
+	if c.atEndOfTree(from) {
+		keep = from
+	}
+	c.replaceAndSplit(from, to, keep, 0)
+}
+
+func (c *Cursor) atEndOfTree(offset int) bool { return offset == len(c.leaf) && c.upper == nil }
+
+// replaceAndSplit implements replace. An overfull leaf is split in the middle, but not before the offset keep, so that
+// ascending keys leave full leaves behind.
+func (c *Cursor) replaceAndSplit(from, to, keep, spare int) {
 	t := c.t
-	appending := from == len(c.leaf) && c.upper == nil
 	place := t.modify(c.group, c.number)
-	c.leaf = splice(c.leaf, from, to, t.entry)
+	c.leaf = spliceWithSpare(c.leaf, from, to, t.entry, spare)
 	t.assign(place, c.leaf)
 	c.version = t.version
 	c.end = 0
-	switch {
-	case !t.overfull(c.leaf):
-	case appending: // Ascending keys leave full leaves behind.
-		t.split(c.group, c.key, from)
-	default:
-		t.split(c.group, c.key, len(c.leaf)/2)
+	if t.overfull(len(c.leaf)) {
+		t.split(c.group, c.key, max(keep, len(c.leaf)/2))
 	}
 }

@@ -107,8 +107,8 @@ func (r *leafRange) follow(child int) {
 	r.number = p.child(child)
 }
 
-func (x *index) overfull(leaf []byte) bool {
-	return len(leaf) > largeLeaf || len(leaf) > smallLeaf && x.pages.Len() < manyPages
+func (x *index) overfull(leafSize int) bool {
+	return leafSize > largeLeaf || leafSize > smallLeaf && x.pages.Len() < manyPages
 }
 
 // split divides the leaf of a key near an offset, and then its ancestors as necessary.

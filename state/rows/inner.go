@@ -62,7 +62,7 @@ func (p inner) route(key []byte) int {
 func (p inner) insert(i int, number uint64, separator []byte) inner {
 	var buffer [64]byte
 	start := p.start(i)
-	p = splice(p, p.data()+start, p.data()+start, append(le.AppendUint64(buffer[:0], number), separator...))
+	p = spliceWithSpare(p, p.data()+start, p.data()+start, append(le.AppendUint64(buffer[:0], number), separator...), len(p)/4)
 	p = splice(p, innerHeader+endSize*i, innerHeader+endSize*i, le.AppendUint32(buffer[:0], uint32(start)))
 	le.PutUint16(p[1:], uint16(p.len()+1))
 	p.shiftEnds(i, numberSize+len(separator))

@@ -205,11 +205,17 @@ func divideLeaf(leaf []byte, offset int) (left, right, separator []byte) {
 // splice replaces page[from:to], in place if the capacity fits. Spare capacity counts towards the memory budget, so a
 // page grows only to the allocator's next size.
 func splice(page []byte, from, to int, with []byte) []byte {
+	return spliceWithSpare(page, from, to, with, 0)
+}
+
+// spliceWithSpare is splice for a page that is likely to grow again soon. If it allocates, it adds spare bytes, but at
+// most half of the size.
+func spliceWithSpare(page []byte, from, to int, with []byte, spare int) []byte {
 	const least = 64
 	size := len(page) - (to - from) + len(with)
 	out := page
 	if size > cap(page) || 2*(size+least) < cap(page) {
-		out = append(slices.Grow([]byte(nil), (size+least-1)&^(least-1)), page[:from]...)
+		out = append(slices.Grow([]byte(nil), (size+min(spare, size/2)+least-1)&^(least-1)), page[:from]...)
 	}
 	out = out[:size]
 	copy(out[from+len(with):], page[to:])

@@ -107,14 +107,11 @@ func (l *Log) append(row string) position {
 	}
 	s := l.current
 	p := position{slot: int(s.Slot), offset: s.size, class: classOf(recordSize(row))}
-	var header [checksumSize + binary.MaxVarintLen64]byte
-	var padding [alignment]byte
+	var sum uint32
 	if l.dir != nil {
-		le.PutUint32(header[:], checksum(p, bytesOf(row)))
+		sum = checksum(p, bytesOf(row))
 	}
-	l.extend(binary.AppendUvarint(header[:checksumSize], uint64(len(row))))
-	l.extend(bytesOf(row))
-	l.extend(padding[:-s.size&(alignment-1)])
+	l.addRecord(sum, row)
 	s.Total += p.weight()
 	s.Live += p.weight()
 	l.live += p.weight()
@@ -128,6 +125,27 @@ func (l *Log) append(row string) position {
 		l.dir.trim()
 	}
 	return p
+}
+
+// addRecord adds the bytes of a record to the current segment.
+func (l *Log) addRecord(sum uint32, row string) {
+	size := (recordSize(row) + alignment - 1) &^ (alignment - 1)
+	if b := l.tail; b != nil && len(b.data)+size < min(cap(b.data), blockSize) {
+		start := len(b.data)
+		b.data = b.data[:start+size] // The spare capacity is zero, as the padding must be.
+		record := b.data[start:]
+		le.PutUint32(record, sum)
+		n := binary.PutUvarint(record[checksumSize:], uint64(len(row)))
+		copy(record[checksumSize+n:], row)
+		l.current.size += int64(size)
+		return
+	}
+	var header [checksumSize + binary.MaxVarintLen64]byte
+	var padding [alignment]byte
+	le.PutUint32(header[:], sum)
+	l.extend(binary.AppendUvarint(header[:checksumSize], uint64(len(row))))
+	l.extend(bytesOf(row))
+	l.extend(padding[:size-recordSize(row)])
 }
 
 // extend adds bytes to the current segment.

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"encoding/binary"
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
@@ -14,25 +15,28 @@ const (
 	// prefetchFrom is the number of pages from which an index is too large for the CPU's caches.
 	prefetchFrom = 512
 	cacheLine    = 64
+	// recentDescents is the number of descents that an index remembers.
+	recentDescents = 512
 )
 
-// lookahead has the descents of the last prefetch.
+// lookahead has the latest prefetched descents. A key that recurs soon needs no new one.
 type lookahead struct {
-	descents [PrefetchKeys]descent
-	byHash   [256]uint8 // an index of descents for the last byte of a key's hash
+	descents [recentDescents]descent // by the hash of the key
+	round    uint64                  // counts the prefetches
 	// shapes count the changes of inner pages, for key groups that are equal modulo their number.
 	shapes [256]uint64
 	keys   []byte
 	lines  []unsafe.Pointer
 }
 
-// descent is a search for a leaf. Until it has arrived, leaf is an inner page.
+// descent is a search for a leaf. It has a page and a key only during its prefetch.
 type descent struct {
 	leafRange
-	group   flow.KeyGroup
-	key     []byte
-	shape   uint64
-	arrived bool
+	group flow.KeyGroup
+	key   []byte
+	shape uint64
+	hash  flow.Hash
+	round uint64 // of the last prefetch that used it, or 0
 }
 
 // Prefetch announces the keys that are accessed next. It affects only performance.
@@ -50,13 +54,21 @@ func (t *Table) Prefetch(keys []Key) {
 	a := t.ahead
 	a.keys = a.keys[:0]
 	pending := make([]*descent, 0, PrefetchKeys)
-	for i, k := range keys {
+	a.round++
+	for _, k := range keys {
+		d := &a.descents[k.Hash%recentDescents]
+		if d.round == a.round {
+			continue
+		}
 		g := flow.KeyGroupOf(k.Hash, len(t.owners))
 		start := len(a.keys)
 		a.keys = appendKey(a.keys, k)
-		a.descents[i] = descent{group: g, key: a.keys[start:], shape: a.shapes[uint8(g)]}
-		a.byHash[uint8(k.Hash)] = uint8(i)
-		pending = append(pending, &a.descents[i])
+		if d.hash != k.Hash || !a.leadsTo(d, g, a.keys[start:]) {
+			*d = descent{group: g, hash: k.Hash, shape: a.shapes[uint8(g)]}
+		}
+		d.key = a.keys[start:]
+		d.round = a.round
+		pending = append(pending, d)
 	}
 	for len(pending) > 0 {
 		t.fetchPages(pending)
@@ -85,33 +97,36 @@ func (x *index) fetchPages(all []*descent) {
 // routeAll moves the descents that are at inner pages to their children, and returns these descents.
 func (x *index) routeAll(all []*descent) []*descent {
 	var low, high [PrefetchKeys]int // The child is in [low, high).
+	var heads [PrefetchKeys]uint64
 	pending := all[:0]
 	for _, d := range all {
-		d.arrived = !isInner(d.leaf)
-		if !d.arrived {
-			high[len(pending)] = inner(d.leaf).len()
-			pending = append(pending, d)
+		if !isInner(d.leaf) {
+			d.leaf = nil
+			d.key = nil
+			continue
 		}
+		high[len(pending)] = inner(d.leaf).len()
+		heads[len(pending)] = headOf(d.key)
+		pending = append(pending, d)
 	}
 	// The binary searches take turns. Each asks for its next separator, which arrives while the others compare.
-	for searching := true; searching; {
-		var separators [PrefetchKeys][]byte
-		var lines [PrefetchKeys]unsafe.Pointer
+	var separators [PrefetchKeys][]byte
+	var lines [PrefetchKeys]unsafe.Pointer
+	for widest := 2; widest > 1; {
 		for i, d := range pending {
 			separators[i] = inner(d.leaf).separator((low[i] + high[i]) >> 1)
 			lines[i] = unsafe.Pointer(unsafe.SliceData(separators[i]))
 		}
 		prefetch.Lines(&lines[0], len(pending))
-		searching = false
+		widest = 0
 		for i, d := range pending {
-			if middle := (low[i] + high[i]) >> 1; middle == low[i] {
-				continue
-			} else if string(separators[i]) <= string(d.key) {
-				low[i] = middle
-			} else {
-				high[i] = middle
+			head := headOf(separators[i])
+			reached := head < heads[i]
+			if head == heads[i] {
+				reached = string(separators[i]) <= string(d.key)
 			}
-			searching = searching || high[i]-low[i] > 1
+			low[i], high[i] = halve(low[i], high[i], reached)
+			widest = max(widest, high[i]-low[i])
 		}
 	}
 	for i, d := range pending {
@@ -121,13 +136,37 @@ func (x *index) routeAll(all []*descent) []*descent {
 	return pending
 }
 
+// halve returns the upper or the lower half of a range. It compiles to no branch, which would be unpredictable. A range of
+// at most one element keeps its start.
+func halve(low, high int, upper bool) (from, to int) {
+	mask := 0
+	if upper {
+		mask = -1
+	}
+	middle := (low + high) >> 1
+	return low + (middle-low)&mask, middle + (high-middle)&mask
+}
+
+// headOf returns the first 8 bytes of a key, padded with zeros. Keys with different heads sort as their heads do.
+func headOf(key []byte) uint64 {
+	if cap(key) >= 8 {
+		return binary.BigEndian.Uint64(key[:8]) &^ (^uint64(0) >> (8 * uint(len(key))))
+	}
+	var padded [8]byte
+	copy(padded[:], key)
+	return binary.BigEndian.Uint64(padded[:])
+}
+
+// leadsTo reports whether a finished descent is still valid, and has found the leaf of a key.
+func (a *lookahead) leadsTo(d *descent, g flow.KeyGroup, key []byte) bool {
+	return d.round > 0 && d.group == g && d.shape == a.shapes[uint8(g)] && string(key) >= string(d.lower) && d.below(key)
+}
+
 // leafOf returns the leaf whose range contains a key. h suggests a prefetched descent that may have found it.
 func (x *index) leafOf(g flow.KeyGroup, h flow.Hash, key []byte) leafRange {
 	if a := x.ahead; a != nil {
-		d := &a.descents[a.byHash[uint8(h)]]
-		if d.arrived && d.group == g && d.shape == a.shapes[uint8(g)] && string(key) >= string(d.lower) && d.below(key) {
-			d.leaf = x.load(g, d.number)
-			return d.leafRange
+		if d := &a.descents[h%recentDescents]; a.leadsTo(d, g, key) {
+			return leafRange{d.number, x.load(g, d.number), d.lower, d.upper}
 		}
 	}
 	return x.descend(g, key)

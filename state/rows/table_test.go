@@ -103,6 +103,14 @@ func TestPrefetch(t *testing.T) {
 	if n := task.table.Stats().Accesses - before; n != 1 {
 		t.Errorf("a prefetched key takes %d page accesses", n)
 	}
+	for k := range m {
+		task.table.Prefetch([]rows.Key{k})
+		before = task.table.Stats().Accesses
+		task.table.Prefetch([]rows.Key{k, k})
+		if n := task.table.Stats().Accesses - before; n != 1 {
+			t.Fatalf("prefetching the key %s again takes %d page accesses", k.Key, n)
+		}
+	}
 }
 
 // TestExpiredSlicesAreNotCopied also bounds the segments by the rows that are alive.

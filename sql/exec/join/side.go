@@ -48,6 +48,7 @@ type joinSide struct {
 	// own is at the entry that was last found or changed, and probe visits the entries for a row of the other side.
 	own, probe *rows.Cursor
 	prefix     []byte
+	sampler    duplicateSampler
 }
 
 // maxPlain is the number of rows that a key of an append-only input gets before the side looks for duplicates.
@@ -58,7 +59,7 @@ func openSide(ctx *operator.Context, side int, input joinInput) (*joinSide, erro
 	if err != nil {
 		return nil, err
 	}
-	return &joinSide{Table: table, input: input, own: table.Cursor(), probe: table.Cursor()}, nil
+	return &joinSide{Table: table, input: input, own: table.Cursor(), probe: table.Cursor(), sampler: newDuplicateSampler()}, nil
 }
 
 // add inserts n copies of a row, or deletes -n copies, and returns the new counts of its entry.
@@ -75,6 +76,24 @@ func (s *joinSide) add(k rows.Key, row string, n int64) rows.Counts {
 		s.insertHashed(k, row, n)
 	}
 	return rows.Counts{copiesCount: n}
+}
+
+// addAll inserts one copy of each row of an append-only input.
+func (s *joinSide) addAll(k rows.Key, all []string) {
+	for len(all) > 0 {
+		n := len(all)
+		if !s.input.distinct {
+			n = s.sampler.skip(n)
+		}
+		if n > 0 {
+			s.own.AppendAll(k, all[:n])
+			all = all[n:]
+			continue
+		}
+		counts := s.add(k, all[0], 1)
+		s.sampler.record(counts[copiesCount] > 1)
+		all = all[1:]
+	}
 }
 
 func (s *joinSide) hasFewRows(k rows.Key) bool {

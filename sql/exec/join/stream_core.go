@@ -82,6 +82,9 @@ func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	c.hashes = slices.Grow(c.hashes[:0], len(b.Values))
 	hashes := operator.HashesOf(b, base.HashRecords, c.hashes)
+	if s, ok := in.join.(*streamJoin); ok && s.groupsByKey(in.side, b.Values) {
+		return s.insertBatch(in.side, b.Values, hashes)
+	}
 	for i, h := range hashes {
 		if i%rows.PrefetchKeys == 0 && len(c.prefetched) > 0 {
 			c.prefetch(b.Values[i:min(i+rows.PrefetchKeys, len(hashes))], hashes[i:])
@@ -98,8 +101,12 @@ func (c *joinCore) prefetch(records []rowenc.Encoded, hashes []flow.Hash) {
 	for i := range records {
 		keys[i] = rows.Key{Hash: hashes[i], Key: records[i].Key}
 	}
+	c.prefetchKeys(keys[:len(records)])
+}
+
+func (c *joinCore) prefetchKeys(keys []rows.Key) {
 	for _, t := range c.prefetched {
-		t.Prefetch(keys[:len(records)])
+		t.Prefetch(keys)
 	}
 }
 

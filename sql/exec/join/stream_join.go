@@ -30,6 +30,7 @@ type streamJoin struct {
 	sides    [2]*joinSide // nil for a side that is not stored
 	buffered base.Lists   // probe rows
 	built    bool         // probe rows need not wait
+	batch    keyedBatch
 
 	expiry   [2]*base.Expiry
 	mode     joinMode
@@ -150,22 +151,35 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	case s.strategy.BuildSide >= 0:
 		return s.join(side, k, row, n, rows.Counts{})
 	case s.windowed():
-		at := base.ClosingWatermark(key[1:], s.keyTypes, s.strategy.WatermarkKeys)
-		if at <= s.CurrentWatermark {
-			s.DropLate(1, at)
+		if !s.enterWindow(k, 1) {
 			return nil
 		}
-		s.Timers.Add(h, key, struct{}{}, at)
 	case s.HasTTL() && n < 0 && !(s.sides[side].find(k, row) && s.sides[side].own.Counts()[copiesCount] > 0):
 		return nil // The row has expired.
 	}
 	return s.apply(side, k, row, n)
 }
 
+// enterWindow sets the timer that closes a key. If the key is already closed, it counts n late rows and returns false.
+func (s *streamJoin) enterWindow(k rows.Key, n int) bool {
+	at := base.ClosingWatermark(k.Key[1:], s.keyTypes, s.strategy.WatermarkKeys)
+	if at <= s.CurrentWatermark {
+		s.DropLate(int64(n), at)
+		return false
+	}
+	s.Timers.Add(k.Hash, k.Key, struct{}{}, at)
+	return true
+}
+
+// dependsOnKey reports whether the output for the rows of a side changes when the other side gains or loses their key.
+func (s *streamJoin) dependsOnKey(side int) bool {
+	return s.firstMatchEffect(side) != 0 && !s.countsPairs(side)
+}
+
 // apply inserts n copies of a row into a join that stores both sides, or deletes -n copies.
 func (s *streamJoin) apply(side int, k rows.Key, row string, n int64) error {
 	own := s.sides[side]
-	byKey := s.firstMatchEffect(1-side) != 0 && !s.countsPairs(1-side) // The other side's rows depend on whether this one has the key.
+	byKey := s.dependsOnKey(1 - side)
 	first := byKey && !own.Has(k)
 	counts, err := s.store(side, k, row, n)
 	if err == nil && first {

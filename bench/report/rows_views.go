@@ -32,7 +32,7 @@ func ofViews(z sizes) []page.Section {
 	for _, q := range nexmark.Queries() {
 		events := z.scaled(cmp.Or(fewerViewEvents[q.Name], viewEvents))
 		queries = append(queries, againstFlink(q.Name+"-view", q.What+", "+millions(events),
-			ours(q.Name, events), ours(q.Name, events, "flink", "parallelism=1")))
+			ours(q.Name, events), ours(q.Name, events, "flink", "parallelism=1", "warmup=45")))
 	}
 	return []page.Section{{
 		Name: "views", Title: "Materialized views against PostgreSQL", Figures: true, Text: viewsText,
@@ -73,6 +73,7 @@ backfill comes first. The batch query runs for the first time, without the colum
 
 const storedNexmarkText = `Both engines read the same Avro records from one partition of a stream on Weir's broker, whose CPU time counts for both. The SQL and Flink's
 settings are those of [the first table](#streams-sql-against-flink-sql), except that both run at parallelism 1. Weir stores each result durably as a view. Flink discards its results, also in q10.
+Its JVMs are warmed up for 45 CPU seconds, because they are still compiling the Kafka and Avro code after 20.
 
 Weir's clock starts when the Kafka transaction with all events commits, and stops when a query sees the last of them. Flink's figures are those
 of a job that reads the whole stream, including the job's start. Weir has its default settings, with 1 GiB for the SQL server. A database has no checkpoint interval,

@@ -262,6 +262,9 @@ func (j *Job) overtaken(ctx context.Context, c *claim, own uint64) error {
 	if err != nil {
 		return err
 	}
+	if e, ok := v.mark(); ok {
+		return fmt.Errorf("%w: job %s: %w", ErrFenced, j.id, e.Moved)
+	}
 	mine := func(e Numbered) bool { return e.Number == own && e.Writer == c.writer }
 	if slices.ContainsFunc(v.Stray, mine) {
 		_ = j.st.Delete(ctx, j.log.Key(own)) // It need not lie around.

@@ -116,14 +116,19 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 // Remove removes all of the job's data from storage, after fencing any running attempt. Savepoints in other locations
 // are not affected.
 func (j *Job) Remove(ctx context.Context) error {
-	if _, err := j.ClaimFresh(ctx, 0); err != nil {
+	mark, number, err := j.Moved(ctx) // A mark fences as a claim does.
+	if err != nil {
 		return err
+	}
+	if mark == nil {
+		if _, err := j.ClaimFresh(ctx, 0); err != nil {
+			return err
+		}
+		number = j.currentClaim().next - 1
 	}
 	j.commits.Lock()
 	defer j.commits.Unlock()
-	j.mu.Lock()
-	last := j.log.Key(j.mu.claim.next - 1)
-	j.mu.Unlock()
+	last := j.log.Key(number)
 	j.setClaim(nil)
 	// The log first, lowest number first, so that at no time a manifest is left without its
 	// files; the entry that fences last.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"os"
+	"path"
 
 	"github.com/weirflow/weir/checkpoint"
 )
@@ -24,13 +26,26 @@ type MovedError struct {
 // Error implements error.
 func (e *MovedError) Error() string {
 	if e.Incomplete {
-		return fmt.Sprintf("the move from %s to %s has not finished; repeat `weir storage move` to finish it", e.From, e.To)
+		return fmt.Sprintf("the move from %s to %s is unfinished or cancelled; use %[1]s, or repeat `weir storage move`", e.From, e.To)
 	}
 	return fmt.Sprintf("the data has been moved from %s to %s; use that location", e.From, e.To)
 }
 
 // MarkNumber is the number of a mark that follows all entries of a log.
 const MarkNumber = 9_000_000_000_000_000_000
+
+// DeleteDurably deletes an object that must not return after a power failure.
+func DeleteDurably(ctx context.Context, st Storage, key string) error {
+	s, ok := st.(settler)
+	if err := st.Delete(ctx, key); err != nil || !ok {
+		return err
+	}
+	for folder := path.Dir(key); ; folder = path.Dir(folder) { // Empty directories are deleted too.
+		if err := s.settle(folder); folder == "." || !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+}
 
 // Prefix returns the prefix of all keys of the job.
 func (j *Job) Prefix() string { return j.root }

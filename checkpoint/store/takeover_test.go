@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/checkpoint/store/move"
 	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/test/kit/takeover"
@@ -61,6 +62,10 @@ func TestTakeover(t *testing.T) {
 
 func TestTakeoverWithAppends(t *testing.T) {
 	takeover.Run(t, takeover.Subject{Open: openHistory, Fenced: store.ErrFenced, Appends: true, Requests: 2})
+}
+
+func TestMoves(t *testing.T) {
+	takeover.RunMoves(t, takeover.Subject{Open: openHistory}, move.Job("job"))
 }
 
 func TestCollectionDoesNotList(t *testing.T) {

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weirflow/weir/api/moves"
 )
@@ -9,8 +10,21 @@ import (
 // Storage is the record of the moves between storages.
 type Storage struct {
 	Move moves.Move `json:"move"`
-	// Databases is where the databases have been moved to, or empty. It overrides the servers' configuration.
+	// Databases is where the databases have been moved to, or empty.
 	Databases string `json:"databases,omitempty"`
+	// Replaced has the latest locations that they have been moved from. It must not be modified.
+	Replaced []string `json:"replaced,omitempty"`
+}
+
+const maxReplaced = 32
+
+// DatabasesFor returns the location that overrides a server's database.storage, or "". A value that names no earlier location remains in
+// effect, so that the URL or the mount point of the current one can be changed.
+func (s Storage) DatabasesFor(configured string) string {
+	if configured == "" || slices.Contains(s.Replaced, configured) {
+		return s.Databases
+	}
+	return ""
 }
 
 // Storage returns the record of the moves.
@@ -55,6 +69,8 @@ func (cmd *PutStorageMove) apply(c *change) error {
 	what := "the databases"
 	if m.Request.Job == "" {
 		c.s.storage.Databases = m.Request.To
+		replaced := append(slices.Clone(c.s.storage.Replaced), m.From)
+		c.s.storage.Replaced = replaced[max(len(replaced)-maxReplaced, 0):]
 	} else {
 		what = "the checkpoints of job " + m.Request.Job
 		c.relocateJob(m.Request.Job, m.From, m.Request.To)

@@ -40,7 +40,7 @@ func TestStorageMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := restored.View()
-	if v.Storage().Databases != "weir://databases" || v.s.level() != OperationsLevel || v.s.specs != r.View().s.specs {
+	if v.Storage().DatabasesFor("/db") != "weir://databases" || v.Storage().DatabasesFor("/other") != "" || v.s.level() != OperationsLevel || v.s.specs != r.View().s.specs {
 		t.Errorf("restored %+v at level %d with %d bytes of specifications", v.Storage(), v.s.level(), v.s.specs)
 	}
 	for _, s := range []api.JobSpec{v.Job("job").Versions[0].Spec, v.Job("job").Versions[1].Spec, v.Schedule("job").Spec.Job} {

@@ -43,7 +43,7 @@ type Subject struct {
 	Appends bool
 	// Requests is the number of requests of a commit.
 	Requests int
-	// Slow gives each request only one of the rivals in turn, unless WEIR_TAKEOVER is "all".
+	// Slow limits each scenario to some of the requests, unless WEIR_TAKEOVER is "all".
 	Slow bool
 }
 
@@ -69,16 +69,21 @@ func Run(t *testing.T, s Subject) {
 		for turn, rival := range rivals {
 			t.Run(fmt.Sprint(fault, ",", rival), func(t *testing.T) {
 				t.Parallel()
-				reached := true
-				for at := 1; reached; at++ {
-					if s.Slow && at%len(rivals) != turn && os.Getenv("WEIR_TAKEOVER") != "all" {
-						continue
-					}
-					reached = false
-					t.Run(fmt.Sprint(at), func(t *testing.T) { reached = newLife(t, s).run(fault, rival, at) })
-				}
+				s.eachRequest(t, turn, len(rivals), func(t *testing.T, at int) bool { return newLife(t, s).run(fault, rival, at) })
 			})
 		}
+	}
+}
+
+// eachRequest calls run with the numbers of requests until it returns false. A slow subject gets only one number in stride.
+func (s Subject) eachRequest(t *testing.T, turn, stride int, run func(t *testing.T, at int) bool) {
+	if !s.Slow || os.Getenv("WEIR_TAKEOVER") == "all" {
+		stride = 1
+	}
+	reached := true
+	for at := 1 + turn%stride; reached; at += stride {
+		reached = false
+		t.Run(fmt.Sprint(at), func(t *testing.T) { reached = run(t, at) })
 	}
 }
 

@@ -46,6 +46,8 @@ type Options struct {
 	WorkingDir string
 	// Host provides the network, clocks and processes. Default: this machine.
 	Host Host
+
+	testing struct{ diskCheckEvery time.Duration }
 }
 
 // Agent is the daemon in this process. Its methods may be called from any goroutine.
@@ -83,6 +85,11 @@ type Agent struct {
 	beam      *beamEndpoint  // nil unless this is a server that accepts Beam jobs
 	traces    *traces.Tracer // nil: no tracing
 
+	disk diskReports
+	// operation is the semaphore of beginOperation, and metaMu serializes updateMeta.
+	operation chan struct{}
+	metaMu    sync.Mutex
+
 	wg      sync.WaitGroup
 	closers []func() error // Close calls them in reverse order
 }
@@ -92,7 +99,7 @@ func Open(o Options) (_ *Agent, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	a := &Agent{o: o, log: o.Log}
+	a := &Agent{o: o, log: o.Log, operation: make(chan struct{}, 1)}
 	a.scrapes = newScrapes(a)
 	a.states.a = a
 	a.conns.dial = a.dialNode
@@ -350,6 +357,8 @@ func (a *Agent) openRaft() error {
 	a.leader.log = a.log
 	a.leader.version = a.o.Version
 	a.leader.open = a.serve
+	a.leader.admit = a.admit
+	a.leader.unwritable = a.unwritable
 	a.leader.rpc = func(id string) string {
 		m, _ := a.member(id)
 		return m.Node.RPC
@@ -403,6 +412,9 @@ func (a *Agent) openGossip() (err error) {
 	}
 	if a.database != nil {
 		o.Meta.Database = a.database.meta
+		if c.Server.Enabled {
+			o.Meta.Database.KeyChecksum = keyChecksum(a.database.key)
+		}
 	}
 	if c.Advertise != "" {
 		if _, port, err := net.SplitHostPort(c.Listen.Gossip); err == nil {

@@ -88,10 +88,16 @@ func (b *backend) Members(_ context.Context, p web.Page) (l api.MemberList, err 
 func (b *backend) Nodes(_ context.Context, p web.Page) (l api.NodeList, err error) {
 	v := b.view()
 	var all []api.NodeInfo
-	for _, n := range v.Nodes() {
-		i := b.node(v, n)
+	unwritable := b.a.unwritable()
+	for _, n := range currentNodes(v) {
+		i := b.node(v, n, unwritable)
 		l.Index = max(l.Index, i.Index)
 		all = append(all, i)
+	}
+	for _, e := range v.Events() {
+		if e.Kind == registry.EventNode { // The index must not fall when an agent is removed.
+			l.Index = max(l.Index, e.Index)
+		}
 	}
 	l.Items, l.Next = web.PageOf(all, func(n *api.NodeInfo) string { return string(n.Node.ID) }, p)
 	return l, nil
@@ -101,31 +107,30 @@ func (b *backend) Nodes(_ context.Context, p web.Page) (l api.NodeList, err erro
 func (b *backend) Node(_ context.Context, id api.NodeID) (api.NodeInfo, error) {
 	v := b.view()
 	if n := findNode(v, id); n != nil {
-		return b.node(v, n), nil
+		return b.node(v, n, b.a.unwritable()), nil
 	}
 	return api.NodeInfo{}, noNode(id)
 }
 
 func findNode(v *registry.View, id api.NodeID) *registry.Node {
-	if n := v.Node(id); n != nil {
+	if n := v.Node(id); n != nil && !n.Removed {
 		return n
 	}
-	var named *registry.Node
-	for _, n := range v.Nodes() {
-		if n.Info.Name == string(id) && (named == nil || named.Gone()) {
-			named = n
+	for _, n := range currentNodes(v) {
+		if n.Info.Name == string(id) {
+			return n
 		}
 	}
-	return named
+	return nil
 }
 
 func noNode(id api.NodeID) *api.Error {
 	return api.Errorf(api.CodeNotFound, "there is no agent %q", id).WithHint("weir node list shows them")
 }
 
-func (b *backend) node(v *registry.View, n *registry.Node) api.NodeInfo {
+func (b *backend) node(v *registry.View, n *registry.Node, unwritable map[api.NodeID]bool) api.NodeInfo {
 	leader, _ := b.a.raft.Leader()
-	i := api.NodeInfo{Node: n.Info, Status: n.Status, Leader: string(n.Info.ID) == leader, SlotsUsed: v.Used(n.Info.ID),
+	i := api.NodeInfo{Node: n.Info, Status: shownStatus(n, unwritable), Leader: string(n.Info.ID) == leader, SlotsUsed: v.Used(n.Info.ID),
 		Allocs: len(v.AllocsOn(n.Info.ID)), Index: n.Index, Seen: n.Since}
 	if at := b.a.leader.lastSeen(n.Info.ID); at != 0 {
 		i.Seen = at
@@ -154,6 +159,9 @@ func (b *backend) setNode(ctx context.Context, id api.NodeID, to api.NodeStatus,
 		return api.Done{}, noNode(id)
 	}
 	r, err := b.commit(ctx, &registry.SetNodeStatus{Node: n.Info.ID, Status: to, DrainBy: by, Reason: requestedBy(ctx)})
+	if err == nil && n.Info.ID == b.a.node.ID {
+		b.a.resignIfUnfit(ctx) // now, so that the caller can stop a drained server at once
+	}
 	return api.Done{Message: message, Index: r.Index}, err
 }
 

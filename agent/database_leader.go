@@ -67,11 +67,8 @@ func (a *Agent) leadDatabase(ctx context.Context) {
 // runChild runs the child until it exits or ctx ends. Its error is never nil.
 func (s *sqlServer) runChild(ctx context.Context) error {
 	a, c := s.agent, &s.agent.o.Config
-	for _, m := range a.members() {
-		if m.Database.Relay != "" && m.Status != gossip.Left && m.Database.Checksum != s.meta.Checksum {
-			return fmt.Errorf("the servers %s and %s would not find the same databases; give them the same key in database.secret_key_file, "+
-				"and the same database.storage, which must be a bucket or a shared directory", a.node.Name, m.Node.Name)
-		}
+	if err := a.checkDatabaseAgreement(); err != nil {
+		return err
 	}
 	credentials, err := a.credentials()
 	if err != nil {

@@ -22,6 +22,8 @@ type Host struct {
 	Wall func() time.Time
 	// Start starts executors.
 	Start func(context.Context, executor.Command) (*executor.Child, error)
+	// CheckDisk replaces the periodic check of whether the data directory can be written.
+	CheckDisk func() error
 }
 
 // dial connects to an address with Dial, or over TCP if that is nil.

@@ -51,6 +51,10 @@ type leader struct {
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 	// open serves the agents' read requests.
 	open func(context.Context, *rpc.Read) (io.ReadCloser, error)
+	// admit returns an error if an agent may not register.
+	admit func(api.Node) error
+	// unwritable returns the agents that cannot write.
+	unwritable func() map[api.NodeID]bool
 
 	wake chan struct{} // capacity 1; a heartbeat may have changed a scheduling decision
 	wg   sync.WaitGroup
@@ -79,8 +83,10 @@ type contact struct {
 func newLeader(r raftNode, o control.Options) *leader {
 	o.EnsureDefaults()
 	l := &leader{raft: r, opt: o, lease: o.Lease, now: time.Now, wall: time.Now, log: slog.New(slog.DiscardHandler), wake: make(chan struct{}, 1),
-		rpc:  func(string) string { return "" },
-		dial: Host{}.dial}
+		rpc:        func(string) string { return "" },
+		admit:      func(api.Node) error { return nil },
+		unwritable: func() map[api.NodeID]bool { return nil },
+		dial:       Host{}.dial}
 	l.mu.contacts = map[api.NodeID]*contact{}
 	return l
 }
@@ -158,6 +164,7 @@ func (l *leader) recordWaits(ctx context.Context, notes []control.Note, recorded
 // lastHeard returns the liveness of each agent. Every agent counts as heard at the start of the term. Ages are measured
 // on the monotonic clock, so a jump of the wall clock cannot expire a lease.
 func (l *leader) lastHeard(v *registry.View, now, wall time.Time) map[api.NodeID]control.Heard {
+	unwritable := l.unwritable()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := map[api.NodeID]control.Heard{}
@@ -169,6 +176,7 @@ func (l *leader) lastHeard(v *registry.View, now, wall time.Time) map[api.NodeID
 				at = c.at
 			}
 		}
+		h.Unwritable = unwritable[n.Info.ID]
 		h.At = wall.Add(-now.Sub(at)).UnixMicro()
 		all[n.Info.ID] = h
 	}
@@ -232,6 +240,9 @@ func (l *leader) recordHeartbeat(ctx context.Context, r *api.Report) error {
 	// reaches the leader.
 	fresh := r.Life == 0 && r.Seq == 1
 	if n == nil || fresh || r.Life != 0 && r.Life != n.Life || n.Gone() || !sameNode(&n.Info, &r.Node) {
+		if err := l.admit(r.Node); err != nil {
+			return err
+		}
 		if _, err := l.raft.Apply(ctx, &registry.RegisterNode{Node: r.Node, Fresh: fresh, Life: r.Life}, string(r.Node.ID)); err != nil {
 			return err
 		}

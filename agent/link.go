@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"slices"
@@ -63,6 +64,7 @@ type link struct {
 	killed   chan struct{} // closed when a kill has ended all executors
 	quit     chan struct{} // tells run to ignore further orders
 	left     chan struct{} // closed when the leader has acknowledged that this agent is leaving
+	rejected chan error    // capacity 1; receives the reason if the cluster does not accept this agent
 	once     sync.Once
 	wg       sync.WaitGroup
 	hasLease atomic.Bool // for health checks and metrics
@@ -86,6 +88,8 @@ type link struct {
 	silentUntil  time.Duration // when dial tries that server again
 	dials        int
 	inFlight     int
+	// giveUpAt is when rejections become final. It is 0 if there has been none since the last accepted heartbeat.
+	giveUpAt time.Duration
 }
 
 // reportResult is the outcome of one heartbeat.
@@ -106,6 +110,10 @@ const maxInFlight = 3
 // silentPause is how long a server that has not answered is passed over. It outlasts an election.
 const silentPause = 2 * time.Second
 
+// rejectionGrace is how long the leader must reject an agent before that gives up. Just after a restart, the leader may
+// still judge it by the gossip of its previous start.
+const rejectionGrace = 2 * time.Second
+
 func newLink(o linkOptions) (*link, error) {
 	o.Lease.EnsureDefaults()
 	if o.Clock == nil {
@@ -124,7 +132,8 @@ func newLink(o linkOptions) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &link{opt: o, kick: make(chan struct{}, 1), quit: make(chan struct{}), left: make(chan struct{}), results: make(chan reportResult, maxInFlight), lease: held}, nil
+	return &link{opt: o, kick: make(chan struct{}, 1), quit: make(chan struct{}), left: make(chan struct{}), results: make(chan reportResult, maxInFlight),
+		rejected: make(chan error, 1), lease: held}, nil
 }
 
 // holdsLease reports whether the agent holds a lease.
@@ -283,6 +292,10 @@ func (l *link) disconnect() {
 // handleResult follows a redirect to the leader, or renews the lease and applies the orders.
 func (l *link) handleResult(a reportResult) {
 	now := l.opt.Clock()
+	if rejection, ok := errors.AsType[*rpc.Rejection](a.err); ok {
+		l.handleRejection(rejection, now)
+		return
+	}
 	switch {
 	case a.err != nil:
 		l.opt.Log.Debug("heartbeat failed", "server", a.from, "err", a.err)
@@ -302,6 +315,7 @@ func (l *link) handleResult(a reportResult) {
 	case !l.lease.Answered(now, a.seq, time.Duration(a.orders.Lease)*time.Microsecond):
 		return
 	}
+	l.giveUpAt = 0
 	if t := l.lease.Tenure(); t != l.tenure {
 		l.tenure, l.have, l.index = t, 0, 0
 	}
@@ -327,6 +341,17 @@ func (l *link) handleResult(a reportResult) {
 	}
 	if l.opt.Applied != nil {
 		l.opt.Applied(a.orders)
+	}
+}
+
+// handleRejection reports a rejection once it has lasted for rejectionGrace.
+func (l *link) handleRejection(r *rpc.Rejection, now time.Duration) {
+	if l.giveUpAt == 0 {
+		l.giveUpAt = now + rejectionGrace
+	}
+	if now >= l.giveUpAt {
+		l.once.Do(func() { close(l.left) }) // The leader has no departure to acknowledge.
+		offer[error](l.rejected, r)
 	}
 }
 

@@ -88,6 +88,9 @@ var (
 	clusterNodes   = agentDesc("cluster_nodes", "Agents by status. Only the leader exports it.", "status")
 	clusterJobs    = agentDesc("cluster_jobs", "Jobs by status. Only the leader exports it.", "status")
 	clusterSlots   = agentDesc("cluster_slots", "Slots of schedulable agents, by state (used or free). Only the leader exports it.", "state")
+	clusterVoters  = agentDesc("cluster_voters", "Servers that elect the leader, including those that are down. Only the leader exports it.")
+	tolerance      = agentDesc("cluster_failure_tolerance", "Further agents that may fail without an outage or a loss of data, by kind: voters or stream_replicas. Only the leader exports it.", "kind")
+	agentWritable  = agentDesc("agent_writable", "1 while the agent can write to its data directory; 0 if the disk is full or failing.")
 	jobExecutors   = agentDesc("cluster_job_terms", "Number of coordinators that the job has had. Only the leader exports it.", "job_name")
 	jobStatus      = agentDesc("cluster_job_status", "1, with the job's current status as a label. Failed and ended jobs are included for as long as the cluster lists them. Only the leader exports it.", "job_name", "status")
 	jobRestarts    = agentDesc("cluster_job_restarts_total", "Restarts of the job's current version after a failure, across all coordinators. Only the leader exports it.", "job_name")
@@ -96,7 +99,8 @@ var (
 )
 
 var agentFamilies = []*prometheus.Desc{agentInfo, agentSlots, agentExecutors, agentLease, agentPrograms, agentOutputs, gossipMembers, raftLeader, raftTerm, raftLast,
-	raftCommit, raftApplied, raftDisk, raftContact, clusterNodes, clusterJobs, clusterSlots, jobExecutors, jobStatus, jobRestarts, jobFinding, nodeStatus}
+	raftCommit, raftApplied, raftDisk, raftContact, clusterNodes, clusterJobs, clusterSlots, jobExecutors, jobStatus, jobRestarts, jobFinding, nodeStatus,
+	clusterVoters, tolerance, agentWritable}
 
 // agentCollector reads the agent's metrics. The number of series grows only with the numbers of jobs and agents.
 type agentCollector struct{ a *Agent }
@@ -132,6 +136,7 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 		gauge(agentExecutors, float64(n), string(s))
 	}
 	truth(agentLease, a.link.holdsLease())
+	truth(agentWritable, !a.unwritable()[n.ID])
 	var programs int64
 	for _, p := range a.artifacts.List() {
 		programs += p.Size
@@ -163,7 +168,18 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(raftContact, contact)
 	if leads {
 		c.cluster(gauge)
+		c.redundancy(gauge)
 		c.jobs(to)
+	}
+}
+
+// redundancy reports how many failures the cluster tolerates.
+func (c agentCollector) redundancy(gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+	h := c.a.clusterHealth(false)
+	gauge(clusterVoters, float64(h.Voters))
+	gauge(tolerance, float64(h.VoterTolerance), "voters")
+	if h.ReplicaTolerance != nil {
+		gauge(tolerance, float64(*h.ReplicaTolerance), "stream_replicas")
 	}
 }
 
@@ -173,7 +189,9 @@ func (c agentCollector) cluster(gauge func(d *prometheus.Desc, v float64, labels
 	nodes := map[api.NodeStatus]int{api.NodeReady: 0, api.NodeLost: 0}
 	used := 0
 	free := 0
-	for _, n := range v.Nodes() {
+	unwritable := c.a.unwritable()
+	for _, n := range currentNodes(v) {
+		n.Status = shownStatus(n, unwritable)
 		nodes[n.Status]++
 		gauge(nodeStatus, 1, string(n.Info.ID), n.Info.Name, string(n.Status))
 		if n.Usable() {

@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
+	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/cluster/raft"
 	"github.com/weirflow/weir/runtime/artifact"
 	"github.com/weirflow/weir/runtime/executor"
@@ -24,7 +25,8 @@ import (
 // reconcileEvery is how often the Raft configuration is reconciled with the gossip members.
 const reconcileEvery = time.Second
 
-// Run runs the agent until ctx ends. It then kills the executors, leaves the cluster and closes the agent.
+// Run runs the agent until ctx ends or the cluster rejects it. It then kills the executors, leaves the cluster and
+// closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
 	served := make(chan error, 8+config.MaxListeners)
@@ -47,6 +49,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.wg.Go(func() { a.link.run(linked) })
 	watching, stop := context.WithCancel(ctx)
 	a.wg.Go(func() { a.reconcile(watching) })
+	a.wg.Go(func() { a.watchDisk(watching) })
+	if a.raft != nil {
+		a.wg.Go(func() { a.watchFitness(watching) })
+	}
 	if a.id != nil {
 		a.wg.Go(func() { a.renewExecutorCerts(watching) })
 	}
@@ -57,8 +63,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case err = <-served:
+	case err = <-a.link.rejected:
 	}
 	stop()
+	a.resignBeforeLeaving(context.WithoutCancel(ctx))
 	stopServing()
 	a.leave(context.WithoutCancel(ctx))
 	unlink()
@@ -119,7 +127,7 @@ func (a *Agent) reconcile(ctx context.Context) {
 			lowered = a.snapshotIfLowered(ctx, lowered)
 			if now := a.raft.Started(); now != started {
 				started = now
-				a.announceStarted(ctx)
+				a.updateMeta(ctx, func(m *gossip.Meta) { m.Started = now })
 			}
 		}
 		if a.database != nil {
@@ -133,6 +141,9 @@ func (a *Agent) reconcile(ctx context.Context) {
 		case _, ok := <-events:
 			if !ok {
 				return
+			}
+			if a.leader != nil {
+				a.leader.nudge() // The state of a member's disk may have changed.
 			}
 		case <-ctx.Done():
 			return
@@ -172,18 +183,6 @@ func (a *Agent) fetchMissingPrograms(ctx context.Context) {
 		}
 	}
 	a.artifacts.Want(want)
-}
-
-// announceStarted gossips that this server is part of a cluster.
-func (a *Agent) announceStarted(ctx context.Context) {
-	for _, m := range a.members() {
-		if m.Node.ID == a.node.ID {
-			m.Started = a.raft.Started()
-			if err := a.gossip.Load().SetMeta(ctx, m.Meta); err != nil && ctx.Err() == nil {
-				a.log.Debug("cannot update this agent's gossip metadata", "err", err)
-			}
-		}
-	}
 }
 
 // read dispatches a read request.

@@ -118,7 +118,7 @@ func (s *streams) replicaNodes() (nodes []replica.Node) {
 		}
 		nodes = append(nodes, n)
 	}
-	return nodes
+	return withRetiredReplicaNodes(nodes, v)
 }
 
 // misconfigured returns the live servers that would not find the streams if they became the leader.

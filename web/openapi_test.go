@@ -110,7 +110,7 @@ func newWriter(t *testing.T) *writer {
 }
 
 // schemaPrefixes qualifies the types of the packages below api.
-var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect"}
+var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect", "health": "Health"}
 
 func schemaName(t reflect.Type) string { return schemaPrefixes[filepath.Base(t.PkgPath())] + t.Name() }
 
@@ -128,7 +128,11 @@ func (w *writer) declaration(g *ast.GenDecl, prefix string) {
 				}
 			}
 		case *ast.ValueSpec:
-			if id, ok := s.Type.(*ast.Ident); ok && g.Tok == token.CONST && len(s.Values) == 1 {
+			typeName := s.Type
+			if qualified, ok := typeName.(*ast.SelectorExpr); ok {
+				typeName = qualified.Sel
+			}
+			if id, ok := typeName.(*ast.Ident); ok && g.Tok == token.CONST && len(s.Values) == 1 {
 				if lit, ok := s.Values[0].(*ast.BasicLit); ok {
 					if v, err := strconv.Unquote(lit.Value); err == nil {
 						w.values[id.Name] = append(w.values[id.Name], v)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/weirflow/weir/api"
 )
 
 // Status is a member's status in this agent's view.
@@ -149,6 +151,19 @@ func (t *table) count() (n int) {
 		}
 	}
 	return n
+}
+
+// Unwritable returns the live members that cannot write. It is much cheaper than [Gossip.Members].
+func (g *Gossip) Unwritable() map[api.NodeID]bool {
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	ids := map[api.NodeID]bool{}
+	for _, m := range g.table.mu.members {
+		if m.Status == Alive && m.Disk != DiskOK {
+			ids[m.Node.ID] = true
+		}
+	}
+	return ids
 }
 
 // pruneLocked drops the member that has been gone longest, if more than maxGone are.

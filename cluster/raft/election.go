@@ -64,12 +64,18 @@ func (n *Node) checkLeaderNow() {
 // RequestPreVote asks again after a refusal. The first candidate is refused by the followers whose turn has not come. If it
 // has the longest log, none of them can win, and the library would wait for another one to two timeouts.
 func (t *transport) RequestPreVote(id hraft.ServerID, to hraft.ServerAddress, q *hraft.RequestPreVoteRequest, a *hraft.RequestPreVoteResponse) error {
-	if err := t.NetworkTransport.RequestPreVote(id, to, q, a); err != nil || a.Granted || a.Term > q.Term {
+	ask := func() error {
+		if err := t.NetworkTransport.RequestPreVote(id, to, q, a); err != nil {
+			return err
+		}
+		return checkResponder(id, to, a.RPCHeader)
+	}
+	if err := ask(); err != nil || a.Granted || a.Term > q.Term {
 		return err
 	}
 	select {
 	case <-time.After(t.preVotePause):
-		return t.NetworkTransport.RequestPreVote(id, to, q, a)
+		return ask()
 	case <-t.closing:
 		return nil
 	}

@@ -31,11 +31,13 @@ type Seen struct {
 // Presence is a server's gossip status.
 type Presence uint8
 
-// A failed server may come back. A server that has left has announced its departure.
+// A failed server may come back. A server that has left has announced its departure. A retired server has been removed
+// or replaced, which the caller knows even if gossip does not.
 const (
 	Alive Presence = iota + 1
 	Failed
 	Left
+	Retired
 )
 
 // member is a server in the Raft configuration.
@@ -58,14 +60,34 @@ func (n *Node) members() (list []member) {
 	if f.Error() != nil {
 		return nil
 	}
-	committed := n.raft.CommitIndex()
 	for _, s := range f.Configuration().Servers {
 		m := member{Server: Server{string(s.ID), string(s.Address)}, NonVoter: s.Suffrage != hraft.Voter}
-		matched := n.network.matchIndex(s.ID, max(time.Second, 2*n.o.Heartbeat))
-		m.CaughtUp = !m.NonVoter || matched > 0 && matched+maxAppend >= committed
+		m.CaughtUp = !m.NonVoter || n.follows(m.ID)
 		list = append(list, m)
 	}
 	slices.SortFunc(list, func(x, y member) int { return cmp.Compare(x.ID, y.ID) })
+	return list
+}
+
+// follows reports whether a server has recently acknowledged this leader's log, and lacks at most one batch.
+func (n *Node) follows(id string) bool {
+	matched := n.network.matchIndex(hraft.ServerID(id), max(time.Second, 2*n.o.Heartbeat))
+	return matched > 0 && matched+maxAppend >= n.raft.CommitIndex()
+}
+
+// Peer is the leader's view of a server.
+type Peer struct {
+	Server
+	Voter bool
+	// CaughtUp means that the server is the leader, or has recently acknowledged nearly all of the log.
+	CaughtUp bool
+}
+
+// Peers is like Servers, with the state of the replication. It must be called on the leader.
+func (n *Node) Peers() (list []Peer) {
+	for _, m := range n.members() {
+		list = append(list, Peer{m.Server, !m.NonVoter, m.ID == n.o.ID || n.follows(m.ID)})
+	}
 	return list
 }
 
@@ -220,10 +242,11 @@ type change struct {
 	Why    string
 }
 
-// nextChange chooses the next membership change. A failed server stays, because it may return with its log, unless a
-// live server has taken its name. A voter that has left also stays unless there are more voters than the bootstrap
-// size: a host that reboots announces its departure, and removing it would reduce the fault tolerance. A non-voter that
-// has left is removed.
+// nextChange chooses the next membership change. A failed server stays, because it may return with its log, unless it
+// is retired, a live server has taken its name, or a new one has taken its address, which must be unique.
+//
+// A voter that has left also stays unless there are more voters than the bootstrap size: a host that reboots announces
+// its departure, and removing it would reduce the fault tolerance. A non-voter that has left is removed.
 func nextChange(self Seen, have []member, seen []Seen) change {
 	byID, size := map[string]Seen{}, self.Expect
 	for _, s := range seen {
@@ -248,7 +271,11 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 		switch {
 		case is.State == Left && (m.NonVoter || votes > size) && quorumWithout(m):
 			return change{removeServer, m.Server, "it has left"}
-		case is.State == Failed && is.Name != "" && quorumWithout(m) &&
+		case is.State == Retired && quorumWithout(m):
+			return change{removeServer, m.Server, "it is retired"}
+		case is.State != Alive && quorumWithout(m) && newServerAt(m.Addr, have, seen):
+			return change{removeServer, m.Server, "a new server has taken its address"}
+		case is.State != Alive && is.Name != "" && quorumWithout(m) &&
 			slices.ContainsFunc(seen, func(o Seen) bool { return o.State == Alive && o.Name == is.Name && o.ID != is.ID }):
 			return change{removeServer, m.Server, "another server has taken its name"}
 		}
@@ -259,6 +286,8 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 		}
 		at := slices.IndexFunc(have, func(m member) bool { return m.ID == s.ID })
 		switch {
+		case at < 0 && slices.ContainsFunc(have, func(m member) bool { return m.Addr == s.Addr }):
+			// It waits until the previous owner of its address is known to have failed or moved.
 		case at < 0 && majority(alive, votes):
 			return change{addServer, Server{s.ID, s.Addr}, "it is new"}
 		case at >= 0 && have[at].Addr != s.Addr:
@@ -273,6 +302,13 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 		}
 	}
 	return change{Kind: noChange}
+}
+
+// newServerAt reports whether a live server that is not in the configuration has an address.
+func newServerAt(addr string, have []member, seen []Seen) bool {
+	return slices.ContainsFunc(seen, func(s Seen) bool {
+		return s.State == Alive && s.Addr == addr && !slices.ContainsFunc(have, func(m member) bool { return m.ID == s.ID })
+	})
 }
 
 // majority reports whether n of all voters are a quorum.

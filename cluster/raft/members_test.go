@@ -25,7 +25,7 @@ func TestMembers(t *testing.T) {
 				continue
 			}
 			s := Seen{ID: words[0], Name: words[0], Addr: words[0] + ":1", Expect: 3,
-				State: map[string]Presence{"alive": Alive, "failed": Failed, "left": Left}[words[1]]}
+				State: map[string]Presence{"alive": Alive, "failed": Failed, "left": Left, "retired": Retired}[words[1]]}
 			for _, w := range words[2:] {
 				switch key, value, _ := strings.Cut(w, "="); key {
 				case "name":

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,10 +37,32 @@ type match struct {
 // Consumer returns the channel from which the library takes requests.
 func (t *transport) Consumer() <-chan hraft.RPC { return t.incoming }
 
+// checkResponder returns an error unless a response is from the server for which the request was meant.
+//
+// The library trusts whoever answers at an address. A server that has lost its disk returns there with a new ID, and would
+// vote as its predecessor without having that one's log. A server that lacks committed entries could then be elected.
+func checkResponder(id hraft.ServerID, at hraft.ServerAddress, response hraft.RPCHeader) error {
+	if string(response.ID) != string(id) {
+		return fmt.Errorf("the address %s of server %s now belongs to %s", at, id, response.ID)
+	}
+	return nil
+}
+
+// RequestVote asks a server for its vote.
+func (t *transport) RequestVote(id hraft.ServerID, to hraft.ServerAddress, q *hraft.RequestVoteRequest, a *hraft.RequestVoteResponse) error {
+	if err := t.NetworkTransport.RequestVote(id, to, q, a); err != nil {
+		return err
+	}
+	return checkResponder(id, to, a.RPCHeader)
+}
+
 // AppendEntries sends entries to a follower, and records its match index.
 func (t *transport) AppendEntries(id hraft.ServerID, to hraft.ServerAddress, q *hraft.AppendEntriesRequest, a *hraft.AppendEntriesResponse) error {
 	request := t.requests.Add(1)
-	if err := t.NetworkTransport.AppendEntries(id, to, q, a); err != nil || !a.Success {
+	if err := t.NetworkTransport.AppendEntries(id, to, q, a); err != nil {
+		return err
+	}
+	if err := checkResponder(id, to, a.RPCHeader); err != nil || !a.Success {
 		return err
 	}
 	t.mu.Lock()

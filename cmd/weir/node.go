@@ -15,16 +15,22 @@ import (
 
 func newNodeCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "node list|drain|undrain",
-		Short: "List and drain the agents of a cluster",
+		Use:   "node list|status|drain|undrain|remove|lead",
+		Short: "List, drain and remove agents, and move the leadership",
 		Example: `  weir node list
+  weir node status
   weir node drain n2
   weir node drain n2 --deadline 10m
-  weir node undrain n2`,
+  weir node undrain n2
+  weir node remove n2
+  weir node lead n3`,
 		Args: cobra.ArbitraryArgs,
 		RunE: unknownBelow,
 	}
 	cmd.AddCommand(newNodeListCmd(),
+		newNodeStatusCmd(),
+		newNodeRemoveCmd(),
+		newNodeLeadCmd(),
 		newNodeDrainCmd(),
 		newNodeActCmd("undrain", "Allow scheduling on a drained agent again", (*client.Client).Undrain))
 	return cmd
@@ -81,7 +87,7 @@ func newNodeDrainCmd() *cobra.Command {
 	cmd.Long = `Drain stops scheduling on the agent and moves its jobs, one at a time. Replacement executors start on other agents
 first, and each job restarts once. A job that does not fit elsewhere stays on the agent until capacity becomes available or
 the deadline passes; weir job events reports what it is waiting for. The agent's stream replicas move too, in the
-background: weir stream status shows how many remain.`
+background: weir stream status shows how many remain. A leader transfers the leadership to another server.`
 	cmd.Example += "\n  weir node drain n2 --deadline 10m"
 	cmd.Flags().DurationVar(&deadline, "deadline", 0, "after this long, stop executors that could not be moved (default: never)")
 	return cmd

@@ -33,6 +33,8 @@ type Node struct {
 	Dead bool
 	// Leaves is true if the agent has announced its departure. It has then already stopped its executors.
 	Leaves bool
+	// Unwritable is true if the agent cannot write to its disk. It is treated as draining if another node can.
+	Unwritable bool
 	// DrainBy is the drain deadline, at which executors are stopped even if they cannot be replaced. Default 0: none.
 	DrainBy int64
 }

@@ -8,10 +8,29 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// draining reports whether the executor's node is draining or drained.
+// draining reports whether the executor's node is draining or drained, or is evacuated of the executor's job.
 func (r *evaluation) draining(a *Alloc) bool {
 	n := r.nodes[a.Node]
-	return n != nil && (n.Status == api.NodeDraining || n.Status == api.NodeDrained)
+	return n != nil && (n.Status == api.NodeDraining || n.Status == api.NodeDrained || r.evacuated(n) && r.resumable(a.Job))
+}
+
+// evacuated reports whether executors leave a node because it cannot write. If no node can, they stay and may still be
+// placed there: not every job needs the disk.
+func (r *evaluation) evacuated(n *Node) bool {
+	return n.Unwritable && n.Status == api.NodeReady && r.anyWritable
+}
+
+// resumable reports whether a job has checkpoints. Any other would fail or start again if it were moved.
+func (r *evaluation) resumable(job string) bool {
+	return slices.ContainsFunc(r.c.Jobs, func(j *Job) bool { return j.Spec.Name == job && j.Spec.State != "" })
+}
+
+// drainCause returns the word for the state of an executor's node, given the word for a drain that a user has requested.
+func (r *evaluation) drainCause(a *Alloc, requested string) string {
+	if r.evacuated(r.nodes[a.Node]) {
+		return "unwritable"
+	}
+	return requested
 }
 
 // detectMigration marks a job as moving if it has both executors on draining nodes and their replacements, or if it has
@@ -76,7 +95,7 @@ func (r *evaluation) migrate(j *Job, ch *JobChange) {
 		r.stop(ch, co)
 		r.recordMigration(ch, co)
 		r.start(j, ch, plan.Start, true, 0)
-		r.setStatus(j, ch, api.JobStarting, fmt.Sprintf("moving its coordinator off %s, which is draining", co.Node))
+		r.setStatus(j, ch, api.JobStarting, fmt.Sprintf("moving its coordinator off %s, which is %s", co.Node, r.drainCause(co, "draining")))
 		return
 	}
 	r.start(j, ch, plan.Start, false, 0)
@@ -88,7 +107,7 @@ func (r *evaluation) recordMigration(ch *JobChange, a *Alloc) {
 	if !r.draining(a) {
 		return
 	}
-	text := fmt.Sprintf("moved from %s: the node is drained", cmp.Or(r.nodes[a.Node].Name, string(a.Node)))
+	text := fmt.Sprintf("moved from %s: the node is %s", cmp.Or(r.nodes[a.Node].Name, string(a.Node)), r.drainCause(a, "drained"))
 	if !slices.Contains(ch.Events, text) {
 		ch.Events = append(ch.Events, text)
 	}

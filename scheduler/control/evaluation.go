@@ -2,6 +2,7 @@ package control
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,7 +22,9 @@ type evaluation struct {
 	// moving holds the jobs that are migrating off draining nodes.
 	moving  map[string]bool
 	waiting int // jobs that lack slots
-	d       Decision
+	// anyWritable is true if some node could take over from an unwritable one.
+	anyWritable bool
+	d           Decision
 }
 
 // Decide returns the changes to make now, and applies them to c. A caller that needs the old state must copy it first.
@@ -39,6 +42,9 @@ func Decide(c *Cluster, o Options) Decision {
 		r.allocsOf[a.Job] = append(r.allocsOf[a.Job], a)
 	}
 	r.checkLeases()
+	r.anyWritable = slices.ContainsFunc(c.Nodes, func(n *Node) bool {
+		return n.Status == api.NodeReady && n.Slots > 0 && !n.Unwritable && !skewed(n.Version, c.Version)
+	})
 	r.buildFleet()
 	for _, j := range c.Jobs {
 		co := coordinator(j, r.active(j))
@@ -154,6 +160,8 @@ func (r *evaluation) buildFleet() {
 		switch {
 		case n.Status != api.NodeReady:
 			p.Closed = string(n.Status)
+		case r.evacuated(n):
+			p.Closed = "unwritable"
 		case skewed(n.Version, r.c.Version):
 			p.Closed = fmt.Sprintf("on release %s, which is incompatible with the leader's %s", n.Version, r.c.Version)
 		}

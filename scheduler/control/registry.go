@@ -9,6 +9,7 @@ import (
 type Heard struct {
 	At           int64
 	Dead, Leaves bool
+	Unwritable   bool
 }
 
 // From builds a Cluster from a registry view. A node that is missing from heard has sent no heartbeat, so a new leader
@@ -18,7 +19,7 @@ func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version strin
 	for _, n := range v.Nodes() {
 		h := heard[n.Info.ID]
 		c.Nodes = append(c.Nodes, &Node{
-			Node: n.Info, Status: n.Status, Heard: h.At, Dead: h.Dead, Leaves: h.Leaves, DrainBy: n.DrainBy,
+			Node: n.Info, Status: n.Status, Heard: h.At, Dead: h.Dead, Leaves: h.Leaves, Unwritable: h.Unwritable, DrainBy: n.DrainBy,
 		})
 	}
 	for _, j := range v.Jobs() {

@@ -18,9 +18,9 @@ import (
 //
 //	at 5s                     the clock; nodes that are not silent are heard of then
 //	node ID SLOTS [zone=Z] [version=V]   it registers, for the first time or again
-//	silent NODE.., dead NODE, leaves NODE, drain NODE [by=10s], ready NODE
+//	silent NODE.., dead NODE, leaves NODE, drain NODE [by=10s], ready NODE, full NODE.., freed NODE..
 //	job NAME SLOTS [per=N] [spread=P] [zone=Z] [sql]   submitted, or a new version; with "over" of one that runs
-//	wish NAME WISH, scale NAME SLOTS, restarts NAME N
+//	wish NAME WISH, scale NAME SLOTS, restarts NAME N, checkpoints (all jobs get a location for them)
 //	up ALLOC..                the executors run
 //	failed ALLOC EXIT.., ended ALLOC..
 //	report NAME STATUS [REASON..]   by the job's coordinator
@@ -127,9 +127,14 @@ func (s *script) line(f []string) error {
 			}
 		}
 		return err
+	case "checkpoints":
+		for _, j := range s.c.Jobs {
+			j.Spec.State = "/state"
+		}
+		return nil
 	case "node":
 		return s.node(args)
-	case "silent", "dead", "leaves", "drain", "ready":
+	case "silent", "dead", "leaves", "drain", "ready", "full", "freed":
 		return s.nodeSays(cmd, args)
 	case "job":
 		return s.job(args)
@@ -172,6 +177,8 @@ func (s *script) nodeSays(cmd string, args []string) error {
 			continue
 		}
 		switch cmd {
+		case "full", "freed":
+			n.Unwritable = cmd == "full"
 		case "silent":
 			s.silent[n.ID] = true
 		case "dead":

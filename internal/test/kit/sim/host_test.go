@@ -86,6 +86,7 @@ func (h *host) boot() error {
 	}
 	o := agent.Options{Config: c, Version: "0.1.0", Program: "/sim/program", Log: w.log.With("agent", h.name, "life", h.lives)}
 	o.Host.Listen, o.Host.Dial, o.Host.Gossip, o.Host.Clock, o.Host.Wall, o.Host.Start = p.Listen, p.Dial, packets, h.clock, h.wall, h.start
+	o.Host.CheckDisk = func() error { return nil }
 	a, err := agent.Open(o)
 	if err != nil {
 		return errors.Join(fmt.Errorf("agent %s: %w", h.name, err), packets.Shutdown())

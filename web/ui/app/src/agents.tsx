@@ -1,15 +1,30 @@
 import { useState } from "preact/hooks";
-import { all, ask, type Agent, type Done, Refused } from "./api";
+import { all, ask, type Agent, type Done, type Schemas, Refused } from "./api";
+import { agentTone, severity, useHealth } from "./cluster";
 import { ago } from "./format";
 import { useLive, useNow } from "./hooks";
 import { List, type Column } from "./list";
 import { useMay } from "./me";
 import { Notice, Status } from "./parts";
 
+/** Tolerance shows how many failures the cluster tolerates, and the agents that reduce that number. */
+function Tolerance({ of }: { of: Schemas["HealthCluster"] }) {
+  return (
+    <>
+      <p>
+        <strong>Tolerated failures: {of.tolerance}.</strong> By voters: {of.voter_tolerance} ({of.healthy_voters} of {of.voters} healthy).
+        {of.replica_tolerance !== undefined && ` By stream replicas: ${of.replica_tolerance}${of.replica_problem ? ` (${of.replica_problem})` : ""}.`}
+      </p>
+      {of.nodes.filter((n) => n.problem).map((n) => <p key={n.id} class="reason">{n.name} ({n.role}): {n.problem}</p>)}
+    </>
+  );
+}
+
 export function Agents() {
   const now = useNow();
   const may = useMay("admin");
   const agents = useLive<Agent[]>((_, signal) => all("/v1/nodes", signal), 3000, []);
+  const health = useHealth();
   const [said, say] = useState("");
   const [error, fail] = useState<Refused>();
   const change = async (a: Agent, what: "drain" | "undrain") => {
@@ -31,7 +46,7 @@ export function Agents() {
     </>
   );
   const action = (a: Agent) =>
-    a.status === "ready" ? (
+    a.status === "ready" || a.status === "unwritable" ? (
       <button onClick={() => change(a, "drain")}>Drain</button>
     ) : (
       a.status.startsWith("drain") && <button onClick={() => change(a, "undrain")}>Undrain</button>
@@ -46,13 +61,14 @@ export function Agents() {
     { title: "Last heartbeat", value: (a) => a.seen, cell: (a) => !!a.seen && ago(a.seen, now), rest: true },
   ];
   if (may) columns.push({ title: "Actions", cell: action });
-  const items = agents.value?.toSorted((a, b) => Number(b.status === "lost") - Number(a.status === "lost"));
+  const items = agents.value?.toSorted((a, b) => severity(agentTone(a)) - severity(agentTone(b)));
   return (
     <>
       <h1>Agents</h1>
       {(error ?? agents.error) && <Notice error={(error ?? agents.error)!} />}
+      {health.value && !health.error && <Tolerance of={health.value} />}
       {said && <p role="status">{said}</p>}
-      {items && <List label="Agents" items={items} columns={columns} id={(a) => a.node.id} tone={(a) => (a.status === "lost" ? "bad" : "")} />}
+      {items && <List label="Agents" items={items} columns={columns} id={(a) => a.node.id} tone={agentTone} />}
     </>
   );
 }

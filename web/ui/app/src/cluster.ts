@@ -1,7 +1,7 @@
 // The lists that several pages read, and what they say about the health of their items.
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import { all, get, type DatabaseObject, type Job, type Schemas, type Stream } from "./api";
+import { all, get, type Agent, type DatabaseObject, type Job, type Schemas, type Stream } from "./api";
 import { cause, exact } from "./format";
 import { useLive, type Live } from "./hooks";
 import { to } from "./place";
@@ -17,6 +17,7 @@ export function usePart<T>(part: "kafka" | "postgres", read: (signal: AbortSigna
 }
 
 export const useAll = <T>(path: string) => useLive<T[]>((_, signal) => all(path, signal), refreshEvery, []);
+export const useHealth = () => useLive<Schemas["HealthCluster"]>((_, signal) => get("/v1/cluster", {}, signal), refreshEvery, []);
 export const useStreams = () => usePart("kafka", (signal) => all<Stream>("/v1/streams", signal), []);
 export const useGroups = () => usePart<Schemas["StreamGroupList"]>("kafka", (signal) => get("/v1/consumer-groups", {}, signal), { items: [] });
 export const useCatalog = () => usePart<Schemas["Catalog"]>("postgres", (signal) => get("/v1/database/catalog", {}, signal), { agent: "", databases: [] });
@@ -25,6 +26,8 @@ export const useCatalog = () => usePart<Schemas["Catalog"]>("postgres", (signal)
 export type Tone = "bad" | "odd" | "";
 
 export const severity = (tone: Tone) => ["bad", "odd", ""].indexOf(tone);
+
+export const agentTone = (a: Agent): Tone => (a.status === "lost" || a.status === "unwritable" ? "bad" : "");
 
 export const jobTone = (j: Job): Tone => (j.status === "failed" ? "bad" : j.findings?.length || (j.status === "pending" && j.reason) ? "odd" : "");
 

@@ -1,7 +1,7 @@
 import { useContext } from "preact/hooks";
 import { ended, get, mostItems, stream, type Agent, type Database, type Job, type Schemas, type Stream } from "./api";
 import { clusterName, Endpoints, jobProblem, jobTone, objectProblem, objectTone, severity, toDatabase, toGroup, toObject, type Tone } from "./cluster";
-import { useAll, useCatalog, useGroups, usePart, useStreams } from "./cluster";
+import { agentTone, useAll, useCatalog, useGroups, useHealth, usePart, useStreams } from "./cluster";
 import { Addresses } from "./connect";
 import { bytes, count, counted, exact, rate } from "./format";
 import { List } from "./list";
@@ -20,8 +20,18 @@ interface Problem {
 const ofJob = (j: Job): Problem => ({ tone: jobTone(j), name: j.spec.name, kind: "job", state: j.status, text: jobProblem(j), href: to("jobs", j.spec.name) });
 
 const ofAgent = (a: Agent): Problem => ({
-  tone: a.status === "lost" ? "bad" : "", name: a.node.name, kind: "agent", state: a.status, text: "It has stopped sending heartbeats.", href: to("agents"),
+  tone: agentTone(a), name: a.node.name, kind: "agent", state: a.status, href: to("agents"),
+  text: a.status === "lost" ? "It has stopped sending heartbeats." : "It cannot write to its data directory.",
 });
+
+/** A single server is not expected to tolerate a failure. */
+function ofServers(h: Schemas["HealthCluster"]): Problem {
+  const warnings = [
+    h.voters > 1 && h.tolerance === 0 && "The cluster cannot tolerate another failure",
+    ...h.nodes.map((n) => n.role !== "worker" && n.problem && `${n.name}: ${n.problem}`),
+  ].filter(Boolean);
+  return { tone: warnings.length ? "odd" : "", name: "Servers", kind: "service", state: "degraded", text: warnings.join(" · "), href: to("agents") };
+}
 
 function ofSchedule(s: Schemas["ScheduleInfo"]): Problem {
   const run = s.runs.at(-1);
@@ -60,6 +70,7 @@ export function Overview() {
   const has = useContext(Endpoints);
   const jobs = useAll<Job>("/v1/jobs");
   const agents = useAll<Agent>("/v1/nodes");
+  const health = useHealth();
   const schedules = useAll<Schemas["ScheduleInfo"]>("/v1/schedules");
   const catalog = useCatalog();
   const streams = useStreams();
@@ -71,7 +82,7 @@ export function Overview() {
 
   // A part that cannot be read is a failure itself, so that the page never calls an unknown cluster healthy.
   const parts = [
-    { name: "Scheduler", page: "jobs", reads: [jobs, agents, schedules] },
+    { name: "Scheduler", page: "jobs", reads: [jobs, agents, health, schedules] },
     { name: "SQL server", page: "views", reads: [catalog] },
     { name: "Stream storage", page: "streams", reads: [streams, groups, storage, exports] },
   ];
@@ -81,7 +92,7 @@ export function Overview() {
   });
   const loading = parts.some((p) => p.reads.some((r) => !r.value && !r.error));
   const problemsOf = {
-    agents: (agents.value ?? []).map(ofAgent),
+    agents: [...(agents.value ?? []).map(ofAgent), ...(health.value ? [ofServers(health.value)] : [])],
     streams: [...(storage.value ?? []).map(ofStorage), ...(exports.value ?? []).map(ofExport)],
     views: (catalog.value?.databases ?? []).flatMap(ofDatabase),
     jobs: [...(jobs.value ?? []).map(ofJob), ...(schedules.value ?? []).map(ofSchedule)],

@@ -79,6 +79,35 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/LeaderInfo"}}}
         default:
           $ref: "#/components/responses/Error"
+    post:
+      operationId: moveLeader
+      summary: "Transfer the leadership to another server"
+      description: "Requires a token with the role admin."
+      parameters:
+        - {name: to, in: query, description: "the name or id of the server; default any healthy one", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/cluster:
+    get:
+      operationId: getClusterHealth
+      summary: "Get the number of failures that the cluster tolerates, and the health of its servers"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/HealthCluster"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
   /v1/members:
     get:
       operationId: listMembers
@@ -760,6 +789,21 @@ paths:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/NodeInfo"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: removeNode
+      summary: "Remove a dead or drained agent from the cluster permanently"
+      description: "Requires a token with the role admin."
+      parameters:
+        - {name: node, in: path, required: true, schema: {type: string}}
+        - {name: force, in: query, description: "remove the agent even if the streams need its replicas, which can lose records", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
           description: Redirect to the leader, whose URL is in the Location header
         default:
@@ -1570,6 +1614,10 @@ components:
         databases:
           type: array
           items: {$ref: "#/components/schemas/Database"}
+        standbys:
+          description: "Standbys has an entry for each other server with listen.postgres."
+          type: array
+          items: {$ref: "#/components/schemas/Standby"}
       required: [agent, databases]
     CheckpointBook:
       description: "CheckpointBook holds the record counts of one operator, summed over its subtasks."
@@ -2056,6 +2104,48 @@ components:
         version:
           type: string
       required: [status, version]
+    HealthCluster:
+      description: "Cluster describes the redundancy of a cluster, as the leader sees it."
+      type: object
+      properties:
+        tolerance:
+          description: "Tolerance is the number of further agents that may fail at the same time without an outage or a loss of data. It is the lower of VoterTolerance and ReplicaTolerance."
+          type: integer
+        voters:
+          description: "Voters is the number of servers that elect the leader."
+          type: integer
+        healthy_voters:
+          description: "HealthyVoters is the number of voters that are up, have caught up with the leader, and can write."
+          type: integer
+        voter_tolerance:
+          description: "VoterTolerance is the number of healthy voters beyond a majority."
+          type: integer
+        replica_tolerance:
+          description: "ReplicaTolerance is the number of agents with stream data that may fail. It is absent if the agents' disks hold no streams."
+          type: integer
+        replica_problem:
+          description: "ReplicaProblem is why ReplicaTolerance is 0."
+          type: string
+        nodes:
+          description: "Nodes lists all servers, and the workers that have a problem, sorted by name."
+          type: array
+          items: {$ref: "#/components/schemas/HealthNode"}
+      required: [tolerance, voters, healthy_voters, voter_tolerance, nodes]
+    HealthNode:
+      description: "Node describes the health of an agent."
+      type: object
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        role:
+          type: string
+          enum: [leader, voter, non-voter, rejected, worker]
+        problem:
+          description: "Problem is empty if the agent is healthy."
+          type: string
+      required: [id, name, role]
     InspectColumn:
       description: "Column is a column of a relation."
       type: object
@@ -2686,7 +2776,7 @@ components:
           $ref: "#/components/schemas/Node"
         status:
           type: string
-          enum: [ready, draining, drained, lost, left]
+          enum: [ready, draining, drained, lost, left, unwritable]
         leader:
           type: boolean
         slots_used:
@@ -3089,6 +3179,22 @@ components:
           description: "RecordsOut is the number of records that the sinks of an ended run received."
           type: integer
       required: [time, status]
+    Standby:
+      description: "Standby describes a server's copy of the databases."
+      type: object
+      properties:
+        agent:
+          type: string
+        ready:
+          description: "Ready indicates that it has all databases, serves read-only sessions and can take over quickly."
+          type: boolean
+        lag_seconds:
+          description: "LagSeconds is the time by which it is behind the primary."
+          type: number
+        error:
+          description: "Error says why it is not following the primary."
+          type: string
+      required: [agent, ready, lag_seconds]
     StateAnswer:
       description: "StateAnswer holds state entries, and the point in time at which they were read."
       type: object

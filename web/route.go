@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/health"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -104,6 +105,11 @@ var routes = []route{
 		response: api.Caller{}, handle: (*Server).caller},
 	{method: "GET", path: "/v1/leader", id: "leader", summary: "Get the current leader", role: token.Read, local: true,
 		response: api.LeaderInfo{}, handle: (*Server).leader},
+	{method: "POST", path: "/v1/leader", id: "moveLeader", summary: "Transfer the leadership to another server",
+		query: []param{{"to", text, "the name or id of the server; default any healthy one"}},
+		role:  token.Admin, response: api.Done{}, handle: onServers(moveLeader)},
+	{method: "GET", path: "/v1/cluster", id: "getClusterHealth", summary: "Get the number of failures that the cluster tolerates, and the health of its servers",
+		role: token.Read, response: health.Cluster{}, handle: onServers(clusterHealth)},
 	{method: "GET", path: "/v1/members", id: "listMembers", summary: "List the gossip members", role: token.Read, local: true,
 		query: paging, response: api.MemberList{}, handle: (*Server).members},
 
@@ -221,6 +227,9 @@ var routes = []route{
 		query: with(paging, waiting), response: api.NodeList{}, handle: (*Server).nodes},
 	{method: "GET", path: "/v1/nodes/{node}", id: "getNode", summary: "Get an agent", role: token.Read,
 		query: waiting, response: api.NodeInfo{}, handle: (*Server).node},
+	{method: "DELETE", path: "/v1/nodes/{node}", id: "removeNode", summary: "Remove a dead or drained agent from the cluster permanently",
+		query: []param{{"force", boolean, "remove the agent even if the streams need its replicas, which can lose records"}},
+		role:  token.Admin, response: api.Done{}, handle: onServers(removeNode)},
 	{method: "POST", path: "/v1/nodes/{node}/drain", id: "drainNode", summary: "Drain an agent: stop scheduling on it and move its jobs", role: token.Admin,
 		query:    []param{{"deadline", text, "after this long, such as 90s or 10m, stop executors that could not be moved; default never"}},
 		response: api.Done{}, handle: (*Server).drain},
@@ -247,7 +256,7 @@ var routes = []route{
 }
 
 func init() {
-	routes = slices.Concat(routes, serverRoutes, storageRoutes, databaseRoutes, inspectRoutes)
+	routes = slices.Concat(routes, storageRoutes, databaseRoutes, inspectRoutes)
 	for i := range routes {
 		if r := &routes[i]; r.method == http.MethodGet && !r.local {
 			r.query = with(r.query, []param{staleRead})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/health"
-	"github.com/weirflow/weir/web/token"
 )
 
 // ServersBackend is implemented by a [Backend] that manages the membership and the leadership of its cluster.
@@ -15,17 +14,6 @@ type ServersBackend interface {
 	RemoveNode(ctx context.Context, id api.NodeID, force bool) (api.Done, error)
 	// MoveLeader transfers the leadership to a server, or to any if to is empty.
 	MoveLeader(ctx context.Context, to api.NodeID) (api.Done, error)
-}
-
-var serverRoutes = []route{
-	{method: "GET", path: "/v1/cluster", id: "getClusterHealth", summary: "Get the number of failures that the cluster tolerates, and the health of its servers",
-		role: token.Read, response: health.Cluster{}, handle: onServers(clusterHealth)},
-	{method: "DELETE", path: "/v1/nodes/{node}", id: "removeNode", summary: "Remove a dead or drained agent from the cluster permanently",
-		query: []param{{"force", boolean, "remove the agent even if the streams need its replicas, which can lose records"}},
-		role:  token.Admin, response: api.Done{}, handle: onServers(removeNode)},
-	{method: "POST", path: "/v1/leader", id: "moveLeader", summary: "Transfer the leadership to another server",
-		query: []param{{"to", text, "the name or id of the server; default any healthy one"}},
-		role:  token.Admin, response: api.Done{}, handle: onServers(moveLeader)},
 }
 
 func onServers(handle func(ServersBackend, *call) (any, error)) func(*Server, *call) (any, error) {

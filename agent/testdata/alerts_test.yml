@@ -510,6 +510,30 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_cluster_voters', values: '1x15 3x15'}
+      - {series: 'weir_cluster_failure_tolerance{kind="voters"}', values: '0x31'}
+      - {series: 'weir_cluster_failure_tolerance{kind="stream_replicas"}', values: '1x31'}
+      - {series: 'weir_agent_writable{instance="a:7470"}', values: '1x15 0x15'}
+    alert_rule_test:
+      - {alertname: WeirNoFailureTolerance, eval_time: 20m, exp_alerts: []}
+      - alertname: WeirNoFailureTolerance
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {kind: voters, severity: warning}
+            exp_annotations:
+              summary: The cluster cannot tolerate another failure of its voters
+              description: weir node status shows the cause.
+      - {alertname: WeirAgentUnwritable, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirAgentUnwritable
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {instance: 'a:7470', severity: warning}
+            exp_annotations:
+              summary: The agent at a:7470 cannot write to its data directory
+              description: Free space or replace the disk.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_database_object_bad_records{database="weir",schema="public",name="sales",kind="materialized view"}', values: '0 0 3x20'}
     alert_rule_test:
       - {alertname: WeirViewBadRecords, eval_time: 15m, exp_alerts: []}

@@ -148,6 +148,22 @@ groups:
           summary: Agent {{ $labels.agent }} is lost
           description: Its lease has expired. Its jobs restart on other agents if there are free slots.
 
+      - alert: WeirNoFailureTolerance
+        expr: min by (kind) (weir_cluster_failure_tolerance) == 0 and on () max(weir_cluster_voters) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster cannot tolerate another failure of its {{ $labels.kind }}
+          description: weir node status shows the cause.
+
+      - alert: WeirAgentUnwritable
+        expr: min by (instance) (weir_agent_writable) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The agent at {{ $labels.instance }} cannot write to its data directory
+          description: Free space or replace the disk.
+
       # Processes that exit, for example when they run out of memory.
       - alert: WeirExecutorsCrashing
         expr: sum by (instance) (increase(weir_agent_executors_ended_total{state="failed"}[15m])) >= 3

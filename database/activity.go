@@ -147,7 +147,7 @@ func (b backends) List() (all []pgcatalog.Backend) {
 		} else {
 			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, connector.IsSecretOption, withoutPasswords)
 		}
-		one.Blocked = c.d.locks.blockers(c.id) != nil
+		one.Blocked = c.database().locks.blockers(c.id) != nil
 		one.Committing = c.committing.Load()
 		all = append(all, one)
 	}
@@ -156,7 +156,7 @@ func (b backends) List() (all []pgcatalog.Backend) {
 
 func (b backends) Blockers(id int32) []int32 {
 	if c := b.viewer.d.server.sessions.get(id); c != nil {
-		return c.d.locks.blockers(id)
+		return c.database().locks.blockers(id)
 	}
 	return nil
 }

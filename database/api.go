@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/stream"
@@ -19,7 +20,8 @@ const DefaultName = "weir"
 type Options struct {
 	// Location is the directory or URL of checkpoint storage that has all durable data. It is required.
 	Location string
-	// Work is a local directory for working files, which the server empties. It is required.
+	// Work is a local directory for working files. The server empties it, except for the copies of the databases,
+	// which it uses again if they belong to Location. It is required.
 	Work string
 	// Host runs the jobs. It is required.
 	Host host.Host
@@ -43,6 +45,9 @@ type Options struct {
 	// MaxFormat, if set, returns the latest version of the stored format that may be written. It is called now and then until that is
 	// [LatestFormat], which is the default. The version of a database never falls.
 	MaxFormat func() int
+	// DialPrimary, if set, makes the server a standby, except during [Server.Lead]. It returns an authenticated connection whose other end
+	// the current primary passes to [Server.ServeStandby]. It is called concurrently, and again after an error.
+	DialPrimary func(ctx context.Context) (net.Conn, error)
 	// Embedded indicates that the server ends with its only client. A new source is then awaited however long its input is.
 	Embedded bool
 	// Temporary indicates that the storage is deleted afterwards, so that a replication could not resume.
@@ -72,6 +77,9 @@ type ConnOptions struct {
 	Database, User string
 	// ReadOnly restricts the connection to queries of the catalog's objects.
 	ReadOnly bool
+	// Replica makes a session that never writes, runs on a standby too, and stays open when the primary changes. Each of its statements
+	// sees every commit that has returned.
+	Replica bool
 	// Settings are the initial values of run-time parameters, such as search_path.
 	Settings map[string]string
 	// Notice, if set, receives warnings and notices. It is called only during a method of the connection or of its results, on the

@@ -234,13 +234,9 @@ func (e *epoch) commit() error {
 			delete(next.stats, id)
 		}
 	}
-	d.files.opened(next)
 	d.files.retire(e.number, obsolete...)
-	d.mu.Lock()
-	d.mu.current = next
-	d.mu.Unlock()
-	close(e.base.superseded)
-	e.base.release()
+	d.publish(next)
+	d.announce()
 	for _, f := range d.followers {
 		f.position = e.number
 	}

@@ -17,6 +17,7 @@ import (
 
 // Conn is a session with one database.
 type Conn struct {
+	// d changes only under the mutex of activity.
 	d       *database
 	options ConnOptions
 	// id is the process ID.
@@ -35,6 +36,8 @@ type Conn struct {
 	cursors       map[string]*cursor
 	// functions is the context of the functions in the latest statement, which outlives Execute.
 	functions context.Context
+	// confirmed indicates that the latest snapshot is recent enough for the current statement.
+	confirmed bool
 	// hasTemporary indicates that the connection may have a temporary schema.
 	hasTemporary bool
 
@@ -53,7 +56,9 @@ func (s *Server) Connect(o ConnOptions) (*Conn, error) {
 			c.initial, err = c.initial.with(name, value)
 		}
 	}
-	if err == nil {
+	if err == nil && o.Replica {
+		c.d, err = s.attachReader(cmp.Or(o.Database, DefaultName))
+	} else if err == nil {
 		c.d, err = s.attach(cmp.Or(o.Database, DefaultName))
 	}
 	if err != nil {

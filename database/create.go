@@ -64,7 +64,10 @@ func (r *resolver) createNamed(ctx context.Context, s *parse.CreateNamed) (err e
 	o := &metadata.Object{Kind: metadata.Kind(s.Kind), Name: s.Name}
 	switch o.Kind { //nolint:exhaustive // The parser accepts no other kinds.
 	case metadata.Database:
-		first := r.d.server.first
+		first := r.d.server.first.primary()
+		if first == nil {
+			return errDemoted
+		}
 		if exists := s.Name == DefaultName || first.catalog().Conflict(o) != nil; exists && s.IfNotExists {
 			return nil
 		} else if exists {

@@ -1,13 +1,11 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,21 +26,18 @@ type testOptions struct {
 	sliceBytes         int64
 	holdPrefix         string
 	stallPatience      time.Duration
+	feedBytes          int
+
+	lease, primaryPatience, standbyGrace, reportInterval time.Duration
 }
 
-// database is one database of a server.
+// database is one database of a server during one term, or else the reader of its copy, which uses only ctx, retrying and workers.
 type database struct {
-	server *Server
-	id     metadata.ID
-	name   string
+	*localCopy
+	term  *term
+	claim claimChecks
 	// unique tells the database from all others, in the names that it gives to replication slots.
 	unique string
-	dir    string // for spilled changes and the working files of jobs
-	log    *slog.Logger
-	store  *storage.Store
-	files  *fileCollector
-	// format is the version in the header.
-	format atomic.Int32
 
 	ctx     context.Context
 	stop    context.CancelCauseFunc
@@ -50,11 +45,7 @@ type database struct {
 
 	requests chan *request
 	// wake makes the loop look at the views, one of which has output or has ended.
-	wake   chan struct{}
-	stall  atomic.Pointer[stall]
-	nextID atomic.Uint32
-	// connections counts the open connections.
-	connections atomic.Int64
+	wake chan struct{}
 	// committing is when the loop began its current epoch, in microseconds since 1970, or 0.
 	committing atomic.Int64
 	// retrying counts the workers whose jobs are failing.
@@ -69,7 +60,6 @@ type database struct {
 
 	mu struct {
 		sync.Mutex
-		current *snapshot
 		// workers are written only by the loop.
 		workers map[string]*worker
 		// deleting has a channel for each job whose checkpoints are being deleted, which is closed after that.
@@ -78,79 +68,64 @@ type database struct {
 	}
 }
 
-func (d *database) prefix() string    { return fmt.Sprintf("databases/%d/", d.id) }
-func (d *database) jobPrefix() string { return fmt.Sprintf("database-%d-", d.id) }
-
-func openDatabase(ctx context.Context, s *Server, id metadata.ID, name string) (_ *database, err error) {
-	d := &database{server: s, id: id, name: name, dir: filepath.Join(s.o.Work, fmt.Sprint(id)), log: s.o.Log.With("database", name),
-		requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
-	d.files = newFileCollector()
+// lead claims the store, and starts the loop of a term.
+func (c *localCopy) lead(ctx context.Context, t *term) (*database, error) {
+	if err := c.awaitDirectory(ctx); err != nil {
+		return nil, err
+	} else if err := c.store.Claim(ctx); err != nil {
+		return nil, err
+	}
+	d := &database{localCopy: c, term: t, requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
+	d.claim.origin = time.Now()
+	d.claim.wake = make(chan struct{}, 1)
 	d.mu.workers = map[string]*worker{}
 	d.mu.deleting = map[string]chan struct{}{}
 	d.mu.sequences = map[metadata.ID]int64{}
-	d.store, err = storage.Open(ctx, storage.Options{Storage: s.storage, Prefix: d.prefix(), Dir: filepath.Join(d.dir, "store"), Cache: s.cache,
-		Root: s.root, Splits: [][]byte{{rowKeys}, {rowKeys + 1}}, Stalled: d.stalled, Log: d.log,
-		BaseEntries: s.o.testing.baseEntries, PartBytes: s.o.testing.partBytes})
-	if err != nil {
-		return nil, err
+	d.ctx, d.stop = context.WithCancelCause(t.ctx)
+	if err := d.open(ctx); err != nil {
+		d.stop(err)
+		c.store.Resign()
+		return nil, fmt.Errorf("opening database %s: %w", c.name, err)
 	}
-	d.ctx, d.stop = context.WithCancelCause(s.ctx)
-	if d.mu.current, err = d.load(); err == nil {
-		d.restored = d.mu.current.epoch
-		d.sweepEarlierFiles()
-		err = errors.Join(d.deleteUnusedJobs(ctx), d.raiseFormat(d.mu.current, s.allowedFormat()))
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening database %s: %w", name, err), d.close())
-	}
+	d.running.Go(d.checkClaims)
 	d.running.Go(func() {
-		if err := d.run(); d.ctx.Err() == nil {
+		err := d.run()
+		if errors.Is(err, storage.ErrFenced) {
+			t.end(errDeposed)
+		} else if d.ctx.Err() == nil {
 			d.log.Error("the database has failed", "err", err)
-			s.fail(&Error{Severity: "FATAL", Code: "57P02", Message: err.Error(), Hint: "connect again"})
+			d.server.fail(&Error{Severity: "FATAL", Code: "57P02", Message: err.Error(), Hint: "connect again"})
 		}
 	})
+	c.writer.Store(d)
+	c.upstream.confirmations.take().finish(nil)
 	return d, nil
 }
 
-// load reads the catalog and the statistics. A new database gets its first epoch with its first statement.
-func (d *database) load() (*snapshot, error) {
-	s := d.newSnapshot()
-	h, err := s.load()
-	d.files.opened(s)
-	if s.epoch == 0 && err == nil {
-		h.NextID = uint32(metadata.FirstID)
-		h.Unique = strings.ToLower(rand.Text()[:8])
-		s.catalog.Put(&metadata.Object{ID: metadata.Public, Kind: metadata.Schema, Name: "public"})
+// open publishes the state of a store that has just been claimed.
+func (d *database) open(ctx context.Context) error {
+	s, h, err := d.load()
+	if err != nil {
+		return err
 	}
-	d.unique = h.Unique
+	if previous := d.peek(); s.epoch > 0 && (previous == nil || previous.epoch < s.epoch) { // The predecessor may not show it yet.
+		if err := d.outlastLease(ctx); err != nil {
+			s.release()
+			return err
+		}
+	}
+	d.publish(s)
+	d.unique = cmp.Or(h.Unique, strings.ToLower(rand.Text()[:8]))
+	d.restored = s.epoch
 	d.useFormat(h.Version)
-	d.nextID.Store(h.NextID)
-	return s, err
-}
-
-func (d *database) close() error {
-	d.stop(errClosed)
-	d.running.Wait()
-	d.mu.current.release()
-	return errors.Join(d.store.Close(), os.RemoveAll(d.dir))
+	d.files.forget()
+	d.standbys.open(d)
+	d.sweepEarlierFiles()
+	return errors.Join(d.deleteUnusedJobs(ctx), removeExcept(d.jobFilesDir(""), viewJobs(s.catalog)...), d.raiseFormat(s, d.server.allowedFormat()))
 }
 
 // newID returns an unused id. It becomes durable with the next epoch, before which nothing is stored under it.
 func (d *database) newID() metadata.ID { return metadata.ID(d.nextID.Add(1) - 1) }
-
-// acquire returns the latest snapshot, which the caller must release.
-func (d *database) acquire() *snapshot {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.mu.current.retain()
-}
-
-// catalog returns the latest catalog.
-func (d *database) catalog() *metadata.Catalog {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.mu.current.catalog
-}
 
 // await returns the first snapshot for which done is true, or the first error.
 func (d *database) await(ctx context.Context, done func(*snapshot) (bool, error)) (*snapshot, error) {
@@ -180,7 +155,7 @@ func (d *database) nextValues(table metadata.ID, n int) int64 {
 	defer d.mu.Unlock()
 	last, used := d.mu.sequences[table]
 	if !used {
-		last = d.mu.current.stats[table].Sequence
+		last = d.peek().stats[table].Sequence
 	}
 	d.mu.sequences[table] = last + int64(n)
 	return last + 1
@@ -200,15 +175,15 @@ type stall struct {
 }
 
 // stalled records the error that the loop is retrying, or that there is none.
-func (d *database) stalled(err error) {
-	switch previous := d.stall.Load(); {
+func (c *localCopy) stalled(err error) {
+	switch previous := c.stall.Load(); {
 	case err == nil:
-		d.stall.Store(nil)
+		c.stall.Store(nil)
 	case previous == nil:
-		d.log.Error("the database cannot commit, and keeps trying", "err", err)
-		d.stall.Store(&stall{time.Now(), err})
+		c.log.Error("the database cannot commit, and keeps trying", "err", err)
+		c.stall.Store(&stall{time.Now(), err})
 	default:
-		d.stall.Store(&stall{previous.since, err})
+		c.stall.Store(&stall{previous.since, err})
 	}
 }
 

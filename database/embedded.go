@@ -52,7 +52,7 @@ func (d *database) awaitSink(ctx context.Context, s *snapshot, o *metadata.Objec
 // ReleaseSlots drops the sources of the database [DefaultName] that have replication slots, if the server is temporary. In any case it
 // waits until the slots of all dropped objects are gone, because they would retain WAL for ever.
 func (s *Server) ReleaseSlots(ctx context.Context) error {
-	d := s.first
+	d := s.first.writer.Load()
 	for _, o := range d.catalog().Objects() {
 		if s.o.Temporary && hasSlot(o) {
 			if err := d.edit(ctx, true, dropCascade(o.ID)); err != nil {

@@ -26,6 +26,7 @@ func (c *Conn) Execute(ctx context.Context, s *Statement, args []Argument) (resu
 	defer c.finish(&err, s.text)
 	defer recoverAs(&err)
 	c.beginStatement(s.text)
+	c.confirmed = false
 	if c.txn.failed && !endsFailure(s.command) {
 		return nil, errAborted
 	} else if c.d.ctx.Err() != nil {
@@ -81,6 +82,9 @@ func (c *Conn) executeWith(ctx context.Context, s *Statement, args []Argument) (
 
 // withResolver calls f with the catalog and the snapshot of a statement.
 func (c *Conn) withResolver(ctx context.Context, f func(*resolver) error) error {
+	if err := c.confirm(ctx); err != nil {
+		return err
+	}
 	s, catalog, err := c.txn.snapshot()
 	if err != nil {
 		return err
@@ -174,6 +178,8 @@ func (c *Conn) checkWritable() error {
 		return Errorf("42501", "permission denied: this connection may only read").WithHint("connect with a token that may submit jobs")
 	case c.txn.readOnly:
 		return Errorf("25006", "cannot change the database in a read-only transaction")
+	case c.d == c.d.reader:
+		return errReplica
 	}
 	return nil
 }
@@ -228,6 +234,9 @@ func (c *Conn) utility(ctx context.Context, s *parse.Utility) (_ *Result, err er
 
 // flush waits for an epoch that begins after the call. It has all that the jobs of the sources have delivered by then.
 func (d *database) flush(ctx context.Context) error {
+	if d == d.reader {
+		return d.flushPrimary(ctx)
+	}
 	return d.submit(ctx, &request{apply: func(*epoch) error { return nil }}, true)
 }
 

@@ -1,6 +1,8 @@
 package database
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -14,7 +16,7 @@ import (
 //
 // All records that refer to a file belong to one id and one epoch. The batch that writes them also registers the file, under their key
 // prefix after [fileKeys], so the deletion of a range of records finds its files without reading them. Such a file is deleted once the
-// older snapshots are released.
+// older snapshots are released, on the standbys too.
 //
 // A failure leaves files that are not registered, which a sweep finds by listing them. The file of a source's job is not registered
 // between the job's checkpoint and its commit either, so a job's files are swept only when a later run has completed a checkpoint, or
@@ -81,6 +83,14 @@ func (c *fileCollector) retire(epoch uint64, names ...string) {
 	}
 }
 
+// forget discards the plans of the previous term.
+func (c *fileCollector) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.mu.obsolete)
+	clear(c.mu.sweeps)
+}
+
 func (c *fileCollector) requestSweep(owner string, s *sweep) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +142,7 @@ func (d *database) collectFiles() error {
 			return err
 		}
 	}
-	oldest := c.oldestSnapshot()
+	oldest := min(c.oldestSnapshot(), d.standbys.oldestSnapshot())
 	c.mu.Lock()
 	maps.DeleteFunc(c.mu.sweeps, func(owner string, s *sweep) bool { return sweeps[owner] == s })
 	due := slices.DeleteFunc(slices.Collect(maps.Keys(c.mu.obsolete)), func(name string) bool { return c.mu.obsolete[name] > oldest })
@@ -160,17 +170,61 @@ func (d *database) sweepFiles(owner string, request *sweep) error {
 			unregistered[name] = true
 		}
 	})
-	if err != nil || len(unregistered) == 0 {
+	if err != nil {
 		return err
 	}
-	s := d.acquire()
-	defer s.release()
-	err = s.each([]byte{fileKeys}, func(key, _ []byte) error {
-		delete(unregistered, fileOfKey(key))
-		return nil
-	})
+	epoch, err := d.dropRegistered(unregistered)
 	if err == nil {
-		d.files.retire(s.epoch, slices.Collect(maps.Keys(unregistered))...)
+		d.files.retire(epoch, slices.Collect(maps.Keys(unregistered))...)
 	}
 	return err
+}
+
+// dropRegistered removes the files of the latest snapshot from a set, and returns its epoch.
+func (c *localCopy) dropRegistered(names map[string]bool) (uint64, error) {
+	s := c.acquire()
+	defer s.release()
+	if len(names) == 0 {
+		return s.epoch, nil
+	}
+	return s.epoch, s.each([]byte{fileKeys}, func(key, _ []byte) error {
+		delete(names, fileOfKey(key))
+		return nil
+	})
+}
+
+// sweepLocalFiles removes a standby's copies of the files that no snapshot reads. The primary deletes them from the storage.
+func (f *standby) sweepLocalFiles() error {
+	names, err := f.store.LocalBlockFiles()
+	if err != nil {
+		return err
+	}
+	unregistered := map[string]bool{}
+	for _, name := range names {
+		unregistered[name] = true
+	}
+	epoch, err := f.dropRegistered(unregistered)
+	if err != nil {
+		return err
+	}
+	oldest := f.files.oldestSnapshot()
+	kept := map[string]uint64{}
+	for name := range unregistered {
+		if since := cmp.Or(f.obsolete[name], epoch); since > oldest {
+			kept[name] = since
+		} else {
+			err = errors.Join(err, f.store.DropBlockFile(name))
+		}
+	}
+	f.obsolete = kept
+	return err
+}
+
+// explainMissingFile tells damage from a file that the primary has deleted, because it had lost contact with this server.
+func (c *localCopy) explainMissingFile(name string, cause error) error {
+	unregistered := map[string]bool{name: true}
+	if _, err := c.dropRegistered(unregistered); err != nil || len(unregistered) == 0 {
+		return cause
+	}
+	return Errorf("72000", "the primary has deleted rows of this snapshot").WithHint("run the transaction again")
 }

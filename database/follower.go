@@ -31,6 +31,10 @@ type follower struct {
 	position uint64
 	// checkpointAt is when the job's next checkpoint is due. It is zero if nothing has changed since the last one.
 	checkpointAt time.Time
+	// unsaved is how long the job has worked since then.
+	unsaved time.Duration
+	// earlierRuns are the directories with checkpoint files from which the job may still be restoring.
+	earlierRuns []string
 	// pushedLookup indicates that the last push was of an input that the job looks up.
 	pushedLookup bool
 	// stale indicates that the job has consumed an epoch that was aborted, and must be restored.
@@ -97,6 +101,7 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 			f.held.Store(position)
 		}
 		f.durable.Store(ok)
+		f.d.standbys.checkpointed(f.name)
 		signal(f.checkpointed)
 	}
 	f.job, f.collector = job, dataflow.NewCollector(f.layout, f.d.dir, f.changed)
@@ -105,6 +110,8 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 		return err
 	}
 	o := f.jobOptions(fresh)
+	f.earlierRuns = f.d.runDirs(f.name)
+	o.State.Copies = f.d.newRunDir(f.name)
 	view := session.MaterializedQuery{Name: "view", Query: q, Sink: f.collector, FailingRows: failureReports{f.collector}}
 	plan, err := n.PrepareMaterializations(f.ctx, []session.MaterializedQuery{view}, o)
 	if err != nil {
@@ -302,6 +309,11 @@ func (f *follower) advance(e *epoch, inputs map[metadata.ID]*logged) (u *zset.Up
 	if f.job != nil && f.checkpointAt.IsZero() && (len(inputs) > 0 || !u.Empty()) {
 		f.checkpointAt = start.Add(cmp.Or(f.d.server.o.testing.checkpointInterval, checkpointInterval))
 	}
+	f.unsaved += time.Since(start)
+	if f.unsaved > takeoverReplay && !f.checkpointAt.IsZero() && f.d.standbys.connected.Load() > 0 {
+		f.checkpointAt = start
+	}
+	f.removeEarlierRuns()
 	return u, c, nil
 }
 
@@ -313,6 +325,7 @@ func (f *follower) checkpoint(now time.Time) time.Time {
 		f.checkpointAt = now.Add(time.Second)
 	} else {
 		f.checkpointAt = (time.Time{})
+		f.unsaved = 0
 		if f.job.Checkpoint(f.position) != nil {
 			f.changed() // Its next step reports the error.
 		}

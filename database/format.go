@@ -54,6 +54,7 @@ func (d *database) raiseFormat(s *snapshot, version int) error {
 		if err := b.Commit(); err != nil {
 			return err
 		}
+		d.announce()
 		d.log.Info("the database has a new format, which earlier releases cannot read", "version", version)
 	}
 	d.useFormat(version)

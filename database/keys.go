@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// The first byte of a key in the store. docs/format/database.md specifies the rest.
+// The first byte of a key in the store. docs/format/database.md specifies the rest. The store itself uses 'g'.
 const (
 	headerKey   = 'h'
 	objectKeys  = 'c'

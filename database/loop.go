@@ -56,6 +56,10 @@ func (r *request) answer(err error) {
 // submit also returns when the loop is stalled.
 func (d *database) submit(ctx context.Context, r *request, impatient bool) error {
 	r.done = make(chan error, 1)
+	if d == d.reader {
+		r.answer(errReplica)
+		return <-r.done
+	}
 	withdraw := func(err error) {
 		if r.taken.CompareAndSwap(false, true) {
 			r.answer(err)
@@ -119,6 +123,9 @@ func (d *database) editVersion(ctx context.Context, storage metadata.ID, f func(
 // run is the commit loop. It returns when the database ends, or can no longer commit.
 func (d *database) run() error {
 	waiting := d.recover()
+	if err := d.outlastLease(d.ctx); err != nil {
+		return err
+	}
 	d.reconcile(d.catalog())
 	d.running.Go(d.maintain)
 	signal(d.wake) // The views may have corrections.

@@ -176,7 +176,7 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 
 // lagOf returns the age of the oldest change that the database has received and the object lacks, or nil if that is unknown.
 func (r *resolver) lagOf(o *metadata.Object, w *worker) any {
-	since := r.d.committing.Load()
+	since := r.d.withJobs().committing.Load()
 	switch {
 	case !o.Ready || r.catalog.Failed(o) != nil:
 		return nil

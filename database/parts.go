@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/database/internal/dataflow"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/storage"
@@ -42,7 +43,8 @@ func (s *snapshot) openPart(log metadata.ID, p zset.Part) blockReader {
 	case zset.Inline:
 		return &singleBlock{block: p.Data}
 	case zset.InFile:
-		return fileBlocks{s.d.store.ReadBlocks(storage.DecodeExtent(p.Data))}
+		x := storage.DecodeExtent(p.Data)
+		return fileBlocks{s, x.File, s.d.store.ReadBlocks(x)}
 	}
 	return &singleBlock{err: fmt.Errorf("change log %d has a reference of the unknown kind %d; upgrade this server", log, p.Kind)}
 }
@@ -77,10 +79,17 @@ func (r *singleBlock) next(context.Context) (string, error) {
 
 func (*singleBlock) close() {}
 
-type fileBlocks struct{ reader *storage.BlockReader }
+type fileBlocks struct {
+	snapshot *snapshot
+	file     string
+	reader   *storage.BlockReader
+}
 
 func (r fileBlocks) next(ctx context.Context) (string, error) {
 	block, err := r.reader.Next(ctx)
+	if d := r.snapshot.d; errors.Is(err, store.ErrNotFound) && d.primary() == nil {
+		err = d.explainMissingFile(r.file, err)
+	}
 	return rowenc.Lent(block), err
 }
 

@@ -179,7 +179,7 @@ func (r *resolver) relation(ctx context.Context, at parse.Place, o *metadata.Obj
 
 // warnIfStale tells the client about the failing sources of a relation.
 func (r *resolver) warnIfStale(o *metadata.Object) {
-	if r.d.retrying.Load() == 0 && !r.snapshot.stale {
+	if r.d.withJobs().retrying.Load() == 0 && !r.snapshot.stale {
 		return
 	}
 	for _, source := range append(r.catalog.Upstream(o), o) {

@@ -35,11 +35,11 @@ func (d *database) maintain() {
 	}
 }
 
-// checkClaim ends the server if another one has taken over.
+// checkClaim ends the term if another server has taken over.
 func (d *database) checkClaim() error {
 	err := d.store.CheckClaim(d.ctx)
 	if errors.Is(err, storage.ErrFenced) {
-		d.server.fail(&Error{Severity: "FATAL", Code: "57P01", Message: err.Error(), Hint: "connect again"})
+		d.term.end(errDeposed)
 	}
 	return err
 }

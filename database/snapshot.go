@@ -35,9 +35,9 @@ type snapshot struct {
 	references atomic.Int64
 }
 
-// newSnapshot returns the state after the last commit. The caller sets its fields, and then calls [fileCollector.opened].
+// newSnapshot returns the state after the last commit. The caller sets its fields, and then calls [localCopy.publish].
 func (d *database) newSnapshot() *snapshot {
-	return (&snapshot{d: d, data: d.store.Snapshot(), superseded: make(chan struct{})}).retain()
+	return (&snapshot{d: d.reader, data: d.store.Snapshot(), superseded: make(chan struct{})}).retain()
 }
 
 func (s *snapshot) retain() *snapshot {
@@ -63,7 +63,7 @@ func (s *snapshot) load() (h header, _ error) {
 	} else if h.Version > LatestFormat {
 		return h, fmt.Errorf("it has format version %d, which this release cannot read; upgrade this server", h.Version)
 	}
-	s.epoch, s.committed = h.Epoch, time.UnixMicro(h.Committed)
+	s.setHeader(h)
 	return h, errors.Join(
 		s.each([]byte{objectKeys}, func(_, value []byte) error {
 			o := &metadata.Object{}
@@ -78,6 +78,11 @@ func (s *snapshot) load() (h header, _ error) {
 			s.stats[metadata.ID(binary.BigEndian.Uint32(key[1:]))] = one
 			return err
 		}))
+}
+
+func (s *snapshot) setHeader(h header) {
+	s.epoch = h.Epoch
+	s.committed = time.UnixMicro(h.Committed)
 }
 
 // each calls f for the keys with a prefix. Its arguments are valid during the call.

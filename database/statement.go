@@ -130,6 +130,7 @@ func (c *Conn) Describe(ctx context.Context, s *Statement, declared []table.Type
 	defer c.finish(&err, s.text)
 	defer recoverAs(&err)
 	c.begin()
+	c.confirmed = false
 	if c.txn.failed && !endsFailure(s.command) {
 		return nil, errAborted
 	}

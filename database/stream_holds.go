@@ -35,7 +35,6 @@ type streamHolds struct {
 }
 
 func (h *streamHolds) init(c *stream.Connection) (err error) {
-	h.opened = make(chan struct{})
 	h.mu.sources = map[*sourceHold]bool{}
 	h.mu.interrupt = func() {}
 	if c != nil {
@@ -44,12 +43,12 @@ func (h *streamHolds) init(c *stream.Connection) (err error) {
 	return err
 }
 
-// start is called when all databases are open.
-func (h *streamHolds) start(s *Server) {
-	h.prefix = s.o.testing.holdPrefix + s.first.unique + "/"
+// start is called in each term, when all databases are open.
+func (h *streamHolds) start(ctx context.Context, s *Server, unique string) {
+	h.prefix = s.o.testing.holdPrefix + unique + "/"
 	close(h.opened)
 	if h.client != nil {
-		h.running.Go(func() { h.run(s) })
+		h.running.Go(func() { h.run(ctx, s) })
 	}
 }
 
@@ -78,9 +77,9 @@ func (h *streamHolds) register(source *sourceHold) (unregister func()) {
 	}
 }
 
-func (h *streamHolds) run(s *Server) {
-	for s.ctx.Err() == nil {
-		ctx, interrupt := context.WithCancel(s.ctx)
+func (h *streamHolds) run(term context.Context, s *Server) {
+	for term.Err() == nil {
+		ctx, interrupt := context.WithCancel(term)
 		h.mu.Lock()
 		h.mu.interrupt = interrupt
 		h.mu.Unlock()
@@ -132,6 +131,9 @@ func (s *Server) neededHolds() map[string]bool {
 	defer s.mu.Unlock()
 	needed := map[string]bool{}
 	for id, d := range s.mu.databases {
+		if !d.isLoaded() { // It is new.
+			continue
+		}
 		for _, o := range d.catalog().Objects() {
 			if o.HasConnector() && (o.Ready || !o.Stopped()) {
 				needed[s.holds.nameOf(id, o.Storage)] = true

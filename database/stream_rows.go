@@ -84,6 +84,11 @@ func (d *database) copiedBlocks(ctx context.Context, o *metadata.Object, key []b
 	if key == nil {
 		return nil, nil
 	}
+	if d.primary() == nil { // The commit that has let the stream delete the records may not have arrived yet.
+		if err := d.confirm(ctx); err != nil {
+			return nil, err
+		}
+	}
 	latest := d.acquire()
 	defer latest.release()
 	value, found, err := latest.reader()(key)

@@ -173,6 +173,11 @@ func (*subscription) chunk(epoch uint64, weights []int64, rows *table.Chunk) *ta
 // wait opens the log once it has changes after the position.
 func (s *subscription) wait(ctx context.Context, until time.Time) (err error) {
 	if !until.IsZero() {
+		if s.d == s.d.reader { // An empty result says that there are no further changes.
+			if err := s.d.confirm(ctx); err != nil {
+				return err
+			}
+		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadlineCause(ctx, until, errNoRowsYet)
 		defer cancel()

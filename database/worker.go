@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -255,6 +256,7 @@ func (w *worker) submit(alone bool, apply func(*epoch) error) error {
 
 // workerOf returns the worker of a version, or nil.
 func (d *database) workerOf(v *metadata.Version) *worker {
+	d = d.withJobs()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.workers[workerName(v)]
@@ -293,6 +295,7 @@ func (d *database) checkJob(ctx context.Context, s *snapshot, c *metadata.Catalo
 }
 
 func (d *database) deleteJob(w *worker) {
+	_ = os.RemoveAll(d.jobFilesDir(w.name)) // The next term removes what is left.
 	if err := d.server.deleteKeys(d.ctx, "jobs/"+string(w.jobOptions(false).Job)+"/", nil); err != nil && d.ctx.Err() == nil {
 		d.log.Warn("deleting the checkpoints of a job", "object", w.object.Name, "err", err)
 	} else if w.object.HasConnector() {

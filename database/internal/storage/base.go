@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
 )
@@ -18,12 +19,20 @@ type base struct {
 	Version int `json:"version"`
 	// Sequence is the last log entry whose effects the files certainly contain.
 	Sequence uint64 `json:"sequence"`
+	// Writer has written that entry. It is missing if an earlier release has taken the snapshot.
+	Writer []byte `json:"writer,omitempty"`
 	// Files maps the names in Pebble's directory to keys below the store's prefix.
 	Files map[string]string `json:"files"`
 	// Claims are the entries that must not be deleted.
 	Claims []uint64 `json:"claims"`
 	// Moved is set in the mark of a move, which is no snapshot.
 	Moved *store.MovedError `json:"moved,omitempty"`
+}
+
+func (b *base) position() Position {
+	p := Position{Sequence: b.Sequence}
+	copy(p.Writer[:], b.Writer)
+	return p
 }
 
 const (
@@ -56,21 +65,55 @@ func (s *Store) latestBase(ctx context.Context) (b base, _ error) {
 }
 
 func (s *Store) takeBases(ctx context.Context) {
+	var again <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-again:
 		case <-s.due:
+			if err := s.takeBase(ctx); err != nil && ctx.Err() == nil {
+				s.o.Log.Warn("taking a base snapshot; the log keeps growing until one succeeds", "err", err)
+			}
 		}
-		if err := s.takeBase(ctx); err != nil && ctx.Err() == nil {
-			s.o.Log.Warn("taking a base snapshot; the log keeps growing until one succeeds", "err", err)
+		pending, err := s.release(ctx)
+		if err != nil && ctx.Err() == nil {
+			s.o.Log.Warn("deleting the log that standbys no longer need", "err", err)
+		}
+		again = nil
+		if pending {
+			again = time.After(releaseInterval)
 		}
 	}
 }
 
+// uploadedFiles returns the keys of the local files that the latest base snapshot has. If another copy has taken that, it has other files
+// under the same names.
+func (s *Store) uploadedFiles(ctx context.Context) (map[string]string, error) {
+	uploaded := maps.Clone(s.base.Files)
+	maps.DeleteFunc(uploaded, func(name, key string) bool {
+		kind := filepath.Ext(key) // Only tables and blob files never change.
+		return kind != ".sst" && kind != ".blob" || s.marker.Files[name] != key
+	})
+	if s.filesChecked || len(uploaded) == 0 {
+		return uploaded, nil
+	}
+	stored := map[string]bool{} // A start from the local copy would not have noticed a missing file.
+	for info, err := range s.o.Storage.List(ctx, s.o.Prefix+"files/") {
+		if err != nil {
+			return nil, err
+		}
+		stored[info.Key] = true
+	}
+	maps.DeleteFunc(uploaded, func(_, key string) bool { return !stored[s.o.Prefix+key] })
+	return uploaded, nil
+}
+
 // takeBase publishes a base snapshot, and deletes what it supersedes.
 func (s *Store) takeBase(ctx context.Context) (err error) {
-	next := base{Version: baseVersion, Sequence: s.applied.Load(), Files: map[string]string{},
+	s.flushing.Lock()
+	defer s.flushing.Unlock()
+	next := base{Version: baseVersion, Sequence: s.applied.Load(), Writer: slices.Clone(s.writer[:]), Files: map[string]string{},
 		Claims: s.base.Claims[max(len(s.base.Claims)-keptClaims, 0):]}
 	if next.Sequence == s.base.Sequence {
 		return nil
@@ -87,9 +130,13 @@ func (s *Store) takeBase(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	uploaded, err := s.uploadedFiles(ctx)
+	if err != nil {
+		return err
+	}
 	for _, f := range files {
-		key := s.base.Files[f.Name()]
-		if kind := filepath.Ext(key); kind != ".sst" && kind != ".blob" { // Other files change under the same name.
+		key := uploaded[f.Name()]
+		if key == "" {
 			key = fmt.Sprintf("files/%020d-%s", next.Sequence, f.Name())
 			if err := s.o.Storage.PutFile(ctx, s.o.Prefix+key, filepath.Join(dir, f.Name())); err != nil {
 				return err
@@ -105,11 +152,11 @@ func (s *Store) takeBase(ctx context.Context) (err error) {
 		return err
 	}
 	s.base = next
-	// A successor that claims the log after this check sees the new base.
-	if err := s.CheckClaim(ctx); err != nil {
-		return err
-	}
-	return s.collect(ctx)
+	s.filesChecked = true
+	s.marker.Files = next.Files
+	s.flushed.Store(next.Sequence)
+	s.retention.add(baseMark{next.Sequence, s.committedBytes.Load()}, s.db.Metrics().DiskSpaceUsage())
+	return errors.Join(s.writeMarker(), s.collect(ctx))
 }
 
 func (s *Store) flush(ctx context.Context) error {
@@ -125,32 +172,4 @@ func (s *Store) flush(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// collect deletes the bases, entries and files that are older than the latest base, and that it does not need.
-func (s *Store) collect(ctx context.Context) error {
-	needed := map[string]bool{s.key("base", s.base.Sequence): true}
-	for key := range maps.Values(s.base.Files) {
-		needed[s.o.Prefix+key] = true
-	}
-	for claim := range slices.Values(s.base.Claims) {
-		needed[s.key("log", claim)] = true
-	}
-	for _, directory := range []string{"base", "log", "files", tailDirectory} {
-		var obsolete []string
-		for info, err := range s.o.Storage.List(ctx, s.o.Prefix+directory+"/") {
-			if err != nil {
-				return err
-			}
-			if info.Key < s.key(directory, s.base.Sequence+1) && !needed[info.Key] {
-				obsolete = append(obsolete, info.Key)
-			}
-		}
-		for _, key := range obsolete {
-			if err := s.o.Storage.Delete(ctx, key); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

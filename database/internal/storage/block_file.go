@@ -135,11 +135,15 @@ var blockRetries = store.RetryPolicy{Tries: 3}
 // Abort removes the local file.
 func (f *BlockFile) Abort() {
 	_ = f.file.Close()           // Commit may have closed it.
-	_ = os.Remove(f.file.Name()) // The next start empties the directory.
+	_ = os.Remove(f.file.Name()) // A sweep finds it.
 }
 
 // BlockFiles calls f for the files that were created before a serial, by one owner or, if that is "", by any.
 func (s *Store) BlockFiles(ctx context.Context, owner string, before Serial, f func(name, owner string)) error {
+	names, err := s.LocalBlockFiles() // An earlier writer may have deleted them from the storage.
+	if err != nil {
+		return err
+	}
 	prefix := s.blockKey("")
 	if owner != "" {
 		owner += "-"
@@ -148,17 +152,49 @@ func (s *Store) BlockFiles(ctx context.Context, owner string, before Serial, f f
 		if err != nil {
 			return err
 		}
-		name := info.Key[len(prefix):]
-		if owner, serial, ok := strings.Cut(name, "-"); ok && Serial(serial) < before {
-			f(name, owner)
+		names = append(names, info.Key[len(prefix):])
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if its, serial, ok := strings.Cut(name, "-"); ok && Serial(serial) < before && strings.HasPrefix(name, owner) {
+			f(name, its)
 		}
 	}
 	return nil
 }
 
+// LocalBlockFiles returns the names of the files that have a local copy.
+func (s *Store) LocalBlockFiles() (names []string, _ error) {
+	entries, err := os.ReadDir(filepath.Join(s.o.Dir, blockDirectory))
+	for _, e := range entries {
+		if strings.Contains(e.Name(), "-") { // The others are being fetched.
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// dropBlockFilesFrom removes the local copies of the files whose writers have a claim from a number on, and all incomplete ones.
+func (s *Store) dropBlockFilesFrom(claim uint64) error {
+	dir := filepath.Join(s.o.Dir, blockDirectory)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if _, serial, ok := strings.Cut(e.Name(), "-"); !ok || serial >= fmt.Sprintf("%016x", claim) {
+			err = errors.Join(err, s.DropBlockFile(e.Name()))
+		}
+	}
+	return err
+}
+
+// DropBlockFile removes the local copy of a file, if there is one.
+func (s *Store) DropBlockFile(name string) error { return os.RemoveAll(s.blockPath(name)) }
+
 // DeleteBlockFile deletes a file and its local copy, if they exist.
 func (s *Store) DeleteBlockFile(ctx context.Context, name string) error {
-	return errors.Join(os.RemoveAll(s.blockPath(name)), s.o.Storage.Delete(ctx, s.blockKey(name)))
+	return errors.Join(s.DropBlockFile(name), s.o.Storage.Delete(ctx, s.blockKey(name)))
 }
 
 // DamageError reports a file that is missing or damaged. It wraps [store.ErrNotFound] or [checkpoint.ErrCorrupt].
@@ -211,7 +247,7 @@ func (r *BlockReader) Next(ctx context.Context) ([]byte, error) {
 
 // fetch replaces the local copy atomically, because other readers may do the same.
 func (r *BlockReader) fetch(ctx context.Context) error {
-	temporary := r.s.blockPath(string(r.s.NextSerial()))
+	temporary := r.s.blockPath(fmt.Sprint(r.s.serials.Add(1)))
 	defer os.Remove(temporary)
 	if err := store.Retry(r.s.o.Storage, blockRetries).Fetch(ctx, r.s.blockKey(r.rest.File), temporary); err != nil {
 		return err

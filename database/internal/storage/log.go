@@ -105,39 +105,13 @@ func (s *Store) read(ctx context.Context, sequence uint64) (e entry, _ error) {
 	return e, nil
 }
 
-// replayAndClaim applies the entries after the base snapshot, and appends a claim.
-func (s *Store) replayAndClaim(ctx context.Context) error {
-	s.next = s.base.Sequence + 1
-	return s.claimLog(ctx)
-}
-
-// replayNext applies the next entry.
-func (s *Store) replayNext(ctx context.Context) (entry, error) {
-	e, err := s.read(ctx, s.next)
-	switch {
-	case err != nil:
-	case e.kind == commitEntry:
-		err = s.apply(ctx, s.next, &e)
-	case e.kind == tailEntry:
-		s.unsealed = &foundTail{s.tailKey(s.next, e.writer), e.writer}
-	case e.kind == sealEntry && s.unsealed == nil: // A claim has taken the place of a deleted entry.
-		err = errMoved
-	case e.kind == sealEntry:
-		if err = s.replayTail(ctx, s.unsealed, &e); err == nil {
-			s.unsealed = nil
-		}
-	case e.kind == claimEntry:
-		s.base.Claims = append(s.base.Claims, s.next)
+// replayAndClaim applies the entries after the position of the local copy, and appends a claim.
+func (s *Store) replayAndClaim(ctx context.Context) (err error) {
+	if s.base, err = s.latestBase(ctx); err != nil {
+		return err
+	} else if err := s.beginReplay(ctx); err != nil {
+		return err
 	}
-	if err == nil {
-		s.next++
-		s.logLength += uint64(len(e.operations))
-	}
-	return e, err
-}
-
-// claimLog applies the entries from the next one on, and appends a claim. That counts only if no base snapshot has superseded them meanwhile.
-func (s *Store) claimLog(ctx context.Context) error {
 	log := s.numbered("log")
 	last, err := log.Last(ctx)
 	if err != nil {
@@ -145,7 +119,7 @@ func (s *Store) claimLog(ctx context.Context) error {
 	}
 	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
 	for s.claim = 0; s.claim == 0; {
-		if s.next > last {
+		if s.next > max(last, s.base.Sequence) {
 			if _, err := log.Objects.Create(ctx, log.Key(s.next), claim); err != nil {
 				return fmt.Errorf("claiming the log: %w", err)
 			}
@@ -160,19 +134,14 @@ func (s *Store) claimLog(ctx context.Context) error {
 	}
 	if s.o.Root == "" {
 		if err := log.Probe(ctx, s.claim, (&entry{kind: claimEntry}).encode()); errors.Is(err, fencedlog.ErrOvertaken) {
-			return errMoved
+			return ErrFenced
 		} else if err != nil {
 			return fmt.Errorf("claiming the log: %w", err)
 		}
 	}
 	if s.unsealed != nil {
-		if err := s.replayTail(ctx, s.unsealed, nil); err != nil {
-			return err
-		}
-		s.unsealed = nil
+		return s.sealFoundTail(ctx)
 	}
-	s.applied.Store(s.next - 1)
-	s.dueFrom = s.base.Sequence
 	return nil
 }
 
@@ -191,32 +160,6 @@ func (s *Store) fence(ctx context.Context) error {
 		}
 	}
 	return context.Cause(ctx)
-}
-
-// apply writes a committed batch to Pebble.
-func (s *Store) apply(ctx context.Context, sequence uint64, commit *entry) error {
-	for at := sequence - uint64(commit.parts); at <= sequence; at++ {
-		e := *commit
-		if at < sequence {
-			var err error
-			if e, err = s.read(ctx, at); err != nil {
-				return err
-			}
-		}
-		if err := s.applyOperations(e.operations); err != nil {
-			return fmt.Errorf("applying entry %d of the log: %w", at, err)
-		}
-	}
-	return nil
-}
-
-// applyOperations writes a Pebble batch, and takes over its memory.
-func (s *Store) applyOperations(operations []byte) error {
-	b := s.db.NewBatch()
-	if err := b.SetRepr(operations); err != nil {
-		return err
-	}
-	return s.db.Apply(b, pebble.NoSync)
 }
 
 // append stores an entry after all commits so far.
@@ -323,7 +266,7 @@ func (b *Batch) Commit() error {
 		if done, err := s.commitToTail(b.ctx, e); err != nil {
 			return err
 		} else if done {
-			return s.applyOperations(e.operations)
+			return s.applyOperations(e.operations, Position{s.next - 1, uint32(s.tail.length), s.writer}, true)
 		}
 	}
 	if err := s.append(b.ctx, e); err != nil {
@@ -333,7 +276,11 @@ func (b *Batch) Commit() error {
 		return err
 	}
 	s.applied.Store(s.next - 1)
+	if s.baseIsDue() || len(large) > 0 {
+		s.flushAt = s.next - 1
+	}
 	if s.baseIsDue() {
+		s.committedBytes.Add(s.logLength)
 		s.records = 0
 		s.dueFrom, s.logLength = s.next, 0
 		s.requestBase()

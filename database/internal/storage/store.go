@@ -7,25 +7,24 @@
 // Invariants:
 //
 //  1. A batch is committed when its last log entry or its record in a tail is stored, and reaches Pebble only after that.
-//  2. Each entry takes the next sequence number with a conditional write. [Open] takes one too, with a claim, so the previous
+//  2. Each entry takes the next sequence number with a conditional write. [Store.Claim] takes one too, with a claim, so the previous
 //     writer's next commit fails with [ErrFenced]. Claims outlive the truncation of the log.
 //  3. Entries hold only idempotent operations. A base snapshot may therefore contain a prefix of the entries after its
 //     sequence number, and is taken while commits continue.
+//  4. A local copy has only committed batches, and their [Position]. It is used only if the log has passed through that.
 //
-// One goroutine writes batches. Any goroutine may read snapshots.
+// One goroutine writes batches, or follows another store's. Any goroutine may read snapshots.
 package storage
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -44,13 +43,15 @@ type Options struct {
 	Prefix  string
 	// Root is the directory of Storage, or "" if that is not one.
 	Root string
-	// Dir is the local directory, which Open empties.
+	// Dir is the local directory, whose copy is used again if it belongs to the log in Storage.
 	Dir string
 	// Cache is the block cache. Default: a small one.
 	Cache *pebble.Cache
 	// Stalled, if set, is called with the error of a write to the log, which is retried, and with nil when it has succeeded.
 	Stalled func(error)
-	Log     *slog.Logger
+	// Needed, if set, returns what the followers need. It ignores those that need entries before limit, and ok is false if none is left.
+	Needed func(limit uint64) (n Need, ok bool)
+	Log    *slog.Logger
 	// Splits are ascending keys that separate unrelated data. No file of a large flush spans one.
 	Splits [][]byte
 	// BaseEntries is the number of log entries after which a base snapshot is due. Default: 1,000.
@@ -64,9 +65,12 @@ const baseBytes = 128 << 20
 
 // Store is an open store.
 type Store struct {
-	o      Options
-	db     *pebble.DB
-	writer [16]byte
+	o Options
+	// replacing guards retired, and db against goroutines other than the one that replaces it.
+	replacing sync.RWMutex
+	db        *pebble.DB
+	retired   []retiredCopy
+	writer    [16]byte
 	// applied is the sequence number of the last entry whose commits Pebble has. It is never that of a tail.
 	applied atomic.Uint64
 	// written is the last entry that this writer has stored, and attempted the last that it has sent.
@@ -75,17 +79,34 @@ type Store struct {
 	flushingEarly atomic.Bool
 	// serials counts the results of NextSerial.
 	serials atomic.Uint64
+	// committedBytes is the size of this process's log up to the last base snapshot that became due.
+	committedBytes     atomic.Uint64
+	flushed, truncated atomic.Uint64
+	diskError          atomic.Pointer[error]
 
-	// These belong to the goroutine that commits.
+	// These belong to the goroutine that commits or follows.
+	// Pebble has all commits up to position, and none after reached. They differ within a large commit, and after a restore.
+	position, reached Position
+	step              Step
+	flushAt           uint64
+	// unusable indicates that a base snapshot must replace the copy, and unmarked that one has, and is not marked as complete yet.
+	unusable, unmarked bool
 	next               uint64
 	dueFrom, logLength uint64
 	// records counts the commits in tails since dueFrom, and smallCommits the last ones in a row that would fit into one.
 	records, smallCommits uint64
 	tailsAllowed          bool
 	tail                  *tail
-	unsealed              *foundTail
+	unsealed              *Position
 
-	// base is the latest base snapshot. After Open it belongs to the goroutine that takes them.
+	// flushing is held while the copy is saved or a base snapshot is taken, and guards the next three fields.
+	flushing  sync.Mutex
+	marker    marker
+	retention retention
+	// filesChecked indicates that the files of base are known to exist.
+	filesChecked bool
+
+	// base is the latest base snapshot. After a claim it belongs to the goroutine that takes them.
 	base       base
 	claim      uint64
 	due        chan struct{}
@@ -94,11 +115,8 @@ type Store struct {
 	running    sync.WaitGroup
 }
 
-// errMoved means that another writer has changed the log while it was being read.
-var errMoved = errors.New("the log has changed while it was read")
-
-// Open restores a store, or creates it, and becomes its only writer.
-func Open(ctx context.Context, o Options) (*Store, error) {
+// New returns a store without data. [Store.Follow] or [Store.Claim] must succeed before it is read.
+func New(o Options) *Store {
 	if o.BaseEntries == 0 {
 		o.BaseEntries = 1000
 	}
@@ -108,58 +126,23 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.Stalled == nil {
 		o.Stalled = func(error) {}
 	}
-	const attempts = 5
-	for attempt := 1; ; attempt++ {
-		s := &Store{o: o, due: make(chan struct{}, 1)}
-		_, _ = rand.Read(s.writer[:]) // It never fails.
-		err := s.restore(ctx)
-		if err == nil {
-			s.background, s.stop = context.WithCancel(context.Background())
-			s.running.Go(func() { s.takeBases(s.background) })
-			return s, nil
-		}
-		if s.db != nil {
-			err = errors.Join(err, s.db.Close())
-		}
-		if attempt == attempts || !errors.Is(err, errMoved) && !errors.Is(err, store.ErrNotFound) {
-			return nil, fmt.Errorf("restoring the database at %s: %w", o.Prefix, err)
-		}
-		if err := s.fence(ctx); err != nil {
-			return nil, fmt.Errorf("stopping the previous writer of the database at %s: %w", o.Prefix, err)
-		}
-	}
+	s := &Store{o: o, due: make(chan struct{}, 1)}
+	s.background, s.stop = context.WithCancel(context.Background())
+	return s
 }
 
-func (s *Store) restore(ctx context.Context) (err error) {
-	dir := filepath.Join(s.o.Dir, "db")
-	if err := errors.Join(os.RemoveAll(s.o.Dir), os.MkdirAll(dir, 0o700), os.Mkdir(filepath.Join(s.o.Dir, blockDirectory), 0o700)); err != nil {
-		return err
+// Open restores a store, or creates it, and becomes its only writer.
+func Open(ctx context.Context, o Options) (*Store, error) {
+	s := New(o)
+	if err := s.Claim(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
-	if s.base, err = s.latestBase(ctx); err != nil {
-		return err
-	}
-	for name, key := range s.base.Files {
-		if err := s.o.Storage.Fetch(ctx, s.o.Prefix+key, filepath.Join(dir, filepath.Base(name))); err != nil {
-			return fmt.Errorf("reading the base snapshot: %w", err)
-		}
-	}
-	if s.db, err = pebble.Open(dir, s.pebbleOptions()); err != nil {
-		return err
-	}
-	if err := s.replayAndClaim(ctx); err != nil {
-		return err
-	}
-	// A writer that has published a base in the meantime may delete the files of the one that was restored.
-	latest, err := s.latestBase(ctx)
-	if err == nil && latest.Sequence != s.base.Sequence {
-		return errMoved
-	}
-	return err
+	return s, nil
 }
 
 func (s *Store) pebbleOptions() *pebble.Options {
 	o := &pebble.Options{
-		Cache: s.o.Cache, DisableWAL: true, Logger: logger{s.o.Log}, MemTableSize: 16 << 20, MemTableStopWritesThreshold: 4,
+		Cache: s.o.Cache, DisableWAL: true, Logger: logger{s}, MemTableSize: 16 << 20, MemTableStopWritesThreshold: 4,
 		// What is stored in base snapshots must not change with the library's version.
 		FormatMajorVersion:    pebble.FormatValueSeparation,
 		L0StopWritesThreshold: 64, LBaseMaxBytes: 256 << 20, MaxManifestFileSize: 1 << 16,
@@ -170,6 +153,10 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 4 << 10, MaxBlobReferenceDepth: 1000,
 			RewriteMinimumAge: 10 * time.Minute, TargetGarbageRatio: 0.3}
+	}
+	o.EventListener = &pebble.EventListener{
+		FlushEnd:      func(info pebble.FlushInfo) { s.noteDiskWrite(info.Err) },
+		CompactionEnd: func(info pebble.CompactionInfo) { s.noteDiskWrite(info.Err) },
 	}
 	o.Experimental.SpanPolicyFunc = s.endOfFile
 	return o
@@ -189,6 +176,11 @@ func (s *Store) Snapshot() *pebble.Snapshot { return s.db.NewSnapshot() }
 
 // Boundaries returns keys that divide a range into parts of at least some bytes on disk.
 func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
+	s.replacing.RLock()
+	defer s.replacing.RUnlock()
+	if s.db == nil {
+		return nil
+	}
 	levels, _ := s.db.SSTables(pebble.WithKeyRangeFilter(from, to)) // Without them, the range is one part.
 	var largest []pebble.SSTableInfo
 	for _, level := range levels[min(len(levels), 1):] { // The tables of level 0 overlap.
@@ -210,25 +202,44 @@ func (s *Store) Boundaries(from, to []byte, bytes uint64) (keys [][]byte) {
 	return keys
 }
 
-// Close releases the local files. No batch may be open.
+// DiskError returns the error with which the local disk has refused the last flush or compaction, or nil. Any goroutine may call it.
+func (s *Store) DiskError() error {
+	if err := s.diskError.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (s *Store) noteDiskWrite(err error) {
+	if err == nil {
+		s.diskError.Store(nil)
+	} else if errors.As(err, new(syscall.Errno)) {
+		s.diskError.Store(&err)
+	}
+}
+
+// Close leaves the local copy for the next process. No batch may be open.
 func (s *Store) Close() error {
+	s.Resign()
 	s.stop()
-	s.running.Wait()
-	s.closeTail()
-	return errors.Join(s.db.Close(), os.RemoveAll(s.o.Dir))
+	if s.db == nil {
+		return s.CloseRetired()
+	}
+	return errors.Join(s.db.Close(), s.CloseRetired())
 }
 
 // logger passes Pebble's errors on.
-type logger struct{ log *slog.Logger }
+type logger struct{ s *Store }
 
 func (logger) Infof(string, ...any) {}
 
 func (l logger) Errorf(format string, args ...any) {
-	l.log.Error("the local copy of the database: " + fmt.Sprintf(format, args...))
+	l.s.o.Log.Error("the local copy of the database: " + fmt.Sprintf(format, args...))
 }
 
 // Fatalf ends the process, whose successor restores the store.
 func (l logger) Fatalf(format string, args ...any) {
 	l.Errorf(format, args...)
+	_ = l.s.removeMarker() // The copy may be damaged. Nothing more can be done if this fails.
 	pebble.DefaultLogger.Fatalf(format, args...)
 }

@@ -175,57 +175,79 @@ func hasRecordAfter(data []byte, offset int, writer [16]byte) bool {
 	return false
 }
 
-// foundTail is a tail of an earlier writer, whose seal has not been read yet.
+// foundTail is the content of a tail of another writer.
 type foundTail struct {
 	key    string
 	writer [16]byte
+	data   []byte
 }
 
-// replayTail applies the records of a tail up to its seal. If seal is nil, it applies all, and writes the seal.
-func (s *Store) replayTail(ctx context.Context, t *foundTail, seal *entry) error {
-	data, err := s.get(ctx, t.key)
+func (s *Store) readTail(ctx context.Context, p Position) (t foundTail, err error) {
+	t = foundTail{key: s.tailKey(p.Sequence, p.Writer), writer: p.Writer}
+	t.data, err = s.get(ctx, t.key)
 	if errors.Is(err, store.ErrNotFound) {
-		return &DamageError{Key: t.key, cause: err}
-	} else if err != nil {
-		return err
+		err = &DamageError{Key: t.key, cause: err}
 	}
-	length := 0
-	for seal == nil || length < int(seal.parts) {
-		e, ok := recordAt(data, length)
-		if !ok || e.kind != commitEntry {
-			if seal != nil || hasRecordAfter(data, length, t.writer) {
-				return &DamageError{Key: t.key, Offset: int64(length), cause: checkpoint.ErrCorrupt}
-			}
-			break
-		}
-		if err := s.applyOperations(bytes.Clone(e.operations)); err != nil {
-			return fmt.Errorf("applying %s: %w", t.key, err)
-		}
-		length += 4 + e.size()
-		s.records++
-	}
-	s.logLength += uint64(length)
-	if seal != nil {
-		return nil
-	}
-	if err := s.syncTail(t.key); err != nil {
-		return err
-	}
-	err = s.put(ctx, &entry{kind: sealEntry, parts: uint32(length)})
-	if errors.Is(err, ErrFenced) {
-		return errMoved
-	}
-	return err
+	return t, err
 }
 
-// syncTail makes the last record durable, which its writer may not have lived to do.
-func (s *Store) syncTail(key string) error {
-	if s.o.Root == "" { // The storage has been moved to a bucket.
+// length returns that of the valid records at the beginning.
+func (t foundTail) length() (length uint32) {
+	for {
+		e, ok := recordAt(t.data, int(length))
+		if !ok || e.kind != commitEntry {
+			return length
+		}
+		length += uint32(4 + e.size())
+	}
+}
+
+func (t foundTail) damagedAt(offset uint32) error {
+	return &DamageError{Key: t.key, Offset: int64(offset), cause: checkpoint.ErrCorrupt}
+}
+
+// replayTail applies the records of the unsealed tail up to a length, which its seal or its writer has confirmed.
+func (s *Store) replayTail(ctx context.Context, length uint32) error {
+	at := *s.unsealed
+	if at.Offset >= length {
 		return nil
 	}
-	file, err := os.Open(filepath.Join(s.o.Root, key))
+	t, err := s.readTail(ctx, at)
 	if err != nil {
 		return err
 	}
-	return errors.Join(file.Sync(), file.Close())
+	for at.Offset < length {
+		e, ok := recordAt(t.data, int(at.Offset))
+		if !ok || e.kind != commitEntry {
+			return t.damagedAt(at.Offset)
+		}
+		at.Offset += uint32(4 + e.size())
+		if err := s.applyOperations(bytes.Clone(e.operations), at, true); err != nil {
+			return fmt.Errorf("applying %s: %w", t.key, err)
+		}
+		s.records++
+		s.logLength += uint64(len(e.operations))
+	}
+	return nil
+}
+
+// sealFoundTail ends the tail of a predecessor. It applies the records only afterwards, because another successor may seal fewer.
+func (s *Store) sealFoundTail(ctx context.Context) error {
+	t, err := s.readTail(ctx, *s.unsealed)
+	if err != nil {
+		return err
+	}
+	length := t.length()
+	if hasRecordAfter(t.data, int(length), t.writer) {
+		return t.damagedAt(length)
+	}
+	if s.o.Root != "" { // The writer may not have lived to make its last record durable.
+		if err := syncFile(filepath.Join(s.o.Root, t.key)); err != nil {
+			return err
+		}
+	}
+	if err := s.put(ctx, &entry{kind: sealEntry, parts: length}); err != nil {
+		return err
+	}
+	return s.replaySeal(ctx, Position{Sequence: s.next - 1, Writer: s.writer}, length)
 }

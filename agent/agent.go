@@ -58,6 +58,7 @@ type Agent struct {
 	life         uint64          // the incarnation number: counts starts with this data directory
 	id           *certs.Identity // nil: no TLS
 	certsChanged atomic.Bool     // id has been reloaded, and the executors' certificates are not renewed yet
+	certsVersion atomic.Uint64   // counts the reloads of id
 
 	artifacts *artifact.Store
 	executors *executor.Manager

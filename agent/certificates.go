@@ -20,6 +20,7 @@ func (a *Agent) onCertsReloaded() func(error) {
 		case err == nil:
 			logged = ""
 			a.certsChanged.Store(true)
+			a.certsVersion.Add(1)
 		case err.Error() != logged:
 			logged = err.Error()
 			a.log.Error("the certificate files changed, and the new ones are invalid", "err", err)

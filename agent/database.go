@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/cluster/certs"
@@ -35,8 +36,8 @@ const (
 // storageIDFile, in a directory that is the storage, shows whether the servers really share that directory.
 const storageIDFile = ".storage-id"
 
-// sqlServer is the agent's part in the SQL server. The leader runs it as a child process, and all agents with
-// listen.postgres accept its clients.
+// sqlServer is the agent's part in the SQL server. Every server runs it as a child process, which is the primary on the
+// leader and a standby elsewhere. All agents with listen.postgres accept its clients.
 type sqlServer struct {
 	agent   *Agent
 	clients net.Listener
@@ -53,10 +54,21 @@ type sqlServer struct {
 	// ownPassword lets the agent read the catalog.
 	ownPassword string
 
-	// child is set while this agent's child accepts clients. problem says why a leader's does not.
-	child    atomic.Pointer[sqlserver.Process]
-	problem  atomic.Pointer[string]
-	restarts atomic.Int64
+	// process is set while the child accepts orders, and child while it is also the primary.
+	process, child atomic.Pointer[sqlserver.Process]
+	// promoted is set from the start of a promotion until the child is a standby again, and restoring until it is the primary.
+	promoted  atomic.Bool
+	restoring atomic.Pointer[time.Time]
+	// switching counts the planned transfers of the leadership, during which the child is not promoted.
+	switching atomic.Int32
+	reign     atomic.Pointer[reign]
+	// changes is notified after the fields above or the members have changed.
+	changes broadcast
+	// problem is the child's latest failure, until it works again.
+	problem        atomic.Pointer[string]
+	restarts       atomic.Int64
+	certificate    atomic.Pointer[childCertificate]
+	streamsAddress atomic.Pointer[string]
 
 	// relayed has each *relayedSession of a server as a key.
 	relayed sync.Map
@@ -75,6 +87,7 @@ func (a *Agent) openDatabase() (err error) {
 		return nil
 	}
 	s := &sqlServer{agent: a, ownPassword: rand.Text(), queries: make(chan struct{}, maxDatabaseQueries)}
+	s.reign.Store(newReign(""))
 	s.relays.all = map[*relay]struct{}{}
 	if s.clients, err = a.o.Host.At(c.Listen.Postgres); err != nil {
 		return fmt.Errorf("listen.postgres: %w", err)
@@ -98,6 +111,7 @@ func (a *Agent) openDatabase() (err error) {
 	}
 	a.closeListener(s.relayListener)
 	s.meta.Relay = a.advertised(s.relayListener)
+	s.meta.Standbys = true
 	s.meta.MaxFormat = acceptedFormat(a.o.Config.Database.MaxFormat)
 	if a.id != nil {
 		s.relayListener = tls.NewListener(s.relayListener, a.serverTLS(certs.Server, certs.Agent))

@@ -41,6 +41,14 @@ func (s *sqlServer) inSession(from, password, name string, run func(remote.Optio
 
 // Catalog implements web.Database.
 func (s *sqlServer) Catalog(ctx context.Context) (api.Catalog, error) {
+	all, err := s.describeAll(ctx)
+	if err == nil {
+		all.Standbys = s.standbys(ctx, s.otherServers())
+	}
+	return all, err
+}
+
+func (s *sqlServer) describeAll(ctx context.Context) (api.Catalog, error) {
 	all := api.Catalog{Agent: s.agent.node.Name, Databases: []api.Database{}}
 	err := s.eachDatabase(ctx, func(name string) error {
 		d, err := s.describe(ctx, name)

@@ -23,23 +23,27 @@ const (
 	startupTimeout = 10 * time.Second
 	// takeoverTimeout is how long a client waits for the SQL server to start, or to move to another agent.
 	takeoverTimeout = 15 * time.Second
+	// spareConnections leave room for the standbys, whatever the limit on clients.
+	spareConnections = 256
 )
 
-// serve starts the listeners, each of which sends its outcome.
+// serve starts the child, and the listeners, each of which sends its outcome.
 func (s *sqlServer) serve(ctx context.Context, served chan<- error) {
 	s.agent.wg.Go(func() { served <- s.accept(ctx, s.clients, s.serveClient) })
 	if s.relayListener != nil {
 		s.agent.wg.Go(func() { served <- s.accept(ctx, s.relayListener, s.serveRelay) })
+		s.agent.wg.Go(func() { s.watchLeader(ctx) })
+		s.agent.wg.Go(func() { s.supervise(ctx) })
 	}
 }
 
-// accept handles connections until ctx ends. It holds at most twice as many as the SQL server allows, so that clients
+// accept handles connections until ctx ends. It holds about twice as many as the SQL server allows, so that clients
 // beyond that limit still get the server's error, and cancel requests get through.
 func (s *sqlServer) accept(ctx context.Context, l net.Listener, handle func(context.Context, net.Conn)) error {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // Accept reports it.
-	held := make(chan struct{}, 2*s.agent.o.Config.Database.MaxConnections)
+	held := make(chan struct{}, 2*s.agent.o.Config.Database.MaxConnections+spareConnections)
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -64,10 +68,14 @@ func (s *sqlServer) accept(ctx context.Context, l net.Listener, handle func(cont
 	}
 }
 
-// serveClient gives a client's socket to the child if that is on this agent, and otherwise relays the client's traffic.
+// serveClient gives a client's socket to the child if that is the primary, and otherwise relays the client's traffic.
 func (s *sqlServer) serveClient(ctx context.Context, conn net.Conn) {
+	if standby := s.readableStandby(ctx); standby != nil {
+		s.route(ctx, conn, standby)
+		return
+	}
 	var server net.Conn
-	unavailable := awaitSQLServer(ctx, func() (err error) {
+	unavailable := s.awaitSQLServer(ctx, func() (err error) {
 		if socket, ok := conn.(*net.TCPConn); ok {
 			if child := s.child.Load(); child != nil {
 				return child.Pass(socket)
@@ -89,15 +97,22 @@ func (s *sqlServer) serveClient(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// awaitSQLServer repeats an attempt to reach the SQL server.
-func awaitSQLServer(ctx context.Context, try func() error) error {
+// awaitSQLServer repeats an attempt to reach the SQL server, at once when the leader or the child has changed.
+func (s *sqlServer) awaitSQLServer(ctx context.Context, try func() error) error {
 	deadline := time.Now().Add(takeoverTimeout)
 	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 	for {
+		changed := s.changes.next()
 		err := try()
 		if err == nil {
 			return nil
-		} else if time.Now().After(deadline) || backoff.Wait(ctx) != nil {
+		}
+		select {
+		case <-changed:
+		case <-time.After(backoff.Next()):
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil || time.Now().After(deadline) {
 			return fmt.Errorf("the SQL server is unavailable: %w", err)
 		}
 	}
@@ -164,6 +179,11 @@ func (c peekedConn) refuse(code, message string) {
 	if header, err := c.input.Peek(4); err == nil {
 		_, _ = c.input.Discard(int(min(binary.BigEndian.Uint32(header), maxStartup)))
 	}
+	c.fail(code, message)
+}
+
+// fail sends an error that ends the connection.
+func (c peekedConn) fail(code, message string) {
 	e := pgproto3.ErrorResponse{Severity: "FATAL", SeverityUnlocalized: "FATAL", Code: code, Message: message}
 	if encoded, err := e.Encode(nil); err == nil {
 		_, _ = c.Write(encoded)

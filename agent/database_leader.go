@@ -1,119 +1,34 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
+	"net/http"
 	"os"
-	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/connector/stream"
 	"github.com/weirflow/weir/database"
-	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 	"github.com/weirflow/weir/runtime/executor"
 	"github.com/weirflow/weir/web"
 	"github.com/weirflow/weir/web/token"
 )
 
-// stableAfter is how long a child must run to reset the restart backoff.
-const stableAfter = 30 * time.Second
-
-// leadDatabase runs the SQL server as a child process while this server is the Raft leader, and restarts it with
-// backoff.
-//
-// Raft leadership only selects the server; it does not guarantee a single writer, because a deposed leader may be
-// frozen or partitioned. The storage guarantees that: a new child fences its predecessor, which can then commit nothing
-// more. Every server must therefore use the same storage and key, so runChild refuses to start if their checksums
-// differ.
-func (a *Agent) leadDatabase(ctx context.Context) {
-	s := a.database
-	if s == nil {
-		if slices.ContainsFunc(a.members(), func(m gossip.Member) bool { return m.Database.Relay != "" }) {
-			a.log.Error("the databases are unavailable while this server leads: set listen.postgres, and restart it")
-		}
-		return
-	}
-	defer s.problem.Store(nil)
-	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
-	for {
-		started := time.Now()
-		err := s.runChild(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		if time.Since(started) > stableAfter {
-			backoff.Reset()
-		}
-		s.problem.Store(new(err.Error()))
-		s.restarts.Add(1)
-		delay := backoff.Next()
-		a.log.Error("the SQL server is unavailable", "err", err, "retry_in", delay)
-		if retry.Sleep(ctx, delay) != nil {
-			return
-		}
-	}
-}
-
-// runChild runs the child until it exits or ctx ends. Its error is never nil.
-func (s *sqlServer) runChild(ctx context.Context) error {
-	a, c := s.agent, &s.agent.o.Config
-	if err := a.checkDatabaseAgreement(); err != nil {
-		return err
-	}
-	credentials, err := a.credentials()
-	if err != nil {
-		return err
-	}
-	work := a.dir(databaseWorkDir)
-	child := sqlserver.Config{
-		Storage: s.storage, Work: filepath.Join(work, "jobs"), Memory: int64(c.Database.Memory), MaxConnections: c.Database.MaxConnections, SecretKey: s.key,
-		Policy: a.sqlPolicy(credentials), TLS: a.id != nil, Passwords: a.tokens != nil, LogJSON: c.Log.Format == "json",
-		Lease: 2 * time.Duration(c.Lease), Dir: a.o.WorkingDir,
-	}
-	if err := errors.Join(child.LogLevel.UnmarshalText([]byte(cmp.Or(c.Log.Level, "info"))), os.RemoveAll(work), s.makeChildDir(work)); err != nil {
-		return err
-	}
-	if a.streams != nil {
-		var stop func()
-		if child.Streams, stop, err = s.serveStreams(ctx); err != nil {
-			return err
-		}
-		defer stop()
-	}
-	p, err := sqlserver.Start(sqlserver.Command{Program: a.o.Program, Dir: work, User: a.user.Credential()})
-	if err != nil {
-		return err
-	}
-	recovering := "it has been restoring the databases since " + time.Now().UTC().Format(time.RFC3339) + "; connect again in a moment"
-	if before := s.problem.Load(); before != nil {
-		recovering += " (it was restarted after: " + *before + ")"
-	}
-	s.problem.Store(&recovering)
-	defer s.child.Store(nil)
-	defer context.AfterFunc(ctx, func() { s.child.CompareAndSwap(p, nil) })()
-	return p.Run(ctx, child, childRequests{s}, func() {
-		s.problem.Store(nil)
-		s.child.Store(p)
-		a.log.Info("the SQL server is ready", "pid", p.PID())
-	})
-}
-
 // childStreamRate does not limit the child, whose clients have limits of their own.
 const childStreamRate = 1 << 30
 
-// serveStreams gives the child access to the streams, which the leader serves too. A private listener on loopback,
+// serveStreams gives the child access to the streams. A private listener on loopback,
 // with a token of its own, spares the child a client certificate and the cost of TLS. It outlasts ctx, so that the
-// child's jobs can stop in order.
+// child's jobs can stop in order. A follower forwards the requests to the leader's listener, which has the same token.
 func (s *sqlServer) serveStreams(ctx context.Context) (_ *stream.Connection, stop func(), err error) {
 	a := s.agent
 	file := a.dir(databaseTokenFile)
@@ -123,11 +38,13 @@ func (s *sqlServer) serveStreams(ctx context.Context) (_ *stream.Connection, sto
 		}
 	}
 	// The holds of sources require the grant manage.
-	secret, err := token.Create(file, "sql-server", token.Read, time.Now(), time.Time{}, "consume:*", "produce:*", "create:*", "manage:*")
+	secret, err := token.CreateFromSecret(s.derive("streams"), file, "sql-server", token.Read, time.Now(), "consume:*", "produce:*", "create:*", "manage:*")
 	if err != nil {
 		return nil, nil, err
 	}
 	o := web.Options{Streams: a.streams.forHTTP, Log: a.log, Audit: slog.New(slog.DiscardHandler), Rate: childStreamRate, Burst: childStreamRate}
+	tunnel := &http.Transport{DialContext: s.dialStreams, DialTLSContext: s.dialStreams, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute}
+	o.Forward = tunnel
 	if o.Tokens, err = token.Open(file, nil, nil); err != nil {
 		return nil, nil, err
 	}
@@ -142,7 +59,31 @@ func (s *sqlServer) serveStreams(ctx context.Context) (_ *stream.Connection, sto
 			a.log.Error("the SQL server cannot reach the streams", "err", err)
 		}
 	})
-	return &stream.Connection{Address: "http://" + l.Addr().String(), Credentials: secret}, func() { cancel(); serving.Wait() }, nil
+	s.streamsAddress.Store(new(l.Addr().String()))
+	stop = func() {
+		s.streamsAddress.Store(nil)
+		cancel()
+		serving.Wait()
+		tunnel.CloseIdleConnections()
+	}
+	return &stream.Connection{Address: "http://" + l.Addr().String(), Credentials: secret}, stop, nil
+}
+
+// dialStreams connects to the leader's private listener through its relay port, which provides TLS.
+func (s *sqlServer) dialStreams(ctx context.Context, _, _ string) (conn net.Conn, err error) {
+	err = s.awaitSQLServer(ctx, func() (err error) {
+		conn, err = s.dialLeader(ctx, serviceStreams)
+		return err
+	})
+	return conn, err
+}
+
+func (s *sqlServer) dialOwnStreams(ctx context.Context) (net.Conn, error) {
+	address := s.streamsAddress.Load()
+	if address == nil || s.agent.streams.open.Load() == nil {
+		return nil, errStreamsNotOpen
+	}
+	return s.agent.o.Host.dial(ctx, *address)
 }
 
 // childRequests implements [sqlserver.Agent].
@@ -169,9 +110,26 @@ func (s childRequests) Authenticate(from, password string) (sqlserver.Client, er
 	return sqlserver.Client{}, errors.New(refusal.Message)
 }
 
+// childCertificate is the one that the child presents to clients.
+type childCertificate struct {
+	pair    certs.Pair
+	issued  time.Time
+	version uint64 // of the agent's certificate files
+}
+
 func (s childRequests) Certificate() (cert, key []byte, err error) {
-	pair, err := s.agent.id.Listener("sql-server", 24*time.Hour)
-	return pair.Cert, pair.Key, err
+	a := s.agent
+	a.id.Role() // checks the files for changes
+	version := a.certsVersion.Load()
+	c := s.certificate.Load()
+	if c == nil || c.version != version || time.Since(c.issued) > time.Minute {
+		c = &childCertificate{issued: time.Now(), version: version}
+		if c.pair, err = a.id.Listener("sql-server", 24*time.Hour); err != nil {
+			return nil, nil, err
+		}
+		s.certificate.Store(c)
+	}
+	return c.pair.Cert, c.pair.Key, nil
 }
 
 // secretUser stands for the SQL server in a file NAME.tokens. No token can have this name.
@@ -183,7 +141,10 @@ func (s childRequests) Secret(name string) (string, error) {
 
 var errStreamsNotOpen = errors.New("the streams are unavailable; try again in a moment")
 
-func (s childRequests) ClusterStreams() (all []database.ClusterStream, _ error) {
+func (s *sqlServer) ownStreams() (all []database.ClusterStream, _ error) {
+	if s.agent.streams == nil {
+		return nil, errStreamsNotOpen
+	}
 	open := s.agent.streams.open.Load()
 	if open == nil {
 		return nil, errStreamsNotOpen
@@ -204,19 +165,6 @@ func (s childRequests) ClusterJobs() (all []database.ClusterJob) {
 		all = append(all, database.ClusterJob{Name: j.Spec().Name, State: string(j.Status), Detail: api.Shorten(j.Reason, maxDetail)})
 	}
 	return all
-}
-
-func (s childRequests) Streams() (names []string, err error) {
-	open := s.agent.streams.open.Load()
-	if open == nil {
-		return nil, errStreamsNotOpen
-	}
-	for _, st := range open.Log.Streams() {
-		if open.Latest(st.Name+"-value") != 0 {
-			names = append(names, st.Name)
-		}
-	}
-	return names, nil
 }
 
 func (s childRequests) Audit(e sqlserver.Event) {

@@ -13,10 +13,12 @@ import (
 )
 
 var (
-	databaseServing    = agentDesc("database_serving", "1 while this server's SQL server answers queries; otherwise 0. Only that server reports the metrics of the databases and their objects.")
+	databaseServing    = agentDesc("database_serving", "1 while this server's SQL server is the primary and answers queries; otherwise 0. Only that server reports the metrics of the databases and their objects.")
 	databaseRestarts   = agentDesc("database_restarts_total", "Times that this server's SQL server has exited or failed to start.")
 	databaseCheckpoint = agentDesc("database_checkpoint", "Number of the database's latest checkpoint.", "database")
 	databaseFailing    = agentDesc("database_failing", "1 while the database cannot commit checkpoints; otherwise 0.", "database")
+	standbyReady       = agentDesc("database_standby_ready", "1 while this server's standby follows the primary and has caught up; otherwise 0. It is absent on the leader.")
+	standbyLag         = agentDesc("database_standby_lag_seconds", "Time by which this server's standby is behind the primary. It is absent on the leader.")
 	objectState        = agentDesc("database_object_state", "1, with the current state of the table, source, materialized view, index or sink as a label.", "database", "schema", "name", "kind", "state")
 )
 
@@ -73,7 +75,7 @@ type databaseCollector struct{ *sqlServer }
 
 // Describe lists the families.
 func (databaseCollector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{databaseServing, databaseRestarts, databaseCheckpoint, databaseFailing, objectState} {
+	for _, d := range []*prometheus.Desc{databaseServing, databaseRestarts, databaseCheckpoint, databaseFailing, standbyReady, standbyLag, objectState} {
 		to <- d
 	}
 	for _, m := range objectMetrics {
@@ -97,9 +99,14 @@ func (c databaseCollector) Collect(to chan<- prometheus.Metric) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
-	catalog, err := c.Catalog(ctx)
+	catalog, err := c.describeAll(ctx)
 	truth(databaseServing, err == nil)
 	send(databaseRestarts, prometheus.CounterValue, float64(c.restarts.Load()))
+	if !c.agent.Leads() {
+		standby := c.ownStandby(ctx)
+		truth(standbyReady, standby.Ready)
+		send(standbyLag, prometheus.GaugeValue, standby.LagSeconds)
+	}
 	for _, d := range catalog.Databases {
 		send(databaseCheckpoint, prometheus.GaugeValue, float64(d.Checkpoint), d.Name)
 		truth(databaseFailing, d.Error != "", d.Name)

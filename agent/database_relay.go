@@ -2,9 +2,9 @@ package agent
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -15,12 +15,14 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/internal/node/sqljob/sqlserver"
 	"github.com/weirflow/weir/web"
 )
 
 // A connection to a relay port begins with a line that has the client's address and, except in release 0.3.0,
 // relayVia and the id of the relaying agent. The server answers with an empty line and the PostgreSQL protocol follows,
-// or with the reason why it cannot serve the client. Relays grant nothing: the child authenticates each client.
+// or with the reason why it cannot serve the client. Relays grant nothing: the child authenticates each client. Between
+// servers, the line may name a [relayService] instead of a client.
 const (
 	relayVia     = " via "
 	relayTimeout = 2 * time.Second
@@ -36,7 +38,12 @@ type relay struct {
 	net.Conn
 	owner *sqlServer
 	to    string // the agent's id
+	// toLeader indicates that the connection is of no use once another server leads.
+	toLeader bool
+	input    *bufio.Reader
 }
+
+func (r *relay) Read(p []byte) (int, error) { return r.input.Read(p) }
 
 // Close may be called more than once.
 func (r *relay) Close() error {
@@ -55,15 +62,21 @@ func (r *relay) CloseWrite() error {
 }
 
 // Dial implements web.Database.
-func (s *sqlServer) Dial(ctx context.Context, from string) (conn net.Conn, err error) {
-	err = awaitSQLServer(ctx, func() (err error) {
-		conn, err = s.dialOnce(ctx, from)
-		return err
-	})
+func (s *sqlServer) Dial(ctx context.Context, from string) (net.Conn, error) {
+	conn, err := s.dial(ctx, from)
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "%v", err)
 	}
 	return conn, nil
+}
+
+// dial connects a client to the primary.
+func (s *sqlServer) dial(ctx context.Context, from string) (conn net.Conn, err error) {
+	err = s.awaitSQLServer(ctx, func() (err error) {
+		conn, err = s.dialOnce(ctx, from)
+		return err
+	})
+	return conn, err
 }
 
 func (s *sqlServer) dialOnce(ctx context.Context, from string) (net.Conn, error) {
@@ -72,7 +85,7 @@ func (s *sqlServer) dialOnce(ctx context.Context, from string) (net.Conn, error)
 		return conn, nil
 	}
 	for _, m := range s.possibleLeaders() {
-		conn, dialErr := s.dialRelay(ctx, m, from)
+		conn, dialErr := s.dialRelay(ctx, m, from, true)
 		if dialErr == nil {
 			return conn, nil
 		} else if !errors.Is(dialErr, errNoSQLLeader) {
@@ -83,15 +96,24 @@ func (s *sqlServer) dialOnce(ctx context.Context, from string) (net.Conn, error)
 }
 
 func (s *sqlServer) dialChild(from string) (net.Conn, error) {
+	child, err := s.primary()
+	if err != nil {
+		return nil, err
+	}
+	return child.Dial(from)
+}
+
+// primary returns this agent's child if that is the primary.
+func (s *sqlServer) primary() (*sqlserver.Process, error) {
 	if child := s.child.Load(); child != nil {
-		return child.Dial(from)
+		return child, nil
 	} else if !s.agent.Leads() {
 		return nil, errNoSQLLeader
 	}
-	return nil, errors.New(*cmp.Or(s.problem.Load(), new("it is starting")))
+	return nil, s.unavailable()
 }
 
-// possibleLeaders returns the other agents that may run the child. Only a server knows which of them leads.
+// possibleLeaders returns the other agents that may run the primary. Only a server knows which of them leads.
 func (s *sqlServer) possibleLeaders() []gossip.Member {
 	a, leader := s.agent, ""
 	if a.raft != nil {
@@ -105,10 +127,13 @@ func (s *sqlServer) possibleLeaders() []gossip.Member {
 	})
 }
 
-func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string) (net.Conn, error) {
+func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string, toLeader bool) (net.Conn, error) {
 	a := s.agent
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
+	if r := s.reign.Load(); toLeader && r.leader == string(to.Node.ID) { // A frozen leader does not answer.
+		defer context.AfterFunc(r.ctx, cancel)()
+	}
 	conn, err := a.o.Host.dial(ctx, to.Database.Relay)
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
@@ -116,14 +141,16 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 	if a.id != nil {
 		conn = tls.Client(conn, a.clientTLS(certs.Server))
 	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
+	input := bufio.NewReaderSize(conn, 2*maxRelayLine)
 	var reason []byte
-	if err = conn.SetDeadline(time.Now().Add(relayTimeout)); err == nil {
-		_, err = fmt.Fprintln(conn, from+relayVia+string(a.node.ID))
+	if _, err = fmt.Fprintln(conn, from+relayVia+string(a.node.ID)); err == nil {
+		reason, err = input.ReadSlice('\n')
 	}
-	if err == nil { // Nothing follows the line until the client speaks.
-		reason, err = bufio.NewReaderSize(conn, 2*maxRelayLine).ReadSlice('\n')
+	if !stop() {
+		err = context.Cause(ctx)
 	}
-	if err = cmp.Or(err, conn.SetDeadline(time.Time{})); err != nil {
+	if err != nil {
 		err = fmt.Errorf("%s cannot reach %s: %w", a.node.Name, to.Node.Name, err)
 	} else if string(reason) == errNoSQLLeader.Error()+"\n" {
 		err = errNoSQLLeader
@@ -134,14 +161,14 @@ func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string
 		_ = conn.Close() // The error above says more.
 		return nil, err
 	}
-	r := &relay{conn, s, string(to.Node.ID)}
+	r := &relay{conn, s, string(to.Node.ID), toLeader, input}
 	s.relays.Lock()
 	defer s.relays.Unlock()
 	s.relays.all[r] = struct{}{}
 	return r, nil
 }
 
-// serveRelay connects another agent's client to the child.
+// serveRelay connects another agent's client to the child, or provides a service.
 func (s *sqlServer) serveRelay(ctx context.Context, conn net.Conn) {
 	if conn.SetDeadline(time.Now().Add(relayTimeout)) != nil {
 		return
@@ -152,9 +179,14 @@ func (s *sqlServer) serveRelay(ctx context.Context, conn net.Conn) {
 		return
 	}
 	from, via, _ := strings.Cut(strings.TrimSpace(string(line)), relayVia)
-	child, err := s.dialChild(from)
+	child, answer, err := s.openRelayed(ctx, conn, from)
 	if err != nil {
 		_, _ = fmt.Fprintln(conn, strings.ReplaceAll(api.Shorten(err.Error(), maxRelayLine), "\n", "; ")) // The peer tries again anyway.
+		return
+	} else if child == nil {
+		if _, err := fmt.Fprintln(conn); err == nil {
+			_ = json.NewEncoder(conn).Encode(answer) // The peer notices a failure.
+		}
 		return
 	}
 	defer child.Close()
@@ -199,7 +231,7 @@ func (s *sqlServer) dropStaleRelays() {
 	var stale []*relay
 	s.relays.Lock()
 	for r := range s.relays.all {
-		if !slices.ContainsFunc(current, func(m gossip.Member) bool { return string(m.Node.ID) == r.to }) {
+		if r.toLeader && !slices.ContainsFunc(current, func(m gossip.Member) bool { return string(m.Node.ID) == r.to }) {
 			stale = append(stale, r)
 		}
 	}

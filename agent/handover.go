@@ -77,6 +77,8 @@ func (a *Agent) transferLeadership(ctx context.Context, candidates []gossip.Memb
 		return gossip.Member{}, err
 	}
 	defer end()
+	resume := a.database.stepDown(ctx, candidates)
+	defer resume()
 	for _, to := range candidates {
 		a.log.Info("transferring the leadership", "to", to.Node.Name, "why", why)
 		err = a.raft.TransferTo(ctx, string(to.Node.ID))

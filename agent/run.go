@@ -131,8 +131,7 @@ func (a *Agent) reconcile(ctx context.Context) {
 			}
 		}
 		if a.database != nil {
-			a.database.dropStaleRelays()
-			a.database.endLostSessions()
+			a.database.reconcile()
 		}
 		select {
 		case <-tick.C:

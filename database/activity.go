@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -24,13 +25,17 @@ type sessionTable struct {
 	lastID int32
 }
 
-// add gives a connection its process ID.
+// add gives a connection its process ID. The servers of a cluster count from random numbers, so that their IDs differ.
 func (t *sessionTable) add(c *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.conns == nil {
 		t.conns = map[int32]*Conn{}
+		if c.d.server.o.Peers != nil {
+			t.lastID = rand.Int32()
+		}
 	}
+	c.id = c.options.processID
 	for c.id == 0 || t.conns[c.id] != nil {
 		t.lastID = t.lastID%math.MaxInt32 + 1
 		c.id = t.lastID
@@ -131,22 +136,16 @@ func (c *Conn) IdleTimeout() (time.Duration, *Error) {
 	return c.settings.idleInTransactionTimeout, errIdleInTransaction
 }
 
-// backends implements [pgcatalog.Backends] for a connection. It uses only what is immutable or has a mutex.
-type backends struct{ viewer *Conn }
-
-func (b backends) List() (all []pgcatalog.Backend) {
-	for _, c := range b.viewer.d.server.sessions.all() {
+// describe returns the rows of pg_stat_activity. It uses only what is immutable or has a mutex.
+func (t *sessionTable) describe() (all []pgcatalog.Backend) {
+	for _, c := range t.all() {
 		a := &c.activity
 		a.Lock()
 		one := pgcatalog.Backend{ProcessID: c.id, DatabaseID: c.d.id, Database: c.d.name, User: c.options.User, Start: c.connected,
 			Application: a.settings.value("application_name"), State: stateNames[a.status], Query: a.query,
 			TransactionStart: a.transactionStart, QueryStart: a.queryStart, StateChange: a.stateChange}
 		a.Unlock()
-		if b.viewer.options.ReadOnly && c != b.viewer {
-			one.Query = "<insufficient privilege>"
-		} else {
-			one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, connector.IsSecretOption, withoutPasswords)
-		}
+		one.Query = parse.Masked(one.Query, len(one.Query) == maxShownQuery, connector.IsSecretOption, withoutPasswords)
 		one.Blocked = c.database().locks.blockers(c.id) != nil
 		one.Committing = c.committing.Load()
 		all = append(all, one)
@@ -154,35 +153,89 @@ func (b backends) List() (all []pgcatalog.Backend) {
 	return all
 }
 
-func (b backends) Blockers(id int32) []int32 {
-	if c := b.viewer.d.server.sessions.get(id); c != nil {
+func (t *sessionTable) blockers(id int32) []int32 {
+	if c := t.get(id); c != nil {
 		return c.database().locks.blockers(id)
 	}
 	return nil
 }
 
-func (b backends) Signal(ctx context.Context, id int32, terminate bool, wait time.Duration) bool {
-	c := b.viewer.d.server.sessions.get(id)
+// signalOutcome is the result of a signal on one server. The greatest is that of the cluster.
+type signalOutcome int
+
+const (
+	signalUnknown signalOutcome = iota
+	signalTimedOut
+	signalDelivered
+)
+
+func (t *sessionTable) signal(ctx context.Context, q peerRequest) signalOutcome {
+	c := t.get(q.ProcessID)
 	switch {
 	case c == nil || c.options.Interrupt == nil:
-		b.viewer.notify("WARNING", "01000", "PID %d is not a connection that can be signalled", id)
-		return false
-	case !terminate:
+		return signalUnknown
+	case !q.Terminate:
 		c.options.Interrupt(errCanceled)
-		return true
+		return signalDelivered
 	}
-	b.viewer.d.log.Info("terminating a connection on request", "pid", id, "requested_by", b.viewer.id)
+	c.database().log.Info("terminating a connection on request", "pid", c.id, "requested_by", q.Viewer)
 	c.options.Interrupt(errTerminated)
-	if wait == 0 {
-		return true
+	if q.Wait == 0 {
+		return signalDelivered
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithTimeout(ctx, q.Wait)
 	defer cancel()
 	select {
 	case <-c.closed:
-		return true
+		return signalDelivered
 	case <-ctx.Done():
-		b.viewer.notify("WARNING", "01000", "the connection with PID %d did not terminate within %s", id, wait)
-		return false
+		return signalTimedOut
 	}
+}
+
+// backends implements [pgcatalog.Backends] for a statement, with the connections to all servers.
+type backends struct {
+	viewer *Conn
+	ctx    context.Context
+}
+
+func (b backends) List() []pgcatalog.Backend {
+	all := b.viewer.database().server.sessions.describe()
+	local := len(all)
+	for _, a := range b.viewer.askOthers(b.ctx, peerRequest{Kind: peerSessions}) {
+		all = append(all, a.Sessions...)
+	}
+	for i := range all {
+		if b.viewer.options.ReadOnly && (i >= local || all[i].ProcessID != b.viewer.id) {
+			all[i].Query = "<insufficient privilege>"
+		}
+	}
+	return all
+}
+
+func (b backends) Blockers(id int32) (all []int32) {
+	if s := b.viewer.database().server; s.IsPrimary() || s.sessions.get(id) != nil { // Only the primary has locks.
+		return s.sessions.blockers(id)
+	}
+	for _, a := range b.viewer.askOthers(b.ctx, peerRequest{Kind: peerBlockers, ProcessID: id}) {
+		all = append(all, a.Blockers...)
+	}
+	return all
+}
+
+func (b backends) Signal(ctx context.Context, id int32, terminate bool, wait time.Duration) bool {
+	q := peerRequest{Kind: peerSignal, ProcessID: id, Viewer: b.viewer.id, Terminate: terminate, Wait: wait}
+	outcome := b.viewer.database().server.sessions.signal(ctx, q)
+	if outcome == signalUnknown {
+		for _, a := range b.viewer.askOthers(ctx, q) {
+			outcome = max(outcome, a.Signal)
+		}
+	}
+	switch outcome {
+	case signalUnknown:
+		b.viewer.notify("WARNING", "01000", "PID %d is not a connection that can be signalled", id)
+	case signalTimedOut:
+		b.viewer.notify("WARNING", "01000", "the connection with PID %d did not terminate within %s", id, wait)
+	}
+	return outcome == signalDelivered
 }

@@ -52,6 +52,8 @@ type Options struct {
 	Embedded bool
 	// Temporary indicates that the storage is deleted afterwards, so that a replication could not resume.
 	Temporary bool
+	// Peers, if set, reaches the other servers of a cluster.
+	Peers Peers
 	// Log receives what concerns no client. Default: nothing is logged.
 	Log *slog.Logger
 
@@ -88,6 +90,9 @@ type ConnOptions struct {
 	// Interrupt, if set, is called by pg_cancel_backend and pg_terminate_backend, on any goroutine. It must cancel the context of the
 	// running statement, if there is one, with the error as the cause. If the error is FATAL, it must also have the connection closed.
 	Interrupt func(*Error)
+
+	// processID is that of a session which has moved here.
+	processID int32
 }
 
 // Error is an error or a notice, with the fields of PostgreSQL's ErrorResponse. Every error of a [Conn] has this type.

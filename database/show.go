@@ -24,7 +24,7 @@ func (r *resolver) show(ctx context.Context, s *parse.Show) (*Result, error) {
 	case "streams":
 		return r.showStreams(ctx)
 	case "jobs":
-		return r.showJobs(ctx), nil
+		return r.showJobs(ctx)
 	}
 	kinds, catalog := shownKinds[s.Name], r.catalog
 	if kinds == nil {
@@ -66,13 +66,23 @@ func (r *resolver) showStreams(ctx context.Context) (*Result, error) {
 	return rows.result("SHOW"), nil
 }
 
-// showJobs lists the replications of the database, and then the jobs of the cluster.
-func (r *resolver) showJobs(ctx context.Context) *Result {
+func (r *resolver) replicationRows() *rowsOf {
 	rows := newRows("name text", "runs_in text", "state text", "detail text")
 	for _, o := range r.catalog.Objects() {
 		if o.Kind == metadata.Job {
 			state, detail := r.d.replicationStatus(o)
 			rows.add(o.Name, "database", state, orNull(detail))
+		}
+	}
+	return rows
+}
+
+// showJobs lists the replications of the database, and then the jobs of the cluster.
+func (r *resolver) showJobs(ctx context.Context) (_ *Result, err error) {
+	rows := r.replicationRows()
+	if rows.chunk.Rows > 0 && r.d.server.jobsAreRemote() {
+		if rows, err = r.primaryRows(ctx, peerJobs, ""); err != nil {
+			return nil, err
 		}
 	}
 	if list := r.d.server.o.ClusterJobs; list != nil {
@@ -84,7 +94,7 @@ func (r *resolver) showJobs(ctx context.Context) *Result {
 			rows.add(j.Name, "cluster", j.State, orNull(j.Detail))
 		}
 	}
-	return rows.result("SHOW")
+	return rows.result("SHOW"), nil
 }
 
 func (r *resolver) showCreate(s *parse.ShowCreate) (*Result, error) {

@@ -22,13 +22,15 @@ func isSystemRelation(schema, name string) bool {
 }
 
 // systemRelation returns the relation of a system schema that has a name, or nil. r.conn is set.
-func (r *resolver) systemRelation(_ context.Context, name []string) (none logical.Table, _ error) {
+func (r *resolver) systemRelation(ctx context.Context, name []string) (none logical.Table, _ error) {
 	if name = r.conn.withoutDatabase(name); len(name) == 1 {
 		name = []string{r.schemaOf(name[0]), name[0]}
 	}
 	switch {
 	case len(name) != 2 || !isSystemRelation(name[0], name[1]):
 		return none, nil
+	case name[0] == monitoringSchema && r.d.server.jobsAreRemote() && slices.Contains(jobRelations, name[1]):
+		return r.primaryRelation(ctx, name[1])
 	case name[0] == monitoringSchema:
 		return r.monitoringRelation(name)
 	}
@@ -79,7 +81,7 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 	settings := c.allSettings()
 	e := pgcatalog.Environment{
 		Catalog: catalog, Databases: c.d.server.databaseObjects(), Database: c.d.name, User: c.options.User, ReadOnly: c.options.ReadOnly,
-		Backends: backends{c}, ProcessID: int(c.id), TemporarySchema: c.temporarySchema(), SearchPath: slices.Clone(c.settings.searchPath),
+		Backends: backends{c, ctx}, ProcessID: int(c.id), TemporarySchema: c.temporarySchema(), SearchPath: slices.Clone(c.settings.searchPath),
 		Settings: func() map[string]string { return settings },
 		Set: func(name, value string, local bool) (string, error) {
 			err := c.set(name, value, local)

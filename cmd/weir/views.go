@@ -81,6 +81,23 @@ func printCatalog(t *tabwriter.Writer, catalog api.Catalog, wide bool) {
 			}
 		}
 	}
+	if len(catalog.Standbys) > 0 {
+		fmt.Fprintf(t, "\nSERVER\tROLE\tLAG\n%s\tprimary\t-\n", display.Line(catalog.Agent))
+	}
+	for _, s := range catalog.Standbys {
+		role := "standby"
+		lag := "-"
+		if !s.Ready {
+			role += " (not ready)"
+		}
+		if s.Ready || s.LagSeconds > 0 {
+			lag = seconds(s.LagSeconds).String()
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\n", display.Line(s.Agent), role, lag)
+		if s.Error != "" {
+			problems = append(problems, s.Agent+": "+s.Error)
+		}
+	}
 	for _, problem := range problems {
 		fmt.Fprintf(t, "\n%s\n", display.Line(problem))
 	}

@@ -57,6 +57,8 @@ type conn struct {
 	skipping bool
 	// reported has the settings as the client knows them.
 	reported map[string]string
+	// executed is the number of statements of the next Query that ran before the session moved here.
+	executed int
 }
 
 // serve handles messages until the connection must be closed, and returns why.
@@ -103,6 +105,9 @@ func (c *conn) serve() error {
 }
 
 func (c *conn) handle(kind byte, body []byte) error {
+	if (kind == 'P' || kind == 'B') && c.mustMove() {
+		return c.move(kind, body, 0)
+	}
 	switch kind {
 	case 'Q':
 		return c.query(body)

@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/subtle"
 	"crypto/tls"
 	"errors"
@@ -37,6 +36,11 @@ type Options struct {
 	// command is its first keyword or, after success, its command tag. text may contain secrets. ctx has the values of
 	// the connection's context.
 	Audit func(ctx context.Context, database, command, text string, err error)
+	// DialPrimary, if set, connects to [Server.ServeMoved] of the primary. A session on a standby moves there when it becomes
+	// read-write. ctx has the values of the connection's context.
+	DialPrimary func(ctx context.Context) (net.Conn, error)
+	// ForwardCancel, if set, receives the cancel requests that match no connection, for [Server.Cancel] of the other servers.
+	ForwardCancel func(ctx context.Context, id uint32, key []byte)
 }
 
 const (
@@ -112,7 +116,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 // ServeConn serves one connection until the client leaves or ctx ends, and closes it. If the cause of ctx is a
 // [*database.Error], the client receives that. nc counts as encrypted if it is a [*tls.Conn], or has a method Encrypted
 // that returns true.
-func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
+func (s *Server) ServeConn(ctx context.Context, nc net.Conn) { s.serveConn(ctx, nc, (*conn).start) }
+
+func (s *Server) serveConn(ctx context.Context, nc net.Conn, start func(*conn) error) {
 	c := &conn{server: s, net: nc, raw: nc, in: reader{budget: &s.large}}
 	c.life, c.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer c.close()
@@ -126,7 +132,7 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 	nc.SetDeadline(time.Now().Add(s.startupTimeout))
 	defer context.AfterFunc(ctx, func() { c.interrupt(reasonOf(ctx)) })()
 
-	err := c.start()
+	err := start(c)
 	if err == nil {
 		err = c.serve()
 	}
@@ -141,13 +147,11 @@ func (s *Server) ServeConn(ctx context.Context, nc net.Conn) {
 	}
 }
 
-// register counts the connection, and gives it its cancellation key.
-func (s *Server) register(c *conn, keySize int) error {
-	c.key = make([]byte, keySize)
-	rand.Read(c.key)
+// register counts the connection, and lets cancel requests find it.
+func (s *Server) register(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slot, ok := c.net.(interface{ Reserved() bool }); ok && slot.Reserved() && s.mu.reserved < reservedConnections {
+	if c.wantsReservedSlot() && s.mu.reserved < reservedConnections {
 		c.reserved = true
 		s.mu.reserved++
 	} else if len(s.mu.conns)-s.mu.reserved >= s.options.MaxConnections {
@@ -166,18 +170,23 @@ func (s *Server) tooManyConnections() error {
 func (s *Server) unregister(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.mu.conns[c.id] != c {
+		return
+	}
 	delete(s.mu.conns, c.id)
 	if c.reserved {
 		s.mu.reserved--
 	}
 }
 
-// cancel handles a CancelRequest, which never has an answer.
-func (s *Server) cancel(id uint32, key []byte) {
+// Cancel handles a CancelRequest, and reports whether it matches a connection.
+func (s *Server) Cancel(id uint32, key []byte) bool {
 	s.mu.Lock()
 	c := s.mu.conns[id]
 	s.mu.Unlock()
-	if c != nil && subtle.ConstantTimeCompare(c.key, key) == 1 {
-		c.interrupt(errCanceled)
+	if c == nil || subtle.ConstantTimeCompare(c.key, key) != 1 {
+		return false
 	}
+	c.interrupt(errCanceled)
+	return true
 }

@@ -12,6 +12,8 @@ func (c *conn) query(body []byte) error {
 	if m.Decode(body) != nil {
 		return malformed("Query")
 	}
+	executed := c.executed
+	c.executed = 0
 	c.db.Deallocate("")
 	c.closePortal("")
 	statements, err := c.parseText(m.String)
@@ -22,6 +24,11 @@ func (c *conn) query(body []byte) error {
 	}
 	definitions := c.definitions(m.String, len(statements))
 	for i, s := range statements {
+		if i < executed {
+			continue
+		} else if c.mustMove() {
+			return c.move('Q', body, i)
+		}
 		p := portal{statement: s, definition: definitions[i]}
 		n, err := c.runSimple(&p)
 		if err == nil && i == len(statements)-1 {

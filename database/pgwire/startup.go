@@ -1,9 +1,9 @@
 package pgwire
 
 import (
-	"bufio"
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
@@ -11,7 +11,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -42,8 +41,8 @@ func (c *conn) start() error {
 	case err != nil:
 		return err
 	case version == cancelRequest:
-		if len(body) > 4 {
-			s.cancel(binary.BigEndian.Uint32(body), body[4:])
+		if len(body) > 4 && !s.Cancel(be.Uint32(body), body[4:]) && s.options.ForwardCancel != nil {
+			s.options.ForwardCancel(c.life, be.Uint32(body), body[4:])
 		}
 		return errClosed
 	case version>>16 != 3:
@@ -67,21 +66,27 @@ func (c *conn) start() error {
 	if version == pgproto3.ProtocolVersion32 {
 		keySize = 32
 	}
+	c.key = make([]byte, keySize)
+	rand.Read(c.key)
 	c.send(&pgproto3.AuthenticationOk{})
 	c.database = options.Database
+	options.Replica = s.options.DialPrimary != nil && options.StartsReadOnly() && !c.wantsReservedSlot()
 	options.Notice = c.notice
 	options.Interrupt = c.interrupt
 	if c.db, err = s.options.Server.Connect(options); err != nil {
 		return err
-	} else if err := s.register(c, keySize); err != nil {
+	} else if err := c.enter(); err != nil {
 		return err
 	}
-	c.net.SetDeadline(time.Time{})
-	c.socket = &socket{conn: c.net, life: c.life, end: c.end}
-	c.in.in = bufio.NewReaderSize(c.socket, readBufferSize)
 	c.reportSettings()
 	c.send(&pgproto3.BackendKeyData{ProcessID: c.id, SecretKey: c.key})
 	return c.ready()
+}
+
+// wantsReservedSlot reports whether the client is the agent, which monitors the primary itself.
+func (c *conn) wantsReservedSlot() bool {
+	slot, ok := c.net.(interface{ Reserved() bool })
+	return ok && slot.Reserved()
 }
 
 func (c *conn) encrypted() bool {

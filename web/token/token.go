@@ -100,6 +100,17 @@ func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) 
 
 // CreateWithSCRAM is like Create. derive, unless nil, returns the JSON that verifies the token as a SCRAM password.
 func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants []Grant, derive func(string) ([]byte, error)) (string, error) {
+	var secret [32]byte
+	_, _ = rand.Read(secret[:]) // it never returns an error
+	return create(secret, file, name, role, now, ends, grants, derive)
+}
+
+// CreateFromSecret is like Create for a token without an end, which several servers derive from a secret that they share.
+func CreateFromSecret(secret [32]byte, file, name string, role Role, now time.Time, grants ...Grant) (string, error) {
+	return create(secret, file, name, role, now, time.Time{}, grants, nil)
+}
+
+func create(secret [32]byte, file, name string, role Role, now, ends time.Time, grants []Grant, derive func(string) ([]byte, error)) (string, error) {
 	if !nameForm().MatchString(name) {
 		return "", fmt.Errorf("token: the name %q must consist of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
@@ -109,8 +120,6 @@ func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants [
 	if err := checkGrants(grants); err != nil {
 		return "", err
 	}
-	var secret [32]byte
-	_, _ = rand.Read(secret[:]) // it never returns an error
 	text := prefix + base64.RawURLEncoding.EncodeToString(secret[:])
 	var credentials []byte
 	if derive != nil {

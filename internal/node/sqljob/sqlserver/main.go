@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -39,8 +40,17 @@ type child struct {
 	tls struct {
 		sync.Mutex
 		certificate *tls.Certificate
-		fetched     time.Time
+		pem         string
 	}
+	// asides has a channel for each asideSocket that is awaited, by its id.
+	asides    sync.Map
+	lastAside atomic.Uint64
+}
+
+// socket is one that the agent has passed.
+type socket struct {
+	conn net.Conn
+	kind socketKind
 }
 
 // Main is the main function of the child, and returns its exit code.
@@ -64,7 +74,7 @@ func Main(drivers Drivers) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	// Nothing is awaited after the agent has died, because its next child will use the same directory.
-	accepted := make(chan net.Conn)
+	accepted := make(chan socket)
 	ended := make(chan error, 2)
 	go func() { ended <- c.receiveClients(unix, accepted) }()
 	go func() { ended <- c.run(ctx, drivers, accepted) }()
@@ -88,11 +98,12 @@ func (c *child) ask(q request) (r response, err error) {
 
 // fail tells the agent why the process is about to exit. The agent logs that, and tells clients.
 func (c *child) fail(err error) error {
+	c.reportIfUnwritable(err)
 	_, _ = c.ask(request{Kind: askFailed, Text: err.Error()}) // An agent that has died needs no reason.
 	return err
 }
 
-func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Conn) error {
+func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan socket) error {
 	if c.config.Dir != "" {
 		if err := os.Chdir(c.config.Dir); err != nil {
 			return c.fail(err)
@@ -114,6 +125,11 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Co
 		o.Streams = c.streams
 		o.ClusterStreams = c.clusterStreams
 	}
+	if c.config.StandbyStorage != "" {
+		o.Location = c.config.StandbyStorage
+		o.DialPrimary = c.dialToFollow
+		o.Peers = c
+	}
 	db, err := database.Open(ctx, o)
 	if err != nil {
 		return c.fail(err)
@@ -128,13 +144,17 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan net.Co
 }
 
 // serve returns when ctx has ended and all connections are closed, or as soon as the database has failed.
-func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan net.Conn) error {
+func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan socket) error {
 	o := pgwire.Options{Server: db, Log: c.log, MaxConnections: c.config.MaxConnections, RequireTLS: c.config.TLS, Audit: c.audit}
 	if c.config.TLS {
 		o.TLS = &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, GetCertificate: c.certificate}
 	}
 	if c.config.Passwords {
 		o.Authenticate = c.authenticate
+	}
+	if c.config.StandbyStorage != "" {
+		o.DialPrimary = c.dialToMove
+		o.ForwardCancel = c.forwardCancel
 	}
 	wire := pgwire.New(o)
 	if _, err := c.ask(request{Kind: askReady}); err != nil {
@@ -146,8 +166,8 @@ func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan 
 		select {
 		case err := <-exhausted:
 			return err
-		case conn := <-accepted:
-			sessions.Go(func() { serveSession(ctx, wire, conn) })
+		case s := <-accepted:
+			sessions.Go(func() { c.serveSocket(ctx, db, wire, s) })
 		case <-db.Done():
 			return db.Err()
 		case <-ctx.Done():
@@ -157,8 +177,22 @@ func (c *child) serve(ctx context.Context, db *database.Server, accepted <-chan 
 	}
 }
 
+func (c *child) serveSocket(ctx context.Context, db *database.Server, wire *pgwire.Server, s socket) {
+	defer s.conn.Close()
+	switch s.kind {
+	case clientSocket:
+		serveSession(ctx, wire, s.conn)
+	case orderSocket:
+		c.obey(ctx, db, s.conn)
+	case peerSocket:
+		if err := servePeer(ctx, db, wire, s.conn); err != nil {
+			c.log.Debug("a connection of another server has ended", "err", err)
+		}
+	}
+}
+
 // receiveClients receives sockets until the agent is gone.
-func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) error {
+func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- socket) error {
 	origin, control := make([]byte, originSize), make([]byte, syscall.CmsgSpace(4))
 	for {
 		n, controlSize, err := c.awaitMessage(agent, origin, control)
@@ -168,7 +202,8 @@ func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) er
 		if err != nil {
 			return err
 		}
-		from := strings.TrimRight(string(origin), "\x00")
+		kind := socketKind(origin[originSize-1])
+		from := strings.TrimRight(string(origin[:originSize-1]), "\x00")
 		if controlSize == 0 && from == heartbeat {
 			if c.config.AnswerHeartbeats {
 				_, _ = agent.Write([]byte{0}) // If the agent has died, the next read fails.
@@ -176,14 +211,17 @@ func (c *child) receiveClients(agent *net.UnixConn, accepted chan<- net.Conn) er
 			continue
 		}
 		conn, err := receivedSocket(control[:controlSize])
-		if err != nil {
+		if waiting, ok := c.asides.Load(from); ok && kind == asideSocket {
+			waiting.(chan net.Conn) <- conn
+			continue
+		} else if err != nil {
 			c.log.Warn("cannot accept a client", "err", err)
 			continue
 		}
 		if from != "" {
 			conn = relayed{conn, address(from)}
 		}
-		go func() { accepted <- conn }() // A server that is stopping takes no more, and the agent's death must still be noticed.
+		go func() { accepted <- socket{conn, kind} }() // A server that is stopping takes no more, and the agent's death must still be noticed.
 	}
 }
 
@@ -208,8 +246,10 @@ func receivedSocket(control []byte) (net.Conn, error) {
 			return adopt(fds[0])
 		}
 	}
-	return nil, errors.New("the process has too many open files; raise the agent's limit (ulimit -n)")
+	return nil, errTooManyFiles
 }
+
+var errTooManyFiles = errors.New("the process has too many open files; raise the agent's limit (ulimit -n)")
 
 // relayed is a connection that an agent has decrypted.
 type relayed struct {
@@ -230,24 +270,22 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// certificateAge is how long the child uses a certificate before it asks for one that reflects the agent's files.
-const certificateAge = time.Minute
-
+// certificate asks the agent for each handshake, so that a new certificate takes effect as soon as on the agent's own ports.
 func (c *child) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.tls.Lock()
 	defer c.tls.Unlock()
-	if c.tls.certificate == nil || time.Since(c.tls.fetched) > certificateAge {
-		r, err := c.ask(request{Kind: askCertificate})
-		if err != nil {
-			c.log.Error("cannot get a certificate for clients", "err", err)
-			return nil, err
-		}
+	r, err := c.ask(request{Kind: askCertificate})
+	if err != nil {
+		c.log.Error("cannot get a certificate for clients", "err", err)
+		return nil, err
+	}
+	if r.Values[0] != c.tls.pem {
 		pair, err := tls.X509KeyPair([]byte(r.Values[0]), []byte(r.Values[1]))
 		if err != nil {
 			return nil, err
 		}
 		c.tls.certificate = &pair
-		c.tls.fetched = time.Now()
+		c.tls.pem = r.Values[0]
 	}
 	return c.tls.certificate, nil
 }
@@ -261,8 +299,8 @@ func (c *child) secret(name string) (string, bool) {
 	return r.Values[0], true
 }
 
-func (c *child) streams(context.Context) ([]string, error) {
-	r, err := c.ask(request{Kind: askStreams})
+func (c *child) streams(ctx context.Context) ([]string, error) {
+	r, err := c.askLeader(ctx, request{Kind: askStreams})
 	return r.Values, err
 }
 
@@ -273,8 +311,8 @@ func (c *child) streamConnection() (stream.Connection, error) {
 	return *c.config.Streams, nil
 }
 
-func (c *child) clusterStreams(context.Context) ([]database.ClusterStream, error) {
-	r, err := c.ask(request{Kind: askClusterStreams})
+func (c *child) clusterStreams(ctx context.Context) ([]database.ClusterStream, error) {
+	r, err := c.askLeader(ctx, request{Kind: askClusterStreams})
 	return r.Streams, err
 }
 

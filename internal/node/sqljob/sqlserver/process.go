@@ -108,7 +108,7 @@ func adopt(fd int) (net.Conn, error) {
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // Run configures the child and answers its requests until it exits, and returns why it did. It calls ready when the
-// child accepts clients, and stops the child when ctx ends.
+// child accepts orders, and stops the child when ctx ends.
 func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func()) error {
 	defer p.clients.Close()
 	defer p.requests.Close()
@@ -120,7 +120,7 @@ func (p *Process) Run(ctx context.Context, config Config, a Agent, ready func())
 	stopping.Go(func() { p.sendHeartbeats(min(config.Lease/heartbeatsPerLease, time.Second), exited) })
 	stopping.Go(p.watch)
 	config.AnswerHeartbeats = true
-	failure := answer(newChannel(p.requests), config, a, ready)
+	failure := p.answer(config, a, ready)
 	_ = p.cmd.Process.Kill() // It has exited already, unless it broke the protocol.
 	err := p.cmd.Wait()
 	_ = p.clients.CloseRead() // It ends watch.
@@ -138,7 +138,7 @@ func (p *Process) sendHeartbeats(every time.Duration, exited <-chan struct{}) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		_ = p.send(heartbeat, nil) // A child that has exited needs none.
+		_ = p.send(clientSocket, heartbeat, nil) // A child that has exited needs none.
 		select {
 		case <-exited:
 			return
@@ -180,75 +180,51 @@ func (p *Process) stop(ctx context.Context, exited <-chan struct{}) {
 	}
 }
 
-// answer serves requests until the channel breaks, and returns the failure that the child has reported, if any.
-func answer(c channel, config Config, a Agent, ready func()) (failure string) {
-	for err := c.Encode(config); err == nil; {
-		var q request
-		var r response
-		if err = c.receive(&q); err != nil {
-			break
-		}
-		switch q.Kind {
-		case askReady:
-			ready()
-		case askFailed:
-			failure = q.Text
-		case askAuthenticate:
-			r.Client, err = a.Authenticate(q.Event.From, q.Text)
-		case askCertificate:
-			cert, key, certErr := a.Certificate()
-			r.Values = []string{string(cert), string(key)}
-			err = certErr
-		case askSecret:
-			r.Values = []string{""}
-			r.Values[0], err = a.Secret(q.Text)
-		case askStreams:
-			r.Values, err = a.Streams()
-		case askClusterStreams:
-			r.Streams, err = a.ClusterStreams()
-		case askClusterJobs:
-			r.Jobs = a.ClusterJobs()
-		case askMaxFormat:
-			r.Format = a.MaxFormat()
-		case askAudit:
-			a.Audit(q.Event)
-		}
-		if err != nil {
-			r = response{Error: err.Error()}
-		}
-		err = c.Encode(r)
-	}
-	return failure
-}
-
 // Pass gives the child a client's socket, from which nothing has been read. The caller closes its own copy.
-func (p *Process) Pass(socket syscall.Conn) error { return p.pass(socket, "") }
+func (p *Process) Pass(socket syscall.Conn) error { return p.pass(socket, clientSocket, "") }
 
 // Dial returns a new connection to the child, for a client at an address whose traffic the caller has decrypted.
 func (p *Process) Dial(from string) (net.Conn, error) {
+	return p.dial(clientSocket, cmp.Or(from, "unknown"))
+}
+
+// DialPeer returns a new connection for the child of another server. It gives access to all data, so the caller must have
+// authenticated that server.
+func (p *Process) DialPeer() (net.Conn, error) { return p.dial(peerSocket, "") }
+
+func (p *Process) dial(kind socketKind, from string) (net.Conn, error) {
+	conn, err := p.connect(kind, from)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (p *Process) connect(kind socketKind, from string) (*net.UnixConn, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
 	defer theirs.Close()
-	if err := p.pass(theirs, cmp.Or(from, "unknown")); err != nil {
+	if err := p.pass(theirs, kind, from); err != nil {
 		return nil, errors.Join(err, ours.Close())
 	}
 	return ours, nil
 }
 
-func (p *Process) pass(socket syscall.Conn, from string) error {
+func (p *Process) pass(socket syscall.Conn, kind socketKind, from string) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}
-	controlErr := raw.Control(func(fd uintptr) { err = p.send(from, syscall.UnixRights(int(fd))) })
+	controlErr := raw.Control(func(fd uintptr) { err = p.send(kind, from, syscall.UnixRights(int(fd))) })
 	return errors.Join(controlErr, err)
 }
 
-func (p *Process) send(from string, control []byte) error {
+func (p *Process) send(kind socketKind, from string, control []byte) error {
 	var origin [originSize]byte
 	copy(origin[:], from)
+	origin[originSize-1] = byte(kind)
 	p.sending.Lock()
 	defer p.sending.Unlock()
 	err := p.clients.SetWriteDeadline(time.Now().Add(passWithin))

@@ -3,21 +3,25 @@
 //
 // The two processes share two Unix sockets. Over the first, the agent passes the sockets of clients, which then talk
 // to the child directly. Over the second, it sends the [Config] and answers the child's requests, as lines of JSON.
+// Whatever may wait gets a socket of its own, which is passed over the first: an order of the agent, such as to become
+// the primary; a request that involves another server; and a connection from the child of another server.
 //
 // Invariants:
 //
 //  1. The child opens none of the agent's files, so it can run as executor_user. It asks its [Agent] instead.
 //  2. The child exits when the first socket is closed, which the kernel does when the agent dies.
 //  3. It also exits when nothing arrives there for [Config.Lease]. A frozen agent has lost the leadership by then,
-//     and its child would answer its remaining clients with stale data.
+//     and its child cannot reach the next primary.
 //  4. The child answers each heartbeat with one byte on the first socket. The agent kills a child that has stopped answering.
 package sqlserver
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/weirflow/weir/connector/confine"
@@ -37,7 +41,10 @@ const (
 // Config configures the child.
 type Config struct {
 	// Storage is the directory or URL of the durable data, and Work is a directory for working files.
-	Storage, Work  string
+	Storage, Work string
+	// StandbyStorage takes the place of Storage for a child that starts as a standby, which only agents of release 0.3.0 do not ask
+	// for. If the program is replaced by that release, the child then fails, instead of fencing the primary.
+	StandbyStorage string
 	Memory         int64
 	MaxConnections int
 	SecretKey      []byte
@@ -71,7 +78,7 @@ type Event struct {
 	Database, Text, Error string
 }
 
-// Agent answers the requests of the child, one at a time.
+// Agent answers the requests of the child. The methods with a context are called concurrently.
 type Agent interface {
 	// Authenticate identifies the owner of a password. Its error is shown to the client.
 	Authenticate(from, password string) (Client, error)
@@ -79,14 +86,23 @@ type Agent interface {
 	Certificate() (cert, key []byte, err error)
 	Secret(name string) (string, error)
 	// Streams returns the names of the streams that have a schema.
-	Streams() ([]string, error)
+	Streams(context.Context) ([]string, error)
 	// ClusterStreams and ClusterJobs answer SHOW STREAMS and SHOW JOBS.
-	ClusterStreams() ([]database.ClusterStream, error)
+	ClusterStreams(context.Context) ([]database.ClusterStream, error)
 	ClusterJobs() []database.ClusterJob
 	// MaxFormat answers [database.Options.MaxFormat].
 	MaxFormat() int
 	Audit(Event)
+	// Peers returns the ids of the other servers that should have a child.
+	Peers() []string
+	// DialPeer connects to [Process.DialPeer] of one of them, or of [Primary]. The connection outlasts ctx.
+	DialPeer(ctx context.Context, id string) (net.Conn, error)
+	// CannotWrite reports that the child has failed because of a disk.
+	CannotWrite()
 }
+
+// Primary stands for the server whose child is the primary, which may be this one.
+const Primary = ""
 
 type requestKind string
 
@@ -101,11 +117,15 @@ const (
 	askClusterStreams requestKind = "cluster-streams"
 	askClusterJobs    requestKind = "cluster-jobs"
 	askMaxFormat      requestKind = "max-format"
+	askPeers          requestKind = "peers"
+	askDial           requestKind = "dial"
+	askAside          requestKind = "aside"
+	askCannotWrite    requestKind = "cannot-write"
 )
 
 type request struct {
 	Kind requestKind
-	// Text is a password, the name of a secret or the cause of a failure.
+	// Text is a password, the name of a secret, the id of a server or of an asideSocket, or the cause of a failure.
 	Text  string `json:",omitempty"`
 	Event Event  `json:",omitzero"`
 }
@@ -147,6 +167,17 @@ func (c channel) receive(message any) error {
 // originSize is the size of the message that accompanies a client's socket. For a connection that an agent relays, it
 // has the client's address, padded with zeros. For a client's own socket it has only zeros.
 const originSize = 128
+
+// socketKind is the last byte of that message, which no address reaches.
+type socketKind byte
+
+const (
+	clientSocket socketKind = iota
+	orderSocket
+	peerSocket
+	// asideSocket has been requested with askAside, whose id takes the place of the address.
+	asideSocket
+)
 
 // heartbeat takes the place of the address in a message without a socket.
 const heartbeat = "heartbeat"

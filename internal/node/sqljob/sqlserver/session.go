@@ -28,7 +28,6 @@ type sessionKey struct{}
 func sessionOf(ctx context.Context) *session { return ctx.Value(sessionKey{}).(*session) }
 
 func serveSession(ctx context.Context, wire *pgwire.Server, conn net.Conn) {
-	defer conn.Close()
 	s := &session{}
 	if from := conn.RemoteAddr(); from != nil { // nil if the client has left already
 		s.From = from.String()

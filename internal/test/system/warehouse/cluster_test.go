@@ -131,6 +131,8 @@ type writer struct {
 	mu           sync.Mutex
 	acknowledged []int64
 	failure      error
+	latest       time.Time
+	pause        time.Duration
 }
 
 func (c *cluster) write(through *localcluster.Node) *writer {
@@ -152,6 +154,8 @@ func (c *cluster) write(through *localcluster.Node) *writer {
 				}
 				w.mu.Lock()
 				w.acknowledged = append(w.acknowledged, n)
+				w.pause = max(w.pause, time.Since(w.latest))
+				w.latest = time.Now()
 				w.mu.Unlock()
 			}
 			w.mu.Lock()

@@ -406,6 +406,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_database_standby_ready{instance="s2"}', values: '1 0x20'}
+      - {series: 'weir_database_standby_ready{instance="s3"}', values: '1x21'}
+    alert_rule_test:
+      - {alertname: WeirDatabaseStandbyBehind, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirDatabaseStandbyBehind
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: s2}
+            exp_annotations:
+              summary: The standby on s2 is behind
+              description: weir views gives the reason.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_database_serving{instance="s1"}', values: '1 0x20'}
     alert_rule_test:
       - {alertname: WeirDatabaseUnavailable, eval_time: 2m, exp_alerts: []}

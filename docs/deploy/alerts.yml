@@ -277,6 +277,14 @@ groups:
           summary: The SQL server is unavailable
           description: The leader's log gives the reason.
 
+      - alert: WeirDatabaseStandbyBehind
+        expr: weir_database_standby_ready == 0 or weir_database_standby_lag_seconds > 10
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The standby on {{ $labels.instance }} is behind
+          description: weir views gives the reason.
+
       - alert: WeirDatabaseCommitsFailing
         expr: max by (database) (weir_database_failing) > 0
         for: 1m

@@ -68,9 +68,9 @@ func (t *storedTable) chooseAccess(predicates []table.Predicate, order []orderKe
 	return best
 }
 
-// indexes returns those that can be read. They lack the changes of the transaction.
+// indexes returns those that can be read. They lack the changes of the transaction, and have no history.
 func (t *storedTable) indexes() []*metadata.Object {
-	if t.pending != nil {
+	if t.pending != nil || t.past != nil {
 		return nil
 	}
 	return slices.DeleteFunc(t.catalog.Indexes(t.object.ID), func(o *metadata.Object) bool { return !o.Ready || o.Failure != nil })

@@ -11,6 +11,9 @@ import (
 )
 
 func (r *resolver) alter(ctx context.Context, s *parse.Alter) error {
+	if s.Kind == "database" && (s.Action == "set" || s.Action == "reset") {
+		return r.alterDatabase(s)
+	}
 	kinds := kindsOf(s.Kind)
 	if s.Kind == "table" { // As in PostgreSQL, ALTER TABLE applies to any relation.
 		kinds = nil
@@ -151,6 +154,13 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 					return err
 				}
 			}
+		case option.Key == intervalOption && o.Kind == metadata.Source:
+			changed.CommitInterval = 0
+			if s.Action == "set" {
+				if _, err := takeCommitInterval(&changed, []parse.Option{option}); err != nil {
+					return err
+				}
+			}
 		case o.Kind == metadata.MaterializedView:
 			if s.Action == "reset" {
 				option.Value = "fail"
@@ -185,6 +195,10 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 			o.Option(badValuesOption) != changed.Option(badValuesOption) || o.Option(nullColumnsOption) != changed.Option(nullColumnsOption)) {
 			requestLoad(o, false)
 		}
+		if !slices.Equal(o.Options, changed.Options) {
+			o.Parked = nil // Its position may not apply to the new options.
+		}
+		o.CommitInterval = changed.CommitInterval
 		o.Retention = changed.Retention
 		o.Options = changed.Options
 		if slices.ContainsFunc(options, func(option parse.Option) bool { return option.Key == badRecordsOption }) {

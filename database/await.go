@@ -71,7 +71,7 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 			switch {
 			case o == nil:
 				return false, errSuperseded
-			case v.Failure != nil && !v.Ready:
+			case v.Failure != nil && !v.Ready, v.CatchingUp && v.Stopped():
 				return false, storedError("the backfill of "+s.catalog.Describe(o)+" has failed: ", v.Failure)
 			case v.Load.Cause != nil && !v.Load.Awaited:
 				what := s.catalog.Describe(o) + " is blocked: "
@@ -89,7 +89,7 @@ func (d *database) awaitBuild(ctx context.Context, storage metadata.ID, began ti
 					return false, Errorf(failing.err.Code, "%s %s: %v", s.catalog.Describe(o), what, failing.err)
 				}
 			}
-			return v.Ready && !v.Resnapshot, nil
+			return v.Current() && !v.Resnapshot, nil
 		})
 		cancel()
 		s.release()

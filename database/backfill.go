@@ -36,7 +36,7 @@ func (d *database) recover() (requests []*request) {
 	slots := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	d.mu.Lock()
 	for _, spec := range workersOf(s.catalog) {
-		if kind := spec.object.Kind; !spec.version.Ready || kind != metadata.MaterializedView && kind != metadata.Index {
+		if kind := spec.object.Kind; spec.parked || !spec.version.Current() || kind != metadata.MaterializedView && kind != metadata.Index {
 			continue
 		}
 		restored.Add(1)
@@ -84,7 +84,11 @@ func (d *database) recover() (requests []*request) {
 func (w *worker) build() error {
 	f := newFollower(w)
 	defer f.close()
-	if err := f.backfill(); mayPass(err) && !f.joined.Load() {
+	start := f.backfill
+	if w.version.CatchingUp {
+		start = f.resume
+	}
+	if err := start(); mayPass(err) && !f.joined.Load() {
 		return err
 	} else if err != nil && w.ctx.Err() == nil {
 		_ = w.submit(true, func(e *epoch) error { return e.edit(f.failure(err)) }) // It fails only if the worker is stopped.
@@ -105,17 +109,8 @@ func (f *follower) backfill() (err error) {
 	if err := f.readSnapshot(); err != nil {
 		return err
 	}
-	// A view that cannot keep up with its inputs joins when the rounds stop getting shorter. It then slows them down.
-	for previous := time.Duration(math.MaxInt64); ; {
-		began := time.Now()
-		if err := f.round(); err != nil {
-			return err
-		}
-		took := time.Since(began)
-		if took < joinAfter || took >= previous {
-			break
-		}
-		previous = took
+	if err := repeatRounds(f.round); err != nil {
+		return err
 	}
 	f.busy.Add(int64(time.Since(start)))
 	f.setFailing(nil)
@@ -137,6 +132,20 @@ func (f *follower) backfill() (err error) {
 	return <-f.left
 }
 
+// repeatRounds catches up until the rest is short. A view that cannot keep up with its inputs joins the loop when the rounds stop getting
+// shorter. It then slows them down.
+func repeatRounds(round func() error) error {
+	for previous := time.Duration(math.MaxInt64); ; {
+		began := time.Now()
+		err := round()
+		took := time.Since(began)
+		if err != nil || took < joinAfter || took >= previous {
+			return err
+		}
+		previous = took
+	}
+}
+
 // awaitInputs returns a snapshot in which all inputs of a version are ready.
 func (w *worker) awaitInputs() (*snapshot, error) {
 	return w.d.await(w.ctx, func(s *snapshot) (bool, error) {
@@ -144,7 +153,7 @@ func (w *worker) awaitInputs() (*snapshot, error) {
 			input := s.catalog.Get(id)
 			if input == nil {
 				return false, nil // The worker is being stopped.
-			} else if err := failureOf(s.catalog, input); err != nil || !input.Ready {
+			} else if err := failureOf(s.catalog, input); err != nil || !input.Current() {
 				return false, err
 			}
 		}

@@ -28,7 +28,7 @@ func TestDependencies(t *testing.T) {
 	c.want("TABLE weir.shop.u", "5|null|w")
 	c.want("SHOW CREATE MATERIALIZED VIEW shop.v", "CREATE MATERIALIZED VIEW shop.v AS select * from shop.plain, shop.u as t")
 	c.fails("ALTER TABLE shop.u ADD required int NOT NULL", "23502", "required")
-	c.exec("DROP SCHEMA shop CASCADE")
+	c.exec("DROP SCHEMA shop CASCADE PURGE")
 	c.noticed("drop cascades to materialized view shop.v")
 	c.want("SELECT name FROM weir_catalog.objects", "public")
 	if stats := c.d.peek().stats; len(stats) > 0 {
@@ -66,7 +66,7 @@ func TestDatabasesAndTemporaryTables(t *testing.T) {
 	other.want("INSERT INTO t VALUES (1); COMMIT; TABLE v", "1")
 	c.fails("DROP DATABASE other", "55006", "other users")
 	other.Close()
-	c.exec("DROP DATABASE other")
+	c.exec("DROP DATABASE other PURGE")
 	if _, err := s.Connect(ConnOptions{Database: "other"}); err == nil || !strings.Contains(err.Error(), "does not exist") {
 		t.Error(err)
 	}

@@ -26,6 +26,9 @@ type epoch struct {
 	now     time.Time
 	alone   bool
 	catalog *metadata.Catalog
+	// committed, in microseconds since 1970, and timeline are set by [epoch.writeTimeline].
+	committed int64
+	timeline  *timelineEnd
 	// stats has the entries that differ from those of base.
 	stats map[metadata.ID]stats
 	// updates are by storage id, and logs by the id of the change log.
@@ -173,10 +176,13 @@ func (e *epoch) clear(id metadata.ID) {
 
 // clearDropped deletes what belongs to the objects and versions that the catalog no longer has.
 func (e *epoch) clearDropped() {
-	for _, was := range e.base.catalog.Objects() {
-		now := e.catalog.Get(was.ID)
-		if now == nil || now.Storage == 0 && was.Storage != 0 {
+	for _, entry := range e.base.catalog.Entries() {
+		was := e.base.catalog.Retained(entry.ID)
+		now := e.catalog.Retained(entry.ID)
+		if now == nil || was.Storage != 0 && (now.Storage == 0 || was.HasConnector() && now.Storage != was.Storage) {
 			e.clear(was.ID)
+		} else if e.catalog.IsParked(was.ID) && isCDC(was) && e.base.stats[was.Storage].Marker != 0 { // It will have another job.
+			e.updateStats(was.Storage, func(s *stats) { s.Marker = 0 })
 		}
 		if staging := was.Load.Staging; staging != 0 && (now == nil || now.Load.Staging != staging) {
 			e.clear(staging)
@@ -223,8 +229,9 @@ func (e *epoch) commit() error {
 		return err
 	}
 	next := d.newSnapshot()
-	next.epoch, next.committed, next.catalog, next.stats = e.number, e.now, e.catalog, maps.Clone(e.base.stats)
+	next.epoch, next.committed, next.catalog, next.stats = e.number, time.UnixMicro(e.committed), e.catalog, maps.Clone(e.base.stats)
 	next.stale = e.base.stale
+	next.timeline = e.timeline
 	if e.catalog != e.base.catalog {
 		next.stale = slices.ContainsFunc(e.catalog.Objects(), isStale)
 	}
@@ -257,8 +264,15 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 	for _, keys := range e.deleted {
 		b.DeleteRange(keys[0], keys[1])
 	}
-	set([]byte{headerKey}, header{int(e.d.format.Load()), e.d.unique, e.number, e.now.UnixMicro(), e.d.nextID.Load()})
+	if err := e.writeTimeline(b); err != nil {
+		return err
+	}
+	set([]byte{headerKey}, header{int(e.d.format.Load()), e.d.unique, e.number, e.committed, e.d.nextID.Load()})
 	for id, s := range e.stats {
+		if s.Changed == e.number { // A query as of this time must see the change.
+			s.ChangedAt = e.committed
+			e.stats[id] = s
+		}
 		if s == (stats{}) {
 			b.Delete(keyOf(statsKeys, id))
 		} else {
@@ -272,13 +286,13 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 		set(keyOf(expiredKeys, id), summary)
 	}
 	if e.catalog != e.base.catalog || e.base.epoch == 0 {
-		for _, o := range e.base.catalog.Objects() {
-			if e.catalog.Get(o.ID) == nil {
+		for _, o := range e.base.catalog.Entries() {
+			if e.catalog.Entry(o.ID) == nil {
 				b.Delete(keyOf(objectKeys, o.ID))
 			}
 		}
-		for _, o := range e.catalog.Objects() {
-			if o != e.base.catalog.Get(o.ID) || e.base.epoch == 0 {
+		for _, o := range e.catalog.Entries() {
+			if o != e.base.catalog.Entry(o.ID) || e.base.epoch == 0 {
 				set(keyOf(objectKeys, o.ID), o)
 			}
 		}

@@ -272,9 +272,9 @@ func (c *Conn) transactionControl(ctx context.Context, s *parse.Transaction) (*R
 			t.used = false // Statements may have been described.
 		}
 		t.explicit = true
-		return result, t.setModes(s)
+		return result, c.setModes(ctx, s)
 	case "set":
-		return result, t.setModes(s)
+		return result, c.setModes(ctx, s)
 	case "set default":
 		var err error
 		if s.Isolation != "" {

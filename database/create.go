@@ -45,6 +45,10 @@ func (r *resolver) executeDefinition(ctx context.Context, command parse.Command)
 		return &Result{Tag: "CREATE JOB"}, r.createJob(ctx, s)
 	case *parse.DropObjects:
 		return &Result{Tag: "DROP " + strings.ToUpper(string(s.Kind))}, r.drop(ctx, s)
+	case *parse.Undrop:
+		return &Result{Tag: "UNDROP " + strings.ToUpper(string(s.Kind))}, r.undrop(ctx, s)
+	case *parse.Purge:
+		return &Result{Tag: "PURGE"}, r.purge(ctx, s)
 	case *parse.Alter:
 		return &Result{Tag: "ALTER " + strings.ToUpper(string(s.Kind))}, r.alter(ctx, s)
 	case *parse.Comment:
@@ -301,6 +305,9 @@ func (r *resolver) createExternal(ctx context.Context, s *parse.CreateTable, kin
 			o.Kind = metadata.Source // It cannot be read up to an end.
 		}
 	}
+	if t.Options, err = takeCommitInterval(o, t.Options); err != nil {
+		return err
+	}
 	if err := r.defineExternal(ctx, o, &t); err != nil {
 		return err
 	}
@@ -314,7 +321,7 @@ func (r *resolver) createExternal(ctx context.Context, s *parse.CreateTable, kin
 	r.conn.txn.builds = append(r.conn.txn.builds, o.Storage)
 	return r.edit(func(c *metadata.Catalog) error {
 		source := *o
-		source.Job = jobFor(c, o)
+		source.Job = jobFor(c, o, fmt.Sprint(o.Storage))
 		return create(&source)(c)
 	})
 }

@@ -27,6 +27,7 @@ type testOptions struct {
 	holdPrefix         string
 	stallPatience      time.Duration
 	feedBytes          int
+	clockOffset        *atomic.Int64
 
 	lease, primaryPatience, standbyGrace, reportInterval time.Duration
 }

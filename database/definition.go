@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -271,7 +272,7 @@ func (d *definition) prerequisites() edit {
 				o.Comment = current.Comment
 			}
 			if o.Storage != 0 {
-				o.Job = jobFor(c, &o)
+				o.Job = jobFor(c, &o, fmt.Sprint(o.Storage))
 			}
 			if err := create(&o)(c); err != nil {
 				return errConcurrentDefinition

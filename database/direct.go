@@ -55,7 +55,7 @@ func asDirect(p *physical.Plan) *directPlan {
 	}
 	slices.Reverse(d.steps)
 	if scan, ok := o.Node.(*logical.Scan); ok {
-		if t, stored := scan.Table.(*storedTable); !stored || t.history != nil {
+		if t, stored := scan.Table.(*storedTable); !stored || t.history != nil || t.rewinds() {
 			return nil
 		}
 	} else if o.Kind != physical.Values {

@@ -47,7 +47,7 @@ func (r *resolver) drop(ctx context.Context, s *parse.DropObjects) error {
 		case o.Kind == metadata.Database:
 			if err := r.conn.checkAutocommit("DROP DATABASE"); err != nil {
 				return err
-			} else if err := r.d.server.dropDatabase(ctx, o); err != nil {
+			} else if err := r.d.server.dropDatabase(ctx, o, s.Purge); err != nil {
 				return err
 			}
 		default:
@@ -58,11 +58,15 @@ func (r *resolver) drop(ctx context.Context, s *parse.DropObjects) error {
 		return nil
 	}
 	before := r.catalog
+	park := r.park(ids)
 	err := r.edit(func(c *metadata.Catalog) error {
 		for _, id := range ids {
 			if err := checkUnused(c, id, ids); err != nil && !s.Cascade {
 				return err
 			}
+		}
+		if !s.Purge && r.d.keepsDropped(c) {
+			return park(c)
 		}
 		for _, id := range ids {
 			_ = dropCascade(id)(c) // It cannot fail.

@@ -148,6 +148,9 @@ func (c *Conn) execute(ctx context.Context, command parse.Command) (result *Resu
 
 // read runs a statement that changes nothing. It returns nil for any other.
 func (r *resolver) read(ctx context.Context, command parse.Command) (*Result, error) {
+	if err := r.conn.checkPresent(command); err != nil {
+		return nil, err
+	}
 	switch s := command.(type) {
 	case *parse.Query:
 		columns, rows, err := r.query(ctx, r.querySession(), s)

@@ -85,6 +85,7 @@ func (f *follower) failure(cause error) edit {
 func rebuilt(v metadata.Version, storage metadata.ID) *metadata.Version {
 	v.Storage = storage
 	v.Ready = false
+	v.CatchingUp = false
 	v.Since = 0
 	v.Superseded = nil
 	v.Failure = nil

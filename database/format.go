@@ -11,12 +11,17 @@ const (
 	// partsFormat adds references to the change logs, views that are stored as blocks, the tails of the store's log, and row files in the
 	// checkpoints of jobs.
 	partsFormat = 2
+	// travelFormat adds the timeline and dropped objects.
+	travelFormat = 3
 	// LatestFormat is the latest version that this release can read.
-	LatestFormat = partsFormat
+	LatestFormat = travelFormat
 )
 
 // storesParts reports whether the database may write what [partsFormat] has added. Once it is true, it stays so.
 func (d *database) storesParts() bool { return d.format.Load() >= partsFormat }
+
+// keepsHistory is like [database.storesParts] for [travelFormat].
+func (d *database) keepsHistory() bool { return d.format.Load() >= travelFormat }
 
 // allowedFormat returns the latest version that every server which may take over can read.
 func (s *Server) allowedFormat() int {

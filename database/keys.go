@@ -20,6 +20,10 @@ const (
 	logKeys     = 'l'
 	expiredKeys = 'e'
 	fileKeys    = 'f'
+
+	// These are the timeline.
+	timeKeys       = 't'
+	definitionKeys = 'b'
 )
 
 // header is the value of headerKey.
@@ -50,6 +54,8 @@ type stats struct {
 	Copied uint64 `json:"copied,omitempty"`
 	// RowFloor is the last epoch whose rows an append-only table has deleted.
 	RowFloor uint64 `json:"row_floor,omitempty"`
+	// Expired is the last epoch that has deleted expired rows of an append-only table or source.
+	Expired uint64 `json:"expired,omitempty"`
 	// Recovered is the last epoch with which a failure of a view has ended.
 	Recovered uint64 `json:"recovered,omitempty"`
 	// Watermark is the last one in the log, or 0.

@@ -47,7 +47,8 @@ type comparison struct {
 // runLookup returns nil if the statement must be planned.
 func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*Result, error) {
 	q, isQuery := s.command.(*parse.Query)
-	if t := c.txn; !isQuery || s.references == nil || len(args) != len(s.types) || len(t.writes)+len(t.edits) > 0 || t.isolation == serializable {
+	if t := c.txn; !isQuery || s.references == nil || len(args) != len(s.types) || len(t.writes)+len(t.edits) > 0 || t.isolation == serializable ||
+		t.past != nil {
 		return nil, nil
 	}
 	if err := c.confirm(ctx); err != nil || c.d.withJobs().retrying.Load() > 0 {

@@ -166,7 +166,7 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 		return "blocked", storedError("", o.Load.Cause).Error()
 	case !o.Ready:
 		return "backfilling", cause
-	case w.recovering.Load():
+	case w.recovering.Load() || o.CatchingUp:
 		return "recovering", cause
 	case o.Next != nil && cause == "" || o.Resnapshot:
 		return "replacing", cause
@@ -178,7 +178,7 @@ func (r *resolver) stateOf(o *metadata.Object, w *worker) (state, cause string) 
 func (r *resolver) lagOf(o *metadata.Object, w *worker) any {
 	since := r.d.withJobs().committing.Load()
 	switch {
-	case !o.Ready || r.catalog.Failed(o) != nil:
+	case !o.Current() || r.catalog.Failed(o) != nil:
 		return nil
 	case o.Kind == metadata.Job:
 		if stats, _ := r.d.monitorOf(o).sum(); stats.CDC != nil {

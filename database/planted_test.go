@@ -15,6 +15,7 @@ var plants = []struct{ name, test, file, old, new string }{
 	{"expire the rows of a view with its change log", "TestSimulatedBlocks", "retention.go", "last = min(last, o.Since)", ""},
 	{"read the rows that a recovery has superseded", "TestSimulatedBlocks", "block_rows.go", "after = max(after, gap.Last)", "after = max(after, gap.After)"},
 	{"give up a record whose reference is only partly wanted", "TestSimulatedStreams", "stream_copy.go", "run.Precedes(hold.Wanted)", "run.End <= hold.Wanted[run.Partition]"},
+	{"read an index as of an earlier time", "TestRandomTimeTravel", "access.go", " || t.past != nil", ""},
 	{"advance a hold before its references are committed", "TestHoldAwaitsUncommittedReferences", "stream_hold.go", " && h.mu.settled >= rows", ""},
 }
 

@@ -143,5 +143,8 @@ func (s *step) record(e *epoch) error {
 			return err
 		}
 	}
+	if err := f.recordCaughtUp(e); err != nil {
+		return err
+	}
 	return f.recordFailingRows(e)
 }

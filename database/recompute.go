@@ -16,7 +16,7 @@ import (
 // isBehind reports whether a view must be computed from its query: because it is not built yet, or because the transaction has changed
 // what it reads.
 func (r *resolver) isBehind(view *metadata.Object) bool {
-	if !view.Ready {
+	if !view.Current() {
 		return true
 	} else if r.conn == nil || len(r.conn.txn.writes) == 0 {
 		return false
@@ -100,7 +100,7 @@ func (r *resolver) checkRecomputation(ctx context.Context, at parse.Place, view 
 	switch {
 	case reasons == nil:
 		return nil
-	case !view.Ready:
+	case !view.Current():
 		return errorAt(at, "55000", "%s cannot be read before its backfill is complete, because %s", r.catalog.Describe(view), reasons[0]).
 			Instead("commit its CREATE, and wait until that has returned")
 	}

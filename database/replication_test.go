@@ -56,6 +56,10 @@ func TestReplicationInDatabase(t *testing.T) {
 		if u.count != nil && u.count(slots) != 1 {
 			t.Error("the job has no slot of its own")
 		}
+		c.exec("DROP CATALOG shop CASCADE")
+		c.exec("UNDROP CATALOG shop")
+		c.noticed("starts again with a snapshot")
+		awaitMessages(name, "1", "1", "2", "2")
 		c.exec("DROP JOB replicate_to_stream")
 		c.want("SHOW JOBS")
 		if err := c.d.server.ReleaseSlots(t.Context()); err != nil {

@@ -41,6 +41,7 @@ type resolver struct {
 	drivers []connector.Driver
 	// definition, if set, records what a query that will be stored refers to.
 	definition *definition
+	travels    travels
 	// system is set by the first call of [resolver.systemSnapshot].
 	system *pgcatalog.Snapshot
 }
@@ -103,6 +104,9 @@ func (r *resolver) Relation(ctx context.Context, at parse.Place, name []string) 
 		if found.Table != nil || err != nil {
 			return found, err
 		}
+	}
+	if r.inPast(name) {
+		return r.pastRelation(at, name)
 	}
 	o := r.lookup(name)
 	if r.definition != nil {
@@ -229,6 +233,9 @@ func (r *resolver) CheckPath(at parse.Place, path string) error {
 	if r.conn != nil && r.conn.options.ReadOnly {
 		return errorAt(at, "42501", "permission denied for %q: this connection may read only the objects of the catalog", path).
 			Instead("connect with a token that may submit jobs")
+	}
+	if r.inPast(nil) {
+		return errorAt(at, "0A000", "%q has no history for FOR SYSTEM_TIME AS OF", path).Instead("write the clause after the stored relations instead")
 	}
 	if d := r.definition; d != nil && !slices.Contains(d.paths, path) {
 		d.paths = append(d.paths, path)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// defaultRetention is how long a subscriber can resume.
+	// defaultRetention is how long a subscriber can resume, unless the time travel window is longer.
 	defaultRetention = time.Hour
 	// maintenanceInterval is how often expired changes are deleted, and an idle server finds out that it has been replaced.
 	maintenanceInterval = 5 * time.Second
@@ -26,9 +26,9 @@ const (
 
 // maintain runs until the database ends.
 func (d *database) maintain() {
-	_ = d.collectFiles() // An embedded database may end before the first round, which reports an error.
+	_ = errors.Join(d.purgeExpired(time.Now()), d.collectFiles()) // An embedded database may end before the first round, which reports an error.
 	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
-		err := errors.Join(d.checkClaim(), d.upgradeFormat(), d.expireRows(time.Now()), d.expire(time.Now()), d.collectFiles())
+		err := errors.Join(d.checkClaim(), d.upgradeFormat(), d.purgeExpired(time.Now()), d.expireRows(time.Now()), d.expire(time.Now()), d.collectFiles())
 		if err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}
@@ -67,19 +67,20 @@ func (d *database) expire(now time.Time) error {
 	s := d.acquire()
 	defer s.release()
 	var all []expiry
+	parked := parkedPositionsOf(s.catalog)
 	for id, stats := range s.stats {
 		o, cutoff := s.catalog.Get(id), now // The log of a version is only for its job.
 		appendOnly := o != nil && o.HasConnector() && o.AppendOnly
 		if o != nil {
-			cutoff = now.Add(-cmp.Or(o.Retention, defaultRetention))
+			cutoff = now.Add(-cmp.Or(o.Retention, max(defaultRetention, windowOf(s.catalog))))
 		}
-		if stats.Oldest == 0 || stats.Oldest >= cutoff.UnixMicro() || appendOnly && o.Retention == 0 {
+		if parked.of(id) == 0 || stats.Oldest == 0 || stats.Oldest >= cutoff.UnixMicro() || appendOnly && o.Retention == 0 {
 			continue
 		}
 		if _, v := s.catalog.Stored(id); v != nil && v.InBlocks { // This log has the first rows of a view.
 			continue
 		}
-		held := d.held(id)
+		held := min(d.held(id), parked.of(id))
 		if o != nil && o.RowRetention > 0 { // The log tells the age of the rows.
 			held = min(held, stats.RowFloor)
 		}
@@ -98,9 +99,11 @@ func (d *database) expire(now time.Time) error {
 	}
 	return d.submit(d.ctx, &request{alone: true, apply: func(e *epoch) error {
 		e.summaries = map[metadata.ID]*expired.Summary{}
+		parked := parkedPositionsOf(e.catalog)
 		for _, x := range all {
+			held := min(d.held(x.id), parked.of(x.id))
 			// The log may have been cleared, or have got a new reader.
-			if now := e.base.stats[x.id]; now.Floor == s.stats[x.id].Floor && now.Oldest == s.stats[x.id].Oldest && d.held(x.id) >= x.floor {
+			if now := e.base.stats[x.id]; now.Floor == s.stats[x.id].Floor && now.Oldest == s.stats[x.id].Oldest && held >= x.floor {
 				x.apply(e)
 			}
 		}
@@ -194,6 +197,9 @@ func (x *expiry) apply(e *epoch) {
 	e.updateStats(x.id, func(s *stats) {
 		s.Floor = x.floor
 		s.Oldest = x.oldest
+		if x.rows > 0 {
+			s.Expired = e.number
+		}
 		if x.oldest == 0 && s.Changed > x.floor {
 			s.Oldest = s.ChangedAt
 		}

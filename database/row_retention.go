@@ -82,7 +82,10 @@ func (d *database) expireTable(s *snapshot, o *metadata.Object, cutoff time.Time
 		for i, target := range targets {
 			e.store(target.Storage, updates[i])
 		}
-		e.updateStats(o.ID, func(s *stats) { s.RowFloor = floor })
+		e.updateStats(o.ID, func(s *stats) {
+			s.RowFloor = floor
+			s.Expired = e.number
+		})
 		return nil
 	}}, false)
 }

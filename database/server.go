@@ -239,8 +239,8 @@ func (s *Server) attachAs(name string, reader bool) (*database, error) {
 	return d, nil
 }
 
-// dropDatabase removes a database to which nobody is connected.
-func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object) error {
+// dropDatabase removes a database to which nobody is connected. With purge, it cannot be restored.
+func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object, purge bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first := s.first.primary()
@@ -251,11 +251,19 @@ func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object) error {
 	if d != nil && d.connections.Load() > 0 {
 		return Errorf("55006", "database %q is being accessed by other users", o.Name).WithHint("close its connections first")
 	}
-	if err := first.edit(ctx, false, func(c *metadata.Catalog) error { c.Delete(o.ID); return nil }); err != nil || d == nil {
+	keep := !purge && first.keepsDropped(first.catalog())
+	drop := dropCascade(o.ID)
+	if keep {
+		drop = s.parkDatabase(o.ID, d)
+	}
+	if err := first.edit(ctx, false, drop); err != nil || d == nil {
 		return err
 	}
 	delete(s.mu.databases, o.ID)
 	s.listLocked()
+	if keep {
+		return d.close(false)
+	}
 	owner := d.reader.withJobs()
 	return errors.Join(d.close(false), s.deleteKeys(s.ctx, d.prefix(), nil), owner.deleteJobs(s.ctx, func(string) bool { return false }))
 }

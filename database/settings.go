@@ -173,6 +173,9 @@ func (s *settings) checkDateStyle(style string) (string, bool) {
 }
 
 func unknownParameter(name string) *Error {
+	if name == windowParameter {
+		return Errorf("55P02", "parameter %q applies to the whole database", name).WithHint("use ALTER DATABASE … SET (%s = '1 d')", name)
+	}
 	return Errorf("42704", "unrecognised configuration parameter %q", name).WithHint("SHOW ALL lists the parameters")
 }
 
@@ -254,6 +257,8 @@ func (c *Conn) setting(name string) (string, bool) {
 		return c.txn.isolation, true
 	case "transaction_read_only":
 		return map[bool]string{true: "on", false: "off"}[c.txn.readOnly || c.options.ReadOnly], true
+	case windowParameter:
+		return windowOf(c.d.catalog()).String(), true
 	case "session_authorization":
 		return c.options.User, true
 	}

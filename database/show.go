@@ -23,6 +23,8 @@ func (r *resolver) show(ctx context.Context, s *parse.Show) (*Result, error) {
 	switch s.Name {
 	case "streams":
 		return r.showStreams(ctx)
+	case "dropped":
+		return r.showDropped(), nil
 	case "jobs":
 		return r.showJobs(ctx)
 	}
@@ -151,6 +153,9 @@ func shownOptions(o *metadata.Object) string {
 	}
 	if o.Retention > 0 {
 		all = append(all, fmt.Sprintf("%s = '%s'", retentionOption, o.Retention))
+	}
+	if o.CommitInterval > 0 {
+		all = append(all, fmt.Sprintf("'%s' = '%s'", intervalOption, o.CommitInterval))
 	}
 	all = append(all, shownAppendOnlyOptions(o)...)
 	if o.SkipsFailingRows {

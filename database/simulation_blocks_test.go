@@ -53,6 +53,7 @@ func TestSimulatedBlocks(t *testing.T) {
 				m.check()
 			}
 			m.c.exec("DROP SOURCE events CASCADE")
+			m.c.exec("PURGE SOURCE events")
 			m.restart().awaitBlockFiles(0)
 		})
 	}
@@ -75,7 +76,9 @@ func (m *blockSimulation) schedule() {
 	m.storage.arm(m.random.IntN(7), fault(m.random.IntN(int(faults))))
 	m.write()
 	var err error
-	switch m.random.IntN(5) {
+	switch m.random.IntN(6) {
+	case 2:
+		_, err = m.c.try(m.t.Context(), "DROP MATERIALIZED VIEW copied, drawn CASCADE")
 	case 0:
 		_, err = m.c.try(m.t.Context(), "CREATE OR REPLACE MATERIALIZED VIEW copied AS "+copyQueries[m.random.IntN(len(copyQueries))])
 	case 1:
@@ -108,6 +111,9 @@ func (m *blockSimulation) awaitInput() error {
 }
 
 func (m *blockSimulation) check() {
+	if m.c.exec("SHOW DROPPED") != nil {
+		m.c.exec("UNDROP MATERIALIZED VIEW copied; UNDROP MATERIALIZED VIEW drawn")
+	}
 	if err := m.awaitInput(); err != nil {
 		m.t.Fatal(err)
 	}

@@ -30,6 +30,9 @@ type snapshot struct {
 	stale bool
 	// superseded is closed when there is a later snapshot.
 	superseded chan struct{}
+	// taken is when this process has made the snapshot. timeline is nil unless it has also committed the epoch.
+	taken    time.Time
+	timeline *timelineEnd
 
 	data       *pebble.Snapshot
 	references atomic.Int64
@@ -37,7 +40,7 @@ type snapshot struct {
 
 // newSnapshot returns the state after the last commit. The caller sets its fields, and then calls [localCopy.publish].
 func (d *database) newSnapshot() *snapshot {
-	return (&snapshot{d: d.reader, data: d.store.Snapshot(), superseded: make(chan struct{})}).retain()
+	return (&snapshot{d: d.reader, taken: time.Now(), data: d.store.Snapshot(), superseded: make(chan struct{})}).retain()
 }
 
 func (s *snapshot) retain() *snapshot {

@@ -129,7 +129,7 @@ func (w *worker) open(s *snapshot, o *metadata.Object, exact bool) error {
 func (d *database) markerOf(job string) (marker uint64) {
 	s := d.acquire()
 	defer s.release()
-	for _, m := range membersOf(s.catalog, job) {
+	for _, m := range markedBy(s.catalog, job) {
 		marker = max(marker, s.stats[m.Storage].Marker)
 	}
 	return marker
@@ -158,7 +158,8 @@ func (w *worker) runSources(s *snapshot, members []*metadata.Object, fresh bool)
 	}
 	in.Marker = func() uint64 { return w.d.markerOf(w.name) }
 	if !in.Bounded {
-		o.Interval = positionInterval
+		in.Interval = w.d.sourceInterval(members)
+		o.Interval = max(positionInterval, in.Interval)
 	}
 	r := &resolver{d: w.d, snapshot: s, catalog: s.catalog, detached: true}
 	w.hold.attach(members[0], r, in)
@@ -307,8 +308,8 @@ func sharingKey(o *metadata.Object) string {
 	return strings.Join(parts, "\x00")
 }
 
-// jobFor returns the name of the job that ingests a source.
-func jobFor(c *metadata.Catalog, o *metadata.Object) string {
+// jobFor returns the name of the job that ingests a source, which is own unless it can share another.
+func jobFor(c *metadata.Catalog, o *metadata.Object, own string) string {
 	if key := sharingKey(o); key != "" {
 		for _, other := range c.Objects() {
 			if other.Job != "" && other.ID != o.ID && sharingKey(other) == key {
@@ -316,7 +317,7 @@ func jobFor(c *metadata.Catalog, o *metadata.Object) string {
 			}
 		}
 	}
-	return fmt.Sprint(o.Storage)
+	return own
 }
 
 // definitionOf returns the CREATE TABLE of an object with a connector.

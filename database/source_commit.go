@@ -28,7 +28,7 @@ func (w *worker) commitSources(members []*metadata.Object, checkpoint uint64, al
 	commits := make([]sourceCommit, len(members))
 	edits := false
 	for i, member := range members {
-		m := w.d.catalog().Get(member.ID)
+		m := w.d.catalog().Retained(member.ID)
 		if m == nil || m.Storage != member.Storage {
 			return errors.New("the source was dropped")
 		}
@@ -103,7 +103,7 @@ func (w *worker) recordLoad(e *epoch, o *metadata.Object, c sourceCommit) {
 
 // setMarker includes the sources that the job has left out, because they may outlive the others.
 func (e *epoch) setMarker(job string, checkpoint uint64) {
-	for _, m := range membersOf(e.catalog, job) {
+	for _, m := range markedBy(e.catalog, job) {
 		e.updateStats(m.Storage, func(s *stats) { s.Marker = checkpoint })
 	}
 }

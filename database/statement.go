@@ -182,6 +182,7 @@ func (c *Conn) inferTypes(ctx context.Context, s *Statement, types []table.Type)
 		}
 	}
 	err = c.withResolver(ctx, func(r *resolver) error {
+		r.travels.describing = true
 		queries, err := r.queriesOf(command, found)
 		for i := 0; i < len(queries) && err == nil; i++ {
 			var plan logical.Node
@@ -194,6 +195,8 @@ func (c *Conn) inferTypes(ctx context.Context, s *Statement, types []table.Type)
 					}
 				})
 			}
+			queries = append(queries, r.travels.times...)
+			r.travels.times = nil
 		}
 		return err
 	})
@@ -234,6 +237,11 @@ func (r *resolver) queriesOf(command parse.Command, found func(parse.Place, tabl
 		if s.Query != nil {
 			return []*parse.Query{s.Query}, nil
 		}
+	case *parse.Transaction:
+		if s.AsOf != nil {
+			q, _, err := r.timeQuery(r.ctx, s.AsOf)
+			return []*parse.Query{q}, err
+		}
 	case *parse.Declare:
 		return r.queriesOf(s.For, found)
 	case *parse.CopyStream:
@@ -251,6 +259,7 @@ func (c *Conn) columnsOf(ctx context.Context, command parse.Command) (columns []
 	switch s := command.(type) {
 	case *parse.Query, *parse.Modify, *parse.Subscribe, *parse.Verify, *parse.Preview:
 		return columns, c.withResolver(ctx, func(r *resolver) (err error) {
+			r.travels.describing = true
 			columns, err = r.columnsOf(ctx, command)
 			return err
 		})

@@ -29,6 +29,8 @@ type storedTable struct {
 	pending *pending
 	// history is nil if the stored rows are all that a query reads.
 	history *tableHistory
+	// past is nil if the query reads the rows that the snapshot has.
+	past *pastRows
 }
 
 // Schema implements [logical.Table].
@@ -76,7 +78,7 @@ func (t *storedTable) Supports(p table.Predicate) table.Support {
 func (t *storedTable) plan(predicates []table.Predicate, order []orderKey) access {
 	a := t.chooseAccess(predicates, order)
 	if a.layout.Append {
-		a.ranges = blockRanges(t.object, &t.object.Version)
+		a.ranges = t.withoutLaterBlocks(blockRanges(t.object, &t.object.Version))
 	}
 	return a
 }
@@ -86,6 +88,10 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	s := &tableSource{table: t, access: t.plan(r.Predicates, nil), history: t.needsHistory(r.Predicates)}
 	for _, name := range r.Columns {
 		s.columns = append(s.columns, t.object.Column(name))
+	}
+	if t.rewinds() {
+		s.splits = [][]*segment{nil}
+		return s
 	}
 	segments := t.d.server.columns.segments(t, &s.access, s.columns)
 	if ranges := s.access.ranges; s.access.layout.Append {
@@ -165,6 +171,9 @@ func (s *tableSource) open(ctx context.Context, split int) splitScanner {
 	t := s.table
 	if split == len(s.splits) {
 		return &historyScanner{ctx: ctx, source: s, rows: t.d.history(t.snapshot, t.object, t.history.summary)}
+	}
+	if t.rewinds() {
+		return s.rewind(ctx)
 	}
 	return &segmentScanner{ctx: ctx, rows: t.newScanner(&s.access, s.ranges, s.columns, split == 0), segments: s.splits[split]}
 }

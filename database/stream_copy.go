@@ -51,7 +51,7 @@ func (w *worker) epochsToCopy(hold *streams.Hold) (first, last uint64, _ error) 
 	defer s.release()
 	logged := s.stats[w.object.ID]
 	first = max(logged.Copied, logged.Floor) + 1
-	if o := s.catalog.Get(w.object.ID); o == nil || len(o.Decodings) == 0 {
+	if o := s.catalog.Retained(w.object.ID); o == nil || len(o.Decodings) == 0 {
 		return first, 0, nil
 	}
 	// The offsets of a partition ascend, so it is open only until a reference reaches the wanted offset.
@@ -141,7 +141,7 @@ func (w *worker) copyRecords(s *snapshot, batch []keyedRecord, rows *streamRows,
 	file := w.d.newBlockWriter(loopOwner)
 	defer file.close()
 	for _, r := range batch {
-		blocks, err := rows.blocks(w.ctx, s, s.catalog.Get(w.object.ID), r.key, r.part)
+		blocks, err := rows.blocks(w.ctx, s, s.catalog.Retained(w.object.ID), r.key, r.part)
 		switch {
 		case err != nil:
 			return nil, err

@@ -64,8 +64,8 @@ func streamOf(o *metadata.Object) string { return cmp.Or(o.Option("stream"), o.O
 // startHold maintains the hold of the worker's source, if it may need one. The returned function waits until the worker is stopped.
 func (w *worker) startHold() (wait func()) {
 	holds := &w.d.server.holds
-	o, _ := w.d.catalog().Stored(w.version.Storage) // The previous worker may have added a decoding.
-	if o == nil || holds.client == nil || o.Option("connector") != streamConnector || !w.d.storesPositions(o) {
+	o := w.d.catalog().Retained(w.object.ID) // The previous worker may have added a decoding.
+	if o == nil || o.Storage != w.version.Storage || holds.client == nil || o.Option("connector") != streamConnector || !w.d.storesPositions(o) {
 		return func() {}
 	}
 	h := &sourceHold{w: w, holds: holds, copied: -1, wake: make(chan struct{}, 1), decided: make(chan struct{}), progressed: make(chan struct{}, 1)}
@@ -122,12 +122,15 @@ func (h *sourceHold) reconcile(keep bool) (err error) {
 		return stream.ErrGone
 	}
 	c := w.d.catalog()
-	o := c.Get(w.object.ID)
+	o := c.Retained(w.object.ID)
 	if o == nil {
 		return nil
 	}
 	request := streams.HoldRequest{ID: info.ID, Name: h.holds.nameOf(w.d.id, w.version.Storage),
 		Holder: fmt.Sprintf("%.150s in database %.70s", c.Describe(o), w.d.name)}
+	if w.parked {
+		request.Holder = "dropped " + request.Holder
+	}
 	hold := holdNamed(info, request.Name)
 	if keep && (hold == nil || hold.Holder != request.Holder) {
 		info, err = h.holds.client.Hold(w.ctx, info.Name, request)

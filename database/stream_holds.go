@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"fmt"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -17,7 +18,7 @@ import (
 const holdRetryDelay = 5 * time.Second
 
 // streamHolds follows the holds of all databases of a server with one request at a time. It wakes each [sourceHold] when they change, and
-// releases those of dropped sources and databases.
+// releases those of purged sources and databases.
 type streamHolds struct {
 	// client is nil unless sources may store offsets.
 	client *stream.Holder
@@ -77,6 +78,13 @@ func (h *streamHolds) register(source *sourceHold) (unregister func()) {
 	}
 }
 
+// review makes the goroutine look for holds that are no longer needed.
+func (h *streamHolds) review() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mu.interrupt()
+}
+
 func (h *streamHolds) run(term context.Context, s *Server) {
 	for term.Err() == nil {
 		ctx, interrupt := context.WithCancel(term)
@@ -104,7 +112,7 @@ func (h *streamHolds) watch(ctx context.Context, s *Server) error {
 		for _, hold := range list.Items {
 			own := strings.HasPrefix(hold.Name, h.prefix)
 			used = used || own
-			if own && !needed[hold.Name] {
+			if own && !needed[hold.Name] && !needed[path.Dir(hold.Name)] {
 				if _, err := h.client.Hold(ctx, hold.Stream, streams.HoldRequest{Name: hold.Name, Release: true}); err != nil {
 					return err
 				}
@@ -125,7 +133,7 @@ func (h *streamHolds) wakeSources() bool {
 	return len(h.mu.sources) > 0
 }
 
-// neededHolds returns the names of the holds that sources may have.
+// neededHolds returns the names of the holds that sources may have. For a closed database, it has the name without the last part.
 func (s *Server) neededHolds() map[string]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,8 +142,11 @@ func (s *Server) neededHolds() map[string]bool {
 		if !d.isLoaded() { // It is new.
 			continue
 		}
-		for _, o := range d.catalog().Objects() {
-			if o.HasConnector() && (o.Ready || !o.Stopped()) {
+		c := d.catalog()
+		for _, o := range append(c.Objects(), c.Parked()...) {
+			if other := s.mu.databases[o.ID]; o.Kind == metadata.Database && (other == nil || !other.isLoaded()) {
+				needed[path.Dir(s.holds.nameOf(o.ID, 0))] = true
+			} else if o.HasConnector() && (o.Ready || !o.Stopped()) {
 				needed[s.holds.nameOf(id, o.Storage)] = true
 			}
 		}

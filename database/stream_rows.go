@@ -38,7 +38,7 @@ func (r *streamRows) open(ctx context.Context, s *snapshot, log metadata.ID, key
 	if p.Kind != zset.InStream {
 		return s.openPart(log, p), nil
 	}
-	blocks, err := r.blocks(ctx, s, s.catalog.Get(log), key, p)
+	blocks, err := r.blocks(ctx, s, s.catalog.Retained(log), key, p)
 	if err != nil {
 		return nil, err
 	}

@@ -212,9 +212,14 @@ func TestDroppedSourcesReleaseTheirHolds(t *testing.T) {
 	holders("source events in database weir", "source raw in database other")
 	dropped := events.holds()[0].Name
 	c.exec("DROP SOURCE events")
+	holders("dropped source events in database weir", "source raw in database other")
+	c.exec("PURGE DROPPED")
 	holders("source raw in database other")
 	c = s.restart()
 	c.exec("DROP DATABASE other")
+	c = s.restart()
+	holders("source raw in database other")
+	c.exec("PURGE DATABASE other")
 	holders()
 	s.stop() // A server may end before it has released a hold.
 	st, _ := events.Log().Stream("events")

@@ -55,7 +55,7 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 			Instead("subscribe to a table, a source or a materialized view whose creation has committed")
 	} else if err := failureOf(r.catalog, o); err != nil {
 		return nil, err
-	} else if !o.Ready {
+	} else if !o.Current() {
 		return nil, errorAt(s.Place, "55000", "%s is being backfilled", r.catalog.Describe(o)).Instead("wait until its CREATE has returned")
 	}
 	l := layoutOf(o, &o.Version)

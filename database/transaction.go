@@ -33,6 +33,8 @@ type transaction struct {
 	used bool
 	// pinned is the snapshot of all statements, unless each takes its own.
 	pinned *snapshot
+	// past, unless nil, is what the queries read instead of the present.
+	past *past
 	transactionState
 	savepoints []savepoint
 	// initial are the connection's settings after a rollback, and kept those after a commit.

@@ -23,7 +23,7 @@ func (r *resolver) storedView(at parse.Place, name []string) (*metadata.Object, 
 	o, err := r.find(at, name, metadata.MaterializedView)
 	if err != nil {
 		return nil, nil, err
-	} else if o = r.snapshot.catalog.Get(o.ID); o == nil || !o.Ready {
+	} else if o = r.snapshot.catalog.Get(o.ID); o == nil || !o.Current() {
 		return nil, nil, errorAt(at, "55000", "materialized view %s is being backfilled", parse.QuoteName(name...)).Instead("wait until its CREATE has returned")
 	}
 	return o, &resolver{d: r.d, snapshot: r.snapshot, catalog: r.snapshot.catalog}, nil

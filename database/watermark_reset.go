@@ -58,6 +58,7 @@ func (r *resolver) resetWatermark(ctx context.Context, at parse.Place, o *metada
 		if !slices.Equal(c.AllDependents(o.ID), readers) {
 			return errConcurrentDefinition
 		}
+		outdateReaders(c, o.ID)
 		return nil
 	})
 	for i := 0; i < len(readers) && err == nil; i++ {

@@ -63,6 +63,8 @@ type workerSpec struct {
 	catalog    *metadata.Catalog
 	object     *metadata.Object
 	version    *metadata.Version
+	// parked indicates that the object is dropped. The worker then runs no job, but its checkpoints are kept.
+	parked bool
 	// logs are the change logs that it may read.
 	logs []metadata.ID
 }
@@ -75,12 +77,17 @@ func workerName(v *metadata.Version) string {
 	return fmt.Sprint(v.Storage)
 }
 
+func needsWorker(o *metadata.Object, v *metadata.Version) bool {
+	complete := v.Bounded && v.Ready && !v.Resnapshot
+	return (v.Storage != 0 || o.Kind == metadata.Job) && o.Kind != metadata.Table && !v.Stopped() && !complete
+}
+
 // workersOf returns the workers that a catalog calls for.
 func workersOf(c *metadata.Catalog) map[string]workerSpec {
 	all := map[string]workerSpec{}
 	for _, o := range c.Objects() {
 		for _, v := range o.Versions() {
-			if v.Storage == 0 && o.Kind != metadata.Job || o.Kind == metadata.Table || v.Stopped() || v.Bounded && v.Ready && !v.Resnapshot {
+			if !needsWorker(o, v) {
 				continue
 			}
 			spec := all[workerName(v)]
@@ -99,13 +106,14 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 				spec.logs = nil
 				spec.revision = v.Definition
 			}
-			spec.revision += fmt.Sprint(v.Storage, v.Load.Requested, o.Options)
+			spec.revision += fmt.Sprint(v.Storage, v.Load.Requested, o.Options, o.CommitInterval)
 			for _, id := range v.Depends {
 				spec.revision += string(c.Get(id).Sealed)
 			}
 			all[spec.name] = spec
 		}
 	}
+	addParkedWorkers(c, all)
 	return all
 }
 
@@ -165,6 +173,8 @@ func (d *database) startLocked(spec workerSpec, after <-chan struct{}, run func(
 
 func (w *worker) run() {
 	switch {
+	case w.parked:
+		w.keepParked()
 	case w.object.HasConnector():
 		w.held.Store(math.MaxUint64)
 		defer w.startHold()()

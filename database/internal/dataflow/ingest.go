@@ -30,6 +30,8 @@ type Ingest struct {
 	Dir string
 	// Bounded indicates that only the job's final checkpoint is needed.
 	Bounded bool
+	// Interval is the least time between two checkpoints with rows, unless those fill the read-ahead.
+	Interval time.Duration
 	// Commit receives a delivery for each sink, in the order of their creation.
 	Commit func(ctx context.Context, checkpoint uint64, all []Delivery) error
 	// Marker returns the number of the last checkpoint that the database has committed.
@@ -47,6 +49,9 @@ type Ingest struct {
 	committing sync.RWMutex
 	requested  atomic.Bool
 	forced     atomic.Bool
+	// prepared is the time of the last checkpoint with rows. waiting indicates that a timer will request the next.
+	prepared atomic.Pointer[time.Time]
+	waiting  atomic.Bool
 }
 
 // Deliver requests a checkpoint that reaches Commit even if it has no changes. Any goroutine may call it once the job runs.
@@ -64,6 +69,22 @@ func (in *Ingest) requestCheckpoint() {
 		in.requested.Store(false)
 		in.Job.job.Checkpoint()
 	})
+}
+
+// requestAfterInterval makes sure that a checkpoint follows once the interval has passed. Rows after a pause do not wait for it.
+func (in *Ingest) requestAfterInterval() {
+	var wait time.Duration
+	if last := in.prepared.Load(); last != nil {
+		wait = in.Interval - ingestDelay - time.Since(*last)
+	}
+	if wait <= 0 {
+		in.requestCheckpoint()
+	} else if !in.waiting.Swap(true) {
+		time.AfterFunc(wait, func() {
+			in.waiting.Store(false)
+			in.requestCheckpoint()
+		})
+	}
 }
 
 // Sink adds the sink of one relation, which must have a single subtask. With timed, its watermarks are delivered too. c may be nil.
@@ -104,7 +125,9 @@ type ingestWriter struct {
 	sink  *ingestSink
 	next  Delivery
 	dirty bool
-	rows  int64 // that it has received
+	// full indicates that the writer has requested a checkpoint before the end of the interval.
+	full bool
+	rows int64 // that it has received
 	// void indicates that the database would discard the rows until the next snapshot.
 	void bool
 	// parts, once it is set, replaces the buffer.
@@ -115,7 +138,7 @@ type ingestWriter struct {
 // changed makes sure that a checkpoint follows.
 func (w *ingestWriter) changed() {
 	if !w.dirty {
-		w.sink.ingest.requestCheckpoint()
+		w.sink.ingest.requestAfterInterval()
 	}
 	w.dirty = true
 }
@@ -126,6 +149,10 @@ func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 		w.parts = w.sink.ingest.Parts(w.sink.layout)
 	}
 	if w.buffer.Bytes() > ingestBytes || w.parts != nil && w.parts.Bytes() > ingestBytes {
+		if !w.full && w.sink.ingest.waiting.Load() {
+			w.full = true
+			w.sink.ingest.requestCheckpoint()
+		}
 		w.sink.ingest.committing.RLock()
 		defer w.sink.ingest.committing.RUnlock()
 	}
@@ -199,7 +226,11 @@ func (w *ingestWriter) Prepare(b flow.Barrier) (_ []byte, err error) {
 		return nil, nil
 	}
 	d := w.next
+	if w.dirty {
+		w.sink.ingest.prepared.Store(new(time.Now()))
+	}
 	w.dirty = false
+	w.full = false
 	w.next.Events = Events{}
 	if d.Changes, err = w.buffer.Seal(w.ctx.Context); err != nil {
 		return nil, err

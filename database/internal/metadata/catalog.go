@@ -15,6 +15,7 @@ import (
 type Catalog struct {
 	objects map[ID]*Object
 	names   map[name]ID
+	dropped map[ID]*Object
 }
 
 // name is unique in a catalog. The objects of a schema share one namespace, and each other kind has its own.
@@ -33,7 +34,7 @@ func nameOf(o *Object) name {
 
 // New returns a catalog of some objects.
 func New(objects ...*Object) *Catalog {
-	c := &Catalog{objects: map[ID]*Object{}, names: map[name]ID{}}
+	c := &Catalog{objects: map[ID]*Object{}, names: map[name]ID{}, dropped: map[ID]*Object{}}
 	for _, o := range objects {
 		c.Put(o)
 	}
@@ -41,7 +42,9 @@ func New(objects ...*Object) *Catalog {
 }
 
 // Clone returns a catalog that can be modified.
-func (c *Catalog) Clone() *Catalog { return &Catalog{maps.Clone(c.objects), maps.Clone(c.names)} }
+func (c *Catalog) Clone() *Catalog {
+	return &Catalog{maps.Clone(c.objects), maps.Clone(c.names), maps.Clone(c.dropped)}
+}
 
 // Get returns the object with an id, or nil.
 func (c *Catalog) Get(id ID) *Object { return c.objects[id] }
@@ -70,6 +73,10 @@ func (c *Catalog) Objects() []*Object { return slices.SortedFunc(maps.Values(c.o
 // Put adds an object, or replaces the one with its id.
 func (c *Catalog) Put(o *Object) {
 	c.Delete(o.ID)
+	if o.Dropped != nil {
+		c.dropped[o.ID] = o
+		return
+	}
 	c.objects[o.ID], c.names[nameOf(o)] = o, o.ID
 }
 
@@ -85,6 +92,7 @@ func (c *Catalog) Update(id ID, f func(*Object)) {
 
 // Delete removes an object, if it exists.
 func (c *Catalog) Delete(id ID) {
+	delete(c.dropped, id)
 	if o := c.objects[id]; o != nil {
 		delete(c.objects, id)
 		delete(c.names, nameOf(o))
@@ -99,28 +107,6 @@ func (c *Catalog) Stored(storage ID) (*Object, *Version) {
 		}
 	}
 	return nil, nil
-}
-
-// RemoveUnused ends the ingestion of the external tables that no job reads, and deletes the implicit ones that nothing names.
-func (c *Catalog) RemoveUnused() {
-	read, named := map[ID]bool{}, map[ID]bool{}
-	for _, o := range c.objects {
-		for _, v := range o.Versions() {
-			for _, id := range v.Inputs {
-				read[id] = true
-			}
-			for _, id := range v.Depends {
-				named[id] = true
-			}
-		}
-	}
-	for _, o := range c.Objects() {
-		if o.Implicit && !named[o.ID] {
-			c.Delete(o.ID)
-		} else if o.Kind == External && o.Storage != 0 && !read[o.ID] {
-			c.Update(o.ID, func(o *Object) { o.Version = Version{Columns: o.Columns, Definition: o.Definition, Depends: o.Depends} })
-		}
-	}
 }
 
 // Dependents returns the objects that need an object: those whose definitions name it, or that are in it.
@@ -188,7 +174,7 @@ func (c *Catalog) Failed(o *Object) *Object {
 func (c *Catalog) QualifiedName(o *Object) string { return parse.QuoteName(c.path(o)...) }
 
 func (c *Catalog) path(o *Object) []string {
-	if schema := c.objects[o.Schema]; schema != nil && schema.ID != Public {
+	if schema := c.Entry(o.Schema); schema != nil && schema.ID != Public {
 		return []string{schema.Name, o.Name}
 	}
 	return []string{o.Name}

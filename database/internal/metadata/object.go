@@ -66,6 +66,10 @@ type Object struct {
 	ReusesKeys bool `json:"reuses_keys,omitempty"`
 	// MaxFuture is how far the event time of a table's new row may be ahead of the clock. 0 is the default.
 	MaxFuture time.Duration `json:"max_future,omitempty"`
+	// CommitInterval is the least time between two commits of a source. 0 is the default.
+	CommitInterval time.Duration `json:"commit_interval,omitempty"`
+	// Window is the time travel window of the database, or nil for the default. Only the schema [Public] has it.
+	Window *time.Duration `json:"window,omitempty"`
 	// Options are those of the connector of a source, an external table or a sink, or of an external catalog.
 	Options []Option `json:"options,omitempty"`
 	// Sealed is the encrypted value of a secret.
@@ -73,6 +77,10 @@ type Object struct {
 	Version
 	// Next is the version that replaces the current one of a materialized view when it has been built.
 	Next *Version `json:"next,omitempty"`
+	// Parked is the ingested version of an external table that only dropped objects read.
+	Parked *Version `json:"parked,omitempty"`
+	// Dropped is set while the object is dropped, and can be restored.
+	Dropped *Drop `json:"dropped,omitempty"`
 }
 
 // Option is an option of a connector.
@@ -142,6 +150,8 @@ type Version struct {
 	// Ready indicates that the backfill is complete, and Since is the checkpoint with which that happened.
 	Ready bool   `json:"ready,omitempty"`
 	Since uint64 `json:"since,omitempty"`
+	// CatchingUp indicates that a restored view lacks the changes since it was dropped.
+	CatchingUp bool `json:"catching_up,omitempty"`
 	// Failure is the reason why the version cannot be read.
 	Failure *Failure `json:"failure,omitempty"`
 	// FailingRow is the error of one of the rows for which an expression of a materialized view fails, if there are any.
@@ -185,6 +195,9 @@ func (v *Version) SetLoad(l Load) {
 	v.Load = l
 	v.Resnapshot = l.Awaited || v.Ready && l.Phase != Following
 }
+
+// Current reports whether the stored rows are complete, unless the version has failed.
+func (v *Version) Current() bool { return v.Ready && !v.CatchingUp }
 
 // Stopped reports whether a failure has ended the job of the version.
 func (v *Version) Stopped() bool { return v.Failure != nil && !v.Failure.Recoverable }

@@ -13,8 +13,8 @@
 //
 // Invariants:
 //
-//  1. In every snapshot, each ready view that has not failed is the result of its query over the stored inputs, without
-//     the failing rows that it is set to skip.
+//  1. In every snapshot, each ready view that has not failed and is not catching up is the result of its query over the stored
+//     inputs, without the failing rows that it is set to skip.
 //  2. A snapshot is published only after its epoch is durable, and a commit returns only after that.
 //  3. The change log of a relation has every change after its floor. The floor never passes the position of a job that reads it.
 //  4. Only the holder of a table's update lock retracts its rows. Insertions share the lock with it, and their keys are checked in the

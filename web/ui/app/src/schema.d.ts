@@ -108,6 +108,30 @@ export interface paths {
          */
         get: operations["leader"];
         put?: never;
+        /**
+         * Transfer the leadership to another server
+         * @description Requires a token with the role admin.
+         */
+        post: operations["moveLeader"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/cluster": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the number of failures that the cluster tolerates, and the health of its servers
+         * @description Requires a token with the role read.
+         */
+        get: operations["getClusterHealth"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -833,7 +857,11 @@ export interface paths {
         get: operations["getNode"];
         put?: never;
         post?: never;
-        delete?: never;
+        /**
+         * Remove a dead or drained agent from the cluster permanently
+         * @description Requires a token with the role admin.
+         */
+        delete: operations["removeNode"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1715,6 +1743,8 @@ export interface components {
             /** @description Agent is the name of the agent that runs the SQL server. */
             agent: string;
             databases: components["schemas"]["Database"][];
+            /** @description Standbys has an entry for each other server with listen.postgres. */
+            standbys?: components["schemas"]["Standby"][];
         };
         /** @description CheckpointBook holds the record counts of one operator, summed over its subtasks. */
         CheckpointBook: {
@@ -2002,6 +2032,32 @@ export interface components {
             /** @description Status is ok, starting or no_leader. */
             status: string;
             version: string;
+        };
+        /** @description Cluster describes the redundancy of a cluster, as the leader sees it. */
+        HealthCluster: {
+            /** @description Tolerance is the number of further agents that may fail at the same time without an outage or a loss of data. It is the lower of VoterTolerance and ReplicaTolerance. */
+            tolerance: number;
+            /** @description Voters is the number of servers that elect the leader. */
+            voters: number;
+            /** @description HealthyVoters is the number of voters that are up, have caught up with the leader, and can write. */
+            healthy_voters: number;
+            /** @description VoterTolerance is the number of healthy voters beyond a majority. */
+            voter_tolerance: number;
+            /** @description ReplicaTolerance is the number of agents with stream data that may fail. It is absent if the agents' disks hold no streams. */
+            replica_tolerance?: number;
+            /** @description ReplicaProblem is why ReplicaTolerance is 0. */
+            replica_problem?: string;
+            /** @description Nodes lists all servers, and the workers that have a problem, sorted by name. */
+            nodes: components["schemas"]["HealthNode"][];
+        };
+        /** @description Node describes the health of an agent. */
+        HealthNode: {
+            id: string;
+            name: string;
+            /** @enum {string} */
+            role: "leader" | "voter" | "non-voter" | "rejected" | "worker";
+            /** @description Problem is empty if the agent is healthy. */
+            problem?: string;
         };
         /** @description Column is a column of a relation. */
         InspectColumn: {
@@ -2382,7 +2438,7 @@ export interface components {
         NodeInfo: {
             node: components["schemas"]["Node"];
             /** @enum {string} */
-            status: "ready" | "draining" | "drained" | "lost" | "left";
+            status: "ready" | "draining" | "drained" | "lost" | "left" | "unwritable";
             leader: boolean;
             /** @description SlotsUsed is the number of slots that are allocated to executors. */
             slots_used: number;
@@ -2627,6 +2683,16 @@ export interface components {
             records_in?: number;
             /** @description RecordsOut is the number of records that the sinks of an ended run received. */
             records_out?: number;
+        };
+        /** @description Standby describes a server's copy of the databases. */
+        Standby: {
+            agent: string;
+            /** @description Ready indicates that it has all databases, serves read-only sessions and can take over quickly. */
+            ready: boolean;
+            /** @description LagSeconds is the time by which it is behind the primary. */
+            lag_seconds: number;
+            /** @description Error says why it is not following the primary. */
+            error?: string;
         };
         /** @description StateAnswer holds state entries, and the point in time at which they were read. */
         StateAnswer: {
@@ -3150,6 +3216,68 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["LeaderInfo"];
                 };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    moveLeader: {
+        parameters: {
+            query?: {
+                /** @description the name or id of the server; default any healthy one */
+                to?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getClusterHealth: {
+        parameters: {
+            query?: {
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HealthCluster"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             default: components["responses"]["Error"];
         };
@@ -4512,6 +4640,39 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["NodeInfo"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    removeNode: {
+        parameters: {
+            query?: {
+                /** @description remove the agent even if the streams need its replicas, which can lose records */
+                force?: boolean;
+            };
+            header?: never;
+            path: {
+                node: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
                 };
             };
             /** @description Redirect to the leader, whose URL is in the Location header */

@@ -28,6 +28,7 @@ import (
 	"github.com/weirflow/weir/runtime/executor"
 	"github.com/weirflow/weir/runtime/lease"
 	"github.com/weirflow/weir/scheduler/control"
+	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -79,6 +80,7 @@ type Agent struct {
 	tokens    *token.Set   // nil: no authentication
 	streams   *streams     // nil: no stream storage
 	database  *sqlServer   // nil: no listen.postgres
+	storage   *clusterStorage
 	requests  pendingRequests
 	conns     connPool
 	states    keyedStates
@@ -109,8 +111,8 @@ func Open(o Options) (_ *Agent, err error) {
 			err = errors.Join(err, a.Close())
 		}
 	}()
-	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openHTTP, a.openTokens, a.openOutputs, a.openExecutors,
-		a.openStreams, a.openDatabase, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
+	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openClusterStorage, a.openHTTP, a.openTokens, a.openOutputs,
+		a.openExecutors, a.openStreams, a.openDatabase, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("agent: %w", err)
 		}
@@ -254,6 +256,7 @@ func (a *Agent) openExecutors() (err error) {
 		Start:     a.o.Host.Start,
 		Configure: a.configure,
 		Env:       a.executorEnv,
+		JobEnv:    a.storage.jobEnv,
 	}
 	if err := a.isolate(&o); err != nil {
 		return err
@@ -411,6 +414,7 @@ func (a *Agent) openGossip() (err error) {
 	if a.streams != nil {
 		o.Meta.Streams = a.streams.meta
 	}
+	o.Meta.Streams.Format = streamlog.Format // It also shows that the executors of this agent can use weir://.
 	if a.database != nil {
 		o.Meta.Database = a.database.meta
 		if c.Server.Enabled {

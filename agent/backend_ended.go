@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/web"
 )
 
@@ -52,7 +53,7 @@ func finalStats(j *registry.Job, s *api.JobSummary) api.JobStats {
 	return stats
 }
 
-// DeleteJob removes an ended job from the registry.
+// DeleteJob removes an ended job from the registry, with its checkpoints if the cluster stores them.
 func (b *backend) DeleteJob(ctx context.Context, name string) (api.Done, error) {
 	j, err := b.exited(ctx, name)
 	if err != nil {
@@ -63,7 +64,12 @@ func (b *backend) DeleteJob(ctx context.Context, name string) (api.Done, error) 
 			WithHint("run weir job stop %s or weir job cancel %s first", name, name)
 	}
 	message := "deleted"
-	if j.Spec().State != "" {
+	if weirstore.Is(j.Spec().State) {
+		if err := b.a.removeCheckpoints(ctx, j.Spec()); err != nil {
+			return api.Done{}, unreachable(err)
+		}
+		message += " with its checkpoints; any savepoints remain"
+	} else if j.Spec().State != "" {
 		message += "; its checkpoints remain in " + j.Spec().State
 	}
 	if b.view().Schedule(name) != nil {

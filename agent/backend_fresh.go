@@ -48,13 +48,13 @@ const storageWait = 10 * time.Second
 
 // storedVersion returns the highest version in the checkpoint storage of a job whose program is not validated. This
 // server may lack the job's credentials for the storage; it then returns a note for the user instead.
-func storedVersion(ctx context.Context, spec *api.JobSpec) (version uint64, notes []string) {
+func (b *backend) storedVersion(ctx context.Context, spec *api.JobSpec) (version uint64, notes []string) {
 	if spec.State == "" {
 		return 0, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storageWait)
 	defer cancel()
-	st, err := store.Open(ctx, spec.State)
+	st, err := b.a.openStorage(ctx, spec.State)
 	if err == nil {
 		version, err = store.OpenJob(st, flow.JobID(spec.Name), store.JobOptions{}).HighestVersion(ctx)
 		err = errors.Join(err, st.Close())
@@ -70,8 +70,8 @@ func storedVersion(ctx context.Context, spec *api.JobSpec) (version uint64, note
 //
 // It does not raise [api.FreshEnv] above the version as validateFresh does, because a program of an older release would then
 // discard its state at every restart.
-func checkFresh(ctx context.Context, spec *api.JobSpec) ([]string, error) {
-	stored, notes := storedVersion(ctx, spec)
+func (b *backend) checkFresh(ctx context.Context, spec *api.JobSpec) ([]string, error) {
+	stored, notes := b.storedVersion(ctx, spec)
 	if stored >= spec.FreshSince() {
 		return nil, api.Errorf(api.CodeConflict, "job %q cannot start with empty state without validation: %s has checkpoints of a deleted job with this name",
 			spec.Name, spec.State).

@@ -328,7 +328,7 @@ func (b *backend) Checkpoints(ctx context.Context, name string, p web.Page) (l a
 		l.Items = []api.CheckpointInfo{}
 		return l, nil
 	}
-	st, err := store.Open(ctx, j.Spec().State)
+	st, err := b.a.openStorage(ctx, j.Spec().State)
 	if err != nil {
 		return l, unreachable(err)
 	}

@@ -2,9 +2,7 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
@@ -17,12 +15,10 @@ func (b *backend) Save(ctx context.Context, name string, r api.SaveRequest) (d a
 	if err != nil {
 		return d, err
 	}
-	d = api.Done{Message: "saved", Location: r.Location}
-	if d.Location == "" {
-		if j.Spec().State == "" {
-			return d, api.Errorf(api.CodeInvalid, "job %q has no checkpoint location, so the savepoint needs an explicit location", name).WithHint("name a directory or URL")
-		}
-		d.Location = fmt.Sprintf("%s/savepoints/%s-%s", strings.TrimRight(j.Spec().State, "/"), name, time.Now().UTC().Format("20060102-150405.000"))
+	d.Message = "saved"
+	d.Location, err = b.savepointLocation(j.Spec(), r.Location)
+	if err != nil {
+		return d, err
 	}
 	w := &registry.SetWish{Job: name, Wish: api.WishRun, Save: true, Where: d.Location}
 	if r.Stop {

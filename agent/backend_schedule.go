@@ -75,6 +75,13 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 	for t := first; len(s.Next) < previewed && !t.IsZero(); t = times.Next(t) {
 		s.Next = append(s.Next, t.UnixMicro())
 	}
+	located := withEnv(spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
+	s.Notes, err = b.resolveState(ctx, v, &located)
+	if err != nil {
+		return s, err
+	}
+	spec = new(*spec)
+	spec.Job.State = located.State
 	old := v.Schedule(name)
 	switch j := v.Job(name); {
 	case old != nil && old.Paused:
@@ -99,7 +106,7 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, "the program was not checked, because the cluster does not have it")
 	case spec.Job.Unchecked:
 		var notes []string
-		cmd.Version, notes = storedVersion(ctx, &spec.Job)
+		cmd.Version, notes = b.storedVersion(ctx, &spec.Job)
 		s.Notes = append(s.Notes, notes...)
 	default:
 		candidate := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))

@@ -23,6 +23,11 @@ import (
 // still runs, so that a version that cannot start does not replace a working one.
 func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string, dry bool) (s api.Submitted, err error) {
 	v := b.view()
+	spec = new(*spec)
+	located, err := b.resolveState(ctx, v, spec)
+	if err != nil {
+		return s, err
+	}
 	set := *spec
 	set.Submitted = time.Now().UnixMicro()
 	set.By = web.Caller(ctx)
@@ -46,6 +51,7 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		}
 	}
 	s.Notes = append(s.Notes, fmt.Sprintf("needs %d slots, %d are free", set.Parallelism, freeSlots(v, set.Zone)))
+	s.Notes = append(s.Notes, located...)
 	if set.State == "" {
 		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch, and repeats any output that it has committed by then")
 	}
@@ -84,7 +90,7 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		set.Env = candidate.Env
 		s.Notes = append(s.Notes, notes...)
 	case !retried && spec.Fresh:
-		notes, err := checkFresh(ctx, &set)
+		notes, err := b.checkFresh(ctx, &set)
 		if err != nil {
 			return s, err
 		}

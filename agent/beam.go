@@ -42,7 +42,8 @@ func (a *Agent) openBeam() error {
 	if err != nil {
 		return fmt.Errorf("listen.beam: %w", err)
 	}
-	g, err := gateway.New(&beamCluster{backend{a}}, gateway.Options{Dir: a.dir("beam"), Parallelism: c.Beam.Parallelism, State: c.Beam.State, Log: a.log})
+	g, err := gateway.New(&beamCluster{backend{a}}, gateway.Options{Dir: a.dir("beam"), Parallelism: c.Beam.Parallelism, State: c.Beam.State,
+		DefaultState: a.storage.DefaultState, Log: a.log})
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -122,11 +121,14 @@ func (a *Agent) openDatabase() (err error) {
 // openStorage prepares the storage and the key, and computes the checksum by which the servers compare them.
 func (s *sqlServer) openStorage() (err error) {
 	a, c := s.agent, s.agent.o.Config.Database
+	c.Storage, err = a.databaseLocation()
+	if err != nil {
+		return err
+	}
 	own := a.dir(databaseStorageDir)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(own), 0o711), os.Chmod(filepath.Dir(own), 0o711)); err != nil {
 		return err
 	}
-	c.Storage = cmp.Or(c.Storage, own)
 	dir, local := c.Directory()
 	if files, _ := os.ReadDir(own); len(files) > 1 && filepath.Clean(dir) != own { // more than storageIDFile
 		return fmt.Errorf("database.storage is set, but this agent has databases in %s, which it would no longer find; "+

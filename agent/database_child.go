@@ -89,7 +89,7 @@ func (s *sqlServer) runChild(ctx context.Context, discard bool) error {
 		}
 		defer stop()
 	}
-	p, err := sqlserver.Start(sqlserver.Command{Program: a.o.Program, Dir: work, User: a.user.Credential()})
+	p, err := sqlserver.Start(sqlserver.Command{Program: a.o.Program, Dir: work, User: a.user.Credential(), Env: s.storageEnv()})
 	if err != nil {
 		return err
 	}

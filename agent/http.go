@@ -73,6 +73,7 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	if a.database != nil {
 		o.Database = a.database
 	}
+	o.Storage = a.storage
 	o.Endpoints = a.endpoints()
 	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)

@@ -68,6 +68,8 @@ type link struct {
 	once     sync.Once
 	wg       sync.WaitGroup
 	hasLease atomic.Bool // for health checks and metrics
+	// leader is the address of the server that has last granted the lease, or nil.
+	leader atomic.Pointer[string]
 
 	mu struct {
 		sync.Mutex
@@ -316,6 +318,7 @@ func (l *link) handleResult(a reportResult) {
 		return
 	}
 	l.giveUpAt = 0
+	l.leader.Store(new(a.from))
 	if t := l.lease.Tenure(); t != l.tenure {
 		l.tenure, l.have, l.index = t, 0, 0
 	}

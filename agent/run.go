@@ -70,6 +70,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	stopServing()
 	a.leave(context.WithoutCancel(ctx))
 	unlink()
+	a.storage.stop()
 	a.rpc.Close()
 	a.outputs.close()
 	a.states.close()

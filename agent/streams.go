@@ -147,8 +147,8 @@ func (s *streams) configureLog() (err error) {
 func (s *streams) prepareToLead() (err error) {
 	a := s.agent
 	s.meta.LeaderEpochs = true
-	s.meta.Format = streamlog.Format
-	s.options.MayPack = s.allServersReadFormat
+	s.options.MayPack = func() bool { return s.allServersReadFormat(streamlog.PackFormat) }
+	s.options.MayStoreBlobs = func() bool { return s.allServersReadFormat(streamlog.BlobFormat) }
 	location, _, _ := strings.Cut(s.config.Bucket, "?")
 	s.meta.Storage = crc32.ChecksumIEEE([]byte(s.config.Storage + strings.TrimSuffix(location, "/")))
 	if s.meta.Import, err = streamlog.Exists(journal.Dir{FS: vfs.Default, Path: s.options.Dir}); err != nil && !errors.Is(err, fs.ErrNotExist) {

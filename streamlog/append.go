@@ -200,8 +200,8 @@ func (l *Log) checkDiskLocked() error {
 	if l.mu.stats.BucketFailure != nil {
 		remedy = "files cannot be offloaded, so correct the error about the bucket in the agent's log"
 	}
-	switch s := l.mu.state; {
-	case l.o.Quota > 0 && s.sealedBytes+s.active.Size >= l.o.Quota:
+	switch {
+	case l.o.Quota > 0 && l.quotaUsedLocked() >= l.o.Quota:
 		return fmt.Errorf("%w: it has reached its quota of %d bytes; %s, or raise streams.quota", ErrUnavailable, l.o.Quota, remedy)
 	case l.mu.free <= journal.NoMoreFiles:
 		return fmt.Errorf("%w: it has reached the limit on the number of its files; delete streams or records, or lower their retention", ErrUnavailable)
@@ -209,6 +209,16 @@ func (l *Log) checkDiskLocked() error {
 		return fmt.Errorf("%w: the disk has less than %d bytes free (streams.min_free); %s, or free disk space", ErrUnavailable, l.o.MinFree, remedy)
 	}
 	return nil
+}
+
+// quotaUsedLocked excludes the blobs, so that checkpoints cannot block producers. With a bucket, offloading prevents that.
+func (l *Log) quotaUsedLocked() int64 {
+	s := l.mu.state
+	used := s.sealedBytes + s.active.Size
+	if l.o.Bucket == nil {
+		used -= s.blobs.bytes
+	}
+	return used
 }
 
 func (l *Log) measureFreeSpace() {

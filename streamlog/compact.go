@@ -29,7 +29,7 @@ func (l *Log) Compact(ctx context.Context) (err error) {
 		}
 	})
 	l.inspect(func(s *state) {
-		for p := range s.allPartitions() {
+		for p := range s.streamPartitions() {
 			if plan, ok := l.planCompactionLocked(p); ok {
 				due = append(due, plan)
 			}

@@ -1,5 +1,6 @@
 // Package streamlog stores streams: named sets of partitions, each an ordered log of record batches. It also stores
-// the sequence numbers and transactions of producers, the offsets of consumer groups, and small key-value tables.
+// the sequence numbers and transactions of producers, the offsets of consumer groups, small key-value tables, and the
+// blobs of weir:// storage, which blob.go explains.
 //
 // All partitions share one journal, so one sync commits whatever has arrived for any of them, and an idle partition
 // has no file. With a file for each partition, the number of syncs would grow with the number of partitions.

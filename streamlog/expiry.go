@@ -190,7 +190,7 @@ func (l *Log) expireProducersLocked(now int64) {
 // idleProducers visits the producers that have not written to a partition since the cutoff, or since that of their token.
 func (s *state) idleProducers(cutoff int64, byToken map[string]int64, visit func(p *partition, id int64)) {
 	latest := slices.Max(append(slices.Collect(maps.Values(byToken)), cutoff))
-	for p := range s.allPartitions() {
+	for p := range s.streamPartitions() {
 		for id, known := range p.Producers {
 			t := known.latest().AppendTime
 			if t < latest && p.txns.openIndex(id) < 0 && (t < cutoff || t < byToken[s.ledgers.producers.Owner(producerKey(id))]) {

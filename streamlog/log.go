@@ -42,6 +42,8 @@ type Log struct {
 	compressors chan *batch.Rewriter
 	// schemaCheck is nil until the schema registry has started.
 	schemaCheck atomic.Pointer[SchemaCheck]
+	// uploads has an element for each large blob that is being written.
+	uploads chan struct{}
 	// wake tells the writer that there is a pending entry.
 	wake chan struct{}
 	// rolled tells runOffload that an extent has been sealed.
@@ -90,6 +92,8 @@ type Log struct {
 		catalog *Catalog
 		// activeUntil is likewise ahead of the table groupActivity.
 		activeUntil map[string]int64
+		// lastBlob is likewise ahead of the latest id of a blob.
+		lastBlob uint64
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
 		// defining is the latest entry that creates, alters or deletes a stream, or changes its holds.
@@ -125,6 +129,7 @@ func Open(o Options) (*Log, error) {
 	l.mu.state.configureDefaults(o.Defaults)
 	l.measureFreeSpace()
 	l.loadClients()
+	l.recoverBlobs()
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
 	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
 	l.goroutines.Go(func() { l.runCompaction(l.ctx) })
@@ -144,7 +149,7 @@ func newLog(o Options) *Log {
 		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newCache[[]byte](o.IndexCache),
 		directories: newCache[*packDirectory](2 * o.IndexCache), indexGrown: make(chan struct{}, 1),
 		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1), txnChanged: make(chan struct{}, 1),
-		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
+		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)), uploads: make(chan struct{}, maxUploads),
 	}
 	l.compressors = make(chan *batch.Rewriter, cap(l.decoders))
 	for range cap(l.decoders) {
@@ -258,6 +263,9 @@ type Stats struct {
 	CommitTime time.Duration
 	// WrittenBytes counts the bytes of group commits, and RewrittenBytes those of segments and packs.
 	WrittenBytes, RewrittenBytes int64
+	// Blobs and BlobBytes describe the published blobs. BlobWrittenBytes counts the bytes that uploads have delivered.
+	Blobs                       int
+	BlobBytes, BlobWrittenBytes int64
 }
 
 // Stats returns the current statistics.
@@ -266,6 +274,8 @@ func (l *Log) Stats() Stats {
 	defer l.mu.Unlock()
 	s, stats := l.mu.state, l.mu.stats
 	stats.DiskBytes = s.sealedBytes + s.active.Size
+	stats.Blobs = s.blobs.byKey.Len()
+	stats.BlobBytes = s.blobs.bytes
 	stats.OpenTxns = len(s.txns.ongoing)
 	stats.Rejecting = errors.Join(l.mu.failure, l.checkSpaceLocked())
 	stats.CorruptFiles = len(s.damaged)

@@ -81,6 +81,8 @@ type command struct {
 	Txn *txn `msgpack:"txn,omitempty"`
 	// Values changes a key-value table.
 	Values *valuesChange `msgpack:"values,omitempty"`
+	// Blob begins, publishes or removes a blob.
+	Blob *blobChange `msgpack:"blob,omitempty"`
 	// Swap replaces files.
 	Swap *swap `msgpack:"swap,omitempty"`
 	// Objects records changes to the bucket.

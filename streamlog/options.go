@@ -55,8 +55,14 @@ const (
 // detect truncation, and a new leader never truncates what a client may have read.
 const LeaderEpoch = 0
 
-// Format is the newest format of the files that this release can open. Format 1 has added packs.
-const Format = 1
+// Format is the newest format of the files that this release can open.
+const Format = BlobFormat
+
+// The formats that have added packs and blobs.
+const (
+	PackFormat = 1
+	BlobFormat = 2
+)
 
 // DefaultIndexMemory is the default of Options.IndexMemory.
 const DefaultIndexMemory = 256 << 20
@@ -83,9 +89,11 @@ type Options struct {
 	// IndexMemory is the memory in bytes for the spans of recent files, and for caching and maintaining the packs that
 	// have the others. Default: 256 MiB.
 	IndexMemory int
-	// MayPack reports whether all servers that may open the log support [Format]. Until then, the first pack is not
+	// MayPack reports whether all servers that may open the log support [PackFormat]. Until then, the first pack is not
 	// written. It must not use the log. Default: true.
 	MayPack func() bool
+	// MayStoreBlobs is the same for [BlobFormat] and the first blob. Default: true.
+	MayStoreBlobs func() bool
 	// IndexCache is the part of IndexMemory that caches the indexes of sealed files, in bytes. Default: a sixteenth.
 	IndexCache int
 	// Bucket receives the older sealed files. Default: all files stay on the disk.
@@ -113,6 +121,7 @@ type Options struct {
 		maxInline, splitBytes int64
 		blockSize             int64
 		pack                  packLimits
+		blobChunk, blobIndex  int64
 		manualPacking         bool
 		manualOffload         bool
 	}
@@ -128,6 +137,11 @@ func (o *Options) EnsureDefaults() {
 	if o.MayPack == nil {
 		o.MayPack = func() bool { return true }
 	}
+	if o.MayStoreBlobs == nil {
+		o.MayStoreBlobs = func() bool { return true }
+	}
+	o.testing.blobChunk = cmp.Or(o.testing.blobChunk, BlobChunk)
+	o.testing.blobIndex = cmp.Or(o.testing.blobIndex, 256<<20)
 	// A span takes 120 bytes, twice that in a slice that has just grown, and once more while it is being packed.
 	o.testing.pack = cmp.Or(o.testing.pack, packLimits{spans: max(o.IndexMemory/512, 1), files: 1024, references: 8, pageSpans: 128})
 	o.BucketCache = cmp.Or(o.BucketCache, 64<<20)

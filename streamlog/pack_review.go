@@ -199,7 +199,7 @@ func (l *Log) clipDeleted(ctx context.Context) (failure error) {
 	}
 	var all []deletion
 	l.inspect(func(s *state) {
-		for p := range s.allPartitions() {
+		for p := range s.streamPartitions() {
 			if len(p.spans) > 0 && p.spans[0].isReference() && p.spans[0].Start < p.Start {
 				all = append(all, deletion{p.spans[0], p.Start})
 			}

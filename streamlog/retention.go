@@ -91,7 +91,7 @@ func (l *Log) applyRetention(ctx context.Context) error {
 	policies := map[uint32]policy{}
 	now, _ := l.clock.read()
 	l.inspect(func(s *state) {
-		for p := range s.allPartitions() {
+		for p := range s.streamPartitions() {
 			policy := s.streams[p.id.Stream].policy
 			if e := p.expiry(policy, now); e.start > p.Start || e.within.exists() {
 				candidates = append(candidates, candidate{trim{p.id, p.Start, now}, e})

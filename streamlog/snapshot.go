@@ -16,6 +16,7 @@ type snapshot struct {
 	Unreferenced []string         `msgpack:"unreferenced,omitempty"`
 	Values       []valuesChange   `msgpack:"values,omitempty"`
 	Txns         []*txn           `msgpack:"txns,omitempty"`
+	Blobs        *blobSnapshot    `msgpack:"blobs,omitempty"`
 }
 
 type streamSnapshot struct {
@@ -31,7 +32,7 @@ type streamSnapshot struct {
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
 	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced)),
-		Txns: s.txns.commands()}
+		Txns: s.txns.commands(), Blobs: s.blobs.snapshot()}
 	for _, st := range s.streams {
 		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins,
 			Txns: map[int]partitionTxns{}, Compaction: map[int]compactionState{}}
@@ -86,6 +87,7 @@ func (s *state) restore(from *snapshot) {
 	for _, t := range from.Txns {
 		s.applyTxn(t)
 	}
+	s.blobs.restore(from.Blobs)
 	s.swapFiles(&swap{Add: from.Files, Packs: from.Packs})
 	s.changeObjects(&objectsChange{Register: from.Unreferenced})
 }

@@ -35,6 +35,7 @@ type state struct {
 	values       map[Namespace]map[string][]byte
 	txns         *txnTable
 	ledgers      ledgers
+	blobs        blobTable
 	// defaults has those of the options, and a copy of those among the values.
 	defaults Defaults
 	// definitions counts the changes to the set of streams. It is not stored.
@@ -104,12 +105,15 @@ func newState(active string) *state {
 		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
 		packs: map[uint64]*file{}, garbage: garbage{}, damaged: map[string]*file{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
-		values: map[Namespace]map[string][]byte{}, usages: map[Namespace]*tenant.Usage{}, txns: newTxnTable(),
+		values: map[Namespace]map[string][]byte{}, usages: map[Namespace]*tenant.Usage{}, txns: newTxnTable(), blobs: newBlobTable(),
 	}
 }
 
-// partition returns nil if the partition's stream was deleted.
+// partition returns nil if the partition's stream or blob was deleted.
 func (s *state) partition(id partitionID) *partition {
+	if id.Stream >= firstBlobStream {
+		return s.blobs.partition(id)
+	}
 	if st := s.streams[id.Stream]; st != nil && id.Index >= 0 && id.Index < st.Partitions {
 		return st.partitions[id.Index]
 	}
@@ -132,8 +136,20 @@ func (s *state) lookup(name Partition) (*stream, *partition, error) {
 	return st, st.partitions[name.Index], nil
 }
 
-// allPartitions iterates in the order of the partitions' ids.
+// allPartitions iterates in the order of the partitions' ids, and includes those of blobs.
 func (s *state) allPartitions() iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		for p := range s.streamPartitions() {
+			if !yield(p) {
+				return
+			}
+		}
+		s.blobs.byID.Ascend(func(b blob) bool { return yield(b.chunks) })
+	}
+}
+
+// streamPartitions is allPartitions without the blobs.
+func (s *state) streamPartitions() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, number := range slices.Sorted(maps.Keys(s.streams)) {
 			for _, p := range s.streams[number].partitions {
@@ -153,6 +169,7 @@ func (p *partition) spansFrom(offset int64) []span {
 // apply executes the operations of the entry at a position of the active extent. It calls changed for each partition
 // that grows, is trimmed or is deleted. An operation on a stream that has been deleted in the meantime has no effect.
 func (s *state) apply(position int64, operations []byte, changed func(*partition)) error {
+	clear(s.blobs.refused)
 	for len(operations) > 0 {
 		if !isAppend(operations[0]) || len(operations) < appendOpSize {
 			c, rest, err := cutCommand(operations)
@@ -225,6 +242,8 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		s.applyTxn(c.Txn)
 	case c.Values != nil:
 		s.changeValues(c.Values)
+	case c.Blob != nil:
+		s.changeBlob(c.Blob)
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
 	case c.Objects != nil:

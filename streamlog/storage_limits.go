@@ -21,12 +21,16 @@ func (l *Log) StorageLimits() map[string]float64 {
 		"aborted_transactions": float64(s.aborted) / float64(l.o.testing.maxAborted),
 		"commit_markers":       float64(unfinished) / maxMarkers,
 	}
+	for owner, held := range s.blobs.usage.ByToken {
+		allowance := s.blobs.usage.Allowance(l.blobLimit(), owner)
+		usage["objects"] = max(usage["objects"], float64(held)/float64(max(allowance, held)))
+	}
 	used := float64(s.sealedBytes + s.active.Size)
 	if l.mu.free > journal.NoMoreFiles {
 		usage["disk"] = used / (used + float64(max(l.mu.free-l.o.MinFree, 0)))
 	}
 	if l.o.Quota > 0 {
-		usage["quota"] = used / float64(l.o.Quota)
+		usage["quota"] = float64(l.quotaUsedLocked()) / float64(l.o.Quota)
 	}
 	return usage
 }

@@ -229,7 +229,7 @@ func (s *Server) submit(c *call) (any, error) {
 		return nil, err
 	}
 	c.about = spec.Name
-	if err := CheckSpec(&spec, s.opts.Locations); err != nil {
+	if err := s.checkSpec(spec); err != nil {
 		return nil, err
 	}
 	request := c.query.Get("request")

@@ -168,6 +168,8 @@ var routes = []route{
 		local: true, reads: true, lookup: true, request: api.StateQuery{}, response: api.StateAnswer{}, handle: (*Server).getStates},
 	{method: "GET", path: "/v1/jobs/{job}/state/calls", id: "callStates", summary: "Open a connection for high-rate state queries, as used by the Go client", role: token.Data,
 		local: true, lookup: true, limit: callsLife + time.Minute, raw: api.StateMedia, handle: (*Server).callStates},
+	{method: "POST", path: "/v1/objects", id: "connectObjects", summary: "Open a connection to the objects at weir://, as used by the weir command", role: token.Data,
+		local: true, limit: objectsLife, raw: "application/octet-stream", handle: (*Server).connectObjects},
 	{method: "GET", path: "/v1/jobs/{job}/state/scan", id: "scanState", summary: "Scan the entries of a state as of the latest checkpoint, page by page", role: token.Data, local: true, lookup: true,
 		query: []param{
 			{"state", text, "OPERATOR/NAME as returned by listStates, or either part if that is unambiguous"},

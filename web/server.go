@@ -58,6 +58,8 @@ type Options struct {
 	// Streams returns the stream storage, or the reason why this server does not serve it. In that case a follower
 	// forwards the request. It is nil if the server has no stream storage.
 	Streams func() (Streams, error)
+	// Storage is the storage at weir://. It is nil if this server has none.
+	Storage ClusterStorage
 	// Database is the SQL server. It is nil if this server has none.
 	Database Database
 	// Endpoints has the addresses that the web UI shows.

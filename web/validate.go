@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 )
 
 // The forms of what comes in paths and specs. None is a path: no slash, and no dot at the
@@ -85,13 +86,7 @@ func CheckSpec(s *api.JobSpec, locations []string) error {
 	if err := checkAutoscale(s); err != nil {
 		return err
 	}
-	if s.From != "" && s.State == "" {
-		return invalid("job %q: starting from a savepoint requires a state location", s.Name).WithHint("set a location for the job's checkpoints")
-	}
-	if err := checkLocation("state", s.State, locations); err != nil {
-		return err
-	}
-	if err := checkLocation("from", s.From, locations); err != nil {
+	if err := checkJobLocations(s, locations); err != nil {
 		return err
 	}
 	return checkProcess(s)
@@ -208,7 +203,7 @@ func checkPath(what, s string) error {
 				return invalid("%s %q: a location must not contain ..", what, s)
 			}
 		}
-		if !envForm().MatchString(scheme) || rest == "" {
+		if !envForm().MatchString(scheme) || rest == "" && s != weirstore.Root {
 			return invalid("%s %q is not a valid URL", what, s)
 		}
 		if strings.Contains(rest, "@") {

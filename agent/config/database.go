@@ -8,12 +8,13 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/web"
 )
 
 // Database configures the SQL server, which listen.postgres enables.
 type Database struct {
-	Storage        string `yaml:"storage" about:"absolute directory or bucket URL for the durable data of the SQL server, the same on all servers; a single server defaults to its data directory"`
+	Storage        string `yaml:"storage" about:"weir://, an absolute directory or a bucket URL for the durable data of the SQL server, the same on all servers; defaults to weir:// with replicated streams, and otherwise to the data directory of a single server"`
 	KeyFile        string `yaml:"secret_key_file" about:"file with the base64-encoded 32-byte key that encrypts the secrets of CREATE SECRET, the same on all servers; a single server defaults to a generated key in its data directory"`
 	Memory         Size   `yaml:"memory" about:"memory limit of the SQL server's process, which is not counted in memory"`
 	MaxConnections int    `yaml:"max_connections" about:"maximum number of connections to the SQL server"`
@@ -24,7 +25,7 @@ type Database struct {
 // Directory returns database.storage if that is a directory.
 func (d *Database) Directory() (path string, local bool) {
 	path = strings.TrimPrefix(d.Storage, "file://")
-	return path, path != "" && !object.IsURL(path)
+	return path, path != "" && !object.IsURL(path) && !weirstore.Is(path)
 }
 
 const minDatabaseMemory Size = 256 << 20
@@ -33,6 +34,8 @@ func (c *Config) checkDatabase(wrong func(key, format string, args ...any)) {
 	d, tls, tokens := &c.Database, c.TLS.Files().Given(), c.TokenFile != ""
 	if dir, local := d.Directory(); local && !filepath.IsAbs(dir) {
 		wrong("database.storage", "%q must be an absolute path or the URL of a bucket", d.Storage)
+	} else if weirstore.Is(d.Storage) {
+		c.checkDatabaseInCluster(wrong)
 	} else if !local && d.Storage != "" {
 		c.checkDatabaseBucket(wrong)
 	}
@@ -48,8 +51,9 @@ func (c *Config) checkDatabase(wrong func(key, format string, args ...any)) {
 		wrong("listen.postgres", "PostgreSQL clients present no certificate, so any user of this host could connect: set token_file (see weir token)")
 	}
 	if c.Server.Enabled && c.Server.BootstrapExpect != 1 {
-		if d.Storage == "" {
-			wrong("database.storage", "any server may take over the databases, so name a bucket, or a directory that all servers share")
+		if d.Storage == "" && c.Streams.Storage != StorageReplicated {
+			wrong("database.storage", "any server may take over the databases, so name a bucket, or a directory that all servers share, "+
+				"or set streams.storage to replicated")
 		}
 		if d.KeyFile == "" {
 			wrong("database.secret_key_file", "any server may take over the databases, so give all of them the same key: weir gossip keys create generates one")
@@ -71,6 +75,15 @@ func (c *Config) checkDatabase(wrong func(key, format string, args ...any)) {
 	}
 	if d.RelayPort < 0 || d.RelayPort > math.MaxUint16 {
 		wrong("database.relay_port", "%d is not a port", d.RelayPort)
+	}
+}
+
+func (c *Config) checkDatabaseInCluster(wrong func(key, format string, args ...any)) {
+	switch location := c.Database.Storage; {
+	case location != weirstore.Root && location != weirstore.Databases:
+		wrong("database.storage", "the cluster chooses the path of the databases: use %s instead of %q", weirstore.Root, location)
+	case c.Server.Enabled && c.Listen.Kafka == "":
+		wrong("database.storage", "%s requires stream storage: set listen.kafka", weirstore.Root)
 	}
 }
 

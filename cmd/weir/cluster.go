@@ -99,32 +99,41 @@ func reportRetry(err error, elapsed time.Duration) {
 
 // client returns a client for the context.
 func (x *clusterContext) client() (*client.Client, error) {
-	config := client.Config{Addresses: x.Addresses, Retrying: reportRetry, SilenceTimeout: 10 * time.Second}
-	files := certs.Files{CA: x.CA, Cert: x.Cert, Key: x.Key}
-	if err := files.Check(); err != nil {
+	config, err := x.clientConfig()
+	if err != nil {
 		return nil, err
-	}
-	if files.Given() {
-		id, err := certs.Load(files, certs.Options{})
-		if err != nil {
-			return nil, err
-		}
-		config.TLS = id.ClientConfig(certs.Server, certs.Agent)
-	}
-	if x.TokenFile != "" {
-		data, err := os.ReadFile(x.TokenFile)
-		if err != nil {
-			return nil, fmt.Errorf("reading the token: %w", err)
-		}
-		if config.Token = strings.TrimSpace(string(data)); config.Token == "" || len(config.Token) > 1024 || strings.ContainsAny(config.Token, " \n") {
-			return nil, fmt.Errorf("%s does not contain a token: create one with weir token create", x.TokenFile)
-		}
 	}
 	cl, err := client.New(config)
 	if err != nil {
 		return nil, misuse("%w", err)
 	}
 	return cl, nil
+}
+
+// clientConfig loads the credentials of the context.
+func (x *clusterContext) clientConfig() (client.Config, error) {
+	config := client.Config{Addresses: x.Addresses, Retrying: reportRetry, SilenceTimeout: 10 * time.Second}
+	files := certs.Files{CA: x.CA, Cert: x.Cert, Key: x.Key}
+	if err := files.Check(); err != nil {
+		return config, err
+	}
+	if files.Given() {
+		id, err := certs.Load(files, certs.Options{})
+		if err != nil {
+			return config, err
+		}
+		config.TLS = id.ClientConfig(certs.Server, certs.Agent)
+	}
+	if x.TokenFile != "" {
+		data, err := os.ReadFile(x.TokenFile)
+		if err != nil {
+			return config, fmt.Errorf("reading the token: %w", err)
+		}
+		if config.Token = strings.TrimSpace(string(data)); config.Token == "" || len(config.Token) > 1024 || strings.ContainsAny(config.Token, " \n") {
+			return config, fmt.Errorf("%s does not contain a token: create one with weir token create", x.TokenFile)
+		}
+	}
+	return config, nil
 }
 
 // explained says in addition what to do where no server could be reached.

@@ -44,6 +44,8 @@ weir dev starts all three on this machine, with a web UI. weir sql also works wi
 		SilenceErrors: true, // main prints them
 		SilenceUsage:  true, // an error is one line
 		Args:          cobra.ArbitraryArgs,
+
+		PersistentPreRun: useClusterStorage,
 	}
 	// Cobra would make the flag, and print it by a template. With one, the linker keeps all methods of all types.
 	version := root.Flags().BoolP("version", "v", false, "print the version of weir")

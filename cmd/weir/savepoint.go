@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 )
 
 func newSavepointCmd() *cobra.Command {
@@ -42,6 +43,9 @@ func below(location, folder string) string {
 	}
 	if !strings.Contains(location, "://") {
 		return filepath.Join(location, folder)
+	}
+	if location == weirstore.Root {
+		return location + folder
 	}
 	u, err := url.Parse(location)
 	if err != nil {

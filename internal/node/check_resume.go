@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	_ "github.com/weirflow/weir/internal/engine/weirstore" // Every program that reports NeedsStorage supports weir://.
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
 )
@@ -22,6 +23,7 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 	t.Looked = true
 	t.Pipeline = plan.Graph.Name
 	if !opt.State.durable() {
+		t.NeedsStorage = true
 		return t, nil
 	}
 	st, err := store.Open(ctx, opt.State.Location)

@@ -30,6 +30,8 @@ type Options struct {
 	ProgramEnv []string
 	// CommonEnv is like ProgramEnv, but for all executors.
 	CommonEnv []string
+	// JobEnv returns NAME=value entries for the executors of a job, which take precedence over its own. Default: none.
+	JobEnv func(*api.JobSpec) []string
 	// Env returns a new map of variables for an executor that is starting. Those of its job take precedence. Default: none.
 	Env func() map[string]string
 	// User is the account that executors run as, which requires this process to be root. Nil: this process's own.

@@ -111,6 +111,9 @@ func (m *Manager) prepare(ctx context.Context, a api.Assignment) (_ *launch, err
 	if err != nil {
 		return nil, err
 	}
+	if m.o.JobEnv != nil {
+		l.env = append(l.env, m.o.JobEnv(&a.Job)...)
+	}
 	l.secrets = mask.New(secrets...)
 	l.env = append(l.env, m.o.CommonEnv...)
 	if l.args[0] == m.o.Program {

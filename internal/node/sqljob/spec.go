@@ -22,7 +22,7 @@ func Spec(script string, o session.Options) (api.JobSpec, error) {
 	}
 	spec := api.JobSpec{
 		Name: d.Name, Args: []string{api.SQLProgram, script}, Env: map[string]string{}, Secrets: secretsOf(d.Variables),
-		Parallelism: d.Parallelism, Memory: o.Memory, State: d.State, From: d.From, Fresh: o.Fresh && d.State != "", Replace: o.Replace,
+		Parallelism: d.Parallelism, Memory: o.Memory, State: d.State, From: d.From, Fresh: o.Fresh, Replace: o.Replace,
 	}
 	if d.CheckpointInterval > 0 {
 		spec.Env[intervalEnv] = d.CheckpointInterval.String()

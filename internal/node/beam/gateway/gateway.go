@@ -26,6 +26,8 @@ type Options struct {
 	// State is a directory or URL for checkpoints, the same on all agents. Default: jobs keep
 	// nothing.
 	State string
+	// DefaultState, if set, returns the location that applies if State is empty.
+	DefaultState func() string
 	// Log gets what concerns no client. Default: nobody.
 	Log *slog.Logger
 }

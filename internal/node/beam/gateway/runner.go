@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,6 +18,7 @@ import (
 	"github.com/weirflow/weir/beam/jobfile"
 	"github.com/weirflow/weir/beam/jobservice"
 	"github.com/weirflow/weir/beam/metric"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/internal/node/beam"
 )
 
@@ -38,10 +40,14 @@ func (g *Gateway) parallelism(o jobservice.Options) int {
 
 // state is where a job keeps its epochs, "" if it does not.
 func (g *Gateway) state(o jobservice.Options) string {
-	if o.State != "" {
-		return o.State
+	location := cmp.Or(o.State, g.o.State)
+	switch {
+	case location == weirstore.None:
+		return ""
+	case location == "" && g.o.DefaultState != nil:
+		return g.o.DefaultState()
 	}
-	return g.o.State
+	return location
 }
 
 // Put takes a job to the cluster when it is stored for the first time. One that is to have the

@@ -26,6 +26,8 @@ type Command struct {
 	Dir string
 	// User is nil for the agent's own user.
 	User *syscall.Credential
+	// Env has further variables, as NAME=value.
+	Env []string
 }
 
 // Process is a running child. Its methods may be called from any goroutine.
@@ -71,6 +73,7 @@ func Start(c Command) (*Process, error) {
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return !slices.ContainsFunc(inherited, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 	}), Env+"=1", "TMPDIR="+c.Dir)
+	cmd.Env = append(cmd.Env, c.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: c.User} // Ctrl-C is for the agent.
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, clients.Close(), requests.Close())

@@ -14,7 +14,7 @@ var (
 	streamsUnderReplicated = agentDesc("streams_under_replicated_fragments", "Fragments of stream files with fewer than three complete and reachable replicas.")
 	streamsDisk            = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
 	streamsBucket          = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
-	streamsStorageLimit    = agentDesc("streams_storage_limit_used_ratio", "Share of a limit of stream storage that is in use: disk, quota, fragments, spans, partitions, aborted_transactions or commit_markers.", "limit")
+	streamsStorageLimit    = agentDesc("streams_storage_limit_used_ratio", "Share of a limit of stream storage that is in use: disk, quota, fragments, spans, partitions, objects, aborted_transactions or commit_markers.", "limit")
 	streamsOffloadFails    = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
 	streamsCompactionFails = agentDesc("streams_compaction_failing", "1 if the latest run of compaction has failed; otherwise 0.")
 	streamsOpenTxns        = agentDesc("streams_open_transactions", "Transactions of Kafka producers that have neither committed nor aborted.")
@@ -24,6 +24,9 @@ var (
 	streamsCommits         = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
 	streamsCommitTime      = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
 	streamsWritten         = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
+	storageObjects         = agentDesc("storage_objects", "Objects at weir://: the files of checkpoints, savepoints and databases.")
+	storageBytes           = agentDesc("storage_bytes", "Size of the objects at weir://, without their replicas.")
+	storageWritten         = agentDesc("storage_written_bytes_total", "Bytes that have been written to objects at weir://.")
 	streamsConnections     = agentDesc("streams_connections", "Open connections of Kafka clients.")
 	streamRecords          = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
 	streamBytes            = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
@@ -40,7 +43,8 @@ type streamCollector struct{ *streams }
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag, streamsCompactionFails, streamsOpenTxns, streamsUndeliverable,
-		streamsTableSize, streamsTableLimit, streamsTokenShare, streamsStorageLimit, streamExportLag, streamExportFails, streamHoldOverdue} {
+		streamsTableSize, streamsTableLimit, streamsTokenShare, streamsStorageLimit, streamExportLag, streamExportFails, streamHoldOverdue,
+		storageObjects, storageBytes, storageWritten} {
 		to <- d
 	}
 }
@@ -82,6 +86,9 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(streamsStorageLimit, prometheus.GaugeValue, used, name)
 	}
 	gauge(streamsDisk, stats.DiskBytes)
+	gauge(storageObjects, int64(stats.Blobs))
+	gauge(storageBytes, stats.BlobBytes)
+	counter(storageWritten, float64(stats.BlobWrittenBytes))
 	gauge(streamsBucket, stats.BucketBytes)
 	gauge(streamsOffloadFails, failing(stats.BucketFailure))
 	gauge(streamsCompactionFails, failing(stats.CompactionFailure))

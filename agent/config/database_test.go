@@ -25,6 +25,8 @@ func TestDatabase(t *testing.T) {
 		{func(c *Config) { secure(c); c.TLS = TLS{} }, "listen.postgres: anyone who can reach"},
 		{func(c *Config) { c.TLS = TLS{"ca", "c", "k"} }, "listen.postgres: PostgreSQL clients present no certificate"},
 		{func(c *Config) { c.Listen.Postgres = "5432" }, `listen.postgres: "5432" is not host:port`},
+		{func(c *Config) { c.Database.Storage = "weir://" }, "requires stream storage"},
+		{func(c *Config) { c.Database.Storage = "weir://db" }, "the cluster chooses the path"},
 		{three, "database.storage: any server may take over"},
 		{three, "database.secret_key_file: any server may take over"},
 		{func(c *Config) { three(c); c.Database.Storage, c.Database.KeyFile = "/mnt/db", "/mnt/db.key" }, "<nil>"},

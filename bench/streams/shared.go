@@ -7,12 +7,15 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/checkpoint/store/storetest"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
@@ -28,12 +31,34 @@ func (r *rig) replicated() error {
 	}
 	defer c.Close()
 	write := r.produceOne(c)
-	err = r.latency(acknowledgement, write)
+	err = errors.Join(r.latency(acknowledgement, write), r.commitObjects())
 	for i := 0; i < 3 && err == nil; i++ {
 		err = errors.Join(r.failOver("a write after the leader is killed", syscall.SIGKILL, write),
 			r.failOver("a write after the leader goes silent", syscall.SIGSTOP, write))
 	}
 	return err
+}
+
+// commitObjects measures the conditional write with which a job or a database commits, from the leader's host.
+func (r *rig) commitObjects() error {
+	leader, err := r.cluster.Leader(r.ctx)
+	if err != nil {
+		return err
+	}
+	remote, err := weirstore.OverHTTP(client.Config{Addresses: []string{leader.HTTP}})
+	if err != nil {
+		return err
+	}
+	defer remote.Close()
+	st, err := weirstore.Open(remote, weirstore.Root+"jobs/bench/log")
+	if err != nil {
+		return err
+	}
+	entries := 0
+	return r.latency("a commit on weir://, p50", func(i int) error {
+		entries++
+		return st.PutIfAbsent(r.ctx, strconv.Itoa(entries), recordOf(i).Value)
+	})
 }
 
 func (r *rig) failOver(what string, fault syscall.Signal, write func(int) error) error {

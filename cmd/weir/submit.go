@@ -76,7 +76,7 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	fs.SortFlags = false
 	fs.StringVar(&s.spec.Name, "job", "", "`NAME` of the job (default: the program's name)")
 	fs.IntVar(&s.spec.Parallelism, "parallelism", 1, "run `N` parallel tasks for each operator chain")
-	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, which must be the same on all agents")
+	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, the same on all agents, or none (default for a new job: weir://, if streams are replicated)")
 	fs.Func(intervalFlag, intervalUsage, s.setInterval)
 	addAlias(fs, intervalFlag, olderIntervalFlag)
 	fs.StringVar(&s.spec.From, "from", "", "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own")

@@ -47,7 +47,7 @@ func (n *Session) DescribeJob(text string) (*JobScript, error) {
 	return &JobScript{
 		Name: cmp.Or(n.Job, job.defaultName()), Parallelism: n.Parallelism, CheckpointInterval: n.CheckpointInterval,
 		State: n.State, From: n.From, Variables: Variables(text),
-	}, n.requireState()
+	}, nil // The cluster may supply a missing checkpoint location.
 }
 
 // splitJobScript returns the statements before a script's job, and the job. Definitions after the job cannot

@@ -1,0 +1,44 @@
+package agent
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/weirflow/weir/agent/config"
+	"github.com/weirflow/weir/internal/engine/weirstore"
+)
+
+// Each case starts a server several times with one data directory.
+func TestDefaultNeverHidesDatabases(t *testing.T) {
+	const own, refused = "the data directory", "an error"
+	type start struct{ streams, configured, want string }
+	for name, starts := range map[string][]start{
+		"new cluster":       {{config.StorageReplicated, "", weirstore.Databases}, {config.StorageReplicated, "", weirstore.Databases}},
+		"single server":     {{config.StorageLocal, "", own}, {config.StorageReplicated, "", own}},
+		"removed key":       {{config.StorageReplicated, "/shared", "/shared"}, {config.StorageReplicated, "", refused}},
+		"moved to weir":     {{config.StorageLocal, "/shared", "/shared"}, {config.StorageLocal, "weir://", weirstore.Databases}, {config.StorageLocal, "", weirstore.Databases}},
+		"moved to a bucket": {{config.StorageReplicated, "", weirstore.Databases}, {config.StorageReplicated, "s3://b", "s3://b"}, {config.StorageReplicated, "", refused}},
+	} {
+		a := &Agent{streams: new(streams)}
+		a.o.Config.DataDir = t.TempDir()
+		dir := a.dir(databaseStorageDir)
+		for i, s := range starts {
+			a.o.Config.Streams.Storage = s.streams
+			a.o.Config.Database.Storage = s.configured
+			got, err := a.databaseLocation()
+			if err != nil {
+				got = refused
+			}
+			err = os.MkdirAll(filepath.Dir(dir), 0o700)
+			if got == dir {
+				got = own
+				err = errors.Join(os.MkdirAll(filepath.Join(dir, "1"), 0o700), os.WriteFile(filepath.Join(dir, storageIDFile), nil, 0o600))
+			}
+			if got != s.want || err != nil {
+				t.Errorf("%s, start %d: got %s, want %s (%v)", name, i, got, s.want, err)
+			}
+		}
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/internal/memstores"
 	"github.com/weirflow/weir/streamlog/replica"
 )
 
@@ -132,7 +133,7 @@ func TestDelayedEndOfTransaction(t *testing.T) {
 // replicaSet has three disks, which can be stopped and started again.
 type replicaSet struct {
 	t       *testing.T
-	catalog memCatalog
+	catalog memstores.Catalog
 	disks   [3]*replica.Disk
 	stops   [3]func()
 	mu      struct {
@@ -190,7 +191,7 @@ func (s *replicaSet) lead(r *rig, i int) func() {
 // A replica misses a tombstone and two transaction markers, and returns as the leader after compaction has removed them.
 // If replicas compacted on their own, it would keep the deleted key and never learn the outcomes (Redpanda's report on Kafka).
 func TestReplicaReturnsAfterCompaction(t *testing.T) {
-	r, s, stale := newRig(t, Options{}), &replicaSet{t: t, catalog: memCatalog{records: map[uint64][]byte{}}}, vfs.NewCrashableMem()
+	r, s, stale := newRig(t, Options{}), &replicaSet{t: t}, vfs.NewCrashableMem()
 	r.close()
 	for i, files := range []vfs.FS{vfs.NewMem(), vfs.NewMem(), stale} {
 		s.start(i, files)

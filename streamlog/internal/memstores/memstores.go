@@ -24,7 +24,7 @@ import (
 // TakeOvers returns, for each kind of shared store, a function that starts the next leader's epoch.
 func TakeOvers(t *testing.T) map[string]func() (journal.Store, error) {
 	quiet := slog.New(slog.DiscardHandler)
-	catalog := &memCatalog{records: map[uint64][]byte{}}
+	catalog := new(Catalog)
 	objects := new(memObjects)
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
@@ -59,24 +59,31 @@ func TakeOvers(t *testing.T) map[string]func() (journal.Store, error) {
 	}
 }
 
-type memCatalog struct {
+// Catalog is a [replica.Catalog] in memory. The zero value is empty.
+type Catalog struct {
 	sync.Mutex
 	epoch, last uint64
 	records     map[uint64][]byte
 }
 
-func (c *memCatalog) Claim(context.Context) (replica.Contents, error) {
+// Claim implements [replica.Catalog].
+func (c *Catalog) Claim(context.Context) (replica.Contents, error) {
 	c.Lock()
 	defer c.Unlock()
+	if c.records == nil {
+		c.records = map[uint64][]byte{}
+	}
 	c.epoch++
 	return replica.Contents{ID: "test", Epoch: c.epoch, Last: c.last, Fragments: maps.Clone(c.records)}, nil
 }
 
-func (c *memCatalog) Confirm(ctx context.Context, epoch uint64) error {
+// Confirm implements [replica.Catalog].
+func (c *Catalog) Confirm(ctx context.Context, epoch uint64) error {
 	return c.Commit(ctx, replica.Change{Epoch: epoch})
 }
 
-func (c *memCatalog) Commit(_ context.Context, change replica.Change) error {
+// Commit implements [replica.Catalog].
+func (c *Catalog) Commit(_ context.Context, change replica.Change) error {
 	c.Lock()
 	defer c.Unlock()
 	if change.Epoch != c.epoch {

@@ -13,7 +13,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -67,8 +66,7 @@ func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 		err = errors.Join(err, c.Close())
 		fmt.Fprintln(w, "all processes have exited")
 	}()
-	credentials, err := c.Run(ctx, "stream", "credentials")
-	if err := errors.Join(err, os.WriteFile(filepath.Join(c.Secrets(), "STREAMS"), []byte(credentials), 0o600)); err != nil {
+	if err := c.StoreStreamCredentials(ctx); err != nil {
 		return err
 	}
 	if err := say(ctx, w, c, time.Since(began)); err != nil {
@@ -111,6 +109,7 @@ func say(ctx context.Context, w io.Writer, c *localcluster.Cluster, took time.Du
 	if err != nil {
 		return err
 	}
+	follower := c.Servers()[(leader.Index()+1)%len(c.Servers())]
 	victim := leader
 	if workers := c.Workers(); len(workers) > 0 {
 		victim = workers[0]
@@ -120,7 +119,7 @@ A cluster of %d agents is ready after %.1f s, and requires TLS and tokens. %s is
 
   export WEIR_CONFIG=%s
   %[5]s members
-  %[5]s submit ./examples/clickstream --parallelism 4 --state %[6]s/state -- --input $PWD/examples/clickstream/testdata/clicks --watch --output %[6]s/clicks
+  %[5]s submit ./examples/clickstream --parallelism 4 -- --input $PWD/examples/clickstream/testdata/clicks --watch --output %[6]s/clicks
   %[5]s job status clickstream
   %[5]s job top clickstream
   %[5]s job events clickstream
@@ -146,8 +145,15 @@ PostgreSQL clients connect to any agent, with a token as the password. Kill the 
   %[5]s sql --database weir -e "SELECT * FROM category_sales"
   PGPASSWORD=$(cat %[12]s) psql 'postgres://weir@%[13]s/weir?sslmode=verify-full&sslrootcert=%[14]s'
 
+The agents share no storage: checkpoints and databases are replicated with the streams. One of three servers may lose its disk:
+
+  %[5]s node status
+  %[5]s node lead
+  %[5]s backup create %[6]s/backup.tar
+  kill -9 %[15]d; rm -r %[16]s     # %[17]s, which is restarted with an empty disk
+
 The cluster's files are in %[6]s until you press Ctrl-C.
 `, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name, leader.Kafka,
-		c.TokenFile(token.Submit), victim.Postgres, c.Files("ca").CA)
+		c.TokenFile(token.Submit), victim.Postgres, c.Files("ca").CA, follower.PID(), follower.Data(), follower.Name)
 	return nil
 }

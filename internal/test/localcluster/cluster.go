@@ -36,7 +36,8 @@ type Options struct {
 	Secure bool
 	// Streams enables stream storage, with these configuration keys. Default: no stream storage.
 	Streams map[string]any
-	// Database enables the SQL server, with these configuration keys. Default: no SQL server.
+	// Database enables the SQL server, with these configuration keys. With replicated streams, its storage is weir://,
+	// and otherwise a directory that the servers share. Default: no SQL server.
 	Database map[string]any
 	// Host is the address that a node listens at, which is counted from 0, servers first. Its
 	// ports are then those of every agent, so each node needs an address of its own. Default:
@@ -47,6 +48,10 @@ type Options struct {
 	Wrap func(node int) []string
 	// Configure has the last word on what a node is told, before its first start.
 	Configure func(node int, c map[string]any)
+	// Prepare is called when the cluster's files are written, before any node starts. Default: nothing.
+	Prepare func(*Cluster) error
+	// NamePrefix precedes the name of each node. Default: none.
+	NamePrefix string
 	// Env is added to the environment of all nodes.
 	Env []string
 	// Log is told what happens, in a line each. Default: nobody.
@@ -132,6 +137,11 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 	}()
 	if err := c.write(); err != nil {
 		return nil, err
+	}
+	if o.Prepare != nil {
+		if err := o.Prepare(c); err != nil {
+			return nil, err
+		}
 	}
 	for _, n := range c.nodes {
 		if err := n.Start(ctx); err != nil {

@@ -1,6 +1,7 @@
 package localcluster
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ func (c *Cluster) write() error {
 		if !n.Server {
 			n.Name = "worker" + strconv.Itoa(i+1-c.o.Servers)
 		}
+		n.Name = c.o.NamePrefix + n.Name
 		n.dir = filepath.Join(c.dir, n.Name)
 		if err := os.MkdirAll(n.dir, 0o700); err != nil {
 			return fmt.Errorf("localcluster: %w", err)
@@ -39,7 +41,7 @@ func (c *Cluster) write() error {
 		return fmt.Errorf("localcluster: %w", err)
 	}
 	if c.o.Database != nil {
-		if err := writeKey(c.databaseKey()); err != nil {
+		if err := writeKey(c.DatabaseKey()); err != nil {
 			return fmt.Errorf("localcluster: %w", err)
 		}
 	}
@@ -60,9 +62,20 @@ func (c *Cluster) write() error {
 // Secrets is the directory of what jobs may name: a file each, for its owner only.
 func (c *Cluster) Secrets() string { return filepath.Join(c.dir, "secrets") }
 
-func (c *Cluster) gossipKey() string   { return filepath.Join(c.dir, "gossip.key") }
-func (c *Cluster) databaseKey() string { return filepath.Join(c.dir, "database.key") }
-func (c *Cluster) tokensFile() string  { return filepath.Join(c.dir, "tokens.json") }
+// StoreStreamCredentials writes the secret STREAMS, with which jobs access the streams of a secure cluster.
+func (c *Cluster) StoreStreamCredentials(ctx context.Context) error {
+	credentials, err := c.Run(ctx, "stream", "credentials")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(c.Secrets(), "STREAMS"), []byte(credentials), 0o600)
+}
+
+// DatabaseKey is the file with the key that encrypts the secrets of the databases.
+func (c *Cluster) DatabaseKey() string { return filepath.Join(c.dir, "database.key") }
+
+func (c *Cluster) gossipKey() string  { return filepath.Join(c.dir, "gossip.key") }
+func (c *Cluster) tokensFile() string { return filepath.Join(c.dir, "tokens.json") }
 
 func writeKey(file string) error {
 	return os.WriteFile(file, []byte(base64.StdEncoding.EncodeToString(gossip.NewKey())+"\n"), 0o600)
@@ -199,7 +212,10 @@ func (n *Node) writeConfig() error {
 		m["streams"], m["listen"].(map[string]any)["kafka"] = o.Streams, n.Kafka
 	}
 	if o.Database != nil {
-		database := map[string]any{"storage": filepath.Join(n.c.dir, "database"), "secret_key_file": n.c.databaseKey()}
+		database := map[string]any{"secret_key_file": n.c.DatabaseKey()}
+		if o.Streams["storage"] != "replicated" {
+			database["storage"] = filepath.Join(n.c.dir, "database")
+		}
 		maps.Copy(database, o.Database)
 		m["database"], m["listen"].(map[string]any)["postgres"] = database, n.Postgres
 	}

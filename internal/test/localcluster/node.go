@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -165,6 +166,39 @@ func (n *Node) Kill() error {
 	<-l.ended
 	n.c.say("%s was killed", n.Name)
 	return nil
+}
+
+// Children returns the ids of the processes that its agent has started. It finds them only on Linux.
+func (n *Node) Children() (children []int) {
+	parent := fmt.Sprintf("\nPPid:\t%d\n", n.PID())
+	if !n.Running() {
+		return nil
+	}
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		status, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "status")) // The process may have ended.
+		if strings.Contains(string(status), parent) {
+			children = append(children, pid)
+		}
+	}
+	return children
+}
+
+// Crash is like Kill, but also kills the agent's children, which could otherwise shut down in order.
+func (n *Node) Crash() error {
+	if !n.Running() {
+		return nil
+	}
+	for _, pid := range append([]int{n.PID()}, n.Children()...) {
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill() // It may have ended with its agent.
+		}
+	}
+	return n.Kill()
 }
 
 // Stop asks its process to end, and waits for that. It returns an error if it did not end well.

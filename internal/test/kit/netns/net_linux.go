@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -29,6 +30,8 @@ const mtu = 16 << 10
 type Net struct {
 	hosts []*host // the first is the machine itself
 	side  sync.WaitGroup
+	// reservation keeps other tests on this machine out of the subnet.
+	reservation net.Listener
 
 	mu struct {
 		sync.Mutex
@@ -65,8 +68,11 @@ func Open(prefix string, n int, seed uint64) (_ *Net, err error) {
 	}
 	pid := os.Getpid()
 	name := fmt.Sprintf("%s%d", prefix, pid)
-	subnet := byte(64 + pid%128)
-	t := &Net{}
+	subnet, reservation, err := reserveSubnet(pid)
+	if err != nil {
+		return nil, err
+	}
+	t := &Net{reservation: reservation}
 	t.mu.rnd = rand.New(rand.NewPCG(seed, 0x7e7))
 	defer func() {
 		if err != nil {
@@ -84,6 +90,17 @@ func Open(prefix string, n int, seed uint64) (_ *Net, err error) {
 		t.side.Go(func() { t.carry(i, h) })
 	}
 	return t, nil
+}
+
+// reserveSubnet chooses the second byte of the addresses, and holds an abstract socket that is named after it.
+func reserveSubnet(first int) (subnet byte, reservation net.Listener, err error) {
+	for i := range 128 {
+		subnet = byte(64 + (first+i)%128)
+		if reservation, err = net.Listen("unix", fmt.Sprint("@weir-netns-", subnet)); err == nil {
+			return subnet, reservation, nil
+		}
+	}
+	return 0, nil, fmt.Errorf("netns: reserve a subnet: %w", err)
 }
 
 // possible says why hosts cannot be made, if they cannot.
@@ -255,6 +272,7 @@ func (t *Net) send(p packet, b []byte) {
 // Close removes hosts and links. Processes on them must have ended; those that have not stay
 // alone.
 func (t *Net) Close() error {
+	defer t.reservation.Close()
 	t.mu.Lock()
 	was := t.mu.closed
 	t.mu.closed = true

@@ -89,7 +89,7 @@ type sqlSession struct {
 func (s *site) startDatabase(o localcluster.Options) sqlSession {
 	key := base64.StdEncoding.EncodeToString([]byte("the key of the archives' secrets"))
 	s.must(os.WriteFile(s.path("secret.key"), []byte(key), 0o600))
-	o.Database = map[string]any{"secret_key_file": s.path("secret.key")}
+	o.Database = map[string]any{"storage": s.path("database"), "secret_key_file": s.path("secret.key")}
 	if o.Streams == nil {
 		o.Streams = map[string]any{}
 	}

@@ -11,6 +11,9 @@
 // statement and each failure would restart all of them. A view is first built from a snapshot and the change logs, outside the loop,
 // and then joins it (backfill.go). Recovery is the same operation, starting from the job's checkpoint.
 //
+// In a cluster, one server is the primary and the others are standbys, which apply its batches and run no jobs. Each keeps its copy of a
+// database (local_copy.go) when the roles change (role.go). docs/internals/standbys.md describes the protocol.
+//
 // Invariants:
 //
 //  1. In every snapshot, each ready view that has not failed and is not catching up is the result of its query over the stored

@@ -42,6 +42,8 @@ type follower struct {
 
 	// dirty indicates that the follower needs a step even if its inputs do not change.
 	dirty atomic.Bool
+	// announced is the position of the last checkpoint of which the standbys have been told.
+	announced atomic.Uint64
 	// aborted indicates that the job's last checkpoint must be requested again.
 	aborted atomic.Bool
 	// durable indicates that the version can recover. checkpointed is signalled when it is set.
@@ -96,12 +98,13 @@ func (f *follower) startJob(s *snapshot, fresh bool) error {
 			return
 		}
 		position, ok := job.Durable()
+		f.d.standbys.checkpointed(f.name)
+		f.announced.Store(position)
 		f.state.Store(job.StateBytes())
 		if ok && f.ready.Load() {
 			f.held.Store(position)
 		}
 		f.durable.Store(ok)
-		f.d.standbys.checkpointed(f.name)
 		signal(f.checkpointed)
 	}
 	f.job, f.collector = job, dataflow.NewCollector(f.layout, f.d.dir, f.changed)
@@ -231,6 +234,7 @@ func (f *follower) restore(s *snapshot) error {
 		return errNoCheckpoint
 	}
 	f.durable.Store(true)
+	f.announced.Store(from)
 	f.position = from
 	defer f.collector.Restored.Close()
 	if _, v := s.catalog.Stored(f.version.Storage); v.Ready {

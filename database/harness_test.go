@@ -29,6 +29,8 @@ type testServer struct {
 	host    *local.Host
 	conns   []*testConn
 	starts  int
+	// work, if set, is the working directory of every start.
+	work string
 	// stateMemory, if set, replaces the default at the next start.
 	stateMemory int64
 }
@@ -65,7 +67,8 @@ func (s *testServer) open() (err error) {
 		s.t.Fatal(err)
 	}
 	s.starts++
-	s.options.Host, s.options.Work = s.host, filepath.Join(s.dir, fmt.Sprint("work", s.starts))
+	s.options.Host = s.host
+	s.options.Work = cmp.Or(s.work, filepath.Join(s.dir, fmt.Sprint("work", s.starts)))
 	if s.Server, err = Open(context.Background(), s.options); err != nil {
 		return errors.Join(err, s.host.Close())
 	}

@@ -141,7 +141,7 @@ func (m *jobMirror) run(ctx context.Context) {
 			signal(m.progressed)
 			continue
 		}
-		if backoff.Failures() > 5 && ctx.Err() == nil { // The next checkpoint may have deleted a file.
+		if backoff.Failures() > 5 && ctx.Err() == nil {
 			m.log.Warn("fetching the checkpoints of views; a takeover would take longer", "err", err)
 		}
 		_ = backoff.Wait(ctx) // The loop ends with ctx.
@@ -199,15 +199,23 @@ func (m *jobMirror) fetch(ctx context.Context, name string) (err error) {
 	j.files.Snapshot(j.passes, files)
 	j.files.Committed(j.passes)
 	temporary := filepath.Join(m.dir, "fetched")
+	var missing error
 	for _, file := range files {
 		if j.files.Has(file) {
 			continue
 		}
 		err := job.Files([]checkpoint.File{file}).Fetch(ctx, file.Name, temporary) // It leaves a copy in j.files.
+		if errors.Is(err, store.ErrNotFound) { // A later checkpoint has replaced it, and probably shares the others.
+			missing = err
+			continue
+		}
 		j.linked = m.server.root != "" && sameFile(temporary, filepath.Join(m.server.root, file.Blob))
 		if err := errors.Join(err, os.RemoveAll(temporary)); err != nil || j.linked {
 			return err
 		}
+	}
+	if missing != nil {
+		return missing
 	}
 	return removeExcept(filepath.Split(j.dir))
 }

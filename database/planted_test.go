@@ -17,6 +17,12 @@ var plants = []struct{ name, test, file, old, new string }{
 	{"give up a record whose reference is only partly wanted", "TestSimulatedStreams", "stream_copy.go", "run.Precedes(hold.Wanted)", "run.End <= hold.Wanted[run.Partition]"},
 	{"read an index as of an earlier time", "TestRandomTimeTravel", "access.go", " || t.past != nil", ""},
 	{"advance a hold before its references are committed", "TestHoldAwaitsUncommittedReferences", "stream_hold.go", " && h.mu.settled >= rows", ""},
+	{"reuse the predecessor's base manifest", "TestSimulatedStandbys", "internal/storage/base.go", " || s.marker.Files[name] != key", ""},
+	{"read a standby without asking the primary", "TestSimulatedStandbys", "confirm.go", "if c.isCurrent() {", "if c.isCurrent() || c.primary() == nil && c.isLoaded() {"},
+	{"let a deposed primary confirm a read", "TestSimulatedStandbys", "standby_feed.go", "err := d.confirmClaim(ctx)", "err := ctx.Err()"},
+	{"skip the rest of the log at a promotion", "TestSimulatedStandbys", "internal/storage/log.go", "for s.claim = 0;",
+		"if s.step.To.Sequence > 0 { s.next = max(s.next, last+1) }\nfor s.claim = 0;"},
+	{"commit during the predecessor's lease", "TestSuccessorOutlastsLease", "confirm.go", "d.server.lease()*11/10", "0"},
 }
 
 // TestPlantedBugs checks that the simulations find each bug. Without WEIR_VIEW_PLANTS, it only checks that the bugs can still be planted.

@@ -41,6 +41,9 @@ func TestSimulatedBlocks(t *testing.T) {
 				o.testing.fileBytes = 100
 				o.testing.sliceBytes = 50
 			})
+			if seed/perDatabase%4 >= 2 { // Restarts use the local copy.
+				m.work = m.options.Work
+			}
 			m.c = m.connect()
 			m.write()
 			m.c.exec("CREATE SOURCE events (id int, note text)" + monitored(m.input, "json"))

@@ -121,6 +121,13 @@ type simulation struct {
 var balanceQueries = []string{"SELECT id, balance FROM accounts", "SELECT id, sum(balance)::int AS balance FROM accounts GROUP BY id",
 	"SELECT id, (balance + 0) AS balance FROM accounts WHERE id > 0 UNION ALL SELECT id, balance FROM accounts WHERE id <= 0"}
 
+var simulatedSchema = `CREATE TABLE accounts (id int PRIMARY KEY, balance int); CREATE TABLE transfers (id int, account int, amount int);
+	INSERT INTO accounts VALUES (0, 0), (1, 0), (2, 0);
+	CREATE MATERIALIZED VIEW balances AS ` + balanceQueries[0] + `; CREATE INDEX ON balances (balance);
+	CREATE MATERIALIZED VIEW totals AS SELECT sum(balance) AS balance, max(balance) FILTER (WHERE place = 1) AS richest
+		FROM (SELECT balance, row_number() OVER (ORDER BY balance DESC, repeat(balance::text, 20)) AS place FROM balances) b WHERE place <= 9;
+	CREATE MATERIALIZED VIEW ledger AS SELECT count(*) / 2 AS n, coalesce(sum(amount) FILTER (WHERE account = 1), 0) AS first FROM transfers`
+
 // TestSimulatedSchedules runs seeded schedules of concurrent statements and faults. The seed decides the statements, the faults and the
 // write at which each strikes; the scheduler of goroutines adds the interleaving within a round.
 func TestSimulatedSchedules(t *testing.T) {
@@ -142,12 +149,10 @@ func TestSimulatedSchedules(t *testing.T) {
 			if seed/perDatabase%3 == 1 {
 				m.stateMemory = 2 << 10 // After a restart, the views evict their state instead of logging it.
 			}
-			m.connect().exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance int); CREATE TABLE transfers (id int, account int, amount int);
-				INSERT INTO accounts VALUES (0, 0), (1, 0), (2, 0);
-				CREATE MATERIALIZED VIEW balances AS ` + balanceQueries[0] + `; CREATE INDEX ON balances (balance);
-				CREATE MATERIALIZED VIEW totals AS SELECT sum(balance) AS balance, max(balance) FILTER (WHERE place = 1) AS richest
-					FROM (SELECT balance, row_number() OVER (ORDER BY balance DESC, repeat(balance::text, 20)) AS place FROM balances) b WHERE place <= 9;
-				CREATE MATERIALIZED VIEW ledger AS SELECT count(*) / 2 AS n, coalesce(sum(amount) FILTER (WHERE account = 1), 0) AS first FROM transfers`)
+			if seed/perDatabase%4 != 0 { // Restarts use the local copy.
+				m.work = m.options.Work
+			}
+			m.connect().exec(simulatedSchema)
 			for i := 0; i < perDatabase && !t.Failed(); i++ {
 				m.schedule()
 			}
@@ -245,6 +250,9 @@ func (m *simulation) read(c *testConn, _ *rand.Rand) {
 		}
 	}
 	c.rollback()
+	if err != nil && c.options.Replica && c.d.server.Err() == nil {
+		m.t.Errorf("a read of a replica has failed: %v", err)
+	}
 	if m.tolerated(err) {
 		return
 	}

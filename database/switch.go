@@ -41,7 +41,7 @@ func (d *database) checkpointJobs(ctx context.Context) error {
 	target := d.peek().epoch
 	for {
 		complete := true
-		err := d.submit(ctx, &request{apply: func(e *epoch) error {
+		err := d.submit(ctx, &request{alone: true, apply: func(e *epoch) error {
 			for _, f := range d.followers {
 				complete = f.hasten(target, e.now) && complete
 			}
@@ -60,9 +60,11 @@ func (f *follower) hasten(epoch uint64, now time.Time) bool {
 	if f.job == nil || f.stale {
 		return true
 	}
-	if position, ok := f.job.Durable(); ok && position >= epoch {
+	running := f.job.Checkpointing()
+	position, ok := f.job.Durable()
+	if f.announced.Load() >= epoch {
 		return true
-	} else if f.job.Checkpointing() {
+	} else if running || ok && position != f.announced.Load() {
 		return false
 	} else if f.checkpointAt.IsZero() {
 		return !f.aborted.Load()

@@ -205,7 +205,7 @@ func (m *jobMirror) fetch(ctx context.Context, name string) (err error) {
 			continue
 		}
 		err := job.Files([]checkpoint.File{file}).Fetch(ctx, file.Name, temporary) // It leaves a copy in j.files.
-		if errors.Is(err, store.ErrNotFound) { // A later checkpoint has replaced it, and probably shares the others.
+		if errors.Is(err, store.ErrNotFound) {                                     // A later checkpoint has replaced it, and probably shares the others.
 			missing = err
 			continue
 		}

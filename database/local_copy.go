@@ -45,7 +45,7 @@ type localCopy struct {
 	// writer belongs to the latest term, which may have ended.
 	writer   atomic.Pointer[database]
 	standbys standbyTable
-	upstream upstream
+	upstream followState
 
 	// vacated, unless nil, is closed when an earlier copy of the database has removed its directories.
 	vacated <-chan struct{}

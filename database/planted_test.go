@@ -34,7 +34,7 @@ func TestPlantedBugs(t *testing.T) {
 				return
 			}
 			cmd := program.Go(t.Context(), "test", "-vet=off", "-failfast", "-overlay", patch, "-run", "^"+p.test+"$", ".")
-			cmd.Env = append([]string{"WEIR_SCHEDULES=500", "WEIR_BLOCK_SCHEDULES=500"}, os.Environ()...)
+			cmd.Env = append([]string{"WEIR_SCHEDULES=500", "WEIR_BLOCK_SCHEDULES=500", "WEIR_STANDBY_SCHEDULES=500"}, os.Environ()...)
 			out, _ := cmd.CombinedOutput()
 			if !bytes.Contains(out, []byte("--- FAIL: "+p.test)) {
 				t.Fatalf("the bug was not found:\n%.2000s", out)

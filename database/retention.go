@@ -29,6 +29,7 @@ func (d *database) maintain() {
 	_ = errors.Join(d.purgeExpired(time.Now()), d.collectFiles()) // An embedded database may end before the first round, which reports an error.
 	for retry.Sleep(d.ctx, maintenanceInterval) == nil {
 		err := errors.Join(d.checkClaim(), d.upgradeFormat(), d.purgeExpired(time.Now()), d.expireRows(time.Now()), d.expire(time.Now()), d.collectFiles())
+		err = errors.Join(err, d.store.CloseRetired())
 		if err != nil && d.ctx.Err() == nil {
 			d.log.Warn("maintaining the database", "err", err)
 		}

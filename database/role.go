@@ -187,11 +187,16 @@ func (s *Server) demote(t *term) {
 	t.end(errDemoted)
 	s.holds.running.Wait()
 	s.sessions.terminate(clientError(context.Cause(t.ctx), "", ""), func(d *database) bool { return d != d.reader })
+	s.mu.Lock() // A database may still be opening.
+	all := s.copies()
+	s.mu.Unlock()
+	for _, c := range all {
+		c.stopWriter(errDemoted)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.following = true
 	for _, c := range s.mu.databases {
-		c.stopWriter(errDemoted)
 		c.startFollowing()
 	}
 }

@@ -31,7 +31,7 @@ type standbySessions struct {
 
 // TestSimulatedStandbys runs seeded schedules of switches, takeovers, crashes and restarts, with readers and subscribers on all servers.
 func TestSimulatedStandbys(t *testing.T) {
-	from, end := seeds("WEIR_SCHEDULES", 40)
+	from, end := seeds("WEIR_STANDBY_SCHEDULES", 40)
 	const perCluster = 10
 	for seed := from; seed < end && !t.Failed(); seed += perCluster {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

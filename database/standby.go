@@ -26,8 +26,8 @@ var (
 	errCatchingUp   = errors.New("it is catching up")
 )
 
-// upstream is the state of a copy that follows the primary.
-type upstream struct {
+// followState is the state of a copy that follows the primary.
+type followState struct {
 	confirmations rounds
 	// stop and running belong to whoever changes the role.
 	stop    context.CancelFunc
@@ -40,7 +40,7 @@ type upstream struct {
 	behind time.Time
 }
 
-func (u *upstream) status() (lag time.Duration, problem error) {
+func (u *followState) status() (lag time.Duration, problem error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.behind.IsZero() {
@@ -50,7 +50,7 @@ func (u *upstream) status() (lag time.Duration, problem error) {
 }
 
 // fallBehind records that the copy may lack commits. A problem replaces the previous one.
-func (u *upstream) fallBehind(problem error) {
+func (u *followState) fallBehind(problem error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.problem = cmp.Or(problem, u.problem)
@@ -59,7 +59,7 @@ func (u *upstream) fallBehind(problem error) {
 	}
 }
 
-func (u *upstream) catchUp() {
+func (u *followState) catchUp() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.problem = nil

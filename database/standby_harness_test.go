@@ -51,8 +51,9 @@ func newTestCluster(t *testing.T, size int, configure ...func(*Options)) *testCl
 		t.Cleanup(n.stop)
 		c.nodes = append(c.nodes, n)
 	}
-	c.promote(c.nodes[0])
+	c.primary = c.nodes[0]
 	c.announce()
+	c.promote(c.primary)
 	c.awaitFollowing()
 	return c
 }

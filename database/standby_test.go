@@ -237,7 +237,7 @@ func TestStandbyKeepsBlockFilesOfItsSnapshots(t *testing.T) {
 	reader.noticed("events is failing")
 	reader.exec("BEGIN READ ONLY; SELECT 1")
 	writer.exec("DROP SOURCE events")
-	writer.must(writer.d.expire(time.Now().Add(48 * time.Hour)))
+	writer.must(writer.d.purgeExpired(time.Now().Add(48 * time.Hour)))
 	writer.must(writer.d.collectFiles())
 	reader.want("SELECT sum(id) FROM events", "6")
 	reader.exec("COMMIT")
@@ -301,9 +301,10 @@ func TestUnconfirmedReads(t *testing.T) {
 	writer.noticed("still the primary")
 	c.nodes[1].follow(nil)
 	c.await("the end of the idle session", terminated.Load)
-	if role := c.nodes[1].Role(); role.Following || !role.Readable || role.Lag == 0 || role.Problem == "" {
-		t.Errorf("got %+v", role)
-	}
+	c.await("the report", func() bool {
+		role := c.nodes[1].Role()
+		return !role.Following && role.Readable && role.Lag > 0 && role.Problem != ""
+	})
 }
 
 func TestStandbyMessages(t *testing.T) {

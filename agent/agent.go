@@ -380,6 +380,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	wg.Go(func() { a.scaler.run(ctx) })
 	wg.Go(func() { a.history.run(ctx) })
 	wg.Go(func() { a.collectPrograms(ctx) })
+	wg.Go(func() { a.collectCheckpoints(ctx) })
 	wg.Go(func() { a.leadStreams(ctx) })
 	wg.Go(func() { a.leadDatabase(ctx) })
 	wg.Go(func() { a.runSchedules(ctx) })

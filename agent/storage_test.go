@@ -2,11 +2,18 @@ package agent
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/agent/config"
+	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/engine/weirstore"
 )
 
@@ -41,4 +48,32 @@ func TestDefaultNeverHidesDatabases(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestOnlyFinishedJobsAreCollected(t *testing.T) {
+	ctx := t.Context()
+	st := store.NewMem(vfs.NewMem())
+	for _, name := range []flow.JobID{"cancelled", "finished", "known", "unstarted"} {
+		job := store.OpenJob(st, name, store.JobOptions{})
+		attempt, _, err := job.Claim(ctx, 1)
+		m := &checkpoint.Manifest{Job: string(name), Attempt: uint64(attempt), Epoch: 1}
+		if name != "cancelled" {
+			m.Kind = uint8(flow.BarrierFinal)
+		}
+		if name != "unstarted" {
+			err = errors.Join(err, job.Commit(ctx, m))
+		}
+		if err := errors.Join(err, job.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(since time.Time, want string) {
+		t.Helper()
+		failure := removeFinished(ctx, st, func(job string) bool { return job == "known" }, since)
+		if left, err := store.Jobs(ctx, st); fmt.Sprint(left) != want || failure != nil {
+			t.Errorf("the jobs %v remain, want %s: %v, %v", left, want, failure, err)
+		}
+	}
+	expect(time.Now().Add(-time.Hour), "[cancelled finished known unstarted]")
+	expect(time.Now().Add(time.Hour), "[cancelled known]")
 }

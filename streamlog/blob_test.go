@@ -236,3 +236,22 @@ func TestBlobWriteAmplification(t *testing.T) {
 		t.Error("want at most 0.8 and 2")
 	}
 }
+
+func TestStoredBlobCommands(t *testing.T) {
+	record := blobRecord{ID: 1, Key: "k", Size: 2, Modified: 3, Nonce: 4}
+	const stored = "\x95\x01\xa1k\x02\x03\x04"
+	for want, c := range map[string]command{
+		"\xa4blob\x81\xa5begin\x01":                       {Blob: &blobChange{Begin: 1}},
+		"\xa4blob\x82\xa7publish" + stored + "\xa2if\x02": {Blob: &blobChange{Publish: &record, If: IfLast}},
+		"\xa4blob\x81\xa7abandon\x01":                     {Blob: &blobChange{Abandon: 1}},
+		"\xa4blob\x81\xa6delete\xa1k":                     {Blob: &blobChange{Delete: "k"}},
+		"\xa5blobs\x82\xa4last\x05\xa5blobs\x91" + stored: {Snapshot: &snapshot{Blobs: &blobSnapshot{5, []blobRecord{record}}}},
+	} {
+		if got := string(c.encode()); !strings.Contains(got, want) {
+			t.Errorf("%q does not contain %q", got, want)
+		}
+	}
+	if got := blobPartition(3<<31 + 7); got != (partitionID{1<<31 + 3, 7}) {
+		t.Error(got)
+	}
+}

@@ -123,7 +123,7 @@ var routes = []route{
 		limit: trialLimit, request: api.JobSpec{}, response: api.Submitted{}, handle: (*Server).submit},
 	{method: "GET", path: "/v1/jobs/{job}", id: "getJob", summary: "Get a job and its executors", role: token.Read,
 		query: waiting, response: api.JobInfo{}, handle: (*Server).job},
-	{method: "DELETE", path: "/v1/jobs/{job}", id: "deleteJob", summary: "Delete an ended job; its checkpoints and savepoints remain", role: token.Submit,
+	{method: "DELETE", path: "/v1/jobs/{job}", id: "deleteJob", summary: "Delete an ended job; its savepoints remain, and so do checkpoints outside weir://", role: token.Submit,
 		response: api.Done{}, handle: act(Backend.DeleteJob)},
 	{method: "GET", path: "/v1/jobs/{job}/graph", id: "getGraph", summary: "Get a job's execution plan", role: token.Read,
 		response: api.JobGraph{}, handle: (*Server).graph},

@@ -85,7 +85,7 @@ type Listen struct {
 // Beam configures Apache Beam jobs, including the defaults for options that their clients do not set.
 type Beam struct {
 	Parallelism int    `yaml:"parallelism" about:"parallelism of Beam pipelines that do not set the parallelism option"`
-	State       string `yaml:"state" about:"checkpoint directory or URL, the same on all agents, for Beam pipelines that do not set the weir_state option; if empty, those pipelines take no checkpoints"`
+	State       string `yaml:"state" about:"checkpoint directory or URL, the same on all agents, for Beam pipelines that do not set the weir_state option; defaults to weir:// with replicated streams; otherwise, or with the value none, those pipelines take no checkpoints"`
 	Open        bool   `yaml:"open" about:"confirms that anyone who can reach listen.beam may run any command in the cluster"`
 }
 

@@ -14,7 +14,7 @@ import (
 func newJobDeleteCmd() *cobra.Command {
 	return newJobActCmd("delete", "Delete an ended job", `Delete removes a finished, stopped, cancelled or failed job from the cluster, with its versions and events. Its
 checkpoints and savepoints remain in storage, so a new job with the same name and --state resumes from them. To remove
-them too, use weir checkpoint delete.`, (*client.Client).DeleteJob)
+them too, use weir checkpoint delete. Checkpoints at weir:// are the exception: they are deleted with the job.`, (*client.Client).DeleteJob)
 }
 
 // printEnded prints the duration and the record counts of an ended job.

@@ -78,6 +78,9 @@ func (h Handler) read(ctx context.Context, q *weirstore.Request) (weirstore.Resp
 }
 
 func (h Handler) readChunk(q *weirstore.Request) (weirstore.Response, error) {
+	if q.Offset < 0 {
+		return weirstore.Response{}, fmt.Errorf("the offset %d is negative", q.Offset)
+	}
 	data, info, err := h.Log.ReadBlob(q.Buffer, q.Key, q.Offset)
 	if err == nil && q.Version != 0 && q.Version != info.ID {
 		err = fmt.Errorf("%w: it was replaced while it was being read", store.ErrNotFound)

@@ -106,10 +106,11 @@ func (c *connection) close() { _ = c.socket.Close() } // Only responses acknowle
 // writeFields buffers the length and the encoding of a message.
 func (c *connection) writeFields(message any) error {
 	c.fields.Reset()
-	c.fields.WriteString("size")
+	c.fields.Write(make([]byte, 4))
 	encoder := msgpack.GetEncoder()
 	defer msgpack.PutEncoder(encoder)
 	encoder.Reset(&c.fields)
+	encoder.UseCompactInts(true)
 	if err := encoder.Encode(message); err != nil {
 		return err
 	}

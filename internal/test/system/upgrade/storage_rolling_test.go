@@ -69,6 +69,14 @@ func rollStorage(t *testing.T, old, now version) {
 		return err
 	})
 	l.awaitProgress()
+	useClusterStorage := func() error {
+		_, err := s.Run(s.ctx, "sql", "--submit", "--wait", "--state", "weir://", "-e",
+			"CREATE TABLE nowhere (n int) WITH (connector = 'blackhole'); INSERT INTO nowhere VALUES (1)")
+		return err
+	}
+	if useClusterStorage() == nil {
+		t.Error("a job has used weir:// although a server could not read it")
+	}
 	s.begin("aborted", 2).abort()
 	s.connect("weir").verifyViews()
 	for _, n := range servers[:2] {
@@ -78,6 +86,7 @@ func rollStorage(t *testing.T, old, now version) {
 	for _, n := range servers {
 		replace(n, now)
 	}
+	s.eventually(useClusterStorage)
 	l.stop()
 
 	open.commit()

@@ -72,7 +72,7 @@ const after: Action[] = [
   {
     id: "delete",
     title: "Delete",
-    says: () => "The job is removed from the cluster, with its versions and events. Its checkpoints, savepoints and schedule remain.",
+    says: () => "The job is removed from the cluster, with its versions, events and checkpoints at weir://. Other checkpoints, its savepoints and its schedule remain.",
     danger: true,
     send: async (j) => {
       const d = await ask<Done>("DELETE", path(j.spec.name));

@@ -14,7 +14,6 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/registry"
 	"github.com/weirflow/weir/internal/base/retry"
-	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/internal/node/beam/gateway"
 	"github.com/weirflow/weir/runtime/artifact"
 	"github.com/weirflow/weir/web"
@@ -161,10 +160,8 @@ func (c *beamCluster) Submit(ctx context.Context, spec *api.JobSpec) error {
 	if err := web.CheckSpec(spec, c.a.o.Config.Locations); err != nil {
 		return err
 	}
-	if weirstore.Is(spec.State) || weirstore.Is(spec.From) {
-		if err := c.a.storage.checkJobs(); err != nil {
-			return err
-		}
+	if err := c.a.storage.checkLocations(spec); err != nil {
+		return err
 	}
 	set := *spec
 	set.Submitted = time.Now().UnixMicro()

@@ -69,10 +69,23 @@ func (b *backend) resolveState(ctx context.Context, v *registry.View, spec *api.
 		return nil, err
 	case spec.From != "" && spec.State == "":
 		return nil, web.NoStateForSavepoint(spec.Name)
-	case weirstore.Is(spec.State) || weirstore.Is(spec.From):
-		return notes, b.a.storage.checkJobs()
 	}
-	return notes, nil
+	return notes, b.a.storage.checkLocations(spec)
+}
+
+// checkLocations rejects the locations at weir:// that a job's executors could not use.
+func (s *clusterStorage) checkLocations(spec *api.JobSpec) error {
+	switch {
+	case weirstore.Is(spec.State) && spec.State != weirstore.Root:
+		return api.Errorf(api.CodeInvalid, "state %q: the cluster chooses the path of a job's checkpoints", spec.State).
+			WithHint("use %s without a path", weirstore.Root)
+	case weirstore.Is(spec.From) && weirstore.SavepointJob(spec.From) == "":
+		return api.Errorf(api.CodeInvalid, "from %q is not of the form %s/JOB/NAME", spec.From, weirstore.Savepoints).
+			WithHint("weir savepoint list %s lists the savepoints", weirstore.Savepoints)
+	case weirstore.Is(spec.State) || weirstore.Is(spec.From):
+		return s.checkJobs()
+	}
+	return nil
 }
 
 // defaultState never changes the location of an existing job or schedule to weir://, or away from it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/engine/weirstore"
+	"github.com/weirflow/weir/web/token"
 )
 
 const (
@@ -56,8 +58,31 @@ func (s *clusterStorage) openGateway() (string, error) {
 }
 
 // Serve implements web.ClusterStorage.
-func (s *clusterStorage) Serve(ctx context.Context, socket net.Conn, guard func(weirstore.Handler) weirstore.Handler) {
-	s.clients.Serve(ctx, socket, func(string) weirstore.Handler { return guard(s) })
+func (s *clusterStorage) Serve(ctx context.Context, socket net.Conn, identify func(string, bool) (token.Entry, error)) {
+	s.clients.Serve(ctx, socket, func(string) weirstore.Handler { return userObjects{s, identify} })
+}
+
+// userObjects restricts a client of the HTTP API by the role of its token.
+type userObjects struct {
+	next     weirstore.Handler
+	identify func(key string, change bool) (token.Entry, error)
+}
+
+// Do implements [weirstore.Handler].
+func (u userObjects) Do(ctx context.Context, q *weirstore.Request) (weirstore.Response, error) {
+	who, err := u.identify(q.Key, q.Op != weirstore.Read && q.Op != weirstore.List)
+	scope := weirstore.Scope{Who: fmt.Sprintf("the token %q, whose role is %s,", who.Name, who.Role)}
+	switch {
+	case err != nil:
+		return weirstore.Response{}, fmt.Errorf("%w: %w", weirstore.ErrDenied, err)
+	case who.Role.Allows(token.Admin):
+		return u.next.Do(ctx, q)
+	case who.Role.Allows(token.Submit):
+		scope.Write = weirstore.JobPrefixes()
+	case who.Role.Allows(token.Data):
+		scope.Read = weirstore.JobPrefixes()
+	}
+	return scope.Restrict(u.next).Do(ctx, q)
 }
 
 // sharedListener is the RPC listener without the connections for weir://.

@@ -179,7 +179,7 @@ paths:
           $ref: "#/components/responses/Error"
     delete:
       operationId: deleteJob
-      summary: "Delete an ended job; its checkpoints and savepoints remain"
+      summary: "Delete an ended job; its savepoints remain, and so do checkpoints outside weir://"
       description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
@@ -421,6 +421,17 @@ paths:
         "200":
           description: OK
           content: {application/vnd.weir.state: {schema: {type: string}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/objects:
+    post:
+      operationId: connectObjects
+      summary: "Open a connection to the objects at weir://, as used by the weir command"
+      description: "Requires a token with the role data."
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/state/scan:

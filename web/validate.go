@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/engine/weirstore"
 )
 
 // The forms of what comes in paths and specs. None is a path: no slash, and no dot at the
@@ -203,7 +202,7 @@ func checkPath(what, s string) error {
 				return invalid("%s %q: a location must not contain ..", what, s)
 			}
 		}
-		if !envForm().MatchString(scheme) || rest == "" && s != weirstore.Root {
+		if !envForm().MatchString(scheme) || rest == "" && s != clusterLocation {
 			return invalid("%s %q is not a valid URL", what, s)
 		}
 		if strings.Contains(rest, "@") {

@@ -46,6 +46,7 @@ func (c *cluster) awaitJobCheckpoints(through *localcluster.Node, job string) {
 // Neither the databases nor the jobs name a location. The worker has no part in stream storage.
 func TestClusterStorageIsTheDefault(t *testing.T) {
 	sums := program.Path(t, "cmd/weir/testdata/jobs/sums")
+	program.Path(t, "cmd/weir") // The build must not use up the time of the test.
 	c := start(t, localcluster.Options{Servers: 3, Workers: 1, Slots: 4, Secure: true, Streams: map[string]any{"storage": "replicated"},
 		Configure: func(node int, config map[string]any) {
 			delete(config["database"].(map[string]any), "storage")
@@ -101,6 +102,7 @@ func TestClusterStorageIsTheDefault(t *testing.T) {
 	submit("has no checkpoint location", "plain", "--state", "none")
 	submit("has no checkpoint location", "plain", "--dry-run")
 	submit("checkpoints in the cluster", "nightly", "--schedule", "0 0 29 2 *")
+	c.must(c.matches(token.Submit, "chooses the path", "sql", "--submit", "--state", "weir://databases", "-e", script))
 	output := filepath.Join(c.Dir(), "sums")
 	succeeds("checkpoints in the cluster", "submit", sums, "--job", "sums", "--", "--output", output, "--checkpoint-interval", "200ms")
 	c.awaitJobCheckpoints(other, "sums")

@@ -198,7 +198,7 @@ export interface paths {
         put?: never;
         post?: never;
         /**
-         * Delete an ended job; its checkpoints and savepoints remain
+         * Delete an ended job; its savepoints remain, and so do checkpoints outside weir://
          * @description Requires a token with the role submit.
          */
         delete: operations["deleteJob"];
@@ -465,6 +465,26 @@ export interface paths {
         get: operations["callStates"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/objects": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Open a connection to the objects at weir://, as used by the weir command
+         * @description Requires a token with the role data.
+         */
+        post: operations["connectObjects"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3909,6 +3929,27 @@ export interface operations {
                 };
                 content: {
                     "application/vnd.weir.state": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    connectObjects: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
                 };
             };
             default: components["responses"]["Error"];

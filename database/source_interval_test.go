@@ -3,6 +3,7 @@ package database
 import (
 	"fmt"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,4 +47,13 @@ func TestCommitIntervalBoundsRequests(t *testing.T) {
 	if limit := 12 * int64(elapsed/time.Second+2); requests == 0 || requests > limit {
 		t.Errorf("want between 1 and %d requests", limit)
 	}
+}
+
+func TestBacklogDoesNotAwaitCommitInterval(t *testing.T) {
+	dir := t.TempDir()
+	c := newTestServer(t, inMemory(t)).connect()
+	writeFile(t, dir, "a.json", wideRows(0, 0))
+	c.exec("CREATE SOURCE events (id int, note text)" + strings.TrimSuffix(monitored(dir, "json"), ")") + ", 'commit-interval' = '1 h')")
+	writeFile(t, dir, "b.json", wideRows(1, 300))
+	c.eventually("SELECT count(*) > 100 FROM events", "true")
 }

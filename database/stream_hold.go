@@ -274,6 +274,8 @@ func (h *sourceHold) awaitSettled(rows int64) error {
 		h.mu.Unlock()
 		if settled {
 			return nil
+		} else if run := h.w.ingestion.Load(); run != nil && run.discovered.Load() && run.sinks.Interval > 0 {
+			run.sinks.Deliver() // The stream must not wait for the commit interval.
 		}
 		select {
 		case <-h.progressed:

@@ -148,11 +148,7 @@ func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 	if w.parts == nil && w.sink.layout.Append && w.buffer.Bytes() == 0 {
 		w.parts = w.sink.ingest.Parts(w.sink.layout)
 	}
-	if w.buffer.Bytes() > ingestBytes || w.parts != nil && w.parts.Bytes() > ingestBytes {
-		if !w.full && w.sink.ingest.waiting.Load() {
-			w.full = true
-			w.sink.ingest.requestCheckpoint()
-		}
+	if w.isAhead() {
 		w.sink.ingest.committing.RLock()
 		defer w.sink.ingest.committing.RUnlock()
 	}
@@ -165,7 +161,16 @@ func (w *ingestWriter) Write(b *flow.Batch[table.Chunk]) error {
 			return err
 		}
 	}
+	if !w.full && w.isAhead() && w.sink.ingest.waiting.Load() {
+		w.full = true
+		w.sink.ingest.requestCheckpoint()
+	}
 	return nil
+}
+
+// isAhead reports whether the rows since the last checkpoint exceed [ingestBytes].
+func (w *ingestWriter) isAhead() bool {
+	return w.buffer.Bytes() > ingestBytes || w.parts != nil && w.parts.Bytes() > ingestBytes
 }
 
 func (w *ingestWriter) add(c *table.Chunk) error {

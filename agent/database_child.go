@@ -57,11 +57,14 @@ func (s *sqlServer) pauseAfter(ctx context.Context, err error, backoff *retry.Ba
 
 // checkLeader returns an error if a leader is known that this server cannot follow.
 func (s *sqlServer) checkLeader() error {
+	self, _ := s.agent.member(string(s.agent.node.ID))
 	switch m, ok := s.agent.member(s.reign.Load().leader); {
 	case !ok || m.Node.ID == s.agent.node.ID:
 		return nil
 	case !m.Database.Standbys:
 		return fmt.Errorf("the leader %s serves no standbys; upgrade it, and set its listen.postgres", m.Node.Name)
+	case m.Database.Checksum != self.Database.Checksum:
+		return fmt.Errorf("the leader %s has another database.storage or database.secret_key_file", m.Node.Name)
 	}
 	return nil
 }

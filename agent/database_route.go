@@ -26,12 +26,15 @@ type opening struct {
 	local bool
 }
 
-// readableStandby returns the child if it is a standby that has all databases, or nil.
+// maxRoutedLag is the lag at which new sessions are better off on the primary. A failover causes less.
+const maxRoutedLag = 5 * time.Second
+
+// readableStandby returns the child if it is a standby that has all databases and keeps up, or nil.
 func (s *sqlServer) readableStandby(ctx context.Context) *sqlserver.Process {
 	if s.child.Load() != nil || s.process.Load() == nil {
 		return nil
 	}
-	if p, status, err := s.childStatus(ctx); err == nil && status.Readable && !status.CannotWrite {
+	if p, status, err := s.childStatus(ctx); err == nil && status.Readable && status.Lag < maxRoutedLag && !status.CannotWrite {
 		return p
 	}
 	return nil

@@ -68,7 +68,15 @@ func (s *sqlServer) promote(ctx context.Context, p *sqlserver.Process) error {
 	s.restoring.Store(&started)
 	defer s.restoring.Store(nil)
 	defer s.child.Store(nil)
-	defer context.AfterFunc(ctx, func() { s.child.Store(nil) })()
+	withdrawn := make(chan struct{})
+	context.AfterFunc(ctx, func() { // New clients must not reach a child that is stepping down.
+		s.child.Store(nil)
+		close(withdrawn)
+	})
+	defer func() {
+		stop()
+		<-withdrawn
+	}()
 	err := p.Lead(ctx, func() {
 		s.problem.Store(nil)
 		s.restoring.Store(nil)

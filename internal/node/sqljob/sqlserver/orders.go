@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"syscall"
+	"path/filepath"
 	"time"
 
 	"github.com/weirflow/weir/database"
@@ -157,7 +157,7 @@ func (c *child) obey(ctx context.Context, db *database.Server, conn net.Conn) {
 	}
 	r := db.Role()
 	o := outcome{Status: Status{Primary: r.Primary, Following: r.Following, Readable: r.Readable, Lag: r.Lag, Problem: r.Problem,
-		CannotWrite: r.DiskError != nil}}
+		CannotWrite: db.CannotWrite()}}
 	if err != nil {
 		o.Error = err.Error()
 	}
@@ -166,8 +166,7 @@ func (c *child) obey(ctx context.Context, db *database.Server, conn net.Conn) {
 
 // reportIfUnwritable tells the agent about an error that a full or broken disk has caused.
 func (c *child) reportIfUnwritable(err error) {
-	switch code, _ := errors.AsType[syscall.Errno](err); code {
-	case syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO:
+	if database.IsDiskError(err, filepath.Dir(c.config.Work)) {
 		_, _ = c.ask(request{Kind: askCannotWrite}) // It fails only if the agent has died.
 	}
 }

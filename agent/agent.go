@@ -18,6 +18,7 @@ import (
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/moves"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
@@ -80,13 +81,15 @@ type Agent struct {
 	tokens    *token.Set   // nil: no authentication
 	streams   *streams     // nil: no stream storage
 	database  *sqlServer   // nil: no listen.postgres
-	storage   *clusterStorage
-	requests  pendingRequests
-	conns     connPool
-	states    keyedStates
-	scrapes   *scrapes
-	beam      *beamEndpoint  // nil unless this is a server that accepts Beam jobs
-	traces    *traces.Tracer // nil: no tracing
+	// move is the move between storages that this server runs, with its latest progress.
+	move     atomic.Pointer[moves.Move]
+	storage  *clusterStorage
+	requests pendingRequests
+	conns    connPool
+	states   keyedStates
+	scrapes  *scrapes
+	beam     *beamEndpoint  // nil unless this is a server that accepts Beam jobs
+	traces   *traces.Tracer // nil: no tracing
 
 	disk diskReports
 	// operation is the semaphore of beginOperation, and metaMu serializes updateMeta.
@@ -383,6 +386,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	wg.Go(func() { a.collectCheckpoints(ctx) })
 	wg.Go(func() { a.leadStreams(ctx) })
 	wg.Go(func() { a.leadDatabase(ctx) })
+	wg.Go(func() { a.leadMoves(ctx) })
 	wg.Go(func() { a.runSchedules(ctx) })
 	a.leader.lead(ctx, term)
 }

@@ -50,6 +50,8 @@ type sqlServer struct {
 	meta          gossip.Database
 	storage       string
 	key           []byte
+	// childLocation is that of the latest child. It differs from storage after a move.
+	childLocation atomic.Pointer[string]
 	// ownPassword lets the agent read the catalog.
 	ownPassword string
 
@@ -121,7 +123,7 @@ func (a *Agent) openDatabase() (err error) {
 // openStorage prepares the storage and the key, and computes the checksum by which the servers compare them.
 func (s *sqlServer) openStorage() (err error) {
 	a, c := s.agent, s.agent.o.Config.Database
-	c.Storage, err = a.databaseLocation()
+	c.Storage, err = a.locationAtStart()
 	if err != nil {
 		return err
 	}
@@ -130,9 +132,9 @@ func (s *sqlServer) openStorage() (err error) {
 		return err
 	}
 	dir, local := c.Directory()
-	if files, _ := os.ReadDir(own); len(files) > 1 && filepath.Clean(dir) != own { // more than storageIDFile
+	if files, _ := os.ReadDir(own); len(files) > 1 && filepath.Clean(dir) != own && !wasMovedFrom(own) { // more than storageIDFile
 		return fmt.Errorf("database.storage is set, but this agent has databases in %s, which it would no longer find; "+
-			"move that directory's contents to the new location, or remove the key", own)
+			"remove the key, and move them with weir storage move --databases", own)
 	}
 	s.storage = c.Storage
 	identity, _, _ := strings.Cut(c.Storage, "?")

@@ -33,7 +33,8 @@ func (s *sqlServer) supervise(ctx context.Context) {
 	backoff := childBackoff
 	for s.changes.await(ctx, func() bool { return s.checkLeader() == nil }) == nil {
 		started := time.Now()
-		running, stop := s.changes.until(ctx, func() bool { return s.checkLeader() != nil })
+		s.childLocation.Store(new(s.location()))
+		running, stop := s.changes.until(ctx, func() bool { return s.checkLeader() != nil || s.hasMoved() })
 		err := s.runChild(running, backoff.Failures() >= discardAfter)
 		stopped := running.Err() != nil
 		stop()
@@ -76,9 +77,13 @@ func (s *sqlServer) runChild(ctx context.Context, discard bool) error {
 	if err != nil {
 		return err
 	}
+	location := *s.childLocation.Load()
+	if err := s.noteMove(location); err != nil {
+		return err
+	}
 	work := a.dir(databaseWorkDir)
 	child := sqlserver.Config{
-		StandbyStorage: s.storage, Work: filepath.Join(work, keptWorkDir), Memory: int64(c.Database.Memory), MaxConnections: c.Database.MaxConnections,
+		StandbyStorage: location, Work: filepath.Join(work, keptWorkDir), Memory: int64(c.Database.Memory), MaxConnections: c.Database.MaxConnections,
 		SecretKey: s.key, Policy: a.sqlPolicy(credentials), TLS: a.id != nil, Passwords: a.tokens != nil, LogJSON: c.Log.Format == "json",
 		Lease: 2 * time.Duration(c.Lease), Dir: a.o.WorkingDir,
 	}

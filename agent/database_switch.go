@@ -32,7 +32,7 @@ func (a *Agent) leadDatabase(ctx context.Context) {
 	var p, exited *sqlserver.Process
 	available := func() bool {
 		p = s.process.Load()
-		return p != nil && p != exited && s.switching.Load() == 0
+		return p != nil && p != exited && s.switching.Load() == 0 && !s.hasMoved()
 	}
 	for s.changes.await(ctx, available) == nil {
 		started := time.Now()
@@ -43,7 +43,9 @@ func (a *Agent) leadDatabase(ctx context.Context) {
 		if errors.Is(err, sqlserver.ErrExited) {
 			exited = p // supervise reports the reason.
 		} else if err != nil {
-			s.pauseAfter(ctx, err, &backoff)
+			sameChild, stop := s.changes.until(ctx, func() bool { return s.process.Load() != p })
+			s.pauseAfter(sameChild, err, &backoff)
+			stop()
 		}
 	}
 }
@@ -62,6 +64,8 @@ func (s *sqlServer) promote(ctx context.Context, p *sqlserver.Process) error {
 		_ = retry.Sleep(ctx, childBackoff.Min) // ctx is about to end.
 		return nil
 	} else if err := a.checkDatabaseAgreement(); err != nil {
+		return err
+	} else if err := s.checkMovedDatabases(ctx); err != nil {
 		return err
 	}
 	started := time.Now()

@@ -16,7 +16,7 @@ import (
 // gossipMembers returns all members that gossip knows, or nil before it has started.
 func (a *Agent) gossipMembers() []gossip.Member {
 	if g := a.gossip.Load(); g != nil {
-		return g.Members()
+		return a.ignoreMovedStorage(g.Members())
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func findMember(all []gossip.Member, id api.NodeID) (gossip.Member, bool) {
 func (a *Agent) updateMeta(ctx context.Context, change func(*gossip.Meta)) {
 	a.metaMu.Lock()
 	defer a.metaMu.Unlock()
-	self, _ := findMember(a.gossipMembers(), a.node.ID)
+	self, _ := findMember(a.gossip.Load().Members(), a.node.ID)
 	change(&self.Meta)
 	switch err := a.gossip.Load().SetMeta(ctx, self.Meta); {
 	case errors.Is(err, gossip.ErrMeta):

@@ -963,6 +963,38 @@ paths:
           description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
+  /v1/storage-move:
+    post:
+      operationId: moveStorage
+      summary: "Start or cancel a move of the databases or of a job's checkpoints to another storage"
+      description: "Requires a token with the role admin."
+      parameters:
+        - {name: dry_run, in: query, description: "only check that the move can begin", schema: {type: boolean}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StorageRequest"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StorageMove"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+    get:
+      operationId: getStorageMove
+      summary: "Get the progress of the latest move"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StorageMove"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
   /v1/streams:
     get:
       operationId: listStreams
@@ -3321,6 +3353,55 @@ components:
           type: array
           items: {$ref: "#/components/schemas/StateGet"}
       required: [get]
+    StorageMove:
+      description: "Move is a cluster's latest move. It is zero if there has been none."
+      type: object
+      properties:
+        request:
+          $ref: "#/components/schemas/StorageRequest"
+        from:
+          type: string
+        progress:
+          $ref: "#/components/schemas/StorageProgress"
+        started:
+          description: "Started is in microseconds since 1970."
+          type: integer
+        revision:
+          description: "Revision counts the recorded changes of all moves."
+          type: integer
+      required: [request, from, progress, started, revision]
+    StorageProgress:
+      description: "Progress is how far a move has come."
+      type: object
+      properties:
+        phase:
+          type: string
+          enum: [copying, finishing, deleting, done, cancelled]
+        bytes:
+          description: "Bytes of the source's Total are in the destination."
+          type: integer
+        total:
+          type: integer
+        error:
+          description: "Error is the reason why the last attempt has failed."
+          type: string
+      required: [phase, bytes, total]
+    StorageRequest:
+      description: "Request describes a move. Sending it again returns the move that it has started."
+      type: object
+      properties:
+        job:
+          description: "Job is empty for the databases."
+          type: string
+        to:
+          type: string
+        delete_source:
+          description: "DeleteSource deletes the data at the old location after the move, except for its mark."
+          type: boolean
+        cancel:
+          description: "Cancel abandons the move, unless the copy is already complete."
+          type: boolean
+      required: [to]
     StreamExport:
       description: "Export is the progress of a stream's Iceberg table."
       type: object

@@ -110,7 +110,7 @@ func newWriter(t *testing.T) *writer {
 }
 
 // schemaPrefixes qualifies the types of the packages below api.
-var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect", "health": "Health"}
+var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect", "health": "Health", "moves": "Storage"}
 
 func schemaName(t reflect.Type) string { return schemaPrefixes[filepath.Base(t.PkgPath())] + t.Name() }
 

@@ -74,7 +74,9 @@ func newCheckpointListCmd() *cobra.Command {
 		for _, id := range all {
 			job := store.OpenJob(st, id, store.JobOptions{})
 			ms, err := job.List(ctx)
-			if err != nil {
+			if moved, ok := errors.AsType[*store.MovedError](err); ok && len(args) == 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "weir: job %s: %v\n", id, moved)
+			} else if err != nil {
 				return err
 			}
 			for _, m := range ms {

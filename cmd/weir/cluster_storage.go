@@ -11,6 +11,9 @@ import (
 // useClusterStorage makes weir:// mean the storage of the cluster that a command's flags, the environment or the current
 // context name.
 func useClusterStorage(cmd *cobra.Command, _ []string) {
+	if os.Getenv(weirstore.Env) != "" { // An agent has started this process.
+		return
+	}
 	setting := func(flag, variable string) string {
 		if f := cmd.Flags().Lookup(flag); f != nil {
 			return f.Value.String()

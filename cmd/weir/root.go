@@ -18,7 +18,7 @@ var commandGroups = []struct {
 	{"Compute with jobs:", []func() *cobra.Command{newNewCmd, newRunCmd, newGraphCmd, newSubmitCmd, newJobsCmd, newJobCmd, newScheduleCmd,
 		newCheckpointCmd, newSavepointCmd, newStateCmd, newBeamCmd}},
 	{"Serve views:", []func() *cobra.Command{newViewsCmd}},
-	{"Operate a cluster:", []func() *cobra.Command{newAgentCmd, newConfigCmd, newNodeCmd, newMembersCmd, newGossipCmd, newContextCmd,
+	{"Operate a cluster:", []func() *cobra.Command{newAgentCmd, newConfigCmd, newNodeCmd, newStorageCmd, newMembersCmd, newGossipCmd, newContextCmd,
 		newTLSCmd, newTokenCmd, newAuditCmd}},
 }
 

@@ -14,7 +14,9 @@ import (
 type historyStore struct{ s *Store }
 
 func openHistory(t *testing.T, st store.Storage) (takeover.Writer, []string, error) {
-	s, err := Open(t.Context(), options(t, st))
+	o := options(t, st)
+	o.Prefix = firstPrefix
+	s, err := Open(t.Context(), o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,6 +45,10 @@ func (h historyStore) Confirm(ctx context.Context) error { return h.s.CheckClaim
 
 func TestTakeover(t *testing.T) {
 	takeover.Run(t, takeover.Subject{Open: openHistory, Fenced: ErrFenced, Requests: 1, Slow: true})
+}
+
+func TestMoves(t *testing.T) {
+	takeover.RunMoves(t, takeover.Subject{Open: openHistory, Slow: true}, ServerData{})
 }
 
 // The successor truncates the entry of the tail, which lies between the predecessor's last applied entry and the claim.

@@ -54,6 +54,13 @@ const (
 var inherited = []string{"PATH=", "HOME=", "TZ=", "LANG=", "GOMAXPROCS=", "GODEBUG=", "SSL_CERT_", "HTTP_PROXY=", "HTTPS_PROXY=", "NO_PROXY=",
 	"AWS_", "AZURE_", "GOOGLE_", "HADOOP_", "STORAGE_EMULATOR_HOST="}
 
+// InheritedEnv returns the variables of this process that a child gets.
+func InheritedEnv() []string {
+	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return !slices.ContainsFunc(inherited, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
+	})
+}
+
 // Start starts the child. The caller must call [Process.Run].
 func Start(c Command) (*Process, error) {
 	clients, theirClients, err := socketPair()
@@ -70,9 +77,7 @@ func Start(c Command) (*Process, error) {
 	cmd.Dir = c.Dir
 	cmd.Stderr = os.Stderr
 	cmd.ExtraFiles = []*os.File{theirClients, theirRequests}
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		return !slices.ContainsFunc(inherited, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
-	}), Env+"=1", "TMPDIR="+c.Dir)
+	cmd.Env = append(InheritedEnv(), Env+"=1", "TMPDIR="+c.Dir)
 	cmd.Env = append(cmd.Env, c.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: c.User} // Ctrl-C is for the agent.
 	if err := cmd.Start(); err != nil {

@@ -1087,6 +1087,30 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/storage-move": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the progress of the latest move
+         * @description Requires a token with the role read.
+         */
+        get: operations["getStorageMove"];
+        put?: never;
+        /**
+         * Start or cancel a move of the databases or of a job's checkpoints to another storage
+         * @description Requires a token with the role admin.
+         */
+        post: operations["moveStorage"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/streams": {
         parameters: {
             query?: never;
@@ -2779,6 +2803,36 @@ export interface components {
             /** @description At is AtNow (the default) or AtEpoch. */
             at?: string;
             get: components["schemas"]["StateGet"][];
+        };
+        /** @description Move is a cluster's latest move. It is zero if there has been none. */
+        StorageMove: {
+            request: components["schemas"]["StorageRequest"];
+            from: string;
+            progress: components["schemas"]["StorageProgress"];
+            /** @description Started is in microseconds since 1970. */
+            started: number;
+            /** @description Revision counts the recorded changes of all moves. */
+            revision: number;
+        };
+        /** @description Progress is how far a move has come. */
+        StorageProgress: {
+            /** @enum {string} */
+            phase: "copying" | "finishing" | "deleting" | "done" | "cancelled";
+            /** @description Bytes of the source's Total are in the destination. */
+            bytes: number;
+            total: number;
+            /** @description Error is the reason why the last attempt has failed. */
+            error?: string;
+        };
+        /** @description Request describes a move. Sending it again returns the move that it has started. */
+        StorageRequest: {
+            /** @description Job is empty for the databases. */
+            job?: string;
+            to: string;
+            /** @description DeleteSource deletes the data at the old location after the move, except for its mark. */
+            delete_source?: boolean;
+            /** @description Cancel abandons the move, unless the copy is already complete. */
+            cancel?: boolean;
         };
         /** @description Export is the progress of a stream's Iceberg table. */
         StreamExport: {
@@ -4998,6 +5052,72 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["GossipKeyList"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getStorageMove: {
+        parameters: {
+            query?: {
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StorageMove"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    moveStorage: {
+        parameters: {
+            query?: {
+                /** @description only check that the move can begin */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StorageRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StorageMove"];
                 };
             };
             /** @description Redirect to the leader, whose URL is in the Location header */

@@ -52,7 +52,9 @@ func removeFinished(ctx context.Context, st store.Storage, known func(job string
 		job := store.OpenJob(st, flow.JobID(name), store.JobOptions{})
 		all, err := job.List(ctx)
 		resumable := len(all) > 0 && flow.BarrierKind(all[len(all)-1].Kind) != flow.BarrierFinal
-		if err == nil && !resumable && !known(name) {
+		if _, marked := errors.AsType[*store.MovedError](err); marked {
+			err = nil // The mark must remain.
+		} else if err == nil && !resumable && !known(name) {
 			err = job.Remove(ctx)
 		}
 		failure = cmp.Or(failure, err, job.Close())

@@ -95,8 +95,10 @@ func (r *repairer) round(now time.Time) (repaired bool, err error) {
 			repaired = true
 		}
 		if failure != nil {
-			err = cmp.Or(err, fmt.Errorf("repairing %s: %w", f, failure))
-			r.update(f.id, func(t *tracked) { t.postponed = now.Add(retryPause) })
+			r.update(f.id, func(t *tracked) { // A fragment whose file was removed during the round rightly has no replicas.
+				err = cmp.Or(err, fmt.Errorf("repairing %s: %w", f, failure))
+				t.postponed = now.Add(retryPause)
+			})
 		}
 	}
 	r.closeDegraded()

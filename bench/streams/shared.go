@@ -31,7 +31,7 @@ func (r *rig) replicated() error {
 	}
 	defer c.Close()
 	write := r.produceOne(c)
-	err = errors.Join(r.latency(acknowledgement, write), r.commitObjects())
+	err = errors.Join(r.latency(acknowledgement, write), r.commitObjects(write))
 	for i := 0; i < 3 && err == nil; i++ {
 		err = errors.Join(r.failOver("a write after the leader is killed", syscall.SIGKILL, write),
 			r.failOver("a write after the leader goes silent", syscall.SIGSTOP, write))
@@ -39,8 +39,9 @@ func (r *rig) replicated() error {
 	return err
 }
 
-// commitObjects measures the conditional write with which a job or a database commits, from the leader's host.
-func (r *rig) commitObjects() error {
+// commitObjects measures the conditional write with which a job or a database commits, from the leader's host. It
+// alternates with records, so that both meet the same conditions.
+func (r *rig) commitObjects(produce func(int) error) error {
 	leader, err := r.cluster.Leader(r.ctx)
 	if err != nil {
 		return err
@@ -54,11 +55,18 @@ func (r *rig) commitObjects() error {
 	if err != nil {
 		return err
 	}
-	entries := 0
-	return r.latency("a commit on weir://, p50", func(i int) error {
-		entries++
-		return st.PutIfAbsent(r.ctx, strconv.Itoa(entries), recordOf(i).Value)
-	})
+	var produced, committed []time.Duration
+	for i := 0; i < 2000 && err == nil; i++ {
+		started := time.Now()
+		err = produce(i)
+		produced = append(produced, time.Since(started))
+		started = time.Now()
+		err = errors.Join(err, st.PutIfAbsent(r.ctx, strconv.Itoa(i), recordOf(i).Value))
+		committed = append(committed, time.Since(started))
+	}
+	r.reportMedian("a commit on weir://, p50", committed)
+	r.reportMedian("a record between those commits, p50", produced)
+	return err
 }
 
 func (r *rig) failOver(what string, fault syscall.Signal, write func(int) error) error {

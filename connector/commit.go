@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -88,6 +89,9 @@ type repeater struct {
 }
 
 func (c *repeater) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
+	if err := c.Recover(ctx, epoch); err != nil { // The commit of the restored checkpoint comes first.
+		return err
+	}
 	shares, err := txsink.Shares([]operator.Committable{{Epoch: epoch, Prepared: data}})
 	for _, s := range shares {
 		if err == nil {
@@ -98,6 +102,11 @@ func (c *repeater) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) 
 		return fmt.Errorf("%s: %w", c.limits.kind, flow.During(fmt.Sprintf("committing checkpoint %d of %q", epoch, c.ctx.Name), err))
 	}
 	return nil
+}
+
+// Recover implements [operator.Recoverer]. It only stops a job that has been restored from a backup.
+func (c *repeater) Recover(ctx context.Context, _ flow.Epoch) error {
+	return afterrestore.CheckUnmarked(ctx, "the "+c.limits.kind+" target")
 }
 
 // Records implements [operator.Auditor].

@@ -161,6 +161,10 @@ func (r *resolver) alterOptions(ctx context.Context, s *parse.Alter, o *metadata
 					return err
 				}
 			}
+		case option.Key == afterRestoreOption && o.Kind == metadata.Sink:
+			if err := r.resumeAfterRestore(ctx, o, option); err != nil {
+				return err
+			}
 		case o.Kind == metadata.MaterializedView:
 			if s.Action == "reset" {
 				option.Value = "fail"

@@ -225,7 +225,7 @@ func (e *epoch) commit() error {
 	if err := e.write(batch); err != nil {
 		return err
 	}
-	if err := batch.Commit(); err != nil {
+	if err := d.commitBatch(batch); err != nil {
 		return err
 	}
 	next := d.newSnapshot()

@@ -56,7 +56,7 @@ func (d *database) raiseFormat(s *snapshot, version int) error {
 		}
 		b := d.store.Begin(d.ctx)
 		b.Set([]byte{headerKey}, encoded)
-		if err := b.Commit(); err != nil {
+		if err := d.commitBatch(b); err != nil {
 			return err
 		}
 		d.announce()

@@ -32,6 +32,7 @@ type Server struct {
 	chunks  dataflow.ChunkBudget
 	schemas streamSchemaCache
 	holds   streamHolds
+	backup  backupState
 	// account is that of all jobs of views, sources and sinks. Each query has its own.
 	account *mempool.Account
 	ctx     context.Context
@@ -91,6 +92,7 @@ func Open(ctx context.Context, o Options) (_ *Server, err error) {
 	if o.testing.storage != nil {
 		s.storage = o.testing.storage(s.storage)
 	}
+	s.storage = s.backup.watch(s.storage, o.Location)
 	s.cache = pebble.NewCache(o.Memory / 5)
 	s.account = mempool.Process().Open(0)
 	s.account.ExcludesState = true
@@ -270,6 +272,10 @@ func (s *Server) dropDatabase(ctx context.Context, o *metadata.Object, purge boo
 
 // deleteKeys deletes the keys with a prefix from the storage, except those that keep reports.
 func (s *Server) deleteKeys(ctx context.Context, prefix string, keep func(key string) bool) error {
+	if err := s.backup.jobs.Enter(ctx); err != nil { // A backup must not find half of a job.
+		return err
+	}
+	defer s.backup.jobs.Leave()
 	var keys []string
 	for info, err := range s.storage.List(ctx, prefix) {
 		if err != nil {

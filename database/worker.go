@@ -284,7 +284,7 @@ func (d *database) jobOptions(o *metadata.Object, v *metadata.Version, fresh boo
 	}
 	return host.Options{Job: flow.JobID(job), Log: d.log.With("object", o.Name),
 		State: host.State{Location: d.server.o.Location, Fresh: fresh, Embedded: true, Work: filepath.Join(d.dir, job),
-			ExportRows: func() bool { return d.format.Load() < partsFormat }}}
+			Gate: &d.server.backup.jobs, ExportRows: func() bool { return d.format.Load() < partsFormat }}}
 }
 
 // checkJob compiles the job of a sink or a source as a catalog has it, and checks it against its checkpoint.

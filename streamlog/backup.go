@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -18,64 +17,19 @@ import (
 // Backup writes the log as of one commit to a tar archive, while writes continue. The archive includes the offloaded
 // files, and does not refer to the bucket. A corrupt file is an error.
 func (l *Log) Backup(ctx context.Context, to io.Writer) error {
-	type member struct {
-		file    *file
-		size    int64
-		unpin   func()
-		trailer []byte
-	}
-	var members []member
-	var last member
-	var packs []*file
-	inState := map[string]bool{}
-	l.inspect(func(s *state) {
-		for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
-			f := s.sealed[name]
-			members = append(members, member{f, f.Size, l.pinLocked(f), nil})
-			inState[name] = true
-			if f.Pack != nil && f.Pack.Archived > 0 {
-				packs = append(packs, f)
-			}
-		}
-		last = member{s.active, s.active.Size, l.pinLocked(s.active), nil}
-		l.mu.archiveReaders += min(len(packs), 1)
-	})
-	defer l.inspect(func(*state) { l.mu.archiveReaders -= min(len(packs), 1) })
-	defer last.unpin()
-	defer func() {
-		for _, m := range members {
-			m.unpin()
-		}
-	}()
-	r, archive, now := l.newBackgroundReader(), tar.NewWriter(to), l.o.Now()
-	defer r.Close()
-	archived, err := r.listArchived(packs, inState)
+	cut := l.Cut()
+	defer cut.Close()
+	files, err := cut.Files()
 	if err != nil {
 		return err
 	}
-	for _, f := range archived {
-		members = append(members, member{f, f.Size, func() {}, nil})
-	}
-	last.trailer = detachEntry(archived).Encode(last.size)
-	members = append(members, last)
-	write := func(name string, m member) error {
-		err := archive.WriteHeader(&tar.Header{Name: name, Size: m.size + int64(len(m.trailer)), Mode: 0o600, ModTime: now})
-		if err == nil && m.file != nil {
-			defer m.unpin()
-			err = r.copyFile(ctx, archive, m.file, m.size)
+	archive := tar.NewWriter(to)
+	now := l.o.Now()
+	for _, f := range files {
+		if err := archive.WriteHeader(&tar.Header{Name: f.Name, Size: f.Size(), Mode: 0o600, ModTime: now}); err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = archive.Write(m.trailer)
-		}
-		return err
-	}
-	// The first member names the last one, so no prefix of the archive can pass for a log.
-	end := journal.Entry{Metadata: durablePosition{last.file.Name, last.size + int64(len(last.trailer))}.encode()}
-	if err := write(durableFile, member{trailer: end.Encode(0)}); err != nil {
-		return err
-	}
-	for _, m := range members {
-		if err := write(m.file.Name, m); err != nil {
+		if err := f.Copy(ctx, archive, 0); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/gate"
 	"github.com/weirflow/weir/streamlog/batch"
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -66,6 +67,8 @@ type Log struct {
 	retained map[partitionID]retained
 	// transactions is held for reading during a commit, so that Close can wait for its segments.
 	transactions sync.RWMutex
+	// jobCommits is closed while a backup reads the checkpoints of jobs.
+	jobCommits gate.Gate
 	// durable guards durableFile. It is taken before mu.
 	durable struct {
 		sync.Mutex
@@ -107,6 +110,8 @@ type Log struct {
 		pins map[*file]int
 		// archiveReaders counts the backups that need archived files. No object is deleted meanwhile.
 		archiveReaders int
+		// cutVersion is [Cut.Version].
+		cutVersion string
 		// settled is the latest append time of which a version has been read. New records get a later one.
 		settled int64
 		// creating names the segments that are being written.

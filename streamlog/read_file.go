@@ -152,11 +152,17 @@ func scan(f io.ReaderAt, size int64) io.Reader {
 
 // copyFile verifies and copies the first size bytes of a file. It bypasses the cache.
 func (r *Reader) copyFile(ctx context.Context, to io.Writer, f *file, size int64) error {
+	return r.copyRange(ctx, to, f, 0, size)
+}
+
+// copyRange is copyFile for the entries between two positions.
+func (r *Reader) copyRange(ctx context.Context, to io.Writer, f *file, from, end int64) error {
 	return r.use(f, func(handle io.ReaderAt) error {
 		if o, ok := handle.(*offloadedFile); ok {
-			return journal.Copy(to, scan(object{ctx, r.log.o.Bucket, o.info.Object}, size), 0, size)
+			rest := io.NewSectionReader(object{ctx, r.log.o.Bucket, o.info.Object}, from, end-from)
+			return journal.Copy(to, scan(rest, end-from), from, end)
 		}
-		return journal.Copy(to, journal.Scan(handle, size), 0, size)
+		return journal.Copy(to, journal.ScanRange(handle, from, end), from, end)
 	})
 }
 

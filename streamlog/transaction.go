@@ -106,6 +106,9 @@ func (t *Transaction) Add(write int, partition int32, data []byte) error {
 // Commit returns nil when the transaction is durable and visible. After an error, the markers reveal its outcome.
 func (t *Transaction) Commit(ctx context.Context) error {
 	l := t.log
+	if err := l.awaitJobCommits(ctx); err != nil {
+		return err
+	}
 	l.transactions.RLock()
 	defer l.transactions.RUnlock()
 	segments := segmentWriter{log: l, listed: map[string][]spanInfo{}}

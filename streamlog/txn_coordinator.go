@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/internal/base/retry"
@@ -52,6 +53,11 @@ func (l *Log) CommitOffsetsInTxn(ctx context.Context, by TxnProducer, group stri
 
 // EndTxn commits or aborts a transaction, atomically in all its partitions. It returns the epoch for the next one.
 func (l *Log) EndTxn(ctx context.Context, by TxnProducer, outcome TxnState) (ProducerEpoch, error) {
+	if strings.HasPrefix(by.Name, jobTxnPrefix) {
+		if err := l.awaitJobCommits(ctx); err != nil {
+			return NoEpoch, err
+		}
+	}
 	return l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) { return l.mu.txns.end(by, outcome, now, rand.Int64()) })
 }
 

@@ -26,7 +26,7 @@ const (
 const AuditAccess = "access"
 
 // dumpRoutes are the routes that take profiles or backups. They count as data access, as the routes of the role data do.
-var dumpRoutes = []string{"profile", "profileJob", "getFlame", "backupStreams"}
+var dumpRoutes = []string{"profile", "profileJob", "getFlame", "backupStreams", "backupCluster"}
 
 // audit writes the entry of a request that changes something, reads data, or was rejected because of its caller.
 func (c *call) audit() {

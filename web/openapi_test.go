@@ -64,7 +64,7 @@ func TestRoutes(t *testing.T) {
 		}
 		// They show memory, what users did, and secrets' names.
 		private := strings.HasPrefix(r.path, "/debug/pprof") || strings.HasSuffix(r.path, "/profile") || strings.HasSuffix(r.path, "/flame") || r.path == "/v1/audit" || r.path == "/v1/gossip/keys" ||
-			r.path == "/v1/stream-backup"
+			r.path == "/v1/stream-backup" || r.path == "/v1/backup"
 		if private != (!r.changes() && r.role == "admin") {
 			t.Errorf("%s %s: role %s", r.method, r.path, r.role)
 		}
@@ -110,7 +110,7 @@ func newWriter(t *testing.T) *writer {
 }
 
 // schemaPrefixes qualifies the types of the packages below api.
-var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect", "health": "Health", "moves": "Storage"}
+var schemaPrefixes = map[string]string{"streams": "Stream", "inspect": "Inspect", "health": "Health", "moves": "Storage", "backups": "Backup"}
 
 func schemaName(t reflect.Type) string { return schemaPrefixes[filepath.Base(t.PkgPath())] + t.Name() }
 

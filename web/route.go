@@ -258,7 +258,7 @@ var routes = []route{
 }
 
 func init() {
-	routes = slices.Concat(routes, moveRoutes, storageRoutes, databaseRoutes, inspectRoutes)
+	routes = slices.Concat(routes, moveRoutes, backupRoutes, storageRoutes, databaseRoutes, inspectRoutes)
 	for i := range routes {
 		if r := &routes[i]; r.method == http.MethodGet && !r.local {
 			r.query = with(r.query, []param{staleRead})

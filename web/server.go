@@ -62,6 +62,8 @@ type Options struct {
 	Storage ClusterStorage
 	// Database is the SQL server. It is nil if this server has none.
 	Database Database
+	// Backups takes the backups of the cluster. It is nil if this server takes none.
+	Backups Backups
 	// Endpoints has the addresses that the web UI shows.
 	Endpoints inspect.Endpoints
 	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since

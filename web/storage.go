@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -205,28 +204,5 @@ func resetGroup(s Streams, c *call) (any, error) {
 }
 
 func backupStreams(s Streams, c *call) (any, error) {
-	if !c.server.backups.take() {
-		return nil, api.Errorf(api.CodeConflict, "%d backups are already running", maxBackups).WithHint("wait for one to end")
-	}
-	defer c.server.backups.free()
-	h := c.w.Header()
-	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Disposition", `attachment; filename="streams.tar"`)
-	h.Set("Trailer", streams.BackupErrorTrailer)
-	if err := s.Backup(c.ctx, flushingWriter{c.w}); err != nil {
-		c.result, _ = c.server.errorOf(c, err)
-		h.Set(streams.BackupErrorTrailer, api.Shorten(c.result.Error(), maxError))
-	}
-	return nil, nil
-}
-
-// flushingWriter leaves no write deadline running while a backup waits for the bucket.
-type flushingWriter struct{ http.ResponseWriter }
-
-func (w flushingWriter) Write(p []byte) (int, error) {
-	n, err := w.ResponseWriter.Write(p)
-	if err != nil {
-		return n, err
-	}
-	return n, http.NewResponseController(w.ResponseWriter).Flush()
+	return nil, c.sendArchive("streams.tar", func(to io.Writer) error { return s.Backup(c.ctx, to) })
 }

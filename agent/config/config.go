@@ -50,6 +50,7 @@ type Config struct {
 	Beam      Beam     `yaml:"beam"`
 	Streams   Streams  `yaml:"streams"`
 	Database  Database `yaml:"database"`
+	Backup    Backup   `yaml:"backup"`
 
 	Slots  int  `yaml:"slots" about:"number of task slots, each of which runs one subtask of every operator chain of a job; defaults to the number of CPUs"`
 	Memory Size `yaml:"memory" about:"memory for all executors together, divided by slots among jobs that set no limit of their own; 0 means no limit"`
@@ -165,6 +166,7 @@ func Default() Config {
 			Auth: AuthBoth, TLSMinVersion: "1.3",
 			AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20, IndexMemory: 256 << 20},
 		Database:  Database{Memory: 1 << 30, MaxConnections: 1000},
+		Backup:    Backup{Interval: Duration(time.Minute), Retention: Duration(24 * time.Hour)},
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},
@@ -242,6 +244,7 @@ func (c *Config) Check() error {
 	c.checkElection(wrong)
 	c.checkStreams(wrong)
 	c.checkDatabase(wrong)
+	c.checkBackup(wrong)
 	c.checkTrust(wrong)
 	slices.SortFunc(all, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(all...)

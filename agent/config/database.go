@@ -37,7 +37,7 @@ func (c *Config) checkDatabase(wrong func(key, format string, args ...any)) {
 	} else if weirstore.Is(d.Storage) {
 		c.checkDatabaseInCluster(wrong)
 	} else if !local && d.Storage != "" {
-		c.checkDatabaseBucket(wrong)
+		c.checkPrivateBucket("database.storage", d.Storage, wrong)
 	}
 	if c.Listen.Postgres == "" {
 		return
@@ -87,19 +87,19 @@ func (c *Config) checkDatabaseInCluster(wrong func(key, format string, args ...a
 	}
 }
 
-// checkDatabaseBucket keeps SQL away from the storage. Unlike a directory, a prefix cannot be excluded from an allowed
+// checkPrivateBucket keeps SQL away from a location. Unlike a directory, a prefix cannot be excluded from an allowed
 // location. Without tokens, every user may do everything anyway.
-func (c *Config) checkDatabaseBucket(wrong func(key, format string, args ...any)) {
-	if err := object.Check(c.Database.Storage); err != nil {
-		wrong("database.storage", "%v", err)
+func (c *Config) checkPrivateBucket(key, location string, wrong func(key, format string, args ...any)) {
+	if err := object.Check(location); err != nil {
+		wrong(key, "%v", err)
 		return
 	}
-	root, prefix, _, _ := object.Split(c.Database.Storage)
+	root, prefix, _, _ := object.Split(location)
 	for _, allowed := range c.SQL.Locations {
 		r, p, _, err := object.Split(allowed)
 		overlaps := err == nil && r == root && (contains("/"+p, "/"+prefix) || contains("/"+prefix, "/"+p))
 		if overlaps || allowed == confine.Anywhere && c.TokenFile != "" {
-			wrong("sql.locations", "%q would let SQL read and overwrite database.storage: list only other directories and prefixes", allowed)
+			wrong("sql.locations", "%q would let SQL read and overwrite %s: list only other directories and prefixes", allowed, key)
 		}
 	}
 }

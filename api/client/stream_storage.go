@@ -84,7 +84,11 @@ func (c *Client) DeleteConsumerGroup(ctx context.Context, group string) (done ap
 
 // BackupStreams passes a consistent backup of all streams, which is a tar archive, to read.
 func (c *Client) BackupStreams(ctx context.Context, read func(io.Reader) error) error {
-	response, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/stream-backup", repeatable: true})
+	return c.readArchive(ctx, request{method: http.MethodGet, path: "/v1/stream-backup", repeatable: true}, read)
+}
+
+func (c *Client) readArchive(ctx context.Context, r request, read func(io.Reader) error) error {
+	response, err := c.do(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,9 @@ const sweepEvery = 256
 
 // collector is what a Job remembers from one collection to the next.
 type collector struct {
+	// postponed has the garbage that a pin has kept.
+	postponed []Info
+
 	kept  map[uint64]kept // by number of the entry
 	since int             // collections since the last sweep; 0 is never
 	// first is the lowest number that the last collection has left, or 0 if the log must be listed.
@@ -106,17 +109,18 @@ func (j *Job) collect(ctx context.Context, sweep bool) (done Collected, err erro
 			bound = label{e.Attempt, e.Epoch}
 		}
 	}
+	var garbage []Info
 	for _, e := range prune {
 		for _, b := range known[e.Number].blobs {
 			if !reachable[b] && strings.HasPrefix(b, j.root) {
 				reachable[b] = true // Once is enough.
-				if err := j.st.Delete(ctx, b); err != nil {
-					return done, fmt.Errorf("store: collect job %s: %w", j.id, err)
-				}
-				done.Blobs++
+				garbage = append(garbage, Info{Key: b})
 			}
 		}
 		j.forget(e.Number)
+	}
+	if err := j.deleteFiles(ctx, garbage, &done); err != nil {
+		return done, err
 	}
 	if len(retained) > 0 {
 		j.mu.Lock()
@@ -207,12 +211,8 @@ func (j *Job) sweep(ctx context.Context, current flow.Attempt, bound label, reac
 				garbage = append(garbage, info)
 			}
 		}
-		for _, info := range garbage {
-			if err := j.st.Delete(ctx, info.Key); err != nil {
-				return fmt.Errorf("store: collect job %s: %w", j.id, err)
-			}
-			done.Blobs++
-			done.Bytes += info.Size
+		if err := j.deleteFiles(ctx, garbage, done); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -37,6 +37,8 @@ type JobOptions struct {
 	// them. Default: no copies. It is not used if the storage is on the same disk.
 	Local *local.Files
 	Log   *slog.Logger
+	// Pinnable makes the job look for the [Pin] of a backup before it deletes files.
+	Pinnable bool
 	// Version is the job version that is recorded in log entries. Default 0, which means none.
 	Version uint64
 	// Now returns the time that is recorded in log entries. Default time.Now.

@@ -188,6 +188,10 @@ func newCommand(kind string) Command {
 		return new(ClaimStreams)
 	case "change_streams":
 		return new(ChangeStreams)
+	case "import_job":
+		return new(ImportJob)
+	case "import_schedule":
+		return new(ImportSchedule)
 	case "put_schedule":
 		return new(PutSchedule)
 	case "pause_schedule":

@@ -14,7 +14,7 @@ const (
 
 func levelOf(c Command) int {
 	switch c.(type) {
-	case *RemoveNode:
+	case *ImportJob, *ImportSchedule, *RemoveNode:
 		return OperationsLevel
 	case *PutStorageMove:
 		return OperationsLevel

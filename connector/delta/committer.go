@@ -209,7 +209,7 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := cmp.Or(err, c.checkTable(c.state)); err != nil {
 		return failed(err)
 	}
-	reset, err := lake.Resume("delta", c.log.at, c.marker(c.state), restored)
+	reset, err := lake.Resume(ctx, "delta", c.log.at, c.marker(c.state), restored)
 	if err != nil {
 		return err
 	}

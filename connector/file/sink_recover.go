@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 )
 
 // Recover removes the parts that attempts before this one left under temporary
@@ -21,6 +22,9 @@ import (
 // after the epoch is committed; a person has gone back to an older checkpoint.
 func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := c.enter(ctx); err != nil {
+		return err
+	}
+	if err := c.checkNotAhead(ctx, restored); err != nil {
 		return err
 	}
 	if err := c.release(ctx); err != nil {
@@ -48,10 +52,35 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	return nil
 }
 
+// checkNotAhead reads the mark after the restore of a backup, because a reader may have taken the later files away.
+func (c *committer) checkNotAhead(ctx context.Context, restored flow.Epoch) error {
+	if !afterrestore.Pending(ctx) {
+		return nil
+	}
+	var latest flow.Epoch
+	w := walk{ctx: ctx, fs: c.fs, file: func(_, name string) (bool, error) {
+		epoch, known := parseMark(name, c.id)
+		if !known {
+			epoch, known = parseFinal(name, c.prefix, c.id)
+		}
+		if known {
+			latest = max(latest, epoch)
+		}
+		return known, nil
+	}}
+	if err := w.folder(c.dir); err != nil {
+		return external(true, fmt.Errorf("file: listing %s: %w", c.dir, err))
+	}
+	return afterrestore.Check(ctx, "file: the directory "+c.dir, latest, restored)
+}
+
 // Clear removes the parts that this attempt and those before it left under temporary names: the
 // job is over. The mark goes, too, unless its epoch will be committed again: a reader may take the
 // files away until then.
 func (c *committer) Clear(ctx context.Context, again bool) error {
+	if afterrestore.Pending(ctx) { // The mark must stop the next start too.
+		return nil
+	}
 	if err := c.enter(ctx); err != nil {
 		return err
 	}

@@ -317,7 +317,7 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := c.loadOrCreate(ctx); err != nil {
 		return failed(err)
 	}
-	reset, err := lake.Resume("iceberg", c.t.name, c.marker(c.t), restored)
+	reset, err := lake.Resume(ctx, "iceberg", c.t.name, c.marker(c.t), restored)
 	if err != nil {
 		return err
 	}

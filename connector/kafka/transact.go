@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 )
 
 // claim is Recover, once.
@@ -30,6 +31,9 @@ func (c *committer) claim(ctx context.Context, restored flow.Epoch) error {
 		}
 	}
 	if err := c.seize(ctx, s); err != nil {
+		return err
+	}
+	if err := afterrestore.Check(ctx, fmt.Sprintf("topic %q", s.mark.topic), s.mark.epoch, restored); err != nil {
 		return err
 	}
 	if s.mark.attempt > c.ctx.Attempt {

@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
@@ -128,6 +129,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 			if _, err = server.CreateStream(ctx, c.config.name, streams.Spec{Partitions: c.config.Partitions}); err == nil || hasCode(err, api.CodeConflict) {
 				w, err = c.readMarker(ctx, server, c.config.name, "", c.Own)
 			}
+		}
+		if err == nil {
+			err = afterrestore.Check(ctx, fmt.Sprintf("stream %q", w.Stream), flow.Epoch(w.Expected.Checkpoint), restored)
 		}
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/scheduler/fleet"
 )
@@ -120,7 +121,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = run(ctx)
+	err = run(afterrestore.With(ctx, &d.restore))
 	if ctx.Err() == nil && !errors.Is(err, store.ErrFenced) {
 		server.Over(ending(err))
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/local"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/gate"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
@@ -57,6 +59,8 @@ type State struct {
 	AllowDropped bool
 	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
 	Embedded bool
+	// Gate, if set, lets the owner hold back the entries of the commit log during a backup.
+	Gate *gate.Gate
 	// ExportRows, if set, reports whether release 0.3.0 may have to restore the next checkpoint of a join or a Top-N.
 	ExportRows func() bool
 	// Retain is the number of checkpoints to retain. Default 3.
@@ -115,6 +119,8 @@ type durable struct {
 	opt Options
 	id  flow.JobID // by which sinks know the job
 	job *store.Job // nil where the job keeps nothing
+	// restore is for the sinks.
+	restore afterrestore.Notice
 	// staging keeps files of sinks.
 	staging func(flow.Attempt) operator.Staging
 	backend backend
@@ -194,7 +200,8 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 		return err
 	}
 	// Since exceeds Version if the storage holds checkpoints of a deleted job with the same name.
-	d.job = store.OpenJob(st, d.opt.Job, store.JobOptions{Retain: o.Retain, Local: files, Log: d.opt.Log, Version: max(o.Version, o.Since)})
+	d.job = store.OpenJob(st, d.opt.Job, store.JobOptions{Retain: o.Retain, Local: files, Log: d.opt.Log, Version: max(o.Version, o.Since),
+		Pinnable: !strings.HasPrefix(o.Location, "weir://")})
 	d.closers = append(d.closers, d.job.Close)
 	d.staging = worker.Staged(d.job)
 	if as == executes {
@@ -223,7 +230,7 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 		return err
 	}
 	d.id = d.opt.Job + "-" + flow.JobID(word)
-	return nil
+	return d.noteRestore(ctx)
 }
 
 // checkVisible returns an error if a job that has run finds no commit log. It must precede the first write to the storage.
@@ -341,14 +348,21 @@ func (d *durable) closeOr(log *slog.Logger) {
 }
 
 // jobStorage is a job's storage as the scheduler sees it.
-type jobStorage struct{ j *store.Job }
+type jobStorage struct {
+	j       *store.Job
+	gate    *gate.Gate
+	restore *afterrestore.Notice
+}
 
 func (k jobStorage) Claim(ctx context.Context, at flow.Attempt, fresh bool) (c scheduler.Claimed, err error) {
-	if fresh {
-		c.Attempt, err = k.j.ClaimFresh(ctx, at)
-	} else {
-		c.Attempt, c.Manifest, err = k.j.Claim(ctx, at)
-	}
+	err = k.append(ctx, fresh, func() (err error) {
+		if fresh {
+			c.Attempt, err = k.j.ClaimFresh(ctx, at)
+		} else {
+			c.Attempt, c.Manifest, err = k.j.Claim(ctx, at)
+		}
+		return err
+	})
 	c.Newest = k.j.LastEpoch()
 	return c, err
 }
@@ -358,7 +372,7 @@ func (k jobStorage) Claim(ctx context.Context, at flow.Attempt, fresh bool) (c s
 func (k jobStorage) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	own := *m
 	own.Job = string(k.j.ID())
-	return k.j.Commit(ctx, &own)
+	return k.append(ctx, true, func() error { return k.j.Commit(ctx, &own) })
 }
 
 func (k jobStorage) CheckClaim(ctx context.Context) error { return k.j.CheckClaim(ctx) }

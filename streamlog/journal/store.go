@@ -75,6 +75,16 @@ func Scan(f io.ReaderAt, size int64) io.Reader {
 	return io.NewSectionReader(f, 0, size)
 }
 
+// ScanRange is [Scan] from the position of an entry.
+func ScanRange(f io.ReaderAt, from, end int64) io.Reader {
+	if r, ok := f.(interface {
+		ScanRange(from, end int64) io.Reader
+	}); ok {
+		return r.ScanRange(from, end)
+	}
+	return io.NewSectionReader(f, from, end-from)
+}
+
 // WriteFile creates a file with one entry.
 func WriteFile(s Store, name string, e *Entry) error {
 	w := s.Create(name, OnClose)

@@ -172,9 +172,12 @@ func (r *reader) entriesAt(position int64, into []byte) ([]byte, error) {
 }
 
 // Scan implements [journal.Replicated].
-func (r *reader) Scan(size int64) io.Reader {
+func (r *reader) Scan(size int64) io.Reader { return r.ScanRange(0, size) }
+
+// ScanRange serves [journal.ScanRange].
+func (r *reader) ScanRange(from, end int64) io.Reader {
 	r.used = replicaID{}
-	return io.LimitReader(&scanner{file: r}, size)
+	return io.LimitReader(&scanner{file: r, position: from}, end-from)
 }
 
 type scanner struct {

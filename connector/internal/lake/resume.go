@@ -1,18 +1,20 @@
 package lake
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/operator"
 )
 
 // Resume decides how a job that restored one checkpoint continues when the table's commit marker records a different
 // one. anew reports that the marker must be reset, because the job starts from scratch and numbers its checkpoints from
 // the beginning.
-func Resume(kind, table string, there, restored flow.Epoch) (anew bool, err error) {
+func Resume(ctx context.Context, kind, table string, there, restored flow.Epoch) (anew bool, err error) {
 	if there <= restored || restored == 0 {
-		return there > restored, nil
+		return there > restored, afterrestore.Check(ctx, kind+": the table "+table, there, restored)
 	}
 	return false, &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s contains the job's checkpoints up to %d, but the job resumes from checkpoint %d, so it would write the same rows again; "+
 		"resume from a newer checkpoint, or write to another table; or restore the table to an earlier version, and start from a savepoint of that time under another name (--job, --from)", kind, table, there, restored)}

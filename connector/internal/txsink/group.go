@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/internal/engine/commitgroup"
 )
 
@@ -131,6 +132,9 @@ func (g group) recover(ctx context.Context, restored flow.Epoch) error {
 		}
 		for _, c := range sorted {
 			if err = c.config.Sink.Start(ctx, conn, restored); err == nil {
+				err = afterrestore.Check(ctx, "the target", c.Marked.Epoch, restored)
+			}
+			if err == nil {
 				err = conn.SetMarker(ctx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
 			}
 			if err != nil {

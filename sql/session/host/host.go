@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/gate"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/scheduler"
 )
@@ -77,6 +78,8 @@ type State struct {
 	Fresh bool
 	// Embedded marks a job that its owner names. It starts even if another process runs it, which is then fenced.
 	Embedded bool
+	// Gate, if set, lets the owner hold back the entries of the commit log during a backup.
+	Gate *gate.Gate
 	// ExportRows, if set, reports whether release 0.3.0 may have to restore the next checkpoint of a join or a Top-N.
 	ExportRows func() bool
 	// Version is the job's version on a cluster. The checkpoints of versions before Since are discarded.

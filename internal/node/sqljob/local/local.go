@@ -88,7 +88,7 @@ func NodeOptions(o host.Options) node.Options {
 	return node.Options{
 		Job: o.Job, Interval: o.Interval, BatchSize: o.BatchSize, Listener: o.Listener, Registry: o.Registry, Log: o.Log, Now: o.Now,
 		State: node.State{
-			Location: s.Location, From: s.From, Fresh: s.Fresh, Version: s.Version, Since: s.Since, AllowDropped: s.AllowDropped,
+			Location: s.Location, From: s.From, Fresh: s.Fresh, Version: s.Version, Since: s.Since, AllowDropped: s.AllowDropped, Gate: s.Gate,
 			Backend: node.Backend(s.Backend), Memory: s.Memory, Work: s.Work, Embedded: s.Embedded, ExportRows: s.ExportRows,
 		},
 	}

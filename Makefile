@@ -151,8 +151,8 @@ SCHEDULES ?= 10000
 .PHONY: view-model
 view-model: ## run SCHEDULES simulated schedules of a database with faults, and a tenth as many rounds of random views
 	$(call stage,view model,WEIR_SCHEDULES=$(SCHEDULES) WEIR_RANDOM_VIEWS=$$(($(SCHEDULES) / 10)) WEIR_BLOCK_SCHEDULES=$$(($(SCHEDULES) / 10)) WEIR_TRAVEL_SCHEDULES=$$(($(SCHEDULES) / 100)) \
-		WEIR_STANDBY_SCHEDULES=$$(($(SCHEDULES) / 10)) \
-		$(gotest) -count=1 -timeout 2h -tags $(tags) -parallel 16 -run '^Test(SimulatedSchedules|SimulatedStandbys|SimulatedHistories|SimulatedBlocks|RandomViews|RandomTimeTravel)$$' ./database)
+		WEIR_STANDBY_SCHEDULES=$$(($(SCHEDULES) / 10)) WEIR_BACKUP_SCHEDULES=$$(($(SCHEDULES) / 100)) \
+		$(gotest) -count=1 -timeout 2h -tags $(tags) -parallel 16 -run '^Test(SimulatedSchedules|SimulatedStandbys|SimulatedBackups|SimulatedHistories|SimulatedBlocks|RandomViews|RandomTimeTravel)$$' ./database)
 	$(call stage,takeovers,WEIR_TAKEOVER=all $(gotest) -count=1 -tags $(tags) -run '^Test(Takeover|Moves)$$' ./database/internal/storage)
 
 SQL_ROUNDS ?= 600

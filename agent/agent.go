@@ -84,6 +84,7 @@ type Agent struct {
 	// move is the move between storages that this server runs, with its latest progress.
 	move     atomic.Pointer[moves.Move]
 	storage  *clusterStorage
+	backups  *clusterBackups
 	requests pendingRequests
 	conns    connPool
 	states   keyedStates
@@ -115,7 +116,7 @@ func Open(o Options) (_ *Agent, err error) {
 		}
 	}()
 	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openClusterStorage, a.openHTTP, a.openTokens, a.openOutputs,
-		a.openExecutors, a.openStreams, a.openDatabase, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
+		a.openExecutors, a.openBackups, a.openStreams, a.openDatabase, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("agent: %w", err)
 		}
@@ -388,6 +389,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	wg.Go(func() { a.leadDatabase(ctx) })
 	wg.Go(func() { a.leadMoves(ctx) })
 	wg.Go(func() { a.runSchedules(ctx) })
+	wg.Go(func() { a.backups.schedule(ctx) })
 	a.leader.lead(ctx, term)
 }
 

@@ -74,6 +74,7 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 		o.Database = a.database
 	}
 	o.Storage = a.storage
+	o.Backups = a.backups
 	o.Endpoints = a.endpoints()
 	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)

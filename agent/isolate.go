@@ -35,6 +35,9 @@ func (a *Agent) sqlPolicy(credentials map[string]string) *confine.Policy {
 	if dir, local := a.o.Config.Database.Directory(); local {
 		policy.Protect = append(policy.Protect, dir)
 	}
+	if dir, local := a.o.Config.Backup.Directory(); local {
+		policy.Protect = append(policy.Protect, dir)
+	}
 	for _, path := range credentials {
 		policy.Protect = append(policy.Protect, path, path+".new") // the name under which a replacement is written
 	}

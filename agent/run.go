@@ -56,6 +56,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.id != nil {
 		a.wg.Go(func() { a.renewExecutorCerts(watching) })
 	}
+	a.wg.Go(func() { a.backups.finishRestore(watching) })
 	if os.Getpid() == 1 {
 		a.wg.Go(func() { executor.WaitForOrphans(watching) })
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/test/kit/ahead"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -85,6 +86,7 @@ func (c *change) Rollback() error { c.ended.Do(c.table.open.Unlock); return nil 
 func TestTransactions(t *testing.T) {
 	d := newTable()
 	sinktest.Survive(t, d.sink(), 60, rowOf, func(r row) int { return d.rows[r] })
+	ahead.Stops(t, d.sink(), true, rowOf)
 	if err := sinktest.Backup(t, d.sink(), func(n int) row { return rowOf(1e6 + n) }, func(r row) bool { return d.rows[r] == 1 }); err != nil {
 		t.Error(err)
 	}

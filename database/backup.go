@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -54,7 +53,7 @@ func (s *Server) ServeBackup(ctx context.Context, conn net.Conn) {
 // backupSession is the state of [Server.ServeBackup].
 type backupSession struct {
 	server                      *Server
-	databases                   []*database
+	term                        *term
 	releaseJobs, releaseCommits func()
 	paused                      time.Time
 	// tails has the lengths at the pause.
@@ -63,15 +62,16 @@ type backupSession struct {
 
 func (b *backupSession) describe(_ context.Context, reply *dbcut.Reply) error {
 	s := b.server
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		return context.Cause(s.ctx)
+	b.term = s.currentTerm()
+	if b.term == nil {
+		return errNotPrimaryForBackup
 	}
-	b.databases = slices.Collect(maps.Values(s.mu.databases))
 	reply.Databases = []string{DefaultName}
-	for _, d := range b.databases {
-		c := d.catalog()
+	for _, local := range s.copies() {
+		if !local.isLoaded() { // It is being created.
+			continue
+		}
+		c := local.reader.catalog()
 		for _, o := range c.Objects() {
 			if o.Kind == metadata.Database {
 				reply.Databases = append(reply.Databases, o.Name)
@@ -93,7 +93,10 @@ func agentSecretsOf(c *metadata.Catalog, o *metadata.Object) (names []string) {
 	return names
 }
 
-var errStillWriting = errors.New("a write to database.storage has not ended in time")
+var (
+	errStillWriting        = errors.New("a write to database.storage has not ended in time")
+	errNotPrimaryForBackup = errors.New("this SQL server is no longer the primary")
+)
 
 func (b *backupSession) holdJobs(ctx context.Context, reply *dbcut.Reply) error {
 	s := b.server
@@ -151,12 +154,12 @@ func (b *backupSession) resume(ctx context.Context, reply *dbcut.Reply) error {
 	}
 	later := b.server.backup.writtenSinceCut()
 	reply.Files = slices.DeleteFunc(reply.Files, func(f dbcut.File) bool { return later[f.Key] })
-	for _, d := range b.databases { // The listing would include the writes and deletions of a successor.
-		if err := errors.Join(d.store.CheckClaim(ctx), context.Cause(d.ctx)); err != nil {
-			return err
-		}
+	// The listing would include the writes and deletions of a successor, which claims the first database before the others.
+	err := b.server.first.store.CheckClaim(ctx)
+	if b.server.currentTerm() != b.term {
+		return errNotPrimaryForBackup
 	}
-	return nil
+	return err
 }
 
 func (b *backupSession) end(ctx context.Context) {

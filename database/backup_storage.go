@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/database/internal/storage"
 	"github.com/weirflow/weir/internal/base/gate"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 )
 
 const (
@@ -122,7 +123,7 @@ func (b *backupState) postpones(key string) bool {
 
 // watch returns the storage through which the server must write. On weir://, a backup needs nothing of the server.
 func (b *backupState) watch(st store.Storage, location string) store.Storage {
-	if strings.HasPrefix(location, "weir://") {
+	if weirstore.Is(location) {
 		return st
 	}
 	return watchedStorage{st, b}

@@ -16,6 +16,9 @@ var plants = []struct{ name, test, file, old, new string }{
 	{"read the rows that a recovery has superseded", "TestSimulatedBlocks", "block_rows.go", "after = max(after, gap.Last)", "after = max(after, gap.After)"},
 	{"give up a record whose reference is only partly wanted", "TestSimulatedStreams", "stream_copy.go", "run.Precedes(hold.Wanted)", "run.End <= hold.Wanted[run.Partition]"},
 	{"read an index as of an earlier time", "TestRandomTimeTravel", "access.go", " || t.past != nil", ""},
+	{"let jobs take checkpoints during the cut of a backup", "TestSimulatedBackups", "backup.go", "b.releaseJobs = release", "release()"},
+	{"commit between the cuts of the database and the streams", "TestSimulatedBackups", "backup.go", "b.releaseCommits = release", "defer release()"},
+	{"delete the files of a backup", "TestSimulatedBackups", "backup.go", "s.backup.postponeDeletions()", ""},
 	{"advance a hold before its references are committed", "TestHoldAwaitsUncommittedReferences", "stream_hold.go", " && h.mu.settled >= rows", ""},
 	{"reuse the predecessor's base manifest", "TestSimulatedStandbys", "internal/storage/base.go", " || s.marker.Files[name] != key", ""},
 	{"read a standby without asking the primary", "TestSimulatedStandbys", "confirm.go", "if c.isCurrent() {", "if c.isCurrent() || c.primary() == nil && c.isLoaded() {"},
@@ -34,7 +37,7 @@ func TestPlantedBugs(t *testing.T) {
 				return
 			}
 			cmd := program.Go(t.Context(), "test", "-vet=off", "-failfast", "-overlay", patch, "-run", "^"+p.test+"$", ".")
-			cmd.Env = append([]string{"WEIR_SCHEDULES=500", "WEIR_BLOCK_SCHEDULES=500", "WEIR_STANDBY_SCHEDULES=500"}, os.Environ()...)
+			cmd.Env = append([]string{"WEIR_SCHEDULES=500", "WEIR_BACKUP_SCHEDULES=30", "WEIR_BLOCK_SCHEDULES=500", "WEIR_STANDBY_SCHEDULES=500"}, os.Environ()...)
 			out, _ := cmd.CombinedOutput()
 			if !bytes.Contains(out, []byte("--- FAIL: "+p.test)) {
 				t.Fatalf("the bug was not found:\n%.2000s", out)

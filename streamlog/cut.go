@@ -147,6 +147,7 @@ func Edit(o Options, edit func(*Log) error) error {
 	}
 	l.measureFreeSpace()
 	l.loadClients()
+	l.recoverBlobs()
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
 	return errors.Join(edit(l), l.Close())
 }

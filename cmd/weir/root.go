@@ -19,7 +19,7 @@ var commandGroups = []struct {
 		newCheckpointCmd, newSavepointCmd, newStateCmd, newBeamCmd}},
 	{"Serve views:", []func() *cobra.Command{newViewsCmd}},
 	{"Operate a cluster:", []func() *cobra.Command{newAgentCmd, newConfigCmd, newNodeCmd, newStorageCmd, newMembersCmd, newGossipCmd, newContextCmd,
-		newTLSCmd, newTokenCmd, newAuditCmd}},
+		newBackupCmd, newTLSCmd, newTokenCmd, newAuditCmd}},
 }
 
 func newRootCmd() *cobra.Command {

@@ -24,6 +24,7 @@ import (
 	"github.com/weirflow/weir/connector/kafka"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/test/kit/ahead"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 )
@@ -176,6 +177,7 @@ func TestSinkSurvives(t *testing.T) {
 	t.Parallel()
 	b := cluster(t, "out")
 	there, newest := map[string]int{}, ""
+	ahead.Stops(t, kafka.Sink(b, "out", kafka.ToString()), true, func(n int) string { return fmt.Sprint(n) })
 	sinktest.Survive(t, kafka.Sink(b, "out", kafka.ToString()), 2, func(n int) string { return fmt.Sprintf("%06d", n) }, func(v string) int {
 		if v > newest { // of a job that has ended since the topic was read
 			clear(there)

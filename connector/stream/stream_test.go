@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sourcetest"
 	"github.com/weirflow/weir/connector/stream"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/test/kit/ahead"
 	"github.com/weirflow/weir/internal/test/kit/streamtest"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
@@ -169,6 +170,7 @@ func TestSinkSurvives(t *testing.T) {
 	}
 	// Some checkpoints are small enough for the manifest, and others need a file.
 	sinktest.Survive(t, r.sink("s"), 4, func(n int) string { return fmt.Sprintf("%*d", n%7/6*20_000, n) }, count)
+	ahead.Stops(t, r.sink("ahead"), true, func(n int) string { return fmt.Sprint(n) })
 	r.must(sinktest.Backup(t, r.sink("s"), func(n int) string { return fmt.Sprint("backup", n) }, func(v string) bool { return count(v) > 0 }))
 }
 

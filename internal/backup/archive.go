@@ -95,11 +95,15 @@ type meter struct {
 }
 
 func (m *meter) Write(p []byte) (int, error) {
-	m.done += int64(len(p))
+	m.add(int64(len(p)))
+	return len(p), nil
+}
+
+func (m *meter) add(n int64) {
+	m.done += n
 	if m.report != nil {
 		m.report(m.done, m.total)
 	}
-	return len(p), nil
 }
 
 func newMeter(report Progress, files []member) *meter {

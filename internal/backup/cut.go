@@ -19,6 +19,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/backup/dbcut"
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/streamlog"
 )
 
@@ -49,12 +50,8 @@ type Cluster struct {
 	OpenProgram func(ctx context.Context, hash string) (io.ReadCloser, error)
 }
 
-// clusterStorage begins the locations that are part of the streams.
-const clusterStorage = "weir://"
-
-func isExternal(location string) bool {
-	return location != "" && !strings.HasPrefix(location, clusterStorage)
-}
+// isExternal reports whether a location is outside the streams.
+func isExternal(location string) bool { return location != "" && !weirstore.Is(location) }
 
 // WithoutQuery removes what may be credentials from a location.
 func WithoutQuery(location string) string {

@@ -65,6 +65,8 @@ func (r *Registry) hasSameRuns(later *Registry) bool {
 	})
 }
 
+func hasNoVersion(j registry.Job) bool { return len(j.Versions) == 0 }
+
 func programName(hash string) string { return programsDir + strings.TrimPrefix(hash, "sha256:") }
 
 func (c *cutter) addRegistry(r *Registry) error {

@@ -40,7 +40,7 @@ var neighbours = map[[2]string]string{
 	{"internal/engine/tablescan", "operator"}:                "reading a source outside a task is not public API",
 	{"internal/engine/commitgroup", "operator"}:              "the interface by which sinks commit together is not public API",
 	{"internal/engine/sharedsource", "operator"}:             "the interface by which scans share a source is not public API",
-	{"internal/backup", "streamlog/objectstore"}: "a restore writes to weir:// without a cluster",
+	{"internal/backup", "streamlog/objectstore"}:             "a restore writes to weir:// without a cluster",
 	{"cmd", "bench"}:                                         "`weir bench` runs the cases of bench and compares them with their floors",
 	{"api", "internal/base/unpack"}:                          "api/rpc checks the messages that it receives",
 	{"internal/base/mempool", "flow"}:                        "its errors have a code and a remedy",

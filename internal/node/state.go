@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/gate"
 	"github.com/weirflow/weir/internal/engine/afterrestore"
+	"github.com/weirflow/weir/internal/engine/weirstore"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
@@ -201,7 +202,7 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 	}
 	// Since exceeds Version if the storage holds checkpoints of a deleted job with the same name.
 	d.job = store.OpenJob(st, d.opt.Job, store.JobOptions{Retain: o.Retain, Local: files, Log: d.opt.Log, Version: max(o.Version, o.Since),
-		Pinnable: !strings.HasPrefix(o.Location, "weir://")})
+		Pinnable: !weirstore.Is(o.Location)})
 	d.closers = append(d.closers, d.job.Close)
 	d.staging = worker.Staged(d.job)
 	if as == executes {

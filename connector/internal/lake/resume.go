@@ -16,8 +16,8 @@ func Resume(ctx context.Context, kind, table string, there, restored flow.Epoch)
 	if there <= restored || restored == 0 {
 		return there > restored, afterrestore.Check(ctx, kind+": the table "+table, there, restored)
 	}
-	return false, &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s contains the job's checkpoints up to %d, but the job resumes from checkpoint %d, so it would write the same rows again; "+
-		"resume from a newer checkpoint, or write to another table; or restore the table to an earlier version, and start from a savepoint of that time under another name (--job, --from)", kind, table, there, restored)}
+	return false, flow.CodeTargetDiverged.Wrap(&flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s contains the job's checkpoints up to %d, but the job resumes from checkpoint %d, so it would write the same rows again; "+
+		"resume from a newer checkpoint, or write to another table; or restore the table to an earlier version, and start from a savepoint of that time under another name (--job, --from)", kind, table, there, restored)})
 }
 
 // Copies returns the error for a checkpoint that the table contains according to its commit marker, but whose files it

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/txsink"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -64,11 +65,32 @@ func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *la
 
 func (*lakeCommitter) Records(data [][]byte) (int64, error) { return txsink.Records(data) }
 
-// Recover does not touch the tables. Each is checked when it first changes.
-func (c *lakeCommitter) Recover(_ context.Context, restored flow.Epoch) error {
+// checkNotAhead reads the markers of all tables after the restore of a backup.
+func (c *lakeCommitter) checkNotAhead(ctx context.Context, restored flow.Epoch) error {
+	if !afterrestore.Pending(ctx) {
+		return nil
+	}
+	for name, state := range c.sinkStates {
+		if len(state) == 1 { // It stands for a spool.
+			continue
+		}
+		d := c.target.define(&Table{Target: Name{Table: name}})
+		existing, err := c.target.Inspect(ctx, d, claim.Origin{Job: string(c.context.Job), Operator: string(c.context.Operator)})
+		if err != nil {
+			return err
+		} else if existing != nil && existing.Marker > restored {
+			return diverged("table %s of the target has checkpoint %d of the job, and is ahead of the backup that was restored, which has "+
+				"checkpoint %d", name, existing.Marker, restored)
+		}
+	}
+	return nil
+}
+
+// Recover usually does not touch the tables. Each is checked when it first changes.
+func (c *lakeCommitter) Recover(ctx context.Context, restored flow.Epoch) error {
 	c.restored = restored
 	c.recovered = true
-	return nil
+	return c.checkNotAhead(ctx, restored)
 }
 
 func (c *lakeCommitter) Close() (err error) {
@@ -94,7 +116,11 @@ func (c *lakeCommitter) CommitAll(ctx context.Context, all []operator.Committabl
 			parts = append(parts, p)
 		}
 	}
-	err := c.commit(ctx, all[len(all)-1].Epoch, parts)
+	epoch := all[len(all)-1].Epoch
+	if err := c.checkNotAhead(ctx, epoch); err != nil {
+		return err
+	}
+	err := c.commit(afterrestore.With(ctx, nil), epoch, parts) // The sinks of the tables may start from any checkpoint.
 	if err != nil {
 		_ = c.Close() // The commit's error matters more.
 	}

@@ -21,7 +21,7 @@ type Notice struct {
 
 type contextKey struct{}
 
-// With returns the context in which the job's committers are called.
+// With returns the context in which the job's committers are called. A nil notice hides an earlier one.
 func With(ctx context.Context, n *Notice) context.Context {
 	return context.WithValue(ctx, contextKey{}, n)
 }

@@ -184,6 +184,8 @@ func (c *child) serveSocket(ctx context.Context, db *database.Server, wire *pgwi
 		serveSession(ctx, wire, s.conn)
 	case orderSocket:
 		c.obey(ctx, db, s.conn)
+	case backupSocket:
+		db.ServeBackup(ctx, s.conn)
 	case peerSocket:
 		if err := servePeer(ctx, db, wire, s.conn); err != nil {
 			c.log.Debug("a connection of another server has ended", "err", err)

@@ -177,6 +177,7 @@ const (
 	peerSocket
 	// asideSocket has been requested with askAside, whose id takes the place of the address.
 	asideSocket
+	backupSocket
 )
 
 // heartbeat takes the place of the address in a message without a socket.

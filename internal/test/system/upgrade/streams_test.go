@@ -106,7 +106,7 @@ func (k streamStorage) open(s *site, r release) {
 	o := k.options()
 	if k.name == "backup" {
 		o.Streams = map[string]any{}
-		if out, err := s.command(s.weir, "stream", "restore", backupFile, "--data-dir", s.path("server1/data")).CombinedOutput(); err != nil {
+		if out, err := s.command(s.weir, "backup", "restore", backupFile, "--data-dir", s.path("server1/data")).CombinedOutput(); err != nil {
 			s.t.Fatalf("restoring the backup: %v\n%s", err, out)
 		}
 	}

@@ -1,0 +1,11 @@
+package iceberg
+
+import (
+	"testing"
+
+	"github.com/weirflow/weir/internal/test/kit/ahead"
+)
+
+func TestAheadOfBackup(t *testing.T) {
+	ahead.Stops(t, Sink[ride](t.TempDir()), true, rideOf)
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/backups"
+	"github.com/weirflow/weir/api/moves"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/cluster/registry"
 	"github.com/weirflow/weir/flow"
@@ -52,6 +53,11 @@ func (b *clusterBackups) write(ctx context.Context, r backups.Request, to io.Wri
 		return context.Cause(ctx)
 	}
 	a := b.agent
+	move := a.raft.Registry().View().Storage().Move
+	// The old location may be closed before the registry records the last phase of a move.
+	if phase := move.Progress.Phase; phase == moves.Copying || phase == moves.Finishing {
+		return errors.New("weir storage move is running; take the backup after it")
+	}
 	cluster, err := b.cluster(r.ExcludeJobs)
 	if err != nil {
 		return err
@@ -61,8 +67,8 @@ func (b *clusterBackups) write(ctx context.Context, r backups.Request, to io.Wri
 		return err
 	}
 	defer s.Close()
-	if now, err := b.cluster(nil); err != nil || now.DatabaseStorage != cluster.DatabaseStorage {
-		return api.Errorf(api.CodeNoLeader, "the leader or the location of the databases has changed during the backup").WithHint("take it again")
+	if !a.Leads() || a.raft.Registry().View().Storage().Move.Revision != move.Revision {
+		return api.Errorf(api.CodeNoLeader, "the leader has changed, or storage has been moved, during the backup").WithHint("take it again")
 	}
 	s.Release = a.o.Version
 	s.Servers = b.servers()

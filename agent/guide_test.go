@@ -30,7 +30,7 @@ var descForm = regexp.MustCompile(`^Desc\{fqName: ("(?:[^"\\]|\\.)*"), help: ("(
 func families(t *testing.T) (all []family) {
 	t.Helper()
 	m := newAgentMetrics()
-	all = familiesOf(t, m.ended, m.reports, m.report, m.requests, agentCollector{}, streamCollector{}, databaseCollector{}, newExecutorUp(), node.Metrics(&obs.Registry{}))
+	all = familiesOf(t, m.ended, m.reports, m.report, m.requests, agentCollector{}, streamCollector{}, databaseCollector{}, &clusterBackups{}, newExecutorUp(), node.Metrics(&obs.Registry{}))
 	if len(all) < 50 {
 		t.Fatalf("%d families", len(all))
 	}

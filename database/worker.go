@@ -229,7 +229,7 @@ func (w *worker) clientError(err error) *Error {
 	words := w.d.wordingOf(w.catalog, w.object)
 	if errors.Is(err, dataflow.ErrPosition) {
 		return Errorf("XX001", "%s", jobError(err).Message).
-			WithHint("restore a copy of the storage that was taken while the SQL server was stopped, or %s", words.startFresh)
+			WithHint("restore a backup of weir backup create, or %s", words.startFresh)
 	}
 	return words.reword(jobError(err))
 }

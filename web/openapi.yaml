@@ -995,6 +995,52 @@ paths:
           description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
+  /v1/backup:
+    post:
+      operationId: backupCluster
+      summary: "Download a backup of the whole cluster; if it fails midway, the trailer Weir-Error gives the reason"
+      description: "Requires a token with the role admin."
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/BackupRequest"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/backup-status:
+    get:
+      operationId: getBackupStatus
+      summary: "Get the state of the scheduled backups"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/BackupStatus"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/jobs/{job}/resume-after-restore:
+    post:
+      operationId: resumeAfterRestore
+      summary: "Run a restored job again, although the targets of its sinks are ahead of the backup"
+      description: "Requires a token with the role admin."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
   /v1/streams:
     get:
       operationId: listStreams
@@ -1604,6 +1650,68 @@ components:
           type: array
           items: {type: string}
       required: [time, decision]
+    BackupFile:
+      description: "File is the beginning of a file that the client has."
+      type: object
+      properties:
+        name:
+          type: string
+        version:
+          description: "Version is the one that the archive has stated."
+          type: string
+        size:
+          description: "Size is the stable size that the archive has stated."
+          type: integer
+        tail_size:
+          description: "TailSize is the number of the last bytes that TailChecksum covers, at most 4,096."
+          type: integer
+        tail_checksum:
+          description: "TailChecksum is their CRC-32C."
+          type: integer
+      required: [name, size]
+    BackupRequest:
+      description: "Request asks for a backup."
+      type: object
+      properties:
+        have:
+          description: "Have describes the files of an earlier backup. The archive omits the bytes that they still have in common with the cluster."
+          type: array
+          items: {$ref: "#/components/schemas/BackupFile"}
+        exclude_jobs:
+          description: "ExcludeJobs names the jobs and schedules that the backup omits."
+          type: array
+          items: {type: string}
+    BackupStatus:
+      description: "Status describes the scheduled backups. Times are in microseconds since 1970."
+      type: object
+      properties:
+        location:
+          description: "Location is backup.location without its query. It is absent if no backups are scheduled."
+          type: string
+        interval_seconds:
+          description: "IntervalSeconds is backup.interval."
+          type: number
+        number:
+          description: "Number is that of the latest complete backup, if there is one."
+          type: integer
+        time:
+          description: "Time is the moment that the latest backup has saved."
+          type: integer
+        bytes:
+          description: "Bytes is its size."
+          type: integer
+        new_bytes:
+          description: "NewBytes is the part of it that the backup before it lacked."
+          type: integer
+        copied_bytes:
+          description: "CopiedBytes is the progress of the backup that is running."
+          type: integer
+        expected_bytes:
+          description: "ExpectedBytes is what that backup has to copy."
+          type: integer
+        problem:
+          description: "Problem is the error of the latest attempt, if that has failed."
+          type: string
     CDCStats:
       description: "CDCStats holds the progress of a source of change data capture (CDC)."
       type: object

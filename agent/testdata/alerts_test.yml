@@ -406,6 +406,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_backup_interval_seconds{instance="s1"}', values: '60x40'}
+      - {series: 'weir_backup_age_seconds{instance="s1"}', values: '30x19 90+60x20'}
+    alert_rule_test:
+      - {alertname: WeirBackupOverdue, eval_time: 25m, exp_alerts: []}
+      - alertname: WeirBackupOverdue
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: The scheduled backup is overdue
+              description: weir backup status gives the reason.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_database_standby_ready{instance="s2"}', values: '1 0x20'}
       - {series: 'weir_database_standby_ready{instance="s3"}', values: '1x21'}
     alert_rule_test:

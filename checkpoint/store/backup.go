@@ -150,7 +150,9 @@ func (j *Job) CopyFile(ctx context.Context, to io.Writer, f checkpoint.File) err
 // that the original has committed since the backup for earlier ones. MarkRestored therefore cancels a reservation that no attempt has used.
 func (j *Job) MarkRestored(ctx context.Context) error {
 	v, _, err := j.viewDamaged(ctx)
-	if err != nil || len(v.Entries) == 0 {
+	if _, moved := errors.AsType[*MovedError](err); moved { // The job is elsewhere.
+		return nil
+	} else if err != nil || len(v.Entries) == 0 {
 		return err
 	}
 	if last := v.Entries[len(v.Entries)-1]; last.Kind == Committed {

@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/mysql"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/test/kit/ahead"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 )
@@ -46,6 +47,7 @@ func TestSinkSurvives(t *testing.T) {
 		sinktest.Survive(t, mysql.Sink[line](d.url, table), seeds, makeLine, count(table))
 		table = d.table(t, "(id bigint PRIMARY KEY, name varchar(100))")
 		sinktest.Survive(t, mysql.Sink[line](d.url, table, mysql.Key("id")), seeds/5, makeLine, count(table))
+		ahead.Stops(t, mysql.Sink[line](d.url, table, mysql.Key("id")), true, makeLine)
 		must(t, sinktest.Backup(t, mysql.Sink[line](d.url, table, mysql.Key("id")), func(n int) line { return makeLine(1e6 + n) }, func(l line) bool { return count(table)(l) == 1 }))
 	})
 }

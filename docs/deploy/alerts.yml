@@ -277,6 +277,14 @@ groups:
           summary: The SQL server is unavailable
           description: The leader's log gives the reason.
 
+      - alert: WeirBackupOverdue
+        expr: max(weir_backup_age_seconds) > 2 * max(weir_backup_interval_seconds) or max(weir_backup_interval_seconds) unless max(weir_backup_age_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The scheduled backup is overdue
+          description: weir backup status gives the reason.
+
       - alert: WeirDatabaseStandbyBehind
         expr: weir_database_standby_ready == 0 or weir_database_standby_lag_seconds > 10
         for: 10m

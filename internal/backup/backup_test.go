@@ -23,6 +23,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/cluster/registry"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/objectstore"
 	"github.com/weirflow/weir/streamlog/service"
 )
 
@@ -222,6 +223,24 @@ func TestCaptureHoldsOnlySinks(t *testing.T) {
 	if snapshot.Jobs != 2 {
 		t.Error("the backup lacks a job that was submitted before its cut")
 	}
+}
+
+func TestLeftoversOfMove(t *testing.T) {
+	s := newSite(t)
+	st, err := objectstore.Open(s.Log, "weir://")
+	s.must(nil, err)
+	s.must(nil, store.OpenJob(st, "job", store.JobOptions{}).MarkMoved(t.Context(), &store.MovedError{ID: "1", To: s.state}))
+	var archive bytes.Buffer
+	s.must(nil, s.write(&archive, nil))
+	s.checkRestore(bytes.NewReader(archive.Bytes()))
+	dir := t.TempDir()
+	s.must(Restore(t.Context(), &archive, RestoreOptions{DataDir: dir}))
+	s.must(nil, streamlog.Edit(streamlog.Options{Dir: filepath.Join(dir, logDir)}, func(l *streamlog.Log) error {
+		st, err := objectstore.Open(l, "weir://")
+		s.must(nil, err)
+		_, _, err = store.OpenJob(st, "job", store.JobOptions{}).Claim(t.Context(), 0)
+		return err
+	}))
 }
 
 func TestInvisibleJob(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // lakeCommitter applies each checkpoint to the tables of a [Lake], in one commit for each table.
@@ -74,7 +75,7 @@ func (c *lakeCommitter) checkNotAhead(ctx context.Context, restored flow.Epoch) 
 		if len(state) == 1 { // It stands for a spool.
 			continue
 		}
-		d := c.target.define(&Table{Target: Name{Table: name}})
+		d := c.target.define(&Table{Target: Name{Table: name}, Columns: []Column{{Name: "unused", Type: table.Type{Kind: table.Int64}}}})
 		existing, err := c.target.Inspect(ctx, d, claim.Origin{Job: string(c.context.Job), Operator: string(c.context.Operator)})
 		if err != nil {
 			return err

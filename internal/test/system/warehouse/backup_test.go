@@ -42,12 +42,7 @@ func TestBackups(t *testing.T) {
 	n := c.checkNumbers()
 	c.eventually(func() error { return c.query(fmt.Sprintf("SELECT max(n) FROM '%s/out/part*'", dir), n) })
 	c.kill()
-	original := c.Nodes()[0]
-	c.must(os.RemoveAll(original.Data()))
-	c.prints("", "backup", "restore", file, "--data-dir", original.Data())
-	if err := original.Start(c.ctx); !strings.Contains(fmt.Sprint(err, original.Tail(5)), "set database.storage") {
-		t.Errorf("a restored server has started with the original storage: %v", err)
-	}
+	c.refusesOriginalStorage(file, s3.Location("bucket/restored"))
 
 	scheduled := s3.Location("bucket/backups")
 	c = startRestored(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}, Configure: func(_ int, config map[string]any) {
@@ -83,20 +78,45 @@ func TestBackups(t *testing.T) {
 
 // startRestored restores a backup, if it gets one, on the last server of a new cluster.
 func startRestored(t *testing.T, o localcluster.Options, restore ...string) *cluster {
-	o.Env = []string{"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret"}
+	o.Env = mockCredentials
 	configure := o.Configure
 	o.Configure = func(node int, config map[string]any) {
 		configure(node, config)
-		if restore == nil || node < o.Servers-1 {
-			return
-		}
-		cmd := exec.CommandContext(t.Context(), program.Path(t, "cmd/weir"), append([]string{"backup", "restore", "--data-dir", config["data_dir"].(string)}, restore...)...)
-		cmd.Env = append(cmd.Environ(), o.Env...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+		if restore != nil && node >= o.Servers-1 {
+			restoreInto(t, config["data_dir"].(string), restore...)
 		}
 	}
 	return start(t, o)
+}
+
+var mockCredentials = []string{"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret"}
+
+func restoreInto(t *testing.T, dir string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), program.Path(t, "cmd/weir"), append([]string{"backup", "restore", "--data-dir", dir}, args...)...)
+	cmd.Env = append(cmd.Environ(), mockCredentials...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// refusesOriginalStorage starts a restored server with the configuration of the original, and then with only its streams.bucket.
+func (c *cluster) refusesOriginalStorage(file, databases string) {
+	n := c.Nodes()[0]
+	c.must(os.Rename(n.Data(), n.Data()+".lost"))
+	restoreInto(c.t, n.Data(), file, "--database-storage", databases)
+	for _, want := range []string{"set database.storage", "may belong to the original cluster"} {
+		_ = n.Start(c.ctx) // It may or may not notice that the agent ends.
+		select {
+		case <-n.Ended():
+		case <-c.ctx.Done():
+		}
+		if !strings.Contains(n.Tail(5), want) {
+			c.t.Fatalf("the restored server does not say %q", want)
+		}
+		config, err := os.ReadFile(n.ConfigPath())
+		c.must(err)
+		c.must(os.WriteFile(n.ConfigPath(), []byte(strings.Replace(string(config), "bucket/databases", "bucket/restored", 1)), 0o600))
+	}
 }
 
 func (c *cluster) kill() {

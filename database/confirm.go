@@ -26,6 +26,9 @@ const (
 var errNoPrimary = &Error{Severity: "FATAL", Code: "57P03", Message: "this SQL server cannot confirm that its copy of the database is current",
 	Hint: "connect again, or to another agent"}
 
+var errUnconfirmed = Errorf("57P03", "the rows may be out of date, because the storage does not confirm that this server is still the primary").
+	WithHint("run the transaction again when the storage is available, or connect to another agent")
+
 func (s *Server) lease() time.Duration { return cmp.Or(s.o.testing.lease, claimLease) }
 func (s *Server) patience() time.Duration {
 	return cmp.Or(s.o.testing.primaryPatience, primaryPatience)
@@ -200,21 +203,23 @@ func (c *Conn) confirm(ctx context.Context) error {
 		return nil
 	}
 	c.confirmed = true
+	c.txn.unconfirmed = nil
 	d := c.d
 	if d == d.reader {
 		return d.confirm(ctx)
 	} else if d.server.alone.Load() || d.hasLease() {
 		return nil
 	}
-	// The sessions of the primary go on during an outage of the storage, because they have to diagnose it.
+	// During an outage of the storage, the sessions of the primary can still read the catalogs, in order to diagnose it.
 	patience := cmp.Or(d.server.o.testing.stallPatience, stallPatience)
 	if since := d.claim.doubtedSince.Load(); since != 0 {
-		patience = max(patience-time.Duration(d.claim.now()-since), patience/20)
+		patience = max(patience-time.Duration(d.claim.now()-since), patience/4)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, errNoPrimary)
 	defer cancel()
 	err := d.confirmClaim(ctx)
 	if errors.Is(err, errNoPrimary) {
+		c.txn.unconfirmed = errUnconfirmed
 		c.notify("WARNING", "01000", "the result may be out of date, because the storage does not confirm that this server is still the primary")
 		return nil
 	}

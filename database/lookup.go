@@ -51,7 +51,7 @@ func (c *Conn) runLookup(ctx context.Context, s *Statement, args []Argument) (*R
 		t.past != nil {
 		return nil, nil
 	}
-	if err := c.confirm(ctx); err != nil || c.d.withJobs().retrying.Load() > 0 {
+	if err := c.confirm(ctx); err != nil || c.txn.unconfirmed != nil || c.d.withJobs().retrying.Load() > 0 {
 		return nil, err
 	}
 	snapshot, catalog, err := c.txn.snapshot()

@@ -295,10 +295,14 @@ func TestUnconfirmedReads(t *testing.T) {
 	})
 	defer reader.Close()
 	writer := c.primary.connect()
+	writer.exec("CREATE TABLE t (x int PRIMARY KEY)")
 	shared.keys.Store(new("/log/"))
 	reader.fails("SELECT 1", "57P03", "cannot confirm")
 	writer.want("SELECT 1", "1")
 	writer.noticed("still the primary")
+	for _, text := range []string{"TABLE t", "DELETE FROM t", "SUBSCRIBE t", "SELECT * FROM t FOR SYSTEM_TIME AS OF now()", "BEGIN READ ONLY; SELECT 1; TABLE t"} {
+		writer.fails(text, "57P03", "still the primary")
+	}
 	c.nodes[1].follow(nil)
 	c.await("the end of the idle session", terminated.Load)
 	c.await("the report", func() bool {

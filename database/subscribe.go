@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -53,7 +54,7 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 	} else if o = r.snapshot.catalog.Get(o.ID); o == nil || !o.IsRelation() || o.Storage == 0 {
 		return nil, errorAt(s.Place, "42809", "%s has no stored changes", parse.QuoteName(s.Name...)).
 			Instead("subscribe to a table, a source or a materialized view whose creation has committed")
-	} else if err := failureOf(r.catalog, o); err != nil {
+	} else if err := cmp.Or(r.conn.txn.unconfirmed, failureOf(r.catalog, o)); err != nil {
 		return nil, err
 	} else if !o.Current() {
 		return nil, errorAt(s.Place, "55000", "%s is being backfilled", r.catalog.Describe(o)).Instead("wait until its CREATE has returned")

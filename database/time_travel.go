@@ -262,6 +262,8 @@ func (r *resolver) checkPast(at parse.Place, p pastRelation) error {
 func (r *resolver) pastTable(at parse.Place, p pastRelation) (*storedTable, error) {
 	if err := r.checkPast(at, p); err != nil {
 		return nil, err
+	} else if r.conn != nil && r.conn.txn.unconfirmed != nil {
+		return nil, r.conn.txn.unconfirmed
 	}
 	s := r.snapshot
 	was := p.object

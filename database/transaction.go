@@ -33,6 +33,8 @@ type transaction struct {
 	used bool
 	// pinned is the snapshot of all statements, unless each takes its own.
 	pinned *snapshot
+	// unconfirmed is the error for reading rows, if the snapshot may lack the commits of another server.
+	unconfirmed error
 	// past, unless nil, is what the queries read instead of the present.
 	past *past
 	transactionState
@@ -158,6 +160,9 @@ func (t *transaction) checkStorage(c *metadata.Catalog) error {
 
 // read returns the changes that a query of a relation must see, or nil.
 func (t *transaction) read(s *snapshot, o *metadata.Object) (*pending, error) {
+	if t.unconfirmed != nil {
+		return nil, t.unconfirmed
+	}
 	if t.isolation == serializable {
 		t.expectUnchanged(s, o.ID)
 	}

@@ -1,11 +1,15 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -166,4 +170,36 @@ func TestRetainedLogIsReleased(t *testing.T) {
 	if kept := 99 - r.bases[0].sequence; kept*baseBytes != retainedBytes {
 		t.Errorf("a follower may keep the log of %d base snapshots", kept)
 	}
+}
+
+// pairedReads lets a request for an entry after the second proceed only together with another.
+type pairedReads struct {
+	store.Storage
+	pair chan struct{}
+}
+
+func (p pairedReads) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	if key > fmt.Sprintf("db/log/%020d", 2) {
+		select {
+		case p.pair <- struct{}{}:
+		case <-p.pair:
+		case <-time.After(time.Minute):
+			return nil, errors.New("the log is read one entry at a time")
+		}
+	}
+	return p.Storage.Get(ctx, key)
+}
+
+func TestReplayReadsAhead(t *testing.T) {
+	st := store.NewMem(vfs.Default)
+	writer := open(t, st)
+	for n := range aheadEntries + 3 {
+		must(t, commitNumber(t, writer, n))
+	}
+	s := New(options(t, pairedReads{st, make(chan struct{})}))
+	defer func() { must(t, s.Close()) }()
+	follow(t, s, writer)
+	large := strings.Repeat("x", aheadBytes)
+	must(t, fill(t, writer, large).Commit())
+	want(t, open(t, st), large)
 }

@@ -118,13 +118,14 @@ func (s *Store) replayAndClaim(ctx context.Context) (err error) {
 		return err
 	}
 	claim := (&entry{kind: claimEntry, writer: s.writer}).encode()
+	ahead := &readAhead{last: last}
 	for s.claim = 0; s.claim == 0; {
 		if s.next > max(last, s.base.Sequence) {
 			if _, err := log.Objects.Create(ctx, log.Key(s.next), claim); err != nil {
 				return fmt.Errorf("claiming the log: %w", err)
 			}
 		}
-		e, err := s.replayNext(ctx)
+		e, err := s.replayNext(ctx, ahead)
 		if err != nil {
 			return err
 		}

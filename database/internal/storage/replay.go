@@ -58,8 +58,9 @@ func (s *Store) replayTo(ctx context.Context, target Position) error {
 	if err := s.beginReplay(ctx); err != nil || target.before(s.position) {
 		return err
 	}
+	ahead := &readAhead{last: target.Sequence}
 	for s.next <= target.Sequence {
-		if _, err := s.replayNext(ctx); err != nil {
+		if _, err := s.replayNext(ctx, ahead); err != nil {
 			return err
 		}
 	}
@@ -100,8 +101,8 @@ func (s *Store) beginReplay(ctx context.Context) error {
 }
 
 // replayNext reads and applies the next entry.
-func (s *Store) replayNext(ctx context.Context) (entry, error) {
-	e, err := s.read(ctx, s.next)
+func (s *Store) replayNext(ctx context.Context, ahead *readAhead) (entry, error) {
+	e, err := s.readNext(ctx, ahead)
 	at := Position{Sequence: s.next, Writer: e.writer}
 	switch {
 	case err != nil:

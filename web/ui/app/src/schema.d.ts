@@ -1111,6 +1111,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/backup": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Download a backup of the whole cluster; if it fails midway, the trailer Weir-Error gives the reason
+         * @description Requires a token with the role admin.
+         */
+        post: operations["backupCluster"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/backup-status": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the state of the scheduled backups
+         * @description Requires a token with the role read.
+         */
+        get: operations["getBackupStatus"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/jobs/{job}/resume-after-restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run a restored job again, although the targets of its sinks are ahead of the backup
+         * @description Requires a token with the role admin.
+         */
+        post: operations["resumeAfterRestore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/streams": {
         parameters: {
             query?: never;
@@ -1753,6 +1813,46 @@ export interface components {
             decision: string;
             /** @description Figures holds the measurements of each chain. Only the leader returns them. */
             figures?: string[];
+        };
+        /** @description File is the beginning of a file that the client has. */
+        BackupFile: {
+            name: string;
+            /** @description Version is the one that the archive has stated. */
+            version?: string;
+            /** @description Size is the stable size that the archive has stated. */
+            size: number;
+            /** @description TailSize is the number of the last bytes that TailChecksum covers, at most 4,096. */
+            tail_size?: number;
+            /** @description TailChecksum is their CRC-32C. */
+            tail_checksum?: number;
+        };
+        /** @description Request asks for a backup. */
+        BackupRequest: {
+            /** @description Have describes the files of an earlier backup. The archive omits the bytes that they still have in common with the cluster. */
+            have?: components["schemas"]["BackupFile"][];
+            /** @description ExcludeJobs names the jobs and schedules that the backup omits. */
+            exclude_jobs?: string[];
+        };
+        /** @description Status describes the scheduled backups. Times are in microseconds since 1970. */
+        BackupStatus: {
+            /** @description Location is backup.location without its query. It is absent if no backups are scheduled. */
+            location?: string;
+            /** @description IntervalSeconds is backup.interval. */
+            interval_seconds?: number;
+            /** @description Number is that of the latest complete backup, if there is one. */
+            number?: number;
+            /** @description Time is the moment that the latest backup has saved. */
+            time?: number;
+            /** @description Bytes is its size. */
+            bytes?: number;
+            /** @description NewBytes is the part of it that the backup before it lacked. */
+            new_bytes?: number;
+            /** @description CopiedBytes is the progress of the backup that is running. */
+            copied_bytes?: number;
+            /** @description ExpectedBytes is what that backup has to copy. */
+            expected_bytes?: number;
+            /** @description Problem is the error of the latest attempt, if that has failed. */
+            problem?: string;
         };
         /** @description CDCStats holds the progress of a source of change data capture (CDC). */
         CDCStats: {
@@ -5118,6 +5218,99 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["StorageMove"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    backupCluster: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getBackupStatus: {
+        parameters: {
+            query?: {
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupStatus"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    resumeAfterRestore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
                 };
             };
             /** @description Redirect to the leader, whose URL is in the Location header */

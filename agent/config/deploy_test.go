@@ -118,8 +118,8 @@ func TestKubernetes(t *testing.T) {
 			if err := l.Check(); err != nil {
 				t.Error(err)
 			}
-			for _, f := range []string{l.DataDir, l.SecretsDir, l.TLS.CA, l.TLS.Cert, l.TLS.Key, l.Gossip.KeyFile, l.TokenFile} {
-				if !slices.Contains(mounts, f) && !slices.Contains(mounts, path.Dir(f)) {
+			for _, f := range []string{l.DataDir, l.SecretsDir, l.TLS.CA, l.TLS.Cert, l.TLS.Key, l.Gossip.KeyFile, l.TokenFile, l.Database.KeyFile} {
+				if f != "" && !slices.Contains(mounts, f) && !slices.Contains(mounts, path.Dir(f)) {
 					t.Errorf("nothing is mounted for %s", f)
 				}
 			}

@@ -17,7 +17,7 @@ data:
     gossip: {key_file: /etc/weir/common/gossip.key}
     token_file: /etc/weir/common/tokens.json
     secrets_dir: /etc/weir/jobs
-    locations: [s3://bucket/weir]
+    locations: ["weir://"]
 ---
 # The DNS name through which agents discover the servers, including servers that are not yet ready.
 apiVersion: v1
@@ -33,6 +33,8 @@ spec:
     - {name: gossip-udp, port: 7471, protocol: UDP}
     - {name: rpc, port: 7472}
     - {name: raft, port: 7473}
+    - {name: kafka, port: 9092}
+    - {name: postgres, port: 5432}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -68,28 +70,37 @@ spec:
             - {name: WEIR_AGENT_SERVER_ENABLED, value: "true"}
             - {name: WEIR_AGENT_SERVER_BOOTSTRAP_EXPECT, value: "3"}
             - {name: WEIR_AGENT_SLOTS, value: "0"} # runs no jobs
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: WEIR_AGENT_LISTEN_KAFKA, value: "0.0.0.0:9092"}
+            - {name: WEIR_AGENT_STREAMS_ADVERTISE, value: "$(POD_NAME).weir:9092"}
+            - {name: WEIR_AGENT_STREAMS_STORAGE, value: replicated} # also holds checkpoints and databases
+            - {name: WEIR_AGENT_LISTEN_POSTGRES, value: "0.0.0.0:5432"}
+            - {name: WEIR_AGENT_DATABASE_SECRET_KEY_FILE, value: /etc/weir/database/db.key}
           readinessProbe:
             tcpSocket: {port: 7470}
           resources:
-            requests: {cpu: 500m, memory: 512Mi}
-            limits: {memory: 1Gi}
+            requests: {cpu: "2", memory: 4Gi}
+            limits: {memory: 4Gi}
           volumeMounts:
             - {name: config, mountPath: /etc/weir/agent.yaml, subPath: agent.yaml}
             - {name: tls, mountPath: /etc/weir/tls}
             - {name: shared, mountPath: /etc/weir/common}
             - {name: jobs, mountPath: /etc/weir/jobs}
+            - {name: database, mountPath: /etc/weir/database}
             - {name: data, mountPath: /var/lib/weir}
       volumes:
         - {name: config, configMap: {name: weir}}
         - {name: tls, secret: {secretName: weir-server, defaultMode: 0440}}
         - {name: shared, secret: {secretName: weir-shared, defaultMode: 0440}}
+        - {name: database, secret: {secretName: weir-database, defaultMode: 0440}}
         - {name: jobs, secret: {secretName: weir-jobs, defaultMode: 0440, optional: true}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 20Gi}
+          requests: {storage: 100Gi}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -229,6 +229,14 @@ STREAM_RUNS ?= 50
 stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
 	@WEIR_STREAM_RUNS=$(STREAM_RUNS) $(integration) -run '^TestHistories$$' ./internal/test/system/streams
 
+VIEW_SEED ?= 1
+VIEW_RUNS ?= 15
+
+# It needs Linux and root.
+.PHONY: view-chaos
+view-chaos: ## check the histories and backups of VIEW_RUNS real clusters with views under kills, pauses and partitions, starting with seed VIEW_SEED
+	@WEIR_VIEW_SEED=$(VIEW_SEED) WEIR_VIEW_RUNS=$(VIEW_RUNS) $(integration) -run '^TestFaults$$' ./internal/test/system/warehouse
+
 .PHONY: stream-clients
 stream-clients: ## take nine Kafka clients and MirrorMaker 2 through compaction, transactions and failovers
 	@scripts/with kafka-clients,kafka-matrix $(integration) -run '^TestClientMatrix$$' ./internal/test/system/streams

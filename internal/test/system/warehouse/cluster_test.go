@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -38,9 +39,10 @@ type cluster struct {
 
 func start(t *testing.T, o localcluster.Options) *cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	t.Cleanup(cancel)
 	o.Binary, o.Dir, o.Database = program.Path(t, "cmd/weir"), t.TempDir(), map[string]any{}
+	artifacts := t.ArtifactDir()
 	started, err := localcluster.Start(ctx, o)
 	if err != nil {
 		t.Fatal(err)
@@ -52,6 +54,11 @@ func start(t *testing.T, o localcluster.Options) *cluster {
 		for _, n := range started.Nodes() {
 			if t.Failed() {
 				t.Logf("%s:\n%s", n.Name, n.Tail(15))
+			}
+			// go test -artifacts keeps the whole logs.
+			log, err := os.ReadFile(n.LogPath())
+			if err := errors.Join(err, os.WriteFile(filepath.Join(artifacts, n.Name+".log"), log, 0o600)); err != nil {
+				t.Error(err)
 			}
 		}
 	})

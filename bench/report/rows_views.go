@@ -28,6 +28,10 @@ func ofViews(z sizes) []page.Section {
 	}
 	together := page.Side{Together: true}
 	alone := page.Side{Missing: "no other system is measured"}
+	failover := func(name, megabytes string) page.Row {
+		return page.Row{Name: "failover-" + name, What: megabytes + " MB of tables and state",
+			Sides: []page.Side{ours("failover", megabytes), {Name: "Peer", Missing: alone.Missing}}}
+	}
 	var queries []page.Row
 	for _, q := range nexmark.Queries() {
 		events := z.scaled(cmp.Or(fewerViewEvents[q.Name], viewEvents))
@@ -52,6 +56,9 @@ func ofViews(z sizes) []page.Section {
 		Headlines: []page.Headline{{Workload: "Materialized views: 22 Nexmark queries over a stream, with the result stored",
 			Peers: "Flink SQL, which reads the same stream and discards the result", Speeds: throughput}},
 		Rows: queries,
+	}, {
+		Name: "views-failover", Title: "Failovers and backups of three servers", Figures: true, Text: failoverText,
+		Rows: []page.Row{failover("small", "10"), failover("large", "300")},
 	}}
 }
 
@@ -70,6 +77,14 @@ Freshness lasts from the broker's acknowledgement of a record until a read of th
 The backfills meanwhile are those of the view above. Idle views are measured for 20 s, from 30 s after their last change; a dash for the bytes
 written is 0. A failed read while the view is added fails the run. The CPU time of a backfill includes the compactions that follow it; one unmeasured
 backfill comes first. The batch query runs for the first time, without the column cache, and sends its result to the client.`
+
+const failoverText = `Three servers with default settings share this machine and its disk, and store the database on their stream replicas. Half of the data is
+a table of random text, and half is the state of a join below an aggregating view. ` + "`go run ./bench/views failover MEGABYTES`" + ` measures any other size.
+
+Each client sends a request every 5 ms, and reconnects if it must. A pause is the longest time between two successful requests of a client, and
+each figure is the median of three events. When the leader changes, one client inserts below the view, and a read-only session on each of the
+other two servers reads the view; a dash for the failed reads is 0. During a full backup, a Kafka producer runs too. The same clients are then measured
+for the same time without a backup. The latencies of an INSERT into a table without views and of a record are measured on the leader, before the load.`
 
 const storedNexmarkText = `Both engines read the same Avro records from one partition of a stream on Weir's broker, whose CPU time counts for both. The SQL and Flink's
 settings are those of [the first table](#streams-sql-against-flink-sql), except that both run at parallelism 1. Weir stores each result durably as a view. Flink discards its results, also in q10.

@@ -4,8 +4,10 @@
 //
 //	views reads|writes|freshness|idle|backfill|written
 //	views QUERY EVENTS [flink [OPTION...]]
+//	views failover MEGABYTES
 //
-// The second form stores the result of a Nexmark query, or runs the query on Flink over the same topic. The command runs in the root
+// The second form stores the result of a Nexmark query, or runs the query on Flink over the same topic. The third measures failovers
+// and backups of three servers with that much data. The command runs in the root
 // of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON.
 package main
 
@@ -37,6 +39,8 @@ type options struct {
 	postgres string
 	// orders is the number of rows in the table of that name, and views that of the idle views.
 	orders, views int64
+	// rounds is the number of failovers of each kind.
+	rounds int
 	// period is the duration of one measurement, and settle the time after which views count as idle.
 	period, settle time.Duration
 }
@@ -54,7 +58,7 @@ type rig struct {
 
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	r, err := measure(ctx, options{binary: "bin/weir", dir: ".cache", orders: 1_000_000, views: 100, period: 4 * time.Second, settle: 30 * time.Second}, os.Args[1:])
+	r, err := measure(ctx, options{binary: "bin/weir", dir: ".cache", orders: 1_000_000, views: 100, rounds: 3, period: 4 * time.Second, settle: 30 * time.Second}, os.Args[1:])
 	cancel()
 	if err == nil {
 		err = json.NewEncoder(os.Stdout).Encode(r)
@@ -69,6 +73,10 @@ func measure(ctx context.Context, o options, args []string) (r *rig, err error) 
 	var run func(*rig) error
 	if len(args) == 1 {
 		run = cases[args[0]]
+	} else if len(args) == 2 && args[0] == "failover" {
+		if megabytes, err := strconv.ParseInt(args[1], 10, 64); err == nil && megabytes > 0 {
+			run = func(r *rig) error { return r.failover(megabytes) }
+		}
 	} else if len(args) == 2 || len(args) > 2 && args[2] == "flink" {
 		if events, err := strconv.ParseInt(args[1], 10, 64); err == nil && events > 0 {
 			run = func(r *rig) error { return r.nexmark(args[0], events) }
@@ -78,7 +86,7 @@ func measure(ctx context.Context, o options, args []string) (r *rig, err error) 
 		}
 	}
 	if run == nil {
-		return nil, fmt.Errorf("the arguments are one of %v, or a Nexmark query and a number of events", slices.Sorted(maps.Keys(cases)))
+		return nil, fmt.Errorf("the arguments are one of %v, failover and a number of megabytes, or a Nexmark query and a number of events", slices.Sorted(maps.Keys(cases)))
 	}
 	r = &rig{options: o, ctx: ctx}
 	if r.dir, err = os.MkdirTemp(o.dir, "views"); err != nil {

@@ -16,7 +16,7 @@ var plants = []struct{ name, test, file, old, new string }{
 	{"read the rows that a recovery has superseded", "TestSimulatedBlocks", "block_rows.go", "after = max(after, gap.Last)", "after = max(after, gap.After)"},
 	{"give up a record whose reference is only partly wanted", "TestSimulatedStreams", "stream_copy.go", "run.Precedes(hold.Wanted)", "run.End <= hold.Wanted[run.Partition]"},
 	{"read an index as of an earlier time", "TestRandomTimeTravel", "access.go", " || t.past != nil", ""},
-	{"let jobs take checkpoints during the cut of a backup", "TestSimulatedBackups", "backup.go", "b.releaseJobs = release", "release()"},
+	{"let jobs take checkpoints during the cut of a backup", "TestSimulatedBackups", "backup.go", "b.releaseJobs = release", "defer release()"},
 	{"commit between the cuts of the database and the streams", "TestSimulatedBackups", "backup.go", "b.releaseCommits = release", "defer release()"},
 	{"delete the files of a backup", "TestSimulatedBackups", "backup.go", "s.backup.postponeDeletions()", ""},
 	{"advance a hold before its references are committed", "TestHoldAwaitsUncommittedReferences", "stream_hold.go", " && h.mu.settled >= rows", ""},

@@ -61,6 +61,8 @@ func (w wording) remedy(r flow.Remedy) string {
 		return r.Before
 	case r.Action == flow.SkipCheckpoint: // The target would differ from its view for ever.
 		return ""
+	case strings.Contains(r.Option, afterRestoreOption) && w.setOption == "": // Only a sink has that option.
+		return ""
 	case r.Action == flow.SetOption:
 		action = setOption
 	case r.Action == flow.RaiseMemory:

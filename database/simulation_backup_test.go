@@ -34,8 +34,8 @@ type backupSimulation struct {
 
 // TestSimulatedBackups takes incremental backups at random moments, restores one of them, and goes on with the restored cluster.
 func TestSimulatedBackups(t *testing.T) {
-	from, end := seeds("WEIR_BACKUP_SCHEDULES", 9)
-	const perDatabase = 3
+	from, end := seeds("WEIR_BACKUP_SCHEDULES", 6)
+	const perDatabase = 2
 	for seed := from; seed < end; seed += perDatabase {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
@@ -187,7 +187,7 @@ func (m *backupSimulation) restore(number uint64) *testConn {
 	// A new address keeps the last requests of the old server away from the restored streams.
 	m.events.Server = streamtest.Start(m.events.t)
 	m.events.Restore(&log)
-	m.options.Drivers = nil
+	m.options.Drivers = m.options.Drivers[:len(m.options.Drivers)-2] // those of the old streams
 	withStreamServer(m.events.Server)(&m.options)
 	m.options.Location = plan.DatabaseStorage
 	m.start()

@@ -177,7 +177,6 @@ func TestSinkSurvives(t *testing.T) {
 	t.Parallel()
 	b := cluster(t, "out")
 	there, newest := map[string]int{}, ""
-	ahead.Stops(t, kafka.Sink(b, "out", kafka.ToString()), true, func(n int) string { return fmt.Sprint(n) })
 	sinktest.Survive(t, kafka.Sink(b, "out", kafka.ToString()), 2, func(n int) string { return fmt.Sprintf("%06d", n) }, func(v string) int {
 		if v > newest { // of a job that has ended since the topic was read
 			clear(there)
@@ -188,6 +187,7 @@ func TestSinkSurvives(t *testing.T) {
 		}
 		return there[v]
 	})
+	ahead.Stops(t, kafka.Sink(b, "out", kafka.ToString()), true, func(n int) string { return fmt.Sprint(n) })
 }
 
 // Each step once, by name: what the next attempt makes of it, and that it was there.

@@ -60,6 +60,6 @@ func stop(ctx context.Context, cause error) error {
 		return nil
 	}
 	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeTargetDiverged.Wrap(cause,
-		n.Resume.Prefix("remove the later output from the target or accept that it remains, and "),
-		flow.StartFresh.Remedy().Prefix("or, to write the whole result again, empty the target and "))}
+		n.Resume.Prefix("to continue, remove the later output from the target or accept it, and "),
+		flow.StartFresh.Remedy().Prefix("to write the whole result again, empty the target and "))}
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/internal/test/localcluster"
 	"github.com/weirflow/weir/internal/test/program"
@@ -53,7 +55,10 @@ func TestBackups(t *testing.T) {
 	c.prints("weir backup resume files", "job", "status", "files")
 	c.must(os.RemoveAll(filepath.Join(dir, "out")))
 	c.prints("resuming", "backup", "resume", "files")
-	c.prints("", "node", "lead")
+	c.eventually(func() error {
+		_, err := c.Run(c.ctx, "node", "lead")
+		return err
+	})
 	stop = c.insertNumbers()
 	c.awaitNumbers()
 	moment := time.Now().UnixMicro()
@@ -178,10 +183,13 @@ func (c *cluster) insertNumbers() (stop func()) {
 }
 
 func (c *cluster) query(text string, want int64) error {
-	conn := c.connect(c.leader(), token.Submit)
+	conn, err := pgx.Connect(c.ctx, c.leader().DatabaseURL(token.Submit))
+	if err != nil {
+		return err
+	}
 	defer conn.Close(c.ctx)
 	var got int64
-	err := conn.QueryRow(c.ctx, text).Scan(&got)
+	err = conn.QueryRow(c.ctx, text).Scan(&got)
 	if err == nil && got != want {
 		err = fmt.Errorf("%s: got %d, want %d", text, got, want)
 	}
@@ -202,6 +210,7 @@ func (c *cluster) awaitNumbers() {
 // checkNumbers adds a number, which it returns, and checks that the view has each number once when that has arrived.
 func (c *cluster) checkNumbers() int64 {
 	c.t.Helper()
+	c.eventually(func() error { return c.query("SELECT count(*) FROM total", 1) })
 	n := c.countNumbers() + 1
 	c.exec(c.connect(c.leader(), token.Submit), fmt.Sprintf("INSERT INTO numbers VALUES (%d)", n))
 	c.eventually(func() error { return c.query("SELECT latest FROM total", n) })

@@ -386,7 +386,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	wg.Go(func() { a.collectPrograms(ctx) })
 	wg.Go(func() { a.collectCheckpoints(ctx) })
 	wg.Go(func() { a.leadStreams(ctx) })
-	wg.Go(func() { a.leadDatabase(ctx) })
+	wg.Go(func() { a.leadDatabase(ctx, term) })
 	wg.Go(func() { a.leadMoves(ctx) })
 	wg.Go(func() { a.runSchedules(ctx) })
 	wg.Go(func() { a.backups.schedule(ctx) })

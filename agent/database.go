@@ -60,6 +60,8 @@ type sqlServer struct {
 	// promoted is set from the start of a promotion until the child is a standby again, and restoring until it is the primary.
 	promoted  atomic.Bool
 	restoring atomic.Pointer[time.Time]
+	// term is the Raft term of the latest promotion. It changes only while the child is a standby.
+	term atomic.Uint64
 	// switching counts the planned transfers of the leadership, during which the child is not promoted.
 	switching atomic.Int32
 	reign     atomic.Pointer[reign]

@@ -20,7 +20,7 @@ import (
 // Raft leadership only selects the server; it does not guarantee a single writer, because a deposed leader may be
 // frozen or partitioned. The storage guarantees that: a new primary fences its predecessor, which can then commit nothing
 // more. Every server must therefore use the same storage and key.
-func (a *Agent) leadDatabase(ctx context.Context) {
+func (a *Agent) leadDatabase(ctx context.Context, term uint64) {
 	s := a.database
 	if s == nil {
 		if slices.ContainsFunc(a.members(), func(m gossip.Member) bool { return m.Database.Relay != "" }) {
@@ -28,6 +28,7 @@ func (a *Agent) leadDatabase(ctx context.Context) {
 		}
 		return
 	}
+	s.term.Store(term)
 	backoff := childBackoff
 	var p, exited *sqlserver.Process
 	available := func() bool {
@@ -92,6 +93,17 @@ func (s *sqlServer) promote(ctx context.Context, p *sqlserver.Process) error {
 		return nil
 	}
 	return cmp.Or(err, sqlserver.ErrExited) // A child that stops leading by itself has received a signal.
+}
+
+// ConfirmLeader accepts no later term than that of the promotion, because another server may have been the primary in between.
+func (s childRequests) ConfirmLeader(ctx context.Context) error {
+	promotedIn := s.term.Load()
+	if err := s.agent.raft.Confirm(ctx); err != nil {
+		return err
+	} else if term, leads := s.agent.raft.Leading(); !leads || term != promotedIn {
+		return errors.New("its server has lost the leadership")
+	}
+	return nil
 }
 
 // unavailable says why the child is not serving.

@@ -48,6 +48,9 @@ type Options struct {
 	// DialPrimary, if set, makes the server a standby, except during [Server.Lead]. It returns an authenticated connection whose other end
 	// the current primary passes to [Server.ServeStandby]. It is called concurrently, and again after an error.
 	DialPrimary func(ctx context.Context) (net.Conn, error)
+	// ConfirmLeader, if set, returns nil only if no other server had been elected between the election that caused the current call of
+	// [Server.Lead] and its own call. Reads then continue while the storage is unavailable. Either all servers set it, or none.
+	ConfirmLeader func(ctx context.Context) error
 	// Embedded indicates that the server ends with its only client. A new source is then awaited however long its input is.
 	Embedded bool
 	// Temporary indicates that the storage is deleted afterwards, so that a replication could not resume.

@@ -15,10 +15,15 @@ import (
 // A statement must see every commit that has returned, on whichever server. A standby therefore asks the primary for its epoch, and the
 // primary must know that it has no successor. It looks for a later claim in the storage, and relies on the result for a lease, which
 // every successor waits out before it shows or commits anything new. Only the rates of the clocks must agree.
+//
+// If the storage does not answer, the election is as good a proof. That requires every server to confirm its election after its claim,
+// because one that has been paused could otherwise fence a later leader, and commit.
 
 const (
 	// claimLease is how long after its beginning a check of the claim holds.
 	claimLease = 200 * time.Millisecond
+	// checkPatience is how long a check waits for the storage or the electors, before the one that has failed is asked again.
+	checkPatience = 2 * time.Second
 	// primaryPatience is how long a session waits for a primary.
 	primaryPatience = 30 * time.Second
 )
@@ -26,8 +31,8 @@ const (
 var errNoPrimary = &Error{Severity: "FATAL", Code: "57P03", Message: "this SQL server cannot confirm that its copy of the database is current",
 	Hint: "connect again, or to another agent"}
 
-var errUnconfirmed = Errorf("57P03", "the rows may be out of date, because the storage does not confirm that this server is still the primary").
-	WithHint("run the transaction again when the storage is available, or connect to another agent")
+var errUnconfirmed = Errorf("57P03", "the rows may be out of date, because this server cannot confirm that it is still the primary").
+	WithHint("run the transaction again when the storage or most servers are available, or connect to another agent")
 
 func (s *Server) lease() time.Duration { return cmp.Or(s.o.testing.lease, claimLease) }
 func (s *Server) patience() time.Duration {
@@ -82,6 +87,8 @@ type claimChecks struct {
 	origin time.Time
 	// validUntil is the end of the lease, and doubtedSince the beginning of the first check that has not succeeded yet, or 0.
 	validUntil, doubtedSince atomic.Int64
+	// These indicate open requests.
+	askingStorage, askingElectors atomic.Bool
 }
 
 func (c *claimChecks) now() int64 { return int64(time.Since(c.origin)) + 1 }
@@ -100,7 +107,7 @@ func (d *database) checkClaims() {
 		began := c.now()
 		if c.validUntil.Load()-began < int64(d.server.lease()/4) {
 			c.doubtedSince.CompareAndSwap(0, began)
-			if d.checkClaim() != nil {
+			if !d.hasNoSuccessor() {
 				_ = backoff.Wait(d.ctx) // The loop ends with the database.
 				r.finish(nil)
 				continue
@@ -111,6 +118,56 @@ func (d *database) checkClaims() {
 		}
 		r.finish(&confirmation{})
 	}
+}
+
+// hasNoSuccessor asks the storage, and also the electors unless that answers promptly. Either may hang, so each gets one request at a time.
+func (d *database) hasNoSuccessor() bool {
+	confirmLeader := d.server.o.ConfirmLeader
+	if confirmLeader == nil {
+		return d.checkClaim() == nil
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, checkPatience)
+	defer cancel()
+	answers := make(chan bool, 2)
+	ask := func(busy *atomic.Bool, check func() error) {
+		if busy.Swap(true) {
+			answers <- false
+			return
+		}
+		d.running.Go(func() {
+			err := check()
+			busy.Store(false)
+			answers <- err == nil
+		})
+	}
+	askElectors := sync.OnceFunc(func() { ask(&d.claim.askingElectors, func() error { return confirmLeader(ctx) }) })
+	ask(&d.claim.askingStorage, d.checkClaim)
+	late := time.After(d.server.lease() / 4)
+	for failures := 0; failures < cap(answers); {
+		select {
+		case confirmed := <-answers:
+			if confirmed {
+				return d.ctx.Err() == nil
+			}
+			failures++
+		case <-late:
+		case <-ctx.Done():
+			return false
+		}
+		askElectors()
+	}
+	return false
+}
+
+// checkNewClaim returns an error if a claim that has just been made may have fenced a later primary.
+func (c *localCopy) checkNewClaim(ctx context.Context) error {
+	s := c.server
+	if c.id != firstDatabase { // A move or a successor may also have missed a database that had no log yet.
+		return s.first.store.CheckClaim(ctx)
+	} else if s.o.ConfirmLeader != nil {
+		return s.o.ConfirmLeader(ctx)
+	}
+	return nil
 }
 
 // outlastLease waits until no predecessor can rely on a check from before the claim.
@@ -210,7 +267,7 @@ func (c *Conn) confirm(ctx context.Context) error {
 	} else if d.server.alone.Load() || d.hasLease() {
 		return nil
 	}
-	// During an outage of the storage, the sessions of the primary can still read the catalogs, in order to diagnose it.
+	// The sessions of a primary that is cut off can still read the catalogs, in order to diagnose that.
 	patience := cmp.Or(d.server.o.testing.stallPatience, stallPatience)
 	if since := d.claim.doubtedSince.Load(); since != 0 {
 		patience = max(patience-time.Duration(d.claim.now()-since), patience/4)
@@ -220,7 +277,7 @@ func (c *Conn) confirm(ctx context.Context) error {
 	err := d.confirmClaim(ctx)
 	if errors.Is(err, errNoPrimary) {
 		c.txn.unconfirmed = errUnconfirmed
-		c.notify("WARNING", "01000", "the result may be out of date, because the storage does not confirm that this server is still the primary")
+		c.notify("WARNING", "01000", "the result may be out of date, because this server cannot confirm that it is still the primary")
 		return nil
 	}
 	return err

@@ -76,11 +76,9 @@ func (c *localCopy) lead(ctx context.Context, t *term) (*database, error) {
 	} else if err := c.store.Claim(ctx); err != nil {
 		return nil, err
 	}
-	if c.id != firstDatabase { // A move or a successor may not have found a database that had no log yet.
-		if err := c.server.first.store.CheckClaim(ctx); err != nil {
-			c.store.Resign()
-			return nil, err
-		}
+	if err := c.checkNewClaim(ctx); err != nil {
+		c.store.Resign()
+		return nil, err
 	}
 	d := &database{localCopy: c, term: t, requests: make(chan *request, maxBatch), wake: make(chan struct{}, 1), followers: map[metadata.ID]*follower{}}
 	d.claim.origin = time.Now()

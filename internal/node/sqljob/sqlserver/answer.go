@@ -63,6 +63,8 @@ func respond(ctx context.Context, a Agent, q request) (r response) {
 		a.Audit(q.Event)
 	case askPeers:
 		r.Values = a.Peers()
+	case askConfirmLeader:
+		err = a.ConfirmLeader(ctx)
 	case askCannotWrite:
 		a.CannotWrite()
 	}

@@ -128,6 +128,7 @@ func (c *child) run(ctx context.Context, drivers Drivers, accepted <-chan socket
 	if c.config.StandbyStorage != "" {
 		o.Location = c.config.StandbyStorage
 		o.DialPrimary = c.dialToFollow
+		o.ConfirmLeader = c.confirmLeader
 		o.Peers = c
 	}
 	db, err := database.Open(ctx, o)
@@ -321,6 +322,11 @@ func (c *child) clusterStreams(ctx context.Context) ([]database.ClusterStream, e
 func (c *child) clusterJobs(context.Context) ([]database.ClusterJob, error) {
 	r, err := c.ask(request{Kind: askClusterJobs})
 	return r.Jobs, err
+}
+
+func (c *child) confirmLeader(ctx context.Context) error {
+	_, err := c.askLeader(ctx, request{Kind: askConfirmLeader})
+	return err
 }
 
 func (c *child) maxFormat() int {

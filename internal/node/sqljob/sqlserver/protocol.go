@@ -97,6 +97,8 @@ type Agent interface {
 	Peers() []string
 	// DialPeer connects to [Process.DialPeer] of one of them, or of [Primary]. The connection outlasts ctx.
 	DialPeer(ctx context.Context, id string) (net.Conn, error)
+	// ConfirmLeader answers [database.Options.ConfirmLeader].
+	ConfirmLeader(context.Context) error
 	// CannotWrite reports that the child has failed because of a disk.
 	CannotWrite()
 }
@@ -121,6 +123,7 @@ const (
 	askDial           requestKind = "dial"
 	askAside          requestKind = "aside"
 	askCannotWrite    requestKind = "cannot-write"
+	askConfirmLeader  requestKind = "confirm-leader"
 )
 
 type request struct {

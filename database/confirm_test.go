@@ -85,3 +85,23 @@ func TestLateClaimDoesNotPromote(t *testing.T) {
 		t.Errorf("the promotion has ended with %v", err)
 	}
 }
+
+func TestStandbyReadsBlocksWithoutStorage(t *testing.T) {
+	var shared outage
+	c := newTestCluster(t, 2, shared.configure(t), withSmallFiles, electedUnless(new(atomic.Bool)))
+	dir := t.TempDir()
+	writeFile(t, dir, "a.json", wideRows(1, 3))
+	writer := c.primary.connect()
+	writer.exec("CREATE SOURCE events (id int, note text)" + monitored(dir, "json"))
+	writer.eventually("SELECT count(*) FROM events", "3")
+	written, err := writer.d.store.LocalBlockFiles()
+	writer.must(err)
+	reader := c.nodes[1].replica()
+	c.await("the standby's block files", func() bool {
+		names, err := reader.d.store.LocalBlockFiles()
+		return err == nil && len(names) >= max(len(written), 1)
+	})
+	shared.keys.Store(new("databases/"))
+	defer shared.keys.Store(nil)
+	reader.want("SELECT sum(id) FROM events", "6")
+}

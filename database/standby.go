@@ -95,6 +95,7 @@ func (c *localCopy) startFollowing() {
 	f.ctx, u.stop = context.WithCancel(c.reader.ctx)
 	u.running.Go(f.run)
 	u.running.Go(f.maintain)
+	u.running.Go(f.mirrorBlockFiles)
 	u.running.Go(func() { f.jobs.run(f.ctx) })
 }
 

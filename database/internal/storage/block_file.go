@@ -232,7 +232,7 @@ func (r *BlockReader) Next(ctx context.Context) ([]byte, error) {
 	block, err := r.read()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, checkpoint.ErrCorrupt) { // The local file is only a copy.
 		r.Close()
-		if err = r.fetch(ctx); err == nil {
+		if err = r.s.FetchBlockFile(ctx, r.rest.File); err == nil {
 			block, err = r.read()
 		}
 	}
@@ -245,14 +245,14 @@ func (r *BlockReader) Next(ctx context.Context) ([]byte, error) {
 	return nil, fmt.Errorf("reading the block file %s: %w: %w", r.s.blockKey(r.rest.File), store.ErrTemporary, err)
 }
 
-// fetch replaces the local copy atomically, because other readers may do the same.
-func (r *BlockReader) fetch(ctx context.Context) error {
-	temporary := r.s.blockPath(fmt.Sprint(r.s.serials.Add(1)))
+// FetchBlockFile replaces the local copy atomically, because other readers may do the same.
+func (s *Store) FetchBlockFile(ctx context.Context, name string) error {
+	temporary := s.blockPath(fmt.Sprint(s.serials.Add(1)))
 	defer os.Remove(temporary)
-	if err := store.Retry(r.s.o.Storage, blockRetries).Fetch(ctx, r.s.blockKey(r.rest.File), temporary); err != nil {
+	if err := store.Retry(s.o.Storage, blockRetries).Fetch(ctx, s.blockKey(name), temporary); err != nil {
 		return err
 	}
-	return os.Rename(temporary, r.s.blockPath(r.rest.File))
+	return os.Rename(temporary, s.blockPath(name))
 }
 
 func (r *BlockReader) read() (block []byte, err error) {

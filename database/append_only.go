@@ -141,10 +141,10 @@ func watermarkBehind(o *metadata.Object, latest flow.Time) flow.Time {
 
 // watermarkOf returns the watermark of a table after its stored rows, or flow.MinTime.
 func (s *snapshot) watermarkOf(o *metadata.Object) flow.Time {
-	if o.Kind != metadata.Table || o.EventTime == "" || s.stats[o.Storage].Rows == 0 && !s.hasExpiredRows(o) {
+	if o.Kind != metadata.Table || o.EventTime == "" || s.stats.of(o.Storage).Rows == 0 && !s.hasExpiredRows(o) {
 		return flow.MinTime
 	}
-	return s.stats[o.ID].Watermark
+	return s.stats.of(o.ID).Watermark
 }
 
 // watermarkAfter returns the watermark of a table after a transaction. The transactions of one epoch are concurrent, so only an earlier

@@ -35,8 +35,8 @@ func (d *database) recover() (requests []*request) {
 	var edits []edit
 	slots := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	d.mu.Lock()
-	for _, spec := range workersOf(s.catalog) {
-		if kind := spec.object.Kind; spec.parked || !spec.version.Current() || kind != metadata.MaterializedView && kind != metadata.Index {
+	for _, spec := range workersWith(s.catalog, nil) {
+		if kind := spec.object.Kind; !spec.version.Current() || kind != metadata.MaterializedView && kind != metadata.Index {
 			continue
 		}
 		restored.Add(1)
@@ -177,7 +177,7 @@ func (w *worker) pushRows(s *snapshot, job *dataflow.Job, push blockFunc, end fu
 		if err != nil {
 			return err
 		}
-		w.total.Add(history.Rows + s.stats[s.catalog.Get(id).Storage].Rows)
+		w.total.Add(history.Rows + s.stats.of(s.catalog.Get(id).Storage).Rows)
 	}
 	counted := func(id metadata.ID, block string, watermark flow.Time) error {
 		w.read.Add(zset.Count(block))

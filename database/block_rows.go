@@ -68,7 +68,7 @@ const measuredRecords = 1 << 16
 // divideBlocks returns segments that together are some ranges of records.
 func (t *storedTable) divideBlocks(ranges []keyRange) (segments []*segment) {
 	left := measuredRecords
-	if t.snapshot.stats[t.object.Storage].Bytes < splitBytes {
+	if t.snapshot.stats.of(t.object.Storage).Bytes < splitBytes {
 		left = 0
 	}
 	for _, rest := range ranges {

@@ -31,7 +31,7 @@ func TestDependencies(t *testing.T) {
 	c.exec("DROP SCHEMA shop CASCADE PURGE")
 	c.noticed("drop cascades to materialized view shop.v")
 	c.want("SELECT name FROM weir_catalog.objects", "public")
-	if stats := c.d.peek().stats; len(stats) > 0 {
+	for _, stats := range c.d.peek().stats.All() {
 		t.Errorf("the dropped relations have left %v", stats)
 	}
 }

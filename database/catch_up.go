@@ -128,7 +128,7 @@ func (w *inputWait) until(ctx context.Context, done func() bool) bool {
 func (w *inputWait) hasEnoughRows() bool {
 	s := w.d.acquire()
 	defer s.release()
-	return !w.d.server.o.Embedded && s.stats[w.source.Storage].Rows > maxAwaitedRows
+	return !w.d.server.o.Embedded && s.stats.of(w.source.Storage).Rows > maxAwaitedRows
 }
 
 func (w *inputWait) discovered() bool { return w.run.discovered.Load() }

@@ -77,12 +77,12 @@ func newSegment(keys keyRange, content *[]piece) *segment {
 // segments returns those of a scan of some columns, or nil if it is not to be cached.
 func (c *columnCache) segments(t *storedTable, a *access, columns []int) []*segment {
 	o := t.object
-	stored := t.snapshot.stats[t.object.Storage]
+	stored := t.snapshot.stats.of(t.object.Storage)
 	size := imageBytes(a.layout, columns, stored)
 	if t.pending != nil || !o.Ready || a.restricted() || a.layout.Append || stored.Rows < pieceRows || size > c.limit {
 		return nil
 	}
-	m, evicted := c.use(fmt.Sprint(t.d.id, o.Storage, t.snapshot.stats[o.ID].RowFloor, columns), size) // Expiry is not in the change log.
+	m, evicted := c.use(fmt.Sprint(t.d.id, o.Storage, t.snapshot.stats.of(o.ID).RowFloor, columns), size) // Expiry is not in the change log.
 	for _, other := range evicted {
 		other.mu.Lock()
 		other.discard()
@@ -91,7 +91,7 @@ func (c *columnCache) segments(t *storedTable, a *access, columns []int) []*segm
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	changed := t.snapshot.stats[o.ID].Changed
+	changed := t.snapshot.stats.of(o.ID).Changed
 	if m.evicted || changed < m.changed {
 		return nil
 	}
@@ -156,7 +156,7 @@ var errManyChanges = errors.New("too many changes")
 func (m *image) advance(t *storedTable, l *zset.Layout) error {
 	m.split()
 	dirty := make([]bool, len(m.segments))
-	left := t.snapshot.stats[t.object.Storage].Rows / 16
+	left := t.snapshot.stats.of(t.object.Storage).Rows / 16
 	keys := zset.NewKeyer(l)
 	key := keyOf(rowKeys, t.object.Storage)
 	err := t.snapshot.replay(context.Background(), []metadata.ID{t.object.ID}, m.changed, func(_ metadata.ID, block string, _ flow.Time) error {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -78,13 +77,14 @@ func edited(c *metadata.Catalog, edits ...edit) (*metadata.Catalog, error) {
 	if len(edits) == 0 {
 		return c, nil
 	}
+	before := c
 	c = c.Clone()
 	for _, f := range edits {
 		if err := f(c); err != nil {
 			return nil, err
 		}
 	}
-	c.RemoveUnused()
+	c.RemoveUnused(before)
 	return c, nil
 }
 
@@ -108,7 +108,7 @@ func updateVersion(c *metadata.Catalog, storage metadata.ID, f func(*metadata.Ve
 func (e *epoch) updateStats(id metadata.ID, f func(*stats)) {
 	s, ok := e.stats[id]
 	if !ok {
-		s = e.base.stats[id]
+		s = e.base.stats.of(id)
 	}
 	f(&s)
 	e.stats[id] = s
@@ -164,7 +164,7 @@ func (e *epoch) logOf(id metadata.ID) *logged {
 
 // clear deletes the rows, the change log and the statistics of an id.
 func (e *epoch) clear(id metadata.ID) {
-	if _, used := e.base.stats[id]; used {
+	if e.base.stats.Get(id) != nil {
 		e.deleted = append(e.deleted, [2][]byte{keyOf(rowKeys, id), keyOf(rowKeys, id+1)}, [2][]byte{keyOf(logKeys, id), keyOf(logKeys, id+1)})
 		e.deleted = append(e.deleted, [2][]byte{keyOf(expiredKeys, id), keyOf(expiredKeys, id+1)})
 		e.stats[id] = stats{}
@@ -176,12 +176,15 @@ func (e *epoch) clear(id metadata.ID) {
 
 // clearDropped deletes what belongs to the objects and versions that the catalog no longer has.
 func (e *epoch) clearDropped() {
-	for _, entry := range e.base.catalog.Entries() {
-		was := e.base.catalog.Retained(entry.ID)
-		now := e.catalog.Retained(entry.ID)
+	for _, id := range e.catalog.ChangedSince(e.base.catalog) {
+		was := e.base.catalog.Retained(id)
+		if was == nil {
+			continue
+		}
+		now := e.catalog.Retained(id)
 		if now == nil || was.Storage != 0 && (now.Storage == 0 || was.HasConnector() && now.Storage != was.Storage) {
 			e.clear(was.ID)
-		} else if e.catalog.IsParked(was.ID) && isCDC(was) && e.base.stats[was.Storage].Marker != 0 { // It will have another job.
+		} else if e.catalog.IsParked(id) && isCDC(was) && e.base.stats.of(was.Storage).Marker+e.stats[was.Storage].Marker != 0 { // It will have another job.
 			e.updateStats(was.Storage, func(s *stats) { s.Marker = 0 })
 		}
 		if staging := was.Load.Staging; staging != 0 && (now == nil || now.Load.Staging != staging) {
@@ -229,17 +232,14 @@ func (e *epoch) commit() error {
 		return err
 	}
 	next := d.newSnapshot()
-	next.epoch, next.committed, next.catalog, next.stats = e.number, time.UnixMicro(e.committed), e.catalog, maps.Clone(e.base.stats)
+	next.epoch, next.committed, next.catalog, next.stats = e.number, time.UnixMicro(e.committed), e.catalog, e.base.stats.clone()
 	next.stale = e.base.stale
 	next.timeline = e.timeline
 	if e.catalog != e.base.catalog {
 		next.stale = slices.ContainsFunc(e.catalog.Objects(), isStale)
 	}
 	for id, s := range e.stats {
-		next.stats[id] = s
-		if s == (stats{}) {
-			delete(next.stats, id)
-		}
+		next.stats.put(id, s)
 	}
 	d.files.retire(e.number, obsolete...)
 	d.publish(next)
@@ -248,7 +248,7 @@ func (e *epoch) commit() error {
 		f.position = e.number
 	}
 	if e.catalog != e.base.catalog {
-		d.reconcile(e.catalog)
+		d.reconcile(e.base.catalog, e.catalog)
 	}
 	return nil
 }
@@ -285,16 +285,15 @@ func (e *epoch) write(b *storage.Batch) (err error) {
 	for id, summary := range e.summaries {
 		set(keyOf(expiredKeys, id), summary)
 	}
-	if e.catalog != e.base.catalog || e.base.epoch == 0 {
-		for _, o := range e.base.catalog.Entries() {
-			if e.catalog.Entry(o.ID) == nil {
-				b.Delete(keyOf(objectKeys, o.ID))
-			}
-		}
-		for _, o := range e.catalog.Entries() {
-			if o != e.base.catalog.Entry(o.ID) || e.base.epoch == 0 {
-				set(keyOf(objectKeys, o.ID), o)
-			}
+	stored := e.base.catalog
+	if e.base.epoch == 0 {
+		stored = metadata.New()
+	}
+	for _, id := range e.catalog.ChangedSince(stored) {
+		if o := e.catalog.Entry(id); o != nil {
+			set(keyOf(objectKeys, id), o)
+		} else {
+			b.Delete(keyOf(objectKeys, id))
 		}
 	}
 	for _, updates := range e.updates {

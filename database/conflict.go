@@ -16,7 +16,7 @@ import (
 // changed since its last call, as long as the change log has them.
 func (t *transaction) checkKeys(s *snapshot, o *metadata.Object, p *pending) error {
 	checked := t.checked[o.ID]
-	if !o.Unique || s.stats[o.ID].Changed <= checked {
+	if !o.Unique || s.stats.of(o.ID).Changed <= checked {
 		return nil
 	}
 	l := layoutOf(o, &o.Version)
@@ -65,7 +65,7 @@ func (t *transaction) checkKeys(s *snapshot, o *metadata.Object, p *pending) err
 // it had seen the other row, so that transaction can be retried.
 func (t *transaction) describeConflict(err error, s *snapshot, o *metadata.Object) error {
 	violation, isViolation := errors.AsType[*zset.Violation](err)
-	if epoch, upserted := t.upserted[o.ID]; isViolation && !violation.Missing && upserted && s.stats[o.ID].Changed > epoch {
+	if epoch, upserted := t.upserted[o.ID]; isViolation && !violation.Missing && upserted && s.stats.of(o.ID).Changed > epoch {
 		return errConcurrentUpdate
 	}
 	return describeViolation(err, o, &o.Version)

@@ -160,7 +160,7 @@ func (d *database) nextValues(table metadata.ID, n int) int64 {
 	defer d.mu.Unlock()
 	last, used := d.mu.sequences[table]
 	if !used {
-		last = d.peek().stats[table].Sequence
+		last = d.peek().stats.of(table).Sequence
 	}
 	d.mu.sequences[table] = last + int64(n)
 	return last + 1

@@ -117,7 +117,7 @@ func (r *resolver) diagnostics(o *metadata.Object, w *worker) []any {
 	}
 	var watermark, heldBy any
 	if slowest := r.slowestTimedInput(o); slowest != nil {
-		if t := r.snapshot.stats[slowest.ID].Watermark; t != flow.MaxTime && t != flow.MinTime {
+		if t := r.snapshot.stats.of(slowest.ID).Watermark; t != flow.MaxTime && t != flow.MinTime {
 			watermark = orNull(int64(t))
 		}
 		if future := r.futureWatermark(slowest); future != "" {
@@ -151,7 +151,7 @@ func (r *resolver) slowestTimedInput(o *metadata.Object) (slowest *metadata.Obje
 	if o.EventTime != "" {
 		return o
 	}
-	watermark := func(o *metadata.Object) flow.Time { return cmp.Or(r.snapshot.stats[o.ID].Watermark, flow.MinTime) }
+	watermark := func(o *metadata.Object) flow.Time { return cmp.Or(r.snapshot.stats.of(o.ID).Watermark, flow.MinTime) }
 	for _, id := range o.Inputs {
 		if input := r.catalog.Get(id); input.EventTime != "" && (slowest == nil || watermark(input) < watermark(slowest)) {
 			slowest = input

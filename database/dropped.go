@@ -73,19 +73,24 @@ func parkedForm(s *snapshot, live *metadata.Object) *metadata.Object {
 		// A worker that has not read its checkpoint yet holds everything, but no floor has passed that checkpoint.
 		o.Dropped.Position = cmp.Or(s.d.workerOf(&o.Version), &worker{}).held.Load()
 		for _, id := range o.Inputs {
-			o.Dropped.Position = max(o.Dropped.Position, s.stats[id].Floor)
+			o.Dropped.Position = max(o.Dropped.Position, s.stats.of(id).Floor)
 		}
 	}
 	return &o
 }
 
-// addParkedWorkers adds a worker without a job for each set of checkpoints that must be kept.
-func addParkedWorkers(c *metadata.Catalog, to map[string]workerSpec) {
-	for _, o := range c.Parked() {
-		if needsWorker(o, &o.Version) && !isCDC(o) {
-			name := workerName(&o.Version)
-			to[name] = workerSpec{name: name, revision: "parked", parked: true, catalog: c, object: o, version: &o.Version}
+// addParkedWorkers adds a worker without a job for each of some objects whose checkpoints must be kept.
+func addParkedWorkers(c *metadata.Catalog, ids []metadata.ID, to map[string]workerSpec) {
+	for _, id := range ids {
+		o := c.Retained(id)
+		if !c.IsParked(id) || !needsWorker(o, &o.Version) || isCDC(o) {
+			continue
 		}
+		spec := workerSpec{name: workerName(&o.Version), revision: "parked", parked: true, catalog: c, object: o, version: &o.Version}
+		if !o.HasConnector() { // Each would keep another version of the catalog in memory.
+			spec.catalog = metadata.New()
+		}
+		to[spec.name] = spec
 	}
 }
 
@@ -195,7 +200,7 @@ func (r *resolver) showDropped() *Result {
 	for i, c := range []*metadata.Catalog{r.catalog, r.d.server.first.catalog()} {
 		for _, o := range restorable(c) {
 			if (o.Kind == metadata.Database) == (i == 1) {
-				stored := r.snapshot.stats[c.Retained(o.ID).Storage]
+				stored := r.snapshot.stats.of(c.Retained(o.ID).Storage)
 				rows.add(string(o.Kind), c.QualifiedName(o), o.Dropped.At, o.Dropped.At+windowOf(c).Microseconds(), orNull(stored.Rows),
 					orNull(stored.Bytes), orNull(o.Dropped.Definition))
 			}
@@ -247,9 +252,14 @@ func (r *resolver) purge(ctx context.Context, s *parse.Purge) error {
 // purgeExpired deletes the objects that were dropped before the window.
 func (d *database) purgeExpired(now time.Time) error {
 	c := d.catalog()
+	cutoff := d.wallClock(now) - windowOf(c).Microseconds()
+	isOld := func(o *metadata.Object) bool { return o.Dropped.At != 0 && o.Dropped.At < cutoff }
+	if all := c.Dropped(); len(all) <= maxDropped && !slices.ContainsFunc(all, isOld) { // An idle database sorts nothing.
+		return d.deletePurgedDatabases(d.ctx)
+	}
 	var expired []*metadata.Object
 	for i, o := range restorable(c) {
-		if i >= maxDropped || o.Dropped.At < d.wallClock(now)-windowOf(c).Microseconds() {
+		if i >= maxDropped || isOld(o) {
 			expired = append(expired, o)
 		}
 	}

@@ -77,7 +77,7 @@ func (d *database) catchUp(ctx context.Context, c *metadata.Catalog, o *metadata
 	var stored int64
 	for progressed := time.Now(); time.Since(progressed) < existingRowsPatience && d.ctx.Err() == nil; {
 		s := d.acquire()
-		rows := s.stats[o.Storage].Rows
+		rows := s.stats.of(o.Storage).Rows
 		s.release()
 		if rows != stored {
 			stored = rows

@@ -93,7 +93,7 @@ func (e *epoch) recordRecoveries() {
 // lastRecovery returns the epoch before which the change log of a relation may have results that lack failing rows.
 func (s *snapshot) lastRecovery(o *metadata.Object) (epoch uint64) {
 	for _, view := range append(s.catalog.Upstream(o), o) {
-		epoch = max(epoch, s.stats[view.ID].Recovered)
+		epoch = max(epoch, s.stats.of(view.ID).Recovered)
 	}
 	return epoch
 }

@@ -62,7 +62,7 @@ func addPositionColumns(t *parse.CreateTable) {
 
 // hasExpiredRows reports whether a relation has deleted rows without retracting them.
 func (s *snapshot) hasExpiredRows(o *metadata.Object) bool {
-	return o.HasConnector() && o.AppendOnly && s.stats[o.ID].Floor > 0 || s.stats[o.ID].RowFloor > 0
+	return o.HasConnector() && o.AppendOnly && s.stats.of(o.ID).Floor > 0 || s.stats.of(o.ID).RowFloor > 0
 }
 
 // summaryOf describes the expired rows of a relation. The caller may change the result.
@@ -70,7 +70,7 @@ func (s *snapshot) summaryOf(o *metadata.Object) (*expired.Summary, error) {
 	summary := &expired.Summary{Watermark: flow.MinTime}
 	err := s.each(keyOf(expiredKeys, o.ID), func(_, value []byte) error { return json.Unmarshal(value, summary) })
 	// Release 0.3.0 deletes rows without a summary.
-	summary.Partial = summary.Partial || summary.Floor != s.stats[o.ID].Floor || !o.HasConnector()
+	summary.Partial = summary.Partial || summary.Floor != s.stats.of(o.ID).Floor || !o.HasConnector()
 	return summary, err
 }
 

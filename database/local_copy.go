@@ -2,12 +2,10 @@ package database
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -164,26 +162,30 @@ func (c *localCopy) load() (*snapshot, header, error) {
 	return s, h, nil
 }
 
-// loadAfter is like load, if only one batch was applied since the latest snapshot. Unless that changes the catalog, it reads no key.
+// loadAfter is like load, if only one batch was applied since the latest snapshot. Unless that changes the format, it reads no key.
 func (c *localCopy) loadAfter(operations []byte) (*snapshot, error) {
 	previous := c.peek()
-	all := maps.Clone(previous.stats)
+	all := previous.stats.clone()
+	objects := map[metadata.ID]*metadata.Object{}
 	var h header
 	for r := batchrepr.Read(operations); len(r) > 0; {
 		_, key, value, _, err := r.Next()
 		switch {
 		case err != nil:
+		case key[0] == objectKeys && len(value) == 0:
+			objects[idOfKey(key)] = nil
 		case key[0] == objectKeys:
-			s, _, err := c.load()
-			return s, err
+			o := &metadata.Object{}
+			err = json.Unmarshal(value, o)
+			objects[idOfKey(key)] = o
 		case key[0] == headerKey:
 			err = json.Unmarshal(value, &h)
 		case key[0] == statsKeys && len(value) == 0:
-			delete(all, metadata.ID(binary.BigEndian.Uint32(key[1:])))
+			all.Set(idOfKey(key), nil)
 		case key[0] == statsKeys:
 			var one stats
 			err = json.Unmarshal(value, &one)
-			all[metadata.ID(binary.BigEndian.Uint32(key[1:]))] = one
+			all.put(idOfKey(key), one)
 		}
 		if err != nil {
 			return nil, err
@@ -197,6 +199,10 @@ func (c *localCopy) loadAfter(operations []byte) (*snapshot, error) {
 	s.setHeader(h)
 	s.catalog = previous.catalog
 	s.stale = previous.stale
+	if len(objects) > 0 {
+		s.catalog = s.catalog.With(objects)
+		s.stale = slices.ContainsFunc(s.catalog.Objects(), isStale)
+	}
 	s.stats = all
 	return s, nil
 }

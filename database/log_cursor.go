@@ -27,7 +27,7 @@ type logCursor struct {
 
 // openLog returns a cursor at the first block after a position.
 func (s *snapshot) openLog(id metadata.ID, after uint64) (*logCursor, error) {
-	if s.stats[id].Floor > after {
+	if s.stats.of(id).Floor > after {
 		return nil, errExpired
 	}
 	return s.openRecords(keyRange{logKey(id, after+1), keyOf(logKeys, id+1)})

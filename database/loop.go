@@ -126,7 +126,7 @@ func (d *database) run() error {
 	if err := d.outlastLease(d.ctx); err != nil {
 		return err
 	}
-	d.reconcile(d.catalog())
+	d.reconcile(metadata.New(), d.catalog())
 	d.running.Go(d.maintain)
 	signal(d.wake) // The views may have corrections.
 	timer := time.NewTimer(time.Hour)

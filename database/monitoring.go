@@ -131,7 +131,7 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		return nil
 	}
 	w := cmp.Or(r.d.workerOf(&o.Version), &worker{})
-	stored := r.snapshot.stats[o.Storage]
+	stored := r.snapshot.stats.of(o.Storage)
 	state, cause := r.stateOf(o, w)
 	var read, total any
 	if building := w; o.Next != nil || !o.Ready {
@@ -140,7 +140,7 @@ func (r *resolver) describeObject(to *rowsOf, o *metadata.Object) error {
 		}
 		read, total = building.read.Load(), building.total.Load()
 	}
-	row = append(row, state, orNull(cause), stored.Rows, stored.Bytes, w.state.Load(), orNull(r.snapshot.stats[o.ID].ChangedAt), r.lagOf(o, w),
+	row = append(row, state, orNull(cause), stored.Rows, stored.Bytes, w.state.Load(), orNull(r.snapshot.stats.of(o.ID).ChangedAt), r.lagOf(o, w),
 		(time.Duration(w.busy.Load()) + w.stepTime()).Seconds(), w.rowsIn.Load(), w.rowsOut.Load(), read, total, orNull(definition))
 	to.add(append(row, r.diagnostics(o, w)...)...)
 	return nil

@@ -57,7 +57,7 @@ func (f *follower) promote() (err error) {
 			e.clear(o.ID)
 			e.updateStats(o.ID, func(s *stats) { s.Floor, s.Changed, s.ChangedAt = e.number, e.number, e.now.UnixMicro() })
 		} else if o.InBlocks { // The expired records have been kept as the rows of the old version.
-			e.deleted = append(e.deleted, [2][]byte{keyOf(logKeys, o.ID), logKey(o.ID, e.base.stats[o.ID].Floor+1)})
+			e.deleted = append(e.deleted, [2][]byte{keyOf(logKeys, o.ID), logKey(o.ID, e.base.stats.of(o.ID).Floor+1)})
 		}
 		e.publish(o.ID, difference, flow.MinTime)
 		f.ready.Store(true)

@@ -69,7 +69,7 @@ func (d *database) expire(now time.Time) error {
 	defer s.release()
 	var all []expiry
 	parked := parkedPositionsOf(s.catalog)
-	for id, stats := range s.stats {
+	for id, stats := range s.stats.All() {
 		o, cutoff := s.catalog.Get(id), now // The log of a version is only for its job.
 		appendOnly := o != nil && o.HasConnector() && o.AppendOnly
 		if o != nil {
@@ -104,7 +104,7 @@ func (d *database) expire(now time.Time) error {
 		for _, x := range all {
 			held := min(d.held(x.id), parked.of(x.id))
 			// The log may have been cleared, or have got a new reader.
-			if now := e.base.stats[x.id]; now.Floor == s.stats[x.id].Floor && now.Oldest == s.stats[x.id].Oldest && held >= x.floor {
+			if now := e.base.stats.of(x.id); now.Floor == s.stats.of(x.id).Floor && now.Oldest == s.stats.of(x.id).Oldest && held >= x.floor {
 				x.apply(e)
 			}
 		}
@@ -173,7 +173,7 @@ func (x *expiry) summarize(ctx context.Context, s *snapshot, o *metadata.Object)
 	x.summary.Floor = x.floor
 	types := layoutOf(o, withPositions(o)).Types
 	rows := zset.NewDecoder(types, zset.All(len(types)))
-	return x.blocks(ctx, s, s.stats[o.ID].Floor, func(_ metadata.ID, block string, watermark flow.Time) error {
+	return x.blocks(ctx, s, s.stats.of(o.ID).Floor, func(_ metadata.ID, block string, watermark flow.Time) error {
 		for block != "" {
 			var e zset.Entry
 			e, block = zset.Cut(block)
@@ -192,7 +192,7 @@ func (x *expiry) apply(e *epoch) {
 	if o := e.catalog.Get(x.id); o != nil && o.InBlocks { // The later records are its rows.
 		last = min(last, o.Since)
 	}
-	if first := e.base.stats[x.id].Floor + 1; first <= last {
+	if first := e.base.stats.of(x.id).Floor + 1; first <= last {
 		e.deleted = append(e.deleted, [2][]byte{logKey(x.id, first), logKey(x.id, last+1)})
 	}
 	e.updateStats(x.id, func(s *stats) {

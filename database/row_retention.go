@@ -39,7 +39,7 @@ func (d *database) expireRows(now time.Time) (err error) {
 	s := d.acquire()
 	defer s.release()
 	for _, o := range s.catalog.Objects() {
-		if o.RowRetention > 0 && s.stats[o.Storage].Rows > 0 && !isBeingBackfilled(s.catalog, o) {
+		if o.RowRetention > 0 && s.stats.of(o.Storage).Rows > 0 && !isBeingBackfilled(s.catalog, o) {
 			err = errors.Join(err, d.expireTable(s, o, now.Add(-o.RowRetention)))
 		}
 	}
@@ -70,7 +70,7 @@ func (d *database) expireTable(s *snapshot, o *metadata.Object, cutoff time.Time
 		defer deletions[i].Close()
 	}
 	return d.submit(d.ctx, &request{alone: true, apply: func(e *epoch) (err error) {
-		if e.catalog != s.catalog || e.base.stats[o.ID].RowFloor != s.stats[o.ID].RowFloor {
+		if e.catalog != s.catalog || e.base.stats.of(o.ID).RowFloor != s.stats.of(o.ID).RowFloor {
 			return nil // The next round sees the new catalog.
 		}
 		updates := make([]*zset.Update, len(targets))
@@ -92,7 +92,7 @@ func (d *database) expireTable(s *snapshot, o *metadata.Object, cutoff time.Time
 
 // oldRows returns the rows that a table has received before a time, with positive weights, and the last epoch that has some.
 func (d *database) oldRows(s *snapshot, o *metadata.Object, cutoff time.Time) (*zset.Changes, uint64, error) {
-	log := s.stats[o.ID]
+	log := s.stats.of(o.ID)
 	x, err := s.expired(o.ID, max(log.Floor, log.RowFloor), cutoff, math.MaxUint64)
 	if err != nil || cmp.Or(log.Oldest, log.ChangedAt) >= cutoff.UnixMicro() {
 		return nil, 0, err

@@ -105,7 +105,7 @@ func (m *blockSimulation) awaitInput() error {
 	defer cancel()
 	s, err := m.c.d.await(ctx, func(s *snapshot) (bool, error) {
 		stored := func(o *metadata.Object) bool {
-			return o.Name == "events" && s.stats[o.Storage].Rows >= int64(m.written)
+			return o.Name == "events" && s.stats.of(o.Storage).Rows >= int64(m.written)
 		}
 		return slices.ContainsFunc(s.catalog.Objects(), stored), nil
 	})

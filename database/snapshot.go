@@ -25,7 +25,7 @@ type snapshot struct {
 	epoch     uint64
 	committed time.Time
 	catalog   *metadata.Catalog
-	stats     map[metadata.ID]stats
+	stats     statsByID
 	// stale indicates that [isStale] holds for some source.
 	stale bool
 	// superseded is closed when there is a later snapshot.
@@ -37,6 +37,29 @@ type snapshot struct {
 	data       *pebble.Snapshot
 	references atomic.Int64
 }
+
+// statsByID has the statistics that are not zero.
+type statsByID struct{ metadata.IDMap[stats] }
+
+func (m *statsByID) clone() statsByID { return statsByID{m.Clone()} }
+
+func (m *statsByID) of(id metadata.ID) stats {
+	if s := m.Get(id); s != nil {
+		return *s
+	}
+	return stats{}
+}
+
+func (m *statsByID) put(id metadata.ID, s stats) {
+	if s == (stats{}) {
+		m.Set(id, nil)
+	} else {
+		m.Set(id, &s)
+	}
+}
+
+// idOfKey is the inverse of [keyOf].
+func idOfKey(key []byte) metadata.ID { return metadata.ID(binary.BigEndian.Uint32(key[1:])) }
 
 // newSnapshot returns the state after the last commit. The caller sets its fields, and then calls [localCopy.publish].
 func (d *database) newSnapshot() *snapshot {
@@ -59,7 +82,7 @@ func (s *snapshot) release() {
 // load sets the fields from the store.
 func (s *snapshot) load() (h header, _ error) {
 	s.catalog = metadata.New()
-	s.stats = map[metadata.ID]stats{}
+	s.stats = statsByID{}
 	err := s.each([]byte{headerKey}, func(_, value []byte) error { return json.Unmarshal(value, &h) })
 	if err != nil {
 		return h, err
@@ -78,7 +101,7 @@ func (s *snapshot) load() (h header, _ error) {
 		s.each([]byte{statsKeys}, func(key, value []byte) error {
 			var one stats
 			err := json.Unmarshal(value, &one)
-			s.stats[metadata.ID(binary.BigEndian.Uint32(key[1:]))] = one
+			s.stats.put(idOfKey(key), one)
 			return err
 		}))
 }
@@ -126,7 +149,7 @@ func (s *snapshot) reader() zset.Reader {
 func (s *snapshot) check(storage metadata.ID, l *zset.Layout, c *zset.Changes) (*zset.Update, error) {
 	var it *pebble.Iterator // The keys ascend, so one iterator is cheaper than a lookup for each.
 	var get zset.Reader
-	if s.stats[storage].Rows > 0 {
+	if s.stats.of(storage).Rows > 0 {
 		get = func(key []byte) (value []byte, found bool, err error) {
 			if it == nil {
 				if it, err = s.data.NewIter(&pebble.IterOptions{UpperBound: keyOf(rowKeys, storage+1)}); err != nil {
@@ -150,7 +173,7 @@ func (s *snapshot) check(storage metadata.ID, l *zset.Layout, c *zset.Changes) (
 // changedSince reports whether any of some change logs has an epoch after a position.
 func (s *snapshot) changedSince(logs []metadata.ID, position uint64) bool {
 	for _, id := range logs {
-		if s.stats[id].Changed > position {
+		if s.stats.of(id).Changed > position {
 			return true
 		}
 	}
@@ -201,7 +224,7 @@ func (s *snapshot) replayFor(ctx context.Context, job *dataflow.Job, logs []meta
 	var cursors []*logCursor
 	closeLater := func(c io.Closer) { err = errors.Join(err, c.Close()) } // Close reports the errors of reading.
 	for _, id := range logs {
-		if s.stats[id].Changed <= after && s.stats[id].Floor <= after {
+		if s.stats.of(id).Changed <= after && s.stats.of(id).Floor <= after {
 			continue
 		}
 		c, err := s.openLog(id, after)

@@ -130,7 +130,7 @@ func (d *database) markerOf(job string) (marker uint64) {
 	s := d.acquire()
 	defer s.release()
 	for _, m := range markedBy(s.catalog, job) {
-		marker = max(marker, s.stats[m.Storage].Marker)
+		marker = max(marker, s.stats.of(m.Storage).Marker)
 	}
 	return marker
 }

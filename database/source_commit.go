@@ -152,7 +152,7 @@ func (w *worker) storeSnapshot(s *snapshot, m *metadata.Object, d *dataflow.Deli
 		return err
 	}
 	defer changes.Close()
-	if stored := s.stats[m.Storage]; stored.Rows > 0 {
+	if stored := s.stats.of(m.Storage); stored.Rows > 0 {
 		err = w.submit(false, func(e *epoch) error {
 			e.clear(m.Storage)
 			e.stats[m.Storage] = stats{Marker: stored.Marker}

@@ -278,8 +278,8 @@ func (d *database) answerStandby(ctx context.Context, link standbyLink, f *feed)
 
 // viewJobs returns the names of the workers whose jobs must be restored before a database can commit.
 func viewJobs(c *metadata.Catalog) (names []string) {
-	for name, spec := range workersOf(c) {
-		if spec.object.Kind == metadata.MaterializedView && len(spec.version.Inputs) > 0 && !spec.parked {
+	for name, spec := range workersWith(c, nil) {
+		if spec.object.Kind == metadata.MaterializedView && len(spec.version.Inputs) > 0 {
 			names = append(names, name)
 		}
 	}

@@ -47,7 +47,7 @@ func (*storedTable) Properties() table.Properties { return table.Properties{} }
 
 // Statistics implements [logical.Provider].
 func (t *storedTable) Statistics(columns ...string) table.Statistics {
-	stored := t.snapshot.stats[t.object.Storage]
+	stored := t.snapshot.stats.of(t.object.Storage)
 	s := table.Statistics{Rows: max(stored.Rows, 1), Bytes: stored.Bytes, Columns: make([]table.ColumnStatistics, len(columns))}
 	if t.history != nil {
 		s.Rows += t.history.summary.Rows
@@ -104,7 +104,7 @@ func (t *storedTable) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 		return s
 	}
 	splits := maxSplits
-	if s.access.layout.Append && t.snapshot.stats[t.object.Storage].Bytes < splitBytes {
+	if s.access.layout.Append && t.snapshot.stats.of(t.object.Storage).Bytes < splitBytes {
 		splits = 1
 	}
 	s.splits = slices.Collect(slices.Chunk(segments, (len(segments)+splits-1)/splits))

@@ -49,7 +49,7 @@ func (w *worker) copyReferences(hold *streams.Hold) error {
 func (w *worker) epochsToCopy(hold *streams.Hold) (first, last uint64, _ error) {
 	s := w.d.acquire()
 	defer s.release()
-	logged := s.stats[w.object.ID]
+	logged := s.stats.of(w.object.ID)
 	first = max(logged.Copied, logged.Floor) + 1
 	if o := s.catalog.Retained(w.object.ID); o == nil || len(o.Decodings) == 0 {
 		return first, 0, nil
@@ -125,7 +125,7 @@ func (w *worker) copyBatch(keys keyRange, rows *streamRows) (next []byte, _ erro
 	}
 	return next, w.submit(true, func(e *epoch) error {
 		for _, r := range copies {
-			if epochOfKey(r.key) > e.base.stats[w.object.ID].Floor {
+			if epochOfKey(r.key) > e.base.stats.of(w.object.ID).Floor {
 				e.replaced = append(e.replaced, r)
 			} else if r.part.Kind == zset.InFile { // The rows have expired meanwhile.
 				w.d.files.retire(0, storage.DecodeExtent(r.part.Data).File)

@@ -82,7 +82,7 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 		} else if after.Null(0) || after.Integers[0] < 0 || uint64(after.Integers[0]) > r.snapshot.epoch {
 			return nil, errorAt(s.After.At(), "22023", "the checkpoint must be between 0 and the latest one, which is %d", r.snapshot.epoch)
 		}
-		if sub.position = uint64(after.Integers[0]); sub.position < max(r.snapshot.stats[o.ID].Floor, o.Created) {
+		if sub.position = uint64(after.Integers[0]); sub.position < max(r.snapshot.stats.of(o.ID).Floor, o.Created) {
 			return nil, sub.expired(r.snapshot)
 		}
 	}
@@ -101,7 +101,7 @@ func (r *resolver) subscribe(ctx context.Context, s *parse.Subscribe) (*Result, 
 
 func (s *subscription) expired(at *snapshot) error {
 	return Errorf("72000", "the changes of %s after checkpoint %d are not retained; they begin after checkpoint %d",
-		s.object.Name, s.position, max(at.stats[s.object.ID].Floor, s.object.Created)).
+		s.object.Name, s.position, max(at.stats.of(s.object.ID).Floor, s.object.Created)).
 		WithHint("subscribe without AFTER to start from a snapshot; ALTER … SET (retention = '1 d') keeps changes for longer")
 }
 
@@ -191,7 +191,7 @@ func (s *subscription) wait(ctx context.Context, until time.Time) (err error) {
 		case !o.Extends(s.object.Columns):
 			return false, Errorf("0A000", "the columns of %s have changed", at.catalog.Describe(o)).WithHint("subscribe again, without AFTER")
 		default:
-			return at.stats[id].Changed > s.position, failureOf(at.catalog, o)
+			return at.stats.of(id).Changed > s.position, failureOf(at.catalog, o)
 		}
 	})
 	if err != nil {

@@ -88,7 +88,9 @@ func (r *resolver) systemSnapshot() *pgcatalog.Snapshot {
 			settings = c.allSettings()
 			return c.settings.value(name), err
 		},
-		Size: func(o *metadata.Object) (rows, bytes int64) { return stats[o.Storage].Rows, stats[o.Storage].Bytes },
+		Size: func(o *metadata.Object) (rows, bytes int64) {
+			return stats.of(o.Storage).Rows, stats.of(o.Storage).Bytes
+		},
 	}
 	if i := slices.Index(e.SearchPath, "$user"); i >= 0 {
 		e.SearchPath[i] = c.options.User

@@ -83,6 +83,9 @@ func (r *resolver) timeQuery(ctx context.Context, e parse.Expr) (*parse.Query, t
 		return nil, t, err
 	} else if kind := plan.Columns()[0].Type.Kind; kind >= table.Int16 && kind <= table.Int64 {
 		t = table.Int64.Of()
+	} else if kind == table.Interval || kind.Store() == table.InNumbers || kind.Store() == table.InFloats {
+		return nil, t, errorAt(e.At(), "42804", "FOR SYSTEM_TIME AS OF needs a time or the number of a checkpoint").
+			Instead("write now() - INTERVAL '10 minutes' for a relative time, or to_timestamp(seconds) for a Unix time")
 	}
 	return selecting(castTo(e, t)), t, nil
 }
@@ -169,7 +172,8 @@ func (t *transaction) snapshotTime() time.Time {
 // checkCheckpoint returns an error unless an epoch was the latest at some time within the window.
 func (r *resolver) checkCheckpoint(at parse.Place, epoch uint64) error {
 	if epoch > r.snapshot.epoch {
-		return errorAt(at, "22023", "the checkpoint must be between 0 and the latest one, which is %d", r.snapshot.epoch)
+		return errorAt(at, "22023", "the checkpoint must be between 0 and the latest one, which is %d", r.snapshot.epoch).
+			Instead("if the number is a Unix time, write to_timestamp(seconds)")
 	}
 	horizon, _, err := r.snapshot.horizon()
 	if err != nil {
@@ -238,7 +242,7 @@ func (r *resolver) checkPast(at parse.Place, p pastRelation) error {
 	was := p.object
 	now := r.snapshot.catalog.Retained(was.ID)
 	what := p.catalog.Describe(was)
-	log := r.snapshot.stats[was.ID]
+	log := r.snapshot.stats.of(was.ID)
 	switch failed := p.catalog.Failed(was); {
 	case !was.IsRelation():
 		return errorAt(at, "42809", "%s cannot be read", what)
@@ -276,7 +280,7 @@ func (r *resolver) pastTable(at parse.Place, p pastRelation) (*storedTable, erro
 	if was.Unique && (was.Kind == metadata.Table || was.Kind == metadata.Source) && slices.Max(was.Key) < p.width {
 		t.primary = was.Key
 	}
-	if s.stats[was.ID].Changed > p.epoch {
+	if s.stats.of(was.ID).Changed > p.epoch {
 		appended := layoutOf(was, &was.Version).Append && t.object.Storage == was.Storage && slices.Equal(t.object.Superseded, was.Superseded)
 		t.past = &pastRows{epoch: p.epoch, appended: appended}
 	}
@@ -287,7 +291,7 @@ func (r *resolver) pastTable(at parse.Place, p pastRelation) (*storedTable, erro
 	}
 	if err := r.addHistory(t); err != nil {
 		return nil, err
-	} else if s.stats[was.ID].Expired > p.epoch && t.history == nil && r.conn.settings.value(historyLossParameter) == "off" {
+	} else if s.stats.of(was.ID).Expired > p.epoch && t.history == nil && r.conn.settings.value(historyLossParameter) == "off" {
 		return nil, errorAt(at, snapshotTooOld, "rows that %s had at checkpoint %d have expired since", p.catalog.Describe(was), p.epoch).
 			Instead("to read the others, run SET %s = on", historyLossParameter)
 	}

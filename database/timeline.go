@@ -142,16 +142,7 @@ func (s *snapshot) catalogAt(epoch uint64) (*metadata.Catalog, error) {
 	if err != nil || len(earlier) == 0 {
 		return s.catalog, err
 	}
-	c := s.catalog.Clone()
-	for id := range earlier { // Objects may have exchanged their names.
-		c.Delete(id)
-	}
-	for _, o := range earlier {
-		if o != nil {
-			c.Put(o)
-		}
-	}
-	return c, nil
+	return s.catalog.With(earlier), nil
 }
 
 // earliestClock returns the earliest time that the clock can have shown since the snapshot was taken.

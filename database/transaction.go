@@ -252,7 +252,7 @@ func (t *transaction) lock(ctx context.Context, table metadata.ID, mode lockMode
 	}
 	latest := t.d.acquire()
 	defer latest.release()
-	if t.pinned != nil && latest.stats[table].Changed > t.pinned.epoch {
+	if t.pinned != nil && latest.stats.of(table).Changed > t.pinned.epoch {
 		t.locked[table] = insertLock // After a rollback to a savepoint, the next request must fail too.
 		return errConcurrentUpdate
 	}
@@ -310,7 +310,7 @@ func (t *transaction) commit(ctx context.Context) error {
 // apply adds the transaction to an epoch.
 func (t *transaction) apply(e *epoch, sealed map[metadata.ID]*zset.Changes, times map[metadata.ID]*timeRange) error {
 	for id, epoch := range t.unchanged {
-		if e.base.stats[id].Changed > epoch {
+		if e.base.stats.of(id).Changed > epoch {
 			return errConcurrentUpdate
 		}
 	}

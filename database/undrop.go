@@ -79,7 +79,7 @@ type restoration struct {
 func (r *resolver) restore(dropped *metadata.Object, name string) error {
 	p := restoration{id: dropped.ID, statement: dropped.Dropped.Statement, name: name, spare: r.d.newID()}
 	r.conn.setHistoryOptions(&p.history)
-	expired := func(id metadata.ID) bool { return r.snapshot.stats[id].Floor > dropped.Dropped.Position }
+	expired := func(id metadata.ID) bool { return r.snapshot.stats.of(id).Floor > dropped.Dropped.Position }
 	p.rebuild = dropped.Ready && (dropped.Dropped.Outdated || slices.ContainsFunc(dropped.Inputs, expired))
 	what := r.catalog.Describe(dropped)
 	if p.rebuild && dropped.Kind == metadata.Sink {

@@ -100,7 +100,7 @@ func (r *resolver) comparable(view *metadata.Object, plan *physical.Plan) func(c
 	watermark := flow.MaxTime
 	for _, id := range view.Inputs {
 		if input := r.catalog.Get(id); input != nil && input.EventTime != "" {
-			watermark = min(watermark, r.snapshot.stats[id].Watermark)
+			watermark = min(watermark, r.snapshot.stats.of(id).Watermark)
 		}
 	}
 	bounds := plan.Sinks()[0].Watermarks

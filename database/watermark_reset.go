@@ -17,7 +17,7 @@ const replaceSource = "create another source with 'bad-records' = 'skip', and mo
 
 // futureWatermark returns a warning if the watermark of a relation makes the rows of the present late, and otherwise "".
 func (r *resolver) futureWatermark(o *metadata.Object) string {
-	if t := r.snapshot.stats[o.ID].Watermark; t == flow.MaxTime || exec.CheckFuture(t, time.Now(), defaultMaxFuture) == nil {
+	if t := r.snapshot.stats.of(o.ID).Watermark; t == flow.MaxTime || exec.CheckFuture(t, time.Now(), defaultMaxFuture) == nil {
 		return ""
 	}
 	remedy := "run ALTER TABLE " + r.catalog.QualifiedName(o) + " RESET WATERMARK"

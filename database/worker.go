@@ -84,6 +84,11 @@ func needsWorker(o *metadata.Object, v *metadata.Version) bool {
 
 // workersOf returns the workers that a catalog calls for.
 func workersOf(c *metadata.Catalog) map[string]workerSpec {
+	return workersWith(c, c.ChangedSince(metadata.New()))
+}
+
+// workersWith is like [workersOf], but omits the parked workers of all but some objects.
+func workersWith(c *metadata.Catalog, parked []metadata.ID) map[string]workerSpec {
 	all := map[string]workerSpec{}
 	for _, o := range c.Objects() {
 		for _, v := range o.Versions() {
@@ -113,16 +118,19 @@ func workersOf(c *metadata.Catalog) map[string]workerSpec {
 			all[spec.name] = spec
 		}
 	}
-	addParkedWorkers(c, all)
+	addParkedWorkers(c, parked, all)
 	return all
 }
 
-// reconcile starts and stops workers, so that they are those of a catalog. It runs in the loop.
-func (d *database) reconcile(c *metadata.Catalog) {
-	wanted := workersOf(c)
+// reconcile starts and stops workers, so that they are those of a catalog instead of the previous one. It runs in the loop.
+func (d *database) reconcile(previous, c *metadata.Catalog) {
+	changed := c.ChangedSince(previous)
+	running := workersWith(previous, changed)
+	wanted := workersWith(c, changed)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for name, w := range d.mu.workers {
+	for name := range running {
+		w := d.mu.workers[name]
 		spec, ok := wanted[name]
 		if ok && spec.revision == w.revision && (w.resnapshot || !spec.resnapshot) {
 			w.resnapshot = spec.resnapshot

@@ -15,7 +15,7 @@ import (
 type Catalog struct {
 	objects map[ID]*Object
 	names   map[name]ID
-	dropped map[ID]*Object
+	dropped IDMap[Object]
 }
 
 // name is unique in a catalog. The objects of a schema share one namespace, and each other kind has its own.
@@ -34,7 +34,7 @@ func nameOf(o *Object) name {
 
 // New returns a catalog of some objects.
 func New(objects ...*Object) *Catalog {
-	c := &Catalog{objects: map[ID]*Object{}, names: map[name]ID{}, dropped: map[ID]*Object{}}
+	c := &Catalog{objects: map[ID]*Object{}, names: map[name]ID{}}
 	for _, o := range objects {
 		c.Put(o)
 	}
@@ -43,7 +43,21 @@ func New(objects ...*Object) *Catalog {
 
 // Clone returns a catalog that can be modified.
 func (c *Catalog) Clone() *Catalog {
-	return &Catalog{maps.Clone(c.objects), maps.Clone(c.names), maps.Clone(c.dropped)}
+	return &Catalog{maps.Clone(c.objects), maps.Clone(c.names), c.dropped.Clone()}
+}
+
+// With returns a clone in which some ids have other objects, or none if those are nil.
+func (c *Catalog) With(objects map[ID]*Object) *Catalog {
+	next := c.Clone()
+	for id := range objects { // Objects may have exchanged their names.
+		next.Delete(id)
+	}
+	for _, o := range objects {
+		if o != nil {
+			next.Put(o)
+		}
+	}
+	return next
 }
 
 // Get returns the object with an id, or nil.
@@ -74,7 +88,7 @@ func (c *Catalog) Objects() []*Object { return slices.SortedFunc(maps.Values(c.o
 func (c *Catalog) Put(o *Object) {
 	c.Delete(o.ID)
 	if o.Dropped != nil {
-		c.dropped[o.ID] = o
+		c.dropped.Set(o.ID, o)
 		return
 	}
 	c.objects[o.ID], c.names[nameOf(o)] = o, o.ID
@@ -92,7 +106,7 @@ func (c *Catalog) Update(id ID, f func(*Object)) {
 
 // Delete removes an object, if it exists.
 func (c *Catalog) Delete(id ID) {
-	delete(c.dropped, id)
+	c.dropped.Set(id, nil)
 	if o := c.objects[id]; o != nil {
 		delete(c.objects, id)
 		delete(c.names, nameOf(o))

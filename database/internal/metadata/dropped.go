@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
+	"sync"
 )
 
 // A dropped object stays in the catalog until it is purged, so that its rows and the checkpoints of its job remain. It has no name, and
@@ -37,13 +39,34 @@ type Need struct {
 }
 
 // Entry returns the object with an id even if it is dropped, or nil.
-func (c *Catalog) Entry(id ID) *Object { return cmp.Or(c.objects[id], c.dropped[id]) }
+func (c *Catalog) Entry(id ID) *Object { return cmp.Or(c.objects[id], c.dropped.Get(id)) }
 
-// Entries returns the objects, and then the dropped ones.
-func (c *Catalog) Entries() []*Object { return append(c.Objects(), c.Dropped()...) }
+// ChangedSince returns the ids whose [Catalog.Entry] differs in another catalog, in order.
+func (c *Catalog) ChangedSince(before *Catalog) []ID {
+	if c == before {
+		return nil
+	}
+	ids := before.appendUnshared(c.appendUnshared(nil, before), c)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (c *Catalog) appendUnshared(ids []ID, other *Catalog) []ID {
+	for id, o := range c.objects {
+		if other.objects[id] != o {
+			ids = append(ids, id)
+		}
+	}
+	return c.dropped.appendUnshared(ids, &other.dropped)
+}
 
 // Dropped returns the dropped objects in the order of their ids.
-func (c *Catalog) Dropped() []*Object { return slices.SortedFunc(maps.Values(c.dropped), byID) }
+func (c *Catalog) Dropped() (all []*Object) {
+	for _, o := range c.dropped.All() {
+		all = append(all, o)
+	}
+	return all
+}
 
 // Retained is like [Catalog.Entry], but returns an external table with its parked version. So the result describes the stored rows.
 func (c *Catalog) Retained(id ID) *Object {
@@ -65,7 +88,7 @@ func (c *Catalog) IsParked(id ID) bool {
 
 // Parked returns the objects for which [Catalog.IsParked] holds, as [Catalog.Retained] does, in any order.
 func (c *Catalog) Parked() (all []*Object) {
-	for id := range c.dropped {
+	for id := range c.dropped.All() {
 		all = append(all, c.Retained(id))
 	}
 	for id, o := range c.objects {
@@ -120,14 +143,23 @@ func digest(o, other *Object, columns int) string {
 
 // RemoveUnused ends the ingestion of the external tables that no job reads, and deletes the implicit ones that nothing names. It only
 // parks those that a dropped object uses. It also deletes the dropped objects that depend on a deleted one.
-func (c *Catalog) RemoveUnused() {
-	c.removeOrphans()
-	read, named := uses(c.objects)
-	onceRead, onceNamed := uses(c.dropped)
-	for _, o := range c.Entries() {
+// before is the catalog from which c was cloned.
+func (c *Catalog) RemoveUnused(before *Catalog) {
+	affected := c.removeOrphans(before)
+	read, named := uses(maps.All(c.objects))
+	usesOfDropped := sync.OnceValues(func() (_, _ map[ID]bool) { return uses(c.dropped.All()) })
+	onceRead := func(id ID) bool {
+		ids, _ := usesOfDropped()
+		return ids[id]
+	}
+	onceNamed := func(id ID) bool {
+		_, ids := usesOfDropped()
+		return ids[id]
+	}
+	for _, o := range append(c.Objects(), affected...) {
 		if o.Kind != External {
 			continue
-		} else if o.Implicit && !named[o.ID] && !onceNamed[o.ID] {
+		} else if o.Implicit && !named[o.ID] && !onceNamed(o.ID) {
 			c.Delete(o.ID)
 			continue
 		}
@@ -136,7 +168,7 @@ func (c *Catalog) RemoveUnused() {
 			next.Parked = &o.Version
 			next.Version = Version{Columns: o.Columns, Definition: o.Definition, Depends: o.Depends}
 		}
-		if next.Storage != 0 || !onceRead[o.ID] {
+		if next.Storage != 0 || next.Parked != nil && !onceRead(o.ID) {
 			next.Parked = nil
 		}
 		if o.Implicit && !named[o.ID] && o.Dropped == nil {
@@ -148,16 +180,34 @@ func (c *Catalog) RemoveUnused() {
 	}
 }
 
-func (c *Catalog) removeOrphans() {
+// removeOrphans returns the remaining dropped objects that the changes since a catalog may affect. Most statements neither delete nor
+// restore an entry, and so affect only those that they have dropped.
+func (c *Catalog) removeOrphans(before *Catalog) (affected []*Object) {
 	missing := func(id ID) bool { return id != 0 && c.Entry(id) == nil }
-	for before := 0; before != len(c.dropped); {
-		before = len(c.dropped)
-		maps.DeleteFunc(c.dropped, func(_ ID, o *Object) bool { return missing(o.Schema) || slices.ContainsFunc(o.Depends, missing) })
+	isOrphan := func(o *Object) bool { return missing(o.Schema) || slices.ContainsFunc(o.Depends, missing) }
+	scan := false
+	for _, id := range c.ChangedSince(before) {
+		scan = scan || missing(id) || before.dropped.Get(id) != nil
+		if o := c.dropped.Get(id); o != nil {
+			scan = scan || isOrphan(o)
+			affected = append(affected, o)
+		}
 	}
+	for scan {
+		scan = false
+		affected = c.Dropped()
+		for _, o := range affected {
+			if isOrphan(o) {
+				c.Delete(o.ID)
+				scan = true
+			}
+		}
+	}
+	return affected
 }
 
 // uses returns what the jobs of some objects read, and what their definitions name.
-func uses(objects map[ID]*Object) (read, named map[ID]bool) {
+func uses(objects iter.Seq2[ID, *Object]) (read, named map[ID]bool) {
 	read = map[ID]bool{}
 	named = map[ID]bool{}
 	for _, o := range objects {

@@ -48,7 +48,30 @@ func createDurably(name string, write func(io.Writer) error) error {
 	if err := checkAbsent(); err != nil {
 		return err
 	}
-	return atomicfile.Write(name, 0o600, func(w io.Writer) error { return errors.Join(write(w), checkAbsent()) })
+	return atomicfile.Write(name, 0o600, func(w io.Writer) error {
+		if f, ok := w.(*os.File); ok {
+			w = &syncingWriter{file: f}
+		}
+		return errors.Join(write(w), checkAbsent())
+	})
+}
+
+// syncingWriter syncs a file every few megabytes. One large sync at the end would stall the commits of a server that
+// uses the same disk.
+type syncingWriter struct {
+	file     *os.File
+	unsynced int
+}
+
+func (w *syncingWriter) Write(p []byte) (int, error) {
+	const bytesPerSync = 8 << 20
+	n, err := w.file.Write(p)
+	w.unsynced += n
+	if err != nil || w.unsynced < bytesPerSync {
+		return n, err
+	}
+	w.unsynced = 0
+	return n, w.file.Sync()
 }
 
 func newStreamRestoreCmd() *cobra.Command {

@@ -113,18 +113,23 @@ func (s *sqlServer) primary() (*sqlserver.Process, error) {
 	return nil, s.unavailable()
 }
 
-// possibleLeaders returns the other agents that may run the primary. Only a server knows which of them leads.
+// possibleLeaders returns the other agents that may run the primary, the likeliest first. Only a server knows which of them leads.
 func (s *sqlServer) possibleLeaders() []gossip.Member {
 	a, leader := s.agent, ""
 	if a.raft != nil {
 		leader, _ = a.raft.Leader()
 	}
-	return slices.DeleteFunc(a.members(), func(m gossip.Member) bool {
+	possible := slices.DeleteFunc(a.members(), func(m gossip.Member) bool {
 		if a.raft != nil && string(m.Node.ID) != leader || a.raft == nil && m.Status != gossip.Alive {
 			return true
 		}
 		return m.Database.Relay == "" || m.Node.ID == a.node.ID
 	})
+	latest := s.reign.Load().leader
+	if i := slices.IndexFunc(possible, func(m gossip.Member) bool { return string(m.Node.ID) == latest }); i > 0 {
+		possible[0], possible[i] = possible[i], possible[0]
+	}
+	return possible
 }
 
 func (s *sqlServer) dialRelay(ctx context.Context, to gossip.Member, from string, toLeader bool) (net.Conn, error) {
@@ -228,10 +233,17 @@ func (s *sqlServer) dropStaleRelays() {
 		}
 	}
 	current := s.possibleLeaders()
+	s.dropRelays(func(to string) bool {
+		return !slices.ContainsFunc(current, func(m gossip.Member) bool { return string(m.Node.ID) == to })
+	})
+}
+
+// dropRelays closes the connections to the former leaders among the agents, which it names by their ids.
+func (s *sqlServer) dropRelays(isFormer func(to string) bool) {
 	var stale []*relay
 	s.relays.Lock()
 	for r := range s.relays.all {
-		if r.toLeader && !slices.ContainsFunc(current, func(m gossip.Member) bool { return string(m.Node.ID) == r.to }) {
+		if r.toLeader && isFormer(r.to) {
 			stale = append(stale, r)
 		}
 	}

@@ -233,8 +233,27 @@ func (s *sqlServer) watchLeader(ctx context.Context) {
 	}
 }
 
+// followLease is watchLeader for an agent that is not a server. A new leader grants its lease several seconds before
+// gossip declares a silent predecessor dead.
+func (s *sqlServer) followLease() {
+	address := s.agent.link.leader.Load()
+	members := s.agent.members()
+	i := slices.IndexFunc(members, func(m gossip.Member) bool {
+		return address != nil && m.Node.RPC == *address && m.Status == gossip.Alive
+	})
+	if i < 0 || string(members[i].Node.ID) == s.reign.Load().leader {
+		return
+	}
+	former := s.reign.Swap(newReign(string(members[i].Node.ID)))
+	former.end()
+	s.dropRelays(func(to string) bool { return to == former.leader })
+}
+
 // reconcile reacts to changes of the members.
 func (s *sqlServer) reconcile() {
+	if s.agent.raft == nil {
+		s.followLease()
+	}
 	s.dropStaleRelays()
 	s.endLostSessions()
 	s.changes.notify()

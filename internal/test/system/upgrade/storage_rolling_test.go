@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -21,7 +23,8 @@ import (
 )
 
 // rollStorage upgrades three servers with replicated streams and materialized views, while clients write to both. When
-// two servers are upgraded and one of them has led, it rolls them back, and then upgrades all.
+// two servers are upgraded and one of them has led, it rolls them back, and then upgrades all. Finally, it moves the
+// databases from their shared directory to weir://, and kills the leader.
 func rollStorage(t *testing.T, old, now version) {
 	s := newSite(t, old.weir)
 	d := s.startDatabase(localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
@@ -87,6 +90,21 @@ func rollStorage(t *testing.T, old, now version) {
 		replace(n, now)
 	}
 	s.eventually(useClusterStorage)
+	s.must(s.AwaitRedundancy(s.ctx))
+	move := s.CLI(s.ctx, "storage", "move", "--databases", "weir://")
+	move.Path = now.weir
+	if out, err := move.CombinedOutput(); err != nil {
+		t.Fatalf("moving the databases: %v\n%s", err, out)
+	}
+	l.awaitProgress()
+	s.must(s.AwaitRedundancy(s.ctx))
+	s.must(os.RemoveAll(s.path("database")))
+	leader, err := s.Leader(s.ctx)
+	s.must(err)
+	s.must(leader.Crash())
+	s.must(leader.Start(s.ctx))
+	s.must(s.AwaitRedundancy(s.ctx))
+	l.awaitProgress()
 	l.stop()
 
 	open.commit()
@@ -166,7 +184,7 @@ func (l *load) insertUntil(stop context.Context) {
 	}
 }
 
-// awaitProgress waits until both writers have received more acknowledgements.
+// awaitProgress waits until both writers have received more acknowledgements, and reads on every server.
 func (l *load) awaitProgress() {
 	l.t.Helper()
 	produced := l.produced.Load()
@@ -177,6 +195,24 @@ func (l *load) awaitProgress() {
 		}
 		return nil
 	})
+	for _, n := range l.Servers() {
+		l.eventually(func() error { return l.readOn(n) })
+	}
+}
+
+// readOn fails the test if a read-only session on a server misses an acknowledged row, whichever release leads.
+func (l *load) readOn(n *localcluster.Node) error {
+	conn, err := pgx.Connect(l.ctx, n.DatabaseURL(token.Data)+"&default_transaction_read_only=on")
+	if err != nil {
+		return err
+	}
+	want := l.inserted.Load()
+	var got int64
+	err = conn.QueryRow(l.ctx, "SELECT count(*) FROM running").Scan(&got)
+	if err == nil && got < want {
+		l.t.Errorf("a session on %s sees %d of %d acknowledged rows", n.Name, got, want)
+	}
+	return errors.Join(err, conn.Close(l.ctx))
 }
 
 // check expects every acknowledged record and row exactly once: in the streams, the table, the source and the sink.

@@ -176,7 +176,7 @@ type archiveReader struct {
 // startsWith reports whether the first member of an archive has a name.
 func startsWith(from *bufio.Reader, name string) (bool, error) {
 	start, err := from.Peek(len(name) + 1)
-	if err == io.EOF { //nolint:errorlint // a wrapped one is about a connection
+	if errors.Is(err, io.EOF) {
 		return false, nil
 	}
 	return string(start) == name+"\x00", err

@@ -337,7 +337,7 @@ func (a *Agent) openRaft() error {
 	}
 	ready := make(chan struct{})
 	a.raft, err = raft.Open(raft.Options{
-		ID: string(a.node.ID), Listener: l, Dial: a.o.Host.Dial, Advertise: a.advertised(l), Dir: a.dir("raft"),
+		ID: string(a.node.ID), Listener: l, Dial: a.o.Host.Dial, Advertise: a.advertised(l), Dir: a.dir("raft"), Marker: a.dir("raft-owner"),
 		ServerTLS: a.serverTLS(certs.Server), ClientTLS: a.clientTLS(certs.Server), Expect: c.Server.BootstrapExpect,
 		Heartbeat: c.ElectionTimeout(), QuorumTimeout: time.Duration(c.Server.QuorumTimeout),
 		Registry: registry.New(), Logger: a.log, Now: a.o.Host.Wall,

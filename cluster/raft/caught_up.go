@@ -48,6 +48,9 @@ func (n *Node) relay() {
 				n.CaughtUp() // records that the previous target was reached, even if no caller asks
 				n.catchUp.recordCommitIndex(q.LeaderCommitIndex)
 			}
+			if n.network.abstains.Load() && n.answerAbstaining(r) {
+				continue
+			}
 			select {
 			case n.network.incoming <- r:
 			case <-n.ended:

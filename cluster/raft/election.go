@@ -64,6 +64,9 @@ func (n *Node) checkLeaderNow() {
 // RequestPreVote asks again after a refusal. The first candidate is refused by the followers whose turn has not come. If it
 // has the longest log, none of them can win, and the library would wait for another one to two timeouts.
 func (t *transport) RequestPreVote(id hraft.ServerID, to hraft.ServerAddress, q *hraft.RequestPreVoteRequest, a *hraft.RequestPreVoteResponse) error {
+	if t.abstains.Load() {
+		return errAbstains
+	}
 	ask := func() error {
 		if err := t.NetworkTransport.RequestPreVote(id, to, q, a); err != nil {
 			return err

@@ -112,6 +112,14 @@ func (n *Node) Bootstrap(ctx context.Context, seen []Seen) error {
 	if err != nil || first == nil {
 		return err
 	}
+	if n.network.abstains.Load() {
+		if len(first) > 1 {
+			return n.lostLogError()
+		}
+		if err := n.endAbstention(); err != nil { // No other server could restore the log.
+			return err
+		}
+	}
 	var config hraft.Configuration
 	for _, s := range first {
 		config.Servers = append(config.Servers, hraft.Server{ID: hraft.ServerID(s.ID), Address: hraft.ServerAddress(s.Addr)})

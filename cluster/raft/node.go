@@ -66,6 +66,10 @@ func Open(o Options) (_ *Node, err error) {
 		err = fmt.Errorf("raft: start server %s: %w; if the other servers have a quorum, remove this agent's data directory, and it joins them as a new server; "+
 			"if it was the only server, weir agent recover restores the log up to that entry", o.ID, stored.Err)
 	}
+	var lost bool
+	if err == nil {
+		lost, err = n.storage.hasLostLog(&n.o)
+	}
 	if err != nil {
 		return nil, errors.Join(err, n.storage.close(), o.Listener.Close())
 	}
@@ -80,6 +84,10 @@ func Open(o Options) (_ *Node, err error) {
 	})}
 	n.network.preVotePause = n.o.Heartbeat / 3
 	n.network.closing = n.closing
+	if lost {
+		n.network.abstains.Store(true)
+		o.Logger.Warn("raft: the log of this server has been deleted", "dir", o.Dir, "error", n.lostLogError())
+	}
 	n.raft, err = hraft.NewRaft(n.o.config(), fsm{o.Registry}, n.storage.logs, n.storage.stable, n.storage.snapshots, n.network)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: start server %s: %w", o.ID, err), n.network.Close(), n.storage.close())

@@ -30,6 +30,8 @@ type Options struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Dir holds the log and the snapshots. If it is empty, they are kept in memory only.
 	Dir string
+	// Marker is a file outside Dir, by which the server notices that Dir has been deleted. Default: none.
+	Marker string
 	// ServerTLS and ClientTLS are for inbound and outbound connections. If both are nil, connections are unencrypted.
 	ServerTLS, ClientTLS *tls.Config
 

@@ -62,5 +62,5 @@ func Recover(dir, id string, dry bool) (r Recovery, err error) {
 	if err := hraft.RecoverCluster(o.config(), fsm{o.Registry}, s.logs, s.stable, s.snapshots, noPeers, hraft.Configuration{Servers: self}); err != nil {
 		return r, fmt.Errorf("raft: recover server %s: %w", id, err)
 	}
-	return r, nil
+	return r, s.markIntact()
 }

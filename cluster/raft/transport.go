@@ -17,6 +17,8 @@ type transport struct {
 	incoming chan hraft.RPC
 	// requests numbers the AppendEntries requests in the order in which they are sent.
 	requests atomic.Uint64
+	// abstains is set while this server may lack entries that it has acknowledged.
+	abstains atomic.Bool
 	// preVotePause is the delay before a refused pre-vote is repeated, unless closing is closed first.
 	preVotePause time.Duration
 	closing      <-chan struct{}
@@ -50,6 +52,9 @@ func checkResponder(id hraft.ServerID, at hraft.ServerAddress, response hraft.RP
 
 // RequestVote asks a server for its vote.
 func (t *transport) RequestVote(id hraft.ServerID, to hraft.ServerAddress, q *hraft.RequestVoteRequest, a *hraft.RequestVoteResponse) error {
+	if t.abstains.Load() {
+		return errAbstains
+	}
 	if err := t.NetworkTransport.RequestVote(id, to, q, a); err != nil {
 		return err
 	}

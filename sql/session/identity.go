@@ -139,6 +139,26 @@ func (n *Session) identify(p *physical.Plan) {
 	}
 }
 
+// checkVariables returns the error of a variable or a secret that cannot be read, if that makes a table of the next plan
+// differ from the stored ones. The difference would otherwise be reported as an edit, with the advice to discard the state.
+func (n *Session) checkVariables(next, stored *physical.Plan) error {
+	for _, o := range next.Operators {
+		var t *parse.CreateTable
+		if scan, ok := o.Node.(*logical.Scan); ok && scan.From != nil && scan.From.Path == "" {
+			t = n.catalog.ScannedTable(scan.From.Name)
+		} else if o.Sink != nil {
+			t = n.catalog.Table(o.Sink.Table)
+		}
+		if t == nil || slices.ContainsFunc(stored.Operators, func(old *physical.Operator) bool { return sameTable(o, old) }) {
+			continue
+		}
+		if _, err := n.expand(t.Options); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sameTable reports whether two operators have the same identity and servers.
 func sameTable(a, b *physical.Operator) bool {
 	return a.Identity == b.Identity && slices.Equal(a.Servers, b.Servers)

@@ -111,6 +111,9 @@ func (q jobSQL) edit(ctx context.Context, stored *version, o evolve.Options) (*v
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := q.session.checkVariables(next, stored.plan); err != nil {
+		return nil, nil, err
+	}
 	o.Verifies = verifiesPositions
 	v := &version{Query: q.query()}
 	v.Generation = o.Generation

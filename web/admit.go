@@ -185,6 +185,11 @@ func (c *call) forwardToLeader() (bool, error) {
 			// It may have got there, so only reads can be tried again.
 			e := api.Errorf(api.CodeUnavailable, "the leader at %s does not respond: %v", l.HTTP, err).WithHint("try again in a moment")
 			e.Retryable = !c.route.changes()
+			if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+				// Nothing was sent, and an election is likely. With this code, clients repeat any request until that has ended.
+				e.Code = api.CodeNoLeader
+				e.Retryable = true
+			}
 			c.refuse(e)
 		},
 		ModifyResponse: func(r *http.Response) error {

@@ -501,9 +501,10 @@ func TestLeaderElsewhere(t *testing.T) {
 			if forward != nil {
 				leader.Config.SetKeepAlivesEnabled(false)
 				b.cluster.Update(func(s *webtest.State, _ uint64) { s.Self.HTTP = "http://127.0.0.1:1" })
-				w := b.ask(token.Read, "GET", "/v1/jobs", "")
-				if got := codeOf(t, w); got != api.CodeUnavailable {
-					t.Error(got)
+				w := b.ask(token.Submit, "POST", "/v1/jobs", wordcount)
+				var e api.ErrorBody
+				if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || e.Error.Code != api.CodeNoLeader || !e.Error.Retryable {
+					t.Errorf("a change that has not reached the leader: %s", w.Body)
 				}
 			}
 			b.cluster.Update(func(s *webtest.State, _ uint64) { s.Leads = false })

@@ -105,8 +105,8 @@ type backupBody struct{ io.Reader }
 
 func (b backupBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("the connection to the server was lost: %w", err)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, context.Canceled) {
+		err = fmt.Errorf("the connection to the server was lost: %w; take the backup again", err)
 	}
 	return n, err
 }

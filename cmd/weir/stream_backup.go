@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/internal/backup"
 	"github.com/weirflow/weir/internal/base/atomicfile"
 	"github.com/weirflow/weir/streamlog"
 )
@@ -90,8 +92,14 @@ or missing. Afterwards, start the agent and restart its clients, whose positions
 			return err
 		}
 		defer in.Close()
+		archive := bufio.NewReader(interruptible(cmd.Context(), in))
+		if whole, err := backup.IsClusterArchive(archive); err != nil {
+			return err
+		} else if whole {
+			return fmt.Errorf("%s is the backup of a whole cluster; use weir backup restore", args[0])
+		}
 		dir := filepath.Join(*dataDir, "streams")
-		restored, err := streamlog.Restore(streamlog.Options{Dir: dir}, interruptible(cmd.Context(), in))
+		restored, err := streamlog.Restore(streamlog.Options{Dir: dir}, archive)
 		if err != nil {
 			return fmt.Errorf("restoring %s into %s: %w", args[0], dir, err)
 		}

@@ -182,6 +182,9 @@ func startsWith(from *bufio.Reader, name string) (bool, error) {
 	return string(start) == name+"\x00", err
 }
 
+// IsClusterArchive reports whether some data begins as the backup of a whole cluster. It consumes nothing.
+func IsClusterArchive(from *bufio.Reader) (bool, error) { return startsWith(from, indexName) }
+
 func openArchive(r io.Reader) (*archiveReader, error) {
 	from := bufio.NewReaderSize(r, bufferSize)
 	if ok, err := startsWith(from, indexName); err != nil {

@@ -14,14 +14,14 @@ func TestOnlyLocalDiskIsReported(t *testing.T) {
 		return fmt.Errorf("committing: %w", &fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC})
 	}
 	for err, want := range map[error]bool{
-		full("/data/database/work/kept/1.sst"): true,
-		full("/data/database/workshop/log"):    false,
+		full("/data/database/copy/kept/1.sst"): true,
+		full("/data/database/copy2/log"):       false,
 		full("/data/database/storage/log"):     false,
 		full("/shared/log"):                    false,
 		syscall.ENOSPC:                         false,
 	} {
 		near, far := net.Pipe()
-		c := &child{config: Config{Work: "/data/database/work/kept"}}
+		c := &child{config: Config{Work: "/data/database/copy/kept"}}
 		c.agent.channel = newChannel(near)
 		go func() {
 			defer near.Close()

@@ -17,7 +17,7 @@ func TestOnlyLocalDiskIsReported(t *testing.T) {
 		full("/data/database/copy/kept/1.sst"): true,
 		full("/data/database/copy2/log"):       false,
 		full("/data/database/storage/log"):     false,
-		full("/shared/log"):                    false,
+		full("/data/nfs/log"):                  false,
 		syscall.ENOSPC:                         false,
 	} {
 		near, far := net.Pipe()

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/database/internal/metadata"
 	"github.com/weirflow/weir/internal/backup/dbcut"
+	"github.com/weirflow/weir/internal/engine/afterrestore"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -181,5 +182,14 @@ func (r *resolver) resumeAfterRestore(ctx context.Context, o *metadata.Object, o
 	if option.Value != "resume" {
 		return errorAt(option.Place, "22023", "the only value of '%s' is 'resume'", afterRestoreOption)
 	}
+	r.d.resumedSinks.Store(workerName(&o.Version), true)
 	return store.OpenJob(r.d.server.storage, r.d.jobOptions(o, &o.Version, false).Job, store.JobOptions{}).UnmarkRestored(ctx)
+}
+
+// sinkContext makes a sink compare its target with its checkpoint at every start, because the storage may be an older copy.
+func (w *worker) sinkContext(fresh bool) context.Context {
+	if _, resumed := w.d.resumedSinks.Load(w.name); resumed || fresh {
+		return w.ctx
+	}
+	return afterrestore.Suspect(w.ctx)
 }

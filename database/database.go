@@ -55,6 +55,8 @@ type database struct {
 	// restored is the epoch at which the database was opened, and checkedSinks has the names of the sinks that have started since.
 	restored     uint64
 	checkedSinks sync.Map
+	// resumedSinks has the names of those that may start although their targets are ahead.
+	resumedSinks sync.Map
 
 	// followers are the views and indexes in the loop, by their storage. They belong to the loop.
 	followers map[metadata.ID]*follower

@@ -136,7 +136,7 @@ func TestMixedCopyIsRefused(t *testing.T) {
 			ingest(3)
 			copyWhileStopped(filepath.Join(s.options.Location, older), saved)
 			for range 2 {
-				c.eventually("SELECT state FROM weir_catalog.objects WHERE error LIKE '%"+consequence+"; restore a copy%'", "retrying")
+				c.eventually("SELECT state FROM weir_catalog.objects WHERE error LIKE '%"+consequence+"; restore a backup%'", "retrying")
 				c = s.restart()
 			}
 		})

@@ -141,7 +141,7 @@ func (w *worker) runSink(s *snapshot) (err error) {
 		return err
 	}
 	defer func() { err = n.Mask(cmp.Or(job.Err(), err)); job.Close() }()
-	if err := job.Start(w.ctx, w.d.server.o.Host, prepared.Plan, w.monitored(n, prepared.Plan, options)); err != nil {
+	if err := job.Start(w.sinkContext(fresh), w.d.server.o.Host, prepared.Plan, w.monitored(n, prepared.Plan, options)); err != nil {
 		return err
 	}
 	if err := w.checkSinkPosition(job); err != nil {

@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -129,8 +128,8 @@ func (r *resolver) windowStart() int64 {
 }
 
 func (r *resolver) outsideWindow(at parse.Place, what string) error {
-	if _, begun, err := r.snapshot.horizon(); err != nil || !begun {
-		return cmp.Or(err, error(errNoHistory))
+	if !r.d.keepsHistory() {
+		return errNoHistory
 	}
 	return errorAt(at, snapshotTooOld, "%s is before the history that the database keeps, which covers at most %s", what, windowOf(r.snapshot.catalog)).
 		Instead("choose a later one; ALTER DATABASE %s SET (%s = '1 d') keeps more from now on", parse.QuoteName(r.d.name), windowParameter)

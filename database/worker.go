@@ -149,6 +149,7 @@ func (d *database) reconcile(previous, c *metadata.Catalog) {
 			defer close(deleted)
 			<-w.done
 			d.checkedSinks.Delete(name)
+			d.resumedSinks.Delete(name)
 			d.deleteJob(w)
 			w.dropSlot()
 			d.mu.Lock()

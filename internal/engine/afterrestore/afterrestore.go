@@ -26,13 +26,21 @@ func With(ctx context.Context, n *Notice) context.Context {
 	return context.WithValue(ctx, contextKey{}, n)
 }
 
-// Check returns an error if the job has just been restored, and the commit marker in a target is beyond the restored checkpoint. It must
+type suspectKey struct{}
+
+// Suspect returns the context for a job that never returns to an earlier checkpoint on purpose. A commit marker that is ahead then reveals
+// a restore that has left no notice, such as that of a copied directory.
+func Suspect(ctx context.Context) context.Context { return context.WithValue(ctx, suspectKey{}, true) }
+
+// Check returns an error if the job may have been restored, and the commit marker in a target is beyond the restored checkpoint. It must
 // precede any change of the marker.
 func Check(ctx context.Context, target string, marked, restored flow.Epoch) error {
-	if marked <= restored {
+	n := noticeOf(ctx)
+	suspected := n != nil && restored > 0 && ctx.Value(suspectKey{}) != nil
+	if marked <= restored || !suspected && !Pending(ctx) {
 		return nil
 	}
-	return stop(ctx, fmt.Errorf("%s is ahead of the backup that was restored: it has the output up to checkpoint %d, and the backup has checkpoint %d",
+	return n.stop(fmt.Errorf("%s is ahead of the backup that was restored: it has the output up to checkpoint %d, and the backup has checkpoint %d",
 		target, marked, restored))
 }
 
@@ -41,24 +49,21 @@ func CheckUnmarked(ctx context.Context, target string) error {
 	if !Pending(ctx) {
 		return nil
 	}
-	return stop(ctx, fmt.Errorf("%s may be ahead of the backup that was restored, and has no commit marker that would show it", target))
+	return noticeOf(ctx).stop(fmt.Errorf("%s may be ahead of the backup that was restored, and has no commit marker that would show it", target))
 }
 
 // Pending reports whether the job has just been restored.
-func Pending(ctx context.Context) bool { return pending(ctx) != nil }
-
-func pending(ctx context.Context) *Notice {
-	if n, _ := ctx.Value(contextKey{}).(*Notice); n != nil && n.Pending.Load() {
-		return n
-	}
-	return nil
+func Pending(ctx context.Context) bool {
+	n := noticeOf(ctx)
+	return n != nil && n.Pending.Load()
 }
 
-func stop(ctx context.Context, cause error) error {
-	n := pending(ctx)
-	if n == nil {
-		return nil
-	}
+func noticeOf(ctx context.Context) *Notice {
+	n, _ := ctx.Value(contextKey{}).(*Notice)
+	return n
+}
+
+func (n *Notice) stop(cause error) error {
 	return &flow.Failure{Domain: flow.DomainUser, Cause: flow.CodeTargetDiverged.Wrap(cause,
 		n.Resume.Prefix("to continue, remove the later output from the target or accept it, and "),
 		flow.StartFresh.Remedy().Prefix("to write the whole result again, empty the target and "))}

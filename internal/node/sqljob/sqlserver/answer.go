@@ -88,21 +88,21 @@ func answerAside(ctx context.Context, a Agent, conn net.Conn) {
 		return
 	}
 	// The first read returns when the child gives up, or else with the start of its greeting.
-	dialing, cancel := context.WithCancel(ctx)
-	dialed := make(chan net.Conn, 1)
+	dialling, cancel := context.WithCancel(ctx)
+	dialled := make(chan net.Conn, 1)
 	go func() {
 		first := make([]byte, 512)
 		n, _ := conn.Read(first)
 		cancel()
-		if peer := <-dialed; peer != nil {
+		if peer := <-dialled; peer != nil {
 			defer peer.Close()
 			if _, err := peer.Write(first[:n]); err == nil {
 				copyPlain(peer, conn)
 			}
 		}
 	}()
-	peer, err := a.DialPeer(dialing, q.Text)
-	dialed <- peer
+	peer, err := a.DialPeer(dialling, q.Text)
+	dialled <- peer
 	if err != nil {
 		_ = c.Encode(response{Error: err.Error()})
 		return

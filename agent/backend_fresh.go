@@ -43,6 +43,28 @@ func (b *backend) validateFresh(ctx context.Context, v *registry.View, spec *api
 	return validationNotes(ctx, spec, old, t, err)
 }
 
+// startsOver reports whether a job has finished or, if the request is a retry, whether its version started with empty state.
+// j may be nil.
+func startsOver(j *registry.Job, request string) bool {
+	if j == nil {
+		return false
+	}
+	for _, v := range j.Versions {
+		if request != "" && v.Request == request {
+			return v.Spec.FreshSince() > 0
+		}
+	}
+	return j.Status == api.JobFinished
+}
+
+// rerun submits a finished job again, with empty state.
+func (b *backend) rerun(ctx context.Context, spec api.JobSpec, request string, dry bool) (api.Submitted, error) {
+	spec.Fresh = true
+	s, err := b.Submit(ctx, &spec, request, dry)
+	s.Notes = append(s.Notes, "has finished before and was submitted without --state, so it runs again from the start")
+	return s, err
+}
+
 // storageWait bounds how long storedVersion waits for the checkpoint storage.
 const storageWait = 10 * time.Second
 

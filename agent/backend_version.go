@@ -23,10 +23,16 @@ import (
 // still runs, so that a version that cannot start does not replace a working one.
 func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string, dry bool) (s api.Submitted, err error) {
 	v := b.view()
-	spec = new(*spec)
+	requested := *spec
+	spec = new(requested)
 	located, err := b.resolveState(ctx, v, spec)
 	if err != nil {
 		return s, err
+	}
+	// Without --state, each submission of a bounded job runs it, whether or not the cluster has a default location.
+	reruns := requested.State == "" && spec.State != "" && spec.From == "" && !spec.Fresh
+	if reruns && startsOver(v.Job(spec.Name), request) {
+		return b.rerun(ctx, requested, request, dry)
 	}
 	set := *spec
 	set.Submitted = time.Now().UnixMicro()
@@ -86,6 +92,10 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		}
 		if err != nil {
 			return s, err
+		}
+		if reruns && s.Finished { // The registry has dropped the job, but its checkpoints remain.
+			spares.withdraw(ctx)
+			return b.rerun(ctx, requested, request, dry)
 		}
 		set.Env = candidate.Env
 		s.Notes = append(s.Notes, notes...)

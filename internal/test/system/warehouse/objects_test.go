@@ -98,6 +98,15 @@ func TestClusterStorageIsTheDefault(t *testing.T) {
 	c.must(c.matches(token.Data, `has no job "counts"`, "checkpoint", "list", "--state", "weir://", "counts"))
 	succeeds("", "savepoint", "verify", saved)
 
+	// A bounded job runs with each submission, unless that names the location.
+	batch := []string{"sql", "--submit", "--job", "batch", "--parallelism", "1", "-e",
+		"CREATE TABLE b (n int) WITH (connector = 'blackhole'); INSERT INTO b VALUES (1)"}
+	for i, note := range []string{"checkpoints in the cluster", "runs again from the start"} {
+		succeeds(note, batch...)
+		c.eventually(func() error { return c.matches(token.Read, fmt.Sprintf(`batch +%d +finished`, i+1), "jobs") })
+	}
+	c.must(c.matches(token.Submit, "already finished|finished in an earlier run", append(batch, "--state", "weir://")...))
+
 	// An existing job, and a program with its own location, do not get the default.
 	submit("has no checkpoint location", "plain", "--state", "none")
 	submit("has no checkpoint location", "plain", "--dry-run")

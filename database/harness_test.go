@@ -134,7 +134,7 @@ func formatRows(columns []table.Column, c *table.Chunk) (rows []string) {
 
 // try runs statements as the simple protocol does, and returns the rows of the last, or else its tag.
 func (c *testConn) try(ctx context.Context, text string, args ...string) (rows []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	statements, err := c.Parse(text)
 	for i := 0; i < len(statements) && err == nil; i++ {

@@ -5,10 +5,16 @@ import (
 	"bytes"
 	"flag"
 	"os"
+	"path"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/flow"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/version1.zip again")
@@ -45,11 +51,8 @@ func recordStoredFiles(t *testing.T) {
 	s.start()
 }
 
-func TestStoredFiles(t *testing.T) {
-	if *rewrite {
-		recordStoredFiles(t)
-	}
-	s := newTestServer(t, func(o *Options) {
+func withStoredFiles(t *testing.T) func(*Options) {
+	return func(o *Options) {
 		archive, err := zip.OpenReader(storedFiles)
 		if err == nil {
 			defer archive.Close()
@@ -58,7 +61,50 @@ func TestStoredFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// During a rolling upgrade, a join writes portable checkpoints, and the files that it was restored from become garbage.
+func TestCheckpointsAreCompleteAfterRollingUpgrade(t *testing.T) {
+	var accepted atomic.Int32
+	s := newTestServer(t, withStoredFiles(t), func(o *Options) {
+		o.testing.checkpointInterval = time.Millisecond
+		o.MaxFormat = func() int { return int(accepted.Load()) }
 	})
+	c := s.connect()
+	st, err := store.Open(t.Context(), s.options.Location)
+	c.must(err)
+	defer st.Close()
+	job := store.OpenJob(st, flow.JobID(path.Base(c.jobKeys("revenue"))), store.JobOptions{})
+	defer job.Close()
+	for _, format := range []int32{firstFormat, LatestFormat} {
+		accepted.Store(format)
+		c.must(c.d.upgradeFormat())
+		seen := map[uint64]bool{}
+		c.await("more checkpoints than are retained", func() bool {
+			c.exec("INSERT INTO sales VALUES (1, 1)")
+			if m, err := job.Load(t.Context(), 0); err == nil {
+				seen[m.Epoch] = true
+			}
+			return len(seen) > 6
+		})
+	}
+	s.stop()
+	defer s.start()
+	m, err := job.Load(t.Context(), 0)
+	c.must(err)
+	m.Files(func(f *checkpoint.File) {
+		if _, err := store.ReadAll(t.Context(), st, f.Blob); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestStoredFiles(t *testing.T) {
+	if *rewrite {
+		recordStoredFiles(t)
+	}
+	s := newTestServer(t, withStoredFiles(t))
 	c := s.connect()
 	c.want("SHOW DATABASES", "other", "weir")
 	c.want("SELECT id, name, price, tags[2], extract(epoch FROM at)::bigint FROM shop.items", "1|pen|1.50|b|1767323045", "2|ink|1.50|null|null")

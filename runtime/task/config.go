@@ -76,6 +76,9 @@ type Snapshots interface {
 	Begin(ctx context.Context, e flow.Epoch) SnapshotFiles
 	// Reuse records that a checkpoint has the files of the task's last snapshot.
 	Reuse(e flow.Epoch, files []checkpoint.File)
+	// Forget makes the next snapshot store all its files again. It follows a checkpoint in portable form, which makes the files of
+	// earlier ones garbage although the state backend may still link them.
+	Forget()
 }
 
 // SnapshotFiles receives the files of one snapshot. Its methods are called by one goroutine.

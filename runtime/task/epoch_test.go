@@ -97,6 +97,8 @@ type shelved struct {
 
 func (s shelf) Begin(_ context.Context, e flow.Epoch) SnapshotFiles { return &shelved{r: s.r, e: e} }
 
+func (shelf) Forget() {}
+
 func (s shelf) Reuse(e flow.Epoch, files []checkpoint.File) {
 	s.r.add("%d reuses %s", e, files[0].Blob)
 }

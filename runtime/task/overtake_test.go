@@ -38,6 +38,8 @@ func (c *cellar) Begin(_ context.Context, e flow.Epoch) SnapshotFiles {
 	return &cellarEpoch{c: c, e: e}
 }
 
+func (*cellar) Forget() {}
+
 func (*cellar) Reuse(flow.Epoch, []checkpoint.File) {}
 
 func (e *cellarEpoch) Create(name string) (io.WriteCloser, error) {

@@ -204,6 +204,9 @@ func (v *snapshotWriter) write(s *snapshot) error {
 		return err
 	}
 	whole = true
+	if keyed := s.result.Keyed; keyed != nil && state.Form(keyed.Form) == state.FormPortable && s.barrier.Kind != flow.BarrierSavepoint {
+		v.t.cfg.Snapshots.Forget()
+	}
 	s.result.Bytes = bytes
 	if len(s.result.Channels) > 0 {
 		last := len(all) - 1

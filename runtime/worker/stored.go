@@ -3,7 +3,7 @@ package worker
 import (
 	"context"
 	"io"
-	"sync"
+	"sync/atomic"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/checkpoint/store"
@@ -19,7 +19,7 @@ func Stored(j *store.Job) Storage { return stored{j} }
 type stored struct{ j *store.Job }
 
 func (s stored) Snapshots(id flow.TaskID, at flow.Attempt, base func() []checkpoint.File) task.Snapshots {
-	return storedTask{sync.OnceValue(func() *store.Task { return s.j.Task(id, at, base()) })}
+	return &storedTask{job: s.j, id: id, attempt: at, base: base}
 }
 
 func (s stored) Files(files []checkpoint.File) state.SavedFiles { return s.j.Files(files) }
@@ -27,13 +27,28 @@ func (s stored) Files(files []checkpoint.File) state.SavedFiles { return s.j.Fil
 func (s stored) Committed(e flow.Epoch) { s.j.Committed(e) }
 
 // storedTask is initialised at the first snapshot, when the task's state is open.
-type storedTask struct{ t func() *store.Task }
+type storedTask struct {
+	job     *store.Job
+	id      flow.TaskID
+	attempt flow.Attempt
+	base    func() []checkpoint.File
+	current atomic.Pointer[store.Task]
+}
 
-func (s storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles {
+func (s *storedTask) t() *store.Task {
+	if s.current.Load() == nil {
+		s.current.CompareAndSwap(nil, s.job.Task(s.id, s.attempt, s.base()))
+	}
+	return s.current.Load()
+}
+
+func (s *storedTask) Forget() { s.current.Store(s.job.Task(s.id, s.attempt, nil)) }
+
+func (s *storedTask) Begin(ctx context.Context, e flow.Epoch) task.SnapshotFiles {
 	return s.t().Begin(ctx, e)
 }
 
-func (s storedTask) Reuse(e flow.Epoch, files []checkpoint.File) { s.t().Reuse(e, files) }
+func (s *storedTask) Reuse(e flow.Epoch, files []checkpoint.File) { s.t().Reuse(e, files) }
 
 // Staged returns the operator.Staging of each attempt of a job whose checkpoints are in j. Both committers and tasks
 // use it.

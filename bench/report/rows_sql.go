@@ -14,7 +14,7 @@ import (
 var sqlRates = map[string]float64{
 	"q0": 9e6, "q1": 9e6, "q2": 10e6, "q3": 7e6, "q4": 1.2e6, "q5": 3.4e6, "q7": 6e6, "q8": 4.8e6,
 	"q9": 0.6e6, "q10": 2.2e6, "q11": 3e6, "q12": 4.8e6, "q13": 4e6, "q14": 6e6, "q15": 3.2e6, "q16": 0.4e6,
-	"q17": 2e6, "q18": 1.1e6, "q19": 1e6, "q20": 0.8e6, "q21": 1.7e6, "q22": 4e6,
+	"q17": 2.8e6, "q18": 1.1e6, "q19": 1e6, "q20": 0.8e6, "q21": 1.7e6, "q22": 4e6,
 }
 
 // intervals is the length of Weir's runs in checkpoint intervals, which leaves a margin above three checkpoints.

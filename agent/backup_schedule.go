@@ -44,7 +44,7 @@ func (b *clusterBackups) schedule(ctx context.Context) {
 	}
 }
 
-// takeScheduled takes backups until one fails. Its error is never nil.
+// takeScheduled takes backups until one fails, and always returns a non-nil error.
 func (b *clusterBackups) takeScheduled(ctx context.Context, succeeded func()) error {
 	c := b.agent.o.Config.Backup
 	if dir, local := c.Directory(); local {

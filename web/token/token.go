@@ -105,7 +105,7 @@ func CreateWithSCRAM(file, name string, role Role, now, ends time.Time, grants [
 	return create(secret, file, name, role, now, ends, grants, derive)
 }
 
-// CreateFromSecret is like Create for a token without an end, which several servers derive from a secret that they share.
+// CreateFromSecret is like Create for a token that never expires, which several servers derive from a secret that they share.
 func CreateFromSecret(secret [32]byte, file, name string, role Role, now time.Time, grants ...Grant) (string, error) {
 	return create(secret, file, name, role, now, time.Time{}, grants, nil)
 }

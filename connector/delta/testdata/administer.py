@@ -92,3 +92,6 @@ def check() -> None:
 
 
 {"prepare": prepare, "maintain": maintain, "check": check}[step]()
+
+sys.stdout.flush()
+os._exit(0)  # Arrow's threads may abort an orderly exit after a scan of a Delta table.

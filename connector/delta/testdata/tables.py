@@ -46,3 +46,6 @@ elif do == "change":  # of a table that both write
     table.create_checkpoint()
     table.optimize.compact()
     table.vacuum(retention_hours=0, dry_run=False, enforce_retention_duration=False)
+
+sys.stdout.flush()
+os._exit(0)  # Arrow's threads may abort an orderly exit after a scan of a Delta table.

@@ -92,3 +92,6 @@ else:
     t = catalog.load_table("n.t")
     t.update_schema().rename_column(("r", "n"), "renamed").commit()
     t.append(t.scan().to_arrow())
+
+sys.stdout.flush()
+os._exit(0)  # Arrow's threads may abort an orderly exit after a scan of a Delta table.

@@ -2,6 +2,7 @@
 import datetime
 import decimal
 import glob
+import os
 import sys
 
 from deltalake import DeltaTable
@@ -31,3 +32,6 @@ assert delta.metadata().partition_columns == ["city", "at"]
 for condition in [("id", "=", 1), ("city", "=", "a/b"), ("day", "<", datetime.date(1970, 1, 1)), ("little", "<", decimal.Decimal(0))]:
     got = delta.to_pyarrow_table(filters=[condition]).to_pylist()
     assert got == [first], (condition, got)
+
+sys.stdout.flush()
+os._exit(0)  # Arrow's threads may abort an orderly exit after a scan of a Delta table.

@@ -211,16 +211,6 @@ func (l *Log) checkDiskLocked() error {
 	return nil
 }
 
-// quotaUsedLocked excludes the blobs, so that checkpoints cannot block producers. With a bucket, offloading prevents that.
-func (l *Log) quotaUsedLocked() int64 {
-	s := l.mu.state
-	used := s.sealedBytes + s.active.Size
-	if l.o.Bucket == nil {
-		used -= s.blobs.bytes
-	}
-	return used
-}
-
 func (l *Log) measureFreeSpace() {
 	free := l.store.Free()
 	l.inspect(func(*state) { l.mu.free = free })

@@ -14,7 +14,7 @@ const markerObject = "/MARKER"
 var errNoMarker = errors.New("streams.bucket is not the location to which files were offloaded")
 
 // objectDir is the directory of the log's objects.
-func (l *Log) objectDir() string { return fmt.Sprintf("%x", l.ID()) }
+func (l *Log) objectDir() string { return fmt.Sprintf("%x", l.mu.state.id) } // constant after Open
 
 // findMarker returns nil if the marker exists. Its errors wrap ErrBucket.
 func findMarker(ctx context.Context, bucket Bucket, dir string) error {

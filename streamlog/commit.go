@@ -113,11 +113,17 @@ func (l *Log) execute(ctx context.Context, build func(*state) (*command, error))
 	if c == nil || err != nil {
 		return err
 	}
-	commit := l.queueLocked(c)
-	if c.Define != nil || c.Delete != 0 || c.Values != nil && (c.Values.Namespace == storedDefaults || c.Values.Namespace == storedHolds) {
-		l.mu.defining = commit
+	if l.o.Shard != Root && (c.isCopied() || c.Commit != nil) {
+		return errNotRoot
 	}
-	return l.awaitLocked(ctx, commit)
+	if !c.isCopied() {
+		return l.awaitLocked(ctx, l.queueLocked(c))
+	}
+	if err := l.awaitLocked(ctx, l.decideLocked(c)); err != nil {
+		return err
+	}
+	_ = l.awaitCopiesLocked(ctx) // The command has succeeded, and its copies arrive in any case.
+	return nil
 }
 
 // runWriter commits the pending entry whenever there is one. It needs no timer: the operations that arrive during one
@@ -145,6 +151,7 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 	l.mu.Lock()
 	g := l.mu.pending
 	l.mu.pending, l.mu.writing = newGroupCommit(spare), g
+	extentSize := l.quotaPartLocked(l.o.ExtentSize, 8)
 	l.mu.Unlock()
 	g.taken.finish(nil)
 
@@ -154,7 +161,7 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 	if written > 0 {
 		l.extent.entries++
 	}
-	full := g.seal || l.extent.Size()-l.extent.snapshotSize >= l.o.ExtentSize || l.o.ExtentEntries > 0 && l.extent.entries >= l.o.ExtentEntries
+	full := g.seal || l.extent.Size()-l.extent.snapshotSize >= extentSize || l.o.ExtentEntries > 0 && l.extent.entries >= l.o.ExtentEntries
 	if err == nil {
 		l.inspect(func(s *state) {
 			if err = s.apply(position, g.Metadata, (*partition).notify); err == nil {
@@ -164,8 +171,10 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 			}
 			s.active.Size = l.extent.Size()
 			l.mu.writing = nil
+			l.publishStateLocked()
 			full = full || s.activeBatches >= maxExtentBatches
 			if written > 0 {
+				l.noteUse()
 				l.mu.free -= written
 				l.mu.stats.Commits++
 				l.mu.stats.CommitTime += time.Since(started)

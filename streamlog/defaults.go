@@ -67,6 +67,10 @@ func (l *Log) ChangeDefaults(ctx context.Context, set Config, reset []string, dr
 	for name, value := range set {
 		put[name] = []byte(value)
 	}
+	if l.o.Shard != Root {
+		_, err := l.forwardValues(ctx, valuesChange{storedDefaults, put}, "")
+		return err
+	}
 	return l.execute(ctx, func(*state) (*command, error) { return &command{Values: &valuesChange{storedDefaults, put}}, nil })
 }
 

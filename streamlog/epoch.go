@@ -20,7 +20,8 @@ func putNumber(in Namespace, key string, n int64) *valuesChange {
 	return &valuesChange{in, map[string][]byte{key: strconv.AppendInt(nil, n, 10)}}
 }
 
-// CurrentEpoch returns the leader epoch of all partitions (KIP-320). It is 0 until [Log.RaiseEpoch] is called.
+// CurrentEpoch returns the leader epoch of all partitions (KIP-320) or, once the log has spread, this shard's part of
+// [Leader.Epoch]. It is 0 until [Log.RaiseEpoch] is called.
 func (l *Log) CurrentEpoch() (epoch int32) {
 	l.inspect(func(s *state) { epoch = int32(s.number(properties, leaderEpochKey)) })
 	return epoch
@@ -30,6 +31,11 @@ func (l *Log) CurrentEpoch() (epoch int32) {
 // it serves clients, some of which ignore a leader whose epoch has not risen.
 func (l *Log) RaiseEpoch(ctx context.Context, atLeast int32) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
-		return &command{Values: putNumber(properties, leaderEpochKey, max(s.number(properties, leaderEpochKey)+1, int64(atLeast)))}, nil
+		owner := l.ownerLocked()
+		owner.Epoch = max(owner.Epoch+1, atLeast)
+		if s.spread() && s.shard == Root { // Other shards announce their owners.
+			l.decideLocked(&command{Shards: &shardsChange{Owners: []shardOwner{owner}}})
+		}
+		return &command{Values: putNumber(properties, leaderEpochKey, int64(owner.Epoch))}, nil
 	})
 }

@@ -168,8 +168,9 @@ func (l *Log) expireProducersLocked(now int64) {
 	s := l.mu.state
 	cutoff := now - l.o.Limits.ProducerExpiry.Milliseconds()
 	crowded := map[string]int64{}
+	used := l.producersUsedLocked()
 	for token := range s.ledgers.producers.ByToken {
-		if s.ledgers.producers.Excess(l.producersLimit(), token) > 0 {
+		if used.Excess(l.producersLimit(), token) > 0 {
 			crowded[token] = now - crowdedProducerExpiry.Milliseconds()
 		}
 	}

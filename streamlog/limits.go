@@ -109,7 +109,7 @@ func (l *Log) queueValueLocked(in Namespace, key, value string) {
 // Tables reports the use of the tables that clients fill.
 func (l *Log) Tables() (all []tenant.Report) {
 	l.inspect(func(s *state) {
-		all = append(all, s.ledgers.offsets.Report(l.offsetsLimit()), s.ledgers.producers.Report(l.producersLimit()),
+		all = append(all, s.ledgers.offsets.Report(l.offsetsLimit()), l.producersUsedLocked().Report(l.producersLimit()),
 			s.ledgers.txnIDs.Report(l.txnIDsLimit()), s.ledgers.openTxns.Report(l.openTxnsLimit()))
 		all = append(all, tenant.Report{
 			Limit: tenant.Limit{Table: "aborted_transactions", Size: int64(l.o.testing.maxAborted) * abortedCost},

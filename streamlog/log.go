@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/internal/base/gate"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/internal/orders"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -45,6 +46,15 @@ type Log struct {
 	schemaCheck atomic.Pointer[SchemaCheck]
 	// uploads has an element for each large blob that is being written.
 	uploads chan struct{}
+	// handlers has a handler for the name of each [Method].
+	handlers sync.Map
+	// spread and changes follow the state.
+	spread  atomic.Bool
+	changes atomic.Int64
+	// obeying has an element while orders are being applied, and syncs one for each shard that is receiving all definitions.
+	obeying, syncs chan struct{}
+	// used wakes runReports.
+	used chan struct{}
 	// wake tells the writer that there is a pending entry.
 	wake chan struct{}
 	// rolled tells runOffload that an extent has been sealed.
@@ -97,9 +107,19 @@ type Log struct {
 		activeUntil map[string]int64
 		// lastBlob is likewise ahead of the latest id of a blob.
 		lastBlob uint64
+		// queues are likewise ahead of the state's.
+		queues *orders.Queues[partitionID]
+		shards shardShell
+
+		staging stagingShell
+
+		moves moveShell
+
+		cut cutShell
+
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
-		// defining is the latest entry that creates, alters or deletes a stream, or changes its holds.
+		// defining is the latest entry that changes a definition, the placement or a copied value, such as a hold.
 		defining *Commit
 		// failure is set while the journal cannot be written.
 		failure error
@@ -120,14 +140,18 @@ type Log struct {
 }
 
 // Open recovers the log, or creates it. It starts goroutines for writing, maintenance, compaction, transaction
-// timeouts, packing and offloading, which run until Close.
+// timeouts, packing, offloading and the work between shards, which run until Close.
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
 	l := newLog(o)
 	if err := errors.Join(o.Defaults.ValidateDefaults(), l.checkPromises(nil, o.Defaults)); err != nil {
 		return nil, fmt.Errorf("streams.defaults: %w", err)
 	}
-	if err := l.lockAndRecover(); err != nil {
+	err := l.lockAndRecover()
+	if err == nil {
+		err = l.checkShard(o.Shard)
+	}
+	if err != nil {
 		l.stop()
 		return nil, errors.Join(err, l.closeFiles())
 	}
@@ -135,6 +159,7 @@ func Open(o Options) (*Log, error) {
 	l.measureFreeSpace()
 	l.loadClients()
 	l.recoverBlobs()
+	l.startShards()
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
 	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
 	l.goroutines.Go(func() { l.runCompaction(l.ctx) })
@@ -155,6 +180,7 @@ func newLog(o Options) *Log {
 		directories: newCache[*packDirectory](2 * o.IndexCache), indexGrown: make(chan struct{}, 1),
 		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1), txnChanged: make(chan struct{}, 1),
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)), uploads: make(chan struct{}, maxUploads),
+		obeying: make(chan struct{}, 1), syncs: make(chan struct{}, maxSyncs), used: make(chan struct{}, 1),
 	}
 	l.compressors = make(chan *batch.Rewriter, cap(l.decoders))
 	for range cap(l.decoders) {
@@ -183,7 +209,7 @@ func signal(c chan<- struct{}) {
 
 // Close stops the log. Writes that are not yet durable fail with [ErrClosed].
 func (l *Log) Close() error {
-	l.stop()
+	l.inspect(func(*state) { l.stop() }) // With the lock, so that no request adds a goroutine afterwards.
 	l.goroutines.Wait()
 	l.transactions.Lock()
 	defer l.transactions.Unlock()
@@ -205,8 +231,11 @@ func (l *Log) closeFiles() (err error) {
 	return err
 }
 
-// ID returns the random identity that the log received when it was created.
-func (l *Log) ID() [16]byte { return l.mu.state.id } // constant after Open
+// ID returns the random identity that the root received when it was created.
+func (l *Log) ID() (id [16]byte) {
+	l.inspect(func(s *state) { id = s.clusterID() })
+	return id
+}
 
 // Redundant reports whether the log survives the loss of this machine.
 func (l *Log) Redundant() bool { return l.o.Store != nil }

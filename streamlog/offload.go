@@ -87,7 +87,7 @@ func (l *Log) prepareUpload(ctx context.Context) (*file, error) {
 		var plan offloadPlan
 		l.inspect(func(s *state) {
 			wide := l.crowdedLocked() && l.uptime() >= wideSortUptime
-			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, wide, l.shortLocked())
+			plan = s.planOffload(l.quotaPartLocked(l.o.LocalBytes, 4), l.o.ExtentSize, l.mu.free/2, wide, l.shortLocked())
 		})
 		var err error
 		switch {

@@ -83,6 +83,16 @@ type command struct {
 	Values *valuesChange `msgpack:"values,omitempty"`
 	// Blob begins, publishes or removes a blob.
 	Blob *blobChange `msgpack:"blob,omitempty"`
+	// Shards changes the owners of shards, or the placement of partitions.
+	Shards *shardsChange `msgpack:"shards,omitempty"`
+	// Queues adds or removes orders in the root.
+	Queues *queuesChange `msgpack:"queues,omitempty"`
+	// Cursor is the number of the order whose effect precedes it in the entry.
+	Cursor uint64 `msgpack:"cursor,omitempty"`
+	// Staging is a step of a transaction or a commit across shards.
+	Staging *stagingChange `msgpack:"staging,omitempty"`
+	// Move releases or adopts partitions, or changes their closed ranges.
+	Move *moveChange `msgpack:"move,omitempty"`
 	// Swap replaces files.
 	Swap *swap `msgpack:"swap,omitempty"`
 	// Objects records changes to the bucket.
@@ -146,11 +156,7 @@ type seal struct {
 
 func (c *command) encode() []byte {
 	out := bytes.NewBuffer([]byte{kindCommand, 0, 0, 0, 0})
-	encoder := msgpack.NewEncoder(out)
-	encoder.UseCompactInts(true)
-	if err := encoder.Encode(c); err != nil {
-		panic("streamlog: a command has a type that msgpack cannot encode: " + err.Error())
-	}
+	encodeTo(out, c)
 	le.PutUint32(out.Bytes()[1:], uint32(out.Len()-5))
 	return out.Bytes()
 }
@@ -158,19 +164,28 @@ func (c *command) encode() []byte {
 // cutCommand decodes the command at the start of b. The checksum of b is correct, so whatever is unknown in it comes
 // from a later release.
 func cutCommand(b []byte) (c *command, rest []byte, err error) {
-	const remedy = "a later release of Weir has written this file; run that release"
 	if len(b) < 5 || b[0] != kindCommand || int64(le.Uint32(b[1:])) > int64(len(b)-5) {
-		return nil, nil, fmt.Errorf("unknown operation: %s", remedy)
+		return nil, nil, fmt.Errorf("unknown operation: %s", laterRelease)
 	}
 	end := 5 + le.Uint32(b[1:])
-	if err := (unpack.Limits{Depth: 16, Extensions: true}).Check(b[5:end]); err != nil {
-		return nil, nil, fmt.Errorf("%w: %s", err, remedy)
-	}
-	decoder := msgpack.NewDecoder(bytes.NewReader(b[5:end]))
-	decoder.DisallowUnknownFields(true)
 	c = new(command)
-	if err := decoder.Decode(c); err != nil {
-		return nil, nil, fmt.Errorf("%w: %s", err, remedy)
+	if err := decodeStrictly(b[5:end], c); err != nil {
+		return nil, nil, err
 	}
 	return c, b[end:], nil
+}
+
+const laterRelease = "a later release of Weir has written this file; run that release"
+
+// decodeStrictly refuses unknown fields.
+func decodeStrictly(b []byte, v any) error {
+	if err := (unpack.Limits{Depth: 16, Extensions: true}).Check(b); err != nil {
+		return fmt.Errorf("%w: %s", err, laterRelease)
+	}
+	decoder := msgpack.NewDecoder(bytes.NewReader(b))
+	decoder.DisallowUnknownFields(true)
+	if err := decoder.Decode(v); err != nil {
+		return fmt.Errorf("%w: %s", err, laterRelease)
+	}
+	return nil
 }

@@ -30,6 +30,11 @@ var (
 	ErrConflict = errors.New("conflict")
 	// ErrUnavailable means that nothing was written, and that a retry may succeed.
 	ErrUnavailable = errors.New("stream storage cannot accept writes")
+	// ErrNotLeader means that another shard must execute the request, or that its partition is moving. Nothing was written.
+	ErrNotLeader = errors.New("this broker is not the leader")
+	// ErrUnreachable means that another machine has not answered. The outcome of a request to another shard is then
+	// unknown, although the error also wraps ErrUnavailable.
+	ErrUnreachable = journal.ErrUnreachable
 	// ErrClosed means that the log was closed. A write that was in progress may or may not be stored.
 	ErrClosed  = errors.New("stream storage is closed")
 	ErrCorrupt = journal.ErrCorrupt
@@ -56,12 +61,13 @@ const (
 const LeaderEpoch = 0
 
 // Format is the newest format of the files that this release can open.
-const Format = BlobFormat
+const Format = ShardFormat
 
-// The formats that have added packs and blobs.
+// The formats that have added packs, blobs and shards.
 const (
-	PackFormat = 1
-	BlobFormat = 2
+	PackFormat  = 1
+	BlobFormat  = 2
+	ShardFormat = 3
 )
 
 // DefaultIndexMemory is the default of Options.IndexMemory.
@@ -75,7 +81,16 @@ type Options struct {
 	Dir string
 	// FS is the file system. Default: the operating system's.
 	FS vfs.FS
-	// Quota is the total size of the files, in bytes, above which records are rejected. Default: no limit.
+	// Shard is the number of this log. Default: the root.
+	Shard Shard
+	// Peers reaches the other shards. Default: the log cannot spread.
+	Peers Peers
+	// Owner names the agent that opens the log. Other shards learn it after [Log.RaiseEpoch].
+	Owner string
+	// Eligible reports whether the root may give new partitions to a shard. If no shard is eligible, the root takes them.
+	// It must not use the log. Default: true.
+	Eligible func(Shard) bool
+	// Quota is the total size of the files of all shards, in bytes, above which records are rejected. Default: no limit.
 	Quota int64
 	// MinFree is the free disk space, in bytes, below which records are rejected. Deleting data needs some space, for
 	// the journal and for rewriting. Default: 0.
@@ -122,6 +137,7 @@ type Options struct {
 		blockSize             int64
 		pack                  packLimits
 		blobChunk, blobIndex  int64
+		maxQueue              int64
 		manualPacking         bool
 		manualOffload         bool
 	}
@@ -140,6 +156,10 @@ func (o *Options) EnsureDefaults() {
 	if o.MayStoreBlobs == nil {
 		o.MayStoreBlobs = func() bool { return true }
 	}
+	if o.Eligible == nil {
+		o.Eligible = func(Shard) bool { return true }
+	}
+	o.testing.maxQueue = cmp.Or(o.testing.maxQueue, maxQueue)
 	o.testing.blobChunk = cmp.Or(o.testing.blobChunk, BlobChunk)
 	o.testing.blobIndex = cmp.Or(o.testing.blobIndex, 256<<20)
 	// A span takes 120 bytes, twice that in a slice that has just grown, and once more while it is being packed.

@@ -78,7 +78,8 @@ func (l *Log) admitProducerLocked(ctx context.Context, p *partition, id int64) e
 	}
 	key := producerKey(id)
 	ledger := &l.mu.state.ledgers.producers
-	if err := ledger.Admit(l.producersLimit(), tenant.FromContext(ctx), ledger.Growth(key, producerCost)); err != nil {
+	if err := l.producersUsedLocked().Admit(l.producersLimit(), tenant.FromContext(ctx), ledger.Growth(key, producerCost)); err != nil {
+		l.noteUse() // Other shards may have made room since the latest report.
 		return fmt.Errorf("%w: %w; reuse producers instead of creating new ones", ErrUnavailable, err)
 	}
 	l.claimLocked(ctx, producerOwners, key)

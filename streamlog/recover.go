@@ -57,6 +57,7 @@ func (l *Log) recoverFiles() error {
 		number := l.lastFile.Add(1)
 		l.mu.state = newState(fileName(number, extentSuffix))
 		l.mu.state.id = uuid.New()
+		l.mu.state.shard = l.o.Shard
 		l.mu.state.changeValues(putNumber(properties, offsetsExpiryKey, defaultOffsetsExpiry.Milliseconds()))
 		err = l.newExtent(number, l.mu.state.snapshot())()
 	}
@@ -64,6 +65,7 @@ func (l *Log) recoverFiles() error {
 		return err
 	}
 	l.mu.state.active.Size = l.extent.Size()
+	l.loadShards()
 	l.markEnd()
 	l.recordDurable()
 	return l.loadSpans(names)

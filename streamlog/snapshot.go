@@ -17,6 +17,9 @@ type snapshot struct {
 	Values       []valuesChange   `msgpack:"values,omitempty"`
 	Txns         []*txn           `msgpack:"txns,omitempty"`
 	Blobs        *blobSnapshot    `msgpack:"blobs,omitempty"`
+	Shards       *shardSnapshot   `msgpack:"shards,omitempty"`
+	Staging      *stagingSnapshot `msgpack:"staging,omitempty"`
+	Moves        *moveSnapshot    `msgpack:"moves,omitempty"`
 }
 
 type streamSnapshot struct {
@@ -32,7 +35,7 @@ type streamSnapshot struct {
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
 	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced)),
-		Txns: s.txns.commands(), Blobs: s.blobs.snapshot()}
+		Txns: s.txns.commands(), Blobs: s.blobs.snapshot(), Shards: s.snapshotShards(), Staging: s.snapshotStaging(), Moves: s.snapshotMoves()}
 	for _, st := range s.streams {
 		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins,
 			Txns: map[int]partitionTxns{}, Compaction: map[int]compactionState{}}
@@ -87,6 +90,9 @@ func (s *state) restore(from *snapshot) {
 	for _, t := range from.Txns {
 		s.applyTxn(t)
 	}
+	s.restoreShards(from.Shards)
+	s.restoreMoves(from.Moves)
+	s.restoreStaging(from.Staging)
 	s.blobs.restore(from.Blobs)
 	s.swapFiles(&swap{Add: from.Files, Packs: from.Packs})
 	s.changeObjects(&objectsChange{Register: from.Unreferenced})

@@ -36,14 +36,23 @@ type state struct {
 	txns         *txnTable
 	ledgers      ledgers
 	blobs        blobTable
+	// shard is the number of this log.
+	shard   Shard
+	shards  shardState
+	staging stagingState
+	moves   moveState
 	// defaults has those of the options, and a copy of those among the values.
 	defaults Defaults
-	// definitions counts the changes to the set of streams. It is not stored.
+	// definitions counts the changes to the set of streams and to their leaders. It is not stored.
 	definitions int
 	redefined   chan struct{} // see [Log.Redefined]; nil while nobody waits
 	// holdChanges and holdChanged are the same for [Log.AwaitHolds].
 	holdChanges int
 	holdChanged chan struct{}
+	// valueChanges and valuesChanged are the same for each namespace. copiedChanges is the sum for the copied ones.
+	valueChanges  map[Namespace]int
+	valuesChanged map[Namespace]chan struct{}
+	copiedChanges int
 
 	// Totals, for the limits.
 	partitions, spans, markers, aborted, activeBatches int
@@ -80,6 +89,14 @@ type partition struct {
 	txns       partitionTxns
 	compaction compactionState
 	id         partitionID
+	// home is the published placement. During a move, it may disagree with foreign, which means that this log does not lead
+	// the partition. releasing means that a command that sets foreign is in flight.
+	home               placement
+	foreign, releasing bool
+	staging            partitionStaging
+	moves              partitionMoves
+	// traffic is not stored.
+	traffic partitionTraffic
 	// spans include references, are in offset order, and end after Start. Only an unreadable file leaves a gap between them.
 	spans []span
 	// inFlight lists the appends that have offsets but are not yet durable.
@@ -106,13 +123,19 @@ func newState(active string) *state {
 		packs: map[uint64]*file{}, garbage: garbage{}, damaged: map[string]*file{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
 		values: map[Namespace]map[string][]byte{}, usages: map[Namespace]*tenant.Usage{}, txns: newTxnTable(), blobs: newBlobTable(),
+		shards: newShardState(), valueChanges: map[Namespace]int{}, valuesChanged: map[Namespace]chan struct{}{},
 	}
 }
 
 // partition returns nil if the partition's stream or blob was deleted.
 func (s *state) partition(id partitionID) *partition {
-	if id.Stream >= firstBlobStream {
+	switch {
+	case id.Stream >= firstBlobStream:
 		return s.blobs.partition(id)
+	case id.Stream >= firstStagedStream:
+		return s.stagedPartition(id)
+	case id.Stream >= firstClosedStream:
+		return s.closedPartition(id)
 	}
 	if st := s.streams[id.Stream]; st != nil && id.Index >= 0 && id.Index < st.Partitions {
 		return st.partitions[id.Index]
@@ -136,7 +159,7 @@ func (s *state) lookup(name Partition) (*stream, *partition, error) {
 	return st, st.partitions[name.Index], nil
 }
 
-// allPartitions iterates in the order of the partitions' ids, and includes those of blobs.
+// allPartitions iterates in the order of the partitions' ids, and includes the hidden ones.
 func (s *state) allPartitions() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for p := range s.streamPartitions() {
@@ -144,11 +167,13 @@ func (s *state) allPartitions() iter.Seq[*partition] {
 				return
 			}
 		}
-		s.blobs.byID.Ascend(func(b blob) bool { return yield(b.chunks) })
+		if s.closedPartitions(yield) && s.stagedPartitions(yield) {
+			s.blobs.byID.Ascend(func(b blob) bool { return yield(b.chunks) })
+		}
 	}
 }
 
-// streamPartitions is allPartitions without the blobs.
+// streamPartitions is allPartitions without closed ranges, staged batches and blobs.
 func (s *state) streamPartitions() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, number := range slices.Sorted(maps.Keys(s.streams)) {
@@ -201,6 +226,7 @@ func (s *state) applyAppend(p *partition, op appendOp) {
 	p.spans = addBatch(p.spans, p.id, s.active, op.location)
 	s.spans += len(p.spans)
 	p.End, p.AppendTime = op.end(), op.appendTime
+	p.traffic.countWrite(int64(op.size))
 	if len(p.inFlight) > 1 {
 		p.inFlight = p.inFlight[1:]
 	} else {
@@ -244,6 +270,16 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		s.changeValues(c.Values)
 	case c.Blob != nil:
 		s.changeBlob(c.Blob)
+	case c.Shards != nil:
+		s.changeShards(c.Shards)
+	case c.Queues != nil:
+		s.shards.queues.Apply(c.Queues)
+	case c.Cursor != 0:
+		s.shards.cursor = c.Cursor
+	case c.Staging != nil:
+		s.changeStaging(c.Staging, changed)
+	case c.Move != nil:
+		s.changeMoves(c.Move, changed)
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
 	case c.Objects != nil:
@@ -282,7 +318,7 @@ func (s *state) define(d definition) *stream {
 	s.lastStream = max(s.lastStream, d.Number)
 	s.charge(partitionTable, d.Name, int(d.Partitions)-len(st.partitions))
 	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
-		st.partitions = append(st.partitions, &partition{id: partitionID{d.Number, i}})
+		st.partitions = append(st.partitions, &partition{id: partitionID{d.Number, i}, foreign: s.shard != Root})
 		s.partitions++
 	}
 	return st
@@ -293,6 +329,8 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 	if st == nil {
 		return
 	}
+	s.dropStaging(st)
+	s.dropClosed(st)
 	for _, p := range st.partitions {
 		s.dropSpans(p, 0, len(p.spans))
 		s.forgetAborted(p, p.End)

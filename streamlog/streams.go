@@ -3,6 +3,7 @@ package streamlog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -91,6 +92,9 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 	if err := ValidateName(st.Name); err != nil {
 		return Stream{}, err
 	}
+	if l.o.Shard != Root {
+		return createMethod.Call(ctx, l, Root, redefinition{New: st, DryRun: dryRun})
+	}
 	st.ID = uuid.New()
 	return st, l.execute(ctx, func(s *state) (*command, error) {
 		if s.byName[st.Name] != nil {
@@ -103,9 +107,31 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 	})
 }
 
-// Alter atomically changes a stream's settings or adds partitions. The function change must not use the log. With dryRun
-// Alter only validates the result.
+// Alter atomically changes a stream's settings or adds partitions. The function change must not use the log, and may be
+// called again if the stream is spread. With dryRun Alter only validates the result.
 func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*Stream) error) error {
+	if l.o.Shard != Root {
+		return l.forwardAlter(ctx, name, dryRun, change)
+	}
+	err := l.alter(ctx, name, dryRun, change, nil)
+	if !errors.Is(err, errRangesNeeded) {
+		return err
+	}
+	empty := true
+	for i := range l.Leaders(name) {
+		r, err := l.Range(Partition{name, int32(i)})
+		if err != nil {
+			return err
+		}
+		empty = empty && r.Start == r.End
+	}
+	return l.alter(ctx, name, dryRun, change, &empty)
+}
+
+var errRangesNeeded = errors.New("the change depends on the records in other shards")
+
+// alter returns errRangesNeeded if it must know whether the partitions of other shards are empty, and empty is nil.
+func (l *Log) alter(ctx context.Context, name string, dryRun bool, change func(*Stream) error, empty *bool) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
 		st, err := s.named(name)
 		if err != nil {
@@ -115,7 +141,12 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 		if err := change(&next); err != nil {
 			return nil, err
 		}
-		if next.Partitions > st.Partitions && st.hasPlacedKeys(next.Config) {
+		// A mirror has the partitions of its source in any case.
+		movesKeys := next.Partitions > st.Partitions && next.Config.HasPolicy("compact") && next.Config[MirrorSource] == ""
+		if movesKeys && s.spread() && empty == nil {
+			return nil, errRangesNeeded
+		}
+		if movesKeys && (st.hasLocalRecords() || empty != nil && !*empty) {
 			return nil, fmt.Errorf("%w: stream %q is compacted, and more partitions would separate keys from their older records, which "+
 				"could then never be replaced or deleted; copy it to a new stream with more partitions", ErrInvalidPartitions, name)
 		}
@@ -123,11 +154,8 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 	})
 }
 
-// hasPlacedKeys reports whether, with some settings, the stream has keys that must stay in their partitions. A mirror has the
-// partitions of its source in any case.
-func (st *stream) hasPlacedKeys(c Config) bool {
-	return c.HasPolicy("compact") && c[MirrorSource] == "" &&
-		slices.ContainsFunc(st.partitions, func(p *partition) bool { return p.End > p.Start || len(p.inFlight) > 0 })
+func (st *stream) hasLocalRecords() bool {
+	return slices.ContainsFunc(st.partitions, func(p *partition) bool { return !p.foreign && p.End > p.Start || len(p.inFlight) > 0 })
 }
 
 func (l *Log) redefine(ctx context.Context, s *state, d definition, next Stream, dryRun bool) (*command, error) {
@@ -158,6 +186,10 @@ func (l *Log) redefine(ctx context.Context, s *state, d definition, next Stream,
 // Delete deletes a stream, with its records and the offsets of its consumers. It matches both the name and the ID.
 // It waits until the stream has no [Hold], or returns [ErrHeld].
 func (l *Log) Delete(ctx context.Context, target Stream) error {
+	if l.o.Shard != Root {
+		_, err := deleteMethod.Call(ctx, l, Root, target)
+		return err
+	}
 	return l.executeUnheld(ctx, func(s *state) (*command, error) {
 		st, err := s.matching(target)
 		if err != nil {
@@ -170,68 +202,4 @@ func (l *Log) Delete(ctx context.Context, target Stream) error {
 		l.setStreamOwnerLocked(st.Name, "")
 		return &command{Delete: st.Number}, nil
 	})
-}
-
-// DeleteRecords atomically deletes the records before an offset in each of some partitions. It waits until no [Hold] keeps
-// them, or returns [ErrHeld].
-func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) error {
-	if len(before) == 0 {
-		return nil
-	}
-	return l.executeUnheld(ctx, func(s *state) (*command, error) {
-		c := new(command)
-		for name, offset := range before {
-			_, p, err := s.lookup(name)
-			if err != nil {
-				return nil, err
-			}
-			if offset > p.End {
-				return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, name, p.End)
-			}
-			if exported := s.exportedEnd(p); offset > max(exported, p.Start) {
-				return nil, fmt.Errorf("%w: %s has been exported only up to offset %d; wait for the export, or unset %s",
-					ErrConflict, name, exported, IcebergLocation)
-			}
-			c.Trim = append(c.Trim, trim{Partition: p.id, Start: offset})
-		}
-		var held error
-		for _, t := range c.Trim {
-			held = cmp.Or(held, s.checkTruncation(s.partition(t.Partition), t.Start))
-		}
-		return c, held
-	})
-}
-
-// Range holds the offsets of a partition's records: from Start to End, excluding End.
-type Range struct{ Start, End int64 }
-
-// Lag returns the number of records from a committed offset on. A negative offset means that none is committed.
-func (r Range) Lag(committed int64) int64 {
-	if committed < 0 {
-		return 0
-	}
-	return max(r.End-max(committed, r.Start), 0)
-}
-
-// Range returns the offsets of a partition.
-func (l *Log) Range(of Partition) (Range, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, p, err := l.mu.state.lookup(of)
-	if err != nil {
-		return Range{}, err
-	}
-	return Range{p.Start, p.End}, nil
-}
-
-// Size estimates the stored size of a partition's records in bytes. It is 0 for an unknown partition.
-func (l *Log) Size(of Partition) (size int64) {
-	l.inspect(func(s *state) {
-		if _, p, err := s.lookup(of); err == nil {
-			for i := range p.spans {
-				size += p.spans[i].bytesFrom(p.Start)
-			}
-		}
-	})
-	return size
 }

@@ -34,7 +34,8 @@ func (l *Log) Value(in Namespace, key string) (value []byte) {
 }
 
 // PutValues queues an atomic change, in which an empty value deletes its key. Changes are committed in the order of the
-// calls. After an error nothing has been queued; a queued change is committed unless the log closes.
+// calls. After an error nothing has been queued; a queued change is committed unless the log closes. However, a
+// shard forwards changes of the namespaces that it copies from the root, and after [ErrUnreachable] their outcome is unknown.
 func (l *Log) PutValues(ctx context.Context, in Namespace, put map[string][]byte) (*Commit, error) {
 	return l.putValues(ctx, in, put, "")
 }
@@ -46,6 +47,9 @@ func (l *Log) PutOwnedValues(ctx context.Context, in Namespace, put map[string][
 }
 
 func (l *Log) putValues(ctx context.Context, in Namespace, put map[string][]byte, token string) (*Commit, error) {
+	if l.o.Shard != Root && in.copied() {
+		return l.forwardValues(ctx, valuesChange{in, put}, token)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.awaitRoomLocked(ctx); err != nil {
@@ -74,7 +78,11 @@ func (l *Log) putValues(ctx context.Context, in Namespace, put map[string][]byte
 	if len(owners) > 0 {
 		l.queueLocked(&command{Values: &valuesChange{in.owners(), owners}})
 	}
-	return l.queueLocked(&command{Values: &valuesChange{in, put}}), nil
+	c := &command{Values: &valuesChange{in, put}}
+	if in.copied() {
+		return l.afterCopiesLocked(l.decideLocked(c)), nil
+	}
+	return l.queueLocked(c), nil
 }
 
 // valueCost estimates the memory of an entry.
@@ -89,6 +97,7 @@ func (s *state) changeValues(c *valuesChange) {
 	if s.values[c.Namespace] == nil {
 		s.values[c.Namespace] = map[string][]byte{}
 	}
+	s.countValueChange(c.Namespace)
 	stored := s.values[c.Namespace]
 	for key, value := range c.Put {
 		if ledger := s.ledgers.of(c.Namespace); ledger != nil {

@@ -1,0 +1,55 @@
+package streamlog
+
+import "slices"
+
+// copiedNamespaces are those that every broker needs. Only the root changes them, and all shards have a copy. Any other
+// namespace belongs to one log.
+var copiedNamespaces = []Namespace{
+	storedDefaults, storedHolds, "schemas", "client quotas", "ACLs", "SCRAM credentials", "group settings", "exports", "exported offsets",
+}
+
+func (in Namespace) copied() bool { return slices.Contains(copiedNamespaces, in) }
+
+// ValuesVersion returns a number that grows with each change of a namespace while the log is open.
+func (l *Log) ValuesVersion(in Namespace) (version int) {
+	l.inspect(func(s *state) { version = s.valueChanges[in] })
+	return version
+}
+
+// ValuesChanged returns a channel that is closed when a namespace next changes.
+func (l *Log) ValuesChanged(in Namespace) (changed <-chan struct{}) {
+	l.inspect(func(s *state) {
+		if s.valuesChanged[in] == nil {
+			s.valuesChanged[in] = make(chan struct{})
+		}
+		changed = s.valuesChanged[in]
+	})
+	return changed
+}
+
+func (s *state) countValueChange(in Namespace) {
+	s.valueChanges[in]++
+	if in.copied() {
+		s.copiedChanges++
+	}
+	if changed := s.valuesChanged[in]; changed != nil {
+		close(changed)
+		delete(s.valuesChanged, in)
+	}
+}
+
+// afterCopiesLocked returns a commit that ends when the shards have copied a decision.
+func (l *Log) afterCopiesLocked(decided *Commit) *Commit {
+	if !l.mu.state.spread() || l.ctx.Err() != nil {
+		return decided
+	}
+	copied := &Commit{done: make(chan struct{})}
+	l.goroutines.Go(func() {
+		<-decided.done
+		if decided.err == nil {
+			_ = l.AwaitCopies(l.ctx) // If the log closes, the next root delivers the copies.
+		}
+		copied.finish(decided.err)
+	})
+	return copied
+}

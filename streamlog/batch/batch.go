@@ -121,6 +121,9 @@ func (b Batch) Producer() Producer {
 // checksum, so the two together protect every byte.
 func (b Batch) PrefixChecksum() uint32 { return checksum(b[:atAttributes]) }
 
+// LeaderEpoch returns the value that [Batch.Assign] has set.
+func (b Batch) LeaderEpoch() int32 { return int32(be.Uint32(b[atLeaderEpoch:])) }
+
 // Assign sets the offset of the first record, and the leader epoch.
 func (b Batch) Assign(offset int64, leaderEpoch int32) {
 	be.PutUint64(b, uint64(offset))

@@ -30,6 +30,7 @@ func (r *rig) pack() error {
 
 // collectGarbage reviews packs until none is due. With all, each is due, as it is after it has been scrubbed.
 func (r *rig) collectGarbage(all bool) {
+	synctest.Wait() // A roll encodes the state without the lock, because otherwise only the writer changes it.
 	r.inspect(func(s *state) {
 		for id := range s.packs {
 			if all {

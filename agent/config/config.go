@@ -79,7 +79,7 @@ type Listen struct {
 	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
 	// Beam is empty by default if the agent requires tokens, because Beam clients cannot send one.
 	Beam     string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
-	Kafka    string `yaml:"kafka" about:"host:port at which a server serves streams to Kafka clients; empty disables stream storage"`
+	Kafka    string `yaml:"kafka" about:"host:port at which this agent serves streams to Kafka clients, which makes it a broker; on the servers, empty disables stream storage"`
 	Postgres string `yaml:"postgres" about:"host:port at which this agent accepts PostgreSQL clients; empty disables the SQL server"`
 }
 
@@ -116,7 +116,7 @@ type Server struct {
 // TLS is the files of the agent's identity; see weir tls.
 type TLS struct {
 	CA   string `yaml:"ca" about:"file with the certificate of the cluster's CA"`
-	Cert string `yaml:"cert" about:"file with this agent's certificate, which must have the role server or agent"`
+	Cert string `yaml:"cert" about:"file with this agent's certificate, which must have the role server, agent or broker"`
 	Key  string `yaml:"key" about:"file with the private key of this agent's certificate"`
 }
 
@@ -163,7 +163,7 @@ func Default() Config {
 		Listen:  Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
 		Beam:    Beam{Parallelism: 1},
 		Streams: Streams{Storage: StorageLocal, RepairDelay: Duration(5 * time.Minute), Limits: defaultStreamLimits, Expiry: defaultStreamExpiry,
-			Auth: AuthBoth, TLSMinVersion: "1.3",
+			Auth: AuthBoth, TLSMinVersion: "1.3", Spread: true, Balance: defaultStreamBalance,
 			AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20, IndexMemory: 256 << 20},
 		Database:  Database{Memory: 1 << 30, MaxConnections: 1000},
 		Backup:    Backup{Interval: Duration(time.Minute), Retention: Duration(24 * time.Hour)},

@@ -20,7 +20,7 @@ type Streams struct {
 	Buffers    Size   `yaml:"buffers" about:"memory for the requests and responses of Kafka clients"`
 
 	Auth          string   `yaml:"auth" about:"how the clients of listen.kafka authenticate if the agent has TLS and tokens: sasl (a password), mtls (a certificate whose common name is that of a token) or both (any valid certificate, and a password)"`
-	Listeners     []string `yaml:"listeners" about:"further ports for Kafka clients, each as NAME://HOST:PORT?advertise=HOST:PORT&auth=sasl, where both parameters are optional; all servers need the same names"`
+	Listeners     []string `yaml:"listeners" about:"further ports for Kafka clients, each as NAME://HOST:PORT?advertise=HOST:PORT&auth=sasl, where both parameters are optional; all brokers need the same names"`
 	TLSMinVersion string   `yaml:"tls_min_version" about:"oldest version of TLS that Kafka clients may use: 1.2 or 1.3"`
 	TLSCert       string   `yaml:"tls_cert" about:"file with a certificate chain from any CA, which Kafka clients see instead of tls.cert"`
 	TLSKey        string   `yaml:"tls_key" about:"file with the private key of streams.tls_cert"`
@@ -33,12 +33,15 @@ type Streams struct {
 	BucketCache Size   `yaml:"bucket_cache" about:"memory for caching what is read from the bucket"`
 	IndexMemory Size   `yaml:"index_memory" about:"memory for the index of the stream files; the index of older files is read from the disk or the bucket when it is needed"`
 
-	ReplicaPort     int      `yaml:"replica_port" about:"port on the host of listen.rpc at which the leader reaches this agent's replicas; 0 lets the operating system choose"`
+	ReplicaPort     int      `yaml:"replica_port" about:"port on the host of listen.rpc at which the brokers reach this agent and its replicas; 0 lets the operating system choose"`
 	RepairDelay     Duration `yaml:"repair_delay" about:"how long an agent may be down before its replicas are restored on other agents"`
 	UncleanRecovery bool     `yaml:"unclean_recovery" about:"lets a new leader continue with the replicas that it can reach, even if that loses acknowledged records; set it only to recover from a disaster"`
 
-	Limits StreamLimits `yaml:"limits"`
-	Expiry StreamExpiry `yaml:"expiry"`
+	Spread bool `yaml:"spread" about:"lets all brokers serve partitions when the cluster creates its stream storage; otherwise, and with existing storage, the leader serves them all until weir stream spread"`
+
+	Balance StreamBalance `yaml:"balance"`
+	Limits  StreamLimits  `yaml:"limits"`
+	Expiry  StreamExpiry  `yaml:"expiry"`
 }
 
 // The values of streams.storage.
@@ -79,6 +82,7 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 		wrong("streams.index_memory", "%s must be at least %s", s.IndexMemory, minIndexMemory)
 	}
 	s.checkBucket(wrong)
+	s.Balance.check(wrong)
 	s.Limits.check(wrong)
 	s.Expiry.check(wrong)
 }
@@ -88,8 +92,8 @@ func (c *Config) checkStreamStorage(wrong func(key, format string, args ...any))
 	switch local := s.Storage == StorageLocal; {
 	case !local && s.Storage != StorageReplicated && s.Storage != StorageBucket:
 		wrong("streams.storage", "%q must be local, replicated or bucket", s.Storage)
-	case listens && !c.Server.Enabled:
-		wrong("listen.kafka", "only servers accept Kafka clients: use --dev, or set server.enabled")
+	case listens && local && !c.Server.Enabled:
+		wrong("listen.kafka", "only servers can have local streams: set streams.storage as on the servers, use --dev, or set server.enabled")
 	case listens && local && c.Server.BootstrapExpect != 1:
 		wrong("listen.kafka", "streams are not replicated by default, which suits only a single server: "+
 			"set streams.storage to replicated or bucket, or server.bootstrap_expect to 1")

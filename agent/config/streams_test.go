@@ -26,6 +26,8 @@ func TestStreams(t *testing.T) {
 		}, "<nil>"},
 		{func(c *Config) { c.Listen.Kafka, c.Streams.Storage = "", StorageReplicated }, "listen.kafka: any server may become"},
 		{func(c *Config) { c.Streams.Storage = StorageBucket }, "streams.bucket: streams.storage is bucket"},
+		{func(c *Config) { c.Server = Server{} }, "listen.kafka: only servers can have local streams"},
+		{func(c *Config) { c.Streams.Balance.Threshold = 0 }, "streams.balance.threshold: 0 must be"},
 		{func(c *Config) { c.Streams.Storage = "s3" }, "must be local, replicated or bucket"},
 		{func(c *Config) { c.Streams.Advertise = "host1" }, `streams.advertise: "host1" is not host:port`},
 		{func(c *Config) { secure(c, "h:1"); c.Streams.Listeners = []string{"OUT://:2?advertise=h:3&auth=mtls"} }, "<nil>"},

@@ -22,7 +22,9 @@ type Cluster struct {
 	ReplicaTolerance *int `json:"replica_tolerance,omitempty"`
 	// ReplicaProblem is why ReplicaTolerance is 0.
 	ReplicaProblem string `json:"replica_problem,omitempty"`
-	// Nodes lists all servers, and the workers that have a problem, sorted by name.
+	// StreamProblem is why some partitions of streams that are spread have no leader. Tolerance is then 0.
+	StreamProblem string `json:"stream_problem,omitempty"`
+	// Nodes lists all servers and brokers, and the other workers that have a problem, sorted by name.
 	Nodes []Node `json:"nodes"`
 }
 
@@ -43,6 +45,8 @@ type Node struct {
 	ID   api.NodeID `json:"id"`
 	Name string     `json:"name"`
 	Role Role       `json:"role"`
+	// Shards lists the shards of stream storage that a broker owns, if the streams are spread. Shard 0 is the leader's.
+	Shards []int `json:"shards,omitempty"`
 	// Problem is empty if the agent is healthy.
 	Problem string `json:"problem,omitempty"`
 }

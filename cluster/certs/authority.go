@@ -147,7 +147,7 @@ func (a *Authority) Issue(w Wanted, now time.Time) (Pair, error) {
 		}
 	}
 	pair, _, err := sign(template, a.cert, key, a.key)
-	if err != nil || w.Role != Server && w.Role != Agent {
+	if err != nil || w.Role != Server && w.Role != Agent && w.Role != Broker {
 		return pair, err
 	}
 	template.SerialNumber = serial()

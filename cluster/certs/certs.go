@@ -37,26 +37,38 @@ const (
 	Agent    Role = "agent"
 	Executor Role = "executor"
 	Client   Role = "client"
+	// Broker is an agent that may also write stream replicas and serve partitions. Its certificate names the role Agent with a
+	// parameter, so that the programs of jobs, which may be built with an earlier release, accept it. [RoleOf] returns Agent.
+	Broker Role = "broker"
 )
 
 // Roles lists all roles.
-var Roles = []Role{Server, Agent, Executor, Client}
+var Roles = []Role{Server, Agent, Executor, Client, Broker}
 
 // ParseRole validates the name of a role.
 func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(Roles, r) {
 		return r, nil
 	}
-	return "", fmt.Errorf("certs: %q is not a role: it must be one of server, agent, executor, client", s)
+	return "", fmt.Errorf("certs: %q is not a role: it must be one of server, agent, executor, client, broker", s)
 }
 
 // uri returns the URI SAN of a role. job is set only for executors.
 func (r Role) uri(job string) *url.URL {
 	u := &url.URL{Scheme: "weir", Host: "role", Path: "/" + string(r)}
+	if r == Broker {
+		u.Path = "/" + string(Agent)
+		u.RawQuery = "broker=true"
+	}
 	if job != "" {
 		u.RawQuery = url.Values{"job": {job}}.Encode()
 	}
 	return u
+}
+
+// isBroker reports whether a certificate with exactly one role was issued for [Broker].
+func isBroker(c *x509.Certificate) bool {
+	return slices.ContainsFunc(c.URIs, func(u *url.URL) bool { return u.String() == Broker.uri("").String() })
 }
 
 // RoleOf returns the role of a certificate, which must have exactly one.

@@ -129,6 +129,9 @@ func newIdentity(files Files, o Options) *Identity {
 // Role returns the identity's role.
 func (id *Identity) Role() Role { return id.current().role }
 
+// MayBeBroker reports whether the identity is a server's or a broker's.
+func (id *Identity) MayBeBroker() bool { return id.Role() == Server || isBroker(id.current().own.Leaf) }
+
 // ServerConfig returns the configuration of a listener that accepts peers with the given roles.
 func (id *Identity) ServerConfig(allowed ...Role) *tls.Config {
 	return &tls.Config{
@@ -182,7 +185,7 @@ func (id *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, allow
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(allowed, role) {
+	if !slices.Contains(allowed, role) && !(slices.Contains(allowed, Broker) && isBroker(leaf)) {
 		return fmt.Errorf("certs: %q has the role %s, but %s is required", leaf.Subject.CommonName, role, either(allowed))
 	}
 	if own.role == Executor && role == Executor && own.job != job {

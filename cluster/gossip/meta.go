@@ -67,6 +67,8 @@ type Streams struct {
 	// Replica is the address of the member's replicas, and Kafka that of its Kafka port.
 	Replica string `json:"replica,omitempty" msgpack:"p,omitempty"`
 	Kafka   string `json:"kafka,omitempty" msgpack:"k,omitempty"`
+	// PeerPort is the port, on the host of the RPC address, at which the other brokers reach a broker.
+	PeerPort int `json:"peer_port,omitempty" msgpack:"o,omitempty"`
 	// Advertise is what Kafka clients are told instead of Kafka, if it differs.
 	Advertise string `json:"advertise,omitempty" msgpack:"d,omitempty"`
 	// LeaderEpochs means that the server reports the stored leader epoch to Kafka clients, and not always 0.

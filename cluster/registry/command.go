@@ -13,7 +13,7 @@ import (
 
 // Level is the highest level of commands that this release supports. It rises with a new command, and with a new
 // meaning of an old one. A leader must not send a command above the level of the oldest server.
-const Level = OperationsLevel
+const Level = ShardLevel
 
 // Command is a state change to be committed through Raft. Only types of this package implement it.
 type Command interface {
@@ -188,6 +188,14 @@ func newCommand(kind string) Command {
 		return new(ClaimStreams)
 	case "change_streams":
 		return new(ChangeStreams)
+	case "spread_streams":
+		return new(SpreadStreams)
+	case "assign_shard":
+		return new(AssignShard)
+	case "claim_shard":
+		return new(ClaimShard)
+	case "change_shard":
+		return new(ChangeShard)
 	case "import_job":
 		return new(ImportJob)
 	case "import_schedule":

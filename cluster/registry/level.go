@@ -10,10 +10,14 @@ const (
 	StreamLevel = 3
 	// OperationsLevel is the level of removed nodes.
 	OperationsLevel = 4
+	// ShardLevel is the level of streams that are spread over the brokers.
+	ShardLevel = 5
 )
 
 func levelOf(c Command) int {
 	switch c.(type) {
+	case *SpreadStreams, *AssignShard, *ClaimShard, *ChangeShard:
+		return ShardLevel
 	case *ImportJob, *ImportSchedule, *RemoveNode:
 		return OperationsLevel
 	case *PutStorageMove:
@@ -27,6 +31,9 @@ func levelOf(c Command) int {
 }
 
 func (s *state) level() int {
+	if s.shards.spread || len(s.shards.list) > 0 {
+		return ShardLevel
+	}
 	if s.hasRemovedNodes() || s.storage.Move.Revision > 0 {
 		return OperationsLevel
 	}

@@ -20,9 +20,11 @@ const (
 	// MaxSchedules is the number of schedules, and MaxRuns the length of each run history.
 	MaxSchedules = 500
 	MaxRuns      = 100
-	// MaxFragments is the number of records in the stream catalog, and MaxFragment the size of one.
+	// MaxFragments is the number of records in the catalogs of all shards, and MaxFragment the size of one.
 	MaxFragments = 500_000
 	MaxFragment  = 1 << 10
+	// MaxShards counts the shards of stream storage besides the root.
+	MaxShards = 4095
 	// MaxArtifacts counts programs.
 	MaxArtifacts = 1000
 	// MaxVersions counts the versions kept of one job.

@@ -27,6 +27,7 @@ type state struct {
 	storage        Storage
 	streams        StreamCatalog
 	fragments      *btree.BTreeG[Fragment] // nil without a stream catalog
+	shards         shardTable
 
 	specs int // bytes of all versions of all jobs
 	live  int // the number of live allocations
@@ -201,6 +202,7 @@ func (s *state) clone() *state {
 	if s.fragments != nil {
 		c.fragments = s.fragments.Clone()
 	}
+	c.shards = s.shards.clone()
 	c.events = slices.Clone(s.events)
 	return &c
 }

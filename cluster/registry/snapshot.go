@@ -34,6 +34,10 @@ type frame struct {
 	Fragment *Fragment      `json:"fragment,omitempty"`
 	Storage  *Storage       `json:"storage,omitempty"`
 	Events   []Event        `json:"events,omitempty"`
+
+	Spread        bool           `json:"spread,omitempty"`
+	Shard         *Shard         `json:"shard,omitempty"`
+	ShardFragment *shardFragment `json:"shard_fragment,omitempty"`
 }
 
 type snapshotHead struct {
@@ -87,6 +91,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	for f := range (&View{s.s}).Fragments {
 		out.frame(&frame{Fragment: &f})
 	}
+	s.s.shards.writeTo(&out)
 	if s.s.storage.Move.Revision > 0 {
 		out.frame(&frame{Storage: &s.s.storage})
 	}
@@ -278,6 +283,8 @@ func (s *state) add(p *frame, first bool) error {
 		return s.addSchedule(p.Schedule)
 	case p.Streams != nil || p.Fragment != nil:
 		return s.addStreams(p)
+	case p.Spread || p.Shard != nil || p.ShardFragment != nil:
+		return s.addShards(p)
 	case p.Storage != nil:
 		s.storage = *p.Storage
 		return nil

@@ -30,7 +30,7 @@ func (s Storage) DatabasesFor(configured string) string {
 // Storage returns the record of the moves.
 func (v *View) Storage() Storage { return v.s.storage }
 
-// EventStorage is the kind of the event of a switch to another storage.
+// EventStorage is the kind of the events of a switch to another storage, and of a new owner of a shard.
 const EventStorage = "storage"
 
 // PutStorageMove replaces the latest move. It is rejected unless Move has the current revision.

@@ -63,23 +63,34 @@ func (cmd *ChangeStreams) apply(c *change) error {
 	if cmd.Epoch != s.streams.Epoch || s.fragments == nil {
 		return rejectf(ErrConflict, "the stream catalog is at epoch %d, not %d", s.streams.Epoch, cmd.Epoch)
 	}
-	tooLarge := func(f Fragment) bool { return len(f.Record) > MaxFragment }
-	if s.fragments.Len()+len(cmd.Add) > MaxFragments || slices.ContainsFunc(slices.Concat(cmd.Add, cmd.Replace), tooLarge) {
-		return rejectf(ErrLimit, "the stream catalog holds at most %d fragments of %d bytes", MaxFragments, MaxFragment)
+	if err := cmd.checkLimits(s); err != nil {
+		return err
 	}
 	s.streams.Last = max(s.streams.Last, cmd.Last)
+	changeFragments(s.fragments, cmd, func(f Fragment) Fragment { return f })
+	return nil
+}
+
+func (cmd *ChangeStreams) checkLimits(s *state) error {
+	tooLarge := func(f Fragment) bool { return len(f.Record) > MaxFragment }
+	if s.countFragments()+len(cmd.Add) > MaxFragments || slices.ContainsFunc(slices.Concat(cmd.Add, cmd.Replace), tooLarge) {
+		return rejectf(ErrLimit, "the stream catalog holds at most %d fragments of %d bytes", MaxFragments, MaxFragment)
+	}
+	return nil
+}
+
+func changeFragments[T any](tree *btree.BTreeG[T], cmd *ChangeStreams, item func(Fragment) T) {
 	for _, f := range cmd.Replace {
-		if s.fragments.Has(f) {
-			s.fragments.ReplaceOrInsert(f)
+		if tree.Has(item(f)) {
+			tree.ReplaceOrInsert(item(f))
 		}
 	}
 	for _, id := range cmd.Delete {
-		s.fragments.Delete(Fragment{ID: id})
+		tree.Delete(item(Fragment{ID: id}))
 	}
 	for _, f := range cmd.Add {
-		s.fragments.ReplaceOrInsert(f)
+		tree.ReplaceOrInsert(item(f))
 	}
-	return nil
 }
 
 // StreamCatalog returns the header of the stream catalog.

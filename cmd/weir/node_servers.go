@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,7 @@ func newNodeStatusCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show how many failures the cluster tolerates", Args: atMost(0),
 		Long: `Status shows how many more agents may fail without an outage or a loss of data, according to the voters and to the
-stream replicas. It lists all servers, and the workers that have a problem. Check it before you stop a server.`,
+stream replicas. It lists all servers and brokers, and the workers that have a problem. Check it before you stop a server.`,
 		Example: "  weir node status\n  until weir node status --check; do sleep 5; done",
 	}
 	c := addClusterFlags(cmd).formats(cmd)
@@ -44,6 +45,18 @@ func printClusterHealth(w io.Writer, h health.Cluster) {
 	} else if h.ReplicaTolerance != nil {
 		fmt.Fprintf(w, "By stream replicas\t%d\n", *h.ReplicaTolerance)
 	}
+	if h.StreamProblem != "" {
+		fmt.Fprintf(w, "By brokers\t0 (%s)\n", h.StreamProblem)
+	}
+	var owners []string
+	for _, n := range h.Nodes {
+		if len(n.Shards) > 0 {
+			owners = append(owners, fmt.Sprint(n.Name, " ", n.Shards))
+		}
+	}
+	if len(owners) > 0 {
+		fmt.Fprintf(w, "Stream shards\t%s\n", strings.Join(owners, ", "))
+	}
 	fmt.Fprintln(w, "\nID\tNAME\tROLE\tPROBLEM")
 	for _, n := range h.Nodes {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.ID, n.Name, n.Role, dash(n.Problem))
@@ -65,7 +78,7 @@ remove the leader, a server that the quorum needs, or an agent that may have the
 func newNodeLeadCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lead [ID]", Short: "Transfer the leadership to another server", Args: atMost(1),
-		Long: `Lead makes a server the leader, which serves the streams and the writes to the databases. Without an argument, the current
+		Long: `Lead makes a server the leader, which coordinates the streams and serves the writes to the databases. Without an argument, the current
 leader chooses a healthy successor. Jobs keep running.`,
 		Example: "  weir node lead n2\n  weir node lead",
 	}

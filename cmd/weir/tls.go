@@ -73,6 +73,7 @@ func newTLSCertCmd() *cobra.Command {
 
   server  an agent that takes part in Raft
   agent   an agent that is not a server
+  broker  an agent that is not a server, and has listen.kafka; it can read and change all streams
   client  a user or program that calls the HTTP API; it also needs a token
 
 Agents sign the certificates of the executors that they start; each is valid for one job.
@@ -114,7 +115,7 @@ browsers.`,
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", ".", "`DIR` that contains the CA, and receives the new files")
-	cmd.Flags().StringVar(&role, "role", "", "`ROLE` of the certificate: server, agent or client")
+	cmd.Flags().StringVar(&role, "role", "", "`ROLE` of the certificate: server, agent, broker or client")
 	cmd.Flags().StringVar(&name, "name", "", "`NAME` of the host or user")
 	cmd.Flags().StringArrayVar(&hosts, "host", nil, "`HOST` name or IP address; can be repeated")
 	cmd.Flags().StringVar(&ttl, "ttl", "365d", "validity period (`TIME`) of the certificate")

@@ -35,6 +35,8 @@ type Node struct {
 	Leaves bool
 	// Unwritable is true if the agent cannot write to its disk. It is treated as draining if another node can.
 	Unwritable bool
+	// OwnsShards is true if the agent has shards of stream storage to hand over before it is drained.
+	OwnsShards bool
 	// DrainBy is the drain deadline, at which executors are stopped even if they cannot be replaced. Default 0: none.
 	DrainBy int64
 }

@@ -42,6 +42,8 @@
 //  6. The coordinator decides whether its job is running and how it ends. If the coordinator is lost, only it is
 //     replaced; the job's other executors keep running.
 //
+// [ChooseOwners] does the same for the shards of stream storage.
+//
 // Nothing here starts a goroutine, reads a clock or does I/O. Times are Unix microseconds on the leader's clock. If
 // that clock steps back, no wait takes more than twice as long.
 package control

@@ -125,7 +125,7 @@ func (r *evaluation) checkLeases() {
 			continue
 		}
 		r.wakeAt(min(n.Heard, r.c.Now) + r.o.Lease.Microseconds() + 1)
-		if n.Status == api.NodeDraining && running[n.ID] == 0 {
+		if n.Status == api.NodeDraining && running[n.ID] == 0 && !n.OwnsShards {
 			r.setNodeStatus(n, api.NodeDrained, "")
 		}
 	}

@@ -16,10 +16,12 @@ type Heard struct {
 // must list every node, with the start of its term as the heartbeat.
 func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version string) *Cluster {
 	c := &Cluster{Now: now, Version: version}
+	owners := handingOver(v)
 	for _, n := range v.Nodes() {
 		h := heard[n.Info.ID]
 		c.Nodes = append(c.Nodes, &Node{
 			Node: n.Info, Status: n.Status, Heard: h.At, Dead: h.Dead, Leaves: h.Leaves, Unwritable: h.Unwritable, DrainBy: n.DrainBy,
+			OwnsShards: owners[n.Info.ID],
 		})
 	}
 	for _, j := range v.Jobs() {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 
 	"github.com/weirflow/weir/api"
@@ -24,7 +25,10 @@ func (c *Client) PinStreamVersion(ctx context.Context, name string, r streams.Ve
 
 // ReadBatches returns frames of record batches; see [streams.Read]. Jobs use package connector/stream instead.
 func (c *Client) ReadBatches(ctx context.Context, name string, read streams.Read) ([]byte, error) {
-	r := request{method: http.MethodPost, path: streamPath(name, "/read"), repeatable: true}
+	return c.readFrames(ctx, request{method: http.MethodPost, path: streamPath(name, "/read"), repeatable: true}, read)
+}
+
+func (c *Client) readFrames(ctx context.Context, r request, read streams.Read) ([]byte, error) {
 	if err := r.setJSON(read); err != nil {
 		return nil, err
 	}
@@ -44,15 +48,22 @@ func (c *Client) ReadBatches(ctx context.Context, name string, read streams.Read
 // MirrorBatches appends frames to a mirror stream atomically; see [streams.Mirror]. After a timeout or a lost
 // connection, the end offsets reveal the outcome.
 func (c *Client) MirrorBatches(ctx context.Context, name string, m streams.Mirror, frames []byte) error {
-	line, err := json.Marshal(m)
+	return c.sendFrames(ctx, request{method: http.MethodPost, path: streamPath(name, "/mirror")}, m, frames)
+}
+
+// sendFrames sends a line of JSON, and frames after it.
+func (c *Client) sendFrames(ctx context.Context, r request, header any, frames ...[]byte) error {
+	line, err := json.Marshal(header)
 	if err != nil {
 		return fmt.Errorf("client: %w", err)
 	}
 	line = append(line, '\n')
-	r := request{method: http.MethodPost, path: streamPath(name, "/mirror"), kind: "application/octet-stream", size: int64(len(line) + len(frames))}
-	r.body = func() (io.ReadCloser, error) {
-		return io.NopCloser(io.MultiReader(bytes.NewReader(line), bytes.NewReader(frames))), nil
+	r.kind = "application/octet-stream"
+	r.size = int64(len(line))
+	for _, frame := range frames {
+		r.size += int64(len(frame))
 	}
+	r.body = func() (io.ReadCloser, error) { return io.NopCloser(new(append(net.Buffers{line}, frames...))), nil }
 	return c.call(ctx, r, nil, new(api.Done))
 }
 

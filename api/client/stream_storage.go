@@ -21,7 +21,7 @@ func (c *Client) Streams(ctx context.Context, p Page) (streams.List, error) {
 	return get[streams.List](ctx, c, "/v1/streams", p.query())
 }
 
-// Stream returns a stream with the offsets of its partitions.
+// Stream returns a stream with the offsets of its partitions. It fails while one of them is offline.
 func (c *Client) Stream(ctx context.Context, name string) (streams.Info, error) {
 	return get[streams.Info](ctx, c, streamPath(name, ""), nil)
 }

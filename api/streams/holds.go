@@ -29,6 +29,8 @@ type HoldRequest struct {
 // HoldList has the holds of all streams.
 type HoldList struct {
 	Items []Hold `json:"items"`
+	// Offline names the streams whose holds are missing, because the leader of a partition does not answer.
+	Offline []string `json:"offline,omitempty"`
 	// Version changes with the holds.
 	Version string `json:"version"`
 }

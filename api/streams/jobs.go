@@ -81,7 +81,7 @@ type Sink struct {
 }
 
 // Write is one sink's part of an atomic commit. The body of a commit is one line with the JSON array of its writes,
-// followed by their frames. Such a frame has one batch, and its index is the partition.
+// followed by their frames. Such a frame has one batch, and its index is the partition, or else it has the index [UploadIndex].
 type Write struct {
 	Stream string `json:"stream"`
 	ID     string `json:"id"`

@@ -7,7 +7,7 @@ const AddressEnv = "WEIR_ADDRESS"
 type Status struct {
 	// Storage is local, replicated or bucket.
 	Storage string `json:"storage"`
-	// Leader is the name of the server that serves the streams.
+	// Leader is the name of the server that coordinates the streams. Unless they are spread, it also leads all partitions.
 	Leader string `json:"leader"`
 	// Problem is why records are being rejected, if they are.
 	Problem string `json:"problem,omitempty"`
@@ -20,6 +20,15 @@ type Status struct {
 	// Unavailable counts the fragments with no such replica.
 	Unavailable int    `json:"unavailable"`
 	Nodes       []Node `json:"nodes,omitempty"`
+	// Spread means that all brokers lead partitions. Only then are the fields below set.
+	Spread  bool     `json:"spread,omitempty"`
+	Brokers []Broker `json:"brokers,omitempty"`
+	// OfflinePartitions counts the partitions whose leader does not answer.
+	OfflinePartitions int `json:"offline_partitions,omitempty"`
+	// Moves has the moves in progress, and then the recent ones, newest first.
+	Moves []Move `json:"moves,omitempty"`
+	// RelayedBytes is the size of the batches that jobs have read or committed through this coordinator, instead of the partitions' leaders.
+	RelayedBytes int64 `json:"relayed_bytes,omitempty"`
 }
 
 // Node describes an agent that stores replicas.

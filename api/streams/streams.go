@@ -36,6 +36,10 @@ type Info struct {
 	Export *Export `json:"export,omitempty"`
 	// Holds has those of the sources whose rows the stream stores. Lists omit it.
 	Holds []Hold `json:"holds,omitempty"`
+	// OfflinePartitions counts the partitions whose leader does not answer. The totals omit them.
+	OfflinePartitions int `json:"offline_partitions,omitempty"`
+	// Moves has the moves in progress, and then the recent ones, newest first. Only a partial description has it.
+	Moves []Move `json:"moves,omitempty"`
 }
 
 // Export is the progress of a stream's Iceberg table.
@@ -61,6 +65,15 @@ type Range struct {
 	Bytes int64 `json:"bytes"`
 	// Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet.
 	Unstable int64 `json:"unstable,omitempty"`
+	// Leader is the name of the broker that serves the partition. It and the fields below are set only if the streams are spread.
+	Leader string `json:"leader,omitempty"`
+	// LeaderEpoch rises with each move and each failover.
+	LeaderEpoch int32 `json:"leader_epoch,omitempty"`
+	// MovingTo is the name of the next leader during a move.
+	MovingTo string `json:"moving_to,omitempty"`
+	Load     Load   `json:"load,omitzero"`
+	// Error is why the partition is offline. Its offsets and its size are then unknown.
+	Error string `json:"error,omitempty"`
 }
 
 // List is a page of streams, sorted by name.
@@ -95,6 +108,8 @@ type Group struct {
 	Lag int64 `json:"lag"`
 	// Partitions has those with a committed offset or an assignment. Lists omit it.
 	Partitions []GroupPartition `json:"partitions,omitempty"`
+	// OfflinePartitions counts those whose leader does not answer. The lag omits them.
+	OfflinePartitions int `json:"offline_partitions,omitempty"`
 }
 
 // GroupPartition is the progress of a consumer group in a partition.
@@ -108,6 +123,8 @@ type GroupPartition struct {
 	Lag int64 `json:"lag"`
 	// Client is the client id and the host of the member to which the partition is assigned.
 	Client string `json:"client,omitempty"`
+	// Error is why the partition is offline. Its end and the lag are then unknown.
+	Error string `json:"error,omitempty"`
 }
 
 // GroupList holds all consumer groups, sorted by name.

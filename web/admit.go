@@ -48,7 +48,7 @@ func (c *call) admit() error {
 	// If only the leader knows the answer, it also applies the rate limit. The handler of a stream checks the grant again.
 	granted, known := c.may(c.route.grant, c.about)
 	switch {
-	case c.route.unmetered && (granted || !known):
+	case c.route.unmetered && (granted || !known || c.route.grant == ""):
 	case c.route.lookup:
 		if err := c.spend(1); err != nil {
 			return err
@@ -73,12 +73,16 @@ type StoredGrants interface {
 	Allows(token, action, name string) bool
 }
 
-// may reports whether the caller has a permission. Only the server that has the streams open knows that a token lacks one.
+// may reports whether the caller has a permission. Only an agent that has the streams open knows that a token lacks one.
 func (c *call) may(action, name string) (granted, known bool) {
 	if action == "" {
 		return false, true
 	}
-	if inFile := c.who.May(action, name); inFile || c.server.opts.Streams == nil {
+	inFile := c.who.May(action, name)
+	if broker := c.server.opts.Broker; !inFile && broker != nil && c.route.every {
+		return broker.Allows(c.who.Name, action, name)
+	}
+	if inFile || c.server.opts.Streams == nil {
 		return inFile, true
 	}
 	storage, err := c.server.opts.Streams()

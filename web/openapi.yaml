@@ -1062,6 +1062,7 @@ paths:
       description: "Requires a token with the role read."
       parameters:
         - {name: stream, in: path, required: true, schema: {type: string}}
+        - {name: partial, in: query, description: "succeed even if some partitions are offline, and include the stream's moves", schema: {type: boolean}}
       responses:
         "200":
           description: OK
@@ -1270,7 +1271,7 @@ paths:
   /v1/stream-status:
     get:
       operationId: getStreamStatus
-      summary: "Get the leader of the streams and the state of their replicas"
+      summary: "Get the brokers with their load, the moves, and the state of the replicas"
       description: "Requires a token with the role read."
       responses:
         "200":
@@ -1340,6 +1341,91 @@ paths:
         "200":
           description: OK
           content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/stream-spread:
+    post:
+      operationId: spreadStreams
+      summary: "Let all brokers lead partitions; the cluster can then no longer be downgraded"
+      description: "Requires a token with the role admin."
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/reassign:
+    post:
+      operationId: reassignPartitions
+      summary: "Move partitions to another broker, or cancel their moves"
+      description: "Requires a token with the role admin."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamReassignment"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/leaders:
+    get:
+      operationId: getPartitionLeaders
+      summary: "Get the addresses of the brokers that lead a stream's partitions"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamLeaders"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/stream-broker:
+    get:
+      operationId: getBrokerIdentity
+      summary: "Get the id of this broker's agent"
+      security: []
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamIdentity"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/leader-read:
+    post:
+      operationId: readFromLeader
+      summary: "Read record batches of partitions that this broker leads"
+      description: "Requires a token with the role data, or with the grant consume."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+        - {name: shard, in: query, description: "the shard that leads the partitions; required", schema: {type: integer}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamRead"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/upload:
+    post:
+      operationId: uploadBatches
+      summary: "Give this broker record batches that a later commit appends"
+      description: "Requires a token with the role submit, or with the grant produce."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+        - {name: shard, in: query, description: "the shard that leads the partitions; required", schema: {type: integer}}
+      requestBody:
+        required: true
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default:
           $ref: "#/components/responses/Error"
   /v1/database/catalog:
@@ -3510,6 +3596,32 @@ components:
           description: "Cancel abandons the move, unless the copy is already complete."
           type: boolean
       required: [to]
+    StreamBroker:
+      description: "Broker describes an agent that leads partitions."
+      type: object
+      properties:
+        name:
+          type: string
+        id:
+          description: "ID is the broker id that Kafka clients see."
+          type: integer
+        zone:
+          type: string
+        shards:
+          description: "Shards has the numbers of the logs that the broker has open. Shard 0 is that of the coordinator."
+          type: array
+          items: {type: integer}
+        partitions:
+          description: "Partitions is the number of partitions that the broker leads."
+          type: integer
+        load:
+          $ref: "#/components/schemas/StreamLoad"
+        draining:
+          type: boolean
+        problem:
+          description: "Problem is why the broker does not serve its partitions."
+          type: string
+      required: [name, id, shards, partitions, load]
     StreamExport:
       description: "Export is the progress of a stream's Iceberg table."
       type: object
@@ -3576,6 +3688,9 @@ components:
           description: "Partitions has those with a committed offset or an assignment. Lists omit it."
           type: array
           items: {$ref: "#/components/schemas/StreamGroupPartition"}
+        offline_partitions:
+          description: "OfflinePartitions counts those whose leader does not answer. The lag omits them."
+          type: integer
       required: [name, state, members, streams, lag]
     StreamGroupList:
       description: "GroupList holds all consumer groups, sorted by name."
@@ -3603,6 +3718,9 @@ components:
           type: integer
         client:
           description: "Client is the client id and the host of the member to which the partition is assigned."
+          type: string
+        error:
+          description: "Error is why the partition is offline. Its end and the lag are then unknown."
           type: string
       required: [stream, partition, committed, end, lag]
     StreamHeader:
@@ -3648,6 +3766,10 @@ components:
         items:
           type: array
           items: {$ref: "#/components/schemas/StreamHold"}
+        offline:
+          description: "Offline names the streams whose holds are missing, because the leader of a partition does not answer."
+          type: array
+          items: {type: string}
         version:
           description: "Version changes with the holds."
           type: string
@@ -3670,6 +3792,13 @@ components:
         release:
           type: boolean
       required: [name]
+    StreamIdentity:
+      description: "Identity lets a client check that an address leads to the expected broker, before it sends a token there."
+      type: object
+      properties:
+        agent:
+          type: string
+      required: [agent]
     StreamInfo:
       description: "Info describes a stream."
       type: object
@@ -3710,7 +3839,28 @@ components:
           description: "Holds has those of the sources whose rows the stream stores. Lists omit it."
           type: array
           items: {$ref: "#/components/schemas/StreamHold"}
+        offline_partitions:
+          description: "OfflinePartitions counts the partitions whose leader does not answer. The totals omit them."
+          type: integer
+        moves:
+          description: "Moves has the moves in progress, and then the recent ones, newest first. Only a partial description has it."
+          type: array
+          items: {$ref: "#/components/schemas/StreamMove"}
       required: [name, id, partitions, records, bytes, config]
+    StreamLeaders:
+      description: "Leaders tells a job where to read and write the partitions of a stream. It is empty unless the streams are spread, and may be outdated."
+      type: object
+      properties:
+        partitions:
+          description: "Partitions has, for each partition, the index of its element in the list of shards."
+          type: array
+          items: {type: integer}
+        shards:
+          type: array
+          items: {$ref: "#/components/schemas/StreamShard"}
+        relayed:
+          description: "Relayed means that the caller cannot authenticate to other agents, and that the one which has answered reads from the leaders for it."
+          type: boolean
     StreamList:
       description: "List is a page of streams, sorted by name."
       type: object
@@ -3722,6 +3872,17 @@ components:
           description: "Next is the cursor of the next page, if there is one."
           type: string
       required: [items]
+    StreamLoad:
+      description: "Load is the recent traffic of a partition or a broker, per second."
+      type: object
+      properties:
+        bytes_in:
+          type: integer
+        bytes_out:
+          type: integer
+        requests:
+          type: integer
+      required: [bytes_in, bytes_out, requests]
     StreamMarker:
       description: "Marker is a commit marker: it records the latest checkpoint that a sink has written to a stream."
       type: object
@@ -3737,6 +3898,27 @@ components:
           description: "Expendable means that no job will resume from the marker."
           type: boolean
       required: [attempt, checkpoint, run]
+    StreamMove:
+      description: "Move is the reassignment of a partition from one broker to another. It copies no records."
+      type: object
+      properties:
+        stream:
+          type: string
+        partition:
+          type: integer
+        from:
+          type: string
+        to:
+          type: string
+        started_ms:
+          description: "StartedMillis is 0 if the move began under an earlier coordinator."
+          type: integer
+        finished:
+          type: boolean
+        pause_ms:
+          description: "PauseMillis is how long the partition of a finished move accepted no writes."
+          type: integer
+      required: [stream, partition, from, to]
     StreamNode:
       description: "Node describes an agent that stores replicas."
       type: object
@@ -3805,6 +3987,20 @@ components:
         unstable:
           description: "Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet."
           type: integer
+        leader:
+          description: "Leader is the name of the broker that serves the partition. It and the fields below are set only if the streams are spread."
+          type: string
+        leader_epoch:
+          description: "LeaderEpoch rises with each move and each failover."
+          type: integer
+        moving_to:
+          description: "MovingTo is the name of the next leader during a move."
+          type: string
+        load:
+          $ref: "#/components/schemas/StreamLoad"
+        error:
+          description: "Error is why the partition is offline. Its offsets and its size are then unknown."
+          type: string
       required: [partition, start, end, bytes]
     StreamRead:
       description: "Read requests record batches. The response has a frame for each split that has records, with the split's index. The first and last batches may exceed the split. An empty frame means that the response had no room for the records."
@@ -3824,6 +4020,23 @@ components:
           description: "SplitBytes is the size after which no batch is added for a split. By default, the splits share 8 MiB."
           type: integer
       required: [id, splits]
+    StreamReassignment:
+      description: "Reassignment is a request to move partitions to a broker."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If it is set, the request fails for a later stream with the same name."
+          type: string
+        partitions:
+          description: "Partitions defaults to all partitions of the stream."
+          type: array
+          items: {type: integer}
+        broker:
+          description: "Broker is the name or the broker id of the new leader."
+          type: string
+        cancel:
+          description: "Cancel, instead of a broker, cancels the moves of the partitions that are in progress."
+          type: boolean
     StreamRecord:
       description: "Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent."
       type: object
@@ -3850,6 +4063,20 @@ components:
         headers:
           type: array
           items: {$ref: "#/components/schemas/StreamHeader"}
+    StreamShard:
+      description: "Shard says which broker has a log open. Only the number is set while none has."
+      type: object
+      properties:
+        number:
+          type: integer
+        broker:
+          type: string
+        agent:
+          description: "Agent is the id of the broker's agent, and URL the address of its HTTP API."
+          type: string
+        url:
+          type: string
+      required: [number]
     StreamSink:
       description: "Sink describes a sink that has written to a stream."
       type: object
@@ -3907,7 +4134,7 @@ components:
           description: "Storage is local, replicated or bucket."
           type: string
         leader:
-          description: "Leader is the name of the server that serves the streams."
+          description: "Leader is the name of the server that coordinates the streams. Unless they are spread, it also leads all partitions."
           type: string
         problem:
           description: "Problem is why records are being rejected, if they are."
@@ -3928,6 +4155,22 @@ components:
         nodes:
           type: array
           items: {$ref: "#/components/schemas/StreamNode"}
+        spread:
+          description: "Spread means that all brokers lead partitions. Only then are the fields below set."
+          type: boolean
+        brokers:
+          type: array
+          items: {$ref: "#/components/schemas/StreamBroker"}
+        offline_partitions:
+          description: "OfflinePartitions counts the partitions whose leader does not answer."
+          type: integer
+        moves:
+          description: "Moves has the moves in progress, and then the recent ones, newest first."
+          type: array
+          items: {$ref: "#/components/schemas/StreamMove"}
+        relayed_bytes:
+          description: "RelayedBytes is the size of the batches that jobs have read or committed through this coordinator, instead of the partitions' leaders."
+          type: integer
       required: [storage, leader, fragments, under_replicated, unavailable]
     StreamVersion:
       description: "Version is the retained part of what a stream contained at one moment."

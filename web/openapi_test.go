@@ -59,7 +59,7 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s %s: no id of its own, or no summary", r.method, r.path)
 		}
 		seen[r.id] = true
-		if r.role == "" && r.id != "health" && r.id != "openapi" && r.id != "logIn" {
+		if r.role == "" && r.id != "health" && r.id != "openapi" && r.id != "logIn" && r.id != "getBrokerIdentity" {
 			t.Errorf("%s %s: everybody may", r.method, r.path)
 		}
 		// They show memory, what users did, and secrets' names.

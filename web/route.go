@@ -39,7 +39,7 @@ type route struct {
 	reads bool
 	// lookup says that keys are counted, not requests.
 	lookup bool
-	// unmetered exempts a caller who has the grant from the limit on the rate of requests.
+	// unmetered exempts a caller who has the grant, if the route has one, from the limit on the rate of requests.
 	unmetered bool
 	// registry marks the routes of the schema registry, which has its own parameters and its own form of errors.
 	registry bool
@@ -258,7 +258,7 @@ var routes = []route{
 }
 
 func init() {
-	routes = slices.Concat(routes, moveRoutes, backupRoutes, storageRoutes, databaseRoutes, inspectRoutes)
+	routes = slices.Concat(routes, moveRoutes, backupRoutes, storageRoutes, brokerRoutes, databaseRoutes, inspectRoutes)
 	for i := range routes {
 		if r := &routes[i]; r.method == http.MethodGet && !r.local {
 			r.query = with(r.query, []param{staleRead})

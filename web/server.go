@@ -58,6 +58,8 @@ type Options struct {
 	// Streams returns the stream storage, or the reason why this server does not serve it. In that case a follower
 	// forwards the request. It is nil if the server has no stream storage.
 	Streams func() (Streams, error)
+	// Broker serves the partitions that this agent leads. It is nil if the agent is not a broker.
+	Broker Broker
 	// Storage is the storage at weir://. It is nil if this server has none.
 	Storage ClusterStorage
 	// Database is the SQL server. It is nil if this server has none.
@@ -134,17 +136,17 @@ type Server struct {
 	sessions semaphore
 	lookups  lookupCounts
 
-	produces, fetches, searches, backups, reads, commits, largeCommits semaphore
+	produces, fetches, searches, backups, reads, commits, largeCommits, batchUploads semaphore
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
-// server: it shows what goes on in itself, and nothing else.
+// server: it shows what goes on in itself, and serves the partitions that it leads.
 func New(b Backend, o Options) *Server {
 	o.EnsureDefaults()
 	s := &Server{backend: b, opts: o, mux: http.NewServeMux(), sites: http.NewCrossOriginProtection(),
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
 		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads), sessions: make(semaphore, maxSessions),
-		searches: make(semaphore, maxSearches),
+		searches: make(semaphore, maxSearches), batchUploads: make(semaphore, maxJobTransfers),
 		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups),
 		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers), largeCommits: make(semaphore, maxTransfers)}
 	for i := range routes {

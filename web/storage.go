@@ -56,7 +56,8 @@ var storageRoutes = []route{
 	{method: "GET", path: "/v1/streams", id: "listStreams", summary: "List the stored streams", role: token.Read, local: true,
 		query: paging, response: streams.List{}, handle: stored(listStreams)},
 	{method: "GET", path: "/v1/streams/{stream}", id: "getStream", summary: "Get a stream and the offsets of its partitions", role: token.Read, local: true,
-		response: streams.Info{}, handle: stored(func(s Streams, c *call) (any, error) { return s.Describe(c.about) })},
+		query:    []param{{"partial", boolean, "succeed even if some partitions are offline, and include the stream's moves"}},
+		response: streams.Info{}, handle: stored(describeStream)},
 	{method: "POST", path: "/v1/streams/{stream}", id: "createStream", summary: "Create a stream", role: token.Submit, grant: "create", local: true,
 		request: streams.Spec{}, response: streams.Info{}, handle: changeStream(Streams.Create)},
 	{method: "DELETE", path: "/v1/streams/{stream}", id: "deleteStream", summary: "Delete a stream, with its records and committed offsets",
@@ -87,7 +88,7 @@ var storageRoutes = []route{
 		role: token.Admin, grant: "manage", local: true, request: streams.HoldRequest{}, response: streams.Info{}, handle: changeStream(holdStream)},
 	{method: "GET", path: "/v1/stream-holds", id: "listStreamHolds", summary: "List the holds of all streams, or wait for a change", role: token.Read, local: true,
 		query: []param{{"after", text, "wait for up to 20 seconds while the holds have this version"}}, response: streams.HoldList{}, handle: stored(listHolds)},
-	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the leader of the streams and the state of their replicas", role: token.Read, local: true,
+	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the brokers with their load, the moves, and the state of the replicas", role: token.Read, local: true,
 		response: streams.Status{}, handle: stored(func(s Streams, c *call) (any, error) { return s.Status(c.ctx) })},
 
 	{method: "GET", path: "/v1/consumer-groups", id: "listConsumerGroups", summary: "List the consumer groups with their lag", role: token.Read, local: true,

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// maxJobTransfers is the number of reads, and of commits, that hold batches in memory.
+	// maxJobTransfers is the number of reads, of uploads, and of commits that hold batches in memory.
 	maxJobTransfers = 8
 	commitLimit     = 24 * time.Hour
 	// Small commits need no slot, and large ones have their own, so that they do not delay those of other streams.
@@ -25,11 +26,11 @@ const (
 	maxWrites = 256 << 10
 	// maxRead is the size of a read request, which may name every partition.
 	maxRead = 8 << 20
-	// maxMirror is the size of a request of a mirror. It has room for a batch of the maximum size.
-	maxMirror = 24 << 20
+	// maxFrames is the size of a request of a mirror, or of an upload. It has room for a batch of the maximum size.
+	maxFrames = 24 << 20
 )
 
-var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func pinVersion(s Streams, c *call) (any, error) {
 	var request streams.VersionRequest
@@ -39,10 +40,18 @@ func pinVersion(s Streams, c *call) (any, error) {
 	return s.Version(c.ctx, c.about, request)
 }
 
-func readBatches(s Streams, c *call) (_ any, err error) {
+// batchReader is the part of [Streams] that a shard has too.
+type batchReader interface {
+	Await(ctx context.Context, name string, r streams.Fetch) error
+	Read(ctx context.Context, dst []byte, name string, r streams.Read) ([]byte, error)
+}
+
+func readBatches(s Streams, c *call) (any, error) { return nil, c.sendBatches(s) }
+
+func (c *call) sendBatches(s batchReader) (err error) {
 	var request streams.Read
 	if err := c.decode(http.MaxBytesReader(c.w, c.r.Body, maxRead), &request); err != nil {
-		return nil, err
+		return err
 	}
 	fetch := streams.Fetch{ID: request.ID, WaitMillis: request.WaitMillis}
 	named := map[int32]bool{}
@@ -53,17 +62,17 @@ func readBatches(s Streams, c *call) (_ any, err error) {
 		}
 	}
 	if err := c.awaitRecords(s, fetch, c.server.reads); err != nil {
-		return nil, err
+		return err
 	}
 	defer c.server.reads.free()
-	frames := readBuffers.Get().(*[]byte)
-	defer readBuffers.Put(frames)
+	frames := frameBuffers.Get().(*[]byte)
+	defer frameBuffers.Put(frames)
 	if *frames, err = s.Read(c.ctx, (*frames)[:0], c.about, request); err == nil {
 		c.w.Header().Set("Content-Type", "application/octet-stream")
 		c.w.Header().Set("Content-Length", strconv.Itoa(len(*frames)))
 		_, _ = c.w.Write(*frames) // the client notices an incomplete response
 	}
-	return nil, err
+	return err
 }
 
 func commitBatches(s Streams, c *call) (any, error) {
@@ -99,9 +108,16 @@ func commitBatches(s Streams, c *call) (any, error) {
 	return api.Done{Message: "committed"}, s.Commit(c.ctx, writes, body)
 }
 
+func (c *call) checkFramesLength() error {
+	if c.r.ContentLength < 0 || c.r.ContentLength > maxFrames {
+		return api.Errorf(api.CodeTooLarge, "the request must declare its length, of at most %d bytes", maxFrames)
+	}
+	return nil
+}
+
 func mirrorBatches(s Streams, c *call) (any, error) {
-	if c.r.ContentLength < 0 || c.r.ContentLength > maxMirror {
-		return nil, api.Errorf(api.CodeTooLarge, "the request must declare its length, of at most %d bytes", maxMirror)
+	if err := c.checkFramesLength(); err != nil {
+		return nil, err
 	}
 	if err := c.await(c.server.largeCommits); err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func countCommas(data []byte) (n int) {
 }
 
 // awaitRecords waits for records, and only then takes a slot of a semaphore.
-func (c *call) awaitRecords(s Streams, request streams.Fetch, slots semaphore) error {
+func (c *call) awaitRecords(s batchReader, request streams.Fetch, slots semaphore) error {
 	if request.WaitMillis < 0 || request.WaitMillis > streams.MaxWaitMillis {
 		return invalid("wait_ms %d must be from 0 to %d", request.WaitMillis, streams.MaxWaitMillis)
 	}

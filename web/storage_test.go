@@ -53,8 +53,9 @@ func TestStreamGrants(t *testing.T) {
 	needs := map[string]token.Grant{
 		"POST streams/NAME": "create:a*", "POST streams/NAME/produce": "produce:a*", "POST streams/NAME/fetch": "consume:a*",
 		"POST streams/NAME/version": "consume:a*", "POST streams/NAME/read": "consume:a*", "POST streams/NAME/commit": "produce:a*",
-		"POST streams/NAME/search": "consume:a*",
-		"DELETE streams/NAME":      "manage:a*", "POST streams/NAME/alter": "manage:a*", "POST streams/NAME/truncate": "manage:a*",
+		"POST streams/NAME/search": "consume:a*", "POST streams/NAME/leader-read": "consume:a*", "POST streams/NAME/upload": "produce:a*",
+		"POST streams/NAME/reassign": "", "POST stream-spread": "",
+		"DELETE streams/NAME": "manage:a*", "POST streams/NAME/alter": "manage:a*", "POST streams/NAME/truncate": "manage:a*",
 		"DELETE consumer-group?group=NAME": "group:a*", "POST consumer-group/reset?group=NAME": "group:a*", "GET stream-backup": "",
 	}
 	for _, grant := range []token.Grant{"create:a*", "produce:a*", "consume:a*", "manage:a*", "group:a*"} {

@@ -18,6 +18,9 @@
 // The type state is the pure core. It changes only by applying durable journal entries, with the same code during
 // operation and recovery. [Log] is the shell that writes the entries.
 //
+// A cluster has one Log for each broker, called a [Shard]. The root makes all decisions, and directs the others with orders,
+// which orders.go explains. docs/internals/stream-shards.md has the invariants that hold between shards.
+//
 // Invariants:
 //
 //  1. A record is neither acknowledged nor readable before it is durable. It then keeps its offset and its bytes until
@@ -29,8 +32,8 @@
 //  5. A file is deleted only if the durable state does not refer to it, even through a pack, and no backup has pinned it.
 //  6. An offloaded file leaves the disk only after its object has been read back. An object is deleted only if the
 //     journal lists it as unreferenced.
-//  7. One entry has the outcome of a producer's transaction, all its markers and its offsets. A committed read returns no
-//     undecided record, and identifies the aborted ones.
+//  7. One entry has the outcome of a producer's transaction, its offsets, and its markers or the orders for them. A committed
+//     read returns no undecided record, and identifies the aborted ones.
 //  8. Compaction keeps the latest committed record of each key, unless that is an expired tombstone. A record that it has
 //     removed never returns.
 //  9. No committed record is deleted or compacted while a [Hold] keeps it.

@@ -17,7 +17,7 @@ func (l *Log) runCompaction(ctx context.Context) {
 }
 
 // Compact compacts the partitions that are due. If there are many aborted transactions, it also removes their records from
-// other partitions. The log calls it periodically.
+// other partitions, and it merges the closed ranges of those that have too many. The log calls it periodically.
 func (l *Log) Compact(ctx context.Context) (err error) {
 	l.compacting.Lock()
 	defer l.compacting.Unlock()
@@ -53,16 +53,24 @@ func (l *Log) Compact(ctx context.Context) (err error) {
 			continue
 		}
 		c.out.release()
-		if !errors.Is(failure, ErrNotFound) && !errors.Is(failure, ErrOutOfRange) && !errors.Is(failure, errReplaced) { // deleted meanwhile
+		if !isOvertaken(failure) {
 			plan.partition.compactionFailed, err = time.Now(), cmp.Or(err, fmt.Errorf("compacting %s: %w", plan.name, failure))
 		}
 	}
-	return errors.Join(err, c.out.commit(ctx))
+	if failure := c.out.commit(ctx); !isOvertaken(failure) {
+		err = errors.Join(err, failure)
+	}
+	return err
+}
+
+// isOvertaken reports whether compaction has ended because its records were deleted, or their partition has moved.
+func isOvertaken(err error) bool {
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrOutOfRange) || errors.Is(err, errReplaced) || errors.Is(err, ErrNotLeader)
 }
 
 func (l *Log) planCompactionLocked(p *partition) (compactionPlan, bool) {
 	s := l.mu.state
-	if s.partition(p.id) == nil {
+	if s.partition(p.id) == nil || !p.leads() {
 		return compactionPlan{}, false
 	}
 	now, _ := l.clock.read()
@@ -104,7 +112,7 @@ func (c *compactor) compact(ctx context.Context, p *partition) error {
 		if err != nil || pass.byKey && pass.dirty.Start == pass.dirty.End && pass.expired == 0 {
 			return err
 		}
-		if err := pass.rewrite(ctx); err != nil || !full {
+		if err := pass.rewrite(ctx); err != nil || !full && !pass.merges {
 			return err
 		}
 		if err := c.out.commit(ctx); err != nil {
@@ -160,7 +168,10 @@ func (p *compactionPass) rewrite(ctx context.Context) error {
 			return err
 		}
 		step := compactionStep{Partition: p.partition.id, Range: rewrittenRange{Start: done.Start, End: done.End}, Horizon: p.horizon,
-			Purged: min(done.End, p.dirty.End)}
+			tenure: p.cursor.tenure}
+		if !p.merges {
+			step.Purged = min(done.End, p.dirty.End)
+		}
 		if next = done.End; next >= p.dirty.End && p.byKey {
 			step.Clean, step.Expired = p.dirty.End, p.expired
 			if p.tombstones {
@@ -182,7 +193,7 @@ func (p *compactionPass) cutReferences(done Range) error {
 		start = p.partition.Start
 		from, to := overlapping(p.partition.spans, done)
 		for _, s := range p.partition.spans[from:to] {
-			if s.isReference() && (max(s.Start, start) < done.Start || s.End > done.End) {
+			if s.pack != 0 && (max(s.Start, start) < done.Start || s.End > done.End) {
 				partial = append(partial, s)
 			}
 		}
@@ -240,7 +251,7 @@ func (p *compactionPass) rewriteBatch(ctx context.Context, f *file, at location,
 	b, err := p.read(ctx, f, at)
 	switch {
 	case err != nil, indexed && latest == b.Count(), last && b.Control():
-	case later: // It may begin an open transaction, and committed reads must get that far.
+	case later, p.merges: // It may begin an open transaction, and committed reads must get that far.
 		err = p.out.coverRemoved()
 	case b.Control(), p.cursor.aborted.contain(b):
 		b = nil

@@ -45,6 +45,8 @@ type compactionStep struct {
 	Clean          int64 `msgpack:"clean,omitempty"`
 	Expired        int64 `msgpack:"expired,omitempty"`
 	TombstonesTime int64 `msgpack:"tombstones_time,omitempty"`
+	// tenure is that of the partition when the pass began. It is not stored.
+	tenure uint64
 }
 
 func (s *state) applyCompaction(step compactionStep) {
@@ -53,6 +55,7 @@ func (s *state) applyCompaction(step compactionStep) {
 		return
 	}
 	s.forgetAborted(p, step.Purged)
+	s.takeOver(p, Range{step.Range.Start, step.Range.End})
 	from, to := overlapping(p.spans, Range{step.Range.Start, step.Range.End})
 	s.dropSpans(p, from, to)
 	p.compactions++
@@ -74,9 +77,10 @@ func (s *state) applyCompaction(step compactionStep) {
 	c.Rewritten = slices.Concat(before, []rewrittenRange{step.Range}, after)
 }
 
-// outdates reports whether compaction has replaced any of the offsets that a file has.
-func (c *compactionState) outdates(file uint64, offsets Range) bool {
-	return slices.ContainsFunc(c.Rewritten, func(r rewrittenRange) bool { return file < r.File && r.Start < offsets.End && offsets.Start < r.End })
+// isRewritten reports whether compaction may have replaced the batch at an offset.
+func (p *partition) isRewritten(offset int64) bool {
+	return offset < p.moves.Rewritten ||
+		slices.ContainsFunc(p.compaction.Rewritten, func(r rewrittenRange) bool { return r.Start <= offset && offset < r.End })
 }
 
 // compactionPlan is one pass over a partition. It indexes the keys in the dirty range, and then rewrites the batches from
@@ -92,6 +96,8 @@ type compactionPlan struct {
 	expired int64
 	// byKey is false if the pass removes only aborted records and transaction markers. Its dirty range is then empty.
 	byKey bool
+	// merges means that the pass removes nothing, and only copies closed ranges. Its dirty range is empty too.
+	merges bool
 	// sealFirst means that the pass is due because of records in the active extent.
 	sealFirst bool
 }
@@ -99,6 +105,9 @@ type compactionPlan struct {
 // planCompaction reports whether a partition is due. purge asks for the removal of its aborted records.
 func (s *state) planCompaction(p *partition, now int64, purge bool) (plan compactionPlan, due bool) {
 	st := s.streams[p.id.Stream]
+	if merged := s.planMerge(p); !merged.isEmpty() {
+		return compactionPlan{name: s.nameOf(p.id), partition: p, start: merged.Start, dirty: Range{merged.End, merged.End}, merges: true}, true
+	}
 	if purge = purge && len(p.txns.Aborted) > 0; !st.policy.compacts && !purge {
 		return plan, false
 	}
@@ -140,7 +149,9 @@ func (s *state) isDirty(p *partition, policy policy, horizon, now int64) (due, i
 			break
 		}
 		if sp.file == s.active && !inActive {
-			if inActive = sp.Bytes >= policy.segmentBytes || now-sp.FirstAppend >= min(policy.segmentMillis, policy.maxCompactionLag); !inActive {
+			precedesClosed := len(p.moves.elsewhereFrom(sp.End)) > 0 // It must not keep those ranges from being compacted.
+			inActive = precedesClosed || sp.Bytes >= policy.segmentBytes || now-sp.FirstAppend >= min(policy.segmentMillis, policy.maxCompactionLag)
+			if !inActive {
 				break
 			}
 		}

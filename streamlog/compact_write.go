@@ -108,6 +108,9 @@ func (w *compactionWriter) commit(ctx context.Context) error {
 	return l.execute(context.WithoutCancel(ctx), func(s *state) (*command, error) { // maintenance must wait for the outcome
 		for i := range w.steps {
 			step := &w.steps[i]
+			if p := s.partition(step.Partition); p != nil && (!p.leads() || p.moves.Tenure != step.tenure) {
+				return nil, ErrNotLeader // The segments have the batches of all steps, so none can be committed.
+			}
 			if st := s.streams[step.Partition.Stream]; st != nil && !st.policy.compacts && step.Horizon != 0 {
 				return nil, fmt.Errorf("%w: the cleanup.policy of stream %q has changed", ErrConflict, st.Name)
 			} else if step.TombstonesTime != 0 {

@@ -51,18 +51,6 @@ func (l *Log) SetExported(of Stream, ends []int64) {
 	})
 }
 
-// ExportLag returns the number of stable offsets that are not known to be exported.
-func (l *Log) ExportLag(of Stream) (lag int64) {
-	l.inspect(func(s *state) {
-		if st, err := s.matching(of); err == nil {
-			for _, p := range st.partitions {
-				lag += Range{p.Start, p.stable()}.Lag(p.exported)
-			}
-		}
-	})
-	return lag
-}
-
 // Redefined returns a channel that is closed when a stream is next created, altered or deleted.
 func (l *Log) Redefined() (changed <-chan struct{}) {
 	l.inspect(func(s *state) {

@@ -42,11 +42,14 @@ type Hold struct {
 	Starts []int64 `json:"starts"`
 }
 
-func (h Hold) start(p *partition) int64 {
+func (h Hold) start(p *partition) (start int64) {
 	if int(p.id.Index) < len(h.Starts) {
-		return max(h.Starts[p.id.Index], p.Start)
+		start = h.Starts[p.id.Index]
 	}
-	return p.Start
+	if p.foreign { // Only the leader knows where the partition starts.
+		return max(start, 0)
+	}
+	return max(start, p.Start)
 }
 
 // HoldStatus is a hold, with what its stream asks of the holder.
@@ -116,50 +119,91 @@ func (st *stream) refusesHolds(now int64) bool {
 	return st.policy.compacts || now < st.unheldUntil || slices.ContainsFunc(st.partitions, func(p *partition) bool { return p.compactingUntil > 0 })
 }
 
+// holdStatus omits what only the leaders of the partitions know.
 func (st *stream) holdStatus(h Hold, now int64) HoldStatus {
 	status := HoldStatus{Hold: Hold{Name: h.Name, Holder: h.Holder}, WantsAll: st.refusesHolds(now)}
 	for _, p := range st.partitions {
-		wanted := max(h.start(p), p.expired, p.truncating)
-		// A reader may have fetched records that an earlier policy has compacted since.
-		if rewritten := p.compaction.Rewritten; p.compaction.Horizon > 0 && len(rewritten) > 0 {
-			wanted = max(wanted, rewritten[len(rewritten)-1].End)
-		}
 		status.Starts = append(status.Starts, h.start(p))
-		status.Wanted = append(status.Wanted, wanted)
+		status.Wanted = append(status.Wanted, max(h.start(p), p.truncating))
 	}
 	return status
 }
 
-// Holds returns the durable holds of a stream, sorted by name.
-func (l *Log) Holds(of Stream) (all []HoldStatus) {
+// DescribeHolds returns the durable holds of a stream, sorted by name. It asks the leaders of the partitions after they have
+// received the holds and all earlier deletions, so the records from each start on are safe. Only the root has this method.
+func (l *Log) DescribeHolds(ctx context.Context, of Stream) (all []HoldStatus, _ error) {
+	if l.o.Shard != Root {
+		return nil, errNotRoot
+	}
 	now, _ := l.clock.read()
 	l.inspect(func(s *state) {
 		if st, err := s.matching(of); err == nil {
+			of.Partitions = st.Partitions
 			for _, name := range slices.Sorted(maps.Keys(st.holds)) {
 				all = append(all, st.holdStatus(st.holds[name], now))
 			}
 		}
 	})
+	if all == nil {
+		return nil, nil
+	}
+	for index, d := range l.askLeaders(ctx, partitionNames(of.Name, of.Partitions), describeRequest{Settled: true}) {
+		if errors.Is(d.err, ErrNotFound) {
+			return nil, nil
+		} else if d.err != nil {
+			return nil, d.err
+		}
+		for i := range all {
+			h := &all[i]
+			h.Starts[index] = max(h.Starts[index], d.Start)
+			h.Wanted[index] = max(h.Wanted[index], d.Start, d.Wanted)
+			h.WantsAll = h.WantsAll || d.Compacting
+		}
+	}
+	return all, nil
+}
+
+// Holds is like [Log.DescribeHolds], but returns none while a partition has no leader.
+func (l *Log) Holds(of Stream) []HoldStatus {
+	all, _ := l.DescribeHolds(l.ctx, of)
 	return all
 }
 
 // OverdueRecords returns the number of offsets that holds keep from compaction, or have kept from two runs of retention. It is 0 while
 // the holders keep up.
 func (l *Log) OverdueRecords(of Stream) (records int64) {
+	var held []int64
+	var compacts bool
 	l.inspect(func(s *state) {
-		st, err := s.matching(of)
-		if err != nil || len(st.holds) == 0 {
-			return
-		}
-		for _, p := range st.partitions {
-			end := min(p.overdue, p.expired)
-			if st.policy.compacts {
-				end = p.End
+		if st, err := s.matching(of); err == nil && len(st.holds) > 0 {
+			compacts = st.policy.compacts
+			for _, p := range st.partitions {
+				held = append(held, s.heldFrom(p))
 			}
-			records += max(end-s.heldFrom(p), 0)
 		}
 	})
+	for i, d := range l.askLeaders(l.ctx, partitionNames(of.Name, int32(len(held))), describeRequest{}) {
+		end := d.Overdue
+		if compacts {
+			end = d.End
+		}
+		records += max(end-max(held[i], d.Start), 0)
+	}
 	return records
+}
+
+// wantHeldRecords tells the root, where holders wait, that retention has asked for held records.
+const wantHeldRecords Method[struct{}, struct{}] = "holds.wanted"
+
+func (l *Log) wakeHolders(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, copyPatience)
+	defer cancel()
+	_, _ = wantHeldRecords.Call(ctx, l, Root, struct{}{}) // The next run of retention repeats it.
+}
+
+func (l *Log) serveWantedRecords(context.Context, struct{}) (struct{}, error) {
+	l.inspect((*state).countHoldChange)
+	return struct{}{}, nil
 }
 
 // SetHold creates or advances a hold. It creates none in a stream that is compacted or is about to be deleted, which [Log.Holds] reveals.

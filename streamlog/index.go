@@ -54,6 +54,15 @@ func (x index) from(offset int64) index {
 	return x[locationSize*sort.Search(x.len(), func(i int) bool { return x.at(i).end() > offset }):]
 }
 
+// within keeps the batches that overlap some offsets.
+func (x index) within(offsets Range) index {
+	if len(x) == 0 || x.at(0).offset >= offsets.Start && x.at(x.len()-1).end() <= offsets.End {
+		return x
+	}
+	x = x.from(offsets.Start)
+	return x[:locationSize*sort.Search(x.len(), func(i int) bool { return x.at(i).offset >= offsets.End })]
+}
+
 // spanInfo is what a sealed file records about each of its spans.
 type spanInfo struct {
 	_msgpack                struct{} `msgpack:",as_array"` //nolint:unused // msgpack reads the tag
@@ -77,6 +86,8 @@ type span struct {
 	// A reference has no file, but the id of a pack, and the number of packs on the longest way to a file. See pack.go.
 	pack  uint64
 	depth int32
+	// A remote reference has neither a file nor a pack, because another shard stores its offsets. See closed.go.
+	remote bool
 }
 
 // addBatch extends the last span by a batch, or appends a span for it.
@@ -169,6 +180,8 @@ type file struct {
 	sorted bool
 	// listedIn is the pack from whose directory this record comes, or nil if it comes from the state. It never changes.
 	listedIn *file
+	// remote is the only field that is set if the batches are in another shard.
+	remote *remoteFile
 }
 
 // Suffixes of file names.

@@ -42,8 +42,8 @@ func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
 	defer l.recordDurable()
-	return errors.Join(l.applyRetention(ctx), l.expireClients(ctx), l.packIndex(ctx), l.reclaim(ctx), l.clipDeleted(ctx),
-		l.reviewPacks(ctx), l.scrub(ctx))
+	return errors.Join(l.applyRetention(ctx), l.trimClosedRanges(ctx), l.expireClients(ctx), l.packIndex(ctx), l.reclaim(ctx),
+		l.clipDeleted(ctx), l.reviewPacks(ctx), l.scrub(ctx))
 }
 
 // reclaim deletes and rewrites files until none is worth it, or until retention is due again.

@@ -138,6 +138,7 @@ type Options struct {
 		pack                  packLimits
 		blobChunk, blobIndex  int64
 		maxQueue              int64
+		remoteIndexBatches    int
 		manualPacking         bool
 		manualOffload         bool
 	}
@@ -176,6 +177,7 @@ func (o *Options) EnsureDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	o.testing.remoteIndexBatches = cmp.Or(o.testing.remoteIndexBatches, remoteIndexBatches)
 	o.testing.maxInline = cmp.Or(o.testing.maxInline, maxEntry)
 	o.testing.splitBytes = cmp.Or(o.testing.splitBytes, splitBytes)
 	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)

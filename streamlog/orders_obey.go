@@ -98,7 +98,7 @@ func (l *Log) obeyLocked(ctx context.Context, o *order, ids []partitionID) error
 	case o.Txn != nil:
 		return l.obeyTxnLocked(ctx, o.Txn, ids)
 	case o.Move != nil:
-		return l.obeyMoveLocked(ctx, o.Move, ids)
+		return l.obeyMoveLocked(ctx, o.Move)
 	case o.Cut != nil:
 		return l.obeyCutLocked(ctx, o.Cut, ids)
 	}

@@ -21,10 +21,10 @@ import (
 //
 //  1. A reference has offsets and no position, so a pack can be rewritten without changing those that refer to it.
 //  2. A reference leads to a pack with a lower id than the pack that contains it.
-//  3. The offsets in a pack are live unless they are deleted, or were compacted into a file with a number above its id.
-//     Whether a member is needed therefore follows from its pack and the state alone.
+//  3. The offsets in a pack are live unless they are deleted, are in another shard, or were compacted into a file with a
+//     number above its id. Whether a member is needed therefore follows from its pack and the state alone.
 //  4. A reference in memory covers no compacted offset. One in a pack may, and counts only within the range of its parent.
-//  5. The spans of a pack are never merged, so no span crosses the end of a reference.
+//  5. The spans of a pack are never merged, so the live part of a span never crosses the end of a reference.
 
 // packChange is the part of a swap, or of a snapshot, that concerns packs.
 type packChange struct {
@@ -44,7 +44,7 @@ type packChange struct {
 // reviews, and never decides what is deleted.
 type garbage map[uint64]int64
 
-func (s *span) isReference() bool { return s.pack != 0 }
+func (s *span) isReference() bool { return s.pack != 0 || s.remote }
 func (s *span) exists() bool      { return s.file != nil || s.isReference() }
 func (s *span) offsets() Range    { return Range{s.Start, s.End} }
 
@@ -133,12 +133,14 @@ func (s *state) changePacks(c *packChange) {
 	}
 	_ = c.References.each(nil, func(reference *span) { // decoding the command has validated them
 		p := s.partition(reference.Partition)
-		if p == nil || reference.End <= p.Start {
+		if p == nil {
 			s.addGarbage(reference.pack, reference.Bytes)
 			return
 		}
-		from, to := overlapping(p.spans, reference.offsets())
-		s.replaceSpans(p, from, to, *reference)
+		s.eachLocalPart(p, *reference, func(part span) {
+			from, to := overlapping(p.spans, part.offsets())
+			s.replaceSpans(p, from, to, part)
+		})
 	})
 }
 
@@ -150,7 +152,7 @@ func (s *state) snapshotPacks() *packChange {
 	var references spanEncoder
 	for p := range s.allPartitions() {
 		for i := range p.spans {
-			if p.spans[i].isReference() {
+			if p.spans[i].pack != 0 {
 				references.add(&p.spans[i], 0)
 			}
 		}
@@ -161,18 +163,7 @@ func (s *state) snapshotPacks() *packChange {
 // isLive reports whether a partition still needs a pack for any of some offsets.
 func (s *state) isLive(pack uint64, id partitionID, offsets Range) bool {
 	p := s.partition(id)
-	if p == nil {
-		return false
-	}
-	next := max(offsets.Start, p.Start)
-	rewritten := p.compaction.Rewritten
-	for _, r := range rewritten[sort.Search(len(rewritten), func(i int) bool { return rewritten[i].End > next }):] {
-		if r.Start > next || r.File <= pack || next >= offsets.End {
-			break
-		}
-		next = r.End
-	}
-	return next < offsets.End
+	return p != nil && !p.firstCurrent(pack, Range{max(offsets.Start, p.Start), offsets.End}).isEmpty()
 }
 
 // member returns the state's record of a file from a directory, if it has one.

@@ -72,7 +72,7 @@ func (s *state) planPack(id uint64, chosen map[*file]bool, spans, maxReferences 
 func packableRun(spans []span, chosen map[*file]bool, clean int64) int {
 	for i := range spans {
 		s := &spans[i]
-		if !s.isReference() && !chosen[s.file] {
+		if s.pack == 0 && !chosen[s.file] {
 			return i
 		}
 		if i > 0 && (spans[i-1].End != s.Start || spans[i-1].Start < clean && s.Start >= clean) {

@@ -93,8 +93,27 @@ func (r *Reader) lookUp(reference span, maxPages int) (found []span, _ error) {
 				found[i].file = s.member(f)
 			}
 		}
+		if p := s.partition(id); p != nil && p.moves.hasMoved() {
+			found = p.clipToCurrent(reference, found)
+		}
 	})
 	return found, nil
+}
+
+// clipToCurrent removes from the spans of a reference what other shards have taken over since their pack was written.
+func (p *partition) clipToCurrent(reference span, spans []span) (current []span) {
+	for _, s := range spans {
+		if s.isReference() {
+			current = append(current, s)
+			continue
+		}
+		for run := p.firstCurrent(reference.pack, s.offsets()); !run.isEmpty(); run = p.firstCurrent(reference.pack, Range{run.End, s.End}) {
+			if !run.intersect(reference.offsets()).isEmpty() {
+				current = append(current, s.clipped(run))
+			}
+		}
+	}
+	return current
 }
 
 // expand is like lookUp for offsets that were live. It returns at least one span, and no gap. The error is errReplaced
@@ -124,6 +143,9 @@ func (r *Reader) expand(reference span, maxPages int) ([]span, error) {
 // children returns the spans of a reference from the partition's start on. The totals of the first may include earlier offsets.
 func (r *Reader) children(reference span, start int64) ([]span, error) {
 	reference.Start = max(reference.Start, start)
+	if reference.remote {
+		return r.expandRemote(reference)
+	}
 	all, err := r.expand(reference, allPages)
 	if err != nil {
 		return nil, err
@@ -217,11 +239,14 @@ func (c *referenceCuts) change() *packChange {
 
 // descend returns the next span of a reference that the cursor must visit. If it returns none, the cursor has advanced.
 func (c *cursor) descend(reference span) (span, error) {
+	if reference.remote {
+		return c.descendRemote(reference)
+	}
 	reference.Start = c.offset
 	all, err := c.expand(reference, 1)
 	for _, s := range all {
 		switch {
-		case s.MaxTimestamp < c.minTimestamp:
+		case !c.passes(s.MaxTimestamp, s.LastAppend):
 			c.offset = min(s.End, reference.End)
 		case s.isReference():
 			return c.descend(s.narrowed(reference.offsets()))

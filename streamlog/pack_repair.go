@@ -119,7 +119,7 @@ func (p *packRepair) adopt(pack uint64, spans []span) {
 		intact := false
 		p.reader.log.inspect(func(st *state) {
 			offsets.Start = max(offsets.Start, st.startOf(s.Partition))
-			intact = offsets.Start < offsets.End && !st.partition(s.Partition).compaction.outdates(pack, offsets)
+			intact = offsets.Start < offsets.End && st.partition(s.Partition).firstCurrent(pack, offsets) == offsets
 		})
 		at, end := overlapping(found, offsets)
 		expected := slices.ContainsFunc(p.expected[s.Partition], func(r Range) bool { return r.Start < offsets.End && offsets.Start < r.End })

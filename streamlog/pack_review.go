@@ -53,10 +53,16 @@ func (v *packReview) add(s *state, sp *span) {
 		}
 		return
 	}
-	v.live = append(v.live, *sp)
-	if !sp.isReference() {
-		v.usage[sp.file] = v.usage[sp.file].with(s.partition(sp.Partition), sp)
+	if sp.isReference() {
+		v.live = append(v.live, *sp)
+		return
 	}
+	p := s.partition(sp.Partition)
+	p.eachCurrent(v.pack.Pack.ID, sp.offsets(), func(run Range) {
+		part := sp.clipped(run)
+		v.live = append(v.live, part)
+		v.usage[sp.file] = v.usage[sp.file].with(p, &part)
+	})
 }
 
 // optionalReviews is the number of packs with little garbage that one run of maintenance reviews.
@@ -200,7 +206,7 @@ func (l *Log) clipDeleted(ctx context.Context) (failure error) {
 	var all []deletion
 	l.inspect(func(s *state) {
 		for p := range s.streamPartitions() {
-			if len(p.spans) > 0 && p.spans[0].isReference() && p.spans[0].Start < p.Start {
+			if len(p.spans) > 0 && p.spans[0].pack != 0 && p.spans[0].Start < p.Start {
 				all = append(all, deletion{p.spans[0], p.Start})
 			}
 		}

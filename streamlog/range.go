@@ -1,5 +1,7 @@
 package streamlog
 
+import "errors"
+
 // Range holds the offsets of a partition's records: from Start to End, excluding End.
 type Range struct{ Start, End int64 }
 
@@ -11,25 +13,46 @@ func (r Range) Lag(committed int64) int64 {
 	return max(r.End-max(committed, r.Start), 0)
 }
 
-// Range returns the offsets of a partition.
+// Range returns the offsets of a partition. That takes a request if another shard leads it; [Log.Describe] combines those.
 func (l *Log) Range(of Partition) (Range, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, p, err := l.mu.state.lookup(of)
-	if err != nil {
-		return Range{}, err
-	}
-	return Range{p.Start, p.End}, nil
+	status := l.offsetsOf(of)
+	return status.Range, status.Err
 }
 
-// Size estimates the stored size of a partition's records in bytes. It is 0 for an unknown partition.
-func (l *Log) Size(of Partition) (size int64) {
+// StableRange is like [Log.Range], but ends at the first record of an open transaction.
+func (l *Log) StableRange(of Partition) (Range, error) {
+	status := l.offsetsOf(of)
+	return Range{status.Start, status.Stable}, status.Err
+}
+
+// offsetsOf may omit the sizes, which take longer to compute.
+func (l *Log) offsetsOf(name Partition) (status PartitionStatus) {
 	l.inspect(func(s *state) {
-		if _, p, err := s.lookup(of); err == nil {
-			size = p.size()
+		_, p, err := s.lookupReadable(name)
+		status.Err = err
+		if err == nil {
+			status = PartitionStatus{Range: Range{p.Start, p.End}, Stable: p.stable()}
 		}
 	})
-	return size
+	if errors.Is(status.Err, ErrNotLeader) {
+		return l.Describe(l.ctx, []Partition{name})[0]
+	}
+	return status
+}
+
+// Size estimates the stored size of a partition's records in bytes. It is 0 if the partition is unknown, or has no leader.
+func (l *Log) Size(of Partition) int64 { return l.Describe(l.ctx, []Partition{of})[0].Bytes }
+
+// ExportLag returns the number of stable offsets that are not known to be exported, in the partitions that have a leader.
+func (l *Log) ExportLag(of Stream) (lag int64) {
+	all := l.DescribeStream(l.ctx, of)
+	l.inspect(func(s *state) {
+		st, err := s.matching(of)
+		for i := 0; err == nil && i < min(len(all), len(st.partitions)); i++ {
+			lag += Range{all[i].Start, all[i].Stable}.Lag(st.partitions[i].exported)
+		}
+	})
+	return lag
 }
 
 // size estimates the stored size of the records of a partition that this log leads.

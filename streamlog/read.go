@@ -23,16 +23,17 @@ type cursor struct {
 	stable      int64
 	aborted     abortedTxns
 	compactions int
-	// minTimestamp lets the cursor skip the batches whose records are all older.
-	minTimestamp int64
-	// skipEmpty lets it skip the batches without records.
+	tenure      uint64
+	foreign     bool
+	timeFilter
+	// skipEmpty lets the cursor skip the batches without records.
 	skipEmpty bool
 }
 
 func (r *Reader) newCursor(name Partition) (cursor, error) {
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
-	_, p, err := r.log.mu.state.lookup(name)
+	_, p, err := r.log.mu.state.lookupReadable(name)
 	if err != nil {
 		return cursor{}, err
 	}
@@ -40,8 +41,8 @@ func (r *Reader) newCursor(name Partition) (cursor, error) {
 }
 
 func (r *Reader) cursorLocked(p *partition) cursor {
-	c := cursor{Reader: r, partition: p, Range: Range{p.Start, p.End}, offset: p.Start, limit: p.End, minTimestamp: math.MinInt64,
-		stable: p.stable(), aborted: p.txns.Aborted, compactions: p.compactions}
+	c := cursor{Reader: r, partition: p, Range: Range{p.Start, p.End}, offset: p.Start, limit: p.End, timeFilter: anyTime,
+		stable: p.stable(), aborted: p.txns.Aborted, compactions: p.compactions, tenure: p.moves.Tenure, foreign: p.foreign}
 	if r.Committed {
 		c.limit = c.stable
 	}
@@ -50,7 +51,7 @@ func (r *Reader) cursorLocked(p *partition) cursor {
 
 // nextSpan returns the next span to visit, or one without a file at the end.
 func (c *cursor) nextSpan() (span, error) {
-	for {
+	for c.offset < c.limit {
 		s, err := c.nextInMemory()
 		if !s.isReference() {
 			return s, err
@@ -60,33 +61,52 @@ func (c *cursor) nextSpan() (span, error) {
 			return s, err
 		}
 	}
+	return span{}, nil
+}
+
+// checkLocked returns an error if the partition has been deleted or has moved, or if the cursor's offset has been deleted.
+func (c *cursor) checkLocked() error {
+	p := c.partition
+	switch {
+	case c.log.mu.state.partition(p.id) == nil:
+		return ErrNotFound
+	case p.foreign != c.foreign || p.moves.Tenure != c.tenure:
+		return ErrNotLeader
+	case c.offset < p.Start:
+		c.Start = min(p.Start, c.End)
+		return fmt.Errorf("%w: the records before offset %d have been deleted", ErrOutOfRange, p.Start)
+	}
+	return nil
+}
+
+func missingOffsets(r Range) error {
+	return fmt.Errorf("%w: offsets %d to %d are in a file that is missing or unreadable", ErrCorrupt, r.Start, r.End-1)
 }
 
 // nextInMemory is like nextSpan, but may return a reference.
 func (c *cursor) nextInMemory() (span, error) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
+	if err := c.checkLocked(); err != nil {
+		return span{}, err
+	}
 	p := c.partition
-	if c.log.mu.state.partition(p.id) == nil {
-		return span{}, ErrNotFound
-	}
-	if c.offset < p.Start {
-		c.Start = min(p.Start, c.End)
-		return span{}, fmt.Errorf("%w: the records before offset %d have been deleted", ErrOutOfRange, p.Start)
-	}
 	next := p.End
 	for _, s := range p.spansFrom(c.offset) {
 		if s.Start > c.offset {
 			next = s.Start
 			break
 		}
-		if s.MaxTimestamp >= c.minTimestamp {
+		if c.passes(s.MaxTimestamp, s.LastAppend) || c.foreign && s.remote { // Only the leader knows the times of other shards.
 			return s, nil
 		}
 		c.offset = s.End
+		if c.offset >= c.limit {
+			return span{}, nil
+		}
 	}
 	if c.offset < next {
-		return span{}, fmt.Errorf("%w: offsets %d to %d are in a file that is missing or unreadable", ErrCorrupt, c.offset, next-1)
+		return span{}, missingOffsets(Range{c.offset, next})
 	}
 	return span{}, nil
 }
@@ -106,7 +126,7 @@ func (c *cursor) each(visit func(*file, location) error) error {
 			at := x.at(i)
 			if at.end() > c.limit {
 				return nil // compaction has merged the remaining offsets into a later batch, whose transaction the cursor does not know
-			} else if at.maxTimestamp >= c.minTimestamp && !(c.skipEmpty && at.size == batch.EmptySize) {
+			} else if c.passes(at.maxTimestamp, at.appendTime) && !(c.skipEmpty && at.size == batch.EmptySize) {
 				err = visit(s.file, at)
 			}
 			if err == nil {
@@ -138,6 +158,10 @@ type Extract struct {
 // Measure reports what [Reader.Read] would return, without reading records.
 func (r *Reader) Measure(from Partition, offset int64, maxBytes int) (Extract, error) {
 	e, _, err := r.fetch(new(cursor), from, offset, maxBytes, func(*file, location) error { return nil })
+	if r.forwards(err) {
+		reply, err := r.forward(from, readRequest{Kind: readMeasure, Offset: offset, Size: maxBytes})
+		return reply.Extract, err
+	}
 	return e, err
 }
 
@@ -167,14 +191,26 @@ func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([
 			dst, err = r.readBatch(dst, f, at)
 			return err
 		})
+		if r.forwards(err) {
+			reply, err := r.forward(from, readRequest{Kind: readBatches, Offset: offset, Size: maxBytes})
+			return append(dst, reply.Batches...), reply.Extract, err
+		}
 		dst = append(dst, marker...)
 		if r.Committed && e.Bytes > 0 {
 			e.Aborted = c.aborted.overlapping(Range{offset, c.offset})
 		}
 		// Without the marker of a listed transaction, the consumer would skip the producer's later batches too.
 		if len(e.Aborted) == 0 || !c.compactedSince() {
+			c.countRead(e.Bytes)
 			return dst, e, err
 		}
+	}
+}
+
+// countRead adds to the load of the partition.
+func (c *cursor) countRead(bytes int) {
+	if bytes > 0 {
+		c.log.countRead(c.partition, bytes)
 	}
 }
 
@@ -192,6 +228,7 @@ func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) (
 	e, err := r.extract(&c, from, within.Start, math.MaxInt, func(f *file, at location) (err error) {
 		start := len(dst)
 		r.sparse = int64(size) <= r.log.blocks.size/4
+		r.wanted = size - (start - before)
 		if dst, err = r.readBatch(dst, f, at); err != nil {
 			return err
 		}
@@ -205,6 +242,11 @@ func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) (
 		}
 		return nil
 	})
+	if r.forwards(err) {
+		reply, err := r.forward(from, readRequest{Kind: readRange, Offset: within.Start, End: within.End, Size: size})
+		return append(dst, reply.Batches...), err
+	}
+	c.countRead(len(dst) - before)
 	if err == nil && within.End > e.End {
 		return dst[:before], fmt.Errorf("%w: %s ends at %d", ErrOutOfRange, from, e.End)
 	}
@@ -217,10 +259,17 @@ func (r *Reader) Diverges(in Partition, offset int64, checksum uint32) (diverges
 	var c cursor
 	_, err = r.extract(&c, in, offset, math.MaxInt, func(_ *file, at location) error {
 		if at.prefixChecksum != checksum {
-			r.log.inspect(func(*state) { diverges = !c.partition.compaction.outdates(0, Range{offset, offset + 1}) })
+			r.log.mu.Lock()
+			defer r.log.mu.Unlock()
+			diverges = !c.partition.isRewritten(offset)
+			return cmp.Or(c.checkLocked(), errStop)
 		}
 		return errStop
 	})
+	if r.forwards(err) {
+		reply, err := r.forward(in, readRequest{Kind: readDiverges, Offset: offset, Checksum: checksum})
+		return reply.Diverges, err
+	}
 	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrCorrupt) {
 		return false, nil
 	}
@@ -230,6 +279,10 @@ func (r *Reader) Diverges(in Partition, offset int64, checksum uint32) (diverges
 // Prefetch waits until [Reader.Records] can read the batch at an offset without waiting for the bucket.
 func (r *Reader) Prefetch(from Partition, offset int64) error {
 	_, err := r.extract(new(cursor), from, offset, math.MaxInt, func(f *file, at location) error {
+		if f.remote != nil {
+			r.wanted = 0
+			return cmp.Or(r.requestBatches(f.remote, at), errStop)
+		}
 		return cmp.Or(r.use(f, func(handle io.ReaderAt) (err error) {
 			if _, offloaded := handle.(*offloadedFile); offloaded {
 				_, err = io.Copy(io.Discard, io.NewSectionReader(handle, int64(at.position), int64(at.size)))
@@ -237,6 +290,9 @@ func (r *Reader) Prefetch(from Partition, offset int64) error {
 			return err
 		}), errStop)
 	})
+	if r.forwards(err) {
+		_, err = r.forward(from, readRequest{Kind: readPrefetch, Offset: offset})
+	}
 	return err
 }
 
@@ -247,19 +303,32 @@ func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) 
 	var data []byte
 	var c cursor
 	r.Committed = true
+	read := 0
 	_, err = r.extract(&c, from, offset, math.MaxInt, func(f *file, at location) (err error) {
+		r.wanted = max(read, firstRecordsBytes)
+		read += int(at.size)
 		if data, err = r.readBatch(data[:0], f, at); err != nil || c.aborted.contain(data) {
 			return err
 		}
-		decoder, more := <-r.log.decoders, true
-		defer func() { r.log.decoders <- decoder }()
-		err = decoder.Records(data, func(record batch.Record) { more = more && (record.Offset < offset || visit(record)) })
-		if err == nil && !more {
-			return errStop
-		}
-		return err
+		return r.visitRecords(data, offset, visit)
 	})
+	if r.forwards(err) {
+		return r.forwardRecords(from, offset, visit)
+	}
+	c.countRead(read)
 	return max(c.offset, offset), err
+}
+
+// visitRecords visits the records of a batch from an offset on. It returns errStop if visit returns false.
+func (r *Reader) visitRecords(b batch.Batch, offset int64, visit func(batch.Record) bool) error {
+	decoder := <-r.log.decoders
+	defer func() { r.log.decoders <- decoder }()
+	more := true
+	err := decoder.Records(b, func(record batch.Record) { more = more && (record.Offset < offset || visit(record)) })
+	if err == nil && !more {
+		return errStop
+	}
+	return err
 }
 
 // extract opens the cursor c at an offset, and visits batches up to a size.
@@ -279,6 +348,7 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 			e.NextBytes = int(at.size)
 			return errStop
 		}
+		r.wanted = maxBytes - e.Bytes
 		err := visit(f, at)
 		if err == nil {
 			e.Bytes += int(at.size)
@@ -291,83 +361,4 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 		return e, fmt.Errorf("%s: %w", from, err)
 	}
 	return e, nil
-}
-
-// Timestamped is the offset and the timestamp of a record. Both are -1 if there is no such record.
-type Timestamped struct{ Offset, Timestamp int64 }
-
-// FirstAt returns the first record whose timestamp, in Unix milliseconds, is t or later.
-func (r *Reader) FirstAt(in Partition, t int64) (Timestamped, error) {
-	return r.search(in, func(*cursor) int64 { return t }, false)
-}
-
-// Latest returns the first record that has the partition's greatest timestamp.
-func (r *Reader) Latest(in Partition) (Timestamped, error) {
-	return r.search(in, func(c *cursor) int64 {
-		// Deleted records do not count, and the first span may have some. Only its complete batches give a lower bound.
-		bound := int64(0)
-		var first span
-		include := func(spans []span) {
-			first = span{}
-			for _, s := range spans {
-				if s.Start > c.Start && s.End <= c.End {
-					bound = max(bound, s.MaxTimestamp)
-				} else if !first.exists() {
-					first = s
-				}
-			}
-		}
-		r.log.inspect(func(*state) { include(c.partition.spans) })
-		for first.isReference() && first.Start <= c.Start {
-			children, _ := r.children(first, c.Start) // as for the index below
-			include(children)
-		}
-		if first.file != nil {
-			x, _ := r.readIndex(first) // the search reports the error if it needs the span
-			for i := range x.len() {
-				if at := x.at(i); at.offset >= c.Start && at.end() <= c.End {
-					bound = max(bound, at.maxTimestamp)
-				}
-			}
-		}
-		return bound
-	}, true)
-}
-
-// search finds the first record whose timestamp reaches a bound or, with greatest, the one that exceeds it most.
-func (r *Reader) search(in Partition, bound func(*cursor) int64, greatest bool) (Timestamped, error) {
-	var data []byte
-	r.sparse = true
-	for {
-		found := Timestamped{-1, -1}
-		c, err := r.newCursor(in)
-		if err != nil {
-			return found, err
-		}
-		c.minTimestamp = bound(&c)
-		err = c.each(func(f *file, at location) (err error) {
-			if data, err = r.readBatch(data[:0], f, at); err != nil {
-				return err
-			}
-			decoder := <-r.log.decoders
-			defer func() { r.log.decoders <- decoder }()
-			err = decoder.Records(data, func(record batch.Record) {
-				better := found.Offset < 0 || greatest && record.Timestamp > found.Timestamp
-				if better && record.Offset >= c.Start && record.Timestamp >= c.minTimestamp {
-					found = Timestamped{record.Offset, record.Timestamp}
-				}
-			})
-			if err != nil || found.Offset < 0 {
-				return err
-			}
-			if !greatest || found.Timestamp == math.MaxInt64 {
-				return errStop
-			}
-			c.minTimestamp = found.Timestamp + 1
-			return nil
-		})
-		if !errors.Is(err, ErrOutOfRange) { // retention has overtaken the search
-			return found, err
-		}
-	}
 }

@@ -20,6 +20,8 @@ import (
 type Reader struct {
 	// Committed makes reads end at the last stable offset.
 	Committed bool
+	// Local makes the read of a partition that another shard leads fail with [ErrNotLeader]. Otherwise it is forwarded.
+	Local bool
 
 	log    *Log
 	file   *file
@@ -29,6 +31,11 @@ type Reader struct {
 	background bool
 	// sparse means that the current read needs little data, and downloads small blocks.
 	sparse bool
+	// wanted is the number of bytes that the current read is likely to need from a closed range, and ahead has those received.
+	wanted int
+	ahead  remoteBatches
+	// unreachable has the errors of the shards that have failed the reader.
+	unreachable map[Shard]error
 }
 
 // errReplaced means that a file was deleted after the lookup that led to it. A new lookup finds its replacement.
@@ -37,7 +44,9 @@ var errReplaced = errors.New("the file has been replaced")
 // NewReader returns a reader.
 func (l *Log) NewReader() *Reader { return &Reader{log: l, patience: bucketWait} }
 
-func (l *Log) newBackgroundReader() *Reader { return &Reader{log: l, background: true} }
+func (l *Log) newBackgroundReader() *Reader {
+	return &Reader{log: l, background: true, wanted: remoteBytes}
+}
 
 // Close releases the open file. The reader remains usable.
 func (r *Reader) Close() {
@@ -104,7 +113,7 @@ func (r *Reader) tolerate(err error) error {
 	case errors.Is(err, ErrBucket):
 		r.background = false
 		r.patience = 0
-	case !errors.Is(err, ErrCorrupt) && !errors.Is(err, errReplaced):
+	case !errors.Is(err, ErrCorrupt) && !errors.Is(err, errReplaced) && !errors.As(err, new(unavailableError)):
 		return err
 	}
 	return nil
@@ -218,7 +227,13 @@ func (r *Reader) readLastCommand(f *file) (c *command, err error) {
 	return c, err
 }
 
+// readIndex returns the locations of a span's offsets.
 func (r *Reader) readIndex(s span) (index, error) {
+	x, err := r.readWholeIndex(s)
+	return x.within(s.offsets()), err
+}
+
+func (r *Reader) readWholeIndex(s span) (index, error) {
 	if s.index != nil {
 		return s.index, nil
 	}
@@ -245,6 +260,9 @@ func (r *Reader) readIndex(s span) (index, error) {
 
 // readBatch appends a verified batch to dst. After an error, dst has its old length.
 func (r *Reader) readBatch(dst []byte, f *file, at location) ([]byte, error) {
+	if f.remote != nil {
+		return r.readRemoteBatch(dst, f.remote, at)
+	}
 	dst = slices.Grow(dst, int(at.size))
 	data := dst[len(dst):][:at.size]
 	err := r.use(f, func(handle io.ReaderAt) error {

@@ -12,6 +12,8 @@ type expiry struct {
 	within span
 	// A batch expires if it was appended before cutoff, or if it is wholly among the span's first excess bytes.
 	cutoff, excess int64
+	// oldest is at most the append time of the first batch that remains, or 0.
+	oldest int64
 }
 
 // expiry applies a retention policy to whole spans. As in Kafka, a partition keeps at least retention.bytes.
@@ -35,11 +37,13 @@ func (p *partition) expiry(policy policy, now int64) expiry {
 // across advances over the spans that expire as a whole.
 func (e expiry) across(spans []span) expiry {
 	e.within = span{}
+	e.oldest = 0
 	for _, s := range spans {
 		if s.LastAppend >= e.cutoff && s.Bytes > e.excess {
 			if s.FirstAppend < e.cutoff || e.excess > 0 {
 				e.within = s
 			}
+			e.oldest = s.FirstAppend
 			break
 		}
 		e.start, e.excess = s.End, max(e.excess, 0)-s.Bytes
@@ -61,7 +65,7 @@ func (e expiry) refine(r *Reader) (start, appendTime int64, _ error) {
 		e = e.across(children)
 	}
 	if !e.within.exists() {
-		return e.start, 0, nil
+		return e.start, e.oldest, nil
 	}
 	x, err := r.readIndex(e.within)
 	for i := range x.len() {
@@ -92,6 +96,9 @@ func (l *Log) applyRetention(ctx context.Context) error {
 	now, _ := l.clock.read()
 	l.inspect(func(s *state) {
 		for p := range s.streamPartitions() {
+			if !p.leads() {
+				continue
+			}
 			policy := s.streams[p.id.Stream].policy
 			if e := p.expiry(policy, now); e.start > p.Start || e.within.exists() {
 				candidates = append(candidates, candidate{trim{p.id, p.Start, now}, e})
@@ -120,10 +127,11 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		}
 	}
 	overdue := map[string]string{}
+	wanted := false
 	err := l.execute(ctx, func(s *state) (*command, error) {
 		trims = slices.DeleteFunc(trims, func(t trim) bool {
 			st := s.streams[t.Partition.Stream]
-			return st == nil || st.policy != policies[st.Number] // a user has just changed the retention
+			return st == nil || st.policy != policies[st.Number] || !s.partition(t.Partition).leads() // it has just been altered, or moved
 		})
 		for i, t := range trims {
 			p := s.partition(t.Partition)
@@ -134,7 +142,7 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			p.overdue = p.expired
 			p.expired = min(t.Start, s.exportedEnd(p))
 			if p.expired > held {
-				s.countHoldChange()
+				wanted = true
 			}
 			trims[i].Start = min(p.expired, held)
 		}
@@ -144,6 +152,9 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		}
 		return &command{Trim: trims}, nil
 	})
+	if wanted {
+		l.wakeHolders(ctx)
+	}
 	for name, holders := range overdue {
 		l.o.Log.Warn("retention waits for the SQL server to copy expired records", "stream", name, "holders", holders)
 	}

@@ -61,7 +61,6 @@ func (w *segmentWriter) copySpan(r *Reader, s span) error {
 	if err != nil {
 		return err
 	}
-	x = x.from(s.Start)
 	for i := range x.len() {
 		at := x.at(i)
 		if w.batch, err = r.readBatch(w.batch[:0], s.file, at); err != nil {

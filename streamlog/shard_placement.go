@@ -78,22 +78,6 @@ func (l *Log) dealLocked(d *definition) (dealt []placed) {
 	return dealt
 }
 
-// Move is a change of the shard that leads a partition.
-type Move struct {
-	Partition Partition
-	From, To  Shard
-}
-
-// Moves returns the moves that the root has begun, and whose handovers it has not yet passed on.
-func (l *Log) Moves() (all []Move) {
-	l.inspect(func(s *state) {
-		for _, m := range s.shards.queues.Moves() {
-			all = append(all, Move{s.nameOf(m.Partition), m.From, m.To})
-		}
-	})
-	return all
-}
-
 // beginMoveLocked numbers a move, and parks all further orders for its partitions. These must have one leader, and
 // must not be moving. No definition may be in flight.
 func (l *Log) beginMoveLocked(ids []partitionID, to Shard) uint64 {

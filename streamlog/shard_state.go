@@ -10,7 +10,6 @@ import (
 
 // The stream numbers from these on, and below firstBlobStream, are those of hidden partitions.
 const (
-	firstClosedStream = 1 << 30
 	firstStagedStream = 3 << 29
 )
 

@@ -19,7 +19,7 @@ type snapshot struct {
 	Blobs        *blobSnapshot    `msgpack:"blobs,omitempty"`
 	Shards       *shardSnapshot   `msgpack:"shards,omitempty"`
 	Staging      *stagingSnapshot `msgpack:"staging,omitempty"`
-	Moves        *moveSnapshot    `msgpack:"moves,omitempty"`
+	Moves        []movedPartition `msgpack:"moves,omitempty"`
 }
 
 type streamSnapshot struct {
@@ -44,7 +44,7 @@ func (s *state) snapshot() *snapshot {
 			if len(p.txns.Open)+len(p.txns.Aborted) > 0 {
 				stored.Txns[i] = p.txns
 			}
-			if p.compaction.Rewritten != nil {
+			if c := p.compaction; c.Rewritten != nil || c.Clean+c.Horizon > 0 {
 				stored.Compaction[i] = p.compaction
 			}
 		}

@@ -40,7 +40,6 @@ type state struct {
 	shard   Shard
 	shards  shardState
 	staging stagingState
-	moves   moveState
 	// defaults has those of the options, and a copy of those among the values.
 	defaults Defaults
 	// definitions counts the changes to the set of streams and to their leaders. It is not stored.
@@ -134,8 +133,6 @@ func (s *state) partition(id partitionID) *partition {
 		return s.blobs.partition(id)
 	case id.Stream >= firstStagedStream:
 		return s.stagedPartition(id)
-	case id.Stream >= firstClosedStream:
-		return s.closedPartition(id)
 	}
 	if st := s.streams[id.Stream]; st != nil && id.Index >= 0 && id.Index < st.Partitions {
 		return st.partitions[id.Index]
@@ -167,13 +164,13 @@ func (s *state) allPartitions() iter.Seq[*partition] {
 				return
 			}
 		}
-		if s.closedPartitions(yield) && s.stagedPartitions(yield) {
+		if s.stagedPartitions(yield) {
 			s.blobs.byID.Ascend(func(b blob) bool { return yield(b.chunks) })
 		}
 	}
 }
 
-// streamPartitions is allPartitions without closed ranges, staged batches and blobs.
+// streamPartitions is allPartitions without staged batches and blobs.
 func (s *state) streamPartitions() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, number := range slices.Sorted(maps.Keys(s.streams)) {
@@ -295,6 +292,7 @@ func (s *state) trim(t trim) {
 	if p != nil && t.Start > p.Start {
 		p.Start = min(t.Start, p.End)
 		s.forgetAborted(p, p.Start)
+		p.forgetDeletedRanges()
 		s.dropSpans(p, 0, len(p.spans)-len(p.spansFrom(p.Start)))
 	}
 }
@@ -330,7 +328,6 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 		return
 	}
 	s.dropStaging(st)
-	s.dropClosed(st)
 	for _, p := range st.partitions {
 		s.dropSpans(p, 0, len(p.spans))
 		s.forgetAborted(p, p.End)
@@ -395,15 +392,15 @@ func (s *state) attach(f *file, spans []spanInfo) {
 	})
 }
 
-// eachLive visits the spans of a seal that are neither deleted nor compacted, and sets the size of the file's batches.
+// eachLive visits what is neither deleted, compacted nor elsewhere of a seal's spans, and sets the size of the file's batches.
 func (s *state) eachLive(f *file, spans []spanInfo, visit func(*partition, span)) {
 	number, _, _ := parseFileName(f.Name)
 	f.recordBytes = 0
 	for _, info := range spans {
 		f.recordBytes += info.Bytes
-		p := s.partition(info.Partition)
-		if p != nil && info.End > p.Start && !p.compaction.outdates(number, Range{info.Start, info.End}) {
-			visit(p, span{spanInfo: info, file: f})
+		if p := s.partition(info.Partition); p != nil {
+			whole := span{spanInfo: info, file: f}
+			p.eachCurrent(number, whole.offsets(), func(run Range) { visit(p, whole.clipped(run)) })
 		}
 	}
 }

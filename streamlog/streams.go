@@ -118,10 +118,9 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 		return err
 	}
 	empty := true
-	for i := range l.Leaders(name) {
-		r, err := l.Range(Partition{name, int32(i)})
-		if err != nil {
-			return err
+	for _, r := range l.DescribeStream(ctx, l.Catalog().ByName[name]) {
+		if r.Err != nil {
+			return r.Err
 		}
 		empty = empty && r.Start == r.End
 	}

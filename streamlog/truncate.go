@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -18,12 +19,12 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 		return l.forwardDeleteRecords(ctx, before)
 	}
 	ranges := map[Partition]Range{}
-	for name := range before {
-		r, err := l.Range(name)
-		if err != nil {
-			return err
+	names := slices.Collect(maps.Keys(before))
+	for i, status := range l.Describe(ctx, names) {
+		if status.Err != nil {
+			return status.Err
 		}
-		ranges[name] = r
+		ranges[names[i]] = status.Range
 	}
 	tag := "trim/" + rand.Text()
 	err := l.executeUnheld(ctx, func(s *state) (*command, error) {

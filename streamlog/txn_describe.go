@@ -59,17 +59,6 @@ func (l *Log) PendingOffsets(group string) map[Partition]bool {
 	return pending
 }
 
-// StableRange is like [Log.Range], but ends at the first record of an open transaction.
-func (l *Log) StableRange(of Partition) (Range, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, p, err := l.mu.state.lookup(of)
-	if err != nil {
-		return Range{}, err
-	}
-	return Range{p.Start, p.stable()}, nil
-}
-
 // ProducerStatus is what a partition knows about an idempotent producer.
 type ProducerStatus struct {
 	ProducerEpoch
@@ -78,11 +67,11 @@ type ProducerStatus struct {
 	AppendTime, TxnStart int64
 }
 
-// Producers returns the producers of a partition, sorted by id.
+// Producers returns the producers of a partition that the log leads, sorted by id.
 func (l *Log) Producers(of Partition) (all []ProducerStatus, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, p, err := l.mu.state.lookup(of)
+	_, p, err := l.mu.state.lookupReadable(of)
 	if err != nil {
 		return nil, err
 	}

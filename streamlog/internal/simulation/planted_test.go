@@ -52,7 +52,7 @@ var plants = []struct{ name, file, old, new string }{
 
 	{"forget the references at a restart", "snapshot.go", "Packs: from.Packs", "Packs: nil"},
 	{"drop the rest of a compacted reference", "compact_write.go", "Packs: w.cuts.change()", "Packs: nil"},
-	{"take packed output of compaction for its input", "pack.go", " || r.File <= pack", ""},
+	{"take packed output of compaction for its input", "closed.go", "file < r.File {", "file != newestFile {"},
 }
 
 // TestPlantedBugs checks that the simulations find each bug. Without WEIR_STREAM_PLANTS, it only checks that the bugs

@@ -77,7 +77,8 @@ var sqlLayers = [][]string{
 // inTests is what the tests of a folder may import in addition.
 var inTests = map[string][]string{"sql/session": {"internal/node"}, // a runner and a printer
 	"database": {"internal/node"}, "database/internal/pgcatalog": {"internal/node"}, "database/pgwire": {"internal/node"},
-	"streamlog/export": {"internal/node"}, "internal/test/kit/metamorphic": {"sdk/sql"}}
+	"streamlog/replica": {"cluster"}, // the real catalog
+	"streamlog/export":  {"internal/node"}, "internal/test/kit/metamorphic": {"sdk/sql"}}
 
 // forTests are the members that any test file may import: they exist for that.
 var forTests = []string{"internal/test/program", "internal/test/ports", "internal/test/kit", "internal/test/localcluster", "bench/text"}

@@ -32,16 +32,13 @@ func parseReplicaName(name string) (id uint64, ok bool) {
 	return id, err == nil && name == replicaName(id)
 }
 
-// Disk holds the replicas of one node, and executes the leader's requests. It is safe for concurrent use.
-type Disk struct {
-	node string
-	dir  journal.Dir
-	// slots bounds the requests that a leader on this node may abandon.
-	slots chan struct{}
+// shardDir holds the replicas of one shard on a [Disk], and executes the requests of its leader.
+type shardDir struct {
+	dir journal.Dir
 	// fence is held for reading during a request, so a new epoch waits for the writes of the old one.
 	fence struct {
 		sync.RWMutex
-		lock    io.Closer // nil after Close
+		closed  bool
 		catalog string
 		epoch   uint64
 	}
@@ -52,19 +49,7 @@ type Disk struct {
 	}
 }
 
-// OpenDisk opens or creates the directory of a node's replicas.
-func OpenDisk(files vfs.FS, path, node string) (_ *Disk, err error) {
-	d := &Disk{node: node, dir: journal.Dir{FS: files, Path: path}, slots: make(chan struct{}, 16)}
-	if d.fence.lock, err = d.dir.Lock(); err == nil {
-		err = d.loadEpoch()
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the stream replicas in %s: %w", path, err), d.Close())
-	}
-	return d, nil
-}
-
-func (d *Disk) loadEpoch() error {
+func (d *shardDir) loadEpoch() error {
 	data, err := d.dir.ReadFile(epochFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if sizes, err := d.sizes(); err != nil || len(sizes) == 0 {
@@ -80,18 +65,14 @@ func (d *Disk) loadEpoch() error {
 	return nil
 }
 
-// Close waits for the requests in progress, and rejects later ones.
-func (d *Disk) Close() (err error) {
+// close waits for the requests in progress, and rejects later ones.
+func (d *shardDir) close() {
 	d.fence.Lock()
 	defer d.fence.Unlock()
-	if d.fence.lock != nil {
-		err = d.fence.lock.Close()
-	}
-	d.fence.lock = nil
-	return err
+	d.fence.closed = true
 }
 
-func (d *Disk) handle(r *request) reply {
+func (d *shardDir) handle(r *request) reply {
 	out := reply{request: r}
 	if out.err = d.adoptEpoch(r); out.err != nil {
 		return out
@@ -104,12 +85,10 @@ func (d *Disk) handle(r *request) reply {
 	return out
 }
 
-func (d *Disk) admitLocked(r *request) error {
+func (d *shardDir) admitLocked(r *request) error {
 	switch {
-	case d.fence.lock == nil:
-		return errors.New("the agent is stopping")
-	case r.Node != d.node:
-		return fmt.Errorf("its address now belongs to %s", d.node)
+	case d.fence.closed:
+		return errStopping
 	case d.fence.catalog != "" && r.Catalog != d.fence.catalog:
 		return fmt.Errorf("%s has the replicas of another cluster; join the agent to that cluster, or move the directory away", d.dir.Path)
 	case r.Epoch < d.fence.epoch:
@@ -121,7 +100,7 @@ func (d *Disk) admitLocked(r *request) error {
 }
 
 // adoptEpoch persists the epoch of a request if it is new, or if the directory has been emptied while the agent runs.
-func (d *Disk) adoptEpoch(r *request) error {
+func (d *shardDir) adoptEpoch(r *request) error {
 	d.fence.RLock()
 	known := r.Epoch <= d.fence.epoch
 	d.fence.RUnlock()
@@ -137,6 +116,11 @@ func (d *Disk) adoptEpoch(r *request) error {
 	if err := d.admitLocked(r); err != nil {
 		return err
 	}
+	if r.Shard != rootShard {
+		if err := d.create(); err != nil {
+			return err
+		}
+	}
 	if err := journal.WriteFile(d.dir, epochFile, &journal.Entry{Metadata: append(le.AppendUint64(nil, r.Epoch), r.Catalog...)}); err != nil {
 		return err
 	}
@@ -148,7 +132,16 @@ func (d *Disk) adoptEpoch(r *request) error {
 	return nil
 }
 
-func (d *Disk) execute(r *request, out *reply) (err error) {
+// create makes the directory durable. It does not create that of the disk, which may have been unmounted.
+func (d *shardDir) create() error {
+	parent := journal.Dir{FS: d.dir.FS, Path: d.dir.FS.PathDir(d.dir.Path)}
+	if _, err := parent.FS.Stat(parent.Path); err != nil {
+		return err
+	}
+	return errors.Join(d.dir.FS.MkdirAll(d.dir.Path, 0o700), parent.Sync())
+}
+
+func (d *shardDir) execute(r *request, out *reply) (err error) {
 	if r.Op == opVerify || r.Op == opCopy || r.Op == opDelete {
 		d.repairs.Lock()
 		defer d.repairs.Unlock()
@@ -170,6 +163,11 @@ func (d *Disk) execute(r *request, out *reply) (err error) {
 			return errors.Join(errAbsent, err)
 		}
 		return d.write(r)
+	case opConfirm:
+		if _, err := d.dir.FS.Stat(d.path(r)); err != nil {
+			return errors.Join(errAbsent, err)
+		}
+		return nil
 	case opDelete:
 		return d.dir.Remove(replicaName(r.Fragment))
 	case opRead, opReadEntries, opVerify, opInspect:
@@ -178,10 +176,10 @@ func (d *Disk) execute(r *request, out *reply) (err error) {
 	return fmt.Errorf("this release does not support the operation %.40q", r.Op)
 }
 
-func (d *Disk) path(r *request) string { return d.dir.Join(replicaName(r.Fragment)) }
+func (d *shardDir) path(r *request) string { return d.dir.Join(replicaName(r.Fragment)) }
 
 // write also syncs what earlier requests may have left unsynced.
-func (d *Disk) write(r *request) error {
+func (d *shardDir) write(r *request) error {
 	handle, err := d.dir.FS.OpenReadWrite(d.path(r), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -192,7 +190,7 @@ func (d *Disk) write(r *request) error {
 	return errors.Join(err, handle.SyncData(), handle.Close())
 }
 
-func (d *Disk) read(r *request, out *reply) error {
+func (d *shardDir) read(r *request, out *reply) error {
 	out.End = r.Position
 	out.Condition = damaged
 	handle, err := d.dir.FS.Open(d.path(r))
@@ -252,7 +250,7 @@ func (f badSectors) ReadAt(b []byte, position int64) (int, error) {
 func resize(b []byte, n int64) []byte { return slices.Grow(b[:0], int(n))[:n] }
 
 // sizes returns the id and the size of each replica, in 8 bytes each.
-func (d *Disk) sizes() (list []byte, err error) {
+func (d *shardDir) sizes() (list []byte, err error) {
 	names, err := d.dir.List()
 	slices.Sort(names)
 	for _, name := range names {

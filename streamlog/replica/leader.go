@@ -28,6 +28,8 @@ type Node struct {
 	Down bool
 	// Draining means that the node's replicas are to move to other nodes.
 	Draining bool
+	// Writes means that the node leads a shard.
+	Writes bool
 }
 
 // nodeState is what the leader knows about a node.
@@ -38,6 +40,8 @@ type nodeState struct {
 	// failedAt is the time of the first repair that found the node unusable, or zero.
 	failedAt time.Time
 	free     int64
+	// empty means that the node had no replica of this shard when it was last listed, and has received none since.
+	empty bool
 }
 
 var (
@@ -74,10 +78,15 @@ type leader struct {
 
 	mu struct {
 		sync.Mutex
-		nodes     map[string]*nodeState
+		nodes map[string]*nodeState
+		// ring has the nodes that are up, as [arrange] orders them. rings counts its changes.
+		ring      ring
+		rings     int
 		fragments map[uint64]*tracked
 		files     map[string][]*tracked // in the order of their positions
 		last      uint64
+		// writing has the fragments that this leader has opened, until it begins to close or remove them.
+		writing map[uint64]fragment
 		// held counts the reasons to keep the replicas of a fragment that the catalog does not list.
 		held map[uint64]int
 		// failure is the first failed commit. The leader's copy of the catalog is unreliable after it.
@@ -94,6 +103,7 @@ func (l *leader) load(c Contents) error {
 	l.mu.nodes = map[string]*nodeState{}
 	l.mu.fragments = map[uint64]*tracked{}
 	l.mu.files = map[string][]*tracked{}
+	l.mu.writing = map[uint64]fragment{}
 	l.mu.held = map[uint64]int{}
 	for _, id := range slices.Sorted(maps.Keys(c.Fragments)) { // the ids of a file's fragments increase
 		f := fragment{id: id}
@@ -141,6 +151,10 @@ func (l *leader) setNodes(nodes []Node) (changed bool) {
 		if !listed[id] && !n.Down {
 			n.Down, changed = true, true
 		}
+	}
+	if changed {
+		l.mu.ring = arrange(l.mu.nodes, l.o.Self)
+		l.mu.rings++
 	}
 	return changed
 }
@@ -253,6 +267,7 @@ func (l *leader) remove(p port, name string) error {
 	l.locked(func() {
 		for _, f := range l.mu.files[name] {
 			e.delete = append(e.delete, f.id)
+			delete(l.mu.writing, f.id)
 		}
 	})
 	if len(e.delete) == 0 {
@@ -263,6 +278,7 @@ func (l *leader) remove(p port, name string) error {
 }
 
 func (l *leader) stamp(r *request) *request {
+	r.Shard = l.o.Shard
 	r.Catalog, r.Epoch, r.Sequence = l.catalog, l.epoch, l.sequence.Add(1)
 	return r
 }
@@ -281,7 +297,10 @@ func (l *leader) observe(r reply) reply {
 			n := l.nodeLocked(r.request.Node)
 			n.failure = nil
 			n.free = r.Free
+			n.empty = r.request.Op == opList && len(r.data) == 0
 		})
+	case r.request.Op == opCopy:
+		l.locked(func() { l.nodeLocked(r.request.Node).empty = false })
 	}
 	return r
 }

@@ -25,6 +25,8 @@ const (
 	opReadEntries operation = "read-entries"
 	// opCopy writes data at Position of a closed fragment, and creates the replica if necessary.
 	opCopy operation = "copy"
+	// opConfirm succeeds if the replica exists, and its disk has not seen a later epoch.
+	opConfirm operation = "confirm"
 	// opDelete deletes a replica.
 	opDelete operation = "delete"
 )
@@ -49,7 +51,7 @@ func (r *request) timeout() time.Duration {
 }
 
 func (op operation) timeout() time.Duration {
-	if op == opCreate || op == opAppend || op == opRead {
+	if op == opCreate || op == opAppend || op == opRead || op == opConfirm {
 		return quickTimeout
 	}
 	return slowTimeout
@@ -61,6 +63,7 @@ type request struct {
 	// Catalog and Node keep a request from being executed by another disk that has taken over the address.
 	Catalog string `json:"catalog"`
 	Node    string `json:"node"`
+	Shard   int    `json:"shard,omitempty"`
 	Epoch   uint64 `json:"epoch"`
 	// Sequence numbers the requests of an epoch.
 	Sequence uint64 `json:"sequence"`
@@ -73,6 +76,8 @@ type request struct {
 	data []byte
 	// into, if it is large enough, receives the data of the reply.
 	into []byte
+	// rare means that the connection is not worth keeping.
+	rare bool
 }
 
 func (r *request) invalidPositions() bool {

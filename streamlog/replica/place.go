@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -14,35 +13,15 @@ func (l *leader) healthyLocked(n *nodeState) bool {
 	return n.usable() && !n.Draining && n.free >= l.o.MinFree
 }
 
-// bestLocked returns the best eligible node to add to some others, or nil. It prefers another zone, and then free space.
-// The leader's own disk counts twice, because reading from it is cheaper.
-func (l *leader) bestLocked(others []string, eligible func(*nodeState) bool) (best *nodeState) {
-	weight := func(n *nodeState) int64 {
-		if n.ID == l.o.Self {
-			return n.free
-		}
-		return n.free / 2
-	}
-	for _, n := range l.mu.nodes {
-		if !eligible(n) || slices.Contains(others, n.ID) {
-			continue
-		}
-		if best == nil || cmp.Or(cmp.Compare(l.inZoneLocked(others, n), l.inZoneLocked(others, best)),
-			cmp.Compare(weight(best), weight(n)), cmp.Compare(n.ID, best.ID)) < 0 {
-			best = n
-		}
-	}
-	return best
-}
+func (l *leader) candidatesLocked() candidates { return l.mu.ring.candidates(l.healthyLocked) }
 
-// inZoneLocked counts the nodes that share the zone of n.
-func (l *leader) inZoneLocked(nodes []string, n *nodeState) (count int) {
-	for _, id := range nodes {
-		if l.mu.nodes[id].Zone == n.Zone {
-			count++
-		}
+// statesLocked returns what the leader knows about some nodes.
+func (l *leader) statesLocked(ids []string) []*nodeState {
+	nodes := make([]*nodeState, len(ids))
+	for i, id := range ids {
+		nodes[i] = l.mu.nodes[id]
 	}
-	return count
+	return nodes
 }
 
 // place chooses the nodes of a new fragment. It uses a draining node only for lack of another. It uses a node that is
@@ -50,9 +29,10 @@ func (l *leader) inZoneLocked(nodes []string, n *nodeState) (count int) {
 func (l *leader) place() (nodes []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	among := l.candidatesLocked()
 	fill := func(count int, eligible func(*nodeState) bool) {
 		for len(nodes) < count {
-			n := l.bestLocked(nodes, eligible)
+			n := among.best(l.statesLocked(nodes), eligible)
 			if n == nil {
 				return
 			}
@@ -74,7 +54,8 @@ func (l *leader) improve(nodes []string, delay time.Duration) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	eligible := func(n *nodeState) bool { return l.healthyLocked(n) && !slices.Contains(nodes, n.ID) }
-	if n := l.bestLocked(nodes, eligible); n == nil {
+	among := l.candidatesLocked()
+	if n := among.best(l.statesLocked(nodes), eligible); n == nil {
 		return nil
 	} else if len(nodes) < Factor {
 		return append(slices.Clone(nodes), n.ID)
@@ -82,29 +63,41 @@ func (l *leader) improve(nodes []string, delay time.Duration) []string {
 	var better []string
 	for i, id := range nodes {
 		old, others := l.mu.nodes[id], slices.Delete(slices.Clone(nodes), i, i+1)
-		n := l.bestLocked(others, eligible)
+		kept := l.statesLocked(others)
+		n := among.best(kept, eligible)
 		switch {
 		case !old.usable() && !old.failedAt.IsZero() && l.mu.now.Sub(old.failedAt) >= delay:
 			return append(others, n.ID)
-		case old.Draining, better == nil && old.usable() && l.inZoneLocked(others, n) < l.inZoneLocked(others, old):
+		case old.Draining, better == nil && old.usable() && inZone(kept, n) < inZone(kept, old):
 			better = slices.Concat(others, []string{n.ID})
 		}
 	}
 	return better
 }
 
-// MaxFragments is the number of fragments at which records are rejected. It is half of what the catalog can hold.
+// misplaced reports whether a new fragment would have fewer replicas outside the leader's arc of the ring.
+func (l *leader) misplaced(nodes []string) bool {
+	better := l.place()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(better) == Factor && l.mu.ring.countOutside(better) < l.mu.ring.countOutside(nodes)
+}
+
+// MaxFragments is the number of fragments, in all shards, at which records are rejected. It is half of what the catalog can hold.
 const MaxFragments = 250_000
 
 // free returns the space that is left for a quorum of replicas.
 func (l *leader) free() int64 {
+	if l.o.AllFragments != nil && l.o.AllFragments() >= MaxFragments {
+		return journal.NoMoreFiles
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.mu.fragments) >= MaxFragments {
 		return journal.NoMoreFiles
 	}
 	var free []int64
-	for _, n := range l.mu.nodes {
+	for _, n := range l.candidatesLocked() {
 		if n.usable() {
 			free = append(free, n.free)
 		}

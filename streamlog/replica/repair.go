@@ -22,17 +22,43 @@ const (
 // inventory has the size of each replica, by node and fragment. It omits the nodes that have not answered.
 type inventory map[string]map[uint64]int64
 
-// survey lists the replicas of all nodes that are up.
-func (l *leader) survey(p port, patience time.Duration) (inventory, error) {
-	var requests []*request
-	l.locked(func() {
-		for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
-			if !l.mu.nodes[id].Down {
-				requests = append(requests, &request{Op: opList, Node: id})
-			}
+// surveyRequests leaves out the disks that the shard neither uses nor is about to use, because the surveys of a cluster
+// would otherwise grow with the square of its size. The first survey of an epoch includes all, and so finds what earlier
+// leaders have left. Each later one includes a random one, where a late request of theirs may have left something. The
+// root always surveys all disks, and reports their health.
+func (l *leader) surveyRequests() (requests []*request) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	used := map[string]bool{}
+	for _, c := range l.candidatesLocked() {
+		used[c.ID] = true
+	}
+	for _, f := range l.mu.fragments {
+		for _, id := range f.Nodes {
+			used[id] = true
 		}
-	})
-	replies := l.gather(p, requests, patience, hasQuorum)
+	}
+	var unused []string
+	for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
+		switch n := l.mu.nodes[id]; {
+		case n.Down:
+		case used[id] || l.o.Shard == rootShard:
+			requests = append(requests, &request{Op: opList, Node: id})
+		case !n.empty || n.failure != nil:
+			requests = append(requests, &request{Op: opList, Node: id, rare: true})
+		default:
+			unused = append(unused, id)
+		}
+	}
+	if len(unused) > 0 {
+		requests = append(requests, &request{Op: opList, Node: unused[l.random(uint64(len(unused)))], rare: true})
+	}
+	return requests
+}
+
+// survey lists the replicas of the shard.
+func (l *leader) survey(p port, patience time.Duration) (inventory, error) {
+	replies := l.gather(p, l.surveyRequests(), patience, hasQuorum)
 	found := inventory{}
 	var last uint64
 	l.locked(func() { last = l.mu.last })

@@ -107,7 +107,7 @@ func TestDrain(t *testing.T) {
 		c.repair(1)
 		w.must(c.writer.closeIfDegraded())
 		c.repair(2)
-		if list, _ := m.disk.sizes(); len(list) > 0 {
+		if w.replicasOn(m) > 0 {
 			t.Error("the drained node has replicas")
 		}
 		w.checkRedundancy(Factor)

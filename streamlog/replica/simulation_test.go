@@ -30,6 +30,7 @@ func (c *client) open() error {
 	if err := c.recover(p); err != nil {
 		return err
 	}
+	c.world.recovered = max(c.world.recovered, c.epoch)
 	size, err := c.replay(p, "journal", func(_ int64, metadata []byte) error {
 		c.entries = append(c.entries, string(metadata))
 		return nil
@@ -87,6 +88,12 @@ func (c *client) run() {
 			_ = errors.Join(other.append((&journal.Entry{Metadata: []byte("x")}).Encode(0)), other.closeFragment())
 		}
 	})
+	w.Go(func() {
+		for range 4 {
+			w.Sleep(w.UpTo(time.Minute))
+			c.checkConfirm()
+		}
+	})
 	for range 12 {
 		_ = c.append() // a leader that knows that it is fenced is harmless, so this one ignores errors
 		w.Sleep(w.UpTo(2 * time.Second))
@@ -103,7 +110,7 @@ func (w *world) damage(m *machine) {
 		return
 	}
 	for _, f := range w.fragments() {
-		if data := m.contents(f.id); len(data) > 0 {
+		if data := w.contents(m, f.id); len(data) > 0 {
 			at := w.IntN(len(data))
 			w.overwrite(m, f.id, at, []byte{data[at] ^ 1<<w.IntN(8)}, true)
 		}
@@ -139,8 +146,7 @@ func (w *world) heal(history *simulation.History) {
 	w.checkRedundancy(Factor)
 	replicas := 0
 	for _, m := range w.machines {
-		list, _ := m.disk.sizes()
-		replicas += len(list) / 16
+		replicas += w.replicasOn(m)
 	}
 	if replicas != Factor*len(w.catalog.Fragments) {
 		w.must(fmt.Errorf("%d fragments have %d replicas", len(w.catalog.Fragments), replicas))
@@ -153,21 +159,30 @@ func (w *world) heal(history *simulation.History) {
 }
 
 // TestSimulation runs competing leaders under power failures, kills, full disks, partitions, delayed and lost messages,
-// pauses, clock jumps and drains. One disk also loses or corrupts its data.
+// pauses, clock jumps and drains. One disk also loses or corrupts its data. In half of the schedules, two shards share
+// the disks, and the second repeats its changes of the catalog.
 func TestSimulation(t *testing.T) {
 	simulation.Test(t, func(t *testing.T, s *simulation.Scheduler) {
-		w, history, redundancy := newWorld(t, s, 3+s.IntN(3)), new(simulation.History), quorum
+		w := newWorld(t, s, 3+s.IntN(3)+3*(s.IntN(5)/4))
+		redundancy := quorum
 		w.lossy = 8 << s.IntN(5)
-		c := w.newClient(history)
-		w.Go(c.run)
+		leaders := []*client{w.newClient(new(simulation.History))}
+		if w.Chance(2) {
+			leaders = append(leaders, w.addShard().newClient(new(simulation.History)))
+		}
+		for _, c := range leaders {
+			w.Go(c.run)
+		}
 		for range 30 {
+			c := leaders[w.IntN(len(leaders))]
+			w := c.world
 			w.Sleep(w.UpTo(20 * time.Second))
 			m := w.machines[w.IntN(len(w.machines))]
 			switch n := w.IntN(16); {
 			case n < 5:
 				c.dead = w.Chance(2)
-				c = w.newClient(history)
-				w.Go(c.run)
+				leaders[w.shard] = w.newClient(c.history)
+				w.Go(leaders[w.shard].run)
 			case n < 11:
 				fault := []*bool{&m.Down, &m.Draining, &m.silent, &m.full, &m.tear, &m.kill}[n-5]
 				*fault = true
@@ -187,7 +202,10 @@ func TestSimulation(t *testing.T) {
 				redundancy--
 			}
 		}
-		w.checkRedundancy(redundancy)
-		w.heal(history)
+		for _, c := range leaders {
+			c.world.checkRedundancy(redundancy)
+			c.world.heal(c.history)
+		}
+		w.checkRedundancy(Factor)
 	})
 }

@@ -21,7 +21,11 @@ type Options struct {
 	Self string
 	Disk *Disk
 
+	// Shard selects the directory on each disk. Each shard needs a catalog of its own. Default: 0, the root.
+	Shard   int
 	Catalog Catalog
+	// AllFragments returns the number of fragments in the catalogs of all shards. Default: there is only one.
+	AllFragments func() int
 	// Nodes returns the nodes that have a disk. It is called every second.
 	Nodes func() []Node
 	// Dial opens an authenticated connection to [Disk.Serve] on another node.
@@ -121,17 +125,50 @@ const maxBackoff = 10 * time.Minute
 func (s *Store) closeDegraded() {
 	for key := range s.writers.Range {
 		a := key.(*appender)
-		a.mu.Lock()
-		// A disk that lists its files, but writes slowly or not at all, would otherwise cause a new fragment in each round.
-		if w := &a.writer; w.current.Open && time.Since(a.degraded) >= a.backoff && w.closeIfDegraded() == nil && !w.current.Open {
-			a.backoff = min(2*a.backoff+time.Second, maxBackoff)
-			if time.Since(a.degraded) > 2*maxBackoff {
-				a.backoff = time.Second
-			}
-			a.degraded = time.Now()
-			s.woken.Store(true)
+		if !a.needsNewFragment() {
+			continue
 		}
-		a.mu.Unlock()
+		s.woken.Store(true)
+		if !s.catalogAnswers() {
+			return
+		}
+		a.replaceFragment()
+	}
+}
+
+// catalogAnswers keeps a writer from waiting for an election, while it could continue with two replicas. The root ends
+// with the leadership anyway.
+func (s *Store) catalogAnswers() bool {
+	ctx, cancel := context.WithTimeout(s.ctx, quickTimeout)
+	defer cancel()
+	return s.leader.o.Shard == rootShard || s.leader.o.Catalog.Confirm(ctx, s.leader.epoch) == nil
+}
+
+// needsNewFragment backs off, because a disk that lists its files, but writes slowly or not at all, would otherwise cause a new
+// fragment in each round.
+func (a *appender) needsNewFragment() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	w := &a.writer
+	return w.current.Open && (time.Since(a.degraded) >= a.backoff || w.rearranged()) && (w.needsRepair() || w.misplaced(w.current.Nodes))
+}
+
+func (a *appender) replaceFragment() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	w := &a.writer
+	if !w.current.Open || w.closeIfDegraded() != nil || w.current.Open {
+		return
+	}
+	if !w.rearranged() {
+		a.backoff = min(2*a.backoff+time.Second, maxBackoff)
+		if time.Since(a.degraded) > 2*maxBackoff {
+			a.backoff = time.Second
+		}
+		a.degraded = time.Now()
+	}
+	if w.o.Shard != rootShard && a.size > 0 { // The next append may come during an election.
+		_ = w.openFragment() // An error has ended the epoch.
 	}
 }
 
@@ -176,6 +213,9 @@ func (s *Store) Free() int64 { return s.leader.free() }
 
 // Confirm implements [journal.Store].
 func (s *Store) Confirm(ctx context.Context) error {
+	if s.leader.o.Shard != rootShard && s.leader.confirm(s.newPort()) {
+		return nil
+	}
 	if err := s.leader.o.Catalog.Confirm(ctx, s.leader.epoch); err != nil {
 		return fmt.Errorf("%w: this server cannot confirm that it is the leader: %w", journal.ErrUnreachable, err)
 	}

@@ -25,8 +25,11 @@ import (
 const (
 	// A message is the magic, the sizes of its fields and of its data, the fields in JSON, and the data.
 	messageMagic = "WSR1"
-	headerSize   = 12
-	maxFields    = 16 << 10
+	// shardMagic begins the requests of shards other than the root. An older release, which would ignore their field
+	// Shard and apply them to the root's replicas, rejects it.
+	shardMagic = "WSR2"
+	headerSize = 12
+	maxFields  = 16 << 10
 	// maxMessage exceeds the largest entry, which is the snapshot of a log at all its limits. It is also the memory for
 	// the requests that a disk is executing.
 	maxMessage = 512 << 20
@@ -48,12 +51,12 @@ type connection struct {
 	in *bufio.Reader
 }
 
-func (c connection) write(fields any, data []byte) error {
+func (c connection) write(magic string, fields any, data []byte) error {
 	text, err := json.Marshal(fields)
 	if err != nil {
 		return err
 	}
-	head := append(le.AppendUint32(le.AppendUint32([]byte(messageMagic), uint32(len(text))), uint32(len(data))), text...)
+	head := append(le.AppendUint32(le.AppendUint32([]byte(magic), uint32(len(text))), uint32(len(data))), text...)
 	if len(data) <= maxFields { // one system call, and one TLS record
 		_, err = c.Write(append(head, data...))
 	} else {
@@ -69,7 +72,7 @@ func (c connection) readFields(fields any) (int64, error) {
 		return 0, err
 	}
 	fieldsSize, dataSize := le.Uint32(head[4:]), le.Uint32(head[8:])
-	if string(head[:4]) != messageMagic || fieldsSize > maxFields || dataSize > maxMessage {
+	if string(head[:4]) != messageMagic && string(head[:4]) != shardMagic || fieldsSize > maxFields || dataSize > maxMessage {
 		return 0, errors.New("the peer does not use the protocol of stream replicas")
 	}
 	text := make([]byte, fieldsSize)
@@ -135,9 +138,9 @@ func (d *Disk) serveRequest(ctx context.Context, c connection, memory *semaphore
 	}
 	out := d.handle(r)
 	if out.err != nil {
-		return c.write(wireReply{Error: fmt.Sprintf("%.1000s", out.err), Fenced: errors.Is(out.err, journal.ErrFenced), Absent: errors.Is(out.err, errAbsent)}, nil)
+		return c.write(messageMagic, wireReply{Error: fmt.Sprintf("%.1000s", out.err), Fenced: errors.Is(out.err, journal.ErrFenced), Absent: errors.Is(out.err, errAbsent)}, nil)
 	}
-	return c.write(wireReply{reply: out}, out.data)
+	return c.write(messageMagic, wireReply{reply: out}, out.data)
 }
 
 // transport has the leader's connections, which all end with its context.
@@ -180,12 +183,13 @@ func (t *transport) connect(address string) (outgoing, error) {
 	return outgoing{connection{socket, bufio.NewReader(socket)}, end}, nil
 }
 
-// release keeps a connection for the next request. After a failure, the other idle ones are probably broken too.
-func (t *transport) release(address string, c outgoing, failed bool) {
+// release keeps a connection for the next request, or closes all to its address: after a failure, the other idle ones are
+// probably broken too.
+func (t *transport) release(address string, c outgoing, hangUp bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch idle := t.mu.idle[address]; {
-	case failed:
+	case hangUp:
 		for _, other := range append(idle, c) {
 			other.close()
 		}
@@ -203,7 +207,7 @@ func (t *transport) call(address string, r *request) reply {
 	c, err := t.connect(address)
 	if err == nil {
 		err = c.exchange(r, &out)
-		t.release(address, c, err != nil)
+		t.release(address, c, err != nil || r.rare)
 	}
 	out.request = r
 	switch {
@@ -220,7 +224,11 @@ func (t *transport) call(address string, r *request) reply {
 }
 
 func (c connection) exchange(r *request, out *wireReply) error {
-	if err := errors.Join(c.SetDeadline(time.Now().Add(r.timeout())), c.write(r, r.data)); err != nil {
+	magic := messageMagic
+	if r.Shard != rootShard {
+		magic = shardMagic
+	}
+	if err := errors.Join(c.SetDeadline(time.Now().Add(r.timeout())), c.write(magic, r, r.data)); err != nil {
 		return err
 	}
 	size, err := c.readFields(out)

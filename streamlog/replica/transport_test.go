@@ -54,6 +54,11 @@ func TestTransport(t *testing.T) {
 		{request{Op: opRead, Position: -5, End: 1}, "invalid positions"},
 		{request{Op: opList, Epoch: 1}, journal.ErrFenced.Error()},
 		{request{Op: opList, Node: "other"}, "now belongs to node"},
+		{request{Op: opRead, Shard: 1, Epoch: 1, End: 1}, errAbsent.Error()},
+		{request{Op: opDelete, Shard: 1, Epoch: 9}, "<nil>"},
+		{request{Op: opList, Shard: 1}, journal.ErrFenced.Error()},
+		{request{Op: opRead, End: 1}, "<nil>"},
+		{request{Op: opCreate, Shard: -1}, "invalid shard"},
 		{request{Op: "later"}, "does not support"},
 	} {
 		r := step.request

@@ -17,22 +17,33 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/weirflow/weir/cluster/registry"
 	"github.com/weirflow/weir/streamlog/internal/simulation"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// world has the disks, the network and the catalog of a simulation.
-type world struct {
+// hardware has the disks and the network of a simulation.
+type hardware struct {
 	*simulation.Scheduler
 	t        *testing.T
 	machines []*machine
-	catalog  Contents
 	// lossy is the inverse of the probability of each network fault, or 0.
 	lossy int
-	// synced counts the successful appends by fragment and position.
-	synced map[[2]uint64]int
 	// blocked selects requests that never arrive.
 	blocked func(*request) bool
+}
+
+// world is a simulation as one shard sees it.
+type world struct {
+	*hardware
+	shard   int
+	catalog Contents
+	// registry is nil for the root.
+	registry *registry.Registry
+	// synced counts the successful appends by fragment and position.
+	synced map[[2]uint64]int
+	// recovered is the latest epoch whose leader has recovered the files.
+	recovered uint64
 }
 
 type machine struct {
@@ -44,10 +55,11 @@ type machine struct {
 }
 
 func newWorld(t *testing.T, s *simulation.Scheduler, nodes int) *world {
-	w := &world{Scheduler: s, t: t, catalog: Contents{ID: "catalog", Fragments: map[uint64][]byte{}}, blocked: func(*request) bool { return false }}
+	w := &world{catalog: Contents{ID: "catalog", Fragments: map[uint64][]byte{}}}
+	w.hardware = &hardware{Scheduler: s, t: t, blocked: func(*request) bool { return false }}
 	w.synced = map[[2]uint64]int{}
 	for i := range nodes {
-		m := &machine{Node: Node{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Zone: fmt.Sprint(i % 3)}}
+		m := &machine{Node: Node{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Zone: fmt.Sprint(i % 3), Writes: s.Chance(2)}}
 		w.machines = append(w.machines, m)
 		w.boot(m, vfs.NewCrashableMem())
 	}
@@ -81,9 +93,22 @@ func (w *world) boot(m *machine, files *vfs.MemFS) {
 
 func (w *world) cutPower(m *machine) { w.boot(m, m.files.CrashClone(vfs.CrashCloneCfg{})) }
 
+func (w *world) path(id uint64) string {
+	if w.shard == rootShard {
+		return "/r/" + replicaName(id)
+	}
+	return fmt.Sprintf("/r/shard-%d/%s", w.shard, replicaName(id))
+}
+
+func (w *world) replicasOn(m *machine) int {
+	dir := shardDir{dir: journal.Dir{FS: m.files, Path: m.files.PathDir(w.path(0))}}
+	list, _ := dir.sizes()
+	return len(list) / 16
+}
+
 // contents returns the bytes of a replica, or nil.
-func (m *machine) contents(id uint64) []byte {
-	f, err := m.files.Open("/r/" + replicaName(id))
+func (w *world) contents(m *machine, id uint64) []byte {
+	f, err := m.files.Open(w.path(id))
 	if err != nil {
 		return nil
 	}
@@ -93,7 +118,7 @@ func (m *machine) contents(id uint64) []byte {
 }
 
 func (w *world) overwrite(m *machine, id uint64, at int, data []byte, sync bool) {
-	f, err := m.files.OpenReadWrite("/r/"+replicaName(id), vfs.WriteCategoryUnspecified)
+	f, err := m.files.OpenReadWrite(w.path(id), vfs.WriteCategoryUnspecified)
 	w.must(err)
 	_, err = f.WriteAt(data, int64(at))
 	if sync {
@@ -103,7 +128,7 @@ func (w *world) overwrite(m *machine, id uint64, at int, data []byte, sync bool)
 }
 
 func (w *world) execute(m *machine, r *request) reply {
-	if stored := m.contents(r.Fragment); (m.tear || m.kill) && r.Op == opAppend && r.Epoch == m.disk.fence.epoch && stored != nil && int64(len(stored)) == r.Position-r.Start {
+	if stored := w.contents(m, r.Fragment); (m.tear || m.kill) && r.Op == opAppend && stored != nil && r.Epoch == m.disk.mu.shards[w.shard].fence.epoch && int64(len(stored)) == r.Position-r.Start {
 		if m.tear {
 			w.overwrite(m, r.Fragment, len(stored), r.data[:w.IntN(len(r.data))], true)
 			w.cutPower(m)
@@ -172,7 +197,7 @@ func (w *world) fragments() (all []fragment) {
 func (w *world) intactReplicas(f fragment) (n int) {
 	for _, node := range f.Nodes {
 		durable := machine{files: w.machine(node).files.CrashClone(vfs.CrashCloneCfg{})}
-		if data := durable.contents(f.id); int64(len(data)) >= f.End-f.Start && walk(data[:f.End-f.Start], f.Start, nil) == nil {
+		if data := w.contents(&durable, f.id); int64(len(data)) >= f.End-f.Start && walk(data[:f.End-f.Start], f.Start, nil) == nil {
 			n++
 		}
 	}
@@ -201,12 +226,18 @@ type process struct {
 	*leader
 	world *world
 	dead  bool
+	// forwarded counts the changes that have been sent to the registry, one at a time.
+	forwarded  uint64
+	forwarding bool
 }
 
 func (w *world) claim() *process {
 	w.catalog.Epoch++
+	if w.registry != nil {
+		w.must(w.propose(&registry.ClaimShard{Shard: w.shard, Owner: "owner"}))
+	}
 	p := &process{world: w}
-	o := Options{Self: fmt.Sprint(w.IntN(len(w.machines))), RepairDelay: 3 * time.Second, Log: slog.New(slog.DiscardHandler)}
+	o := Options{Shard: w.shard, Self: fmt.Sprint(w.IntN(len(w.machines))), RepairDelay: 3 * time.Second, Log: slog.New(slog.DiscardHandler)}
 	p.leader = &leader{o: o, random: w.Uint64N, resign: func(error) {}, wake: func() {}}
 	w.must(p.load(w.catalog))
 	p.watchNodes()
@@ -288,6 +319,9 @@ func (p *simulatedPort) commit(c Change) error {
 	w := p.world
 	if p.dead {
 		return context.Canceled
+	}
+	if w.registry != nil {
+		return p.forward(c)
 	}
 	if w.fault() {
 		w.After(w.latency(), func() { _ = w.apply(c) })

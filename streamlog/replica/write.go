@@ -24,6 +24,8 @@ type writer struct {
 	// window has the entries that some replica has yet to confirm, and spare is the memory of one that has left it.
 	window []sentEntry
 	spare  []byte
+	// ring is the value of leader.mu.rings when the open fragment was placed.
+	ring int
 }
 
 type sentEntry struct {
@@ -53,6 +55,7 @@ func (w *writer) append(entry []byte) error {
 func (w *writer) openFragment() error {
 	f := fragment{id: w.allocate(), File: w.current.File, Start: w.current.End, End: w.current.End, Open: true}
 	defer w.release(f.id)
+	w.locked(func() { w.ring = w.mu.rings })
 	var requests []*request
 	for _, node := range w.place() {
 		requests = append(requests, f.request(opCreate, node))
@@ -73,6 +76,7 @@ func (w *writer) openFragment() error {
 		return err
 	}
 	w.current = f
+	w.locked(func() { w.mu.writing[f.id] = f })
 	return nil
 }
 
@@ -165,18 +169,33 @@ func (w *writer) closeFragment() error {
 		return nil
 	}
 	w.current.Open = false
+	w.locked(func() { delete(w.mu.writing, w.current.id) })
 	return w.commit(w.port, closing(w.current, w.current.End))
 }
 
-// closeIfDegraded closes the open fragment if repair can then improve it. Repair only changes closed fragments.
-func (w *writer) closeIfDegraded() error {
-	if !w.current.Open {
-		return nil
-	}
+// rearranged reports whether the ring has changed since the latest fragment was placed.
+func (w *writer) rearranged() (changed bool) {
+	w.locked(func() { changed = w.ring != w.mu.rings })
+	return changed
+}
+
+// needsRepair reports whether repair could improve the open fragment. Repair only changes closed fragments.
+func (w *writer) needsRepair() bool {
 	w.trimWindow()
 	var suspect bool
 	w.update(w.current.id, func(f *tracked) { suspect = f.suspect })
-	if suspect || w.improve(slices.Sorted(maps.Keys(w.synced)), 0) != nil {
+	return suspect || w.improve(slices.Sorted(maps.Keys(w.synced)), 0) != nil
+}
+
+// closeIfDegraded closes the open fragment if it needs a repair, or if other disks should take the further writes.
+func (w *writer) closeIfDegraded() error {
+	switch {
+	case !w.current.Open:
+	case w.needsRepair():
+		return w.closeFragment()
+	case w.misplaced(w.current.Nodes):
+		// A repair would copy the entries that are still on their way to the slowest replica.
+		w.update(w.current.id, func(f *tracked) { f.postponed = w.mu.now.Add(retryPause) })
 		return w.closeFragment()
 	}
 	return nil

@@ -52,7 +52,7 @@ func (a *Agent) acceptRestore(plan *backup.Plan) error {
 	if accepted, _ := os.ReadFile(a.dir(acceptedBucketFile)); bucket != "" && string(accepted) != bucket+"\n" {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := backup.CheckUnused(ctx, c.Streams.Bucket, "journal/", plan.Backup.Log+"/"); err != nil {
+		if err := backup.CheckUnused(ctx, c.Streams.Bucket, "journal/", "shards/", plan.Backup.Log+"/"); err != nil {
 			return fmt.Errorf("streams.bucket: %w", err)
 		} else if err := writeLine(a.dir(acceptedBucketFile), bucket); err != nil {
 			return err

@@ -8,25 +8,31 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// Backup writes the log as of one commit to a tar archive, while writes continue. The archive includes the offloaded
+// Backup writes all shards as of one moment to a tar archive, while writes continue. The archive includes the offloaded
 // files, and does not refer to the bucket. A corrupt file is an error.
 func (l *Log) Backup(ctx context.Context, to io.Writer) error {
-	cut := l.Cut()
+	cut, err := l.Cut(ctx)
+	for attempt := 1; attempt < CutAttempts && errors.Is(err, ErrCutAbandoned) && retry.Sleep(ctx, CutPause) == nil; attempt++ {
+		cut, err = l.Cut(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	defer cut.Close()
-	files, err := cut.Files()
+	files, err := cut.Files(ctx)
 	if err != nil {
 		return err
 	}
 	archive := tar.NewWriter(to)
 	now := l.o.Now()
 	for _, f := range files {
-		if err := archive.WriteHeader(&tar.Header{Name: f.Name, Size: f.Size(), Mode: 0o600, ModTime: now}); err != nil {
+		if err := archive.WriteHeader(&tar.Header{Name: f.Name, Size: f.Size, Mode: 0o600, ModTime: now}); err != nil {
 			return err
 		}
 		if err := f.Copy(ctx, archive, 0); err != nil {
@@ -69,86 +75,81 @@ var errNotBackup = errors.New("the data is not a backup of Weir's streams; if it
 
 // VerifyBackup checks that an archive is complete, and that its checksums are correct.
 func VerifyBackup(from io.Reader) error {
-	return readBackup(from, func(_ string, copyTo func(io.Writer) error) error { return copyTo(io.Discard) })
+	return readBackup(from, func(_ Shard, _ string, copyTo func(io.Writer) error) error { return copyTo(io.Discard) })
 }
 
-// readBackup passes each member of an archive to store, which must call copyTo.
-func readBackup(from io.Reader, store func(name string, copyTo func(io.Writer) error) error) error {
-	archive := tar.NewReader(from)
-	h, err := archive.Next()
+// backupReader passes each member of an archive to store, which must call copyTo.
+type backupReader struct {
+	archive *tar.Reader
+	store   func(shard Shard, name string, copyTo func(io.Writer) error) error
+	// latest is the highest shard so far.
+	latest Shard
+}
+
+func readBackup(from io.Reader, store func(shard Shard, name string, copyTo func(io.Writer) error) error) error {
+	r := backupReader{archive: tar.NewReader(from), store: store}
+	h, err := r.archive.Next()
 	switch {
 	case err != nil && !errors.Is(err, tar.ErrHeader) && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return err
-	case err != nil || h.Name != durableFile || h.Size < journal.HeaderSize || h.Size > 1024:
+	case err != nil || h.Name != durableFile:
 		return errNotBackup
 	}
-	var first bytes.Buffer
-	if err := store(h.Name, func(w io.Writer) error { return journal.Copy(io.MultiWriter(&first, w), archive, 0, h.Size) }); err != nil {
-		return fmt.Errorf("%s in the backup: %w", h.Name, err)
-	}
-	end, ok := parseDurablePosition(first.Bytes()[journal.HeaderSize:])
-	if !ok {
-		return errNotBackup
-	}
-	for (durablePosition{h.Name, h.Size}) != end {
-		if h, err = archive.Next(); err != nil {
-			return fmt.Errorf("the backup is incomplete, and ends before %q: %w", end.extent, err)
-		}
-		if _, suffix, ok := parseFileName(h.Name); !ok || suffix != extentSuffix && suffix != segmentSuffix && suffix != packSuffix {
-			return fmt.Errorf("the backup contains %.100q, which is not a stream file", h.Name)
-		}
-		if err := store(h.Name, func(w io.Writer) error { return journal.Copy(w, archive, 0, h.Size) }); err != nil {
-			return fmt.Errorf("%s in the backup: %w", h.Name, err)
-		}
+	if err := r.readShard(Root, h); err != nil {
+		return err
 	}
 	_, err = io.Copy(io.Discard, from) // the end marker of the archive
 	return err
 }
 
-// Restore fills the directory of the options, which must be empty or missing, from a backup, and returns the streams in
-// it. The directory may be a mount point, so Restore writes in place. If it is interrupted, the log does not open.
-func Restore(o Options, from io.Reader) (streams []Stream, err error) {
-	o.EnsureDefaults()
-	o.Bucket = nil
-	o.Store = nil
-	l := newLog(o)
-	defer l.stop()
-	if l.lock, err = l.dir.Lock(); err != nil {
-		return nil, err
+// readShard begins with the header of the shard's durableFile. The other shards lie within the root.
+func (r *backupReader) readShard(shard Shard, h *tar.Header) error {
+	if h.Size < journal.HeaderSize || h.Size > 1024 {
+		return errNotBackup
 	}
-	var created []string
-	defer func() {
-		for i := len(created) - 1; i >= 0 && err != nil; i-- { // durableFile must be the last to disappear
-			if removeErr := l.dir.Remove(created[i]); removeErr != nil {
-				err = errors.Join(err, removeErr)
-				break
-			}
-		}
-		err = errors.Join(err, l.closeFiles())
-	}()
-	names, err := o.FS.List(o.Dir)
-	if err != nil {
-		return nil, err
+	var first bytes.Buffer
+	if err := r.readFile(shard, durableFile, h, &first); err != nil {
+		return err
 	}
-	if slices.ContainsFunc(names, func(name string) bool { return name != journal.LockFile && name != "lost+found" }) {
-		return nil, fmt.Errorf("%s is not empty; move it away, or restore into another data directory", o.Dir)
+	end, ok := parseDurablePosition(first.Bytes()[journal.HeaderSize:])
+	if !ok {
+		return errNotBackup
 	}
-	err = readBackup(from, func(name string, copyTo func(io.Writer) error) error {
-		handle, err := o.FS.Create(l.path(name), vfs.WriteCategoryUnspecified)
+	for {
+		h, err := r.archive.Next()
 		if err != nil {
+			return fmt.Errorf("the backup is incomplete, and ends before %q: %w", end.extent, err)
+		}
+		owner, name := splitMember(h.Name)
+		switch _, suffix, ok := parseFileName(name); {
+		case shard == Root && owner > r.latest && name == durableFile:
+			r.latest = owner
+			err = r.readShard(owner, h)
+		case !ok || suffix != extentSuffix && suffix != segmentSuffix && suffix != packSuffix:
+			err = fmt.Errorf("the backup contains %.100q, which is not a stream file", h.Name)
+		case owner != shard:
+			err = fmt.Errorf("the backup is incomplete, and has %.100q among the files of shard %d", h.Name, shard)
+		default:
+			err = r.readFile(shard, name, h, io.Discard)
+		}
+		if err != nil || owner == shard && (durablePosition{name, h.Size}) == end {
 			return err
 		}
-		created = append(created, name)
-		return errors.Join(copyTo(handle), handle.Sync(), handle.Close(), l.dir.Sync())
-	})
+	}
+}
+
+func (r *backupReader) readFile(shard Shard, name string, h *tar.Header, also io.Writer) error {
+	err := r.store(shard, name, func(w io.Writer) error { return journal.Copy(io.MultiWriter(also, w), r.archive, 0, h.Size) })
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("%s in the backup: %w", h.Name, err)
 	}
-	if err := l.recoverFiles(); err != nil {
-		return nil, err
+	return nil
+}
+
+func splitMember(member string) (Shard, string) {
+	dir, name, _ := strings.Cut(member, "/")
+	if shard, ok := parseShardDir(dir); ok {
+		return shard, name
 	}
-	if n := l.Stats().CorruptFiles; n > 0 {
-		return nil, fmt.Errorf("%w: the backup lacks %d of its files", ErrCorrupt, n)
-	}
-	return l.Streams(), nil
+	return Root, member
 }

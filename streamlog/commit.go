@@ -164,6 +164,7 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 	full := g.seal || l.extent.Size()-l.extent.snapshotSize >= extentSize || l.o.ExtentEntries > 0 && l.extent.entries >= l.o.ExtentEntries
 	if err == nil {
 		l.inspect(func(s *state) {
+			l.awaitResumeLocked(ctx)
 			if err = s.apply(position, g.Metadata, (*partition).notify); err == nil {
 				for _, f := range g.applied {
 					f(s)

@@ -12,54 +12,68 @@ import (
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// Cut is the log as of one commit. It pins its files until it is closed, and belongs to one goroutine.
+// Cut is the log as of one moment. It pins its files until it is closed, and belongs to one goroutine.
 type Cut struct {
-	// Version is the same in all cuts of one open log. Within a version, the stable bytes of a file never change.
-	Version string
-
-	reader *Reader
-	sealed []*CutFile
-	active *CutFile
+	version string
+	reader  *Reader
+	sealed  []localCutFile
+	active  localCutFile
 	// packs are those with archived files.
 	packs   []*file
 	release func()
+	// remote is nil unless this is the root of several shards.
+	remote *remoteCuts
 }
 
 // CutFile is a file of a [Cut].
 type CutFile struct {
+	// Name has a directory unless the file belongs to the root.
 	Name string
-	// Stable is the size without what the cut has added at the end.
-	Stable int64
+	// Version is the same in all cuts of one open shard. Within a version, the stable bytes of a file never change.
+	Version string
+	// Stable is Size without what the cut has added at the end.
+	Size, Stable int64
 
+	source interface {
+		copyTo(ctx context.Context, to io.Writer, f *CutFile, from int64) error
+		readAt(ctx context.Context, p []byte, position int64) error
+	}
+}
+
+type localCutFile struct {
+	name    string
+	stable  int64
 	reader  *Reader
 	file    *file // nil if there are no stable bytes
 	trailer []byte
 	unpin   func()
 }
 
-// Cut does no I/O.
-func (l *Log) Cut() *Cut {
-	c := &Cut{reader: l.newBackgroundReader()}
-	l.inspect(func(s *state) {
-		if l.mu.cutVersion == "" {
-			l.mu.cutVersion = rand.Text()[:12]
+// cutLocked cuts this shard alone.
+func (l *Log) cutLocked() *Cut {
+	if l.mu.cutVersion == "" {
+		l.mu.cutVersion = rand.Text()[:12]
+	}
+	s := l.mu.state
+	c := &Cut{version: l.mu.cutVersion, reader: l.newBackgroundReader()}
+	for _, f := range s.sealed {
+		c.sealed = append(c.sealed, c.newFile(f, l.pinLocked(f)))
+		if f.Pack != nil && f.Pack.Archived > 0 {
+			c.packs = append(c.packs, f)
 		}
-		c.Version = l.mu.cutVersion
-		for _, f := range s.sealed {
-			c.sealed = append(c.sealed, c.newFile(f, l.pinLocked(f)))
-			if f.Pack != nil && f.Pack.Archived > 0 {
-				c.packs = append(c.packs, f)
-			}
-		}
-		c.active = c.newFile(s.active, l.pinLocked(s.active))
-		l.mu.archiveReaders += min(len(c.packs), 1)
-	})
+	}
+	c.active = c.newFile(s.active, l.pinLocked(s.active))
+	l.mu.archiveReaders += min(len(c.packs), 1)
 	c.release = sync.OnceFunc(func() { l.inspect(func(*state) { l.mu.archiveReaders -= min(len(c.packs), 1) }) })
 	return c
 }
 
-func (c *Cut) newFile(f *file, unpin func()) *CutFile {
-	return &CutFile{Name: f.Name, Stable: f.Size, reader: c.reader, file: f, unpin: unpin}
+func (c *Cut) newFile(f *file, unpin func()) localCutFile {
+	return localCutFile{name: f.Name, stable: f.Size, reader: c.reader, file: f, unpin: unpin}
+}
+
+func (c *Cut) member(f localCutFile) *CutFile {
+	return &CutFile{Name: f.name, Version: c.version, Size: f.stable + int64(len(f.trailer)), Stable: f.stable, source: f}
 }
 
 // Close releases the files.
@@ -70,38 +84,64 @@ func (c *Cut) Close() {
 	}
 	c.active.unpin()
 	c.release()
+	if c.remote != nil {
+		c.remote.close()
+	}
 }
 
-// Files returns the members of a backup, in order. They include the offloaded files, and do not refer to the bucket.
-func (c *Cut) Files() ([]*CutFile, error) {
+// Files returns the members of a backup, in the order in which they must be copied. They include the offloaded files, and
+// do not refer to the bucket.
+func (c *Cut) Files(ctx context.Context) ([]*CutFile, error) {
 	inState := map[string]bool{}
 	for _, f := range c.sealed {
-		inState[f.Name] = true
+		inState[f.name] = true
 	}
 	archived, err := c.reader.listArchived(c.packs, inState)
 	if err != nil {
 		return nil, err
 	}
-	c.active.trailer = detachEntry(archived).Encode(c.active.Stable)
+	c.active.trailer = detachEntry(archived).Encode(c.active.stable)
+	last := c.member(c.active)
 	// The first member names the last one, so no prefix of the archive can pass for a log.
-	end := journal.Entry{Metadata: durablePosition{c.active.Name, c.active.Size()}.encode()}
-	files := []*CutFile{{Name: durableFile, trailer: end.Encode(0), unpin: func() {}}}
-	slices.SortFunc(c.sealed, func(a, b *CutFile) int { return strings.Compare(a.Name, b.Name) })
-	files = append(files, c.sealed...)
-	for _, f := range archived {
-		files = append(files, c.newFile(f, func() {}))
+	end := journal.Entry{Metadata: durablePosition{last.Name, last.Size}.encode()}
+	files := []*CutFile{c.member(localCutFile{name: durableFile, trailer: end.Encode(0), unpin: func() {}})}
+	if c.remote != nil {
+		others, err := c.remote.files(ctx)
+		if err == nil {
+			err = c.reader.log.Confirm(ctx) // The shards may have orders that a former root does not know.
+		}
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, others...)
 	}
-	return append(files, c.active), nil
+	slices.SortFunc(c.sealed, func(a, b localCutFile) int { return strings.Compare(a.name, b.name) })
+	for _, f := range c.sealed {
+		files = append(files, c.member(f))
+	}
+	for _, f := range archived {
+		files = append(files, c.member(c.newFile(f, func() {})))
+	}
+	return append(files, last), nil
 }
 
-// Size returns the size of the file in a backup.
-func (f *CutFile) Size() int64 { return f.Stable + int64(len(f.trailer)) }
-
-// Copy verifies and writes the file from 0 or from its stable size in an earlier cut, and then releases it.
+// Copy verifies and writes the file from 0 or from its stable size in an earlier cut, and then may release it.
 func (f *CutFile) Copy(ctx context.Context, to io.Writer, from int64) error {
+	return f.source.copyTo(ctx, to, f, from)
+}
+
+// ReadStable reads stable bytes without verifying them. It must precede the copies of all files.
+func (f *CutFile) ReadStable(ctx context.Context, p []byte, position int64) error {
+	if position+int64(len(p)) > f.Stable || f.Stable == 0 {
+		return io.ErrUnexpectedEOF
+	}
+	return f.source.readAt(ctx, p, position)
+}
+
+func (f localCutFile) copyTo(ctx context.Context, to io.Writer, _ *CutFile, from int64) error {
 	defer f.unpin()
-	if from < f.Stable {
-		if err := f.reader.copyRange(ctx, to, f.file, from, f.Stable); err != nil {
+	if from < f.stable {
+		if err := f.reader.copyRange(ctx, to, f.file, from, f.stable); err != nil {
 			return err
 		}
 	}
@@ -109,8 +149,7 @@ func (f *CutFile) Copy(ctx context.Context, to io.Writer, from int64) error {
 	return err
 }
 
-// ReadStable reads stable bytes without verifying them.
-func (f *CutFile) ReadStable(ctx context.Context, p []byte, position int64) error {
+func (f localCutFile) readAt(ctx context.Context, p []byte, position int64) error {
 	return f.reader.use(f.file, func(handle io.ReaderAt) error {
 		if o, ok := handle.(*offloadedFile); ok {
 			handle = object{ctx, f.reader.log.o.Bucket, o.info.Object}

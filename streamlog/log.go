@@ -53,6 +53,8 @@ type Log struct {
 	changes atomic.Int64
 	// obeying has an element while orders are being applied, and syncs one for each shard that is receiving all definitions.
 	obeying, syncs chan struct{}
+	// placing has an element while the balancer or a user starts moves.
+	placing chan struct{}
 	// used wakes runReports.
 	used chan struct{}
 	// wake tells the writer that there is a pending entry.
@@ -130,7 +132,7 @@ type Log struct {
 		pins map[*file]int
 		// archiveReaders counts the backups that need archived files. No object is deleted meanwhile.
 		archiveReaders int
-		// cutVersion is [Cut.Version].
+		// cutVersion is [CutFile.Version].
 		cutVersion string
 		// settled is the latest append time of which a version has been read. New records get a later one.
 		settled int64
@@ -182,6 +184,7 @@ func newLog(o Options) *Log {
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)), uploads: make(chan struct{}, maxUploads),
 		obeying: make(chan struct{}, 1), syncs: make(chan struct{}, maxSyncs), used: make(chan struct{}, 1),
 	}
+	l.placing = make(chan struct{}, 1)
 	l.compressors = make(chan *batch.Rewriter, cap(l.decoders))
 	for range cap(l.decoders) {
 		l.compressors <- new(batch.Rewriter)

@@ -28,7 +28,6 @@ type order struct {
 	Trim []trim     `msgpack:"trim,omitempty"`
 	Txn  *txnOrder  `msgpack:"txn,omitempty"`
 	Move *moveOrder `msgpack:"move,omitempty"`
-	Cut  *cutOrder  `msgpack:"cut,omitempty"`
 }
 
 type (

@@ -52,7 +52,7 @@ func (l *Log) obeyNextLocked(ctx context.Context, number uint64, queued queuedOr
 	if err := decodeStrictly(queued.Body, o); err != nil {
 		return err
 	}
-	alone := o.Move != nil || o.Cut != nil
+	alone := o.Move != nil
 	if alone {
 		if err := l.awaitObeyedLocked(ctx); err != nil {
 			return err
@@ -99,8 +99,6 @@ func (l *Log) obeyLocked(ctx context.Context, o *order, ids []partitionID) error
 		return l.obeyTxnLocked(ctx, o.Txn, ids)
 	case o.Move != nil:
 		return l.obeyMoveLocked(ctx, o.Move)
-	case o.Cut != nil:
-		return l.obeyCutLocked(ctx, o.Cut, ids)
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ import (
 //  3. The latest checkpoint of each job is read.
 //  4. The SQL server pauses its commits, the streams are cut, and everything continues.
 //
-// Only step 4 affects clients, and it does no I/O. Executors are not involved: a job may go on to further checkpoints after step 3, but
+// Only step 4 affects clients. It writes nothing, and takes three round trips if the streams have several shards.
+// Executors are not involved: a job may go on to further checkpoints after step 3, but
 // cannot publish them, so the cut has neither their output nor less input than the captured checkpoint has read. Pausing the executors
 // instead would let one slow host delay all others.
 
@@ -60,7 +61,6 @@ func WithoutQuery(location string) string {
 }
 
 const (
-	maxCuts = 10
 	// pinLease is how long a pin outlasts a server that has died.
 	pinLease = 10 * time.Minute
 	// concurrentCaptures hides the latency of a bucket.
@@ -78,7 +78,11 @@ func Take(ctx context.Context, cluster Cluster) (*Snapshot, error) {
 			return c.s, nil
 		}
 		c.s.Close()
-		if attempt == maxCuts || !errors.Is(err, errJobsChanged) {
+		abandoned := errors.Is(err, streamlog.ErrCutAbandoned)
+		if attempt == streamlog.CutAttempts || !abandoned && !errors.Is(err, errJobsChanged) {
+			return nil, err
+		}
+		if abandoned && retry.Sleep(ctx, streamlog.CutPause) != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +143,7 @@ func (c *cutter) run(ctx context.Context) error {
 	}
 	c.s.Log = fmt.Sprintf("%x", c.Log.ID())
 	c.s.Streams = len(c.Log.Streams())
-	return c.s.addStreams(c.streams)
+	return c.s.addStreams(ctx, c.streams)
 }
 
 // cut performs the steps from 2 on.
@@ -166,7 +170,10 @@ func (c *cutter) cut(ctx context.Context) error {
 	}
 	c.s.Time = time.Now().UTC()
 	if c.Log != nil {
-		c.streams = c.Log.Cut()
+		c.streams, err = c.Log.Cut(ctx)
+		if err != nil {
+			return err
+		}
 		c.s.onClose(c.streams.Close)
 	}
 	release()

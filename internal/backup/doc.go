@@ -8,7 +8,7 @@
 // share their unchanged bytes. docs/format/backup.md specifies both.
 //
 // A backup is a crash image, from which the databases and jobs recover as after a power failure. What is stored on weir:// is part of the
-// streams' journal, so one position in that journal is such an image. cut.go explains how other storage joins it.
+// root's journal, so a cut of the streams is such an image. cut.go explains how other storage joins it.
 //
 // Invariants:
 //

@@ -137,10 +137,10 @@ func (s *Snapshot) addDatabaseFile(st store.Storage, f dbcut.File) {
 	})
 }
 
-func (s *Snapshot) addStreams(cut *streamlog.Cut) error {
-	files, err := cut.Files()
+func (s *Snapshot) addStreams(ctx context.Context, cut *streamlog.Cut) error {
+	files, err := cut.Files(ctx)
 	for _, f := range files {
-		m := member{Name: streamsDir + f.Name, Size: f.Size(), Stable: f.Stable, Version: cut.Version}
+		m := member{Name: streamsDir + f.Name, Size: f.Size, Stable: f.Stable, Version: f.Version}
 		s.files = append(s.files, file{member: m, copy: f.Copy, stream: f})
 	}
 	return err

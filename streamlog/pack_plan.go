@@ -17,6 +17,14 @@ type packLimits struct {
 	pageSpans int
 }
 
+// among returns the limits for one of several shards. Until it is packed, an offloaded file keeps an index file, and
+// with replicated storage those of all shards must fit well into the 250,000 fragments of the catalog.
+func (limits packLimits) among(shards int) packLimits {
+	const filesOfAll, leastFiles = 64_000, 16
+	limits.files = min(limits.files, max(filesOfAll/max(shards, 1), leastFiles))
+	return limits
+}
+
 // filesToPack returns the files with the oldest records and their number of spans, if the limits are exceeded.
 func (s *state) filesToPack(limits packLimits) (chosen map[*file]bool, spans int) {
 	var files []*file

@@ -37,7 +37,7 @@ func (l *Log) packIndex(ctx context.Context) error {
 			if !allowed && len(s.packs) == 0 {
 				return
 			}
-			if chosen, spans := s.filesToPack(limits); spans > 0 {
+			if chosen, spans := s.filesToPack(limits.among(len(s.shards.owners))); spans > 0 {
 				change.ID = l.lastFile.Add(1)
 				contents, change.References = s.planPack(change.ID, chosen, spans, limits.references)
 			}

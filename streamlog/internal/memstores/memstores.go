@@ -24,8 +24,19 @@ import (
 // TakeOvers returns, for each kind of shared store, a function that starts the next leader's epoch.
 func TakeOvers(t *testing.T) map[string]func() (journal.Store, error) {
 	quiet := slog.New(slog.DiscardHandler)
-	catalog := new(Catalog)
 	objects := new(memObjects)
+	return map[string]func() (journal.Store, error){
+		"replicated": Replicated(t, new(Catalog)),
+		"bucket": func() (journal.Store, error) {
+			ctx, resign := context.WithCancelCause(t.Context())
+			return bucketstore.Open(ctx, resign, objects, journal.Dir{FS: vfs.NewMem(), Path: "/", Log: quiet})
+		},
+	}
+}
+
+// Replicated is the part of [TakeOvers] for four disks.
+func Replicated(t *testing.T, catalog *Catalog) func() (journal.Store, error) {
+	quiet := slog.New(slog.DiscardHandler)
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
 	var nodes []replica.Node
@@ -41,21 +52,15 @@ func TakeOvers(t *testing.T) map[string]func() (journal.Store, error) {
 		disks = append(disks, disk)
 	}
 	self := 0
-	return map[string]func() (journal.Store, error){
-		"replicated": func() (journal.Store, error) {
-			ctx, resign := context.WithCancelCause(t.Context())
-			self = (self + 1) % len(nodes)
-			return replica.Open(ctx, resign, replica.Options{
-				Self: nodes[self].ID, Disk: disks[self], Catalog: catalog, Nodes: func() []replica.Node { return nodes }, Log: quiet,
-				Dial: func(ctx context.Context, address string) (net.Conn, error) {
-					return new(net.Dialer).DialContext(ctx, "tcp", address)
-				},
-			})
-		},
-		"bucket": func() (journal.Store, error) {
-			ctx, resign := context.WithCancelCause(t.Context())
-			return bucketstore.Open(ctx, resign, objects, journal.Dir{FS: vfs.NewMem(), Path: "/", Log: quiet})
-		},
+	return func() (journal.Store, error) {
+		ctx, resign := context.WithCancelCause(t.Context())
+		self = (self + 1) % len(nodes)
+		return replica.Open(ctx, resign, replica.Options{
+			Self: nodes[self].ID, Disk: disks[self], Catalog: catalog, Nodes: func() []replica.Node { return nodes }, Log: quiet,
+			Dial: func(ctx context.Context, address string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, "tcp", address)
+			},
+		})
 	}
 }
 
@@ -63,6 +68,7 @@ func TakeOvers(t *testing.T) map[string]func() (journal.Store, error) {
 type Catalog struct {
 	sync.Mutex
 	epoch, last uint64
+	changes     int
 	records     map[uint64][]byte
 }
 
@@ -89,12 +95,27 @@ func (c *Catalog) Commit(_ context.Context, change replica.Change) error {
 	if change.Epoch != c.epoch {
 		return journal.ErrFenced
 	}
+	c.changes++
 	c.last = max(c.last, change.Last)
 	maps.DeleteFunc(change.Replace, func(id uint64, _ []byte) bool { return c.records[id] == nil })
 	maps.Copy(c.records, change.Replace)
 	maps.Copy(c.records, change.Add)
 	maps.DeleteFunc(c.records, func(id uint64, _ []byte) bool { return slices.Contains(change.Delete, id) })
 	return nil
+}
+
+// Changes counts what would be commands in Raft.
+func (c *Catalog) Changes() int {
+	c.Lock()
+	defer c.Unlock()
+	return c.changes
+}
+
+// Fragments returns their number.
+func (c *Catalog) Fragments() int {
+	c.Lock()
+	defer c.Unlock()
+	return len(c.records)
 }
 
 type memObjects struct{ objects sync.Map }

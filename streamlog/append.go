@@ -2,7 +2,10 @@ package streamlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/weirflow/weir/streamlog/batch"
 	"github.com/weirflow/weir/streamlog/journal"
@@ -18,13 +21,34 @@ type Appended struct {
 }
 
 // Append validates a record batch, assigns its offsets and queues it for the next group commit. It blocks while the queue
-// is full, and does not retain data. A retry of an idempotent producer gets the offsets of the original batch.
+// is full, and does not retain data. A retry of an idempotent producer gets the offsets of the original batch. The log
+// must lead the partition.
 func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, error) {
 	return l.AppendInTxn(ctx, TxnProducer{}, to, data)
 }
 
 // AppendInTxn is like Append, and also accepts a transactional batch, whose header has the producer's epoch.
 func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, data []byte) (Appended, error) {
+	result, err := l.tryAppend(ctx, by, to, data)
+	switch {
+	case errors.Is(err, errNotAdmitted):
+		producer := batch.ProducerOf(data)
+		by.ProducerEpoch = ProducerEpoch{producer.ID, producer.Epoch}
+		err = l.awaitAdmission(ctx, by, []Partition{to})
+	case errors.Is(err, ErrTxnEnding):
+		l.mu.Lock()
+		err = l.awaitTxnEndLocked(ctx, by.Name)
+		l.mu.Unlock()
+	default:
+		return result, err
+	}
+	if err != nil {
+		return Appended{}, err
+	}
+	return l.tryAppend(ctx, by, to, data)
+}
+
+func (l *Log) tryAppend(ctx context.Context, by TxnProducer, to Partition, data []byte) (Appended, error) {
 	b, maxTimestamp, compressor, err := l.prepareProduced(ctx, to.Stream, data)
 	defer l.releaseCompressor(compressor)
 	if err != nil {
@@ -35,11 +59,11 @@ func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, dat
 	if err := l.awaitStreamLocked(ctx, to.Stream, l.awaitRoomLocked); err != nil {
 		return Appended{}, err
 	}
-	st, p, err := l.mu.state.lookup(to)
+	st, p, err := l.mu.state.lookupLed(to)
 	if err != nil {
 		return Appended{}, err
 	}
-	op := p.nextAppend(b, maxTimestamp, l.appendTimeLocked())
+	op := p.nextAppend(b, maxTimestamp, p.staging.clock(l.appendTimeLocked()))
 	var join *txn
 	if b.Transactional() {
 		op.kind = kindTransactional
@@ -54,7 +78,7 @@ func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, dat
 	if duplicate {
 		op.offset, op.appendTime = original.Offset, original.AppendTime
 	} else {
-		if err := l.admitLocked(st, p, op); err != nil {
+		if err := l.admitLocked(st, op.size); err != nil {
 			return Appended{}, err
 		}
 		if err := l.admitProducerLocked(ctx, p, op.producer.ID); err != nil {
@@ -94,46 +118,18 @@ func (l *Log) awaitStreamLocked(ctx context.Context, name string, ready func(con
 // of each when they are durable. It matches both the name and the ID of the stream.
 func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]batch.Record) (map[int32]int64, error) {
 	batchSize := int(min(256<<10, l.Defaults().under(to.Config).policy().maxBatch))
-	batches := map[int32][]batch.Batch{}
-	for i, list := range records {
-		batches[i] = batch.Pack(list, batchSize)
-		for _, b := range batches[i] {
-			if _, _, err := l.validate(to.Name, b); err != nil {
+	t := &Transaction{log: l, kind: recordsCommit, writes: []Write{{Stream: to}}}
+	for _, i := range slices.Sorted(maps.Keys(records)) {
+		for _, data := range batch.Pack(records[i], batchSize) {
+			b, err := l.validateOutput(to.Name, i, data)
+			if err != nil {
 				return nil, err
 			}
+			t.batches = append(t.batches, b)
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.awaitStreamLocked(ctx, to.Name, l.awaitDefinitionsLocked); err != nil {
-		return nil, err
-	}
-	st, err := l.mu.state.matching(to)
-	if err != nil {
-		return nil, err
-	}
-	offsets := map[int32]int64{}
-	now := l.appendTimeLocked()
-	for i, list := range batches {
-		_, p, err := l.mu.state.lookup(Partition{to.Name, i})
-		if err != nil {
-			return nil, err
-		}
-		for _, b := range list {
-			op := p.nextAppend(b, b.MaxTimestamp(), now)
-			if err := l.admitLocked(st, p, op); err != nil {
-				return nil, err
-			}
-			offsets[i] = op.offset
-		}
-	}
-	for i, list := range batches {
-		for _, b := range list {
-			p := st.partitions[i]
-			l.enqueueLocked(st.policy, p, p.nextAppend(b, b.MaxTimestamp(), now), b)
-		}
-	}
-	return offsets, l.awaitLocked(ctx, l.requestCommitLocked())
+	err := t.run(ctx)
+	return t.offsets, err
 }
 
 // tail returns the end offset and the latest append time, including the batches in flight.
@@ -163,16 +159,32 @@ func (p *partition) nextAppend(b batch.Batch, maxTimestamp, now int64) appendOp 
 }
 
 // admitLocked applies the limits to a batch.
-func (l *Log) admitLocked(st *stream, p *partition, op appendOp) error {
-	if int64(op.size) > st.policy.maxBatch {
-		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, op.size, st.Name, st.policy.maxBatch)
+func (l *Log) admitLocked(st *stream, size uint32) error {
+	if err := st.checkBatchSize(size); err != nil {
+		return err
 	}
 	return l.checkSpaceLocked()
+}
+
+func (st *stream) checkBatchSize(size uint32) error {
+	if int64(size) > st.policy.maxBatch {
+		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, size, st.Name, st.policy.maxBatch)
+	}
+	return nil
 }
 
 func (l *Log) enqueueLocked(policy policy, p *partition, op appendOp, b batch.Batch) {
 	position, stored := l.mu.pending.Add(b)
 	op.stamp(stored, policy)
+	l.recordAppendLocked(p, op, position)
+}
+
+// enqueueAsItIsLocked leaves the offset and the timestamps in the header of a batch alone.
+func (l *Log) enqueueAsItIsLocked(p *partition, op appendOp, b batch.Batch, leaderEpoch int32) {
+	position, stored := l.mu.pending.Add(b)
+	b = stored
+	b.Assign(b.Offset(), leaderEpoch)
+	op.prefixChecksum = b.PrefixChecksum()
 	l.recordAppendLocked(p, op, position)
 }
 

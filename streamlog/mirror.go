@@ -19,12 +19,6 @@ type Copy struct {
 	Batches []byte
 }
 
-// copiedBatch is a batch whose location includes the offsets between it and the one before.
-type copiedBatch struct {
-	batch.Batch
-	location
-}
-
 func readOnly(stream string) error {
 	return fmt.Errorf("%w: %q mirrors a topic of another cluster; write to that topic, or end the mirroring with weir stream mirror --promote",
 		ErrReadOnly, stream)
@@ -32,56 +26,35 @@ func readOnly(stream string) error {
 
 // AppendCopies stores batches in some partitions of a mirror stream atomically, and returns when they are durable.
 func (l *Log) AppendCopies(ctx context.Context, to Stream, copies map[int32]Copy) error {
-	located, err := l.locateCopies(copies)
+	batches, err := l.cutCopies(copies)
 	if err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.awaitStreamLocked(ctx, to.Name, l.awaitDefinitionsLocked); err != nil {
-		return err
-	}
-	st, err := l.mu.state.matching(to)
-	if err != nil {
-		return err
-	} else if !st.policy.mirrors {
-		return fmt.Errorf("%w: stream %q is not a mirror, or has been promoted", ErrConflict, to.Name)
-	} else if err := l.checkSpaceLocked(); err != nil {
-		return err
-	}
+	t := &Transaction{log: l, kind: copiesCommit, writes: []Write{{Stream: to}}, batches: batches, after: map[int32]int64{}}
 	for i, c := range copies {
-		_, p, err := l.mu.state.lookup(Partition{to.Name, i})
-		if err != nil {
-			return err
-		} else if end, _ := p.tail(); end != c.After {
-			return fmt.Errorf("%w: %s ends at offset %d, and not at %d", ErrConflict, Partition{to.Name, i}, end, c.After)
-		}
+		t.after[i] = c.After
 	}
-	now := l.appendTimeLocked()
-	for i, batches := range located {
-		for _, b := range batches {
-			p := st.partitions[i]
-			_, latest := p.tail()
-			b.appendTime = max(latest, now)
-			position, _ := l.mu.pending.Add(b.Batch)
-			l.recordAppendLocked(p, appendOp{kindAppend, p.id, batch.NoProducer, b.location}, position)
-		}
-	}
-	return l.awaitLocked(ctx, l.requestCommitLocked())
+	return t.run(ctx)
 }
 
-// locateCopies validates batches, and gives them locations that cover every offset.
-func (l *Log) locateCopies(copies map[int32]Copy) (map[int32][]copiedBatch, error) {
+// checkEnd compares the end of a partition, including the batches in flight, with the one that a mirror expects, if any.
+func (s *state) checkEnd(p *partition, after map[int32]int64) error {
+	expected, ok := after[p.id.Index]
+	if end, _ := p.tail(); ok && end != expected {
+		return fmt.Errorf("%w: %s ends at offset %d, and not at %d", ErrConflict, s.nameOf(p.id), end, expected)
+	}
+	return nil
+}
+
+// cutCopies validates batches, and adds empty ones where a gap is too large for the location of the next batch.
+func (l *Log) cutCopies(copies map[int32]Copy) (all []stagedBatch, _ error) {
 	decoder := <-l.decoders
 	defer func() { l.decoders <- decoder }()
-	located := map[int32][]copiedBatch{}
 	skipped := int64(0)
 	for i, c := range copies {
 		next := max(c.After, 0)
 		add := func(b batch.Batch, maxTimestamp int64) {
-			b.Assign(b.Offset(), LeaderEpoch)
-			at := location{offset: next, count: int32(b.End() - next), size: uint32(len(b)), maxTimestamp: maxTimestamp, prefixChecksum: b.PrefixChecksum()}
-			located[i] = append(located[i], copiedBatch{b, at})
+			all = append(all, newStagedBatch(i, b, maxTimestamp))
 			next = b.End()
 		}
 		for data := c.Batches; len(data) > 0; {
@@ -102,5 +75,5 @@ func (l *Log) locateCopies(copies map[int32]Copy) (map[int32][]copiedBatch, erro
 			data = rest
 		}
 	}
-	return located, nil
+	return all, nil
 }

@@ -53,7 +53,7 @@ type remoteError struct {
 var wireErrors = map[string]error{
 	"not_found": ErrNotFound, "exists": ErrExists, "invalid_name": ErrInvalidName, "invalid_partitions": ErrInvalidPartitions,
 	"invalid_config": ErrInvalidConfig, "out_of_range": ErrOutOfRange, "out_of_sequence": ErrOutOfSequence,
-	"producer_fenced": ErrProducerFenced, "unknown_txn": ErrUnknownTxn, "txn_state": ErrTxnState, "offsets_full": ErrOffsetsFull,
+	"producer_fenced": ErrProducerFenced, "unknown_txn": ErrUnknownTxn, "txn_state": ErrTxnState, "txn_ending": ErrTxnEnding, "offsets_full": ErrOffsetsFull,
 	"namespace_full": ErrNamespaceFull, "read_only": ErrReadOnly, "conflict": ErrConflict, "unavailable": ErrUnavailable,
 	"corrupt": ErrCorrupt, "bucket": ErrBucket, "no_object": ErrNoObject, "held": ErrHeld, "not_leader": ErrNotLeader,
 	"unreachable": ErrUnreachable, "batch_corrupt": batch.ErrCorrupt, "batch_invalid": batch.ErrInvalid, "batch_too_large": batch.ErrTooLarge,

@@ -72,6 +72,8 @@ type stream struct {
 	transaction     *Commit
 	transactionTime int64
 	blocked         bool
+	// alterations counts the changes to the definition. It is not stored.
+	alterations int
 }
 
 // partitionState is the part of a partition that a snapshot stores.
@@ -230,7 +232,7 @@ func (s *state) applyAppend(p *partition, op appendOp) {
 		p.inFlight = nil
 	}
 	if op.kind != kindAppend {
-		s.trackTxn(&p.txns, op)
+		s.trackTxn(p, op)
 	}
 	if op.producer.ID >= 0 {
 		s.trackProducer(p, op)
@@ -274,7 +276,7 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 	case c.Cursor != 0:
 		s.shards.cursor = c.Cursor
 	case c.Staging != nil:
-		s.changeStaging(c.Staging, changed)
+		s.changeStaging(c.Staging)
 	case c.Move != nil:
 		s.changeMoves(c.Move, changed)
 	case c.Swap != nil:
@@ -309,6 +311,7 @@ func (s *state) define(d definition) *stream {
 		}
 	}
 	s.countDefinition()
+	st.alterations++
 	st.definition = d
 	st.policy = s.defaults.under(d.Config).policy()
 	s.streams[d.Number] = st
@@ -327,7 +330,6 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 	if st == nil {
 		return
 	}
-	s.dropStaging(st)
 	for _, p := range st.partitions {
 		s.dropSpans(p, 0, len(p.spans))
 		s.forgetAborted(p, p.End)

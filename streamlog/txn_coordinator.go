@@ -51,7 +51,8 @@ func (l *Log) CommitOffsetsInTxn(ctx context.Context, by TxnProducer, group stri
 	return err
 }
 
-// EndTxn commits or aborts a transaction, atomically in all its partitions. It returns the epoch for the next one.
+// EndTxn commits or aborts a transaction, atomically in all its partitions. It returns the epoch for the next one, when
+// all shards have stored their markers.
 func (l *Log) EndTxn(ctx context.Context, by TxnProducer, outcome TxnState) (ProducerEpoch, error) {
 	if strings.HasPrefix(by.Name, jobTxnPrefix) {
 		if err := l.awaitJobCommits(ctx); err != nil {
@@ -64,18 +65,16 @@ func (l *Log) EndTxn(ctx context.Context, by TxnProducer, outcome TxnState) (Pro
 // changeTxn commits the command that decide returns, and returns the resulting owner of the id. A request without a command
 // waits too, because it may repeat one that is in flight.
 func (l *Log) changeTxn(ctx context.Context, name string, decide func(now int64) (*txn, error)) (ProducerEpoch, error) {
+	if l.Shard() != Root {
+		return NoEpoch, errNotRoot
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for {
-		if err := l.awaitRoomLocked(ctx); err != nil {
-			return NoEpoch, err
-		}
-		blocker := l.blockerLocked(l.mu.txns.ongoing[name])
-		if blocker == nil {
-			break
-		} else if err := l.awaitLocked(ctx, blocker); err != nil {
-			return NoEpoch, err
-		}
+	if err := l.awaitTxnEndLocked(ctx, name); err != nil { // A new root has to collect the last confirmations again.
+		return NoEpoch, err
+	}
+	if err := l.awaitTxnPartitionsLocked(ctx, name); err != nil {
+		return NoEpoch, err
 	}
 	c, err := decide(l.appendTimeLocked())
 	if err == nil {
@@ -86,13 +85,47 @@ func (l *Log) changeTxn(ctx context.Context, name string, decide func(now int64)
 	}
 	l.queueTxnLocked(c)
 	owner := l.mu.txns.all[name].Status.Producer
-	return owner, l.awaitLocked(ctx, l.requestCommitLocked())
+	if err := l.awaitLocked(ctx, l.requestCommitLocked()); err != nil {
+		return owner, err
+	}
+	if err := l.awaitTxnEndLocked(ctx, name); err != nil {
+		return NoEpoch, err
+	}
+	return owner, nil
+}
+
+// awaitTxnPartitionsLocked is like awaitRoomLocked, and also waits until the root can write its markers of a transaction.
+func (l *Log) awaitTxnPartitionsLocked(ctx context.Context, name string) error {
+	for {
+		err := l.awaitRoomLocked(ctx)
+		t := l.mu.txns.ongoing[name]
+		if err != nil || t == nil {
+			return err
+		}
+		switch blocker := l.blockerLocked(t.Partitions); {
+		case blocker != nil:
+			err = l.awaitLocked(ctx, blocker)
+		case l.isCatchingUpLocked(t.Partitions):
+			err = l.awaitProgressLocked(ctx)
+		default:
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // admitTxnLocked charges a command, which may be nil, to the request's token. A transaction can always end.
 func (l *Log) admitTxnLocked(ctx context.Context, c *txn) error {
 	if c == nil {
 		return nil
+	}
+	if c.Status.State == TxnOngoing && l.isEndingLocked(c.Name) {
+		return stillEnding(c.Name)
+	}
+	if err := l.admitOrdersLocked(c.Partitions); err != nil {
+		return err
 	}
 	all := &l.mu.state.ledgers
 	token := tenant.FromContext(ctx)
@@ -108,49 +141,58 @@ func (l *Log) admitTxnLocked(ctx context.Context, c *txn) error {
 	return nil
 }
 
-// blockerLocked returns a large commit of a job that keeps a transaction, which may be nil, from writing its markers.
-func (l *Log) blockerLocked(t *txn) *Commit {
-	for i := 0; t != nil && i < len(t.Partitions); i++ {
-		if st := l.mu.state.streams[t.Partitions[i].Stream]; st != nil && st.blocked {
-			return st.transaction
-		}
-	}
-	return nil
+// txnEnding describes the markers of a transaction.
+type txnEnding struct {
+	Producer ProducerEpoch `msgpack:"producer"`
+	Commit   bool          `msgpack:"commit,omitempty"`
 }
 
-// queueTxnLocked queues a command, unless it is nil, with the markers of the transaction that it ends.
+// queueTxnLocked queues a command, unless it is nil, with its orders, and with the root's markers of the transaction that it ends.
 func (l *Log) queueTxnLocked(c *txn) {
 	if c == nil {
 		return
 	}
 	if t := l.mu.txns.ongoing[c.Name]; t != nil && c.Status.State != TxnOngoing {
-		commit := c.Status.State == TxnCommitted
-		epoch := t.Status.Producer.Epoch
+		end := txnEnding{t.Status.Producer, c.Status.State == TxnCommitted}
 		if c.Status.Producer != t.Status.Producer {
-			epoch++ // The marker fences the producer in its partition.
+			end.Producer.Epoch++ // The marker fences the producer in its partition.
 		}
-		marker := batch.TransactionMarker(t.Status.Producer.ID, epoch, commit, c.Status.Since)
-		for _, id := range t.Partitions {
-			if p := l.mu.state.partition(id); p != nil {
-				op := p.nextAppend(marker, noTimestamp, c.Status.Since)
-				op.kind = kindAbort
-				if commit {
-					op.kind = kindCommit
-				}
-				l.enqueueLocked(policy{}, p, op, marker)
-			}
+		direct, ordered := l.divideDirectLocked(t.Partitions)
+		l.queueMarkersLocked(end, direct)
+		if len(ordered) > 0 {
+			l.orderLocked(&order{Txn: &txnOrder{End: &end}}, endTxnTag(c.Name), ordered)
 		}
 	}
+	l.orderOpenLocked(admission{c.Name, c.Status.Producer}, c.Partitions)
 	l.mu.txns.apply(c)
 	l.queueLocked(&command{Txn: c})
 	signal(l.txnChanged)
 }
 
+func (l *Log) queueMarkersLocked(end txnEnding, ids []partitionID) {
+	now := l.appendTimeLocked()
+	marker := batch.TransactionMarker(end.Producer.ID, end.Producer.Epoch, end.Commit, now)
+	for _, id := range ids {
+		if p := l.mu.state.partition(id); p != nil {
+			op := p.nextAppend(marker, noTimestamp, p.staging.clock(now))
+			op.kind = kindAbort
+			if end.Commit {
+				op.kind = kindCommit
+			}
+			l.enqueueLocked(policy{}, p, op, marker)
+		}
+	}
+}
+
 // joinTxnLocked verifies that a transactional batch belongs to an open transaction. It returns the command that must precede
 // the batch, or nil.
-func (l *Log) joinTxnLocked(ctx context.Context, by TxnProducer, p *partition, op appendOp) (*txn, error) {
+func (l *Log) joinTxnLocked(ctx context.Context, by TxnProducer, p *partition, op appendOp) (c *txn, err error) {
 	by.ProducerEpoch = ProducerEpoch{op.producer.ID, op.producer.Epoch}
-	c, err := l.mu.txns.extend(by, by.Version2, []partitionID{p.id}, nil, l.appendTimeLocked())
+	if l.Shard() == Root {
+		c, err = l.mu.txns.extend(by, by.Version2, []partitionID{p.id}, nil, l.appendTimeLocked())
+	} else if !p.admits(by) {
+		err = errNotAdmitted
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +228,7 @@ func (l *Log) abortExpired() (open bool) {
 		for name, t := range l.mu.txns.ongoing {
 			// A transaction seems to begin in the future if the clock of the previous leader was ahead.
 			t.Status.Since = min(t.Status.Since, now)
-			if now-t.Status.Since > t.Status.TimeoutMillis && l.blockerLocked(t) == nil && l.mu.pending.Size() < maxEntry {
+			if now-t.Status.Since > t.Status.TimeoutMillis && l.blockerLocked(t.Partitions) == nil && l.mu.pending.Size() < maxEntry {
 				c, _ := l.mu.txns.end(TxnProducer{name, t.Status.Producer, true}, TxnAborted, now, rand.Int64()) // its owner may always abort
 				l.queueTxnLocked(c)
 				names = append(names, name)

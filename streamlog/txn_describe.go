@@ -11,10 +11,22 @@ func (l *Log) Txns() map[string]TxnStatus {
 	all := map[string]TxnStatus{}
 	l.inspect(func(s *state) {
 		for name, t := range s.txns.all {
-			all[name] = t.Status
+			all[name] = l.statusLocked(t)
 		}
 	})
 	return all
+}
+
+func (l *Log) statusLocked(t *txn) TxnStatus {
+	status := t.Status
+	switch {
+	case status.State == TxnOngoing || !l.isEndingLocked(t.Name):
+	case status.State == TxnCommitted:
+		status.State = TxnCommitting
+	default:
+		status.State = TxnAborting
+	}
+	return status
 }
 
 // HasOpenTxn reports whether any producer has an open transaction.
@@ -32,7 +44,7 @@ func (l *Log) HasOpenTxn() (open bool) {
 func (l *Log) Txn(name string) (status TxnStatus, partitions []Partition) {
 	l.inspect(func(s *state) {
 		if t := s.txns.all[name]; t != nil {
-			status = t.Status
+			status = l.statusLocked(t)
 			for _, id := range t.Partitions {
 				if st := s.streams[id.Stream]; st != nil {
 					partitions = append(partitions, Partition{st.Name, id.Index})

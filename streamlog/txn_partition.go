@@ -72,7 +72,11 @@ func (t *partitionTxns) openIndex(producer int64) int {
 }
 
 // trackTxn applies a transactional batch or a marker.
-func (s *state) trackTxn(t *partitionTxns, op appendOp) {
+func (s *state) trackTxn(p *partition, op appendOp) {
+	if op.isMarker() {
+		delete(p.staging.admitted, op.producer.ID)
+	}
+	t := &p.txns
 	switch at := t.openIndex(op.producer.ID); {
 	case at < 0 && op.kind == kindTransactional:
 		t.Open = append(t.Open, openTxn{Producer: op.producer.ID, First: op.offset, AppendTime: op.appendTime})

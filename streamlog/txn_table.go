@@ -33,8 +33,7 @@ type TxnProducer struct {
 	Version2 bool
 }
 
-// TxnState is the state of a producer's latest transaction, as Kafka names it. One journal entry has the decision and all
-// markers, so there are no states between Ongoing and the outcome.
+// TxnState is the state of a producer's latest transaction, as Kafka names it.
 type TxnState string
 
 // The states.
@@ -43,6 +42,9 @@ const (
 	TxnOngoing   TxnState = "Ongoing"
 	TxnCommitted TxnState = "CompleteCommit"
 	TxnAborted   TxnState = "CompleteAbort"
+	// These two are never stored. They are reported while a shard has yet to confirm its markers.
+	TxnCommitting TxnState = "PrepareCommit"
+	TxnAborting   TxnState = "PrepareAbort"
 )
 
 // TxnStatus is what the log stores about a transactional id, apart from the contents of its transaction.

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sort"
 	"strconv"
 	"time"
 
@@ -43,8 +42,8 @@ const (
 	maxSplits    = 100_000
 )
 
-// versionPin keeps retention from advancing the start offsets of a stream. Its name is a hash of the offsets, so all
-// readers between two runs of retention share it, and most need no commit.
+// versionPin keeps retention from advancing the start offsets of a stream. In one shard its name is a hash of the offsets,
+// so all readers between two runs of retention share it, and most need no commit.
 type versionPin struct {
 	Stream uint32  `msgpack:"stream"`
 	Name   string  `msgpack:"name"`
@@ -66,8 +65,13 @@ func (st *stream) pinnedTime(now int64) int64 {
 }
 
 // timeToPin returns a time up to which a version has every record. It is rounded down, so that readers share their pins.
-func (st *stream) timeToPin(limit int64) int64 {
+func (st *stream) timeToPin(limit, now int64) int64 {
+	limit = min(limit, now-1)
 	for _, p := range st.partitions {
+		if p.foreign {
+			continue
+		}
+		limit = min(limit, p.staging.clock(now)-1)
 		if len(p.txns.Open) > 0 {
 			limit = min(limit, p.txns.Open[0].AppendTime-1)
 		}
@@ -81,17 +85,15 @@ func (st *stream) timeToPin(limit int64) int64 {
 	return max(limit-limit%time.Minute.Milliseconds(), 1)
 }
 
-// checkVersion returns an error unless a stream has the complete version of an append time.
-func (st *stream) checkVersion(limit int64) error {
-	for _, p := range st.partitions {
-		if horizon := max(p.compaction.Horizon, p.compactingUntil); limit < horizon {
-			return fmt.Errorf("%w: compaction has removed the versions of stream %q before %s; choose a later one, or keep versions "+
-				"with min.compaction.lag.ms", ErrConflict, st.Name, time.UnixMilli(horizon).UTC().Format(time.RFC3339Nano))
-		}
-		if open := p.txns.Open; len(open) > 0 && open[0].AppendTime <= limit && limit < math.MaxInt64 {
-			return fmt.Errorf("%w: that version of stream %q has records of a transaction that is still open; try again when it has ended",
-				ErrConflict, st.Name)
-		}
+// checkVersion returns an error unless a partition has the complete version of an append time.
+func (st *stream) checkVersion(p *partition, limit int64) error {
+	if horizon := max(p.compaction.Horizon, p.compactingUntil); limit < horizon {
+		return fmt.Errorf("%w: compaction has removed the versions of stream %q before %s; choose a later one, or keep versions "+
+			"with min.compaction.lag.ms", ErrConflict, st.Name, time.UnixMilli(horizon).UTC().Format(time.RFC3339Nano))
+	}
+	if open := p.txns.Open; len(open) > 0 && open[0].AppendTime <= limit && limit < math.MaxInt64 {
+		return fmt.Errorf("%w: that version of stream %q has records of a transaction that is still open; try again when it has ended",
+			ErrConflict, st.Name)
 	}
 	return nil
 }
@@ -109,28 +111,35 @@ func (st *stream) pinnedStart(t trim, now int64) int64 {
 func (s *state) applyPin(pin *versionPin) {
 	if st := s.streams[pin.Stream]; st != nil {
 		maps.DeleteFunc(st.pins, func(_ string, old versionPin) bool { return old.Until < pin.Until-2*PinLease.Milliseconds() })
-		st.pins[pin.Name] = *pin
+		st.mergePin(*pin, 0)
 	}
 }
 
+// mergePin adds to what the pin of the same name protects. The starts of pin begin with the partition first.
+func (st *stream) mergePin(pin versionPin, first int) {
+	old := st.pins[pin.Name]
+	starts := old.Starts
+	for len(starts) < first+len(pin.Starts) {
+		starts = append(starts, notPinned)
+	}
+	for i, start := range pin.Starts {
+		starts[first+i] = min(starts[first+i], start)
+	}
+	pin.Starts = starts
+	pin.Until = max(pin.Until, old.Until)
+	pin.Time = min(cmp.Or(pin.Time, old.Time), cmp.Or(old.Time, pin.Time))
+	st.pins[pin.Name] = pin
+}
+
+func pinnedUntil(now int64) int64 { return now + PinLease.Milliseconds()*3/2 }
+
 // extend returns the command that extends a pin, or nil if it will last long enough.
-func (l *Log) extend(pin versionPin) *command {
-	if _, now := l.clock.read(); pin.Until < now+PinLease.Milliseconds() {
-		pin.Until = now + PinLease.Milliseconds()*3/2
+func (l *Log) extend(pin versionPin, atLeast time.Duration) *command {
+	if _, now := l.clock.read(); pin.Until < now+atLeast.Milliseconds() {
+		pin.Until = pinnedUntil(now)
 		return &command{Pin: &pin}
 	}
 	return nil
-}
-
-// RenewPin extends the pin of a version, unless it has been forgotten.
-func (l *Log) RenewPin(ctx context.Context, of Stream, name string) error {
-	return l.execute(ctx, func(s *state) (*command, error) {
-		st, err := s.matching(of)
-		if err != nil || st.pins[name].Name == "" {
-			return nil, err
-		}
-		return l.extend(st.pins[name]), nil
-	})
 }
 
 // pinStarts pins the records that retention has not yet expired. Records that only an earlier pin has kept are left
@@ -141,40 +150,71 @@ func (l *Log) pinStarts(ctx context.Context, of Stream, limit int64) (pin versio
 		if err != nil {
 			return nil, err
 		}
+		if !l.leadsWholeLocked(st) {
+			return nil, ErrNotLeader
+		}
 		hash := fnv.New64a()
 		for _, p := range st.partitions {
 			pin.Starts = append(pin.Starts, max(p.Start, p.expired))
 			hash.Write(le.AppendUint64(nil, uint64(max(p.Start, p.expired))))
 		}
 		if st.policy.compacts {
-			pin.Time = st.timeToPin(min(limit, l.appendTimeLocked()-1))
+			pin.Time = st.timeToPin(limit, l.appendTimeLocked())
 			hash.Write(le.AppendUint64(nil, uint64(pin.Time)))
 		}
 		pin.Stream = st.Number
 		pin.Name = strconv.FormatUint(hash.Sum64(), 36)
 		pin.Until = st.pins[pin.Name].Until
-		return l.extend(pin), nil
+		return l.extend(pin, PinLease), nil
 	})
 	return pin, err
 }
 
 // Version resolves a version of a stream, and pins it against retention and compaction.
-func (l *Log) Version(ctx context.Context, of Stream, at AsOf) (Version, error) {
+func (l *Log) Version(ctx context.Context, of Stream, at AsOf) (v Version, _ error) {
+	if l.Shard() != Root {
+		return v, errNotRoot
+	}
 	limit, err := l.settle(ctx, of, at)
 	if err != nil {
-		return Version{}, err
+		return v, err
 	}
+	err = repeatInterrupted(ctx, func() (err error) {
+		v, err = l.versionInRoot(ctx, of, limit)
+		if errors.Is(err, ErrNotLeader) {
+			v, err = l.versionAcrossShards(ctx, of, limit)
+			return asInterruption(err)
+		}
+		return err
+	})
+	return v, err
+}
+
+// versionInRoot returns [ErrNotLeader] unless the root leads all partitions of the stream.
+func (l *Log) versionInRoot(ctx context.Context, of Stream, limit int64) (Version, error) {
 	pin, err := l.pinStarts(ctx, of, limit)
 	if err != nil {
 		return Version{}, err
 	}
-	r := l.newBackgroundReader() // each partition may need a page from the bucket
-	defer r.Close()
-	for {
-		splits, err := r.splitsAt(of, pin.Starts, limit)
-		if !errors.Is(err, errReplaced) {
-			return Version{pin.Name, splits}, err
+	splits, err := l.splitsAt(of, limit, func(st *stream) (all []pinnedRange, _ error) {
+		if !l.leadsWholeLocked(st) {
+			return nil, ErrNotLeader
 		}
+		for i, p := range st.partitions {
+			all = append(all, pinnedRange{p, Range{End: math.MaxInt64}})
+			if i < len(pin.Starts) {
+				all[i].within.Start = pin.Starts[i]
+			}
+		}
+		return all, nil
+	})
+	return Version{pin.Name, splits}, err
+}
+
+// settle makes the root choose later times than that of a version for its commits, and hand that promise over in a move.
+func (st *stream) settle(limit int64) {
+	for _, p := range st.partitions {
+		p.staging.notBefore(limit + 1)
 	}
 }
 
@@ -198,58 +238,71 @@ func (l *Log) settle(ctx context.Context, of Stream, at AsOf) (int64, error) {
 		return 0, err
 	}
 	l.mu.settled = max(l.mu.settled, min(at.Time, l.appendTimeLocked()))
+	st.settle(at.Time)
 	if st.transaction != nil {
 		err = l.awaitLocked(ctx, st.transaction)
 	}
 	return at.Time, cmp.Or(err, l.awaitLocked(ctx, l.requestCommitLocked()))
 }
 
-// splitsAt divides the records that were appended up to a time.
-func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Range, err error) {
-	var straddling []span
-	r.log.inspect(func(s *state) {
-		var st *stream
-		if st, err = s.matching(of); err != nil {
-			return
-		} else if err = st.checkVersion(limit); err != nil {
-			return
-		}
-		stored := int64(len(s.sealed)) * r.log.o.ExtentSize
-		for _, f := range s.packs {
-			stored += f.Pack.Archived
-		}
-		size := max(r.log.o.testing.splitBytes, stored/maxSplits)
-		for i, p := range st.partitions {
-			whole := Range{p.Start, p.stable()}
-			if i < len(starts) {
-				whole.Start = max(whole.Start, starts[i])
-			}
-			if at := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].LastAppend > limit }); at < len(p.spans) {
-				straddling = append(straddling, p.spans[at].narrowed(Range{p.Start, p.End}))
-			}
-			splits = append(splits, p.split(whole, size))
-		}
-	})
-	for _, s := range straddling {
-		for s.isReference() {
-			children, err := r.children(s, s.Start)
-			if err != nil {
-				return nil, err
-			}
-			s = children[sort.Search(len(children)-1, func(i int) bool { return children[i].LastAppend > limit })]
-		}
-		x, err := r.readIndex(s)
+// pinnedRange bounds what a version has of a partition.
+type pinnedRange struct {
+	partition *partition
+	within    Range
+}
+
+// splitsAt divides the stable records that were appended up to a time, for each range that choose returns under the lock.
+func (l *Log) splitsAt(of Stream, limit int64, choose func(*stream) ([]pinnedRange, error)) ([][]Range, error) {
+	r := l.newBackgroundReader() // each partition may need a page from the bucket
+	defer r.Close()
+	splits, cursors, err := r.splitInMemory(of, limit, choose)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range slices.Sorted(maps.Keys(cursors)) {
+		end, err := cursors[i].firstAppendedAfter(limit)
 		if err != nil {
 			return nil, err
 		}
-		end := x.at(sort.Search(x.len()-1, func(i int) bool { return x.at(i).appendTime > limit })).offset
-		ranges := slices.DeleteFunc(splits[s.Partition.Index], func(part Range) bool { return part.Start >= end })
-		splits[s.Partition.Index] = ranges
-		if len(ranges) > 0 {
-			ranges[len(ranges)-1].End = min(end, ranges[len(ranges)-1].End)
+		splits[i] = slices.DeleteFunc(splits[i], func(part Range) bool { return part.Start >= end })
+		if last := len(splits[i]) - 1; last >= 0 {
+			splits[i][last].End = min(end, splits[i][last].End)
 		}
 	}
-	return splits, err
+	return splits, nil
+}
+
+// splitInMemory also returns, by the index of a range, a cursor for each partition that has been appended to after the time.
+func (r *Reader) splitInMemory(of Stream, limit int64, choose func(*stream) ([]pinnedRange, error)) (splits [][]Range, cursors map[int]*cursor, _ error) {
+	l := r.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.mu.state
+	st, err := s.matching(of)
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen, err := choose(st)
+	if err != nil {
+		return nil, nil, err
+	}
+	stored := int64(len(s.sealed)) * l.o.ExtentSize
+	for _, f := range s.packs {
+		stored += f.Pack.Archived
+	}
+	size := max(l.o.testing.splitBytes, stored/maxSplits)
+	cursors = map[int]*cursor{}
+	for i, c := range chosen {
+		p := c.partition
+		if err := st.checkVersion(p, limit); err != nil {
+			return nil, nil, err
+		}
+		if p.AppendTime > limit {
+			cursors[i] = new(r.cursorLocked(p))
+		}
+		splits = append(splits, p.split(Range{max(p.Start, c.within.Start), min(p.stable(), c.within.End)}, size))
+	}
+	return splits, cursors, nil
 }
 
 // split divides a range into parts of about a size. It cuts at the ends of spans, and within those that are much larger.

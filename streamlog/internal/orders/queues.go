@@ -121,6 +121,9 @@ func (s *Queues[P]) ParkedBytes() int64 { return s.parked.bytes }
 // HasTag reports whether an order with a tag is queued or parked.
 func (s *Queues[P]) HasTag(tag string) bool { return tag != "" && s.tags[tag] > 0 }
 
+// Tags returns the sorted tags of the queued and parked orders.
+func (s *Queues[P]) Tags() []string { return slices.Sorted(maps.Keys(s.tags)) }
+
 // HasPartition reports whether an order for a partition is queued or parked.
 func (s *Queues[P]) HasPartition(p P) bool { return s.partitions[p] > 0 }
 

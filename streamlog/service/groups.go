@@ -30,8 +30,12 @@ type Coordinator interface {
 // Groups lists the consumer groups.
 func (s *Service) Groups() streams.GroupList {
 	list := streams.GroupList{Items: []streams.Group{}}
+	var ends partitionEnds
+	if s.Log.Spread() { // One call to each leader serves all groups.
+		ends = s.endsOf(partitionsOf(s.Log.Streams()...))
+	}
 	for _, name := range s.Coordinator.Groups() {
-		if g, err := s.Group(name); err == nil {
+		if g, err := s.group(name, ends); err == nil {
 			g.Partitions = nil
 			list.Items = append(list.Items, g)
 		}
@@ -39,8 +43,24 @@ func (s *Service) Groups() streams.GroupList {
 	return list
 }
 
+type partitionEnds map[streamlog.Partition]streamlog.PartitionStatus
+
+// endsOf omits the partitions that have been deleted.
+func (s *Service) endsOf(partitions []streamlog.Partition) partitionEnds {
+	ends := partitionEnds{}
+	for i, status := range s.statuses(context.Background(), partialTimeout, partitions) {
+		if status.Err == nil || isUnavailable(status.Err) {
+			ends[partitions[i]] = status
+		}
+	}
+	return ends
+}
+
 // Group returns a consumer group with its progress in each partition.
-func (s *Service) Group(name string) (streams.Group, error) {
+func (s *Service) Group(name string) (streams.Group, error) { return s.group(name, nil) }
+
+// group asks the leaders for the ends, unless they are given.
+func (s *Service) group(name string, ends partitionEnds) (streams.Group, error) {
 	d := s.Coordinator.DescribeGroup(name)
 	committed := s.Log.Offsets(name)
 	shared := s.Coordinator.ShareProgress(name)
@@ -60,15 +80,24 @@ func (s *Service) Group(name string) (streams.Group, error) {
 	byName := func(a, b streamlog.Partition) int {
 		return cmp.Or(cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Index, b.Index))
 	}
-	for _, p := range slices.SortedFunc(maps.Keys(committed), byName) {
-		r, err := s.Log.Range(p)
-		if err != nil {
-			continue // the stream has been deleted
+	partitions := slices.SortedFunc(maps.Keys(committed), byName)
+	if ends == nil {
+		ends = s.endsOf(partitions)
+	}
+	for _, p := range partitions {
+		r, exists := ends[p]
+		if !exists {
+			continue
 		}
 		progress := streams.GroupPartition{Stream: p.Stream, Partition: p.Index, Committed: committed[p].Offset, End: r.End, Client: clients[p]}
-		progress.Lag = r.Lag(progress.Committed)
-		if len(shared) > 0 {
+		switch {
+		case r.Err != nil:
+			progress.Error = offlineReason(r.Err)
+			g.OfflinePartitions++
+		case len(shared) > 0:
 			progress.Lag = shared[p].Lag
+		default:
+			progress.Lag = r.Lag(progress.Committed)
 		}
 		g.Partitions, g.Streams, g.Lag = append(g.Partitions, progress), append(g.Streams, p.Stream), g.Lag+progress.Lag
 	}
@@ -104,15 +133,14 @@ func (s *Service) checkInactive(group string) error {
 
 // ResetGroup sets committed offsets.
 func (s *Service) ResetGroup(ctx context.Context, group, stream string, to streams.Positions) (streams.Group, error) {
-	positions, err := s.resolve(stream, to)
+	// The positions are retained ones. A consumer with a deleted offset would apply auto.offset.reset, which by default skips all records.
+	positions, err := s.resolve(ctx, stream, to)
 	if err != nil {
 		return streams.Group{}, err
 	}
 	offsets := map[streamlog.Partition]streamlog.Offset{}
 	for p, offset := range positions {
-		// A consumer with a deleted offset would apply auto.offset.reset, which by default skips all records.
-		r, _ := s.Log.Range(p) // CommitOffsets reports a missing partition
-		offsets[p] = streamlog.Offset{Offset: max(offset, r.Start)}
+		offsets[p] = streamlog.Offset{Offset: offset}
 	}
 	if len(s.Coordinator.ShareProgress(group)) == 0 {
 		err = s.Log.CommitOffsets(ctx, group, offsets, func() error { return s.checkInactive(group) })

@@ -2,9 +2,9 @@ package service
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
@@ -14,11 +14,15 @@ import (
 // maxHoldText limits the name of a hold and the description of its holder together, in bytes.
 const maxHoldText = 1024
 
-func (s *Service) holdsOf(st streamlog.Stream) (all []streams.Hold) {
-	for _, h := range s.Log.Holds(st) {
+// maxHoldLookups is the number of streams whose leaders are asked at once, so that one which is down does not hide the others.
+const maxHoldLookups = 64
+
+func (s *Service) holdsOf(ctx context.Context, st streamlog.Stream) (all []streams.Hold, _ error) {
+	holds, err := s.Log.DescribeHolds(ctx, st)
+	for _, h := range holds {
 		all = append(all, streams.Hold{Stream: st.Name, Name: h.Name, Holder: h.Holder, Starts: h.Starts, Wanted: h.Wanted, WantsAll: h.WantsAll})
 	}
-	return all
+	return all, apiError(err)
 }
 
 // Hold creates, advances or releases a hold.
@@ -33,17 +37,36 @@ func (s *Service) Hold(ctx context.Context, name string, request streams.HoldReq
 	default:
 		err = s.Log.SetHold(ctx, st, streamlog.Hold{Name: request.Name, Holder: request.Holder, Starts: request.Starts})
 	}
-	return s.changed(name, err)
+	if err != nil {
+		return streams.Info{}, apiError(err)
+	}
+	return s.Describe(name)
 }
 
 // Holds returns the holds of all streams. It first waits for a while if they still have the version after.
 func (s *Service) Holds(ctx context.Context, after string) streams.HoldList {
-	ctx, cancel := context.WithTimeout(ctx, streams.MaxWaitMillis*time.Millisecond)
+	waiting, cancel := context.WithTimeout(ctx, streams.MaxWaitMillis*time.Millisecond)
 	defer cancel()
-	list := streams.HoldList{Items: []streams.Hold{}, Version: s.Log.AwaitHolds(ctx, after)}
-	all := s.Log.Catalog().ByName
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		list.Items = append(list.Items, s.holdsOf(all[name])...)
+	list := streams.HoldList{Items: []streams.Hold{}, Version: s.Log.AwaitHolds(waiting, after)}
+	ctx, stop := context.WithTimeout(ctx, partialTimeout)
+	defer stop()
+	all := s.Log.Streams()
+	holds := make([][]streams.Hold, len(all))
+	errs := make([]error, len(all))
+	var lookups errgroup.Group
+	lookups.SetLimit(maxHoldLookups)
+	for i, st := range all {
+		lookups.Go(func() error {
+			holds[i], errs[i] = s.holdsOf(ctx, st)
+			return nil
+		})
+	}
+	_ = lookups.Wait() // Each stream has its own outcome.
+	for i, st := range all {
+		list.Items = append(list.Items, holds[i]...)
+		if errs[i] != nil {
+			list.Offline = append(list.Offline, st.Name)
+		}
 	}
 	return list
 }

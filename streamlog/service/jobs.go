@@ -12,11 +12,6 @@ import (
 )
 
 const (
-	// readBytes is the size of a response to Read, unless its first batch is larger. minShare is the least of it that
-	// one split is offered.
-	readBytes = 8 << 20
-	minShare  = 64 << 10
-
 	maxSinkName = 512
 	maxCommit   = 1 << 40
 )
@@ -40,54 +35,6 @@ func (s *Service) Version(ctx context.Context, name string, request streams.Vers
 	return out, apiError(err)
 }
 
-// Read appends frames of batches to dst, without waiting for records. An error after some batches is left for the next request.
-func (s *Service) Read(ctx context.Context, dst []byte, name string, request streams.Read) ([]byte, error) {
-	st, err := s.find(name, request.ID)
-	if err != nil {
-		return dst, err
-	}
-	if request.Pin != "" {
-		_ = s.Log.RenewPin(ctx, st, request.Pin) // reads continue while the log cannot write, and so cannot apply retention
-	}
-	reader := s.Log.NewReader()
-	defer reader.Close()
-	room, share := readBytes, max(readBytes/max(len(request.Splits), 1), minShare)
-	if request.SplitBytes > 0 {
-		share = request.SplitBytes
-	}
-	for i, split := range request.Splits {
-		p := streamlog.Partition{Stream: name, Index: split.Partition}
-		if split.End < 0 && s.caughtUp(p, split.Start) {
-			continue
-		}
-		header := len(dst)
-		dst = streams.AppendFrameHeader(dst, i, 0)
-		if room <= 0 {
-			continue
-		}
-		dst, err = readSplit(reader, dst, p, split, min(room, share))
-		if err != nil && room == readBytes {
-			return dst, apiError(err)
-		}
-		size := len(dst) - header - streams.FrameHeaderSize
-		streams.AppendFrameHeader(dst[:header], i, size)
-		room -= size
-	}
-	_, err = s.find(name, request.ID) // the stream may have been replaced during the read
-	return dst, err
-}
-
-func readSplit(reader *streamlog.Reader, dst []byte, p streamlog.Partition, split streams.Split, size int) ([]byte, error) {
-	if split.Previous != 0 {
-		if diverges, err := reader.Diverges(p, split.Start-1, split.Previous); err != nil {
-			return dst, err
-		} else if diverges {
-			return dst, api.Errorf(api.CodeConflict, "%s has another record at offset %d than was read before, as after a restore from a backup", p, split.Start-1)
-		}
-	}
-	return reader.ReadRange(dst, p, streamlog.Range{Start: split.Start, End: split.End}, size)
-}
-
 // Commit executes writes atomically, with the batches in frames.
 func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io.Reader) error {
 	var writes []streamlog.Write
@@ -109,14 +56,28 @@ func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io
 	}
 	defer t.Close()
 	for i, w := range request {
-		if err := readFrames(&io.LimitedReader{R: frames, N: w.Bytes}, func(p int32, data []byte) error { return t.Add(i, p, data) }); err != nil {
+		if err := readFrames(&io.LimitedReader{R: frames, N: w.Bytes}, func(p int32, data []byte) error { return addFrame(t, i, p, data) }); err != nil {
 			return apiError(err)
 		}
 	}
 	if _, err := io.ReadFull(frames, make([]byte, 1)); !errors.Is(err, io.EOF) {
 		return api.Errorf(api.CodeInvalid, "the request does not end after the frames of its writes")
 	}
-	return apiError(t.Commit(ctx))
+	err = t.Commit(ctx)
+	s.relayed.Add(t.Relayed())
+	return apiError(err)
+}
+
+// addFrame adds a batch, or the upload that a frame names, to one write of a transaction.
+func addFrame(t *streamlog.Transaction, write int, index int32, data []byte) error {
+	if index != streams.UploadIndex {
+		return t.Add(write, index, data)
+	}
+	name, batches, ok := streams.ParseUploadFrame(data)
+	if !ok {
+		return api.Errorf(api.CodeInvalid, "the frame of an upload needs a positive number of batches, and a name")
+	}
+	return t.AddUpload(write, name, batches)
 }
 
 // readFrames passes each frame to add, with its index. The data is valid during the call.

@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
-	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
@@ -63,46 +61,16 @@ func (s *Service) Produce(ctx context.Context, name string, request streams.Prod
 	return out, apiError(err)
 }
 
-// Await returns when a fetch can return its first record at once, or when its time to wait has passed. It holds no
-// records, so any number of requests may wait for a producer or for the bucket.
-func (s *Service) Await(ctx context.Context, name string, request streams.Fetch) error {
-	offsets, err := s.resolve(name, streams.Positions{ID: request.ID, Items: request.From})
-	if err != nil {
-		return err
-	}
-	watcher := s.Log.Watch(slices.Collect(maps.Keys(offsets)))
-	reader := s.Log.NewReader()
-	defer watcher.Close()
-	defer reader.Close()
-	for _, at := range request.From {
-		p := streamlog.Partition{Stream: name, Index: at.Partition}
-		if !s.caughtUp(p, at.Offset) {
-			return apiError(reader.Prefetch(p, at.Offset))
-		}
-	}
-	select {
-	case <-watcher.Changed():
-	case <-time.After(time.Duration(request.WaitMillis) * time.Millisecond):
-	case <-s.Log.Closed():
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
-// caughtUp reports whether an offset is valid, and no committed record can be read from it yet.
-func (s *Service) caughtUp(p streamlog.Partition, offset int64) bool {
-	r, err := s.Log.StableRange(p)
-	if err != nil || offset <= r.End {
-		return err == nil && offset == r.End
-	}
-	r, err = s.Log.Range(p)
-	return err == nil && offset <= r.End
-}
-
-// Fetch reads records without waiting. If an error follows some records, it is left for the next request.
+// Fetch reads records without waiting. If there are any, an error or an offline partition is left for the next request.
 func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, error) {
 	out := streams.Fetched{Records: []streams.Record{}}
-	if _, err := s.resolve(name, streams.Positions{ID: request.ID, Items: request.From}); err != nil {
+	partitions, err := s.partitionsAt(name, streams.Positions{ID: request.ID, Items: request.From})
+	if err != nil {
+		return out, err
+	}
+	statuses := s.statuses(context.Background(), partialTimeout, partitions)
+	offline, err := checkOffsets(name, request.From, statuses)
+	if err != nil {
 		return out, err
 	}
 	reader := s.Log.NewReader()
@@ -116,7 +84,10 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 	}
 	for ; reached < len(next) && room(); reached++ {
 		at := &next[reached]
-		p := streamlog.Partition{Stream: name, Index: at.Partition}
+		if statuses[reached].Err != nil || caughtUp(statuses[reached], at.Offset) {
+			continue
+		}
+		p := partitions[reached]
 		var tooLarge error
 		passed, err := reader.Records(p, at.Offset, func(r batch.Record) bool {
 			record, ok := encodeRecord(p.Index, r)
@@ -135,8 +106,11 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 			break
 		}
 	}
+	if offline != nil && len(out.Records) == 0 {
+		return out, offline
+	}
 	out.Next = slices.Concat(next[reached:], next[:reached])
-	_, err := s.find(name, request.ID) // the stream may have been replaced during the read
+	_, err = s.find(name, request.ID) // the stream may have been replaced during the read
 	return out, err
 }
 

@@ -1,7 +1,8 @@
 // Package service executes the HTTP API's requests for streams and consumer groups on a [streamlog.Log]. Package web
 // decodes, authorises and audits them.
 //
-// A Service is safe for concurrent use.
+// A [Service] uses the root's log, which reaches the partitions of all shards. While one shard is down, a request that needs it fails as
+// unavailable, and a summary says what it omits. A [Broker] serves jobs from the shards of one agent. Both are safe for concurrent use.
 package service
 
 import (
@@ -12,8 +13,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-
-	"golang.org/x/sync/errgroup"
+	"sync/atomic"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
@@ -31,10 +31,20 @@ type Service struct {
 	Partitions int32
 	// ExportError, if set, returns why the export of a stream fails, or nil.
 	ExportError func(streamlog.Stream) error
-	// The remaining fields are for Status. Replicas is nil unless the storage is replicated.
+	// Brokers and Spread are nil if the streams cannot be spread. Spread is idempotent, and returns a message for the user.
+	Brokers func() []BrokerInfo
+	Spread  func(context.Context) (string, error)
+	// The following fields are for Status. Replicas is nil unless the storage is replicated.
 	Storage, Leader string
 	Replicas        *replica.Store
 	Misconfigured   func() []string
+	// ReplicaStatus covers all shards. Default: the status of Replicas.
+	ReplicaStatus func() (replica.Status, error)
+
+	// local restricts reads to the partitions that Log leads.
+	local bool
+	// relayed counts the bytes that jobs have exchanged with other shards through this service.
+	relayed atomic.Int64
 }
 
 var codes = []struct {
@@ -50,6 +60,8 @@ var codes = []struct {
 	{streamlog.ErrOutOfRange, api.CodeConflict, "choose a retained offset"},
 	{streamlog.ErrOffsetsFull, api.CodeConflict, ""},
 	{streamlog.ErrUnavailable, api.CodeUnavailable, ""},
+	{streamlog.ErrNotLeader, api.CodeUnavailable, brokersHint},
+	{streamlog.ErrNoMove, api.CodeConflict, ""},
 	{streamlog.ErrBucket, api.CodeUnavailable, "check the agent's access to streams.bucket"},
 	{streamlog.ErrClosed, api.CodeTimeout, "the request may have taken effect: check before you retry"},
 	{journal.ErrUnreachable, api.CodeUnavailable, "weir stream status shows the replicas"},
@@ -85,61 +97,12 @@ func (s *Service) find(name, id string) (streamlog.Stream, error) {
 	return st, apiError(err)
 }
 
-func (s *Service) describe(st streamlog.Stream) streams.Info {
-	info := streams.Info{Name: st.Name, ID: idOf(st), Partitions: st.Partitions, Config: st.Config, Defaults: s.Log.Defaults().Inherited(st.Config)}
-	for i := range st.Partitions {
-		p := streamlog.Partition{Stream: st.Name, Index: i}
-		stable, _ := s.Log.StableRange(p)
-		offsets, _ := s.Log.Range(p) // empty if the stream has just been deleted
-		r := streams.Range{Partition: i, Start: offsets.Start, End: offsets.End, Bytes: s.Log.Size(p), Unstable: max(offsets.End-stable.End, 0)}
-		info.Ranges = append(info.Ranges, r)
-		info.Records = info.Records + r.End - r.Start
-		info.Bytes += r.Bytes
-	}
-	return info
-}
-
-// List returns up to limit streams whose names sort after the cursor.
-func (s *Service) List(cursor string, limit int) streams.List {
-	list := streams.List{Items: []streams.Info{}}
-	for _, st := range s.Log.Streams() {
-		if len(list.Items) == limit {
-			list.Next = list.Items[limit-1].Name
-			break
-		}
-		if st.Name > cursor {
-			info := s.describe(st)
-			info.Ranges = nil
-			list.Items = append(list.Items, info)
-		}
-	}
-	return list
-}
-
-// Describe returns a stream with the offsets of its partitions.
-func (s *Service) Describe(name string) (streams.Info, error) {
-	st, err := s.find(name, "")
-	info := s.describe(st)
-	info.Holds = s.holdsOf(st)
-	for _, sink := range s.Log.Sinks(st) {
-		info.Sinks = append(info.Sinks, streams.Sink{Name: sink.Name, Marker: streams.Marker(sink.Marker), Oldest: sink.Oldest, TimeMillis: sink.Time})
-	}
-	if st.Config[streamlog.IcebergLocation] != "" && s.ExportError != nil {
-		info.Export = &streams.Export{Lag: s.Log.ExportLag(st)}
-		if err := s.ExportError(st); err != nil {
-			info.Export.Error = err.Error()
-			info.Export.Diverged = errors.Is(err, streamlog.ErrConflict)
-		}
-	}
-	return info, err
-}
-
-// changed returns a stream after a change that ended with err.
-func (s *Service) changed(name string, err error) (streams.Info, error) {
+// changed returns a stream after a change that ended with err. An offline partition does not make the change look failed.
+func (s *Service) changed(ctx context.Context, name string, err error) (streams.Info, error) {
 	if err != nil {
 		return streams.Info{}, apiError(err)
 	}
-	return s.Describe(name)
+	return s.DescribePartially(ctx, name)
 }
 
 func applySpec(st *streamlog.Stream, spec streams.Spec) error {
@@ -164,7 +127,7 @@ func (s *Service) Create(ctx context.Context, name string, spec streams.Spec) (s
 	if err == nil {
 		_, err = s.Log.Create(ctx, st, false)
 	}
-	return s.changed(name, err)
+	return s.changed(ctx, name, err)
 }
 
 // Alter changes the settings of a stream, or adds partitions.
@@ -177,7 +140,7 @@ func (s *Service) Alter(ctx context.Context, name string, spec streams.Spec) (st
 	if err == nil && spec.ReleaseHolds {
 		err = s.Log.ReleaseHolds(ctx, altered)
 	}
-	return s.changed(name, err)
+	return s.changed(ctx, name, err)
 }
 
 // Delete deletes a stream.
@@ -189,66 +152,81 @@ func (s *Service) Delete(ctx context.Context, name, id string) (api.Done, error)
 	return api.Done{Message: fmt.Sprintf("deleted stream %q", name)}, apiError(err)
 }
 
-// resolve checks that positions name different partitions of a stream, and that none is beyond its end.
-func (s *Service) resolve(name string, positions streams.Positions) (map[streamlog.Partition]int64, error) {
+// partitionsAt checks that positions name different partitions of a stream, and returns those.
+func (s *Service) partitionsAt(name string, positions streams.Positions) (partitions []streamlog.Partition, _ error) {
 	if _, err := s.find(name, positions.ID); err != nil {
 		return nil, err
 	}
 	if len(positions.Items) == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "the request names no partition")
 	}
-	offsets := map[streamlog.Partition]int64{}
+	named := map[int32]bool{}
 	for _, at := range positions.Items {
 		p := streamlog.Partition{Stream: name, Index: at.Partition}
-		if _, twice := offsets[p]; twice {
+		if named[p.Index] {
 			return nil, api.Errorf(api.CodeInvalid, "the request names %s twice", p)
 		}
-		r, err := s.Log.Range(p)
-		if err == nil && (at.Offset < 0 || at.Offset > r.End) {
-			err = fmt.Errorf("%w: %s starts at %d and ends at %d", streamlog.ErrOutOfRange, p, r.Start, r.End)
-		}
-		if err != nil {
-			return nil, apiError(err)
-		}
-		offsets[p] = at.Offset
+		named[p.Index] = true
+		partitions = append(partitions, p)
 	}
-	return offsets, nil
+	return partitions, nil
+}
+
+// checkOffsets returns the error of the first offline partition, and that of the first position that is beyond the end of its partition.
+func checkOffsets(name string, positions []streams.Position, statuses []streamlog.PartitionStatus) (offline, invalid error) {
+	for i, at := range positions {
+		switch r := statuses[i]; {
+		case isUnavailable(r.Err):
+			offline = cmp.Or(offline, r.Err)
+		case r.Err != nil:
+			return offline, r.Err
+		case at.Offset < 0 || at.Offset > r.End:
+			p := streamlog.Partition{Stream: name, Index: at.Partition}
+			return offline, apiError(fmt.Errorf("%w: %s starts at %d and ends at %d", streamlog.ErrOutOfRange, p, r.Start, r.End))
+		}
+	}
+	return offline, nil
+}
+
+// resolve checks positions, and raises them to the start offsets of their partitions.
+func (s *Service) resolve(ctx context.Context, name string, positions streams.Positions) (map[streamlog.Partition]int64, error) {
+	partitions, err := s.partitionsAt(name, positions)
+	if err != nil {
+		return nil, err
+	}
+	statuses := s.statuses(ctx, leaderTimeout, partitions)
+	offsets := map[streamlog.Partition]int64{}
+	for i, p := range partitions {
+		offsets[p] = max(positions.Items[i].Offset, statuses[i].Start)
+	}
+	offline, err := checkOffsets(name, positions.Items, statuses)
+	return offsets, cmp.Or(err, offline)
 }
 
 // Truncate deletes the records before some positions.
 func (s *Service) Truncate(ctx context.Context, name string, before streams.Positions) (streams.Info, error) {
-	offsets, err := s.resolve(name, before)
+	offsets, err := s.resolve(ctx, name, before)
 	if err == nil {
 		err = s.Log.DeleteRecords(ctx, offsets)
 	}
-	return s.changed(name, err)
+	return s.changed(ctx, name, err)
 }
-
-// maxSearches is the number of partitions that a request searches at once, because each may wait for the bucket.
-const maxSearches = 8
 
 // OffsetsAt returns, for each partition, the offset of the first record whose timestamp is t or later, or its end.
 func (s *Service) OffsetsAt(ctx context.Context, name string, t int64) (streams.Positions, error) {
 	info, err := s.Describe(name) // before the search, so that a record that arrives meanwhile is not skipped
-	out := streams.Positions{ID: info.ID, Items: make([]streams.Position, len(info.Ranges))}
-	searches, ctx := errgroup.WithContext(ctx)
-	searches.SetLimit(maxSearches)
-	for i, r := range info.Ranges {
-		searches.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			reader := s.Log.NewReader()
-			defer reader.Close()
-			found, err := reader.FirstAt(streamlog.Partition{Stream: name, Index: r.Partition}, t)
-			if found.Offset < 0 {
-				found.Offset = r.End
-			}
-			out.Items[i] = streams.Position{Partition: r.Partition, Offset: found.Offset}
-			return err
-		})
+	if err != nil {
+		return streams.Positions{}, err
 	}
-	return out, cmp.Or(err, apiError(searches.Wait()))
+	found, err := s.Log.FirstAtAll(ctx, partitionsOf(streamlog.Stream{Name: name, Partitions: info.Partitions}), t)
+	out := streams.Positions{ID: info.ID}
+	for i, at := range found {
+		if at.Offset < 0 {
+			at.Offset = info.Ranges[i].End
+		}
+		out.Items = append(out.Items, streams.Position{Partition: int32(i), Offset: at.Offset})
+	}
+	return out, apiError(err)
 }
 
 // Backup writes a backup of all streams.

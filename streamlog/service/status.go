@@ -22,10 +22,17 @@ func (s *Service) Status(ctx context.Context) (streams.Status, error) {
 	if s.Misconfigured != nil {
 		out.Misconfigured = s.Misconfigured()
 	}
+	if s.Log.Spread() {
+		s.addBrokers(ctx, &out)
+	}
 	if s.Replicas == nil {
 		return out, nil
 	}
-	status, err := s.Replicas.Status()
+	survey := s.Replicas.Status
+	if s.ReplicaStatus != nil {
+		survey = s.ReplicaStatus
+	}
+	status, err := survey()
 	out.Fragments = status.Fragments
 	out.UnderReplicated = status.UnderReplicated
 	out.Unavailable = status.Unavailable

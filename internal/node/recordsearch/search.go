@@ -47,7 +47,7 @@ func Run(ctx context.Context, from *service.Service, registry *schemaregistry.Re
 	}
 	s := &searcher{Search: request, service: from, stream: stream, registry: registry, toJSON: schemas.DecoderByID(ctx), filter: newFilter(request.Filter)}
 	s.found.Matches = []inspect.Match{}
-	queue, err := s.readableRanges()
+	queue, err := s.readableRanges(ctx)
 	if err != nil {
 		return s.found, err
 	}
@@ -78,8 +78,8 @@ func Run(ctx context.Context, from *service.Service, registry *schemaregistry.Re
 func (s *searcher) full() bool { return len(s.found.Matches) >= s.Limit || s.size >= responseBytes }
 
 // readableRanges limits the ranges of the request to the records that are retained and committed.
-func (s *searcher) readableRanges() ([]inspect.Range, error) {
-	info, err := s.service.Describe(s.stream)
+func (s *searcher) readableRanges(ctx context.Context) ([]inspect.Range, error) {
+	info, err := s.service.DescribePartially(ctx, s.stream)
 	if err != nil {
 		return nil, err
 	} else if s.ID != "" && s.ID != info.ID {
@@ -92,6 +92,9 @@ func (s *searcher) readableRanges() ([]inspect.Range, error) {
 			return nil, api.Errorf(api.CodeInvalid, "stream %q has no partition %d; its last is %d", s.stream, r.Partition, info.Partitions-1)
 		}
 		stored := info.Ranges[r.Partition]
+		if stored.Error != "" {
+			return nil, api.Errorf(api.CodeUnavailable, "%s", stored.Error).WithHint("try again in a moment, or search another partition")
+		}
 		r.Start = max(r.Start, stored.Start)
 		r.End = min(r.End, stored.End-stored.Unstable)
 		if r.Start < r.End {
